@@ -4,10 +4,8 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 
@@ -18,17 +16,21 @@ import (
 
 var (
 	seedsFlag = flag.Int("lincheck.seeds", 250, "how many seeds to run, from 1 up")
+	largeFlag = flag.Int("lincheck.large", 3, "how many seeds to run with bodies of 6 MiB")
 	seedFlag  = flag.Uint64("lincheck.seed", 0, "run this one seed, and tell what happened in it")
 )
 
 // seeds are the ones that the flags ask for.
 func seeds() []uint64 {
+	if testing.Short() {
+		return seedsUpTo(min(*seedsFlag, 100))
+	}
+	return seedsUpTo(*seedsFlag)
+}
+
+func seedsUpTo(n int) []uint64 {
 	if *seedFlag != 0 {
 		return []uint64{*seedFlag}
-	}
-	n := *seedsFlag
-	if testing.Short() {
-		n = min(n, 100)
 	}
 	all := make([]uint64, n)
 	for i := range all {
@@ -63,14 +65,14 @@ func command(t *testing.T, seed uint64) string {
 		strings.ReplaceAll(t.Name(), "/", "$/^"), seed)
 }
 
-// TestGuard runs the guard itself over every seed, and wants no violation. It
-// also wants that everything that can happen did: a run that never met a
-// fault, or never gave an answer, would prove nothing about it.
-func TestGuard(t *testing.T) {
-	t.Parallel()
-	met, told := make(map[fault]int), make(map[string]int)
-	for _, seed := range seeds() {
-		res := simulate(t, seed, subject{})
+// holds runs the seeds and reports each violation. It counts the faults that requests met,
+// and the results of the calls.
+func holds(t *testing.T, seeds []uint64, sub subject) (met map[fault]int, told map[string]int) {
+	t.Helper()
+	met, told = make(map[fault]int), make(map[string]int)
+	calls := 0
+	for _, seed := range seeds {
+		res := simulate(t, seed, sub)
 		if v := res.history.Check(res.written); v != nil {
 			v.Report(t, seed, command(t, seed))
 		}
@@ -82,14 +84,19 @@ func TestGuard(t *testing.T) {
 		}
 		for _, o := range res.history.Ops() {
 			told[tell(o)]++
+			calls++
 		}
 	}
-	for _, k := range slices.Sorted(maps.Keys(told)) {
-		t.Logf("%6d  told: %s", told[k], k)
-	}
-	for _, k := range slices.Sorted(maps.Keys(met)) {
-		t.Logf("%6d  met: %s", met[k], k)
-	}
+	t.Logf("%d seeds, %d calls\nresults: %v\nfaults: %v", len(seeds), calls, told, met)
+	return met, told
+}
+
+// TestGuard runs the guard itself over every seed, and wants no violation. It
+// also wants that everything that can happen did: a run that never met a
+// fault, or never gave an answer, would prove nothing about it.
+func TestGuard(t *testing.T) {
+	t.Parallel()
+	met, told := holds(t, seeds(), subject{})
 	if len(seeds()) < enough {
 		return
 	}
@@ -123,26 +130,24 @@ func limited(r *rand.Rand, o *guard.PutOptions) {
 // refuses what comes late: some requests are on their way for up to a quarter of an hour.
 func TestGuardLimited(t *testing.T) {
 	t.Parallel()
-	told := make(map[string]int)
-	for _, seed := range seeds() {
-		res := simulate(t, seed, subject{limited: true, options: limited})
-		if v := res.history.Check(res.written); v != nil {
-			v.Report(t, seed, command(t, seed))
-		}
-		if *seedFlag != 0 {
-			t.Log("what happened:\n" + strings.Join(res.trace, "\n"))
-		}
-		for _, o := range res.history.Ops() {
-			told[tell(o)]++
-		}
-	}
-	for _, k := range slices.Sorted(maps.Keys(told)) {
-		t.Logf("%6d  told: %s", told[k], k)
-	}
+	_, told := holds(t, seeds(), subject{limited: true, options: limited})
 	for _, k := range []string{"created", "replaced", "stale", "repeatable-etag", "outcome-unknown"} {
 		if told[k] == 0 && len(seeds()) >= enough {
 			t.Errorf("nobody was told %q", k)
 		}
+	}
+}
+
+// salted asks for no encryption, and for one part at a time, so that a seed replays.
+func salted(_ *rand.Rand, o *guard.PutOptions) { o.SSE, o.Concurrency = "", 1 }
+
+// TestGuardSalted runs the guard with large bodies that repeat, where only the boundaries
+// of their parts keep an ETag from coming back.
+func TestGuardSalted(t *testing.T) {
+	t.Parallel()
+	_, told := holds(t, seedsUpTo(*largeFlag), subject{large: true, options: salted})
+	if told["replaced"] == 0 && *seedFlag == 0 {
+		t.Error("nothing was replaced")
 	}
 }
 

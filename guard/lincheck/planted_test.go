@@ -1,6 +1,7 @@
 package lincheck_test
 
 import (
+	"flag"
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
@@ -11,6 +12,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/lincheck"
 )
+
+var countFlag = flag.Bool("lincheck.count", false, "count the seeds that find each planted bug")
 
 // writerWith makes naive writers with the mistakes that plant puts into them.
 func writerWith(plant func(*naive)) func(guard.Store, func(int) time.Duration) lincheck.Writer {
@@ -52,17 +55,12 @@ func TestNothingPlanted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for _, seed := range seeds() {
-				res := simulate(t, seed, sub)
-				if v := res.history.Check(res.written); v != nil {
-					v.Report(t, seed, command(t, seed))
-				}
-			}
+			holds(t, seeds(), sub)
 		})
 	}
 }
 
-// Each bug must be found. How many seeds find it is told with -v.
+// Each bug must be found. With -lincheck.count the search goes on after the first seed.
 func TestPlantedBugs(t *testing.T) {
 	for name, sub := range map[string]subject{
 		"guard, ETag rule off": {options: func(_ *rand.Rand, o *guard.PutOptions) {
@@ -80,6 +78,7 @@ func TestPlantedBugs(t *testing.T) {
 			}
 		}},
 		"limited, ledger taken as empty":  {limited: true, options: limited, puts: dawdling, onTheWay: emptyLedger},
+		"salted, always the same salt":    {large: true, options: salted, puts: dawdling, sameSalt: true},
 		"ETag rule off":                   {writer: writerWith(func(*naive) {}), options: plain},
 		"412 taken as failure":            {writer: writerWith(func(n *naive) { n.failOn412 = true }), options: unique},
 		"unknown reported as failed":      {writer: writerWith(func(n *naive) { n.failOnUnknown = true }), options: unique},
@@ -89,7 +88,7 @@ func TestPlantedBugs(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var calls, objects, first uint64
-			all := seeds()
+			all := seedsUpTo(*seedsFlag)
 			for _, seed := range all {
 				res := simulate(t, seed, sub)
 				v := res.history.Check(res.written)
@@ -107,6 +106,10 @@ func TestPlantedBugs(t *testing.T) {
 				}
 				if *seedFlag != 0 {
 					t.Log(v)
+				}
+				if !*countFlag {
+					t.Logf("found by seed %d", seed)
+					return
 				}
 			}
 			t.Logf("%s: of %d seeds, porcupine finds it in %d (the first is %d), and a look at what became the object in %d",

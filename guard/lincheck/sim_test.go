@@ -114,6 +114,7 @@ type answer struct {
 	obj  guard.Object
 	body io.ReadCloser
 	put  guard.PutResult
+	part guard.Part
 	err  error
 }
 
@@ -203,8 +204,8 @@ func (n *network) Put(ctx context.Context, key string, req guard.PutRequest) (gu
 	if err := ctx.Err(); err != nil {
 		return guard.PutResult{}, errors.Join(guard.ErrNotSent, err)
 	}
-	body, err := io.ReadAll(req.Body.Reader()) // it may arrive when the caller is gone
-	if err != nil {
+	body := make([]byte, req.Body.Size()) // it may arrive when the caller is gone
+	if _, err := io.ReadFull(req.Body.Reader(), body); err != nil {
 		return guard.PutResult{}, err
 	}
 	req.Body = guard.ReaderAt(bytes.NewReader(body), int64(len(body)))
@@ -213,7 +214,7 @@ func (n *network) Put(ctx context.Context, key string, req guard.PutRequest) (gu
 	if f == noRecord {
 		delete(req.Headers.Metadata, guard.RecordKey)
 	}
-	what = fmt.Sprintf("%s PUT %.6q if-match %q", what, body, req.Condition.ETag())
+	what = fmt.Sprintf("%s PUT %q if-match %q", what, body[:min(len(body), 6)], req.Condition.ETag())
 	a := n.send(ctx, f, r, what, func() (a answer) {
 		req := req
 		n.arrives(&req.Condition, &req.Headers.Metadata)
@@ -242,6 +243,16 @@ func (n *network) arrives(c *guard.Condition, metadata *map[string]string) {
 func (n *network) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
 	n.arrives(new(guard.Condition), &req.Headers.Metadata)
 	return n.Store.CreateUpload(ctx, key, req)
+}
+
+// UploadPart implements [guard.Store].
+func (n *network) UploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
+	what, f, r := n.draw(ctx, n.gets)
+	a := n.send(ctx, f, r, fmt.Sprintf("%s PART %d", what, number), func() (a answer) {
+		a.part, a.err = n.Store.UploadPart(context.Background(), up, number, body)
+		return a
+	})
+	return a.part, a.err
 }
 
 // CompleteUpload implements [guard.Store].
@@ -284,6 +295,10 @@ type subject struct {
 	// can come back rest on that. ignoresLimits is a store that does not.
 	limited, ignoresLimits bool
 	onTheWay               func(*lateRequest)
+	// large: bodies are salted, on a bucket whose ETags can come back. Half of the stores
+	// refuse to complete an upload over an object that changed, as AWS does. sameSalt is
+	// the mistake of cutting each body in the same place.
+	large, sameSalt bool
 }
 
 // source draws write ids; several clients may at once.
@@ -296,6 +311,17 @@ func (s *source) Read(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.r.Read(p)
+}
+
+// unsalted draws write ids as its reader does, and zero for each salt.
+type unsalted struct{ io.Reader }
+
+func (u unsalted) Read(p []byte) (int, error) {
+	if len(p) == len(guard.WriteID{}) {
+		return u.Reader.Read(p)
+	}
+	clear(p)
+	return len(p), nil
 }
 
 // tokens are a real issuer's: the number that a scope gave as its nth, taken
@@ -360,6 +386,10 @@ func simulate(t *testing.T, seed uint64, sub subject) *run {
 		}
 		mem.Bucket.DefaultSSE = []string{"", "", "AES256", "aws:kms"}[r.IntN(4)]
 		mem.IgnoresLimits = sub.ignoresLimits
+		if sub.large {
+			mem.Bucket.DefaultSSE = ""
+			mem.ConflictsAfterChange, mem.ForgetRefused = r.IntN(2) == 0, r.IntN(4) == 0
+		}
 		level := r.IntN(3)
 		with := func(a, b map[fault]int) map[fault]int {
 			a = maps.Clone(a)
@@ -391,6 +421,9 @@ func simulate(t *testing.T, seed uint64, sub subject) *run {
 			}
 			ids := &source{r: rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8), byte(seed >> 16), byte(seed >> 24), byte(i), 2})}
 			o := &guard.Options{MaxAttempts: attempts, Backoff: backoff, Rand: ids, FenceMaxAge: guard.EveryWrite}
+			if sub.sameSalt {
+				o.Rand = unsalted{ids}
+			}
 			if sub.limited {
 				o.Profile = func(context.Context) (guard.Profile, error) {
 					return guard.Profile{Pass: true, TimeLimited: true}, nil
@@ -408,6 +441,7 @@ func simulate(t *testing.T, seed uint64, sub subject) *run {
 			Issue:   issue,
 			Sleep:   sleep,
 			Options: sub.options,
+			Large:   sub.large,
 		}
 		res.history = &lincheck.History{LosesRecords: sub.losesRecords, HidesAnswers: sub.hidesAnswers}
 		if err := w.Run(t.Context(), res.history); err != nil {
@@ -416,7 +450,7 @@ func simulate(t *testing.T, seed uint64, sub subject) *run {
 		time.Sleep(time.Hour) // whatever is still on its way arrives
 		w.Read(t.Context(), res.history, len(writers)+w.Readers, 0, false)
 		for _, v := range mem.Written(key) {
-			got := lincheck.Written{Content: string(v.Body)}
+			got := lincheck.Written{Content: w.Content(v.Body)}
 			if rec, err := guard.ParseRecord(v.Metadata[guard.RecordKey]); err == nil {
 				got.Record = &rec
 			}

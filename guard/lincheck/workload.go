@@ -1,8 +1,10 @@
 package lincheck
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"sync"
@@ -38,6 +40,37 @@ type Workload struct {
 	Sleep func(time.Duration)
 	// Options, if set, has the last word on a write's options.
 	Options func(*rand.Rand, *guard.PutOptions)
+	// Large makes each body that is not empty 6 MiB long, the least that can be salted.
+	Large bool
+}
+
+// large are the bodies of a Large workload, by their contents.
+var large = sync.OnceValue(func() map[string][]byte {
+	bodies := make(map[string][]byte)
+	for _, c := range contents {
+		bodies[c] = bytes.Repeat([]byte(c), 6<<20)
+	}
+	return bodies
+})
+
+func (w *Workload) body(content string) guard.Body {
+	if w.Large {
+		return guard.Bytes(large()[content])
+	}
+	return guard.Bytes([]byte(content))
+}
+
+// Content is the name of an object's bytes in the history.
+func (w *Workload) Content(b []byte) string {
+	if !w.Large {
+		return string(b)
+	}
+	for content, body := range large() {
+		if bytes.Equal(b, body) {
+			return content
+		}
+	}
+	return fmt.Sprintf("%d bytes that nobody wrote", len(b))
 }
 
 // Request says which client and which of its ops a context's request belongs
@@ -216,7 +249,7 @@ func (w *Workload) put(ctx context.Context, h *History, r *rand.Rand, client, op
 	opts := wr.opts
 	return h.record(client, "put", func(o *Op) {
 		o.Content = wr.content
-		res, err := writer.Put(ctx, wr.token, w.Key, guard.Bytes([]byte(wr.content)), &opts)
+		res, err := writer.Put(ctx, wr.token, w.Key, w.body(wr.content), &opts)
 		o.Offered, o.Outcome, o.Previous, o.Err = res.Record, res.Outcome, res.Previous, err
 	})
 }
@@ -235,10 +268,10 @@ func (w *Workload) Read(ctx context.Context, h *History, client, op int, statOnl
 		} else {
 			var body io.ReadCloser
 			if info, body, o.Err = w.Reader.Get(ctx, w.Key, nil); o.Err == nil {
-				var b []byte
-				b, o.Err = io.ReadAll(body)
+				b := bytes.NewBuffer(make([]byte, 0, info.Size+bytes.MinRead))
+				_, o.Err = b.ReadFrom(body)
 				o.Err = errors.Join(o.Err, body.Close())
-				o.Content = string(b)
+				o.Content = w.Content(b.Bytes())
 			}
 		}
 		o.Record, o.Found = info.Record, o.Err == nil

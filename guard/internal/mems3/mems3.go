@@ -6,6 +6,7 @@
 package mems3
 
 import (
+	"bytes"
 	"context"
 	"crypto/md5"
 	"crypto/rand"
@@ -15,7 +16,6 @@ import (
 	"io"
 	"maps"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -134,8 +134,8 @@ func check(ctx context.Context, key string) error {
 }
 
 func read(b guard.Body) ([]byte, error) {
-	body, err := io.ReadAll(b.Reader())
-	if err != nil || int64(len(body)) != b.Size() {
+	body := make([]byte, b.Size())
+	if _, err := io.ReadFull(b.Reader(), body); err != nil {
 		return nil, fmt.Errorf("body cut short: %v", err)
 	}
 	return body, nil
@@ -212,7 +212,7 @@ func (s *Store) Get(ctx context.Context, key string, opts guard.ReadOptions) (gu
 		opts.Size = size - opts.Offset
 	}
 	v.Date = s.date()
-	return v.Object, io.NopCloser(strings.NewReader(string(v.Body[opts.Offset : opts.Offset+opts.Size]))), nil
+	return v.Object, io.NopCloser(bytes.NewReader(v.Body[opts.Offset : opts.Offset+opts.Size])), nil
 }
 
 // Put implements [guard.Store].

@@ -1,6 +1,7 @@
 package mems3
 
 import (
+	"bytes"
 	"context"
 	"crypto/md5"
 	"errors"
@@ -23,7 +24,7 @@ type upload struct {
 }
 
 type part struct {
-	etag string
+	sum  [md5.Size]byte // its ETag
 	body []byte
 }
 
@@ -141,7 +142,7 @@ func (s *Store) addPart(up guard.Upload, number int, bytes func() ([]byte, error
 	if u.Checksum != "" {
 		p.Checksum = checksum(u.Checksum, b)
 	}
-	u.parts[number] = part{etag: p.ETag, body: b}
+	u.parts[number] = part{sum: sum, body: b}
 	return p, nil
 }
 
@@ -213,21 +214,21 @@ func (s *Store) assemble(u *upload, parts []guard.Part) (body, sums []byte, err 
 	if len(parts) == 0 {
 		return nil, nil, fmt.Errorf("%s: an upload of no parts: %w", u.Key, guard.ErrRejected)
 	}
+	var bodies [][]byte
 	for i, p := range parts {
 		have, ok := u.parts[p.Number]
 		switch {
 		case i > 0 && p.Number <= parts[i-1].Number:
 			return nil, nil, fmt.Errorf("%s: part %d after part %d: %w", u.Key, p.Number, parts[i-1].Number, guard.ErrRejected)
-		case !ok || have.etag != p.ETag:
+		case !ok || quote(have.sum, "") != p.ETag:
 			return nil, nil, fmt.Errorf("%s: no part %d with ETag %s: %w", u.Key, p.Number, p.ETag, guard.ErrRejected)
 		case i < len(parts)-1 && len(have.body) < leastPart && !s.SmallParts:
 			return nil, nil, fmt.Errorf("%s: part %d has %d bytes: %w", u.Key, p.Number, len(have.body), guard.ErrRejected)
 		}
-		body = append(body, have.body...)
-		sum := md5.Sum(have.body)
-		sums = append(sums, sum[:]...)
+		bodies = append(bodies, have.body)
+		sums = append(sums, have.sum[:]...)
 	}
-	return body, sums, nil
+	return bytes.Join(bodies, nil), sums, nil
 }
 
 // AbortUpload implements [guard.Store].
