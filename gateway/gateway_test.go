@@ -38,6 +38,10 @@ type world struct {
 	forward http.RoundTripper
 	issuer  *localstack.Local
 	profile guard.ProfileSource
+	// What the next owner gets. Without a token it takes a fresh one.
+	guard   guard.Options
+	session guard.SessionOptions
+	token   guard.Token
 }
 
 var buckets atomic.Int64
@@ -45,17 +49,20 @@ var buckets atomic.Int64
 // worlds are the stores that everything is tried on: the embedded one, and MinIO, with and
 // without the staging that AWS needs.
 func worlds(t *testing.T, test func(t *testing.T, w *world)) {
-	t.Run("embedded", func(t *testing.T) {
-		l := openLocal(t)
-		s := l.Store("bucket")
-		test(t, &world{store: s, bucket: "bucket", forward: gateway.FromStore(s), issuer: l})
-	})
+	t.Run("embedded", func(t *testing.T) { test(t, localWorld(t)) })
 	for name, direct := range map[string]bool{"minio": true, "minio, staged": false} {
 		t.Run(name, func(t *testing.T) {
 			m := serverstest.SharedMinIO(t)
 			test(t, minioWorld(t, m, openLocal(t), direct))
 		})
 	}
+}
+
+func localWorld(t testing.TB) *world {
+	t.Helper()
+	l := openLocal(t)
+	s := l.Store("bucket")
+	return &world{store: s, bucket: "bucket", forward: gateway.FromStore(s), issuer: l}
 }
 
 // openLocal opens an embedded store, for its issuer if for nothing else.
@@ -105,13 +112,31 @@ type owner struct {
 // owner starts a gateway under a fresh token, which the scope is claimed with.
 func (w *world) owner(t testing.TB, change ...func(*gateway.Options)) *owner {
 	t.Helper()
-	o := &owner{t: t, key: gateway.NewKey(), bucket: &w.bucket}
-	o.guard = guard.New(w.store, &guard.Options{Profile: w.profile})
-	s, err := o.guard.OpenSession(t.Context(), w.issuer, "scope", nil)
+	o := w.unserved(t, change...)
+	srv := httptest.NewServer(o.gateway)
+	t.Cleanup(srv.Close)
+	o.url = srv.URL
+	o.Client = o.client(o.key)
+	return o
+}
+
+// unserved is an owner whose gateway does not listen.
+func (w *world) unserved(t testing.TB, change ...func(*gateway.Options)) *owner {
+	t.Helper()
+	o := &owner{t: t, key: gateway.NewKey(), bucket: &w.bucket, token: w.token}
+	options := w.guard
+	options.Profile = w.profile
+	o.guard = guard.New(w.store, &options)
+	var err error
+	if o.token.IsZero() {
+		if o.token, err = o.guard.Issue(t.Context(), w.issuer, "scope"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s, err := o.guard.ResumeSession(t.Context(), o.token, &w.session)
 	if err != nil {
 		t.Fatal(err)
 	}
-	o.token = s.Token()
 	opts := gateway.Options{
 		Buckets: map[string]gateway.Bucket{w.bucket: {Guard: o.guard, Forward: w.forward}},
 		Keys:    []gateway.Key{o.key},
@@ -128,10 +153,6 @@ func (w *world) owner(t testing.TB, change ...func(*gateway.Options)) *owner {
 	if o.gateway, err = gateway.New(opts); err != nil {
 		t.Fatal(err)
 	}
-	srv := httptest.NewServer(o.gateway)
-	t.Cleanup(srv.Close)
-	o.url = srv.URL
-	o.Client = o.client(o.key)
 	return o
 }
 

@@ -5,6 +5,7 @@ import (
 	"hash/fnv"
 	"math/rand/v2"
 	"strings"
+	"time"
 )
 
 // A Weight is how often a fault occurs, relative to the sum of all weights. The zero Fault
@@ -68,4 +69,24 @@ func (c *Chooser) String() string {
 		fmt.Fprintf(&b, " %d %s", w.Weight, name)
 	}
 	return b.String()
+}
+
+// BadNetwork returns a chooser that loses, delays, repeats or fails about a third of all
+// requests. It empties no answer: to a HEAD that would be a false Content-Length.
+func BadNetwork(seed uint64) *Chooser {
+	c, err := Random(seed,
+		Weight{Weight: 64},
+		Weight{8, Fault{Kind: DropAnswer}},
+		Weight{6, Fault{Kind: Reset}},
+		Weight{8, Fault{Kind: Delay, Delay: 60 * time.Millisecond}},
+		Weight{6, Fault{Kind: DuplicateLater}},
+		Weight{2, Fault{Kind: TruncateAnswer}},
+		Weight{2, Fault{Kind: Status, Status: 409}},
+		Weight{2, Fault{Kind: Status, Status: 500}},
+		Weight{2, Fault{Kind: Status, Status: 503}},
+	)
+	if err != nil {
+		panic(err) // the weights are constants
+	}
+	return c
 }

@@ -7,37 +7,22 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/lincheck"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/s3store"
 )
 
 var (
 	seedsFlag = flag.Int("lincheck.seeds", 10, "how many seeds TestLinearizable runs, from 1 up")
 	seedFlag  = flag.Uint64("lincheck.seed", 0, "the one seed that TestLinearizable runs")
 )
-
-// linFaults are what happens to every request of a writer. An empty answer is
-// not among them: to a HEAD it is a false Content-Length.
-var linFaults = []faultproxy.Weight{
-	{Weight: 64},
-	{Weight: 8, Fault: faultproxy.Fault{Kind: faultproxy.DropAnswer}},
-	{Weight: 6, Fault: faultproxy.Fault{Kind: faultproxy.Reset}},
-	{Weight: 8, Fault: faultproxy.Fault{Kind: faultproxy.Delay, Delay: 60 * time.Millisecond}},
-	{Weight: 6, Fault: faultproxy.Fault{Kind: faultproxy.DuplicateLater}},
-	{Weight: 2, Fault: faultproxy.Fault{Kind: faultproxy.TruncateAnswer}},
-	{Weight: 2, Fault: faultproxy.Fault{Kind: faultproxy.Status, Status: 409}},
-	{Weight: 2, Fault: faultproxy.Fault{Kind: faultproxy.Status, Status: 500}},
-	{Weight: 2, Fault: faultproxy.Fault{Kind: faultproxy.Status, Status: 503}},
-}
 
 // Writers on both SDKs, with tokens from dynalite, write one key on MinIO while
 // their requests get lost, come late and come twice. What they were told is
@@ -59,67 +44,54 @@ func linearizable(t *testing.T, m *servers.Server, opts *guard.Options, change f
 	t.Helper()
 	d := serverstest.SharedDynalite(t)
 	iss := openIssuer(t, d, newTable(t, d))
-	seeds := make([]uint64, *seedsFlag)
-	for i := range seeds {
-		seeds[i] = uint64(i + 1)
-	}
-	if *seedFlag != 0 {
-		seeds = []uint64{*seedFlag}
-	}
-	var outcomes, calls int
-	for _, seed := range seeds {
+	buckets := [2]string{newBucket(t, m), newBucket(t, m)}
+	serverstest.KeepVersions(t, m, buckets[0])
+	direct := serverstest.S3Client(m)
+	var histories, outcomes, calls atomic.Int64
+	name := t.Name()
+	serverstest.Seeds(t, *seedsFlag, *seedFlag, func(t *testing.T, seed uint64) {
 		scope := fmt.Sprintf("seed/%d", seed)
 		if _, _, err := iss.CreateScope(t.Context(), scope); err != nil {
 			t.Fatal(err)
 		}
-		h, written, log := linRun(t, m, seed, opts, change, func(ctx context.Context) (guard.Token, error) { return iss.Issue(ctx, scope) })
-		if v := h.Check(written); v != nil {
-			t.Log(log)
-			v.Report(t, seed, fmt.Sprintf("S3FENCE_SERVERS=minio,dynalite go test ./localstack/realservers -run '^%s$' -lincheck.seed %d", t.Name(), seed))
+		w := &lincheck.Workload{
+			Key: fmt.Sprintf("lin/%d/key", seed), Readers: 2, Ops: 2, Options: change,
+			Issue:  func(ctx context.Context) (guard.Token, error) { return iss.Issue(ctx, scope) },
+			Reader: guard.New(s3store.New(direct, buckets[seed%2], nil), nil),
+			// Pauses are real, as the server has no fake clock; one of a second is 50 ms.
+			Sleep: func(d time.Duration) { time.Sleep(d / 20) },
 		}
+		h, log := linRun(t, m, buckets[seed%2], seed, w, opts)
+		var written []lincheck.Written
+		if seed%2 == 0 {
+			written = linVersions(t, w.Reader.Store(), w.Key)
+		}
+		if v := h.Check(written); v != nil {
+			v.Report(t, seed, fmt.Sprintf("S3FENCE_SERVERS=minio,dynalite go test ./localstack/realservers -run '^%s$' -lincheck.seed %d", name, seed))
+		}
+		histories.Add(1)
 		for _, o := range h.Ops() {
-			calls++
+			calls.Add(1)
 			if o.Kind == "put" && o.Err == nil {
-				outcomes++
+				outcomes.Add(1)
 			}
 		}
-		if *seedFlag != 0 {
+		if t.Failed() || *seedFlag != 0 {
 			t.Log(log)
 		}
-	}
-	t.Logf("%d seeds: %d calls, %d of them writes that were made", len(seeds), calls, outcomes)
-	if outcomes == 0 {
+	})
+	t.Logf("%d seeds: %d calls, %d of them writes that were made", histories.Load(), calls.Load(), outcomes.Load())
+	if outcomes.Load() == 0 {
 		t.Error("nothing was written")
 	}
 }
 
-// linRun runs one seed on a bucket of its own: with versions when the seed is
-// even, whose versions then tell what was written.
-func linRun(t *testing.T, m *servers.Server, seed uint64, opts *guard.Options, change func(*rand.Rand, *guard.PutOptions), issue func(context.Context) (guard.Token, error)) (h *lincheck.History, written []lincheck.Written, log string) {
+// linRun runs one seed of the workload, with writers behind a bad network.
+func linRun(t *testing.T, m *servers.Server, bucket string, seed uint64, w *lincheck.Workload, opts *guard.Options) (h *lincheck.History, log string) {
 	t.Helper()
-	const key = "lin/key"
-	bucket := newBucket(t, m)
-	client := serverstest.S3Client(m)
-	versions := seed%2 == 0
-	if versions {
-		if _, err := client.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
-			Bucket: &bucket, VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
-		}); err != nil {
-			t.Fatal(err)
-		}
-	}
 	through, proxy := behind(t, m, "")
-	faults, err := faultproxy.Random(seed, linFaults...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	faults := faultproxy.BadNetwork(seed)
 	proxy.Randomly(faults)
-	w := &lincheck.Workload{
-		Key: key, Readers: 2, Ops: 2, Issue: issue, Options: change,
-		Reader: guard.New(sdks["aws"](t, m, bucket), nil),
-		// Pauses are real, as the server has no fake clock; one of a second is 50 ms.
-		Sleep: func(d time.Duration) { time.Sleep(d / 20) },
-	}
 	for i := range 4 {
 		sdk := "aws"
 		if i%2 == 1 {
@@ -146,24 +118,26 @@ func linRun(t *testing.T, m *servers.Server, seed uint64, opts *guard.Options, c
 		log += fmt.Sprintf("  %-4s server %d, client %d, duplicate %v, faults %v, if %s%s, %s\n", r.Method, r.Upstream, r.Status, r.Duplicate,
 			r.Faults, r.Header.Get("If-Match"), r.Header.Get("If-None-Match"), r.Header.Get("X-Amz-Meta-Fence-Token"))
 	}
-	if !versions {
-		return h, nil, log
-	}
+	return h, log
+}
 
-	written = []lincheck.Written{}
-	for v, err := range guard.Versions(t.Context(), sdks["aws"](t, m, bucket), key) {
+// linVersions returns the versions of key, oldest first.
+func linVersions(t *testing.T, s guard.Store, key string) []lincheck.Written {
+	t.Helper()
+	written := []lincheck.Written{}
+	for v, err := range guard.Versions(t.Context(), s, key) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		out, err := client.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &w.Key, VersionId: &v.ID})
+		out, r, err := s.Get(t.Context(), key, guard.ReadOptions{VersionID: v.ID})
 		if err != nil {
 			t.Fatal(err)
 		}
-		body, err := io.ReadAll(out.Body)
+		body, err := io.ReadAll(r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		out.Body.Close()
+		r.Close()
 		got := lincheck.Written{Content: string(body)}
 		if rec, err := guard.ParseRecord(out.Metadata[guard.RecordKey]); err == nil {
 			got.Record = &rec
@@ -171,5 +145,5 @@ func linRun(t *testing.T, m *servers.Server, seed uint64, opts *guard.Options, c
 		written = append(written, got)
 	}
 	slices.Reverse(written)
-	return h, written, log
+	return written
 }

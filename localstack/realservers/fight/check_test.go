@@ -102,7 +102,7 @@ func check(t *testing.T, a *arena, made []report) {
 		checkLast(t, store, made)
 		return
 	}
-	there := make(map[report]bool)
+	there := make(map[report]string) // the id of its version
 	owners := make(map[int64]bool)
 	for l, err := range store.List(t.Context(), guard.ListOptions{Prefix: "k", Versions: true}) {
 		if err != nil {
@@ -117,12 +117,14 @@ func check(t *testing.T, a *arena, made []report) {
 			t.Errorf("%s, version %s: %v", l.Key, l.ID, err)
 			continue
 		}
-		there[report{Key: l.Key, Number: rec.Number, Sequence: rec.Sequence, WriteID: rec.WriteID.String(), VersionID: l.ID}] = true
+		there[report{Key: l.Key, Number: rec.Number, Sequence: rec.Sequence, WriteID: rec.WriteID.String()}] = l.ID
 		owners[rec.Number] = true
 	}
 	lost := slices.DeleteFunc(slices.Clone(made), func(r report) bool {
-		r.Over = ""
-		return there[r]
+		// A write that was found applied after a lost answer does not know its version.
+		version := r.VersionID
+		r.Over, r.VersionID = "", ""
+		return there[r] != "" && (there[r] == version || version == "")
 	})
 	for _, r := range lost {
 		t.Errorf("lost: %+v", r)

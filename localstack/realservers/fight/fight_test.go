@@ -23,7 +23,6 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
@@ -73,17 +72,9 @@ func TestLeaseFight(t *testing.T) {
 	} {
 		t.Run(f.name, func(t *testing.T) {
 			m, d := f.server(t), serverstest.SharedDynalite(t)
-			// Dynalite ends when a client is killed while it sends. Requests that are
-			// delayed reach it whole or not at all.
-			p, err := faultproxy.New(d.URL)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer p.Close()
-			p.Add(faultproxy.Rule{Times: faultproxy.Forever, Fault: faultproxy.Fault{Kind: faultproxy.Delay, Delay: time.Millisecond}})
-			a := arena{S3: m, DynamoDB: serverstest.At(d, p.URL()), Bucket: serverstest.Name(t), Table: serverstest.Name(t), Limited: f.limited}
+			a := arena{S3: m, DynamoDB: serverstest.At(d, shielded(t, d).URL()), Bucket: serverstest.Name(t), Table: serverstest.Name(t), Limited: f.limited}
 			makeBucket(t, &a)
-			fights = append(fights, leaseFight(t, &a))
+			fights = append(fights, leaseFight(t, &a, *fightFor, nil))
 			if t.Failed() {
 				t.Logf("the servers printed:\n%s\n%s", m.Output(), d.Output())
 			}
@@ -92,28 +83,54 @@ func TestLeaseFight(t *testing.T) {
 	draw(t, fights)
 }
 
+// proxy starts a fault proxy in front of a server.
+func proxy(t *testing.T, s *servers.Server) *faultproxy.Proxy {
+	t.Helper()
+	p, err := faultproxy.New(s.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { p.Close() })
+	return p
+}
+
+// shielded is a proxy for dynalite, which ends when a client is killed while it sends.
+// Requests that are delayed reach it whole or not at all.
+func shielded(t *testing.T, d *servers.Server) *faultproxy.Proxy {
+	t.Helper()
+	p := proxy(t, d)
+	p.Add(faultproxy.Rule{Times: faultproxy.Forever, Fault: faultproxy.Fault{Kind: faultproxy.Delay, Delay: time.Millisecond}})
+	return p
+}
+
 // The same on an account's own bucket and table; see ./test aws.
 func TestLeaseFightAccount(t *testing.T) {
 	g := serverstest.Account(t)
 	a := arena{S3: g.S3, DynamoDB: g.DynamoDB, Bucket: g.Bucket, Prefix: g.Prefix + "fight/", Table: g.Table, Limited: true}
-	draw(t, []history{leaseFight(t, &a)})
+	draw(t, []history{leaseFight(t, &a, *fightFor, nil)})
 }
 
-func leaseFight(t *testing.T, a *arena) history {
+// leaseFight runs a fight, in a storm unless that is nil, and checks what it left.
+func leaseFight(t *testing.T, a *arena, d time.Duration, s *storm) history {
 	seed := *fightSeed
 	if seed == 0 {
 		seed = rand.Uint64()
 	}
-	t.Logf("seed %d: -lease.seed %d -lease.fight %v", seed, seed, *fightFor)
+	t.Logf("for %v, with -lease.seed %d", d, seed)
 	makeScope(t, a)
 	dir := t.TempDir()
-	ctx, cancel := context.WithTimeout(t.Context(), *fightFor)
+	ctx, cancel := context.WithTimeout(t.Context(), d)
 	defer cancel()
 	h := history{Name: t.Name(), Seed: seed}
 	var all tally
 	var wg sync.WaitGroup
+	inside := *a
+	if s != nil {
+		inside = s.over(inside, seed)
+		wg.Go(func() { s.rage(ctx, t, seed, d) })
+	}
 	for i := range fighters {
-		r := ring{t: t, arena: *a, dir: dir, number: i, rng: rand.New(rand.NewPCG(seed, uint64(i))), all: &all}
+		r := ring{t: t, arena: inside, dir: dir, number: i, rng: rand.New(rand.NewPCG(seed, uint64(i))), all: &all}
 		wg.Go(func() {
 			for ctx.Err() == nil && !t.Failed() {
 				r.round(ctx)
@@ -137,11 +154,7 @@ func makeBucket(t *testing.T, a *arena) {
 	if _, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &a.Bucket}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
-		Bucket: &a.Bucket, VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
-	}); err != nil {
-		t.Fatal(err)
-	}
+	serverstest.KeepVersions(t, a.S3, a.Bucket)
 }
 
 // makeScope makes the scope's counter, and the table if it is not there.

@@ -30,6 +30,9 @@ type arena struct {
 	// Limited: small objects on an ordinary bucket, replaced under time limits, with bytes
 	// that come back now and then. Otherwise every ETag is unique.
 	Limited bool
+	// Storm: any request may fail for good, and half of the writes go to keys with unique
+	// ETags.
+	Storm bool
 }
 
 // options are those of the fighters' Guards.
@@ -43,11 +46,28 @@ func (a *arena) options() *guard.Options {
 }
 
 // write is what a fighter writes next.
-func (a *arena) write(tok guard.Token, rng *rand.Rand) (string, *guard.PutOptions) {
-	if a.Limited {
-		return strconv.Itoa(rng.IntN(500)), nil
+func (a *arena) write(tok guard.Token, rng *rand.Rand) (key, body string, _ *guard.PutOptions) {
+	key = "k" + strconv.Itoa(rng.IntN(keys))
+	switch {
+	case a.Storm && rng.IntN(2) == 0:
+		// MinIO rewrites the list of a key's versions at each write, so the keys move on.
+		key += fmt.Sprint("-", tok.Number()/100)
+	case a.Limited:
+		return key, strconv.Itoa(rng.IntN(500)), nil
 	}
-	return tok.String(), &guard.PutOptions{SSE: "aws:kms"}
+	return key, tok.String(), &guard.PutOptions{SSE: "aws:kms"}
+}
+
+// survives reports whether a fighter goes on after err. No storm excuses a refusal that says
+// that a fence record or the counter is damaged.
+func (a *arena) survives(err error) bool {
+	switch guard.ReasonOf(err) {
+	case guard.ErrStale:
+		return true
+	case "", guard.ErrOutcomeUnknown, guard.ErrLeaseLost:
+		return err == nil || a.Storm && !errors.Is(err, guard.ErrInvalid)
+	}
+	return false
 }
 
 // open opens what the fighters share.
@@ -130,6 +150,9 @@ func fight(text string) error {
 	log := &diary{file: f}
 	ctx := context.Background()
 	store, leases, err := a.open(ctx)
+	for err != nil && a.survives(err) {
+		store, leases, err = a.open(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -138,16 +161,22 @@ func fight(text string) error {
 	for {
 		lease, err := issuer.Acquire(ctx, leases, scope, issuer.LeaseOptions{Owner: a.Name, TTL: ttl, Wait: time.Hour, Claimed: g.Claimed})
 		if err != nil {
+			if a.survives(err) {
+				continue
+			}
 			return err
 		}
 		log.owner.Store(lease.Token().Number())
 		if err := log.write(event{What: took}); err != nil {
 			return err
 		}
-		if err := hold(ctx, g, &a, lease, rng, log); err != nil && !errors.Is(err, guard.ErrStale) {
+		if err := hold(ctx, g, &a, lease, rng, log); !a.survives(err) {
 			return fmt.Errorf("with %s: %w", lease.Token(), err)
 		}
-		if err := errors.Join(lease.Release(ctx), log.write(event{What: released})); err != nil {
+		if err := lease.Release(ctx); !a.survives(err) {
+			return err
+		}
+		if err := log.write(event{What: released}); err != nil {
 			return err
 		}
 	}
@@ -163,8 +192,7 @@ func hold(ctx context.Context, g *guard.Guard, a *arena, lease *issuer.Lease, rn
 		return err
 	}
 	for range 1 + rng.IntN(40) {
-		key := "k" + strconv.Itoa(rng.IntN(keys))
-		body, opts := a.write(lease.Token(), rng)
+		key, body, opts := a.write(lease.Token(), rng)
 		res, err := session.Put(ctx, key, guard.Bytes([]byte(body)), opts)
 		if errors.Is(err, guard.ErrOutcomeUnknown) {
 			return nil // it may be there or not: nobody was told that it is

@@ -21,6 +21,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/s3fence/s3fence/localstack/servers"
 )
 
@@ -251,4 +253,23 @@ func Until(t testing.TB, what string, done func() bool) {
 			t.Fatalf("timed out waiting until %s", what)
 		}
 	}
+}
+
+// Seeds runs a subtest for each seed from 1 to n, or for the seed only if that is not 0. It
+// runs several at once, since a history on a real server mostly waits.
+func Seeds(t *testing.T, n int, only uint64, run func(t *testing.T, seed uint64)) {
+	t.Helper()
+	first, last := uint64(1), uint64(n)
+	if only != 0 {
+		first, last = only, only
+	}
+	var all errgroup.Group
+	all.SetLimit(8)
+	for seed := first; seed <= last; seed++ {
+		all.Go(func() error {
+			t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { run(t, seed) })
+			return nil
+		})
+	}
+	_ = all.Wait() // subtests fail by themselves
 }

@@ -1,0 +1,92 @@
+package gateway_test
+
+import (
+	"flag"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"runtime"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/s3fence/s3fence/gateway"
+)
+
+var dayFlag = flag.Bool("day", false, "serve for a simulated day: takes minutes")
+
+// inProcess is an HTTP client that calls a handler: a simulated clock can't wait for a socket.
+type inProcess struct{ http.Handler }
+
+func (c inProcess) Do(r *http.Request) (*http.Response, error) {
+	in := httptest.NewRequestWithContext(r.Context(), r.Method, r.URL.RequestURI(), r.Body)
+	in.Host, in.Header, in.ContentLength = r.URL.Host, r.Header, r.ContentLength
+	w := httptest.NewRecorder()
+	c.ServeHTTP(w, in)
+	return w.Result(), nil
+}
+
+// TestDay serves for a day on a simulated clock. A program writes two new keys each second,
+// and also reads, lists, deletes, uploads in parts, abandons uploads and is refused. All that
+// the gateway remembers has reached its bound by noon; from then on its memory must be flat.
+func TestDay(t *testing.T) {
+	if !*dayFlag {
+		t.Skip("takes minutes; run ./test long")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		requests := 0
+		o := localWorld(t).unserved(t, func(o *gateway.Options) { o.Observe = func(gateway.Event) { requests++ } })
+		o.url = "http://127.0.0.1"
+		o.Client = s3.New(o.client(o.key).Options(), func(c *s3.Options) { c.HTTPClient = inProcess{o.gateway} })
+		var morning uint64
+		goroutines := 0
+		for hour := 1; hour <= 24; hour++ {
+			for i := range 7200 {
+				time.Sleep(time.Second / 2)
+				if err := o.work(fmt.Sprintf("%02d/%03d/", hour, i/10), i); err != nil {
+					t.Fatal(err)
+				}
+			}
+			runtime.GC()
+			runtime.GC() // the second empties the pools
+			var m runtime.MemStats
+			runtime.ReadMemStats(&m)
+			n := runtime.NumGoroutine()
+			t.Logf("hour %2d: %6d requests, %4.1f MiB of heap, %d goroutines", hour, requests, float64(m.HeapAlloc)/(1<<20), n)
+			if hour <= 12 {
+				morning, goroutines = max(morning, m.HeapAlloc), max(goroutines, n)
+			} else if m.HeapAlloc > morning+morning/10 || n > goroutines {
+				t.Errorf("hour %d: more than in the morning, which had up to %d bytes and %d goroutines", hour, morning, goroutines)
+			}
+		}
+	})
+}
+
+// work writes the i-th key of an hour, and now and then does something else.
+func (o *owner) work(folder string, i int) error {
+	ctx, key := o.t.Context(), fmt.Sprint(folder, i)
+	_, err := o.put(key, key)
+	if err != nil {
+		return err
+	}
+	switch i % 20 {
+	case 0:
+		o.holds(key, key)
+	case 1:
+		_, err = o.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: o.bucket, Key: &key})
+	case 2:
+		err = o.inOnePart(key, "in a part")
+	case 3, 4, 5:
+		o.begin(key)
+	case 6:
+		if _, err := o.put(key, "again", func(in *s3.PutObjectInput) { in.IfNoneMatch = new("*") }); err == nil || !strings.Contains(err.Error(), "PreconditionFailed") {
+			return fmt.Errorf("%s was not refused: %w", key, err)
+		}
+	case 7:
+		_, err = o.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: o.bucket, Prefix: &folder})
+	}
+	return err
+}

@@ -1,0 +1,256 @@
+package gateway_test
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+	"github.com/aws/aws-sdk-go-v2/aws/retry"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/aws/smithy-go"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/lincheck"
+	"github.com/s3fence/s3fence/localstack/faultproxy"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/s3store"
+)
+
+var (
+	seedsFlag = flag.Int("lincheck.seeds", 8, "how many seeds TestLinearizable runs, from 1 up")
+	seedFlag  = flag.Uint64("lincheck.seed", 0, "the one seed that TestLinearizable runs")
+)
+
+// A call is what a program knows of one call of its SDK. It sees no fence records, so this
+// model is coarser than that of package lincheck.
+type call struct {
+	effect  string
+	owner   int    // in the order of the tokens, from 1
+	content string // "" for no object
+	text    string
+}
+
+// The effects of calls.
+const (
+	wrote     = "wrote"
+	mayWrite  = "may have written"
+	overtaken = "overtaken"
+	read      = "read"
+)
+
+// A register is an object: who wrote it last, and what.
+type register struct {
+	owner   int
+	content string
+}
+
+// fenced is a register that no owner writes after a newer one.
+var fenced = (&porcupine.NondeterministicModel{
+	Init: func() []any { return []any{register{}} },
+	Step: func(state, input, _ any) (next []any) {
+		s, c := state.(register), input.(call)
+		if (c.effect == wrote || c.effect == mayWrite) && c.owner >= s.owner {
+			next = append(next, register{c.owner, c.content})
+		}
+		deletedNothing := c.effect == wrote && c.content == "" && s.content == ""
+		if deletedNothing || c.effect == mayWrite || c.effect == overtaken && c.owner < s.owner || c.effect == read && c.content == s.content {
+			next = append(next, s)
+		}
+		return next
+	},
+}).ToModel()
+
+// TestModel: the model refuses what the gateway must never do.
+func TestModel(t *testing.T) {
+	for name, calls := range map[string][]call{
+		"a late write succeeds":      {{effect: wrote, owner: 2, content: "B"}, {effect: wrote, owner: 1, content: "A"}},
+		"a late write lands":         {{effect: wrote, owner: 2, content: "B"}, {effect: mayWrite, owner: 1, content: "A"}, {effect: read, content: "A"}},
+		"a write is lost":            {{effect: wrote, owner: 1, content: "A"}, {effect: read}},
+		"the newest owner is denied": {{effect: wrote, owner: 1, content: "A"}, {effect: overtaken, owner: 2}},
+	} {
+		var ops []porcupine.Operation
+		for i, c := range calls {
+			ops = append(ops, porcupine.Operation{Input: c, Call: int64(2 * i), Return: int64(2*i + 1)})
+		}
+		if !porcupine.CheckOperations(fenced, ops[:len(ops)-1]) || porcupine.CheckOperations(fenced, ops) {
+			t.Errorf("%s: the last call must be the one that the model refuses", name)
+		}
+	}
+}
+
+// TestLinearizable: the programs of three owners put, upload, delete and read one key, each
+// through its own gateway. Requests to the store are lost, delayed and replayed; answers to
+// the programs are lost, and their SDKs retry. Nobody claims the scope, so the object alone
+// refuses late writers.
+func TestLinearizable(t *testing.T) {
+	t.Parallel()
+	m := serverstest.SharedMinIO(t)
+	direct := minioWorld(t, m, openLocal(t), true)
+	reader := direct.owner(t)
+	var mu sync.Mutex
+	seeds, effects := 0, make(map[string]int)
+	serverstest.Seeds(t, *seedsFlag, *seedFlag, func(t *testing.T, seed uint64) {
+		network := proxyTo(t, m.URL, faultproxy.BadNetwork(seed))
+		w := *direct
+		client := serverstest.S3Client(serverstest.At(m, network.URL()))
+		w.store, w.forward = s3store.New(client, w.bucket, nil), s3store.NewForwarder(client, w.bucket, nil)
+		w.guard = guard.Options{Root: "unclaimed", MaxAttempts: 2 + int(seed%3), Backoff: func(int) time.Duration { return time.Millisecond }}
+		w.session.NoClaim = true
+		h := &history{key: fmt.Sprint("lin/", seed)}
+		var programs sync.WaitGroup
+		for n := 1; n <= 3; n++ {
+			tok, err := guard.NewToken(guard.IssuerID{1}, "lin", int64(n))
+			if err != nil {
+				t.Fatal(err)
+			}
+			w.token = tok
+			o := w.owner(t)
+			o.loseAnswers(t, seed+uint64(n)<<32)
+			programs.Go(func() {
+				r := lincheck.Rand(seed, n)
+				for range 4 {
+					time.Sleep(time.Duration(n) * lincheck.Pause(r) / 20) // the seed's own pause; no event to wait for
+					h.play(o, n, r)
+				}
+			})
+		}
+		programs.Wait()
+		if _, err := network.SendDuplicates(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if err := h.read(reader, 0); err != nil {
+			t.Fatal(err)
+		}
+		if !porcupine.CheckOperations(fenced, h.ops) {
+			t.Errorf("no order of these calls fits a fenced register; run it again with -lincheck.seed %d\n%s", seed, h)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		seeds++
+		for _, op := range h.ops {
+			effects[op.Input.(call).effect]++
+		}
+	})
+	t.Logf("%d seeds: %v", seeds, effects)
+	if *seedFlag == 0 && (effects[wrote] == 0 || effects[overtaken] == 0) {
+		t.Error("nobody wrote, or nobody was late: nothing was shown")
+	}
+}
+
+func proxyTo(t *testing.T, url string, faults *faultproxy.Chooser) *faultproxy.Proxy {
+	t.Helper()
+	p, err := faultproxy.New(url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { p.Close() })
+	p.Randomly(faults)
+	return p
+}
+
+// loseAnswers gives the owner a client that loses one answer in six, and retries.
+func (o *owner) loseAnswers(t *testing.T, seed uint64) {
+	t.Helper()
+	faults, err := faultproxy.Random(seed, faultproxy.Weight{Weight: 5}, faultproxy.Weight{Weight: 1, Fault: faultproxy.Fault{Kind: faultproxy.DropAnswer}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	o.url = proxyTo(t, o.url, faults).URL()
+	o.Client = s3.New(o.client(o.key).Options(), func(c *s3.Options) {
+		c.RetryMaxAttempts = 0
+		c.Retryer = retry.NewStandard(func(s *retry.StandardOptions) { s.MaxBackoff = time.Millisecond })
+	})
+}
+
+// A history is the calls of all programs about one key.
+type history struct {
+	key   string
+	clock atomic.Int64
+	mu    sync.Mutex
+	ops   []porcupine.Operation
+}
+
+func (h *history) add(c call, from, to int64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.ops = append(h.ops, porcupine.Operation{Input: c, Call: from, Return: to})
+}
+
+func (h *history) String() string {
+	var b strings.Builder
+	for _, op := range h.ops {
+		fmt.Fprintf(&b, "%d-%d %+v\n", op.Call, op.Return, op.Input)
+	}
+	return b.String()
+}
+
+func (h *history) read(o *owner, n int) error {
+	from := h.clock.Add(1)
+	content, err := o.get(h.key)
+	if _, absent := errors.AsType[*types.NoSuchKey](err); err != nil && !absent {
+		return err
+	}
+	h.add(call{effect: read, owner: n, content: content}, from, h.clock.Add(1))
+	return nil
+}
+
+// play makes the next call of the n-th owner. Contents repeat, so that ETags come back.
+func (h *history) play(o *owner, n int, r *rand.Rand) {
+	c := call{effect: wrote, owner: n, content: string(rune('A' + r.IntN(4)))}
+	from := h.clock.Add(1)
+	var err error
+	switch kind := r.IntN(12); {
+	case kind < 3:
+		_ = h.read(o, n) // one that failed says nothing
+		return
+	case kind < 5:
+		c.text, c.content = "delete", ""
+		_, err = o.DeleteObject(o.t.Context(), &s3.DeleteObjectInput{Bucket: o.bucket, Key: &h.key})
+	case kind < 6:
+		c.text, err = "upload", o.inOnePart(h.key, c.content)
+	default:
+		c.text = "put"
+		_, err = o.put(h.key, c.content)
+	}
+	to := h.clock.Add(1)
+	if err == nil {
+		h.add(c, from, to)
+		return
+	}
+	c.text += ": " + err.Error()
+	if api, ok := errors.AsType[smithy.APIError](err); ok && api.ErrorCode() == "PreconditionFailed" {
+		c.effect = overtaken
+		h.add(c, from, to)
+	} else {
+		to = math.MaxInt64 // its request may still be on its way
+	}
+	c.effect = mayWrite // by an earlier attempt, if the last one was refused
+	h.add(c, from, to)
+}
+
+// inOnePart writes an object by a multipart upload.
+func (o *owner) inOnePart(key, body string) error {
+	ctx, number := o.t.Context(), int32(1)
+	up, err := o.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: o.bucket, Key: &key})
+	if err != nil {
+		return err
+	}
+	part, err := o.UploadPart(ctx, &s3.UploadPartInput{Bucket: o.bucket, Key: &key, UploadId: up.UploadId, PartNumber: &number, Body: strings.NewReader(body)})
+	if err != nil {
+		return err
+	}
+	_, err = o.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{
+		Bucket: o.bucket, Key: &key, UploadId: up.UploadId,
+		MultipartUpload: &types.CompletedMultipartUpload{Parts: []types.CompletedPart{{PartNumber: &number, ETag: part.ETag}}},
+	})
+	return err
+}
