@@ -134,26 +134,9 @@ func TestKillSync(t *testing.T) {
 		}
 		return tok.String()
 	}
-	must := func(args ...string) {
-		t.Helper()
-		if out, err := program(t, m, args...).CombinedOutput(); err != nil {
-			t.Fatalf("%q: %v: %s", args, err, out)
-		}
-	}
+	must := func(args ...string) { succeeds(t, m, args...) }
 	killed := func(args []string, requests int) {
-		t.Helper()
-		p, err := faultproxy.New(m.URL)
-		if err != nil {
-			t.Fatal(err)
-		}
-		held := p.Hold(faultproxy.Rule{
-			Nth:   1 + rng.IntN(requests),
-			Fault: faultproxy.Fault{Kind: []faultproxy.Kind{faultproxy.Hold, faultproxy.HoldAnswer}[rng.IntN(2)]},
-		})
-		killAt(t, m, p, held, rng, args)()
-		if err := p.Close(); err != nil {
-			t.Error(err)
-		}
+		killAtOneOf(t, m, rng, []faultproxy.Rule{{Nth: 1 + rng.IntN(requests)}}, args)()
 	}
 	up, down := 0, 0
 	for round := range *killRounds {

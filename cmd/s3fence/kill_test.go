@@ -29,8 +29,8 @@ import (
 )
 
 var (
-	killRounds = flag.Int("kill.rounds", 6, "how many uploads or publishes TestKill, TestKillMany and TestKillPublish kill each")
-	killSeed   = flag.Uint64("kill.seed", 1, "what TestKill and TestKillPublish choose by where they kill them")
+	killRounds = flag.Int("kill.rounds", 6, "how many processes each TestKill... kills, of each kind")
+	killSeed   = flag.Uint64("kill.seed", 1, "the seed that chooses where they are killed")
 )
 
 // program is s3fence against s, as a process of its own.
