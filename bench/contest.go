@@ -219,10 +219,10 @@ func wallRatio(who, to string, limit float64) goal {
 	}}
 }
 
-// cpuLimit is what CPU time may cost, times the floor.
-const cpuLimit = 1.15
+// cpuRatio is what CPU time may cost in general, times the floor.
+func cpuRatio(who, to string) goal { return cpuAtMost(who, to, 1.15) }
 
-func cpuRatio(who, to string) goal {
+func cpuAtMost(who, to string, cpuLimit float64) goal {
 	return goal{fmt.Sprintf("%s: CPU at most %.2f x %s", who, cpuLimit, to), func(r *results) (string, bool) {
 		ratio := r.median(who).CPU / r.median(to).CPU
 		return fmt.Sprintf("%.2f", ratio), ratio <= cpuLimit
@@ -281,7 +281,7 @@ func workloads(u upload, small, medium, mirrored int, big int64) []workload {
 		{
 			name: "limited-4k", title: fmt.Sprintf("%d x 4 KiB with other bytes, existing keys, no encryption (raw: HEAD + PUT)", small),
 			mode: "limited", tree: "4k", objects: small, floor: rawLoop, contestants: []contestant{raw, conditional, fence},
-			goals: []goal{wallRatio(ours, rawLoop, 1.05), cpuRatio(ours, rawLoop), requestsAtMost(ours, 2)},
+			goals: []goal{wallRatio(ours, rawLoop, 1.05), cpuAtMost(ours, rawLoop, 1.05), requestsAtMost(ours, 2)},
 		},
 		{
 			name: "own-4k", title: fmt.Sprintf("%d x 4 KiB, own keys again, in the same process", small),

@@ -159,14 +159,11 @@ func writeHeader(out io.Writer, r *runner) {
 		}
 	}
 	for _, t := range r.tools {
-		switch {
-		case t.path == "":
-			fmt.Fprintf(out, "%s: left out\n", t.name)
-		case t.module != "" && strings.Contains(t.path, t.version):
-			fmt.Fprintf(out, "%s: %s, built from %s\n", t.name, t.says, t.version)
-		default:
-			fmt.Fprintf(out, "%s: %s, as installed\n", t.name, t.says)
+		says := t.says
+		if t.path == "" {
+			says = "left out"
 		}
+		fmt.Fprintf(out, "%s: %s\n", t.name, says)
 	}
 	fmt.Fprintf(out, "%d runs, %d files at once. Medians; the peak is the highest.\n", r.runs, r.concurrency)
 	fmt.Fprintf(out, "Load average at the start: %s\n", loadAverage())
