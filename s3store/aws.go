@@ -47,8 +47,10 @@ var _ S3API = (*s3.Client)(nil)
 type Store struct {
 	bucket
 	client S3API
-	signer *v4.Signer  // of requests with a limit
-	limits atomic.Bool // the client passes on options, as far as we know
+	signer *v4.Signer // of requests with a limit
+	// head and put are the endpoints of the two requests of a small write.
+	head, put *endpoint
+	limits    atomic.Bool // the client passes on options, as far as we know
 }
 
 var (
@@ -61,7 +63,7 @@ var (
 //
 // The client's retries are left out: each call tells the SDK not to retry.
 func New(client S3API, bucket string, opts *Options) *Store {
-	s := &Store{bucket: newBucket(bucket, opts), client: client, signer: signer()}
+	s := &Store{bucket: newBucket(bucket, opts), client: client, signer: signer(), head: fixedEndpoint(client), put: fixedEndpoint(client)}
 	if owner := s.opts.ExpectedBucketOwner; owner != "" {
 		s.client = ownerClient{client, &owner}
 	}
@@ -100,7 +102,7 @@ func (s *Store) Head(ctx context.Context, key string, opts guard.HeadOptions) (g
 		in.ChecksumMode = types.ChecksumModeEnabled
 	}
 	f := s.flight(ctx)
-	out, err := s.client.HeadObject(ctx, in, f.options)
+	out, err := s.client.HeadObject(ctx, in, f.options, s.head.serve)
 	if err != nil {
 		return s.failHead(ctx, key, opts, err, f)
 	}

@@ -30,10 +30,9 @@ type awsFlight struct {
 	home            string       // the client's region
 	ended           func() error // whether the caller's context is done
 	credentials     aws.CredentialsProvider
-	region          string // the region that the request was signed for
-	sent            time.Time
-	answer          answer // the answer to a request that failed
-	queryRefused    bool   // see answer.queryRefused
+	sent            http.Header // of the request, as the SDK signed it
+	answer          answer      // the answer to a request that failed
+	queryRefused    bool        // see answer.queryRefused
 }
 
 func (s *Store) flight(ctx context.Context) *awsFlight {
@@ -56,14 +55,14 @@ func (f *awsFlight) options(o *s3.Options) {
 	}
 	o.APIOptions = append(slices.Clip(o.APIOptions), func(stack *middleware.Stack) error {
 		f.entered = true
+		skipEmptyBodies(stack)
 		return stack.Deserialize.Add(middleware.DeserializeMiddlewareFunc("s3fenceSending",
 			func(ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler) (
 				middleware.DeserializeOutput, middleware.Metadata, error,
 			) {
 				f.handed = true
 				if r, ok := in.Request.(*smithyhttp.Request); ok {
-					_, f.region, _ = scope(r.Header.Get("Authorization"))
-					f.sent = signedAt(r.Header)
+					f.sent = r.Header
 				}
 				return next.HandleDeserialize(f.watch(ctx), in)
 			}), middleware.After)
@@ -92,8 +91,9 @@ func (s *Store) fail(o op, key string, err error, f *awsFlight, features string)
 		api     smithy.APIError
 		invalid smithy.InvalidParamsError
 		header  http.Header
-		a       = answer{limited: !f.limit.IsZero(), lost: f.lost, signed: f.region, sent: f.sent, owner: s.opts.ExpectedBucketOwner}
+		a       = answer{limited: !f.limit.IsZero(), lost: f.lost, sent: signedAt(f.sent), owner: s.opts.ExpectedBucketOwner}
 	)
+	_, a.signed, _ = scope(f.sent.Get("Authorization"))
 	if errors.As(err, &invalid) {
 		return nil, s.reject(o, key, err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
 )
@@ -82,12 +83,17 @@ func (s *Store) UploadPart(ctx context.Context, up guard.Upload, number int, bod
 	if err := s.checkPart(ctx, opPart, up, number); err != nil {
 		return guard.Part{}, err
 	}
-	f := s.flight(ctx)
-	out, err := s.client.UploadPart(ctx, &s3.UploadPartInput{
+	in := &s3.UploadPartInput{
 		Bucket: &s.name, Key: &up.Key, UploadId: &up.ID, PartNumber: aws.Int32(int32(number)),
 		Body: bodyReader{body.Reader()}, ContentLength: aws.Int64(body.Size()),
 		ChecksumAlgorithm: types.ChecksumAlgorithm(up.Checksum), RequestPayer: s.payer(),
-	}, f.options, noDefaultChecksum, knownHash(body.SHA256()))
+	}
+	f := s.flight(ctx)
+	sum := &summed{body: body, algorithm: &in.ChecksumAlgorithm}
+	out, err := s.client.UploadPart(ctx, in, f.options, sum.first)
+	if sum.err != nil {
+		return guard.Part{}, s.notSent(opPart, up.Key, sum.err)
+	}
 	if err == nil && aws.ToString(out.ETag) == "" {
 		err = errNoETag
 	}
@@ -96,8 +102,10 @@ func (s *Store) UploadPart(ctx context.Context, up guard.Upload, number int, bod
 		return guard.Part{}, err
 	}
 	// The checksum of what was sent, whatever the store answers.
-	sums, _ := s3.GetComputedInputChecksumsMetadata(out.ResultMetadata)
-	return guard.Part{Number: number, ETag: *out.ETag, Size: body.Size(), Checksum: partChecksum(up, sums.ComputedChecksums[up.Checksum])}, nil
+	if sums, ok := s3.GetComputedInputChecksumsMetadata(out.ResultMetadata); ok && sum.checksum.Value == "" {
+		sum.checksum = partChecksum(up, sums.ComputedChecksums[up.Checksum])
+	}
+	return guard.Part{Number: number, ETag: *out.ETag, Size: body.Size(), Checksum: sum.checksum}, nil
 }
 
 func partChecksum(up guard.Upload, value string) guard.Checksum {
@@ -302,7 +310,7 @@ func (s *Store) StreamPart(ctx context.Context, up guard.Upload, number int, r i
 	out, err := s.client.UploadPart(ctx, &s3.UploadPartInput{
 		Bucket: &s.name, Key: &up.Key, UploadId: &up.ID, PartNumber: aws.Int32(int32(number)),
 		Body: body, ContentLength: &size, RequestPayer: s.payer(),
-	}, f.options, noDefaultChecksum, payloadHash(func(bool) string { return hash }))
+	}, f.options, noDefaultChecksum, payloadHash(func(context.Context, *smithyhttp.Request) (string, error) { return hash, nil }))
 	if err == nil && aws.ToString(out.ETag) == "" {
 		err = errNoETag
 	}

@@ -1,6 +1,7 @@
 package s3store
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"net/url"
@@ -55,22 +56,14 @@ func (s *Store) Put(ctx context.Context, key string, req guard.PutRequest) (guar
 	}
 	f := s.flight(ctx)
 	f.limit = req.Condition.Limit()
-	var unread error
-	out, err := s.client.PutObject(ctx, in, f.options, expires(h.Expires), knownHash(req.Body.SHA256()), func(o *s3.Options) {
-		switch {
-		case o.RequestChecksumCalculation == aws.RequestChecksumCalculationWhenRequired:
+	sum := &summed{body: req.Body, algorithm: &in.ChecksumAlgorithm}
+	out, err := s.client.PutObject(ctx, in, f.options, s.put.serve, expires(h.Expires), func(o *s3.Options) {
+		if o.RequestChecksumCalculation == aws.RequestChecksumCalculationWhenRequired {
 			in.ChecksumAlgorithm = ""
-		case !f.limit.IsZero():
-			// Compute it first: a trailer after the body can't be signed.
-			var crc guard.Checksum
-			if crc, _, unread = sums(ctx, req.Body, "CRC32C", false); unread != nil {
-				o.APIOptions = append(slices.Clip(o.APIOptions), func(*middleware.Stack) error { return unread })
-			}
-			in.ChecksumAlgorithm, in.ChecksumCRC32C = "", &crc.Value
 		}
-	})
-	if unread != nil {
-		return guard.PutResult{}, s.notSent(opPut, key, unread)
+	}, sum.first)
+	if sum.err != nil {
+		return guard.PutResult{}, s.notSent(opPut, key, sum.err)
 	}
 	if err == nil && aws.ToString(out.ETag) == "" {
 		err = errNoETag
@@ -81,32 +74,54 @@ func (s *Store) Put(ctx context.Context, key string, req guard.PutRequest) (guar
 	return guard.PutResult{ETag: *out.ETag, VersionID: aws.ToString(out.VersionId), Date: answerDate(out.ResultMetadata), SSE: string(out.ServerSideEncryption)}, nil
 }
 
-// knownHash has the body signed with its hash over plain HTTP, if it is known, so that the SDK
-// does not compute it. Over TLS the SDK signs none: TLS and the checksum protect the body.
-func knownHash(sum []byte) func(*s3.Options) {
-	if sum == nil {
-		return func(*s3.Options) {}
-	}
-	return payloadHash(func(tls bool) string {
-		if tls {
-			return ""
-		}
-		return hex.EncodeToString(sum)
-	})
+// A summed body is read once before it is sent, for its checksum and, over plain HTTP, for the
+// hash that is signed. Over TLS the SDK would send the checksum in a trailer instead. A trailer
+// can't be signed with a limit, and it follows the body as one chunk, which MinIO refuses
+// above 16 MiB.
+type summed struct {
+	body guard.Body
+	// algorithm is that of the input, "" for no checksum. The SDK computes it only if a
+	// wrapper drops the options of the call.
+	algorithm *types.ChecksumAlgorithm
+
+	checksum guard.Checksum
+	err      error // of reading the body
 }
 
-// payloadHash has requests signed with the hash that of returns. If that is "", the SDK
-// decides.
-func payloadHash(of func(tls bool) string) func(*s3.Options) {
+// first is the option of the call that sends the body.
+func (s *summed) first(o *s3.Options) {
+	algorithm := string(*s.algorithm)
+	*s.algorithm = ""
+	noDefaultChecksum(o)
+	payloadHash(func(ctx context.Context, r *smithyhttp.Request) (string, error) {
+		known := hex.EncodeToString(s.body.SHA256())
+		if r.IsHTTPS() { // TLS and the checksum protect the body
+			known = unsignedPayload
+		}
+		if algorithm == "" && known != "" {
+			return known, nil
+		}
+		var hash string
+		if s.checksum, hash, s.err = sums(ctx, s.body, algorithm, known == ""); s.checksum.Value != "" {
+			r.Header.Set(checksumHeader(algorithm), s.checksum.Value)
+		}
+		return cmp.Or(known, hash), s.err
+	})(o)
+}
+
+// payloadHash has requests signed with the hash that of returns.
+func payloadHash(of func(context.Context, *smithyhttp.Request) (string, error)) func(*s3.Options) {
 	return s3.WithAPIOptions(func(stack *middleware.Stack) error {
 		return stack.Finalize.Insert(middleware.FinalizeMiddlewareFunc("s3fencePayload",
 			func(ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler) (
 				middleware.FinalizeOutput, middleware.Metadata, error,
 			) {
 				if r, ok := in.Request.(*smithyhttp.Request); ok {
-					if hash := of(r.IsHTTPS()); hash != "" {
-						ctx = v4.SetPayloadHash(ctx, hash)
+					hash, err := of(ctx, r)
+					if err != nil {
+						return middleware.FinalizeOutput{}, middleware.Metadata{}, err
 					}
+					ctx = v4.SetPayloadHash(ctx, hash)
 				}
 				return next.HandleFinalize(ctx, in)
 			}), "ResolveEndpointV2", middleware.After)

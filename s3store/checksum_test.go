@@ -33,10 +33,9 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// What protects a body of one PUT: over TLS the CRC alone, which then comes
-// behind the body, so that it is read once.
+// What protects a body of one PUT: over TLS the CRC alone, in a header.
 func TestPutChecksumOnTheWire(t *testing.T) {
-	const sum, signed, trailer = "4waSgw==", "15e2b0d3c33891ebb0f1ef609ec419420c20e320ce94c65fbc8c3312448eb225", "STREAMING-UNSIGNED-PAYLOAD-TRAILER"
+	const sum, signed = "4waSgw==", "15e2b0d3c33891ebb0f1ef609ec419420c20e320ce94c65fbc8c3312448eb225"
 	const supported, required = aws.RequestChecksumCalculationWhenSupported, aws.RequestChecksumCalculationWhenRequired
 	for _, tt := range []struct {
 		name                       string
@@ -46,7 +45,7 @@ func TestPutChecksumOnTheWire(t *testing.T) {
 		header, trailer, sha, body string
 	}{
 		{"aws supported", client.aws, supported, false, sum, "", signed, "123456789"},
-		{"aws supported TLS", client.aws, supported, true, "", "x-amz-checksum-crc32c", trailer, "9\r\n123456789\r\n0\r\nx-amz-checksum-crc32c:" + sum + "\r\n\r\n"},
+		{"aws supported TLS", client.aws, supported, true, sum, "", "UNSIGNED-PAYLOAD", "123456789"},
 		{"aws required", client.aws, required, false, "", "", signed, "123456789"},
 		{"aws required TLS", client.aws, required, true, "", "", "UNSIGNED-PAYLOAD", "123456789"},
 		{"minio-go", client.minio, 0, false, sum, "", signed, "123456789"},
@@ -103,7 +102,7 @@ func TestKnownHashOnTheWire(t *testing.T) {
 		{"put", func(t *testing.T, s *s3store.Store) error {
 			_, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: body()})
 			return err
-		}, hex.EncodeToString(wrong), "STREAMING-UNSIGNED-PAYLOAD-TRAILER"},
+		}, hex.EncodeToString(wrong), "UNSIGNED-PAYLOAD"},
 		{"limited put", func(t *testing.T, s *s3store.Store) error {
 			_, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent().Within(limit), Body: body()})
 			return err

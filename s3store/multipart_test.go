@@ -256,7 +256,7 @@ func TestMultipartOnTheWire(t *testing.T) {
 					}},
 					{"PUT", "partNumber=1&uploadId=u%2F1", value, map[string]string{
 						// Over plain http, the signature covers the body.
-						"X-Amz-Content-Sha256": sha256, "X-Amz-Trailer": "", "X-Amz-Sdk-Checksum-Algorithm": sum,
+						"X-Amz-Content-Sha256": sha256, "X-Amz-Trailer": "",
 					}},
 					{"PUT", "partNumber=2&uploadId=u%2F1", "", map[string]string{
 						"X-Amz-Copy-Source": "bucket/s?versionId=v+1", "X-Amz-Copy-Source-If-Match": `"e1"`, "X-Amz-Copy-Source-Range": "bytes=10-14",

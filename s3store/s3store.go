@@ -91,8 +91,10 @@ func listing(opts guard.ListOptions) op {
 	return opList
 }
 
+type copyBuffer [256 << 10]byte
+
 // copyBuffers are lent to the reading of bodies.
-var copyBuffers = sync.Pool{New: func() any { return new([32 << 10]byte) }}
+var copyBuffers = sync.Pool{New: func() any { return new(copyBuffer) }}
 
 // A bodyReader lends io.Copy a buffer, which would make one for each request.
 type bodyReader struct{ *io.SectionReader }
@@ -101,7 +103,7 @@ type bodyReader struct{ *io.SectionReader }
 func (r bodyReader) WriteTo(w io.Writer) (int64, error) { return copyTo(w, r.SectionReader) }
 
 func copyTo(w io.Writer, r io.Reader) (int64, error) {
-	b := copyBuffers.Get().(*[32 << 10]byte)
+	b := copyBuffers.Get().(*copyBuffer)
 	defer copyBuffers.Put(b)
 	return io.CopyBuffer(w, r, b[:])
 }

@@ -82,9 +82,7 @@ func limited(s *v4.Signer, r *http.Request, creds aws.Credentials, l guard.Limit
 		out.Header.Del(payloadHeader) // it is what no header means here
 	}
 	sign := toSign(out)
-	q := sign.URL.Query()
-	q.Set("X-Amz-Expires", strconv.FormatInt(int64(l.For/time.Second), 10))
-	sign.URL.RawQuery = q.Encode()
+	sign.URL.RawQuery += "&X-Amz-Expires=" + strconv.FormatInt(int64(l.For/time.Second), 10) // the signer encodes it anew
 	text, _, err := s.PresignHTTP(r.Context(), creds, sign, payload, "s3", region, l.From.UTC())
 	if err != nil {
 		return nil, &unsignable{guard.ErrNotSent, withoutQueries(err)}
@@ -108,7 +106,7 @@ func signer() *v4.Signer {
 // toSign is a copy of r with only those headers that are signed.
 func toSign(r *http.Request) *http.Request {
 	c, u := r.WithContext(r.Context()), *r.URL
-	c.URL, c.Header = &u, make(http.Header, len(r.Header))
+	c.URL, c.Header = &u, make(http.Header)
 	for h, v := range r.Header {
 		if signed(h) {
 			c.Header[h] = v
@@ -120,12 +118,12 @@ func toSign(r *http.Request) *http.Request {
 // signed reports whether a header is one that S3 acts on. Others may be changed on
 // the way, and some are.
 func signed(header string) bool {
-	header = strings.ToLower(header)
+	header = http.CanonicalHeaderKey(header)
 	switch header {
-	case "cache-control", "expires":
+	case "Cache-Control", "Expires":
 		return true
 	}
-	for _, prefix := range []string{"content-", "if-", "x-amz-"} {
+	for _, prefix := range []string{"Content-", "If-", "X-Amz-"} {
 		if strings.HasPrefix(header, prefix) {
 			return true
 		}

@@ -1,0 +1,107 @@
+package s3store
+
+import (
+	"context"
+	"net/http"
+	"reflect"
+	"sync/atomic"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/smithy-go/auth"
+	smithyendpoints "github.com/aws/smithy-go/endpoints"
+	"github.com/aws/smithy-go/middleware"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+)
+
+// This file spares the SDK work whose result is known. That pays for most of what the guard
+// adds to a small write; no request and no result changes.
+
+// An endpoint is that of one operation on one bucket. The SDK runs its rules twice for each
+// request, although no key changes their result.
+type endpoint struct {
+	rules s3.EndpointResolverV2
+	known atomic.Pointer[smithyendpoints.Endpoint]
+}
+
+// fixedEndpoint returns nil unless the endpoint can't change. A wrapper or a resolver of the
+// caller's may choose by the key, or take turns.
+func fixedEndpoint(client S3API) *endpoint {
+	c, ok := client.(*s3.Client)
+	if !ok || c == nil {
+		return nil
+	}
+	o, rules := c.Options(), s3.NewDefaultEndpointResolverV2()
+	if o.Region == "" || reflect.TypeOf(o.EndpointResolverV2) != reflect.TypeOf(rules) {
+		return nil
+	}
+	return &endpoint{rules: rules}
+}
+
+// serve is the option of a call.
+func (e *endpoint) serve(o *s3.Options) {
+	if e != nil {
+		o.EndpointResolverV2 = &callEndpoint{of: e}
+	}
+}
+
+// A callEndpoint is one call's copy of the endpoint: the SDK changes what it gets.
+type callEndpoint struct {
+	of  *endpoint
+	own *smithyendpoints.Endpoint
+}
+
+// ResolveEndpoint implements s3.EndpointResolverV2.
+func (c *callEndpoint) ResolveEndpoint(ctx context.Context, p s3.EndpointParameters) (smithyendpoints.Endpoint, error) {
+	if c.of.known.Load() == nil {
+		e, err := c.of.rules.ResolveEndpoint(ctx, p)
+		if err != nil {
+			return e, err
+		}
+		c.of.known.Store(&e)
+	}
+	if c.own == nil {
+		c.own = cloneEndpoint(c.of.known.Load())
+	}
+	return *c.own, nil
+}
+
+func cloneEndpoint(e *smithyendpoints.Endpoint) *smithyendpoints.Endpoint {
+	c := &smithyendpoints.Endpoint{URI: e.URI, Headers: e.Headers.Clone()}
+	c.Properties.SetAll(&e.Properties)
+	if options, ok := auth.GetAuthOptions(&e.Properties); ok {
+		own := make([]*auth.Option, len(options))
+		for i, o := range options {
+			own[i] = &auth.Option{SchemeID: o.SchemeID}
+			own[i].IdentityProperties.SetAll(&o.IdentityProperties)
+			own[i].SignerProperties.SetAll(&o.SignerProperties)
+		}
+		auth.SetAuthOptions(&c.Properties, own)
+	}
+	return c
+}
+
+// skipEmptyBodies keeps the SDK from starting an XML parser to look for an error in an answer
+// without a body.
+func skipEmptyBodies(stack *middleware.Stack) {
+	if m, ok := stack.Deserialize.Get("S3:ProcessResponseFor200Error"); ok {
+		_, _ = stack.Deserialize.Swap(m.ID(), unlessEmpty{m}) // it fails only for what is not there
+	}
+}
+
+type unlessEmpty struct {
+	middleware.DeserializeMiddleware
+}
+
+// HandleDeserialize implements middleware.DeserializeMiddleware.
+func (u unlessEmpty) HandleDeserialize(ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler) (
+	middleware.DeserializeOutput, middleware.Metadata, error,
+) {
+	out, metadata, err := next.HandleDeserialize(ctx, in)
+	if r, ok := out.RawResponse.(*smithyhttp.Response); err != nil || ok && r.Body == http.NoBody {
+		return out, metadata, err
+	}
+	return u.DeserializeMiddleware.HandleDeserialize(ctx, in, middleware.DeserializeHandlerFunc(
+		func(context.Context, middleware.DeserializeInput) (middleware.DeserializeOutput, middleware.Metadata, error) {
+			return out, metadata, nil
+		}))
+}

@@ -1,0 +1,68 @@
+package s3store_test
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	smithyendpoints "github.com/aws/smithy-go/endpoints"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/s3store"
+)
+
+// byKey sends each key to a host of its own.
+type byKey struct{}
+
+func (byKey) ResolveEndpoint(ctx context.Context, p s3.EndpointParameters) (smithyendpoints.Endpoint, error) {
+	p.Endpoint = new("https://" + *p.Key + ".example")
+	return s3.NewDefaultEndpointResolverV2().ResolveEndpoint(ctx, p)
+}
+
+// A remembered endpoint addresses and signs each request as the SDK alone does.
+func TestEndpointIsTheSDKs(t *testing.T) {
+	for bucket, resolver := range map[string]s3.EndpointResolverV2{
+		"bucket": nil, "with.dots": nil, "arn:aws:s3:eu-west-1:123456789012:accesspoint/name": nil, "sharded": byKey{},
+	} {
+		var mu sync.Mutex
+		var sent []string
+		c := s3.New(s3.Options{
+			Region: "us-east-2", UseARNRegion: true, EndpointResolverV2: resolver,
+			Credentials: credentials.NewStaticCredentialsProvider("AKIATEST", secret, ""),
+			HTTPClient: smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
+				mu.Lock()
+				defer mu.Unlock()
+				region := strings.Split(r.Header.Get("Authorization"), "/")[2]
+				sent = append(sent, r.Method+" "+r.URL.String()+" "+region)
+				return nothing{}.RoundTrip(r)
+			}),
+		})
+		requests := func(do func(key string)) []string {
+			sent = nil
+			var wg sync.WaitGroup
+			for _, key := range []string{"a", "b", "c", "d"} {
+				wg.Go(func() { do(key) })
+			}
+			wg.Wait()
+			return slices.Sorted(slices.Values(sent))
+		}
+		want := requests(func(key string) {
+			_, _ = c.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: &bucket, Key: &key})
+			_, _ = c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key, Body: strings.NewReader("x")})
+		})
+		s := s3store.New(c, bucket, nil)
+		got := requests(func(key string) {
+			_, _ = s.Head(t.Context(), key, guard.HeadOptions{})
+			_, _ = s.Put(t.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("x"))})
+		})
+		if len(want) != 8 || !slices.Equal(got, want) {
+			t.Errorf("%s:\n got %q\nwant %q", bucket, got, want)
+		}
+	}
+}
