@@ -91,13 +91,16 @@ func checkTags(tags map[string]string) error {
 // metadataSize returns what all user metadata takes, the fence record with it,
 // and what the record alone leaves.
 func metadataSize(m map[string]string, record Record) (size, left int) {
-	size = len(metadataPrefix) + len(RecordKey) + len(record.String())
+	size = len(metadataPrefix) + len(RecordKey) + recordWithoutScope + len(record.Scope)
 	left = MaxMetadata - size
 	for k, v := range m {
 		size += len(metadataPrefix) + len(k) + len(v)
 	}
 	return size, left
 }
+
+// recordWithoutScope is the length of all other fields of a fence record, which have fixed widths.
+var recordWithoutScope = len(Record{State: Live}.String())
 
 // nameRune allows what every store and proxy passes on unchanged. Upper case
 // is refused because it comes back in lower case.

@@ -75,7 +75,7 @@ func (w *write) firstSight(ctx context.Context) (sighting, error) {
 		// may be long out of date.
 		if last := w.recall(ctx); last.ETag != "" {
 			s := last.sighting()
-			if o, err := w.offer(ctx, s); err == nil && decide(o, s).action == replace {
+			if _, v, err := w.offer(ctx, s); err == nil && v.action == replace {
 				return s, nil
 			}
 		}
@@ -96,9 +96,9 @@ func (w *write) firstSight(ctx context.Context) (sighting, error) {
 
 // decideUnderClaim decides with a fresh reading of the scope fence: its limits are
 // those of [Guard.Claim].
-func (w *write) decideUnderClaim(ctx context.Context, seen *sighting) (v verdict, err error) {
-	o, err := w.offer(ctx, *seen)
-	if v = decide(o, *seen); err != nil || v.action != create && v.action != replace && v.action != wait || w.kind.internal {
+func (w *write) decideUnderClaim(ctx context.Context, seen *sighting) (verdict, error) {
+	o, v, err := w.offer(ctx, *seen)
+	if err != nil || v.action != create && v.action != replace && v.action != wait || w.kind.internal {
 		return v, err
 	}
 	if seen.claim, err = w.g.claim(ctx, &w.call, w.res.Record.Scope); err != nil {
@@ -107,37 +107,39 @@ func (w *write) decideUnderClaim(ctx context.Context, seen *sighting) (v verdict
 	return decide(o, *seen), nil
 }
 
-// offer is what the write rule is asked about. Whether the ETag could come back matters
-// only to a replacement. Where it could, and the rule has another way or none, it may be
-// that the bucket's settings say that it can't: only then are they asked for.
-func (w *write) offer(ctx context.Context, seen sighting) (offer, error) {
+// offer is what the write rule is asked about, with its verdict. Whether the ETag could come
+// back matters only to a replacement. The bucket's settings may say that it can't; they are
+// read only if the write would otherwise need a second form, wait, or be refused.
+func (w *write) offer(ctx context.Context, seen sighting) (offer, verdict, error) {
 	unique := w.kind.wants
 	unique.record, unique.accepted, unique.terms = w.res.Record, w.accepts(), w.terms()
 	unique.unproven = w.unprovenTerms()
-	if decide(unique, seen).action != replace || unique.accepted && unique.terms == nil {
-		return unique, nil
+	ifUnique := decide(unique, seen)
+	if ifUnique.action != replace || unique.accepted && unique.terms == nil {
+		return unique, ifUnique, nil
 	}
 	f := w.sender.form(w, seen)
 	f.own = w.kind.own
 	if w.g.etags().kind(f) != ETagRepeatable {
-		return unique, nil
+		return unique, ifUnique, nil
 	}
 	o := unique
 	o.repeatableETag = true
 	if o.terms != nil && !w.opts.StrictETag && !isKMS(w.g.etags().asked(f).sse) {
 		var err error
 		if o.forms, err = w.sender.etags(ctx, w, seen); err != nil {
-			return unique, err
+			return unique, ifUnique, err
 		}
 	}
-	if v := decide(o, seen); v.action == replace && v.form == 0 {
-		return o, nil
+	v := decide(o, seen)
+	if v.action == replace && v.form == 0 {
+		return o, v, nil
 	}
 	kind, err := w.etagKind(ctx, f)
 	if err != nil || kind != ETagRepeatable {
-		return unique, err
+		return unique, ifUnique, err
 	}
-	return o, nil
+	return o, v, nil
 }
 
 // lookEvery is how often a write that waits looks whether a newer owner has written.
@@ -265,7 +267,7 @@ func (w *write) lookAgain(ctx context.Context, before sighting, cause error) (si
 	// A failed precondition over an object that did not change is no
 	// contention: the store contradicts itself, and must not do so for ever.
 	if err == nil && c == moved && seen.exists == before.exists && seen.etag == before.etag {
-		if err := w.pause(ctx, cause); err != nil {
+		if err = w.pause(ctx, cause); err != nil && ctx.Err() == nil {
 			return seen, w.refusal(ErrStoreUnsafe, nil, fmt.Errorf("it refuses a condition that holds: %w", err))
 		}
 	}

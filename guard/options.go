@@ -37,7 +37,8 @@ type PutOptions struct {
 	// first request is the write itself, so that a new key takes one request.
 	ExpectAbsent bool
 	// PartSize is about how many bytes the parts of a large body have. Default:
-	// [DefaultPartSize]. It grows if more than [MaxParts] parts would be needed.
+	// [DefaultPartSize], and twice that for a Body of 256 MiB or more. It grows if
+	// more than [MaxParts] parts would be needed.
 	PartSize int64
 	// Concurrency is how many parts are sent at once. Default: [DefaultConcurrency].
 	Concurrency int
@@ -72,6 +73,15 @@ func (o PutOptions) partSize() int64 {
 		return DefaultPartSize
 	}
 	return o.PartSize
+}
+
+// partSizeOf is partSize for a body of known size. Its parts take no memory, so a large one
+// gets larger parts, for half the requests.
+func (o PutOptions) partSizeOf(body int64) int64 {
+	if o.PartSize == 0 && body >= 256<<20 {
+		return 2 * DefaultPartSize
+	}
+	return o.partSize()
 }
 
 func (o PutOptions) concurrency() int {

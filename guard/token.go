@@ -2,6 +2,7 @@ package guard
 
 import (
 	"cmp"
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -294,7 +295,11 @@ func (r Record) sameCounter(o Record) bool { return r.Issuer == o.Issuer && r.Sc
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func withCheck(s string) string {
-	return fmt.Sprintf("%s%08x", s, crc32.Checksum([]byte(s), castagnoli))
+	return s + checkDigits(s)
+}
+
+func checkDigits(s string) string {
+	return hex.EncodeToString(binary.BigEndian.AppendUint32(nil, crc32.Checksum([]byte(s), castagnoli)))
 }
 
 // splitChecked verifies the check before anything is read from the fields: a
@@ -308,7 +313,7 @@ func splitChecked(s, kind string, fields int) ([]string, error) {
 		return nil, fmt.Errorf("has %d fields, not %d", len(f), fields)
 	}
 	check := f[fields-1]
-	if withCheck(s[:len(s)-len(check)]) != s {
+	if checkDigits(s[:len(s)-len(check)]) != check {
 		return nil, fmt.Errorf("check %q does not match: truncated or edited", check)
 	}
 	return f, nil

@@ -111,7 +111,7 @@ func (u *upload) prepare(ctx context.Context, w *write, v verdict, seen sighting
 	if !inParts || err != nil {
 		return ready, err
 	}
-	cuts, err := w.cuts(w.body.Size(), v.partSize(w.body.Size(), w.opts.partSize()))
+	cuts, err := w.cuts(w.body.Size(), v.partSize(w.body.Size(), w.opts.partSizeOf(w.body.Size())))
 	if err != nil {
 		return ready, err
 	}

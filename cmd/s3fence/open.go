@@ -5,9 +5,12 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"os"
 	"regexp"
+	"sync"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -181,6 +184,26 @@ func tune(t *http.Transport) {
 	t.MaxIdleConns, t.MaxIdleConnsPerHost = idleConns, idleConns
 	// HTTP/2 would send all of them over one connection with one window.
 	t.ForceAttemptHTTP2 = false
+	dial := t.DialContext
+	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		c, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return wideConn{c}, nil
+	}
+}
+
+// A wideConn sends a body over plain HTTP with an eighth of net/http's system calls.
+type wideConn struct{ net.Conn }
+
+var wideBuffers = sync.Pool{New: func() any { return new([256 << 10]byte) }}
+
+// ReadFrom implements io.ReaderFrom.
+func (c wideConn) ReadFrom(r io.Reader) (int64, error) {
+	b := wideBuffers.Get().(*[256 << 10]byte)
+	defer wideBuffers.Put(b)
+	return io.CopyBuffer(struct{ io.Writer }{c.Conn}, r, b[:])
 }
 
 // trust makes a transport trust any certificate, if the user asked for that.

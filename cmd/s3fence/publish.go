@@ -70,7 +70,7 @@ it as ./get.`,
 	}
 	f.BoolVar(&p.NoFollow, "no-follow-symlinks", false, "skip symbolic links")
 	f.IntVar(&p.Concurrency, "concurrency", defaultConcurrency, "how many files at once")
-	partSizeFlag(f, &p.PartSize, guard.MinPart, "part size of large files", "8MiB")
+	partSizeFlag(f, &p.PartSize, guard.MinPart, "part size of large files", "8MiB; 16MiB for files from 256MiB")
 	sseFlags(c, &p.SSE, &p.SSEKMSKeyID)
 	writeIDFlag(f, &p.WriteID)
 	sequenceFlag(f, &p.Sequence)

@@ -161,7 +161,7 @@ func (p *putFlags) walkFlags(f *pflag.FlagSet) {
 // writeFlags set how each object is written.
 func (p *putFlags) writeFlags(c *cobra.Command, metadata, tags *pairs) {
 	f := c.Flags()
-	partSizeFlag(f, &p.PartSize, guard.MinPart, "part size of large files", "8MiB")
+	partSizeFlag(f, &p.PartSize, guard.MinPart, "part size of large files", "8MiB; 16MiB for files from 256MiB")
 	f.StringVar(&p.ContentType, "content-type", "", "content type (default: by the file extension)")
 	f.StringVar(&p.ContentEncoding, "content-encoding", "", "content encoding, for example gzip")
 	f.StringVar(&p.ContentDisposition, "content-disposition", "", "content disposition, for example attachment")
