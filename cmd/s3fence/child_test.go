@@ -35,7 +35,7 @@ func runTests(m *testing.M) int {
 	if runtime.GOOS == "windows" {
 		exe += ".exe"
 	}
-	args := []string{"build", "-o", exe}
+	args := []string{"build", "-o", exe, "-ldflags", "-s -w -X main.release=v1.2.3"} // as a release is linked
 	if os.Getenv("S3FENCE_RACE_CHILDREN") != "" {
 		args = append(args, "-race")
 	}

@@ -30,12 +30,8 @@ func TestVersion(t *testing.T) {
 // A release build has the version that the linker was given.
 func TestReleaseVersion(t *testing.T) {
 	t.Parallel()
-	out := t.TempDir() + "/s3fence"
-	if b, err := exec.Command("go", "build", "-ldflags", "-X main.release=v1.2.3", "-o", out, ".").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, b)
-	}
 	for _, args := range [][]string{{"version"}, {"--version"}, {"version", "--json"}} {
-		b, err := exec.CommandContext(t.Context(), out, args...).Output()
+		b, err := exec.CommandContext(t.Context(), exe, args...).Output()
 		want := regexp.MustCompile(`^s3fence v1\.2\.3\n`)
 		if len(args) == 2 {
 			want = regexp.MustCompile(`^\{"op":"version","outcome":"done","version":"v1\.2\.3",.*"go":"go[^"]+","platform":"[a-z]+/[a-z0-9]+"\}\n$`)

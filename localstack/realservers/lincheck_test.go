@@ -20,8 +20,9 @@ import (
 )
 
 var (
-	seedsFlag = flag.Int("lincheck.seeds", 10, "how many seeds TestLinearizable runs, from 1 up")
-	seedFlag  = flag.Uint64("lincheck.seed", 0, "the one seed that TestLinearizable runs")
+	seedsFlag  = flag.Int("lincheck.seeds", 10, "how many seeds TestLinearizable runs, from 1 up")
+	roundsFlag = flag.Uint64("lincheck.rounds", 3, "how many rounds of 12 calls a seed of TestLinearizable has")
+	seedFlag   = flag.Uint64("lincheck.seed", 0, "the one seed that TestLinearizable runs")
 )
 
 // Writers on both SDKs, with tokens from dynalite, write one key on MinIO while
@@ -101,7 +102,7 @@ func linRun(t *testing.T, m *servers.Server, bucket string, seed uint64, w *linc
 	}
 
 	h = &lincheck.History{}
-	for round := range uint64(3) {
+	for round := range *roundsFlag {
 		w.Seed = seed + round<<32
 		if err := w.Run(t.Context(), h); err != nil {
 			t.Fatal(err)
