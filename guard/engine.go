@@ -115,7 +115,7 @@ func (w *write) offer(ctx context.Context, seen sighting) (offer, verdict, error
 	unique.record, unique.accepted, unique.terms = w.res.Record, w.accepts(), w.terms()
 	unique.unproven = w.unprovenTerms()
 	ifUnique := decide(unique, seen)
-	if ifUnique.action != replace || unique.accepted && unique.terms == nil {
+	if ifUnique.action != replace {
 		return unique, ifUnique, nil
 	}
 	f := w.sender.form(w, seen)
@@ -266,7 +266,7 @@ func (w *write) lookAgain(ctx context.Context, before sighting, cause error) (si
 	seen, err := w.observe(ctx)
 	// A failed precondition over an object that did not change is no
 	// contention: the store contradicts itself, and must not do so for ever.
-	if err == nil && c == moved && seen.exists == before.exists && seen.etag == before.etag {
+	if err == nil && c == moved && seen.etag == before.etag {
 		if err = w.pause(ctx, cause); err != nil && ctx.Err() == nil {
 			return seen, w.refusal(ErrStoreUnsafe, nil, fmt.Errorf("it refuses a condition that holds: %w", err))
 		}
