@@ -282,7 +282,7 @@ func (w *writer) slowly(g *Gateway, q *request, do func() (any, error)) error {
 			}
 			if r.err != nil {
 				e := g.explain(q, r.err)
-				w.code = e.code
+				w.status, w.code = e.status, e.code
 				r.doc = xmlError{Code: e.code, Message: e.message, Resource: q.URL.Path, RequestID: w.id}
 			}
 			_ = xml.NewEncoder(w).Encode(r.doc)

@@ -67,7 +67,7 @@ type Options struct {
 	// MaxWait is how long a write waits, at most, until its bytes may come back
 	// ([guard.Waiting]). Default: [DefaultMaxWait].
 	MaxWait time.Duration
-	// Hosts are names that requests may be addressed to, besides the addresses of this
+	// Hosts are names that requests without TLS may be addressed to, besides those of this
 	// machine's own interface: 127.0.0.1, ::1, localhost, and buckets below it.
 	Hosts []string
 	// Memory is how many bytes of bodies are held in memory, about. Default: 64 MiB.
@@ -90,7 +90,8 @@ type Event struct {
 	// Operation is S3's name of it, "" for a request that is none.
 	Operation   string
 	Bucket, Key string
-	// Status is the HTTP status, Code that of the error.
+	// Status is the HTTP status, Code that of the error. An error in the body of a slow
+	// answer has its own status here, not the 200 that was sent ahead.
 	Status int
 	Code   string
 	// Outcome is that of a guarded write.
@@ -227,7 +228,7 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 }
 
 func (g *Gateway) serve(w *writer, q *request) error {
-	if err := g.checkOrigin(q.Request); err != nil {
+	if err := g.CheckOrigin(q.Request); err != nil {
 		return err
 	}
 	if err := q.parse(g.o.Buckets); err != nil {
@@ -260,9 +261,11 @@ func (g *Gateway) serve(w *writer, q *request) error {
 	return op.serve(g, w, q)
 }
 
-// checkOrigin refuses what a web page could send: names that resolve to this machine, and
-// requests across origins.
-func (g *Gateway) checkOrigin(r *http.Request) error {
+// CheckOrigin refuses what a web page could send: requests across origins, and those for
+// foreign names that resolve to this machine. Over TLS any name is served, since a browser
+// checks it against the certificate. ServeHTTP calls it; other handlers on the same port
+// should too.
+func (g *Gateway) CheckOrigin(r *http.Request) error {
 	host := r.Host
 	if h, _, err := net.SplitHostPort(host); err == nil {
 		host = h
@@ -270,6 +273,9 @@ func (g *Gateway) checkOrigin(r *http.Request) error {
 	host = strings.ToLower(strings.Trim(host, "[]"))
 	if r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "" {
 		return refused(http.StatusForbidden, "AccessDenied", "s3fence serves no requests of browsers")
+	}
+	if r.TLS != nil {
+		return nil
 	}
 	for _, own := range append([]string{"127.0.0.1", "::1", "localhost"}, g.o.Hosts...) {
 		own = strings.ToLower(own)

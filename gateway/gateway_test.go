@@ -596,7 +596,7 @@ func TestSilentBody(t *testing.T) {
 	go func() {
 		for range 8 {
 			_, _ = pipe.Write(make([]byte, 1000))
-			time.Sleep(100 * time.Millisecond)
+			time.Sleep(100 * time.Millisecond) // the deadlines of a socket are real time
 		}
 		pipe.Close()
 	}()
@@ -635,7 +635,26 @@ func TestSlowAnswer(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused(t, copied(), "PreconditionFailed", "stale token")
+	serverstest.Until(t, "the refusal is observed as one", func() bool {
+		old.mu.Lock()
+		defer old.mu.Unlock()
+		return old.events[len(old.events)-1].Status == http.StatusPreconditionFailed
+	})
 	newer.holds("k", "newer")
+}
+
+// Over TLS, the certificate says which names the gateway has.
+func TestHostOverTLS(t *testing.T) {
+	g := localWorld(t).unserved(t).gateway
+	for url, served := range map[string]bool{"http://fence.example/": false, "https://fence.example/": true} {
+		r := httptest.NewRequest(http.MethodGet, url, nil)
+		if err := g.CheckOrigin(r); (err == nil) != served {
+			t.Errorf("%s: %v", url, err)
+		}
+		if r.Header.Set("Origin", "https://evil.example"); g.CheckOrigin(r) == nil {
+			t.Errorf("%s is served to a web page", url)
+		}
+	}
 }
 
 // slowStore takes its time.
@@ -646,7 +665,7 @@ type slowStore struct {
 
 func (s *slowStore) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
 	if s.slow.Load() {
-		time.Sleep(50 * time.Millisecond)
+		time.Sleep(50 * time.Millisecond) // longer than the beat, which is real time
 	}
 	return s.Store.Head(ctx, key, o)
 }

@@ -112,9 +112,8 @@ func (a *app) serve(ctx context.Context, urls []string, f serveFlags) (err error
 			}
 		},
 	}
-	if host, _, err := net.SplitHostPort(f.listen); err == nil && f.cert != "" {
-		name, _ := os.Hostname()
-		o.Hosts = []string{host, name}
+	if host, _, err := net.SplitHostPort(f.listen); err == nil && host != "" {
+		o.Hosts = []string{host}
 	}
 	var first *ownership
 	var leases []*issuer.Lease
@@ -352,7 +351,7 @@ func (a *app) accessLog() *slog.Logger {
 }
 
 // withAdmin serves what is not S3. No bucket can have the name "-".
-func withAdmin(s3 http.Handler, ready *readiness, m *metrics) http.Handler {
+func withAdmin(s3 *gateway.Gateway, ready *readiness, m *metrics) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /-/healthy", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "healthy\n") })
 	mux.HandleFunc("GET /-/ready", func(w http.ResponseWriter, _ *http.Request) {
@@ -364,7 +363,7 @@ func withAdmin(s3 http.Handler, ready *readiness, m *metrics) http.Handler {
 	})
 	mux.Handle("GET /-/metrics", m.handler())
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasPrefix(r.URL.Path, "/-/") {
+		if strings.HasPrefix(r.URL.Path, "/-/") && s3.CheckOrigin(r) == nil {
 			mux.ServeHTTP(w, r)
 			return
 		}

@@ -59,7 +59,17 @@ func throughServe(t *testing.T, url, credentials string, args ...string) (string
 
 func admin(t *testing.T, url string) (int, string) {
 	t.Helper()
-	resp, err := http.Get(url)
+	return adminAs(t, url, "")
+}
+
+func adminAs(t *testing.T, url, host string) (int, string) {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Host = host
+	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,6 +103,9 @@ func TestServe(t *testing.T) {
 	} {
 		if status, text := admin(t, url+path); status != http.StatusOK || !strings.Contains(text, want) {
 			t.Errorf("%s: %d %s", path, status, text)
+		}
+		if status, text := adminAs(t, url+path, "rebound.example"); status != http.StatusForbidden {
+			t.Errorf("%s of another host: %d %s", path, status, text)
 		}
 	}
 	// A newer owner takes over, and what the programs of this one write is refused.
