@@ -2,108 +2,97 @@ package gateway_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
-	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-// The same client, with the store itself and through a gateway, by turns: docs/gateway.md has
-// the ratios.
-//
-//	S3FENCE_SERVERS=minio go test -run '^$' -bench . -benchtime 5x ./gateway
-func benchmark(b *testing.B, do func(b *testing.B, c *s3.Client, bucket string)) {
-	m := serverstest.SharedMinIO(b)
-	w := minioWorld(b, m, openLocal(b), true)
-	o := w.owner(b)
-	for name, c := range map[string]*s3.Client{"store": serverstest.S3Client(m), "gateway": o.Client} {
-		b.Run(name, func(b *testing.B) { do(b, c, w.bucket) })
+// A target is where a client sends its requests: MinIO, or a gateway in front of it.
+type target struct {
+	*servers.Server
+	client *s3.Client
+	bucket string
+}
+
+// benchmark runs one client against the store and through a gateway, by turns, and reports
+// the median of the ratios. docs/gateway.md has the command and the results.
+func benchmark(b *testing.B, w *world, do func(at target, key string)) {
+	m, o := serverstest.SharedMinIO(b), w.owner(b)
+	through := &servers.Server{URL: o.url, AccessKey: o.key.Access, SecretKey: o.key.Secret, Region: m.Region}
+	targets := [2]target{{m, serverstest.S3Client(m), w.bucket}, {through, serverstest.S3Client(through), w.bucket}}
+	var ratios []float64
+	for i := 0; b.Loop(); i++ {
+		var took [2]time.Duration
+		for _, n := range []int{i % 2, 1 - i%2} {
+			key, began := fmt.Sprint(i, "-", n), time.Now()
+			do(targets[n], key)
+			took[n] = time.Since(began)
+			if err := w.store.Delete(b.Context(), key); err != nil {
+				b.Fatal(err)
+			}
+		}
+		ratios = append(ratios, float64(took[1])/float64(took[0]))
 	}
+	slices.Sort(ratios)
+	b.ReportMetric(ratios[len(ratios)/2], "x-direct")
 }
 
-const benchSize = 256 << 20
-
-func BenchmarkPut(b *testing.B) {
-	body := make([]byte, benchSize)
-	benchmark(b, func(b *testing.B, c *s3.Client, bucket string) {
-		b.SetBytes(benchSize)
-		for i := 0; b.Loop(); i++ {
-			if _, err := c.PutObject(b.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: aws.String(fmt.Sprint(b.Name(), i)), Body: bytes.NewReader(body)}); err != nil {
-				b.Fatal(err)
-			}
+// BenchmarkLarge moves 1 GiB with the AWS CLI.
+func BenchmarkLarge(b *testing.B) {
+	m := serverstest.SharedMinIO(b)
+	program, err := servers.Client("aws")
+	if err != nil {
+		b.Fatal(err)
+	}
+	file := filepath.Join(b.TempDir(), "file")
+	if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Truncate(file, 1<<30)); err != nil {
+		b.Fatal(err)
+	}
+	cli := func(b *testing.B, at target, args ...string) {
+		cmd := exec.CommandContext(b.Context(), program, append(args, "--endpoint-url", at.URL, "--region", at.Region)...)
+		cmd.Env = append(os.Environ(), "AWS_ACCESS_KEY_ID="+at.AccessKey, "AWS_SECRET_ACCESS_KEY="+at.SecretKey, "AWS_SESSION_TOKEN=")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			b.Fatalf("%v: %s", err, out)
 		}
+	}
+	ordinary := minioWorld(b, m, openLocal(b), true)
+	for name, w := range map[string]*world{"parts, staged": ordinary, "parts, KMS": kmsWorld(b, m)} {
+		b.Run(name, func(b *testing.B) {
+			benchmark(b, w, func(at target, key string) { cli(b, at, "s3", "cp", "--quiet", file, "s3://"+at.bucket+"/"+key) })
+		})
+	}
+	b.Run("one PUT", func(b *testing.B) {
+		benchmark(b, ordinary, func(at target, key string) {
+			cli(b, at, "s3api", "put-object", "--body", file, "--bucket", at.bucket, "--key", key)
+		})
+	})
+	b.Run("download", func(b *testing.B) {
+		url := "s3://" + ordinary.bucket + "/get"
+		cli(b, target{Server: m}, "s3", "cp", "--quiet", file, url)
+		benchmark(b, ordinary, func(at target, _ string) { cli(b, at, "s3", "cp", "--quiet", url, file+".got") })
 	})
 }
 
-func BenchmarkParts(b *testing.B) {
-	const part, atOnce = 8 << 20, 8
-	body := make([]byte, part)
-	benchmark(b, func(b *testing.B, c *s3.Client, bucket string) {
-		b.SetBytes(benchSize)
-		for i := 0; b.Loop(); i++ {
-			key := fmt.Sprint(b.Name(), i)
-			up, err := c.CreateMultipartUpload(b.Context(), &s3.CreateMultipartUploadInput{Bucket: &bucket, Key: &key})
-			if err != nil {
-				b.Fatal(err)
-			}
-			parts := make([]types.CompletedPart, benchSize/part)
-			inParallel(b, atOnce, len(parts), func(n int) error {
-				out, err := c.UploadPart(b.Context(), &s3.UploadPartInput{Bucket: &bucket, Key: &key, UploadId: up.UploadId, PartNumber: aws.Int32(int32(n + 1)), Body: bytes.NewReader(body)})
-				if err == nil {
-					parts[n] = types.CompletedPart{ETag: out.ETag, PartNumber: aws.Int32(int32(n + 1))}
-				}
-				return err
-			})
-			if _, err := c.CompleteMultipartUpload(b.Context(), &s3.CompleteMultipartUploadInput{
-				Bucket: &bucket, Key: &key, UploadId: up.UploadId, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts},
-			}); err != nil {
-				b.Fatal(err)
-			}
-		}
-	})
-}
-
+// BenchmarkSmallPuts writes 2,000 new keys with aws-sdk-go-v2, 16 at once.
 func BenchmarkSmallPuts(b *testing.B) {
 	body := make([]byte, 4<<10)
-	var n atomic.Int64
-	benchmark(b, func(b *testing.B, c *s3.Client, bucket string) {
-		for b.Loop() {
-			inParallel(b, 16, 2000, func(int) error {
-				_, err := c.PutObject(b.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: aws.String(fmt.Sprint("small/", n.Add(1))), Body: bytes.NewReader(body)})
-				return err
-			})
-		}
-	})
-}
-
-func BenchmarkGet(b *testing.B) {
-	m := make(map[string]bool)
-	benchmark(b, func(b *testing.B, c *s3.Client, bucket string) {
-		key := "get"
-		if !m[bucket] {
-			if _, err := c.PutObject(b.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key, Body: bytes.NewReader(make([]byte, benchSize))}); err != nil {
-				b.Fatal(err)
-			}
-			m[bucket] = true
-		}
-		b.SetBytes(benchSize)
-		for b.Loop() {
-			out, err := c.GetObject(b.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &key})
-			if err != nil {
-				b.Fatal(err)
-			}
-			if _, err := io.Copy(io.Discard, out.Body); err != nil {
-				b.Fatal(err)
-			}
-			_ = out.Body.Close()
-		}
+	benchmark(b, minioWorld(b, serverstest.SharedMinIO(b), openLocal(b), true), func(at target, key string) {
+		inParallel(b, 16, 2000, func(n int) error {
+			_, err := at.client.PutObject(b.Context(), &s3.PutObjectInput{Bucket: &at.bucket, Key: aws.String(fmt.Sprint(key, "s/", n)), Body: bytes.NewReader(body)})
+			return err
+		})
 	})
 }
 

@@ -94,6 +94,20 @@ func minioWorld(t testing.TB, m *servers.Server, l *localstack.Local, direct boo
 	return w
 }
 
+// kmsWorld is a bucket of MinIO that encrypts with KMS by default.
+func kmsWorld(t testing.TB, m *servers.Server) *world {
+	t.Helper()
+	w := minioWorld(t, m, openLocal(t), true)
+	if _, err := serverstest.S3Client(m).PutBucketEncryption(t.Context(), &s3.PutBucketEncryptionInput{
+		Bucket: &w.bucket, ServerSideEncryptionConfiguration: &types.ServerSideEncryptionConfiguration{Rules: []types.ServerSideEncryptionRule{{
+			ApplyServerSideEncryptionByDefault: &types.ServerSideEncryptionByDefault{SSEAlgorithm: types.ServerSideEncryptionAwsKms, KMSMasterKeyID: new("s3fence-key")},
+		}}},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	return w
+}
+
 // An owner is a program with a gateway of its own.
 type owner struct {
 	*s3.Client
@@ -641,6 +655,33 @@ func TestSlowAnswer(t *testing.T) {
 		return old.events[len(old.events)-1].Status == http.StatusPreconditionFailed
 	})
 	newer.holds("k", "newer")
+}
+
+// In a bucket that encrypts with KMS, parts go straight to their key: the same bytes get a new
+// ETag each time, and nobody waits.
+func TestUnstagedWithKMS(t *testing.T) {
+	w := kmsWorld(t, serverstest.SharedMinIO(t))
+	etags := make(map[string]bool)
+	for range 3 {
+		o := w.owner(t)
+		if err := o.inOnePart("k", "same"); err != nil {
+			t.Fatal(err)
+		}
+		info, err := o.guard.Stat(t.Context(), "k")
+		if err != nil || etags[info.ETag] {
+			t.Errorf("ETag %s after %v, %v", info.ETag, etags, err)
+		}
+		etags[info.ETag] = true
+	}
+	o := w.owner(t)
+	if _, err := o.put("k", "small"); err != nil {
+		t.Error(err)
+	}
+	for sse, staged := range map[string]bool{"": false, "aws:kms": false, "AES256": true} {
+		if p, err := o.guard.NewParts(t.Context(), o.token, "other", &guard.PutOptions{SSE: sse}); err != nil || p.Staged() != staged {
+			t.Errorf("encryption %q: %+v, %v", sse, p, err)
+		}
+	}
 }
 
 // Over TLS, the certificate says which names the gateway has.

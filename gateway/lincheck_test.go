@@ -69,8 +69,8 @@ var fenced = (&porcupine.NondeterministicModel{
 	},
 }).ToModel()
 
-// TestModel: the model refuses what the gateway must never do.
-func TestModel(t *testing.T) {
+// TestRegister: the model refuses what the gateway must never do.
+func TestRegister(t *testing.T) {
 	for name, calls := range map[string][]call{
 		"a late write succeeds":      {{effect: wrote, owner: 2, content: "B"}, {effect: wrote, owner: 1, content: "A"}},
 		"a late write lands":         {{effect: wrote, owner: 2, content: "B"}, {effect: mayWrite, owner: 1, content: "A"}, {effect: read, content: "A"}},

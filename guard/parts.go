@@ -328,8 +328,15 @@ func (b *beginning) prepare(ctx context.Context, w *write, v verdict, _ sighting
 	req := w.upload()
 	req.Checksum = ""
 	// The ledger goes with the beginning, when it isn't known yet what the completion
-	// replaces. It would have to allow nothing, so that the next job had to wait.
-	direct = direct && v.ledger == nil
+	// replaces. It would have to allow nothing, so that the next job had to wait. Nobody
+	// waits in a bucket that encrypts with KMS.
+	if direct && v.ledger != nil {
+		usual, err := w.etagKind(ctx, form{})
+		if err != nil {
+			return ready, err
+		}
+		direct = usual == ETagUnique && (w.opts.SSE == "" || isKMS(w.opts.SSE))
+	}
 	if !direct {
 		b.aside = w.stagingKey()
 		p.partsState.Staged = b.aside
