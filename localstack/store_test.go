@@ -120,6 +120,7 @@ func TestRoundTrip(t *testing.T) {
 				t.Errorf("%s: headers\n%#v, want\n%#v", s.URL(key), got.Headers, want)
 			}
 			head, err := s.Head(t.Context(), key, guard.HeadOptions{VersionID: "null", Checksum: true})
+			head.Date = got.Date // of the answer, which may come a second later
 			if err != nil || !reflect.DeepEqual(head, got) {
 				t.Errorf("head of %s: %#v %v, want\n%#v", s.URL(key), head, err, got)
 			}
