@@ -163,7 +163,7 @@ var cureWords = map[CureKind]string{
 	CureReadAgain:   "read it again later",
 
 	CureEncrypt:          "encrypt with SSE-KMS, or make that the bucket's default",
-	CureGiveKMS:          "give the store a KMS, which it did not have when it was proven, prove it again, and encrypt with SSE-KMS",
+	CureGiveKMS:          "configure KMS on the store, prove it again, and encrypt with SSE-KMS",
 	CureUniqueETags:      "use a store, or a version of it, whose ETags are unique, and prove it",
 	CureNewKey:           "write to a key that is not there yet",
 	CureAcceptRepeatable: "accept the repeatable ETag for this write",

@@ -69,7 +69,7 @@ func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
 		r.Detail = "the same bytes would get the same ETag again, and a paused older writer could pass its If-Match"
 		kms, p := CureEncrypt, w.g.profile.known.Load()
 		if p != nil && !p.UniqueETags && !p.TimeLimited {
-			r.Detail += "; to have the store refuse requests that come late: " + p.WhyUnlimited()
+			r.Detail += "; time-limited replacement is unavailable: " + p.WhyUnlimited()
 		}
 		switch {
 		case p == nil, p.ETagKinds["aws:kms"] == ETagUnique:

@@ -142,6 +142,17 @@ func Open(dir string, opts *Options) (*Local, error) {
 	return l, nil
 }
 
+// Paths returns the files and folders that the store in dir consists of. dir may hold others.
+func Paths(dir string) (all []string) {
+	if abs, err := filepath.Abs(dir); err == nil {
+		dir = abs
+	}
+	for _, name := range []string{databaseFile, databaseFile + "-wal", databaseFile + "-shm", openLock, blobsDir, incomingDir, procsDir} {
+		all = append(all, filepath.Join(dir, name))
+	}
+	return all
+}
+
 func (l *Local) open(dir string) error {
 	if dir == "" {
 		return errors.New("no folder given")

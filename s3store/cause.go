@@ -99,10 +99,10 @@ var causes = []known{
 	},
 	{
 		codes: []string{"SignatureDoesNotMatch"}, is: guard.ErrDenied,
-		what: "the signature does not fit the request: the secret key{source} is not that of the access key, or the request was changed on its way",
+		what: "the signature does not match: the secret key does not belong to the access key{source}, or the request was changed in transit",
 		cures: []string{
 			"{check}",
-			"a proxy on the way must leave Host, path, query and the headers x-amz-* and If-* as they are",
+			"a proxy must leave Host, path, query and the headers x-amz-* and If-* as they are",
 		},
 	},
 	{
@@ -121,7 +121,7 @@ var causes = []known{
 		codes: []string{"KMS."}, when: func(a answer) bool { return !strings.Contains(a.code, "Throttl") }, is: guard.ErrRejected,
 		what: "the encryption key{kms} can't be used: {message}",
 		cures: []string{
-			"see the state of the key {kmsid} (kms:DescribeKey)",
+			"check the state of the key {kmsid} (kms:DescribeKey)",
 			"encrypt with a key that can be used, or change the bucket's default encryption",
 		},
 	},
@@ -135,22 +135,22 @@ var causes = []known{
 		what: "a policy refuses signatures in the query, which requests with a time limit have (s3:authType REST-QUERY-STRING, s3:signatureAge), or a proxy on the way changes or drops the query{policy}",
 		cures: []string{
 			"let the policy allow REST-QUERY-STRING for these writes, and a s3:signatureAge as long as the time limit",
-			"a proxy on the way must leave the query as it is",
+			"a proxy must leave the query as it is",
 		},
 	},
 	{
 		codes: accessDenied, when: func(a answer) bool { return strings.Contains(strings.ToLower(a.message), "object lock") }, is: guard.ErrDenied,
 		what:  "Object Lock keeps this version",
-		cures: []string{"wait until its retention ends, or have its legal hold taken off"},
+		cures: []string{"wait until its retention ends, or remove its legal hold"},
 	},
 	{
 		codes: []string{"AccessDenied", "Forbidden"}, when: func(a answer) bool { return a.explicit() != "" }, is: guard.ErrDenied,
 		what:  "{action} is denied explicitly by {deny}",
-		cures: []string{"have that policy changed: what another one allows does not help against an explicit deny"},
+		cures: []string{"change that policy: an explicit deny overrides every allow"},
 	},
 	{
 		codes: []string{"AccessDenied", "Forbidden"}, when: func(a answer) bool { return a.action() == "s3:ListBucket" }, is: guard.ErrDenied,
-		what:  "s3:ListBucket is not allowed{policy}, and without it S3 answers so for a key that does not exist",
+		what:  "s3:ListBucket is not allowed{policy}, and without it S3 answers 403 for a key that does not exist",
 		cures: []string{"allow s3:ListBucket on the bucket"},
 	},
 	{
@@ -160,20 +160,20 @@ var causes = []known{
 	},
 	{
 		codes: []string{"AllAccessDisabled"}, is: guard.ErrDenied,
-		what: "the store has disabled all access to this bucket or object", cures: []string{"ask the support of the store's provider"},
+		what: "the store has disabled all access to this bucket or object", cures: []string{"contact the provider's support"},
 	},
 	{
 		codes: []string{"AccountProblem"}, is: guard.ErrDenied,
-		what: "the account that is asked for has a problem, such as with its payment", cures: []string{"ask the support of the store's provider"},
+		what: "there is a problem with the account, such as billing", cures: []string{"contact the provider's support"},
 	},
 	{
 		codes: []string{"NotSignedUp", "NotEntitled", "OptInRequired"}, is: guard.ErrDenied,
-		what: "the account has not signed up for the store", cures: []string{"sign up, or check which account the credentials are of: aws sts get-caller-identity"},
+		what: "the account has not signed up for the store", cures: []string{"sign up, or check which account the credentials belong to: aws sts get-caller-identity"},
 	},
 	{
 		codes: []string{"InvalidRequest"}, when: func(a answer) bool { return strings.Contains(strings.ToLower(a.message), "server side encryption") }, is: guard.ErrRejected,
 		what:  "the object is encrypted with a key that only its writer has (SSE-C)",
-		cures: []string{"write under another key of the bucket: an object under SSE-C can be neither looked at nor replaced without that key"},
+		cures: []string{"write under another key of the bucket: an object under SSE-C can be neither read nor replaced without that key"},
 	},
 }
 

@@ -64,6 +64,11 @@ func check(source string) string {
 // What may pass is [guard.ErrNotSent], to be tried again; the rest is
 // [guard.ErrDenied] as well.
 func unsigned(err error) error {
+	if strings.Contains(err.Error(), "Path-style addressing cannot be used") {
+		return fmt.Errorf("%w: %w", guard.ErrInvalid, &Cause{
+			What: "this bucket can't be addressed by path", Cures: []string{"use virtual-hosted addressing"},
+		})
+	}
 	c := unsignedCause(err)
 	if passing(err) {
 		return fmt.Errorf("%w: %w", c, err)

@@ -24,10 +24,7 @@ func (h *host) judge(err error, again bool) error {
 	var c *Cause
 	switch {
 	case unreachable(err):
-		c = &Cause{What: "no trusted connection to the store can be made", Cures: []string{
-			"check the endpoint: https or http, the port, and the name in the certificate",
-			"where the certificate is signed by an authority of your own, name it: AWS_CA_BUNDLE=FILE",
-		}}
+		c = Untrusted(err)
 	case errors.As(err, &dns) && dns.IsNotFound:
 		h.lost.Add(1)
 		if !again {
@@ -40,4 +37,16 @@ func (h *host) judge(err error, again bool) error {
 		return err
 	}
 	return fmt.Errorf("%w: %w: %w", guard.ErrUnreachable, c, err)
+}
+
+// Untrusted returns the cause of a request's error if TLS failed in a way that no retry
+// changes, and nil otherwise. It serves the clients of other services too, such as DynamoDB.
+func Untrusted(err error) *Cause {
+	if !unreachable(err) {
+		return nil
+	}
+	return &Cause{What: "no trusted connection to the store can be made", Cures: []string{
+		"check the endpoint: https or http, the port, and the name in the certificate",
+		"if your own authority signed the certificate, name it: AWS_CA_BUNDLE=FILE",
+	}}
 }

@@ -246,7 +246,7 @@ func TestLimitAnswers(t *testing.T) {
 					only(t, "limited", err, c.want)
 					switch c.code {
 					case "SignatureDoesNotMatch":
-						contains(t, err, "the request was changed on its way")
+						contains(t, err, "the request was changed in transit")
 					default:
 						if c.want == guard.ErrDenied {
 							contains(t, err, "REST-QUERY-STRING", "s3:signatureAge")

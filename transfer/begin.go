@@ -108,6 +108,8 @@ func (b Beginning) notToResume(ctx context.Context, tok guard.Token) (why string
 		return "", err
 	}
 	switch id, last, err := c.Peek(ctx, b.Scope); {
+	case errors.Is(err, guard.ErrIssuerRefuses): // taking a token says what is wrong, if anything is
+		return "had its token from a counter that is gone", nil
 	case err != nil:
 		return "", fmt.Errorf("find out whether the unfinished run's token %d is still the newest: %w", tok.Number(), err)
 	case id != tok.Issuer():

@@ -22,13 +22,17 @@ type Rule struct {
 // Include returns a Rule that includes the names that match pattern, and [Exclude] one
 // that excludes them. In a pattern, * matches any text including slashes, ? one
 // character, [a-z] one character of a class, {a,b} either alternative, and \ quotes the
-// next character. A malformed pattern is an error.
+// next character. One that ends in a slash matches everything in that folder. A malformed
+// pattern is an error.
 func Include(pattern string) (Rule, error) { return newRule(pattern, true) }
 
 // Exclude is described with [Include].
 func Exclude(pattern string) (Rule, error) { return newRule(pattern, false) }
 
 func newRule(pattern string, include bool) (Rule, error) {
+	if strings.HasSuffix(pattern, "/") { // as in rsync; no file's name ends so
+		pattern += "*"
+	}
 	p, err := glob.Compile(pattern)
 	if err != nil {
 		return Rule{}, fmt.Errorf("not a pattern: %w", err)

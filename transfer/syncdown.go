@@ -21,7 +21,7 @@ type SyncDownOptions struct {
 	// DownloadOptions are those of [Download].
 	DownloadOptions
 	SyncOptions
-	// Leave are paths of local files that are never part of the mirror, such as a
+	// Leave are paths of local files and folders that are never part of the mirror, such as a
 	// command's own files. Default: none.
 	Leave []string
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"path/filepath"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
@@ -64,7 +65,7 @@ func (s *syncDown) tasks(ctx context.Context) iter.Seq2[pair, error] {
 				return
 			}
 			name, folder := s.names.below(info.Key)
-			if !folder && !s.o.Rules.Take(name) {
+			if !folder && !s.o.Rules.Take(name) || filepath.IsLocal(name) && within(s.leave, filepath.Join(s.dst, name)) {
 				continue
 			}
 			if s.dir == nil && !s.o.DryRun {

@@ -21,8 +21,8 @@ type Walk struct {
 	Rules Rules
 	// NoFollow skips symbolic links. Default: they are followed.
 	NoFollow bool
-	// Leave are paths of local files that are never part of the tree, such as a command's
-	// own files. Default: none.
+	// Leave are paths of local files and folders that are never part of the tree, such as a
+	// command's own. Default: none.
 	Leave []string
 	// LeftOut, if set, is called with whatever is neither a file nor a folder, and is
 	// therefore skipped. Default: it is skipped silently.
@@ -87,12 +87,9 @@ func (s Source) entries(ctx context.Context, w Walk, atOnce int) iter.Seq2[Entry
 		}
 		t := walk{Source: s, Walk: w, ctx: ctx, atOnce: atOnce, yield: yield}
 		for _, p := range w.Leave {
-			abs, err := filepath.Abs(p)
-			if err != nil {
-				yield(Entry{}, err)
-				return
+			if info, err := os.Stat(p); err == nil {
+				t.leave = append(t.leave, info)
 			}
-			t.leave = append(t.leave, abs)
 		}
 		t.folder(thing{}, nil)
 		if err := ctx.Err(); err != nil && !t.over {
@@ -106,7 +103,7 @@ type walk struct {
 	Walk
 	ctx    context.Context
 	atOnce int
-	leave  []string
+	leave  []fs.FileInfo // of those in Leave that exist
 	yield  func(Entry, error) bool
 	over   bool
 }
@@ -155,6 +152,9 @@ func (w *walk) folder(t thing, above []fs.FileInfo) {
 	dir, ok := f.(fs.ReadDirFile)
 	switch {
 	case err != nil:
+	case w.isLeft(w.path(t.name), info):
+		w.leaveOut(t)
+		return
 	case !ok:
 		err = fmt.Errorf("%s can't be listed", w.path(t.name))
 	case len(above) > maxDepth:
@@ -256,7 +256,7 @@ func (w *walk) file(t thing) {
 	}
 	path := w.path(t.name)
 	switch {
-	case w.isLeft(path):
+	case w.isLeft(path, info):
 		w.leaveOut(t)
 	case !info.Mode().IsRegular(): // or a link that replaced the file
 		if w.LeftOut != nil {
@@ -268,12 +268,22 @@ func (w *walk) file(t thing) {
 	}
 }
 
-func (w *walk) isLeft(path string) bool {
-	if len(w.leave) == 0 || w.dir == "" {
+// isLeft compares identities too: through a link, the same thing has another path.
+func (w *walk) isLeft(path string, info fs.FileInfo) bool {
+	return w.dir != "" && (within(w.Leave, path) || slices.ContainsFunc(w.leave, func(l fs.FileInfo) bool { return os.SameFile(l, info) }))
+}
+
+// within reports whether path is one of paths, or lies below one.
+func within(paths []string, path string) bool {
+	if len(paths) == 0 {
 		return false
 	}
-	abs, err := filepath.Abs(path)
-	return err == nil && slices.Contains(w.leave, abs)
+	const slash = string(filepath.Separator)
+	path, _ = filepath.Abs(path) // without a working folder, a relative path can't be opened either
+	return slices.ContainsFunc(paths, func(p string) bool {
+		p, err := filepath.Abs(p)
+		return err == nil && strings.HasPrefix(path+slash, p+slash)
+	})
 }
 
 func (w *walk) leaveOut(t thing) { w.found(Entry{Name: t.name, Path: w.path(t.name), left: true}) }

@@ -104,7 +104,7 @@ func (a *app) claim(ctx context.Context, bucket string, o *guard.ClaimOptions) e
 			text = fmt.Sprintf("would claim scope %s with token %d", tok.Scope(), tok.Number())
 		}
 		if res.Previous != nil {
-			text += fmt.Sprintf(", before it token %s", res.Previous.Fence())
+			text += fmt.Sprintf(", previously token %s", res.Previous.Fence())
 		}
 		text += ": " + res.URL
 	}

@@ -74,7 +74,7 @@ func TestConnectionFlags(t *testing.T) {
 		"put", "--token", someToken, "--content-disposition", "attachment", "--content-language", "en", "--expires", "Wed, 02 Dec 2026 10:00:00 GMT",
 		"--website-redirect", "/there", "-", "s3://bucket/k",
 	}
-	if h, stderr := run(1, put...); h != nil || !strings.Contains(stderr, "hint: where the certificate is signed by an authority of your own, name it: --ca-bundle or AWS_CA_BUNDLE=FILE") {
+	if h, stderr := run(1, put...); h != nil || !strings.Contains(stderr, "hint: if your own authority signed the certificate, name it: --ca-bundle or AWS_CA_BUNDLE=FILE") {
 		t.Errorf("an unknown certificate: %v %s", h, stderr)
 	}
 	for _, trust := range [][]string{{"--ca-bundle", bundle}, {"--no-verify-ssl"}} {

@@ -27,8 +27,8 @@ func (a *app) cpCommand() *cobra.Command {
 		Long: `Cp writes the bytes, headers, metadata and tags of the object SRC to DST, as put
 writes a file: with the token, and refused if DST holds the same number or a higher
 one. Within one bucket the store copies them itself, in parts, from 6 MiB on. SRC need
-not be fenced. It is one write of SRC, or an error: an object that is replaced
-meanwhile is not mixed with its successor. A DST that ends in a slash, or is a bucket,
+not be fenced. Cp copies one version of SRC or fails; it never mixes two.
+A DST that ends in a slash, or is a bucket,
 takes the name of SRC.`,
 		Example: `  # 1. within a bucket, or to another one
   s3fence cp --scope nightly/report s3://bucket/reports/today.csv s3://bucket/reports/yesterday.csv
@@ -70,6 +70,9 @@ func (a *app) copyCommand(move bool, c *cobra.Command) *cobra.Command {
 		if err := e.check(a, &o.AcceptRepeatableETag, &o.StrictETag, &o.Wait); err != nil {
 			return err
 		}
+		if err := checkCreateOnly(o.PutOptions); err != nil {
+			return err
+		}
 		if err := a.fromRun(c, &o.Sequence); err != nil {
 			return err
 		}
@@ -80,14 +83,13 @@ func (a *app) copyCommand(move bool, c *cobra.Command) *cobra.Command {
 
 // notFile refuses a path of a file, and says which command takes it.
 func notFile(src, dst string) error {
-	isURL := func(s string) bool { return strings.HasPrefix(s, "s3://") }
 	switch {
 	case isURL(src) && isURL(dst):
 		return nil
 	case isURL(dst):
-		return usagef("%s is no URL of an object; to upload a file: s3fence put %s %s", src, src, dst)
+		return curable{usagef("%s is not an S3 URL", src), cureUpload}
 	case isURL(src):
-		return usagef("%s is no URL of an object; to download to a file: s3fence get %s %s", dst, src, dst)
+		return curable{usagef("%s is not an S3 URL", dst), cureDownload}
 	}
 	return usagef("neither %s nor %s is a URL of an object, s3://BUCKET/KEY", src, dst)
 }
@@ -135,7 +137,15 @@ func (a *app) copy(ctx context.Context, src, dst string, o copyFlags) error {
 		source.ETag = info.ETag
 	}
 	j := writeJSON{Op: op, URL: dst, Source: src, DryRun: o.DryRun}
-	tok, fresh, err := a.token(ctx, to, o.DryRun, writable(toKey, o.PutOptions))
+	tok, fresh, err := a.token(ctx, to, o.DryRun, func(scope string) error {
+		err := guard.CheckPut(scope, toKey, &o.PutOptions)
+		if _, given := a.givenToken(); err == nil && !given && !o.move && o.version == "" { // a mistyped source shall cost no number
+			if _, err := from.Stat(ctx, fromKey); errors.Is(err, guard.ErrNotFound) {
+				return err
+			}
+		}
+		return err
+	})
 	var res guard.Result
 	if err == nil && o.move { // before there is a copy whose source would stay
 		if _, derr := from.Delete(ctx, tok, fromKey, o.deletion(source.ETag, true)); refused(derr) {
@@ -202,8 +212,8 @@ func (a *app) presignCommand() *cobra.Command {
 		Short: "Print an HTTPS URL that reads an object for a while, without credentials",
 		Long: `Presign prints a URL with which anybody can read the object until --expires is
 over, or the credentials that signed it end, whichever is sooner. The object is looked
-at first: a deleted one (a tombstone) is not found. Whoever has the URL reads what the
-object is then, which may be newer, and gets the tombstone itself if it was deleted
+at first: a deleted one (a tombstone) is not found. The URL returns the object as it is at
+the time of the request: a newer version, or the tombstone if it was deleted
 since. A presigned URL can't write: no guard would see it.`,
 		Example: `  # 1. for an hour
   s3fence presign --endpoint-url https://s3.example.com s3://bucket/reports/today.csv`,

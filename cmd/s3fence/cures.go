@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -28,6 +29,9 @@ const (
 	cureScan             guard.CureKind = "scan"
 	cureRegion           guard.CureKind = "region"
 	cureCounterBack      guard.CureKind = "counter-back"
+	cureStage            guard.CureKind = "stage"
+	cureUpload           guard.CureKind = "upload"
+	cureDownload         guard.CureKind = "download"
 	cureHelp             guard.CureKind = "help"
 )
 
@@ -167,6 +171,13 @@ var remedies = map[guard.CureKind]remedy{
 	cureRegion: {words: "name the region of the bucket and the table", flags: "--region REGION, AWS_REGION, or region in the profile of ~/.aws/config"},
 	cureCounterBack: {words: "the counter has gone back: it stands below that number, and a fresh token does not help. Raise it above every number that it gave; name each place that the scope writes to",
 		command: here.reconcile, flags: reconcileFlagsText},
+	cureStage: {words: "send the stream again, staged", command: func(h here, _ guard.Cure) []string { return h.with(nil, "--stage") }},
+	cureUpload: {words: "to upload a file", command: func(h here, _ guard.Cure) []string {
+		return h.other("put", slices.Concat(h.given(aboutToken...), h.shared("put"), h.a.cmd.Flags().Args())...)
+	}},
+	cureDownload: {words: "to download to a file", command: func(h here, _ guard.Cure) []string {
+		return h.other("get", slices.Concat(h.shared("get"), h.a.cmd.Flags().Args())...)
+	}},
 	cureHelp: {words: "see the command's arguments and examples", command: func(h here, _ guard.Cure) []string {
 		return append([]string{"help"}, h.path()...)
 	}},
@@ -190,7 +201,8 @@ func (a *app) hint(err error, file string) {
 }
 
 // withOurs puts our own flags beside the variables of the SDK that a store's cures name.
-var withOurs = strings.NewReplacer("AWS_REGION", "--region or AWS_REGION", "AWS_CA_BUNDLE", "--ca-bundle or AWS_CA_BUNDLE", "AWS_PROFILE", "--profile or AWS_PROFILE")
+var withOurs = strings.NewReplacer("virtual-hosted addressing", "--addressing virtual",
+	"AWS_REGION", "--region or AWS_REGION", "AWS_CA_BUNDLE", "--ca-bundle or AWS_CA_BUNDLE", "AWS_PROFILE", "--profile or AWS_PROFILE")
 
 func (a *app) printHints(h here, cures []guard.Cure) {
 	var l hintList
@@ -198,18 +210,29 @@ func (a *app) printHints(h here, cures []guard.Cure) {
 	l.print(h, false)
 }
 
+// A curable error has a cure that only the command which met it knows.
+type curable struct {
+	error
+	cure guard.CureKind
+}
+
+func (c curable) Unwrap() error { return c.error }
+
 // curesOf is what can be done about an error.
 func (a *app) curesOf(err error) []guard.Cure {
 	var r *guard.Refusal
 	var i *issuer.Error
 	var l *issuer.LeaseError
 	var d *transfer.DeletionsError
+	var c curable
 	switch {
 	case errors.As(err, &r):
 		if (r.Reason == guard.ErrStale || r.Reason == guard.ErrReplayed) && a.counterBack(r.Held) {
 			return []guard.Cure{{Kind: cureCounterBack, Scope: r.Held.Scope}}
 		}
 		return r.Cures
+	case errors.As(err, &c):
+		return []guard.Cure{{Kind: c.cure}}
 	case errors.As(err, &i):
 		return i.Cures
 	case errors.As(err, &l):

@@ -280,7 +280,7 @@ func (h here) nextSequence(c guard.Cure) []string {
 }
 
 func (h here) sameWriteID(c guard.Cure) []string {
-	if h.many() {
+	if h.many() || strings.HasSuffix(strings.Join(h.given("write-id"), " "), c.WriteID.String()) { // with other bytes, then
 		return nil
 	}
 	return h.with([]string{"write-id"}, "--write-id", c.WriteID.String())

@@ -256,9 +256,7 @@ func TestLibraryNamesNoCommand(t *testing.T) {
 	ours := regexp.MustCompile(`(?:^|[\s("':])--[a-z]|\bs3fence (?:` + names + `)\b`)
 	except := map[string]string{
 		"transfer/rules.go":  "the text of a rule is in the files of --resume",
-		"s3store/policy":     "policies are made for the command's users",
 		"localstack/servers": "other programs' flags",
-		"guard/multipart.go": "a line of the log",
 	}
 	for _, room := range []string{"guard", "issuer", "s3store", "transfer", "worker", "localstack"} {
 		err := filepath.WalkDir(filepath.Join("..", "..", room), func(path string, _ fs.DirEntry, err error) error {

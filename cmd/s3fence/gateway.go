@@ -29,7 +29,7 @@ type gatewayFlags struct {
 }
 
 func (f *gatewayFlags) add(fs *pflag.FlagSet) {
-	fs.BoolVar(&f.adopt, "adopt", false, "write also over objects that are not fenced, which brings them under the guard")
+	fs.BoolVar(&f.adopt, "adopt", false, "also overwrite unfenced objects, which brings them under the guard")
 	fs.BoolVar(&f.bucketChanges, "allow-bucket-changes", false, "pass on changes of a bucket and of tags, ACLs and retention, which no token covers")
 	fs.DurationVar(&f.maxWait, "max-wait", gateway.DefaultMaxWait, "how long a write waits, at most, if the object had the same bytes a short while ago")
 }

@@ -13,7 +13,7 @@ func globFlags(f *pflag.FlagSet, rules *transfer.Rules) {
 		rule        func(pattern string) (transfer.Rule, error)
 	}{
 		{"include", "with -r: include names that match `GLOB`; the last pattern that matches decides", transfer.Include},
-		{"exclude", "with -r: skip names that match `GLOB`", transfer.Exclude},
+		{"exclude", "with -r: skip names that match `GLOB`; DIR/ skips a folder", transfer.Exclude},
 	} {
 		f.Var(&parsed[transfer.Rules]{value: rules, kind: "glob", parse: func(s string) (transfer.Rules, error) {
 			rule, err := r.rule(s)

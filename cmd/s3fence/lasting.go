@@ -9,6 +9,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/state"
+	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/transfer"
 )
 
@@ -64,9 +65,16 @@ func (a *app) openLasting(l lastingFlags) (*state.File, error) {
 	return open(l.resume, journal)
 }
 
-// paths are the absolute paths of the files that the flags name, and of their
-// companion files while they are open.
-func (l lastingFlags) paths() (all []string, err error) {
+// ownPaths are what no tree includes: the embedded store, the files that the flags name, and
+// their companion files while they are open.
+func (a *app) ownPaths(l lastingFlags) (all []string, err error) {
+	dir, err := a.localDir()
+	if err != nil {
+		return nil, err
+	}
+	if dir != "" {
+		all = localstack.Paths(dir)
+	}
 	for _, name := range []string{l.state, l.resume} {
 		if name == "" {
 			continue

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer"
+	"github.com/s3fence/s3fence/s3store"
 )
 
 // scopeMaker is an issuer that can create a scope's counter.
@@ -70,7 +72,10 @@ func (a *app) openS3Issuer(ctx context.Context, bucket, prefix string) (*issuer.
 		return nil, err
 	}
 	if source != nil {
-		if _, err := source(ctx); err != nil {
+		if err := guard.New(s.store, nil).Retry(ctx, func(ctx context.Context) error {
+			_, err := source(ctx)
+			return err
+		}); err != nil {
 			return nil, fmt.Errorf("issuer s3://%s: %w", bucket, err)
 		}
 	}
@@ -92,9 +97,29 @@ func (a *app) dynamoDB(ctx context.Context) (*dynamodb.Client, string, error) {
 			o.BaseEndpoint = &endpoint
 		}
 		o.Region = regionOr(o.Region, o.BaseEndpoint)
+		o.HTTPClient = trusting{o.HTTPClient}
 	})
 	return c, table, checkRegion(c.Options().Region, c.Options().BaseEndpoint)
 }
+
+// trusting ends a call at the first certificate that can't be trusted; the SDK would retry.
+type trusting struct{ dynamodb.HTTPClient }
+
+// Do implements dynamodb.HTTPClient.
+func (t trusting) Do(r *http.Request) (*http.Response, error) {
+	resp, err := t.HTTPClient.Do(r)
+	if c := s3store.Untrusted(err); c != nil {
+		err = finalError{fmt.Errorf("%w: %w", c, err)}
+	}
+	return resp, err
+}
+
+type finalError struct{ error }
+
+func (e finalError) Unwrap() error { return e.error }
+
+// RetryableError is what the SDK's retryer asks.
+func (finalError) RetryableError() bool { return false }
 
 // A noDynamoDBError says that no connection to DynamoDB could be made.
 type noDynamoDBError struct{ error }
@@ -103,7 +128,7 @@ func (e noDynamoDBError) Unwrap() error { return e.error }
 
 // noDynamoDB returns err, as a noDynamoDBError if it is one.
 func noDynamoDB(err error) error {
-	if errors.As(err, new(*smithyhttp.RequestSendError)) && !errors.Is(err, context.Canceled) {
+	if errors.As(err, new(*smithyhttp.RequestSendError)) && !errors.Is(err, context.Canceled) && !errors.As(err, new(finalError)) {
 		return noDynamoDBError{err}
 	}
 	return err

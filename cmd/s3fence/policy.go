@@ -101,8 +101,12 @@ func (a *app) policy(url string, p policyFlags) error {
 		return a.lifecycle(url, c)
 	}
 	docs, notes, err := policy.Documents(c, roles...)
+	asFlags := strings.NewReplacer("Config.Scopes", "--scope", "Config.Admins", "--admin-arn", "Config.Region", "--region", "Config.Account", "--account")
 	if err != nil {
-		return usageError{err}
+		return usagef("%s", asFlags.Replace(err.Error()))
+	}
+	for i := range notes {
+		notes[i] = asFlags.Replace(notes[i])
 	}
 	j := policyJSON{Op: "policy", URL: url, Notes: notes}
 	if p.format == "terraform" {

@@ -184,7 +184,7 @@ func (a *app) published(t *tally, set publish.Published, err error, url string, 
 		text += fmt.Sprintf(", %s, %s in the set", count(int64(n), "file"), humanize.IBytes(uint64(setSize(set.Files))))
 	}
 	if set.Previous != nil {
-		text += ", before it token " + set.Previous.Fence().String()
+		text += ", previously token " + set.Previous.Fence().String()
 	}
 	if err != nil {
 		t.fail(0, err)
@@ -227,6 +227,9 @@ func (a *app) publishSources(ctx context.Context, dir string, p publishFlags) (f
 		return nil, 0, fmt.Errorf("read the source: %w", err)
 	case !fi.IsDir():
 		return nil, 0, usagef("%s is not a folder; s3fence put uploads one file", dir)
+	}
+	if p.Leave, err = a.ownPaths(lastingFlags{}); err != nil {
+		return nil, 0, err
 	}
 	p.LeftOut = func(path string, mode fs.FileMode) {
 		a.log.WarnContext(ctx, "skipped, since it is neither a file nor a folder", "file", path, "mode", mode.String())

@@ -119,8 +119,8 @@ files again. With --token, it always uses that token.`,
 		if err := p.etagFlags.check(a, &p.AcceptRepeatableETag, &p.StrictETag, &p.Wait); err != nil {
 			return err
 		}
-		if p.CreateOnly && p.AcceptRepeatableETag {
-			return usagef("--if-absent and --accept-repeatable-etag exclude each other: the first never replaces an object")
+		if err := checkCreateOnly(p.PutOptions); err != nil {
+			return err
 		}
 		if err := p.check(f, "include", "exclude", "follow-symlinks", "no-follow-symlinks", "fail-fast", "resume"); err != nil {
 			return err
@@ -145,6 +145,13 @@ files again. With --token, it always uses that token.`,
 		return a.put(c.Context(), args[0], args[1], p)
 	}
 	return c
+}
+
+func checkCreateOnly(p guard.PutOptions) error {
+	if p.CreateOnly && p.AcceptRepeatableETag {
+		return usagef("--if-absent and --accept-repeatable-etag exclude each other: the first never replaces an object")
+	}
+	return nil
 }
 
 // walkFlags select the files of a folder.
@@ -254,6 +261,16 @@ func (a *app) putObject(ctx context.Context, open func() (source, error), bucket
 	defer bar.end()
 	s.allowEmpty = p.allowEmpty
 	res, err = s.put(ctx, g, tok, key, bar, p.PutOptions)
+	switch {
+	case s.File != nil:
+	case errors.Is(err, guard.ErrConflict) && !p.Stage:
+		err = curable{err, cureStage}
+	case res.Outcome == guard.AlreadyApplied && res.Bytes == 0:
+		a.log.WarnContext(ctx, "the object already has this write id, so the stream was neither sent nor compared with it")
+		if info, err := g.Stat(ctx, key); err == nil && info.Record != nil && *info.Record == res.Record {
+			res.Bytes = info.Size
+		}
+	}
 	return res, fresh, err
 }
 
@@ -305,9 +322,6 @@ func (s source) putStream(ctx context.Context, g *guard.Guard, tok guard.Token, 
 		return g.PutStream(ctx, tok, key, r, &o)
 	}
 	res, err := g.PutStream(ctx, tok, key, &notEmpty{r: r}, &o)
-	if errors.Is(err, guard.ErrConflict) && !o.Stage {
-		err = fmt.Errorf("%w; run it again with --stage", err)
-	}
 	if !errors.Is(err, errEmptyInput) {
 		return res, err
 	}

@@ -43,7 +43,7 @@ func (a *app) putMany(ctx context.Context, dir, dst string, p putFlags) error {
 	case !fi.IsDir():
 		return usagef("%s is not a folder; omit -r to upload one file", dir)
 	}
-	if p.Leave, err = p.paths(); err != nil {
+	if p.Leave, err = a.ownPaths(p.lastingFlags); err != nil {
 		return err
 	}
 	journal, err := a.openLasting(p.lastingFlags)

@@ -75,12 +75,6 @@ to continue it.`,
 	dryRunFlag(f, &p.DryRun)
 	f.Lookup("dryrun").Usage = "show what would be sent and deleted; change nothing and take no number; also --dry-run"
 	p.writeFlags(c, &metadata, &tags)
-	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		if name == "dry-run" { // as in rclone and s5cmd; aws-cli has --dryrun
-			name = "dryrun"
-		}
-		return pflag.NormalizedName(name)
-	})
 	f.VisitAll(func(f *pflag.Flag) { f.Usage = strings.TrimPrefix(f.Usage, "with -r: ") })
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := p.addPairs(metadata, tags); err != nil {
@@ -178,7 +172,7 @@ func (a *app) syncUp(ctx context.Context, dir, dst string, p syncFlags) error {
 	case !fi.IsDir():
 		return usagef("%s is not a folder; s3fence put uploads one file", dir)
 	}
-	if p.Leave, err = p.paths(); err != nil {
+	if p.Leave, err = a.ownPaths(p.lastingFlags); err != nil {
 		return err
 	}
 	done, err := a.openMirror(ctx, bucket, dir, &p)
@@ -230,7 +224,7 @@ func (a *app) syncDown(ctx context.Context, src, dir string, p syncFlags) error 
 	if _, err := os.Stat(dir); err == nil && !isDir(dir) {
 		return usagef("%s is not a folder; s3fence get downloads one object", dir)
 	}
-	own, err := p.paths()
+	own, err := a.ownPaths(p.lastingFlags)
 	if err != nil {
 		return err
 	}

@@ -103,7 +103,7 @@ func describe(res guard.Result, dry bool) string {
 		s += ", " + count(res.Bytes, "byte")
 	}
 	if res.Previous != nil {
-		s += fmt.Sprintf(", before it token %s", res.Previous.Fence())
+		s += fmt.Sprintf(", previously token %s", res.Previous.Fence())
 	}
 	if res.SSESimulated {
 		s += ", encryption only simulated"

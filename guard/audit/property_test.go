@@ -172,7 +172,7 @@ func TestHistories(t *testing.T) {
 			t.Fatalf("planted %s, found %v", kind, fs)
 		}
 	})
-	if len(planted) != 7 {
+	if len(planted) != 7 && !testing.Short() { // whose 20 histories may miss a kind
 		t.Errorf("not everything was planted: %v", planted)
 	}
 	t.Log(fmt.Sprint(planted))

@@ -102,6 +102,8 @@ func checkSet(dataset string, files []SetFile) error {
 	names := make(map[string]bool, len(files))
 	for _, f := range files {
 		switch {
+		case !utf8.ValidString(f.Name):
+			return invalid("the file name %q is not valid UTF-8", f.Name)
 		case !fs.ValidPath(f.Name) || f.Name == ".":
 			return invalid("%q can't be the name of a file: names are relative, with single slashes between parts that are not . or ..", f.Name)
 		case names[f.Name]:

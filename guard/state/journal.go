@@ -151,14 +151,14 @@ func (j *Journal) resume(run Run) error {
 		{"the target", was.Target, run.Target},
 	} {
 		if d.was != d.is {
-			return other("%s was %q in the unfinished run, and is %q now: run that one again, or name another file", d.what, d.was, d.is)
+			return other("%s was %q in the unfinished run, and is %q now: repeat that run, or delete the file to start over", d.what, d.was, d.is)
 		}
 	}
 	names := maps.Clone(was.Options)
 	maps.Copy(names, run.Options)
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		if w, is := was.Options[name], run.Options[name]; w != is {
-			return other("%s was %q in the unfinished run, and is %q now: give the same, or name another file", name, w, is)
+			return other("%s was %q in the unfinished run, and is %q now: use the same options, or delete the file to start over", name, w, is)
 		}
 	}
 	j.run, j.id, j.again = run, string(id), true

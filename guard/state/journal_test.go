@@ -177,7 +177,7 @@ func TestResumeRefuses(t *testing.T) {
 		{"op", other(func(r *Run) { r.Op = "rm" }), "", `the command was "put" in the unfinished run, and is "rm" now`},
 		{"source", other(func(r *Run) { r.Source = "other" }), "", `the source was "data" in the unfinished run, and is "other" now`},
 		{"target", other(func(r *Run) { r.Target = "s3://b/q/" }), "", `the target was "s3://b/p/" in the unfinished run, and is "s3://b/q/" now`},
-		{"option", other(func(r *Run) { r.Options = map[string]string{"--exclude": "*.x"} }), "", `--exclude was "*.tmp" in the unfinished run, and is "*.x" now: give the same, or name another file`},
+		{"option", other(func(r *Run) { r.Options = map[string]string{"--exclude": "*.x"} }), "", `--exclude was "*.tmp" in the unfinished run, and is "*.x" now: use the same options, or delete the file to start over`},
 		{"option left out", other(func(r *Run) { r.Options = nil }), "", `--exclude was "*.tmp" in the unfinished run, and is "" now`},
 		{"option added", other(func(r *Run) { r.Options = map[string]string{"--exclude": "*.tmp", "--tags": "a=b"} }), "", `--tags was "" in the unfinished run, and is "a=b" now`},
 		{"another token put in", put, "UPDATE run SET token = '" + token(t, 49).String() + "'", "an entry is damaged: remove the file, and run it from the start"},

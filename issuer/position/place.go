@@ -34,8 +34,8 @@ const (
 // different keys. So scope must be that of one object key, and a key that the guard writes
 // must be written only from the events of one object key.
 //
-// S3 compares two sequencers after it pads the shorter one with zeros on the
-// right (Amazon S3 User Guide, Event message structure). Sequencer pads to 24
+// Two sequencers are compared after the shorter one is padded with zeros on the
+// right (AWS's texts disagree on the side: docs/workers.md). Sequencer pads to 24
 // digits: the upper 63 bits are the token's number, the lower 33 bits plus one
 // the sequence.
 //

@@ -89,10 +89,10 @@ func (c *Config) settle(roles []Role) error {
 		}
 	}
 	if slices.Contains(roles, Writer) && len(c.Scopes) == 0 && (c.Table != "" || c.IssuerBucket != "") {
-		bad("which scopes may a writer take tokens of? name one at least: --scope SCOPE")
+		bad("a writer needs at least one scope: set Config.Scopes")
 	}
 	if own := slices.Contains(roles, Bucket) || slices.Contains(roles, Table); own && len(c.Admins) == 0 && c.Dialect == AWS {
-		bad("who is the administrator? name a role or user: --admin-arn arn:aws:iam::ACCOUNT:role/NAME; without one, only the account's root user could undo the policy")
+		bad("who is the administrator? name a role or user: Config.Admins arn:aws:iam::ACCOUNT:role/NAME; without one, only the account's root user could undo the policy")
 	}
 	if c.Region == "" {
 		c.Region = "*"

@@ -202,7 +202,7 @@ func (p *probe) limitETagForms(ctx context.Context) (finding, error) {
 		}
 		return unlimited("%s: %s, which comes again and is not %s", way.name, etag, want[way.name]), nil
 	}
-	return found(Pass, "as worked out"), nil
+	return found(Pass, "as predicted"), nil
 }
 
 // limitDate compares the store's dates with each other, and with what it refuses
@@ -258,7 +258,7 @@ func (p *probe) limitDate(ctx context.Context) (finding, error) {
 	case (went - real).Abs() > apart:
 		return unlimited("it went on by %s in %.1f s", went, real.Seconds()), nil
 	}
-	return found(Pass, "it goes on, and expiry goes by it"), nil
+	return found(Pass, "it advances and controls expiry"), nil
 }
 
 func clockTime(t time.Time) string { return t.UTC().Format(time.TimeOnly) }
