@@ -5,22 +5,14 @@
 """
 import base64, json, re, sys
 
-TABLE = []
-for n in range(256):
-    for _ in range(8):
-        n = n >> 1 ^ (0x82F63B78 if n & 1 else 0)
-    TABLE.append(n)
-
-def crc32c(data):
-    c = 0xFFFFFFFF
-    for b in data:
-        c = TABLE[(c ^ b) & 0xFF] ^ c >> 8
-    return c ^ 0xFFFFFFFF
-
 def checked(text):
-    head, _, check = text.rpartition(":")
-    if f"{crc32c((head + ':').encode()):08x}" != check:
-        raise ValueError(f"the check {check} does not match: truncated or edited")
+    crc = 0xFFFFFFFF  # CRC-32C
+    for byte in text[:-8].encode():
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
+    if f"{crc ^ 0xFFFFFFFF:08x}" != text[-8:]:
+        raise ValueError(f"the check {text[-8:]} does not match: truncated or edited")
 
 RECORD = re.compile(r"r1:([0-9a-f]{16}):([A-Za-z0-9._/-]{1,128}):([0-9]{20}):([0-9]{10}):([0-9a-f]{32}):([ld]):[0-9a-f]{8}")
 LEDGER = re.compile(r"l1:([0-9a-f]{8}):([0-9a-f]*):([0-9a-f]*):([A-Za-z0-9_-]*):[0-9a-f]{8}")
@@ -45,25 +37,26 @@ def ledger(text, rec):
         raise ValueError("the ledger has entries without a date, or a date without entries")
     return dict(entries=len(packed) * 8 // 23, any_up_to=int(m[3], 16) if m[3] else None)
 
+def read(parse, *args):
+    try:
+        return parse(*args)
+    except ValueError:
+        return None
+
 def main(argv):
-    if argv[:1] == ["--vectors"]:
+    if argv[0] == "--vectors":
         vectors = json.load(open(argv[1]))
         for v in vectors["records"]:
-            try:
-                assert record(v["fence_token"]) == {k: v[k] for k in record(v["fence_token"])}, v
-            except ValueError:
-                assert "refused_because" in v, v
+            text = v.pop("fence_token")
+            assert read(record, text) == (None if "refused_because" in v else v), text
+            assert not read(record, text.replace("nightly", "Nightly")), "an edit went unnoticed"
         for v in vectors["ledgers"]:
             ledger(v["next_fence_recent"], record(v["next_fence_token"]))
-            try:
-                ledger(v["fence_recent"], record(v["fence_token"]))
-                assert not v["about"].startswith("no ledger"), v
-            except ValueError:
-                assert v["about"].startswith("no ledger"), v
+            assert (not read(ledger, v["fence_recent"], record(v["fence_token"]))) == v["about"].startswith("no ledger"), v
         return print("ok", len(vectors["records"]), "records,", len(vectors["ledgers"]), "ledgers")
     import boto3
     got = boto3.client("s3").get_object(Bucket=argv[0], Key=argv[1])
-    rec = record(got["Metadata"]["fence-token"])
+    rec = record(got["Metadata"].get("fence-token") or sys.exit("the object is not fenced"))
     out = dict(rec, ledger=ledger(got["Metadata"]["fence-recent"], rec) if "fence-recent" in got["Metadata"] else None)
     if rec["state"] == "deleted":
         body = json.load(got["Body"])
@@ -71,4 +64,4 @@ def main(argv):
     print(json.dumps(out))
 
 if __name__ == "__main__":
-    main(sys.argv[1:])
+    main(sys.argv[1:]) if len(sys.argv) == 3 else sys.exit(__doc__)

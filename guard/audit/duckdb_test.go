@@ -15,6 +15,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/localstack/servers"
 )
 
 // queries are those of the page, in its order.
@@ -40,9 +41,9 @@ is_bucket_key_enabled BOOLEAN, kms_key_arn VARCHAR, checksum_algorithm VARCHAR, 
 
 func newDuck(t *testing.T, m *mems3.Store) duck {
 	t.Helper()
-	path, err := exec.LookPath("duckdb")
-	if err != nil {
-		t.Skip("left out: no duckdb on PATH (micromamba create -p DIR -c conda-forge duckdb-cli, or duckdb.org)")
+	path, err := servers.Client("duckdb")
+	if err != nil || testing.Short() {
+		t.Skip("left out: needs duckdb; run ./test")
 	}
 	d := duck{path, t.TempDir()}
 	var b bytes.Buffer

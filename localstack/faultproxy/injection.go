@@ -2,6 +2,8 @@ package faultproxy
 
 import (
 	"fmt"
+	"net/http"
+	"net/url"
 	"slices"
 	"sync"
 	"time"
@@ -142,4 +144,36 @@ func (p *Proxy) waitAll(held []met) bool {
 		}
 	}
 	return true
+}
+
+// ConflictAsAWS makes the proxy answer 409 to every completion of an upload whose key was
+// written or deleted through the proxy since the upload began, as AWS does and MinIO does not.
+// It goes by the log, and takes an upload for the last one that was begun at its key before
+// its first part.
+func (p *Proxy) ConflictAsAWS() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.asAWS = true
+}
+
+// overtaken reports whether q is such a completion. The mutex is held.
+func (p *Proxy) overtaken(q *Request) bool {
+	query := func(r *Request) url.Values { v, _ := url.ParseQuery(r.Query); return v }
+	id := query(q).Get("uploadId")
+	if q.Method != http.MethodPost || id == "" {
+		return false
+	}
+	begun, changed := false, false
+	for _, r := range p.log {
+		switch v := query(r); {
+		case r.Path != q.Path || r.Upstream/100 != 2 && !v.Has("partNumber"):
+		case v.Get("uploadId") == id:
+			begun = true
+		case v.Has("uploads"):
+			changed = changed && begun
+		case r.Method == http.MethodPost, !v.Has("uploadId") && (r.Method == http.MethodPut || r.Method == http.MethodDelete):
+			changed = true
+		}
+	}
+	return changed
 }

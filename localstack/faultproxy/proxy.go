@@ -46,6 +46,7 @@ type Proxy struct {
 
 	mu         sync.Mutex
 	closed     bool
+	asAWS      bool
 	injections []*Injection
 	chooser    *Chooser
 	counts     map[string]int // requests per operation, for the chooser
@@ -187,6 +188,9 @@ func (p *Proxy) arrive(r *http.Request) (*Request, []met) {
 		if decided = in.rule.Fault.decides(); decided {
 			break
 		}
+	}
+	if p.asAWS && !decided && p.overtaken(q) {
+		faults, decided = append(faults, met{Fault{Kind: Status, Status: http.StatusConflict}, nil}), true
 	}
 	if p.chooser != nil && !decided {
 		op := operation(q)
