@@ -55,7 +55,7 @@ func checkHeaders(h Headers, record Record) error {
 		}
 	}
 	if size, left := metadataSize(h.Metadata, record); size > MaxMetadata {
-		return invalid("metadata takes %d bytes with the fence record; S3 takes %d, which leaves %d for yours (each name counts with its %s prefix) and they take %d",
+		return invalid("metadata takes %d bytes with the fence record; S3 takes %d, which leaves %d for yours (each name counts with its %s prefix) and they take %d; time-limited replacement needs 54 bytes more",
 			size, MaxMetadata, left, metadataPrefix, size-(MaxMetadata-left))
 	}
 	return nil

@@ -59,6 +59,7 @@ func (w *write) run(ctx context.Context) error {
 		case next == lookAgain:
 			seen, err = w.observe(ctx)
 		case next == ready:
+			w.checkDates(ctx, seen.date, answer.Date)
 			w.done(ctx, v, seen, answer)
 			return nil
 		}
@@ -260,7 +261,7 @@ func (w *write) lookAgain(ctx context.Context, before sighting, cause error) (si
 	}
 	if c != moved {
 		if err := w.pause(ctx, cause); err != nil {
-			return before, err
+			return before, w.blameDate(err)
 		}
 	}
 	seen, err := w.observe(ctx)
@@ -268,6 +269,9 @@ func (w *write) lookAgain(ctx context.Context, before sighting, cause error) (si
 	// contention: the store contradicts itself, and must not do so for ever.
 	if err == nil && c == moved && seen.etag == before.etag {
 		if err = w.pause(ctx, cause); err != nil && ctx.Err() == nil {
+			if errors.Is(cause, ErrExpired) {
+				return seen, w.blameDate(err)
+			}
 			return seen, w.refusal(ErrStoreUnsafe, nil, fmt.Errorf("it refuses a condition that holds: %w", err))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -32,6 +33,8 @@ type scene struct {
 	options guard.Options
 	guard   *guard.Guard
 	began   time.Time
+	// skew is added to the Date of each observation.
+	skew time.Duration
 
 	mu     sync.Mutex
 	lines  []string
@@ -87,6 +90,7 @@ func (s *scene) Head(ctx context.Context, key string, o guard.HeadOptions) (obj 
 		time.Sleep(time.Millisecond) // after a reading that runs beside it
 	}
 	err = s.request(ctx, kind, "", func() (err error) { obj, err = s.Store.Head(ctx, key, o); return err })
+	obj.Date = obj.Date.Add(s.skew)
 	return obj, err
 }
 
@@ -291,6 +295,18 @@ func TestEngine(t *testing.T) {
 			s.put(5, o{})
 		},
 		"store knows no conditions": func(s *scene) { s.next("put", fails(guard.ErrUnsupported)); s.put(5, o{}) },
+
+		"Date behind": func(s *scene) { s.others(1, "b"); s.skew = -time.Minute; s.put(5, o{}) },
+		"Date ahead":  func(s *scene) { s.others(1, "b"); s.skew = time.Minute; s.put(5, o{}) },
+		"Date jumps": func(s *scene) {
+			var log strings.Builder
+			s.options.Logger = slog.New(slog.NewTextHandler(&log, nil))
+			s.others(1, "b")
+			s.skew, s.IgnoresLimits = time.Minute, true // as stores accept a date some minutes ahead
+			s.put(5, o{})
+			_, warning, _ := strings.Cut(log.String(), " ")
+			s.say("%s", warning)
+		},
 
 		"412, rightly": func(s *scene) {
 			s.others(1, "b")

@@ -61,6 +61,12 @@ func TestLimitedSoonAfterParts(t *testing.T) {
 		}
 		time.Sleep(time.Until(from))
 		mustPut(t, other, 7, "k", "c", nil)
+
+		// A command is a new process each time.
+		mustPut(t, g, 8, "k", large, nil)
+		_, err = limitedGuard(s).Put(t.Context(), token(t, 9), "k", guard.Bytes([]byte("d")), nil)
+		time.Sleep(time.Until(wantRefusal(t, err, guard.ErrRepeatableETag).PossibleAnewFrom))
+		mustPut(t, limitedGuard(s), 9, "k", "d", nil)
 	})
 }
 

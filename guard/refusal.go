@@ -30,6 +30,9 @@ type Refusal struct {
 	// PossibleFrom is from when on, by the store's clock, the write is possible that
 	// is refused as ErrRepeatableETag now. Zero: it is not a matter of time.
 	PossibleFrom time.Time
+	// PossibleAnewFrom is set if PossibleFrom holds only for this Guard, whose first look at
+	// the object it counts from. It is the later date that holds for any Guard.
+	PossibleAnewFrom time.Time
 	// SettledFrom is from when on, by the store's clock, a write whose outcome is
 	// unknown can't be applied any more: the object tells then, for ever. Zero: that
 	// is never certain.

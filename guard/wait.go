@@ -2,6 +2,7 @@ package guard
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -28,7 +29,36 @@ func (w *write) tooEarly(v verdict, seen sighting) *Refusal {
 	r.PossibleFrom = v.until
 	r.Detail = w.whyWait(v, seen) + ", and an older writer's request may still be on its way; possible from " + clock(v.until) + " on, by the store's clock"
 	r.Cures = []Cure{{Kind: CureWriteLater}}
+	// A wait that counts from this process's first look begins again in the next process.
+	never := seen.date.AddDate(1, 0, 0)
+	seen.uploaded, seen.first = nil, never
+	switch base := seen.ledger(w.kind.wants.adopts).base; {
+	case base.Equal(never):
+		r.Detail += ", but only for a write that waits"
+	case base.After(seen.date.Add(w.g.terms.S)):
+		r.PossibleAnewFrom = ledger{base: base}.possible("", w.g.terms)
+		r.Detail += ", for a write that waits, and from " + clock(r.PossibleAnewFrom) + " on for a new process"
+	}
 	return r
+}
+
+// blameDate names the store's Date if a write gave up because its limits, which are counted
+// from that Date, were refused.
+func (w *write) blameDate(err error) error {
+	if !errors.As(err, new(*gaveUp)) || !errors.Is(err, ErrExpired) && !errors.Is(err, ErrNotYetValid) {
+		return err
+	}
+	r := w.refusal(ErrStoreUnsafe, nil, err)
+	r.Detail = "its Date header disagrees with the clock that it checks time limits by; check the clocks of its servers and of any proxy"
+	return r
+}
+
+// checkDates warns if the answer to a write is dated before the observation that it rests on.
+func (w *write) checkDates(ctx context.Context, observed, answered time.Time) {
+	if t := w.terms(); t != nil && !answered.IsZero() && observed.Sub(answered) > t.S {
+		w.g.log.WarnContext(ctx, "the store's Date jumped back during this write; time-limited replacement is unsafe until its clocks agree",
+			"url", w.res.URL, "observed", clock(observed), "answered", clock(answered))
+	}
 }
 
 // whyWait says in words why the write has to wait: for an ETag that is known to have been

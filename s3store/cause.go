@@ -110,7 +110,7 @@ var causes = []known{
 		// Refused before it was looked at. The SDK of AWS learns the offset from the
 		// answer, so the next request may pass.
 		is:   guard.ErrNotSent,
-		what: "the clock of this machine is wrong{skew}", cures: []string{"set the clock, and keep it right with NTP: timedatectl set-ntp true"},
+		what: "the clock of this machine is wrong{skew}", cures: []string{"set the clock, and keep it right with NTP: timedatectl set-ntp true", "if it is right, check the clocks of the store and of any proxy"},
 	},
 	{
 		codes: []string{"InvalidObjectState"}, is: guard.ErrRejected,

@@ -2,11 +2,16 @@ package s3store_test
 
 import (
 	"context"
+	"fmt"
+	"html"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -64,5 +69,22 @@ func TestEndpointIsTheSDKs(t *testing.T) {
 		if len(want) != 8 || !slices.Equal(got, want) {
 			t.Errorf("%s:\n got %q\nwant %q", bucket, got, want)
 		}
+	}
+}
+
+// A store that quotes a limited request's URL in its error gives no secret away through us.
+func TestQuotedQuery(t *testing.T) {
+	var signature atomic.Value
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		signature.Store(r.URL.Query().Get("X-Amz-Signature"))
+		w.WriteHeader(http.StatusBadRequest)
+		fmt.Fprintf(w, "<Error><Code>InvalidURI</Code><Message>%s</Message></Error>", html.EscapeString(r.RequestURI))
+	}))
+	defer srv.Close()
+	_, err := client{url: srv.URL}.aws(t).Put(t.Context(), "k", guard.PutRequest{
+		Condition: guard.IfMatch(`"e"`).Within(guard.Limit{From: time.Unix(1_800_000_000, 0), For: time.Minute}),
+	})
+	if text := fmt.Sprint(err); !strings.Contains(text, "X-Amz-Signature=xxxxx") || strings.Contains(text, fmt.Sprint(signature.Load())) {
+		t.Error(text)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -166,6 +167,17 @@ func withoutQueries(err error) error {
 	}
 	return err
 }
+
+// An unquotedError leaves out a signed query that a store or a proxy has quoted in its answer.
+type unquotedError struct{ error }
+
+var signedParameter = regexp.MustCompile(`(?i)(X-Amz-(?:Credential|Signature|Security-Token)=)[^&\s"]*`)
+
+func (e unquotedError) Error() string {
+	return signedParameter.ReplaceAllString(e.error.Error(), "${1}xxxxx")
+}
+
+func (e unquotedError) Unwrap() error { return e.error }
 
 // LimitTransport is what limits the requests of a client of minio-go, and names in
 // them the account that [Options.ExpectedBucketOwner] is:

@@ -28,6 +28,7 @@ import (
 
 // app is one run of the command line.
 type app struct {
+	interrupt      context.CancelFunc // ends the command as Ctrl-C does
 	stdin          io.Reader
 	stdout, stderr io.Writer
 	getenv         func(string) string
@@ -98,6 +99,8 @@ func (a *app) setting(name string) (value string, fromFlag bool) {
 }
 
 func (a *app) main(ctx context.Context, args []string) int {
+	ctx, a.interrupt = context.WithCancel(ctx)
+	defer a.interrupt()
 	root := a.command()
 	a.args = args
 	if c, _, err := root.Find(args); err == nil {

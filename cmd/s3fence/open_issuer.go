@@ -71,13 +71,8 @@ func (a *app) openS3Issuer(ctx context.Context, bucket, prefix string) (*issuer.
 	if err != nil {
 		return nil, err
 	}
-	if source != nil {
-		if err := guard.New(s.store, nil).Retry(ctx, func(ctx context.Context) error {
-			_, err := source(ctx)
-			return err
-		}); err != nil {
-			return nil, fmt.Errorf("issuer s3://%s: %w", bucket, err)
-		}
+	if err := hasProfile(ctx, s.store, source); err != nil {
+		return nil, fmt.Errorf("issuer s3://%s: %w", bucket, err)
 	}
 	return issuer.NewS3(s.store, prefix), nil
 }

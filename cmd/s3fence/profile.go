@@ -236,3 +236,14 @@ func (a *app) noProfile() (bool, error) {
 		return false, usagef("S3FENCE_NO_PROFILE is %q; it is 1 or 0", v)
 	}
 }
+
+// hasProfile returns the refusal of a store that source does not vouch for.
+func hasProfile(ctx context.Context, store guard.Store, source guard.ProfileSource) error {
+	if source == nil {
+		return nil
+	}
+	return guard.New(store, nil).Retry(ctx, func(ctx context.Context) error {
+		_, err := source(ctx)
+		return err
+	})
+}

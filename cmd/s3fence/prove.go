@@ -26,7 +26,7 @@ type proveJSON struct {
 var errNotProven = errors.New("not proven")
 
 func (a *app) proveCommand() *cobra.Command {
-	var plain bool
+	var plain, all bool
 	c := &cobra.Command{
 		Use:   "prove URL [CLAIM...]",
 		Short: "Show what is guaranteed on a store of your own, within a minute",
@@ -34,7 +34,7 @@ func (a *app) proveCommand() *cobra.Command {
 owners send real requests that would break it. Prove writes to a new folder with a random
 name below URL and deletes it at the end, also after Ctrl-C. A bucket with versioning keeps
 the old versions. It takes no number from a counter and touches no other object. It sends
-about 200 requests, two of them with 16 MiB.
+about 200 requests, two of them with 16 MiB. A store other than AWS needs s3fence init first.
 
 With --plain, the requests are ordinary PUTs without the guard, and every claim except
 "together" fails. This shows that the checks can fail.
@@ -43,7 +43,7 @@ Exit code 0 means that all claims hold, 1 that one fails or could not be checked
 		Example: `  # 1. all claims
   s3fence prove s3://bucket/some/prefix
 
-  # 2. the paused writer, for which all this is
+  # 2. the paused writer only
   s3fence prove s3://bucket paused same-bytes`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -62,10 +62,14 @@ Exit code 0 means that all claims hold, 1 that one fails or could not be checked
 			return names, cobra.ShellCompDirectiveNoFileComp
 		},
 		RunE: func(c *cobra.Command, args []string) error {
+			if all && len(args) > 1 {
+				return usagef("--all and the names of claims exclude each other")
+			}
 			return a.proveClaims(c.Context(), args[0], args[1:], plain)
 		},
 	}
 	c.Flags().BoolVar(&plain, "plain", false, "play the stories with plain PUTs, without the guard: see the claims break")
+	c.Flags().BoolVar(&all, "all", false, "check every claim; the default if none is named")
 	return c
 }
 
@@ -82,10 +86,18 @@ func (a *app) proveClaims(ctx context.Context, url string, names []string, plain
 	if err != nil {
 		return err
 	}
+	if !plain {
+		if err := hasProfile(ctx, s.store, source); err != nil {
+			return err
+		}
+	}
 	var saying error
 	results, err := prove.Run(ctx, prove.Target{
 		Store: s.store, Profile: source, Prefix: prefix, Logger: a.log, Plain: plain,
 		Done: func(r prove.Result) {
+			if r.Err != nil && ctx.Err() != nil {
+				return // interrupted: it says nothing about the claim
+			}
 			j := proveJSON{Op: "prove-claim", URL: url, Claim: r.Claim.Name, Says: r.Claim.Says, Millis: r.Duration.Milliseconds()}
 			j.Outcome = "holds"
 			text := fmt.Sprintf("holds   %-14s %s", r.Claim.Name, r.Claim.Says)

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -81,4 +82,53 @@ func TestFinalErrors(t *testing.T) {
 	if n := connections.Load(); n != 1 {
 		t.Errorf("%d connections", n)
 	}
+}
+
+// An older owner writes while a newer one uploads. AWS never completes that upload, and the
+// newer owner wins all the same.
+func TestUploadOvertakenAsOnAWS(t *testing.T) {
+	t.Parallel()
+	m := serverstest.SharedMinIO(t)
+	makeBuckets(t, m, "as-aws")
+	p, err := faultproxy.New(m.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	p.ConflictAsAWS()
+	held := p.Hold(faultproxy.Rule{Query: "partNumber=1", Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
+	s, dir := serverstest.At(m, p.URL()), folderOf(t, map[string][]byte{"large": make([]byte, 17<<20), "small": {1}})
+	newer := program(t, s, "put", "--token", tokenOf48, filepath.Join(dir, "large"), "s3://as-aws/k")
+	var said strings.Builder
+	newer.Stdout, newer.Stderr = &said, &said
+	if err := newer.Start(); err != nil {
+		t.Fatal(err)
+	}
+	<-held.Reached()
+	succeeds(t, s, "put", "--token", nthToken(t, 47).String(), filepath.Join(dir, "small"), "s3://as-aws/k")
+	held.Release()
+	if err := newer.Wait(); err != nil || !strings.Contains(said.String(), "the parts are sent again") || !strings.Contains(said.String(), "previously token 47") {
+		t.Errorf("%v: %s", err, &said)
+	}
+	nothingLeft(t, m, "as-aws")
+}
+
+// prove on a store without a profile says so once; --timeout ends a write that waits.
+func TestUnprovenThenWaiting(t *testing.T) {
+	t.Parallel()
+	m := serverstest.SharedMinIO(t)
+	makeBuckets(t, m, "waiting")
+	ends := func(exit int, says string, args ...string) {
+		t.Helper()
+		cmd := program(t, m, append(args, "--no-profile=false")...)
+		if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != exit || strings.Count(string(out), says) != 1 {
+			t.Errorf("%q: exit code %d: %s", args, cmd.ProcessState.ExitCode(), out)
+		}
+	}
+	ends(15, "s3fence init", "prove", "--all", "s3://waiting")
+	saveProfile(t, "waiting", 1, guard.Profile{Pass: true, TimeLimited: true})
+	file := filepath.Join(folderOf(t, map[string][]byte{"f": {1}}), "f")
+	ends(0, "created", "put", "--token", nthToken(t, 1).String(), file, "s3://waiting/k")
+	ends(0, "replaced", "put", "--token", nthToken(t, 2).String(), file, "s3://waiting/k")
+	ends(130, "nothing was written", "put", "--timeout", "2s", "--token", nthToken(t, 3).String(), file, "s3://waiting/k")
 }

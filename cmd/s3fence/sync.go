@@ -108,7 +108,7 @@ to continue it.`,
 		case down:
 			for _, name := range []string{
 				"content-type", "content-encoding", "cache-control", "metadata", "tags", "storage-class", "sse", "sse-kms-key-id",
-				"sequence", "accept-repeatable-etag", "strict-etag", "no-wait", "follow-symlinks", "no-follow-symlinks",
+				"sequence", "accept-repeatable-etag", "strict-etag", "no-wait", "timeout", "follow-symlinks", "no-follow-symlinks",
 			} {
 				if f.Changed(name) {
 					return usagef("--%s needs a DST of s3://", name)

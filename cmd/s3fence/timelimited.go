@@ -47,18 +47,31 @@ func (j doctorJSON) replacing() string {
 }
 
 // etagFlags select what to do if the same bytes get the same ETag again.
-type etagFlags struct{ strict, noWait bool }
+type etagFlags struct {
+	strict, noWait bool
+	timeout        time.Duration
+}
 
 func (e *etagFlags) add(f *pflag.FlagSet, accept *bool) {
 	f.BoolVar(accept, "accept-repeatable-etag", false, "only for stores that can't refuse late requests: replace anyway, although a paused older writer's If-Match could match the same bytes again")
 	f.BoolVar(&e.strict, "strict-etag", false, "replace only if the new ETag can't come back: no time-limited requests")
 	f.BoolVar(&e.noWait, "no-wait", false, "if the same bytes were, or may have been, there a few minutes ago, refuse and print when the write is possible instead of waiting")
+	f.DurationVar(&e.timeout, "timeout", 0, "stop after this long, waiting included, as Ctrl-C would (default: no limit)")
 }
 
 // check sets the options of the flags.
 func (e *etagFlags) check(a *app, accept, strict *bool, wait *func(guard.Waiting)) error {
 	if e.strict && *accept {
 		return usagef("--strict-etag and --accept-repeatable-etag exclude each other")
+	}
+	if e.timeout < 0 {
+		return usagef("--timeout %s is negative", e.timeout)
+	}
+	if e.timeout > 0 {
+		time.AfterFunc(e.timeout, func() {
+			a.log.Warn("the time of --timeout is over", "timeout", e.timeout)
+			a.interrupt()
+		})
 	}
 	*strict = e.strict
 	if !e.noWait {

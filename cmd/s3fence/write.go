@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,7 +65,7 @@ func (j *writeJSON) fill(res guard.Result, err error) {
 	if errors.As(err, &refusal) {
 		j.Held, j.MayHave = newHeld(refusal.Held, res.Record), refusal.MayHaveApplied
 		j.ScopeFence = newHeld(refusal.Claim, res.Record)
-		j.Possible, j.Settled = when(refusal.PossibleFrom), when(refusal.SettledFrom)
+		j.Possible, j.Settled = when(cmp.Or(refusal.PossibleAnewFrom, refusal.PossibleFrom)), when(refusal.SettledFrom)
 	}
 	if res.Waiting != nil {
 		j.Possible = when(res.Waiting.Until)
