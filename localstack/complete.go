@@ -110,6 +110,9 @@ func (s *store) completion(ctx context.Context, q querier, up guard.Upload, want
 	if err != nil {
 		return u, nil, err
 	}
+	if u.overtaken {
+		return u, nil, fmt.Errorf("%w: the key was written or deleted after this upload began: start another", guard.ErrConflict)
+	}
 	if len(want) == 0 {
 		return u, nil, fmt.Errorf("%w: a completion without parts", guard.ErrRejected)
 	}

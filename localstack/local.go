@@ -94,6 +94,10 @@ type Options struct {
 	// does for plain objects: the same bytes get the same ETag again. The
 	// default is false: every write gets an ETag of its own.
 	MD5ETags bool
+	// ConflictAsAWS makes a write or delete doom the open multipart uploads of its key, as
+	// on AWS: every completion of them is [guard.ErrConflict]. The default is false: they
+	// can be completed under a condition that holds, as on MinIO.
+	ConflictAsAWS bool
 	// Now is the clock for dates and limits. Default: the machine's.
 	Now func() time.Time
 }

@@ -63,6 +63,7 @@ func (s *store) createUpload(ctx context.Context, key string, req guard.UploadRe
 type uploadRow struct {
 	checksum, headers, tags string
 	object                  storedObject // what headers holds
+	overtaken               bool
 }
 
 // objectHeaders are the headers that the object gets, with its checksum if the
@@ -78,8 +79,9 @@ func (u uploadRow) objectHeaders(sum hash.Hash) (string, error) {
 }
 
 func (s *store) upload(ctx context.Context, q querier, up guard.Upload) (u uploadRow, err error) {
-	err = q.QueryRowContext(ctx, "SELECT checksum, headers, tags FROM uploads WHERE bucket = ? AND key = ? AND id = ?", s.bucket, []byte(up.Key), up.ID).
-		Scan(&u.checksum, &u.headers, &u.tags)
+	err = q.QueryRowContext(ctx, `SELECT checksum, headers, tags, headers ->> 'overtaken' IS NOT NULL
+		FROM uploads WHERE bucket = ? AND key = ? AND id = ?`, s.bucket, []byte(up.Key), up.ID).
+		Scan(&u.checksum, &u.headers, &u.tags, &u.overtaken)
 	if errors.Is(err, sql.ErrNoRows) {
 		err = fmt.Errorf("%w: %q: it was completed or aborted", guard.ErrNoUpload, up.ID)
 	}
@@ -90,6 +92,16 @@ func (s *store) upload(ctx context.Context, q querier, up guard.Upload) (u uploa
 		return u, fmt.Errorf("stored headers: %w", err)
 	}
 	return u, nil
+}
+
+// overtake dooms the open uploads of key, if the options ask for that. The mark goes into
+// the headers, which no object will get: a column would change the format of every folder.
+func (s *store) overtake(ctx context.Context, tx *sql.Conn, key string) error {
+	if !s.l.opts.ConflictAsAWS {
+		return nil
+	}
+	_, err := tx.ExecContext(ctx, "UPDATE uploads SET headers = json_set(headers, '$.overtaken', 1) WHERE bucket = ? AND key = ?", s.bucket, []byte(key))
+	return err
 }
 
 // UploadPart implements [guard.Store].

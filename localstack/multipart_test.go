@@ -510,3 +510,35 @@ func TestManyParts(t *testing.T) {
 	mustClose(t, l)
 	checkTidy(t, dir)
 }
+
+func TestConflictAsAWS(t *testing.T) {
+	for asAWS, want := range map[bool]error{true: guard.ErrConflict, false: nil} {
+		s := open(t, t.TempDir(), &Options{ConflictAsAWS: asAWS}).Store("bucket")
+		if got, err := s.Settings(t.Context()); err != nil || got.CompletesAfterChange == asAWS {
+			t.Errorf("as AWS %v: settings are %+v, %v", asAWS, got, err)
+		}
+		begin := func(key string) func(guard.Condition) error {
+			up := mustCreate(t, s, key, guard.UploadRequest{})
+			parts := []guard.Part{mustSend(t, s, up, 1, "upload")}
+			return func(c guard.Condition) error {
+				_, err := s.CompleteUpload(t.Context(), up, guard.CompleteRequest{Condition: c, Parts: parts})
+				return err
+			}
+		}
+		mustPut(t, s, "deleted", guard.IfAbsent(), "old")
+		written, deleted, untouched := begin("written"), begin("deleted"), begin("untouched")
+		etag := mustPut(t, s, "written", guard.IfAbsent(), "put")
+		if err := s.Delete(t.Context(), "deleted"); err != nil {
+			t.Fatal(err)
+		}
+		for key, err := range map[string]error{"written": written(guard.IfMatch(etag)), "deleted": deleted(guard.IfAbsent())} {
+			if !errors.Is(err, want) {
+				t.Errorf("as AWS %v, %s: %v, want %v", asAWS, key, err, want)
+			}
+		}
+		o, _ := mustRead(t, s, "written")
+		if err := errors.Join(untouched(guard.IfAbsent()), begin("written")(guard.IfMatch(o.ETag))); err != nil {
+			t.Errorf("as AWS %v: uploads that nothing overtook: %v", asAWS, err)
+		}
+	}
+}

@@ -106,6 +106,9 @@ func (s *store) replace(ctx context.Context, tx *sql.Conn, key string, c guard.C
 			return "", err
 		}
 	}
+	if err := s.overtake(ctx, tx, key); err != nil {
+		return "", err
+	}
 	_, err = tx.ExecContext(ctx, `INSERT INTO objects
 		(bucket, key, etag, blob, size, crc32c, modified, headers, tags) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
 		ON CONFLICT (bucket, key) DO UPDATE SET etag = excluded.etag, blob = excluded.blob, size = excluded.size,

@@ -40,6 +40,9 @@ func (s *store) remove(ctx context.Context, key string) error {
 		if _, err := tx.ExecContext(ctx, "INSERT INTO garbage VALUES (?)", blob); err != nil {
 			return fmt.Errorf("keep the name of its file: %w", err)
 		}
+		if err := s.overtake(ctx, tx, key); err != nil {
+			return err
+		}
 		_, err = tx.ExecContext(ctx, "DELETE FROM objects WHERE bucket = ? AND key = ?", s.bucket, []byte(key))
 		return err
 	})

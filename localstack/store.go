@@ -105,7 +105,7 @@ func (s *store) Settings(ctx context.Context) (guard.Settings, error) {
 		return guard.Settings{}, s.fail(ctx, "settings of", "", err)
 	}
 	s.l.calls.Done()
-	return guard.Settings{Versioning: guard.VersioningOff, UniqueETags: !s.l.opts.MD5ETags, CompletesAfterChange: true}, nil
+	return guard.Settings{Versioning: guard.VersioningOff, UniqueETags: !s.l.opts.MD5ETags, CompletesAfterChange: !s.l.opts.ConflictAsAWS}, nil
 }
 
 // URL implements [guard.Store].
