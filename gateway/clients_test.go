@@ -315,6 +315,7 @@ func TestClientMC(t *testing.T) {
 	for _, f := range []string{"small", "large"} {
 		p.does("", mc, "cp", f, "g/{bucket}/mc/"+f)
 		p.holdsFile("mc/"+f, f)
+		p.does("", mc, "cp", "--checksum", "crc32c", f, "g/{bucket}/summed/"+f)
 		p.does("", mc, "cp", "g/{bucket}/mc/"+f, f+".mc")
 	}
 	p.does("large", mc, "ls", "-r", "g/{bucket}/mc/")

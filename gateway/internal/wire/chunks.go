@@ -31,6 +31,8 @@ const (
 	maxLine = 512
 	// maxTrailers is how many there are at most.
 	maxTrailers = 8
+
+	trailerSignature = "x-amz-trailer-signature"
 )
 
 // chunks reads a body in aws-chunked encoding.
@@ -156,7 +158,9 @@ func (c *chunks) finish() error {
 			return err
 		}
 		if line == "" {
-			if len(got) > 0 || !c.trailers {
+			// minio-go leaves an empty line between the trailers and their signature.
+			unsigned := c.signer != nil && got[trailerSignature] == ""
+			if len(got) > 0 && !unsigned || !c.trailers {
 				break
 			}
 			continue
@@ -174,19 +178,18 @@ func (c *chunks) finish() error {
 
 // trailer verifies the trailers, and takes the checksums from them.
 func (c *chunks) trailer(got map[string]string, order []string) error {
-	const signature = "x-amz-trailer-signature"
 	if c.signer != nil && c.trailers {
 		sum := sha256.New()
 		slices.Sort(order)
 		for _, name := range order {
-			if name != signature {
+			if name != trailerSignature {
 				_, _ = io.WriteString(sum, name+":"+got[name]+"\n")
 			}
 		}
-		if !c.signer.trailer(sum.Sum(nil), got[signature]) {
+		if !c.signer.trailer(sum.Sum(nil), got[trailerSignature]) {
 			return deny("SignatureDoesNotMatch", "the signature of the trailers does not match them")
 		}
-		delete(got, signature)
+		delete(got, trailerSignature)
 	}
 	for name, value := range got {
 		i := slices.IndexFunc(c.body.checks, func(k check) bool { return k.trailer == name })

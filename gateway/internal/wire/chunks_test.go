@@ -72,6 +72,10 @@ func TestTrailerSignature(t *testing.T) {
 		if got, err := read(r, now); code(err) != "MalformedTrailerError" {
 			t.Errorf("a line that is no trailer: %q, %v", got, err)
 		}
+		r.Body = io.NopCloser(strings.NewReader(strings.TrimSpace(before) + "\n\r\n" + name + signature + "more\r\n"))
+		if got, err := read(r, now); got != "hello" || err != nil {
+			t.Errorf("an empty line before the signature, as from minio-go: %q, %v", got, err)
+		}
 	}
 }
 
