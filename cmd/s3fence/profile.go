@@ -224,8 +224,8 @@ func (a *app) keepProfile(bucket string, p guard.Profile) {
 }
 
 func (a *app) noProfile() (bool, error) {
-	if a.skipProfile {
-		return true, nil
+	if a.flags.Changed("no-profile") {
+		return a.skipProfile, nil
 	}
 	switch v := a.getenv("S3FENCE_NO_PROFILE"); strings.ToLower(v) {
 	case "", "0", "false":

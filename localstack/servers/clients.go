@@ -51,7 +51,7 @@ var clients = []client{
 	}}},
 	{name: "python", ways: []way{fromCondaForge("python", "python=3.13", "pandas=3.0.6", "pyarrow=25.0.0", "s3fs=2026.9.0")}},
 	{name: "s3cmd", anywhere: true, ways: []way{fromCondaForge("s3cmd", "python=3.13", "s3cmd=2.4.0")}},
-	{name: "duckdb", anywhere: true, ways: []way{fromCondaForge("duckdb", "duckdb-cli=1.5.3")}},
+	{name: "duckdb", anywhere: true, ways: []way{fromCondaForge("duckdb", "duckdb-cli=1.5.1")}},
 	{name: "tofu", ways: []way{fromCondaForge("tofu", "opentofu=1.11.5")}},
 	{name: "aws", ways: []way{fromCondaForge("aws", "awscli=2.36.47")}},
 	// Not the one on PATH, which may be the Midnight Commander.
