@@ -146,6 +146,7 @@ func TestDoctorTable(t *testing.T) {
 
 // Doctor says what its verdict takes the place of.
 func TestDoctorPrevious(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "store")
 	doctor := func(args ...string) string {
 		t.Helper()

@@ -68,6 +68,7 @@ var notHere = map[string]string{
 // The examples of the help do what they say, on the embedded store: those of one command
 // in order, in a folder with what they speak of. Each ends with exit code 0.
 func TestExamplesRun(t *testing.T) {
+	t.Parallel()
 	bash, err := exec.LookPath("bash")
 	if err != nil || runtime.GOOS == "windows" {
 		t.Skip("left out: no bash here")

@@ -22,6 +22,7 @@ import (
 // write other bytes and then the first ones again. Continued, it is refused: at once,
 // since the same bytes got another ETag, and later, since MinIO refuses its request.
 func TestStoppedBeforePut(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIONoKMS(t)
 	for name, stopped := range map[string]time.Duration{"for a moment": 0, "until its limit is over": 37 * time.Second} {
 		t.Run(name, func(t *testing.T) {

@@ -19,7 +19,10 @@ import (
 )
 
 // TestScripts runs the scripts that need no server, each in a folder of its own.
-func TestScripts(t *testing.T) { runScripts(t, "testdata/script", nil) }
+func TestScripts(t *testing.T) {
+	t.Parallel()
+	runScripts(t, "testdata/script", nil)
+}
 
 func runScripts(t *testing.T, dir string, env map[string]string) {
 	t.Helper()

@@ -47,6 +47,7 @@ func serverEnv(s3, dynamo *servers.Server) map[string]string {
 
 // TestServerScripts runs the scripts that need MinIO and dynalite.
 func TestServerScripts(t *testing.T) {
+	t.Parallel()
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 	makeBuckets(t, m, "reconciled", "counted", "scripts", "bucket", "proven", "copied", "commands", "recovered")
 	recovered := "recovered"
@@ -93,6 +94,7 @@ func retained(t *testing.T, m *servers.Server, names ...string) string {
 
 // TestNoKMSScripts runs the scripts about MinIO without KMS.
 func TestNoKMSScripts(t *testing.T) {
+	t.Parallel()
 	m, d := serverstest.SharedMinIONoKMS(t), serverstest.SharedDynalite(t)
 	makeBuckets(t, m, "nokms", "quick")
 	runScripts(t, "testdata/nokms", serverEnv(m, d))
@@ -100,6 +102,7 @@ func TestNoKMSScripts(t *testing.T) {
 
 // TestExpiryScripts runs the script about a store that checks no signatures: moto.
 func TestExpiryScripts(t *testing.T) {
+	t.Parallel()
 	m, d := serverstest.SharedMoto(t), serverstest.SharedDynalite(t)
 	makeBuckets(t, m, "expiry")
 	runScripts(t, "testdata/expiry", serverEnv(m, d))

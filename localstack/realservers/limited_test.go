@@ -31,6 +31,7 @@ func limitedOptions() *guard.Options {
 // held on its way until its limit had passed is refused by MinIO itself, and its writer
 // then sees that it is stale. One that is let go in time meets another ETag.
 func TestLimitedHeldPut(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIONoKMS(t)
 	for name, open := range throughSDKs {
 		for how, after := range map[string]time.Duration{"in time": 0, "too late": 37 * time.Second} {
