@@ -280,8 +280,9 @@ func workloads(u upload, small, medium, mirrored int, big int64) []workload {
 		},
 		{
 			name: "limited-4k", title: fmt.Sprintf("%d x 4 KiB with other bytes, existing keys, no encryption (raw: HEAD + PUT)", small),
-			mode: "limited", tree: "4k", objects: small, floor: rawLoop, contestants: []contestant{raw, conditional, fence},
-			goals: []goal{wallRatio(ours, rawLoop, 1.05), cpuAtMost(ours, rawLoop, 1.05), requestsAtMost(ours, 2)},
+			mode: "limited", tree: "4k", objects: small, floor: rawLoop,
+			contestants: []contestant{raw, {name: "raw, presigned", argv: library("presigned")}, fence},
+			goals:       []goal{wallRatio(ours, rawLoop, 1.05), cpuAtMost(ours, rawLoop, 1.05), requestsAtMost(ours, 2)},
 		},
 		{
 			name: "own-4k", title: fmt.Sprintf("%d x 4 KiB, own keys again, in the same process", small),

@@ -44,7 +44,7 @@ const maxChunk = 16 << 20
 
 // A worker uploads with one library, in a process of its own.
 type worker struct {
-	how         string // raw, conditional, transfermanager or s3fence
+	how         string // raw, conditional, presigned, transfermanager or s3fence
 	mode        string // new, existing, limited, own, state or get
 	source      string // a folder, a file, or - for standard input
 	to          string // the file to download to
@@ -69,7 +69,7 @@ type worker struct {
 func workerMain(args []string) error {
 	var w worker
 	f := flag.NewFlagSet("bench worker", flag.ContinueOnError)
-	f.StringVar(&w.how, "how", "raw", "raw, conditional, transfermanager or s3fence")
+	f.StringVar(&w.how, "how", "raw", "raw, conditional, presigned, transfermanager or s3fence")
 	f.StringVar(&w.mode, "mode", "new", "new, existing, limited, own, state or get")
 	f.StringVar(&w.source, "source", "", "a folder, a file, or - for standard input")
 	f.StringVar(&w.to, "to", "", "the file to download to")
@@ -114,6 +114,9 @@ func workerMain(args []string) error {
 
 func (w *worker) run(ctx context.Context) error {
 	w.client = newClient(os.Getenv("AWS_ENDPOINT_URL"), os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY"), w.concurrency)
+	if w.how == "presigned" {
+		w.client = presigning(w.client)
+	}
 	w.manager = transfermanager.New(w.client, func(o *transfermanager.Options) {
 		o.PartSizeBytes, o.Concurrency = partSize, partsAtOnce
 	})
@@ -287,18 +290,21 @@ func (w *worker) put(ctx context.Context, f file, mode string) error {
 		return err
 	case "transfermanager":
 		return w.manage(ctx, key, source)
-	case "raw", "conditional":
+	case "raw", "conditional", "presigned":
 	default:
 		return fmt.Errorf("no way to upload is called %q", w.how)
 	}
 	in := &s3.PutObjectInput{Bucket: &w.bucket, Key: &key, Body: body, ServerSideEncryption: types.ServerSideEncryption(w.sse)}
+	if w.how == "presigned" {
+		in.Metadata = likeAGuard
+	}
 	switch {
 	case existing:
 		seen, err := w.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &w.bucket, Key: &key})
 		if err != nil {
 			return err
 		}
-		if w.how == "conditional" {
+		if w.how != "raw" {
 			in.IfMatch = seen.ETag
 		}
 	case w.how == "conditional":
