@@ -16,6 +16,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer"
+	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -23,7 +24,11 @@ import (
 // saveProfile proves a bucket on MinIO by decree.
 func saveProfile(t *testing.T, bucket string, n int64, p guard.Profile) {
 	t.Helper()
-	m := serverstest.SharedMinIO(t)
+	saveProfileOn(t, serverstest.SharedMinIO(t), bucket, n, p)
+}
+
+func saveProfileOn(t testing.TB, m *servers.Server, bucket string, n int64, p guard.Profile) {
+	t.Helper()
 	p.Endpoint, p.Bucket, p.Probe = strings.TrimPrefix(m.URL, "http://"), bucket, 1
 	id, err := guard.ParseIssuerID("8c1d0f2ab64e97d3")
 	if err != nil {

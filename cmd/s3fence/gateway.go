@@ -141,6 +141,10 @@ func (e *endpoint) start(l net.Listener, h http.Handler) {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(memoryLimit)
 	}
+	// The limit bounds the heap, so a small one need not be collected every few requests.
+	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetGCPercent(400)
+	}
 	e.server = serveGateway(h)
 	e.served = make(chan error, 1)
 	go func() {

@@ -62,7 +62,7 @@ func mustPublish(t *testing.T, g *guard.Guard, n int64, dataset string, files ma
 	}
 }
 
-func nthToken(t *testing.T, n int64) guard.Token {
+func nthToken(t testing.TB, n int64) guard.Token {
 	t.Helper()
 	id, err := guard.ParseIssuerID("8c1d0f2ab64e97d3")
 	if err != nil {

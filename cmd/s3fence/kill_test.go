@@ -34,7 +34,7 @@ var (
 )
 
 // program is s3fence against s, as a process of its own.
-func program(t *testing.T, s *servers.Server, args ...string) *exec.Cmd {
+func program(t testing.TB, s *servers.Server, args ...string) *exec.Cmd {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), exe, args...)
 	cmd.Env = append(os.Environ(), "S3FENCE_LOCAL=", "S3FENCE_NO_PROFILE=1")

@@ -1,113 +1,185 @@
-package gateway_test
+//go:build linux
+
+package main
 
 import (
 	"bytes"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"sync"
+	"strings"
 	"testing"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"golang.org/x/sync/errgroup"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-// A target is where a client sends its requests: MinIO, or a gateway in front of it.
-type target struct {
-	*servers.Server
-	client *s3.Client
-	bucket string
+// docs/gateway.md has the command for these benchmarks, and their results.
+
+// A bench is a MinIO with one bucket, and a file of 1 GiB. Each benchmark has its own, since
+// MinIO takes minutes to free what was deleted.
+type bench struct {
+	*testing.B
+	store *servers.Server
+	file  string
 }
 
-// benchmark runs one client against the store and through a gateway, by turns, and reports
-// the median of the ratios. docs/gateway.md has the command and the results.
-func benchmark(b *testing.B, w *world, do func(at target, key string)) {
-	m, o := serverstest.SharedMinIO(b), w.owner(b)
-	through := &servers.Server{URL: o.url, AccessKey: o.key.Access, SecretKey: o.key.Secret, Region: m.Region}
-	targets := [2]target{{m, serverstest.S3Client(m), w.bucket}, {through, serverstest.S3Client(through), w.bucket}}
+const benchBucket = "bench"
+
+func newBench(b *testing.B) *bench {
+	m := serverstest.MinIO(b, &servers.MinIOOptions{Compress: true})
+	makeBuckets(b, m, benchBucket)
+	saveProfileOn(b, m, benchBucket, 1, guard.Profile{Pass: true, TimeLimited: true, CompletesAfterChange: true})
+	file := filepath.Join(b.TempDir(), "file")
+	if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Truncate(file, 1<<30)); err != nil {
+		b.Fatal(err)
+	}
+	return &bench{b, m, file}
+}
+
+// serve starts s3fence serve in front of the store.
+func (b *bench) serve() (*servers.Server, *os.Process) {
+	cmd := program(b, b.store, "serve", "--no-profile=false", "--listen", "127.0.0.1:0",
+		"--token", nthToken(b, 1).String(), "--sequence-file", b.file+".sequence", "s3://"+benchBucket)
+	out, err := cmd.StdoutPipe()
+	if err := errors.Join(err, cmd.Start()); err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() { _ = cmd.Wait() }) // the end of the context has killed it
+	s := &servers.Server{AccessKey: b.store.AccessKey, SecretKey: b.store.SecretKey, Region: b.store.Region}
+	if _, err := fmt.Fscanf(out, "serving %s", &s.URL); err != nil {
+		b.Fatal(err)
+	}
+	return s, cmd.Process
+}
+
+// cli runs the AWS CLI.
+func (b *bench) cli(at *servers.Server, args ...string) error {
+	path, err := servers.Client("aws")
+	if err != nil {
+		return err
+	}
+	cmd := exec.CommandContext(b.Context(), path, args...)
+	cmd.Env = program(b, at).Env
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return nil
+}
+
+func (b *bench) upload(at *servers.Server, key string) error {
+	return b.cli(at, "s3", "cp", "--quiet", b.file, "s3://"+benchBucket+"/"+key)
+}
+
+func (b *bench) onePut(at *servers.Server, key string) error {
+	return b.cli(at, "s3api", "put-object", "--body", b.file, "--bucket", benchBucket, "--key", key)
+}
+
+func (b *bench) download(at *servers.Server, _ string) error {
+	return b.cli(at, "s3", "cp", "--quiet", "s3://"+benchBucket+"/large", b.file)
+}
+
+// smallPuts writes 2,000 keys of 4 KiB with aws-sdk-go-v2, 16 at once.
+func (b *bench) smallPuts(at *servers.Server, key string) error {
+	c, body := serverstest.S3Client(at), make([]byte, 4<<10)
+	var all errgroup.Group
+	all.SetLimit(16)
+	for n := range 2000 {
+		all.Go(func() error {
+			_, err := c.PutObject(b.Context(), &s3.PutObjectInput{Bucket: new(benchBucket), Key: new(fmt.Sprint(key, "/", n)), Body: bytes.NewReader(body)})
+			return err
+		})
+	}
+	return all.Wait()
+}
+
+// compare runs do against the store and through a proxy, by turns, and reports the median
+// of the ratios.
+func (b *bench) compare(proxy *servers.Server, do func(*bench, *servers.Server, string) error) {
 	var ratios []float64
 	for i := 0; b.Loop(); i++ {
 		var took [2]time.Duration
 		for _, n := range []int{i % 2, 1 - i%2} {
-			key, began := fmt.Sprint(i, "-", n), time.Now()
-			do(targets[n], key)
-			took[n] = time.Since(began)
-			if err := w.store.Delete(b.Context(), key); err != nil {
+			began := time.Now()
+			if err := do(b, []*servers.Server{b.store, proxy}[n], rand.Text()); err != nil {
 				b.Fatal(err)
 			}
+			took[n] = time.Since(began)
 		}
 		ratios = append(ratios, float64(took[1])/float64(took[0]))
 	}
 	slices.Sort(ratios)
 	b.ReportMetric(ratios[len(ratios)/2], "x-direct")
+	b.Logf("ratios %.2f", ratios)
 }
 
-// BenchmarkLarge moves 1 GiB with the AWS CLI.
-func BenchmarkLarge(b *testing.B) {
-	m := serverstest.SharedMinIO(b)
-	program, err := servers.Client("aws")
-	if err != nil {
-		b.Fatal(err)
+// BenchmarkServe measures the gateway, and versitygw as a proxy that guards nothing.
+func BenchmarkServe(b *testing.B) {
+	for _, w := range []struct {
+		name   string
+		do     func(*bench, *servers.Server, string) error
+		before func(*bench) error
+	}{
+		{name: "parts", do: (*bench).upload},
+		{name: "KMS", do: (*bench).upload, before: func(b *bench) error {
+			return b.cli(b.store, "s3api", "put-bucket-encryption", "--bucket", benchBucket, "--server-side-encryption-configuration",
+				`{"Rules":[{"ApplyServerSideEncryptionByDefault":{"SSEAlgorithm":"aws:kms","KMSMasterKeyID":"s3fence-key"}}]}`)
+		}},
+		{name: "PUT", do: (*bench).onePut},
+		{name: "download", do: (*bench).download, before: func(b *bench) error { return b.upload(b.store, "large") }},
+		{name: "small", do: (*bench).smallPuts},
+	} {
+		prepared := func(tb *testing.B) *bench {
+			b := newBench(tb)
+			if w.before != nil {
+				if err := w.before(b); err != nil {
+					b.Fatal(err)
+				}
+			}
+			return b
+		}
+		b.Run(w.name+"/s3fence", func(tb *testing.B) {
+			b := prepared(tb)
+			proxy, _ := b.serve()
+			b.compare(proxy, w.do)
+		})
+		b.Run(w.name+"/versitygw", func(tb *testing.B) {
+			b := prepared(tb)
+			m := b.store
+			b.compare(serverstest.Versitygw(b, "s3", "--endpoint", m.URL, "--access", m.AccessKey, "--secret", m.SecretKey, "--use-path-style"), w.do)
+		})
 	}
-	file := filepath.Join(b.TempDir(), "file")
-	if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Truncate(file, 1<<30)); err != nil {
-		b.Fatal(err)
-	}
-	cli := func(b *testing.B, at target, args ...string) {
-		cmd := exec.CommandContext(b.Context(), program, append(args, "--endpoint-url", at.URL, "--region", at.Region)...)
-		cmd.Env = append(os.Environ(), "AWS_ACCESS_KEY_ID="+at.AccessKey, "AWS_SECRET_ACCESS_KEY="+at.SecretKey, "AWS_SESSION_TOKEN=")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			b.Fatalf("%v: %s", err, out)
+}
+
+// BenchmarkMemory reports the peak of serve under 16 uploads of 1 GiB at once, half of them
+// in parts and half in one PUT.
+func BenchmarkMemory(tb *testing.B) {
+	b := newBench(tb)
+	proxy, process := b.serve()
+	for b.Loop() {
+		var all errgroup.Group
+		for range 8 {
+			all.Go(func() error { return b.upload(proxy, rand.Text()+".zeros") })
+			all.Go(func() error { return b.onePut(proxy, rand.Text()+".zeros") })
+		}
+		if err := all.Wait(); err != nil {
+			b.Fatal(err)
 		}
 	}
-	ordinary := minioWorld(b, m, openLocal(b), true)
-	for name, w := range map[string]*world{"parts, staged": ordinary, "parts, KMS": kmsWorld(b, m)} {
-		b.Run(name, func(b *testing.B) {
-			benchmark(b, w, func(at target, key string) { cli(b, at, "s3", "cp", "--quiet", file, "s3://"+at.bucket+"/"+key) })
-		})
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", process.Pid))
+	_, peak, _ := strings.Cut(string(status), "VmHWM:")
+	var kib float64
+	if _, serr := fmt.Sscan(peak, &kib); serr != nil {
+		b.Fatal(errors.Join(err, serr))
 	}
-	b.Run("one PUT", func(b *testing.B) {
-		benchmark(b, ordinary, func(at target, key string) {
-			cli(b, at, "s3api", "put-object", "--body", file, "--bucket", at.bucket, "--key", key)
-		})
-	})
-	b.Run("download", func(b *testing.B) {
-		url := "s3://" + ordinary.bucket + "/get"
-		cli(b, target{Server: m}, "s3", "cp", "--quiet", file, url)
-		benchmark(b, ordinary, func(at target, _ string) { cli(b, at, "s3", "cp", "--quiet", url, file+".got") })
-	})
-}
-
-// BenchmarkSmallPuts writes 2,000 new keys with aws-sdk-go-v2, 16 at once.
-func BenchmarkSmallPuts(b *testing.B) {
-	body := make([]byte, 4<<10)
-	benchmark(b, minioWorld(b, serverstest.SharedMinIO(b), openLocal(b), true), func(at target, key string) {
-		inParallel(b, 16, 2000, func(n int) error {
-			_, err := at.client.PutObject(b.Context(), &s3.PutObjectInput{Bucket: &at.bucket, Key: aws.String(fmt.Sprint(key, "s/", n)), Body: bytes.NewReader(body)})
-			return err
-		})
-	})
-}
-
-// inParallel runs do for each number below n.
-func inParallel(b *testing.B, atOnce, n int, do func(int) error) {
-	var wg sync.WaitGroup
-	room := make(chan struct{}, atOnce)
-	for i := range n {
-		room <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-room }()
-			if err := do(i); err != nil {
-				b.Error(err)
-			}
-		})
-	}
-	wg.Wait()
+	b.ReportMetric(kib/1024, "peak-MiB")
 }

@@ -23,7 +23,7 @@ import (
 )
 
 // makeBuckets makes the buckets that the scripts use, and an unfenced object.
-func makeBuckets(t *testing.T, s *servers.Server, names ...string) {
+func makeBuckets(t testing.TB, s *servers.Server, names ...string) {
 	t.Helper()
 	c := serverstest.S3Client(s)
 	for _, name := range names {
