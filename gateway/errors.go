@@ -122,8 +122,7 @@ func (g *Gateway) explained(err error) *refusal {
 			// It passes, and SDKs wait a little for that.
 			r.status, r.code = http.StatusServiceUnavailable, "SlowDown"
 			r.after = time.Until(why.PossibleFrom)
-			r.message = fmt.Sprintf("%s was replaced too recently to be written safely with these bytes: repeat the write after %s",
-				why.URL, why.PossibleFrom.UTC().Format(time.RFC3339))
+			r.message = fmt.Sprintf("%s can't be replaced yet: %s. No write waits in a bucket that encrypts with KMS by default", why.URL, why.Detail)
 		}
 	}
 	return r
@@ -135,6 +134,9 @@ func (g *Gateway) cure(why *guard.Refusal) string {
 	case guard.ErrUnfenced:
 		return "To let this program replace it, start s3fence run or serve with --adopt"
 	case guard.ErrStale:
+		if why.Claim == nil && why.Held != nil && why.Held.Number == why.Offered.Number {
+			return "A later write under the same token has overtaken this one"
+		}
 		return "A newer owner has taken over: end this program"
 	case guard.ErrIssuerMismatch, guard.ErrScopeMismatch:
 		return "s3fence stat " + why.URL + " shows who wrote it"

@@ -118,8 +118,15 @@ type Gateway struct {
 	// hashes of the parts of each bucket.
 	hashes map[string]*hashes
 	// uploads that were begun here, by id.
-	uploads  uploads
-	tombs    tombstones
+	uploads uploads
+	// received are the parts of uploads under way.
+	received memo[receivedPart]
+	// tombs says which objects of a listing are tombstones, and which only look like it: an
+	// ETag and a date are of one write.
+	tombs memo[bool]
+	// folders were written to. True: no tombstone hides the folder.
+	folders memo[bool]
+
 	testBeat time.Duration
 	testIdle time.Duration
 

@@ -193,31 +193,6 @@ func (g *Gateway) list(ctx context.Context, bucket string, p page) (page []guard
 	return page, more, err
 }
 
-// tombstones remembers which objects of a listing are tombstones, and which only look like
-// it: an ETag and a date are of one write.
-type tombstones struct {
-	mu    sync.Mutex
-	known map[string]bool
-}
-
-const maxTombstones = 65536
-
-func (t *tombstones) get(name string) (is, known bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	is, known = t.known[name]
-	return is, known
-}
-
-func (t *tombstones) put(name string, is bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.known == nil || len(t.known) >= maxTombstones {
-		t.known = make(map[string]bool)
-	}
-	t.known[name] = is
-}
-
 // looksAtOnce is how many objects of a listing are looked at at once.
 const looksAtOnce = 16
 

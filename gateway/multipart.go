@@ -104,6 +104,7 @@ func (g *Gateway) uploadPart(w *writer, q *request) error {
 	if err != nil {
 		return g.ofStop(ctx, err)
 	}
+	g.received.put(q.partName(part), receivedPart{body.Size(), body.Checksums()})
 	w.Header().Set("ETag", quoted(part.ETag))
 	for algorithm, sum := range body.Checksums() {
 		w.Header().Set("x-amz-checksum-"+strings.ToLower(algorithm), sum)
@@ -167,6 +168,7 @@ func (g *Gateway) uploadPartCopy(w *writer, q *request) error {
 		if err != nil {
 			return nil, g.ofStop(ctx, err)
 		}
+		g.received.put(q.partName(part), receivedPart{size: size})
 		return xmlCopiedPart{LastModified: time.Now().UTC().Format(timeFormat), ETag: quoted(part.ETag)}, nil
 	})
 }
@@ -228,6 +230,9 @@ func (g *Gateway) completeUpload(w *writer, q *request) error {
 		}
 		parts[i] = guard.Part{Number: part.PartNumber, ETag: strings.Trim(part.ETag, `"`)}
 	}
+	if err := g.checkWhole(q, parts); err != nil {
+		return err
+	}
 	return w.slowly(g, q, func() (any, error) {
 		res, err := g.write(q.Context(), q, q.key, func(ctx context.Context, _ guard.Token, _ int64, _ guard.WriteID, wait func(guard.Waiting)) (guard.Result, error) {
 			own.Wait = wait
@@ -237,6 +242,9 @@ func (g *Gateway) completeUpload(w *writer, q *request) error {
 			return nil, err
 		}
 		g.uploads.remove(q.query.Get("uploadId"))
+		for _, part := range parts {
+			g.received.forget(q.partName(part))
+		}
 		return xmlCompleted{
 			Location: "/" + q.bucket + "/" + q.key, Bucket: q.bucket, Key: q.key, ETag: quoted(res.ETag),
 		}, nil

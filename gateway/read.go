@@ -86,6 +86,13 @@ func (g *Gateway) read(w *writer, q *request) error {
 	if isTombstone(resp.Header.Get(metadataHeader + guard.RecordKey)) {
 		return refused(http.StatusNotFound, "NoSuchKey", "the object was deleted")
 	}
+	// These answers come without metadata. No program knows the ETag of a tombstone.
+	revalidated := resp.StatusCode == http.StatusNotModified && strings.Trim(q.Header.Get("If-None-Match"), "* ") != ""
+	if s := resp.StatusCode; s == http.StatusNotModified && !revalidated || s == http.StatusPreconditionFailed || s == http.StatusRequestedRangeNotSatisfiable {
+		if err := g.checkLive(q); err != nil {
+			return err
+		}
+	}
 	return w.answer(resp, q.Method == http.MethodHead)
 }
 
@@ -94,6 +101,14 @@ func (g *Gateway) readAside(w *writer, q *request) error {
 	if guard.IsOwn(q.key) {
 		return refused(http.StatusNotFound, "NoSuchKey", "the key is s3fence's own")
 	}
+	if err := g.checkLive(q); err != nil {
+		return err
+	}
+	return g.pass(w, q)
+}
+
+// checkLive looks for a tombstone with a HEAD.
+func (g *Gateway) checkLive(q *request) error {
 	obj, err := g.o.Buckets[q.bucket].Guard.Store().Head(q.Context(), q.key, guard.HeadOptions{VersionID: q.query.Get("versionId")})
 	if err != nil {
 		return err
@@ -101,7 +116,7 @@ func (g *Gateway) readAside(w *writer, q *request) error {
 	if isTombstone(obj.Metadata[guard.RecordKey]) {
 		return refused(http.StatusNotFound, "NoSuchKey", "the object was deleted")
 	}
-	return g.pass(w, q)
+	return nil
 }
 
 // pass passes a request on, as it is.

@@ -122,7 +122,9 @@ func (g *Gateway) write(ctx context.Context, q *request, key string, do made) (g
 		}
 		break
 	}
-	err = g.ofStop(ctx, err)
+	if err = g.ofStop(ctx, err); err == nil {
+		err = g.checkFolders(ctx, q.bucket, res)
+	}
 	var r *guard.Refusal
 	superseded := errors.As(err, &r) && r.Reason == guard.ErrStale && r.Claim != nil
 	q.mu.Lock()

@@ -73,6 +73,19 @@ func (g *Guard) Walk(ctx context.Context, prefix string, opts *WalkOptions) iter
 	}
 }
 
+// CheckListed is for a caller who has written keys below name+"/" although name is an object or
+// a tombstone. It returns [ErrUnsupported] if the store lists none of them, as MinIO does.
+func (g *Guard) CheckListed(ctx context.Context, name string) error {
+	for _, err := range g.Walk(ctx, name+"/", &WalkOptions{Delimiter: "/", Listed: true, Tombstones: true, Own: true}) {
+		if ReasonOf(err) == ErrCorruptRecord {
+			return nil
+		}
+		return err
+	}
+	return fmt.Errorf("no listing shows the folder %s/, because an object or a tombstone has its name (%w): give the folder another name",
+		g.store.URL(name), ErrUnsupported)
+}
+
 type walked struct {
 	info Info
 	err  error

@@ -66,6 +66,7 @@ func (w *write) done(ctx context.Context, v verdict, seen sighting, answer PutRe
 	case j.belied:
 		w.g.log.WarnContext(ctx, "the store was believed to give unique ETags, but this one is the MD5 of the bytes",
 			"url", res.URL, "etag", res.ETag, "sse_asked", w.opts.SSE, "sse_answered", answer.SSE)
+	case strings.HasSuffix(w.key, "/") && w.body.Size() == 0: // a folder's marker has nothing to lose
 	case w.accepts() && v.action == replace && res.ETagKind == ETagRepeatable:
 		w.g.log.WarnContext(ctx, "replaced under a repeatable ETag, as accepted", "url", res.URL, "etag", res.ETag)
 	}

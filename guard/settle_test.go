@@ -64,26 +64,30 @@ func TestDone(t *testing.T) {
 	const other = `msg="the store gave another ETag than was worked out"`
 	const same = `msg="the object was adopted under the ETag that it had"`
 	for name, tt := range map[string]struct {
-		kind    kind
-		opts    PutOptions
-		profile *Profile
-		sent    form
-		verdict verdict
-		answer  PutResult
-		want    string // outcome, ETag, kind, version; what is remembered; the log
+		kind      kind
+		opts      PutOptions
+		key, body string // if not those of writeOfX
+		profile   *Profile
+		sent      form
+		verdict   verdict
+		answer    PutResult
+		want      string // outcome, ETag, kind, version; what is remembered; the log
 	}{
 		"created":             {verdict: verdict{action: create}, answer: plain, want: "created " + md5x + " repeatable ; 5 "},
 		"replaced":            {verdict: verdict{action: replace, held: four}, answer: PutResult{ETag: `"e"`, VersionID: "v", SSESimulated: true}, want: "replaced over 4 e unique v simulated; 5 "},
 		"encrypted by itself": {verdict: verdict{action: create}, answer: PutResult{ETag: `"e"`, SSE: "aws:kms"}, want: `created e unique ; 5 "e"`},
 		"not encrypted": {sent: form{sse: "aws:kms"}, verdict: verdict{action: create}, answer: plain,
 			want: "created " + md5x + ` repeatable ; 5  msg="the store was believed to give unique ETags, but this one is the MD5 of the bytes"`},
-		"own bytes":    {kind: kind{own: true}, verdict: verdict{action: create}, answer: plain, want: "created " + md5x + " unique ; 5 "},
-		"own outcome":  {kind: kind{outcome: Adopted}, verdict: verdict{action: replace}, answer: plain, want: "adopted " + md5x + " repeatable ; 5 "},
-		"a dry run":    {opts: PutOptions{DryRun: true}, verdict: verdict{action: replace, held: four}, answer: plain, want: "replaced over 4   ; 0 "},
-		"accepted":     {opts: accept, verdict: verdict{action: replace}, answer: plain, want: "replaced " + md5x + " repeatable ; 5  " + accepted},
-		"not needed":   {opts: accept, verdict: verdict{action: create}, answer: plain, want: "created " + md5x + " repeatable ; 5 "},
-		"unique":       {opts: accept, verdict: verdict{action: replace}, answer: PutResult{ETag: `"e"`}, want: "replaced e unique ; 5 "},
-		"not accepted": {verdict: verdict{action: replace}, answer: plain, want: "replaced " + md5x + " repeatable ; 5 "},
+		"own bytes":     {kind: kind{own: true}, verdict: verdict{action: create}, answer: plain, want: "created " + md5x + " unique ; 5 "},
+		"own outcome":   {kind: kind{outcome: Adopted}, verdict: verdict{action: replace}, answer: plain, want: "adopted " + md5x + " repeatable ; 5 "},
+		"a dry run":     {opts: PutOptions{DryRun: true}, verdict: verdict{action: replace, held: four}, answer: plain, want: "replaced over 4   ; 0 "},
+		"accepted":      {opts: accept, verdict: verdict{action: replace}, answer: plain, want: "replaced " + md5x + " repeatable ; 5  " + accepted},
+		"a marker":      {key: "d/", opts: accept, verdict: verdict{action: replace}, answer: plain, want: "replaced " + md5x + " repeatable ; 5 "},
+		"no marker":     {key: "d/", body: "x", opts: accept, verdict: verdict{action: replace}, answer: plain, want: "replaced " + md5x + " repeatable ; 5  " + accepted},
+		"an empty file": {key: "e", opts: accept, verdict: verdict{action: replace}, answer: plain, want: "replaced " + md5x + " repeatable ; 5  " + accepted},
+		"not needed":    {opts: accept, verdict: verdict{action: create}, answer: plain, want: "created " + md5x + " repeatable ; 5 "},
+		"unique":        {opts: accept, verdict: verdict{action: replace}, answer: PutResult{ETag: `"e"`}, want: "replaced e unique ; 5 "},
+		"not accepted":  {verdict: verdict{action: replace}, answer: plain, want: "replaced " + md5x + " repeatable ; 5 "},
 		"as worked out": {profile: limited, verdict: verdict{action: replace, writes: strings.ToUpper(md5x)}, answer: plain,
 			want: "replaced " + md5x + " limited ; 5 "},
 		"accepted in vain": {opts: accept, profile: limited, verdict: verdict{action: replace, writes: md5x}, answer: plain,
@@ -102,6 +106,9 @@ func TestDone(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w, log := writeOfX(tt.kind, tt.opts)
 			w.sender = sentSender{as: tt.sent}
+			if tt.key != "" {
+				w.key, w.body = tt.key, Bytes([]byte(tt.body))
+			}
 			w.g.profile.known.Store(tt.profile)
 			w.done(t.Context(), tt.verdict, sighting{etag: `"old"`}, tt.answer)
 			if got := left(w, log); got != tt.want {

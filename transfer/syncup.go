@@ -41,7 +41,8 @@ type SyncUpOptions struct {
 // keys end in a slash have no file and stay.
 //
 // It yields the result of each file and each deletion, as Upload does, with its errors.
-// An error with the zero Result ends the sequence: those of the listing, and
+// An error with the zero Result ends the sequence: those of the listing and of
+// [guard.Guard.CheckListed], where a file has become a folder, and
 // [ErrEmptySource], [ErrTooManyDeletions] and [ErrNotDeleted]. With DryRun, the outcomes
 // are those of a real run.
 //
@@ -76,6 +77,9 @@ type syncUp struct {
 	gone    candidates
 	taken   int // files
 	nth     int
+	// fileless are keys without a file that may turn out to name a folder; covering are those
+	// that did.
+	fileless, covering []string
 }
 
 // Check reports what [SyncUp] refuses without a request: [guard.ErrInvalid], and
@@ -131,7 +135,18 @@ func (s *syncUp) run(ctx context.Context, yield func(Result, error) bool) {
 	if !s.writeHeld(ctx, func(r Result, err error) bool {
 		failed = failed || err != nil
 		return yield(r, err)
-	}) || !s.Delete {
+	}) {
+		return
+	}
+	if !failed && !s.o.Put.DryRun {
+		for _, key := range s.covering {
+			if err := s.g.CheckListed(ctx, key); err != nil {
+				yield(Result{}, err)
+				return
+			}
+		}
+	}
+	if !s.Delete {
 		return
 	}
 	// What was found out of a name may have come later than its object's turn.

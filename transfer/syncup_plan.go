@@ -3,6 +3,7 @@ package transfer
 import (
 	"context"
 	"iter"
+	"slices"
 	"strings"
 	"time"
 
@@ -67,6 +68,8 @@ func (s *syncUp) tasks(ctx context.Context) iter.Seq2[task, error] {
 		// upTo advances to the first object not before name, past objects without a file.
 		upTo := func(name string, all bool) (ok bool) {
 			for more && (all || strings.TrimPrefix(object.Key, s.prefix) < name) {
+				s.passed(object.Key)
+				s.fileless = append(s.fileless, object.Key)
 				if s.Delete && !yield(task{Entry: Entry{Name: strings.TrimPrefix(object.Key, s.prefix)}, object: object, do: deleting}, nil) {
 					return false
 				}
@@ -105,6 +108,7 @@ func (s *syncUp) tasks(ctx context.Context) iter.Seq2[task, error] {
 				continue
 			}
 			s.taken++
+			s.noteCovering(s.prefix + e.Name)
 			t.do = s.decide(t)
 			if !yield(t, nil) {
 				return
@@ -112,6 +116,23 @@ func (s *syncUp) tasks(ctx context.Context) iter.Seq2[task, error] {
 		}
 		upTo("", true)
 	}
+}
+
+// passed forgets the objects that neither key nor a later one can be below.
+func (s *syncUp) passed(key string) {
+	s.fileless = slices.DeleteFunc(s.fileless, func(o string) bool { return !strings.HasPrefix(key, o) })
+}
+
+// noteCovering notes the objects that have the name of one of key's folders.
+func (s *syncUp) noteCovering(key string) {
+	s.passed(key)
+	s.fileless = slices.DeleteFunc(s.fileless, func(o string) bool {
+		covers := strings.HasPrefix(key, o+"/")
+		if covers {
+			s.covering = append(s.covering, o)
+		}
+		return covers
+	})
 }
 
 // decide decides what to do about a file from the listing.

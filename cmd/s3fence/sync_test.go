@@ -82,6 +82,14 @@ func TestSyncOnMinIO(t *testing.T) {
 			t.Errorf("got %d files, want %d, or others", len(got), len(want))
 		}
 	}
+
+	// A deleted file becomes a folder, which MinIO does not list. Another key sorts between them.
+	write("d1/f001.txt", 1)
+	write("d1/f001/part", 1)
+	exit, _, stderr := run("sync", "--token", nthToken(t, n+1).String(), src, "s3://"+bucket+"/site")
+	if exit != 1 || !strings.Contains(stderr, "no listing shows the folder s3://sync/site/d1/f001/,") {
+		t.Errorf("exit code %d: %s", exit, stderr)
+	}
 }
 
 // The listing fails in the middle: nothing is deleted, here or there.

@@ -1,0 +1,48 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// checkFolders makes a write fail loudly if it leaves objects that no listing shows. A program
+// that deletes the file a and writes a/b expects to find a/b, but MinIO lists nothing below the
+// tombstone. It takes one HEAD for each folder that this Gateway has not written to yet.
+func (g *Gateway) checkFolders(ctx context.Context, bucket string, wrote guard.Result) error {
+	key := wrote.Key
+	if wrote.Record.State == guard.Deleted {
+		if _, isFolder := g.folders.get(bucket + "/" + key); isFolder {
+			return g.checkFolder(ctx, bucket, key)
+		}
+		return nil
+	}
+	for i := 1; i < len(key)-1; i++ {
+		if key[i] != '/' {
+			continue
+		}
+		if listed, _ := g.folders.get(bucket + "/" + key[:i]); !listed {
+			if err := g.checkFolder(ctx, bucket, key[:i]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// checkFolder ignores errors of the store: the write has succeeded, and a writer may have no
+// permission above its prefix.
+func (g *Gateway) checkFolder(ctx context.Context, bucket, name string) error {
+	gd := g.o.Buckets[bucket].Guard
+	obj, err := gd.Store().Head(ctx, name, guard.HeadOptions{})
+	if err == nil && isTombstone(obj.Metadata[guard.RecordKey]) {
+		if err = gd.CheckListed(ctx, name); errors.Is(err, guard.ErrUnsupported) {
+			g.folders.put(bucket+"/"+name, false)
+			return refused(http.StatusConflict, "FolderNotListed", "the write was made, but %v", err)
+		}
+	}
+	g.folders.put(bucket+"/"+name, err == nil || errors.Is(err, guard.ErrNotFound) || errors.Is(err, guard.ErrDenied))
+	return nil
+}

@@ -1,0 +1,59 @@
+package gateway
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// A receivedPart has the size and the verified checksums of a part.
+type receivedPart struct {
+	size int64
+	sums map[string]string
+}
+
+func (q *request) partName(p guard.Part) string {
+	sum := sha256.Sum256(fmt.Append(nil, q.query.Get("uploadId"), " ", p.Number, " ", quoted(p.ETag)))
+	return string(sum[:16])
+}
+
+// checkWhole compares the size and checksum that a completion claims for the whole object with
+// those of its parts. The store can't: it never sees the program's checksums.
+func (g *Gateway) checkWhole(q *request, parts []guard.Part) error {
+	all := make([]minio.ObjectPart, len(parts))
+	size, known := int64(0), true
+	for i, p := range parts {
+		r, ok := g.received.get(q.partName(p))
+		size, known = size+r.size, known && ok
+		all[i] = minio.ObjectPart{
+			PartNumber: p.Number, Size: r.size, ChecksumCRC32: r.sums["CRC32"], ChecksumCRC32C: r.sums["CRC32C"],
+			ChecksumCRC64NVME: r.sums["CRC64NVME"], ChecksumSHA1: r.sums["SHA1"], ChecksumSHA256: r.sums["SHA256"],
+		}
+	}
+	if text := q.Header.Get("X-Amz-Mp-Object-Size"); text != "" && known && text != strconv.FormatInt(size, 10) {
+		return refused(http.StatusBadRequest, "InvalidRequest", "the parts have %d bytes, which is not x-amz-mp-object-size", size)
+	}
+	for _, t := range []minio.ChecksumType{minio.ChecksumCRC32, minio.ChecksumCRC32C, minio.ChecksumCRC64NVME, minio.ChecksumSHA1, minio.ChecksumSHA256} {
+		claimed, _, _ := strings.Cut(q.Header.Get(t.Key()), "-") // the number of parts may follow
+		if claimed == "" {
+			continue
+		}
+		// Clients need not repeat which of the two kinds they chose.
+		full, errFull := t.FullObjectChecksum(all)
+		composite, errComposite := t.CompositeChecksum(all)
+		switch {
+		case !known || errFull != nil && errComposite != nil:
+			g.log.WarnContext(q.Context(), "the checksum of the whole object was not verified: this gateway did not see one for each part", "bucket", q.bucket, "key", q.key)
+		case errFull == nil && full.Encoded() == claimed, errComposite == nil && composite.Encoded() == claimed:
+		default:
+			return refused(http.StatusBadRequest, "BadDigest", "the %s of the parts is not the one that the client gave for the object", t)
+		}
+	}
+	return nil
+}
