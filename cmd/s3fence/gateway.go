@@ -133,8 +133,8 @@ func serveGateway(h http.Handler) *http.Server {
 }
 
 // memoryLimit is what the collector keeps this process to, if the user sets no GOMEMLIMIT:
-// bodies take half of it.
-const memoryLimit = 128 << 20
+// bodies take 64 MiB of it, and the code some 22 MiB on top.
+const memoryLimit = 112 << 20
 
 // start serves the gateway on l.
 func (e *endpoint) start(l net.Listener, h http.Handler) {

@@ -69,7 +69,7 @@ func (b *bench) cli(at *servers.Server, args ...string) error {
 		return err
 	}
 	cmd := exec.CommandContext(b.Context(), path, args...)
-	cmd.Env = program(b, at).Env
+	cmd.Env = append(program(b, at).Env, "AWS_CONFIG_FILE="+b.file+".config")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}
@@ -86,6 +86,19 @@ func (b *bench) onePut(at *servers.Server, key string) error {
 
 func (b *bench) download(at *servers.Server, _ string) error {
 	return b.cli(at, "s3", "cp", "--quiet", "s3://"+benchBucket+"/large", b.file)
+}
+
+// makeFolder makes 2,000 files of 4 KiB, and has the CLI send 16 at once.
+func (b *bench) makeFolder() error {
+	err := os.Mkdir(b.file+"s", 0o700)
+	for n := 0; n < 2000 && err == nil; n++ {
+		err = os.WriteFile(fmt.Sprint(b.file, "s/", n), make([]byte, 4<<10), 0o600)
+	}
+	return errors.Join(err, b.cli(b.store, "configure", "set", "s3.max_concurrent_requests", "16"))
+}
+
+func (b *bench) uploadFolder(at *servers.Server, key string) error {
+	return b.cli(at, "s3", "cp", "--quiet", "--recursive", b.file+"s", "s3://"+benchBucket+"/"+key)
 }
 
 // smallPuts writes 2,000 keys of 4 KiB with aws-sdk-go-v2, 16 at once.
@@ -136,7 +149,8 @@ func BenchmarkServe(b *testing.B) {
 		}},
 		{name: "PUT", do: (*bench).onePut},
 		{name: "download", do: (*bench).download, before: func(b *bench) error { return b.upload(b.store, "large") }},
-		{name: "small", do: (*bench).smallPuts},
+		{name: "small, CLI", do: (*bench).uploadFolder, before: (*bench).makeFolder},
+		{name: "small, Go", do: (*bench).smallPuts},
 	} {
 		prepared := func(tb *testing.B) *bench {
 			b := newBench(tb)
