@@ -104,7 +104,7 @@ func (g *Gateway) uploadPart(w *writer, q *request) error {
 	if err != nil {
 		return g.ofStop(ctx, err)
 	}
-	g.received.put(q.partName(part), receivedPart{body.Size(), body.Checksums()})
+	g.received.put(q.partName(part), received(body))
 	w.Header().Set("ETag", quoted(part.ETag))
 	for algorithm, sum := range body.Checksums() {
 		w.Header().Set("x-amz-checksum-"+strings.ToLower(algorithm), sum)

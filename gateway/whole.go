@@ -12,10 +12,18 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A receivedPart has the size and the verified checksums of a part.
+// A receivedPart has the size and the verified checksum of a part. S3 allows it only one.
 type receivedPart struct {
 	size int64
-	sums map[string]string
+	sum  guard.Checksum
+}
+
+func received(b *Body) receivedPart {
+	r := receivedPart{size: b.Size()}
+	for algorithm, value := range b.Checksums() {
+		r.sum = guard.Checksum{Algorithm: algorithm, Value: value}
+	}
+	return r
 }
 
 func (q *request) partName(p guard.Part) string {
@@ -31,9 +39,10 @@ func (g *Gateway) checkWhole(q *request, parts []guard.Part) error {
 	for i, p := range parts {
 		r, ok := g.received.get(q.partName(p))
 		size, known = size+r.size, known && ok
+		sums := map[string]string{r.sum.Algorithm: r.sum.Value}
 		all[i] = minio.ObjectPart{
-			PartNumber: p.Number, Size: r.size, ChecksumCRC32: r.sums["CRC32"], ChecksumCRC32C: r.sums["CRC32C"],
-			ChecksumCRC64NVME: r.sums["CRC64NVME"], ChecksumSHA1: r.sums["SHA1"], ChecksumSHA256: r.sums["SHA256"],
+			PartNumber: p.Number, Size: r.size, ChecksumCRC32: sums["CRC32"], ChecksumCRC32C: sums["CRC32C"],
+			ChecksumCRC64NVME: sums["CRC64NVME"], ChecksumSHA1: sums["SHA1"], ChecksumSHA256: sums["SHA256"],
 		}
 	}
 	if text := q.Header.Get("X-Amz-Mp-Object-Size"); text != "" && known && text != strconv.FormatInt(size, 10) {
