@@ -137,13 +137,14 @@ func (r *runner) stored(ctx context.Context, w *workload, prefix string, objects
 
 // remove deletes all that begins with prefix.
 func (r *runner) remove(ctx context.Context, prefix string) error {
+	delete(r.populated, prefix)
 	for pages := s3.NewListObjectsV2Paginator(r.client, &s3.ListObjectsV2Input{Bucket: &r.base.bucket, Prefix: &prefix}); pages.HasMorePages(); {
 		page, err := pages.NextPage(ctx)
 		if err != nil {
 			return err
 		}
 		if len(page.Contents) == 0 {
-			return nil
+			break
 		}
 		var keys []types.ObjectIdentifier
 		for _, o := range page.Contents {
@@ -155,7 +156,12 @@ func (r *runner) remove(ctx context.Context, prefix string) error {
 			return err
 		}
 	}
-	return nil
+	// MinIO keeps deleted data for five minutes, in which the large workloads fill a RAM disk.
+	trash, err := filepath.Glob(filepath.Join(r.dir, "minio", "data", ".minio.sys", "tmp", ".trash", "*"))
+	for _, name := range trash {
+		_ = os.RemoveAll(name) // MinIO may be removing it, too
+	}
+	return err
 }
 
 const bigFile = "big.bin"
