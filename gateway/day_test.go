@@ -31,7 +31,8 @@ func (c inProcess) Do(r *http.Request) (*http.Response, error) {
 
 // TestDay serves for a day on a simulated clock. A program writes two new keys each second,
 // and also reads, lists, deletes, uploads in parts, abandons uploads and is refused. All that
-// the gateway remembers has reached its bound by noon; from then on its memory must be flat.
+// the gateway remembers has reached its bound by noon, except the parts of abandoned uploads
+// (about 1 MiB a day, up to 65,536 parts). From then on its memory must be flat.
 func TestDay(t *testing.T) {
 	if !*dayFlag {
 		t.Skip("takes minutes; run ./test long")

@@ -25,8 +25,8 @@ import (
 
 // docs/gateway.md has the command for these benchmarks, and their results.
 
-// A bench is a MinIO with one bucket, and a file of 1 GiB. Each benchmark has its own, since
-// MinIO takes minutes to free what was deleted.
+// A bench is a MinIO with one bucket, and a file of 1 GiB. Each benchmark has its own, so
+// that its uploads go with it.
 type bench struct {
 	*testing.B
 	store *servers.Server
