@@ -132,16 +132,25 @@ func (g *Gateway) explained(err error) *refusal {
 func (g *Gateway) cure(why *guard.Refusal) string {
 	switch why.Reason {
 	case guard.ErrUnfenced:
-		return "To let this program replace it, start s3fence run or serve with --adopt"
+		return g.hint(guard.Cure{Kind: guard.CureAdoptOnWrite, URL: why.URL})
 	case guard.ErrStale:
 		if why.Claim == nil && why.Held != nil && why.Held.Number == why.Offered.Number {
 			return "A later write under the same token has overtaken this one"
 		}
 		return "A newer owner has taken over: end this program"
 	case guard.ErrIssuerMismatch, guard.ErrScopeMismatch:
-		return "s3fence stat " + why.URL + " shows who wrote it"
+		if len(why.Cures) > 0 { // the object's own scope or counter; a gateway can't take it over
+			return g.hint(why.Cures[0])
+		}
 	}
 	return ""
+}
+
+func (g *Gateway) hint(c guard.Cure) string {
+	if g.o.Hint == nil {
+		return "Hint: " + c.String()
+	}
+	return "Hint: " + g.o.Hint(c)
 }
 
 // xmlError is the body of an error.

@@ -77,6 +77,9 @@ type Options struct {
 	Logger *slog.Logger
 	// Observe is called at the end of each request. Default: none.
 	Observe func(Event)
+	// Hint words a cure for the error message that a client gets, so that a program can name
+	// its own settings. Default: [guard.Cure.String].
+	Hint func(guard.Cure) string
 }
 
 const (
@@ -263,7 +266,7 @@ func (g *Gateway) serve(w *writer, q *request) error {
 	q.op = op
 	if op.change && !g.o.AllowBucketChanges {
 		return refused(http.StatusForbidden, "AccessDenied",
-			"%s changes the bucket, or an object without writing it, which no fencing token covers; s3fence passes it on with --allow-bucket-changes", op.name)
+			"%s changes the bucket, or an object without writing it, which no fencing token covers. %s", op.name, g.hint(guard.Cure{Kind: guard.CureAllowBucketChanges}))
 	}
 	return op.serve(g, w, q)
 }

@@ -18,6 +18,8 @@ type Cure struct {
 	URL string
 	// Root is where the guard's own objects are, where that is not the top of the bucket.
 	Root string
+	// Region is the bucket's region.
+	Region string
 	// Table is the DynamoDB table that the issuer counts in.
 	Table string
 	// Scope, Issuer, Fence and WriteID are those of the record or the counter to be
@@ -136,6 +138,20 @@ const (
 	// CureDropLease: remove the damaged lease of Scope.
 	CureDropLease CureKind = "drop-lease"
 
+	// CureBucketRegion: send requests to Region.
+	CureBucketRegion CureKind = "bucket-region"
+	// CureVirtualHost: put the bucket's name into the host name, not into the path.
+	CureVirtualHost CureKind = "virtual-host"
+	// CureTrust: trust the authority that signed the server's certificate.
+	CureTrust CureKind = "trust"
+	// CureCredentials: give the client credentials.
+	CureCredentials CureKind = "credentials"
+
+	// CureAdoptOnWrite: let a gateway adopt the unfenced objects that its clients overwrite.
+	CureAdoptOnWrite CureKind = "adopt-on-write"
+	// CureAllowBucketChanges: let a gateway forward changes that no token covers.
+	CureAllowBucketChanges CureKind = "allow-bucket-changes"
+
 	// CurePublish: publish the set again.
 	CurePublish CureKind = "publish"
 	// CureFreshWriteID: publish with a fresh write id, and a sequence above Fence's.
@@ -196,6 +212,14 @@ var cureWords = map[CureKind]string{
 	CureNewLease:   "begin again, with a new lease and its token",
 	CureDropLease:  "when nobody holds it, remove what begins with lease from the counter of scope {scope}",
 
+	CureBucketRegion: "use the bucket's region, {region}",
+	CureVirtualHost:  "use virtual-hosted addressing",
+	CureTrust:        "if your own authority signed the certificate, trust that authority",
+	CureCredentials:  "set an access key or choose a profile",
+
+	CureAdoptOnWrite:       "let the gateway adopt unfenced objects",
+	CureAllowBucketChanges: "let the gateway forward such changes",
+
 	CurePublish:      "publish the set again; or bring an older version of the manifest back, and write it with a higher token",
 	CureFreshWriteID: "publish with a fresh write id, and a sequence of its own",
 }
@@ -212,7 +236,7 @@ func (c Cure) String() string {
 	if c.Kind == CureStop && c.Fence != (Fence{}) {
 		words = "a newer owner has claimed the scope with {fence}: stop"
 	}
-	return strings.NewReplacer("{url}", c.URL, "{table}", c.Table, "{scope}", c.Scope, "{issuer}", c.Issuer.String(),
+	return strings.NewReplacer("{url}", c.URL, "{region}", c.Region, "{table}", c.Table, "{scope}", c.Scope, "{issuer}", c.Issuer.String(),
 		"{fence}", c.Fence.String(), "{ttl}", c.TTL.String()).Replace(words)
 }
 

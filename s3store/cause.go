@@ -19,8 +19,10 @@ type Cause struct {
 	Code string
 	// What happened, in words.
 	What string
-	// Cures is what the caller can do about it, one per entry.
-	Cures []string
+	// Cures are changes to the client's configuration that help.
+	Cures []guard.Cure
+	// Advice is what a person can check or change outside the program, one step per entry.
+	Advice []string
 }
 
 // Error says what happened.
@@ -63,9 +65,10 @@ type known struct {
 	when func(answer) bool
 	// is what it comes to for the guard, which decides whether the request is
 	// tried again.
-	is    error
-	what  string
-	cures []string
+	is     error
+	what   string
+	cure   guard.CureKind
+	advice []string
 }
 
 // accessDenied are the codes for a refusal that may have any cause.
@@ -76,8 +79,8 @@ var causes = []known{
 	{
 		codes: []string{"AuthorizationHeaderMalformed", "AuthorizationQueryParametersError", "PermanentRedirect", "MovedPermanently", "IllegalLocationConstraintException", "InvalidRegion", "BadRequest", "Forbidden", "AccessDenied", "301 Moved Permanently", "400 Bad Request"},
 		when:  answer.elsewhere, is: guard.ErrRejected,
-		what:  "the bucket is in region {region}{signed}",
-		cures: []string{"name the bucket's region, {region} (AWS_REGION={region} in the environment)"},
+		what: "the bucket is in region {region}{signed}",
+		cure: guard.CureBucketRegion,
 	},
 	{
 		codes: []string{"ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired"},
@@ -85,22 +88,22 @@ var causes = []known{
 		// provider has by then: parts in flight when credentials are renewed must
 		// not end an upload.
 		is:   guard.ErrNotSent,
-		what: "the session of the credentials{source} has expired", cures: []string{"{renew}"},
+		what: "the session of the credentials{source} has expired", advice: []string{"{renew}"},
 	},
 	{
 		codes: []string{"InvalidToken", "InvalidSecurity"}, is: guard.ErrDenied, // S3 sends it with 400
-		what:  "the store does not accept the session token of the credentials{source}",
-		cures: []string{"{renew}", "a session token goes with one access key and one store: set all of one session, or none"},
+		what:   "the store does not accept the session token of the credentials{source}",
+		advice: []string{"{renew}", "a session token goes with one access key and one store: set all of one session, or none"},
 	},
 	{
 		codes: []string{"InvalidAccessKeyId"}, is: guard.ErrDenied,
-		what:  "the store does not know the access key{source}",
-		cures: []string{"{check}", "another store has other keys: check the endpoint and the profile"},
+		what:   "the store does not know the access key{source}",
+		advice: []string{"{check}", "another store has other keys: check the endpoint and the profile"},
 	},
 	{
 		codes: []string{"SignatureDoesNotMatch"}, is: guard.ErrDenied,
 		what: "the signature does not match: the secret key does not belong to the access key{source}, or the request was changed in transit",
-		cures: []string{
+		advice: []string{
 			"{check}",
 			"a proxy must leave Host, path, query and the headers x-amz-* and If-* as they are",
 		},
@@ -110,70 +113,70 @@ var causes = []known{
 		// Refused before it was looked at. The SDK of AWS learns the offset from the
 		// answer, so the next request may pass.
 		is:   guard.ErrNotSent,
-		what: "the clock of this machine is wrong{skew}", cures: []string{"set the clock, and keep it right with NTP: timedatectl set-ntp true", "if it is right, check the clocks of the store and of any proxy"},
+		what: "the clock of this machine is wrong{skew}", advice: []string{"set the clock, and keep it right with NTP: timedatectl set-ntp true", "if it is right, check the clocks of the store and of any proxy"},
 	},
 	{
 		codes: []string{"InvalidObjectState"}, is: guard.ErrRejected,
-		what:  "the object is archived, so its bytes can't be read until it is restored",
-		cures: []string{"restore s3://{bucket}/{key} (RestoreObject), wait until that is done, and run this again"},
+		what:   "the object is archived, so its bytes can't be read until it is restored",
+		advice: []string{"restore s3://{bucket}/{key} (RestoreObject), wait until that is done, and run this again"},
 	},
 	{
 		codes: []string{"KMS."}, when: func(a answer) bool { return !strings.Contains(a.code, "Throttl") }, is: guard.ErrRejected,
 		what: "the encryption key{kms} can't be used: {message}",
-		cures: []string{
+		advice: []string{
 			"check the state of the key {kmsid} (kms:DescribeKey)",
 			"encrypt with a key that can be used, or change the bucket's default encryption",
 		},
 	},
 	{
 		codes: accessDenied, when: func(a answer) bool { return strings.HasPrefix(a.action(), "kms:") }, is: guard.ErrDenied,
-		what:  "{action} is not allowed on the encryption key{kms}{policy}",
-		cures: []string{"allow {action} on that key, both in the key's own policy and to the identity that writes"},
+		what:   "{action} is not allowed on the encryption key{kms}{policy}",
+		advice: []string{"allow {action} on that key, both in the key's own policy and to the identity that writes"},
 	},
 	{
 		codes: accessDenied, when: func(a answer) bool { return a.queryRefused }, is: guard.ErrDenied,
 		what: "a policy refuses signatures in the query, which requests with a time limit have (s3:authType REST-QUERY-STRING, s3:signatureAge), or a proxy on the way changes or drops the query{policy}",
-		cures: []string{
+		advice: []string{
 			"let the policy allow REST-QUERY-STRING for these writes, and a s3:signatureAge as long as the time limit",
 			"a proxy must leave the query as it is",
 		},
 	},
 	{
 		codes: accessDenied, when: func(a answer) bool { return strings.Contains(strings.ToLower(a.message), "object lock") }, is: guard.ErrDenied,
-		what:  "Object Lock keeps this version",
-		cures: []string{"wait until its retention ends, or remove its legal hold"},
+		what:   "Object Lock keeps this version",
+		advice: []string{"wait until its retention ends, or remove its legal hold"},
 	},
 	{
 		codes: []string{"AccessDenied", "Forbidden"}, when: func(a answer) bool { return a.explicit() != "" }, is: guard.ErrDenied,
-		what:  "{action} is denied explicitly by {deny}",
-		cures: []string{"change that policy: an explicit deny overrides every allow"},
+		what:   "{action} is denied explicitly by {deny}",
+		advice: []string{"change that policy: an explicit deny overrides every allow"},
 	},
 	{
 		codes: []string{"AccessDenied", "Forbidden"}, when: func(a answer) bool { return a.action() == "s3:ListBucket" }, is: guard.ErrDenied,
-		what:  "s3:ListBucket is not allowed{policy}, and without it S3 answers 403 for a key that does not exist",
-		cures: []string{"allow s3:ListBucket on the bucket"},
+		what:   "s3:ListBucket is not allowed{policy}, and without it S3 answers 403 for a key that does not exist",
+		advice: []string{"allow s3:ListBucket on the bucket"},
 	},
 	{
 		codes: []string{"AccessDenied", "Forbidden"}, when: func(a answer) bool { return a.action() != "" }, is: guard.ErrDenied,
-		what:  "{action} is not allowed{policy}",
-		cures: []string{"allow {action}"},
+		what:   "{action} is not allowed{policy}",
+		advice: []string{"allow {action}"},
 	},
 	{
 		codes: []string{"AllAccessDisabled"}, is: guard.ErrDenied,
-		what: "the store has disabled all access to this bucket or object", cures: []string{"contact the provider's support"},
+		what: "the store has disabled all access to this bucket or object", advice: []string{"contact the provider's support"},
 	},
 	{
 		codes: []string{"AccountProblem"}, is: guard.ErrDenied,
-		what: "there is a problem with the account, such as billing", cures: []string{"contact the provider's support"},
+		what: "there is a problem with the account, such as billing", advice: []string{"contact the provider's support"},
 	},
 	{
 		codes: []string{"NotSignedUp", "NotEntitled", "OptInRequired"}, is: guard.ErrDenied,
-		what: "the account has not signed up for the store", cures: []string{"sign up, or check which account the credentials belong to: aws sts get-caller-identity"},
+		what: "the account has not signed up for the store", advice: []string{"sign up, or check which account the credentials belong to: aws sts get-caller-identity"},
 	},
 	{
 		codes: []string{"InvalidRequest"}, when: func(a answer) bool { return strings.Contains(strings.ToLower(a.message), "server side encryption") }, is: guard.ErrRejected,
-		what:  "the object is encrypted with a key that only its writer has (SSE-C)",
-		cures: []string{"write under another key of the bucket: an object under SSE-C can be neither read nor replaced without that key"},
+		what:   "the object is encrypted with a key that only its writer has (SSE-C)",
+		advice: []string{"write under another key of the bucket: an object under SSE-C can be neither read nor replaced without that key"},
 	},
 }
 
@@ -204,8 +207,11 @@ func (b bucket) cause(key string, a answer) *Cause {
 		return nil
 	}
 	c := &Cause{Code: a.code, What: b.fill(k.what, key, a)}
-	for _, cure := range k.cures {
-		c.Cures = append(c.Cures, b.fill(cure, key, a))
+	if k.cure != "" {
+		c.Cures = []guard.Cure{{Kind: k.cure, Region: a.region}}
+	}
+	for _, step := range k.advice {
+		c.Advice = append(c.Advice, b.fill(step, key, a))
 	}
 	return c
 }

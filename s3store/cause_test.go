@@ -56,10 +56,10 @@ func TestHeadNamesItsCause(t *testing.T) {
 		{name: "explicit deny", status: 403, get: 403, code: "AccessDenied", message: notGot, want: guard.ErrDenied, says: "s3:GetObject is denied explicitly by a service control policy", cure: "explicit deny", asked: 2},
 		{name: "KMS", status: 403, get: 403, code: "AccessDenied", message: noDecrypt, want: guard.ErrDenied, says: "kms:Decrypt is not allowed on the encryption key arn:aws:kms:eu-west-1:123456789012:key/0000-11", cure: "allow kms:Decrypt", asked: 2},
 		{name: "SSE-C", status: 400, get: 400, code: "InvalidRequest", message: "The object was stored using a form of Server Side Encryption. The correct parameters must be provided to retrieve the object.", want: guard.ErrRejected, says: "SSE-C", cure: "another key", asked: 2},
-		{name: "region 301", status: 301, header: map[string]string{"x-amz-bucket-region": "eu-west-3"}, want: guard.ErrRejected, says: "in region eu-west-3, and the request was signed for us-east-1", cure: "AWS_REGION=eu-west-3", asked: 1},
-		{name: "region 400", status: 400, header: map[string]string{"x-amz-bucket-region": "eu-west-3"}, want: guard.ErrRejected, says: "in region eu-west-3", cure: "AWS_REGION=eu-west-3", asked: 1},
-		{name: "region 403", status: 403, header: map[string]string{"x-amz-bucket-region": "eu-west-3"}, want: guard.ErrRejected, says: "in region eu-west-3", cure: "AWS_REGION=eu-west-3", asked: 1},
-		{name: "region in the body", status: 400, get: 400, code: "AuthorizationHeaderMalformed", message: "The authorization header is malformed; the region 'us-east-1' is wrong; expecting 'eu-west-3'", want: guard.ErrRejected, says: "in region eu-west-3", cure: "AWS_REGION=eu-west-3", asked: 2},
+		{name: "region 301", status: 301, header: map[string]string{"x-amz-bucket-region": "eu-west-3"}, want: guard.ErrRejected, says: "in region eu-west-3, and the request was signed for us-east-1", cure: "region, eu-west-3", asked: 1},
+		{name: "region 400", status: 400, header: map[string]string{"x-amz-bucket-region": "eu-west-3"}, want: guard.ErrRejected, says: "in region eu-west-3", cure: "region, eu-west-3", asked: 1},
+		{name: "region 403", status: 403, header: map[string]string{"x-amz-bucket-region": "eu-west-3"}, want: guard.ErrRejected, says: "in region eu-west-3", cure: "region, eu-west-3", asked: 1},
+		{name: "region in the body", status: 400, get: 400, code: "AuthorizationHeaderMalformed", message: "The authorization header is malformed; the region 'us-east-1' is wrong; expecting 'eu-west-3'", want: guard.ErrRejected, says: "in region eu-west-3", cure: "region, eu-west-3", asked: 2},
 		{name: "right region", status: 403, header: map[string]string{"x-amz-bucket-region": "us-east-1"}, get: 403, code: "InvalidAccessKeyId", want: guard.ErrDenied, says: "does not know the access key", cure: "check", asked: 2},
 
 		// Where the two answers don't agree, HEAD's stays.
@@ -105,17 +105,23 @@ func TestHeadNamesItsCause(t *testing.T) {
 func cures(t *testing.T, err error, want string) {
 	t.Helper()
 	c, ok := errors.AsType[*s3store.Cause](err)
-	switch {
-	case want == "":
-		if ok && len(c.Cures) > 0 {
-			t.Errorf("cures %q of an unknown cause", c.Cures)
+	if !ok {
+		if want != "" {
+			t.Errorf("no cause in %v", err)
 		}
-	case !ok:
-		t.Errorf("no cause in %v", err)
-	case !slices.ContainsFunc(c.Cures, func(cure string) bool { return strings.Contains(cure, want) }):
-		t.Errorf("cures %q, want one with %q", c.Cures, want)
-	case strings.ContainsAny(strings.Join(append(c.Cures, c.What), ""), "{}"):
-		t.Errorf("a text was not filled in: %q %q", c.What, c.Cures)
+		return
+	}
+	helps := slices.Clone(c.Advice)
+	for _, cure := range c.Cures {
+		helps = append(helps, cure.String())
+	}
+	switch all := strings.Join(helps, "\n"); {
+	case want == "" && all != "":
+		t.Errorf("cures %q of an unknown cause", helps)
+	case !strings.Contains(all, want):
+		t.Errorf("cures %q, want one with %q", helps, want)
+	case strings.ContainsAny(all+c.What, "{}"):
+		t.Errorf("a text was not filled in: %q %q", c.What, helps)
 	}
 }
 

@@ -66,7 +66,7 @@ func check(source string) string {
 func unsigned(err error) error {
 	if strings.Contains(err.Error(), "Path-style addressing cannot be used") {
 		return fmt.Errorf("%w: %w", guard.ErrInvalid, &Cause{
-			What: "this bucket can't be addressed by path", Cures: []string{"use virtual-hosted addressing"},
+			What: "this bucket can't be addressed by path", Cures: []guard.Cure{{Kind: guard.CureVirtualHost}},
 		})
 	}
 	c := unsignedCause(err)
@@ -98,16 +98,14 @@ func unsignedCause(err error) *Cause {
 	} {
 		if s.is {
 			c.What = "the credentials could not be fetched from their source, " + sourceName(s.source)
-			c.Cures = []string{renew(s.source)}
+			c.Advice = []string{renew(s.source)}
 			return c
 		}
 	}
 	if noMetadata(err) {
 		c.What = "no credentials were found: not in the environment, not in a profile, and no metadata service gives them out"
-		c.Cures = []string{
-			"set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a profile: AWS_PROFILE",
-			"where the profile is one of IAM Identity Center: aws sso login",
-		}
+		c.Cures = []guard.Cure{{Kind: guard.CureCredentials}}
+		c.Advice = []string{"if the profile uses IAM Identity Center, sign in: aws sso login"}
 	}
 	return c
 }

@@ -294,7 +294,7 @@ func TestNoSource(t *testing.T) {
 		t.Errorf("%d waits: %v", waits, err)
 	}
 	contains(t, err, "no credentials were found")
-	cures(t, err, "AWS_PROFILE")
+	cures(t, err, "choose a profile")
 }
 
 // TestMinIOSource is TestSourcePasses and TestSourceIsFinal of minio-go's own sources.

@@ -34,7 +34,10 @@ func documented(k known) string {
 		}
 	}
 	var cures []string
-	for _, c := range k.cures {
+	if k.cure != "" {
+		cures = append(cures, guard.Cure{Kind: k.cure, Region: a.region}.String())
+	}
+	for _, c := range k.advice {
 		cures = append(cures, b.fill(c, "KEY", a))
 	}
 	again := "no"

@@ -1,6 +1,7 @@
 package s3store
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -30,7 +31,7 @@ func (h *host) judge(err error, again bool) error {
 		if !again {
 			return err
 		}
-		c = &Cause{What: "there is no host " + dns.Name, Cures: []string{
+		c = &Cause{What: "there is no host " + dns.Name, Advice: []string{
 			"check the endpoint, the region, and the bucket's name, which may be part of the host's",
 		}}
 	default:
@@ -45,8 +46,12 @@ func Untrusted(err error) *Cause {
 	if !unreachable(err) {
 		return nil
 	}
-	return &Cause{What: "no trusted connection to the store can be made", Cures: []string{
-		"check the endpoint: https or http, the port, and the name in the certificate",
-		"if your own authority signed the certificate, name it: AWS_CA_BUNDLE=FILE",
-	}}
+	c := &Cause{
+		What:   "no trusted connection to the store can be made",
+		Advice: []string{"check the endpoint: https or http, the port, and the name in the certificate"},
+	}
+	if errors.As(err, new(*tls.CertificateVerificationError)) {
+		c.Cures = []guard.Cure{{Kind: guard.CureTrust}}
+	}
+	return c
 }

@@ -327,7 +327,7 @@ func (a *app) sayEnd(v any, text string, err error) error {
 func (a *app) report(err error) {
 	if err != nil {
 		a.reportLine(err)
-		a.hint(err, "")
+		a.hint(err)
 	}
 }
 

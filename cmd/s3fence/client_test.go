@@ -17,15 +17,15 @@ import (
 // client that takes everything from its environment.
 const clientVariable = "S3FENCE_TEST_CLIENT"
 
-// client runs PUT URL TEXT, GET URL, RM URL, LS URL or SLEEP, and prints what comes of it.
+// client runs PUT URL TEXT, GET URL, RM URL, UNTAG URL, LS URL or SLEEP, and prints what comes of it.
 func client(args []string) int {
 	ctx := context.Background()
 	cfg, err := config.LoadDefaultConfig(ctx, config.WithRetryMaxAttempts(1))
 	if err != nil {
-		fmt.Println(err)
+		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	c := s3.NewFromConfig(cfg)
+	c := s3.NewFromConfig(cfg, func(o *s3.Options) { o.DisableLogOutputChecksumValidationSkipped = true })
 	for len(args) > 0 {
 		op := args[0]
 		if op == "sleep" {
@@ -36,7 +36,7 @@ func client(args []string) int {
 		}
 		bucket, key, err := parseURL(args[1])
 		if err != nil {
-			fmt.Println(err)
+			fmt.Fprintln(os.Stderr, err)
 			return 2
 		}
 		switch op {
@@ -51,6 +51,8 @@ func client(args []string) int {
 			}
 		case "rm":
 			_, err = c.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &bucket, Key: &key})
+		case "untag":
+			_, err = c.DeleteObjectTagging(ctx, &s3.DeleteObjectTaggingInput{Bucket: &bucket, Key: &key})
 		case "ls":
 			var out *s3.ListObjectsV2Output
 			if out, err = c.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &bucket, Prefix: aws.String(key)}); err == nil {
@@ -60,7 +62,7 @@ func client(args []string) int {
 			}
 		}
 		if err != nil {
-			fmt.Println(err)
+			fmt.Fprintln(os.Stderr, err)
 			return 1
 		}
 		args = args[2:]

@@ -16,6 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -74,9 +75,11 @@ func TestConnectionFlags(t *testing.T) {
 		"put", "--token", someToken, "--content-disposition", "attachment", "--content-language", "en", "--expires", "Wed, 02 Dec 2026 10:00:00 GMT",
 		"--website-redirect", "/there", "-", "s3://bucket/k",
 	}
-	if h, stderr := run(1, put...); h != nil || !strings.Contains(stderr, "hint: if your own authority signed the certificate, name it: --ca-bundle or AWS_CA_BUNDLE=FILE") {
-		t.Errorf("an unknown certificate: %v %s", h, stderr)
+	sent, stderr := run(1, put...)
+	if sent != nil {
+		t.Errorf("a request to a server with an unknown certificate: %v", sent)
 	}
+	followAdvice(t, "trust", stderr)
 	for _, trust := range [][]string{{"--ca-bundle", bundle}, {"--no-verify-ssl"}} {
 		h, _ := run(0, append(put, trust...)...)
 		for k, want := range map[string]string{
@@ -100,6 +103,7 @@ func TestConnectionFlags(t *testing.T) {
 // code and reason are those of the table in docs/errors.md.
 func TestHintsOfCauses(t *testing.T) {
 	awsEnv(t, "k", "s")
+	folder := folderOf(t, map[string][]byte{"a": {1}, "b": {2}})
 	for _, tt := range []struct {
 		status             int
 		code, message      string
@@ -108,7 +112,7 @@ func TestHintsOfCauses(t *testing.T) {
 		{403, "InvalidAccessKeyId", "x", "access-denied", "does not know the access key (AWS_ACCESS_KEY_ID of the environment)", "check the keys, which come from AWS_ACCESS_KEY_ID of the environment"},
 		{403, "InvalidObjectState", "x", "rejected", "is archived", "restore s3://bucket/"},
 		{403, "AccountProblem", "x", "access-denied", "the account", "support"},
-		{400, "AuthorizationHeaderMalformed", "the region 'us-east-1' is wrong; expecting 'eu-west-3'", "rejected", "is in region eu-west-3, and the request was signed for us-east-1", "(--region or AWS_REGION=eu-west-3 in the environment)"},
+		{400, "AuthorizationHeaderMalformed", "the region 'us-east-1' is wrong; expecting 'eu-west-3'", "rejected", "is in region eu-west-3, and the request was signed for us-east-1", " --region eu-west-3 "},
 	} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.WriteHeader(tt.status)
@@ -116,13 +120,48 @@ func TestHintsOfCauses(t *testing.T) {
 				fmt.Fprintf(w, "<Error><Code>%s</Code><Message>%s</Message></Error>", tt.code, tt.message)
 			}
 		}))
-		for _, command := range [][]string{{"put", "--token", someToken, "-"}, {"stat"}} {
+		for _, command := range [][]string{{"put", "--token", someToken, "-"}, {"stat"}, {"put", "-r", "--token", someToken, folder}} {
 			code, stdout, stderr := runIn(t, nil, append(command, "s3://bucket/k", "--json", "--no-profile", "--endpoint-url", s.URL)...)
 			if code != 1 || !strings.Contains(stdout, `"reason":"`+tt.reason+`"`) || !strings.Contains(stderr, tt.says) || !strings.Contains(stderr, "s3fence: hint: ") || !strings.Contains(stderr, tt.hint) {
 				t.Errorf("%s of %s: exit code %d\n%s%s", command[0], tt.code, code, stdout, stderr)
 			}
 		}
 		s.Close()
+	}
+}
+
+// TestConnectionHints follows one hint after the other until the store answers.
+func TestConnectionHints(t *testing.T) {
+	t.Parallel()
+	// It is the client's proxy, so that no host name has to exist.
+	store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.Contains(r.Header.Get("Authorization"), "/eu-west-3/") {
+			w.Header().Set("X-Amz-Bucket-Region", "eu-west-3")
+			w.WriteHeader(http.StatusMovedPermanently)
+			return
+		}
+		fmt.Fprint(w, "<ListBucketResult><Name>bucket</Name><IsTruncated>false</IsTruncated></ListBucketResult>")
+	}))
+	defer store.Close()
+	fails := func(key, region, url string) (stderr string, env []string) {
+		t.Helper()
+		cmd := program(t, &servers.Server{URL: "http://store.invalid", AccessKey: key, SecretKey: key}, "ls", "--region", region, url)
+		cmd.Env = append(cmd.Env, "HTTP_PROXY="+store.URL, "AWS_EC2_METADATA_DISABLED=true", "AWS_CONFIG_FILE=nofile", "AWS_SHARED_CREDENTIALS_FILE=nofile")
+		out, err := cmd.CombinedOutput()
+		if err == nil {
+			t.Fatalf("ls %s succeeded: %s", url, out)
+		}
+		return string(out), cmd.Env
+	}
+	stderr, _ := fails("", "us-east-1", "s3://bucket")
+	followAdvice(t, "credentials", stderr)
+	stderr, env := fails("key", "us-east-1", "s3://bucket")
+	if code, _, _ := runHint(t, "bucket-region", stderr, "", env...); code != 0 {
+		t.Errorf("in the bucket's region: exit code %d", code)
+	}
+	stderr, env = fails("key", "eu-west-3", "s3://arn:aws:s3:eu-west-3:123456789012:accesspoint/name/")
+	if code, _, _ := runHint(t, "virtual-host", stderr, "", env...); code != 0 {
+		t.Errorf("with virtual-hosted addressing: exit code %d", code)
 	}
 }
 

@@ -4,11 +4,10 @@ import (
 	"errors"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer"
-	"github.com/s3fence/s3fence/s3store"
+	"github.com/s3fence/s3fence/s3store/policy"
 	"github.com/s3fence/s3fence/s3store/probe"
 	"github.com/s3fence/s3fence/transfer"
 )
@@ -32,6 +31,9 @@ const (
 	cureStage            guard.CureKind = "stage"
 	cureUpload           guard.CureKind = "upload"
 	cureDownload         guard.CureKind = "download"
+	cureWriterScope      guard.CureKind = "writer-scope"
+	cureAdmin            guard.CureKind = "admin"
+	cureTableARN         guard.CureKind = "table-arn"
 	cureHelp             guard.CureKind = "help"
 )
 
@@ -127,6 +129,18 @@ var remedies = map[guard.CureKind]remedy{
 	guard.CureNewLease:   {command: func(h here, _ guard.Cure) []string { return h.again(nil) }},
 	guard.CureDropLease:  {flags: advice},
 
+	guard.CureBucketRegion: {command: func(h here, c guard.Cure) []string {
+		return h.with([]string{"region"}, "--region", c.Region)
+	}},
+	guard.CureVirtualHost: {command: func(h here, _ guard.Cure) []string {
+		return h.with([]string{"addressing"}, "--addressing", "virtual")
+	}},
+	guard.CureTrust:       {flags: "--ca-bundle FILE or AWS_CA_BUNDLE"},
+	guard.CureCredentials: {flags: "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, --profile NAME or AWS_PROFILE"},
+
+	guard.CureAdoptOnWrite:       {flags: "start s3fence run or serve with --adopt"},
+	guard.CureAllowBucketChanges: {flags: "start s3fence run or serve with --allow-bucket-changes"},
+
 	guard.CurePublish:      {flags: advice},
 	guard.CureFreshWriteID: {command: here.nextSequence},
 
@@ -178,6 +192,9 @@ var remedies = map[guard.CureKind]remedy{
 	cureDownload: {words: "to download to a file", command: func(h here, _ guard.Cure) []string {
 		return h.other("get", slices.Concat(h.shared("get"), h.a.cmd.Flags().Args())...)
 	}},
+	cureWriterScope: {words: "name the scopes that the writer takes tokens from", flags: "--scope SCOPE"},
+	cureAdmin:       {words: "name the administrator's role or user", flags: "--admin-arn arn:aws:iam::ACCOUNT:role/NAME"},
+	cureTableARN:    {words: "to include it, name both", flags: "--region REGION --account ACCOUNT"},
 	cureHelp: {words: "see the command's arguments and examples", command: func(h here, _ guard.Cure) []string {
 		return append([]string{"help"}, h.path()...)
 	}},
@@ -188,21 +205,16 @@ const reconcileFlagsText = "s3fence token reconcile --scope SCOPE --scan s3://BU
 // aboutToken are the flags that say under which token, and as which write of it.
 var aboutToken = []string{"token", "scope", "sequence", "write-id"}
 
-// hint prints what can be done about an error. file is what was to be uploaded, of one
-// of many.
-func (a *app) hint(err error, file string) {
-	cures := a.curesOf(err)
-	a.printHints(here{a, file}, cures)
-	if c := new(s3store.Cause); len(cures) == 0 && errors.As(err, &c) {
-		for _, line := range c.Cures {
-			a.printHint(withOurs.Replace(line))
-		}
-	}
+// hint prints what can be done about an error.
+func (a *app) hint(err error) {
+	var l hintList
+	l.addError(here{a: a}, err)
+	l.print(here{a: a}, false)
 }
 
-// withOurs puts our own flags beside the variables of the SDK that a store's cures name.
-var withOurs = strings.NewReplacer("virtual-hosted addressing", "--addressing virtual",
-	"AWS_REGION", "--region or AWS_REGION", "AWS_CA_BUNDLE", "--ca-bundle or AWS_CA_BUNDLE", "AWS_PROFILE", "--profile or AWS_PROFILE")
+// gatewayHint words a cure for a gateway's client. It is never a command: the client must
+// not see the arguments of this process.
+func gatewayHint(c guard.Cure) string { return withFlags(c.String(), remedies[c.Kind].flags) }
 
 func (a *app) printHints(h here, cures []guard.Cure) {
 	var l hintList
@@ -249,6 +261,12 @@ func (a *app) curesOf(err error) []guard.Cure {
 		return []guard.Cure{{Kind: cureCountInBucket}}
 	case errors.Is(err, errRegion):
 		return []guard.Cure{{Kind: cureRegion}}
+	case errors.Is(err, policy.ErrNoScope) && errors.Is(err, policy.ErrNoAdmin):
+		return []guard.Cure{{Kind: cureWriterScope}, {Kind: cureAdmin}}
+	case errors.Is(err, policy.ErrNoScope):
+		return []guard.Cure{{Kind: cureWriterScope}}
+	case errors.Is(err, policy.ErrNoAdmin):
+		return []guard.Cure{{Kind: cureAdmin}}
 	case errors.As(err, new(usageError)):
 		return []guard.Cure{{Kind: cureHelp}}
 	}

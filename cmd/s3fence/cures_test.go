@@ -25,7 +25,8 @@ import (
 // afterwards is what the hint scripts call the command that follows an adoption.
 const afterwards = "then"
 
-// hintsOf returns what is behind the words of the hints of one kind.
+// hintsOf returns what follows the words in each hint of one kind: the command's own hints,
+// and those in a gateway's error messages.
 func hintsOf(stderr, kind string) (found []string) {
 	const any = "\x00"
 	var words []string
@@ -38,7 +39,7 @@ func hintsOf(stderr, kind string) (found []string) {
 	if r, ok := remedies[guard.CureKind(kind)]; ok {
 		words = append(words, r.words)
 		if r.words == "" {
-			c := guard.Cure{Kind: guard.CureKind(kind), URL: any, Scope: any, Table: any, TTL: time.Nanosecond}
+			c := guard.Cure{Kind: guard.CureKind(kind), URL: any, Scope: any, Table: any, Region: any, TTL: time.Nanosecond}
 			words[len(words)-1] = c.String()
 			c.Fence = guard.Fence{Number: 1234567, Sequence: 1} // another text in one case
 			words = append(words, c.String())
@@ -49,7 +50,7 @@ func hintsOf(stderr, kind string) (found []string) {
 			continue // it names no fence
 		}
 		pattern := strings.NewReplacer(any, `\S+`, "0000000000000000", "[0-9a-f]{16}", "1ns", "[0-9a-z.]+", "1234567", `[0-9.]+`).Replace(regexp.QuoteMeta(w))
-		re := regexp.MustCompile(`(?m)^s3fence: hint: (?:` + sameBytes + `)?` + pattern + `(?:: (.*))?$`)
+		re := regexp.MustCompile(`(?m)(?:^s3fence: hint|\. Hint): (?:` + sameBytes + `)?` + pattern + `(?:: (.*))?$`)
 		for _, m := range re.FindAllStringSubmatch(stderr, -1) {
 			found = append(found, m[1])
 		}
@@ -258,7 +259,7 @@ func TestLibraryNamesNoCommand(t *testing.T) {
 		"transfer/rules.go":  "the text of a rule is in the files of --resume",
 		"localstack/servers": "other programs' flags",
 	}
-	for _, room := range []string{"guard", "issuer", "s3store", "transfer", "worker", "localstack"} {
+	for _, room := range []string{"gateway", "guard", "issuer", "s3store", "transfer", "worker", "localstack"} {
 		err := filepath.WalkDir(filepath.Join("..", "..", room), func(path string, _ fs.DirEntry, err error) error {
 			name := strings.TrimPrefix(filepath.ToSlash(path), "../../")
 			if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {

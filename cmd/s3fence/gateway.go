@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -32,6 +33,14 @@ func (f *gatewayFlags) add(fs *pflag.FlagSet) {
 	fs.BoolVar(&f.adopt, "adopt", false, "also overwrite unfenced objects, which brings them under the guard")
 	fs.BoolVar(&f.bucketChanges, "allow-bucket-changes", false, "pass on changes of a bucket and of tags, ACLs and retention, which no token covers")
 	fs.DurationVar(&f.maxWait, "max-wait", gateway.DefaultMaxWait, "how long a write waits, at most, if the object had the same bytes a short while ago")
+}
+
+// options returns the gateway's options, as yet without buckets, scopes and keys.
+func (f *gatewayFlags) options(log *slog.Logger, observe func(gateway.Event)) gateway.Options {
+	return gateway.Options{
+		Buckets: make(map[string]gateway.Bucket), Adopt: f.adopt, AllowBucketChanges: f.bucketChanges, MaxWait: f.maxWait,
+		Logger: log, Observe: observe, Hint: gatewayHint,
+	}
 }
 
 // An endpoint is a gateway that listens.
@@ -140,10 +149,10 @@ const memoryLimit = 112 << 20
 func (e *endpoint) start(l net.Listener, h http.Handler) {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(memoryLimit)
-	}
-	// The limit bounds the heap, so a small one need not be collected every few requests.
-	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetGCPercent(400)
+		// The limit bounds the heap, so a small one need not be collected every few requests.
+		if os.Getenv("GOGC") == "" {
+			debug.SetGCPercent(400)
+		}
 	}
 	e.server = serveGateway(h)
 	e.served = make(chan error, 1)

@@ -2,11 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/s3store"
 )
 
 // mostHints bounds the lines of one kind of cure, where each object has one of its own.
@@ -16,15 +18,30 @@ const mostHints = 5
 // A hintList holds what can be done about one error, or about those of many objects:
 // each line once.
 type hintList struct {
-	kinds []guard.CureKind // in the order of the first of each
-	lines map[guard.CureKind][]string
-	more  map[guard.CureKind]int // lines that are left out
-	then  []string
+	kinds  []guard.CureKind // in the order of the first of each
+	lines  map[guard.CureKind][]string
+	more   map[guard.CureKind]int // lines that are left out
+	then   []string
+	advice []string // from s3store.Cause
 
 	// What one command does for all objects: the highest sequence, and the scopes that
 	// the objects are of.
 	sequence guard.Cure
 	scopes   []guard.Cure
+}
+
+// addError adds the cures of err or, if it has none, those of the store's error behind it.
+func (l *hintList) addError(h here, err error) {
+	cures := h.a.curesOf(err)
+	if c, ok := errors.AsType[*s3store.Cause](err); ok && len(cures) == 0 {
+		cures = c.Cures
+		for _, line := range c.Advice {
+			if len(l.advice) < mostHints && !slices.Contains(l.advice, line) {
+				l.advice = append(l.advice, line)
+			}
+		}
+	}
+	l.add(h, cures)
 }
 
 // add takes in the cures of one error.
@@ -82,7 +99,7 @@ func (l *hintList) print(h here, sent bool) {
 			fmt.Fprintf(h.a.stderr, "s3fence: and %d more hints like the last one, for other objects\n", n)
 		}
 	}
-	for _, line := range l.then {
+	for _, line := range slices.Concat(l.then, l.advice) {
 		h.a.printHint(line)
 	}
 }

@@ -166,7 +166,7 @@ func (t *tally) explain(err error, file string) {
 	reason, _, _ := outcomeOf(err)
 	t.a.reportLine(err)
 	t.reasons[reason] = true
-	t.hints.add(here{t.a, file}, t.a.curesOf(err))
+	t.hints.addError(here{t.a, file}, err)
 }
 
 func (t *tally) stops(failFast bool) bool {

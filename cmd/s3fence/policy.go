@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/s3store/policy"
 )
 
@@ -101,12 +102,8 @@ func (a *app) policy(url string, p policyFlags) error {
 		return a.lifecycle(url, c)
 	}
 	docs, notes, err := policy.Documents(c, roles...)
-	asFlags := strings.NewReplacer("Config.Scopes", "--scope", "Config.Admins", "--admin-arn", "Config.Region", "--region", "Config.Account", "--account")
 	if err != nil {
-		return usagef("%s", asFlags.Replace(err.Error()))
-	}
-	for i := range notes {
-		notes[i] = asFlags.Replace(notes[i])
+		return usageError{err}
 	}
 	j := policyJSON{Op: "policy", URL: url, Notes: notes}
 	if p.format == "terraform" {
@@ -121,6 +118,9 @@ func (a *app) policy(url string, p policyFlags) error {
 	if !a.quiet && !a.json {
 		for _, n := range notes {
 			fmt.Fprintf(a.stderr, "s3fence: note: %s\n", n)
+			if n == policy.NoteNoTable {
+				a.printHints(here{a: a}, []guard.Cure{{Kind: cureTableARN}})
+			}
 		}
 	}
 	return a.answer(j, strings.TrimSuffix(string(policy.JSON(docs)), "\n"))

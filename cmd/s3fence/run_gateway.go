@@ -71,10 +71,7 @@ func (a *app) guarding(ctx context.Context, tok guard.Token, sequence string, f 
 		urls = []string{"s3://" + bucket}
 	}
 	e := &endpoint{}
-	o := gateway.Options{
-		Buckets: make(map[string]gateway.Bucket), Adopt: f.adopt, AllowBucketChanges: f.bucketChanges, MaxWait: f.maxWait,
-		Logger: a.log, Observe: e.counts.observe,
-	}
+	o := f.options(a.log, e.counts.observe)
 	for _, url := range urls {
 		bucket, prefix, err := parseURL(url)
 		if err != nil {

@@ -102,16 +102,13 @@ func (a *app) serve(ctx context.Context, urls []string, f serveFlags) (err error
 	metrics := newMetrics()
 	log := a.accessLog()
 	ready := new(readiness)
-	o := gateway.Options{
-		Buckets: make(map[string]gateway.Bucket), Adopt: f.adopt, AllowBucketChanges: f.bucketChanges, MaxWait: f.maxWait, Logger: log,
-		Observe: func(ev gateway.Event) {
-			e.counts.observe(ev)
-			metrics.observe(ev)
-			if ev.Superseded && ready.superseded.CompareAndSwap(false, true) {
-				a.log.Warn("a newer owner has claimed the scope, and every write is refused from now on; restart serve to take over again", "key", "s3://"+ev.Bucket+"/"+ev.Key)
-			}
-		},
-	}
+	o := f.options(log, func(ev gateway.Event) {
+		e.counts.observe(ev)
+		metrics.observe(ev)
+		if ev.Superseded && ready.superseded.CompareAndSwap(false, true) {
+			a.log.Warn("a newer owner has claimed the scope, and every write is refused from now on; restart serve to take over again", "key", "s3://"+ev.Bucket+"/"+ev.Key)
+		}
+	})
 	if host, _, err := net.SplitHostPort(f.listen); err == nil && host != "" {
 		o.Hosts = []string{host}
 	}

@@ -53,7 +53,7 @@ func throughServe(t *testing.T, url, credentials string, args ...string) (string
 	cmd := exec.CommandContext(t.Context(), self, args...)
 	cmd.Env = environment(t, clientVariable+"=1", "AWS_ENDPOINT_URL_S3="+url, "AWS_SHARED_CREDENTIALS_FILE="+credentials,
 		"AWS_CONFIG_FILE=/dev/null", "AWS_REGION=us-east-1", "AWS_EC2_METADATA_DISABLED=true")
-	out, err := cmd.Output()
+	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
 

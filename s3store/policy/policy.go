@@ -168,7 +168,7 @@ func (c *Config) role(r Role) (docs []Document, notes []string) {
 		notes = append(notes, "a bucket has one policy: put-bucket-policy replaces what is there; add its statements to these first")
 	case r == Table && (c.Table == "" || len(c.Admins) == 0):
 	case r == Table && !c.knowsTable():
-		notes = append(notes, "the table's own policy is left out: its ARN takes Config.Region and Config.Account")
+		notes = append(notes, NoteNoTable)
 	case r == Table:
 		add(name, c.tableARN(), c.tablePolicy())
 	case c.Dialect == MinIO:

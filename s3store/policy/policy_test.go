@@ -577,7 +577,7 @@ func TestBadConfigs(t *testing.T) {
 		role policy.Role
 		want []string
 	}{
-		{"nothing", policy.Config{}, policy.Bucket, []string{`bucket "" is not a bucket's name`, "who is the administrator?"}},
+		{"nothing", policy.Config{}, policy.Bucket, []string{`bucket "" is not a bucket's name`, "needs an administrator"}},
 		{"directory bucket", policy.Config{Bucket: "b--euc1-az1--x-s3"}, policy.Reader, []string{"directory bucket"}},
 		{"wildcard in the bucket", policy.Config{Bucket: "b*"}, policy.Reader, []string{"is not a bucket's name"}},
 		{"prefix", policy.Config{Bucket: "bucket", Prefix: "a/日本"}, policy.Reader, []string{`name the part before "日本"`}},

@@ -10,9 +10,22 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
+// Errors of [Documents] for a Config that lacks what a role needs.
 var (
-	bucketName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{1,62}$`)
-	tableName  = regexp.MustCompile(`^[A-Za-z0-9._-]{3,255}$`)
+	// ErrNoScope means that Config.Scopes is empty.
+	ErrNoScope = errors.New("a writer needs at least one scope")
+	// ErrNoAdmin means that Config.Admins is empty.
+	ErrNoAdmin = errors.New("the policy needs an administrator, or only the account's root user could undo it")
+)
+
+// NoteNoTable is the note of [Documents] for a Config without Region or Account.
+const NoteNoTable = "the table's own policy is left out: its ARN needs a region and an account"
+
+// Lengths are checked separately: a counted repetition is slow to compile, and every
+// start of a program pays for that.
+var (
+	bucketName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]+$`)
+	tableName  = regexp.MustCompile(`^[A-Za-z0-9._-]{3,}$`)
 	account    = regexp.MustCompile(`^[0-9]{12}$`)
 	region     = regexp.MustCompile(`^[a-z]{2,}(-[a-z0-9]+)+$`)
 	partition  = regexp.MustCompile(`^aws(-[a-z]+)*$`)
@@ -36,8 +49,8 @@ func (c *Config) settle(roles []Role) error {
 	}
 	for i, b := range []string{c.Bucket, c.RootBucket, c.IssuerBucket} {
 		switch {
-		case i == 2 && b == "":
-		case !bucketName.MatchString(b):
+		case i == 1 && b == c.Bucket, i == 2 && b == "":
+		case len(b) > 63, !bucketName.MatchString(b):
 			bad("bucket %q is not a bucket's name", b)
 		case strings.HasSuffix(b, "--x-s3"):
 			bad("bucket %q is a directory bucket: access to it is by sessions, and no policy can demand conditional writes", b)
@@ -51,7 +64,7 @@ func (c *Config) settle(roles []Role) error {
 			bad("prefix %q: MinIO's policies have no way to write *, ? and $ as themselves: name the part before", key)
 		}
 	}
-	if c.Table != "" && !tableName.MatchString(c.Table) {
+	if c.Table != "" && (len(c.Table) > 255 || !tableName.MatchString(c.Table)) {
 		bad("table %q is not a DynamoDB table's name", c.Table)
 	}
 	if c.Account != "" && !account.MatchString(c.Account) {
@@ -89,10 +102,10 @@ func (c *Config) settle(roles []Role) error {
 		}
 	}
 	if slices.Contains(roles, Writer) && len(c.Scopes) == 0 && (c.Table != "" || c.IssuerBucket != "") {
-		bad("a writer needs at least one scope: set Config.Scopes")
+		errs = append(errs, ErrNoScope)
 	}
 	if own := slices.Contains(roles, Bucket) || slices.Contains(roles, Table); own && len(c.Admins) == 0 && c.Dialect == AWS {
-		bad("who is the administrator? name a role or user: Config.Admins arn:aws:iam::ACCOUNT:role/NAME; without one, only the account's root user could undo the policy")
+		errs = append(errs, ErrNoAdmin)
 	}
 	if c.Region == "" {
 		c.Region = "*"

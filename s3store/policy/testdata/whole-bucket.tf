@@ -1,5 +1,5 @@
 # a bucket has one policy: put-bucket-policy replaces what is there; add its statements to these first
-# the table's own policy is left out: its ARN takes Config.Region and Config.Account
+# the table's own policy is left out: its ARN needs a region and an account
 # s3://bucket/ holds s3fence's own objects as well: a writer can raise the fences of other scopes; guard a prefix to prevent that
 
 resource "aws_s3_bucket_policy" "s3fence_bucket" {
