@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// The names of the contestants that others are held against.
+// The names of the contestants that others are compared with.
 const (
 	rawLoop = "raw SDK loop"
 	rawIf   = "raw, conditional"
@@ -19,12 +19,12 @@ const (
 // A workload is uploaded by each of its contestants in turn.
 type workload struct {
 	name, title string
-	mode        string // new, existing, limited, own, state or get; synced or changed, of a mirror
-	tree        string // the name of what is uploaded
+	mode        string // new, existing, limited, own, state or get; synced or changed for a mirror
+	tree        string // the name of the tree to upload
 	objects     int
 	pipe        bool
 	sse         string
-	floor       string // the contestant that the ratios are to
+	floor       string // the baseline contestant for ratios
 	contestants []contestant
 	goals       []goal
 }
@@ -105,7 +105,7 @@ func rcloneCommand(u upload) []string {
 	case u.pipe:
 		return append(argv, "rcat", u.url("bench:"))
 	case u.folder:
-		// What is there already is not to be left out.
+		// Don't skip objects that already exist.
 		return append(argv, "--ignore-times", "copy", u.source, u.url("bench:"))
 	}
 	return append(argv, "copyto", u.source, u.url("bench:"))
@@ -140,11 +140,11 @@ func awsCommand(u upload) []string {
 // keeps reports whether the objects of a run are used by a later one.
 func (w *workload) keeps() bool { return w.tree == "4k" || w.mode == "get" || w.isMirror() }
 
-// isMirror: the destination has it all already, but for what was changed since.
+// isMirror reports whether the destination already has everything except the changed files.
 func (w *workload) isMirror() bool { return w.mode == "synced" || w.mode == "changed" }
 
-// mirrors are the programs that send only what changed. All may delete what is gone;
-// nothing is.
+// mirrors are the programs that send only what changed. All may delete removed files, but none
+// are removed.
 func mirrors(u upload) (all []contestant) {
 	sync := func(more ...string) func(upload) []string {
 		return func(u upload) []string {
@@ -171,7 +171,7 @@ func mirrors(u upload) (all []contestant) {
 		{u.aws, contestant{name: "aws-cli", argv: func(u upload) []string {
 			return []string{u.aws, "s3", "sync", "--only-show-errors", "--delete", "--sse", u.sse, u.source, u.url("s3://")}
 		}}},
-		// By itself it keeps the time of a file in metadata, for which it looks at each object.
+		// By default rclone stores a file's time in metadata, so it has to check each object.
 		{u.rclone, contestant{name: "rclone", argv: rclone()}},
 		{u.rclone, contestant{name: "rclone, server's times", argv: rclone("--fast-list", "--update", "--use-server-modtime")}},
 	} {
@@ -182,7 +182,7 @@ func mirrors(u upload) (all []contestant) {
 	return all
 }
 
-// others are the programs that could be had.
+// others returns the other programs that are available.
 func others(u upload) []contestant {
 	var all []contestant
 	for _, c := range []struct {
@@ -206,7 +206,7 @@ func named(all []contestant, name string) []contestant {
 	return slices.DeleteFunc(all, func(c contestant) bool { return c.name != name })
 }
 
-// A goal is what has to be reached.
+// A goal is a performance target.
 type goal struct {
 	text string
 	met  func(r *results) (got string, ok bool)
@@ -219,7 +219,7 @@ func wallRatio(who, to string, limit float64) goal {
 	}}
 }
 
-// cpuRatio is what CPU time may cost in general, times the floor.
+// cpuRatio returns the general limit on CPU time, as a multiple of the floor.
 func cpuRatio(who, to string) goal { return cpuAtMost(who, to, 1.15) }
 
 func cpuAtMost(who, to string, cpuLimit float64) goal {
@@ -252,9 +252,8 @@ func requestsAtMost(who string, limit float64) goal {
 // changed is how many files of a mirror are changed before each run.
 const changed = 50
 
-// workloads are all that there are. Where objects are replaced, every
-// contestant asks for SSE-KMS: the guard needs ETags that can't come back, and
-// the others shall not have less to do.
+// workloads returns all workloads. Where objects are replaced, every contestant asks for
+// SSE-KMS: the guard needs ETags that can't repeat, and the others must not have less to do.
 func workloads(u upload, small, medium, mirrored int, big int64) []workload {
 	raw := contestant{name: rawLoop, argv: library("raw")}
 	conditional := contestant{name: rawIf, argv: library("conditional")}

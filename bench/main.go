@@ -1,11 +1,10 @@
-// Bench measures s3fence beside the raw SDK, transfermanager, mc, rclone,
-// s5cmd and aws-cli on one MinIO that it starts, and prints tables of what each
-// took and of its ratio to the floor. The script run builds and starts it;
-// docs/benchmarks/README.md says what it measures and how.
+// Bench measures s3fence beside the raw SDK, transfermanager, mc, rclone, s5cmd and aws-cli on
+// one MinIO that it starts, and prints tables of each one's cost and its ratio to the floor.
+// The script run builds and starts it; docs/benchmarks/README.md says what it measures and how.
 //
-// Every contestant runs as a process of its own, in turn with the others, and
-// what it took is what the system says of that process when it has ended.
-// Requests are counted apart from that, through a proxy.
+// Every contestant runs as a process of its own, in turn with the others. Its cost is the
+// resource usage that the system reports when the process exits. Requests are counted
+// separately, through a proxy.
 package main
 
 import (
@@ -122,7 +121,7 @@ func bench(ctx context.Context, s settings) (err error) {
 	if r.server, err = servers.StartMinIO(ctx, &servers.MinIOOptions{Dir: filepath.Join(dir, "minio"), TLS: s.tls}); err != nil {
 		return err
 	}
-	if s.tls { // what every program of Go trusts, this one too
+	if s.tls { // set the trusted roots of every Go program, including this one
 		if err := os.Setenv("SSL_CERT_FILE", r.server.Roots); err != nil {
 			return err
 		}
@@ -153,9 +152,8 @@ func bench(ctx context.Context, s settings) (err error) {
 	return nil
 }
 
-// findTools fills in the paths of the programs to compare with. The command
-// line of s3fence lies beside this program, if it could be built, and takes
-// part once it can upload a folder.
+// findTools fills in the paths of the programs to compare with. The s3fence command is next to
+// this program, if it could be built, and takes part once it can upload a folder.
 func findTools(ctx context.Context, u *upload, self string, without []string, progress io.Writer) ([]*tool, error) {
 	tools := pinnedTools()
 	for _, t := range tools {

@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// A measurement is what one process took.
+// A measurement is the resource usage of one process.
 type measurement struct {
 	Wall float64 `json:"wall_s"`
-	CPU  float64 `json:"cpu_s"` // user and system, of its children too
+	CPU  float64 `json:"cpu_s"` // user and system, including children
 	Peak float64 `json:"peak_mib"`
 }
 
@@ -29,14 +29,14 @@ func mebibytes(u *syscall.Rusage) float64 {
 	return float64(u.Maxrss) / (1 << 10)
 }
 
-// measureMain runs a command and writes what it took to file 3, as JSON. It is
-// a small process of its own because Linux counts the memory of the process
-// that starts another as the other one's peak.
+// measureMain runs a command and writes its resource usage to file descriptor 3, as JSON. It is
+// a small process of its own because Linux counts the parent's memory towards the child's peak.
 func measureMain(argv []string) error {
 	if len(argv) == 0 {
 		return errors.New("measure needs a command")
 	}
-	// The command gets an interrupt, too, and ends first. Not ignored: it would inherit that.
+	// The command also gets the interrupt, and exits first. Don't ignore the signal, since the
+	// command would inherit that.
 	signal.Notify(make(chan os.Signal, 1), os.Interrupt)
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr

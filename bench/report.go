@@ -17,7 +17,7 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers"
 )
 
-// results are those of one workload.
+// results holds the results of one workload.
 type results struct {
 	workload *workload
 	runs     map[string][]measurement
@@ -30,8 +30,8 @@ func newResults(w *workload) *results {
 	return &results{w, map[string][]measurement{}, map[string][]string{}, map[string]requests{}, map[string]error{}}
 }
 
-// note takes in a run, m nil if it was not measured. Another's program that
-// fails is left out from then on; of ours, and of the floor, it is the end.
+// note records a run. m is nil if it was not measured. A third-party program that fails is left
+// out from then on. If ours or the floor fails, the benchmark ends.
 func (r *results) note(ctx context.Context, c contestant, m *measurement, err error, progress io.Writer) error {
 	switch {
 	case ctx.Err() != nil:
@@ -48,7 +48,7 @@ func (r *results) note(ctx context.Context, c contestant, m *measurement, err er
 	return nil
 }
 
-// requests are those of one run.
+// requests holds the request counts of one run.
 type requests struct {
 	objects int
 	keys    int // to the objects themselves
@@ -69,7 +69,7 @@ func tally(seen []faultproxy.Request, prefix string, objects int) requests {
 	return t
 }
 
-// median returns the median of wall and CPU, each by itself, and the highest peak.
+// median returns the median wall and CPU times, computed separately, and the highest peak.
 func (r *results) median(name string) measurement {
 	of := func(field func(measurement) float64) []float64 {
 		var all []float64
@@ -125,7 +125,7 @@ func (r *results) write(out io.Writer) {
 	_ = t.Flush()
 }
 
-// writeGoals says what has to be reached, and whether it is.
+// writeGoals prints each goal and whether it is met.
 func writeGoals(out io.Writer, all []*results) {
 	fmt.Fprintln(out, "\nMust reach:")
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -175,7 +175,7 @@ func writeHeader(out io.Writer, r *runner) {
 	}
 }
 
-// writeRaw writes every single measurement, one JSON object a line.
+// writeRaw writes every single measurement, one JSON object per line.
 func (r *runner) writeRaw(all []*results) {
 	if r.raw == nil {
 		return

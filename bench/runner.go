@@ -24,7 +24,7 @@ import (
 
 type runner struct {
 	settings
-	dir       string // all that is made on disk
+	dir       string // holds everything created on disk
 	progress  io.Writer
 	raw       io.Writer // for single measurements; may be nil
 	base      upload
@@ -33,13 +33,13 @@ type runner struct {
 	client    *s3.Client
 	issuer    guard.IssuerID
 	number    int64
-	populated map[string]bool // the prefixes that hold what existing needs
+	populated map[string]bool // the prefixes that are filled for mode existing
 }
 
-// The part of the keys that a pass which only counts uploads to.
+// countTrees marks the keys of a pass that only counts requests.
 const countTrees = "count-"
 
-// run makes the files and the bucket, counts requests, and measures.
+// run creates the files and the bucket, counts requests, and measures.
 func (r *runner) run(ctx context.Context, chosen []workload) ([]*results, error) {
 	r.client = newClient(r.server.URL, r.server.AccessKey, r.server.SecretKey, r.concurrency)
 	if _, err := r.client.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &r.base.bucket}); err != nil {
@@ -71,7 +71,7 @@ func (r *runner) run(ctx context.Context, chosen []workload) ([]*results, error)
 	}
 	for _, res := range all {
 		if r.tls {
-			break // the proxy speaks no TLS
+			break // the proxy does not support TLS
 		}
 		if err := r.count(ctx, res); err != nil {
 			return nil, err
@@ -94,8 +94,8 @@ func (r *runner) run(ctx context.Context, chosen []workload) ([]*results, error)
 	return all, nil
 }
 
-// round measures each contestant once, in an order that differs from round to
-// round, so that none is always the one that comes first.
+// round measures each contestant once, in an order that differs from round to round, so that
+// none always runs first.
 func (r *runner) round(ctx context.Context, res *results, round int) error {
 	w := res.workload
 	n := len(w.contestants)
@@ -124,7 +124,7 @@ func (r *runner) round(ctx context.Context, res *results, round int) error {
 	return nil
 }
 
-// count lets each contestant upload once through a proxy that counts.
+// count lets each contestant upload once through a counting proxy.
 func (r *runner) count(ctx context.Context, res *results) error {
 	w := *res.workload
 	if w.tree != "big" {
@@ -183,14 +183,14 @@ func (r *runner) profiles(ctx context.Context, res *results) error {
 	return nil
 }
 
-// upload says what a contestant uploads in one run, and where to.
+// upload describes what a contestant uploads in one run, and where.
 func (r *runner) upload(w *workload, c contestant, place string) upload {
 	u := r.base
 	u.mode, u.sse, u.pipe, u.folder = w.mode, w.sse, w.pipe, !strings.HasSuffix(w.tree, "big")
 	u.source = filepath.Join(r.dir, w.tree)
 	u.key = place + "/" + w.tree + "/" + strings.NewReplacer(" ", "-", ",", "").Replace(c.name)
 	switch {
-	case w.isMirror(): // which is filled once, but through each proxy that counts
+	case w.isMirror(): // filled only once, and once for each counting proxy
 		if place != "count" {
 			place = "mirror"
 		} else {
@@ -220,8 +220,8 @@ func (r *runner) upload(w *workload, c contestant, place string) upload {
 	return u
 }
 
-// once runs one contestant and returns what it took. again is called before
-// the part of a run that counts, where that is not the whole.
+// once runs one contestant and returns its measurement. again is called before the measured
+// part of a run, if that is not the whole run.
 func (r *runner) once(
 	ctx context.Context, w *workload, c contestant, place, endpoint string, again func(), change func(*upload),
 ) (*measurement, error) {
@@ -245,7 +245,7 @@ func (r *runner) once(
 	if err := r.newToken(&u); err != nil {
 		return nil, err
 	}
-	syscall.Sync() // what the one before left to be written is not this one's
+	syscall.Sync() // don't charge this run for the previous one's pending writes
 	var stdin io.Reader
 	if w.pipe {
 		source, err := os.Open(filepath.Join(r.dir, w.tree, bigFile))
@@ -282,7 +282,7 @@ func (r *runner) process(ctx context.Context, argv []string, endpoint string, so
 		if err := producer.Start(); err != nil {
 			return nil, err
 		}
-		defer func() { _ = producer.Wait() }() // the end of a pipe that was not read is no news
+		defer func() { _ = producer.Wait() }() // ignore the error from an unread pipe
 		defer pipe.Close()
 	}
 	if twice {

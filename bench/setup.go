@@ -18,9 +18,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// populate makes the objects that are then replaced, where the workload of new
-// keys has not done so in this round. What is remembered of a key is remembered
-// of an endpoint, so it is the one that is used then.
+// populate creates the objects to be replaced, unless the new-keys workload has done so in this
+// round. Keys are remembered per endpoint, so it uses the same endpoint as the later run.
 func (r *runner) populate(ctx context.Context, w *workload, c contestant, u upload, endpoint string) error {
 	if r.populated[u.key] {
 		return nil
@@ -44,8 +43,9 @@ func (r *runner) populate(ctx context.Context, w *workload, c contestant, u uplo
 	return err
 }
 
-// fill sends the tree for the first time, and changes some of its files where the
-// workload says so: the same ones each time, so that each contestant has as many to send.
+// fill sends the tree for the first time, and changes some of its files if the workload
+// requires it. It changes the same files each time, so that each contestant has the same number
+// to send.
 func (r *runner) fill(ctx context.Context, w *workload, c contestant, u upload, endpoint string) error {
 	if !r.populated[u.key] {
 		if err := r.newToken(&u); err != nil {
@@ -56,7 +56,7 @@ func (r *runner) fill(ctx context.Context, w *workload, c contestant, u upload, 
 		}
 		r.populated[u.key] = true
 	}
-	if w.mode == "synced" { // what was changed for the one before is sent
+	if w.mode == "synced" { // send the changes made for the previous run
 		if err := r.newToken(&u); err != nil {
 			return err
 		}
@@ -85,7 +85,7 @@ func (r *runner) newToken(u *upload) error {
 	return err
 }
 
-// environment is the caller's, with the server in it for every program.
+// environment returns the caller's environment, with every program pointed at the server.
 func (r *runner) environment(endpoint string) []string {
 	env := slices.DeleteFunc(os.Environ(), func(kv string) bool {
 		return slices.ContainsFunc([]string{"AWS_", "MC_", "RCLONE_", "S3FENCE_", "S3_"}, func(p string) bool { return strings.HasPrefix(kv, p) })
@@ -108,8 +108,8 @@ func (r *runner) environment(endpoint string) []string {
 	)
 }
 
-// stored checks that all objects are there: in the first round of a folder by
-// their list, which takes a while, and else by one of them.
+// stored checks that all objects exist. In a folder's first round it lists them, which is slow.
+// Otherwise it checks one of them.
 func (r *runner) stored(ctx context.Context, w *workload, prefix string, objects int, oneOnly bool) error {
 	if w.mode == "get" {
 		return got(filepath.Join(r.dir, "got.bin"), r.big)
@@ -135,7 +135,7 @@ func (r *runner) stored(ctx context.Context, w *workload, prefix string, objects
 	return nil
 }
 
-// remove deletes all that begins with prefix.
+// remove deletes all keys that begin with prefix.
 func (r *runner) remove(ctx context.Context, prefix string) error {
 	delete(r.populated, prefix)
 	for pages := s3.NewListObjectsV2Paginator(r.client, &s3.ListObjectsV2Input{Bucket: &r.base.bucket, Prefix: &prefix}); pages.HasMorePages(); {
@@ -156,7 +156,8 @@ func (r *runner) remove(ctx context.Context, prefix string) error {
 			return err
 		}
 	}
-	// MinIO keeps deleted data for five minutes, in which the large workloads fill a RAM disk.
+	// MinIO keeps deleted data for five minutes, long enough for the large workloads to fill a
+	// RAM disk.
 	trash, err := filepath.Glob(filepath.Join(r.dir, "minio", "data", ".minio.sys", "tmp", ".trash", "*"))
 	for _, name := range trash {
 		_ = os.RemoveAll(name) // MinIO may be removing it, too
@@ -166,7 +167,7 @@ func (r *runner) remove(ctx context.Context, prefix string) error {
 
 const bigFile = "big.bin"
 
-// makeTree makes so many files of random bytes, 100 in a folder.
+// makeTree creates the given number of files of random bytes, 100 per folder.
 func makeTree(dir string, files int, size int64) error {
 	random := rand.NewChaCha8([32]byte{1})
 	for i := range files {

@@ -14,8 +14,8 @@ import (
 // A tool is another program to compare with.
 type tool struct {
 	name string
-	path string // "" where it can't be had
-	says string // its own words about its version
+	path string // "" if it is unavailable
+	says string // the version that it reports
 }
 
 func pinnedTools() []*tool {

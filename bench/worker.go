@@ -33,13 +33,13 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// Both multipart uploaders get what guard has by default.
+// Both multipart uploaders use the guard's defaults.
 const (
 	partSize    = guard.DefaultPartSize
 	partsAtOnce = guard.DefaultConcurrency
 )
 
-// maxChunk is the largest chunk that MinIO takes.
+// maxChunk is the largest chunk that MinIO accepts.
 const maxChunk = 16 << 20
 
 // A worker uploads with one library, in a process of its own.
@@ -48,7 +48,7 @@ type worker struct {
 	mode        string // new, existing, limited, own, state or get
 	source      string // a folder, a file, or - for standard input
 	to          string // the file to download to
-	bucket, key string // key is a prefix where the source is a folder
+	bucket, key string // key is a prefix if the source is a folder
 	sse         string
 	limits      bool
 	token       string
@@ -63,7 +63,7 @@ type worker struct {
 	guard   *guard.Guard
 
 	mu    sync.Mutex
-	etags map[string]string // by key, of a conditional loop's own objects
+	etags map[string]string // ETags of a conditional loop's own objects, by key
 }
 
 func workerMain(args []string) error {
@@ -126,7 +126,7 @@ func (w *worker) run(ctx context.Context) error {
 			return err
 		}
 		o := &guard.Options{}
-		if w.limits { // this MinIO was proven to refuse what comes late
+		if w.limits { // this MinIO was proven to refuse late requests
 			o.Profile = func(context.Context) (guard.Profile, error) {
 				return guard.Profile{Pass: true, TimeLimited: true}, nil
 			}
@@ -155,8 +155,8 @@ func (w *worker) run(ctx context.Context) error {
 	if w.mode != "own" {
 		return w.saveETags()
 	}
-	// Only the second time counts: the parent says when to begin, and is told
-	// what it took.
+	// Only the second pass is measured. The parent signals the start and receives the
+	// measurement.
 	fmt.Println("ready")
 	if _, err := bufio.NewReader(os.Stdin).ReadString('\n'); err != nil {
 		return fmt.Errorf("wait for the parent: %w", err)
@@ -191,8 +191,8 @@ func (w *worker) saveETags() error {
 	return os.WriteFile(w.etagFile, b, 0o600)
 }
 
-// newClient is the one that every worker has. The SDK's own keeps 10 idle
-// connections to a host and would dial anew for the others all the time.
+// newClient returns the client that every worker uses. The SDK's default keeps 10 idle
+// connections per host and would constantly redial the others.
 func newClient(endpoint, access, secret string, concurrency int) *s3.Client {
 	return s3.New(s3.Options{
 		Region: "us-east-1", BaseEndpoint: &endpoint, UsePathStyle: true,
@@ -274,7 +274,7 @@ func (w *worker) put(ctx context.Context, f file, mode string) error {
 		io.ReadSeeker
 		io.ReaderAt
 	} = source
-	if mode == "limited" { // other bytes than those that are there
+	if mode == "limited" { // use bytes that differ from the stored ones
 		b, err := io.ReadAll(source)
 		if err != nil {
 			return err
@@ -318,7 +318,8 @@ func (w *worker) put(ctx context.Context, f file, mode string) error {
 		}
 	}
 	out, err := w.client.PutObject(ctx, in, func(o *s3.Options) {
-		// The SDK would send the body as one chunk with a trailer, and MinIO takes none that large.
+		// The SDK would send the body as one chunk with a trailer, and MinIO rejects chunks
+		// that large.
 		if f.size > maxChunk && strings.HasPrefix(*o.BaseEndpoint, "https:") {
 			o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 		}

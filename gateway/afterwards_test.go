@@ -113,7 +113,7 @@ func TestOvertakenByItself(t *testing.T) {
 	refused(t, err, "PreconditionFailed", "A later write under the same token")
 }
 
-// TestSlowDownSaysWhy: the next job learns from when on a new process can write, too.
+// TestSlowDownSaysWhy: the next job learns when a new process can write, too.
 func TestSlowDownSaysWhy(t *testing.T) {
 	w := minioWorld(t, serverstest.SharedMinIO(t), openLocal(t), true)
 	if _, err := w.owner(t).put("k", strings.Repeat("x", 20<<20)); err != nil {

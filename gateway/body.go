@@ -10,19 +10,18 @@ import (
 	"github.com/s3fence/s3fence/gateway/internal/wire"
 )
 
-// A Body is that of a request: decoded, and what was signed.
+// A Body is a request body, decoded and verified against its signature.
 type Body struct {
 	*wire.Body
 	q *request
-	// control sets the deadline of the next bytes.
+	// control sets the read deadline.
 	control *http.ResponseController
 	idle    time.Duration
 }
 
-var errSilent = refused(http.StatusBadRequest, "RequestTimeout", "the client sent nothing more of the body")
+var errSilent = refused(http.StatusBadRequest, "RequestTimeout", "the client stopped sending the body")
 
-// idle is how long a client may take to send the next bytes of a body. S3's own patience is
-// of this order.
+// idle is how long a client may take to send the next bytes of a body. S3's own timeout is similar.
 const idle = time.Minute
 
 // body returns the body of a request.
@@ -34,7 +33,7 @@ func (g *Gateway) body(q *request) (*Body, error) {
 	return g.watched(b, q), nil
 }
 
-// watched is a body whose client must not fall silent.
+// watched wraps a body with an idle timeout.
 func (g *Gateway) watched(b *wire.Body, q *request) *Body {
 	d := idle
 	if g.testIdle > 0 {
@@ -50,30 +49,30 @@ func (b *Body) Read(p []byte) (int, error) {
 	b.q.received.Add(int64(n))
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		// It also ends the request's context, which may be what the guard sees first.
+		// The timeout also cancels the request's context, and the guard may see that first.
 		b.q.silent.Store(true)
 		err = errSilent
 	case err == io.EOF, b.q.received.Load() == b.Size():
-		// What follows on the connection is another request, which may take its time.
+		// The deadline must not apply to the next request on the connection.
 		_ = b.control.SetReadDeadline(time.Time{})
 	}
 	return n, err
 }
 
-// end makes sure that nothing follows, and that all is what was signed.
+// end checks that no bytes remain and that the body matches its signature.
 func (b *Body) end() error {
 	var one [1]byte
 	n, err := io.ReadFull(b, one[:])
 	switch {
 	case n > 0:
-		return refused(http.StatusBadRequest, "InvalidRequest", "the body is longer than announced")
+		return refused(http.StatusBadRequest, "InvalidRequest", "the body is longer than declared")
 	case err == io.EOF:
 		return nil
 	}
 	return err
 }
 
-// document reads a small body whole.
+// document reads a small body into memory.
 func (g *Gateway) document(q *request) ([]byte, error) {
 	body, err := g.body(q)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-// A program is another people's S3 client, run against a gateway.
+// A program is a third-party S3 client, run against a gateway.
 type program struct {
 	t   *testing.T
 	o   *owner
@@ -70,7 +70,7 @@ func (p *program) run(argv ...string) (string, error) {
 	return string(out), err
 }
 
-// does runs a command that must succeed, and print the given.
+// does runs a command that must succeed and print the given text.
 func (p *program) does(want string, argv ...string) {
 	p.t.Helper()
 	if out, err := p.run(argv...); err != nil || !strings.Contains(out, want) {
@@ -78,7 +78,7 @@ func (p *program) does(want string, argv ...string) {
 	}
 }
 
-// fails runs a command that must fail, and print the given.
+// fails runs a command that must fail and print the given text.
 func (p *program) fails(want string, argv ...string) {
 	p.t.Helper()
 	if out, err := p.run(argv...); err == nil || !strings.Contains(out, want) {
@@ -119,7 +119,7 @@ func built(t *testing.T, name string) string {
 // TestClientAWSCLI runs the AWS CLI that is on PATH, and version 2.
 func TestClientAWSCLI(t *testing.T) {
 	t.Run("on PATH", func(t *testing.T) { testAWSCLI(t, tool(t, "aws"), "PreconditionFailed") })
-	// It would take PreconditionFailed for a file that is there already, and succeed.
+	// It would read PreconditionFailed as "the file already exists" and succeed.
 	t.Run("version 2", func(t *testing.T) { testAWSCLI(t, built(t, "aws"), "WriteRefused") })
 }
 
@@ -210,7 +210,7 @@ func TestClientBoto3(t *testing.T) {
 	p.o.holds("taken", "by the newer one")
 }
 
-// A job that writes tables with pandas, by way of s3fs, and reads them with pyarrow.
+// A job that writes tables with pandas, through s3fs, and reads them with pyarrow.
 const pandasScript = `
 import os, sys
 import pandas as pd, pyarrow.dataset as ds, pyarrow.fs, pyarrow.parquet as pq, s3fs

@@ -12,7 +12,7 @@ import (
 
 const changesBucket = "it changes more than an object's bytes, which no token covers: `--allow-bucket-changes`"
 
-// bucketCases are about buckets, and about what objects have besides their bytes.
+// bucketCases cover buckets and object properties other than the bytes.
 var bucketCases = []compatCase{
 	{name: "test_bucket_head, _notexist", do: func(c *tried) string {
 		head := func(name *string) string {
@@ -74,7 +74,7 @@ var bucketCases = []compatCase{
 		}
 		return said(nil, len(o.Grants), string(o.Grants[0].Permission), len(b.Grants), string(b.Grants[0].Permission))
 	}},
-	{name: "test_post_object_anonymous_request", differs: "a form of a browser", do: func(c *tried) string {
+	{name: "test_post_object_anonymous_request", differs: "a browser form upload", do: func(c *tried) string {
 		body := "--b\r\nContent-Disposition: form-data; name=\"key\"\r\n\r\n" + c.prefix + "k\r\n--b\r\nContent-Disposition: form-data; name=\"file\"\r\n\r\nbar\r\n--b--\r\n"
 		r, err := http.NewRequestWithContext(c.t.Context(), http.MethodPost, c.url(), strings.NewReader(body))
 		if err != nil {

@@ -18,17 +18,17 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-// A compatCase is one that the public suites for S3 have: ceph's s3-tests, whose names these
-// are, and MinIO's mint. What they find out is done here anew, by a store itself and through
-// a gateway.
+// A compatCase is a case from the public S3 suites: Ceph's s3-tests, whose names are used
+// here, and MinIO's mint. The cases are reimplemented here and run both directly against a
+// store and through a gateway.
 type compatCase struct {
 	name string
 	do   func(c *tried) string
-	// differs says why the gateway answers otherwise; "" if it does not.
+	// differs says why the gateway answers differently; "" if it does not.
 	differs string
 }
 
-// A tried is an endpoint that cases are tried on. Each has a prefix of its own.
+// A tried is an endpoint under test. Each case has its own prefix.
 type tried struct {
 	*s3.Client
 	t      *testing.T
@@ -38,7 +38,7 @@ type tried struct {
 
 func (c *tried) key(name string) *string { return aws.String(c.prefix + name) }
 
-// said is the outcome of a request in a few words, equal wherever it is equal.
+// said summarises the outcome of a request. Equal outcomes give equal text.
 func said(err error, more ...any) string {
 	var status *awshttp.ResponseError
 	var api smithy.APIError
@@ -104,11 +104,11 @@ func (c *tried) list(change func(*s3.ListObjectsV2Input)) string {
 	return said(nil, strings.Join(all, ","), *out.KeyCount, *out.IsTruncated)
 }
 
-// steps joins what several requests said.
+// steps joins the outcomes of several requests.
 func steps(said ...string) string { return strings.Join(said, "; ") }
 
-// TestCompatibility tries the cases on MinIO and through a gateway in front of it. They say
-// the same, but for those that the documentation lists.
+// TestCompatibility runs the cases on MinIO and through a gateway in front of it. The results
+// match, except for the cases that the documentation lists.
 func TestCompatibility(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	w := minioWorld(t, m, openLocal(t), true)
@@ -160,7 +160,7 @@ func documented(t *testing.T, file, name, text string) {
 	}
 }
 
-// send sends a request without the SDK, signed in its URL if it is.
+// send sends a request without the SDK. Any signature is in its URL.
 func (c *tried) send(method, url, body string) string {
 	r, err := http.NewRequestWithContext(c.t.Context(), method, url, strings.NewReader(body))
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 
 const minPart = 5 << 20
 
-// uploadCases are about uploads in parts.
+// uploadCases cover multipart uploads.
 var uploadCases = []compatCase{
-	{name: "test_multipart_upload", differs: "where ETags can come back, the store puts the object together anew, in other parts", do: func(c *tried) string {
+	{name: "test_multipart_upload", differs: "where ETags can come back, the store reassembles the object from different parts", do: func(c *tried) string {
 		u := c.begin("k", func(in *s3.CreateMultipartUploadInput) {
 			in.ContentType, in.Metadata = aws.String("text/bla"), map[string]string{"foo": "bar"}
 		})
@@ -87,7 +87,7 @@ var uploadCases = []compatCase{
 		}
 		return steps(all...)
 	}},
-	{name: "test_multipart_get_part", differs: "where ETags can come back, the store puts the object together anew, in other parts", do: func(c *tried) string {
+	{name: "test_multipart_get_part", differs: "where ETags can come back, the store reassembles the object from different parts", do: func(c *tried) string {
 		u := c.begin("k")
 		u.complete(u.part(1, strings.Repeat("a", minPart)), u.part(2, "end"))
 		part := func(n int32) string { return c.get("k", func(in *s3.GetObjectInput) { in.PartNumber = &n }) }
@@ -134,7 +134,7 @@ func (c *tried) begin(name string, change ...func(*s3.CreateMultipartUploadInput
 	for _, f := range change {
 		f(in)
 	}
-	// MinIO takes no UploadPartCopy in an upload that has a checksum.
+	// MinIO rejects UploadPartCopy in an upload that has a checksum.
 	out, err := c.CreateMultipartUpload(c.t.Context(), in, func(o *s3.Options) { o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired })
 	if err != nil {
 		c.t.Error(err)

@@ -13,7 +13,7 @@ import (
 func (g *Gateway) deleteObject(w *writer, q *request) error {
 	var o guard.PutOptions
 	if err := q.conditions(&o); err != nil || o.CreateOnly {
-		return errors.Join(err, refused(http.StatusNotImplemented, "NotImplemented", "a delete with this condition"))
+		return errors.Join(err, refused(http.StatusNotImplemented, "NotImplemented", "this condition is not supported on a delete"))
 	}
 	if err := g.delete(q, q.key, o.IfETag); err != nil {
 		return err
@@ -22,10 +22,10 @@ func (g *Gateway) deleteObject(w *writer, q *request) error {
 	return nil
 }
 
-// delete leaves a tombstone. Where there is nothing to delete, that is a success, as with S3.
+// delete leaves a tombstone. As in S3, deleting a missing object succeeds.
 func (g *Gateway) delete(q *request, key, etag string) error {
 	if guard.IsOwn(key) {
-		return refused(http.StatusForbidden, "AccessDenied", "keys under %s are s3fence's own", guard.OwnPrefix)
+		return refused(http.StatusForbidden, "AccessDenied", "keys under %s are reserved for s3fence", guard.OwnPrefix)
 	}
 	_, err := g.write(q.Context(), q, key, func(ctx context.Context, tok guard.Token, sequence int64, id guard.WriteID, _ func(guard.Waiting)) (guard.Result, error) {
 		return g.o.Buckets[q.bucket].Guard.Delete(ctx, tok, key, &guard.DeleteOptions{
@@ -41,7 +41,7 @@ func (g *Gateway) delete(q *request, key, etag string) error {
 const (
 	// maxDeletes is how many keys one DeleteObjects may have.
 	maxDeletes = 1000
-	// deletesAtOnce is how many are deleted at once.
+	// deletesAtOnce is how many keys are deleted concurrently.
 	deletesAtOnce = 16
 	maxDocument   = 2 << 20
 )
@@ -80,7 +80,7 @@ func (g *Gateway) deleteObjects(w *writer, q *request) error {
 	}
 	var doc xmlDelete
 	if err := xml.Unmarshal(b, &doc); err != nil || len(doc.Objects) == 0 || len(doc.Objects) > maxDeletes {
-		return refused(http.StatusBadRequest, "MalformedXML", "the document is no list of 1 to %d keys to delete", maxDeletes)
+		return refused(http.StatusBadRequest, "MalformedXML", "the document is not a list of 1 to %d keys to delete", maxDeletes)
 	}
 	errs := make([]error, len(doc.Objects))
 	return w.slowly(g, q, func() (any, error) {

@@ -15,11 +15,11 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A refusal is an error with the answer that a program gets.
+// A refusal is an error that carries the response for the client.
 type refusal struct {
 	status        int
 	code, message string
-	// after is when to try again, zero where that says nothing.
+	// after is how long to wait before a retry, or zero if that does not apply.
 	after time.Duration
 }
 
@@ -29,23 +29,23 @@ func refused(status int, code, format string, args ...any) error {
 	return &refusal{status: status, code: code, message: fmt.Sprintf(format, args...)}
 }
 
-// ErrStopped is the error of writes after [Gateway.Stop].
-var ErrStopped = errors.New("s3fence writes no more")
+// ErrStopped is returned for writes after [Gateway.Stop].
+var ErrStopped = errors.New("s3fence has stopped writing")
 
-// answers is the one table of what a program sees of an error of package guard. The first
-// that matches counts, so a Reason comes before the store's error behind it.
+// answers maps the errors of package guard to S3 errors. The first match wins, so a Reason
+// comes before the store error that caused it.
 var answers = []struct {
 	err    error
 	status int
 	code   string
 }{
-	// No SDK repeats these.
+	// No SDK retries these.
 	{ErrStopped, http.StatusPreconditionFailed, "PreconditionFailed"},
 	{guard.ErrLeaseLost, http.StatusPreconditionFailed, "PreconditionFailed"},
 	{guard.ErrStale, http.StatusPreconditionFailed, "PreconditionFailed"},
 	{guard.ErrReplayed, http.StatusPreconditionFailed, "PreconditionFailed"},
 	{guard.ErrExists, http.StatusPreconditionFailed, "PreconditionFailed"},
-	// The object is not the token's to write.
+	// The token may not write this object.
 	{guard.ErrUnfenced, http.StatusConflict, "ObjectNotFenced"},
 	{guard.ErrCorruptRecord, http.StatusConflict, "ObjectFenceCorrupt"},
 	{guard.ErrFenceLost, http.StatusConflict, "ObjectFenceLost"},
@@ -53,7 +53,7 @@ var answers = []struct {
 	{guard.ErrScopeMismatch, http.StatusConflict, "ObjectOfOtherScope"},
 	{guard.ErrStoreUnsafe, http.StatusConflict, "StoreNotProven"},
 	{guard.ErrRepeatableETag, http.StatusConflict, "ETagCanComeBack"},
-	// SDKs repeat these, and the same write is recognised.
+	// SDKs retry these, and the retry is recognised as the same write.
 	{guard.ErrOutcomeUnknown, http.StatusInternalServerError, "InternalError"},
 	{guard.ErrInvalid, http.StatusBadRequest, "InvalidArgument"},
 	{guard.ErrNoBucket, http.StatusNotFound, "NoSuchBucket"},
@@ -70,18 +70,18 @@ var answers = []struct {
 	{context.DeadlineExceeded, http.StatusServiceUnavailable, "ServiceUnavailable"},
 }
 
-// writeRefused stands for PreconditionFailed where a program would take that for a success.
+// writeRefused replaces PreconditionFailed for programs that would treat it as a success.
 const writeRefused = "WriteRefused"
 
-// skips reports whether the program is one of the AWS CLI's s3 commands, version 2. Whatever
-// was asked, they take PreconditionFailed for "the file exists already", which the option
-// --no-overwrite asks for: they skip the file, say nothing, and end with 0.
+// skips reports whether the client is an s3 command of AWS CLI version 2. These commands
+// always read PreconditionFailed as "the file already exists", even without --no-overwrite.
+// They skip the file silently and exit with 0.
 func (q *request) skips() bool {
 	agent := q.UserAgent()
 	return strings.HasPrefix(agent, "aws-cli/2") && strings.Contains(agent, "md/command#s3.")
 }
 
-// explain turns err into what the program sees that sent q.
+// explain converts err into the response to q.
 func (g *Gateway) explain(q *request, err error) *refusal {
 	r := g.explained(err)
 	if r.code == "PreconditionFailed" && q.skips() && !errors.Is(err, guard.ErrExists) {
@@ -97,7 +97,7 @@ func (g *Gateway) explained(err error) *refusal {
 	if errors.As(err, &own) {
 		return own
 	}
-	// Of a body that is not what was signed, that is what counts, whatever was being done.
+	// A body that fails verification takes precedence, whatever the operation was.
 	var signed *wire.Error
 	if errors.As(err, &signed) {
 		return &refusal{status: signed.Status, code: signed.Code, message: signed.Message}
@@ -107,7 +107,7 @@ func (g *Gateway) explained(err error) *refusal {
 		if errors.Is(err, a.err) {
 			r.status, r.code = a.status, a.code
 			var said interface{ ErrorCode() string }
-			if a.err == guard.ErrRejected && errors.As(err, &said) && said.ErrorCode() != "" { //nolint:errorlint // a line of the table
+			if a.err == guard.ErrRejected && errors.As(err, &said) && said.ErrorCode() != "" { //nolint:errorlint // a table entry
 				r.code = said.ErrorCode() // the store's own, such as InvalidPart
 			}
 			break
@@ -119,7 +119,7 @@ func (g *Gateway) explained(err error) *refusal {
 			r.message += ". " + cure
 		}
 		if !why.PossibleFrom.IsZero() {
-			// It passes, and SDKs wait a little for that.
+			// The refusal is temporary, and SDKs back off on SlowDown.
 			r.status, r.code = http.StatusServiceUnavailable, "SlowDown"
 			r.after = time.Until(why.PossibleFrom)
 			r.message = fmt.Sprintf("%s can't be replaced yet: %s. No write waits in a bucket that encrypts with KMS by default", why.URL, why.Detail)
@@ -128,7 +128,7 @@ func (g *Gateway) explained(err error) *refusal {
 	return r
 }
 
-// cure says what helps, in a sentence.
+// cure describes the cure in one sentence.
 func (g *Gateway) cure(why *guard.Refusal) string {
 	switch why.Reason {
 	case guard.ErrUnfenced:
@@ -162,7 +162,7 @@ type xmlError struct {
 	RequestID string `xml:"RequestId"`
 }
 
-// A writer counts, and knows what was answered.
+// A writer counts the bytes of a response and records its status.
 type writer struct {
 	http.ResponseWriter
 	id     string
@@ -192,8 +192,8 @@ func (w *writer) Write(b []byte) (int, error) {
 // Unwrap is for http.ResponseController.
 func (w *writer) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// fail answers with an error. An answer that has begun can't be one any more: its
-// connection is cut.
+// fail sends an error response. If the response has already started, fail aborts the
+// connection instead.
 func (w *writer) fail(q *request, r *refusal) {
 	w.code = r.code
 	if w.status != 0 {
@@ -206,15 +206,15 @@ func (w *writer) fail(q *request, r *refusal) {
 }
 
 const (
-	// maxDrain, drainTime and drainIdle bound what is read of a body that was refused.
+	// maxDrain, drainTime and drainIdle bound the draining of a refused body.
 	maxDrain  = 1 << 30
 	drainTime = 30 * time.Second
 	drainIdle = 2 * time.Second
 )
 
-// drain reads what a program still sends before a refusal. Many clients read no answer before
-// they have sent everything, and would see a broken connection in its place. That holds for
-// those that ask for "100 Continue", too: aws-sdk-go-v2 does not wait for it.
+// drain reads the rest of the body before a refusal. Many clients read the response only after
+// sending everything, and would otherwise see a broken connection. This includes clients that
+// ask for "100 Continue": aws-sdk-go-v2 does not wait for it.
 func (w *writer) drain(q *request) {
 	if q.Body == nil || q.Body == http.NoBody {
 		return
@@ -239,7 +239,7 @@ func (w *writer) drain(q *request) {
 	}
 }
 
-// xml answers with a document.
+// xml responds with an XML document.
 func (w *writer) xml(status int, doc any, headOnly bool) {
 	b, err := xml.Marshal(doc)
 	if err != nil {
@@ -255,12 +255,12 @@ func (w *writer) xml(status int, doc any, headOnly bool) {
 	}
 }
 
-// beat is how long an answer may take before its header is sent, and how often a blank
-// follows: clients give up an answer of which they see nothing. It is what S3 does.
+// beat is how long a response may take before its header is sent, and the interval of the
+// spaces that follow. Clients time out if they receive nothing. S3 does the same.
 const beat = 20 * time.Second
 
-// slowly answers with what do returns. If that takes long, it is announced as a success
-// meanwhile, and an error is then in the body, as S3 does it: SDKs look there for these
+// slowly responds with the result of do. If do is slow, slowly sends a success status early
+// and reports any error in the body, as S3 does. SDKs check the body for errors in these
 // operations.
 func (w *writer) slowly(g *Gateway, q *request, do func() (any, error)) error {
 	type result struct {

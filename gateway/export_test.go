@@ -2,5 +2,5 @@ package gateway
 
 import "time"
 
-// SetTimes shortens what the tests would wait for.
+// SetTimes shortens the timeouts for tests.
 func (g *Gateway) SetTimes(beat, idle time.Duration) { g.testBeat, g.testIdle = beat, idle }

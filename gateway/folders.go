@@ -32,7 +32,7 @@ func (g *Gateway) checkFolders(ctx context.Context, bucket string, wrote guard.R
 	return nil
 }
 
-// checkFolder ignores errors of the store: the write has succeeded, and a writer may have no
+// checkFolder ignores store errors: the write has succeeded, and a writer may have no
 // permission above its prefix.
 func (g *Gateway) checkFolder(ctx context.Context, bucket, name string) error {
 	gd := g.o.Buckets[bucket].Guard
@@ -40,7 +40,7 @@ func (g *Gateway) checkFolder(ctx context.Context, bucket, name string) error {
 	if err == nil && isTombstone(obj.Metadata[guard.RecordKey]) {
 		if err = gd.CheckListed(ctx, name); errors.Is(err, guard.ErrUnsupported) {
 			g.folders.put(bucket+"/"+name, false)
-			return refused(http.StatusConflict, "FolderNotListed", "the write was made, but %v", err)
+			return refused(http.StatusConflict, "FolderNotListed", "the write succeeded, but %v", err)
 		}
 	}
 	g.folders.put(bucket+"/"+name, err == nil || errors.Is(err, guard.ErrNotFound) || errors.Is(err, guard.ErrDenied))

@@ -31,12 +31,12 @@ func NewKey() Key {
 	return Key{Access: "FENCE" + strings.ToUpper(hex.EncodeToString(b)), Secret: rand.Text() + rand.Text()}
 }
 
-// A Bucket is one that programs reach through a Gateway.
+// A Bucket is a bucket that programs access through a Gateway.
 type Bucket struct {
-	// Guard makes the writes.
+	// Guard performs the writes.
 	Guard *guard.Guard
-	// Forward sends the requests that are passed on to the store, signed anew. The path of
-	// a request's URL is that of the object in the bucket. s3store.NewForwarder makes one;
+	// Forward re-signs forwarded requests and sends them to the store. The URL path of a
+	// request is the object's path in the bucket. s3store.NewForwarder creates one;
 	// [FromStore] answers from a guard.Store instead.
 	Forward http.RoundTripper
 }
@@ -44,68 +44,67 @@ type Bucket struct {
 // A Scope is what one token covers: the objects of Bucket whose keys begin with Prefix.
 type Scope struct {
 	Bucket, Prefix string
-	// Session makes the writes, with the token and its sequence. It is one of the
+	// Session performs the writes, with the token and its sequence. It must belong to the
 	// Bucket's Guard.
 	Session *guard.Session
 }
 
-// Options of a Gateway. The zero value of each field means its default.
+// Options configure a Gateway. The zero value of each field means its default.
 type Options struct {
 	// Buckets by name. Required.
 	Buckets map[string]Bucket
 	// Keys that requests are signed with. Required.
 	Keys []Key
-	// Scopes that are written under. Where several cover a key, the one with the longest
-	// prefix counts. A key that none covers can be read only.
+	// Scopes to write under. If several cover a key, the longest prefix wins. A key outside
+	// all scopes is read-only.
 	Scopes []Scope
-	// Adopt brings objects that are not under the guard under it when they are first
-	// written. Default: they are refused.
+	// Adopt adopts unfenced objects on their first write. Default: such writes are refused.
 	Adopt bool
-	// AllowBucketChanges passes changes of buckets on: policies, lifecycle rules, tags,
-	// versioning. Default: they are refused.
+	// AllowBucketChanges forwards bucket changes: policies, lifecycle rules, tags, versioning.
+	// Default: they are refused.
 	AllowBucketChanges bool
-	// MaxWait is how long a write waits, at most, until its bytes may come back
+	// MaxWait limits how long a write waits until the same bytes may be written again
 	// ([guard.Waiting]). Default: [DefaultMaxWait].
 	MaxWait time.Duration
-	// Hosts are names that requests without TLS may be addressed to, besides those of this
-	// machine's own interface: 127.0.0.1, ::1, localhost, and buckets below it.
+	// Hosts are the host names accepted for requests without TLS, in addition to the loopback
+	// names: 127.0.0.1, ::1, localhost, and its bucket subdomains.
 	Hosts []string
-	// Memory is how many bytes of bodies are held in memory, about. Default: 64 MiB.
+	// Memory is roughly how many bytes of request bodies are held in memory. Default: 64 MiB.
 	Memory int64
 	// Logger gets a line for each request at info level: never a body, a query or a
 	// credential. Default: none.
 	Logger *slog.Logger
 	// Observe is called at the end of each request. Default: none.
 	Observe func(Event)
-	// Hint words a cure for the error message that a client gets, so that a program can name
+	// Hint formats a cure for the error message that a client gets, so that a program can name
 	// its own settings. Default: [guard.Cure.String].
 	Hint func(guard.Cure) string
 }
 
 const (
-	// DefaultMaxWait is less than the time after which clients give up.
+	// DefaultMaxWait is shorter than the clients' timeouts.
 	DefaultMaxWait = 45 * time.Second
 	defaultMemory  = 64 << 20
 )
 
-// An Event is one request that was answered.
+// An Event describes one completed request.
 type Event struct {
-	// Operation is S3's name of it, "" for a request that is none.
+	// Operation is the S3 operation name, or "" for an unrecognised request.
 	Operation   string
 	Bucket, Key string
-	// Status is the HTTP status, Code that of the error. An error in the body of a slow
-	// answer has its own status here, not the 200 that was sent ahead.
+	// Status is the HTTP status and Code the error code. For an error in the body of a slow
+	// response, Status is the error's status, not the 200 that was sent early.
 	Status int
 	Code   string
-	// Outcome is that of a guarded write.
+	// Outcome is the outcome of a guarded write.
 	Outcome guard.Outcome
-	// Write says that the request was to write an object.
+	// Write reports whether the request tried to write an object.
 	Write bool
-	// Superseded: the write was refused since a newer owner has claimed the scope. So will
-	// all later ones be.
+	// Superseded reports whether the write was refused because a newer owner has claimed the
+	// scope. All later writes will then be refused too.
 	Superseded bool
 	Duration   time.Duration
-	// Received and Sent are bytes of bodies.
+	// Received and Sent count body bytes.
 	Received, Sent int64
 }
 
@@ -115,19 +114,19 @@ type Gateway struct {
 	verify wire.Verifier
 	log    *slog.Logger
 	memory *semaphore.Weighted
-	// created: the last write of a small object was of a new key.
+	// created reports whether the last write of a small object created a new key.
 	created atomic.Bool
 	writes  writes
-	// hashes of the parts of each bucket.
+	// hashes tracks who verifies part hashes, by bucket.
 	hashes map[string]*hashes
-	// uploads that were begun here, by id.
+	// uploads holds the uploads started here, by id.
 	uploads uploads
-	// received are the parts of uploads under way.
+	// received holds the parts of uploads in progress.
 	received memo[receivedPart]
-	// tombs says which objects of a listing are tombstones, and which only look like it: an
-	// ETag and a date are of one write.
+	// tombs caches which listed objects are tombstones and which only look like one. An ETag
+	// and a date identify one write.
 	tombs memo[bool]
-	// folders were written to. True: no tombstone hides the folder.
+	// folders holds the folders written to. True means that no tombstone hides the folder.
 	folders memo[bool]
 
 	testBeat time.Duration
@@ -135,22 +134,22 @@ type Gateway struct {
 
 	stopped context.Context
 	stop    context.CancelCauseFunc
-	// running are the writes under way.
+	// running counts the writes in progress.
 	running sync.WaitGroup
 	closing sync.RWMutex
 }
 
-// New returns a Gateway, or an error for options that can't work.
+// New returns a Gateway, or an error if the options are invalid.
 func New(o Options) (*Gateway, error) {
 	switch {
 	case len(o.Buckets) == 0:
 		return nil, errors.New("gateway: no bucket")
 	case len(o.Keys) == 0:
-		return nil, errors.New("gateway: no key: nobody could sign a request")
+		return nil, errors.New("gateway: no key to sign requests with")
 	}
 	for _, k := range o.Keys {
 		if k.Access == "" || k.Secret == "" {
-			return nil, errors.New("gateway: a key without an access key id, or without a secret")
+			return nil, errors.New("gateway: a key lacks an access key id or a secret")
 		}
 	}
 	for _, s := range o.Scopes {
@@ -182,13 +181,13 @@ func New(o Options) (*Gateway, error) {
 	return g, nil
 }
 
-// Stop ends the writes under way, and refuses all later ones with reason: a lease that was
-// lost. It returns when no write is under way any more, or when ctx ends. Reads go on.
+// Stop cancels the writes in progress and refuses all later ones with reason, such as a lost
+// lease. It returns when those writes have ended or ctx is done. Reads continue to work.
 func (g *Gateway) Stop(ctx context.Context, reason error) error {
 	g.stop(reason)
-	// A write that has seen no stop yet is counted.
+	// Wait until every write that has not seen the stop is counted in running.
 	g.closing.Lock()
-	g.closing.Unlock() //nolint:staticcheck // it waits for those that are counted
+	g.closing.Unlock() //nolint:staticcheck // it waits for writes that are being counted
 	done := make(chan struct{})
 	go func() { g.running.Wait(); close(done) }()
 	select {
@@ -252,7 +251,7 @@ func (g *Gateway) serve(w *writer, q *request) error {
 	if q.bucket != "" {
 		if _, ok := g.o.Buckets[q.bucket]; !ok {
 			if q.Method == http.MethodHead && q.key != "" {
-				// A 404 without a body would say that the object is not there.
+				// A 404 without a body would mean that the object does not exist.
 				return refused(http.StatusForbidden, "AccessDenied", "this endpoint does not serve the bucket %q", q.bucket)
 			}
 			return refused(http.StatusNotFound, "NoSuchBucket", "this endpoint does not serve the bucket %q", q.bucket)
@@ -261,7 +260,7 @@ func (g *Gateway) serve(w *writer, q *request) error {
 	op := q.find()
 	if op == nil {
 		return refused(http.StatusNotImplemented, "NotImplemented",
-			"s3fence does not know this request, and passes on none that it does not know: %s with the parameters %s", q.Method, q.parameters())
+			"s3fence does not forward unknown requests: %s with the parameters %s", q.Method, q.parameters())
 	}
 	q.op = op
 	if op.change && !g.o.AllowBucketChanges {
@@ -271,7 +270,7 @@ func (g *Gateway) serve(w *writer, q *request) error {
 	return op.serve(g, w, q)
 }
 
-// CheckOrigin refuses what a web page could send: requests across origins, and those for
+// CheckOrigin refuses what a web page could send: cross-origin requests, and requests for
 // foreign names that resolve to this machine. Over TLS any name is served, since a browser
 // checks it against the certificate. ServeHTTP calls it; other handlers on the same port
 // should too.
@@ -282,7 +281,7 @@ func (g *Gateway) CheckOrigin(r *http.Request) error {
 	}
 	host = strings.ToLower(strings.Trim(host, "[]"))
 	if r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "" {
-		return refused(http.StatusForbidden, "AccessDenied", "s3fence serves no requests of browsers")
+		return refused(http.StatusForbidden, "AccessDenied", "s3fence does not serve browser requests")
 	}
 	if r.TLS != nil {
 		return nil

@@ -31,14 +31,14 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// A world is a store with an issuer, in which gateways of several owners stand.
+// A world is a store and an issuer, shared by the gateways of several owners.
 type world struct {
 	store   guard.Store
 	bucket  string
 	forward http.RoundTripper
 	issuer  *localstack.Local
 	profile guard.ProfileSource
-	// What the next owner gets. Without a token it takes a fresh one.
+	// Settings for the next owner. Without a token it takes a fresh one.
 	guard   guard.Options
 	session guard.SessionOptions
 	token   guard.Token
@@ -46,8 +46,8 @@ type world struct {
 
 var buckets atomic.Int64
 
-// worlds are the stores that everything is tried on: the embedded one, and MinIO, with and
-// without the staging that AWS needs.
+// worlds are the stores that all tests run on: the embedded one, and MinIO, with and without
+// the staging that AWS needs.
 func worlds(t *testing.T, test func(t *testing.T, w *world)) {
 	t.Run("embedded", func(t *testing.T) { test(t, localWorld(t)) })
 	for name, direct := range map[string]bool{"minio": true, "minio, staged": false} {
@@ -65,7 +65,7 @@ func localWorld(t testing.TB) *world {
 	return &world{store: s, bucket: "bucket", forward: gateway.FromStore(s), issuer: l}
 }
 
-// openLocal opens an embedded store, for its issuer if for nothing else.
+// openLocal opens an embedded store, sometimes only for its issuer.
 func openLocal(t testing.TB) *localstack.Local {
 	t.Helper()
 	l, err := localstack.Open(t.TempDir(), nil)
@@ -94,7 +94,7 @@ func minioWorld(t testing.TB, m *servers.Server, l *localstack.Local, direct boo
 	return w
 }
 
-// kmsWorld is a bucket of MinIO that encrypts with KMS by default.
+// kmsWorld is a MinIO bucket that encrypts with KMS by default.
 func kmsWorld(t testing.TB, m *servers.Server) *world {
 	t.Helper()
 	w := minioWorld(t, m, openLocal(t), true)
@@ -123,7 +123,7 @@ type owner struct {
 	events []gateway.Event
 }
 
-// owner starts a gateway under a fresh token, which the scope is claimed with.
+// owner starts a gateway under a fresh token and claims the scope with it.
 func (w *world) owner(t testing.TB, change ...func(*gateway.Options)) *owner {
 	t.Helper()
 	o := w.unserved(t, change...)
@@ -200,7 +200,7 @@ func (o *owner) get(key string) (string, error) {
 	return string(b), err
 }
 
-// holds checks what an object is, read by its newest owner.
+// holds checks an object's content, as read by its newest owner.
 func (o *owner) holds(key, want string) {
 	o.t.Helper()
 	if got, err := o.get(key); err != nil || got != want {
@@ -267,7 +267,7 @@ func TestLateUpload(t *testing.T) {
 	})
 }
 
-// An upload is one of a program.
+// An upload is a program's multipart upload.
 type upload struct {
 	o       *owner
 	key, id string
@@ -304,7 +304,7 @@ func (u *upload) abort() error {
 	return err
 }
 
-// TestUpload: a program's multipart upload, with all that it may do.
+// TestUpload: a program's multipart upload, with all its operations.
 func TestUpload(t *testing.T) {
 	worlds(t, func(t *testing.T, w *world) {
 		o := w.owner(t)
@@ -355,7 +355,7 @@ func TestUpload(t *testing.T) {
 		if err != nil || info.Record == nil || info.Record.Number != o.token.Number() {
 			t.Errorf("%+v, %v", info.Record, err)
 		}
-		// Repeated, it is the same write.
+		// A retry is the same write.
 		if _, err := up.complete(one, two, three); err != nil {
 			t.Error(err)
 		}
@@ -365,7 +365,7 @@ func TestUpload(t *testing.T) {
 	})
 }
 
-// TestObjects: what a program does with objects, as without the gateway.
+// TestObjects: object operations work as they do without the gateway.
 func TestObjects(t *testing.T) {
 	worlds(t, func(t *testing.T, w *world) {
 		o := w.owner(t)
@@ -395,7 +395,7 @@ func TestObjects(t *testing.T) {
 		if _, err := o.GetObject(ctx, &s3.GetObjectInput{Bucket: o.bucket, Key: aws.String("none")}); !errors.As(err, new(*types.NoSuchKey)) {
 			t.Error(err)
 		}
-		// Conditions of the program's own.
+		// The program's own conditions.
 		_, err = o.put("dir/k", "x", func(in *s3.PutObjectInput) { in.IfNoneMatch = aws.String("*") })
 		refused(t, err, "PreconditionFailed", "")
 		_, err = o.put("dir/k", "x", func(in *s3.PutObjectInput) { in.IfMatch = aws.String(`"0123"`) })
@@ -403,7 +403,7 @@ func TestObjects(t *testing.T) {
 		if _, err = o.put("dir/k", "matched", func(in *s3.PutObjectInput) { in.IfMatch = get.ETag }); err != nil {
 			t.Error(err)
 		}
-		// A copy keeps what the source has, and not its fence record.
+		// A copy keeps the source's properties, but not its fence record.
 		if _, err := o.put("meta", "m", func(in *s3.PutObjectInput) {
 			in.Metadata, in.Tagging, in.ContentType = map[string]string{"a": "1"}, aws.String("t=1"), aws.String("text/css")
 			in.ServerSideEncryption = types.ServerSideEncryptionAwsKms
@@ -450,8 +450,8 @@ func TestObjects(t *testing.T) {
 	})
 }
 
-// TestLists: listings leave out tombstones and s3fence's own, and no page loses or repeats a
-// key, whatever its size.
+// TestLists: listings leave out tombstones and s3fence's own objects, and no page loses or
+// repeats a key, whatever its size.
 func TestLists(t *testing.T) {
 	worlds(t, func(t *testing.T, w *world) {
 		o := w.owner(t)
@@ -524,8 +524,7 @@ func entries(objects []types.Object, prefixes []types.CommonPrefix) (all []strin
 	return all
 }
 
-// TestRepeatedRequest: a request that an SDK repeats is the same write, one that is made
-// again is another.
+// TestRepeatedRequest: an SDK retry is the same write. A new call is a different write.
 func TestRepeatedRequest(t *testing.T) {
 	worlds(t, func(t *testing.T, w *world) {
 		o := w.owner(t)
@@ -588,8 +587,8 @@ func (o *owner) raw(t *testing.T, method, path string, body io.Reader, size int6
 	return resp
 }
 
-// TestSilentBody: a client that falls silent in the middle of a body holds nothing up, and
-// one that is only slow is served.
+// TestSilentBody: a client that stalls in the middle of a body blocks nothing, and a client
+// that is merely slow is served.
 func TestSilentBody(t *testing.T) {
 	l := openLocal(t)
 	s := l.Store("bucket")
@@ -617,7 +616,7 @@ func TestSilentBody(t *testing.T) {
 	if resp := o.raw(t, http.MethodPut, "/bucket/slow", r, 8000); resp.StatusCode != http.StatusOK {
 		t.Error(resp.Status)
 	}
-	time.Sleep(500 * time.Millisecond) // longer than a body may be silent: the connection goes on
+	time.Sleep(500 * time.Millisecond) // longer than the idle timeout: the connection stays open
 	if resp := o.raw(t, http.MethodGet, "/bucket/slow", nil, 0); resp.StatusCode != http.StatusOK || resp.ContentLength != 8000 {
 		t.Error(resp.Status)
 	}
@@ -626,7 +625,7 @@ func TestSilentBody(t *testing.T) {
 	}
 }
 
-// TestSlowAnswer: what takes long is announced, and an error is then in the body.
+// TestSlowAnswer: a slow operation sends its status early, and any error is then in the body.
 func TestSlowAnswer(t *testing.T) {
 	l := openLocal(t)
 	s := &slowStore{Store: l.Store("bucket")}
@@ -658,7 +657,7 @@ func TestSlowAnswer(t *testing.T) {
 }
 
 // In a bucket that encrypts with KMS, parts go straight to their key: the same bytes get a new
-// ETag each time, and nobody waits.
+// ETag each time, and no write waits.
 func TestUnstagedWithKMS(t *testing.T) {
 	w := kmsWorld(t, serverstest.SharedMinIO(t))
 	etags := make(map[string]bool)
@@ -698,7 +697,7 @@ func TestHostOverTLS(t *testing.T) {
 	}
 }
 
-// slowStore takes its time.
+// slowStore delays its requests.
 type slowStore struct {
 	guard.Store
 	slow atomic.Bool
@@ -711,7 +710,7 @@ func (s *slowStore) Head(ctx context.Context, key string, o guard.HeadOptions) (
 	return s.Store.Head(ctx, key, o)
 }
 
-// TestBadRequests: what is malformed, or not meant for the gateway, gets nowhere.
+// TestBadRequests: malformed or misdirected requests are refused.
 func TestBadRequests(t *testing.T) {
 	l := openLocal(t)
 	s := l.Store("bucket")
@@ -759,13 +758,13 @@ func TestBadRequests(t *testing.T) {
 			t.Errorf("%s %.60s: %d %.300s, want %d %s", tt.method, tt.path, status, body, tt.status, tt.code)
 		}
 	}
-	// Keys that a path could be made of are keys.
+	// Keys that look like paths are treated as plain keys.
 	for _, path := range []string{"/bucket/../../etc/passwd", "/bucket//double", "/bucket/a/./b"} {
 		if status, body := send("PUT", path, "x"); status != 200 {
 			t.Errorf("%s: %d %s", path, status, body)
 		}
 	}
-	// Requests of web pages, and under other names.
+	// Requests from web pages, and for other host names.
 	for name, change := range map[string]func(*http.Request){
 		"origin": func(r *http.Request) { r.Header.Set("Origin", "https://evil.example") },
 		"fetch":  func(r *http.Request) { r.Header.Set("Sec-Fetch-Site", "cross-site") },
@@ -787,7 +786,7 @@ func TestBadRequests(t *testing.T) {
 	}
 }
 
-// TestStop: when the lease is lost, writes under way end, and none is made any more.
+// TestStop: when the lease is lost, writes in progress end and later writes are refused.
 func TestStop(t *testing.T) {
 	worlds(t, func(t *testing.T, w *world) {
 		o := w.owner(t)
@@ -818,7 +817,7 @@ func TestStop(t *testing.T) {
 			t.Error(err)
 		}
 		go func() {
-			for { // the program goes on sending
+			for { // the program keeps sending
 				if _, err := pipe.Write(make([]byte, 64<<10)); err != nil {
 					return
 				}

@@ -5,24 +5,24 @@ import (
 	"sync/atomic"
 )
 
-// hashesBefore is how many parts the gateway compares with their hashes itself before it tries
-// whether the store does: a short job does not pay for the requests that this takes.
+// hashesBefore is how many parts the gateway verifies itself before it tests whether the store
+// does so. Short jobs thus avoid the cost of that test.
 const hashesBefore = 16
 
-// hashes are about who compares the parts of a bucket with the hashes that clients signed.
+// hashes tracks who verifies a bucket's parts against the hashes that clients signed.
 type hashes struct {
 	parts atomic.Int64
-	// left: the store does, which was tried.
+	// left reports whether verification is left to the store, which passed the test.
 	left atomic.Bool
 }
 
-// storeChecks reports whether the store refuses a part that is not what its client signed. It
+// storeChecks reports whether the store refuses a part that does not match its signed hash. It
 // is called once for each part.
 func (g *Gateway) storeChecks(ctx context.Context, bucket string) bool {
 	h := g.hashes[bucket]
 	if h.parts.Add(1) == hashesBefore+1 {
 		checks, err := g.o.Buckets[bucket].Guard.ChecksHashes(ctx)
-		g.log.DebugContext(ctx, "who compares parts with the hashes that clients signed", "bucket", bucket, "store", checks, "error", err)
+		g.log.DebugContext(ctx, "tested whether the store verifies part hashes", "bucket", bucket, "store", checks, "error", err)
 		h.left.Store(checks)
 	}
 	return h.left.Load()

@@ -14,7 +14,7 @@ import (
 	"github.com/aws/smithy-go/middleware"
 )
 
-// signedAs has a request signed with the hash of another body.
+// signedAs signs a request with the hash of another body.
 func signedAs(body string) func(*s3.Options) {
 	sum := sha256.Sum256([]byte(body))
 	return s3.WithAPIOptions(func(stack *middleware.Stack) error {
@@ -27,8 +27,9 @@ func signedAs(body string) func(*s3.Options) {
 	})
 }
 
-// TestPartOfOtherBytes: a part that is not what its client signed is refused, and not there:
-// by the gateway at first and where the store takes any bytes, else by the store.
+// TestPartOfOtherBytes: a part that does not match its signed hash is refused and not stored.
+// The gateway refuses it at first, and always if the store accepts any bytes. Otherwise the
+// store refuses it.
 func TestPartOfOtherBytes(t *testing.T) {
 	worlds(t, func(t *testing.T, w *world) {
 		o := w.owner(t)

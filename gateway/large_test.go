@@ -24,7 +24,7 @@ type zeros struct{}
 
 func (zeros) ReadAt(b []byte, _ int64) (int, error) { clear(b); return len(b), nil }
 
-// TestLarge: an object of more than 5 GiB, and one of as many parts as S3 takes.
+// TestLarge: an object of more than 5 GiB, and one with the maximum number of parts.
 func TestLarge(t *testing.T) {
 	if !*large {
 		t.Skip("takes minutes; run ./test long")

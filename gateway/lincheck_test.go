@@ -89,7 +89,7 @@ func TestRegister(t *testing.T) {
 
 // TestLinearizable: the programs of three owners put, upload, delete and read one key, each
 // through its own gateway. Requests to the store are lost, delayed and replayed; answers to
-// the programs are lost, and their SDKs retry. Nobody claims the scope, so the object alone
+// the programs are lost, and their SDKs retry. No owner claims the scope, so the object alone
 // refuses late writers.
 func TestLinearizable(t *testing.T) {
 	t.Parallel()
@@ -171,7 +171,7 @@ func (o *owner) loseAnswers(t *testing.T, seed uint64) {
 	})
 }
 
-// A history is the calls of all programs about one key.
+// A history is the calls of all programs on one key.
 type history struct {
 	key   string
 	clock atomic.Int64
@@ -210,7 +210,7 @@ func (h *history) play(o *owner, n int, r *rand.Rand) {
 	var err error
 	switch kind := r.IntN(12); {
 	case kind < 3:
-		_ = h.read(o, n) // one that failed says nothing
+		_ = h.read(o, n) // a failed read shows nothing
 		return
 	case kind < 5:
 		c.text, c.content = "delete", ""

@@ -16,7 +16,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// maxPage is how many entries a page of a listing has at most.
+// maxPage is the maximum number of entries in a listing page.
 const maxPage = 1000
 
 type xmlBuckets struct {
@@ -68,10 +68,10 @@ type xmlObject struct {
 
 type xmlPrefix struct{ Prefix string }
 
-// page is what a request for a listing asks for.
+// page holds the parameters of a list request.
 type page struct {
 	prefix, delimiter, after string
-	// last says that after is the last entry of the page before, which may be a common
+	// last reports whether after is the last entry of the previous page, which may be a common
 	// prefix.
 	last     bool
 	max      int
@@ -84,7 +84,7 @@ func (q *request) page() (page, error) {
 	if text := q.query.Get("max-keys"); text != "" {
 		n, err := strconv.ParseInt(text, 10, 32)
 		if err != nil || n < 0 {
-			return p, refused(http.StatusBadRequest, "InvalidArgument", "max-keys is no number from 0 on")
+			return p, refused(http.StatusBadRequest, "InvalidArgument", "max-keys must be a non-negative integer")
 		}
 		p.max = min(int(n), maxPage)
 	}
@@ -93,7 +93,7 @@ func (q *request) page() (page, error) {
 	case "url":
 		p.encoding, p.encode = e, urlEncode
 	default:
-		return p, refused(http.StatusBadRequest, "InvalidArgument", "encoding-type is url, or not given")
+		return p, refused(http.StatusBadRequest, "InvalidArgument", "encoding-type must be url or omitted")
 	}
 	return p, nil
 }
@@ -119,7 +119,7 @@ func (g *Gateway) listObjects(w *writer, q *request) error {
 	case q.query.Has("continuation-token"):
 		after, err := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(token, tokenPrefix))
 		if err != nil || !strings.HasPrefix(token, tokenPrefix) || len(after) == 0 {
-			return refused(http.StatusBadRequest, "InvalidArgument", "the continuation token is none of s3fence's")
+			return refused(http.StatusBadRequest, "InvalidArgument", "the continuation token was not issued by s3fence")
 		}
 		p.after, p.last, doc.ContinuationToken = string(after), true, token
 	default:
@@ -162,7 +162,8 @@ func (g *Gateway) listObjects(w *writer, q *request) error {
 	return nil
 }
 
-// tokenPrefix tells our tokens from those of the store, which a program may have kept.
+// tokenPrefix distinguishes our continuation tokens from the store's, which a program may have
+// kept.
 const tokenPrefix = "s3fence1."
 
 // list returns the entries of one page, and whether more follow. A page is full unless it is
@@ -193,10 +194,10 @@ func (g *Gateway) list(ctx context.Context, bucket string, p page) (page []guard
 	return page, more, err
 }
 
-// looksAtOnce is how many objects of a listing are looked at at once.
+// looksAtOnce is how many listed objects are checked concurrently.
 const looksAtOnce = 16
 
-// A liveList collects the entries that are no tombstones, in order, up to a number.
+// A liveList collects the entries that are not tombstones, in order, up to a limit.
 type liveList struct {
 	g      *Gateway
 	gd     *guard.Guard
@@ -206,7 +207,7 @@ type liveList struct {
 	want   int
 
 	entries []*liveEntry
-	asked   []*liveEntry // those that are not known yet
+	asked   []*liveEntry // entries not checked yet
 	count   int          // entries that are live
 	err     error
 }
@@ -229,7 +230,7 @@ func (l *liveList) add(info guard.Info) (enough bool) {
 	e := &liveEntry{info: info}
 	l.entries = append(l.entries, e)
 	l.count++
-	// With metadata in the listing, a tombstone was left out already.
+	// If the listing has metadata, tombstones are already filtered out.
 	if !info.Prefix && info.Metadata == nil && guard.MayBeTombstone(info.Size) {
 		if is, known := l.g.tombs.get(l.name(info)); known {
 			if e.dead = is; is {
@@ -249,7 +250,7 @@ func (l *liveList) name(i guard.Info) string {
 	return l.bucket + "\x00" + i.Key + "\x00" + i.ETag + "\x00" + i.LastModified.UTC().Format(time.RFC3339Nano)
 }
 
-// ask looks at those that may be tombstones.
+// ask checks the entries that may be tombstones.
 func (l *liveList) ask() {
 	var wg sync.WaitGroup
 	for _, e := range l.asked {

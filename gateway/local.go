@@ -13,10 +13,10 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// FromStore answers the reads that a Gateway passes on from a store that speaks no S3, the
-// embedded one: GetObject and HeadObject with ranges and conditions, GetObjectTagging,
-// HeadBucket, GetBucketLocation and GetBucketVersioning. All else is answered as not
-// implemented.
+// FromStore serves a Gateway's forwarded reads from a store that does not speak S3, such as
+// the embedded store. It supports GetObject and HeadObject with ranges and conditions,
+// GetObjectTagging, HeadBucket, GetBucketLocation and GetBucketVersioning. Any other request
+// gets NotImplemented.
 func FromStore(s guard.Store) http.RoundTripper { return storeTransport{s} }
 
 type storeTransport struct{ s guard.Store }
@@ -41,10 +41,10 @@ func (t storeTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 			XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ VersioningConfiguration"`
 		}{}), nil
 	}
-	return failed(r, http.StatusNotImplemented, "NotImplemented", "the embedded store does not have this"), nil
+	return failed(r, http.StatusNotImplemented, "NotImplemented", "the embedded store does not support this request"), nil
 }
 
-// reply makes an answer with a document, or with none.
+// reply builds a response with an optional XML document.
 func reply(r *http.Request, status int, doc any) *http.Response {
 	resp := &http.Response{
 		StatusCode: status, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: make(http.Header), Request: r, Body: http.NoBody,
@@ -65,7 +65,7 @@ func failed(r *http.Request, status int, code, message string) *http.Response {
 	return reply(r, status, xmlError{Code: code, Message: message, Resource: r.URL.Path})
 }
 
-// fail answers with an error of the store.
+// fail responds with a store error.
 func (t storeTransport) fail(r *http.Request, err error) (*http.Response, error) {
 	for _, a := range answers {
 		if errors.Is(err, a.err) {
@@ -93,8 +93,7 @@ func (t storeTransport) tags(r *http.Request, key string) (*http.Response, error
 
 func (t storeTransport) object(r *http.Request, key string) (*http.Response, error) {
 	ctx, version := r.Context(), r.URL.Query().Get("versionId")
-	// The size must be known before a range is: this store is on this machine, and a look
-	// costs no request.
+	// Resolving a range requires the size. The store is local, so this lookup costs no request.
 	o, err := t.s.Head(ctx, key, guard.HeadOptions{VersionID: version})
 	if err != nil {
 		return t.fail(r, err)
@@ -129,7 +128,7 @@ func (t storeTransport) object(r *http.Request, key string) (*http.Response, err
 	}
 	offset, size, ranged, ok := byteRange(r.Header.Get("Range"), o.Size)
 	if !ok {
-		bad := failed(r, http.StatusRequestedRangeNotSatisfiable, "InvalidRange", "the object does not have these bytes")
+		bad := failed(r, http.StatusRequestedRangeNotSatisfiable, "InvalidRange", "the range is outside the object")
 		bad.Header.Set("Content-Range", fmt.Sprintf("bytes */%d", o.Size))
 		return bad, nil
 	}
@@ -152,7 +151,7 @@ func (t storeTransport) object(r *http.Request, key string) (*http.Response, err
 	return resp, nil
 }
 
-// condition holds the conditions of a read against the object.
+// condition evaluates a read's conditions against the object.
 func condition(h http.Header, o guard.Object) int {
 	modified := o.LastModified.Truncate(time.Second)
 	after := func(name string) (is, asked bool) {
@@ -184,7 +183,7 @@ func condition(h http.Header, o guard.Object) int {
 	return http.StatusOK
 }
 
-// byteRange reads a range of one part; others, and what is none, are not heeded, as S3 does.
+// byteRange parses a single range. Like S3, it ignores multiple or malformed ranges.
 func byteRange(text string, size int64) (offset, length int64, ranged, ok bool) {
 	spec, is := strings.CutPrefix(text, "bytes=")
 	first, last, dash := strings.Cut(spec, "-")

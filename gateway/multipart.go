@@ -65,7 +65,7 @@ func (g *Gateway) createUpload(w *writer, q *request) error {
 func (q *request) partNumber() (int, error) {
 	n, err := strconv.Atoi(q.query.Get("partNumber"))
 	if err != nil || n < 1 || n > guard.MaxParts {
-		return 0, refused(http.StatusBadRequest, "InvalidArgument", "the part number is not from 1 to %d", guard.MaxParts)
+		return 0, refused(http.StatusBadRequest, "InvalidArgument", "the part number must be from 1 to %d", guard.MaxParts)
 	}
 	return n, nil
 }
@@ -86,7 +86,7 @@ func (g *Gateway) uploadPart(w *writer, q *request) error {
 	if body.Size() > guard.MaxSinglePart {
 		return refused(http.StatusBadRequest, "EntityTooLarge", "the part is larger than %d bytes", int64(guard.MaxSinglePart))
 	}
-	// One that is too large to be held streams through a little memory.
+	// A part that is too large to hold in memory streams through a small buffer.
 	release, err := g.hold(q.Context(), min(max(body.Size(), 1), wholeBody))
 	if err != nil {
 		return err
@@ -113,7 +113,7 @@ func (g *Gateway) uploadPart(w *writer, q *request) error {
 	return nil
 }
 
-// ofStop says of an error that it came because the Gateway was stopped, if it did.
+// ofStop adds the stop error to err if stopping the Gateway caused err.
 func (g *Gateway) ofStop(ctx context.Context, err error) error {
 	if err != nil && g.stopped.Err() != nil && ctx.Err() != nil {
 		return errors.Join(g.stopError(), err)
@@ -147,7 +147,7 @@ func (g *Gateway) uploadPartCopy(w *writer, q *request) error {
 		a, errA := strconv.ParseInt(first, 10, 64)
 		b, errB := strconv.ParseInt(last, 10, 64)
 		if !ok || errA != nil || errB != nil || a < 0 || b < a || b >= src.object.Size {
-			return refused(http.StatusBadRequest, "InvalidArgument", "x-amz-copy-source-range is no range of the source, which has %d bytes", src.object.Size)
+			return refused(http.StatusBadRequest, "InvalidArgument", "x-amz-copy-source-range is not a valid range of the source, which has %d bytes", src.object.Size)
 		}
 		from.Offset, from.Size = a, b-a+1
 		size = from.Size
@@ -173,7 +173,7 @@ func (g *Gateway) uploadPartCopy(w *writer, q *request) error {
 	})
 }
 
-// partFrom makes a part of bytes of another bucket.
+// partFrom copies a part from another bucket.
 func (g *Gateway) partFrom(ctx context.Context, p *guard.Parts, n int, src *source, from guard.CopySource, size int64) (guard.Part, error) {
 	_, r, err := src.bucket.Guard.Store().Get(ctx, from.Key, guard.ReadOptions{VersionID: from.VersionID, ETag: from.ETag, Offset: from.Offset, Size: from.Size})
 	if err != nil {
@@ -221,12 +221,12 @@ func (g *Gateway) completeUpload(w *writer, q *request) error {
 	}
 	var doc xmlComplete
 	if err := xml.Unmarshal(b, &doc); err != nil || len(doc.Parts) == 0 || len(doc.Parts) > guard.MaxParts {
-		return refused(http.StatusBadRequest, "MalformedXML", "the document is no list of 1 to %d parts", guard.MaxParts)
+		return refused(http.StatusBadRequest, "MalformedXML", "the document is not a list of 1 to %d parts", guard.MaxParts)
 	}
 	parts := make([]guard.Part, len(doc.Parts))
 	for i, part := range doc.Parts {
 		if part.PartNumber < 1 || part.PartNumber > guard.MaxParts || i > 0 && part.PartNumber <= parts[i-1].Number {
-			return refused(http.StatusBadRequest, "InvalidPartOrder", "the parts are not in the order of their numbers")
+			return refused(http.StatusBadRequest, "InvalidPartOrder", "the parts are not in ascending order")
 		}
 		parts[i] = guard.Part{Number: part.PartNumber, ETag: strings.Trim(part.ETag, `"`)}
 	}
@@ -264,7 +264,7 @@ func (g *Gateway) abortUpload(w *writer, q *request) error {
 	return nil
 }
 
-// listParts asks the store, whose upload has another id and maybe another key.
+// listParts queries the store, where the upload has a different id and possibly a different key.
 func (g *Gateway) listParts(w *writer, q *request) error {
 	p, err := g.parts(q)
 	if err != nil {

@@ -2,9 +2,9 @@ package gateway
 
 import "net/http"
 
-// An Operation is a line of the table of what becomes of S3's operations.
+// An Operation is a row in the table of how the gateway handles S3 operations.
 type Operation struct {
-	// Name is S3's. Does says what becomes of it.
+	// Name is the S3 operation name. Does describes how the gateway handles it.
 	Name, Does string
 }
 
@@ -24,7 +24,7 @@ var reading = []string{"versionId", "partNumber", "response-*"}
 
 var listing = []string{"prefix", "delimiter", "encoding-type", "max-keys", "marker", "continuation-token", "start-after", "fetch-owner"}
 
-// operations is the one table of what becomes of a request. What is not in it is refused.
+// operations defines how each request is handled. Requests that are not listed are refused.
 var operations []operation
 
 func init() {
@@ -44,16 +44,16 @@ func init() {
 
 		{name: "PutObject", level: ofObject, method: put, serve: (*Gateway).putObject, write: true, does: "guarded write"},
 		{name: "CopyObject", level: ofObject, method: put, header: copySource, serve: (*Gateway).copyObject, write: true, does: "guarded write"},
-		{name: "DeleteObject", level: ofObject, method: del, serve: (*Gateway).deleteObject, write: true, does: "guarded delete: leaves a tombstone; 204 where there is nothing"},
+		{name: "DeleteObject", level: ofObject, method: del, serve: (*Gateway).deleteObject, write: true, does: "guarded delete: leaves a tombstone; 204 if there is no object"},
 		{name: "DeleteObject (versionId)", level: ofObject, method: del, sub: []string{"versionId"}, serve: refuseVersion, write: true, does: "refused, 403: it could remove the high-water mark"},
 		{name: "DeleteObjects", level: ofBucket, method: post, sub: []string{"delete"}, serve: (*Gateway).deleteObjects, write: true, does: "a guarded delete for each key, with a result for each"},
-		{name: "CreateMultipartUpload", level: ofObject, method: post, sub: []string{"uploads"}, serve: (*Gateway).createUpload, write: true, does: "starts a guarded write; refused at once if it is too late already"},
+		{name: "CreateMultipartUpload", level: ofObject, method: post, sub: []string{"uploads"}, serve: (*Gateway).createUpload, write: true, does: "starts a guarded write; refused at once if it is already too late"},
 		{name: "UploadPart", level: ofObject, method: put, sub: []string{"partNumber", "uploadId"}, serve: (*Gateway).uploadPart, write: true, does: "a part of a guarded write"},
 		{name: "UploadPartCopy", level: ofObject, method: put, sub: []string{"partNumber", "uploadId"}, header: copySource, serve: (*Gateway).uploadPartCopy, write: true, does: "a part of a guarded write, copied inside the store"},
 		{name: "CompleteMultipartUpload", level: ofObject, method: post, sub: []string{"uploadId"}, serve: (*Gateway).completeUpload, write: true, does: "the guarded write itself"},
 		{name: "AbortMultipartUpload", level: ofObject, method: del, sub: []string{"uploadId"}, serve: (*Gateway).abortUpload, does: "ends the upload"},
 		{name: "ListParts", level: ofObject, method: get, sub: []string{"uploadId"}, with: []string{"max-parts", "part-number-marker", "encoding-type"}, serve: (*Gateway).listParts, does: "the parts of an upload of the gateway"},
-		{name: "ListMultipartUploads", level: ofBucket, method: get, sub: []string{"uploads"}, with: []string{"prefix", "delimiter", "encoding-type", "max-uploads", "key-marker", "upload-id-marker"}, serve: (*Gateway).listUploads, does: "the uploads that were started through this gateway since it runs"},
+		{name: "ListMultipartUploads", level: ofBucket, method: get, sub: []string{"uploads"}, with: []string{"prefix", "delimiter", "encoding-type", "max-uploads", "key-marker", "upload-id-marker"}, serve: (*Gateway).listUploads, does: "the uploads created through this gateway since it started"},
 
 		{name: "ListObjects", level: ofBucket, method: get, with: listing, serve: (*Gateway).listObjects, does: "without tombstones and s3fence's own objects"},
 		{name: "ListObjectsV2", level: ofBucket, method: get, sub: []string{"list-type=2"}, with: listing, serve: (*Gateway).listObjects, does: "without tombstones and s3fence's own objects"},
@@ -101,7 +101,7 @@ func init() {
 		sub          []string
 		why          string
 	}{
-		{"PostObject", post, ofBucket, nil, "refused, 501: a form of a browser"},
+		{"PostObject", post, ofBucket, nil, "refused, 501: a browser form upload"},
 		{"SelectObjectContent", post, ofObject, []string{"select", "select-type"}, "refused, 501"},
 		{"GetObjectTorrent", get, ofObject, []string{"torrent"}, "refused, 501"},
 	} {
@@ -110,7 +110,7 @@ func init() {
 }
 
 func refuseOperation(_ *Gateway, _ *writer, q *request) error {
-	return refused(http.StatusNotImplemented, "NotImplemented", "s3fence does not pass on %s", q.op.name)
+	return refused(http.StatusNotImplemented, "NotImplemented", "s3fence does not forward %s", q.op.name)
 }
 
 func refuseVersion(*Gateway, *writer, *request) error {

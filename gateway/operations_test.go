@@ -17,7 +17,7 @@ import (
 
 var update = flag.Bool("update", false, "write the table of operations into the documentation")
 
-// The documentation has the table of operations that the code has.
+// The table of operations in the documentation matches the code.
 func TestOperationsDocumented(t *testing.T) {
 	var names []string
 	table := "\n| operation | what becomes of it |\n|---|---|\n"
@@ -53,7 +53,7 @@ func TestFolder(t *testing.T) {
 	})
 }
 
-// The list of as many parts as S3 takes, each with the longest checksum, comes through.
+// A list with the maximum number of parts, each with the longest checksum, is accepted.
 func TestMostParts(t *testing.T) {
 	worlds(t, func(t *testing.T, w *world) {
 		up := w.owner(t).begin("k")

@@ -19,8 +19,8 @@ import (
 	"github.com/s3fence/s3fence/s3store/policy/policytest"
 )
 
-// The policies of s3fence policy allow all that a gateway does, an upload that is staged
-// included, and nothing staged is left.
+// The policies from s3fence policy allow everything a gateway does, including a staged upload,
+// and no staged data remains.
 func TestPolicyAllowsGateway(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	for name, prefix := range map[string]string{"a prefix": "reports/", "the whole bucket": ""} {
@@ -31,7 +31,8 @@ func TestPolicyAllowsGateway(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			// The writer's own policy, in MinIO's words. Of a whole bucket it would allow less there.
+			// The writer's own policy, in MinIO's dialect. For a whole bucket it would allow
+			// less there.
 			may := []byte(`{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": ["s3:*"], "Resource": ["arn:aws:s3:::*"]}]}`)
 			if prefix != "" {
 				c.Dialect = policy.MinIO

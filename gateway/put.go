@@ -17,18 +17,18 @@ import (
 const (
 	metadataHeader = "X-Amz-Meta-"
 	copySource     = "X-Amz-Copy-Source"
-	// streamMemory is what a body takes that is sent in parts of streamPart.
+	// streamMemory is the memory used by a body that is sent in parts of streamPart bytes.
 	streamPart, streamAtOnce = 8 << 20, 2
 	streamMemory             = streamPart * (streamAtOnce + 2)
-	// wholeBody is the largest that is held in memory and sent in one request.
+	// wholeBody is the largest body that is held in memory and sent in one request.
 	wholeBody = streamPart
-	// guessedBody is the largest that is sent before anybody looked at its key: it may have to
-	// be sent again.
+	// guessedBody is the largest body that is sent without checking its key first. It may have
+	// to be sent again.
 	guessedBody = 256 << 10
 )
 
-// unsupportedHeaders are what a guarded write can't keep, so that a program must not believe
-// that it did.
+// unsupportedHeaders are headers that a guarded write can't honour. They are refused so that a
+// program does not assume they took effect.
 var unsupportedHeaders = []string{
 	"X-Amz-Server-Side-Encryption-Customer-Algorithm", "X-Amz-Server-Side-Encryption-Customer-Key",
 	"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Algorithm",
@@ -37,7 +37,7 @@ var unsupportedHeaders = []string{
 	"X-Amz-Server-Side-Encryption-Context", "X-Amz-Write-Offset-Bytes",
 }
 
-// options are what the headers of a write ask for.
+// options returns the write options from the request headers.
 func (q *request) options(g *Gateway) (guard.PutOptions, error) {
 	h := q.Header
 	o := guard.PutOptions{
@@ -72,7 +72,7 @@ func (q *request) options(g *Gateway) (guard.PutOptions, error) {
 		o.Tags = make(map[string]string, len(tags))
 		for name, values := range tags {
 			if len(values) != 1 {
-				return o, refused(http.StatusBadRequest, "InvalidTag", "the tag %q is there more than once", name)
+				return o, refused(http.StatusBadRequest, "InvalidTag", "the tag %q appears more than once", name)
 			}
 			o.Tags[name] = values[0]
 		}
@@ -80,25 +80,25 @@ func (q *request) options(g *Gateway) (guard.PutOptions, error) {
 	return o, q.conditions(&o)
 }
 
-// conditions are the program's own, which hold besides the guard's.
+// conditions parses the program's own conditions, which apply in addition to the guard's.
 func (q *request) conditions(o *guard.PutOptions) error {
 	match, none := q.Header.Values("If-Match"), q.Header.Values("If-None-Match")
 	switch {
 	case len(match) > 1 || len(none) > 1 || len(match)+len(none) > 1:
-		return refused(http.StatusNotImplemented, "NotImplemented", "a write with more than one condition")
+		return refused(http.StatusNotImplemented, "NotImplemented", "a write with more than one condition is not supported")
 	case len(none) == 1 && strings.TrimSpace(none[0]) == "*":
 		o.CreateOnly = true
 	case len(none) == 1:
-		return refused(http.StatusNotImplemented, "NotImplemented", "a write with the condition If-None-Match, of an ETag")
+		return refused(http.StatusNotImplemented, "NotImplemented", "If-None-Match with an ETag is not supported on a write")
 	case len(match) == 1 && strings.TrimSpace(match[0]) == "*":
-		return refused(http.StatusNotImplemented, "NotImplemented", "a write with the condition If-Match: *")
+		return refused(http.StatusNotImplemented, "NotImplemented", "If-Match: * is not supported on a write")
 	case len(match) == 1:
 		o.IfETag = strings.TrimSpace(match[0])
 	}
 	return nil
 }
 
-// userMetadata is the program's own. What it sends under the guard's names is dropped: a
+// userMetadata returns the program's own metadata. It drops entries with the guard's names: a
 // program that copies an object's metadata does not mean to copy its fence record.
 func userMetadata(h http.Header) map[string]string {
 	m := make(map[string]string)
@@ -110,7 +110,7 @@ func userMetadata(h http.Header) map[string]string {
 	return m
 }
 
-// withoutChunked removes what says how the body was sent, not what it is.
+// withoutChunked removes aws-chunked, which describes the transfer and not the content.
 func withoutChunked(encoding string) string {
 	var kept []string
 	for e := range strings.SplitSeq(encoding, ",") {
@@ -126,8 +126,8 @@ func (g *Gateway) putObject(w *writer, q *request) error {
 	if err != nil {
 		return err
 	}
-	// Before a byte of the body is read: a program that waits for "100 Continue" sends none
-	// for a write that can't be.
+	// Check before reading the body, so that a program that waits for "100 Continue" sends
+	// nothing for a write that can't succeed.
 	if _, err := g.scope(q.bucket, q.key); err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (g *Gateway) putObject(w *writer, q *request) error {
 	return nil
 }
 
-// wrote sets the headers of an answer to a write.
+// wrote sets the response headers for a write.
 func (g *Gateway) wrote(w *writer, res guard.Result, o guard.PutOptions) {
 	h := w.Header()
 	h.Set("ETag", quoted(res.ETag))
@@ -159,10 +159,10 @@ func (g *Gateway) wrote(w *writer, res guard.Result, o guard.PutOptions) {
 	}
 }
 
-// quoted is an ETag as S3 writes it.
+// quoted returns an ETag in quotes, as S3 writes it.
 func quoted(etag string) string { return `"` + strings.Trim(etag, `"`) + `"` }
 
-// putBody writes the object: from memory, or as a stream, where it is large.
+// putBody writes the object from memory, or as a stream if it is large.
 func (g *Gateway) putBody(q *request, body *Body, o guard.PutOptions) (guard.Result, error) {
 	bucket := g.o.Buckets[q.bucket].Guard
 	if size := body.Size(); size >= 0 && size <= wholeBody {
@@ -178,10 +178,10 @@ func (g *Gateway) putBody(q *request, body *Body, o guard.PutOptions) (guard.Res
 		if err := body.end(); err != nil {
 			return guard.Result{}, err
 		}
-		// Where the last key was new, this one may be, too: then the write is one request.
+		// If the last key was new, this one may be too. The write then takes one request.
 		o.ExpectAbsent = size <= guessedBody && o.IfETag == "" && g.created.Load()
-		// An empty object at such a key marks a folder. Programs write it again and again,
-		// and what a late writer could do to it harms nobody.
+		// An empty object at such a key marks a folder. Programs rewrite it often, and a late
+		// write to it is harmless.
 		o.AcceptRepeatableETag = size == 0 && strings.HasSuffix(q.key, "/")
 		return g.write(q.Context(), q, q.key, func(ctx context.Context, tok guard.Token, sequence int64, id guard.WriteID, wait func(guard.Waiting)) (res guard.Result, err error) {
 			defer func() { g.created.Store(res.Outcome == guard.Created) }()
@@ -218,10 +218,10 @@ func (g *Gateway) hold(ctx context.Context, n int64) (release func(), err error)
 	return func() { g.memory.Release(n) }, nil
 }
 
-// unread is the error of a body that could not be read to its end.
+// unread returns the error for a body that could not be read completely.
 func unread(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return refused(http.StatusBadRequest, "IncompleteBody", "the body ended before its announced length")
+		return refused(http.StatusBadRequest, "IncompleteBody", "the body ended before its declared length")
 	}
 	return err
 }
@@ -233,7 +233,7 @@ type xmlCopied struct {
 	ETag         string
 }
 
-// timeFormat is that of S3's documents.
+// timeFormat is the time format in S3's XML documents.
 const timeFormat = "2006-01-02T15:04:05.000Z"
 
 func (g *Gateway) copyObject(w *writer, q *request) error {
@@ -285,10 +285,10 @@ func (q *request) directive(name string) (replace bool, err error) {
 	case "REPLACE":
 		return true, nil
 	}
-	return false, refused(http.StatusBadRequest, "InvalidArgument", "%s is COPY or REPLACE", strings.ToLower(name))
+	return false, refused(http.StatusBadRequest, "InvalidArgument", "%s must be COPY or REPLACE", strings.ToLower(name))
 }
 
-// A source is what a copy is made from.
+// A source is the source object of a copy.
 type source struct {
 	bucket       Bucket
 	name         string
@@ -296,7 +296,7 @@ type source struct {
 	object       guard.Object
 }
 
-// source finds the object of x-amz-copy-source, and holds the conditions of the request
+// source finds the object named by x-amz-copy-source and checks the request's conditions
 // against it.
 func (g *Gateway) source(q *request) (*source, error) {
 	text, query, _ := strings.Cut(q.Header.Get(copySource), "?")
@@ -311,7 +311,7 @@ func (g *Gateway) source(q *request) (*source, error) {
 	}
 	var ok bool
 	if s.bucket, ok = g.o.Buckets[s.name]; !ok {
-		return nil, refused(http.StatusForbidden, "AccessDenied", "s3fence copies only from its own buckets, and %q is none of them", s.name)
+		return nil, refused(http.StatusForbidden, "AccessDenied", "s3fence copies only from its own buckets, and %q is not one of them", s.name)
 	}
 	if err := guard.CheckKey(s.key); err != nil {
 		return nil, err
@@ -329,7 +329,7 @@ func (g *Gateway) source(q *request) (*source, error) {
 	return &s, q.checkSource(s.object)
 }
 
-// checkSource holds the conditions on the source of a copy.
+// checkSource checks the conditions on the source of a copy.
 func (q *request) checkSource(o guard.Object) error {
 	const name = copySource + "-"
 	failed := refused(http.StatusPreconditionFailed, "PreconditionFailed", "the source of the copy does not meet the request's condition")

@@ -26,7 +26,7 @@ func cutPrefixFold(s, prefix string) (string, bool) {
 	return s[len(prefix):], true
 }
 
-// isTombstone reports whether the text of a fence record is that of a tombstone.
+// isTombstone reports whether the text of a fence record describes a tombstone.
 func isTombstone(record string) bool {
 	if record == "" {
 		return false
@@ -44,7 +44,7 @@ var notForwarded = map[string]bool{
 	"X-Amz-Decoded-Content-Length": true, "X-Amz-Trailer": true, "X-Amz-Sdk-Checksum-Algorithm": true,
 }
 
-// forward sends the request to the store, signed anew.
+// forward re-signs the request and sends it to the store.
 func (g *Gateway) forward(q *request, method string, body []byte) (*http.Response, error) {
 	query := url.Values{}
 	for name, values := range q.query {
@@ -73,10 +73,10 @@ func (g *Gateway) forward(q *request, method string, body []byte) (*http.Respons
 	return resp, nil
 }
 
-// read passes on a read of an object, and hides tombstones and the guard's own.
+// read forwards an object read, hiding tombstones and the guard's own data.
 func (g *Gateway) read(w *writer, q *request) error {
 	if guard.IsOwn(q.key) {
-		return refused(http.StatusNotFound, "NoSuchKey", "the key is s3fence's own")
+		return refused(http.StatusNotFound, "NoSuchKey", "the key is reserved for s3fence")
 	}
 	resp, err := g.forward(q, q.Method, nil)
 	if err != nil {
@@ -96,10 +96,10 @@ func (g *Gateway) read(w *writer, q *request) error {
 	return w.answer(resp, q.Method == http.MethodHead)
 }
 
-// readAside passes on a read of what does not come with the metadata.
+// readAside forwards a read whose response does not include the metadata.
 func (g *Gateway) readAside(w *writer, q *request) error {
 	if guard.IsOwn(q.key) {
-		return refused(http.StatusNotFound, "NoSuchKey", "the key is s3fence's own")
+		return refused(http.StatusNotFound, "NoSuchKey", "the key is reserved for s3fence")
 	}
 	if err := g.checkLive(q); err != nil {
 		return err
@@ -119,7 +119,7 @@ func (g *Gateway) checkLive(q *request) error {
 	return nil
 }
 
-// pass passes a request on, as it is.
+// pass forwards a request unchanged.
 func (g *Gateway) pass(w *writer, q *request) error {
 	var body []byte
 	if q.Method == http.MethodPut || q.Method == http.MethodPost {
@@ -136,21 +136,21 @@ func (g *Gateway) pass(w *writer, q *request) error {
 	return w.answer(resp, q.Method == http.MethodHead)
 }
 
-// notReturned are headers of an answer that concern only the connection to the store.
+// notReturned are response headers that concern only the connection to the store.
 var notReturned = map[string]bool{
 	"Connection": true, "Keep-Alive": true, "Transfer-Encoding": true, "Trailer": true, "Upgrade": true,
 	"Server": true, "X-Amz-Request-Id": true, "X-Amz-Id-2": true, "Alt-Svc": true,
 	"Strict-Transport-Security": true, "Access-Control-Allow-Origin": true, "Date": true,
 }
 
-// answer copies an answer of the store.
+// answer copies the store's response to the client.
 func (w *writer) answer(resp *http.Response, headOnly bool) error {
 	for name, values := range resp.Header {
 		if notReturned[name] || hidden(name) {
 			continue
 		}
 		if key, ok := strings.CutPrefix(name, metadataHeader); ok {
-			// As AWS writes it: boto3 takes the name of metadata as it comes.
+			// Use lower case, as AWS does: boto3 does not normalise metadata names.
 			name = strings.ToLower(metadataHeader + key)
 		}
 		w.Header()[name] = values
@@ -170,8 +170,8 @@ func (w *writer) answer(resp *http.Response, headOnly bool) error {
 	}
 	b := copyBuffers.Get().(*[256 << 10]byte)
 	defer copyBuffers.Put(b)
-	// A body that the store cuts must not look whole: its length was announced, or the
-	// connection is cut.
+	// A body that the store truncates must not look complete: either its length was declared,
+	// or the connection is aborted.
 	if _, err := io.CopyBuffer(onlyWriter{w}, resp.Body, b[:]); err != nil {
 		if errors.Is(err, http.ErrBodyNotAllowed) {
 			return nil

@@ -14,7 +14,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A request is one on its way through the Gateway.
+// A request is an HTTP request that the Gateway is handling.
 type request struct {
 	*http.Request
 	w           *writer
@@ -22,19 +22,18 @@ type request struct {
 	bucket, key string
 	query       url.Values
 	op          *operation
-	// received are the bytes of the body that were read. A read may be left behind by the
-	// guard, so it is atomic.
+	// received counts the body bytes read. It is atomic because the guard may leave a read running.
 	received atomic.Int64
-	// silent: the client sent nothing more of it.
+	// silent reports whether the client stopped sending the body.
 	silent atomic.Bool
 
 	mu      sync.Mutex
 	outcome guard.Outcome
-	// superseded is that of the Event.
+	// superseded becomes Event.Superseded.
 	superseded bool
 }
 
-// level is what a request is about.
+// level is the kind of resource that a request addresses.
 type level int
 
 const (
@@ -53,7 +52,7 @@ func (q *request) level() level {
 	return service
 }
 
-// parse finds bucket and key, in the path or, before a name of this machine, in the host.
+// parse extracts the bucket and key. The bucket is in the path, or is a subdomain of the host.
 func (q *request) parse(buckets map[string]Bucket) error {
 	var err error
 	if q.query, err = url.ParseQuery(q.URL.RawQuery); err != nil {
@@ -87,21 +86,21 @@ type operation struct {
 	name   string
 	level  level
 	method string
-	// sub are the parameters that tell it from others of its method. All must be there.
+	// sub are the required parameters that distinguish it from others with the same method.
 	sub []string
-	// with are parameters that it may have besides; a trailing * is any that begins so.
+	// with are its optional parameters. A trailing * matches any suffix.
 	with []string
-	// header, if set, must be there.
+	// header, if set, names a required header.
 	header string
 	serve  func(*Gateway, *writer, *request) error
-	// write: it writes objects. change: it changes the bucket, or an object but not by
-	// writing it.
+	// write means that it writes objects. change means that it changes the bucket, or changes
+	// an object without writing it.
 	write, change bool
-	// does is what the table in the documentation says.
+	// does is its description in the documentation's table.
 	does string
 }
 
-// find returns the operation, nil for none.
+// find returns the request's operation, or nil if none matches.
 func (q *request) find() *operation {
 	var found *operation
 	for i := range operations {
@@ -139,8 +138,8 @@ func (q *request) has(o *operation) bool {
 	return o.header == "" || q.Header.Get(o.header) != ""
 }
 
-// takes reports whether the operation may have this parameter. Every one may have those of
-// a signature, and the name that SDKs add.
+// takes reports whether the operation accepts this parameter. All operations accept the
+// signature parameters and the x-id that SDKs add.
 func (o *operation) takes(name string) bool {
 	if name == "x-id" || strings.HasPrefix(strings.ToLower(name), "x-amz-") {
 		return true

@@ -25,8 +25,8 @@ func (c *counting) Put(ctx context.Context, key string, r guard.PutRequest) (gua
 	return c.Store.Put(ctx, key, r)
 }
 
-// TestRequestsOfSmallPuts: among new keys, one takes one request, and a wrong guess costs one
-// more and changes nothing else.
+// TestRequestsOfSmallPuts: in a series of new keys, each takes one request, and a wrong guess
+// costs one more and changes nothing else.
 func TestRequestsOfSmallPuts(t *testing.T) {
 	worlds(t, func(t *testing.T, w *world) {
 		c := &counting{Store: w.store}

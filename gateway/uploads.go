@@ -17,7 +17,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// uploads are those that were begun here and not ended, to list them.
+// uploads tracks the unfinished uploads started here, so that they can be listed.
 type uploads struct {
 	mu    sync.Mutex
 	begun map[string]begunUpload
@@ -28,7 +28,7 @@ type begunUpload struct {
 	at              time.Time
 }
 
-// maxUploads is how many are listed at most; older ones still work.
+// maxUploads limits how many uploads are listed. Older ones still work.
 const maxUploads = 10_000
 
 func (u *uploads) add(b begunUpload) {
@@ -61,8 +61,8 @@ func (u *uploads) of(bucket, prefix string) []begunUpload {
 	return all
 }
 
-// uploadID is the id that a program gets: the one of guard.Parts, and a signature, so that no
-// program can make one up.
+// uploadID returns the upload id for the client: the guard.Parts id plus a signature, so that
+// it can't be forged.
 func (g *Gateway) uploadID(bucket string, p *guard.Parts) string {
 	id := p.ID()
 	return id + "." + base64.RawURLEncoding.EncodeToString(g.signID(bucket, id))
@@ -100,7 +100,7 @@ func (g *Gateway) listUploads(w *writer, q *request) error {
 	if text := q.query.Get("max-uploads"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 0 {
-			return refused(http.StatusBadRequest, "InvalidArgument", "max-uploads is no number from 0 on")
+			return refused(http.StatusBadRequest, "InvalidArgument", "max-uploads must be a non-negative integer")
 		}
 		doc.MaxUploads = min(n, maxPage)
 	}

@@ -10,7 +10,7 @@ import (
 
 var copyBuffers = sync.Pool{New: func() any { return new([256 << 10]byte) }}
 
-// isGone reports whether err says that the object is not there.
+// isGone reports whether err means that the object does not exist.
 func isGone(err error) bool {
 	return errors.Is(err, guard.ErrNotFound) && !errors.Is(err, guard.ErrNoBucket)
 }

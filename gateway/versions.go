@@ -8,8 +8,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// xmlVersions is the answer to ListObjectVersions, as far as it is changed: entries keep
-// their order and all that they have.
+// xmlVersions is the ListObjectVersions response, parsed only enough to filter it. Entries
+// keep their order and content.
 type xmlVersions struct {
 	XMLName xml.Name
 	Space   string     `xml:"xmlns,attr,omitempty"`
@@ -21,7 +21,7 @@ type xmlEntry struct {
 	Inner   string `xml:",innerxml"`
 }
 
-// xmlVersion is what is read of a version.
+// xmlVersion holds the fields of a version that the gateway reads.
 type xmlVersion struct {
 	Key       string
 	VersionID string `xml:"VersionId"`
@@ -30,7 +30,8 @@ type xmlVersion struct {
 }
 
 func (g *Gateway) listVersions(w *writer, q *request) error {
-	q.query.Del("encoding-type") // keys are read here; they are encoded again below
+	// The keys are read here. The response has no EncodingType, so clients don't decode them.
+	q.query.Del("encoding-type")
 	resp, err := g.forward(q, http.MethodGet, nil)
 	if err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A receivedPart has the size and the verified checksum of a part. S3 allows it only one.
+// A receivedPart has the size and the verified checksum of a part. S3 allows one checksum per part.
 type receivedPart struct {
 	size int64
 	sum  guard.Checksum
@@ -46,7 +46,7 @@ func (g *Gateway) checkWhole(q *request, parts []guard.Part) error {
 		}
 	}
 	if text := q.Header.Get("X-Amz-Mp-Object-Size"); text != "" && known && text != strconv.FormatInt(size, 10) {
-		return refused(http.StatusBadRequest, "InvalidRequest", "the parts have %d bytes, which is not x-amz-mp-object-size", size)
+		return refused(http.StatusBadRequest, "InvalidRequest", "the parts have %d bytes, which does not match x-amz-mp-object-size", size)
 	}
 	for _, t := range []minio.ChecksumType{minio.ChecksumCRC32, minio.ChecksumCRC32C, minio.ChecksumCRC64NVME, minio.ChecksumSHA1, minio.ChecksumSHA256} {
 		claimed, _, _ := strings.Cut(q.Header.Get(t.Key()), "-") // the number of parts may follow
@@ -61,7 +61,7 @@ func (g *Gateway) checkWhole(q *request, parts []guard.Part) error {
 			g.log.WarnContext(q.Context(), "the checksum of the whole object was not verified: this gateway did not see one for each part", "bucket", q.bucket, "key", q.key)
 		case errFull == nil && full.Encoded() == claimed, errComposite == nil && composite.Encoded() == claimed:
 		default:
-			return refused(http.StatusBadRequest, "BadDigest", "the %s of the parts is not the one that the client gave for the object", t)
+			return refused(http.StatusBadRequest, "BadDigest", "the %s of the parts does not match the client's checksum for the object", t)
 		}
 	}
 	return nil

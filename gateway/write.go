@@ -12,13 +12,13 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// invocation is the header by which SDKs say that a request is the same call again.
+// invocation is the header that SDKs use to identify retries of the same call.
 const invocation = "Amz-Sdk-Invocation-Id"
 
 const (
-	// maxWrites is how many writes are remembered, to recognise one that is repeated.
+	// maxWrites is how many writes are remembered, to recognise retries.
 	maxWrites = 16384
-	// writesAge is for how long: longer than an SDK repeats a request.
+	// writesAge is how long they are remembered: longer than an SDK retries a request.
 	writesAge = 15 * time.Minute
 )
 
@@ -26,12 +26,12 @@ const (
 type writes struct {
 	mu    sync.Mutex
 	known map[string]*calledWrite
-	// order is that in which they were first seen.
+	// order lists the writes in the order they were first seen.
 	order []*calledWrite
 }
 
-// A calledWrite is a write that a program called for. Its mutex is held while it is made,
-// since a repeated request may come while the first is under way.
+// A calledWrite is a write that a program requested. Its mutex is held during the write,
+// because a retry may arrive while the first request is still running.
 type calledWrite struct {
 	name     string
 	first    time.Time
@@ -40,7 +40,7 @@ type calledWrite struct {
 	id       guard.WriteID
 }
 
-// of returns the write of a call: a new one where the client does not say which call it is.
+// of returns the write for a call, or a new one if the client does not identify the call.
 func (ws *writes) of(q *request, key string) *calledWrite {
 	call := q.Header.Get(invocation)
 	if call == "" {
@@ -67,8 +67,8 @@ func (ws *writes) of(q *request, key string) *calledWrite {
 	return w
 }
 
-// begin counts a write that begins, and returns a context that ends when the Gateway is
-// stopped. Every write is between begin and its end.
+// begin registers a write and returns a context that is cancelled when the Gateway stops.
+// Every write runs between begin and end.
 func (g *Gateway) begin(ctx context.Context) (_ context.Context, end func(), err error) {
 	g.closing.RLock()
 	defer g.closing.RUnlock()
@@ -85,10 +85,10 @@ func (g *Gateway) stopError() error {
 	return fmt.Errorf("%w: %w", ErrStopped, context.Cause(g.stopped))
 }
 
-// A made is one attempt to make a write: with this token, sequence and write id.
+// A made performs one write attempt with the given token, sequence and write id.
 type made func(ctx context.Context, tok guard.Token, sequence int64, id guard.WriteID, wait func(guard.Waiting)) (guard.Result, error)
 
-// write makes a guarded write of key, for the request.
+// write performs a guarded write to key for the request.
 func (g *Gateway) write(ctx context.Context, q *request, key string, do made) (guard.Result, error) {
 	s, err := g.scope(q.bucket, key)
 	if err != nil {

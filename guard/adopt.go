@@ -4,42 +4,39 @@ import "context"
 
 // AdoptOptions refine an Adopt. The zero value of each field means its default.
 type AdoptOptions struct {
-	// From takes over an object of this counter, whatever its number: of
-	// another scope, or of an issuer that is no longer used. Nobody may write
-	// with its tokens any more; that is the caller's to know.
+	// From takes over an object written under this counter, whatever its number. The counter
+	// belongs to another scope or to a retired issuer. The caller must ensure that its tokens
+	// are no longer used for writes.
 	From IssuerID
-	// Recover takes what was deleted, or set back to an older version, without
-	// the guard, in a bucket that keeps versions: the token must be higher than
-	// the highest number in the versions. What was deleted is brought back from
-	// its newest version.
+	// Recover adopts an object in a versioned bucket that was deleted or rolled back without
+	// the guard. The token must be higher than the highest number in any version. A deleted
+	// object is restored from its newest version.
 	Recover bool
-	// Sequence and WriteID are those of [PutOptions].
+	// Sequence and WriteID are as in [PutOptions].
 	Sequence int64
 	WriteID  WriteID
-	// SSE and SSEKMSKeyID encrypt the object anew. Default: as it is.
+	// SSE and SSEKMSKeyID re-encrypt the object. Default: keep its encryption.
 	SSE, SSEKMSKeyID string
-	// AcceptRepeatableETag gives up the ETag rule, which holds for an object
-	// that another counter had written; see [PutOptions].
+	// AcceptRepeatableETag waives the ETag rule, which applies to an object written under
+	// another counter; see [PutOptions].
 	AcceptRepeatableETag bool
-	// StrictETag and Wait are those of [PutOptions].
+	// StrictETag and Wait are as in [PutOptions].
 	StrictETag bool
 	Wait       func(Waiting)
 	// DryRun observes and decides, and does not write.
 	DryRun bool
 }
 
-// Adopt brings an object that was written without the guard under it: bytes,
-// content headers, user metadata, tags and storage class stay as they are, the
-// fence record is added. The store copies the bytes itself; those of a small
-// object whose ETag could not change that way go through this process (less
-// than 6 MiB). An object that is fenced by the token's own counter is left alone:
-// [AlreadyFenced].
+// Adopt brings an unguarded object under the guard. It adds the fence record and keeps the
+// bytes, content headers, user metadata, tags and storage class. The store copies the bytes
+// itself, except for a small object (less than 6 MiB) whose ETag a copy would not change: its
+// bytes go through this process. An object already fenced by the token's counter is left
+// alone: [AlreadyFenced].
 //
-// It is one write like any other: under a condition on the ETag that was
-// observed, which also holds for the copying. The ETag changes, so that no
-// writer that saw the object before can take it for the same. Tags are not
-// covered by the condition: those set while it runs are lost. ACLs, legal holds
-// and retention are those of a new object.
+// An adoption is an ordinary guarded write. Both the write and the copy are conditional on the
+// observed ETag. The ETag changes, so a writer that saw the object earlier can't mistake it
+// for unchanged. The condition does not cover tags: tags set during the adoption are lost.
+// ACLs, legal holds and retention are set as for a new object.
 //
 // Errors are those of [Guard.Put], and ErrNotFound.
 func (g *Guard) Adopt(ctx context.Context, tok Token, key string, opts *AdoptOptions) (Result, error) {

@@ -20,7 +20,7 @@ func mustAdopt(t *testing.T, g *guard.Guard, n int64, key string, opts *guard.Ad
 	return res
 }
 
-// theirs writes an object without the guard, with all that one can have.
+// theirs writes an object without the guard, with every possible attribute.
 func theirs(t *testing.T, m *mems3.Store, key, body string) guard.Object {
 	t.Helper()
 	_, err := m.Put(t.Context(), key, guard.PutRequest{
@@ -103,7 +103,7 @@ func TestAdopt(t *testing.T) {
 	}
 }
 
-// Of an upload in one part, another one would have the same ETag.
+// Uploading a single-part upload in one part again would give the same ETag.
 func TestAdoptOfASmallUpload(t *testing.T) {
 	m := mems3.New()
 	up, err := m.CreateUpload(t.Context(), "k", guard.UploadRequest{
@@ -267,7 +267,7 @@ func TestAdoptLostAnswers(t *testing.T) {
 		} else if m.Body("k") != "theirs" || stand(t, m, "k").ETag != before.ETag {
 			t.Errorf("%s: the object changed", tt.name)
 		}
-		if !strings.Contains(tt.name, "its upload gone") { // which the store only said
+		if !strings.Contains(tt.name, "its upload gone") { // the store only claimed that
 			noUploads(t, m)
 		}
 	}
@@ -298,7 +298,7 @@ func TestAdoptETagOfTheObjectsEncryption(t *testing.T) {
 	}
 }
 
-// What was deleted without the guard comes back, above every number that was there.
+// An object deleted without the guard is restored above every number that it had.
 func TestAdoptRecover(t *testing.T) {
 	m := mems3.New()
 	m.Bucket.Versioning = guard.VersioningOn
@@ -321,7 +321,7 @@ func TestAdoptRecover(t *testing.T) {
 		t.Errorf("nothing to recover: %+v", res)
 	}
 
-	// An older version brought back over a newer one.
+	// An older version restored over a newer one.
 	five := guard.Record{Issuer: testIssuer, Scope: testScope, Number: 5, Sequence: 1, WriteID: guard.WriteID{5}, State: guard.Live}
 	m.Overwrite("k", "five", map[string]string{guard.RecordKey: five.String()})
 	_, err = newGuard(m).Adopt(t.Context(), token(t, 8), "k", &guard.AdoptOptions{Recover: true, SSE: "aws:kms"})
@@ -350,7 +350,7 @@ func TestSetBackIsNoticed(t *testing.T) {
 			t.Errorf("%+v", r)
 		}
 	}
-	m.Bucket.Versioning = guard.VersioningOff // nothing to look into: a higher number mends it
+	m.Bucket.Versioning = guard.VersioningOff // no versions to check: a higher number repairs it
 	g = newGuard(m)
 	mustPut(t, g, 9, "o", "nine", kms)
 	m.Overwrite("o", "five", map[string]string{guard.RecordKey: five.String()})
@@ -367,8 +367,8 @@ func TestAdoptMetadataTooLarge(t *testing.T) {
 	}
 }
 
-// What was written without the guard over a fenced version is not adopted with a
-// number that is not above it, where the bucket keeps versions to tell.
+// In a versioned bucket, adopting an unguarded write on top of a fenced version requires a
+// number above that version's.
 func TestAdoptOverFencedVersion(t *testing.T) {
 	m := mems3.New()
 	m.Bucket.Versioning = guard.VersioningOn
@@ -389,7 +389,7 @@ func TestAdoptOverFencedVersion(t *testing.T) {
 	}
 }
 
-// An object that can't be adopted says so at once: nothing was sent.
+// An impossible adoption fails at once and sends nothing.
 func TestAdoptInvalidIsFinal(t *testing.T) {
 	m := mems3.New()
 	m.Overwrite("k", "x", map[string]string{"long": strings.Repeat("x", 1950)})
@@ -399,7 +399,7 @@ func TestAdoptInvalidIsFinal(t *testing.T) {
 	}
 }
 
-// A dry run refuses what the real one would, as far as reading tells.
+// A dry run refuses what the real one would, as far as reads can show.
 func TestAdoptDryRun(t *testing.T) {
 	limited := guard.Options{Profile: func(context.Context) (guard.Profile, error) {
 		return guard.Profile{Pass: true, Limits: []string{"multipart-if-match"}}, nil
@@ -414,12 +414,12 @@ func TestAdoptDryRun(t *testing.T) {
 	}{
 		"disposition": {
 			headers: guard.Headers{ContentDisposition: `attachment; filename="bücher.csv"`}, want: guard.ErrInvalid,
-			says: `the object's content disposition can't be kept: character 'ü' at byte 23 is not printable ASCII; copy the object onto itself with another, then adopt it`,
+			says: `the object's content disposition can't be kept: character 'ü' at byte 23 is not printable ASCII; copy the object onto itself with a different value, then adopt it`,
 		},
 		"expires":          {headers: guard.Headers{Expires: "nächstes Jahr"}, want: guard.ErrInvalid, says: "the object's expires can't be kept: "},
-		"space":            {headers: metadata("me "), want: guard.ErrInvalid, says: `the object's metadata "owner" can't be kept: a space`},
+		"space":            {headers: metadata("me "), want: guard.ErrInvalid, says: `the object's metadata "owner" can't be kept: a leading or trailing space`},
 		"encoded metadata": {headers: metadata("=?UTF-8?Q?b=C3=BCcher?="), want: guard.ErrInvalid, says: `the object's metadata "owner" can't be kept: `},
-		"much metadata":    {headers: metadata(strings.Repeat("x", 1990)), want: guard.ErrInvalid, says: "write it anew with less"},
+		"much metadata":    {headers: metadata(strings.Repeat("x", 1990)), want: guard.ErrInvalid, says: "rewrite it with less metadata"},
 		"tags denied":      {before: always("tags", guard.ErrDenied), want: guard.ErrDenied, says: "read the tags"},
 		"no multipart":     {opts: limited, want: guard.ErrStoreUnsafe, says: "multipart-if-match"},
 	} {

@@ -12,15 +12,15 @@ type Body struct {
 	size int64
 }
 
-// Bytes is a Body held in memory. The caller leaves b alone until the write is done.
+// Bytes is a Body held in memory. The caller must not modify b until the write is done.
 func Bytes(b []byte) Body { return Body{bytes.NewReader(b), int64(len(b))} }
 
-// Hashed is what the source of a [Body] or of a part may implement when the SHA-256 of all its
-// bytes is known, so that a store need not compute it to sign the request. The store refuses
-// the request if the bytes are others. The hash is nil if it is unknown.
+// Hashed is an optional interface for the source of a [Body] or a part. It provides the
+// SHA-256 of all the bytes, so a store need not compute it to sign the request. The store
+// refuses the request if the bytes don't match. The hash is nil if it is unknown.
 type Hashed interface{ SHA256() []byte }
 
-// HashOf returns the hash that r knows, nil if it knows none.
+// HashOf returns the hash that r provides, or nil.
 func HashOf(r any) []byte {
 	if h, ok := r.(Hashed); ok {
 		return h.SHA256()
@@ -28,10 +28,10 @@ func HashOf(r any) []byte {
 	return nil
 }
 
-// ReaderAt is a Body of the first size bytes of r, an *os.File for one. r may be [Hashed].
+// ReaderAt is a Body of the first size bytes of r, for example an *os.File. r may be [Hashed].
 func ReaderAt(r io.ReaderAt, size int64) Body { return Body{r, size} }
 
-// Size in bytes.
+// Size returns the size in bytes.
 func (b Body) Size() int64 { return b.size }
 
 // SHA256 implements [Hashed].

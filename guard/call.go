@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// outcome classes of a store's error: the one retry policy.
+// A class groups a store's errors by outcome. The classes define the retry policy.
 type class int
 
 const (
-	// final: nothing changed, and asking again changes nothing either.
+	// final: nothing changed, and a retry won't help.
 	final class = iota
-	// moved: nothing changed, but the object did: look and decide again.
+	// moved: the request had no effect, but the object changed; observe and decide again.
 	moved
-	// again: nothing changed; ask again after a while.
+	// again: nothing changed; retry after a delay.
 	again
 	// unknown: the store may or may not have done it.
 	unknown
@@ -40,8 +40,7 @@ func classify(err error) class {
 	return unknown
 }
 
-// settled reports whether err is the store's last word, and not only the end
-// of our patience.
+// settled reports whether err is a final answer from the store, as opposed to exhausted retries.
 func settled(err error) bool {
 	var over *gaveUp
 	return classify(err) == final && !errors.As(err, &over)
@@ -54,9 +53,8 @@ type call struct {
 	failures int
 }
 
-// pause waits before another attempt after cause. It returns an error when
-// there shall be none: cause itself when it can't pass or has come too often,
-// or the context's error.
+// pause waits before a retry after cause. It returns an error if there should be no retry:
+// cause itself if it is permanent or has occurred too often, or the context's error.
 func (c *call) pause(ctx context.Context, cause error) error {
 	if err := ctx.Err(); err != nil {
 		return canceled(err, cause)
@@ -79,9 +77,9 @@ func (c *call) pause(ctx context.Context, cause error) error {
 	}
 }
 
-// Retry calls do until it returns nil, or an error that can't pass, or has met as many
-// errors as Options.MaxAttempts allows, with the waits of Options.Backoff between: the
-// one retry policy, for packages that ask the Store for more than a Guard does.
+// Retry calls do until it succeeds, returns a permanent error, or has failed
+// Options.MaxAttempts times. It waits for Options.Backoff between attempts. It offers the
+// Guard's retry policy to packages that make their own Store requests.
 func (g *Guard) Retry(ctx context.Context, do func(context.Context) error) error {
 	c := &call{g: g}
 	for {
@@ -95,7 +93,7 @@ func (g *Guard) Retry(ctx context.Context, do func(context.Context) error) error
 	}
 }
 
-// gaveUp ends the attempts of one request, and of all that it is a part of.
+// gaveUp stops the retries of a request and of every enclosing operation.
 type gaveUp struct {
 	attempts int
 	err      error
@@ -110,8 +108,7 @@ func (g *gaveUp) Error() string {
 
 func (g *gaveUp) Unwrap() error { return g.err }
 
-// canceled keeps what the store said before the context ended, unless that
-// was only the context's end again.
+// canceled adds the store's last error to the context's error, unless it is the same error.
 func canceled(err, cause error) error {
 	if errors.Is(cause, err) {
 		return cause
@@ -119,8 +116,7 @@ func canceled(err, cause error) error {
 	return fmt.Errorf("%w (before that: %w)", err, cause)
 }
 
-// head observes an object, asking again after errors that may pass. Absent is
-// ErrNotFound.
+// head observes an object and retries transient errors. A missing object is ErrNotFound.
 func (c *call) head(ctx context.Context, key string, opts HeadOptions) (Object, error) {
 	for {
 		if err := ctx.Err(); err != nil {
@@ -138,7 +134,7 @@ func (c *call) head(ctx context.Context, key string, opts HeadOptions) (Object, 
 	}
 }
 
-// naming makes sure that an error names the object, which a store's own does.
+// naming ensures that an error names the object. A store's own errors already do.
 func naming(verb, url string, err error) error {
 	if strings.Contains(err.Error(), url) {
 		return err
@@ -162,8 +158,8 @@ func (g *Guard) bucketSettings(ctx context.Context, c *call) (Settings, error) {
 	return *s, nil
 }
 
-// proven asks the profile source, once: before the first write, and again only
-// if it refused, since somebody may have proven the store since.
+// proven queries the profile source once, before the first write. It queries again only after
+// a refusal, because the store may have been proven since.
 func (g *Guard) proven(ctx context.Context, c *call) error {
 	if g.source == nil {
 		return nil
@@ -178,7 +174,7 @@ func (g *Guard) proven(ctx context.Context, c *call) error {
 	return err
 }
 
-// etags is what is known by now. Nothing is asked for.
+// etags returns what is known so far about the bucket's ETags. It makes no request.
 func (g *Guard) etags() etags {
 	var e etags
 	if s := g.settings.known.Load(); s != nil {

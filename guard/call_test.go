@@ -13,7 +13,7 @@ import (
 
 var errDown = errors.New("down")
 
-// TestClassify compares what each error of a store comes to, however deep it lies.
+// TestClassify checks the class of each store error, however deeply it is wrapped.
 func TestClassify(t *testing.T) {
 	for _, tt := range []struct {
 		err     error
@@ -74,8 +74,7 @@ func (s *answeringStore) Settings(context.Context) (Settings, error) {
 	return Settings{UniqueETags: true, DefaultSSE: "aws:kms", Requests: 2}, s.next()
 }
 
-// TestRetries compares how often a store is asked, how long the waits are, and what the
-// caller gets, wherever one request is repeated.
+// TestRetries checks the attempts, the waits and the result wherever a request is retried.
 func TestRetries(t *testing.T) {
 	for name, tt := range map[string]struct {
 		errs  []error
@@ -199,7 +198,7 @@ func TestProven(t *testing.T) {
 	}
 }
 
-// TestKnownETags: what the settings and the profile say of ETags is put together.
+// TestKnownETags: ETag facts from the settings and the profile are combined.
 func TestKnownETags(t *testing.T) {
 	repeats := map[string]ETagKind{"aws:kms": ETagRepeatable}
 	for _, tt := range []struct {
@@ -223,7 +222,7 @@ func TestKnownETags(t *testing.T) {
 	}
 }
 
-// TestAbsent: that an object is not there is an answer, and is not asked for again.
+// TestAbsent: "not found" is an answer and is not retried.
 func TestAbsent(t *testing.T) {
 	store := &answeringStore{errs: []error{ErrNotFound}}
 	g := New(store, nil)

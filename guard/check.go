@@ -12,9 +12,8 @@ import (
 const (
 	// MaxKey is the longest key, in bytes of UTF-8.
 	MaxKey = 1024
-	// MaxMetadata is how many bytes all user metadata may take, the fence
-	// record included, counting names with their x-amz-meta- prefix as the
-	// strictest stores do.
+	// MaxMetadata is the maximum size of all user metadata in bytes, the fence record
+	// included, counting names with their x-amz-meta- prefix as the strictest stores do.
 	MaxMetadata = 2048
 	// MaxSinglePart is the largest body of one PUT, in bytes.
 	MaxSinglePart = 5 << 30
@@ -22,15 +21,15 @@ const (
 
 const metadataPrefix = "x-amz-meta-"
 
-// CheckKey reports why key can't name an object: empty, over 1,024 bytes, not
-// UTF-8, or with a NUL byte. The error carries [ErrInvalid]. Anything else is
-// taken as it is: no slash, dot or space is ever cleaned away.
+// CheckKey reports why key can't name an object: empty, over 1,024 bytes, not UTF-8, or with a
+// NUL byte. The error carries [ErrInvalid]. Any other key is used as is: slashes, dots and
+// spaces are never normalised.
 func CheckKey(key string) error {
 	switch {
 	case key == "":
 		return invalid("the key is empty")
 	case len(key) > MaxKey:
-		return invalid("the key is %d bytes long; S3 takes %d", len(key), MaxKey)
+		return invalid("the key is %d bytes long; S3 allows %d", len(key), MaxKey)
 	case !utf8.ValidString(key):
 		return invalid("the key %q is not UTF-8", key)
 	case strings.ContainsRune(key, 0):
@@ -39,12 +38,12 @@ func CheckKey(key string) error {
 	return nil
 }
 
-// checkHeaders reports headers that would not come back as they went in.
+// checkHeaders reports headers that would not survive a round trip.
 func checkHeaders(h Headers, record Record) error {
 	for _, k := range slices.Sorted(maps.Keys(h.Metadata)) {
 		switch {
 		case k == RecordKey, k == RecentKey:
-			return invalid("metadata %q is the guard's own", k)
+			return invalid("metadata %q is reserved for the guard", k)
 		case k == "" || strings.ContainsFunc(k, func(r rune) bool { return !nameRune(r) }):
 			return invalid("metadata name %q: use a-z 0-9 - _ . only", k)
 		}
@@ -55,7 +54,7 @@ func checkHeaders(h Headers, record Record) error {
 		}
 	}
 	if size, left := metadataSize(h.Metadata, record); size > MaxMetadata {
-		return invalid("metadata takes %d bytes with the fence record; S3 takes %d, which leaves %d for yours (each name counts with its %s prefix) and they take %d; time-limited replacement needs 54 bytes more",
+		return invalid("metadata takes %d bytes with the fence record; S3 allows %d, which leaves %d for yours (each name counts with its %s prefix) and they take %d; time-limited replacement needs 54 bytes more",
 			size, MaxMetadata, left, metadataPrefix, size-(MaxMetadata-left))
 	}
 	return nil
@@ -71,7 +70,7 @@ const (
 // checkTags reports tags that S3 refuses.
 func checkTags(tags map[string]string) error {
 	if len(tags) > maxTags {
-		return invalid("%d tags; an object takes at most %d", len(tags), maxTags)
+		return invalid("%d tags; an object can have at most %d", len(tags), maxTags)
 	}
 	for _, k := range slices.Sorted(maps.Keys(tags)) {
 		switch v := tags[k]; {
@@ -80,16 +79,16 @@ func checkTags(tags map[string]string) error {
 		case !utf8.ValidString(k) || !utf8.ValidString(v):
 			return invalid("tag %q is not UTF-8", k)
 		case utf8.RuneCountInString(k) > maxTagKey:
-			return invalid("the name of tag %q has %d characters; S3 takes %d", k, utf8.RuneCountInString(k), maxTagKey)
+			return invalid("the name of tag %q has %d characters; S3 allows %d", k, utf8.RuneCountInString(k), maxTagKey)
 		case utf8.RuneCountInString(v) > maxTagValue:
-			return invalid("the value of tag %q has %d characters; S3 takes %d", k, utf8.RuneCountInString(v), maxTagValue)
+			return invalid("the value of tag %q has %d characters; S3 allows %d", k, utf8.RuneCountInString(v), maxTagValue)
 		}
 	}
 	return nil
 }
 
-// metadataSize returns what all user metadata takes, the fence record with it,
-// and what the record alone leaves.
+// metadataSize returns the size of all user metadata, including the fence record, and the
+// space that the record alone leaves.
 func metadataSize(m map[string]string, record Record) (size, left int) {
 	size = len(metadataPrefix) + len(RecordKey) + recordWithoutScope + len(record.Scope)
 	left = MaxMetadata - size
@@ -108,13 +107,13 @@ func nameRune(r rune) bool {
 	return 'a' <= r && r <= 'z' || '0' <= r && r <= '9' || r == '-' || r == '_' || r == '.'
 }
 
-// A field is a header's value, under a name for people.
+// A field is a header value with a human-readable name.
 type field struct {
 	name, value string
 	metadata    bool
 }
 
-// fields are all that h has.
+// fields returns all fields of h.
 func fields(h Headers) []field {
 	all := []field{
 		{name: "content type", value: h.ContentType}, {name: "content encoding", value: h.ContentEncoding},
@@ -128,9 +127,9 @@ func fields(h Headers) []field {
 	return all
 }
 
-// lost says why the value would not come back as it went in, "" if it would.
-// That takes printable ASCII with no space at either end: stores encode, mangle
-// or trim everything else, each in its own way.
+// lost returns why the value would not survive a round trip, or "" if it would. Only printable
+// ASCII without leading or trailing spaces survives: stores encode, mangle or trim everything
+// else, each in its own way.
 func (f field) lost() string {
 	for i, r := range f.value {
 		if r < ' ' || r > '~' {
@@ -139,9 +138,9 @@ func (f field) lost() string {
 	}
 	switch {
 	case f.value != strings.TrimSpace(f.value):
-		return "a space at its start or end would be lost on the way"
+		return "a leading or trailing space would be lost in transit"
 	case f.metadata && strings.HasPrefix(f.value, "=?"):
-		return "clients decode what begins with =?"
+		return "clients decode values that begin with =?"
 	}
 	return ""
 }

@@ -21,8 +21,8 @@ type Checksum struct {
 // crc64nvme is the reversed polynomial of CRC-64/NVME, which S3 uses by default.
 var crc64nvme = crc64.MakeTable(0x9a6c9329ac4bc9b5)
 
-// uploadChecksum is that of multipart uploads. Of those that make one of the
-// parts', it costs the least: processors have an instruction for it.
+// uploadChecksum is the algorithm for multipart uploads. It is the cheapest one whose part
+// checksums can be combined: processors have an instruction for it.
 const uploadChecksum = "CRC32C"
 
 // NewHash returns the hash of the checksum's algorithm, nil when it is not
@@ -66,7 +66,7 @@ func (c Checksum) Of(ctx context.Context, body Body) (Checksum, error) {
 	return c, nil
 }
 
-// copyBuffers are lent to parts.
+// copyBuffers is a pool of buffers for parts.
 var copyBuffers = sync.Pool{New: func() any { return new([256 << 10]byte) }}
 
 // hashBody writes the whole body to h, unless the context ends.

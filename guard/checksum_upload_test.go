@@ -12,8 +12,8 @@ import (
 	"github.com/s3fence/s3fence/guard/internal/mems3"
 )
 
-// An asked store notes the checksums that uploads are begun with, and refuses
-// to begin those that refuse says.
+// An asked store records the checksum that each upload starts with, and rejects the uploads
+// that refuse selects.
 type asked struct {
 	*mems3.Store
 	refuse func(guard.UploadRequest) error

@@ -7,27 +7,24 @@ import (
 
 // ClaimOptions refine a Claim.
 type ClaimOptions struct {
-	// WriteID makes the claim recognisable when it is run again, as that of
-	// PutOptions does. Default: random.
+	// WriteID makes a repeated claim recognisable, as in PutOptions. Default: random.
 	WriteID WriteID
 	// DryRun decides and does not write.
 	DryRun bool
 }
 
-// Claim raises the scope fence to tok's number: from then on a guarded write
-// with a lower number of the scope is refused as [ErrStale], also at keys that
-// the new owner never touched. A claim that is not higher than the last one is
-// refused, with the errors of [Guard.Put]; so is one at a store whose profile
-// does not pass, where the writes under it would be refused as well.
+// Claim raises the scope fence to tok's number: from then on a guarded write with a lower
+// number of the scope is refused as [ErrStale], even at keys that the new owner never touched.
+// A claim that is not higher than the last one is refused, with the errors of [Guard.Put]. So
+// is a claim on a store whose profile fails, because the writes under it would be refused too.
 //
-// Its limit: a write reads the scope fence and then makes its request, and S3
-// has nothing that makes the two one. A reading may be as old as
-// Options.FenceMaxAge, and a writer that is held up after it reads can, when it
-// wakes, still write a key that the new owner has not touched. Keys that the
-// new owner has written are never written over.
+// Limitation: a write reads the scope fence and then sends its request, and S3 can't make the
+// two atomic. A reading may be as old as Options.FenceMaxAge. A writer that is paused after
+// the reading can still write a key that the new owner has not touched. Keys that the new
+// owner has written are never overwritten.
 //
-// Workers that share a scope in parallel must not claim it: the newest would
-// shut all the others out. There the objects alone decide.
+// Workers that share a scope in parallel must not claim it: the newest would shut all the
+// others out. For them, only the objects' records decide.
 func (g *Guard) Claim(ctx context.Context, tok Token, opts *ClaimOptions) (Result, error) {
 	var o ClaimOptions
 	if opts != nil {
@@ -54,8 +51,8 @@ func claiming(g *Guard, scope string) kind {
 	}
 }
 
-// Claimed returns the record of the scope's fence, nil where the scope was
-// never claimed. It is read now, whatever the last reading's age.
+// Claimed returns the scope fence's record, or nil if the scope was never claimed. It always
+// reads from the store, however recent the last reading is.
 func (g *Guard) Claimed(ctx context.Context, scope string) (*Record, error) {
 	if err := CheckScope(scope); err != nil {
 		return nil, err

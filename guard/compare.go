@@ -6,14 +6,12 @@ import (
 	"strings"
 )
 
-// Compare reports whether the object at key has the bytes of body, by the checksum
-// that the store keeps of it, or by its ETag where that is the MD5 of the bytes; none
-// are read from the store. known is false where neither tells: the checksum may be of
-// the parts, or the caller may not be allowed to see it, which for an object that is
-// encrypted with a KMS key takes a permission of its own.
+// Compare reports whether the object at key has the same bytes as body, without downloading
+// it. It uses the stored checksum, or the ETag if that is the MD5 of the bytes. known is false
+// if neither is conclusive: the checksum may be a composite of the parts, or the caller may
+// lack permission to read it. An object encrypted with a KMS key requires an extra permission.
 //
-// The Info is that of [Guard.Stat], and so are the errors; a tombstone is returned as
-// what it is.
+// The Info and the errors are as for [Guard.Stat]. A tombstone is returned as a tombstone.
 func (g *Guard) Compare(ctx context.Context, key string, body Body) (info Info, same, known bool, err error) {
 	c := &call{g: g}
 	info = Info{Key: key, URL: g.store.URL(key)}

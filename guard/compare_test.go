@@ -10,7 +10,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A described is a store that says one thing of every object.
+// A described is a store that gives the same answer for every object.
 type described struct {
 	guard.Store
 	object guard.Object

@@ -15,8 +15,8 @@ import (
 	"github.com/s3fence/s3fence/guard/internal/mems3"
 )
 
-// contested is a store that behaves as AWS does, and whose object an older owner writes
-// while an upload of the newer one sends its parts, so many times.
+// contested is a store that behaves like AWS. An older owner writes its object a given number
+// of times while the newer owner's upload sends its parts.
 type contested struct {
 	*mems3.Store
 	g          *guard.Guard
@@ -56,7 +56,7 @@ func newContested(t *testing.T, times int64, key string) *contested {
 	return c
 }
 
-// contender returns one of the scope of these tests.
+// contender returns a token for the scope of these tests.
 func contender(t *testing.T, number int64) guard.Token {
 	t.Helper()
 	tok, err := guard.NewToken(guard.IssuerID{1, 2, 3, 4, 5, 6, 7, 8}, "contested", number)
@@ -66,7 +66,7 @@ func contender(t *testing.T, number int64) guard.Token {
 	return tok
 }
 
-// leftovers are the staged objects and the uploads that are there.
+// leftovers returns the remaining staged objects and uploads.
 func (c *contested) leftovers(t *testing.T) (left []string) {
 	t.Helper()
 	for l, err := range c.List(t.Context(), guard.ListOptions{Prefix: guard.OwnPrefix}) {
@@ -84,9 +84,9 @@ func (c *contested) leftovers(t *testing.T) (left []string) {
 	return left
 }
 
-// TestContestedUpload: on a store that refuses for good to complete an upload over an object
-// that changed, as AWS does, a newer owner's large write wins, however often an older owner
-// writes meanwhile, within reason.
+// TestContestedUpload: on a store that permanently refuses to complete an upload over an
+// object that changed, as AWS does, a newer owner's large write wins, however often an older
+// owner writes meanwhile, within reason.
 func TestContestedUpload(t *testing.T) {
 	body := bytes.Repeat([]byte("newer "), 2<<20)
 	for _, times := range []int64{0, 1, 2, 4} {
@@ -109,7 +109,7 @@ func TestContestedUpload(t *testing.T) {
 	}
 }
 
-// TestContestedForEver: an older owner that never stops writing is no reason to try for ever.
+// TestContestedForEver: an older owner that never stops writing does not cause endless retries.
 func TestContestedForEver(t *testing.T) {
 	c := newContested(t, 1000, "k")
 	_, err := c.g.Put(t.Context(), c.newer, "k", guard.Bytes(make([]byte, 11<<20)), &guard.PutOptions{PartSize: guard.MinPart})
@@ -124,8 +124,8 @@ func TestContestedForEver(t *testing.T) {
 	}
 }
 
-// TestContestedStream: a stream can't be sent again. If it is not staged, the error says what
-// to do, and at once; if it is, it wins.
+// TestContestedStream: a stream can't be sent again. If it is not staged, it fails at once
+// with an error that says what to do. If it is staged, it wins.
 func TestContestedStream(t *testing.T) {
 	body := strings.Repeat("stream", 2<<20)
 	put := func(c *contested, stage bool) (guard.Result, error) {
@@ -156,7 +156,7 @@ func TestContestedStream(t *testing.T) {
 	}
 }
 
-// TestContestedCopy: what the store copies itself is copied once more.
+// TestContestedCopy: a server-side copy is repeated.
 func TestContestedCopy(t *testing.T) {
 	c := newContested(t, 3, "k")
 	body := strings.Repeat("source", 2<<20)
@@ -174,7 +174,7 @@ func TestContestedCopy(t *testing.T) {
 	}
 }
 
-// TestCopyOfWhatChanges: a copy is of one write of its source, or an error.
+// TestCopyOfWhatChanges: a copy reflects a single write of its source, or fails.
 func TestCopyOfWhatChanges(t *testing.T) {
 	for _, size := range []int{100, 8 << 20} {
 		c := newContested(t, 0, "k")
@@ -249,7 +249,7 @@ func TestParts(t *testing.T) {
 		if left := c.leftovers(t); len(left) > 0 {
 			t.Errorf("left behind: %q", left)
 		}
-		// A body that can't be read makes no part.
+		// A body that can't be read creates no part.
 		late := contender(t, 3)
 		p, err := c.g.NewParts(t.Context(), late, "k", nil)
 		if err != nil {
@@ -268,7 +268,7 @@ func TestParts(t *testing.T) {
 		if left := c.leftovers(t); len(left) > 0 {
 			t.Errorf("left behind: %q", left)
 		}
-		// Ids that are damaged, or of another key.
+		// Ids that are damaged or belong to another key.
 		id := p.ID()
 		for i := range id {
 			changed := []byte(id)

@@ -7,19 +7,18 @@ import (
 
 // CopyOptions refine a Copy. The zero value of each field means its default.
 type CopyOptions struct {
-	// PutOptions are those of [Guard.Put]. Headers and Tags count only if they are to
-	// replace those of the source.
+	// PutOptions are as for [Guard.Put]. Headers and Tags apply only if they replace the source's.
 	PutOptions
-	// ReplaceHeaders gives the copy the Headers of the options, the metadata among them,
-	// and ReplaceTags their Tags. Default: those of the source.
+	// ReplaceHeaders gives the copy the options' Headers, including the metadata. ReplaceTags
+	// does the same for Tags. Default: keep the source's.
 	ReplaceHeaders, ReplaceTags bool
 }
 
 // Copy writes the bytes of another object to key, as [Guard.Put] does: with the fence record
-// of tok, under a condition. The store copies them itself, in parts, from 6 MiB on; the bytes
-// of smaller objects, and those from another bucket, go through this process. The copying
-// holds to one ETag of the source: one that is replaced meanwhile is [ErrPreconditionFailed].
-// A tombstone is [ErrNotFound]. The source need not be fenced.
+// of tok, under a condition. The store copies objects of 6 MiB or more itself, in parts. The
+// bytes of smaller objects, and those from another bucket, go through this process. The copy
+// is pinned to one source ETag: if the source is replaced meanwhile, the error is
+// [ErrPreconditionFailed]. A tombstone is [ErrNotFound]. The source need not be fenced.
 //
 // Errors are those of [Guard.Put], and those of reading the source.
 func (g *Guard) Copy(ctx context.Context, tok Token, key string, from CopyFrom, opts *CopyOptions) (Result, error) {

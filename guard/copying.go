@@ -11,20 +11,20 @@ import (
 	"strings"
 )
 
-// A copying makes the object of bytes that the store has: its own, or those of origin.
+// A copying builds the object from bytes already in the store: its own, or origin's.
 type copying struct {
 	// origin is another object to copy, of at least minSalted bytes; nil for the object's
 	// own bytes.
 	origin  *origin
-	source  Object // what it is made from
+	source  Object // the object being copied
 	request UploadRequest
-	planned bool // request is that of source
+	planned bool // request was planned for source
 	multipart
-	// rewritten is what goes through this process instead, headers and all.
+	// rewritten is the request, with its headers, if the bytes go through this process instead.
 	rewritten *PutRequest
 }
 
-// form: those that are copied are salted, if they are large enough.
+// form is salted if the copy is large enough.
 func (a *copying) form(w *write, seen sighting) form {
 	if a.origin != nil {
 		return form{sse: w.opts.SSE, salted: true}
@@ -66,12 +66,11 @@ func (a *copying) rehearse(ctx context.Context, w *write, _ verdict, seen sighti
 	return err
 }
 
-// plan is what the object shall be made of, and whether its bytes go through
-// this process.
+// plan returns the upload request, and whether the bytes must go through this process.
 func (a *copying) plan(ctx context.Context, w *write, src Object) (req UploadRequest, rewrite bool, err error) {
 	w.res.Bytes = src.Size
 	if src.ETag == "" || src.Size < 0 {
-		return req, false, fmt.Errorf("%w: the store does not say what there is to adopt", ErrRejected)
+		return req, false, fmt.Errorf("%w: the store reports no ETag or size for the object to adopt", ErrRejected)
 	}
 	if a.origin != nil {
 		req = w.upload()
@@ -82,13 +81,13 @@ func (a *copying) plan(ctx context.Context, w *write, src Object) (req UploadReq
 		return req, false, err
 	}
 	if src.Size < minSalted && !w.g.etags().kms(req.SSE) && isMultipart(src.ETag) {
-		// In one part again it would get the very same ETag.
+		// Another single-part upload would get the same ETag.
 		return req, true, nil
 	}
 	return req, false, w.multipartSafe()
 }
 
-// take makes a plan for src, unless it is made already, and reads what is to go
+// take plans the copy of src, unless it is already planned, and reads any bytes that must go
 // through this process.
 func (a *copying) take(ctx context.Context, w *write, src Object) error {
 	if a.source.ETag == src.ETag && a.source.VersionID == src.VersionID && (a.planned || a.rewritten != nil) {
@@ -138,12 +137,12 @@ func (a *copying) send(ctx context.Context, w *write, v verdict, _ sighting) (Pu
 	}
 	res, err := a.complete(ctx, w, v)
 	if err != nil && a.stuck() {
-		a.close(ctx, w) // copied again: that is soon done
+		a.close(ctx, w) // copy again, which is quick
 	}
 	return res, err
 }
 
-// encryption is that of the object, unless another is asked for.
+// encryption returns the requested encryption, or else the object's.
 func (a *copying) encryption(w *write, src Object) (sse, key string) {
 	if w.opts.SSE != "" {
 		return w.opts.SSE, w.opts.SSEKMSKeyID
@@ -151,7 +150,7 @@ func (a *copying) encryption(w *write, src Object) (sse, key string) {
 	return src.SSE, src.SSEKMSKeyID
 }
 
-// ownMetadata is m without what is the guard's.
+// ownMetadata returns m without the guard's entries.
 func ownMetadata(m map[string]string) map[string]string {
 	m = maps.Clone(m)
 	delete(m, RecordKey)
@@ -159,20 +158,20 @@ func ownMetadata(m map[string]string) map[string]string {
 	return m
 }
 
-// keep is what the object shall have again.
+// keep returns an upload request that preserves the object's attributes.
 func (a *copying) keep(ctx context.Context, w *write, src Object) (UploadRequest, error) {
 	req := UploadRequest{Headers: src.Headers}
 	req.SSE, req.SSEKMSKeyID = a.encryption(w, src)
 	req.Headers.Metadata = ownMetadata(src.Metadata)
 	if r, err := ParseRecord(src.Metadata[RecordKey]); err == nil {
-		w.res.Record.State = r.State // a tombstone stays one
+		w.res.Record.State = r.State // a tombstone stays a tombstone
 	}
 	if size, left := metadataSize(req.Headers.Metadata, w.res.Record); size > MaxMetadata {
-		return req, invalid("the object's metadata takes %d bytes and the fence record leaves %d of %d: write it anew with less", size-(MaxMetadata-left), left, MaxMetadata)
+		return req, invalid("the object's metadata takes %d bytes and the fence record leaves %d of %d: rewrite it with less metadata", size-(MaxMetadata-left), left, MaxMetadata)
 	}
 	for _, f := range fields(req.Headers) {
 		if why := f.lost(); why != "" {
-			return req, invalid("the object's %s can't be kept: %s; copy the object onto itself with another, then adopt it", f.name, why)
+			return req, invalid("the object's %s can't be kept: %s; copy the object onto itself with a different value, then adopt it", f.name, why)
 		}
 	}
 	for {
@@ -193,7 +192,7 @@ func (a *copying) keep(ctx context.Context, w *write, src Object) (UploadRequest
 	}
 }
 
-// read takes the bytes through this process, for an ETag of a single part.
+// read downloads the bytes for a plain PUT, which gets a single-part ETag.
 func (a *copying) read(ctx context.Context, w *write, src Object, req UploadRequest) (*PutRequest, error) {
 	w.requests++
 	got, r, err := w.g.store.Get(ctx, w.key, ReadOptions{VersionID: src.VersionID, ETag: src.ETag})
@@ -214,8 +213,8 @@ func (a *copying) read(ctx context.Context, w *write, src Object, req UploadRequ
 	return &PutRequest{Body: Bytes(b), Headers: req.Headers, Tags: req.Tags, SSE: req.SSE, SSEKMSKeyID: req.SSEKMSKeyID}, nil
 }
 
-// copyPart is the size of a copied part, in bytes: far from S3's 5 GiB, so that
-// several are on their way at once and each is soon done.
+// copyPart is the size of a copied part, in bytes. It is far below S3's 5 GiB limit, so
+// several parts are in flight at once and each finishes quickly.
 const copyPart = 128 << 20
 
 const copiesAtOnce = 8
@@ -236,7 +235,7 @@ func (a *copying) copy(ctx context.Context, w *write, v verdict, seen sighting) 
 		return err
 	}
 	if src.Size == 0 {
-		// Nothing to copy, and not every store copies nothing.
+		// Not every store can copy an empty object.
 		return a.part(ctx, w, 1, "send", func(up Upload) (Part, error) { return w.g.store.UploadPart(ctx, up, 1, Bytes(nil)) })
 	}
 	a.salted = len(cuts) > 1
@@ -263,7 +262,7 @@ func (a *copying) copy(ctx context.Context, w *write, v verdict, seen sighting) 
 	})
 }
 
-// An origin is an object that another is made of.
+// An origin is the source object of a copy.
 type origin struct {
 	CopyFrom
 	object Object
@@ -290,7 +289,7 @@ func (s *origin) look(ctx context.Context, g *Guard) error {
 	case s.ETag != "" && !sameETag(s.ETag, obj.ETag):
 		return fmt.Errorf("%w: its ETag is not %s", ErrPreconditionFailed, s.ETag)
 	case obj.ETag == "" || obj.Size < 0:
-		return fmt.Errorf("%w: the store does not say what there is to copy", ErrRejected)
+		return fmt.Errorf("%w: the store reports no ETag or size for the object to copy", ErrRejected)
 	}
 	if r, err := ParseRecord(obj.Metadata[RecordKey]); err == nil && r.State == Deleted {
 		return fmt.Errorf("%w: deleted with token %s (scope %s)", ErrNotFound, r.Fence(), r.Scope)
@@ -299,14 +298,14 @@ func (s *origin) look(ctx context.Context, g *Guard) error {
 	return nil
 }
 
-// headers are those of the origin, without what is the guard's.
+// headers returns the origin's headers without the guard's metadata.
 func (s *origin) headers() Headers {
 	h := s.object.Headers
 	h.Metadata = ownMetadata(h.Metadata)
 	return h
 }
 
-// tags are those of the origin, none where the store has none.
+// tags returns the origin's tags, or none if the store does not support tags.
 func (s *origin) tags(ctx context.Context, g *Guard) (map[string]string, error) {
 	store := s.Store
 	if store == nil {

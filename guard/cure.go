@@ -7,58 +7,57 @@ import (
 	"time"
 )
 
-// A Cure is one thing that can be done about an error. It is data: a program turns
-// it into what its users can do, the command line into a command. String says it in
-// the words of this library, without the names of any program's commands or flags.
+// A Cure is one remedy for an error. It is data: each program turns it into an action for its
+// users, and the command line turns it into a command. String describes it in this library's
+// terms, without naming any program's commands or flags.
 //
-// The fields beside Kind are what it is about, as far as the error knows it.
+// The fields other than Kind identify its subject, as far as it is known.
 type Cure struct {
 	Kind CureKind
 	// URL is the object or the bucket.
 	URL string
-	// Root is where the guard's own objects are, where that is not the top of the bucket.
+	// Root is the location of the guard's own objects, if it is not the top of the bucket.
 	Root string
 	// Region is the bucket's region.
 	Region string
-	// Table is the DynamoDB table that the issuer counts in.
+	// Table is the DynamoDB table that holds the issuer's counters.
 	Table string
-	// Scope, Issuer, Fence and WriteID are those of the record or the counter to be
-	// taken, given back or looked for.
+	// Scope, Issuer, Fence and WriteID identify the record or counter to use, restore or look for.
 	Scope   string
 	Issuer  IssuerID
 	Fence   Fence
 	WriteID WriteID
-	// TTL is that of the lease.
+	// TTL is the lease's time to live.
 	TTL time.Duration
 }
 
 // A CureKind says what a [Cure] is. Its text never changes.
 type CureKind string
 
-// The cures. Those of one error are in the order in which they should be tried.
+// The cures. An error lists its cures in the order in which to try them.
 const (
 	// CureStop: a newer owner has written, or claimed the scope with Fence.
 	CureStop CureKind = "stop"
-	// CureFreshToken: begin again under a fresh token of Scope.
+	// CureFreshToken: start over under a fresh token of Scope.
 	CureFreshToken CureKind = "fresh-token"
-	// CureWritten: a later write under the same token is there already.
+	// CureWritten: a later write under the same token has already been applied.
 	CureWritten CureKind = "written"
 	// CureSequence: give the write a sequence above Fence's.
 	CureSequence CureKind = "sequence"
-	// CureSameWriteID: if the write is the one that is there, give it WriteID.
+	// CureSameWriteID: if this repeats the stored write, give it WriteID.
 	CureSameWriteID CureKind = "same-write-id"
 	// CureRunAgain: run the write again with the token of Issuer, Scope and Fence,
 	// and with WriteID.
 	CureRunAgain CureKind = "run-again"
-	// CureGiveToken: give the token that is held.
+	// CureGiveToken: pass the token that the caller holds.
 	CureGiveToken CureKind = "give-token"
 	// CureTakeToken: take a token from an issuer.
 	CureTakeToken CureKind = "take-token"
 	// CureAdopt: adopt the object at URL.
 	CureAdopt CureKind = "adopt"
-	// CureRecover: adopt what was deleted or set back at URL.
+	// CureRecover: adopt the deleted or rolled-back object at URL.
 	CureRecover CureKind = "recover"
-	// CureTakeOver: adopt the object at URL, which is of Issuer.
+	// CureTakeOver: adopt the object at URL, which belongs to Issuer.
 	CureTakeOver CureKind = "take-over"
 	// CureAudit: audit URL.
 	CureAudit CureKind = "audit"
@@ -66,26 +65,26 @@ const (
 	CureStripRecord CureKind = "strip-record"
 	// CureOwnScope: write under Scope, which is the object's.
 	CureOwnScope CureKind = "own-scope"
-	// CureOwnCounter: take tokens from the counter that gave Fence, whose id is Issuer.
+	// CureOwnCounter: take tokens from the counter that issued Fence, whose id is Issuer.
 	CureOwnCounter CureKind = "own-counter"
-	// CureUndo: undo what was done to the guard's own object at URL.
+	// CureUndo: undo the change to the guard's own object at URL.
 	CureUndo CureKind = "undo"
 	// CureReadAgain: read URL again later.
 	CureReadAgain CureKind = "read-again"
 
 	// CureEncrypt: encrypt with SSE-KMS.
 	CureEncrypt CureKind = "encrypt"
-	// CureGiveKMS: give the store a KMS and prove it again.
+	// CureGiveKMS: configure KMS on the store and prove it again.
 	CureGiveKMS CureKind = "give-kms"
 	// CureUniqueETags: use a store whose ETags are unique.
 	CureUniqueETags CureKind = "unique-etags"
-	// CureNewKey: write to a key that is not there.
+	// CureNewKey: write to a key that does not exist.
 	CureNewKey CureKind = "new-key"
 	// CureAcceptRepeatable: accept the repeatable ETag.
 	CureAcceptRepeatable CureKind = "accept-repeatable-etag"
 	// CureNotStrict: leave out StrictETag, since the store refuses late requests.
 	CureNotStrict CureKind = "not-strict"
-	// CureWriteLater: write again when the bytes may come back.
+	// CureWriteLater: retry when the same bytes are allowed again.
 	CureWriteLater CureKind = "write-later"
 	// CureOnePart: send the body in one part.
 	CureOnePart CureKind = "one-part"
@@ -98,21 +97,21 @@ const (
 	CureReconcile CureKind = "reconcile"
 	// CureReconcileGone: the same for a counter that is gone, if its scope was in use.
 	CureReconcileGone CureKind = "reconcile-gone"
-	// CureReconcileNew: the same for a counter that was made anew.
+	// CureReconcileNew: the same for a counter that was recreated.
 	CureReconcileNew CureKind = "reconcile-new"
 	// CureReconcileID: the same for a counter whose issuer id is damaged or unknown.
 	CureReconcileID CureKind = "reconcile-id"
 	// CureReconcileDeleted: delete the counter at URL first, then the same.
 	CureReconcileDeleted CureKind = "reconcile-deleted"
-	// CureRestoreCounter: bring a whole version of the counter at URL back.
+	// CureRestoreCounter: restore an intact version of the counter at URL.
 	CureRestoreCounter CureKind = "restore-counter"
 	// CureRemoveMarker: remove the delete marker over the counter at URL.
 	CureRemoveMarker CureKind = "remove-marker"
 	// CureRemoveCounter: remove what is left of the counter of a scope that never wrote.
 	CureRemoveCounter CureKind = "remove-counter"
-	// CureMakeScope: make the counter of Scope.
+	// CureMakeScope: create the counter of Scope.
 	CureMakeScope CureKind = "make-scope"
-	// CureMakeTable: make Table.
+	// CureMakeTable: create Table.
 	CureMakeTable CureKind = "make-table"
 	// CureOtherTable: use another table.
 	CureOtherTable CureKind = "other-table"
@@ -120,20 +119,20 @@ const (
 	CureOneRegion CureKind = "one-region"
 	// CureOtherScope: use another scope, for new keys.
 	CureOtherScope CureKind = "other-scope"
-	// CureEndpoint: name the endpoint of DynamoDB.
+	// CureEndpoint: specify the DynamoDB endpoint.
 	CureEndpoint CureKind = "dynamodb-endpoint"
-	// CureCountInStore: count in the object store.
+	// CureCountInStore: keep the counter in the object store.
 	CureCountInStore CureKind = "count-in-store"
 	// CureNewerVersion: use a newer version of this module.
 	CureNewerVersion CureKind = "newer-version"
 
 	// CureWait: wait for Scope's lease.
 	CureWait CureKind = "wait"
-	// CureWatch: see whether the owner of Scope's lease lives.
+	// CureWatch: check whether the owner of Scope's lease is alive.
 	CureWatch CureKind = "watch"
-	// CureOwnerLives: the owner of Scope's lease lives.
+	// CureOwnerLives: the owner of Scope's lease is alive.
 	CureOwnerLives CureKind = "owner-lives"
-	// CureNewLease: begin again with a new lease.
+	// CureNewLease: start over with a new lease.
 	CureNewLease CureKind = "new-lease"
 	// CureDropLease: remove the damaged lease of Scope.
 	CureDropLease CureKind = "drop-lease"
@@ -158,59 +157,59 @@ const (
 	CureFreshWriteID CureKind = "fresh-write-id"
 )
 
-// cureWords is the one table of what cures are called. What is in braces is a field.
+// cureWords holds the text of every cure. Braces mark a field of the Cure.
 var cureWords = map[CureKind]string{
 	CureStop:        "a newer owner has written: stop",
 	CureFreshToken:  "start over under a fresh token",
-	CureWritten:     "a later write under this token is there already; what it writes at the same time to one key has no order",
+	CureWritten:     "a later write under this token has already been applied; its concurrent writes to one key are unordered",
 	CureSequence:    "to write again under one token, number the writes with the sequence",
-	CureSameWriteID: "if this is the very write that is there, give it that write's id",
+	CureSameWriteID: "if this repeats the stored write, give it that write's id",
 	CureRunAgain:    "run it again with the same token, sequence and write id: it is recognised if it was applied",
 	CureGiveToken:   "give the token that you hold",
 	CureTakeToken:   "take a fresh token from an issuer",
 	CureAdopt:       "bring it under the guard, bytes and headers unchanged",
 	CureRecover:     "bring it back under a token",
-	CureTakeOver:    "take it over, if nobody writes with tokens of issuer {issuer} any more",
+	CureTakeOver:    "take it over, if nobody writes with tokens from issuer {issuer} any more",
 	CureAudit:       "find out what happened to it, and who changed it",
 	CureStripRecord: "copy the object onto itself without the metadata " + RecordKey + " (where versions are kept, remove those that have it)",
 	CureOwnScope:    "write it under its own scope, {scope}",
-	CureOwnCounter:  "take tokens from the counter that gave {fence}, issuer id {issuer}",
-	CureUndo:        "undo it: where versions are kept, remove that version or the delete marker; else remove the object, which is made anew",
+	CureOwnCounter:  "take tokens from the counter that issued {fence}, issuer id {issuer}",
+	CureUndo:        "undo it: where versions are kept, remove that version or the delete marker; otherwise remove the object, which will be recreated",
 	CureReadAgain:   "read it again later",
 
 	CureEncrypt:          "encrypt with SSE-KMS, or make that the bucket's default",
 	CureGiveKMS:          "configure KMS on the store, prove it again, and encrypt with SSE-KMS",
 	CureUniqueETags:      "use a store, or a version of it, whose ETags are unique, and prove it",
-	CureNewKey:           "write to a key that is not there yet",
+	CureNewKey:           "write to a key that does not exist yet",
 	CureAcceptRepeatable: "accept the repeatable ETag for this write",
 	CureNotStrict:        "replace it in a time-limited request, which the store refuses if it comes late",
-	CureWriteLater:       "write it again then, or wait for it",
+	CureWriteLater:       "retry at that time, or let the write wait",
 	CureOnePart:          "send it in one part: a file of less than 5 GiB, not a stream",
 	CureProve:            "prove the store, once",
 	CureVouch:            "vouch for the store yourself",
 
-	CureReconcile:        "raise the counter of scope {scope} above every number that it gave; name each place that the scope writes to",
-	CureReconcileGone:    "if scope {scope} was in use, and its counter is nowhere else, make it again above its numbers; name each place that the scope writes to",
-	CureReconcileNew:     "if the counter of scope {scope} was made anew, and the one before it is gone for good, give it back that one's id, above every number; name each place that the scope writes to",
+	CureReconcile:        "raise the counter of scope {scope} above every number that it issued; name each place that the scope writes to",
+	CureReconcileGone:    "if scope {scope} was in use, and its counter is nowhere else, recreate it above its numbers; name each place that the scope writes to",
+	CureReconcileNew:     "if the counter of scope {scope} was recreated and the old one is gone for good, restore the old id and raise the counter above every number; name each place that the scope writes to",
 	CureReconcileID:      "if scope {scope} wrote anything, take its issuer id from its objects; name each place that the scope writes to",
-	CureReconcileDeleted: "delete the counter, {url}, and make it again above its numbers; name each place that scope {scope} writes to",
-	CureRestoreCounter:   "bring back the newest version of {url} that is whole, then raise the counter above every number that it gave",
+	CureReconcileDeleted: "delete the counter, {url}, and recreate it above its numbers; name each place that scope {scope} writes to",
+	CureRestoreCounter:   "restore the newest intact version of {url}, then raise the counter above every number that it issued",
 	CureRemoveMarker:     "remove the delete marker of {url}, which brings the counter back",
-	CureRemoveCounter:    "if scope {scope} never wrote anything, remove what is left of its counter, delete markers too, and make a fresh one",
-	CureMakeScope:        "make the counter of scope {scope}",
-	CureMakeTable:        "make the table {table}",
+	CureRemoveCounter:    "if scope {scope} never wrote anything, remove what is left of its counter, including delete markers, and create a new one",
+	CureMakeScope:        "create the counter of scope {scope}",
+	CureMakeTable:        "create the table {table}",
 	CureOtherTable:       "name another table",
-	CureOneRegion:        "use a table of one region, or a global table with multi-Region strong consistency",
+	CureOneRegion:        "use a single-Region table, or a global table with multi-Region strong consistency",
 	CureOtherScope:       "use another scope, for new keys",
-	CureEndpoint:         "name DynamoDB's own endpoint; AWS_ENDPOINT_URL is taken for that of every service",
-	CureCountInStore:     "count in the object store",
+	CureEndpoint:         "name DynamoDB's own endpoint; AWS_ENDPOINT_URL applies to every service",
+	CureCountInStore:     "keep the counter in the object store",
 	CureNewerVersion:     "use a newer version of s3fence",
 
 	CureWait:       "wait for the lease",
-	CureWatch:      "see whether its owner lives; the lease of one who is gone is taken over once it has stood still for {ttl}",
-	CureOwnerLives: "its owner lives: the lease moved while we looked on; that of an owner who is gone is taken over once it has stood still for {ttl}",
-	CureNewLease:   "begin again, with a new lease and its token",
-	CureDropLease:  "when nobody holds it, remove what begins with lease from the counter of scope {scope}",
+	CureWatch:      "check whether its owner is alive; a dead owner's lease is taken over once it has not changed for {ttl}",
+	CureOwnerLives: "its owner is alive: the lease changed while we watched; a dead owner's lease is taken over once it has not changed for {ttl}",
+	CureNewLease:   "start over with a new lease and its token",
+	CureDropLease:  "when nobody holds it, remove the fields whose names start with lease from the counter of scope {scope}",
 
 	CureBucketRegion: "use the bucket's region, {region}",
 	CureVirtualHost:  "use virtual-hosted addressing",
@@ -220,14 +219,14 @@ var cureWords = map[CureKind]string{
 	CureAdoptOnWrite:       "let the gateway adopt unfenced objects",
 	CureAllowBucketChanges: "let the gateway forward such changes",
 
-	CurePublish:      "publish the set again; or bring an older version of the manifest back, and write it with a higher token",
+	CurePublish:      "publish the set again; or restore an older version of the manifest and write it with a higher token",
 	CureFreshWriteID: "publish with a fresh write id, and a sequence of its own",
 }
 
-// CureKinds are all kinds, sorted.
+// CureKinds returns all kinds, sorted.
 func CureKinds() []CureKind { return slices.Sorted(maps.Keys(cureWords)) }
 
-// String says what can be done, in words.
+// String describes the cure.
 func (c Cure) String() string {
 	words, ok := cureWords[c.Kind]
 	if !ok {

@@ -12,8 +12,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// Each kind of cure has words. They name no command and no flag: those are the
-// program's that uses the library. All fields that they name are fields.
+// Every kind of cure has a text. It names no command or flag, since those belong to the
+// program that uses the library. Every placeholder is a real field.
 func TestCureWords(t *testing.T) {
 	f, err := parser.ParseFile(gotoken.NewFileSet(), "cure.go", nil, 0)
 	if err != nil {

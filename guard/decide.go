@@ -4,7 +4,7 @@ import (
 	"time"
 )
 
-// An offer is the write that wants to become the object.
+// An offer is a proposed write.
 type offer struct {
 	record Record
 	aim    aim
@@ -14,41 +14,40 @@ type offer struct {
 	createOnly bool
 	// evenAbsent lets a delete leave a tombstone where there is nothing to delete.
 	evenAbsent bool
-	// repeatableETag says that the bytes would get an ETag that the same bytes
-	// get again.
+	// repeatableETag is set if the same bytes would get the same ETag again.
 	repeatableETag bool
-	// accepted says that the caller takes that as it is.
+	// accepted is set if the caller accepts a repeatable ETag.
 	accepted bool
-	// terms are set where the store refuses requests that come after their limit.
+	// terms is set if the store refuses requests that arrive after their limit.
 	terms *terms
-	// unproven are set where nobody has tried whether it does.
+	// unproven is set if that has not been tested.
 	unproven *terms
 	// forms are the ETags that the bytes can get, the preferred one first. Without
 	// any, an ETag must be unique.
 	forms []string
 	// from is the counter whose objects an adoption may take over.
 	from IssuerID
-	// recover lets an adoption take what was deleted or set back without the guard.
+	// recover lets an adoption take an object that was deleted or rolled back without the guard.
 	recover bool
 }
 
 // takesUnfenced reports whether an object that is not fenced may be replaced.
 func (o offer) takesUnfenced() bool { return o.aim == adopting || o.adopts }
 
-// mayRepeat reports whether the ETag could come back, and nothing is known that prevents it.
+// mayRepeat reports whether the ETag could come back with no known protection.
 func (o offer) mayRepeat() bool {
 	return o.repeatableETag && !o.accepted && (o.terms == nil || len(o.forms) == 0)
 }
 
-// An aim is what a write may find at the key. All of them follow one rule.
+// An aim determines what a write expects at the key. All aims follow the same rule.
 type aim int
 
 const (
-	// putting wants nothing there, or an older fenced object.
+	// putting expects no object, or an older fenced one.
 	putting aim = iota
-	// deleting wants an older fenced object that is live.
+	// deleting expects an older, live, fenced object.
 	deleting
-	// adopting wants an object that is not fenced, or one of another counter.
+	// adopting expects an unfenced object, or one written under another counter.
 	adopting
 )
 
@@ -58,23 +57,23 @@ type sighting struct {
 	etag   string
 	// record is the text of the fence record, "" when there is none.
 	record string
-	// lost is set when the object was deleted, or set back to an older version,
-	// without the guard: the highest record that is known to have been there.
+	// lost is set if the object was deleted or rolled back without the guard. It is the
+	// highest record that the key is known to have had.
 	lost *Record
-	// differs says that the object is known to hold other bytes than the offer.
+	// differs is set if the object's bytes are known to differ from the offer's.
 	differs bool
-	// claim is the scope fence's record, where the scope is claimed.
+	// claim is the scope fence's record, if the scope is claimed.
 	claim *Record
-	// object is all that the store said, for the write that keeps it.
+	// object is the store's full answer, for a write that preserves the object.
 	object Object
-	// uniqueETag says that no other write gets the ETag.
+	// uniqueETag is set if no other write gets the ETag.
 	uniqueETag bool
-	// date is the store's, of this look; first is that of the call's first look at the
-	// object as it is now. Both are zero where nothing was looked at.
+	// date is the store's date for this observation. first is the date when the call first saw
+	// the object in its current state. Both are zero if there was no observation.
 	date, first time.Time
 	// recent is the text of the ledger, "" when there is none.
 	recent string
-	// uploaded is the ledger in its place, where the Guard knows more than the text says.
+	// uploaded overrides recent if the Guard knows more than that text records.
 	uploaded *ledger
 }
 
@@ -85,7 +84,7 @@ const (
 	create
 	replace
 	applied
-	// missing: there is nothing to do it to.
+	// missing: there is no object to act on.
 	missing
 	// fenced: the object to adopt is under the guard already.
 	fenced
@@ -97,16 +96,16 @@ const (
 // nothing, because there is nothing left to do.
 type verdict struct {
 	action action
-	reason Reason  // of refuse
-	etag   string  // that replace must match
-	held   *Record // the object's record, where it has one
-	claim  *Record // the scope fence, where that is what refuses
-	limit  Limit   // in which the store must take the request, zero if there is none
-	ask    Limit   // the same, where nobody knows whether the store heeds it, and no rule rests on it
-	form   int     // of the offer's forms, which the bytes are to be written in
-	writes string  // the ETag that it then gets, where the rule hangs on it
-	ledger *ledger // that the write carries; nil for none
-	// until is the store's date up to which to wait.
+	reason Reason  // for refuse
+	etag   string  // the ETag that replace must match
+	held   *Record // the object's record, if any
+	claim  *Record // the scope fence, if it caused the refusal
+	limit  Limit   // when the store must accept the request; zero for no limit
+	ask    Limit   // a limit that the store may not enforce; no rule relies on it
+	form   int     // index of the offer's form to write the bytes in
+	writes string  // the resulting ETag, if the rule depends on it
+	ledger *ledger // the ledger that the write carries, or nil
+	// until is when the wait ends, by the store's clock.
 	until time.Time
 }
 
@@ -117,9 +116,8 @@ func decide(o offer, s sighting) verdict {
 	if v.action != create && v.action != replace && v.action != wait || s.claim == nil {
 		return v
 	}
-	// Only a write that the object would take is left for the scope fence to
-	// refuse: of one that was applied before the scope was claimed, that is true
-	// for ever.
+	// The scope fence refuses only writes that the object would accept. A write that was
+	// applied before the scope was claimed stays applied.
 	switch c := s.claim; {
 	case c.Issuer != o.record.Issuer:
 		return verdict{action: refuse, reason: ErrIssuerMismatch, held: v.held, claim: c}
@@ -131,18 +129,18 @@ func decide(o offer, s sighting) verdict {
 
 func decideObject(o offer, s sighting) verdict {
 	no := func(r Reason, held *Record) verdict { return verdict{action: refuse, reason: r, held: held} }
-	// What stands unfenced over a fenced version was written without the guard. To
-	// adopt it takes a number above that, whoever asks.
+	// An unfenced object on top of a fenced version was written without the guard. Adopting it
+	// always requires a number above that version's.
 	rescue := o.takesUnfenced() && (o.recover || s.exists && s.record == "")
 	switch {
 	case s.lost != nil && !rescue:
 		return no(ErrFenceLost, s.lost)
 	case s.lost != nil:
-		// Where nothing is, this creates.
+		// If there is no object, this write creates one.
 		o.repeatableETag = o.repeatableETag && s.exists
 		held := *s.lost
 		if s.exists && o.adopts {
-			held.State = Live // what is there now is no tombstone, whatever was there last
+			held.State = Live // the current object is live, even if the lost one was a tombstone
 		}
 		if v := decideFenced(o, s, held); v.action != replace {
 			return v
@@ -178,7 +176,7 @@ func decideFenced(o offer, s sighting, held Record) verdict {
 	foreign := held.Scope != o.record.Scope || held.Issuer != o.record.Issuer
 	switch {
 	case foreign && o.aim == adopting && held.Issuer == o.from:
-		order = +1 // numbers of two counters can't be compared: that is what the caller vouches for
+		order = +1 // numbers from two counters can't be compared; the caller vouches for the order
 	case held.Scope != o.record.Scope:
 		return no(ErrScopeMismatch)
 	case held.Issuer != o.record.Issuer:
@@ -203,12 +201,12 @@ func decideFenced(o offer, s sighting, held Record) verdict {
 	return verdict{action: replace, etag: s.etag, held: &held}
 }
 
-// decideInTime adds to a verdict what follows from time: within which limit the store
-// must take the request, in which form the bytes go, and what the key remembers of it.
+// decideInTime adds the time-dependent parts to a verdict: the limit within which the store
+// must accept the request, the form of the bytes, and the key's new ledger.
 func decideInTime(o offer, s sighting, v verdict) verdict {
 	if o.terms == nil {
-		// The store may be proven while this write is held up, and others then rely on
-		// limits: so it has one already.
+		// The store may be proven while this write is delayed, and other writers then rely on
+		// limits. So this write carries a limit already.
 		if o.unproven != nil && v.action == replace && !s.date.IsZero() && !s.uniqueETag {
 			v.ask = s.limit(*o.unproven)
 		}
@@ -226,7 +224,7 @@ func decideInTime(o offer, s sighting, v verdict) verdict {
 	case s.date.IsZero() && !s.uniqueETag:
 		return verdict{action: refuse, reason: ErrStoreUnsafe, held: v.held}
 	case s.date.IsZero() && o.repeatableETag:
-		v.action = wait // it was not looked at
+		v.action = wait // the object was not observed
 		return v
 	case s.date.IsZero():
 		return v
@@ -241,7 +239,7 @@ func decideInTime(o offer, s sighting, v verdict) verdict {
 	if !o.repeatableETag || o.aim == adopting && v.held == nil { // an adoption keeps the bytes, and gets another ETag
 		return v
 	}
-	// What is replaced now counts as replaced: the same bytes take the other form.
+	// The current ETag already counts as replaced, so the same bytes take the other form.
 	for i, etag := range o.forms {
 		from := after.possible(etag, *o.terms)
 		if !s.date.Before(from) {
@@ -264,13 +262,13 @@ func decideInTime(o offer, s sighting, v verdict) verdict {
 // do not agree to the second.
 const early = 5 * time.Second
 
-// limit is that of a request which replaces what was seen.
+// limit returns the limit for a request that replaces the observed object.
 func (s sighting) limit(t terms) Limit { return Limit{From: s.date.Add(-early), For: early + t.T} }
 
-// ledger is that of the object. One that is not there, or broken, or of another write,
-// says only that anything may have been replaced until the object came to be there. So
-// does one that was brought back without the guard. quiet says that nobody bypasses the
-// guard any more while the object is replaced, so that its date can be trusted.
+// ledger returns the object's ledger. If that is missing, damaged, from another write or
+// restored without the guard, the result says only that any ETag may have been replaced until
+// the object appeared. quiet means that no writer bypasses the guard while the object is
+// replaced, so its date can be trusted.
 func (s sighting) ledger(quiet bool) ledger {
 	if r, err := ParseRecord(s.record); err == nil && s.lost == nil {
 		if s.uploaded != nil {
@@ -281,16 +279,15 @@ func (s sighting) ledger(quiet bool) ledger {
 		}
 	}
 	base := s.first
-	// That of an upload may be when it was begun, and what was written around the
-	// guard may have been replaced under the same ETag since.
+	// An upload's LastModified may be its start time, and an object written without the guard
+	// may have been replaced under the same ETag since.
 	if m := s.object.LastModified; !m.IsZero() && m.Before(base) && !isMultipart(s.etag) && s.lost == nil && (s.record != "" || quiet) {
 		base = m
 	}
 	return ledger{base: base}
 }
 
-// outcome is what the write that v asks for comes to, where its kind has no
-// outcome of its own.
+// outcome returns the outcome of the write that v asks for, unless its kind has its own.
 func (v verdict) outcome(own Outcome) Outcome {
 	switch {
 	case own != "":

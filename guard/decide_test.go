@@ -129,9 +129,8 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// Whatever is observed, the verdicts keep the promise: an object is replaced
-// only by a higher fence of its own issuer and scope, under its ETag, and
-// created only where nothing is.
+// Whatever is observed, the verdicts keep the promise: an object is replaced only by a higher
+// fence of its own issuer and scope, under its ETag, and created only if the key is absent.
 func TestDecideKeepsThePromise(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		gen := func(name string) Record {

@@ -8,34 +8,32 @@ import (
 
 // DeleteOptions refine a Delete. The zero value of each field means its default.
 type DeleteOptions struct {
-	// SSE, SSEKMSKeyID, Sequence and WriteID are those of [PutOptions].
+	// SSE, SSEKMSKeyID, Sequence and WriteID are as in [PutOptions].
 	SSE, SSEKMSKeyID string
 	Sequence         int64
 	WriteID          WriteID
-	// Absent leaves a tombstone also where there is no object, or a tombstone
-	// already: an older owner that has yet to write the key is refused then.
-	// Default: that is ErrNotFound.
+	// Absent writes a tombstone even if the key has no object or already has a tombstone. An
+	// older owner that has yet to write the key is then refused. Default: such a key is
+	// ErrNotFound.
 	Absent bool
-	// IfETag, if set, deletes only the object that has this ETag, which a listing gave:
-	// one that was written since stays, whatever its number ([ErrPreconditionFailed]).
+	// IfETag, if set, deletes the object only if it has this ETag, as taken from a listing. An
+	// object written since is kept, whatever its number ([ErrPreconditionFailed]).
 	IfETag string
-	// Adopt is that of [PutOptions].
+	// Adopt is as in [PutOptions].
 	Adopt bool
 	// DryRun observes and decides, and does not write.
 	DryRun bool
 }
 
-// Delete replaces the object at key with a tombstone, if tok's number is
-// higher than the one the object holds. Readers who come through the guard
-// find nothing there then; writers need a higher number still. A plain delete
-// would take the high-water mark away with the object.
+// Delete replaces the object at key with a tombstone, if tok's number is higher than the one
+// the object holds. Reads through the guard then find nothing, and writers need an even higher
+// number. A plain delete would remove the high-water mark with the object.
 //
-// The tombstone is a small JSON object that carries the write id, so the ETag
-// rule holds on every store. In a bucket that keeps versions the older ones
-// stay.
+// The tombstone is a small JSON object that carries the write id, so the ETag rule holds on
+// every store. A versioned bucket keeps the older versions.
 //
-// Errors are those of [Guard.Put], and ErrNotFound where there is nothing to
-// delete. An object that is not fenced is refused as [ErrUnfenced]: adopt it first.
+// Errors are those of [Guard.Put], and ErrNotFound if there is nothing to delete. An object
+// that is not fenced is refused as [ErrUnfenced]: adopt it first.
 func (g *Guard) Delete(ctx context.Context, tok Token, key string, opts *DeleteOptions) (Result, error) {
 	var o DeleteOptions
 	if opts != nil {
@@ -61,14 +59,14 @@ func deletion(o DeleteOptions) kind {
 	return k
 }
 
-// tombstoneSizes are those of the shortest tombstone and the longest.
+// tombstoneSizes are the minimum and maximum sizes of a tombstone.
 var tombstoneSizes = [2]int64{
 	int64(len(ownBytes("s3fence_tombstone", Record{Scope: "s", Number: 1, Sequence: 1}))),
 	int64(len(ownBytes("s3fence_tombstone", Record{Scope: strings.Repeat("s", MaxScope), Number: math.MaxInt64, Sequence: MaxSequence}))),
 }
 
-// MayBeTombstone reports whether an object of this size may be a tombstone, which a
-// listing without metadata does not tell.
+// MayBeTombstone reports whether an object of this size may be a tombstone. A listing without
+// metadata does not identify tombstones.
 func MayBeTombstone(size int64) bool {
 	return tombstoneSizes[0] <= size && size <= tombstoneSizes[1] || size < 0
 }

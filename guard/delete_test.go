@@ -75,7 +75,7 @@ func TestDeleteRefusesWhatIsNotFenced(t *testing.T) {
 	}
 }
 
-// Case 1 for a delete: its answer is lost, and the object tells.
+// Case 1 for a delete: its answer is lost, and the object shows the outcome.
 func TestDeleteLostAnswer(t *testing.T) {
 	m := mems3.New()
 	mustPut(t, newGuard(m), 5, "k", "five", nil)
@@ -114,8 +114,8 @@ func TestDeleteDryRun(t *testing.T) {
 	}
 }
 
-// A delete of what was listed takes nothing that was written since, whatever its
-// number, and is not misled by what is remembered.
+// Deleting a listed object spares any later write, whatever its number, and is not misled by
+// the memory.
 func TestDeleteIfETag(t *testing.T) {
 	m := mems3.New()
 	mustPut(t, newGuard(m), 5, "k", "five", nil)
@@ -126,7 +126,7 @@ func TestDeleteIfETag(t *testing.T) {
 	if _, err := newGuard(m).Delete(t.Context(), token(t, 7), "k", &guard.DeleteOptions{IfETag: "other", DryRun: true}); !errors.Is(err, guard.ErrPreconditionFailed) {
 		t.Errorf("dry run: %v", err)
 	}
-	// Written between the look and the tombstone, with a number below it.
+	// Written between the observation and the tombstone, with a number below it.
 	once := false
 	m.Before = func(op, _ string) error {
 		if op == "put" && !once {

@@ -12,13 +12,12 @@ import (
 // DownloadOptions refine a Download. The zero value of each field means its
 // default.
 type DownloadOptions struct {
-	// Floor is that of [GetOptions].
+	// Floor is as in [GetOptions].
 	Floor Floor
-	// PartSize is how many bytes are read by one request, at most [MaxObject].
-	// Default: [DefaultPartSize] twice.
+	// PartSize is how many bytes one request reads, at most [MaxObject]. Default: twice
+	// [DefaultPartSize].
 	PartSize int64
-	// Concurrency is how many requests there are at once. Default:
-	// [DefaultConcurrency].
+	// Concurrency is how many requests run at once. Default: [DefaultConcurrency].
 	Concurrency int
 	// Progress, if set, is called with the number of bytes as they arrive, by many
 	// goroutines at once.
@@ -31,14 +30,13 @@ type ReadWriterAt interface {
 	io.WriterAt
 }
 
-// Download reads key into to, which must be empty. Large objects are read in several parts
-// at once, all of one write, by its ETag; an object that is replaced meanwhile is read again
-// from the start. The bytes are verified with the checksum that the store keeps of the whole
-// object, if it keeps one and the client is not configured to skip it. After an error, the
-// content of to is not the object.
+// Download reads key into to, which must be empty. Large objects are read in several parts at
+// once, all pinned to one write by its ETag. An object that is replaced meanwhile is read
+// again from the start. The bytes are verified with the store's full-object checksum, if it
+// keeps one and the client is not configured to skip it. After an error, the content of to is
+// not the object.
 //
-// Errors are those of [Guard.Get]; bytes that do not match their checksum are
-// an error that has no reason.
+// Errors are those of [Guard.Get]. A checksum mismatch is an error without a reason.
 func (g *Guard) Download(ctx context.Context, key string, to ReadWriterAt, opts *DownloadOptions) (Info, error) {
 	var o DownloadOptions
 	if opts != nil {
@@ -47,7 +45,7 @@ func (g *Guard) Download(ctx context.Context, key string, to ReadWriterAt, opts 
 	if o.PartSize <= 0 {
 		o.PartSize = 2 * DefaultPartSize
 	}
-	o.PartSize = min(o.PartSize, MaxObject) // so that twice that does not overflow
+	o.PartSize = min(o.PartSize, MaxObject) // so that doubling it does not overflow
 	if o.Concurrency <= 0 {
 		o.Concurrency = DefaultConcurrency
 	}
@@ -118,7 +116,7 @@ func (d *download) whole(ctx context.Context, info *Info, body io.ReadCloser) er
 	return errAgain
 }
 
-// errAgain begins a download anew.
+// errAgain restarts a download.
 var errAgain = fmt.Errorf("%w: read again", ErrPreconditionFailed)
 
 // rest stores the first part and reads the others.
@@ -156,7 +154,7 @@ func (d *download) rest(ctx context.Context, info Info, first io.ReadCloser) err
 	return d.compare(ctx, info)
 }
 
-// part reads one part, again where that may help.
+// part reads one part and retries transient errors.
 func (d *download) part(ctx context.Context, info Info, at int64) error {
 	c := call{g: d.g}
 	for {
@@ -174,8 +172,8 @@ func (d *download) part(ctx context.Context, info Info, at int64) error {
 	}
 }
 
-// store stores size bytes of body, or all that it has if size is negative. It
-// leaves what follows them.
+// store stores size bytes of body, or all that it has if size is negative. It ignores any
+// further bytes.
 func (d *download) store(at, size int64, body io.ReadCloser) (done int64, err error) {
 	defer body.Close()
 	b := copyBuffers.Get().(*[256 << 10]byte)
@@ -187,7 +185,7 @@ func (d *download) store(at, size int64, body io.ReadCloser) (done int64, err er
 		}
 		var n int
 		if len(buf) == 0 {
-			// At its end, the body has its checksum to say; a part of it has not.
+			// A whole body reports a checksum error at its end; a partial one does not.
 			if n, err = body.Read(b[:1]); n > 0 {
 				return done, nil
 			}
@@ -214,7 +212,7 @@ func (d *download) store(at, size int64, body io.ReadCloser) (done int64, err er
 	}
 }
 
-// compare holds what was stored against the checksum that came with the first answer.
+// compare verifies the downloaded bytes against the checksum from the first answer.
 func (d *download) compare(ctx context.Context, info Info) error {
 	same, known, err := info.Checksum.matches(ctx, ReaderAt(d.to, info.Size))
 	if known && !same {

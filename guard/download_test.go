@@ -68,7 +68,7 @@ func TestDownloadReplacedMeanwhile(t *testing.T) {
 	}
 	f := target(t)
 	info, err := newGuard(m).Download(t.Context(), "k", f, &guard.DownloadOptions{PartSize: 1000, Concurrency: 1})
-	// What was written beyond the end is for the caller to cut: the size is in info.
+	// The caller truncates anything written beyond the end: the size is in info.
 	if err != nil || info.Record.Number != 6 || info.Size != 9000 || string(content(t, f)[:9000]) != strings.Repeat("6", 9000) {
 		t.Errorf("%+v, %v", info, err)
 	}
@@ -114,7 +114,7 @@ func TestDownloadErrors(t *testing.T) {
 	}
 }
 
-// Bytes that were damaged at rest do not pass for the object.
+// Bytes that were damaged at rest are not accepted as the object.
 func TestDownloadDamaged(t *testing.T) {
 	m := mems3.New()
 	mustPut(t, newGuard(m), 5, "k", string(noise(3, 10000)), nil)
@@ -138,7 +138,7 @@ func (f flipping) WriteAt(p []byte, at int64) (int, error) {
 	return f.File.WriteAt(q, at)
 }
 
-// A part of any size is one.
+// Any part size works.
 func TestDownloadInOnePart(t *testing.T) {
 	m := mems3.New()
 	mustPut(t, newGuard(m), 5, "k", "bytes", nil)

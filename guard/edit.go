@@ -9,29 +9,29 @@ import (
 
 // EditOptions refine an Edit. The zero value of each field means its default.
 type EditOptions struct {
-	// PutOptions are those of [Guard.Put]. The bytes are sent in one part.
+	// PutOptions are as for [Guard.Put]. The bytes are sent in one part.
 	PutOptions
 	// Op is what observers see. Default: OpPut.
 	Op Op
-	// UniqueBytes says that the bytes carry the write id of [Editing.Record], and that
-	// no other write's bytes are ever the same. The ETag rule holds then on every
-	// store. Bytes without the write id are [ErrInvalid].
+	// UniqueBytes declares that the bytes carry the write id of [Editing.Record], and that no
+	// other write's bytes are ever the same. The ETag rule then holds on every store. Bytes
+	// without the write id are [ErrInvalid].
 	UniqueBytes bool
 }
 
-// An Editing is what [Guard.Edit] asks for bytes for.
+// An Editing describes the write for which [Guard.Edit] needs bytes.
 type Editing struct {
 	// Record is the fence record that the write carries.
 	Record Record
-	// Replaces is the record of the live object that the write replaces. It is nil
-	// where there is none, or a tombstone.
+	// Replaces is the record of the live object that the write replaces. It is nil if the
+	// object is missing or a tombstone.
 	Replaces *Record
 
 	w    *write
 	etag string
 }
 
-// Open reads the object that is replaced. One that is not the same any more is
+// Open reads the object being replaced. If it has changed, the error is
 // [ErrPreconditionFailed]. The caller closes the reader.
 func (e *Editing) Open(ctx context.Context) (Object, io.ReadCloser, error) {
 	e.w.requests++
@@ -46,13 +46,13 @@ func (e *Editing) Open(ctx context.Context) (Object, io.ReadCloser, error) {
 	return obj, body, nil
 }
 
-// Edit is a Put whose bytes depend on what they replace: edit makes them from the
-// object that was observed, and they are written only while it is the same. It is
-// called again where another write came between.
+// Edit is a Put whose bytes depend on the object that they replace. edit computes them from
+// the observed object, and they are written only if it is unchanged. If another write
+// intervenes, edit is called again.
 //
-// Errors are those of [Guard.Put]. An error of edit means that nothing was sent. It
-// ends the write if it is a [*Refusal], or one of the Store's errors that are final;
-// after any other, edit is called again, as often as MaxAttempts allows.
+// Errors are those of [Guard.Put]. An error from edit means that nothing was sent. It ends the
+// write if it is a [*Refusal] or a permanent Store error. After any other error, edit is
+// called again, as often as MaxAttempts allows.
 func (g *Guard) Edit(ctx context.Context, tok Token, key string, edit func(context.Context, *Editing) ([]byte, error), opts *EditOptions) (Result, error) {
 	var o EditOptions
 	if opts != nil {
@@ -66,13 +66,13 @@ func (g *Guard) Edit(ctx context.Context, tok Token, key string, edit func(conte
 	return g.write(ctx, tok, key, k, Body{}, o.PutOptions)
 }
 
-// An editor sends bytes that are made from what they replace.
+// An editor sends bytes computed from the object that they replace.
 type editor struct {
 	edit func(context.Context, *Editing) ([]byte, error)
-	// made: the write's body is that for over.
+	// made is set if the write's body was computed for over.
 	made bool
 	over sighting
-	// upload sends them where they must get the ETag of an upload of one part.
+	// upload sends the bytes if they need the ETag of a single-part upload.
 	upload upload
 }
 

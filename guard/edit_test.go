@@ -12,7 +12,7 @@ import (
 	"github.com/s3fence/s3fence/guard/internal/mems3"
 )
 
-// add appends a line to what is there.
+// add appends a line to the current content.
 func add(line string) func(context.Context, *guard.Editing) ([]byte, error) {
 	return func(ctx context.Context, e *guard.Editing) ([]byte, error) {
 		var old []byte
@@ -58,7 +58,7 @@ func TestEdit(t *testing.T) {
 		t.Errorf("%+v, %v", res, err)
 	}
 
-	// A stale one is not asked for its bytes, and a tombstone is nothing to edit.
+	// A stale edit is not asked for its bytes, and a tombstone has no content to edit.
 	asked := func(context.Context, *guard.Editing) ([]byte, error) { t.Error("asked"); return nil, nil }
 	_, err := g.Edit(t.Context(), token(t, 1), "k", asked, unique)
 	wantRefusal(t, err, guard.ErrStale)
@@ -109,7 +109,7 @@ func TestEditRefuses(t *testing.T) {
 	_, err := g.Edit(t.Context(), token(t, 2), "k", text("b"), nil)
 	wantRefusal(t, err, guard.ErrRepeatableETag)
 
-	// An error that may pass is met again, one that is final ends it; nothing is sent.
+	// A transient error is retried, and a permanent one ends the edit; nothing is sent.
 	for want, calls := range map[error]int{errLost: 10, guard.ErrRejected: 1, guard.ErrNotSent: 10} {
 		n := 0
 		_, err := g.Edit(t.Context(), token(t, 2), "k", func(context.Context, *guard.Editing) ([]byte, error) { n++; return nil, want },

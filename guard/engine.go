@@ -7,9 +7,8 @@ import (
 	"time"
 )
 
-// run is the engine: observe, decide, send under a condition, and when the
-// answer leaves anything open, look again. Every guarded write of every kind goes
-// through here.
+// run is the engine: observe, decide, send under a condition, and observe again if the answer
+// is inconclusive. Every guarded write of every kind goes through here.
 func (w *write) run(ctx context.Context) error {
 	defer func() { w.res.Requests += w.requests }()
 	if err := w.proven(ctx); err != nil {
@@ -27,9 +26,9 @@ func (w *write) run(ctx context.Context) error {
 		case create, replace:
 		case wait:
 			if o, ok := w.sender.(*over); ok && !sameETag(o.etag, seen.etag) {
-				return w.settle(o.another()) // no waiting helps
+				return w.settle(o.another()) // waiting would not help
 			}
-			if w.neverComes(ctx, seen) {
+			if w.waitIsFutile(ctx, seen) {
 				return w.settle(w.refusal(ErrRepeatableETag, v.held, nil))
 			}
 			if w.opts.Wait == nil {
@@ -67,13 +66,12 @@ func (w *write) run(ctx context.Context) error {
 	return w.settle(err)
 }
 
-// firstSight is what the write starts from: what is remembered of the last one,
-// the caller's hint, or an observation.
+// firstSight returns the write's starting point: the remembered last write, the caller's hint,
+// or an observation.
 func (w *write) firstSight(ctx context.Context) (sighting, error) {
-	cut := w.terms() != nil && w.sender.form(w, sighting{}).salted // looked at once more anyway
+	cut := w.terms() != nil && w.sender.form(w, sighting{}).salted // observed again anyway
 	if w.kind.wants.aim != adopting && !w.opts.DryRun && !cut {
-		// Good for a request that the store can refuse, and for nothing else: it
-		// may be long out of date.
+		// The memory may be long out of date. Use it only for a request that the store can refuse.
 		if last := w.recall(ctx); last.ETag != "" {
 			s := last.sighting()
 			if _, v, err := w.offer(ctx, s); err == nil && v.action == replace {
@@ -82,8 +80,8 @@ func (w *write) firstSight(ctx context.Context) (sighting, error) {
 		}
 	}
 	if w.opts.ExpectAbsent {
-		// Where versions are kept, a delete marker may stand over a fenced
-		// version, and creating would pass over it.
+		// In a versioned bucket, a delete marker may hide a fenced version, which a create
+		// would bypass.
 		s, err := w.g.bucketSettings(ctx, &w.call)
 		if err != nil {
 			return sighting{}, err
@@ -95,8 +93,8 @@ func (w *write) firstSight(ctx context.Context) (sighting, error) {
 	return w.observe(ctx)
 }
 
-// decideUnderClaim decides with a fresh reading of the scope fence: its limits are
-// those of [Guard.Claim].
+// decideUnderClaim decides with a fresh reading of the scope fence. See [Guard.Claim] for the
+// limitations.
 func (w *write) decideUnderClaim(ctx context.Context, seen *sighting) (verdict, error) {
 	o, v, err := w.offer(ctx, *seen)
 	if err != nil || v.action != create && v.action != replace && v.action != wait || w.kind.internal {
@@ -108,9 +106,9 @@ func (w *write) decideUnderClaim(ctx context.Context, seen *sighting) (verdict, 
 	return decide(o, *seen), nil
 }
 
-// offer is what the write rule is asked about, with its verdict. Whether the ETag could come
-// back matters only to a replacement. The bucket's settings may say that it can't; they are
-// read only if the write would otherwise need a second form, wait, or be refused.
+// offer returns the input to the write rule and its verdict. Whether the ETag could come back
+// matters only to a replacement. The bucket's settings may say that it can't; they are read
+// only if the write would otherwise need a second form, wait, or be refused.
 func (w *write) offer(ctx context.Context, seen sighting) (offer, verdict, error) {
 	unique := w.kind.wants
 	unique.record, unique.accepted, unique.terms = w.res.Record, w.accepts(), w.terms()
@@ -143,11 +141,11 @@ func (w *write) offer(ctx context.Context, seen sighting) (offer, verdict, error
 	return o, v, nil
 }
 
-// lookEvery is how often a write that waits looks whether a newer owner has written.
+// lookEvery is how often a waiting write checks whether a newer owner has written.
 const lookEvery = 30 * time.Second
 
-// wait waits until the ETag may come back, and looks again. It ends early if the object
-// changes, or if the write is refused by now.
+// wait waits until the ETag may come back, then observes the object again. It ends early if
+// the object changes, or if the write would now be refused.
 func (w *write) wait(ctx context.Context, v verdict, seen sighting) (sighting, error) {
 	over := make(chan struct{})
 	defer close(over)
@@ -174,8 +172,8 @@ func (w *write) wait(ctx context.Context, v verdict, seen sighting) (sighting, e
 	}
 }
 
-// lookWaiting looks at the object while the write waits. decide reports whether there is
-// something to decide. A look that fails does not count: the last one comes after the wait.
+// lookWaiting observes the object during a wait. decide reports whether a new decision is due.
+// Failures are ignored, because a final observation follows the wait.
 func (w *write) lookWaiting(ctx context.Context, before sighting) (now sighting, decide bool) {
 	failures := w.failures
 	defer func() { w.failures = failures }()
@@ -187,8 +185,8 @@ func (w *write) lookWaiting(ctx context.Context, before sighting) (now sighting,
 	return now, err == nil && (v.action != wait || now.etag != before.etag)
 }
 
-// send makes the requests that v asks for. Where next is not ready, the one that
-// counts is not made yet.
+// send makes the requests that v asks for. If next is not ready, the committing request has
+// not been sent yet.
 func (w *write) send(ctx context.Context, v verdict, seen sighting) (next prepared, answer PutResult, err error) {
 	if w.opts.DryRun {
 		return ready, answer, w.sender.rehearse(ctx, w, v, seen)
@@ -199,8 +197,8 @@ func (w *write) send(ctx context.Context, v verdict, seen sighting) (next prepar
 	return next, answer, err
 }
 
-// glance looks whether the write is still one to go on with. It returns the
-// refusal if not, and the error if it can't be told.
+// glance checks whether the write should continue. It returns the refusal if not, or an error
+// if the check fails.
 func (w *write) glance(ctx context.Context) error {
 	seen, err := w.observe(ctx)
 	if err != nil {
@@ -232,8 +230,8 @@ func (w *write) proven(ctx context.Context) error {
 	return err
 }
 
-// readClaimAhead reads the scope fence while the object is observed, if a
-// reading is due, and returns what ends that.
+// readClaimAhead reads the scope fence while the object is observed, if a reading is due, and
+// returns a function that stops the read.
 func (w *write) readClaimAhead(ctx context.Context) (stop func()) {
 	if w.kind.internal {
 		return func() {}
@@ -241,8 +239,8 @@ func (w *write) readClaimAhead(ctx context.Context) (stop func()) {
 	return w.g.claimAhead(ctx, w.res.Record.Scope)
 }
 
-// lookAgain is what follows a request that was not answered with success:
-// wait where that helps, and observe. The error is final.
+// lookAgain follows a failed request: it waits if that helps, then observes the object. Its
+// error is final.
 func (w *write) lookAgain(ctx context.Context, before sighting, cause error) (sighting, error) {
 	w.forgetETag(ctx)
 	c := classify(cause)
@@ -265,8 +263,8 @@ func (w *write) lookAgain(ctx context.Context, before sighting, cause error) (si
 		}
 	}
 	seen, err := w.observe(ctx)
-	// A failed precondition over an object that did not change is no
-	// contention: the store contradicts itself, and must not do so for ever.
+	// A failed precondition on an unchanged object is not contention. The store contradicts
+	// itself, so the retries are bounded.
 	if err == nil && c == moved && seen.etag == before.etag {
 		if err = w.pause(ctx, cause); err != nil && ctx.Err() == nil {
 			if errors.Is(cause, ErrExpired) {

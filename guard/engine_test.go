@@ -23,8 +23,8 @@ import (
 
 var updateEngine = flag.Bool("engine.update", false, "write testdata/engine.json")
 
-// A scene is one situation that the engine meets. It is the store of the Guard under test,
-// and writes down each request and each result.
+// A scene is one situation that the engine encounters. It is the store of the Guard under
+// test, and records each request and each result.
 type scene struct {
 	*mems3.Store
 	t       *testing.T
@@ -87,7 +87,7 @@ func (s *scene) Head(ctx context.Context, key string, o guard.HeadOptions) (obj 
 	if guard.IsOwn(key) {
 		kind = "fence"
 	} else if s.options.FenceMaxAge > 0 {
-		time.Sleep(time.Millisecond) // after a reading that runs beside it
+		time.Sleep(time.Millisecond) // after a concurrent reading
 	}
 	err = s.request(ctx, kind, "", func() (err error) { obj, err = s.Store.Head(ctx, key, o); return err })
 	obj.Date = obj.Date.Add(s.skew)
@@ -152,7 +152,7 @@ func (s *scene) put(n int64, o guard.PutOptions) {
 	s.result(s.g().Put(s.ctx, token(s.t, n), "k", guard.Bytes([]byte("a")), &o))
 }
 
-// waits is a put that has to wait, and may.
+// waits is a put that has to wait, and is allowed to.
 func (s *scene) waits(o guard.PutOptions) {
 	s.others(1, "a", "a")
 	time.Sleep(guard.H - 70*time.Second)

@@ -2,7 +2,7 @@ package guard
 
 import "errors"
 
-// The errors of a [Store]. The guard understands only these; any other error of a Put means
+// The errors of a [Store]. The guard understands only these; any other error from a Put means
 // that its outcome is unknown. Wrap them, so that the store's own error stays available.
 var (
 	// ErrNotFound: no such object. From Put with IfMatch: it is gone; nothing changed.
@@ -18,7 +18,8 @@ var (
 	// ErrConflict: another request was under way (409); this one changed nothing.
 	ErrConflict = errors.New("conflict")
 	// ErrNotSent: nothing left this machine, for example because the connection was
-	// refused. It may be repeated, unless the error is also one of the next five.
+	// refused. It may be repeated, unless the error is also a final one, such as
+	// ErrUnreachable or ErrDenied.
 	ErrNotSent = errors.New("not sent")
 	// ErrUnreachable, with ErrNotSent: waiting does not help, since the store's certificate
 	// can't be trusted, or there is no such host.

@@ -7,18 +7,17 @@ import (
 	"strings"
 )
 
-// etags is what is known of the ETags that a bucket gives.
+// etags holds what is known about a bucket's ETags.
 type etags struct {
 	// all: every write gets an ETag of its own, whatever its bytes.
 	all bool
-	// kmsRepeats: the store was seen to take the encryption with KMS and to give the
-	// same bytes the same ETag all the same.
+	// kmsRepeats: the store accepted KMS encryption, yet gave the same bytes the same ETag.
 	kmsRepeats bool
-	// sse is what the bucket encrypts with when a request says nothing.
+	// sse is the bucket's default encryption.
 	sse string
 }
 
-// A form is what the ETag of a write hangs on besides its bytes.
+// A form holds the factors besides the bytes that determine a write's ETag.
 type form struct {
 	// own: the bytes carry the write id.
 	own bool
@@ -28,8 +27,7 @@ type form struct {
 	salted bool
 }
 
-// kind is the one table of who gives which kind of ETag. The first line counts
-// that holds.
+// kind is the only mapping from forms to ETag kinds. The first matching case wins.
 func (e etags) kind(f form) ETagKind {
 	switch {
 	case f.own:
@@ -37,20 +35,20 @@ func (e etags) kind(f form) ETagKind {
 	case e.all:
 		return ETagUnique
 	case e.kms(f.sse):
-		return ETagUnique // no hash of the bytes
+		return ETagUnique // not a hash of the bytes
 	case f.salted:
 		return ETagSalted // a hash of the parts' hashes
 	}
 	return ETagRepeatable // most likely the MD5 of the bytes
 }
 
-// isKMS reports whether an encryption is one of those with KMS.
+// isKMS reports whether an encryption uses KMS.
 func isKMS(sse string) bool { return sse == "aws:kms" || sse == "aws:kms:dsse" }
 
-// kms reports whether objects encrypted so get an ETag that is no hash of their bytes.
+// kms reports whether objects with this encryption get an ETag that is not a content hash.
 func (e etags) kms(sse string) bool { return isKMS(sse) && !e.kmsRepeats }
 
-// asked is f with the encryption that a request gets which asks for that of f.
+// asked returns f with its effective encryption: the bucket's default if f names none.
 func (e etags) asked(f form) form {
 	if f.sse == "" {
 		f.sse = e.sse
@@ -61,22 +59,22 @@ func (e etags) asked(f form) form {
 // uniqueObject reports whether no other write of the key gets the object's ETag.
 func (e etags) uniqueObject(o Object) bool {
 	_, parts, many := strings.Cut(strings.Trim(o.ETag, `"`), "-")
-	cut := many && parts != "1" && o.Metadata[RecordKey] != "" // by a guard, at random
+	cut := many && parts != "1" && o.Metadata[RecordKey] != "" // split at random by a guard
 	return e.all || e.kms(o.SSE) || cut
 }
 
 // A judgement is what an ETag turned out to be.
 type judgement struct {
 	kind ETagKind
-	// lasting: the next write may start from it. One that can come back may be
-	// another write's by the time it is used.
+	// lasting: the next write may rely on this ETag. An ETag that can come back may belong to
+	// another write by then.
 	lasting bool
 	// belied: it was believed to be unique, and is the MD5 of the bytes.
 	belied bool
 }
 
-// judge says what the ETag is of a write of body. Of forms, which it was believed
-// to have, the one counts whose ETag is unique.
+// judge classifies the ETag that a write of body received. forms are the forms that the write
+// is believed to have had; a form with a unique ETag takes precedence.
 func (e etags) judge(ctx context.Context, etag string, body Body, forms ...form) judgement {
 	kind := ETagRepeatable
 	for _, f := range forms {
@@ -96,25 +94,24 @@ func (e etags) judge(ctx context.Context, etag string, body Body, forms ...form)
 	return judgement{kind: kind, lasting: true}
 }
 
-// isDigest reports whether an ETag can be taken for the MD5 of the object's bytes.
+// isDigest reports whether an ETag can be treated as the MD5 of the object's bytes.
 func (e etags) isDigest(etag, sse string) bool {
 	return looks(etag) == ETagRepeatable && !isKMS(sse) && !e.all
 }
 
-// looks tells an ETag's kind by its form, which is good enough to show and
-// decides nothing.
+// looks guesses an ETag's kind from its format. The guess is for display and decides nothing.
 func looks(etag string) ETagKind {
 	etag = strings.Trim(etag, `"`)
 	switch {
 	case isMultipart(etag):
-		return "" // of parts, whose boundaries can't be seen from here
+		return "" // multipart; the part boundaries are unknown
 	case len(etag) == 2*md5.Size:
 		return ETagRepeatable
 	}
 	return ETagUnique
 }
 
-// isMultipart tells by its form that an ETag is that of a multipart upload.
+// isMultipart reports whether an ETag has the multipart format.
 func isMultipart(etag string) bool { return strings.Contains(etag, "-") }
 
 // isMD5 reports whether etag is the MD5 of body.
@@ -128,5 +125,5 @@ func isMD5(ctx context.Context, etag string, body Body) bool {
 	return err == nil && hex.EncodeToString(sum.Sum(nil)) == strings.ToLower(etag)
 }
 
-// sameETag compares ETags of which one may come without its quotes.
+// sameETag compares two ETags, ignoring their quotes.
 func sameETag(a, b string) bool { return strings.Trim(a, `"`) == strings.Trim(b, `"`) }

@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// The table of who gives which kind of ETag, and that a judgement never takes the
-// MD5 of the bytes for unique.
+// Checks the table of ETag kinds, and that the MD5 of the bytes is never judged unique.
 func TestETagKinds(t *testing.T) {
 	const md5OfX = `"9dd4e461268c8034f5c8564e155c67a6"`
 	var plain, unique, repeats, byDefault = etags{}, etags{all: true}, etags{kmsRepeats: true}, etags{sse: "aws:kms"}
@@ -46,7 +45,7 @@ func TestETagKinds(t *testing.T) {
 			}
 		})
 	}
-	// The store may encrypt otherwise than was asked.
+	// The store may use a different encryption from the requested one.
 	for _, forms := range [][]form{{{}, {sse: "aws:kms"}}, {{sse: "aws:kms"}, {}}, {{salted: true}, {salted: true, sse: "aws:kms"}}} {
 		if j := plain.judge(t.Context(), `"e-2"`, Bytes(nil), forms...); j.kind != ETagUnique || !j.lasting {
 			t.Errorf("%+v: %+v", forms, j)
@@ -94,13 +93,13 @@ func TestETagForms(t *testing.T) {
 	}
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
-	if isMD5(canceled, "d41d8cd98f00b204e9800998ecf8427e", Bytes([]byte("x"))) { // that of nothing
+	if isMD5(canceled, "d41d8cd98f00b204e9800998ecf8427e", Bytes([]byte("x"))) { // the empty MD5
 		t.Error("bytes that were not read have an MD5")
 	}
 	if !sameETag(`"a"`, "a") || sameETag(`"a"`, `"b"`) {
 		t.Error("ETags are compared with their quotes, or not at all")
 	}
-	// Bytes of its own make an ETag unique whatever else it was believed to be.
+	// Bytes that carry the write id make an ETag unique, whatever the other forms say.
 	if j := plain.judge(t.Context(), md5OfX, Bytes([]byte("x")), form{salted: true}, form{own: true}); j != (judgement{kind: ETagUnique}) {
 		t.Errorf("own bytes: %+v", j)
 	}

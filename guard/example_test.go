@@ -10,7 +10,7 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// The paused writer: it took its token first, and comes to write last.
+// The paused writer: it took its token first but writes last.
 func Example() {
 	dir, err := os.MkdirTemp("", "s3fence-example-*")
 	if err != nil {

@@ -1,6 +1,6 @@
 package guard
 
-// The times of the rule, for tests from outside.
+// The rule's time bounds, for external tests.
 var (
 	H = standardTerms.h()
 	Q = standardTerms.q()

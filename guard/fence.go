@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// latestClaim returns the scope's fence as it is now, whatever the last reading's age.
+// latestClaim reads the scope fence from the store, however recent the last reading is.
 func (g *Guard) latestClaim(ctx context.Context, scope string) (*Record, error) {
 	begun := time.Now()
 	claim, err := g.readFence(ctx, &call{g: g.own}, scope)
@@ -35,7 +35,7 @@ func (g *Guard) claimAhead(ctx context.Context, scope string) (stop func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_, _ = g.claim(ctx, &call{g: g.own}, scope) // an error is met again, by the write itself
+		_, _ = g.claim(ctx, &call{g: g.own}, scope) // the write itself will hit any error again
 	}()
 	return func() {
 		cancel()
@@ -77,7 +77,7 @@ func (g *Guard) readFence(ctx context.Context, c *call, scope string) (*Record, 
 	case err != nil:
 		return nil, refuse(ErrCorruptRecord, err, "the fence of scope "+scope+" was edited without the guard")
 	case r.Scope != scope:
-		return nil, refuse(ErrCorruptRecord, nil, "it should be the fence of scope "+scope+" and is that of "+r.Scope)
+		return nil, refuse(ErrCorruptRecord, nil, "it should be the fence of scope "+scope+" but belongs to scope "+r.Scope)
 	}
 	return &r, nil
 }

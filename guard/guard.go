@@ -12,28 +12,27 @@ import (
 
 // Options of a Guard. The zero value of each field means its default.
 type Options struct {
-	// Logger gets each attempt and each operation at debug level, those that were
-	// refused at info level, and warnings when a store does not do what it was
-	// believed to do. Never bodies, never credentials. Default: none.
+	// Logger receives each attempt and operation at debug level, refusals at info level, and
+	// warnings when a store does not behave as expected. It never receives bodies or
+	// credentials. Default: none.
 	Logger *slog.Logger
-	// Observer is told of each operation. Default: none.
+	// Observer is notified of each operation. Default: none.
 	Observer Observer
-	// MaxAttempts bounds how often one call meets an error that may pass
-	// (no answer, 5xx, conflict) before it gives up. Default: 10.
+	// MaxAttempts is the number of transient errors (no answer, 5xx, conflict) after which a
+	// call gives up. Default: 10.
 	MaxAttempts int
 	// Backoff returns how long to wait after the n-th such error, n from 1.
 	// Default: a random time up to 50 ms doubled each time, at most 5 s.
 	Backoff func(n int) time.Duration
 	// Rand is where write ids come from. Default: crypto/rand.
 	Rand io.Reader
-	// Profile says what was proven of the store. It is asked before the first
-	// write, not by New, and what it said is kept; a store that it does not
-	// vouch for is not written to ([ErrStoreUnsafe]). Its requests are not
-	// counted in a Result. Default: none; the caller vouches for the store.
+	// Profile reports what was proven about the store. It is called before the first write,
+	// not by New, and its result is cached. The Guard does not write to a store that it does
+	// not vouch for ([ErrStoreUnsafe]). Its requests are not counted in a Result. Default:
+	// none; the caller vouches for the store.
 	Profile ProfileSource
-	// Root is the prefix of s3fence's own objects: <root>/.s3fence/. Everyone
-	// who writes under one scope must use the same. Default: none, the top of
-	// the bucket.
+	// Root is the prefix of s3fence's own objects: <root>/.s3fence/. Everyone who writes under
+	// one scope must use the same root. Default: none, the top of the bucket.
 	Root string
 	// RootStore is the bucket that Root is in. Default: the guarded one.
 	RootStore Store
@@ -41,9 +40,8 @@ type Options struct {
 	// relies on it, on the monotonic clock. Default: [DefaultFenceMaxAge].
 	// [EveryWrite] reads it before each write.
 	FenceMaxAge time.Duration
-	// Memory keeps what was written last, from run to run where it outlives the
-	// process. It must be that of the guarded bucket. Default: in this process,
-	// of some 65,000 keys.
+	// Memory remembers the last write to each key, across runs if it outlives the process. It
+	// must belong to the guarded bucket. Default: an in-process memory of about 65,000 keys.
 	Memory Memory
 }
 
@@ -64,10 +62,10 @@ type Guard struct {
 	root   string
 	fences *readings
 
-	// noUploadChecksum: the store begins multipart uploads only without one.
+	// noUploadChecksum: the store accepts multipart uploads only without a checksum.
 	noUploadChecksum atomic.Bool
 
-	// terms are those of time-limited replacement.
+	// terms are the time bounds for time-limited replacement.
 	terms    terms
 	settings fact[Settings]
 	source   ProfileSource
@@ -125,29 +123,28 @@ func (g *Guard) Store() Store { return g.store }
 // NewWriteID returns a fresh write id, from Options.Rand.
 func (g *Guard) NewWriteID() (WriteID, error) { return NewWriteID(g.rand) }
 
-// Observe is the function of that name, with the Guard's observer and logger.
+// Observe calls the function [Observe] with the Guard's observer and logger.
 func (g *Guard) Observe(ctx context.Context, op Operation) (_ context.Context, ended func(Completion)) {
 	return Observe(ctx, g.observer, g.log, op)
 }
 
-// jitter spreads the whole delay at random: without that, contenders for one
-// object meet again and again.
+// jitter randomises the whole delay. Otherwise contenders for one object would keep colliding.
 func jitter(n int) time.Duration {
 	return mathrand.N(min(50*time.Millisecond<<min(n-1, 10), 5*time.Second))
 }
 
-// A fact about the store is asked for once, when a decision first hangs on it.
-// Reading a known one takes no lock, so that no write waits for another's
-// question, and none at all where nobody has asked.
+// A fact about the store is fetched once, when a decision first depends on it. Reading the
+// cached value takes no lock, so it never waits for another write's request, even if the fact
+// has not been fetched.
 type fact[T any] struct {
 	known  atomic.Pointer[T]
-	asking chan struct{} // a lock that a context can stop waiting for
+	asking chan struct{} // a lock with a cancellable wait
 }
 
 func newFact[T any]() fact[T] { return fact[T]{asking: make(chan struct{}, 1)} }
 
-// get returns the fact, and asks for it until pause, which waits after an error, says
-// that it will not pass.
+// get returns the fact, fetching it if necessary. After an error it calls pause, and retries
+// unless pause fails.
 func (f *fact[T]) get(ctx context.Context, pause func(context.Context, error) error, ask func(context.Context) (T, error)) (*T, error) {
 	if v := f.known.Load(); v != nil {
 		return v, nil

@@ -9,11 +9,11 @@ import (
 	"strings"
 )
 
-// ChecksHashes tries whether the store refuses a part whose bytes don't have the SHA-256 that
-// their source knows ([Hashed]). If it does, whoever passes parts on with the hash that somebody
-// else signed need not compute it. That takes up to five requests: for an upload under
-// .s3fence/staging/, parts of one byte, and the end of the upload. If any of them fails in
-// another way, the answer is false, with the reason.
+// ChecksHashes tests whether the store refuses a part whose bytes don't match the SHA-256 from
+// their source ([Hashed]). If it does, a caller that forwards parts with a hash signed by
+// someone else need not compute that hash. The test takes up to five requests: it starts an
+// upload under .s3fence/staging/, sends one-byte parts and aborts the upload. If a request
+// fails in another way, it returns false and the error.
 func (g *Guard) ChecksHashes(ctx context.Context) (bool, error) {
 	id, err := g.NewWriteID()
 	if err != nil {
@@ -21,7 +21,7 @@ func (g *Guard) ChecksHashes(ctx context.Context) (bool, error) {
 	}
 	up, err := g.store.CreateUpload(ctx, g.stagingKey(id), UploadRequest{})
 	if err != nil {
-		return false, fmt.Errorf("try whether the store checks hashes: %w", err)
+		return false, fmt.Errorf("test whether the store checks hashes: %w", err)
 	}
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
@@ -30,9 +30,9 @@ func (g *Guard) ChecksHashes(ctx context.Context) (bool, error) {
 			g.log.InfoContext(ctx, "an upload was left behind, for the bucket's lifecycle rule", "url", g.store.URL(up.Key), "error", err)
 		}
 	}()
-	// The right part shows that the wrong one is refused for its hash.
+	// Sending a correct part first shows that the wrong one is refused because of its hash.
 	if _, err := g.store.UploadPart(ctx, up, 1, ReaderAt(claimed("a"), 1)); err != nil {
-		return false, fmt.Errorf("try whether the store checks hashes: %w", err)
+		return false, fmt.Errorf("test whether the store checks hashes: %w", err)
 	}
 	if _, err := g.store.UploadPart(ctx, up, 1, ReaderAt(claimed("b"), 1)); !errors.Is(err, ErrRejected) {
 		return false, err
@@ -48,7 +48,7 @@ func (g *Guard) ChecksHashes(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-// claimed is a source that takes its bytes for an "a".
+// claimed is a source that always reports the hash of "a".
 type claimed string
 
 // ReadAt implements io.ReaderAt.

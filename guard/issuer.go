@@ -9,48 +9,45 @@ import (
 // clock, never memory. The package issuertest holds the suite that every
 // implementation must pass.
 type Issuer interface {
-	// Issue takes the next number of scope: higher than every number that the
-	// scope ever gave, to anyone, whatever crashed in between. A lost answer
-	// or a retry leaves a gap and never a repeat.
+	// Issue takes the next number of scope: higher than every number that the scope ever
+	// issued to anyone, whatever crashed in between. A lost answer or a retry leaves a gap and
+	// never a repeat.
 	//
-	// A scope that has no counter, or whose counter can't be trusted (rolled
-	// back, made anew, counted in two regions), is ErrIssuerRefuses. Any other
-	// error is a failure to reach the counter; no token was taken that
-	// anybody will use.
+	// A scope that has no counter, or whose counter can't be trusted (rolled back, recreated,
+	// counted in two regions), is ErrIssuerRefuses. Any other error is a failure to reach the
+	// counter; any token that was taken is never used.
 	Issue(ctx context.Context, scope string) (Token, error)
 }
 
 // An EventIssuer is an Issuer for workers that get events at least once.
 type EventIssuer interface {
 	Issuer
-	// IssueFor returns the token of an event: a fresh one when the event is seen
-	// first, and the same one again whenever it is delivered again, to anyone.
-	// A fresh number for an old event would let its old output pass over what
-	// newer events have written.
+	// IssueFor returns the token of an event: a fresh one when the event is first seen, and
+	// the same one on every redelivery, to any worker. A fresh number for an old event would
+	// let its old output overwrite what newer events have written.
 	IssueFor(ctx context.Context, scope, event string) (Token, error)
 }
 
-// A ClaimedIssuer is an Issuer that can hold its counter against a claim before
-// it takes a number, so that asking a counter that went back, again and again,
-// does not lead it past the claim.
+// A ClaimedIssuer is an Issuer that can check its counter against a claim before it takes a
+// number. Repeated requests then can't advance a rolled-back counter past the claim.
 type ClaimedIssuer interface {
 	Issuer
-	// IssueAfter is Issue for claim's scope, whose counter gave claim's number. It
-	// takes no number from a counter that has claim's issuer id and stands below
-	// that: it has gone back, which is ErrIssuerRefuses.
+	// IssueAfter is Issue for claim's scope, whose counter issued claim's number. It takes no
+	// number from a counter that has claim's issuer id and is below that number. Such a
+	// counter was rolled back, and the error is ErrIssuerRefuses.
 	IssueAfter(ctx context.Context, claim Record) (Token, error)
 }
 
-// Issue takes a token of scope from iss, and holds it against the scope fence,
-// which has seen the numbers that the counter gave before: one at or below that
-// is [ErrIssuerRefuses], one of another counter [ErrIssuerMismatch]. Other
-// errors are the issuer's, and those of reading the scope fence.
+// Issue takes a token for scope from iss and checks it against the scope fence, which holds a
+// number that the counter issued earlier. A token at or below that number is
+// [ErrIssuerRefuses], and a token from another counter is [ErrIssuerMismatch]. Other errors
+// come from the issuer or from reading the scope fence.
 func (g *Guard) Issue(ctx context.Context, iss Issuer, scope string) (Token, error) {
 	return g.issuing(ctx, scope, func(ctx context.Context) (Token, error) { return g.issue(ctx, iss, scope) })
 }
 
-// IssueFor takes the token of an event from iss (see [EventIssuer]), without a
-// look at the scope fence: workers don't claim. Errors are the issuer's.
+// IssueFor takes the token of an event from iss (see [EventIssuer]), without reading the scope
+// fence: workers don't claim. Errors are the issuer's.
 func (g *Guard) IssueFor(ctx context.Context, iss EventIssuer, scope, event string) (Token, error) {
 	return g.issuing(ctx, scope, func(ctx context.Context) (Token, error) { return iss.IssueFor(ctx, scope, event) })
 }
@@ -67,7 +64,7 @@ func (g *Guard) issue(ctx context.Context, iss Issuer, scope string) (Token, err
 	if err := CheckScope(scope); err != nil {
 		return Token{}, err
 	}
-	// Before the token is taken: what is claimed after that may well be higher.
+	// Read the fence before taking the token: a later claim may legitimately be higher.
 	claim, err := g.latestClaim(ctx, scope)
 	if err != nil {
 		return Token{}, err
@@ -96,7 +93,7 @@ func (g *Guard) issue(ctx context.Context, iss Issuer, scope string) (Token, err
 		r.Reason, r.Cures = ErrIssuerMismatch, otherCounter(*claim)
 	case tok.number <= claim.Number:
 		r.Reason = ErrIssuerRefuses
-		r.Detail = fmt.Sprintf("it gave %d, and %s was given and claimed before: its counter has gone back", tok.number, claim.Fence())
+		r.Detail = fmt.Sprintf("it issued %d, but %s was already issued and claimed: its counter has gone back", tok.number, claim.Fence())
 		r.Cures = []Cure{{Kind: CureReconcile, Scope: scope}}
 	default:
 		return tok, nil

@@ -6,30 +6,30 @@ import (
 	"time"
 )
 
-// A kind of write says what sets it apart from all others. The engine is the same
-// for each. Every kind is written down once, by the call that makes it: in put.go,
-// delete.go, adopt.go, claim.go, saveprofile.go and edit.go.
+// A kind holds what distinguishes one type of write from the others. All kinds share the
+// engine. Each is defined once, next to the call that uses it: in put.go, delete.go, adopt.go,
+// claim.go, saveprofile.go and edit.go.
 type kind struct {
-	// op is what observers see, verb what errors call it.
+	// op is the name for observers; verb is the name in errors.
 	op   Op
 	verb string
-	// wants is what the write rule knows of the kind: what it may find at the key.
+	// wants tells the write rule what this kind expects at the key.
 	wants offer
-	// state is that of the record. Default: Live.
+	// state is the record's state. Default: Live.
 	state State
-	// outcome is what it comes to. Default: created or replaced.
+	// outcome is the result on success. Default: created or replaced.
 	outcome Outcome
 	// sender makes the requests. Default: an upload of the body.
 	sender sender
-	// bytes makes the body, where it depends on the record.
+	// bytes builds the body, if it depends on the record.
 	bytes func(Record) ([]byte, error)
 	// own: the bytes carry the write id, so no other write has their ETag.
 	own bool
-	// compares: two processes may give one write id to different bytes, so bytes that
-	// are there under the caller's own write id are compared.
+	// compares: two processes may use one write id for different bytes, so bytes stored under
+	// the caller's write id are compared with the body.
 	compares bool
-	// internal: one of the guard's own objects. It is under no scope fence, can't be
-	// adopted, and needs no proof of the store but for that of claimant.
+	// internal: one of the guard's own objects. No scope fence covers it, and it can't be
+	// adopted. Only claimant's store needs to be proven.
 	internal bool
 	claimant *Guard
 }
@@ -42,21 +42,20 @@ type write struct {
 	body   Body
 	opts   PutOptions
 	sender sender
-	// compares is that of the kind, where the caller gave the write id.
+	// compares is kind.compares, if the caller supplied the write id.
 	compares bool
 	// lost is the error of a request whose outcome is unknown. It stays set:
 	// such a request may still land later.
 	lost error
-	// settled is the store's date from which on no lost request of the write can be
-	// applied any more, zero where that is never certain.
+	// settled is the store's date from which none of the write's lost requests can be applied.
+	// It is zero if that is never certain.
 	settled time.Time
-	// looked is the first look at the object as it is.
+	// looked is the first observation of the object in its current state.
 	looked look
 	res    *Result
 }
 
-// terms are those of the store, nil where its requests can't be limited, and where
-// they need not be.
+// terms returns the store's terms, or nil if its requests can't or need not be time-limited.
 func (w *write) terms() *terms {
 	p := w.g.profile.known.Load()
 	if w.kind.internal || p == nil || !p.TimeLimited || w.g.etags().all {
@@ -65,8 +64,8 @@ func (w *write) terms() *terms {
 	return &w.g.terms
 }
 
-// unprovenTerms are those for a store of which nobody knows whether its requests can be
-// limited. It may do so; one that ignores limits is no worse for it.
+// unprovenTerms returns the terms for a store whose support for limits is unknown. It may
+// enforce them, and they do no harm if it ignores them.
 func (w *write) unprovenTerms() *terms {
 	p := w.g.profile.known.Load()
 	if w.kind.internal || p != nil && (p.TimeLimited || len(p.TimeLimitedFailed) > 0) || w.g.etags().all {
@@ -75,34 +74,34 @@ func (w *write) unprovenTerms() *terms {
 	return &w.g.terms
 }
 
-// accepts reports whether the ETag may come back. Where the store refuses late requests,
-// that would harm the writes of others, which rely on it; only the empty object that marks
-// a folder is excepted, which programs write again and again.
+// accepts reports whether the ETag may come back. If the store refuses late requests, that
+// would endanger other writes, which rely on the rule. The only exception is an empty folder
+// marker, which programs write repeatedly.
 func (w *write) accepts() bool {
 	marker := strings.HasSuffix(w.key, "/") && w.body.Size() == 0
 	return w.opts.AcceptRepeatableETag && (marker || w.terms() == nil)
 }
 
-// A sender makes the requests of a write, the last of which makes the object
-// what it should be, if the condition holds that the verdict names.
+// A sender makes a write's requests. The last request commits the write if the verdict's
+// condition holds.
 type sender interface {
-	// form is how it would send what replaces seen, as far as it can choose: salted
-	// says that it can salt, and will where the ETag could come back otherwise.
+	// form returns how the sender would replace seen, as far as it can choose. salted means
+	// that it can salt, and will if the ETag could otherwise come back.
 	form(w *write, seen sighting) form
-	// etags are those that what replaces seen can get, by form, where they can come
-	// back. None where that can't be worked out.
+	// etags returns the repeatable ETags that the replacement of seen can get, indexed by
+	// form. It returns none if they can't be computed.
 	etags(ctx context.Context, w *write, seen sighting) ([]string, error)
-	// sent is how it did send it.
+	// sent returns the form that was actually used.
 	sent(w *write) form
 	// rehearse finds out what prepare would refuse, and changes nothing.
 	rehearse(ctx context.Context, w *write, v verdict, seen sighting) error
-	// prepare makes the requests before the last one, if there are any and they
-	// are not made yet. Its errors are such that nothing changed ([notYet]). One that
-	// takes long calls glance now and then, and ends with its error.
+	// prepare makes any outstanding requests before the last one. Its errors mean that nothing
+	// changed ([notYet]). A slow prepare calls glance periodically and stops if that returns
+	// an error.
 	prepare(ctx context.Context, w *write, v verdict, seen sighting, glance func(context.Context) error) (prepared, error)
 	// send returns the answer to the last request, or its error.
 	send(ctx context.Context, w *write, v verdict, seen sighting) (PutResult, error)
-	// close throws away what was prepared and did not become the object.
+	// close discards anything that was prepared but not committed.
 	close(ctx context.Context, w *write)
 }
 
@@ -114,6 +113,6 @@ const (
 	ready prepared = iota
 	// decideAgain: how the body is sent is known only now.
 	decideAgain
-	// lookAgain: it took long enough for the object to be looked at again.
+	// lookAgain: preparing took so long that the object should be observed again.
 	lookAgain
 )

@@ -14,38 +14,38 @@ import (
 )
 
 const (
-	// maxLedger is how long a ledger's text is at most, in bytes.
+	// maxLedger is the maximum length of a ledger's text, in bytes.
 	maxLedger = 900
-	// minLedger is how long the text is of one that lists nothing.
+	// minLedger is the length of a ledger without entries.
 	minLedger = 3 + 9 + 1 + 9 + 1 + 8
-	// ledgerUnit is what its dates are rounded up to. Absolute times are, so that an
-	// entry that is carried from write to write does not grow younger.
+	// ledgerUnit is the unit, in seconds, to which dates are rounded up. Rounding applies to
+	// absolute times, so an entry carried from write to write does not get younger.
 	ledgerUnit = 2
 	// Bits of an entry: its age in units before the ledger's date, and its ETag.
 	ageBits, hashBits = 8, 15
 	entryBits         = ageBits + hashBits
 )
 
-// terms are the times that the rule is made of, in whole seconds.
+// terms are the rule's time bounds, in whole seconds.
 type terms struct {
-	// T bounds what passes from the store's date of an observation to the acceptance
-	// of a request that rests on it.
+	// T bounds the time from the store's date of an observation to the acceptance of a request
+	// based on it.
 	T time.Duration
 	// B bounds how long one request lives inside the store: from its acceptance to
 	// its commit, and from the reading of an object to the date of the answer.
 	B time.Duration
-	// S bounds how far the clocks of any two nodes of one store are apart.
+	// S bounds the clock skew between any two nodes of a store.
 	S time.Duration
 }
 
-// standardTerms are those of the protocol: all writers of a key must agree on them, so
-// they are no options.
+// standardTerms are fixed by the protocol. All writers of a key must agree on them, so they
+// are not configurable.
 var standardTerms = terms{T: 30 * time.Second, B: 120 * time.Second, S: 15 * time.Second}
 
-// q is how long after its observation a write can still be made.
+// q is how long after its observation a write can still be applied.
 func (t terms) q() time.Duration { return t.T + 2*t.B + t.S }
 
-// h is how long an ETag must not come back that was replaced by a write with a limit.
+// h is how long an ETag must not come back after a time-limited write replaced it.
 func (t terms) h() time.Duration { return 2*t.T + 3*t.B + 2*t.S }
 
 // A ledger says what may not be written to a key yet. The zero ledger allows
@@ -54,7 +54,7 @@ type ledger struct {
 	// base, if set, stands for every ETag that is not listed: the key may have had it
 	// up to then.
 	base time.Time
-	// entries are those that were replaced, oldest first.
+	// entries are the replaced ETags, oldest first.
 	entries []replacedETag
 }
 
@@ -69,8 +69,8 @@ func hashETag(etag string) uint16 {
 	return binary.BigEndian.Uint16(sum[:]) & (1<<hashBits - 1)
 }
 
-// possible returns from which date on, that date included, a write that observed the
-// key then may give it this ETag. Zero: at any time.
+// possible returns the earliest observation date (inclusive) at which a write may give the key
+// this ETag. Zero means any time.
 func (l ledger) possible(etag string, t terms) (from time.Time) {
 	last := l.base
 	hash := hashETag(etag)
@@ -85,8 +85,8 @@ func (l ledger) possible(etag string, t terms) (from time.Time) {
 	return last.Add(t.h() + time.Second) // later than H, in the whole seconds of a Date
 }
 
-// next is the ledger of a write whose observation is of date now, and which replaces
-// an object with this one. etag is what it replaces, "" where that can't come back.
+// next returns the ledger for a write that observed the object at now and replaces it. l is
+// the object's ledger. etag is the replaced ETag, or "" if it can't come back.
 func (l ledger) next(etag string, now time.Time, t terms) ledger {
 	var n ledger
 	old := func(d time.Time) bool { return now.After(d.Add(t.h())) }
@@ -104,7 +104,7 @@ func (l ledger) next(etag string, now time.Time, t terms) ledger {
 	return n
 }
 
-// notAfter returns l as of a look at the object at that time: it was there already, so
+// notAfter caps l's dates at the time of an observation. The object already existed then, so
 // nothing was replaced later.
 func (l ledger) notAfter(look time.Time) ledger {
 	if l.base.After(look) {
@@ -124,12 +124,12 @@ func roundUp(t time.Time) time.Time {
 	return time.Unix(s+s%ledgerUnit, 0).UTC()
 }
 
-// text is the ledger of an object with record r, in at most room bytes. What does not
-// fit goes into the base, oldest first. ok is false where not even that fits.
+// text encodes the ledger of an object with record r, in at most room bytes. Entries that do
+// not fit are folded into the base, oldest first. ok is false if even the base does not fit.
 //
-// It is l1:<write id, 8 digits>:<date>:<base>:<entries>:<check>, with dates in seconds
-// since 1970, in hexadecimal. Entries are of 23 bits each, in base64: the age in units
-// of two seconds before the date, and 15 bits of the SHA-256 of the ETag.
+// The format is l1:<write id, 8 digits>:<date>:<base>:<entries>:<check>, with dates in seconds
+// since 1970, in hexadecimal. Entries are 23 bits each, in base64: the age in units of two
+// seconds before the date, and 15 bits of the SHA-256 of the ETag.
 func (l ledger) text(r Record, room int) (text string, ok bool) {
 	entries := slices.Clone(l.entries)
 	for i := range entries {
@@ -165,7 +165,7 @@ func (l ledger) text(r Record, room int) (text string, ok bool) {
 	}
 }
 
-// pack puts entries into bits, as of date. Those too old for the bits go into the base.
+// pack encodes entries as bits, relative to date. Entries too old to encode go into the base.
 func pack(entries []replacedETag, date, base time.Time) ([]byte, []replacedETag, time.Time) {
 	const oldest = (1<<ageBits - 1) * ledgerUnit * time.Second
 	for len(entries) > 0 && date.Sub(entries[0].date) > oldest {
@@ -202,7 +202,7 @@ func parseLedger(text string, r Record) (ledger, error) {
 		return l, fmt.Errorf("ledger is %d bytes long; %d are allowed", len(text), maxLedger)
 	}
 	if f[1] != r.WriteID.String()[:8] {
-		return l, fmt.Errorf("ledger is of write %s..., the record of %s", f[1], r.WriteID)
+		return l, fmt.Errorf("ledger belongs to write %s..., but the record to %s", f[1], r.WriteID)
 	}
 	date, err := parseDate(f[2])
 	if err == nil {
@@ -213,7 +213,7 @@ func parseLedger(text string, r Record) (ledger, error) {
 	}
 	packed, err := base64.RawURLEncoding.Strict().DecodeString(f[4])
 	if err != nil || date.IsZero() != (len(packed) == 0) {
-		return ledger{}, fmt.Errorf("ledger has entries %q, which are none", f[4])
+		return ledger{}, fmt.Errorf("ledger has invalid entries %q", f[4])
 	}
 	var bits uint64
 	n := 0
@@ -230,8 +230,8 @@ func parseLedger(text string, r Record) (ledger, error) {
 	return l, nil
 }
 
-// CheckLedger says what is wrong with the text under [RecentKey] of an object that has
-// this record. No text at all is right: objects of other stores have none.
+// CheckLedger validates the text under [RecentKey] of an object with record r. An empty text
+// is valid: objects in other stores have no ledger.
 func CheckLedger(text string, r Record) error {
 	if text == "" {
 		return nil
@@ -246,18 +246,18 @@ func parseDate(s string) (time.Time, error) {
 	}
 	n, err := strconv.ParseInt(s, 16, 64)
 	if err != nil || n <= 0 || n >= 1<<40 || s != strconv.FormatInt(n, 16) {
-		return time.Time{}, fmt.Errorf("ledger has the date %q", s)
+		return time.Time{}, fmt.Errorf("ledger has the invalid date %q", s)
 	}
 	return time.Unix(n, 0).UTC(), nil
 }
 
-// The forms of a repeatable ETag: that of one PUT, and that of an upload of one part.
+// The forms of a repeatable ETag: from a plain PUT, and from a single-part upload.
 const (
 	plainForm = iota
 	onePartForm
 )
 
-// repeatableETags are those that bytes with this MD5 get, by form.
+// repeatableETags returns the ETags for bytes with this MD5, indexed by form.
 func repeatableETags(sum [md5.Size]byte) []string {
 	of := md5.Sum(sum[:])
 	return []string{hex.EncodeToString(sum[:]), hex.EncodeToString(of[:]) + "-1"}

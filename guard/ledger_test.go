@@ -62,7 +62,7 @@ func TestLedgerOneWritePer2s(t *testing.T) {
 	}
 }
 
-// What is read of a text forbids at least what was written, and a second or so more.
+// A parsed ledger forbids at least as much as the original, and about a second more.
 func TestLedgerText(t *testing.T) {
 	r := ledgerRecord(t)
 	std := standardTerms
@@ -97,7 +97,7 @@ func TestLedgerText(t *testing.T) {
 				t.Fatalf("%s was possible from %v on, and is from %v, with room for all", etag, was, is)
 			}
 		}
-		// Carried on, it does not grow younger.
+		// An entry that is carried forward does not get younger.
 		again, _ := back.next("", now, std).text(r, room)
 		third, err := parseLedger(again, r)
 		if err != nil {
@@ -144,7 +144,7 @@ func TestParseLedger(t *testing.T) {
 	}
 }
 
-// The limits of a ledger's text are allowed, and one more is not.
+// A ledger's text may reach its limits but not exceed them.
 func TestLedgerLimits(t *testing.T) {
 	r := ledgerRecord(t)
 	entries := strings.Repeat("A", 870)
@@ -182,7 +182,8 @@ func TestLedgerDates(t *testing.T) {
 	r := ledgerRecord(t)
 	at := time.Unix(1_800_000_000, 0).UTC()
 	in := func(s int) time.Time { return at.Add(time.Duration(s) * time.Second) }
-	// Odd seconds become later, those after a look the look, and the ledger itself stays.
+	// Odd seconds round up, dates after an observation are capped at it, and the original
+	// ledger is unchanged.
 	l := ledger{base: in(9), entries: []replacedETag{{7, in(1)}, {9, in(5)}}}
 	text, _ := l.notAfter(in(3)).text(r, maxLedger)
 	got, err := parseLedger(text, r)
@@ -195,7 +196,7 @@ func TestLedgerDates(t *testing.T) {
 	}
 }
 
-// What is too old, or has no room, goes into the base, and no more than that.
+// Only entries that are too old or do not fit go into the base.
 func TestLedgerRoom(t *testing.T) {
 	r := ledgerRecord(t)
 	at := time.Unix(1_800_000_000, 0).UTC()

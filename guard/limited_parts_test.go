@@ -29,7 +29,7 @@ func TestLimitedAfterParts(t *testing.T) {
 }
 
 // A small object over one that was uploaded in parts: the Guard that uploaded it knows what it
-// replaced, and does not wait. Another one waits once, and not again when it is asked again.
+// replaced, and does not wait. Another one waits once, and not again on a retry.
 func TestLimitedSoonAfterParts(t *testing.T) {
 	large := strings.Repeat("x", 7<<20)
 	synctest.Test(t, func(t *testing.T) {
@@ -65,7 +65,7 @@ func TestLimitedSoonAfterParts(t *testing.T) {
 		// A command is a new process each time.
 		mustPut(t, g, 8, "k", large, nil)
 		_, err = limitedGuard(s).Put(t.Context(), token(t, 9), "k", guard.Bytes([]byte("d")), nil)
-		time.Sleep(time.Until(wantRefusal(t, err, guard.ErrRepeatableETag).PossibleAnewFrom))
+		time.Sleep(time.Until(wantRefusal(t, err, guard.ErrRepeatableETag).NewProcessFrom))
 		mustPut(t, limitedGuard(s), 9, "k", "d", nil)
 	})
 }

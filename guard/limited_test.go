@@ -75,19 +75,19 @@ func TestLimitedWait(t *testing.T) {
 		for n := range int64(20) {
 			mustPut(t, limitedGuard(s), 4+n, "k", fmt.Sprint(n), nil)
 		}
-		// Strictly, nothing of the kind is taken.
+		// StrictETag allows none of this.
 		time.Sleep(2 * h)
 		_, err = limitedGuard(s).Put(t.Context(), token(t, 99), "k", guard.Bytes([]byte("new")), &guard.PutOptions{StrictETag: true})
 		if r := wantRefusal(t, err, guard.ErrRepeatableETag); !r.PossibleFrom.IsZero() {
 			t.Errorf("%+v", r)
 		}
-		// Others rely on the rule, so that nobody can accept a breach of it.
+		// Other writers rely on the rule, so no writer can waive it.
 		accept := &guard.PutOptions{AcceptRepeatableETag: true}
 		mustPut(t, limitedGuard(s), 99, "k", "a", nil)
 		mustPut(t, limitedGuard(s), 100, "k", "a", nil)
 		_, err = limitedGuard(s).Put(t.Context(), token(t, 101), "k", guard.Bytes([]byte("a")), accept)
 		wantRefusal(t, err, guard.ErrRepeatableETag)
-		// The empty object that marks a folder is all the same.
+		// The empty object that marks a folder is exempt.
 		for n := range int64(4) {
 			mustPut(t, limitedGuard(s), 1+n, "folder/", "", accept)
 		}
@@ -118,16 +118,16 @@ func TestLimitedWaitEnds(t *testing.T) {
 	})
 }
 
-// A writer that stops between its look and its request wakes to a request that nobody
-// takes, whatever others wrote meanwhile: the same bytes again, too.
+// A writer pauses between its observation and its request. The request is refused whatever
+// others wrote meanwhile, even the same bytes.
 func TestLimitedPausedWriter(t *testing.T) {
 	for _, away := range []time.Duration{time.Second, 40 * time.Second, 10 * time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
 			s := mems3.New()
 			mustPut(t, limitedGuard(s), 1, "k", "a", nil)
 			time.Sleep(time.Hour)
-			stopped, goOn := make(chan bool), make(chan bool)
-			late := &pausing{Store: s, stopped: stopped, goOn: goOn}
+			stopped, resume := make(chan bool), make(chan bool)
+			late := &pausing{Store: s, stopped: stopped, resume: resume}
 			done := make(chan error)
 			go func() {
 				_, err := limitedGuard(late).Put(t.Context(), token(t, 2), "k", guard.Bytes([]byte("late")), nil)
@@ -141,7 +141,7 @@ func TestLimitedPausedWriter(t *testing.T) {
 				t.Error(err)
 			}
 			before := s.Newest("k").ETag
-			close(goOn)
+			close(resume)
 			wantRefusal(t, <-done, guard.ErrStale)
 			if s.Body("k") != "a" || s.Newest("k").ETag != before {
 				t.Errorf("away %s: %q", away, s.Body("k"))
@@ -156,7 +156,7 @@ func TestLimitedBeforeTheProof(t *testing.T) {
 		s := mems3.New()
 		mustPut(t, newGuard(s), 1, "k", "a", nil)
 		time.Sleep(time.Hour)
-		late := &pausing{Store: s, stopped: make(chan bool), goOn: make(chan bool)}
+		late := &pausing{Store: s, stopped: make(chan bool), resume: make(chan bool)}
 		done := make(chan error)
 		go func() {
 			_, err := newGuard(late).Delete(t.Context(), token(t, 2), "k", nil)
@@ -166,7 +166,7 @@ func TestLimitedBeforeTheProof(t *testing.T) {
 		mustPut(t, limitedGuard(s), 3, "k", "b", nil)
 		time.Sleep(guard.H + time.Minute)
 		mustPut(t, limitedGuard(s), 4, "k", "a", nil) // the ETag that the delete looked at
-		close(late.goOn)
+		close(late.resume)
 		wantRefusal(t, <-done, guard.ErrStale)
 		if s.Body("k") != "a" {
 			t.Errorf("holds %q", s.Body("k"))
@@ -174,8 +174,8 @@ func TestLimitedBeforeTheProof(t *testing.T) {
 	})
 }
 
-// Where nobody knows whether limits count, a slow answer is waited for: no rule rests on how
-// long the request lives.
+// If support for limits is unknown, the guard waits for a slow answer: no rule relies on the
+// request's lifetime.
 func TestSlowAnswerBeforeTheProof(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := mems3.New()
@@ -203,22 +203,22 @@ func (s slowAnswer) Put(ctx context.Context, key string, req guard.PutRequest) (
 // pausing stops before its first Put is sent.
 type pausing struct {
 	guard.Store
-	stopped, goOn chan bool
-	was           bool
+	stopped, resume chan bool
+	was             bool
 }
 
 func (p *pausing) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
 	if !p.was {
 		p.was = true
 		close(p.stopped)
-		<-p.goOn
+		<-p.resume
 		// The process was stopped, and its clock with it: its context is not over.
 		ctx = context.WithoutCancel(ctx)
 	}
 	return p.Store.Put(ctx, key, req)
 }
 
-// Every kind of write carries the ledger on, so that what came before is not forgotten.
+// Every kind of write carries the ledger forward, so that what came before is not forgotten.
 func TestLimitedLedgerIsCarried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for name, between := range map[string]func(g *guard.Guard, s *mems3.Store) error{
@@ -265,7 +265,7 @@ func TestLimitedLedgerIsCarried(t *testing.T) {
 			}
 			time.Sleep(guard.H + 3*time.Second)
 			if name == "parts" || name == "a stream" {
-				// What was replaced is not known of an upload; the wait is as long at most.
+				// It is unknown what an upload replaced; the wait is no longer for that.
 				if _, err := limitedGuard(s).Put(t.Context(), tok, "k", guard.Bytes([]byte("a")), &guard.PutOptions{Wait: func(w guard.Waiting) {
 					if w.For > guard.H+2*time.Second {
 						t.Errorf("%s: waits %s", name, w.For)
@@ -282,8 +282,8 @@ func TestLimitedLedgerIsCarried(t *testing.T) {
 	})
 }
 
-// A ledger that is edited, cut, of another record, from the future or missing: nothing
-// is written back under an ETag that may have been here until the object came to be.
+// If the ledger is edited, truncated, from another record, from the future or missing, no
+// write reuses an ETag that the key may have had before the object appeared.
 func TestLimitedBadLedger(t *testing.T) {
 	for name, spoil := range map[string]func(text string) string{
 		"missing":        func(string) string { return "" },
@@ -311,8 +311,7 @@ func TestLimitedBadLedger(t *testing.T) {
 	}
 }
 
-// A store without a Date, and metadata that leave no room: nothing goes out without a
-// limit.
+// A store without a Date, and metadata that leaves no room: nothing goes out without a limit.
 func TestLimitedRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := mems3.New()
@@ -348,7 +347,7 @@ func (u undated) Head(ctx context.Context, key string, opts guard.HeadOptions) (
 	return o, err
 }
 
-// After a lost answer the error says from when on the write is certainly not made.
+// After a lost answer, the error says when the write can no longer be applied.
 func TestLimitedSettled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := mems3.New()
@@ -389,7 +388,7 @@ func TestLimitedLateComplete(t *testing.T) {
 			s := mems3.New()
 			mustPut(t, limitedGuard(s), 1, "k", "a", nil)
 			time.Sleep(time.Hour)
-			late := &lateComplete{Store: s, began: make(chan bool), goOn: make(chan bool), unlimited: planted}
+			late := &lateComplete{Store: s, began: make(chan bool), resume: make(chan bool), unlimited: planted}
 			done := make(chan error)
 			go func() {
 				_, err := limitedGuard(late).Put(t.Context(), token(t, 2), "k", guard.Bytes(make([]byte, 7<<20)), nil)
@@ -399,7 +398,7 @@ func TestLimitedLateComplete(t *testing.T) {
 			mustPut(t, limitedGuard(s), 3, "k", "b", nil)
 			time.Sleep(guard.H + 5*time.Second)
 			mustPut(t, limitedGuard(s), 4, "k", "a", nil)
-			close(late.goOn)
+			close(late.resume)
 			err := <-done
 			if landed := s.Body("k") != "a"; landed != planted || (err == nil) != planted {
 				t.Errorf("without its limit %v: landed %v, %v", planted, landed, err)
@@ -408,19 +407,19 @@ func TestLimitedLateComplete(t *testing.T) {
 	}
 }
 
-// lateComplete holds the first completion on its way.
+// lateComplete delays the first completion in transit.
 type lateComplete struct {
 	guard.Store
-	began, goOn chan bool
-	unlimited   bool
-	was         bool
+	began, resume chan bool
+	unlimited     bool
+	was           bool
 }
 
 func (l *lateComplete) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
 	if !l.was {
 		l.was = true
 		close(l.began)
-		<-l.goOn
+		<-l.resume
 		ctx = context.WithoutCancel(ctx)
 	}
 	if l.unlimited {
@@ -429,7 +428,7 @@ func (l *lateComplete) CompleteUpload(ctx context.Context, up guard.Upload, req 
 	return l.Store.CompleteUpload(ctx, up, req)
 }
 
-// A store that fails says what it failed, where its limits would have helped.
+// If limits would have helped, the refusal names the checks that the store failed.
 func TestLimitedFailedProof(t *testing.T) {
 	s := mems3.New()
 	p := testProfile()

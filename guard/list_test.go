@@ -68,8 +68,7 @@ func TestWalk(t *testing.T) {
 	}
 }
 
-// What is only listed takes no look at any object; a tombstone shows where the listing
-// has metadata.
+// A walk with Listed observes no object; a tombstone shows where the listing has metadata.
 func TestWalkListed(t *testing.T) {
 	for lists, want := range map[bool]int{false: 3, true: 2} {
 		m := mems3.New()
@@ -186,7 +185,7 @@ func TestGetFloor(t *testing.T) {
 	}
 }
 
-// What the store says of a request is not said once more.
+// An error does not repeat what the store's message says about the request.
 func TestErrorsInWords(t *testing.T) {
 	for _, tt := range []struct {
 		op, says string
@@ -226,7 +225,7 @@ func TestErrorsInWords(t *testing.T) {
 		if err := tt.do(g); err == nil || err.Error() != tt.says+": access denied" {
 			t.Errorf("%s: %v", tt.says, err)
 		}
-		// A store of few words.
+		// A store with terse errors.
 		m.Before = always(tt.op, guard.ErrDenied)
 		if err := tt.do(g); err == nil || !strings.Contains(err.Error(), "s3://mem/") || !strings.HasSuffix(err.Error(), ": access denied") {
 			t.Errorf("%s: %v", tt.says, err)

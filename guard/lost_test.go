@@ -57,7 +57,7 @@ func TestLost(t *testing.T) {
 		if got, err := keys(m, ctx, ""); got != nil || !errors.Is(err, context.Canceled) {
 			t.Errorf("a done context: %v, %v", got, err)
 		}
-		// An error that passes is asked again after, one that stays ends it.
+		// A transient error is retried; a permanent one ends the listing.
 		failures := 1
 		m.Before = func(op, _ string) error {
 			if op == "list" && failures > 0 {

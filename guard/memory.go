@@ -14,11 +14,10 @@ import "sync"
 // Its methods are called at every write, from many goroutines. Their errors are logged and
 // fail no write.
 type Memory interface {
-	// Recall returns what is remembered of key, the zero Remembered for nothing.
+	// Recall returns the entry for key, or the zero Remembered if there is none.
 	Recall(key string) (Remembered, error)
-	// Remember replaces the entry of key by r. It should keep the entry if r is older
-	// ([Remembered.OlderThan]): of two concurrent writes, the newer one may be reported
-	// first.
+	// Remember replaces the entry for key with r. It should keep the entry if r is older
+	// ([Remembered.OlderThan]): of two concurrent writes, the newer one may be reported first.
 	Remember(key string, r Remembered) error
 }
 
@@ -30,7 +29,7 @@ type Remembered struct {
 	ETag string
 }
 
-// OlderThan reports whether r is of an older write than o. It is false for writes of
+// OlderThan reports whether r describes an older write than o. It is false for writes under
 // different counters.
 func (r Remembered) OlderThan(o Remembered) bool {
 	return r.Record.sameCounter(o.Record) && r.Record.Fence().Compare(o.Record.Fence()) < 0
@@ -39,7 +38,7 @@ func (r Remembered) OlderThan(o Remembered) bool {
 // known reports whether anything is remembered at all.
 func (r Remembered) known() bool { return r.Record.Number > 0 }
 
-// sighting is what a write starts from that relies on the ETag.
+// sighting returns the starting point for a write that relies on the ETag.
 func (r Remembered) sighting() sighting {
 	return sighting{exists: true, etag: r.ETag, record: r.Record.String(), uniqueETag: true}
 }
@@ -52,7 +51,7 @@ type processMemory struct {
 
 const maxRemembered = 1 << 16
 
-// makeRoom removes an entry of m, any one, if there are too many for another with this key.
+// makeRoom evicts an arbitrary entry if m has no room for key.
 func makeRoom[V any](m map[string]V, key string) {
 	if _, ok := m[key]; ok || len(m) < maxRemembered {
 		return

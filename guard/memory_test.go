@@ -32,8 +32,7 @@ func guardWith(s guard.Store, m guard.Memory, log *bytes.Buffer) *guard.Guard {
 	return guard.New(s, &guard.Options{Memory: m, Logger: slog.New(slog.NewTextHandler(log, nil)), RootStore: mems3.New()})
 }
 
-// What it holds is of the write that it holds it of, with an ETag only where
-// that can't come back.
+// An entry matches its write, and has an ETag only if that can't come back.
 func TestRemembered(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -62,7 +61,7 @@ func TestRemembered(t *testing.T) {
 	}
 }
 
-// What another process wrote, and this one only found, is remembered like that.
+// A write that another process applied is remembered in the same way.
 func TestRememberedApplied(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -93,7 +92,7 @@ func TestRememberedApplied(t *testing.T) {
 	}
 }
 
-// A Memory that fails is one that knows nothing, and the log says so.
+// A Memory that fails is treated as empty, and the log says so.
 func TestMemoryFails(t *testing.T) {
 	full := errors.New("disk full")
 	for _, tt := range []struct {
@@ -109,7 +108,7 @@ func TestMemoryFails(t *testing.T) {
 			s, log := mems3.New(), &bytes.Buffer{}
 			tt.m.m = map[string]guard.Remembered{}
 			mustPut(t, guardWith(s, &mapMemory{m: tt.m.m}, &bytes.Buffer{}), 1, "k", "x", kms)
-			// Of a failed Recall nothing is used, whatever came with the error.
+			// The result of a failed Recall is ignored.
 			res := mustPut(t, guardWith(s, tt.m, log), 2, "k", "y", kms)
 			if res.Outcome != guard.Replaced || res.Requests != tt.requests {
 				t.Errorf("%+v, want %d requests", res, tt.requests)
@@ -121,7 +120,7 @@ func TestMemoryFails(t *testing.T) {
 	}
 }
 
-// A dry run says what would come of it, so it looks.
+// A dry run reports the real outcome, so it observes the object.
 func TestDryRunLooks(t *testing.T) {
 	s, log := mems3.New(), &bytes.Buffer{}
 	m := &mapMemory{m: map[string]guard.Remembered{}}
@@ -152,8 +151,8 @@ func TestOlderThan(t *testing.T) {
 	}
 }
 
-// Whatever of its past a Memory goes back to, key by key, writes come out as
-// they would without one: by the number alone.
+// Whichever earlier entries a Memory reverts to, key by key, writes have the same outcome as
+// without it: only the number decides.
 func TestOldMemoryIsSafe(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		s, log := mems3.New(), &bytes.Buffer{}

@@ -46,8 +46,8 @@ type modelConfig struct {
 	procs [][]int
 	// uniqueETags is the store that gives every write its own ETag.
 	uniqueETags bool
-	// How often, in all: an answer is lost, a request arrives once more, the
-	// store answers 409, 403 or (to HEAD) 500, a context ends.
+	// Total fault budgets: an answer is lost, a request arrives once more, the store answers
+	// 409, 403 or (to HEAD) 500, a context ends.
 	lost, copies, errors, cancels uint8
 	// repeats is a proxy that sends a request again by itself, and passes on
 	// whichever answer comes last.
@@ -71,7 +71,7 @@ const (
 	bugFenceStale            // a higher scope fence after a lost answer is reported as stale, may have been applied
 )
 
-// What one process asks the world, and what it is told.
+// One process's requests, and the answers that it gets.
 
 type modelOpKind byte
 
@@ -82,7 +82,7 @@ const (
 	opPut
 )
 
-// A modelRequest is a PUT, as it is under way.
+// A modelRequest is a PUT in flight.
 type modelRequest struct {
 	call, attempt uint8
 	etag          uint8 // If-Match, or 0 for If-None-Match: *
@@ -128,7 +128,7 @@ type modelTold struct {
 	text string
 }
 
-// A modelNode is where a process stands: a function of the answers it got.
+// A modelNode is a process's state: a function of the answers it got.
 type modelNode struct {
 	answers []modelAnswer
 	op      modelOp
@@ -157,7 +157,7 @@ func newModelProcess(cfg *modelConfig, calls []int, split bool) *modelProcess {
 	return p
 }
 
-// step is where the process at node goes on after the answer.
+// step returns the next node of the process at node after the answer.
 func (p *modelProcess) step(node uint16, a modelAnswer) uint16 {
 	s := modelStep{node, a}
 	n, ok := p.next[s]
@@ -190,8 +190,8 @@ type modelAsks modelOp
 // modelEnds stops the engine where a planted bug ends the call.
 type modelEnds modelTold
 
-// run plays the process from its start through the engine, with these answers.
-// The signature holds all that what follows can depend on.
+// run plays the process from its start through the engine, with these answers. The signature
+// holds everything that later steps can depend on.
 func (p *modelProcess) run(answers []modelAnswer) (modelNode, string) {
 	store := &modelStore{cfg: p.cfg, script: answers}
 	store.g = New(store, &Options{MaxAttempts: 3, FenceMaxAge: EveryWrite, Backoff: func(int) time.Duration { return 0 }})
@@ -201,7 +201,7 @@ func (p *modelProcess) run(answers []modelAnswer) (modelNode, string) {
 		if !ended {
 			n.op, n.first = store.asked, store.asks == 1
 			w := store.w
-			var looked modelAnswer // what the write that follows goes by
+			var looked modelAnswer // what the next write relies on
 			if n.op.kind == opFence {
 				looked = store.looked
 			}
@@ -226,7 +226,7 @@ type modelStore struct {
 	cancel   context.CancelFunc
 	attempt  uint8
 	sent     modelRequest
-	looked   modelAnswer // at the object, last
+	looked   modelAnswer // the last observation of the object
 	answered modelAnswerKind
 }
 
@@ -281,7 +281,7 @@ func modelKey(k int) string {
 	return "key" + strconv.Itoa(k)
 }
 
-// told is what the caller of the guard makes of err, by its documentation.
+// told is how a caller interprets err, according to the guard's documentation.
 func (s *modelStore) told(err error) modelTold {
 	var r *Refusal
 	switch {
@@ -355,7 +355,7 @@ func (s *modelStore) Head(ctx context.Context, key string, _ HeadOptions) (Objec
 }
 
 func (s *modelStore) Put(ctx context.Context, _ string, req PutRequest) (PutResult, error) {
-	// What is not read is not sent, and the engine goes by that.
+	// Unread bytes are not sent, and the engine relies on that.
 	if _, err := io.Copy(io.Discard, req.Body.Reader()); err != nil {
 		return PutResult{}, err
 	}
@@ -401,8 +401,8 @@ func modelETagID(s string) uint8 {
 	return uint8(n)
 }
 
-// ETags: 1 to 4 are the MD5 of those contents, 5 and up of the bytes that
-// carry a write id, and from firstUnique on they are of one landing only.
+// ETags: 1 to 4 are the MD5 of those contents, 5 and up of the bytes that carry a write id,
+// and from firstUnique on each belongs to a single applied request.
 const firstUnique = 16
 
 func (cfg *modelConfig) etagOf(call int, landing uint8) uint8 {
@@ -442,7 +442,7 @@ type modelState struct {
 	landed [modelMaxWrites]uint8
 	procs  [modelMaxProcs]modelProcState
 	left   [4]uint8 // faults: lost, copies, errors, cancels
-	begun  uint8    // bit c: call c began after the claim was told to be made
+	begun  uint8    // bit c: call c began after the claim reported success
 }
 
 type modelObject struct {
@@ -462,7 +462,7 @@ const (
 	badSuperseded = "told that it was superseded, and it landed after that"
 	badReader     = "told success, and a reader sees something older"
 	badClaim      = "it began after the claim of a newer owner, and landed"
-	// claimLimit is no mistake but the documented limit of the scope fence.
+	// claimLimit is not a bug but the documented limit of the scope fence.
 	claimLimit = "paused between reading the scope fence and its PUT, it landed after the claim of a newer owner"
 )
 
@@ -483,7 +483,7 @@ type modelExplorer struct {
 	steps int
 	found map[string]string // violation -> shortest story
 	depth map[string]int    // and its length
-	told  map[string]int    // what callers were told -> in how many steps
+	told  map[string]int    // caller's result -> number of steps
 
 	trace bool // describe each step
 	at    int
@@ -544,7 +544,7 @@ func (x *modelExplorer) explore(first bool) {
 		x.steps++
 		if bad != "" && x.found[bad] == "" {
 			x.depth[bad] = int(depths[x.at]) + 1
-			x.found[bad] = "-" // found; told below, when the search is over for this state
+			x.found[bad] = "-" // found; described below, after the search of this state
 			x.found[bad] = x.story(x.at, next, bad)
 		}
 		if bad == "" || bad == claimLimit {
@@ -582,14 +582,14 @@ func (x *modelExplorer) add(s modelState) bool {
 	return true
 }
 
-// slot is where s stands in the table, or would.
+// slot is the position that s has, or would have, in the table.
 func (x *modelExplorer) slot(s *modelState) (slot, tag uint64) {
 	hash := maphash.Comparable(x.seed, *s)
 	mask := uint64(len(x.table) - 1)
 	slot, tag = hash&mask, hash&^(1<<32-1)
 	for {
 		e := x.table[slot]
-		// The whole states are compared: no two are ever taken for one.
+		// Whole states are compared, so two states are never conflated.
 		if e == 0 || e&^(1<<32-1) == tag && x.states[uint32(e)-1] == *s {
 			return slot, tag
 		}
@@ -630,9 +630,8 @@ func (x *modelExplorer) expand(s modelState) {
 			if s.left[copies] > 0 {
 				x.deliver(x.under(use(after, copies), p, op.req), p, answer, bad)
 			}
-			// What nobody waits for any more may still land, at any later
-			// time or never: that is a lost request, a lost answer and a late
-			// request in one.
+			// An abandoned request may still land, at any later time or never: that is a lost
+			// request, a lost answer and a late request in one.
 			if s.left[lost] > 0 {
 				x.deliver(x.under(use(s, lost), p, op.req), p, modelAnswer{kind: ansLost}, "")
 			}
@@ -656,7 +655,7 @@ func (x *modelExplorer) expand(s modelState) {
 			req := x.requests[id-1]
 			after, ok, bad := x.land(s, req)
 			if !ok {
-				continue // it changes nothing, and nobody hears of it
+				continue // it changes nothing, and no process sees it
 			}
 			what := func() string {
 				return "a late request of " + x.name(int(req.call)) + " arrives: " + x.landing(req, after)
@@ -676,7 +675,7 @@ func seen(o modelObject) modelAnswer {
 	return modelAnswer{kind: ansSeen, call: o.call, attempt: o.attempt, etag: o.etag}
 }
 
-// under adds a request that is under way with nobody waiting for it.
+// under adds an abandoned request that is still in flight.
 func (x *modelExplorer) under(s modelState, p int, req modelRequest) modelState {
 	i := slices.Index(x.requests, req)
 	if i < 0 {
@@ -736,7 +735,7 @@ func (x *modelExplorer) land(s modelState, req modelRequest) (after modelState, 
 
 func fenceOf(w *modelWrite) Fence { return Fence{w.number, w.sequence} }
 
-// toldOf is what the caller of this call was told; toldSkipped is nothing so far.
+// toldOf returns the result that this call reported; toldSkipped means none yet.
 func (x *modelExplorer) toldOf(s *modelState, call int) modelToldKind {
 	p := x.owner[call]
 	told := x.procs[p].nodes[s.procs[p].node].told
@@ -746,7 +745,7 @@ func (x *modelExplorer) toldOf(s *modelState, call int) modelToldKind {
 	return toldSkipped
 }
 
-// deliver gives process p its answer, and checks what its callers are told then.
+// deliver gives process p its answer, and checks the results that its callers get.
 func (x *modelExplorer) deliver(s modelState, p int, a modelAnswer, bad string) {
 	proc := x.procs[p]
 	node := s.procs[p].node
@@ -768,7 +767,7 @@ func (x *modelExplorer) deliver(s modelState, p int, a modelAnswer, bad string) 
 	})
 }
 
-// check compares what a caller is told with what happened to its write.
+// check compares a caller's result with what happened to its write.
 func (x *modelExplorer) check(s *modelState, call int, told modelToldKind) string {
 	me := &x.cfg.writes[call]
 	switch told {
@@ -816,7 +815,7 @@ func (x *modelExplorer) next(s modelState, bad string, what func() string) {
 	x.emit(s, bad, text)
 }
 
-// The story: how it came to a state.
+// The story: the steps that led to a state.
 
 func (x *modelExplorer) story(at int, last modelState, bad string) string {
 	emit := x.emit
@@ -900,7 +899,7 @@ func (x *modelExplorer) landing(req modelRequest, after modelState) string {
 	return x.put(req) + " -> 200; now " + x.object(after.obj[x.cfg.writes[req.call].key])
 }
 
-// exchange describes what a process asked and was answered.
+// exchange describes a process's request and its answer.
 func (x *modelExplorer) exchange(after *modelState, op modelOp, a modelAnswer) string {
 	who := x.name(int(op.call))
 	switch {
@@ -920,8 +919,8 @@ func (x *modelExplorer) exchange(after *modelState, op modelOp, a modelAnswer) s
 	}[a.kind])
 }
 
-// modelTexts are the told texts that the worlds together must lead to, so that
-// no part of the engine is left out unseen.
+// modelTexts are the result texts that the worlds together must produce, so that no part of
+// the engine is silently skipped.
 var modelTexts = []string{
 	"created", "replaced", "deleted", "already-applied",
 	"stale token", "stale token, may have been applied", "outcome unknown",
@@ -1014,8 +1013,8 @@ func modelLevel() int {
 	return 1
 }
 
-// modelFewest is how many states TestModel visits at least, so that it can't
-// come to explore next to nothing unseen.
+// modelFewest is the minimum number of states that TestModel must visit, so its coverage can't
+// collapse unnoticed.
 var modelFewest = [3]int{400_000, 2_500_000, 20_000_000}
 
 // modelWorlds are all worlds in which the rules are kept.
@@ -1253,12 +1252,12 @@ func TestModelScopeFence(t *testing.T) {
 	}
 }
 
-// TestModelRepeatingProxy shows what is left behind a proxy that sends
-// requests again by itself: objects keep their promise, but what a caller is
-// told of its own write is the answer to one of several requests.
+// TestModelRepeatingProxy shows what still holds behind a proxy that sends requests again by
+// itself: objects keep their promise, but a caller's result is the answer to one of several
+// requests.
 func TestModelRepeatingProxy(t *testing.T) {
-	// With errors, the story is one of a 403; without, of a 412 that hides the
-	// 200 to the same request.
+	// With errors, the story involves a 403. Without them, a 412 hides the 200 for the same
+	// request.
 	for _, errs := range []uint8{0, 1} {
 		m := newModelTotals()
 		for _, unique := range []bool{true, false} {
@@ -1279,8 +1278,8 @@ func TestModelRepeatingProxy(t *testing.T) {
 	}
 }
 
-// TestModelMerges checks what makes the model small: a process that got
-// different answers but can't behave differently any more is taken for one.
+// TestModelMerges checks what makes the model small: process states that got different answers
+// but can no longer behave differently are merged.
 func TestModelMerges(t *testing.T) {
 	for _, cfg := range []modelConfig{
 		{uniqueETags: true, writes: modelWriters([]byte{1, 1}, nil), lost: 2, copies: 2, errors: 2, cancels: 1},

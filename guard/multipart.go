@@ -12,44 +12,44 @@ import (
 	"time"
 )
 
-// Sizes of multipart uploads, which S3 sets.
+// S3's limits on multipart uploads.
 const (
-	// MinPart is the smallest part but the last, in bytes.
+	// MinPart is the minimum size of every part but the last, in bytes.
 	MinPart = 5 << 20
 	// MaxParts is how many parts an upload may have.
 	MaxParts = 10_000
 	// MaxObject is the largest object, in bytes.
 	MaxObject = 5 << 40
-	// minSalted is the smallest body whose parts can be cut in enough ways (2^20)
-	// for the ETag to be one of its own.
+	// minSalted is the smallest body whose parts can be cut in enough ways (2^20) for the ETag
+	// to be unique.
 	minSalted = MinPart + 1<<20
 )
 
-// A multipart is a multipart upload on its way to become the object.
+// A multipart is a multipart upload in progress.
 type multipart struct {
 	up *Upload
-	// aside is the key that the bytes are staged at, to be copied to the write's own; "" if
-	// the upload is one of that. What is staged has no fence record.
+	// aside is the staging key, from which the bytes are copied to the write's key. It is ""
+	// for a direct upload. A staged object has no fence record.
 	aside string
 	mu    sync.Mutex
 	parts []Part
 	// salted: its boundaries are random.
 	salted bool
-	// ledger is what the object will carry, set when the upload begins: of one part,
-	// that of the verdict. Parts take longer, so theirs says up to when the object may
-	// have replaced any ETag; until is that date, zero where there is no ledger.
+	// ledger is the ledger that the object will carry, set when the upload begins. A
+	// single-part upload uses the verdict's. Several parts take longer, so their ledger gives
+	// a date up to which the object may have replaced any ETag. until is that date, or zero if
+	// there is no ledger.
 	ledger *ledger
 	until  time.Time
-	// conflicts is how often the store has refused to complete this upload or one before,
+	// conflicts is how often the store has refused to complete this upload or an earlier one,
 	// because of another write to the object.
 	conflicts int
 	// partRequests are not counted in the write yet.
 	partRequests atomic.Int64
 }
 
-// begin begins the upload of what req says, without a checksum if the store takes it only so.
-// One whose answer is lost is left to the bucket's lifecycle rules, and to the
-// audit.
+// begin starts the upload that req describes, without a checksum if the store rejects one. If
+// the answer is lost, the upload is left to the bucket's lifecycle rules and the audit.
 func (m *multipart) begin(ctx context.Context, w *write, req UploadRequest) (err error) {
 	refused := error(nil) // with a checksum
 	if w.g.noUploadChecksum.Load() {
@@ -70,7 +70,7 @@ func (m *multipart) begin(ctx context.Context, w *write, req UploadRequest) (err
 			m.up, m.parts = &up, nil
 			if refused != nil {
 				w.g.noUploadChecksum.Store(true)
-				w.g.log.WarnContext(ctx, "the store takes no checksum of a multipart upload", "url", w.res.URL, "error", refused)
+				w.g.log.WarnContext(ctx, "the store does not accept a checksum for a multipart upload", "url", w.res.URL, "error", refused)
 			}
 			return nil
 		}
@@ -84,19 +84,19 @@ func (m *multipart) begin(ctx context.Context, w *write, req UploadRequest) (err
 	}
 }
 
-// Times that an upload in parts is given, after its begin, until its ledger is out of
-// date: at this speed, or for a stream of unknown length.
+// These set how long a multipart upload may take before its ledger is out of date: by a
+// minimum speed, or a fixed time for a stream of unknown length.
 const (
 	slowest      = 64 << 10 // bytes a second
 	shortestTime = time.Hour
-	streamTime   = 20 * time.Hour // less than a day: the next night's small write shall not wait
+	streamTime   = 20 * time.Hour // under a day, so the next night's small write need not wait
 )
 
-// limitedParts is how many parts an upload has at most, where its size is known, whose
-// completion has a limit: so many are soon put together.
+// limitedParts is about how many parts an upload of known size may have if its completion is
+// time-limited. The store assembles that many quickly.
 const limitedParts = 255
 
-// partSize is the size of the parts of a body, preferably of least.
+// partSize returns the part size for a body, preferably least.
 func (v verdict) partSize(body, least int64) int64 {
 	if v.limit.IsZero() {
 		return least
@@ -104,11 +104,11 @@ func (v verdict) partSize(body, least int64) int64 {
 	return max(least, min(body/limitedParts, MaxSinglePart))
 }
 
-// inOne sets the ledger of an upload of one part, which is made and completed at once.
+// inOne sets the ledger of a single-part upload, which is completed immediately.
 func (m *multipart) inOne(v verdict) { m.ledger, m.until = v.ledger, time.Time{} }
 
-// inPartsOf sets the ledger of an upload in parts of size bytes, -1 for unknown. The one
-// that completes it looks at the object by then, and what it replaces is not known yet.
+// inPartsOf sets the ledger of a multipart upload of size bytes (-1 if unknown). The object is
+// observed again before completion, so what the upload replaces is not known yet.
 func (m *multipart) inPartsOf(w *write, seen sighting, size int64) {
 	m.ledger, m.until = nil, time.Time{}
 	if w.terms() == nil || seen.date.IsZero() {
@@ -122,8 +122,8 @@ func (m *multipart) inPartsOf(w *write, seen sighting, size int64) {
 	m.ledger = &ledger{base: m.until}
 }
 
-// outdated reports whether the object would carry a ledger that is not true: that of
-// another look, or one that ended before this look.
+// outdated reports whether the object would carry an incorrect ledger: it comes from another
+// observation, or expired before this one.
 func (m *multipart) outdated(v verdict, seen sighting) bool {
 	switch {
 	case m.ledger == nil:
@@ -134,8 +134,8 @@ func (m *multipart) outdated(v verdict, seen sighting) bool {
 	return seen.date.After(m.until)
 }
 
-// part makes the n-th part, again where that may help: a part that is made
-// twice does no harm. It is safe for concurrent use.
+// part creates the n-th part and retries transient errors; creating a part twice is harmless.
+// It is safe for concurrent use.
 func (m *multipart) part(ctx context.Context, w *write, n int, how string, do func(Upload) (Part, error)) error {
 	c := call{g: w.g}
 	for {
@@ -160,15 +160,14 @@ func (m *multipart) part(ctx context.Context, w *write, n int, how string, do fu
 	}
 }
 
-// inParallel runs what next returns until that is io.EOF, so many at once, and
-// ends with the first error. next is called by one goroutine, and only when there
-// is room for one more.
+// inParallel runs the jobs from next until io.EOF, atOnce at a time, and stops at the first
+// error. next is called by one goroutine, and only when there is room for one more.
 func inParallel(ctx context.Context, atOnce int, next func(context.Context) (func(context.Context) error, error)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	room := make(chan struct{}, atOnce)
 	jobs := make(chan func(context.Context) error, atOnce)
-	workers := 0 // no more than there is to do; each keeps the stack that the first needed
+	workers := 0 // at most one per job; each reuses the stack that its first job grew
 	var wg sync.WaitGroup
 	for ctx.Err() == nil {
 		select {
@@ -202,7 +201,7 @@ func inParallel(ctx context.Context, atOnce int, next func(context.Context) (fun
 	return context.Cause(ctx)
 }
 
-// complete makes the upload the object.
+// complete commits the upload.
 func (m *multipart) complete(ctx context.Context, w *write, v verdict) (PutResult, error) {
 	res, err := w.within(ctx, v, func(ctx context.Context, c Condition) (PutResult, error) {
 		w.requests++
@@ -212,7 +211,7 @@ func (m *multipart) complete(ctx context.Context, w *write, v verdict) (PutResul
 		return res, err
 	})
 	if err == nil || errors.Is(err, ErrNoUpload) {
-		m.up = nil // become the object, or to be made anew if it still is to be
+		m.up = nil // committed, or must be recreated if still needed
 	}
 	if errors.Is(err, ErrConflict) {
 		m.conflicts++
@@ -221,13 +220,13 @@ func (m *multipart) complete(ctx context.Context, w *write, v verdict) (PutResul
 }
 
 // stuck reports whether the store will never complete the upload. AWS does not, once the
-// object was written or deleted since the upload began. One conflict may pass.
+// object was written or deleted since the upload began. A single conflict may be transient.
 func (m *multipart) stuck() bool { return m.up != nil && m.conflicts > 1 }
 
-// abortTimeout bounds the cleaning up after a write whose context is over.
+// abortTimeout bounds the cleanup after a write whose context is done.
 const abortTimeout = 10 * time.Second
 
-// close throws the upload away, also when the context is done.
+// close aborts the upload, even if the context is done.
 func (m *multipart) close(ctx context.Context, w *write) {
 	w.requests += int(m.partRequests.Swap(0))
 	if m.up == nil {
@@ -252,9 +251,9 @@ func (m *multipart) close(ctx context.Context, w *write) {
 	}
 }
 
-// cuts returns the sizes of the parts of a body, of about partSize each. A body
-// that is large enough has a first part of random size, and so an ETag of its
-// own: the ETag of an upload is a hash of its parts' hashes.
+// cuts returns the sizes of the parts of a body, of about partSize each. A body that is large
+// enough has a first part of random size, and so a unique ETag: the ETag of an upload is a
+// hash of its parts' hashes.
 func (w *write) cuts(size, partSize int64) ([]int64, error) {
 	if size < minSalted {
 		return []int64{size}, nil
@@ -286,8 +285,7 @@ func (w *write) multipartSafe() error {
 	return nil
 }
 
-// multipartLimit returns the first of the profile's limits that speaks against
-// multipart uploads.
+// multipartLimit returns the first of the profile's limits that rules out multipart uploads.
 func (g *Guard) multipartLimit() string {
 	if p := g.profile.known.Load(); p != nil {
 		for _, l := range p.Limits {

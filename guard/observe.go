@@ -10,14 +10,14 @@ import (
 // An Op is a kind of operation that an [Observer] observes.
 type Op string
 
-// The operations. Those of leases are made by package issuer.
+// The operations. Package issuer performs the lease operations.
 const (
 	OpIssue  Op = "issue"
 	OpClaim  Op = "claim"
 	OpPut    Op = "put"
 	OpDelete Op = "delete"
 	OpAdopt  Op = "adopt"
-	// OpPublish writes a manifest. The files of its set are each an OpPut before it.
+	// OpPublish writes a manifest. Each file in its set is a preceding OpPut.
 	OpPublish Op = "publish"
 	// OpLeaseAcquire takes a lease, and the number that comes with it.
 	OpLeaseAcquire Op = "lease.acquire"
@@ -50,7 +50,7 @@ type Observer interface {
 	Begin(ctx context.Context, op Operation) (_ context.Context, ended func(Completion))
 }
 
-// An Operation is one that begins.
+// An Operation describes an operation that is starting.
 type Operation struct {
 	Op    Op
 	Scope string
@@ -69,8 +69,7 @@ type Completion struct {
 	Token Token
 	// Result of a write; zero for other operations.
 	Result Result
-	// Held is the fence record because of which a write was refused: the object's, or the
-	// scope fence's.
+	// Held is the fence record that caused a refusal: the object's, or the scope fence's.
 	Held *Record
 	// Requests made, including failed ones. Requests that many writes share, for the scope
 	// fence and the store's profile, are not counted. For a client with its own retries,
@@ -90,11 +89,11 @@ func CountRequest(ctx context.Context) {
 	}
 }
 
-// Observe tells o, unless it is nil, that op begins. The operation goes on with
-// the context that it returns, and calls ended when it is over: what ended gets
-// needs no Reason, no Outcome and no Held if Err is set, and no Requests if they were counted
-// with [CountRequest]. log gets how it ended: at info level what was refused, at
-// debug level all else. It is for packages that have operations of their own.
+// Observe notifies o, unless it is nil, that op is starting. The operation continues with the
+// returned context and calls ended when it is over. The Completion needs no Reason, Outcome or
+// Held if Err is set, and no Requests if they were counted with [CountRequest]. log receives
+// refusals at info level and all other results at debug level. Observe is for packages that
+// have their own operations.
 func Observe(ctx context.Context, o Observer, log *slog.Logger, op Operation) (_ context.Context, ended func(Completion)) {
 	quiet := !log.Enabled(ctx, slog.LevelInfo)
 	if o == nil && quiet {

@@ -16,7 +16,7 @@ import (
 
 type traced struct{}
 
-// observer hands on what operation a request belongs to, too.
+// observer also passes on which operation a request belongs to.
 type observer struct{ observed.Observer }
 
 func (o *observer) Begin(ctx context.Context, op guard.Operation) (context.Context, func(guard.Completion)) {
@@ -95,13 +95,13 @@ func TestObserver(t *testing.T) {
 		"put nightly/report s3://mem/other: failed access-denied, token 9, 1 requests",
 		"put  s3://mem/other: refused missing-token, token 0, 0 requests")
 
-	// Not of what is only tried out.
+	// Dry runs are not observed.
 	if _, err := g.Put(t.Context(), token(t, 9), "other", guard.Bytes(nil), &guard.PutOptions{DryRun: true}); err != nil {
 		t.Fatal(err)
 	}
 	o.Want(t)
 
-	// A counter that went back is refused by the scope fence it stands below.
+	// A rolled-back counter is refused because it is below the scope fence.
 	iss.last = 2
 	_, err = g.Issue(t.Context(), iss, testScope)
 	wantRefusal(t, err, guard.ErrIssuerRefuses)

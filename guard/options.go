@@ -3,7 +3,7 @@ package guard
 import "time"
 
 const (
-	// DefaultPartSize is about how many bytes a part has.
+	// DefaultPartSize is the approximate size of a part, in bytes.
 	DefaultPartSize = 8 << 20
 	// DefaultConcurrency is how many parts are sent at once.
 	DefaultConcurrency = 8
@@ -25,28 +25,28 @@ type PutOptions struct {
 	WriteID WriteID
 	// CreateOnly refuses with ErrExists if there is a live object.
 	CreateOnly bool
-	// IfETag, if set, writes only over the object that has this ETag, as the caller saw
-	// it: any other, and none at all, is [ErrPreconditionFailed].
+	// IfETag, if set, replaces the object only if it has this ETag, as the caller saw it. A
+	// different or missing object is [ErrPreconditionFailed].
 	IfETag string
-	// Adopt writes also over an object that is not fenced, in place of an adoption before:
-	// a writer that bypasses the guard is not noticed. In a bucket that keeps versions,
-	// the token must be higher than that of the last fenced version. Default: an object that
-	// is not fenced is [ErrUnfenced].
+	// Adopt allows overwriting an unfenced object without adopting it first, so a writer that
+	// bypasses the guard goes unnoticed. In a bucket that keeps versions, the token must be
+	// higher than that of the last fenced version. Default: an object that is not fenced is
+	// [ErrUnfenced].
 	Adopt bool
 	// ExpectAbsent is a hint that does no harm if wrong: in a bucket without versions, the
 	// first request is the write itself, so that a new key takes one request.
 	ExpectAbsent bool
-	// PartSize is about how many bytes the parts of a large body have. Default:
-	// [DefaultPartSize], and twice that for a Body of 256 MiB or more. It grows if
-	// more than [MaxParts] parts would be needed.
+	// PartSize is the approximate part size for a large body, in bytes. Default:
+	// [DefaultPartSize], and twice that for a Body of 256 MiB or more. It grows if more than
+	// [MaxParts] parts would be needed.
 	PartSize int64
 	// Concurrency is how many parts are sent at once. Default: [DefaultConcurrency].
 	Concurrency int
-	// Stage sends a body in parts to a key under .s3fence/staging/ first, and then has the store
-	// copy it, so that the upload at the key itself begins and ends within moments. AWS does
-	// not complete an upload over an object that was written since the upload began. A body
-	// that can be read again is sent again then, staged; a stream can't be. Default: a stream
-	// is staged if the object was written by another owner less than a minute ago.
+	// Stage sends a body in parts to a key under .s3fence/staging/ first, and then has the
+	// store copy it, so that the upload at the key itself begins and ends within moments. AWS
+	// does not complete an upload over an object that was written since the upload began. A
+	// body that can be read again is then resent through staging; a stream can't be. Default:
+	// a stream is staged if the object was written by another owner less than a minute ago.
 	Stage bool
 	// AcceptRepeatableETag disables the ETag rule for this write: a writer that was paused
 	// before it can then overwrite it, if the bytes are the same as those that it saw. This
@@ -57,11 +57,11 @@ type PutOptions struct {
 	// requests; otherwise replacing is ErrRepeatableETag.
 	StrictETag bool
 	// Wait, if set, is called before the write waits, up to about 8 minutes, because the
-	// object had, or may have had, the same bytes a short while ago. It should inform the
-	// user and return at once. While it waits, the write looks at the object every 30
-	// seconds, with one HEAD, so that it ends soon if a newer owner has written. If ctx ends
-	// meanwhile, that is a [*WaitError]. Default: the write does not wait, and is refused as ErrRepeatableETag, with the
-	// time in [Refusal.PossibleFrom].
+	// object had, or may have had, the same bytes a short while ago. It should inform the user
+	// and return at once. While it waits, the write checks the object every 30 seconds, with
+	// one HEAD, so that it ends soon if a newer owner has written. If ctx ends meanwhile, the
+	// error is a [*WaitError]. Default: the write does not wait, and is refused as
+	// ErrRepeatableETag, with the time in [Refusal.PossibleFrom].
 	Wait func(Waiting)
 	// DryRun observes and decides, but does not write: the result has the outcome that the
 	// write would have had.
@@ -92,14 +92,14 @@ func (o PutOptions) concurrency() int {
 }
 
 // A Waiting describes a write that waits: the object had the same bytes a short while ago, or
-// may have had them, and an older writer's request, which may still be on its way, could
+// may have had them, and an older writer's request, which may still be in flight, could
 // mistake the new object for the earlier one.
 type Waiting struct {
 	Key, URL string
 	// For is how long it waits; Until is when that ends, by the store's clock.
 	For   time.Duration
 	Until time.Time
-	// Why says in words why it has to.
+	// Why explains the wait.
 	Why string
 	// Over is closed when the write no longer waits, for whatever reason.
 	Over <-chan struct{}
@@ -108,7 +108,7 @@ type Waiting struct {
 // A WaitError is the error of a write whose context ended while it waited ([Waiting]), and
 // which changed nothing. It wraps the context's error.
 type WaitError struct {
-	// PossibleFrom is from when on, by the store's clock, the write is possible.
+	// PossibleFrom is when the write becomes possible, by the store's clock.
 	PossibleFrom time.Time
 	Err          error
 }
@@ -133,7 +133,7 @@ const (
 	Adopted Outcome = "adopted"
 	// AlreadyFenced: the object to adopt was under the guard already.
 	AlreadyFenced Outcome = "already-fenced"
-	// Claimed: the scope is the token's now.
+	// Claimed: the token now owns the scope.
 	Claimed Outcome = "claimed"
 )
 
@@ -142,7 +142,7 @@ type ETagKind string
 
 // The kinds. An empty one means not known.
 const (
-	// ETagUnique: every write gets another.
+	// ETagUnique: every write gets a different ETag.
 	ETagUnique ETagKind = "unique"
 	// ETagSalted: a multipart ETag made unique by its part boundaries.
 	ETagSalted ETagKind = "salted"
@@ -167,7 +167,7 @@ type Result struct {
 	VersionID string
 	// SSESimulated: the store only simulated the encryption that it reported.
 	SSESimulated bool
-	// Waiting is, of a dry run, the wait that the write would begin with; nil for none.
+	// Waiting is set by a dry run if the write would begin with a wait.
 	Waiting *Waiting
 	Bytes   int64
 	// Requests made to the store, including failed ones, but not those for the scope fence
@@ -181,9 +181,9 @@ type CopyFrom struct {
 	Key string
 	// VersionID, if set, is the version to copy instead of the newest.
 	VersionID string
-	// ETag, if set, is the one that it must have.
+	// ETag, if set, is the ETag that the source must have.
 	ETag string
-	// Store is the bucket that it is in. Default: the guarded one. From another, the bytes
-	// go through this process.
+	// Store is the source bucket. Default: the guarded one. Bytes from another bucket go
+	// through this process.
 	Store Store
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// over is a sender that replaces only the object with one ETag.
+// over is a sender that replaces only the object with a given ETag.
 type over struct {
 	sender
 	etag   string

@@ -5,18 +5,18 @@ import (
 	"strings"
 )
 
-// OwnPrefix is the part of a key that s3fence's own objects lie under.
+// OwnPrefix is the key component under which s3fence keeps its own objects.
 const OwnPrefix = ".s3fence/"
 
-// IsOwn reports whether key is one of s3fence's own objects: its profile, its
-// scope fences, whatever lies under .s3fence/.
+// IsOwn reports whether key is one of s3fence's own objects: its profile, its scope fences, or
+// anything else under .s3fence/.
 func IsOwn(key string) bool {
 	return strings.HasPrefix(key, OwnPrefix) || strings.Contains(key, "/"+OwnPrefix)
 }
 
 // RootKey returns the key of one of s3fence's own objects under a root:
-// <prefix>/.s3fence/<name>. The prefix's own slash at its end is not doubled;
-// an empty prefix is the top of the bucket.
+// <prefix>/.s3fence/<name>. A trailing slash in the prefix is not doubled; an empty prefix is
+// the top of the bucket.
 func RootKey(prefix, name string) string {
 	if prefix != "" && !strings.HasSuffix(prefix, "/") {
 		prefix += "/"
@@ -28,13 +28,12 @@ func RootKey(prefix, name string) string {
 // <root>/.s3fence/scopes/<scope>.json, as [ScopeKey] writes it.
 func ScopeFenceKey(root, scope string) string { return ScopeKey(root, "scopes", scope) }
 
-// ScopeKey returns the key of what s3fence keeps of a scope in one of its
-// folders under a root: <root>/.s3fence/<folder>/<scope>.json. A part between
-// slashes that is empty, "." or ".." is written with % in it, since not every
-// store keeps such keys.
+// ScopeKey returns the key of a scope's object in one of s3fence's folders under a root:
+// <root>/.s3fence/<folder>/<scope>.json. A path segment that is empty, "." or ".." is escaped
+// with %, since not every store supports such keys.
 func ScopeKey(root, folder, scope string) string {
 	parts := strings.Split(scope, "/")
-	for i, p := range parts[:len(parts)-1] { // the last one gets .json behind it
+	for i, p := range parts[:len(parts)-1] { // the last one gets a .json suffix
 		switch p {
 		case "", ".", "..":
 			parts[i] = "%" + strings.Repeat("2E", len(p))
@@ -43,8 +42,8 @@ func ScopeKey(root, folder, scope string) string {
 	return RootKey(root, folder+"/"+strings.Join(parts, "/")+".json")
 }
 
-// ownJSON is what all of the guard's own objects hold. The write id makes their
-// bytes those of one write, so that their ETag can't come back on any store.
+// ownJSON is what all of the guard's own objects hold. The write id makes their bytes unique
+// to one write, so that their ETag can't come back on any store.
 type ownJSON struct {
 	Scope    string `json:"scope"`
 	Issuer   string `json:"issuer"`
@@ -57,7 +56,7 @@ func newOwnJSON(r Record) ownJSON {
 	return ownJSON{r.Scope, r.Issuer.String(), r.Number, r.Sequence, r.WriteID.String()}
 }
 
-// ownHeaders are those of all of the guard's own objects.
+// ownHeaders are the headers of all the guard's own objects.
 var ownHeaders = Headers{ContentType: "application/json"}
 
 // ownBytes are the bytes of one of the guard's own objects.

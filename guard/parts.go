@@ -17,18 +17,17 @@ import (
 	"sync"
 )
 
-// Parts is a write whose parts somebody else chooses and sends: a program that uploads
-// through a gateway. Its fence record, and with it the fencing number, is that of its
-// beginning. It is safe for concurrent use, needs not be closed, and can be opened again by
-// its [Parts.ID] in another process.
+// Parts is a write whose parts are chosen and sent by another program, which uploads through a
+// gateway. Its fence record, and so its fencing number, is fixed when it begins. It is safe
+// for concurrent use and need not be closed. Another process can reopen it by its [Parts.ID].
 //
-// A store may refuse to complete an upload once the object at its key was written or deleted
-// since the upload began, for good: AWS does. The parts can't be requested again from the
+// A store may permanently refuse to complete an upload if the object at its key was written or
+// deleted since the upload began, as AWS does. The parts can't be requested again from the
 // program. So where the store is not known to complete such an upload
 // ([Profile.CompletesAfterChange]), and where ETags can come back, the parts are staged: they
-// become an object under .s3fence/staging/, which the store then copies to the key in an upload
-// of its own that is begun and completed at once. That takes about three requests more, and one for each 128 MiB,
-// and room for a second copy meanwhile.
+// become an object under .s3fence/staging/, which the store then copies to the key in a
+// separate, short-lived upload. That takes about three extra requests, one more per 128 MiB,
+// and temporary space for a second copy.
 type Parts struct {
 	g   *Guard
 	key string
@@ -51,8 +50,8 @@ type partsState struct {
 	Strict     bool   `json:"x,omitempty"`
 }
 
-// NewParts begins a write of key in parts. It looks at the object, and refuses what
-// [Guard.Put] would refuse now. PartSize and Concurrency of opts do not count.
+// NewParts begins a multipart write of key. It observes the object and refuses whatever
+// [Guard.Put] would refuse now. It ignores opts.PartSize and opts.Concurrency.
 func (g *Guard) NewParts(ctx context.Context, tok Token, key string, opts *PutOptions) (*Parts, error) {
 	var o PutOptions
 	if opts != nil {
@@ -75,16 +74,16 @@ func (g *Guard) NewParts(ctx context.Context, tok Token, key string, opts *PutOp
 	case errors.Is(err, errBegun):
 		return p, nil
 	case err == nil: // applied: the same write again
-		return nil, fmt.Errorf("begin an upload of %s: %w: its write id is that of a write that is applied", w.res.URL, ErrInvalid)
+		return nil, fmt.Errorf("begin an upload of %s: %w: a write with this write id has already been applied", w.res.URL, ErrInvalid)
 	}
 	return nil, err
 }
 
 // OpenParts opens a write that NewParts began, by its id. It makes no request. An id that is
-// damaged, or of another key, is [ErrNoUpload].
+// damaged or belongs to another key is [ErrNoUpload].
 func (g *Guard) OpenParts(key, id string) (*Parts, error) {
 	p := &Parts{g: g, key: key}
-	bad := fmt.Errorf("%s: %w: the upload id is none of s3fence's", g.store.URL(key), ErrNoUpload)
+	bad := fmt.Errorf("%s: %w: the upload id was not issued by s3fence", g.store.URL(key), ErrNoUpload)
 	b, err := base64.RawURLEncoding.Strict().DecodeString(id)
 	if err != nil || len(b) <= partsCheck {
 		return nil, bad
@@ -99,7 +98,7 @@ func (g *Guard) OpenParts(key, id string) (*Parts, error) {
 	return p, nil
 }
 
-// partsCheck is how many bytes of an id show that it is whole.
+// partsCheck is the length of an id's integrity check, in bytes.
 const partsCheck = 8
 
 func checkOf(text []byte) []byte {
@@ -112,9 +111,9 @@ func hashKey(key string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// ID returns the text by which [Guard.OpenParts] opens the write again. It holds no secret,
-// and is good for a URL. Whoever can change it can change the fence record: a gateway gives
-// it to programs with a signature of its own.
+// ID returns the text with which [Guard.OpenParts] reopens the write. It holds no secret and
+// is URL-safe. Anyone who can change it can change the fence record, so a gateway signs it
+// before giving it to programs.
 func (p *Parts) ID() string {
 	text, err := json.Marshal(p.partsState)
 	if err != nil {
@@ -126,7 +125,7 @@ func (p *Parts) ID() string {
 // Staged reports whether the parts are staged.
 func (p *Parts) Staged() bool { return p.partsState.Staged != "" }
 
-// StoreUpload is the store's own upload, for reading what it has.
+// StoreUpload returns the store's underlying upload, for inspecting its parts.
 func (p *Parts) StoreUpload() Upload {
 	up := Upload{Key: p.key, ID: p.Upload}
 	if p.Staged() {
@@ -135,7 +134,7 @@ func (p *Parts) StoreUpload() Upload {
 	return up
 }
 
-// record is that of the write.
+// record returns the write's fence record.
 func (p *Parts) record() Record {
 	r, _ := ParseRecord(p.Record) // OpenParts checked it
 	return r
@@ -149,16 +148,16 @@ func (p *Parts) token() (Token, error) {
 // partBuffers hold parts while they are sent.
 var partBuffers = sync.Pool{New: func() any { return new([DefaultPartSize]byte) }}
 
-// A PartStreamer is a [Store] that sends a part from a reader that can be read once, and
-// holds none of it. r may be [Hashed].
+// A PartStreamer is a [Store] that sends a part from a reader in one pass, without buffering
+// it. r may be [Hashed].
 type PartStreamer interface {
 	StreamPart(ctx context.Context, up Upload, number int, r io.Reader, size int64) (Part, error)
 }
 
 // SendPart sends one part of size bytes, which r delivers. A part with the same number is
-// replaced. An error of r means that the part is not there. Parts up to [DefaultPartSize] are
-// held in memory and sent again where that may help; larger ones are sent once, if the store
-// is a [PartStreamer], and held in memory if not. r may be [Hashed].
+// replaced. If r fails, the part is not stored. Parts up to [DefaultPartSize] are held in
+// memory and resent after transient errors; larger ones are sent once, if the store is a
+// [PartStreamer], and held in memory if not. r may be [Hashed].
 func (p *Parts) SendPart(ctx context.Context, number int, r io.Reader, size int64) (Part, error) {
 	if number < 1 || number > MaxParts || size < 0 || size > MaxSinglePart {
 		return Part{}, fmt.Errorf("%s: %w", p.g.store.URL(p.key), invalid("part %d of %d bytes: parts are numbered from 1 to %d, and have up to %d bytes", number, size, MaxParts, int64(MaxSinglePart)))
@@ -180,7 +179,7 @@ func (p *Parts) SendPart(ctx context.Context, number int, r io.Reader, size int6
 	if _, err := io.ReadFull(r, b); err != nil {
 		return Part{}, p.naming("send part", bodyError{err})
 	}
-	// What follows the last byte is where the reader says whether they are right.
+	// The reader reports corrupt data only after the last byte.
 	if n, err := io.ReadFull(r, make([]byte, 1)); n > 0 || err != io.EOF {
 		if err == nil {
 			err = errors.New("it is longer than announced")
@@ -189,7 +188,7 @@ func (p *Parts) SendPart(ctx context.Context, number int, r io.Reader, size int6
 	}
 	var part Part
 	err := p.g.Retry(ctx, func(ctx context.Context) (err error) {
-		// Nothing reads the buffer after an attempt, which may be over before its request is.
+		// An attempt may end before its request does. Nothing may read the buffer afterwards.
 		source := &watchedBody{r: bytes.NewReader(b), size: size, sha256: HashOf(r)}
 		part, err = p.g.store.UploadPart(ctx, up, number, ReaderAt(source, size))
 		_, _ = source.seal()
@@ -198,7 +197,7 @@ func (p *Parts) SendPart(ctx context.Context, number int, r io.Reader, size int6
 	return part, p.naming("send part", unsent(err))
 }
 
-// CopyPart makes a part of bytes that the store has in another object of the bucket.
+// CopyPart copies a part from another object in the bucket.
 func (p *Parts) CopyPart(ctx context.Context, number int, src CopySource) (Part, error) {
 	var part Part
 	err := p.g.Retry(ctx, func(ctx context.Context) (err error) {
@@ -220,7 +219,7 @@ func (p *Parts) Abort(ctx context.Context) error {
 	err := p.g.Retry(ctx, func(ctx context.Context) error { return p.g.store.AbortUpload(ctx, p.StoreUpload()) })
 	if p.Staged() {
 		if derr := p.unstage(ctx); derr == nil && errors.Is(err, ErrNoUpload) {
-			err = nil // it was put together, and is gone now
+			err = nil // it had been assembled and is now deleted
 		}
 	}
 	return p.naming("abort an upload of", err)
@@ -230,10 +229,10 @@ func (p *Parts) unstage(ctx context.Context) error {
 	return p.g.Retry(ctx, func(ctx context.Context) error { return p.g.store.Delete(ctx, p.partsState.Staged) })
 }
 
-// Complete makes the parts the object, in the order of their numbers, if the write is not too
-// late by then. It is [Guard.Put] in all else; repeated after it succeeded, it is
-// [AlreadyApplied]. opts may be nil; only Wait counts, and CreateOnly and IfETag, which hold
-// besides those of the beginning.
+// Complete commits the parts in numerical order, unless the write is too late by then.
+// Otherwise it behaves like [Guard.Put]. Repeating it after success gives [AlreadyApplied].
+// opts may be nil. Only Wait, CreateOnly and IfETag are used; the last two apply in addition
+// to those given to NewParts.
 func (p *Parts) Complete(ctx context.Context, parts []Part, opts *PutOptions) (Result, error) {
 	tok, err := p.token()
 	if err != nil {
@@ -262,14 +261,14 @@ func (p *Parts) Complete(ctx context.Context, parts []Part, opts *PutOptions) (R
 	return p.g.write(ctx, tok, p.key, k, Body{}, o)
 }
 
-// completeStaged puts the parts together at their own key, and copies that to the object.
+// completeStaged assembles the parts at the staging key and copies the result to the object.
 func (p *Parts) completeStaged(ctx context.Context, tok Token, parts []Part, o PutOptions) (Result, error) {
 	g, at := p.g, p.partsState.Staged
 	res := Result{Key: p.key, URL: g.store.URL(p.key)}
 	err := g.Retry(ctx, func(ctx context.Context) error {
 		_, err := g.store.CompleteUpload(ctx, p.StoreUpload(), CompleteRequest{Condition: IfAbsent(), Parts: parts})
 		if errors.Is(err, ErrPreconditionFailed) || errors.Is(err, ErrNoUpload) {
-			return nil // by an earlier call, or an earlier attempt
+			return nil // completed by an earlier call or attempt
 		}
 		return err
 	})
@@ -279,7 +278,7 @@ func (p *Parts) completeStaged(ctx context.Context, tok Token, parts []Part, o P
 	copied := &CopyOptions{PutOptions: o, ReplaceTags: !p.Tagged}
 	res, err = g.Copy(ctx, tok, p.key, CopyFrom{Key: at}, copied)
 	if errors.Is(err, ErrNotFound) {
-		// Not there any more: the object tells whether that is because it is done.
+		// The staged object is gone. The target shows whether the write has completed.
 		info, serr := g.Stat(ctx, p.key)
 		if serr == nil && info.Record != nil && info.Record.String() == p.Record {
 			res.Outcome, res.Record, res.ETag, res.Bytes = AlreadyApplied, *info.Record, strings.Trim(info.ETag, `"`), info.Size
@@ -295,10 +294,10 @@ func (p *Parts) completeStaged(ctx context.Context, tok Token, parts []Part, o P
 	return res, err
 }
 
-// errBegun ends the engine after the beginning of a write in parts.
+// errBegun stops the engine once a multipart write has begun.
 var errBegun = &gaveUp{1, errors.New("begun")}
 
-// A beginning is the sender of a write that is not made yet.
+// A beginning is a sender that only starts an upload.
 type beginning struct {
 	p *Parts
 	multipart
@@ -327,9 +326,9 @@ func (b *beginning) prepare(ctx context.Context, w *write, v verdict, _ sighting
 	}
 	req := w.upload()
 	req.Checksum = ""
-	// The ledger goes with the beginning, when it isn't known yet what the completion
-	// replaces. It would have to allow nothing, so that the next job had to wait. Nobody
-	// waits in a bucket that encrypts with KMS.
+	// The ledger is sent at the start, before it is known what the completion replaces. It
+	// would have to forbid every ETag, which would make the next job wait. No write waits in a
+	// bucket that encrypts with KMS.
 	if direct && v.ledger != nil {
 		usual, err := w.etagKind(ctx, form{})
 		if err != nil {
@@ -354,20 +353,20 @@ func (b *beginning) send(context.Context, *write, verdict, sighting) (PutResult,
 
 func (b *beginning) close(context.Context, *write) {}
 
-// A given is the sender of parts that are there.
+// A given is the sender for parts that are already uploaded.
 type given struct{ multipart }
 
 func (s *given) form(w *write, _ sighting) form { return form{sse: w.opts.SSE} }
 
 func (s *given) sent(w *write) form { return s.form(w, sighting{}) }
 
-// etags: that of an upload is the MD5 of its parts' MD5s, and their number.
+// etags returns the upload's ETag: the MD5 of its parts' MD5s, plus the part count.
 func (s *given) etags(context.Context, *write, sighting) ([]string, error) {
 	var sums bytes.Buffer
 	for _, p := range s.parts {
 		sum, err := hex.DecodeString(strings.Trim(p.ETag, `"`))
 		if err != nil || len(sum) != md5.Size {
-			return nil, nil //nolint:nilerr // it is no MD5, and can't be worked out
+			return nil, nil //nolint:nilerr // not an MD5, so the ETag can't be computed
 		}
 		sums.Write(sum)
 	}
@@ -388,5 +387,5 @@ func (s *given) send(ctx context.Context, w *write, v verdict, _ sighting) (PutR
 	return s.complete(ctx, w, v)
 }
 
-// close leaves the upload: it is the program's.
+// close keeps the upload, which belongs to the program.
 func (s *given) close(context.Context, *write) {}

@@ -11,10 +11,9 @@ import (
 	"time"
 )
 
-// A Profile says what was proven of one bucket at one endpoint, so that a
-// guard need not believe a store that it has never seen. The probe
-// (s3store/probe, the command doctor) finds it out, [Guard.SaveProfile] keeps
-// it in the store, [StoredProfile] reads it back.
+// A Profile records what was proven about one bucket at one endpoint, so that a guard need not
+// trust a store that it has never seen. The probe (s3store/probe, the command doctor) produces
+// it, [Guard.SaveProfile] keeps it in the store, and [StoredProfile] reads it back.
 type Profile struct {
 	// Endpoint is the host that the store was reached at, with its port if it
 	// has one. Bucket is the bucket that was proven.
@@ -22,47 +21,44 @@ type Profile struct {
 	// AlsoEndpoints are other hosts that the bucket was proven at. [Guard.SaveProfile]
 	// keeps them.
 	AlsoEndpoints []string
-	// Pass says that everything holds which plain guarded PUTs need.
+	// Pass reports whether the store has every property that plain guarded PUTs need.
 	Pass bool
 	// Failed are the properties that do not hold, when Pass is false.
 	Failed []string
 	// Limits name capabilities that are unsafe although Pass is true, such as
 	// multipart-if-match.
 	Limits []string
-	// UniqueETags: every write gets an ETag of its own, whatever its bytes,
-	// with no encryption asked for. It lifts the ETag rule from replacements.
+	// UniqueETags: every write gets an ETag of its own, whatever its bytes, without requesting
+	// encryption. It exempts replacements from the ETag rule.
 	UniqueETags bool
-	// ETagKinds per encryption: none, AES256, aws:kms. Those that the store
-	// does not have are absent.
+	// ETagKinds per encryption: none, AES256, aws:kms. Unsupported ones are absent.
 	ETagKinds map[string]ETagKind
-	// TimeLimited: the store refuses what comes after its [Limit], and does all else
-	// that replacing an object stands on whose ETag may come back. TimeLimitedFailed
-	// are the properties of it that do not hold. A profile that says neither is of a
-	// run that did not try all of them, or of an older probe.
+	// TimeLimited: the store refuses requests that arrive after their [Limit], and meets every
+	// other requirement for replacing an object whose ETag may come back. TimeLimitedFailed
+	// lists the requirements that it fails. If neither is set, the profile comes from a run
+	// that did not test them all, or from an older probe.
 	TimeLimited       bool
 	TimeLimitedFailed []string
-	// TimeLimitedProven is when those two were found, if that was an earlier run than the
-	// one that the rest is of. [Guard.SaveProfile] fills it in.
+	// TimeLimitedProven is when those two were determined, if they come from an earlier run
+	// than the other fields. [Guard.SaveProfile] fills it in.
 	TimeLimitedProven time.Time
 	// CompletesAfterChange: the store completes a multipart upload under a condition that
-	// holds, also if the object was written since the upload began. AWS does not.
+	// holds, even if the object was written since the upload began. AWS does not.
 	CompletesAfterChange bool
 	// Probe is the version of the probe, Quick whether it made a quick run.
 	Probe int
 	Quick bool
-	// Proven is when, for people to read; nothing is decided by it.
+	// Proven is when the store was proven. It is informational only.
 	Proven time.Time
-	// WriteID is that of the write that saved it. It makes its bytes unique,
-	// so that the profile can be replaced on every store.
+	// WriteID identifies the write that saved it. It makes the bytes unique, so that the
+	// profile can be replaced on every store.
 	WriteID WriteID
-	// Previous is the newest profile before this one with the other verdict, for people
-	// to read: nothing is decided by it. [Guard.SaveProfile] fills it in. It has no
-	// Previous of its own.
+	// Previous is the most recent earlier profile with the opposite verdict. It is
+	// informational only. [Guard.SaveProfile] fills it in. It has no Previous of its own.
 	Previous *Profile
 }
 
-// profileText is the JSON of a Profile. Format rises when a reader of the old
-// one would get it wrong.
+// profileText is the JSON of a Profile. Format increases when an older reader would misread it.
 type profileText struct {
 	Format      int                 `json:"s3fence_profile"`
 	Endpoint    string              `json:"endpoint"`
@@ -84,7 +80,7 @@ type profileText struct {
 	Previous    json.RawMessage     `json:"previous,omitempty"`
 }
 
-// Formats of a profile's text. Writers of before [Limit] must not write to a store where
+// Formats of a profile's text. Writers that predate [Limit] must not write to a store where
 // others replace objects under limits, so they must not be able to read its profile.
 const (
 	profileFormat        = 1
@@ -117,8 +113,8 @@ func (p Profile) MarshalText() ([]byte, error) {
 	return append(b, '\n'), err
 }
 
-// ParseProfile reads a profile's text. Fields that it does not know are left
-// out; anything else that is not a whole profile is an error.
+// ParseProfile parses a profile's text. It ignores unknown fields. Any other deviation from a
+// complete profile is an error.
 func ParseProfile(b []byte) (Profile, error) {
 	var t profileText
 	if err := json.Unmarshal(b, &t); err != nil {
@@ -143,22 +139,22 @@ func ParseProfile(b []byte) (Profile, error) {
 	case err != nil:
 		return Profile{}, fmt.Errorf("store profile: write id: %w", err)
 	}
-	if was, err := ParseProfile(t.Previous); err == nil { // else it is as a field that is not known
+	if was, err := ParseProfile(t.Previous); err == nil { // otherwise ignored, like an unknown field
 		was.Previous = nil
 		p.Previous = &was
 	}
 	return p, nil
 }
 
-// Check returns why the profile does not allow to write to bucket at endpoint,
-// a host with its port: it is of another store, or the store failed. The error
-// is a [*Refusal] with [ErrStoreUnsafe], or nil.
+// Check returns why the profile does not allow writing to bucket at endpoint, a host with its
+// port: it describes another store, or the store failed. The error is a [*Refusal] with
+// [ErrStoreUnsafe], or nil.
 func (p Profile) Check(endpoint, bucket string) error {
 	switch {
 	case !p.at(endpoint):
 		return unproven(bucket, fmt.Sprintf("its profile was made at the endpoint %s, this one is %s", strings.Join(p.endpoints(), " and "), endpoint))
 	case p.Bucket != bucket:
-		return unproven(bucket, fmt.Sprintf("its profile is of the bucket %s", p.Bucket))
+		return unproven(bucket, fmt.Sprintf("its profile is for the bucket %s", p.Bucket))
 	}
 	return p.passed()
 }
@@ -170,9 +166,9 @@ func (p Profile) at(endpoint string) bool {
 	return slices.ContainsFunc(p.endpoints(), func(n string) bool { return strings.EqualFold(n, endpoint) })
 }
 
-// alsoAt adds the endpoints at which the bucket has been proven before, as old says,
-// where p says nothing better of the store than what was found there. One that failed
-// may have failed for a proxy on the way to that endpoint, so it is left out.
+// alsoAt adds the endpoints at which old proved the bucket, provided that p claims no more
+// than was found there. A failed endpoint is left out, because a proxy in front of it may have
+// caused the failure.
 func (p Profile) alsoAt(old Profile) Profile {
 	if !old.Pass || old.Bucket != p.Bucket || p.UniqueETags && !old.UniqueETags || p.TimeLimited && !old.TimeLimited ||
 		p.CompletesAfterChange && !old.CompletesAfterChange {
@@ -204,7 +200,7 @@ func (p Profile) passed() error {
 	return unproven(p.Bucket, "its profile says that it fails: "+strings.Join(p.Failed, ", "))
 }
 
-// WhyUnlimited says why requests with a [Limit] can't be relied on, "" where they can.
+// WhyUnlimited returns why requests with a [Limit] can't be relied on, or "" if they can.
 func (p Profile) WhyUnlimited() string {
 	switch {
 	case p.TimeLimited:
@@ -220,8 +216,8 @@ func unproven(bucket, detail string) *Refusal {
 	return &Refusal{Reason: ErrStoreUnsafe, URL: url, Detail: detail, Cures: proofs(url, "")}
 }
 
-// proofs are the ways to write to the bucket at url. root is where its profile is kept,
-// where that is elsewhere.
+// proofs returns the cures that allow writing to the bucket at url. root is the location of
+// its profile, if that is elsewhere.
 func proofs(url, root string) []Cure {
 	return []Cure{{Kind: CureProve, URL: url, Root: root}, {Kind: CureVouch, URL: url}}
 }
@@ -231,24 +227,23 @@ const ProfileScope = "s3fence/profile"
 
 const profileName = "profile.json"
 
-// maxProfile bounds what is read of an object that should be a profile.
+// maxProfile is the maximum number of bytes read from a profile object.
 const maxProfile = 64 << 10
 
-// A ProfileSource finds out what was proven of a store. A store that is not
-// proven, or not the one that was, is an error: a [*Refusal] with
-// [ErrStoreUnsafe]. Other errors may pass, and are asked again as those of a
-// request.
+// A ProfileSource reports what was proven about a store. If the store is unproven, or is not
+// the one that was proven, it returns a [*Refusal] with [ErrStoreUnsafe]. Other errors may be
+// transient and are retried like request errors.
 type ProfileSource func(context.Context) (Profile, error)
 
-// StoredProfile reads the profile that was saved under root, a prefix in
-// store, and checks that it is of bucket at endpoint and passes. One that is not found
-// is looked for again, for 1.2 seconds, before it is believed that there is none.
+// StoredProfile reads the profile that was saved under root, a prefix in store, and checks
+// that it describes bucket at endpoint and passes. It retries for 1.2 seconds before it
+// concludes that a profile is missing.
 func StoredProfile(store Store, root, endpoint, bucket string) ProfileSource {
 	return storedProfile(store, root, endpoint, bucket, true)
 }
 
-// GlanceProfile is [StoredProfile] that looks once, for callers who go on without a
-// profile.
+// GlanceProfile is [StoredProfile] without those retries, for callers that can continue
+// without a profile.
 func GlanceProfile(store Store, root, endpoint, bucket string) ProfileSource {
 	return storedProfile(store, root, endpoint, bucket, false)
 }
@@ -276,12 +271,11 @@ func storedProfile(store Store, root, endpoint, bucket string, again bool) Profi
 	}
 }
 
-// seekWaits are how often something that must be there, and was not found, is looked for
-// again, and how long after the look before. A MinIO that has lost its quorum answers 404
-// for half a second to keys that exist.
+// seekWaits are the delays between retries when an object that must exist is not found. A
+// MinIO that has lost its quorum answers 404 for half a second for keys that exist.
 var seekWaits = []time.Duration{200 * time.Millisecond, 400 * time.Millisecond, 600 * time.Millisecond}
 
-// seekAgain calls look while err, that of the look before, is ErrNotFound.
+// seekAgain calls look while err, the previous result, is ErrNotFound.
 func seekAgain(ctx context.Context, err error, look func() error) error {
 	for _, wait := range seekWaits {
 		if !errors.Is(err, ErrNotFound) {

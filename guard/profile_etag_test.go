@@ -10,8 +10,7 @@ import (
 	"github.com/s3fence/s3fence/guard/internal/mems3"
 )
 
-// A run that did not try time-limited keeps what is known of it, of the same store and
-// the same probe.
+// A run that did not test time limits keeps the earlier finding for the same store and probe.
 func TestSaveProfileKeepsTimeLimited(t *testing.T) {
 	day := func(n int) time.Time { return time.Date(2026, 12, n, 3, 4, 5, 0, time.UTC) }
 	full, failing, quick := testProfile(), testProfile(), testProfile()
@@ -56,7 +55,7 @@ func TestSaveProfileKeepsTimeLimited(t *testing.T) {
 func TestProfileUniqueETags(t *testing.T) {
 	for _, unique := range []bool{false, true} {
 		p := testProfile()
-		p.UniqueETags, p.TimeLimited, p.Bucket = unique, false, "" // as of a caller who vouches for the store
+		p.UniqueETags, p.TimeLimited, p.Bucket = unique, false, "" // as if the caller vouched for the store
 		g := guard.New(mems3.New(), &guard.Options{Profile: func(context.Context) (guard.Profile, error) { return p, nil }})
 		mustPut(t, g, 1, "k", "a", nil)
 		_, err := g.Put(t.Context(), token(t, 2), "k", guard.Bytes([]byte("b")), nil)
@@ -69,14 +68,14 @@ func TestProfileUniqueETags(t *testing.T) {
 	}
 }
 
-// A store that takes aws:kms and gives MD5 ETags all the same is not believed.
+// A store that accepts aws:kms but still returns MD5 ETags is not trusted.
 func TestProfileRepeatableKMS(t *testing.T) {
 	p := testProfile()
 	p.ETagKinds["aws:kms"], p.TimeLimited = guard.ETagRepeatable, false
 	g := guard.New(mems3.New(), &guard.Options{Profile: func(context.Context) (guard.Profile, error) { return p, nil }})
 	mustPut(t, g, 1, "k", "a", kms)
 	_, err := g.Put(t.Context(), token(t, 2), "k", guard.Bytes([]byte("b")), kms)
-	if r := wantRefusal(t, err, guard.ErrRepeatableETag); !strings.Contains(r.Detail, "by its profile") || r.Cures[1].Kind != guard.CureUniqueETags {
+	if r := wantRefusal(t, err, guard.ErrRepeatableETag); !strings.Contains(r.Detail, "according to its profile") || r.Cures[1].Kind != guard.CureUniqueETags {
 		t.Errorf("%+v", r)
 	}
 	delete(p.ETagKinds, "aws:kms") // no KMS

@@ -62,7 +62,7 @@ func TestProfileText(t *testing.T) {
 			t.Errorf("with %s it parses, as %+v", with, p)
 		}
 	}
-	want.TimeLimited = false // only such a one may be read by writers of before limits
+	want.TimeLimited = false // writers that predate limits may read only such a profile
 	if text, err := want.MarshalText(); err != nil || !bytes.Contains(text, []byte(`"s3fence_profile": 1`)) {
 		t.Errorf("%v: %s", err, text)
 	}
@@ -83,8 +83,7 @@ func TestProfileText(t *testing.T) {
 	}
 }
 
-// A guard that was told where the profile is writes only to a store that it
-// vouches for, and asks once.
+// A guard with a profile source writes only to a store that it vouches for, and queries it once.
 func TestProfileGate(t *testing.T) {
 	for name, tt := range map[string]struct {
 		p    func(*guard.Profile)
@@ -93,7 +92,7 @@ func TestProfileGate(t *testing.T) {
 		"missing":          {nil, "nobody has proven"},
 		"passes":           {func(*guard.Profile) {}, ""},
 		"fails":            {func(p *guard.Profile) { p.Pass, p.Failed = false, []string{"head-not-torn"} }, "head-not-torn"},
-		"another bucket":   {func(p *guard.Profile) { p.Bucket = "other" }, "of the bucket other"},
+		"another bucket":   {func(p *guard.Profile) { p.Bucket = "other" }, "for the bucket other"},
 		"another endpoint": {func(p *guard.Profile) { p.Endpoint = "minio:9000" }, "made at the endpoint minio:9000"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -144,7 +143,7 @@ func TestProfileGate(t *testing.T) {
 	}
 }
 
-// Somebody proves the store while a guard is at work: the next write goes on.
+// Somebody proves the store while a guard is running: the next write proceeds.
 func TestProfileComesLater(t *testing.T) {
 	s := mems3.New()
 	g := guard.New(s, &guard.Options{Profile: guard.StoredProfile(s, "", "127.0.0.1:9000", "mem")})
@@ -158,7 +157,7 @@ func TestProfileComesLater(t *testing.T) {
 	mustPut(t, g, 2, "k", "a", nil)
 }
 
-// A profile that can't be read is no refusal, and nothing was written.
+// A profile that can't be read is not a refusal, and nothing was written.
 func TestProfileUnreadable(t *testing.T) {
 	s := mems3.New()
 	asked := 0
@@ -171,7 +170,7 @@ func TestProfileUnreadable(t *testing.T) {
 			return testProfile(), nil
 		},
 	})
-	mustPut(t, g, 1, "k", "a", nil) // it passed
+	mustPut(t, g, 1, "k", "a", nil) // the error was transient
 	g = guard.New(s, &guard.Options{
 		Backoff: func(int) time.Duration { return 0 },
 		Profile: func(context.Context) (guard.Profile, error) { return guard.Profile{}, errLost },
@@ -206,8 +205,8 @@ func TestSaveProfile(t *testing.T) {
 	wantRefusal(t, err, guard.ErrStale)
 }
 
-// A failed run does not make a passing one unseen: the newest verdict counts, and the
-// newest of the other kind stays beside it.
+// A failed run does not hide a passing one: the newest verdict counts, and the newest of the
+// other kind stays beside it.
 func TestSaveProfilePrevious(t *testing.T) {
 	s := mems3.New()
 	g := newGuard(s)
@@ -254,7 +253,7 @@ func TestSaveProfilePrevious(t *testing.T) {
 	}
 }
 
-// What can't be read can't be kept, and so nothing takes its place.
+// An unreadable profile can't be preserved, so it is not replaced.
 func TestSaveProfileUnreadable(t *testing.T) {
 	mem := mems3.New()
 	g := guard.New(unreadable{mem}, &guard.Options{Backoff: func(int) time.Duration { return 0 }})
@@ -270,7 +269,7 @@ func TestSaveProfileUnreadable(t *testing.T) {
 	}
 }
 
-// Of two that save at once, the second keeps what the first one wrote in between.
+// In two concurrent saves, the second keeps what the first one wrote in between.
 func TestSaveProfileAtOnce(t *testing.T) {
 	mem := mems3.New()
 	save := func(s guard.Store, n int64, pass bool) {
@@ -292,7 +291,7 @@ func TestSaveProfileAtOnce(t *testing.T) {
 	}
 }
 
-// An overtaken store has another write come before its first PUT.
+// An overtaken store lets another write land before its first PUT.
 type overtaken struct {
 	guard.Store
 	by func()
@@ -314,8 +313,8 @@ func (unreadable) Get(context.Context, string, guard.ReadOptions) (guard.Object,
 	return guard.Object{}, nil, errLost
 }
 
-// TestProfileOfTwoNames: proving a store under a second name keeps the first, where
-// what is found now was found there too.
+// TestProfileOfTwoNames: proving a store under a second name keeps the first if the new
+// findings held there too.
 func TestProfileOfTwoNames(t *testing.T) {
 	const first, second = "127.0.0.1:9000", "Balancer:443"
 	for name, tt := range map[string]struct {
@@ -363,7 +362,7 @@ func TestProfileOfTwoNames(t *testing.T) {
 			if r := wantRefusal(t, err, guard.ErrStoreUnsafe); tt.keeps && !strings.Contains(r.Detail, "at the endpoint Balancer:443 and 127.0.0.1:9000, this one is elsewhere") {
 				t.Errorf("elsewhere: %v", err)
 			}
-			// Once more, and no name is there twice.
+			// Saving again does not duplicate a name.
 			if again := save(3, second, tt.p); p.Pass && !slices.Equal(again.AlsoEndpoints, p.AlsoEndpoints) {
 				t.Errorf("again: %q, before %q", again.AlsoEndpoints, p.AlsoEndpoints)
 			}

@@ -8,31 +8,29 @@ import (
 // Put writes body to key, if tok's number is higher than the one the object
 // holds. Bytes and number change together or not at all.
 //
-// It returns nil when the object is this write, or was until a newer one
-// replaced it. A refusal is a [*Refusal] with one of the reasons as its
-// sentinel; unless it says MayHaveApplied, or is [ErrOutcomeUnknown], this
-// call changed nothing. Other errors (ErrNoBucket, ErrDenied, ErrConflict
-// that would not end, the context's before anything was sent) mean that
-// nothing changed either.
+// It returns nil when the object is this write, or was until a newer one replaced it. A
+// refusal is a [*Refusal] with one of the reasons as its sentinel; unless it says
+// MayHaveApplied, or is [ErrOutcomeUnknown], this call changed nothing. Other errors
+// (ErrNoBucket, ErrDenied, a persistent ErrConflict, a context error before anything was sent)
+// also mean that nothing changed.
 //
-// That holds as long as nothing on the way repeats requests by itself: behind a
-// proxy that does, a write may have landed, and been replaced, that Put says
-// was refused. What is in the object keeps the promise all the same.
+// This assumes that no intermediary retries requests by itself. Behind a proxy that does, Put
+// may report a refusal for a write that landed and was then replaced. The guarantee about the
+// object still holds.
 //
 // A context that ends before the write is sent means that nothing changed;
 // one that ends later gives ErrOutcomeUnknown, at once. Running the same Put
 // again with the same WriteID settles it.
 //
-// What can't be written at all is [ErrInvalid], a key under .s3fence/ among it:
-// what lies there is the guard's own ([IsOwn]).
+// Invalid arguments give [ErrInvalid]. This includes keys under .s3fence/, which are reserved
+// for the guard ([IsOwn]).
 //
-// A body of [DefaultPartSize] twice or more is sent as a multipart upload, and
-// so is one of 6 MiB or more that replaces an object where the ETag of a single
-// part could come back: the boundaries of the parts make it unique. The object
-// is looked at while the parts are sent, and once more before they become the
-// object, so that an upload that is too late ends early. No part is left behind
-// when Put returns, but after the end of this process. Bodies are at most
-// [MaxObject] bytes. The rules are in docs/protocol.md.
+// A body of at least twice [DefaultPartSize] is sent as a multipart upload, and so is one of 6
+// MiB or more that replaces an object where the ETag of a single part could come back: the
+// boundaries of the parts make it unique. The object is checked while the parts are sent, and
+// once more before they are committed, so that an upload that is too late ends early. Put
+// leaves no parts behind when it returns; they remain only if the process ends first. Bodies
+// are at most [MaxObject] bytes. The rules are in docs/protocol.md.
 func (g *Guard) Put(ctx context.Context, tok Token, key string, body Body, opts *PutOptions) (Result, error) {
 	var o PutOptions
 	if opts != nil {
@@ -46,17 +44,16 @@ func (g *Guard) Put(ctx context.Context, tok Token, key string, body Body, opts 
 	return g.write(ctx, tok, key, k, body, o)
 }
 
-// PutStream is [Guard.Put] of what r holds up to its end, of unknown length. It
-// is read once, and not before the object has been looked at. At most
-// PartSize times Concurrency plus two parts of it are held in memory. After each
-// 900 parts (7 GiB of 8 MiB each) their size doubles, and half as many are sent
-// at once, down to one beside the one that is read: from 56 GiB on, memory grows
-// with the stream, up to 5 GiB for one of 5 TiB. A larger PartSize begins there.
+// PutStream is [Guard.Put] for a stream of unknown length. It reads r once, to its end, and
+// only after it has observed the object. It holds at most Concurrency plus two parts of
+// PartSize in memory. After every 900 parts (7 GiB at 8 MiB each), the part size doubles and
+// the concurrency halves, down to one part being sent while one is read. From 56 GiB on,
+// memory use grows with the stream, up to 5 GiB for a 5 TiB stream. A larger PartSize starts
+// further along this progression.
 //
-// A read that fails with anything but io.EOF ends it, and nothing is written. A
-// write that has to be sent again from the start, since the store dropped the
-// parts, can't be: that is ErrRejected. When the context ends, a read that is
-// under way is left behind; whoever gave r ends it.
+// Any read error other than io.EOF ends the call, and nothing is written. If the store drops
+// the parts, the stream can't be resent, and the error is ErrRejected. When the context ends,
+// a read in progress is abandoned; the caller must unblock it.
 func (g *Guard) PutStream(ctx context.Context, tok Token, key string, r io.Reader, opts *PutOptions) (Result, error) {
 	var o PutOptions
 	if opts != nil {
@@ -70,7 +67,7 @@ func (g *Guard) PutStream(ctx context.Context, tok Token, key string, r io.Reade
 	return g.write(ctx, tok, key, k, Body{}, o)
 }
 
-// put writes bytes of the caller's.
+// put writes the caller's bytes.
 func put(o PutOptions) kind {
 	return kind{op: OpPut, verb: "put", wants: offer{createOnly: o.CreateOnly, adopts: o.Adopt}}
 }

@@ -26,7 +26,7 @@ var (
 func newGuard(s guard.Store) *guard.Guard {
 	return guard.New(s, &guard.Options{
 		Backoff:   func(int) time.Duration { return 0 },
-		RootStore: mems3.New(), // not to be counted, nor met by faults
+		RootStore: mems3.New(), // keeps its requests out of counts and faults
 	})
 }
 
@@ -83,7 +83,7 @@ func TestPutCreatesThenReplaces(t *testing.T) {
 	}
 	wantConds := []guard.Condition{guard.IfAbsent(), guard.IfMatch(`"` + "f97c5d29941bfb1b2fdab0874906ab82" + `"`)}
 	if len(m.Conditions) == 2 {
-		// Nobody knows of this store whether it refuses late requests: it may.
+		// It is unknown whether this store refuses late requests.
 		if limit := m.Conditions[1].Limit(); limit.For != 35*time.Second {
 			t.Errorf("replaced within %v, want 35 s", limit)
 		}
@@ -254,9 +254,9 @@ func TestRunAgain(t *testing.T) {
 	}
 }
 
-// Between the look that found our record and the one that compares the bytes,
-// a newer write replaced the object. Its bytes say nothing about ours: the
-// answer is not "replayed", which would deny a write that was applied.
+// Between the HEAD that found our record and the one that compares the bytes, a newer write
+// replaced the object. Its bytes say nothing about ours: the answer is not "replayed", which
+// would deny a write that was applied.
 func TestReplacedWhileBytesAreCompared(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		m := mems3.New()
@@ -283,7 +283,7 @@ func TestReplacedWhileBytesAreCompared(t *testing.T) {
 	}
 }
 
-// Bytes that can't be compared just now are not taken for the same.
+// Bytes that can't be compared just now are not assumed to be equal.
 func TestBytesCannotBeCompared(t *testing.T) {
 	m := mems3.New()
 	opts := &guard.PutOptions{WriteID: testWriteID, SSE: "aws:kms"}
@@ -342,7 +342,7 @@ func TestLostAnswersForEver(t *testing.T) {
 	}
 }
 
-// Case 7: a conflict once is tried again; for ever, it ends with its own words.
+// Case 7: a single conflict is retried; a persistent one ends with its own error.
 func TestConflict(t *testing.T) {
 	m := mems3.New()
 	m.Before = once("put", 1, guard.ErrConflict)
@@ -385,7 +385,7 @@ func TestHeadFails(t *testing.T) {
 	}
 }
 
-// Case 10: nothing was sent, so it is quietly tried again.
+// Case 10: nothing was sent, so it is silently retried.
 func TestNotSent(t *testing.T) {
 	m := mems3.New()
 	m.Before = once("head", 1, guard.ErrNotSent)
@@ -473,17 +473,16 @@ func TestFenceLostUnderDeleteMarker(t *testing.T) {
 	mustPut(t, newGuard(m), 6, "plain", "y", nil)
 }
 
-// listsNothing is a store that says that a delete marker stands, and lists no
-// versions, as MinIO does for a key with a leading slash.
+// listsNothing is a store that reports a delete marker but lists no versions, as MinIO does
+// for a key with a leading slash.
 type listsNothing struct{ *mems3.Store }
 
 func (listsNothing) List(context.Context, guard.ListOptions) iter.Seq2[guard.Listed, error] {
 	return func(func(guard.Listed, error) bool) {}
 }
 
-// sameBytes tells case 13: writer 6 is paused after it observed the object,
-// writer 7 writes the very same bytes, writer 6 resumes. It returns what is
-// wrong in the end.
+// sameBytes plays case 13: writer 6 is paused after it observed the object, writer 7 writes
+// the same bytes, writer 6 resumes. It returns what is wrong in the end.
 func sameBytes(t *testing.T, m *mems3.Store, body string, opts *guard.PutOptions) error {
 	mustPut(t, newGuard(m), 5, "k", body, opts)
 	var seven error
@@ -555,7 +554,7 @@ func TestETagRule(t *testing.T) {
 	}
 }
 
-// A store that ignores the encryption header is found out by what it answers.
+// A store that ignores the encryption header is detected from its answer.
 func TestIgnoredEncryptionIsReported(t *testing.T) {
 	m := mems3.New()
 	liar := ignoresSSE{m}
@@ -627,7 +626,7 @@ func TestDeadlineEndsTheWaiting(t *testing.T) {
 	})
 }
 
-// A source that fails is our own failure: nothing was written, and it says what.
+// A source that fails is our own failure: nothing was written, and the error names the cause.
 func TestBodyFails(t *testing.T) {
 	disk := errors.New("input/output error")
 	for name, r := range map[string]io.ReaderAt{
@@ -662,7 +661,7 @@ func TestBadArguments(t *testing.T) {
 		"sequence 11":    {key: "k", opts: guard.PutOptions{Sequence: guard.MaxSequence + 1}, says: "sequence"},
 		"encryption":     {key: "k", opts: guard.PutOptions{SSE: "rot13"}, says: "rot13"},
 		"key id alone":   {key: "k", opts: guard.PutOptions{SSEKMSKeyID: "x"}, says: "KMS"},
-		"own metadata":   {key: "k", opts: guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: "x"}}}, says: "guard's own"},
+		"own metadata":   {key: "k", opts: guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: "x"}}}, says: "reserved for the guard"},
 		"metadata name":  {key: "k", opts: guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"A b": "x"}}}, says: "name"},
 		"metadata value": {key: "k", opts: guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"a": "é"}}}, says: "ASCII"},
 		"metadata space": {key: "k", opts: guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"a": "x "}}}, says: "space"},
@@ -677,9 +676,8 @@ func TestBadArguments(t *testing.T) {
 	}
 }
 
-// Many writers, tokens in any order, answers lost at random: the highest
-// number that anybody was told succeeded is what stands in the end, and the
-// numbers in the versions only rise.
+// Many writers, tokens in any order, answers lost at random: the highest number that reported
+// success is in the object in the end, and the numbers in the versions only rise.
 func TestManyWriters(t *testing.T) {
 	m := mems3.New()
 	m.Bucket = guard.Settings{Versioning: guard.VersioningOn, DefaultSSE: "aws:kms"}
@@ -741,7 +739,7 @@ func (s stopsReading) Put(_ context.Context, _ string, req guard.PutRequest) (gu
 	return guard.PutResult{}, err
 }
 
-// A request that never had the whole body can't land: it is no lost answer.
+// A request that never had the whole body can't land: it is not a lost answer.
 func TestBodyNotReadToTheEnd(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	m := mems3.New()
@@ -760,8 +758,7 @@ func TestBodyNotReadToTheEnd(t *testing.T) {
 	}
 }
 
-// What is remembered of an object must not stand for another one that has come
-// to have the same ETag since.
+// A remembered object must not be confused with a later one that has the same ETag.
 func TestRepeatableETagsAreNotRemembered(t *testing.T) {
 	m := mems3.New()
 	g := newGuard(m)
@@ -791,7 +788,7 @@ func (s noChecksum) Head(ctx context.Context, key string, opts guard.HeadOptions
 	return s.Store.Head(ctx, key, opts)
 }
 
-// slowSettings answers what the bucket is set to only when told.
+// slowSettings returns the bucket's settings only when released.
 type slowSettings struct {
 	*mems3.Store
 	asked, answer chan struct{}

@@ -10,8 +10,8 @@ import (
 	"github.com/s3fence/s3fence/guard/internal/mems3"
 )
 
-// hidden answers 404 to what exists, as often as *n says: a MinIO that has lost its
-// quorum does so for half a second.
+// hidden answers 404 for existing objects, *n times: a MinIO that has lost its quorum does so
+// for half a second.
 func hidden(op string, n *int) func(string, string) error {
 	return func(o, _ string) error {
 		if o == op && *n > 0 {
@@ -22,8 +22,7 @@ func hidden(op string, n *int) func(string, string) error {
 	}
 }
 
-// TestProfileHidden: a profile that is not found is looked for again before it is
-// believed that nobody has proven the store.
+// TestProfileHidden: the guard retries a missing profile before it considers the store unproven.
 func TestProfileHidden(t *testing.T) {
 	for _, c := range []struct {
 		hidden int
@@ -53,7 +52,7 @@ func TestProfileHidden(t *testing.T) {
 	}
 }
 
-// TestProfileNoBucket: where there is no bucket, nothing is waited for.
+// TestProfileNoBucket: a missing bucket causes no wait.
 func TestProfileNoBucket(t *testing.T) {
 	s := mems3.New()
 	asked := 0
@@ -67,9 +66,9 @@ func TestProfileNoBucket(t *testing.T) {
 	}
 }
 
-// TestObjectHidden: a 404 to an object that exists makes the guard create it, and
-// If-None-Match meets what is there. So a stale write is refused all the same, and
-// one that wins replaces what it has seen by then.
+// TestObjectHidden: a 404 for an existing object makes the guard create it, and If-None-Match
+// fails. So a stale write is still refused, and one that wins replaces what it has seen by
+// then.
 func TestObjectHidden(t *testing.T) {
 	for _, c := range []struct {
 		number int64
@@ -90,8 +89,8 @@ func TestObjectHidden(t *testing.T) {
 	}
 }
 
-// TestFenceHidden: an owner that has claimed its scope does not take a 404 for a scope that
-// nobody has claimed: the newer owner's claim may be behind it.
+// TestFenceHidden: an owner that has claimed its scope does not treat a 404 as an unclaimed
+// scope: the 404 may hide a newer owner's claim.
 func TestFenceHidden(t *testing.T) {
 	for _, c := range []struct {
 		hidden int

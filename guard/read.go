@@ -26,8 +26,7 @@ type Info struct {
 // Stat returns the fence state of key. A tombstone has State Deleted in its record; an
 // object without a record has a nil Record.
 //
-// Errors: ErrNotFound; ErrCorruptRecord, next to an Info with all the rest;
-// ErrDenied; the context's.
+// Errors: ErrNotFound; ErrCorruptRecord, with an otherwise complete Info; ErrDenied; the context's.
 func (g *Guard) Stat(ctx context.Context, key string) (Info, error) {
 	c := &call{g: g}
 	info := Info{Key: key, URL: g.store.URL(key)}
@@ -45,10 +44,10 @@ func (g *Guard) Stat(ctx context.Context, key string) (Info, error) {
 	return info, nil
 }
 
-// Get reads key. Bytes, ETag and record are of one write. A tombstone is ErrNotFound. An
-// object that is not fenced is returned with a nil Record: the caller decides whether to
-// trust it. The caller closes the reader, and has every byte only after a Read that ended
-// with io.EOF.
+// Get reads key. Bytes, ETag and record come from the same write. A tombstone is ErrNotFound.
+// An object that is not fenced is returned with a nil Record: the caller decides whether to
+// trust it. The caller closes the reader, and has every byte only after a Read that ended with
+// io.EOF.
 //
 // Other errors: ErrCorruptRecord (it is unknown whether the object is a tombstone); a
 // [*Refusal] if the object is below opts.Floor; ErrNoBucket; ErrDenied; the context's. opts
@@ -75,8 +74,8 @@ func (g *Guard) Get(ctx context.Context, key string, opts *GetOptions) (Info, io
 type GetOptions struct {
 	// Floor is the minimum that the reader accepts.
 	Floor Floor
-	// Offset and Size ask for a part of the bytes, as in [ReadOptions]. What the object is,
-	// its size too, is that of the whole. There is no checksum of a part.
+	// Offset and Size request a byte range, as in [ReadOptions]. The Info, including the size,
+	// still describes the whole object. A range has no checksum.
 	Offset, Size int64
 	// Resume makes the reader continue with another request, by the ETag, if an answer is
 	// interrupted. The context must last until the reader is closed. If the object was
@@ -90,11 +89,11 @@ type resumingBody struct {
 	ctx  context.Context
 	info Info
 	body io.ReadCloser // of the last answer
-	sum  hash.Hash     // of what was read; nil where there is nothing to compare it with
+	sum  hash.Hash     // of the bytes read; nil if there is no checksum to compare
 	n    int64         // bytes read
 	cut  bool          // there was more than one answer
-	err  error         // of the last answer, which came with bytes
-	end  error         // of it all
+	err  error         // returned together with bytes by the last answer
+	end  error         // the final error
 }
 
 func (g *Guard) resuming(ctx context.Context, info Info, body io.ReadCloser) *resumingBody {
@@ -121,21 +120,21 @@ func (b *resumingBody) Read(p []byte) (n int, err error) {
 			return n, nil
 		}
 		if err != nil {
-			b.end = b.goOn(err)
+			b.end = b.resume(err)
 		}
 	}
 	return 0, b.end
 }
 
-// goOn requests the missing bytes after err. It returns io.EOF if there are none.
-func (b *resumingBody) goOn(err error) error {
+// resume requests the missing bytes after err. It returns io.EOF if there are none.
+func (b *resumingBody) resume(err error) error {
 	left := b.info.Size - b.n
 	switch {
 	case err == io.EOF && left == 0 && !b.cut, b.info.Size < 0, classify(err) == final:
 		return err
 	case left == 0 && b.sum == nil:
 		if b.cut {
-			return io.EOF // the rest is not what the store has a checksum of
+			return io.EOF // the store's checksum does not apply to the remaining range
 		}
 		return err
 	case left == 0:
@@ -171,9 +170,9 @@ func (b *resumingBody) Close() error { return b.body.Close() }
 // A Floor is what a reader has already seen of a key. An object below it was reverted, or
 // comes from a cache or a replica that lags behind. The zero Floor accepts everything.
 type Floor struct {
-	// Fence is the least fencing number. Zero: the object need not be fenced.
+	// Fence is the minimum fencing number. Zero: the object need not be fenced.
 	Fence Fence
-	// Issuer and Scope, if set, are those of the number.
+	// Issuer and Scope, if set, identify the number's counter.
 	Issuer IssuerID
 	Scope  string
 }
@@ -184,7 +183,7 @@ func (r Record) Floor() Floor { return Floor{r.Fence(), r.Issuer, r.Scope} }
 // Floor returns the Floor that accepts what was written with t, or later.
 func (t Token) Floor() Floor { return Floor{Fence{t.number, 1}, t.issuer, t.scope} }
 
-// check refuses an object below the floor. The caller handles tombstones that are not.
+// check refuses an object below the floor. The caller handles tombstones at or above it.
 func (f Floor) check(info Info) error {
 	if f.Fence.Number == 0 {
 		return nil

@@ -17,7 +17,7 @@ func TestGet(t *testing.T) {
 	m := mems3.New()
 	g := newGuard(m)
 	mustPut(t, g, 3, "k", "bytes", &guard.PutOptions{Headers: guard.Headers{ContentType: "text/plain", Metadata: map[string]string{"a": "b"}}})
-	m.Before = once("get", 1, errLost) // an error that passes is not seen
+	m.Before = once("get", 1, errLost) // the caller does not see a transient error
 	info, body, err := newGuard(m).Get(t.Context(), "k", nil)
 	if err != nil {
 		t.Fatal(err)

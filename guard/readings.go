@@ -13,8 +13,8 @@ const (
 	EveryWrite time.Duration = -1
 )
 
-// readings are what was last read of the scope fences that a Guard's writes are
-// under: at most one reading in a while for each scope.
+// readings caches the scope fences that cover a Guard's writes. Each scope is read at most
+// once per interval.
 type readings struct {
 	maxAge time.Duration
 
@@ -22,12 +22,12 @@ type readings struct {
 	m  map[string]*reading
 }
 
-// maxScopes bounds the readings that are kept; a worker may meet many scopes.
+// maxScopes bounds the readings that are kept; a worker may see many scopes.
 const maxScopes = 1 << 12
 
-// A reading is what was last read of one scope's fence.
+// A reading is the last value read from one scope's fence.
 type reading struct {
-	busy  chan struct{} // a lock that a context can stop waiting for
+	busy  chan struct{} // a lock with a cancellable wait
 	mu    sync.Mutex
 	at    time.Time // when that reading began
 	claim *Record
@@ -46,7 +46,7 @@ func (f *readings) of(scope string) *reading {
 	r := f.m[scope]
 	if r == nil {
 		if len(f.m) >= maxScopes {
-			for k := range f.m { // any one: it is read again
+			for k := range f.m { // evict any entry; it will be read again
 				delete(f.m, k)
 				break
 			}
@@ -68,7 +68,7 @@ func (f *readings) claimed(scope string) bool {
 // known returns the last reading, if a write may rely on it.
 func (f *readings) known(scope string) (*Record, bool) { return f.of(scope).fresh(f.maxAge) }
 
-// note takes in what was read of a scope, or claimed, since begun.
+// note records the result of a read or claim that started at begun.
 func (f *readings) note(scope string, begun time.Time, claim *Record) { f.of(scope).note(begun, claim) }
 
 // get returns the last reading, or makes one if that is too old.

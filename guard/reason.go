@@ -20,12 +20,11 @@ const (
 	ErrMalformedToken Reason = "malformed-token"
 	// ErrStale: the object was already written with a higher fencing number.
 	ErrStale Reason = "stale"
-	// ErrReplayed: the object was already written with this very fencing
-	// number, by another write.
+	// ErrReplayed: the object was already written with the same fencing number, by another write.
 	ErrReplayed Reason = "replayed"
-	// ErrExists: the write was to create the object only, and it is there.
+	// ErrExists: the write was create-only, and the object exists.
 	ErrExists Reason = "exists"
-	// ErrUnfenced: the object is there but carries no fence record.
+	// ErrUnfenced: the object exists but carries no fence record.
 	ErrUnfenced Reason = "unfenced"
 	// ErrCorruptRecord: the object's fence record does not parse.
 	ErrCorruptRecord Reason = "corrupt-record"
@@ -36,7 +35,7 @@ const (
 	ErrIssuerMismatch Reason = "issuer-mismatch"
 	// ErrScopeMismatch: the object's number belongs to another scope.
 	ErrScopeMismatch Reason = "scope-mismatch"
-	// ErrStoreUnsafe: the store lacks something that the guard stands on.
+	// ErrStoreUnsafe: the store lacks something that the guard relies on.
 	ErrStoreUnsafe Reason = "store-unsafe"
 	// ErrRepeatableETag: replacing the object would give it an ETag that can
 	// come back with the same bytes, so that a paused older writer could
@@ -45,12 +44,12 @@ const (
 	// ErrOutcomeUnknown: the write was sent and it could not be settled
 	// whether the store applied it.
 	ErrOutcomeUnknown Reason = "outcome-unknown"
-	// ErrIssuerRefuses: the issuer would not give a number: its counter went
-	// back, its table is not the one it was made in, or two regions count at once.
+	// ErrIssuerRefuses: the issuer would not issue a number: its counter was rolled back, is
+	// not in the table that it was created in, or is used in two regions at once.
 	ErrIssuerRefuses Reason = "issuer-refuses"
 	// ErrLeaseHeld: another owner holds the lease.
 	ErrLeaseHeld Reason = "lease-held"
-	// ErrLeaseLost: the lease was held and is so no longer.
+	// ErrLeaseLost: the lease is no longer held.
 	ErrLeaseLost Reason = "lease-lost"
 	// ErrInvalid: an argument can't be used: key, metadata, size, sequence.
 	ErrInvalid Reason = "invalid"

@@ -13,7 +13,7 @@ import (
 // one, the store's own error behind it.
 type Refusal struct {
 	Reason Reason
-	// Key as given to the call; URL is the same with the store's name before it.
+	// Key is the key passed to the call; URL is the key prefixed with the store's name.
 	Key, URL string
 	// Offered is the fence record that the write would have carried.
 	Offered Record
@@ -21,23 +21,24 @@ type Refusal struct {
 	Held *Record
 	// Claim is the scope fence's record, when that is what refused the write.
 	Claim *Record
-	// Below says, of a read, that the object holds a lower number than Offered,
-	// which the reader has seen.
+	// Below reports, for a read, whether the object holds a lower number than Offered, which
+	// the reader has seen.
 	Below bool
-	// MayHaveApplied says that one of this call's requests may have reached
-	// the object before it was superseded: its answer was lost.
+	// MayHaveApplied reports whether one of this call's requests may have reached the object
+	// before it was superseded: its answer was lost.
 	MayHaveApplied bool
-	// PossibleFrom is from when on, by the store's clock, the write is possible that
-	// is refused as ErrRepeatableETag now. Zero: it is not a matter of time.
+	// PossibleFrom is when a write refused as ErrRepeatableETag becomes possible, by the
+	// store's clock. It is zero if waiting does not help.
 	PossibleFrom time.Time
-	// PossibleAnewFrom is set if PossibleFrom holds only for this Guard, whose first look at
-	// the object it counts from. It is the later date that holds for any Guard.
-	PossibleAnewFrom time.Time
-	// SettledFrom is from when on, by the store's clock, a write whose outcome is
-	// unknown can't be applied any more: the object tells then, for ever. Zero: that
-	// is never certain.
+	// NewProcessFrom is set if PossibleFrom holds only for this Guard, because it counts
+	// from this Guard's first observation of the object. It is the later date that holds for
+	// any Guard.
+	NewProcessFrom time.Time
+	// SettledFrom is when a write with an unknown outcome can no longer be applied, by the
+	// store's clock. From then on, the object shows the final outcome. It is zero if that is
+	// never certain.
 	SettledFrom time.Time
-	// Detail says more about this very refusal, in words.
+	// Detail explains this particular refusal.
 	Detail string
 	// Cures is what the caller can do about it.
 	Cures []Cure
@@ -68,7 +69,7 @@ func (r *Refusal) Error() string {
 		fmt.Fprintf(&b, "%s for %s: token %s comes from issuer %s, the object holds %s from issuer %s; numbers of two counters can't be compared",
 			r.Reason.Error(), r.URL, r.Offered.Fence(), r.Offered.Issuer, r.Held.Fence(), r.Held.Issuer)
 	case r.Reason == ErrScopeMismatch && r.Held != nil:
-		fmt.Fprintf(&b, "%s for %s: token %s is of scope %s, the object holds %s of scope %s; numbers of two scopes can't be compared",
+		fmt.Fprintf(&b, "%s for %s: token %s belongs to scope %s, but the object holds %s from scope %s; numbers of two scopes can't be compared",
 			r.Reason.Error(), r.URL, r.Offered.Fence(), r.Offered.Scope, r.Held.Fence(), r.Held.Scope)
 	default:
 		fmt.Fprintf(&b, "%s for %s", r.Reason.Error(), r.URL)
@@ -96,12 +97,11 @@ func (r *Refusal) Unwrap() []error {
 	return []error{r.Reason, r.Err}
 }
 
-// explanations is the one table of what an error is called. The first that
-// matches counts. Scripts and dashboards depend on it: entries are added, never
-// changed.
+// explanations is the only mapping from errors to reason words. The first match wins. Scripts
+// and dashboards depend on it: entries are added, never changed.
 var explanations = []struct {
 	err     error
-	word    string // that of a Reason is its text
+	word    string // a Reason uses its own text
 	refused bool
 }{
 	{ErrOutcomeUnknown, "", false},
@@ -132,12 +132,12 @@ var explanations = []struct {
 	{ErrNotSent, "not-sent", false},
 }
 
-// Unexplained is the word for an error that no other is known for.
+// Unexplained is the word for an error that has no specific word.
 const Unexplained = "failed"
 
-// Explain returns the word for an error of this module that the command line
-// prints as "reason" in JSON, and whether it means that the guard, an issuer or
-// a lease refused. It is [Unexplained] for any other error.
+// Explain returns the word that the command line prints as "reason" in JSON for an error from
+// this module, and whether the error means that the guard, an issuer or a lease refused. The
+// word is [Unexplained] for any other error.
 func Explain(err error) (word string, refused bool) {
 	for _, e := range explanations {
 		if !errors.Is(err, e.err) {

@@ -22,7 +22,7 @@ func (w *write) refused(v verdict) *Refusal {
 	return r
 }
 
-// knownClaim is the scope fence, as far as it was read lately.
+// knownClaim returns the scope fence as last read, if any.
 func (w *write) knownClaim() *Record {
 	if w.kind.internal {
 		return nil
@@ -31,7 +31,7 @@ func (w *write) knownClaim() *Record {
 	return c
 }
 
-// missing is the error where there is nothing to do it to.
+// missing returns the error for a write that has no object to act on.
 func (w *write) missing(v verdict) error {
 	if v.held != nil {
 		return fmt.Errorf("%w: deleted already, with token %s (scope %s)", ErrNotFound, v.held.Fence(), v.held.Scope)
@@ -54,12 +54,12 @@ func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
 		r.Detail = "it was written without the guard, or before there was one"
 		r.Cures = []Cure{{Kind: CureAdopt, URL: w.res.URL}}
 	case ErrCorruptRecord:
-		r.Detail = "metadata " + RecordKey + " was edited or cut"
+		r.Detail = "metadata " + RecordKey + " was edited or truncated"
 		r.Cures = []Cure{{Kind: CureAudit, URL: w.res.URL}, {Kind: CureStripRecord, URL: w.res.URL}, {Kind: CureAdopt, URL: w.res.URL}}
 	case ErrScopeMismatch:
 		r.Cures = []Cure{{Kind: CureOwnScope, Scope: held.Scope}, w.takeOver(*held)}
 	case ErrIssuerMismatch:
-		if held != nil { // else it is the scope fence that refuses
+		if held != nil { // otherwise the scope fence caused the refusal
 			r.Cures = []Cure{counterOf(*held), w.takeOver(*held)}
 		}
 	case ErrFenceLost:
@@ -74,7 +74,7 @@ func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
 		switch {
 		case p == nil, p.ETagKinds["aws:kms"] == ETagUnique:
 		case p.ETagKinds["aws:kms"] == ETagRepeatable:
-			r.Detail = "by its profile the store does so under SSE-KMS, too; " + r.Detail
+			r.Detail = "according to its profile, the store repeats ETags under SSE-KMS, too; " + r.Detail
 			kms = CureUniqueETags
 		default:
 			kms = CureGiveKMS
@@ -103,7 +103,7 @@ func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
 	if !w.kind.internal {
 		return r
 	}
-	switch reason { // What can't be adopted.
+	switch reason { // Internal objects can't be adopted.
 	case ErrUnfenced, ErrCorruptRecord, ErrFenceLost, ErrScopeMismatch:
 		r.Cures = undo(r.URL)
 	case ErrIssuerMismatch:
@@ -112,28 +112,27 @@ func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
 	return r
 }
 
-// takeOver adopts an object of another counter.
+// takeOver returns the cure that adopts an object from another counter.
 func (w *write) takeOver(held Record) Cure {
 	return Cure{Kind: CureTakeOver, URL: w.res.URL, Issuer: held.Issuer, Scope: w.res.Record.Scope}
 }
 
-// overtaken is what can be done where a newer owner has written, or has claimed the
-// scope with claim.
+// overtaken returns the cures for when a newer owner has written, or has claimed the scope
+// with claim.
 func overtaken(scope string, claim Fence) []Cure {
 	return []Cure{{Kind: CureStop, Fence: claim}, {Kind: CureFreshToken, Scope: scope}}
 }
 
-// undo is what can be done about one of the guard's own objects that was changed without
-// the guard. One that is gone is made anew, with a higher number.
+// undo returns the cures for one of the guard's own objects that was changed without the
+// guard. A deleted object is recreated with a higher number.
 func undo(url string) []Cure { return []Cure{{Kind: CureUndo, URL: url}} }
 
-// otherCounter is what can be done where a scope is claimed with another
-// counter's number.
+// otherCounter returns the cures for a scope claimed with another counter's number.
 func otherCounter(claim Record) []Cure {
 	return []Cure{counterOf(claim), {Kind: CureReconcileNew, Scope: claim.Scope, Issuer: claim.Issuer}}
 }
 
-// counterOf is to use the counter that r's number is of.
+// counterOf returns the cure of using the counter that issued r's number.
 func counterOf(r Record) Cure {
 	return Cure{Kind: CureOwnCounter, Scope: r.Scope, Issuer: r.Issuer, Fence: r.Fence()}
 }

@@ -6,28 +6,25 @@ import (
 	"slices"
 )
 
-// SaveProfile writes p to <root>/.s3fence/profile.json, a guarded object like
-// any other, with a token of [ProfileScope]. It needs no passing profile, and
-// no settings for unique ETags: its bytes carry its write id, so no ETag of
-// its can come back. Errors are those of [Guard.Put], and of reading the profile that
-// is there.
+// SaveProfile writes p to <root>/.s3fence/profile.json, a guarded object like any other, with
+// a token of [ProfileScope]. It needs no passing profile, and no settings for unique ETags:
+// its bytes carry its write id, so its ETag can't come back. Errors are those of [Guard.Put],
+// and of reading the existing profile.
 //
-// What it replaces is kept as p.Previous, unless the verdict is the same: then that
-// one's Previous is. The endpoints of what it replaces are kept as p.AlsoEndpoints,
-// where what p says of the store was found at them too: a load balancer and a node are
-// two names of one store.
+// The replaced profile becomes p.Previous. If both have the same verdict, its Previous is kept
+// instead. Its endpoints are kept in p.AlsoEndpoints if p's findings also held there: a load
+// balancer and a node are two names for one store.
 //
-// If p does not say whether the store is time-limited, it keeps what the replaced profile
-// says, and since when, if that is of the same version of the probe and p.Endpoint is one
-// of its endpoints.
+// If p does not say whether the store is time-limited, it inherits that finding and its date
+// from the replaced profile, provided that profile comes from the same probe version and
+// p.Endpoint is one of its endpoints.
 func (g *Guard) SaveProfile(ctx context.Context, tok Token, root string, p Profile) (Result, error) {
 	p.Limits = slices.Sorted(slices.Values(p.Limits))
 	p.ETagKinds = maps.Clone(p.ETagKinds)
 	return g.write(ctx, tok, RootKey(root, profileName), saving(p), Body{}, PutOptions{Headers: ownHeaders})
 }
 
-// saving writes p, with the write id in it and what is kept of the profile that it
-// replaces.
+// saving writes p with its write id and the fields inherited from the replaced profile.
 func saving(p Profile) kind {
 	edit := func(ctx context.Context, e *Editing) ([]byte, error) {
 		q := p
@@ -52,13 +49,13 @@ func replacedProfile(ctx context.Context, e *Editing) ([]byte, error) {
 	}
 	text, err := readProfileText(r)
 	if err != nil {
-		return nil, notYet("read the profile that is there", err)
+		return nil, notYet("read the existing profile", err)
 	}
 	return text, nil
 }
 
-// keeping returns p with what it keeps of the profile in text, which it replaces. That is
-// nothing where text is no profile, or of another bucket.
+// keeping returns p with the fields that it inherits from the replaced profile in text. It
+// inherits nothing if text is not a profile or describes another bucket.
 func (p Profile) keeping(text []byte) Profile {
 	was, err := ParseProfile(text)
 	if err != nil || was.Bucket != p.Bucket {
@@ -76,9 +73,9 @@ func (p Profile) keeping(text []byte) Profile {
 	return p
 }
 
-// limitedAs returns p with what old says of time-limited, if p says nothing of it: a
-// quick run must not take away what a full one has proven. Another endpoint may be a
-// proxy that holds requests for longer, so what was not proven there is not kept.
+// limitedAs returns p with old's time-limited findings if p has none: a quick run must not
+// discard what a full one has proven. Another endpoint may be a proxy that holds requests for
+// longer, so what was not proven there is not kept.
 func (p Profile) limitedAs(old Profile) Profile {
 	if p.TimeLimited || len(p.TimeLimitedFailed) > 0 || p.Probe != old.Probe || !old.at(p.Endpoint) ||
 		!old.TimeLimited && len(old.TimeLimitedFailed) == 0 {

@@ -71,7 +71,7 @@ func TestClaimStopsAnOldOwnerEverywhere(t *testing.T) {
 	// The owner itself, and a newer one without a claim.
 	mustPut(t, claiming(m, 0), 49, "k", "49", nil)
 	mustPut(t, claiming(m, 0), 50, "k", "50", kms)
-	// Another scope is another matter.
+	// Other scopes are unaffected.
 	other, err := guard.NewToken(testIssuer, "other", 1)
 	if err != nil {
 		t.Fatal(err)
@@ -111,7 +111,7 @@ func TestClaimLostAnswer(t *testing.T) {
 	}
 }
 
-// A token of a counter that was made anew is told from the old one's.
+// A token from a recreated counter is distinguished from the old counter's.
 func TestClaimOfAnotherCounter(t *testing.T) {
 	m := mems3.New()
 	mustClaim(t, claiming(m, 0), 5)
@@ -127,7 +127,7 @@ func TestClaimOfAnotherCounter(t *testing.T) {
 	wantRefusal(t, err, guard.ErrIssuerMismatch)
 }
 
-// What can't be read is not taken for unclaimed.
+// An unreadable scope fence is not treated as unclaimed.
 func TestScopeFenceUnreadable(t *testing.T) {
 	key := guard.ScopeFenceKey("", testScope)
 	other := guard.Record{Issuer: testIssuer, Scope: "other", Number: 1, Sequence: 1, State: guard.Live}
@@ -285,8 +285,7 @@ func TestScopeFenceWaitEndsWithItsContext(t *testing.T) {
 	})
 }
 
-// A replay says that the scope is another owner's by now, where that is known
-// without asking.
+// A replay reports that another owner has claimed the scope, if that is known without a request.
 func TestReplayedAfterAClaim(t *testing.T) {
 	m := mems3.New()
 	g := claiming(m, time.Hour)
@@ -318,7 +317,7 @@ func TestReplayedAfterAClaim(t *testing.T) {
 	}
 }
 
-// What lies under .s3fence/ is written by the guard alone.
+// Only the guard writes under .s3fence/.
 func TestOwnKeys(t *testing.T) {
 	m := mems3.New()
 	m.Overwrite(".s3fence/x", "theirs", nil)
@@ -341,7 +340,7 @@ func TestOwnKeys(t *testing.T) {
 			},
 			"adopt": func() (guard.Result, error) { return g.Adopt(t.Context(), token(t, 5), key, nil) },
 		} {
-			if _, err := write(); !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), "s3fence's own") {
+			if _, err := write(); !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), "reserved for s3fence") {
 				t.Errorf("%s %s: %v", name, key, err)
 			}
 		}
@@ -351,8 +350,8 @@ func TestOwnKeys(t *testing.T) {
 	mustClaim(t, g, 6)
 }
 
-// A stream takes as long as it likes to come. A short one is written like any other
-// body, by the scope fence as it is then.
+// A stream can take any time to arrive. A short one is written like any other body, under the
+// scope fence at that time.
 func TestClaimWhileAStreamIsRead(t *testing.T) {
 	m := mems3.New()
 	g := claiming(m, guard.EveryWrite)

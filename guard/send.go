@@ -10,8 +10,8 @@ import (
 	"sync"
 )
 
-// etagKind is the kind of ETag that the write gets if it is sent in form f. It asks
-// for the bucket's settings where they could tell that it can't come back.
+// etagKind is the kind of ETag that the write gets if it is sent in form f. It reads the
+// bucket's settings if they could show that the ETag can't come back.
 func (w *write) etagKind(ctx context.Context, f form) (ETagKind, error) {
 	f.own = w.kind.own
 	if k := w.g.etags().kind(f); k != ETagRepeatable {
@@ -24,8 +24,7 @@ func (w *write) etagKind(ctx context.Context, f form) (ETagKind, error) {
 	return e.kind(e.asked(f)), nil
 }
 
-// condition is what the store is asked to check. Every request that counts gets it
-// here.
+// condition returns the condition for the store to check. Every committing request uses it.
 func (w *write) condition(v verdict) Condition {
 	if v.action == replace {
 		limit := v.limit
@@ -37,8 +36,8 @@ func (w *write) condition(v verdict) Condition {
 	return IfAbsent()
 }
 
-// within makes the request that counts, under the condition of v. One with a limit is
-// given up soon: the rule bounds how long such a request lives, in the store, too.
+// within sends the committing request under v's condition. A time-limited request gets a short
+// timeout, because the rule bounds its lifetime, including inside the store.
 func (w *write) within(ctx context.Context, v verdict, do func(context.Context, Condition) (PutResult, error)) (PutResult, error) {
 	c := w.condition(v)
 	if v.limit.IsZero() {
@@ -54,8 +53,7 @@ func (w *write) within(ctx context.Context, v verdict, do func(context.Context, 
 	return res, err
 }
 
-// fenced are h with the fence record in them, and the ledger, if there is one. Every
-// object gets them here.
+// fenced returns h with the fence record and the ledger, if any. Every object gets them here.
 func (w *write) fenced(h Headers, l *ledger) (Headers, error) {
 	size, left := metadataSize(h.Metadata, w.res.Record)
 	h.Metadata = maps.Clone(h.Metadata)
@@ -76,8 +74,8 @@ func (w *write) fenced(h Headers, l *ledger) (Headers, error) {
 	return h, nil
 }
 
-// notYet says of an error that it came before the request that counts, and of
-// what, which the store's own words may say already.
+// notYet marks err as occurring before the committing request. It adds what as a prefix,
+// unless the store's message already contains it.
 func notYet(what string, err error) error {
 	if !strings.Contains(err.Error(), what) {
 		err = fmt.Errorf("%s: %w", what, err)
@@ -85,7 +83,7 @@ func notYet(what string, err error) error {
 	return unsent(err)
 }
 
-// unsent says of an error that it came before the request that counts.
+// unsent marks err as occurring before the committing request.
 func unsent(err error) error {
 	if err == nil {
 		return nil
@@ -96,14 +94,14 @@ func unsent(err error) error {
 	return err
 }
 
-// whole is the one PUT of the write's body.
+// whole returns the request that sends the write's body in one PUT.
 func (w *write) whole() PutRequest {
 	return PutRequest{
 		Body: w.body, Headers: w.opts.Headers, Tags: w.opts.Tags, SSE: w.opts.SSE, SSEKMSKeyID: w.opts.SSEKMSKeyID,
 	}
 }
 
-// upload is how one of the write's body begins.
+// upload returns the request that starts a multipart upload of the write's body.
 func (w *write) upload() UploadRequest {
 	return UploadRequest{
 		Headers: w.opts.Headers, SSE: w.opts.SSE, SSEKMSKeyID: w.opts.SSEKMSKeyID, Tags: w.opts.Tags,
@@ -111,7 +109,7 @@ func (w *write) upload() UploadRequest {
 	}
 }
 
-// putOnce makes one PUT of what req holds.
+// putOnce sends req as one PUT.
 func (w *write) putOnce(ctx context.Context, v verdict, req PutRequest) (PutResult, error) {
 	source := &watchedBody{r: req.Body.Reader(), size: req.Body.Size(), sha256: req.Body.SHA256()}
 	req.Body = ReaderAt(source, req.Body.Size())
@@ -134,31 +132,30 @@ func (w *write) putOnce(ctx context.Context, v verdict, req PutRequest) (PutResu
 	case bad != nil:
 		return res, bodyError{bad}
 	case unread:
-		// The store never got the whole body and never will, so it can't take it.
+		// The store never got the whole body and never will, so it can't apply the write.
 		return res, fmt.Errorf("%w whole: %w", ErrNotSent, err)
 	}
 	return res, err
 }
 
-// A bodyError is of a body that can't be read. It is an ErrRejected, since the
-// write is as final as one, but not in words: the store rejected nothing.
+// A bodyError reports a body that can't be read. It matches ErrRejected because it is just as
+// final, but its message differs: the store rejected nothing.
 type bodyError struct{ err error }
 
 func (e bodyError) Error() string { return "read the body: " + e.err.Error() }
 
 func (e bodyError) Unwrap() []error { return []error{ErrRejected, e.err} }
 
-// watchedBody knows how far it was read, and that reading it failed. A request
-// that could not read its body to the end is no request that a store can take,
-// whatever became of its answer; so after a failure the body is sealed, and what
-// was not read by then is never sent.
+// watchedBody tracks how far it was read and whether a read failed. A store can't apply a
+// request whose body was not read to the end, whatever happened to the answer. So the body is
+// sealed after a failure, and the unread bytes are never sent.
 type watchedBody struct {
 	r      io.ReaderAt
 	size   int64
 	sha256 []byte // nil if it is unknown
 
 	mu     sync.Mutex
-	end    int64 // of the last read; reading again from the start sets it back
+	end    int64 // end of the last read; rereading from the start resets it
 	err    error
 	sealed bool
 }
@@ -186,8 +183,7 @@ func (b *watchedBody) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// seal ends all reading. It reports whether bytes are left unread, and the
-// error of reading, if there was one.
+// seal ends all reading. It reports whether bytes are left unread, and the read error, if any.
 func (b *watchedBody) seal() (unread bool, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

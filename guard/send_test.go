@@ -74,7 +74,7 @@ func (e eager) ReadAt(p []byte, off int64) (int, error) {
 	return copy(p, e.claimed[off:]), io.EOF
 }
 
-// What is known of a failed PUT depends on how far its body was read.
+// What is known about a failed PUT depends on how far its body was read.
 func TestSendFailure(t *testing.T) {
 	for name, tt := range map[string]struct {
 		source io.ReaderAt
@@ -125,7 +125,7 @@ func TestSendFailure(t *testing.T) {
 	}
 }
 
-// Only a request with a limit is given up, and a success counts however late it is.
+// Only a request with a limit times out, and a success counts however late it is.
 func TestSendPatience(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limit := Limit{From: time.Now(), For: time.Second}
@@ -143,7 +143,7 @@ func TestSendPatience(t *testing.T) {
 	})
 }
 
-// An error before the request that counts never leaves the outcome unknown.
+// An error before the committing request never leaves the outcome unknown.
 func TestSendNotYet(t *testing.T) {
 	for want, err := range map[string]error{
 		"<nil>":                             unsent(nil),
@@ -157,7 +157,7 @@ func TestSendNotYet(t *testing.T) {
 	}
 }
 
-// Bytes that carry their write id need no look at the bucket's settings.
+// Bytes that carry their write id do not need the bucket's settings.
 func TestSendOwnBytes(t *testing.T) {
 	s := &stubStore{}
 	w := begun(s, nil)
@@ -167,7 +167,7 @@ func TestSendOwnBytes(t *testing.T) {
 	}
 }
 
-// A glance between the parts of an upload ends it if it is too late, or if nobody can tell.
+// A glance between the parts of an upload ends it if it is too late, or if the check fails.
 func TestEngineGlance(t *testing.T) {
 	for name, tt := range map[string]struct {
 		held                int64

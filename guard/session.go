@@ -58,7 +58,7 @@ func (g *Guard) ResumeSession(ctx context.Context, tok Token, opts *SessionOptio
 	case tok.IsZero():
 		return nil, fmt.Errorf("open a session: %w", ErrMissingToken)
 	case o.LastSequence < 0 || o.LastSequence >= MaxSequence:
-		return nil, invalid("the last sequence %d is not from 0 to %d", o.LastSequence, int64(MaxSequence-1))
+		return nil, invalid("the last sequence %d is not between 0 and %d", o.LastSequence, int64(MaxSequence-1))
 	}
 	if !o.NoClaim {
 		if _, err := g.Claim(ctx, tok, nil); err != nil {
@@ -130,8 +130,8 @@ func (s *Session) Do(ctx context.Context, key string, write func(tok Token, sequ
 	return s.next(ctx, key, &sequence, func() error { return write(s.tok, sequence) })
 }
 
-// next runs one write of key, with no other of the session at the same time: a
-// sequence that was counted later must not come first.
+// next runs one write of key and excludes the session's other writes to it: a later sequence
+// must not arrive first.
 func (s *Session) next(ctx context.Context, key string, sequence *int64, do func() error) error {
 	if *sequence != 0 {
 		return invalid("a session counts the sequence itself: leave it 0, not %d", *sequence)
@@ -170,7 +170,7 @@ func (s *Session) take(ctx context.Context) (int64, error) {
 
 var errSequenceSpent = errors.Join(ErrInvalid, errors.New("the token's last sequence is used up"))
 
-// A keyLock is held by the one write of its key; waiting counts those who want it.
+// A keyLock is held by the current write to its key; waiting counts the writes that want it.
 type keyLock struct {
 	held    chan struct{}
 	waiting int

@@ -42,7 +42,7 @@ func TestSession(t *testing.T) {
 	if r, err := claiming(m, 0).Claimed(t.Context(), testScope); err != nil || r.Number != 5 {
 		t.Errorf("claimed %+v, %v", r, err)
 	}
-	// Many writes of one key by one owner, in order and at once.
+	// Many writes of one key by one owner, sequential and concurrent.
 	var wg sync.WaitGroup
 	for range 20 {
 		wg.Go(func() {
@@ -83,8 +83,7 @@ func TestSession(t *testing.T) {
 	wantRefusal(t, err, guard.ErrStale)
 }
 
-// A counter that was restored from a backup, or made anew, is found out by the
-// scope fence.
+// The scope fence detects a counter that was restored from a backup or recreated.
 func TestSessionWitnessesTheCounter(t *testing.T) {
 	m := mems3.New()
 	mustClaim(t, claiming(m, 0), 50)
@@ -106,8 +105,8 @@ func TestSessionWitnessesTheCounter(t *testing.T) {
 	}
 }
 
-// Two open at once: the later token wins the scope, and nobody calls the
-// counter rolled back.
+// Two sessions open at once: the later token wins the scope, and neither reports the counter
+// as rolled back.
 func TestSessionOvertaken(t *testing.T) {
 	m := mems3.New()
 	iss := &counter{id: testIssuer}

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// settle turns the end of a write into the truth about it. Once an answer was
-// lost, only the object can tell: either newer numbers show that our write can
-// no longer land (and whether it may have, before), or the outcome is unknown.
+// settle determines a write's final error. After a lost answer, only the object can show what
+// happened. Either newer numbers prove that our write can no longer land (and show whether it
+// may have landed earlier), or the outcome is unknown.
 func (w *write) settle(err error) error {
 	if w.lost == nil {
 		return err
@@ -18,12 +18,12 @@ func (w *write) settle(err error) error {
 	if errors.As(err, &r) {
 		switch {
 		case r.Claim != nil:
-			// It says nothing of the object, where our write may yet land.
+			// The scope fence says nothing about the object, where our write may still land.
 		case r.Reason == ErrStale:
 			r.MayHaveApplied = true
 			return r
 		case r.Reason == ErrReplayed || r.Reason == ErrExists || r.Reason == ErrRepeatableETag:
-			// Over our write, these others could not have come to be there.
+			// These states could not have arisen on top of our write.
 			return r
 		}
 	}
@@ -33,7 +33,7 @@ func (w *write) settle(err error) error {
 	return w.refusal(ErrOutcomeUnknown, nil, err)
 }
 
-// done fills in the result of a write that the store took, or would have.
+// done fills in the result of a write that the store accepted, or would have.
 func (w *write) done(ctx context.Context, v verdict, seen sighting, answer PutResult) {
 	res := w.res
 	res.Outcome, res.Previous = v.outcome(w.kind.outcome), v.held
@@ -53,14 +53,14 @@ func (w *write) done(ctx context.Context, v verdict, seen sighting, answer PutRe
 		if strings.EqualFold(res.ETag, v.writes) {
 			res.ETagKind = ETagLimited
 			if w.opts.AcceptRepeatableETag && !w.accepts() {
-				w.g.log.WarnContext(ctx, "nothing has to be accepted here: the store refuses requests that come late", "url", res.URL)
+				w.g.log.WarnContext(ctx, "no need to accept a repeatable ETag: the store refuses late requests", "url", res.URL)
 			}
 		} else if !isKMS(answer.SSE) {
-			w.g.log.WarnContext(ctx, "the store gave another ETag than was worked out", "url", res.URL, "etag", res.ETag, "worked_out", v.writes)
+			w.g.log.WarnContext(ctx, "the store returned an ETag that differs from the computed one", "url", res.URL, "etag", res.ETag, "worked_out", v.writes)
 		}
 	}
 	if w.kind.wants.aim == adopting && v.action == replace && answer.ETag == seen.etag {
-		w.g.log.WarnContext(ctx, "the object was adopted under the ETag that it had", "url", res.URL, "etag", res.ETag)
+		w.g.log.WarnContext(ctx, "the object was adopted, but its ETag did not change", "url", res.URL, "etag", res.ETag)
 	}
 	switch {
 	case j.belied:
@@ -80,8 +80,8 @@ func (w *write) done(ctx context.Context, v verdict, seen sighting, answer PutRe
 	w.remember(ctx, now)
 }
 
-// nothingToDo fills in the result of a write that was found to be there, and
-// remembers of it what [write.done] would have.
+// nothingToDo fills in the result of an already applied write and remembers it as [write.done]
+// would.
 func (w *write) nothingToDo(ctx context.Context, v verdict, seen sighting) {
 	w.res.Outcome, w.res.ETag = AlreadyApplied, strings.Trim(seen.etag, `"`)
 	if v.action == fenced {

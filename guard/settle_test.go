@@ -14,7 +14,7 @@ func TestSettle(t *testing.T) {
 	held := &Record{Scope: "s", Number: 9}
 	for _, tt := range []struct {
 		err     error
-		settled bool // the error is the truth
+		settled bool // the error is conclusive
 		applied bool // it may have been applied before
 		want    string
 	}{
@@ -52,8 +52,7 @@ type sentSender struct {
 
 func (s sentSender) sent(*write) form { return s.as }
 
-// TestDone compares all that a write which the store took leaves: the result, what is
-// remembered, and what is logged.
+// TestDone checks every effect of an accepted write: the result, the memory and the log.
 func TestDone(t *testing.T) {
 	const md5x = "9dd4e461268c8034f5c8564e155c67a6"
 	four, limited := &Record{Scope: "s", Number: 4}, &Profile{TimeLimited: true}
@@ -61,8 +60,8 @@ func TestDone(t *testing.T) {
 	adopt := kind{wants: offer{aim: adopting}}
 	plain := PutResult{ETag: `"` + md5x + `"`}
 	const accepted = `msg="replaced under a repeatable ETag, as accepted"`
-	const other = `msg="the store gave another ETag than was worked out"`
-	const same = `msg="the object was adopted under the ETag that it had"`
+	const other = `msg="the store returned an ETag that differs from the computed one"`
+	const same = `msg="the object was adopted, but its ETag did not change"`
 	for name, tt := range map[string]struct {
 		kind      kind
 		opts      PutOptions
@@ -91,12 +90,12 @@ func TestDone(t *testing.T) {
 		"as worked out": {profile: limited, verdict: verdict{action: replace, writes: strings.ToUpper(md5x)}, answer: plain,
 			want: "replaced " + md5x + " limited ; 5 "},
 		"accepted in vain": {opts: accept, profile: limited, verdict: verdict{action: replace, writes: md5x}, answer: plain,
-			want: "replaced " + md5x + ` limited ; 5  msg="nothing has to be accepted here: the store refuses requests that come late"`},
+			want: "replaced " + md5x + ` limited ; 5  msg="no need to accept a repeatable ETag: the store refuses late requests"`},
 		"accepted, as worked out": {opts: accept, verdict: verdict{action: replace, writes: md5x}, answer: plain, want: "replaced " + md5x + " limited ; 5 "},
 		"not as worked out":       {profile: limited, verdict: verdict{action: replace, writes: "f"}, answer: plain, want: "replaced " + md5x + " repeatable ; 5  " + other},
 		"encrypted, so another":   {profile: limited, verdict: verdict{action: replace, writes: "f"}, answer: PutResult{ETag: `"e"`, SSE: "aws:kms"}, want: `replaced e unique ; 5 "e"`},
 		"adopted":                 {kind: adopt, verdict: verdict{action: replace}, answer: PutResult{ETag: `"old"`}, want: "replaced old unique ; 5  " + same},
-		"adopted anew":            {kind: adopt, verdict: verdict{action: replace}, answer: PutResult{ETag: `"e"`}, want: "replaced e unique ; 5 "},
+		"adopted again":           {kind: adopt, verdict: verdict{action: replace}, answer: PutResult{ETag: `"e"`}, want: "replaced e unique ; 5 "},
 		"adopted what was gone":   {kind: adopt, verdict: verdict{action: create}, answer: PutResult{ETag: `"old"`}, want: "created old unique ; 5 "},
 		"replaced by the same":    {verdict: verdict{action: replace}, answer: PutResult{ETag: `"old"`}, want: "replaced old unique ; 5 "},
 		"in parts":                {verdict: verdict{action: create}, answer: PutResult{ETag: `"e-2"`, VersionID: "v"}, want: "created e-2  v; 5 "},
@@ -118,7 +117,7 @@ func TestDone(t *testing.T) {
 	}
 }
 
-// TestNothingToDo compares the same of a write that was there already.
+// TestNothingToDo checks the same for a write that was already applied.
 func TestNothingToDo(t *testing.T) {
 	four := &Record{Scope: "s", Number: 4}
 	kms := Object{Size: 1, SSE: "aws:kms"}
@@ -163,7 +162,7 @@ func writeOfX(k kind, opts PutOptions) (*write, *strings.Builder) {
 	}, log
 }
 
-// left is what w left, in one line.
+// left summarises w's effects in one line.
 func left(w *write, log *strings.Builder) string {
 	r := w.res
 	s := string(r.Outcome)

@@ -8,7 +8,7 @@ import (
 
 // observe looks at the object.
 func (w *write) observe(ctx context.Context) (sighting, error) {
-	before := w.recall(ctx) // before the look: what is newer than it proves nothing
+	before := w.recall(ctx) // recall first: a memory newer than the observation proves nothing
 	obj, err := w.head(ctx, w.key, HeadOptions{})
 	if errors.Is(err, ErrNotFound) {
 		seen := sighting{date: obj.Date}
@@ -62,10 +62,10 @@ func (w *write) observe(ctx context.Context) (sighting, error) {
 	return seen, err
 }
 
-// differs reports whether obj, which carries our very record, is known to hold
-// other bytes. Not being allowed to know is no difference. moved says that the
-// object was replaced since it was observed, so that its bytes tell nothing
-// about the write that was there.
+// differs reports whether obj, which carries our exact record, is known to hold different
+// bytes. Lacking permission to check does not count as a difference. moved reports whether the
+// object was replaced since it was observed, in which case its bytes say nothing about the
+// earlier write.
 func (w *write) differs(ctx context.Context, obj Object) (differs, moved bool, err error) {
 	if obj.Size >= 0 && obj.Size != w.body.Size() { // a store may not say
 		return true, false, nil
@@ -87,7 +87,7 @@ func (w *write) differs(ctx context.Context, obj Object) (differs, moved bool, e
 	if known || err != nil {
 		return !same, false, err
 	}
-	// No checksum is kept; where the ETag is the MD5 of the bytes, it is one.
+	// There is no stored checksum, but an ETag that is the MD5 of the bytes can serve as one.
 	if !w.g.etags().isDigest(now.ETag, now.SSE) {
 		return false, false, nil
 	}
@@ -97,11 +97,11 @@ func (w *write) differs(ctx context.Context, obj Object) (differs, moved bool, e
 	return !isMD5(ctx, now.ETag, w.body), false, ctx.Err()
 }
 
-// recall returns what is remembered of the key, nothing when that can't be told.
+// recall returns the key's remembered entry, or the zero value if the memory fails.
 func (w *write) recall(ctx context.Context) Remembered {
 	r, err := w.g.memory.Recall(w.key)
 	if err != nil {
-		w.g.log.WarnContext(ctx, "what was written before can't be recalled, so the object is looked at", "url", w.res.URL, "error", err)
+		w.g.log.WarnContext(ctx, "the last write can't be recalled; checking the object instead", "url", w.res.URL, "error", err)
 		return Remembered{}
 	}
 	return r
@@ -109,7 +109,7 @@ func (w *write) recall(ctx context.Context) Remembered {
 
 func (w *write) remember(ctx context.Context, r Remembered) {
 	if err := w.g.memory.Remember(w.key, r); err != nil {
-		w.g.log.WarnContext(ctx, "what was written is not remembered", "url", w.res.URL, "error", err)
+		w.g.log.WarnContext(ctx, "the write could not be remembered", "url", w.res.URL, "error", err)
 	}
 }
 

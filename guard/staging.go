@@ -29,16 +29,15 @@ func (w *write) completesAfterChange(ctx context.Context) (bool, error) {
 	return s.CompletesAfterChange, err
 }
 
-// putTogether makes the staged parts an object of their own, and returns the sender that
-// copies it.
-func (m *multipart) putTogether(ctx context.Context, w *write) (*copying, error) {
+// assemble assembles the staged parts into an object and returns the sender that copies it.
+func (m *multipart) assemble(ctx context.Context, w *write) (*copying, error) {
 	src := &origin{CopyFrom: CopyFrom{Key: m.aside}}
 	for {
 		w.requests++
 		_, err := w.g.store.CompleteUpload(ctx, *m.up, CompleteRequest{Condition: IfAbsent(), Parts: m.parts})
 		w.g.log.DebugContext(ctx, "complete staged upload", "url", w.g.store.URL(m.aside), "error", err)
 		if err == nil || errors.Is(err, ErrPreconditionFailed) || errors.Is(err, ErrNoUpload) {
-			break // by an attempt whose answer was lost
+			break // completed, possibly by an attempt whose answer was lost
 		}
 		if err := w.pause(ctx, err); err != nil {
 			return nil, notYet("put the staged parts together", err)
@@ -52,8 +51,8 @@ func (m *multipart) putTogether(ctx context.Context, w *write) (*copying, error)
 	return &copying{origin: src}, nil
 }
 
-// leftStaged says that a staged object was not removed. A writer that may not delete leaves
-// each to the bucket's lifecycle rule.
+// leftStaged logs that a staged object was not removed. A writer without delete permission
+// leaves every staged object to the bucket's lifecycle rule.
 func (g *Guard) leftStaged(ctx context.Context, key string, err error) {
 	level := slog.LevelWarn
 	if errors.Is(err, ErrDenied) {

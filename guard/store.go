@@ -15,21 +15,21 @@ import (
 // outcome of each attempt. A method returns promptly when its context ends. All methods are
 // safe for concurrent use.
 type Store interface {
-	// Head observes an object: its ETag and metadata, both of one write. A missing object
-	// is ErrNotFound; the returned Object still has DeleteMarker set if the newest version
-	// is one.
+	// Head observes an object: its ETag and metadata, both from the same write. A missing
+	// object is ErrNotFound; the returned Object still has DeleteMarker set if the newest
+	// version is a delete marker.
 	Head(ctx context.Context, key string, opts HeadOptions) (Object, error)
 
-	// Get is Head with the bytes, all three of one write. The caller closes the Body. A
-	// Read that ends with io.EOF has delivered every requested byte, and, if the whole
-	// object was requested and the store keeps a checksum, the bytes matched it. The
-	// Object's Size is always that of the whole object. An object with another ETag than
-	// requested is ErrPreconditionFailed; bytes beyond its end are ErrRejected.
+	// Get is Head with the bytes, all three from the same write. The caller closes the Body. A
+	// Read that ends with io.EOF has delivered every requested byte, and, if the whole object
+	// was requested and the store keeps a checksum, the bytes matched it. The Object's Size is
+	// always that of the whole object. An object with a different ETag from the requested one
+	// is ErrPreconditionFailed; bytes beyond its end are ErrRejected.
 	Get(ctx context.Context, key string, opts ReadOptions) (Object, io.ReadCloser, error)
 
 	// Put writes a complete object, data and metadata in one atomic step, if the store
 	// finds that req.Condition holds. It refuses a request without a condition. Any error
-	// that is not listed above means that the outcome is unknown if the Body was read to
+	// that is not in errors.go means that the outcome is unknown if the Body was read to
 	// its end. If it was not, the store can't have the object, since the Body can't be read
 	// after Put has returned.
 	Put(ctx context.Context, key string, req PutRequest) (PutResult, error)
@@ -42,7 +42,7 @@ type Store interface {
 	Tags(ctx context.Context, key, versionID string) (map[string]string, error)
 
 	// CreateUpload starts a multipart upload. It changes no object. After any error that is
-	// not listed above, it is unknown whether an upload was started.
+	// not in errors.go, it is unknown whether an upload was started.
 	CreateUpload(ctx context.Context, key string, req UploadRequest) (Upload, error)
 
 	// UploadPart sends one part. A part with the same number is replaced.
@@ -71,15 +71,15 @@ type Store interface {
 	// would remove the high-water mark.
 	Delete(ctx context.Context, key string) error
 
-	// Settings reads the bucket's settings, as far as the caller may. The guard calls it at
-	// most once, and only if a decision depends on it.
+	// Settings reads the bucket's settings, as far as the caller's permissions allow. The
+	// guard calls it at most once, and only if a decision depends on it.
 	Settings(ctx context.Context) (Settings, error)
 
 	// URL names an object in messages: s3://bucket/key.
 	URL(key string) string
 }
 
-// A VersionDeleter is a [Store] that can remove one version of an object for good.
+// A VersionDeleter is a [Store] that can permanently remove one version of an object.
 type VersionDeleter interface {
 	// DeleteVersion removes this version and leaves no delete marker. A missing version is
 	// not an error.
@@ -92,8 +92,7 @@ type ReadOptions struct {
 	VersionID string
 	// ETag, if set, is the one that the object must have.
 	ETag string
-	// Offset and Size ask for a part of the bytes. A Size of 0 is all that
-	// follow Offset.
+	// Offset and Size request a byte range. A Size of 0 means everything from Offset on.
 	Offset, Size int64
 }
 
@@ -116,15 +115,15 @@ type Object struct {
 	Size         int64
 	VersionID    string
 	LastModified time.Time
-	// Date is the store's own clock when it answered, in whole seconds: the Date
-	// header, also with ErrNotFound. Zero if the answer had none.
+	// Date is the store's own clock when it answered, in whole seconds: the Date header, even
+	// with ErrNotFound. Zero if the answer had none.
 	Date time.Time
 	// DeleteMarker comes with ErrNotFound: the newest version is a delete marker.
 	DeleteMarker bool
 	// SSE is the encryption that the store reports: "", AES256, aws:kms, aws:kms:dsse,
 	// and SSEKMSKeyID the key of the kms ones.
 	SSE, SSEKMSKeyID string
-	// SSESimulated: the store only says so, and keeps the bytes as they are.
+	// SSESimulated: the store reports encryption but stores the bytes unencrypted.
 	SSESimulated bool
 	// Checksum of the whole object, if known: from Head if requested, and from Get of the
 	// whole object.
@@ -139,7 +138,7 @@ type Headers struct {
 	ContentDisposition string
 	ContentLanguage    string
 	CacheControl       string
-	// Expires is the Expires header, in its own text.
+	// Expires is the Expires header, verbatim.
 	Expires string
 	// WebsiteRedirect is where S3's website hosting redirects readers.
 	WebsiteRedirect string
@@ -191,8 +190,8 @@ type PutRequest struct {
 	Condition Condition
 	Body      Body
 	Headers   Headers
-	// SSE asks for encryption: "" for the bucket's default, or AES256,
-	// aws:kms, aws:kms:dsse, with SSEKMSKeyID for one key of one's own.
+	// SSE asks for encryption: "" for the bucket's default, or AES256, aws:kms, aws:kms:dsse.
+	// SSEKMSKeyID selects a specific key.
 	SSE, SSEKMSKeyID string
 	Tags             map[string]string
 }
@@ -201,11 +200,11 @@ type PutRequest struct {
 type PutResult struct {
 	ETag      string
 	VersionID string
-	// Date is that of [Object].
+	// Date is as in [Object].
 	Date time.Time
 	// SSE is the encryption that the answer reports, if any.
 	SSE string
-	// SSESimulated is that of [Object].
+	// SSESimulated is as in [Object].
 	SSESimulated bool
 }
 
@@ -214,8 +213,8 @@ type ListOptions struct {
 	Prefix string
 	// StartAfter skips this key and all keys before it.
 	StartAfter string
-	// Delimiter, if set, rolls up the keys that have it after the prefix into
-	// one Listed with Prefix set. Not together with Versions.
+	// Delimiter, if set, rolls up the keys that have it after the prefix into one Listed with
+	// Prefix set. It can't be combined with Versions.
 	Delimiter string
 	// Versions lists every version and delete marker; those of one key newest first. If the
 	// bucket never kept versions, each object is its only version.
@@ -253,7 +252,7 @@ type UploadRequest struct {
 // An Upload is an unfinished multipart upload.
 type Upload struct {
 	Key, ID string
-	// Checksum is that of the UploadRequest, or "" if the upload has none. In a listing it
+	// Checksum is the UploadRequest's algorithm, or "" if the upload has none. In a listing it
 	// is empty, and so are any private fields of an implementation.
 	Checksum string
 	// Composite: the store combines the parts' checksums in its own way, so the completion
@@ -315,13 +314,13 @@ const (
 // Settings are facts about a bucket. Unknown ones are zero.
 type Settings struct {
 	Versioning Versioning
-	// DefaultSSE is what the bucket encrypts with when a request says nothing.
+	// DefaultSSE is the encryption that the bucket uses if a request specifies none.
 	DefaultSSE string
-	// UniqueETags says that every write gets its own ETag even without encryption, whatever
-	// its bytes.
+	// UniqueETags reports whether every write gets its own ETag even without encryption,
+	// whatever its bytes.
 	UniqueETags bool
-	// CompletesAfterChange says that the store completes a multipart upload under a condition
-	// that holds, also if the object was written or deleted since the upload began.
+	// CompletesAfterChange reports whether the store completes a multipart upload under a
+	// condition that holds, even if the object was written or deleted since the upload began.
 	CompletesAfterChange bool
 	// Requests that Settings made.
 	Requests int

@@ -15,7 +15,7 @@ type stream struct {
 
 var errSpent = errors.New("the store dropped the parts, and the stream can't be read again: run it again from the start")
 
-// shrink waits until all buffers are back, and returns fewer, to be made anew.
+// shrink waits until all buffers are back, then returns a smaller pool of unallocated ones.
 func shrink(ctx context.Context, buffers chan []byte, n int) chan []byte {
 	for range cap(buffers) {
 		select {
@@ -31,8 +31,8 @@ func shrink(ctx context.Context, buffers chan []byte, n int) chan []byte {
 	return fewer
 }
 
-// fill reads until b is full or the stream ends, with io.EOF then. It leaves a
-// read that is under way behind when the context ends.
+// fill reads until b is full or the stream ends, in which case it returns io.EOF. It abandons
+// a read in progress when the context ends.
 func (s *stream) fill(ctx context.Context, b []byte) (n int, err error) {
 	if len(b) == 0 {
 		return 0, nil

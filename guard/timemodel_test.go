@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// A timeUnit is the model's step. It is that of the ledger, so that rounding changes
+// A timeUnit is the model's step. It equals the ledger's unit, so that rounding changes
 // nothing here.
 const timeUnit = ledgerUnit * time.Second
 
@@ -64,7 +64,7 @@ type timeState struct {
 // A timeModel explores one choice of bodies.
 type timeModel struct {
 	bodies  string // one for each writer; T is a tombstone
-	terms   terms  // what decide goes by; the store keeps to timeTerms
+	terms   terms  // used by decide; the store follows timeTerms
 	bug     timeBug
 	horizon int8
 	objects []timeObject
@@ -97,7 +97,7 @@ func timeRecord(number int) Record {
 	return Record{Issuer: IssuerID{1}, Scope: "s", Number: int64(number), Sequence: 1, WriteID: WriteID{byte(number)}, State: Live}
 }
 
-// decide is what writer i does that saw an object at a date, and sends at a time.
+// decide is writer i's decision, given the object and date that it saw and the time it sends.
 func (m *timeModel) decide(i int, saw int16, date, now int8) timeVerdict {
 	if m.bug != bugClientClock {
 		now = 0
@@ -142,8 +142,7 @@ func (m *timeModel) decide(i int, saw int16, date, now int8) timeVerdict {
 	return v
 }
 
-// run returns a state in which an older write has passed over a newer one, nil if there
-// is none.
+// run returns a state in which an older write has overwritten a newer one, nil if there is none.
 func (m *timeModel) run() *timeState {
 	m.known, m.decided, m.seen = make(map[timeObject]int16), make(map[[4]int16]timeVerdict), make(map[timeState]bool)
 	empty, _ := ledger{}.text(timeRecord(1), MaxMetadata)
@@ -174,7 +173,7 @@ func (m *timeModel) step(s timeState) bool {
 	units := func(d time.Duration) int8 { return int8(d / timeUnit) }
 	passes := s.now < m.horizon
 	for _, w := range s.writers {
-		// Time does not pass what the store must have done by then.
+		// Time does not advance past a deadline that the store has yet to meet.
 		if (w.phase == timeRead || w.phase == timeIn) && s.now >= w.at+units(timeTerms.B) {
 			passes = false
 		}
@@ -225,7 +224,7 @@ func (m *timeModel) step(s timeState) bool {
 // TestTimeModel: with the terms of the protocol, in units of one, nothing is broken by any
 // choice of three bodies of two; with a mistake in each part of the rule, something is.
 func TestTimeModel(t *testing.T) {
-	all := []string{"baa", "aba"} // one that H less by a unit breaks, and one that it does not
+	all := []string{"baa", "aba"} // shortening H by one unit breaks one but not the other
 	short := int8(2)
 	switch modelLevel() {
 	case 0:

@@ -98,15 +98,15 @@ type Token struct {
 	number int64
 }
 
-// NewToken is for issuers: it makes the token for a number that they have durably taken from
-// their counter, once. All others get tokens from an issuer or from [ParseToken]. Numbers
-// are 1 to 2^63-1.
+// NewToken is for issuers: it creates the token for a number that they have durably taken from
+// their counter, once. All others get tokens from an issuer or from [ParseToken]. Numbers are
+// 1 to 2^63-1.
 func NewToken(issuer IssuerID, scope string, number int64) (Token, error) {
 	if err := CheckScope(scope); err != nil {
 		return Token{}, err
 	}
 	if issuer == (IssuerID{}) {
-		return Token{}, invalid("a token's issuer id is not all zero, which no counter has")
+		return Token{}, invalid("a token's issuer id must not be all zero: no counter has that id")
 	}
 	if number < 1 {
 		return Token{}, invalid("a token's number is 1 to %d, not %d", int64(math.MaxInt64), number)
@@ -205,7 +205,7 @@ func (f Fence) String() string {
 // State says whether an object is live or a tombstone.
 type State byte
 
-// The states, as they stand in a fence record.
+// The states, as they appear in a fence record.
 const (
 	Live    State = 'l'
 	Deleted State = 'd'

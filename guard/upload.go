@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// glanceEvery is after how many parts the object is looked at again, so that
-	// an upload that is too late ends soon.
+	// glanceEvery is the number of parts between checks of the object, which end a late upload
+	// early.
 	glanceEvery = 32
-	// growEvery is after how many parts those of a stream get twice as large, so
-	// that MaxObject fits into MaxParts, whatever size they began with.
+	// growEvery is the number of parts after which a stream's part size doubles, so that
+	// MaxObject fits into MaxParts whatever the initial size.
 	growEvery = 900
 )
 
@@ -25,12 +25,12 @@ type upload struct {
 	multipart
 	// stream is where the bytes come from; nil when they are the write's body.
 	stream *stream
-	// copied makes the object of what was staged; nil if nothing was.
+	// copied builds the object from the staged bytes; nil if nothing was staged.
 	copied *copying
 }
 
-// form: what is large enough is cut, unless the store can't be trusted with parts.
-// Of a stream that is not known before it is read.
+// form is salted if the body is large enough, unless the store can't be trusted with parts. A
+// stream's size is unknown until it is read.
 func (u *upload) form(w *write, seen sighting) form {
 	if u.copied != nil {
 		return u.copied.form(w, seen)
@@ -141,8 +141,7 @@ func (u *upload) onePart(ctx context.Context, w *write, v verdict) error {
 	return unsent(err)
 }
 
-// parted sends the parts that next returns, up to io.EOF. They are many enough
-// to take a while.
+// parted sends the parts that next returns, up to io.EOF. There are enough of them to take a while.
 func (u *upload) parted(ctx context.Context, w *write, glance func(context.Context) error, next func(context.Context) (part Body, done func(), err error)) (prepared, error) {
 	if err := u.begin(ctx, w, w.upload()); err != nil {
 		return ready, err
@@ -153,7 +152,7 @@ func (u *upload) parted(ctx context.Context, w *write, glance func(context.Conte
 	err := inParallel(ctx, w.opts.concurrency(), func(ctx context.Context) (func(context.Context) error, error) {
 		if n%glanceEvery == 0 && n > glanced {
 			glanced = n
-			return func(ctx context.Context) error { // beside the parts, which need not wait for it
+			return func(ctx context.Context) error { // runs alongside the parts without blocking them
 				glancing.Lock()
 				defer glancing.Unlock()
 				return glance(ctx)
@@ -171,7 +170,7 @@ func (u *upload) parted(ctx context.Context, w *write, glance func(context.Conte
 		}, nil
 	})
 	if err == nil && u.aside != "" {
-		u.copied, err = u.putTogether(ctx, w)
+		u.copied, err = u.assemble(ctx, w)
 	}
 	if err == nil {
 		return lookAgain, nil
@@ -179,7 +178,7 @@ func (u *upload) parted(ctx context.Context, w *write, glance func(context.Conte
 	u.close(ctx, w)
 	var r *Refusal
 	if errors.As(err, &r) {
-		return ready, r // of a glance
+		return ready, r // from glance
 	}
 	return ready, unsent(err)
 }
@@ -254,8 +253,8 @@ func (u *upload) close(ctx context.Context, w *write) {
 	}
 }
 
-// prepareStream reads the stream: it sends it in parts, or, where it is short, makes
-// it the body, for which the write is to be decided again.
+// prepareStream reads the stream and sends it in parts. A short stream becomes the body
+// instead, and the write must be decided again.
 func (u *upload) prepareStream(ctx context.Context, w *write, glance func(context.Context) error) (prepared, error) {
 	s, size := u.stream, w.opts.partSize()
 	if s.spent {
@@ -277,7 +276,7 @@ func (u *upload) prepareStream(ctx context.Context, w *write, glance func(contex
 	if err := w.multipartSafe(); err != nil {
 		return ready, err
 	}
-	cuts, err := w.cuts(int64(len(first))+1, int64(len(first))) // of which the first is salted
+	cuts, err := w.cuts(int64(len(first))+1, int64(len(first))) // the first cut is salted
 	if err != nil {
 		return ready, err
 	}
@@ -301,7 +300,7 @@ func (u *upload) prepareStream(ctx context.Context, w *write, glance func(contex
 		}
 		if parts > 0 && parts%growEvery == 0 && size < MaxSinglePart/2 {
 			size *= 2
-			if cap(buffers) > 2 { // what is in memory stays about the same
+			if cap(buffers) > 2 { // keep memory use about constant
 				buffers = shrink(ctx, buffers, max(2, cap(buffers)/2))
 			}
 		}
@@ -326,7 +325,7 @@ func (u *upload) prepareStream(ctx context.Context, w *write, glance func(contex
 			return Body{}, nil, io.EOF
 		}
 		if s.read > MaxObject {
-			return Body{}, nil, fmt.Errorf("%w: the stream is longer than the %d bytes that an object takes", ErrRejected, int64(MaxObject))
+			return Body{}, nil, fmt.Errorf("%w: the stream is longer than the %d bytes that an object can hold", ErrRejected, int64(MaxObject))
 		}
 		parts++
 		return Bytes(b[:n+m]), func() { back <- b }, nil

@@ -27,10 +27,9 @@ func (s *sizing) UploadPart(_ context.Context, _ guard.Upload, n int, b guard.Bo
 	return guard.Part{Number: n, ETag: fmt.Sprint(n), Size: b.Size()}, nil
 }
 
-// Case 26: the parts of a stream grow so that 5 TiB, the most that an object
-// takes, fit into those that an upload may have, whatever size they begin with.
-// How they grow is seen over the first 2,000 of them; later ones are GiBs, which
-// would have to be in memory, and are reckoned.
+// Case 26: the parts of a stream grow so that 5 TiB, the maximum object size, fits within the
+// part limit, whatever size they begin with. The test observes the first 2,000 parts. Later
+// ones would take GiBs of memory, so their sizes are calculated.
 func TestUploadOfAllThatFits(t *testing.T) {
 	const every, seen = 900, 2000
 	for _, partSize := range []int64{guard.MinPart, guard.DefaultPartSize + 1} {
@@ -131,8 +130,8 @@ func (b *blank) Read([]byte) (int, error) {
 	return 0, nil
 }
 
-// Case 25: metadata that no header carries is refused before the stream is read
-// and before anything is asked of the store.
+// Case 25: metadata that no header carries is refused before the stream is read and before any
+// request to the store.
 func TestUploadMetadata(t *testing.T) {
 	for name, metadata := range map[string]map[string]string{
 		"value":   {"a": "é"},

@@ -19,7 +19,7 @@ import (
 
 const mib = 1 << 20
 
-// noise returns bytes that no shift or swap leaves the same.
+// noise returns bytes that change under any shift or swap.
 func noise(seed uint64, n int) []byte {
 	b := make([]byte, n)
 	r := rand.NewChaCha8([32]byte{byte(seed)})
@@ -177,8 +177,8 @@ func TestUploadCompletion(t *testing.T) {
 	}
 }
 
-// Case 5: the upload is aborted behind our back while another object stands at
-// the key: that something is there proves nothing.
+// Case 5: the upload is aborted behind our back while another object exists at the key. Its
+// existence proves nothing.
 func TestUploadAbortedBehindOurBack(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -260,7 +260,7 @@ func TestUploadDoomed(t *testing.T) {
 	}
 }
 
-// What is refused anyway is not read.
+// The stream of a refused write is not read.
 func TestUploadStreamIsNotReadInVain(t *testing.T) {
 	m := mems3.New()
 	mustPut(t, newGuard(m), 9, "k", "nine", nil)
@@ -313,7 +313,7 @@ func TestUploadCanceled(t *testing.T) {
 		}
 		noUploads(t, m)
 	}
-	// A read that hangs holds nothing up.
+	// A read that hangs blocks nothing.
 	r, w := io.Pipe()
 	defer w.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
@@ -400,7 +400,7 @@ func TestUploadWhereMultipartIsUnsafe(t *testing.T) {
 	m.Overwrite("theirs", "x", nil)
 	_, err = open().Adopt(t.Context(), token(t, 6), "theirs", nil)
 	wantRefusal(t, err, guard.ErrStoreUnsafe)
-	// What is too large for one part, also where it is not to be sent.
+	// A body too large for one part, even if it would not be sent.
 	_, err = open().Put(t.Context(), token(t, 6), "huge", guard.ReaderAt(bytes.NewReader(nil), 6<<30), &guard.PutOptions{DryRun: true})
 	wantRefusal(t, err, guard.ErrStoreUnsafe)
 }

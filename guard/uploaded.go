@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// A look is when an object was first seen to be as it is.
+// A look records when an object was first seen in its current state.
 type look struct {
 	etag, version, record string
 	date                  time.Time
@@ -17,21 +17,21 @@ func (l look) same(o look) bool {
 }
 
 // uploads keeps the ledgers of objects that were uploaded in parts. Their own ledger was
-// written before it was known what they replace, so it allows nothing up to the first look
-// at the object, whoever looks. A Guard that completed the upload knows the true one, and
-// one that looked before knows that look: without it, a small write that is refused and
-// repeated later would start to wait anew each time.
+// written before it was known what they replace, so it forbids every ETag up to each writer's
+// first observation of the object. A Guard that completed the upload knows the true ledger,
+// and a Guard that observed the object earlier knows that date. Without this, a small write
+// that is refused and retried later would restart its wait each time.
 type uploads struct {
 	mu sync.Mutex
 	m  map[string]uploaded
 }
 
 type uploaded struct {
-	object look // of one write; its date does not count
+	object look // identifies one write; its date is ignored
 	ledger ledger
 }
 
-// learn keeps the ledger of the object of key that o saw.
+// learn stores the ledger of the object that o saw at key.
 func (u *uploads) learn(key string, o look, l ledger) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -42,7 +42,7 @@ func (u *uploads) learn(key string, o look, l ledger) {
 	u.m[key] = uploaded{o, l}
 }
 
-// ledger is that of the object of key that o saw, nil if it is not known.
+// ledger returns the ledger of the object that o saw at key, or nil if it is unknown.
 func (u *uploads) ledger(key string, o look) *ledger {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -11,18 +11,17 @@ import (
 	"github.com/s3fence/s3fence/internal/golden"
 )
 
-var updateVectors = flag.Bool("vectors.update", false, "write docs/vectors.json anew, from what the code does")
+var updateVectors = flag.Bool("vectors.update", false, "rewrite docs/vectors.json, from what the code does")
 
 const vectorsFile = "../docs/vectors.json"
 
-// vectors are what docs/vectors.json holds: from it somebody could check a guard in
-// another language.
+// vectors is the content of docs/vectors.json, for checking a guard in another language.
 type vectors struct {
 	About   string         `json:"about"`
 	Records []recordVector `json:"records"`
 	ETags   []etagVector   `json:"etags"`
 	Ledgers []ledgerVector `json:"ledgers"`
-	// Signed is made and checked by package s3store.
+	// Signed is generated and checked by package s3store.
 	Signed json.RawMessage `json:"signed_requests"`
 }
 
@@ -47,13 +46,13 @@ type ledgerVector struct {
 	About  string `json:"about"`
 	Record string `json:"fence_token"`
 	Text   string `json:"fence_recent"`
-	// First is the store's date of the first look at the object, LastModified its own.
+	// First is the store's date when the object was first observed; LastModified is the object's.
 	First        string `json:"first_look"`
 	LastModified string `json:"last_modified,omitempty"`
 	ETag         string `json:"etag"`
-	// Possible is from when on each ETag may be written.
+	// Possible is the earliest time at which each ETag may be written.
 	Possible map[string]string `json:"possible_from"`
-	// Next is the ledger of a write that replaces the object after a look at a date.
+	// Next is the ledger of a write that replaces the object after observing it at a given date.
 	NextRecord string `json:"next_fence_token"`
 	NextDate   string `json:"next_look"`
 	Next       string `json:"next_fence_recent"`

@@ -7,10 +7,9 @@ import (
 	"iter"
 )
 
-// setBack returns the highest record that the key is known to have had, if
-// that is higher than the one it has: an older version was brought back without
-// the guard. known is what is remembered. The versions are looked
-// through only for a recovery.
+// setBack returns the highest record that the key is known to have had, if that is higher than
+// the one it has: an older version was restored without the guard. known is the remembered
+// record. The versions are searched only for a recovery.
 func (w *write) setBack(ctx context.Context, seen sighting, known Record) (*Record, error) {
 	var highest *Record
 	if known.Number > 0 && known.sameCounter(w.res.Record) {
@@ -18,7 +17,7 @@ func (w *write) setBack(ctx context.Context, seen sighting, known Record) (*Reco
 	}
 	held, err := ParseRecord(seen.record)
 	if err != nil && !w.kind.wants.recover {
-		return nil, nil // overwritten without the guard: that is a refusal of its own
+		return nil, nil // overwritten without the guard, which is a separate refusal
 	}
 	if w.kind.wants.recover {
 		found, _, err := w.highestVersion(ctx)
@@ -35,8 +34,8 @@ func (w *write) setBack(ctx context.Context, seen sighting, known Record) (*Reco
 	if w.kind.wants.recover || w.res.Record.Fence().Compare(highest.Fence()) <= 0 {
 		return highest, nil
 	}
-	// With a number above all that was lost, the write mends what happened. Only
-	// where versions are kept is there something to look into first.
+	// A write with a number above everything that was lost repairs the damage. Only a
+	// versioned bucket has anything to investigate first.
 	if s, err := w.g.bucketSettings(ctx, &w.call); err != nil || s.Versioning == VersioningOn {
 		return highest, err
 	}
@@ -53,16 +52,16 @@ func (w *write) underMarker(ctx context.Context) (*Record, Object, error) {
 			return lost, newest, nil
 		}
 		if settled(err) {
-			return nil, newest, w.refusal(ErrFenceLost, nil, fmt.Errorf("what stands under it can't be read: %w", err))
+			return nil, newest, w.refusal(ErrFenceLost, nil, fmt.Errorf("the versions under its delete marker can't be read: %w", err))
 		}
 		if err := w.pause(ctx, err); err != nil {
-			return nil, newest, fmt.Errorf("read what stands under a delete marker: %w", err)
+			return nil, newest, fmt.Errorf("read the versions under a delete marker: %w", err)
 		}
 	}
 }
 
-// highestVersion looks through the versions of the key: to the first fenced one
-// where that is enough to refuse, through all of them for an adoption.
+// highestVersion searches the key's versions. It stops at the first fenced one if that is
+// enough to refuse, and reads all of them for an adoption.
 func (w *write) highestVersion(ctx context.Context) (highest *Record, newest Object, err error) {
 	w.requests++
 	listed := false
@@ -101,7 +100,7 @@ func (w *write) highestVersion(ctx context.Context) (highest *Record, newest Obj
 		case highest.sameCounter(r) && r.Fence().Compare(highest.Fence()) > 0:
 			highest = &r
 		case !highest.sameCounter(r) && r.sameCounter(w.res.Record):
-			highest = &r // of the numbers that the offered one can be compared with
+			highest = &r // prefer a number that is comparable with the offered one
 		}
 		if !w.kind.wants.recover && !w.kind.wants.takesUnfenced() {
 			break
@@ -115,8 +114,8 @@ func (w *write) highestVersion(ctx context.Context) (highest *Record, newest Obj
 	return highest, newest, nil
 }
 
-// Versions yields the versions of one key, newest first, delete markers among
-// them; at most the one object there is in a bucket that never kept any.
+// Versions yields the versions of one key, newest first, including delete markers. In a bucket
+// that never kept versions, it yields at most the object itself.
 func Versions(ctx context.Context, s Store, key string) iter.Seq2[Version, error] {
 	return func(yield func(Version, error) bool) {
 		if err := CheckKey(key); err != nil {
@@ -129,7 +128,7 @@ func Versions(ctx context.Context, s Store, key string) iter.Seq2[Version, error
 				yield(Version{}, err)
 				return
 			case l.Key != key:
-				return // past it: what has key as a prefix sorts after key itself
+				return // past it: longer keys with this prefix sort after key
 			case !yield(l.Version, nil):
 				return
 			}

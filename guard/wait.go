@@ -13,9 +13,9 @@ func (w *write) waiting(v verdict, seen sighting) Waiting {
 	return Waiting{Key: w.key, URL: w.res.URL, For: v.until.Sub(seen.date), Until: v.until, Why: w.whyWait(v, seen)}
 }
 
-// neverComes reports whether the object has the only ETag that the write can get: that one
-// is replaced just now, however long the write waits.
-func (w *write) neverComes(ctx context.Context, seen sighting) bool {
+// waitIsFutile reports whether the object has the only ETag that the write can get. That ETag
+// always counts as just replaced, however long the write waits.
+func (w *write) waitIsFutile(ctx context.Context, seen sighting) bool {
 	if seen.uniqueETag {
 		return false
 	}
@@ -29,15 +29,15 @@ func (w *write) tooEarly(v verdict, seen sighting) *Refusal {
 	r.PossibleFrom = v.until
 	r.Detail = w.whyWait(v, seen) + ", and an older writer's request may still be on its way; possible from " + clock(v.until) + " on, by the store's clock"
 	r.Cures = []Cure{{Kind: CureWriteLater}}
-	// A wait that counts from this process's first look begins again in the next process.
+	// A wait that counts from this process's first observation restarts in the next process.
 	never := seen.date.AddDate(1, 0, 0)
 	seen.uploaded, seen.first = nil, never
 	switch base := seen.ledger(w.kind.wants.adopts).base; {
 	case base.Equal(never):
 		r.Detail += ", but only for a write that waits"
 	case base.After(seen.date.Add(w.g.terms.S)):
-		r.PossibleAnewFrom = ledger{base: base}.possible("", w.g.terms)
-		r.Detail += ", for a write that waits, and from " + clock(r.PossibleAnewFrom) + " on for a new process"
+		r.NewProcessFrom = ledger{base: base}.possible("", w.g.terms)
+		r.Detail += ", for a write that waits, and from " + clock(r.NewProcessFrom) + " on for a new process"
 	}
 	return r
 }
@@ -53,7 +53,7 @@ func (w *write) blameDate(err error) error {
 	return r
 }
 
-// checkDates warns if the answer to a write is dated before the observation that it rests on.
+// checkDates warns if the answer to a write is dated before the observation that it relies on.
 func (w *write) checkDates(ctx context.Context, observed, answered time.Time) {
 	if t := w.terms(); t != nil && !answered.IsZero() && observed.Sub(answered) > t.S {
 		w.g.log.WarnContext(ctx, "the store's Date jumped back during this write; time-limited replacement is unsafe until its clocks agree",
@@ -61,8 +61,8 @@ func (w *write) checkDates(ctx context.Context, observed, answered time.Time) {
 	}
 }
 
-// whyWait says in words why the write has to wait: for an ETag that is known to have been
-// there, or since the ledger doesn't tell all that were.
+// whyWait explains why the write must wait: either the key is known to have had the ETag, or
+// the ledger does not list all recent ETags.
 func (w *write) whyWait(v verdict, seen sighting) string {
 	t := w.terms()
 	if t == nil || v.ledger == nil || v.ledger.base.IsZero() || !v.until.Equal((ledger{base: v.ledger.base}).possible("", *t)) {
@@ -92,7 +92,7 @@ func (w *write) whyWait(v verdict, seen sighting) string {
 	return unknown("it was adopted, restored or written very often")
 }
 
-// fullLedger is how many bytes a ledger leaves free at most after entries were dropped.
+// fullLedger is the most bytes that a ledger leaves free after it has dropped entries.
 const fullLedger = 8
 
 // ledgerRoom is how long the ledger in an object's metadata could be.

@@ -14,7 +14,7 @@ import (
 	"github.com/s3fence/s3fence/guard/internal/mems3"
 )
 
-// A write that is interrupted while it waits is no refusal, and says when it is possible.
+// A write that is interrupted while it waits is not refused, and reports when it becomes possible.
 func TestWaitInterrupted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := mems3.New()
@@ -40,7 +40,7 @@ func TestWaitInterrupted(t *testing.T) {
 	})
 }
 
-// A write that waits looks every 30 seconds whether a newer owner has written. A store that
+// A write that waits checks every 30 seconds whether a newer owner has written. A store that
 // can't be reached meanwhile does not end it.
 func TestWaitLooks(t *testing.T) {
 	for _, newer := range []bool{true, false} {
@@ -166,8 +166,8 @@ func TestWaitDryRun(t *testing.T) {
 	})
 }
 
-// At a key that ends in a slash, the same bytes can only get the ETag that is there: no
-// waiting helps.
+// At a key that ends in a slash, the same bytes can only get the current ETag, so waiting does
+// not help.
 func TestWaitInVain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := mems3.New()

@@ -20,7 +20,7 @@ func (g *Guard) write(ctx context.Context, tok Token, key string, k kind, body B
 	return res, err
 }
 
-// do runs the write with tok, and names in its error what it was.
+// do runs the write with tok and names the operation in its error.
 func (w *write) do(ctx context.Context, tok Token) (Result, error) {
 	err := w.begin(tok)
 	if err == nil {
@@ -71,8 +71,8 @@ func (w *write) begin(tok Token) error {
 }
 
 // CheckPut reports what [Guard.Put] refuses without a request, as [ErrInvalid]: a key or
-// options that no token of scope can write. Whoever checks them before taking a token
-// takes none in vain. opts may be nil.
+// options that no token of scope can write. Call it before taking a token to avoid wasting
+// one. opts may be nil.
 func CheckPut(scope, key string, opts *PutOptions) error {
 	w := write{key: key, res: &Result{Record: Record{Scope: scope, State: Live}}}
 	if opts != nil {
@@ -84,22 +84,22 @@ func CheckPut(scope, key string, opts *PutOptions) error {
 	return w.check()
 }
 
-// check reads nothing of the record but its length, which the scope decides.
+// check uses only the record's length, which depends on the scope.
 func (w *write) check() error {
 	if err := CheckKey(w.key); err != nil {
 		return err
 	}
 	if !w.kind.internal && IsOwn(w.key) {
-		return invalid("the key %q lies under %s, which is s3fence's own: choose another", w.key, OwnPrefix)
+		return invalid("the key %q is under %s, which is reserved for s3fence: choose another", w.key, OwnPrefix)
 	}
 	if s := w.opts.Sequence; s < 1 || s > MaxSequence {
-		return invalid("sequence %d is not from 1 to %d", s, int64(MaxSequence))
+		return invalid("sequence %d is not between 1 and %d", s, int64(MaxSequence))
 	}
 	if n := w.body.Size(); n < 0 || n > MaxObject {
-		return invalid("the body is %d bytes; an object takes at most %d", n, int64(MaxObject))
+		return invalid("the body is %d bytes; an object can have at most %d", n, int64(MaxObject))
 	}
 	if n := w.opts.PartSize; n != 0 && (n < MinPart || n > MaxSinglePart) {
-		return invalid("a part size of %d bytes is not from %d to %d", n, int64(MinPart), int64(MaxSinglePart))
+		return invalid("a part size of %d bytes is not between %d and %d", n, int64(MinPart), int64(MaxSinglePart))
 	}
 	if w.opts.Concurrency < 0 {
 		return invalid("%d parts can't be sent at once", w.opts.Concurrency)
@@ -107,10 +107,10 @@ func (w *write) check() error {
 	switch w.opts.SSE {
 	case "", "AES256", "aws:kms", "aws:kms:dsse":
 	default:
-		return invalid("encryption %q is none of AES256, aws:kms, aws:kms:dsse", w.opts.SSE)
+		return invalid("encryption %q is not one of AES256, aws:kms, aws:kms:dsse", w.opts.SSE)
 	}
 	if w.opts.SSEKMSKeyID != "" && !isKMS(w.opts.SSE) {
-		return invalid("a KMS key goes with encryption aws:kms or aws:kms:dsse, not %q", w.opts.SSE)
+		return invalid("a KMS key requires encryption aws:kms or aws:kms:dsse, not %q", w.opts.SSE)
 	}
 	if err := checkTags(w.opts.Tags); err != nil {
 		return err

@@ -23,7 +23,7 @@ func TestCheckPut(t *testing.T) {
 	}{
 		{"k", nil, ""},
 		{"", nil, "the key is empty"},
-		{OwnPrefix + "k", nil, "s3fence's own"},
+		{OwnPrefix + "k", nil, "reserved for s3fence"},
 		{"k", &PutOptions{Sequence: -1}, "sequence -1"},
 		{"k", &PutOptions{Sequence: MaxSequence}, ""},
 		{"k", &PutOptions{Sequence: MaxSequence + 1}, "sequence"},
@@ -45,14 +45,14 @@ func TestCheckPut(t *testing.T) {
 	}
 }
 
-// A lastCompletion is an Observer that keeps the last one.
+// A lastCompletion is an Observer that keeps the last Completion.
 type lastCompletion struct{ Completion }
 
 func (l *lastCompletion) Begin(ctx context.Context, _ Operation) (context.Context, func(Completion)) {
 	return ctx, func(c Completion) { l.Completion = c }
 }
 
-// TestWriteNotBegun compares what comes of a write that fails before its first request.
+// TestWriteNotBegun checks the result of a write that fails before its first request.
 func TestWriteNotBegun(t *testing.T) {
 	tok, err := NewToken(IssuerID{1}, "s", 5)
 	if err != nil {
@@ -71,7 +71,7 @@ func TestWriteNotBegun(t *testing.T) {
 		"no token": {want: &Refusal{Reason: ErrMissingToken, Key: "k", URL: "s3://here/k", Cures: []Cure{{Kind: CureGiveToken}, {Kind: CureTakeToken}}}},
 		"no id":    {tok: tok, says: "put s3://here/k: " + io.ErrUnexpectedEOF.Error()},
 		"no bytes": {tok: tok, kind: kind{bytes: refuses}, opts: PutOptions{WriteID: WriteID{1}}, want: about},
-		"no size":  {tok: tok, body: ReaderAt(strings.NewReader(""), -1), opts: PutOptions{WriteID: WriteID{1}}, says: "put s3://here/k: " + invalid("the body is -1 bytes; an object takes at most 5497558138880").Error()},
+		"no size":  {tok: tok, body: ReaderAt(strings.NewReader(""), -1), opts: PutOptions{WriteID: WriteID{1}}, says: "put s3://here/k: " + invalid("the body is -1 bytes; an object can have at most 5497558138880").Error()},
 	} {
 		store, last := &answeringStore{}, &lastCompletion{}
 		g := New(store, &Options{Rand: strings.NewReader("short"), Observer: last})

@@ -51,8 +51,8 @@ func (c countingStore) Get(ctx context.Context, key string, o guard.ReadOptions)
 	return c.Store.Get(ctx, key, o)
 }
 
-// BenchmarkIssue takes tokens of one scope, by callers of one process. Those
-// of dynalite and MinIO run where S3FENCE_SERVERS names them.
+// BenchmarkIssue takes tokens of one scope, from callers in one process. The dynalite and MinIO
+// benchmarks run if S3FENCE_SERVERS names them.
 func BenchmarkIssue(b *testing.B) {
 	ctx := context.Background()
 	for _, bb := range []struct {
@@ -130,8 +130,8 @@ func issueAll(b *testing.B, open func() guard.Issuer, scope string, callers int,
 	}
 }
 
-// BenchmarkS3Contention takes tokens of one scope by several processes' worth
-// of issuers at once, on MinIO.
+// BenchmarkS3Contention takes tokens of one scope on MinIO from several concurrent issuers,
+// which stand in for processes.
 func BenchmarkS3Contention(b *testing.B) {
 	s := serverstest.MinIO(b, nil)
 	c, bucket := serverstest.S3Client(s), serverstest.Name(b)

@@ -24,7 +24,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// DynamoDBAPI is what a [DynamoDB] issuer calls of *dynamodb.Client.
+// DynamoDBAPI is the subset of *dynamodb.Client that a [DynamoDB] issuer uses.
 type DynamoDBAPI interface {
 	DescribeTable(context.Context, *dynamodb.DescribeTableInput, ...func(*dynamodb.Options)) (*dynamodb.DescribeTableOutput, error)
 	CreateTable(context.Context, *dynamodb.CreateTableInput, ...func(*dynamodb.Options)) (*dynamodb.CreateTableOutput, error)
@@ -62,7 +62,7 @@ type DynamoDB struct {
 	known map[string]counter
 }
 
-// counter is what this process knows of a scope.
+// counter is what this process knows about a scope.
 type counter struct {
 	issuer guard.IssuerID
 	last   int64
@@ -145,7 +145,7 @@ func (c counted) UpdateItem(ctx context.Context, in *dynamodb.UpdateItemInput, o
 // check records the table's identity, and refuses a table that can't hold counters.
 func (d *DynamoDB) check(t *types.TableDescription) error {
 	if t == nil || t.CreationDateTime == nil {
-		return d.refuse("", nil, "DescribeTable says nothing about the table")
+		return d.refuse("", nil, "DescribeTable returned no usable description")
 	}
 	if len(t.Replicas) > 0 && t.MultiRegionConsistency != types.MultiRegionConsistencyStrong {
 		return d.refuse("", nil, "it is a global table with eventual consistency: two regions would issue the same number",
@@ -202,7 +202,7 @@ func (d *DynamoDB) CreateScope(ctx context.Context, scope string) (id guard.Issu
 	if err != nil {
 		return id, false, d.refuse(scope, err, "the counter's issuer id is damaged", takeID(scope))
 	}
-	// The same id is ours: the answer to our write was lost and the client sent it again.
+	// If the id matches, we created the counter: the response was lost and the client retried.
 	return have, have == id, nil
 }
 
@@ -262,14 +262,14 @@ func (d *DynamoDB) issue(ctx context.Context, scope string, claim guard.Record) 
 	return tok, nil
 }
 
-// knows returns what this process knows of a scope, zero for nothing.
+// knows returns what this process knows about a scope, or the zero value.
 func (d *DynamoDB) knows(scope string) counter {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.known[scope]
 }
 
-// counting returns the conditions for taking a number: the counter is of this table, is
+// counting returns the conditions for taking a number: the counter belongs to this table, is
 // the known one, and is not lower than its last known number or than claim.
 func (d *DynamoDB) counting(before counter, claim guard.Record, names map[string]string, values map[string]types.AttributeValue) string {
 	names["#number"], names["#issuer"], names["#tid"], names["#created"] = attrNumber, attrIssuer, attrTableID, attrTableCreated
@@ -286,12 +286,12 @@ func (d *DynamoDB) counting(before counter, claim guard.Record, names map[string
 	return cond
 }
 
-// took records a number; before is what was known when it was requested. It refuses a
+// took records a number; before is the known state from when it was requested. It refuses a
 // number that a server returned although the condition did not hold.
 func (d *DynamoDB) took(before counter, tok guard.Token) error {
 	n := tok.Number()
 	if n <= before.last {
-		return d.refuse(tok.Scope(), nil, fmt.Sprintf("the counter went back: it gave %d after %d", n, before.last), raise(tok.Scope()))
+		return d.refuse(tok.Scope(), nil, fmt.Sprintf("the counter went back: it issued %d after %d", n, before.last), raise(tok.Scope()))
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -20,11 +20,11 @@ import (
 	"github.com/s3fence/s3fence/internal/golden"
 )
 
-var updateAnswers = flag.Bool("answers.update", false, "write testdata/answers.json anew, from what the code does")
+var updateAnswers = flag.Bool("answers.update", false, "rewrite testdata/answers.json, from what the code does")
 
 type item = map[string]types.AttributeValue
 
-// answers is a table that says what a test wants it to.
+// answers is a table that returns canned responses.
 type answers struct {
 	DynamoDBAPI
 	described *types.TableDescription
@@ -54,7 +54,7 @@ func (a *answers) UpdateItem(context.Context, *dynamodb.UpdateItemInput, ...func
 	return &dynamodb.UpdateItemOutput{Attributes: a.updated}, a.writeErr
 }
 
-// told is an error with its cures.
+// told formats an error with its cures.
 func told(err error) string {
 	if err == nil {
 		return ""
@@ -77,7 +77,8 @@ func with(in item, more item) item {
 	return out
 }
 
-// What each answer of the table comes to. The counter was at 48 when this process saw it last.
+// The result for each response from the table. The counter was at 48 when this process last saw
+// it.
 func TestDynamoDBAnswers(t *testing.T) {
 	issuer, err := guard.ParseIssuerID(testID)
 	if err != nil {
@@ -224,7 +225,7 @@ func TestDynamoDBAnswers(t *testing.T) {
 	golden.JSON(t, "testdata/answers.json", all, *updateAnswers)
 }
 
-// Nothing is asked of the table for a scope that is none.
+// An invalid scope causes no request.
 func TestDynamoDBScopes(t *testing.T) {
 	d := open(t, newFakeTable())
 	d.client = nil

@@ -37,7 +37,7 @@ func (e *Error) Error() string {
 	return s
 }
 
-// Unwrap returns guard.ErrIssuerRefuses and the error behind it.
+// Unwrap returns guard.ErrIssuerRefuses and the underlying error.
 func (e *Error) Unwrap() []error {
 	if e.Err == nil {
 		return []error{guard.ErrIssuerRefuses}
@@ -45,7 +45,7 @@ func (e *Error) Unwrap() []error {
 	return []error{guard.ErrIssuerRefuses, e.Err}
 }
 
-// otherServer returns err, or a refusal if the answer is not DynamoDB's.
+// otherServer returns err, or a refusal if the response did not come from DynamoDB.
 func otherServer(table string, err error) error {
 	if !errors.As(err, new(*smithy.DeserializationError)) || errors.Is(err, io.ErrUnexpectedEOF) { // cut off
 		return err
@@ -62,7 +62,7 @@ func (d *DynamoDB) explain(ctx context.Context, scope string, before counter, cl
 	switch {
 	case errors.As(err, &missing):
 		return d.refuse(scope, err, "the table is gone",
-			makeTable(d.table), makeAgain(scope))
+			makeTable(d.table), recreate(scope))
 	case !errors.As(err, &failed):
 		return fmt.Errorf("take a number of scope %s from table %s: %w", scope, d.table, err)
 	}
@@ -105,14 +105,14 @@ func (d *DynamoDB) judge(scope string, item map[string]types.AttributeValue, bef
 	id, created, is := text(item[attrTableID]), text(item[attrTableCreated]), text(item[attrIssuer])
 	switch {
 	case len(item) == 0:
-		return d.refuse(scope, nil, "it has no counter", makeScope(scope), makeAgain(scope))
+		return d.refuse(scope, nil, "it has no counter", makeScope(scope), recreate(scope))
 	case id != d.id || created != d.created:
 		return d.refuse(scope, nil, fmt.Sprintf(
 			"the counter was created in table %s (created %s), and this one is %s (created %s): the table was restored or copied, so the counter may have gone back",
 			orNone(id), orNone(created), orNone(d.id), d.created), raise(scope))
 	case before != (counter{}) && is != before.issuer.String():
-		return d.refuse(scope, nil, fmt.Sprintf("the counter was recreated: its issuer id was %s and is %s", before.issuer, orNone(is)),
-			giveBack(scope))
+		return d.refuse(scope, nil, fmt.Sprintf("the counter was recreated: its issuer id changed from %s to %s", before.issuer, orNone(is)),
+			restoreID(scope))
 	case is == "":
 		return d.refuse(scope, nil, "the counter has no issuer id", takeID(scope))
 	}

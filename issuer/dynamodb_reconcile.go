@@ -53,13 +53,13 @@ func (d *DynamoDB) Reconcile(ctx context.Context, scope string, o ReconcileOptio
 		d.mu.Unlock()
 		return r, nil
 	}
-	return Reconciled{}, fmt.Errorf("reconcile the counter of scope %s in table %s: it changed at each attempt: try again", scope, d.table)
+	return Reconciled{}, fmt.Errorf("reconcile the counter of scope %s in table %s: it changed during every attempt: try again", scope, d.table)
 }
 
-// maxFailures limits the temporary failures of one call.
+// maxFailures limits the transient failures of one call.
 const maxFailures = 10
 
-// plan returns the change of a counter item.
+// plan returns the change to make to a counter item.
 func (d *DynamoDB) plan(scope string, item map[string]types.AttributeValue, o ReconcileOptions) (Reconciled, error) {
 	var before *Counter
 	if len(item) > 0 {

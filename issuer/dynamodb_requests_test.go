@@ -17,7 +17,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// recorded writes down what would change a table, and refuses it.
+// recorded records and refuses requests that would change a table.
 type recorded struct {
 	*fakeTable
 	got []string
@@ -64,8 +64,7 @@ func expand(expression string, names map[string]string, values map[string]types.
 	return expression
 }
 
-// The requests that take numbers are what keeps them from being issued twice: each is
-// compared whole.
+// These requests keep numbers from being issued twice, so each is compared in full.
 func TestDynamoDBRequests(t *testing.T) {
 	const (
 		id      = "8c1d0f2ab64e97d3"
@@ -161,7 +160,7 @@ func TestDynamoDBRequests(t *testing.T) {
 	}
 }
 
-// made takes the request for a new table.
+// made captures the request for a new table.
 type made struct {
 	*fakeTable
 	ttl fakeTTL
@@ -208,7 +207,7 @@ func TestInitDynamoDB(t *testing.T) {
 	}{
 		{nil, nil, true, ""},
 		{nil, denied, true, "enable the time to live of table fences: denied"},
-		{&types.ResourceInUseException{}, denied, false, ""}, // which is not changed
+		{&types.ResourceInUseException{}, denied, false, ""}, // left unchanged
 		{&types.LimitExceededException{}, nil, false, "create table fences: "},
 	} {
 		f := &made{fakeTable: newFakeTable(), err: tt.err, ttl: fakeTTL{updateErr: tt.ttl}}

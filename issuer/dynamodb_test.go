@@ -60,7 +60,7 @@ func (f *fakeTable) GetItem(_ context.Context, in *dynamodb.GetItemInput, _ ...f
 func (f *fakeTable) UpdateItem(_ context.Context, in *dynamodb.UpdateItemInput, _ ...func(*dynamodb.Options)) (*dynamodb.UpdateItemOutput, error) {
 	f.updates = append(f.updates, in)
 	v := in.ExpressionAttributeValues
-	below := func(name string) bool { // that is a condition, and does not hold
+	below := func(name string) bool { // the condition is present and fails
 		least, _ := strconv.ParseInt(text(v[name]), 10, 64)
 		n, err := strconv.ParseInt(text(f.item["number"]), 10, 64)
 		return v[name] != nil && err == nil && n < least
@@ -107,7 +107,7 @@ func wantRefused(t *testing.T, err error, says string) {
 	}
 }
 
-// An object store at DynamoDB's endpoint answers in XML, a proxy in words.
+// An object store at DynamoDB's endpoint answers in XML, a proxy in plain text.
 func TestOtherServer(t *testing.T) {
 	for _, answer := range []struct {
 		code       int
@@ -176,7 +176,7 @@ func TestRefusals(t *testing.T) {
 	}{
 		"no counter":        {func(f *fakeTable) { f.item = nil }, "has no counter"},
 		"restored table":    {func(f *fakeTable) { f.item["table_id"] = str("table-0") }, "restored or copied"},
-		"made anew table":   {func(f *fakeTable) { f.item["table_created"] = num("1600000000000") }, "restored or copied"},
+		"recreated table":   {func(f *fakeTable) { f.item["table_created"] = num("1600000000000") }, "restored or copied"},
 		"old counter":       {func(f *fakeTable) { delete(f.item, "table_id") }, "restored or copied"},
 		"damaged issuer id": {func(f *fakeTable) { f.item["issuer"] = str("8C1D0F2AB64E97D3") }, "issuer id is damaged"},
 		"past 2^63-1":       {func(f *fakeTable) { f.item["number"] = num("9223372036854775807") }, "not a number from 1 to 2^63-1"},
@@ -191,7 +191,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// Peek tells of a counter that Issue can't count on, but not of a damaged one.
+// Peek returns a counter that Issue doesn't trust, but not a damaged one.
 func TestPeek(t *testing.T) {
 	for name, tt := range map[string]struct {
 		change func(*fakeTable)
@@ -243,7 +243,7 @@ func TestCounterChangesUnderUs(t *testing.T) {
 
 	f.item["issuer"] = str("0000000000000001")
 	_, err = d.Issue(t.Context(), "nightly")
-	wantRefused(t, err, "recreated: its issuer id was 8c1d0f2ab64e97d3 and is 0000000000000001")
+	wantRefused(t, err, "recreated: its issuer id changed from 8c1d0f2ab64e97d3 to 0000000000000001")
 }
 
 func TestTablesThatCannotCount(t *testing.T) {

@@ -30,16 +30,16 @@ const (
 
 var _ guard.EventIssuer = (*DynamoDB)(nil)
 
-// IssueFor returns the token of an event, with two UpdateItems, whether the event is new
-// or not: one takes a number, the other records it for the event, unless a number is
-// already recorded; then the new number is a gap. It implements [guard.EventIssuer].
+// IssueFor returns the token of an event, with two UpdateItems, whether the event is new or
+// not: one takes a number, the other records it for the event, unless a number is already
+// recorded. In that case the new number is skipped. It implements [guard.EventIssuer].
 //
 // A record is kept for [EventRetention] after the event's last delivery, by this machine's
 // clock, and is valid as long as it exists. An event that is redelivered after that is a
 // new event, and gets a fresh number.
 //
-// It refuses, with an [*Error], what [DynamoDB.Issue] refuses, and an event whose token is
-// damaged or came from a counter that was recreated since. An empty event is
+// It returns an [*Error] in the same cases as [DynamoDB.Issue], and if the event's token is
+// damaged or came from a counter that has since been recreated. An empty event is
 // [guard.ErrInvalid].
 func (d *DynamoDB) IssueFor(ctx context.Context, scope, event string) (guard.Token, error) {
 	return d.issueFor(ctx, scope, event, EventRetention)
@@ -69,7 +69,7 @@ func (d *DynamoDB) issueFor(ctx context.Context, scope, event string, keep time.
 		return guard.Token{}, err
 	}
 	sum := sha256.Sum256([]byte(event))
-	// if_not_exists instead of a condition: the update is idempotent, and every server
+	// Use if_not_exists instead of a condition: the update is idempotent, and every server
 	// answers with the recorded token.
 	out, err := d.client.UpdateItem(ctx, &dynamodb.UpdateItemInput{
 		TableName: &d.table,
@@ -94,7 +94,7 @@ func (d *DynamoDB) issueFor(ctx context.Context, scope, event string, keep time.
 		return guard.Token{}, unusable(err)
 	}
 	if err := CheckEventToken(tok, scope, fresh.Issuer()); err != nil {
-		return guard.Token{}, unusable(err, giveBack(scope))
+		return guard.Token{}, unusable(err, restoreID(scope))
 	}
 	return tok, nil
 }
@@ -110,27 +110,27 @@ func CheckEvent(scope, event string) error {
 	return nil
 }
 
-// CheckEventToken returns an error if the token that is recorded for an event is not of
-// the scope's counter, which has the issuer id now. It is for implementations of
+// CheckEventToken returns an error if an event's recorded token did not come from the scope's
+// counter. now is the counter's current issuer id. It is for implementations of
 // [guard.EventIssuer].
 func CheckEventToken(tok guard.Token, scope string, now guard.IssuerID) error {
 	switch {
 	case tok.Scope() != scope:
-		return fmt.Errorf("it is of scope %s", tok.Scope())
+		return fmt.Errorf("it belongs to scope %s", tok.Scope())
 	case tok.Issuer() != now:
-		return fmt.Errorf("the counter was recreated: its issuer id was %s and is %s", tok.Issuer(), now)
+		return fmt.Errorf("the counter was recreated: its issuer id changed from %s to %s", tok.Issuer(), now)
 	}
 	return nil
 }
 
-// timeToLive is what a DynamoDBAPI needs for [enableTTL]; *dynamodb.Client has it.
+// timeToLive holds the extra methods that [enableTTL] needs. *dynamodb.Client implements it.
 type timeToLive interface {
 	DescribeTimeToLive(context.Context, *dynamodb.DescribeTimeToLiveInput, ...func(*dynamodb.Options)) (*dynamodb.DescribeTimeToLiveOutput, error)
 	UpdateTimeToLive(context.Context, *dynamodb.UpdateTimeToLiveInput, ...func(*dynamodb.Options)) (*dynamodb.UpdateTimeToLiveOutput, error)
 }
 
-// enableTTL makes the table remove expired records of events. If the client or the server
-// can't, the records stay and remain valid.
+// enableTTL makes the table remove expired event records. If the client or the server can't,
+// the records stay and remain valid.
 func enableTTL(ctx context.Context, client DynamoDBAPI, table string) error {
 	c, ok := client.(timeToLive)
 	if !ok {

@@ -57,8 +57,8 @@ func openEvents(t *testing.T, f *fakeEvents) *DynamoDB {
 // SHA-256 of "A".
 const itemOfA = "event#559aead08264d5795d3909718cdd05abd49572e84fe55590eef31a88a08fdffd"
 
-// A new event and one that comes again take two requests each, both under the
-// scope's own partition key, which is all that a writer's policy allows.
+// A new event and a redelivered one take two requests each, both under the scope's own
+// partition key, which is all that a writer's policy allows.
 func TestEventRequests(t *testing.T) {
 	f := newFakeEvents()
 	d := openEvents(t, f)
@@ -82,7 +82,7 @@ func TestEventRequests(t *testing.T) {
 	}
 }
 
-// The record's time to live begins anew at each delivery.
+// The record's time to live restarts at each delivery.
 func TestEventRetention(t *testing.T) {
 	f := newFakeEvents()
 	d := openEvents(t, f)
@@ -113,8 +113,8 @@ func TestEventRecordRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, tt := range map[string]struct{ token, says string }{
-		"another counter's": {other.String(), "recreated: its issuer id was 0100000000000000 and is 8c1d0f2ab64e97d3"},
-		"another scope's":   {elsewhere.String(), "it is of scope daily"},
+		"another counter's": {other.String(), "recreated: its issuer id changed from 0100000000000000 to 8c1d0f2ab64e97d3"},
+		"another scope's":   {elsewhere.String(), "it belongs to scope daily"},
 		"cut":               {other.String()[:30], "malformed"},
 		"empty":             {"", "no fencing token"},
 	} {

@@ -28,12 +28,12 @@ const (
 	MinLeaseTTL = time.Second
 	// MaxLeaseTTL limits how long others wait for an owner that is gone.
 	MaxLeaseTTL = 24 * time.Hour
-	// MaxLeaseOwner is the longest owner, in bytes.
+	// MaxLeaseOwner is the maximum length of an owner's name, in bytes.
 	MaxLeaseOwner = 256
 )
 
-// LeaseOptions say who acquires a lease and how. The zero value of each field except
-// Owner means its default.
+// LeaseOptions specify who acquires a lease and how. The zero value of each field except Owner
+// means its default.
 type LeaseOptions struct {
 	// Owner names the owner in messages: host and process. It is required. Two owners may
 	// have the same name.
@@ -42,22 +42,21 @@ type LeaseOptions struct {
 	// MaxLeaseTTL; a fraction of a millisecond is dropped. Heartbeats are a third of the
 	// TTL apart; with [S3], half of it if it is 10 s or longer. Default: DefaultLeaseTTL.
 	TTL time.Duration
-	// Wait is how long to wait for a lease that another owner holds. An owner without a
-	// heartbeat so far may be gone, so the wait is extended: until its lease is renewed,
-	// and we are refused, or was not renewed for its TTL, and we take it over. A live
-	// owner renews within half of its TTL. With a negative Wait, the lease is read
-	// once. Default: 0.
+	// Wait is how long to wait for a lease that another owner holds. If we have seen no
+	// heartbeat yet, the owner may be gone, so the wait is extended. If the lease is then
+	// renewed, we are refused. If it is not renewed for its TTL, we take it over. A live owner
+	// renews within half of its TTL. With a negative Wait, the lease is read once. Default: 0.
 	Wait time.Duration
 	// Claimed returns the record of the scope's fence, nil if it was never claimed, like
 	// [guard.Guard.Claimed]. It is called right before each attempt to take the lease. A
 	// counter that is lower than the record has gone back and issues no number, however
 	// often it is asked. Default: the fence is not read.
 	Claimed func(ctx context.Context, scope string) (*guard.Record, error)
-	// Logger gets failed heartbeats as warnings, and waiting. Default: none.
+	// Logger logs waits, and failed heartbeats as warnings. Default: none.
 	Logger *slog.Logger
 	// Observer observes the acquisition, each heartbeat and the release. Default: none.
 	Observer guard.Observer
-	// Rand is where record versions come from. Default: crypto/rand.
+	// Rand is the source of record versions. Default: crypto/rand.
 	Rand io.Reader
 }
 
@@ -74,16 +73,16 @@ func (o *LeaseOptions) check() error {
 	}
 	switch {
 	case o.Owner == "" || len(o.Owner) > MaxLeaseOwner:
-		return fmt.Errorf("%w: a lease's owner is 1 to %d bytes long, this one %d", guard.ErrInvalid, MaxLeaseOwner, len(o.Owner))
+		return fmt.Errorf("%w: a lease's owner must be 1 to %d bytes long, not %d", guard.ErrInvalid, MaxLeaseOwner, len(o.Owner))
 	case o.TTL < MinLeaseTTL, o.TTL > MaxLeaseTTL:
-		return fmt.Errorf("%w: a lease's TTL is from %v to %v, not %v", guard.ErrInvalid, MinLeaseTTL, MaxLeaseTTL, o.TTL)
+		return fmt.Errorf("%w: a lease's TTL must be from %v to %v, not %v", guard.ErrInvalid, MinLeaseTTL, MaxLeaseTTL, o.TTL)
 	}
 	return nil
 }
 
-// A Lease is a lease that we hold: heartbeats renew it until [Lease.Release], or until it
-// is lost. It only selects an owner. It is the token, which every write must carry, that
-// keeps a former owner from writing.
+// A Lease is a lease that we hold: heartbeats renew it until [Lease.Release], or until it is
+// lost. It only selects an owner. The token, which every write must carry, keeps a former owner
+// from writing.
 type Lease struct {
 	store LeaseStore
 	scope string
@@ -111,11 +110,11 @@ func (o *LeaseOptions) observe(ctx context.Context, op guard.Op, scope string, t
 // Token returns the token that was taken with the lease.
 func (l *Lease) Token() guard.Token { return l.token }
 
-// Context is cancelled when the lease is lost, with a [*LeaseError] of [ErrLeaseLost] as
-// its cause: another owner's record was found, or no heartbeat was accepted for nine
-// tenths of the TTL, counted from the start of the last accepted one, so that we stop
-// before others may take over. Release also cancels it, and so does the end of the context
-// given to [Acquire].
+// Context is cancelled when the lease is lost, with a [*LeaseError] of [ErrLeaseLost] as its
+// cause. The lease is lost if another owner's record is found, or if no heartbeat is accepted
+// for nine tenths of the TTL, counted from the start of the last accepted one. This way we stop
+// before others may take over. Release also cancels the context, and so does the end of the
+// context given to [Acquire].
 //
 // The clock is the machine's monotonic clock, which may stop while the machine sleeps.
 // Then the loss is noticed at the next heartbeat.
@@ -125,18 +124,18 @@ func (l *Lease) Context() context.Context { return l.ctx }
 // allows for clocks that run at different speeds.
 func (l *Lease) valid() time.Duration { return l.opts.TTL - l.opts.TTL/10 }
 
-// usualBeats is how many heartbeats a TTL has.
+// usualBeats is the number of heartbeats per TTL.
 const usualBeats = 3
 
 // A costlyBeats is a [LeaseStore] in which each heartbeat may leave something behind.
 type costlyBeats interface {
-	// beatEvery returns how far apart the heartbeats are, at most half a TTL.
+	// beatEvery returns the heartbeat interval, at most half a TTL.
 	beatEvery(ttl time.Duration) time.Duration
 	// tidy removes what earlier writes of the lease left behind, as far as it can.
 	tidy(ctx context.Context, scope string)
 }
 
-// beatEvery returns how far apart the heartbeats are.
+// beatEvery returns the heartbeat interval.
 func (l *Lease) beatEvery() time.Duration {
 	if s, ok := l.store.(costlyBeats); ok {
 		return s.beatEvery(l.opts.TTL)
@@ -144,7 +143,7 @@ func (l *Lease) beatEvery() time.Duration {
 	return l.opts.TTL / usualBeats
 }
 
-// tidy is called after the lease's expiry was put off, so that it can't cost us the lease.
+// tidy is called after the lease was extended, so that it can't cost us the lease.
 func (l *Lease) tidy(ctx context.Context) {
 	if s, ok := l.store.(costlyBeats); ok {
 		ctx, cancel := context.WithTimeout(ctx, l.opts.TTL/12)
@@ -153,10 +152,10 @@ func (l *Lease) tidy(ctx context.Context) {
 	}
 }
 
-// keep renews the lease, which is valid since then.
+// keep renews the lease. since is the start of its current validity.
 func (l *Lease) keep(ctx context.Context, since time.Time) {
 	defer close(l.ended)
-	// A separate timer, so that the loss is noticed even if the store does not return from
+	// Use a separate timer, so that the loss is noticed even if the store does not return from
 	// a heartbeat.
 	var mu sync.Mutex
 	failed := func(err error) {
@@ -197,8 +196,8 @@ func (l *Lease) keep(ctx context.Context, since time.Time) {
 	}
 }
 
-// beat makes one heartbeat, or repeats the last one if its outcome is unknown. Then the
-// lease is valid from the first attempt on, which may be the one that was applied.
+// beat sends one heartbeat, or repeats the last one if its outcome is unknown. Then the lease
+// is valid from the first attempt, which may be the one that was applied.
 func (l *Lease) beat(ctx context.Context, expiry *time.Timer) (standing LeaseRecord, begun time.Time, err error) {
 	if l.next.Version.IsZero() {
 		version, err := guard.NewWriteID(l.opts.Rand)
@@ -208,7 +207,8 @@ func (l *Lease) beat(ctx context.Context, expiry *time.Timer) (standing LeaseRec
 		l.next = l.rec
 		l.next.Version, l.next.Beat = version, time.Now()
 	}
-	// If it hangs, there is time for another: the first one ends after two thirds of the TTL.
+	// End the first attempt after two thirds of the TTL. If it hangs, this leaves time for
+	// another.
 	ctx, cancel := context.WithTimeout(ctx, l.opts.TTL*2/3-l.beatEvery())
 	defer cancel()
 	ctx, ended := l.opts.observe(ctx, guard.OpLeaseRenew, l.scope, l.token)
@@ -253,10 +253,10 @@ func (l *Lease) lost(standing LeaseRecord, detail string, err error) error {
 
 var errReleased = errors.New("lease released")
 
-// Release ends the heartbeats and releases the lease, so that others need not wait for its
-// TTL. Stop the work under the lease before. The record stays, and the numbers continue
-// from it. Releasing a lease that was already released or taken over is not an error.
-// After an error the lease expires, or another call may release it.
+// Release ends the heartbeats and releases the lease, so that others need not wait for its TTL.
+// Stop the work under the lease first. The record stays, and the numbers continue from it.
+// Releasing a lease that was already released or taken over is not an error. After an error the
+// lease expires, or another call may release it.
 func (l *Lease) Release(ctx context.Context) error {
 	l.stop()
 	<-l.ended

@@ -19,12 +19,12 @@ import (
 // lease must be released.
 //
 // If another owner holds the lease, the error is [ErrLeaseHeld], in a [*LeaseError], once
-// [LeaseOptions].Wait is over and the lease was renewed since we first read it, so its
-// owner is alive. An invalid option is [guard.ErrInvalid], a counter that can't be trusted
-// [guard.ErrIssuerRefuses], and a scope's fence that can't be trusted a [*guard.Refusal].
-// Other errors are those of ctx, of the store and of opts.Claimed; the latter two are
-// retried while there is time to wait. After an error no lease is held; if a lost request
-// may have taken it, it is released, or expires after its TTL.
+// [LeaseOptions].Wait is over and the lease was renewed since we first read it, so its owner is
+// alive. An invalid option is [guard.ErrInvalid], a counter that can't be trusted is
+// [guard.ErrIssuerRefuses], and a scope's fence that can't be trusted is a [*guard.Refusal].
+// Other errors come from ctx, the store or opts.Claimed. Errors from the last two are retried
+// while there is time to wait. After an error no lease is held; if a lost request may have
+// taken it, it is released, or expires after its TTL.
 func Acquire(ctx context.Context, store LeaseStore, scope string, opts LeaseOptions) (*Lease, error) {
 	if err := errors.Join(guard.CheckScope(scope), opts.check()); err != nil {
 		return nil, err
@@ -59,8 +59,8 @@ type acquisition struct {
 	failures int
 }
 
-// observed runs acquire as an observed operation, and releases what it may have taken if
-// it fails.
+// observed runs acquire as an observed operation, and on failure releases any lease that it may
+// have taken.
 func (a *acquisition) observed(ctx context.Context) (LeaseRecord, time.Time, error) {
 	ctx, ended := a.opts.observe(ctx, guard.OpLeaseAcquire, a.scope, guard.Token{})
 	rec, since, err := a.acquire(ctx)
@@ -74,12 +74,12 @@ func (a *acquisition) observed(ctx context.Context) (LeaseRecord, time.Time, err
 	return rec, since, err
 }
 
-// maxLeaseFailures limits consecutive errors if there is no time to wait: enough to find
-// out what became of a lost request. Without a lost request the first error ends the
-// acquisition, since the store has already retried.
+// maxLeaseFailures limits consecutive errors if there is no time to wait: enough to find out
+// the outcome of a lost request. Without a lost request the first error ends the acquisition,
+// since the store has already retried.
 const maxLeaseFailures = 3
 
-// acquire returns the lease, and since when it is valid.
+// acquire returns the lease and the start of its validity.
 func (a *acquisition) acquire(ctx context.Context) (LeaseRecord, time.Time, error) {
 	for {
 		rec, since, err := a.try(ctx)
@@ -166,7 +166,7 @@ func (a *acquisition) claim(ctx context.Context) (guard.Record, error) {
 	return *r, nil
 }
 
-// note records what was read. A version's time starts when we first saw it, which is after
+// note records what was read. A version's age counts from when we first saw it, which is after
 // it was written.
 func (a *acquisition) note(standing LeaseRecord) {
 	if !a.looked || standing.Version != a.seen.Version {
@@ -200,9 +200,9 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// WatchLease waits until the version of scope's lease changes, which shows that somebody
-// holds it, for at most its TTL. It returns the lease that it read last. A free lease does
-// not change. Errors are the store's, and ctx's.
+// WatchLease waits until the version of scope's lease changes, which shows that it is held, for
+// at most its TTL. It returns the lease that it read last. A free lease does not change. Errors
+// come from the store or ctx.
 func WatchLease(ctx context.Context, store LeaseStore, scope string) (r LeaseRecord, moves bool, err error) {
 	first, err := store.Lease(ctx, scope)
 	still := time.Now()
@@ -218,7 +218,7 @@ func WatchLease(ctx context.Context, store LeaseStore, scope string) (r LeaseRec
 	return LeaseRecord{}, false, err
 }
 
-// interrupted is the error of a wait that ctx ended.
+// interrupted returns the error for a wait that ctx ended.
 func (a *acquisition) interrupted(err error) error {
 	if a.seen.Free() {
 		return err
@@ -226,7 +226,7 @@ func (a *acquisition) interrupted(err error) error {
 	return fmt.Errorf("%w while %s held it", err, a.seen)
 }
 
-// held is the error that names the holder of the lease at our last read.
+// held returns an error that names the holder of the lease at our last read.
 func (a *acquisition) held() error {
 	cure := guard.Cure{Kind: guard.CureOwnerLives, Scope: a.scope, TTL: a.seen.TTL}
 	if !a.moved {
@@ -255,6 +255,6 @@ func (a *acquisition) abandon(ctx context.Context) {
 		}
 	}
 	if err != nil {
-		a.opts.Logger.WarnContext(ctx, "the lease may have been taken; then it will expire", "scope", a.scope, "after", a.opts.TTL, "error", err)
+		a.opts.Logger.WarnContext(ctx, "the lease may have been taken; if so, it will expire", "scope", a.scope, "after", a.opts.TTL, "error", err)
 	}
 }

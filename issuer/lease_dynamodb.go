@@ -13,8 +13,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// The lease's attributes. They are on the counter's own item, so that one
-// update takes both.
+// The lease's attributes. They are on the counter's own item, so that one update takes both the
+// lease and a number.
 const (
 	attrLeaseOwner    = "lease_owner"
 	attrLeaseNumber   = "lease_number"
@@ -42,8 +42,8 @@ func (d *DynamoDB) Lease(ctx context.Context, scope string) (LeaseRecord, error)
 	return d.lease(scope, item)
 }
 
-// SwapLease implements [LeaseStore] with one UpdateItem. If it takes a number, it refuses
-// what [DynamoDB.IssueAfter] refuses.
+// SwapLease implements [LeaseStore] with one UpdateItem. If it takes a number, it refuses in
+// the same cases as [DynamoDB.IssueAfter].
 func (d *DynamoDB) SwapLease(ctx context.Context, scope string, over guard.WriteID, next LeaseRecord, claim guard.Record) (LeaseRecord, error) {
 	if err := guard.CheckScope(scope); err != nil {
 		return LeaseRecord{}, err
@@ -70,7 +70,7 @@ func (d *DynamoDB) SwapLease(ctx context.Context, scope string, over guard.Write
 	set := "SET #owner = :owner, #version = :version, #ttl = :ttl, #since = :since, #beat = :beat, #released = :released, #taken = "
 	take := next.Token.IsZero()
 	if take {
-		// All values in an update expression are those before the update.
+		// An update expression reads all values as they were before the update.
 		set += "#number + :one, #number = #number + :one"
 		values[":one"] = num("1")
 		cond += d.counting(before, claim, names, values)
@@ -137,5 +137,5 @@ func (d *DynamoDB) lease(scope string, item map[string]types.AttributeValue) (Le
 	return r, nil
 }
 
-// dropLease is the cure of a damaged lease.
+// dropLease returns the cure for a damaged lease.
 func dropLease(scope string) guard.Cure { return guard.Cure{Kind: guard.CureDropLease, Scope: scope} }

@@ -10,29 +10,29 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A LeaseStore keeps a scope's lease beside its counter: [DynamoDB] is one. The
-// suite that every implementation must pass is in issuertest.
+// A LeaseStore keeps a scope's lease beside its counter. [DynamoDB] implements it. The suite
+// that every implementation must pass is in issuertest.
 type LeaseStore interface {
 	// Lease returns the scope's current lease, the zero LeaseRecord if there never was
 	// one. A scope without a counter is [guard.ErrIssuerRefuses], unless the counter is
 	// created on first use.
 	Lease(ctx context.Context, scope string) (LeaseRecord, error)
-	// SwapLease replaces the lease with version over, zero for none, by next, in one
-	// atomic step. If next has no token, the step also takes the scope's next number, and
-	// the errors are those of IssueAfter: a counter that has claim's issuer id and is
-	// lower than claim's number issues none. A zero claim means none.
+	// SwapLease atomically replaces the lease that has version over (zero for none) with next.
+	// If next has no token, the step also takes the scope's next number, and the errors are the
+	// same as for IssueAfter: a counter that has claim's issuer id and is lower than claim's
+	// number issues none. A zero claim means none.
 	//
-	// It returns the lease that is current afterwards: one with next's version if the
-	// lease was replaced, even by an earlier request of this call whose answer was lost,
-	// and another one if over was not current. After any error the lease may have been
-	// replaced, or may still be.
+	// It returns the lease that is current afterwards. This has next's version if the lease was
+	// replaced, even by an earlier request of this call whose answer was lost. It has another
+	// version if over was not current. After any error the lease may have been replaced, or may
+	// still be.
 	SwapLease(ctx context.Context, scope string, over guard.WriteID, next LeaseRecord, claim guard.Record) (LeaseRecord, error)
 }
 
-// A LeaseRecord is a lease as it is stored. Its times are by the owner's clock, for
-// display; nothing compares them.
+// A LeaseRecord is a lease as it is stored. Its times come from the owner's clock. They are for
+// display and are never compared.
 type LeaseRecord struct {
-	// Owner says who holds it, in words.
+	// Owner is the human-readable name of the holder.
 	Owner string
 	// Token is the number that was taken with the lease.
 	Token guard.Token
@@ -42,9 +42,9 @@ type LeaseRecord struct {
 	// whole milliseconds.
 	TTL   time.Duration
 	Since time.Time
-	// Beat is when the last heartbeat was made.
+	// Beat is the time of the last heartbeat.
 	Beat time.Time
-	// Released reports that its owner released it.
+	// Released reports whether the owner released the lease.
 	Released bool
 }
 
@@ -87,15 +87,15 @@ func (r LeaseRecord) check() error {
 	case r.Version.IsZero():
 		return errors.New("it has no version")
 	case r.TTL < MinLeaseTTL, r.TTL > MaxLeaseTTL:
-		return fmt.Errorf("its ttl %v is not from %v to %v", r.TTL, MinLeaseTTL, MaxLeaseTTL)
+		return fmt.Errorf("its ttl %v is not between %v and %v", r.TTL, MinLeaseTTL, MaxLeaseTTL)
 	}
 	return nil
 }
 
-// Free reports whether anybody may take the lease now.
+// Free reports whether the lease can be taken now.
 func (r LeaseRecord) Free() bool { return r.Version.IsZero() || r.Released }
 
-// String returns the owner, the token and the time since when the lease is held.
+// String returns the owner, the token and the time when the lease was acquired.
 func (r LeaseRecord) String() string {
 	return fmt.Sprintf("%s with token %d since %s", r.Owner, r.Token.Number(), r.Since.UTC().Format(time.RFC3339))
 }
@@ -105,13 +105,13 @@ type LeaseError struct {
 	// Reason is ErrLeaseHeld or ErrLeaseLost.
 	Reason error
 	Scope  string
-	// Token is that of the lost lease.
+	// Token is the lost lease's token.
 	Token guard.Token
 	// Holder is the current lease, as far as it is known.
 	Holder LeaseRecord
 	Detail string
 	Cures  []guard.Cure
-	// Err is the error behind it, if any.
+	// Err is the underlying error, if any.
 	Err error
 }
 
@@ -130,7 +130,7 @@ func (e *LeaseError) Error() string {
 	return s
 }
 
-// Unwrap returns the reason and the error behind it.
+// Unwrap returns the reason and the underlying error.
 func (e *LeaseError) Unwrap() []error {
 	if e.Err == nil {
 		return []error{e.Reason}

@@ -41,9 +41,9 @@ func (s *S3) beatEvery(ttl time.Duration) time.Duration {
 	return ttl / 2
 }
 
-// tidy implements costlyBeats. If the bucket keeps versions, it removes the one that this
-// process had written last when tidy was called before. Nothing reads it: the newest one is
-// the counter. If the store refuses, the versions stay, and S3 does not ask again.
+// tidy implements costlyBeats. If the bucket keeps versions, it removes the version that was
+// this process's latest at the previous call. Nothing reads it, since only the newest version
+// is the counter. If the store refuses, the versions stay, and S3 does not try again.
 func (s *S3) tidy(ctx context.Context, scope string) {
 	store, ok := s.store.(guard.VersionDeleter)
 	c := s.of(scope)
@@ -55,7 +55,7 @@ func (s *S3) tidy(ctx context.Context, scope string) {
 		c.kept = newer
 	}
 	c.unlock()
-	// While versioning is suspended, every write is the version "null", the newest too.
+	// While versioning is suspended, every write has the version "null", including the newest.
 	if old == "" || old == "null" || newer == "" || newer == old {
 		return
 	}
@@ -66,9 +66,9 @@ func (s *S3) tidy(ctx context.Context, scope string) {
 	}
 }
 
-// SwapLease implements [LeaseStore] with one conditional write, and one read if another
-// process changed the counter since this one wrote it. It refuses what [S3.Issue] refuses,
-// and, if it takes a number, what [S3.IssueAfter] refuses.
+// SwapLease implements [LeaseStore] with one conditional write, and one read if another process
+// changed the counter since this one wrote it. It refuses in the same cases as [S3.Issue] and,
+// if it takes a number, [S3.IssueAfter].
 func (s *S3) SwapLease(ctx context.Context, scope string, over guard.WriteID, next LeaseRecord, claim guard.Record) (LeaseRecord, error) {
 	if err := guard.CheckScope(scope); err != nil {
 		return LeaseRecord{}, err

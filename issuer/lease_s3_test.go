@@ -15,7 +15,7 @@ import (
 type versionedStore struct {
 	*fakeStore
 	versions []string // the newest last
-	asked    int      // to delete one
+	asked    int      // delete requests
 	refusal  error
 	hangs    bool
 }
@@ -62,8 +62,8 @@ func acquireS3(t *testing.T, s *S3, owner string) *Lease {
 	return l
 }
 
-// TestS3LeaseVersions: a lease that is held for long leaves few versions, and a refusal to
-// delete them does no harm.
+// TestS3LeaseVersions: a long-held lease leaves few versions, and a refusal to delete them does
+// no harm.
 func TestS3LeaseVersions(t *testing.T) {
 	const beats = 200 // in 100 TTLs
 	for name, tt := range map[string]struct {
@@ -71,7 +71,7 @@ func TestS3LeaseVersions(t *testing.T) {
 		hangs       bool
 		left, asked int
 	}{
-		"deleted": {left: 2, asked: beats + 1}, // that of CreateScope, and the newest
+		"deleted": {left: 2, asked: beats + 1}, // CreateScope's and the newest
 		"refused": {refusal: guard.ErrDenied, left: beats + 3, asked: 1},
 		"locked":  {refusal: guard.ErrRejected, left: beats + 3, asked: 1},
 		"failed":  {refusal: errAnswer, left: beats + 3, asked: beats + 1},
@@ -96,7 +96,7 @@ func TestS3LeaseVersions(t *testing.T) {
 	}
 }
 
-// TestS3LeaseVersionsOfOthers: only versions of the same process go, and never the newest,
+// TestS3LeaseVersionsOfOthers: a process deletes only its own versions, and never the newest,
 // whoever wrote in between.
 func TestS3LeaseVersionsOfOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -124,7 +124,7 @@ func TestS3LeaseVersionsOfOthers(t *testing.T) {
 	})
 }
 
-// A hangingStore is one whose PUTs hang when they are told to.
+// A hangingStore is a store whose PUTs hang on demand.
 type hangingStore struct {
 	*fakeStore
 	hangs func(n int) bool
@@ -139,7 +139,7 @@ func (h *hangingStore) Put(ctx context.Context, key string, req guard.PutRequest
 	return h.fakeStore.Put(ctx, key, req)
 }
 
-// TestS3LeaseHangs: heartbeats are further apart than elsewhere, and still one that hangs
+// TestS3LeaseHangs: heartbeats are further apart than elsewhere, but one that hangs still
 // leaves time for another. When all hang, the holder stops before a waiter takes over.
 func TestS3LeaseHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

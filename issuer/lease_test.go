@@ -20,12 +20,11 @@ type memLeases struct {
 	mu     sync.Mutex
 	rec    LeaseRecord
 	number int64
-	swaps  []LeaseRecord // that were applied
+	swaps  []LeaseRecord // the applied swaps
 	claims []guard.Record
 	reads  int
-	// before and after are called around each swap, with how many there were
-	// before. An error of before keeps it from being applied, one of after is an
-	// answer that was lost.
+	// before and after are called around each swap, with the number of earlier swaps. An error
+	// from before prevents the swap. An error from after simulates a lost response.
 	before, after func(ctx context.Context, n int) error
 	readErr       func(n int) error
 	n             int
@@ -77,7 +76,7 @@ func (m *memLeases) SwapLease(ctx context.Context, scope string, over guard.Writ
 	return standing, ctx.Err()
 }
 
-// heal lets swaps be from now on.
+// heal stops interfering with swaps.
 func (m *memLeases) heal() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -154,7 +153,8 @@ func TestLeaseHeartbeats(t *testing.T) {
 	})
 }
 
-// The heartbeats outlive the context of Acquire: what winds down owns the scope.
+// The heartbeats outlive the context of Acquire: work that is shutting down still owns the
+// scope.
 func TestLeaseOutlivesItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &memLeases{}
@@ -175,8 +175,8 @@ func TestLeaseOutlivesItsContext(t *testing.T) {
 	})
 }
 
-// A waiter takes over when the version stood still for the TTL that is stored,
-// whatever the clocks of the owner said, and not before.
+// A waiter takes over when the version has not changed for the stored TTL, whatever the owner's
+// clock said, and not before.
 func TestLeaseTakeOver(t *testing.T) {
 	for name, beat := range map[string]time.Duration{"owner's clock behind": -100 * time.Hour, "ahead": 100 * time.Hour} {
 		t.Run(name, func(t *testing.T) {
@@ -186,7 +186,7 @@ func TestLeaseTakeOver(t *testing.T) {
 				if _, err := m.SwapLease(t.Context(), "s", guard.WriteID{}, dead, guard.Record{}); err != nil {
 					t.Fatal(err)
 				}
-				time.Sleep(7 * time.Hour) // that it has stood still for before counts for nothing
+				time.Sleep(7 * time.Hour) // time before the first read does not count
 				begun := time.Now()
 				l := mustAcquire(t, m, LeaseOptions{Wait: time.Hour})
 				if got := time.Since(begun); got != 45*time.Second || l.Token().Number() != 49 {
@@ -198,8 +198,8 @@ func TestLeaseTakeOver(t *testing.T) {
 	}
 }
 
-// An owner who is gone is waited out however short Wait is, and with a negative
-// one not at all. Who took its lease meanwhile lives.
+// A dead owner is waited out however short Wait is, unless it is negative. An owner that took
+// the lease in the meantime is alive.
 func TestLeaseWaitsOutWhoIsGone(t *testing.T) {
 	for name, tt := range map[string]struct {
 		wait, moves time.Duration // moves: when another takes it
@@ -281,9 +281,8 @@ func TestLeaseWaitsOutWhoIsGone(t *testing.T) {
 	})
 }
 
-// A holder that is stopped wakes up after another took over (case 19): it finds
-// that out by its own clock at once. Nobody holds the lease at the same time as
-// anybody else, by the word of their contexts.
+// A holder that is stopped wakes up after another took over (case 19). Its own clock reveals
+// the loss at once. According to their contexts, no two owners hold the lease at the same time.
 func TestLeaseHoldersDoNotOverlap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stopped := make(chan struct{})
@@ -319,7 +318,7 @@ func TestLeaseWait(t *testing.T) {
 		one := mustAcquire(t, m, LeaseOptions{Owner: "web1:812"})
 		for wait, after := range map[time.Duration]time.Duration{
 			-1: 0, time.Minute: time.Minute, ttl / 2: ttl / 2,
-			0: ttl / 3, ttl / 10: ttl / 3, // until the owner shows that it lives
+			0: ttl / 3, ttl / 10: ttl / 3, // until the owner shows that it is alive
 		} {
 			for v := m.record().Version; m.record().Version == v; { // right after a heartbeat
 				time.Sleep(time.Millisecond)
@@ -344,7 +343,7 @@ func TestLeaseWait(t *testing.T) {
 		if m.number != 1 {
 			t.Errorf("waiting took %d numbers", m.number-1)
 		}
-		// Who waits has it soon after it is released, long before the TTL is over.
+		// A waiter gets the lease soon after it is released, long before the TTL is over.
 		begun := time.Now()
 		time.AfterFunc(time.Minute, func() { mustRelease(t, one) })
 		two := mustAcquire(t, m, LeaseOptions{Owner: "two", Wait: time.Hour})
@@ -357,8 +356,8 @@ func TestLeaseWait(t *testing.T) {
 
 var errLost = errors.New("connection reset")
 
-// Answers that are lost: what was applied is ours, and no lease is valid for
-// longer than its record says.
+// Lost responses: an applied write is ours, and no lease is valid for longer than its record
+// says.
 func TestLeaseLostAnswers(t *testing.T) {
 	lose := func(which ...int) func(context.Context, int) error {
 		return func(_ context.Context, n int) error {
@@ -380,7 +379,7 @@ func TestLeaseLostAnswers(t *testing.T) {
 			mustRelease(t, l)
 		})
 	})
-	// The answer is slow in getting lost: the time until it is recognised counts.
+	// The loss of the response is detected late, and that delay counts.
 	t.Run("of the acquisition, late", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m := &memLeases{after: func(_ context.Context, n int) error {
@@ -413,8 +412,8 @@ func TestLeaseLostAnswers(t *testing.T) {
 			mustRelease(t, l)
 		})
 	})
-	// It landed at 10 s, and no other did: valid until 37 s, and not from when
-	// it was found out, since others count from when it landed.
+	// It landed at 10 s, and no other did. The lease is valid until 37 s, however late we find
+	// out, since others count from when it landed.
 	t.Run("of the last heartbeat", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m := &memLeases{after: lose(1)}
@@ -454,7 +453,7 @@ func TestLeaseLostAnswers(t *testing.T) {
 			}
 		})
 	})
-	// Interrupted while the request is out: it is not left to expire.
+	// Interrupted while the request is in flight: the lease is not left to expire.
 	t.Run("of an acquisition that is given up", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
@@ -504,8 +503,8 @@ func TestLeaseStoreHangs(t *testing.T) {
 	}
 }
 
-// Errors of the store are borne while there is time to wait, but not those
-// that no waiting cures, nor any before the store was ever reached.
+// Store errors are retried while there is time to wait, except for permanent errors and errors
+// before the store was first reached.
 func TestLeaseStoreErrors(t *testing.T) {
 	refused := &Error{Source: "dynamodb://fences", Scope: "s", Detail: "restored"}
 	for name, tt := range map[string]struct {
@@ -539,8 +538,8 @@ func TestLeaseStoreErrors(t *testing.T) {
 	}
 }
 
-// The scope's fence is read right before each try to take the lease, and not
-// while another holds it.
+// The scope's fence is read right before each attempt to take the lease, and not while another
+// owner holds it.
 func TestLeaseClaimed(t *testing.T) {
 	type answer struct {
 		claim *guard.Record
@@ -585,7 +584,7 @@ func TestLeaseClaimed(t *testing.T) {
 	}
 }
 
-// Without time to wait, a fence that can't be read is asked for once.
+// Without time to wait, a fence that can't be read is requested only once.
 func TestLeaseClaimedFails(t *testing.T) {
 	asked := 0
 	_, err := Acquire(t.Context(), &memLeases{}, "s", LeaseOptions{Owner: "one", Claimed: func(context.Context, string) (*guard.Record, error) {
@@ -597,7 +596,7 @@ func TestLeaseClaimedFails(t *testing.T) {
 	}
 }
 
-// The counter's item is made anew under the holder (case 21).
+// The counter's item is recreated under the holder (case 21).
 func TestLeaseRecordGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &memLeases{}

@@ -2,8 +2,8 @@ package issuer
 
 import "github.com/s3fence/s3fence/issuer/position"
 
-// A Position makes tokens from places in a log. It is that of package position,
-// which imports no SDK.
+// A Position derives tokens from places in a log. It is an alias for the type in package
+// position, which imports no SDK.
 type Position = position.Position
 
 // NewPosition is [position.New].

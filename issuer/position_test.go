@@ -67,11 +67,11 @@ func TestPositionIssuer(t *testing.T) {
 	}
 }
 
-// What the guard makes of numbers from a log: a record read again, older ones,
-// a topic made anew and a partition that is not the key's.
+// How the guard treats numbers from a log: a record read again, older ones, a recreated topic
+// and a partition that is not the key's.
 func TestPositionWrites(t *testing.T) {
 	g := guard.New(openLocal(t, nil).Store("bucket"), nil)
-	old, anew := issuer.NewPosition("c", "orders", "first"), issuer.NewPosition("c", "orders", "second")
+	old, recreated := issuer.NewPosition("c", "orders", "first"), issuer.NewPosition("c", "orders", "second")
 	for i, tt := range []struct {
 		p      issuer.Position
 		scope  string
@@ -85,7 +85,7 @@ func TestPositionWrites(t *testing.T) {
 		{old, "orders/0", 0, 1, guard.ErrStale},
 		{old, "orders/0", 7, 3, guard.ErrReplayed}, // another record that got its offset
 		{old, "orders/1", 900, 4, guard.ErrScopeMismatch},
-		{anew, "orders/0", 900, 5, guard.ErrIssuerMismatch},
+		{recreated, "orders/0", 900, 5, guard.ErrIssuerMismatch},
 	} {
 		tok, err := tt.p.Token(tt.scope, tt.offset)
 		if err != nil {

@@ -12,9 +12,9 @@ import (
 // A Reconciler is an issuer whose counters can be repaired after they went back: they were
 // restored from a backup, copied, deleted or recreated.
 type Reconciler interface {
-	// Reconcile makes scope's counter issue only numbers above o.AtLeast, and trust its
-	// current place, with one conditional write. It never lowers a number, even if others
-	// take numbers meanwhile.
+	// Reconcile makes scope's counter issue only numbers above o.AtLeast, and trust its current
+	// location, with one conditional write. It never lowers a number, even if others take
+	// numbers meanwhile.
 	//
 	// A counter that it can't repair is ErrIssuerRefuses.
 	Reconcile(ctx context.Context, scope string, o ReconcileOptions) (Reconciled, error)
@@ -27,20 +27,19 @@ var (
 	_ guard.ClaimedIssuer = (*S3)(nil)
 )
 
-// ReconcileOptions say what a counter must become.
+// ReconcileOptions describe the state that a counter must reach.
 type ReconcileOptions struct {
 	// AtLeast is the highest number that is known to have been issued: from 0 to
 	// 2^63-2.
 	AtLeast int64
-	// Issuer is the id that the counter gets: that of the objects that are written with
-	// its numbers. A missing counter is recreated with it. Default: the counter keeps its
-	// own.
+	// Issuer is the id that the counter gets: the id in the objects written with its numbers. A
+	// missing counter is recreated with it. Default: the counter keeps its own.
 	Issuer guard.IssuerID
 	// DryRun only returns what would be done.
 	DryRun bool
 }
 
-// A Counter is what a scope's counter holds.
+// A Counter is the state of a scope's counter.
 type Counter struct {
 	// Issuer is zero if the id is damaged.
 	Issuer guard.IssuerID
@@ -48,15 +47,15 @@ type Counter struct {
 	Number int64
 }
 
-// Reconciled is what a Reconcile found and left.
+// Reconciled describes a counter before and after Reconcile.
 type Reconciled struct {
 	// Before is nil if there was no counter.
 	Before *Counter
 	After  Counter
-	// Moved reports that the counter was created somewhere else, and so issued no numbers
+	// Moved reports whether the counter was created somewhere else, and so issued no numbers
 	// here.
 	Moved bool
-	// Changed reports that something was written, or would be.
+	// Changed reports whether anything was written, or would be.
 	Changed bool
 }
 
@@ -71,7 +70,7 @@ func (o ReconcileOptions) Check(scope string) error {
 	return nil
 }
 
-// Plan returns the change of a counter; nil means that there is none.
+// Plan returns the change to make to a counter. before is nil if the counter does not exist.
 func (o ReconcileOptions) Plan(before *Counter, moved bool) (Reconciled, error) {
 	r := Reconciled{Before: before, Moved: moved}
 	if before != nil {
@@ -86,12 +85,12 @@ func (o ReconcileOptions) Plan(before *Counter, moved bool) (Reconciled, error) 
 	case r.After.Issuer != (guard.IssuerID{}):
 		return r, nil
 	case before == nil:
-		return r, errors.New("it has no counter, and the issuer id that it had is unknown")
+		return r, errors.New("it has no counter, and its former issuer id is unknown")
 	}
 	return r, errors.New("the counter's issuer id is damaged, and the original id is unknown")
 }
 
-// plan is Plan for an issuer that knows numbers of the counter itself.
+// plan is Plan for an issuer that has already seen numbers from the counter.
 func (o ReconcileOptions) plan(before *Counter, moved bool, known counter) (Reconciled, error) {
 	r, err := o.Plan(before, moved)
 	if err == nil && known.issuer == r.After.Issuer {
@@ -101,8 +100,8 @@ func (o ReconcileOptions) plan(before *Counter, moved bool, known counter) (Reco
 	return r, err
 }
 
-// unknownCounter is what can be done where nothing tells which issuer id a counter had.
-// remains says that something is left of it.
+// unknownCounter returns the cures for a counter whose issuer id is unknown. remains reports
+// whether part of the counter still exists.
 func unknownCounter(scope string, remains bool) []guard.Cure {
 	cures := []guard.Cure{takeID(scope)}
 	if remains {
@@ -115,7 +114,7 @@ func wentBack(n, last int64) string {
 	return fmt.Sprintf("the counter went back: it is at %d, but had issued %d", n, last)
 }
 
-// Behind is the refusal of a counter that is at number, below a claim.
+// Behind returns the refusal for a counter that is at number, below a claim.
 func Behind(source string, number int64, claim guard.Record) *Error {
 	return &Error{
 		Source: source, Scope: claim.Scope, Cures: []guard.Cure{raise(claim.Scope)},
@@ -123,24 +122,26 @@ func Behind(source string, number int64, claim guard.Record) *Error {
 	}
 }
 
-// raise is the cure of a counter that may have gone back.
+// raise returns the cure for a counter that may have gone back.
 func raise(scope string) guard.Cure { return guard.Cure{Kind: guard.CureReconcile, Scope: scope} }
 
-// giveBack is the cure of a counter whose issuer id is not what it was.
-func giveBack(scope string) guard.Cure { return guard.Cure{Kind: guard.CureReconcileNew, Scope: scope} }
+// restoreID returns the cure for a counter whose issuer id has changed.
+func restoreID(scope string) guard.Cure {
+	return guard.Cure{Kind: guard.CureReconcileNew, Scope: scope}
+}
 
-// takeID is the cure of a counter whose issuer id is damaged or unknown.
+// takeID returns the cure for a counter whose issuer id is damaged or unknown.
 func takeID(scope string) guard.Cure { return guard.Cure{Kind: guard.CureReconcileID, Scope: scope} }
 
-// makeAgain is the cure of a counter that is gone.
-func makeAgain(scope string) guard.Cure {
+// recreate returns the cure for a counter that is gone.
+func recreate(scope string) guard.Cure {
 	return guard.Cure{Kind: guard.CureReconcileGone, Scope: scope}
 }
 
-// makeScope is the cure of a scope that has no counter.
+// makeScope returns the cure for a scope that has no counter.
 func makeScope(scope string) guard.Cure { return guard.Cure{Kind: guard.CureMakeScope, Scope: scope} }
 
 func makeTable(table string) guard.Cure { return guard.Cure{Kind: guard.CureMakeTable, Table: table} }
 
-// otherScope is the cure of a counter that can count no further.
+// otherScope returns the cure for a counter that can count no further.
 func otherScope(scope string) guard.Cure { return guard.Cure{Kind: guard.CureOtherScope, Scope: scope} }

@@ -19,10 +19,10 @@ import (
 // [guard.Issuer] for users with an object store and no DynamoDB. It is safe for concurrent
 // use.
 //
-// A token takes one request, or two if another process took one since. Callers of one
-// process queue up, and all waiting callers get their numbers from one request. Processes
-// that compete for one scope slow each other down: to take tokens many times per second,
-// use DynamoDB.
+// A token takes one request, or two if another process took one in the meantime. Callers in one
+// process queue up, and all waiting callers get their numbers from one request. Processes that
+// compete for one scope slow each other down: to take tokens many times per second, use
+// DynamoDB.
 //
 // The store must honour If-Match and If-None-Match. S3 does not check this; package
 // s3store/probe does.
@@ -49,25 +49,25 @@ func jitter(n int) time.Duration {
 	return mathrand.N(min(10*time.Millisecond<<min(n-1, 10), time.Second))
 }
 
-// s3Scope is what this process knows of a scope.
+// s3Scope is what this process knows about a scope.
 type s3Scope struct {
 	turn chan struct{} // a lock whose wait can be cancelled
 
 	// Protected by turn.
 	known counter
 	last  glance // what this process wrote last
-	kept  string // the version of last when tidy was called last
+	kept  string // last's version at the previous call of tidy
 
 	mu      sync.Mutex
 	waiting []*waiter
 }
 
-// A glance is what was read at a counter's key.
+// A glance is the result of reading a counter's key.
 type glance struct {
 	exists bool
 	marker bool // the newest version is a delete marker
 	etag   string
-	// version is the object's, if the bucket keeps versions.
+	// version is the object's version id, if the bucket keeps versions.
 	version string
 	state   counterState
 	err     error // the state is damaged
@@ -158,7 +158,7 @@ func (s *S3) issue(ctx context.Context, scope string, claim guard.Record) (guard
 		return nil
 	}))
 	if err != nil && ctx.Err() != nil {
-		// Only this caller's context ended, not those of the others.
+		// Only this caller's context ended. The others are still waiting.
 		c.wait(group...)
 		return guard.Token{}, err
 	}
@@ -178,7 +178,7 @@ func (s *S3) issue(ctx context.Context, scope string, claim guard.Record) (guard
 	return i.token, i.err
 }
 
-// behind refuses a counter that stands below a claim of its own.
+// behind refuses a counter that is below a claim with the same issuer id.
 func (s *S3) behind(st counterState, claim guard.Record) error {
 	if claim.Issuer.String() == st.Issuer && st.Number < claim.Number {
 		return Behind(s.source(), st.Number, claim)
@@ -192,7 +192,7 @@ func (c *s3Scope) wait(w ...*waiter) {
 	c.waiting = append(c.waiting, w...)
 }
 
-// take returns all callers that still wait.
+// take returns all callers that are still waiting.
 func (c *s3Scope) take() (group []*waiter) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -263,7 +263,7 @@ func (s *S3) Peek(ctx context.Context, scope string) (guard.IssuerID, int64, err
 	return id, at.state.Number, err
 }
 
-// Reconcile implements [Reconciler]. It also binds the counter to its current place.
+// Reconcile implements [Reconciler]. It also binds the counter to its current location.
 //
 // It refuses, with an [*Error], a damaged counter, and a missing one if o names no issuer
 // id.

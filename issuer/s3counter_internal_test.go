@@ -24,8 +24,8 @@ type fakeStore struct {
 	etag   int
 	marker bool
 	puts   int
-	// before runs before a PUT is looked at, after when it was decided, and
-	// its error is the answer. Both may change the object.
+	// before runs before a PUT is evaluated. after runs once it is decided, and its error is
+	// the response. Both may change the object.
 	before func()
 	after  func(error) error
 	noETag bool // answers to PUTs carry none
@@ -53,7 +53,7 @@ func (f *fakeStore) Get(context.Context, string, guard.ReadOptions) (guard.Objec
 	defer f.mu.Unlock()
 	obj, err := f.head()
 	if err != nil {
-		return guard.Object{}, nil, err // a store that tells of no delete marker here
+		return guard.Object{}, nil, err // this store reports no delete marker here
 	}
 	return obj, io.NopCloser(bytes.NewReader(f.body)), nil
 }
@@ -109,10 +109,10 @@ func mustIssue(t *testing.T, s *S3, want int64) {
 	}
 }
 
-// Answers that are lost, before and after others went on.
+// Lost responses, before and after other processes advanced the counter.
 func TestS3LostAnswers(t *testing.T) {
 	for name, tt := range map[string]struct {
-		// once runs after the first PUT, which gave number 1.
+		// once runs after the first PUT, which issued number 1.
 		once    func(t *testing.T, f *fakeStore, err error) error
 		applied bool // whether the first PUT reaches the object
 		want    int64
@@ -153,7 +153,7 @@ func TestS3LostAnswers(t *testing.T) {
 	}
 }
 
-// A request that lands late, when it was sent again, lands once.
+// A delayed request that was also retried is applied once.
 func TestS3LateRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeStore(t)
@@ -175,8 +175,8 @@ func TestS3LateRequest(t *testing.T) {
 	})
 }
 
-// What the store keeps is looked at again after a 412, and never believed after
-// an answer without an ETag.
+// The counter is reread after a 412. The cached state is never trusted after a response without
+// an ETag.
 func TestS3LooksAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeStore(t)
@@ -191,7 +191,7 @@ func TestS3LooksAgain(t *testing.T) {
 	})
 }
 
-// Counters that can't be counted on.
+// Counters that can't be trusted.
 func TestS3Refusals(t *testing.T) {
 	edit := func(old, with string) func(*fakeStore) {
 		return func(f *fakeStore) {
@@ -210,7 +210,7 @@ func TestS3Refusals(t *testing.T) {
 		"gone":                {func(f *fakeStore) { f.body = nil }, "its counter is gone: it had issued 7", false},
 		"deleted":             {func(f *fakeStore) { f.body, f.marker = nil, true }, "", true},
 		"went back":           {edit(`"number":7`, `"number":3`), "went back: it is at 3, but had issued 7", false},
-		"made anew":           {edit(`"issuer":"`, `"issuer":"00000000deadbeef","was":"`), "recreated", false},
+		"recreated":           {edit(`"issuer":"`, `"issuer":"00000000deadbeef","was":"`), "recreated", false},
 		"copied":              {edit(`s3://fake/team`, `s3://other/team`), "it was restored or copied", true},
 		"another scope's":     {edit(`"scope":"nightly"`, `"scope":"daily"`), "it is the counter of scope daily", true},
 		"cut":                 {func(f *fakeStore) { f.body = f.body[:20]; f.etag++ }, "the counter is damaged", true},
@@ -249,8 +249,8 @@ func TestS3Refusals(t *testing.T) {
 	}
 }
 
-// A damaged counter that was deleted, as its refusal says, is made again. Where
-// nothing tells its id, a fresh one takes its place.
+// A damaged counter that was deleted, as its refusal advises, is recreated. If its id is
+// unknown, a fresh one takes its place.
 func TestS3DamagedDeleted(t *testing.T) {
 	f := newFakeStore(t)
 	s := NewS3(f, "team")
@@ -282,7 +282,7 @@ func TestS3DamagedDeleted(t *testing.T) {
 	mustIssue(t, s, 1)
 }
 
-// What a claim tells of a counter stops it however often it is asked.
+// A counter that is below a claim is refused on every attempt.
 func TestS3IssueAfter(t *testing.T) {
 	f := newFakeStore(t)
 	s := NewS3(f, "team")
@@ -307,8 +307,8 @@ func TestS3IssueAfter(t *testing.T) {
 	}
 }
 
-// Callers that wait get their numbers from one request, and the end of one's
-// patience is not that of the others.
+// Callers that wait get their numbers from one request. One caller giving up does not affect
+// the others.
 func TestS3Group(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeStore(t)
@@ -323,7 +323,7 @@ func TestS3Group(t *testing.T) {
 		impatient, cancel := context.WithCancel(t.Context())
 		var failed error
 		wg.Go(func() { _, failed = s.Issue(impatient, "nightly") })
-		synctest.Wait() // it is the next
+		synctest.Wait() // it is next in line
 		got := make([]int64, 8)
 		for i := range got {
 			wg.Go(func() {
@@ -349,7 +349,7 @@ func TestS3Group(t *testing.T) {
 		}
 		seen := make(map[int64]bool)
 		for _, n := range got {
-			if n < 12 || n > 19 || seen[n] { // 3 to 11 went with the one who gave up
+			if n < 12 || n > 19 || seen[n] { // 3 to 11 were lost when the caller gave up
 				t.Errorf("numbers %d", got)
 			}
 			seen[n] = true
@@ -360,7 +360,7 @@ func TestS3Group(t *testing.T) {
 	})
 }
 
-// Fields that this version does not know survive, and are not taken for others.
+// Fields that this version does not know survive, and are not mistaken for others.
 func TestS3UnknownFields(t *testing.T) {
 	f := newFakeStore(t)
 	f.body = []byte(strings.Replace(string(f.body), "{", `{"colour":{"of":["the",1.50]},`, 1))

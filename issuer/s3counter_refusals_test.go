@@ -10,7 +10,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// TestS3RefusalsInFull compares each refusal of a counter whole, with its cures, for an
+// TestS3RefusalsInFull compares each refusal of a counter in full, with its cures, for an
 // issuer that never saw it and for one that took 8 from it.
 func TestS3RefusalsInFull(t *testing.T) {
 	const url = "s3://fake/team/.s3fence/counters/nightly.json"
@@ -34,7 +34,7 @@ func TestS3RefusalsInFull(t *testing.T) {
 	gone := refusal{"its counter is gone: it had issued 8", cure(guard.CureReconcileGone)}
 	for name, tt := range map[string]struct {
 		change       func(*fakeStore)
-		fresh, known refusal // known is as fresh if it is empty
+		fresh, known refusal // an empty known defaults to fresh
 	}{
 		"gone": {func(f *fakeStore) { f.body = nil },
 			refusal{"it has no counter", cure(guard.CureMakeScope, guard.CureReconcileGone)}, gone},
@@ -44,7 +44,7 @@ func TestS3RefusalsInFull(t *testing.T) {
 		"null": {change: func(f *fakeStore) { f.body = []byte("null") },
 			fresh: refusal{`the counter is damaged: it has no "s3fence_counter"`, restore}},
 		"a newer format": {change: edit(`counter":1`, `counter":2`),
-			fresh: refusal{"the counter has format 2 and this s3fence knows 1", []guard.Cure{{Kind: guard.CureNewerVersion}}}},
+			fresh: refusal{"the counter has format 2, but this s3fence supports 1", []guard.Cure{{Kind: guard.CureNewerVersion}}}},
 		"another scope's": {change: edit(`"nightly"`, `"daily"`), fresh: refusal{"it is the counter of scope daily", restore}},
 		"below 0": {change: edit(`:8`, `:-1`),
 			fresh: refusal{"the counter holds -1, which is not a number from 0 to 2^63-1", restore}},
@@ -53,7 +53,7 @@ func TestS3RefusalsInFull(t *testing.T) {
 		"copied": {change: edit(`/fake/`, `/other/`), fresh: refusal{"the counter was created at s3://other/team/.s3fence/counters/nightly.json, and this is " + url +
 			": it was restored or copied, so it may have gone back", cure(guard.CureReconcile)}},
 		"recreated": {change: edit(`dead`, `beef`),
-			known: refusal{"the counter was recreated: its issuer id was 00000000deadbeef and is 00000000beefbeef", cure(guard.CureReconcileNew)}},
+			known: refusal{"the counter was recreated: its issuer id changed from 00000000deadbeef to 00000000beefbeef", cure(guard.CureReconcileNew)}},
 		// The number that this process took itself, not only the one that it read.
 		"one back": {change: edit(`:8`, `:7`), known: refusal{wentBack(7, 8), cure(guard.CureReconcile)}},
 	} {
@@ -90,8 +90,8 @@ func TestS3RefusalsInFull(t *testing.T) {
 	}
 }
 
-// What was read counts as seen though the write after it failed, and what was written
-// though its ETag is unknown.
+// A number that was read counts as seen even if the next write failed. So does a number that
+// was written, even if its ETag is unknown.
 func TestS3WentBack(t *testing.T) {
 	for _, tt := range []struct {
 		script   []error

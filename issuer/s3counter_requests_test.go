@@ -16,14 +16,14 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A scriptedStore is a fakeStore that writes down each request, and answers the first ones
-// with the errors of its script. nil lets a request through.
+// A scriptedStore is a fakeStore that records each request, and answers the first ones with the
+// errors of its script. nil lets a request through.
 type scriptedStore struct {
 	*fakeStore
 	script []error
 	asked  []string
 	bodies []*countedBody
-	broken error // of reading a body
+	broken error // returned when a body is read
 }
 
 type countedBody struct {
@@ -69,7 +69,7 @@ func (s *scriptedStore) Head(ctx context.Context, key string, o guard.HeadOption
 	return s.fakeStore.Head(ctx, key, o)
 }
 
-// Put writes down the condition, the number and the nonce's first byte.
+// Put records the condition, the number and the nonce's first byte.
 func (s *scriptedStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
 	var st counterState
 	if err := json.NewDecoder(io.NewSectionReader(req.Body.Reader(), 0, req.Body.Size())).Decode(&st); err != nil {
@@ -85,7 +85,7 @@ func (s *scriptedStore) Put(ctx context.Context, key string, req guard.PutReques
 	return res, err
 }
 
-// ones gives 01 01..., then 02 02..., so that each id is another.
+// ones yields 01 01..., then 02 02..., so that each id is different.
 type ones struct{ n byte }
 
 func (o *ones) Read(p []byte) (int, error) {
@@ -96,8 +96,8 @@ func (o *ones) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// newScripted returns a store with a counter that stands at 7 under the ETag 1, and an
-// issuer that never saw it and writes down its waits.
+// newScripted returns a store with a counter at 7 under the ETag 1, and an issuer that never
+// saw it and records its waits.
 func newScripted() (*scriptedStore, *S3) {
 	f := &scriptedStore{fakeStore: &fakeStore{etag: 1, body: []byte(
 		`{"s3fence_counter":1,"scope":"nightly","issuer":"00000000deadbeef","number":7,"url":"s3://fake/team/.s3fence/counters/nightly.json","nonce":"ff"}`)}}
@@ -189,7 +189,7 @@ func TestS3Requests(t *testing.T) {
 			asked:  "GET, PUT 1: 8 01; GET, PUT 2: 9 02",
 			want:   "8; 9",
 		},
-		// Each of the others wrote, so this is no failure, however often it happens.
+		// Each of the others wrote, so this is not a failure, however often it happens.
 		"twelve others are faster": {
 			change: func(f *scriptedStore) {
 				n := 0
@@ -203,7 +203,8 @@ func TestS3Requests(t *testing.T) {
 			asked: races.String() + "GET, PUT 13: 20 0d; PUT 14: 21 0e",
 			want:  "20; 21",
 		},
-		// The first one may be another's success. After that the store contradicts itself.
+		// The first 412 may mean that another writer succeeded. After that the store
+		// contradicts itself.
 		"412 without a change": {
 			change: func(f *scriptedStore) {
 				n := 0
@@ -259,7 +260,7 @@ func TestS3Requests(t *testing.T) {
 	}
 }
 
-// A counter that is made twice, since the answer was lost, is made once.
+// If the response is lost and the request is retried, the counter is created only once.
 func TestS3ScopeRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, s := newScripted()
@@ -280,7 +281,7 @@ func TestS3ScopeRequests(t *testing.T) {
 	})
 }
 
-// TestS3Bytes: what is written, byte by byte, and what is remembered of it.
+// TestS3Bytes checks the exact bytes written and the cached state.
 func TestS3Bytes(t *testing.T) {
 	const start = `{"s3fence_counter":1,"scope":"nightly","issuer":"00000000deadbeef","number":`
 	const url = `,"url":"s3://fake/team/.s3fence/counters/nightly.json","nonce":"`
@@ -317,7 +318,7 @@ func (s *sniffer) Put(ctx context.Context, key string, req guard.PutRequest) (gu
 	return s.scriptedStore.Put(ctx, key, req)
 }
 
-// A change gets a copy: what an earlier one returned stays as it is.
+// A change gets a copy: the result of an earlier change is not modified.
 func TestS3UpdateCopies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, s := newScripted()
@@ -341,7 +342,7 @@ func TestS3UpdateCopies(t *testing.T) {
 	})
 }
 
-// What can't be written, or has no nonce, is not sent.
+// A state that can't be encoded, or has no nonce, is not sent.
 func TestS3NothingToSend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, s := newScripted()

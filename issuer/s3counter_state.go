@@ -15,8 +15,8 @@ type counterState struct {
 	Number int64  `json:"number"` // the last one issued
 	// URL is where the counter was created: a copy of it issues no numbers.
 	URL string `json:"url"`
-	// Nonce is new in each write. It makes the bytes unique, so that no ETag comes back,
-	// and shows whether a write whose answer was lost was applied.
+	// Nonce is new in each write. It makes the bytes unique, so that no ETag repeats, and shows
+	// whether a write whose answer was lost was applied.
 	Nonce string `json:"nonce"`
 
 	rest map[string]json.RawMessage
@@ -25,7 +25,7 @@ type counterState struct {
 // counterFormat rises when a reader of the old format would misread the new one.
 const counterFormat = 1
 
-// maxCounterSize limits how much is read of an object that should be a counter.
+// maxCounterSize limits how many bytes are read from a counter's object.
 const maxCounterSize = 64 << 10
 
 // MarshalJSON implements json.Marshaler.

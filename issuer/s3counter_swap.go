@@ -55,15 +55,15 @@ func (s *S3) counting(scope string, c *s3Scope, fn func(*counterState) error) fu
 var errUnchanged = errors.New("unchanged")
 
 // swap applies change to the counter with one conditional write. If the answer is lost, it
-// finds out what became of the write. The caller has c's turn.
+// determines the write's outcome. The caller holds c's turn.
 func (s *S3) swap(ctx context.Context, scope string, c *s3Scope, change func(glance) (counterState, error)) (counterState, error) {
 	at := c.last
 	c.last = glance{} // unknown until the end
 	var from glance
-	var sent *counterState // made from from; its outcome is unknown
+	var sent *counterState // derived from from; its outcome is unknown
 	failures, lost := 0, 0
 	for {
-		if !at.exists { // not looked at yet
+		if !at.exists { // not read yet
 			var err error
 			if at, err = s.look(ctx, scope, &failures); err != nil {
 				return counterState{}, err
@@ -107,12 +107,12 @@ func (s *S3) swap(ctx context.Context, scope string, c *s3Scope, change func(gla
 	}
 }
 
-// settle records that the counter is as our write left it.
+// settle records the counter's state after our write.
 func (s *S3) settle(c *s3Scope, at glance) counterState {
 	if at.etag != "" {
 		c.last = at
 	}
-	id, _ := guard.ParseIssuerID(at.state.Issuer) // it was read, or made, before
+	id, _ := guard.ParseIssuerID(at.state.Issuer) // it was read or generated earlier
 	c.known = counter{id, at.state.Number}
 	return at.state
 }
@@ -204,13 +204,13 @@ func (s *S3) whole(scope string, at glance) error {
 	switch {
 	case at.marker:
 		return s.refuse(scope, nil, "its counter was deleted without the guard",
-			s.about(guard.CureRemoveMarker, scope), makeAgain(scope))
+			s.about(guard.CureRemoveMarker, scope), recreate(scope))
 	case !at.exists:
-		return s.refuse(scope, nil, "it has no counter", makeScope(scope), makeAgain(scope))
+		return s.refuse(scope, nil, "it has no counter", makeScope(scope), recreate(scope))
 	case at.err != nil:
 		return damaged(at.err, "the counter is damaged")
 	case st.Format != counterFormat:
-		return s.refuse(scope, nil, fmt.Sprintf("the counter has format %d and this s3fence knows %d", st.Format, counterFormat), guard.Cure{Kind: guard.CureNewerVersion})
+		return s.refuse(scope, nil, fmt.Sprintf("the counter has format %d, but this s3fence supports %d", st.Format, counterFormat), guard.Cure{Kind: guard.CureNewerVersion})
 	case st.Scope != scope:
 		return damaged(nil, "it is the counter of scope "+st.Scope)
 	case st.Number < 0:
@@ -222,7 +222,7 @@ func (s *S3) whole(scope string, at glance) error {
 	return nil
 }
 
-// about is a cure that the counter's own object takes.
+// about returns a cure that applies to the counter's object.
 func (s *S3) about(kind guard.CureKind, scope string) guard.Cure {
 	return guard.Cure{Kind: kind, URL: s.store.URL(s.key(scope)), Scope: scope}
 }
@@ -230,7 +230,7 @@ func (s *S3) about(kind guard.CureKind, scope string) guard.Cure {
 // judge refuses a counter that can't be trusted, and records one that can.
 func (s *S3) judge(scope string, c *s3Scope, at glance) error {
 	if !at.exists && c.known.issuer != (guard.IssuerID{}) {
-		return s.refuse(scope, nil, fmt.Sprintf("its counter is gone: it had issued %d", c.known.last), makeAgain(scope))
+		return s.refuse(scope, nil, fmt.Sprintf("its counter is gone: it had issued %d", c.known.last), recreate(scope))
 	}
 	if err := s.whole(scope, at); err != nil {
 		return err
@@ -242,7 +242,7 @@ func (s *S3) judge(scope string, c *s3Scope, at glance) error {
 	case st.URL != url:
 		return s.refuse(scope, nil, fmt.Sprintf("the counter was created at %s, and this is %s: it was restored or copied, so it may have gone back", st.URL, url), raise(scope))
 	case c.known.issuer != guard.IssuerID{} && c.known.issuer != id:
-		return s.refuse(scope, nil, fmt.Sprintf("the counter was recreated: its issuer id was %s and is %s", c.known.issuer, id), giveBack(scope))
+		return s.refuse(scope, nil, fmt.Sprintf("the counter was recreated: its issuer id changed from %s to %s", c.known.issuer, id), restoreID(scope))
 	case st.Number < c.known.last:
 		return s.refuse(scope, nil, wentBack(st.Number, c.known.last), raise(scope))
 	}

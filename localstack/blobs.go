@@ -16,8 +16,8 @@ import (
 const (
 	incomingDir = "incoming"
 	blobsDir    = "blobs"
-	// A body is named <id of the Local that wrote it>-<random>, each in hex,
-	// and never again after its removal.
+	// A body is named <id of the Local that wrote it>-<random>, each in hex. A name is never
+	// reused after removal.
 	procIDLen = 16
 	nameLen   = procIDLen + 1 + 32
 	copyChunk = 256 << 10
@@ -45,8 +45,7 @@ func (b blobs) shard(name string) string {
 
 func (b blobs) settled(name string) string { return filepath.Join(b.shard(name), name) }
 
-// makeFolders creates all of them at once, so that a move into one needs no sync of its
-// parent.
+// makeFolders creates all folders at once, so that a move into one needs no sync of its parent.
 func (b blobs) makeFolders() error {
 	if err := os.MkdirAll(filepath.Join(b.dir, incomingDir), 0o700); err != nil {
 		return err
@@ -74,8 +73,8 @@ func (b blobs) listIncoming() ([]string, error) {
 	return names, nil
 }
 
-// receive durably stores a body of size bytes in incoming, and returns its CRC-32C. also
-// get the bytes too. After an error nothing is left.
+// receive durably stores a body of size bytes in incoming, and returns its CRC-32C. It copies
+// the bytes to the writers in also. After an error nothing is left.
 func (b blobs) receive(ctx context.Context, name string, body io.Reader, size int64, also ...io.Writer) (crc32c uint32, err error) {
 	path := b.incoming(name)
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -104,8 +103,8 @@ func (b blobs) receive(ctx context.Context, name string, body io.Reader, size in
 	return crc.Sum32(), syncDir(filepath.Dir(path))
 }
 
-// settle moves a committed body to its place. A missing body is not an error: an overwrite
-// has already removed it.
+// settle moves a committed body to its final location. A missing body is not an error: an
+// overwrite has already removed it.
 func (b blobs) settle(name string) error {
 	return unlessMissing(os.Rename(b.incoming(name), b.settled(name)))
 }

@@ -34,7 +34,7 @@ func (s *store) completeUpload(ctx context.Context, up guard.Upload, req guard.C
 	}
 	defer s.l.calls.Done()
 
-	// A completion that is refused anyway need not copy its bytes.
+	// A completion that will be refused anyway need not copy its bytes.
 	u, parts, err := s.completionNow(ctx, up, req.Parts)
 	if err != nil {
 		return res, err
@@ -82,7 +82,8 @@ func (s *store) completeUpload(ctx context.Context, up guard.Upload, req guard.C
 
 	var gone []string
 	err = s.l.write(ctx, func(ctx context.Context, tx *sql.Conn) error {
-		// Check again, since it may have been completed or aborted, or got new parts.
+		// Check again, since the upload may have been completed or aborted, or received new
+		// parts.
 		if _, _, err := s.completion(ctx, tx, up, req.Parts); err != nil {
 			return err
 		}
@@ -118,7 +119,7 @@ func (s *store) completion(ctx context.Context, q querier, up guard.Upload, want
 	}
 	for i, p := range want[1:] {
 		if p.Number <= want[i].Number {
-			return u, nil, fmt.Errorf("%w: part %d after part %d: name them in their order, each once", guard.ErrRejected, p.Number, want[i].Number)
+			return u, nil, fmt.Errorf("%w: part %d after part %d: list each part once, in order", guard.ErrRejected, p.Number, want[i].Number)
 		}
 	}
 	held, err := heldParts(ctx, q, up)
@@ -142,9 +143,9 @@ func (s *store) completion(ctx context.Context, q querier, up guard.Upload, want
 	return u, parts, nil
 }
 
-// completionNow is completion outside of a transaction that writes.
+// completionNow is completion outside a write transaction.
 func (s *store) completionNow(ctx context.Context, up guard.Upload, want []guard.Part) (u uploadRow, parts []storedPart, err error) {
-	// The upload and its parts as of one moment.
+	// Read the upload and its parts from one snapshot.
 	tx, err := s.l.r.BeginTx(ctx, nil)
 	if err != nil {
 		return u, nil, err
@@ -192,7 +193,7 @@ func endUpload(ctx context.Context, tx *sql.Conn, up guard.Upload) (blobs []stri
 	return blobs, nil
 }
 
-// A comparison compares an expected checksum with that of the bytes.
+// A comparison compares an expected checksum with the actual one.
 type comparison struct {
 	want guard.Checksum
 	h    hash.Hash // gets the bytes; nil when no checksum is wanted
@@ -262,8 +263,8 @@ func (j *joined) Read(p []byte) (int, error) {
 	return 0, io.EOF
 }
 
-// open starts part i. If its file is missing, the same bytes may have been sent again; else
-// the state of the upload has the reason.
+// open starts part i. If its file is missing, the same bytes may have been sent again.
+// Otherwise the upload's state explains why.
 func (j *joined) open() (err error) {
 	known := true
 	find := func() (string, error) {
@@ -294,7 +295,7 @@ func (j *joined) open() (err error) {
 func (j *joined) finish() error {
 	p := j.parts[j.i]
 	if j.n != p.size || j.crc != p.crc32c {
-		return fmt.Errorf("file %s is not as it was stored: it was damaged, send the part again", j.file.Name())
+		return fmt.Errorf("file %s has changed since it was stored: it was damaged, send the part again", j.file.Name())
 	}
 	if err := j.sum.check(); err != nil {
 		return err

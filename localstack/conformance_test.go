@@ -53,6 +53,6 @@ func TestIssuerConformance(t *testing.T) {
 	issuertest.Run(t, issuertest.Harness{
 		Open:      func(t *testing.T) issuertest.Issuer { return openLocal(t, dir, nil) },
 		MadeOnUse: true,
-		Callers:   16, Each: 50, // each is on disk before it is told
+		Callers:   16, Each: 50, // each is on disk before it is returned
 	})
 }

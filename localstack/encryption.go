@@ -8,8 +8,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// An encryption is what a write asked for. It is kept with the object's headers, and the
-// bytes are stored as they are.
+// An encryption is the encryption that a write requested. It is kept with the object's headers,
+// and the bytes are stored as they are.
 type encryption struct {
 	SSE      string `json:"sse,omitempty"`
 	KMSKeyID string `json:"sse-kms-key-id,omitempty"`
@@ -20,9 +20,9 @@ func newEncryption(sse, keyID string) (encryption, error) {
 	e := encryption{sse, keyID}
 	switch {
 	case sse != "" && sse != "AES256" && !e.kms():
-		return e, fmt.Errorf("%w: encryption %q is none of AES256, aws:kms, aws:kms:dsse", guard.ErrRejected, sse)
+		return e, fmt.Errorf("%w: encryption %q is not one of AES256, aws:kms, aws:kms:dsse", guard.ErrRejected, sse)
 	case keyID != "" && !e.kms():
-		return e, fmt.Errorf("%w: a KMS key goes with encryption aws:kms or aws:kms:dsse, not %q", guard.ErrRejected, sse)
+		return e, fmt.Errorf("%w: a KMS key requires encryption aws:kms or aws:kms:dsse, not %q", guard.ErrRejected, sse)
 	}
 	return e, nil
 }
@@ -40,7 +40,7 @@ func (e encryption) etag() string {
 	return randomHex(etagBytes)
 }
 
-// result is the answer to a write.
+// result returns the result of a write.
 func (e encryption) result(etag string, date time.Time) guard.PutResult {
 	return guard.PutResult{ETag: etag, Date: date, SSE: e.SSE, SSESimulated: e.SSE != ""}
 }

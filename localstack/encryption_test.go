@@ -8,7 +8,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// TestEncryption: what was asked for stays with the object, for another process that has
+// TestEncryption: the requested encryption stays with the object, for another process that has
 // the folder open and after it was closed. The ETags have the form that S3 gives them.
 func TestEncryption(t *testing.T) {
 	const (

@@ -23,14 +23,14 @@ CREATE INDEX IF NOT EXISTS events_expires ON events (expires);`
 
 var _ guard.EventIssuer = (*Local)(nil)
 
-// IssueFor implements [guard.EventIssuer] in one transaction; an event that comes
-// again takes no number. Its token is kept for [issuer.EventRetention] after its
-// last delivery, by this machine's clock, and is good for as long as it is there.
-// An event that comes again later than that is a new one.
+// IssueFor implements [guard.EventIssuer] in one transaction. A redelivered event takes no
+// number. Its token is kept for [issuer.EventRetention] after its last delivery, by this
+// machine's clock, and is valid as long as it is stored. An event that is redelivered after
+// that is a new event.
 //
-// An event whose token came from a counter that was made anew or went back since
-// is [guard.ErrIssuerRefuses], and so is one whose token was tampered with. An
-// empty event is [guard.ErrInvalid]. Other errors are as for [Local.Issue].
+// An event whose token came from a counter that has since been recreated or gone back is
+// [guard.ErrIssuerRefuses], and so is one whose token was tampered with. An empty event is
+// [guard.ErrInvalid]. Other errors are as for [Local.Issue].
 func (l *Local) IssueFor(ctx context.Context, scope, event string) (guard.Token, error) {
 	if err := issuer.CheckEvent(scope, event); err != nil {
 		return guard.Token{}, err
@@ -58,7 +58,7 @@ func (l *Local) IssueFor(ctx context.Context, scope, event string) (guard.Token,
 	return token, nil
 }
 
-// recordedToken returns the token of an event, the zero one if none is recorded.
+// recordedToken returns the token of an event, or the zero token if none is recorded.
 func recordedToken(ctx context.Context, tx *sql.Conn, scope, event string) (guard.Token, error) {
 	var recorded string
 	var id sql.NullString
@@ -71,7 +71,7 @@ func recordedToken(ctx context.Context, tx *sql.Conn, scope, event string) (guar
 	case err != nil:
 		return guard.Token{}, err
 	case !id.Valid:
-		return guard.Token{}, refuse(scope, nil, "the counter that gave the event's token is gone", guard.Cure{Kind: guard.CureReconcileGone})
+		return guard.Token{}, refuse(scope, nil, "the counter that issued the event's token is gone", guard.Cure{Kind: guard.CureReconcileGone})
 	}
 	unusable := func(err error, cures ...guard.Cure) (guard.Token, error) {
 		return guard.Token{}, refuse(scope, err, fmt.Sprintf("the recorded token of event %q can't be used", event), cures...)
@@ -81,7 +81,7 @@ func recordedToken(ctx context.Context, tx *sql.Conn, scope, event string) (guar
 		return unusable(err)
 	}
 	if number.Int64 >= 0 && number.Int64 < token.Number() && id.String == token.Issuer().String() {
-		return unusable(fmt.Errorf("the counter went back: it is at %d and gave %d", number.Int64, token.Number()), guard.Cure{Kind: guard.CureReconcile})
+		return unusable(fmt.Errorf("the counter went back: it is at %d, but had issued %d", number.Int64, token.Number()), guard.Cure{Kind: guard.CureReconcile})
 	}
 	counter, err := newToken(id.String, scope, number.Int64)
 	if err != nil {

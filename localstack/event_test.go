@@ -18,8 +18,7 @@ func mustIssueFor(t testing.TB, l *Local, event string) guard.Token {
 	return tok
 }
 
-// A record is good for as long as it is there, and one that has expired goes
-// when another event comes.
+// A record is valid as long as it exists. An expired one is removed when another event arrives.
 func TestEventExpires(t *testing.T) {
 	l := open(t, t.TempDir(), nil)
 	a, b := mustIssueFor(t, l, "A"), mustIssueFor(t, l, "B")
@@ -41,7 +40,7 @@ func TestEventExpires(t *testing.T) {
 	}
 }
 
-// An event that comes again takes no number.
+// A redelivered event takes no number.
 func TestEventTakesOneNumber(t *testing.T) {
 	l := open(t, t.TempDir(), nil)
 	for range 5 {
@@ -64,7 +63,7 @@ func TestEventTampered(t *testing.T) {
 		"token cut":         {"UPDATE events SET token = substr(token, 1, 40)", ""},
 		"another's token":   {"UPDATE events SET token = '" + foreign.String() + "'", guard.CureReconcileNew},
 		"counter gone":      {"DELETE FROM scopes", guard.CureReconcileGone},
-		"counter anew":      {"UPDATE scopes SET issuer = '0102030405060708'", guard.CureReconcileNew},
+		"counter recreated": {"UPDATE scopes SET issuer = '0102030405060708'", guard.CureReconcileNew},
 		"counter went back": {"UPDATE scopes SET number = 1", guard.CureReconcile},
 		"counter at zero":   {"UPDATE scopes SET number = 0", guard.CureReconcile},
 		"number damaged":    {"UPDATE scopes SET number = -1", guard.CureOtherScope},
@@ -89,7 +88,7 @@ func TestEventTampered(t *testing.T) {
 	}
 }
 
-// A folder of the format before events gets its table at Open.
+// Open adds the events table to a folder whose format predates it.
 func TestEventsInOlderFolder(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)

@@ -19,9 +19,9 @@ var (
 // Issue implements [guard.Issuer]: it takes the next number of scope, durably.
 // A scope that has no counter gets one, with a fresh issuer id.
 //
-// A counter that has reached 2^63-1 or was tampered with is
-// [guard.ErrIssuerRefuses]; a scope that can't be one is [guard.ErrInvalid]. After
-// any other error, a cancelled context's too, at most a gap remains.
+// A counter that has reached 2^63-1 or was tampered with is [guard.ErrIssuerRefuses]; an
+// invalid scope is [guard.ErrInvalid]. After any other error, including a cancelled context,
+// the numbers have a gap at worst.
 func (l *Local) Issue(ctx context.Context, scope string) (guard.Token, error) {
 	return l.issue(ctx, scope, guard.Record{})
 }
@@ -75,7 +75,7 @@ func newToken(id, scope string, number int64) (guard.Token, error) {
 	return token, nil
 }
 
-// refuse is the error of a counter that can't be counted on.
+// refuse returns the error for a counter that can't be trusted.
 func refuse(scope string, err error, detail string, cures ...guard.Cure) error {
 	for i := range cures {
 		cures[i].Scope = scope
@@ -91,9 +91,9 @@ func damagedNumber(scope string, number int64) error {
 	return refuse(scope, nil, fmt.Sprintf("the counter is damaged: its number is %d", number), guard.Cure{Kind: guard.CureOtherScope})
 }
 
-// CreateScope makes the counter of scope, unless it is there: it never resets
-// one. It returns the counter's issuer id and whether this call made it. Errors
-// are as for [Local.Issue].
+// CreateScope creates the scope's counter if it is absent. It never resets a counter. It
+// returns the counter's issuer id and whether this call created it. Errors are as for
+// [Local.Issue].
 func (l *Local) CreateScope(ctx context.Context, scope string) (id guard.IssuerID, created bool, err error) {
 	var text string
 	err = l.count(ctx, scope, func(ctx context.Context, tx *sql.Conn, fresh guard.IssuerID) error {
@@ -115,9 +115,9 @@ func (l *Local) CreateScope(ctx context.Context, scope string) (id guard.IssuerI
 	return id, created, nil
 }
 
-// Peek returns the issuer id of the scope's counter and the last number that it
-// gave, 0 for none. It takes no number and makes no counter: a scope that has
-// none is [guard.ErrIssuerRefuses]. Other errors are as for [Local.Issue].
+// Peek returns the issuer id of the scope's counter and the last number that it issued, 0 for
+// none. It takes no number and creates no counter: a scope that has none is
+// [guard.ErrIssuerRefuses]. Other errors are as for [Local.Issue].
 func (l *Local) Peek(ctx context.Context, scope string) (guard.IssuerID, int64, error) {
 	id, number, err := l.peek(ctx, scope)
 	if err != nil {
@@ -150,12 +150,12 @@ func (l *Local) peek(ctx context.Context, scope string) (id guard.IssuerID, numb
 	return id, number, nil
 }
 
-// Reconcile implements [issuer.Reconciler]. A folder that was copied is not told
-// from the one that it was copied from, so that Moved is never set.
+// Reconcile implements [issuer.Reconciler]. It can't distinguish a copied folder from the
+// original, so it never sets Moved.
 //
-// A counter that is gone, or whose issuer id was tampered with, is
-// [guard.ErrIssuerRefuses] where o names no id; so is one whose number was
-// tampered with. Other errors are as for [Local.Issue].
+// A counter that is gone, or whose issuer id was tampered with, is [guard.ErrIssuerRefuses] if
+// o names no id; so is one whose number was tampered with. Other errors are as for
+// [Local.Issue].
 func (l *Local) Reconcile(ctx context.Context, scope string, o issuer.ReconcileOptions) (r issuer.Reconciled, err error) {
 	if err := o.Check(scope); err != nil {
 		return r, err
@@ -196,7 +196,7 @@ func (l *Local) Reconcile(ctx context.Context, scope string, o issuer.ReconcileO
 	return r, nil
 }
 
-// count runs fn in a transaction, with an issuer id for the counter that it may make.
+// count runs fn in a transaction, with an issuer id to use if it creates the counter.
 func (l *Local) count(ctx context.Context, scope string, fn func(context.Context, *sql.Conn, guard.IssuerID) error) error {
 	if err := guard.CheckScope(scope); err != nil {
 		return err

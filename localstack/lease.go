@@ -20,8 +20,8 @@ CREATE TABLE IF NOT EXISTS leases (
 
 var _ issuer.LeaseStore = (*Local)(nil)
 
-// Lease implements [issuer.LeaseStore]. A scope that has no counter has no
-// lease, which is no error. A damaged one is [guard.ErrIssuerRefuses].
+// Lease implements [issuer.LeaseStore]. A scope that has no counter has no lease, which is not
+// an error. A damaged lease is [guard.ErrIssuerRefuses].
 func (l *Local) Lease(ctx context.Context, scope string) (r issuer.LeaseRecord, err error) {
 	if err = guard.CheckScope(scope); err == nil {
 		err = l.enter()
@@ -85,8 +85,8 @@ func readLease(ctx context.Context, q interface {
 	return r, nil
 }
 
-// takeNumber takes the next number of scope, whose counter is made with the
-// fresh issuer id if there is none.
+// takeNumber takes the next number of scope. If the scope has no counter, it creates one with
+// the fresh issuer id.
 func takeNumber(ctx context.Context, tx *sql.Conn, scope string, fresh guard.IssuerID) (guard.Token, error) {
 	var id string
 	var number int64

@@ -29,7 +29,7 @@ func (c *clock) pass(d time.Duration) {
 	c.now = c.now.Add(d)
 }
 
-// slowBody is a body during whose reading time passes.
+// slowBody is a body that advances the clock when it is read.
 type slowBody struct {
 	io.ReaderAt
 	slow func()
@@ -42,8 +42,8 @@ func (b slowBody) ReadAt(p []byte, off int64) (int, error) {
 	return b.ReaderAt.ReadAt(p, off)
 }
 
-// A limit that ends while the body comes in, after the first look at the object,
-// refuses the write all the same: it holds at the commit.
+// A limit is checked at the commit. If it expires while the body arrives, after the first read
+// of the object, the write is still refused.
 func TestLimitHoldsAtCommit(t *testing.T) {
 	c := &clock{now: time.Date(2026, 12, 9, 10, 0, 0, 999, time.UTC)}
 	l := openLocal(t, t.TempDir(), &localstack.Options{MD5ETags: true, Now: c.Now})

@@ -13,10 +13,10 @@ import (
 // pageRows limits what a listing holds in memory.
 const pageRows = 256
 
-// List implements [guard.Store]. It reads page by page and holds nothing open
-// in between, so that what is written meanwhile may or may not be listed.
-// Metadata comes always. With a Delimiter, a common prefix counts as one entry,
-// for StartAfter too; Delimiter with Versions is [guard.ErrRejected].
+// List implements [guard.Store]. It reads page by page and holds nothing open in between, so
+// concurrent writes may or may not be listed. Metadata is always included. With a Delimiter, a
+// common prefix counts as one entry, for StartAfter too; Delimiter with Versions is
+// [guard.ErrRejected].
 func (s *store) List(ctx context.Context, opts guard.ListOptions) iter.Seq2[guard.Listed, error] {
 	return func(yield func(guard.Listed, error) bool) {
 		pages(ctx, yield, newListing(s, opts).page, func(err error) error {
@@ -66,8 +66,8 @@ func newListing(s *store, opts guard.ListOptions) *listing {
 	return l
 }
 
-// past is the first string that sorts after all that begin with prefix. For
-// those that nothing sorts after, it is past all keys: they are UTF-8.
+// past returns the first string that sorts after all strings with prefix. If there is none, the
+// result still sorts after all keys, because keys are UTF-8.
 func past(prefix string) []byte {
 	b := []byte(prefix)
 	for i := len(b) - 1; i >= 0; i-- {
@@ -82,7 +82,7 @@ func past(prefix string) []byte {
 // following is the string that sorts next after key.
 func following(key string) []byte { return append([]byte(key), 0) }
 
-// rollUp returns the common prefix that stands for key, if one does.
+// rollUp returns the common prefix that covers key, if any.
 func (l *listing) rollUp(key string) (shared string, ok bool) {
 	rest, ok := strings.CutPrefix(key, l.opts.Prefix)
 	if !ok || l.opts.Delimiter == "" {
@@ -101,7 +101,7 @@ func (l *listing) page(ctx context.Context) (page []guard.Listed, more bool, err
 	}
 	defer l.s.l.calls.Done()
 	if l.opts.Delimiter != "" && l.opts.Versions {
-		return nil, false, fmt.Errorf("%w: a delimiter in a list of versions: leave out one of them", guard.ErrRejected)
+		return nil, false, fmt.Errorf("%w: a delimiter can't be used to list versions: omit one of the two", guard.ErrRejected)
 	}
 	rows, err := l.s.l.r.QueryContext(ctx, `SELECT key, etag, size, modified, headers FROM objects
 		WHERE bucket = ? AND key >= ? AND key < ? ORDER BY key LIMIT ?`, l.s.bucket, l.from, l.end, pageRows)
@@ -119,7 +119,8 @@ func (l *listing) page(ctx context.Context) (page []guard.Listed, more bool, err
 		}
 		shared, ok := l.rollUp(key)
 		if ok && shared == l.rolled {
-			// The second key below it: there may be millions.
+			// This is the second key under the prefix. Skip the rest, since there may be
+			// millions.
 			l.from = past(shared)
 			return page, true, nil
 		}
@@ -150,7 +151,7 @@ func (l *listing) listed(key string, w row) (guard.Listed, error) {
 		Metadata:     o.Metadata,
 	}
 	if e.Metadata == nil {
-		e.Metadata = map[string]string{} // known to be none
+		e.Metadata = map[string]string{} // known to be empty
 	}
 	if l.opts.Versions {
 		e.ID, e.Latest = nullVersion, true
@@ -158,8 +159,7 @@ func (l *listing) listed(key string, w row) (guard.Listed, error) {
 	return e, nil
 }
 
-// Uploads implements [guard.Store], in the order of the keys' bytes and, of one
-// key, of their beginning.
+// Uploads implements [guard.Store]. It sorts by key bytes, then by creation time.
 func (s *store) Uploads(ctx context.Context, prefix string) iter.Seq2[guard.Upload, error] {
 	return func(yield func(guard.Upload, error) bool) {
 		last := guard.Upload{Key: prefix}
@@ -176,7 +176,8 @@ func (s *store) Uploads(ctx context.Context, prefix string) iter.Seq2[guard.Uplo
 	}
 }
 
-// uploads returns a page of those after one and before a key.
+// uploads returns a page of uploads that starts after the given upload and ends before the
+// given key.
 func (s *store) uploads(ctx context.Context, after guard.Upload, end []byte) (page []guard.Upload, err error) {
 	if err := s.enterBucket(ctx); err != nil {
 		return nil, err

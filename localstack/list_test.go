@@ -54,7 +54,7 @@ func numberedKeys(prefix string, n int) []string {
 	return keys
 }
 
-// A prefix is bytes: no pattern, and neither case nor characters are known.
+// A prefix is plain bytes, with no patterns and no notion of case or characters.
 func TestListPrefixes(t *testing.T) {
 	l := open(t, t.TempDir(), nil)
 	s := l.Store("bucket")
@@ -79,8 +79,8 @@ func TestListPrefixes(t *testing.T) {
 	}
 }
 
-// The last key of a page and its first are listed once, and so is a folder
-// that lies across the end of one.
+// The last key of a page and its first are listed once, and so is a folder that spans a page
+// boundary.
 func TestListPageEnds(t *testing.T) {
 	for _, n := range []int{pageRows - 1, pageRows, pageRows + 1, 2 * pageRows, 2*pageRows + 1} {
 		l := open(t, t.TempDir(), nil)
@@ -111,7 +111,7 @@ func TestListDelimiter(t *testing.T) {
 		{guard.ListOptions{Delimiter: "/", Prefix: "a"}, []string{"a", "a/ ...", "a0"}},
 		{guard.ListOptions{Delimiter: "/", Prefix: "a/"}, []string{"a/", "a/b", "a/b/ ..."}},
 		{guard.ListOptions{Delimiter: "--"}, []string{"a", "a/", "a/b", "a/b/c", "a0", "x-- ...", "x-3", "é/é"}},
-		// A listing goes on after any of its entries.
+		// A listing can resume after any of its entries.
 		{guard.ListOptions{Delimiter: "/", StartAfter: "a"}, []string{"a/ ...", "a0", "x--1", "x--2", "x-3", "é/ ..."}},
 		{guard.ListOptions{Delimiter: "/", StartAfter: "a/"}, []string{"a0", "x--1", "x--2", "x-3", "é/ ..."}},
 		{guard.ListOptions{Delimiter: "/", StartAfter: "a/a"}, []string{"a0", "x--1", "x--2", "x-3", "é/ ..."}},
@@ -130,7 +130,7 @@ func TestListDelimiter(t *testing.T) {
 	}
 }
 
-// What is rolled up isn't read: a folder costs one seek, whatever is in it.
+// Rolled-up keys aren't read: a folder costs one seek, whatever is in it.
 func TestListSeeksOverFolders(t *testing.T) {
 	l := open(t, t.TempDir(), nil)
 	fill(t, l, numberedKeys("a/", 10*pageRows)...)
@@ -181,8 +181,8 @@ func TestListSaysWhatHeadSays(t *testing.T) {
 	}
 }
 
-// A consumer that takes its time holds nothing: others write, and what it has
-// yet to read changes under it.
+// A slow consumer blocks nothing: others can write, and entries that it has not read yet may
+// change.
 func TestListDuringWrites(t *testing.T) {
 	dir := t.TempDir()
 	l, other := open(t, dir, nil), open(t, dir, nil)
@@ -213,7 +213,7 @@ func TestListDuringWrites(t *testing.T) {
 	}
 }
 
-// Closing doesn't wait for who is in the middle of a listing.
+// Close doesn't wait for a listing in progress.
 func TestCloseDuringList(t *testing.T) {
 	l := open(t, t.TempDir(), nil)
 	fill(t, l, numberedKeys("k", 2*pageRows)...)

@@ -1,11 +1,11 @@
 // Package localstack is the embedded object store and issuer: a [guard.Store] and a
-// [guard.Issuer] in one folder, without a server or a network. It is for first steps,
+// [guard.Issuer] in one folder, without a server or a network. It is for getting started,
 // tests, and machines without an object store.
 //
-// Writes are durable when the call returns: a body is a file, synced before the row that
-// names it is committed, and the rows (metadata, conditions, counters) are in SQLite with
-// full syncing. Any number of processes of one machine may use a folder at once. The next
-// [Open] cleans up everything that a killed process leaves behind.
+// Writes are durable when the call returns: a body is a file, synced before the row that names
+// it is committed, and the rows (metadata, conditions, counters) are in SQLite with full
+// syncing. Any number of processes on one machine may use a folder at once. The next [Open]
+// cleans up everything that a killed process leaves behind.
 //
 // The folder must be on a local disk: SQLite's log and the locks used here
 // don't work over network file systems.
@@ -30,8 +30,8 @@ import (
 )
 
 const (
-	// format is the version of the folder's layout and tables, kept in the
-	// database's user_version. An older folder is brought up to it at Open.
+	// format is the version of the folder's layout and tables, kept in the database's
+	// user_version. Open upgrades an older folder.
 	format = 4
 	// lockWait is how long to wait for another process: for its transaction,
 	// or for its Open.
@@ -44,8 +44,8 @@ const (
 	procsDir     = "procs"
 )
 
-// schema makes the tables; each step leads to the next format. A key is a BLOB
-// so that it is kept and compared byte by byte.
+// schema creates the tables; each step leads to the next format. A key is a BLOB so that it is
+// kept and compared byte by byte.
 var schema = [format]string{`
 CREATE TABLE objects (
 	bucket   TEXT NOT NULL,
@@ -87,44 +87,43 @@ CREATE TABLE IF NOT EXISTS parts (
 
 var errClosed = errors.New("the embedded store is closed")
 
-// Options of [Open]. The zero value is right for everything except tests and
+// Options configure [Open]. The zero value is right for everything except tests and
 // demonstrations.
 type Options struct {
 	// MD5ETags gives each object the MD5 of its bytes as ETag, in hex, as S3
 	// does for plain objects: the same bytes get the same ETag again. The
 	// default is false: every write gets an ETag of its own.
 	MD5ETags bool
-	// ConflictAsAWS makes a write or delete doom the open multipart uploads of its key, as
-	// on AWS: every completion of them is [guard.ErrConflict]. The default is false: they
+	// ConflictAsAWS makes a write or delete invalidate the open multipart uploads of its key,
+	// as on AWS: completing them always returns [guard.ErrConflict]. The default is false: they
 	// can be completed under a condition that holds, as on MinIO.
 	ConflictAsAWS bool
 	// Now is the clock for dates and limits. Default: the machine's.
 	Now func() time.Time
 }
 
-// A Local is the embedded store and issuer of one folder. It is safe for
-// concurrent use, by several processes too.
+// A Local is the embedded store and issuer of one folder. It is safe for concurrent use,
+// including by several processes.
 type Local struct {
 	dir   string
 	opts  Options
-	id    string // of this Local, in procs and at the head of its bodies' names
+	id    string // identifies this Local in procs and prefixes its bodies' names
 	alive *flock.Flock
-	// One connection writes, so that writers of this process queue in Go, and only writers
-	// of different processes use SQLite's busy wait.
+	// One connection writes, so that writers in this process queue in Go, and only writers in
+	// different processes use SQLite's busy wait.
 	w, r  *sql.DB
 	blobs blobs
 
 	mu      sync.Mutex
 	closed  bool
-	removed []string // bodies unlinked, whose garbage rows still stand
+	removed []string // unlinked bodies whose garbage rows still exist
 	calls   sync.WaitGroup
 }
 
-// Open opens the embedded store and issuer in dir. On first use it creates dir, readable
-// only by its owner. It also cleans up after processes that died: it removes bodies that
-// were never committed, and keeps committed ones and multipart uploads with their parts. It
-// converts a folder of an older s3fence, which can't open the folder after that. opts may
-// be nil.
+// Open opens the embedded store and issuer in dir. On first use it creates dir, readable only
+// by its owner. It also cleans up after processes that died: it removes bodies that were never
+// committed, and keeps committed ones and multipart uploads with their parts. It converts a
+// folder created by an older s3fence, which can't open the folder after that. opts may be nil.
 //
 // It fails if dir is a file, can't be written, or was created by a newer s3fence, or if
 // another process has been opening dir for 30 seconds.
@@ -173,8 +172,8 @@ func (l *Local) open(dir string) error {
 		return err
 	}
 
-	// One Open at a time: the folder is made once, and no process can be
-	// between its start and its lock in procs while another looks for the dead.
+	// Only one Open runs at a time. So the folder is created once, and no process can be
+	// between starting and taking its lock in procs while another looks for dead processes.
 	ctx, cancel := context.WithTimeout(context.Background(), lockWait)
 	defer cancel()
 	opening := flock.New(filepath.Join(dir, openLock), flock.SetPermissions(0o600))
@@ -221,11 +220,11 @@ func (l *Local) openDatabase(ctx context.Context) error {
 	}
 	switch {
 	case version < 0 || version > format:
-		return fmt.Errorf("it has format %d and this s3fence knows up to %d: use a newer s3fence or another folder", version, format)
+		return fmt.Errorf("it has format %d, but this s3fence supports up to %d: use a newer s3fence or another folder", version, format)
 	case version == format:
 		return nil
 	}
-	// The folders are on disk before the database says that they are there.
+	// The folders must be on disk before the database refers to them.
 	if err := l.blobs.makeFolders(); err != nil {
 		return err
 	}
@@ -233,7 +232,7 @@ func (l *Local) openDatabase(ctx context.Context) error {
 		return err
 	}
 	for _, d := range []string{l.dir, filepath.Dir(l.dir)} {
-		// The parent may be a folder that we may not even read.
+		// We may not have permission to read the parent.
 		if err := syncDir(d); err != nil && !errors.Is(err, fs.ErrPermission) {
 			return err
 		}
@@ -262,7 +261,7 @@ func (l *Local) lockPath(id string) string {
 
 func (l *Local) now() time.Time { return l.opts.Now() }
 
-// date is now as a store's Date says it.
+// date returns the current time as a store's Date header reports it.
 func (l *Local) date() time.Time { return l.now().UTC().Truncate(time.Second) }
 
 // enter begins a call, which Close then waits for.
@@ -288,7 +287,7 @@ func (l *Local) Close() error {
 	l.mu.Unlock()
 	l.calls.Wait()
 
-	// Best effort: the next Open does what fails here.
+	// Best effort: the next Open retries whatever fails here.
 	if len(l.removed) > 0 {
 		_ = l.forget(context.Background(), l.removed)
 	}

@@ -59,8 +59,8 @@ func TestOneCreatorWins(t *testing.T) {
 	checkTidy(t, dir)
 }
 
-// What a process leaves behind at each step of a write goes or stays by
-// whether its transaction was committed.
+// A process's leftovers from each step of a write are kept or removed depending on whether its
+// transaction was committed.
 func TestLeftoversOfTheDead(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
@@ -120,7 +120,7 @@ func TestLeftoversOfTheDead(t *testing.T) {
 	checkTidy(t, dir)
 }
 
-// An upload that is under way is nobody's leftover, in this process or another.
+// An upload in progress is not a leftover, in this process or another.
 func TestSweepSparesTheLiving(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
@@ -150,7 +150,7 @@ func TestSweepSparesTheLiving(t *testing.T) {
 	checkTidy(t, dir)
 }
 
-// Opening and closing all the while harms nobody's writes.
+// Repeated opening and closing does not disturb writes.
 func TestOpenDuringWrites(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
@@ -289,9 +289,9 @@ func uploadNumbered(ctx context.Context, s guard.Store, key string, req guard.Pu
 	return err
 }
 
-// A second process is killed in the middle of its writes, again and again.
-// Whatever it acknowledged is there, whatever is there is whole, and nothing
-// else is left. Another process, this one, has the folder open all the while.
+// A second process is killed in the middle of its writes, again and again. Whatever it
+// acknowledged is there, whatever is there is intact, and nothing else is left. Another
+// process, this one, has the folder open throughout.
 func TestKilledProcess(t *testing.T) {
 	dir := t.TempDir()
 	witness := open(t, dir, nil)
@@ -362,7 +362,7 @@ func TestKilledProcess(t *testing.T) {
 	}
 	t.Logf("acknowledged: %v", acked)
 
-	// The killed left uploads under way: they stay, with what they have.
+	// The killed processes left unfinished uploads, which stay with their parts.
 	left := 0
 	s = witness.Store("bucket")
 	for up, err := range s.Uploads(t.Context(), "key") {
@@ -424,7 +424,7 @@ func TestOpenErrors(t *testing.T) {
 	}
 }
 
-// format1 is the schema that s3fence made before it knew multipart uploads.
+// format1 is the schema that s3fence created before it supported multipart uploads.
 const format1 = `
 CREATE TABLE objects (
 	bucket   TEXT NOT NULL,
@@ -446,8 +446,7 @@ CREATE TABLE scopes (
 ) STRICT, WITHOUT ROWID;
 PRAGMA user_version = 1;`
 
-// A folder of format 1, whose last process was killed, is brought up to date
-// with all that is in it.
+// A folder of format 1, whose last process was killed, is upgraded with all its contents.
 func TestOldFolder(t *testing.T) {
 	dir := t.TempDir()
 	b := blobs{dir}
@@ -565,7 +564,7 @@ func TestClose(t *testing.T) {
 	}
 	defer r.Close()
 
-	// A call under way is finished.
+	// A call in progress completes.
 	closed := make(chan error, 1)
 	body := at{bytes: []byte("last"), before: func(int64) error {
 		go func() { closed <- l.Close() }()

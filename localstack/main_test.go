@@ -134,8 +134,8 @@ func files(t testing.TB, dir string) map[string]bool {
 	return found
 }
 
-// checkTidy opens the folder and demands that its files are exactly the bodies
-// that rows name, each in its place, and that nobody dead is on record.
+// checkTidy opens the folder and checks that its files are exactly the bodies that rows name,
+// each in its place, and that no dead process is registered.
 func checkTidy(t testing.TB, dir string) {
 	t.Helper()
 	l, err := Open(dir, nil)
@@ -181,7 +181,7 @@ func numbered(c guard.Condition, key string, seq int) guard.PutRequest {
 	}
 }
 
-// checkNumbered demands that body and metadata are of one numbered write.
+// checkNumbered checks that body and metadata come from one numbered write.
 func checkNumbered(key string, o guard.Object, body []byte) (seq int, err error) {
 	seq, err = strconv.Atoi(o.Metadata["seq"])
 	if err != nil {

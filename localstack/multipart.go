@@ -14,7 +14,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// S3's limits: the least size is for all parts but the last.
+// S3's limits. The minimum size applies to all parts but the last.
 const (
 	maxParts = 10_000
 	minPart  = 5 << 20
@@ -38,13 +38,13 @@ func (s *store) createUpload(ctx context.Context, key string, req guard.UploadRe
 	switch req.Checksum {
 	case "", "CRC32", "CRC32C", "CRC64NVME":
 	default:
-		return guard.Upload{}, fmt.Errorf("%w: checksum %q: parts can make a whole one with CRC32, CRC32C or CRC64NVME", guard.ErrRejected, req.Checksum)
+		return guard.Upload{}, fmt.Errorf("%w: checksum %q: a full-object checksum of parts needs CRC32, CRC32C or CRC64NVME", guard.ErrRejected, req.Checksum)
 	}
 	headers, tags, err := encode(req.Headers, crypt, req.Tags)
 	if err != nil {
 		return guard.Upload{}, err
 	}
-	// The time leads, so that the uploads of a key are kept in their order.
+	// The id starts with the time, so that a key's uploads sort in creation order.
 	now := s.l.now().UnixNano()
 	id := fmt.Sprintf("%016x-%s", now, randomHex(16))
 	err = s.l.write(ctx, func(ctx context.Context, tx *sql.Conn) error {
@@ -59,10 +59,10 @@ func (s *store) createUpload(ctx context.Context, key string, req guard.UploadRe
 	return guard.Upload{Key: key, ID: id, Checksum: req.Checksum}, nil
 }
 
-// An uploadRow is what the database says of an upload.
+// An uploadRow is an upload's database row.
 type uploadRow struct {
 	checksum, headers, tags string
-	object                  storedObject // what headers holds
+	object                  storedObject // headers, decoded
 	overtaken               bool
 }
 
@@ -94,8 +94,8 @@ func (s *store) upload(ctx context.Context, q querier, up guard.Upload) (u uploa
 	return u, nil
 }
 
-// overtake dooms the open uploads of key, if the options ask for that. The mark goes into
-// the headers, which no object will get: a column would change the format of every folder.
+// overtake invalidates the open uploads of key, if the options ask for that. The mark goes into
+// the headers, which no object will get. A new column would change the format of every folder.
 func (s *store) overtake(ctx context.Context, tx *sql.Conn, key string) error {
 	if !s.l.opts.ConflictAsAWS {
 		return nil
@@ -112,8 +112,8 @@ func (s *store) UploadPart(ctx context.Context, up guard.Upload, number int, bod
 	return p, s.failWrite(ctx, fmt.Sprintf("upload part %d of", number), up.Key, err)
 }
 
-// CopyPart implements [guard.Store]. A copy of a whole object is checked
-// against the object's CRC-32C; of a range, only that the file has its size.
+// CopyPart implements [guard.Store]. A copy of a whole object is checked against the object's
+// CRC-32C. For a range, only the file's size is checked.
 func (s *store) CopyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource) (guard.Part, error) {
 	p, err := s.uploadPart(ctx, up, number, func() (partSource, error) {
 		from, err := s.copySource(ctx, src)
@@ -130,7 +130,7 @@ type partSource struct {
 	body   io.Reader
 	size   int64
 	file   *os.File // to close, if not nil
-	crc32c *uint32  // that the bytes must have, if not nil
+	crc32c *uint32  // the expected checksum, if not nil
 }
 
 func (s *store) copySource(ctx context.Context, src guard.CopySource) (partSource, error) {
@@ -138,7 +138,7 @@ func (s *store) copySource(ctx context.Context, src guard.CopySource) (partSourc
 		return partSource{}, fmt.Errorf("%w: %w", guard.ErrRejected, err)
 	}
 	if src.ETag == "" {
-		return partSource{}, fmt.Errorf("%w: a copy without the ETag that the source must have", guard.ErrRejected)
+		return partSource{}, fmt.Errorf("%w: a copy needs the source's expected ETag", guard.ErrRejected)
 	}
 	if err := checkVersion(src.VersionID); err != nil {
 		return partSource{}, err
@@ -161,7 +161,7 @@ func (s *store) copySource(ctx context.Context, src guard.CopySource) (partSourc
 	return from, nil
 }
 
-// cut takes a range of an object's file, a size of 0 being all of it.
+// cut returns a range of an object's file. A size of 0 means the whole file.
 func cut(f *os.File, w row, offset, size int64) (partSource, error) {
 	st, err := f.Stat()
 	if err != nil {
@@ -173,7 +173,7 @@ func cut(f *os.File, w row, offset, size int64) (partSource, error) {
 	if size == 0 && offset == 0 {
 		size = w.size
 	} else if offset < 0 || size <= 0 || size > w.size-offset {
-		return partSource{}, fmt.Errorf("%w: it has %d bytes, of which there are no %d from byte %d on", guard.ErrRejected, w.size, size, offset)
+		return partSource{}, fmt.Errorf("%w: it has %d bytes, so %d bytes at offset %d are out of range", guard.ErrRejected, w.size, size, offset)
 	}
 	from := partSource{body: io.NewSectionReader(f, offset, size), size: size, file: f}
 	if size == w.size {
@@ -182,11 +182,11 @@ func cut(f *os.File, w row, offset, size int64) (partSource, error) {
 	return from, nil
 }
 
-// uploadPart stores a part of what source gives, which it asks only if the
-// part is wanted.
+// uploadPart stores the bytes from source as a part. It calls source only if the part is
+// acceptable.
 func (s *store) uploadPart(ctx context.Context, up guard.Upload, number int, source func() (partSource, error)) (guard.Part, error) {
 	if number < 1 || number > maxParts {
-		return guard.Part{}, fmt.Errorf("%w: parts have numbers from 1 to %d", guard.ErrRejected, maxParts)
+		return guard.Part{}, fmt.Errorf("%w: part numbers must be from 1 to %d", guard.ErrRejected, maxParts)
 	}
 	if err := s.enter(ctx, up.Key); err != nil {
 		return guard.Part{}, err
@@ -234,7 +234,7 @@ func (s *store) uploadPart(ctx context.Context, up guard.Upload, number int, sou
 	return guard.Part{Number: number, ETag: p.etag, Size: p.size, Checksum: sum}, nil
 }
 
-// A storedPart is what the database says of a part.
+// A storedPart is a part's database row.
 type storedPart struct {
 	number     int
 	etag, blob string
@@ -242,7 +242,7 @@ type storedPart struct {
 	crc32c     uint32
 }
 
-// replacePart writes a part's row and returns the body that the part had.
+// replacePart writes a part's row and returns the part's previous body.
 func (s *store) replacePart(ctx context.Context, tx *sql.Conn, up guard.Upload, p storedPart) (old string, err error) {
 	if _, err := s.upload(ctx, tx, up); err != nil {
 		return "", err

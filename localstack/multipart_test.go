@@ -44,7 +44,7 @@ func mustComplete(t testing.TB, s guard.Store, up guard.Upload, c guard.Conditio
 	return res.ETag
 }
 
-// zeros is a part that needn't be the last.
+// zeros is a part of the minimum size, so it need not be the last.
 var zeros = string(make([]byte, minPart))
 
 // partBlob is the file of a part, wherever it is.
@@ -79,7 +79,7 @@ func TestMultipartETags(t *testing.T) {
 		}
 	}
 
-	// An upload can be ended by a Local with other options than its beginner's.
+	// A Local can finish an upload that was begun with different options.
 	dir := t.TempDir()
 	unique, repeatable := open(t, dir, nil), open(t, dir, &Options{MD5ETags: true})
 	up := mustCreate(t, unique.Store("bucket"), "key", guard.UploadRequest{})
@@ -97,7 +97,7 @@ func TestMultipartETags(t *testing.T) {
 	}
 }
 
-// The object's checksum is of the algorithm that its last write asked for.
+// The object's checksum uses the algorithm that its last write asked for.
 func TestMultipartChecksum(t *testing.T) {
 	s := open(t, t.TempDir(), nil).Store("bucket")
 	headers := guard.Headers{ContentType: "text/plain", Metadata: map[string]string{"a": "1"}}
@@ -125,7 +125,7 @@ func TestMultipartChecksum(t *testing.T) {
 	}
 }
 
-// Everything that refuses a completion leaves the upload as it was.
+// A refused completion always leaves the upload as it was.
 func TestMultipartRefusals(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
@@ -201,7 +201,7 @@ func TestUploadRefusals(t *testing.T) {
 		words             string
 	}{
 		{"encryption", "bucket", "key", guard.UploadRequest{SSE: "rot13"}, guard.ErrRejected, "rot13"},
-		{"encryption key", "bucket", "key", guard.UploadRequest{SSE: "AES256", SSEKMSKeyID: "key"}, guard.ErrRejected, "a KMS key goes with"},
+		{"encryption key", "bucket", "key", guard.UploadRequest{SSE: "AES256", SSEKMSKeyID: "key"}, guard.ErrRejected, "a KMS key requires"},
 		{"checksum of parts only", "bucket", "key", guard.UploadRequest{Checksum: "SHA256"}, guard.ErrRejected, "SHA256"},
 		{"tag not UTF-8", "bucket", "key", guard.UploadRequest{Tags: map[string]string{"a": "\xe9"}}, guard.ErrRejected, "UTF-8"},
 		{"bad key", "bucket", "nul\x00byte", guard.UploadRequest{}, guard.ErrRejected, "NUL"},
@@ -244,7 +244,7 @@ func TestUploadRefusals(t *testing.T) {
 		{"copy of no key", copies(guard.CopySource{ETag: etag}), guard.ErrRejected, "empty"},
 		{"copy of a version", copies(guard.CopySource{Key: "source", ETag: etag, VersionID: "v1"}), guard.ErrNotFound, "no versions"},
 		{"copy of another", copies(guard.CopySource{Key: "source", ETag: "other"}), guard.ErrPreconditionFailed, etag},
-		{"copy of whatever", copies(guard.CopySource{Key: "source"}), guard.ErrRejected, "without the ETag"},
+		{"copy of whatever", copies(guard.CopySource{Key: "source"}), guard.ErrRejected, "expected ETag"},
 		{"copy past the end", copies(guard.CopySource{Key: "source", ETag: etag, Offset: 2, Size: 5}), guard.ErrRejected, "6 bytes"},
 		{"copy from past the end", copies(guard.CopySource{Key: "source", ETag: etag, Offset: 7, Size: 1}), guard.ErrRejected, "6 bytes"},
 		{"copy from an offset", copies(guard.CopySource{Key: "source", ETag: etag, Offset: 1}), guard.ErrRejected, "6 bytes"},
@@ -267,8 +267,7 @@ func TestUploadRefusals(t *testing.T) {
 	checkTidy(t, dir)
 }
 
-// A part or a source that is not as it was stored makes no object, and the part
-// can be sent again.
+// A damaged part or source creates no object, and the part can be sent again.
 func TestDamagedParts(t *testing.T) {
 	for name, damage := range map[string]func(path string) error{
 		"flipped byte": func(path string) error { return os.WriteFile(path, []byte("Body"), 0o600) },
@@ -306,7 +305,7 @@ func TestDamagedParts(t *testing.T) {
 	}
 }
 
-// A part may be replaced between its row and its file. The same bytes under the
+// A part may be replaced between reading its row and opening its file. The same bytes under the
 // same ETag will do; anything else ends the completion.
 func TestPartsReplacedDuringCompletion(t *testing.T) {
 	for _, c := range []struct {
@@ -342,7 +341,7 @@ func TestPartsReplacedDuringCompletion(t *testing.T) {
 	}
 }
 
-// endAt is a context that ends when it has been asked n times whether it has.
+// endAt is a context that ends after it has been checked n times.
 type endAt struct {
 	context.Context
 	n      *atomic.Int64
@@ -412,8 +411,8 @@ func TestFailedCommitOfCompletion(t *testing.T) {
 	checkTidy(t, dir)
 }
 
-// What a process leaves behind of uploads goes or stays by whether its
-// transaction was committed, and a part that stays can be used.
+// A process's upload leftovers are kept or removed depending on whether its transaction was
+// committed. A part that is kept can be used.
 func TestUploadsOfTheDead(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
@@ -451,7 +450,7 @@ func TestUploadsOfTheDead(t *testing.T) {
 	checkTidy(t, dir)
 }
 
-// Other processes' openings spare a part and a completion under way.
+// Open in another process spares a part and a completion in progress.
 func TestSweepSparesParts(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)

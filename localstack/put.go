@@ -41,7 +41,7 @@ func (s *store) put(ctx context.Context, key string, req guard.PutRequest) (res 
 		return res, err
 	}
 
-	// A write that is refused anyway need not send its bytes.
+	// A write that will be refused anyway need not send its bytes.
 	if _, err := s.decide(ctx, s.l.r, key, req.Condition); err != nil {
 		return res, err
 	}
@@ -64,8 +64,8 @@ func (s *store) put(ctx context.Context, key string, req guard.PutRequest) (res 
 	return res, nil
 }
 
-// receive stores a body. Its ETag is its MD5, or random. also, if not nil, gets the bytes
-// too.
+// receive stores a body. Its ETag is its MD5, or random. If also is not nil, it gets a copy of
+// the bytes.
 func (s *store) receive(ctx context.Context, name string, body io.Reader, size int64, crypt encryption, also hash.Hash) (etag string, crc32c uint32, err error) {
 	var to []io.Writer
 	if also != nil {
@@ -80,11 +80,11 @@ func (s *store) receive(ctx context.Context, name string, body io.Reader, size i
 	return hex.EncodeToString(sum.Sum(nil)), crc32c, err
 }
 
-// written ends a write whose row names a new body, by the outcome of its
+// written finishes a write whose row names a new body, according to the outcome of its
 // transaction.
 func (l *Local) written(name string, err error) error {
 	if _, unknown := errors.AsType[*commitError](err); unknown {
-		return err // a row may name the body: it stays until the next Open knows
+		return err // a row may name the body: it stays until the next Open decides
 	}
 	if err != nil {
 		_ = l.blobs.remove(name)
@@ -96,7 +96,7 @@ func (l *Local) written(name string, err error) error {
 }
 
 // replace writes an object's row if c holds, and returns its previous body. Only the COMMIT
-// follows the decision, and nobody else writes in between.
+// follows the decision, and no other write happens in between.
 func (s *store) replace(ctx context.Context, tx *sql.Conn, key string, c guard.Condition, w row, tags string) (old string, err error) {
 	if old, err = s.decide(ctx, tx, key, c); err != nil {
 		return "", err
@@ -117,7 +117,8 @@ func (s *store) replace(ctx context.Context, tx *sql.Conn, key string, c guard.C
 	return old, err
 }
 
-// decide returns the body that a write under c would replace, or why it may not.
+// decide returns the body that a write under c would replace, or the reason why the write is
+// refused.
 func (s *store) decide(ctx context.Context, q querier, key string, c guard.Condition) (blob string, err error) {
 	if err := c.Limit().Check(s.l.now()); err != nil {
 		return "", err
@@ -136,8 +137,8 @@ func (s *store) decide(ctx context.Context, q querier, key string, c guard.Condi
 	return w.blob, nil
 }
 
-// encode returns headers and tags as JSON. JSON would replace what isn't UTF-8,
-// and what is stored comes back exactly or is refused.
+// encode returns headers and tags as JSON. JSON would replace invalid UTF-8, so encode refuses
+// it: stored values must be returned exactly.
 func encode(h guard.Headers, crypt encryption, tags map[string]string) (headers, encodedTags string, err error) {
 	texts := []string{
 		h.ContentType, h.ContentEncoding, h.ContentDisposition, h.ContentLanguage, h.CacheControl,

@@ -15,7 +15,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A row is what the database says of an object.
+// A row is an object's database row.
 type row struct {
 	etag     string
 	blob     string
@@ -46,11 +46,11 @@ func checksum(crc32c uint32) guard.Checksum {
 	return guard.Checksum{Algorithm: "CRC32C", Value: base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, crc32c))}
 }
 
-// A storedObject is what the column headers holds.
+// A storedObject is the content of the headers column.
 type storedObject struct {
 	storedHeaders
 	encryption
-	// Checksum is that of an upload that asked for another than CRC-32C.
+	// Checksum is set if the upload requested an algorithm other than CRC-32C.
 	Checksum *storedChecksum `json:"checksum,omitempty"`
 }
 
@@ -86,7 +86,7 @@ func (s *store) head(ctx context.Context, key string, opts guard.HeadOptions) (g
 	if err := checkVersion(opts.VersionID); err != nil {
 		return guard.Object{}, err
 	}
-	date := s.l.date() // before the look, so that it never makes what was seen newer
+	date := s.l.date() // before the read, so that the result never seems newer than it is
 	w, err := s.lookup(ctx, s.l.r, key)
 	if errors.Is(err, guard.ErrNotFound) {
 		return guard.Object{Date: date}, err
@@ -150,14 +150,14 @@ func (s *store) get(ctx context.Context, key string, opts guard.ReadOptions) (gu
 	return o, newBodyReader(ctx, f, s.URL(key), w), nil
 }
 
-// A partReader reads some of a body, which no checksum is kept of.
+// A partReader reads a range of a body. No checksum is stored for a range.
 type partReader struct {
 	io.Reader
 	io.Closer
 }
 
-// openFound opens the body that find names, and asks find again when that was
-// replaced meanwhile.
+// openFound opens the body that find names, and calls find again if the body was replaced in
+// the meantime.
 func (l *Local) openFound(find func() (blob string, err error)) (*os.File, error) {
 	missing := ""
 	for range readTries {
@@ -165,7 +165,7 @@ func (l *Local) openFound(find func() (blob string, err error)) (*os.File, error
 		if err != nil {
 			return nil, err
 		}
-		// The row still names what was not there: nothing has replaced it.
+		// The row still names the missing file, so nothing has replaced it.
 		if blob == missing {
 			return nil, fmt.Errorf("its file %s is missing: it was damaged, write it again", l.blobs.settled(blob))
 		}

@@ -38,7 +38,7 @@ func (s *store) remove(ctx context.Context, key string) error {
 		}
 		blob = w.blob
 		if _, err := tx.ExecContext(ctx, "INSERT INTO garbage VALUES (?)", blob); err != nil {
-			return fmt.Errorf("keep the name of its file: %w", err)
+			return fmt.Errorf("record the name of its file: %w", err)
 		}
 		if err := s.overtake(ctx, tx, key); err != nil {
 			return err

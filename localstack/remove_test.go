@@ -7,8 +7,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// Remove takes the object, its file and its row of garbage along, and a key
-// that was removed can be created again.
+// Remove deletes the object, its file and its garbage row, and a key that was removed can be
+// created again.
 func TestRemove(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)

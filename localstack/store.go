@@ -25,25 +25,23 @@ const (
 // Store fails with [guard.ErrNoBucket].
 //
 // Its errors follow [guard.Store], with these particulars:
-//   - Put and CreateUpload accept S3's encryptions and only simulate them: the object says
-//     what was asked for, and with KMS its ETag is random and looks like an MD5, but the bytes
-//     in the folder are plain. Results say so (SSESimulated).
-//   - A call that writes and fails before its commit changed nothing and says so:
-//     with [guard.ErrNotSent] when its context ended, [guard.ErrConflict] when
-//     another process held the folder for 30 seconds, [guard.ErrDenied] when the
-//     folder can't be written, and [guard.ErrRejected] for all else, such as a
-//     disk that is full or a body that can't be read.
-//   - Only a failed commit itself is of unknown outcome.
+//   - Put and CreateUpload accept S3's encryption settings and only simulate them: the object
+//     reports the requested encryption, and with KMS its ETag is random and looks like an MD5,
+//     but the bytes in the folder are unencrypted. Results say so (SSESimulated).
+//   - A write that fails before its commit changed nothing and says so: with [guard.ErrNotSent]
+//     when its context ended, [guard.ErrConflict] when another process held the folder for 30
+//     seconds, [guard.ErrDenied] when the folder can't be written, and [guard.ErrRejected]
+//     otherwise, such as a full disk or a body that can't be read.
+//   - Only a failed commit has an unknown outcome.
 //
-// The ETag is 40 random hex digits, made anew for every write, or with
-// [Options].MD5ETags the MD5 of the bytes. The CRC-32C of every body is kept,
-// and checked whenever the whole body is read. There are no versions.
+// The ETag is 40 random hex digits, generated for every write, or with [Options].MD5ETags the
+// MD5 of the bytes. The CRC-32C of every body is kept, and checked whenever the whole body is
+// read. There are no versions.
 //
 // A [guard.Limit] needs no signature here: the transaction that decides the condition and
-// commits also reads the machine's clock, and excludes other writers. So a writer that was
-// paused, with its request in whatever state, is refused by the clock that it reads when it
-// continues. Every process that uses the folder reads this clock, which must not be set
-// back.
+// commits also reads the machine's clock, and excludes other writers. So a paused writer is
+// refused based on the time when it resumes, whatever the state of its request. Every process
+// that uses the folder reads this clock, which must not be set back.
 //
 // A multipart upload stays until it is completed or aborted, even if the folder is closed
 // and opened again. Its completion copies the parts into one body, so it takes the time
@@ -111,8 +109,7 @@ func (s *store) Settings(ctx context.Context) (guard.Settings, error) {
 // URL implements [guard.Store].
 func (s *store) URL(key string) string { return "s3://" + s.bucket + "/" + key }
 
-// enter begins a call on an object, if it may be made; the caller ends it with
-// calls.Done.
+// enter begins a call on an object, if it is allowed; the caller ends it with calls.Done.
 func (s *store) enter(ctx context.Context, key string) error {
 	if err := guard.CheckKey(key); err != nil {
 		return fmt.Errorf("%w: %w", guard.ErrRejected, err)
@@ -125,12 +122,12 @@ func (s *store) enterBucket(ctx context.Context) error {
 		return err
 	}
 	if why := badBucket(s.bucket); why != "" {
-		return fmt.Errorf("%w: %q can't be a bucket's name: %s", guard.ErrNoBucket, s.bucket, why)
+		return fmt.Errorf("%w: %q is not a valid bucket name: %s", guard.ErrNoBucket, s.bucket, why)
 	}
 	return s.l.enter()
 }
 
-// nullVersion is what S3 calls the one version of a bucket without versions.
+// nullVersion is what S3 calls the only version in an unversioned bucket.
 const nullVersion = "null"
 
 func checkVersion(id string) error {
@@ -146,11 +143,11 @@ func badBucket(name string) string {
 	case len(name) < 3 || len(name) > 63:
 		return "it must be 3 to 63 characters long"
 	case strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789.-") != "":
-		return "it may hold only lower-case letters, digits, dots and hyphens"
+		return "it may contain only lower-case letters, digits, dots and hyphens"
 	case !edge(name[0]) || !edge(name[len(name)-1]):
 		return "it must begin and end with a letter or a digit"
 	case strings.Contains(name, ".."):
-		return "it may not hold two dots in a row"
+		return "it must not contain two dots in a row"
 	}
 	return ""
 }
@@ -171,8 +168,8 @@ var answers = []error{
 	guard.ErrNotSent, guard.ErrDenied, guard.ErrUnsupported, guard.ErrRejected, guard.ErrExpired, guard.ErrNotYetValid,
 }
 
-// failWrite says of every error but a commit's that nothing changed: all the
-// others come before it.
+// failWrite marks every error except a failed commit as having changed nothing, since all other
+// errors occur before the commit.
 func (s *store) failWrite(ctx context.Context, call, key string, err error) error {
 	if err == nil {
 		return nil

@@ -56,7 +56,7 @@ func TestConditions(t *testing.T) {
 	}
 }
 
-// The condition that held before the body came may not hold after it.
+// The condition that held before the body arrived may not hold after it.
 func TestConditionIsDecidedAtTheCommit(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
@@ -255,13 +255,13 @@ func TestRefusals(t *testing.T) {
 		words             string
 	}{
 		{"encryption", "bucket", "key", encrypted, guard.ErrRejected, "rot13"},
-		{"encryption key", "bucket", "key", keyed, guard.ErrRejected, "a KMS key goes with"},
+		{"encryption key", "bucket", "key", keyed, guard.ErrRejected, "a KMS key requires"},
 		{"short body", "bucket", "key", short, guard.ErrRejected, "5 of 6 bytes"},
 		{"broken body", "bucket", "key", broken, guard.ErrRejected, "tape tore"},
 		{"metadata not UTF-8", "bucket", "key", latin, guard.ErrRejected, "UTF-8"},
 		{"header not UTF-8", "bucket", "key", redirect, guard.ErrRejected, "UTF-8"},
 		{"empty key", "bucket", "", good(), guard.ErrRejected, "empty"},
-		{"long key", "bucket", strings.Repeat("k", guard.MaxKey+1), good(), guard.ErrRejected, "S3 takes 1024"},
+		{"long key", "bucket", strings.Repeat("k", guard.MaxKey+1), good(), guard.ErrRejected, "S3 allows 1024"},
 		{"key with NUL", "bucket", "nul\x00byte", good(), guard.ErrRejected, "NUL"},
 		{"key not UTF-8", "bucket", "a\xffb", good(), guard.ErrRejected, "UTF-8"},
 		{"short bucket", "ab", "key", good(), guard.ErrNoBucket, "3 to 63"},
@@ -416,7 +416,7 @@ func TestBusyIsConflict(t *testing.T) {
 		if _, err := s.Put(t.Context(), "key", request(guard.IfAbsent(), "body")); !errors.Is(err, guard.ErrConflict) {
 			t.Errorf("got %v, want conflict", err)
 		}
-		// Again, since the first failure cost the connection.
+		// Set it again, since the first failure closed the connection.
 		exec(t, l, "PRAGMA busy_timeout = 0")
 		if _, err := l.Issue(t.Context(), "scope"); err == nil {
 			t.Error("issued without the folder")
@@ -490,8 +490,8 @@ func TestDamagedBody(t *testing.T) {
 	}
 }
 
-// Readers of a key that is overwritten all the time see one write each, body,
-// ETag and metadata, on either Local.
+// Readers of a constantly overwritten key get body, ETag and metadata from one write, on either
+// Local.
 func TestReadersAreNeverTorn(t *testing.T) {
 	const writes, writers, readers = 60, 3, 4
 	dir := t.TempDir()
@@ -576,7 +576,7 @@ func TestReadersAreNeverTorn(t *testing.T) {
 	checkTidy(t, dir)
 }
 
-// The store against a map, with reopening and two Locals at once.
+// Compare the store with a map, with reopening and two Locals at once.
 func TestModel(t *testing.T) {
 	dir := t.TempDir()
 	locals := []*Local{open(t, dir, nil), open(t, dir, nil)}

@@ -11,11 +11,10 @@ import (
 	"github.com/gofrs/flock"
 )
 
-// sweep clears up after dead processes. Only Open calls it, under openLock.
+// sweep cleans up after dead processes. Only Open calls it, under openLock.
 //
-// Nothing is unlinked here before a committed garbage row says so: a COMMIT
-// whose failure left its outcome open is settled by the next transaction that
-// commits, this one at the latest.
+// Nothing is unlinked here before a committed garbage row names it. A COMMIT whose failure left
+// its outcome unknown is settled by the next transaction that commits, this one at the latest.
 func (l *Local) sweep(ctx context.Context) error {
 	living := map[string]bool{l.id: true}
 	locks, err := os.ReadDir(filepath.Join(l.dir, procsDir))
@@ -32,15 +31,15 @@ func (l *Local) sweep(ctx context.Context) error {
 			living[id] = true
 			continue
 		}
-		// Its lock file goes last. Should the sweep fail before, the next one
-		// finds the dead by the names of their bodies.
+		// Remove the lock file last. If the sweep fails earlier, the next one finds dead
+		// processes by the names of their bodies.
 		defer func() {
 			_ = lock.Close()
 			_ = os.Remove(lock.Path())
 		}()
 	}
 
-	// Listed after the locks: a process that was found dead writes no more.
+	// List after checking the locks: a process that was found dead can't write any more.
 	arrived, err := l.blobs.listIncoming()
 	if err != nil {
 		return err
@@ -91,11 +90,11 @@ func (l *Local) sweep(ctx context.Context) error {
 	return l.forget(ctx, garbage)
 }
 
-// discard unlinks bodies that the last transaction put into garbage. Readers
-// that have one open keep it. The rows go in batches, since each batch must
-// sync first; one that is never reached goes at the next Open.
+// discard unlinks bodies that the last transaction put into garbage. Readers that have one open
+// keep it. The rows are deleted in batches, since each batch must sync first. The next Open
+// deletes any that remain.
 func (l *Local) discard(ctx context.Context, names ...string) {
-	// Where one can't be unlinked its row stands, and the next Open tries again.
+	// If a body can't be unlinked, its row stays and the next Open retries.
 	names = slices.DeleteFunc(names, func(name string) bool { return l.blobs.remove(name) != nil })
 	l.mu.Lock()
 	l.removed = append(l.removed, names...)

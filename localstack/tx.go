@@ -9,17 +9,16 @@ import (
 	"modernc.org/sqlite"
 )
 
-// A commitError is the failure of a COMMIT: whether the transaction took
-// effect isn't known.
+// A commitError is a failed COMMIT. The transaction may or may not have taken effect.
 type commitError struct{ err error }
 
 func (e *commitError) Error() string { return "commit: " + e.err.Error() }
 
 func (e *commitError) Unwrap() error { return e.err }
 
-// write runs fn in a transaction that no other writer shares. ctx ends the
-// wait for it and, at the latest, stops it before its COMMIT; fn gets a context
-// that can't be cancelled. Unless the error is a [commitError], nothing changed.
+// write runs fn in a transaction that no other writer shares. Cancelling ctx ends the wait, or
+// stops the transaction at the latest before its COMMIT. fn gets a context that can't be
+// cancelled. Unless the error is a [commitError], nothing changed.
 func (l *Local) write(ctx context.Context, fn func(ctx context.Context, tx *sql.Conn) error) error {
 	conn, err := l.w.Conn(ctx)
 	if err != nil {
@@ -40,15 +39,15 @@ func (l *Local) write(ctx context.Context, fn func(ctx context.Context, tx *sql.
 		}
 		err = &commitError{err}
 	}
-	// Also after a failed BEGIN: one that was cancelled may have begun. A
-	// connection that can't roll back is closed, which does.
+	// Roll back even after a failed BEGIN, since a cancelled one may have taken effect. If the
+	// rollback fails, close the connection, which also rolls back.
 	if _, rollback := conn.ExecContext(steady, "ROLLBACK"); rollback != nil {
 		_ = conn.Raw(func(any) error { return driver.ErrBadConn })
 	}
 	return err
 }
 
-// isBusy reports that SQLite gave up waiting for another process.
+// isBusy reports whether SQLite gave up waiting for another process.
 func isBusy(err error) bool {
 	const busy = 5
 	e, ok := errors.AsType[*sqlite.Error](err)

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// readEquivalent reads the mutants that no test can notice: a reason in lines that begin
-// with #, and the names of the mutants that it holds for.
+// readEquivalent reads the mutants that no test can detect: a reason in lines that begin with
+// #, and the names of the mutants that it applies to.
 func readEquivalent(name string) (map[string]string, error) {
 	text, err := os.ReadFile(name)
 	if err != nil {

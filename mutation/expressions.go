@@ -9,8 +9,8 @@ import (
 	"slices"
 )
 
-// zero makes a value of type t the zero value, where the other mutations of expressions
-// do not do as much.
+// zero replaces a value of type t with the zero value, unless other mutations already cover
+// that.
 func (p *planter) zero(e ast.Expr, t types.Type) {
 	v := p.info.Types[e]
 	if v.IsNil() || isKind(v.Type, types.IsBoolean) || isKind(v.Type, types.IsInteger) && v.Value != nil {
@@ -29,7 +29,7 @@ func (p *planter) zero(e ast.Expr, t types.Type) {
 	p.around(e, fmt.Sprintf("mutantZero[%s](%d, ", name, p.add(e, "zero")), ")")
 }
 
-// typeName is what t is called at pos, if it can be named there.
+// typeName returns the name of t at pos, if it can be named there.
 func (p *planter) typeName(t types.Type, pos token.Pos) (string, bool) {
 	name := types.TypeString(t, func(o *types.Package) string {
 		if o == p.pkg {
@@ -49,7 +49,7 @@ func isKind(t types.Type, k types.BasicInfo) bool {
 	return ok && b.Info()&k != 0
 }
 
-// expression mutates e, and reports whether to go on with what it consists of.
+// expression mutates e, and reports whether to descend into its subexpressions.
 func (p *planter) expression(e ast.Expr) bool {
 	v := p.info.Types[e]
 	switch {
@@ -67,7 +67,7 @@ func (p *planter) expression(e ast.Expr) bool {
 	}
 	switch e := e.(type) {
 	case *ast.UnaryExpr:
-		if e.Op == token.AND { // an address is of a variable, or of a literal
+		if e.Op == token.AND { // the operand must stay a variable or a literal
 			if l, ok := e.X.(*ast.CompositeLit); ok {
 				p.literal(l)
 			}
@@ -91,7 +91,7 @@ func (p *planter) expression(e ast.Expr) bool {
 	return true
 }
 
-// operands goes on below an arithmetic expression, which is off by one already.
+// operands descends into an arithmetic expression that already has an off-by-one mutant.
 func (p *planter) operands(e *ast.BinaryExpr) {
 	for _, x := range []ast.Expr{e.X, e.Y} {
 		for {
@@ -109,7 +109,7 @@ func (p *planter) operands(e *ast.BinaryExpr) {
 	}
 }
 
-// more makes a number one more, and a duration a second longer.
+// more adds one to a number, and a second to a duration.
 func (p *planter) more(e ast.Expr) {
 	t := p.info.TypeOf(e)
 	if !isKind(t, types.IsInteger) {
@@ -122,9 +122,9 @@ func (p *planter) more(e ast.Expr) {
 	p.around(e, fmt.Sprintf("mutantMore[%s](%d, ", name, p.add(e, "more")), ")")
 }
 
-// condition makes e true where it is false, and false where it is true, as far as asked
-// for. That drops each operand of && and || alone, and each of them as a whole. It finds
-// whatever negated comparisons and swapped operators would.
+// condition forces e to true, to false, or both, as requested. That drops each operand of &&
+// and || alone, and each of them as a whole. It finds whatever negated comparisons and swapped
+// operators would.
 func (p *planter) condition(e ast.Expr, yes, no bool) {
 	switch x := e.(type) {
 	case *ast.ParenExpr:
@@ -168,7 +168,7 @@ func (p *planter) condition(e ast.Expr, yes, no bool) {
 	}
 }
 
-// call mutates what a call gets, and leaves its result alone.
+// call mutates a call's arguments, and leaves its result alone.
 func (p *planter) call(e ast.Expr) {
 	c, ok := e.(*ast.CallExpr)
 	if !ok || slices.Contains(words, called(c)) {

@@ -10,39 +10,39 @@ import (
 	"path/filepath"
 )
 
-// A lab is where the mutants of one package meet tests.
+// A lab runs tests against the mutants of one package.
 type lab struct {
 	root   string // of the module
 	dir    string // of the package
-	folder string // of the mutated files, the compiled tests and the results
+	folder string // holds the mutated files, the compiled tests and the results
 	tmp    string
-	killer string // of the last mutant that was killed
+	killer string // the test that killed the last mutant
 	memory
 }
 
-// A memory is what the file of results holds: an interrupted run goes on from it.
+// A memory is the content of the results file. An interrupted run resumes from it.
 type memory struct {
-	// Program is the hash of the compiled tests that Tests are of.
+	// Program is the hash of the compiled tests that Tests refers to.
 	Program string            `json:"program"`
 	Tests   []test            `json:"tests"`
 	Results map[string]result `json:"results"`
 }
 
-// A result is what became of a mutant.
+// A result is the outcome of a mutant.
 type result struct {
 	Killed  string `json:"killed,omitempty"` // by this test
-	Tests   int    `json:"tests"`            // that could notice it
+	Tests   int    `json:"tests"`            // how many could detect it
 	Program string `json:"program"`
 }
 
-// A report is a mutant and what became of it.
+// A report is a mutant and its outcome.
 type report struct {
 	mutant
 	result
 	equivalent bool
 }
 
-// study runs the tests that could notice each mutant.
+// study runs the tests that could detect each mutant.
 func (l *lab) study(ctx context.Context, a area, mutants []mutant, equivalent map[string]string) ([]report, error) {
 	var err error
 	if l.tmp, err = os.MkdirTemp("", "mutants"); err != nil {

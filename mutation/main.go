@@ -1,10 +1,10 @@
-// Command mutation changes the code that decides in small ways, one at a time, and runs
-// the tests that could notice. A mutant that no test notices is a test that is missing,
-// or is equivalent: equivalent.txt names those, with the reason.
+// Command mutation makes small changes to the decision logic, one at a time, and runs the tests
+// that could detect them. A surviving mutant either reveals a missing test or is equivalent.
+// equivalent.txt lists the equivalent ones, with reasons.
 //
-// All mutants are compiled into the tests at once, and an environment variable turns one
-// on, so each takes only as long as its tests. The tree is not touched: the mutated files
-// are an overlay of the go command.
+// All mutants are compiled into the tests at once, and an environment variable turns one on, so
+// each takes only as long as its tests. The tree is not touched: the mutated files are an
+// overlay for the go command.
 package main
 
 import (
@@ -20,8 +20,8 @@ import (
 	"syscall"
 )
 
-// An area is some files of a package that decide, and the quick tests that know them. A
-// mutant that only a slow test would notice deserves a quick one.
+// An area is a set of files with a package's decision logic, and the quick tests that cover
+// them. A mutant that only a slow test would detect deserves a quick one.
 type area struct {
 	dir   string
 	files []string

@@ -9,27 +9,27 @@ import (
 	"strings"
 )
 
-// A mutant is one small change that a test should notice.
+// A mutant is one small change that a test should detect.
 type mutant struct {
 	id   int
 	file string
 	line int
-	// name is what the list of equivalent mutants calls it. It has no line, so that it
-	// survives changes elsewhere.
+	// name identifies the mutant in the list of equivalent mutants. It has no line number, so
+	// that it survives changes elsewhere.
 	name string
 }
 
-// words are calls whose arguments are for people: their text is no decision.
+// words are calls whose arguments are human-readable text, which decides nothing.
 var words = []string{
 	"Errorf", "New", "invalid", "deny", "bad", "refuse", "damaged", "notYet", "wentBack",
 	"DebugContext", "InfoContext", "WarnContext", "ErrorContext",
 }
 
-// bystanders are statements that no test without the race detector can miss, or whose
-// absence only costs: locks, timers and contexts that are given back, logging.
+// bystanders are statements whose removal only the race detector can detect, or only wastes
+// resources: locks, the release of timers and contexts, and logging.
 var bystanders = []string{"Lock", "Unlock", "Stop", "cancel", "DebugContext", "InfoContext", "WarnContext", "ErrorContext", "CountRequest"}
 
-// A planter puts the mutants of one file into it.
+// A planter inserts mutants into one file.
 type planter struct {
 	*source
 	fset    *token.FileSet
@@ -50,7 +50,7 @@ func (p *planter) file(f *ast.File) {
 			if d.Recv != nil {
 				p.fn = strings.TrimPrefix(p.code(d.Recv.List[0].Type), "*") + "." + p.fn
 			}
-			if d.Name.Name != "Error" && d.Body != nil { // that is for people
+			if d.Name.Name != "Error" && d.Body != nil { // Error only formats text
 				p.function(d.Type, d.Body)
 			}
 		case *ast.GenDecl:
@@ -135,7 +135,7 @@ func (p *planter) walk(root ast.Node) {
 					p.zero(e, p.results[i].Type())
 				}
 			}
-		case *ast.AssignStmt: // what is assigned to is no value
+		case *ast.AssignStmt: // an assignment's target is not a value
 			for _, e := range n.Rhs {
 				p.walk(e)
 			}
@@ -210,8 +210,8 @@ func called(c *ast.CallExpr) string {
 	return ""
 }
 
-// guarded remembers a return that is all there is under a condition: to return something
-// else would say the same as to mutate the condition.
+// guarded records a return that is the only statement under a condition. Mutating its result
+// would be the same as mutating the condition.
 func (p *planter) guarded(body []ast.Stmt) {
 	if len(body) == 1 {
 		if r, ok := body[0].(*ast.ReturnStmt); ok {
@@ -220,7 +220,7 @@ func (p *planter) guarded(body []ast.Stmt) {
 	}
 }
 
-// parts mutates what a result consists of, but not the result itself.
+// parts mutates the parts of a result, but not the result itself.
 func (p *planter) parts(e ast.Expr) {
 	switch e := e.(type) {
 	case *ast.CallExpr:

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The tests of testdata/tiny forget what happens at equal numbers, and below zero.
+// The tests of testdata/tiny miss equal and negative numbers.
 func TestSurvivors(t *testing.T) {
 	root, err := filepath.Abs("testdata/tiny")
 	if err != nil {

@@ -10,7 +10,7 @@ func (r report) String() string {
 	return fmt.Sprintf("survived %d tests: line %d, %s", r.Tests, r.line, r.name)
 }
 
-// A row is the figures of a file.
+// A row holds the counts for one file.
 type row struct{ all, killed, equivalent, survived int }
 
 func (n *row) add(r report) {
@@ -25,8 +25,8 @@ func (n *row) add(r report) {
 	}
 }
 
-// sum prints the figures of each file, and what survived. Survivors are an error, and so
-// are names in equivalent.txt that no mutant has any more.
+// sum prints the counts for each file, and the survivors. Survivors are an error, and so are
+// names in equivalent.txt that no mutant has any more.
 func sum(w io.Writer, all []report, equivalent map[string]string, complete bool) error {
 	var files []string
 	rows := make(map[string]*row)

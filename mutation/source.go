@@ -20,9 +20,9 @@ import (
 // A source is a file with all of its mutants in it. Text is only inserted, never changed,
 // so positions and comments stay as they are.
 type source struct {
-	file   string // from the root of the module
+	file   string // relative to the module root
 	text   []byte
-	before map[int]string // what is inserted where a node begins: outer nodes first
+	before map[int]string // text inserted where a node begins: outer nodes first
 	after  map[int]string // and where one ends: inner nodes first
 }
 
@@ -44,7 +44,7 @@ func (s *source) mutated() []byte {
 	return b
 }
 
-// A planted package is one with its mutants.
+// A planted is a package with its mutants inserted.
 type planted struct {
 	name    string
 	sources []*source
@@ -102,7 +102,7 @@ func plant(root, dir string, files []string) (*planted, error) {
 	return all, nil
 }
 
-// exports finds what the compiler knows of the packages that dir imports.
+// exports finds the compiler's export data for the packages that dir imports.
 func exports(root, dir string) (importer.Lookup, error) {
 	cmd := exec.Command("go", "list", "-deps", "-export", "-json=ImportPath,Export", "./"+dir)
 	cmd.Dir, cmd.Stderr = root, os.Stderr
@@ -123,8 +123,8 @@ func exports(root, dir string) (importer.Lookup, error) {
 	return func(path string) (io.ReadCloser, error) { return os.Open(files[path]) }, nil
 }
 
-// switchboard is a file in each mutated package: it turns one mutant on, and writes down
-// which ones a test would notice if they were on.
+// switchboard is a file in each mutated package: it turns one mutant on, and records which ones
+// a test would detect if they were on.
 const switchboard = `package %s
 
 import (
@@ -182,7 +182,7 @@ func mutantZero[T any](id int, v T) T {
 }
 `
 
-// overlay writes the mutated files, and what tells the go command of them.
+// overlay writes the mutated files and the overlay file for the go command.
 func (l *lab) overlay(dir string, p *planted) error {
 	if err := os.MkdirAll(l.folder, 0o755); err != nil {
 		return err

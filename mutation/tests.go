@@ -15,15 +15,15 @@ import (
 	"time"
 )
 
-// A test is one test function, and what it takes without a mutant.
+// A test is one test function, and its cost without a mutant.
 type test struct {
 	Name string
 	Took time.Duration
-	// Sees are the mutants that change the course of it.
+	// Sees lists the mutants that change the test's execution.
 	Sees []int
 }
 
-// program is the compiled tests.
+// program returns the path of the test binary.
 func (l *lab) program() string { return filepath.Join(l.folder, "mutated.test") }
 
 func (l *lab) build(ctx context.Context, dir string) error {
@@ -36,8 +36,8 @@ func (l *lab) build(ctx context.Context, dir string) error {
 	return nil
 }
 
-// command runs the tests as go test would, with at most so much processor time and
-// memory: a mutant may never end.
+// command runs the tests as go test would, with limits on CPU time and memory, since a mutant
+// may never terminate.
 func (l *lab) command(ctx context.Context, env []string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "sh", append([]string{"-c", `ulimit -t "$LIMIT" && ulimit -v 8000000 && exec "$0" "$@"`, l.program(), "-test.short"}, args...)...)
 	cmd.Dir = l.dir
@@ -75,7 +75,7 @@ func (l *lab) try(ctx context.Context, name string) (test, error) {
 	if err != nil {
 		return t, err
 	}
-	defer f.Close() // it goes with the folder
+	defer f.Close() // it is removed with the folder
 	cmd := l.command(ctx, []string{"MUTANTS_SEEN=" + f.Name()}, "-test.run", "^"+name+"$")
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -98,9 +98,9 @@ func (l *lab) try(ctx context.Context, name string) (test, error) {
 	return t, nil
 }
 
-// kill runs the tests that could notice a mutant, quick ones first and in groups, until one
-// fails. Before all others it runs the one that killed it the last time, or else the one
-// that killed its neighbour.
+// kill runs the tests that could detect a mutant, quick ones first and in groups, until one
+// fails. It starts with the test that killed the mutant last time, or else the one that killed
+// its neighbour.
 func (l *lab) kill(ctx context.Context, id int, first string) (result, error) {
 	first = cmp.Or(first, l.killer)
 	tests := slices.DeleteFunc(slices.Clone(l.Tests), func(t test) bool {
@@ -143,8 +143,8 @@ var (
 	started = regexp.MustCompile(`(?m)^=== (?:RUN|CONT) +([^ /\n]+)`)
 )
 
-// expire cancels after a time in which this process was not stopped: a ticker drops the
-// ticks that nobody takes.
+// expire cancels after the given time. Time while this process is stopped does not count,
+// because a ticker drops unread ticks.
 func expire(ctx context.Context, cancel func(), after time.Duration) {
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
@@ -158,8 +158,8 @@ func expire(ctx context.Context, cancel func(), after time.Duration) {
 	cancel()
 }
 
-// run runs some tests with a mutant, and returns the one that failed. What takes five times
-// as long as without the mutant has failed as well.
+// run runs some tests with a mutant, and returns the one that failed. A test that takes five
+// times as long as without the mutant also counts as failed.
 func (l *lab) run(ctx context.Context, id int, names []string, took time.Duration) (string, error) {
 	limit := 5*took + 3*time.Second
 	late, cancel := context.WithCancel(ctx)

@@ -1,14 +1,14 @@
-// Package otels3fence tells OpenTelemetry what s3fence does: a span and some
-// metrics for each operation. It is a module of its own, so that s3fence does
-// not bring OpenTelemetry along where nobody wants it.
+// Package otels3fence reports s3fence's operations to OpenTelemetry: a span and some
+// metrics for each operation. It is a separate module, so that s3fence does not pull
+// OpenTelemetry into programs that don't use it.
 //
 //	o, err := otels3fence.New(nil)
 //	g := guard.New(store, &guard.Options{Observer: o})
 //
-// Each operation is a span "s3fence put", "s3fence issue" and so on, around
-// those of the SDK's own instrumentation. A late writer that was refused is an
-// outcome: its span has no error status, and no metric counts it as a failure.
-// docs/observability.md has all the names.
+// Each operation is a span named "s3fence put", "s3fence issue" and so on, which encloses
+// the spans of the SDK's own instrumentation. Refusing a late writer is a normal outcome:
+// its span has no error status, and no metric counts it as a failure.
+// docs/observability.md lists all the names.
 package otels3fence
 
 import (
@@ -29,25 +29,26 @@ import (
 // ScopeName is the instrumentation scope of all spans and metrics.
 const ScopeName = "github.com/s3fence/s3fence/otels3fence"
 
-// The metrics. Dashboards depend on the names: some may be added, none changes.
+// The metrics. Dashboards depend on the names: new ones may be added, but existing ones
+// never change.
 const (
 	// MetricOperations counts operations by operation, outcome and reason.
 	MetricOperations = "s3fence.operations"
-	// MetricDuration is a histogram of the seconds that they took, by operation
-	// and outcome, as are the next two.
+	// MetricDuration is a histogram of operation durations in seconds. Like the next two
+	// metrics, it is broken down by operation and outcome.
 	MetricDuration = "s3fence.operation.duration"
-	// MetricRequests is a histogram of the requests that each made.
+	// MetricRequests is a histogram of the requests per operation.
 	MetricRequests = "s3fence.operation.requests"
 	// MetricWritten counts the bytes that were written and became objects.
 	MetricWritten = "s3fence.written"
 )
 
-// The attributes of spans and metrics, and those of spans alone.
+// The attributes of both spans and metrics, followed by the span-only attributes.
 const (
 	AttrOperation = attribute.Key("s3fence.operation")
 	AttrOutcome   = attribute.Key("s3fence.outcome")
 	AttrReason    = attribute.Key("s3fence.reason")
-	// AttrScope is one of metrics only with Options.ScopeInMetrics.
+	// AttrScope appears on metrics only with Options.ScopeInMetrics.
 	AttrScope = attribute.Key("s3fence.scope")
 
 	AttrURL       = attribute.Key("s3fence.url")
@@ -58,14 +59,14 @@ const (
 	AttrBytes     = attribute.Key("s3fence.bytes")
 )
 
-// Options of New. The zero value of each field means its default.
+// Options configure New. The zero value of each field means its default.
 type Options struct {
 	// TracerProvider and MeterProvider are where spans and metrics go. Default:
 	// the global ones.
 	TracerProvider trace.TracerProvider
 	MeterProvider  metric.MeterProvider
-	// ScopeInMetrics adds the scope to the metrics. Each scope then has series of
-	// its own, so it is for programs that use few. Default: only spans have it.
+	// ScopeInMetrics adds the scope to the metrics. Each scope then has its own series,
+	// so it is for programs that use few scopes. Default: only spans have it.
 	ScopeInMetrics bool
 }
 
@@ -78,8 +79,8 @@ type observer struct {
 	scoped   bool
 }
 
-// New returns an observer for [guard.Options] and for the leases of package
-// issuer. opts may be nil. Errors are those of making the instruments.
+// New returns an observer for [guard.Options] and for the leases of package issuer. opts
+// may be nil. It fails if the instruments can't be created.
 func New(opts *Options) (guard.Observer, error) {
 	var o Options
 	if opts != nil {
@@ -93,9 +94,9 @@ func New(opts *Options) (guard.Observer, error) {
 	}
 	meter := o.MeterProvider.Meter(ScopeName)
 	ops, err1 := meter.Int64Counter(MetricOperations, metric.WithUnit("{operation}"),
-		metric.WithDescription("Operations by what they came to. Refused ones are none that failed."))
+		metric.WithDescription("Operations by outcome. Refusals do not count as failures."))
 	duration, err2 := meter.Float64Histogram(MetricDuration, metric.WithUnit("s"),
-		metric.WithDescription("What operations took, all their requests together."),
+		metric.WithDescription("Duration of operations, including all their requests."),
 		metric.WithExplicitBucketBoundaries(0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 1800))
 	requests, err3 := meter.Int64Histogram(MetricRequests, metric.WithUnit("{request}"),
 		metric.WithDescription("Requests that operations made, failed ones included."),
@@ -165,8 +166,8 @@ func (o *observer) measure(ctx context.Context, op guard.Operation, c guard.Comp
 	o.ops.Add(ctx, 1, what)
 }
 
-// wrote reports whether the operation sent the bytes that are the object now.
-// Those that an earlier call sent, and those that the store copied, don't count.
+// wrote reports whether the operation sent the object's current bytes. Bytes that an
+// earlier call sent or that the store copied don't count.
 func wrote(c guard.Completion) bool {
 	switch c.Outcome {
 	case guard.Created, guard.Replaced, guard.Removed, guard.Claimed:

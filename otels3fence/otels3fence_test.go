@@ -29,7 +29,7 @@ import (
 
 const scope = "nightly/report"
 
-// A telemetry keeps what an observer told.
+// A telemetry records what an observer reported.
 type telemetry struct {
 	guard.Observer
 	spans  *tracetest.SpanRecorder
@@ -48,7 +48,7 @@ func listen(t *testing.T, opts otels3fence.Options) *telemetry {
 	return tel
 }
 
-// said returns the spans as text, without what is of one run only.
+// said returns the spans as text, without the details that vary between runs.
 func (tel *telemetry) said() []string {
 	var all []string
 	for _, s := range tel.spans.Ended() {
@@ -68,8 +68,8 @@ func (tel *telemetry) said() []string {
 	return all
 }
 
-// counts returns the series of a metric and their values: of how long operations
-// took how many there were.
+// counts returns the series of a metric and their values. For durations, the value is the
+// number of operations.
 func (tel *telemetry) counts(t *testing.T, name string) map[string]int64 {
 	t.Helper()
 	var all metricdata.ResourceMetrics
@@ -276,7 +276,7 @@ func TestLeases(t *testing.T) {
 	})
 }
 
-// traced is a store whose requests make spans, as the SDK's instrumentation does.
+// traced is a store whose requests create spans, as the SDK's instrumentation does.
 type traced struct {
 	guard.Store
 	tracer trace.Tracer
@@ -288,8 +288,8 @@ func (s traced) Put(ctx context.Context, key string, req guard.PutRequest) (guar
 	return s.Store.Put(ctx, key, req)
 }
 
-// The requests of an operation are below its span, and that is below the
-// caller's. No options: the global providers.
+// Request spans nest under the operation's span, which nests under the caller's. Without
+// options, the global providers are used.
 func TestSpansNest(t *testing.T) {
 	l, spans := open(t), tracetest.NewSpanRecorder()
 	global := otel.GetTracerProvider()

@@ -16,7 +16,7 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// The suite on a bucket of an account, below the prefix that is given. What it asks for
+// Run the suite on a bucket in an account, under the given prefix. What it requires
 // depends on the bucket's settings, which it does not change.
 func TestConformanceAccount(t *testing.T) {
 	a := serverstest.Account(t)
@@ -62,8 +62,8 @@ func TestConformanceAccount(t *testing.T) {
 	}
 }
 
-// unique reports whether the same bytes get two ETags, false also if the store refuses the
-// encryption.
+// unique reports whether the same bytes get two ETags. It also returns false if the store
+// refuses the encryption.
 func unique(t *testing.T, s guard.Store, sse string) bool {
 	t.Helper()
 	etags := make(map[string]bool)

@@ -21,7 +21,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// S3API is what a [Store] calls of an *s3.Client.
+// S3API is the subset of *s3.Client that a [Store] uses.
 type S3API interface {
 	HeadObject(context.Context, *s3.HeadObjectInput, ...func(*s3.Options)) (*s3.HeadObjectOutput, error)
 	GetObject(context.Context, *s3.GetObjectInput, ...func(*s3.Options)) (*s3.GetObjectOutput, error)
@@ -42,12 +42,12 @@ type S3API interface {
 
 var _ S3API = (*s3.Client)(nil)
 
-// A Store is a bucket behind a client of aws-sdk-go-v2. It implements
+// A Store is a bucket accessed through an aws-sdk-go-v2 client. It implements
 // [guard.Store] and is safe for concurrent use.
 type Store struct {
 	bucket
 	client S3API
-	signer *v4.Signer // of requests with a limit
+	signer *v4.Signer // for requests with a limit
 	// head and put are the endpoints of the two requests of a small write.
 	head, put *endpoint
 	limits    atomic.Bool // the client passes on options, as far as we know
@@ -58,10 +58,9 @@ var (
 	_ guard.VersionDeleter = (*Store)(nil)
 )
 
-// New returns the store that bucket is, through a client of the caller's. It
-// sends nothing. opts may be nil.
+// New returns a store for bucket that uses the caller's client. It sends nothing. opts may be nil.
 //
-// The client's retries are left out: each call tells the SDK not to retry.
+// The client's retry settings are ignored: each call tells the SDK not to retry.
 func New(client S3API, bucket string, opts *Options) *Store {
 	s := &Store{bucket: newBucket(bucket, opts), client: client, signer: signer(), head: fixedEndpoint(client), put: fixedEndpoint(client)}
 	if owner := s.opts.ExpectedBucketOwner; owner != "" {
@@ -70,8 +69,8 @@ func New(client S3API, bucket string, opts *Options) *Store {
 	return s
 }
 
-// deleteMarker reads the date and a delete marker off the failed answer to a read. One
-// asked for by its version id is answered with 405, which is as absent.
+// deleteMarker reads the date and any delete marker from the answer to a failed read.
+// Requesting a marker by its version id returns 405, which counts as absent.
 func deleteMarker(h http.Header, err error) (guard.Object, error) {
 	absent := guard.Object{}
 	if errors.Is(err, guard.ErrNotFound) {
@@ -87,9 +86,9 @@ func deleteMarker(h http.Header, err error) (guard.Object, error) {
 	return absent, err
 }
 
-// Head observes an object, as [guard.Store] says. Its errors are the
-// sentinels of package guard, [guard.ErrNoBucket] only where the store names
-// it in a header, since the answer to HEAD has no body.
+// Head observes an object, as [guard.Store] says. Its errors are the sentinels of package
+// guard. It returns [guard.ErrNoBucket] only if the store names it in a header, since the
+// answer to HEAD has no body.
 func (s *Store) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
 	if err := s.checkKey(ctx, opHead, key); err != nil {
 		return guard.Object{}, err
@@ -126,7 +125,7 @@ func (s *Store) Head(ctx context.Context, key string, opts guard.HeadOptions) (g
 	return obj, nil
 }
 
-// checksum gathers what HeadObject and GetObject return in types of their own.
+// checksum collects the checksum fields, which HeadObject and GetObject return in different types.
 func checksum(kind types.ChecksumType, crc32, crc32c, crc64nvme, sha1, sha256 *string) guard.Checksum {
 	return fullChecksum(string(kind), func(name string) string {
 		return aws.ToString(map[string]*string{
@@ -135,7 +134,7 @@ func checksum(kind types.ChecksumType, crc32, crc32c, crc64nvme, sha1, sha256 *s
 	})
 }
 
-// headers gathers what HeadObject and GetObject return in types of their own.
+// headers collects the header fields, which HeadObject and GetObject return in different types.
 func headers(
 	contentType, encoding, disposition, language, cache, expires, redirect *string, class types.StorageClass, metadata map[string]string,
 ) guard.Headers {
@@ -167,9 +166,9 @@ func size(n *int64) int64 {
 	return *n
 }
 
-// Get reads an object, as [guard.Store] says. The SDK compares the bytes with
-// the checksum that the store keeps of the whole object, unless the client's
-// ResponseChecksumValidation is when required.
+// Get reads an object, as [guard.Store] says. The SDK compares the bytes with the store's
+// full-object checksum, unless the client's ResponseChecksumValidation is "when
+// required".
 func (s *Store) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
 	if err := s.checkKey(ctx, opGet, key); err != nil {
 		return guard.Object{}, nil, err

@@ -25,7 +25,7 @@ import (
 type awsFlight struct {
 	flight
 	limit           guard.Limit
-	signer          *v4.Signer // of requests with a limit
+	signer          *v4.Signer // for requests with a limit
 	entered, handed bool
 	home            string       // the client's region
 	ended           func() error // whether the caller's context is done
@@ -74,7 +74,7 @@ func (f *awsFlight) source() string {
 	if f.credentials == nil {
 		return ""
 	}
-	// They are at hand, unless they expired just now.
+	// They are cached, unless they have just expired.
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	creds, err := f.credentials.Retrieve(ctx)
@@ -84,7 +84,7 @@ func (f *awsFlight) source() string {
 	return creds.Source
 }
 
-// fail adds the meaning to err, and returns the headers of the answer, if there was one.
+// fail classifies err and returns the headers of the answer, if there was one.
 func (s *Store) fail(o op, key string, err error, f *awsFlight, features string) (http.Header, error) {
 	var (
 		resp    *smithyhttp.ResponseError
@@ -130,7 +130,7 @@ func (s *Store) fail(o op, key string, err error, f *awsFlight, features string)
 
 // errNoRegion is the error of a client without a region, which can't make requests. The SDK
 // reports an invalid region instead.
-var errNoRegion = fmt.Errorf("%w: the client has no region: it takes one from s3.Options, or from AWS_REGION or the profile by config.LoadDefaultConfig", guard.ErrInvalid)
+var errNoRegion = fmt.Errorf("%w: the client has no region: it takes one from s3.Options, or from AWS_REGION or the profile through config.LoadDefaultConfig", guard.ErrInvalid)
 
 // failLimited is fail for a write that may have a limit.
 func (s *Store) failLimited(ctx context.Context, o op, key string, cause error, f *awsFlight, features string) error {
@@ -151,7 +151,7 @@ func (s *Store) failLimited(ctx context.Context, o op, key string, cause error, 
 	return err
 }
 
-// failHead is failRead for Head, with the cause that the answer to a GET names.
+// failHead is failRead for Head. It gets the cause from the answer to a GET.
 func (s *Store) failHead(ctx context.Context, key string, opts guard.HeadOptions, err error, f *awsFlight) (guard.Object, error) {
 	obj, err := s.failRead(opHead, key, err, f)
 	return obj, s.whyHead(f.answer, err, func() (answer, error) {

@@ -13,18 +13,18 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
-// This file spares the SDK work whose result is known. That pays for most of what the guard
-// adds to a small write; no request and no result changes.
+// This file lets the SDK skip work whose result is known. That offsets most of the
+// guard's overhead on a small write. Requests and results are unchanged.
 
-// An endpoint is that of one operation on one bucket. The SDK runs its rules twice for each
-// request, although no key changes their result.
+// An endpoint caches the endpoint of one operation on one bucket. The SDK runs its rules
+// twice per request, although the result does not depend on the key.
 type endpoint struct {
 	rules s3.EndpointResolverV2
 	known atomic.Pointer[smithyendpoints.Endpoint]
 }
 
-// fixedEndpoint returns nil unless the endpoint can't change. A wrapper or a resolver of the
-// caller's may choose by the key, or take turns.
+// fixedEndpoint returns nil if the endpoint can change. A wrapper or a custom resolver
+// may choose the endpoint by key, or rotate between several.
 func fixedEndpoint(client S3API) *endpoint {
 	c, ok := client.(*s3.Client)
 	if !ok || c == nil {
@@ -37,14 +37,14 @@ func fixedEndpoint(client S3API) *endpoint {
 	return &endpoint{rules: rules}
 }
 
-// serve is the option of a call.
+// serve is the per-call option that installs the cached endpoint.
 func (e *endpoint) serve(o *s3.Options) {
 	if e != nil {
 		o.EndpointResolverV2 = &callEndpoint{of: e}
 	}
 }
 
-// A callEndpoint is one call's copy of the endpoint: the SDK changes what it gets.
+// A callEndpoint is one call's copy of the endpoint, since the SDK modifies it.
 type callEndpoint struct {
 	of  *endpoint
 	own *smithyendpoints.Endpoint
@@ -84,7 +84,7 @@ func cloneEndpoint(e *smithyendpoints.Endpoint) *smithyendpoints.Endpoint {
 // without a body.
 func skipEmptyBodies(stack *middleware.Stack) {
 	if m, ok := stack.Deserialize.Get("S3:ProcessResponseFor200Error"); ok {
-		_, _ = stack.Deserialize.Swap(m.ID(), unlessEmpty{m}) // it fails only for what is not there
+		_, _ = stack.Deserialize.Swap(m.ID(), unlessEmpty{m}) // fails only for an unknown id
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// limitTo has the requests of one call signed with a limit, in place of the SDK's signature.
+// limitTo replaces the SDK's signature on the requests of one call with a time-limited one.
 func limitTo(l guard.Limit, signer *v4.Signer, o *s3.Options) {
 	o.HTTPClient = limitClient{o.HTTPClient, o.Credentials, l, signer}
 	o.AuthSchemes = slices.Clone(o.AuthSchemes)
@@ -28,8 +28,8 @@ func limitTo(l guard.Limit, signer *v4.Signer, o *s3.Options) {
 	}
 }
 
-// limitClient is the HTTP client of one call of the SDK of AWS, that signs a
-// request with its limit on its way out. The SDK's own signer would come before its log.
+// limitClient is the HTTP client for one AWS SDK call. It signs a request with its limit
+// just before sending it. The SDK's own signer would run before the SDK logs the request.
 type limitClient struct {
 	next   aws.HTTPClient
 	creds  aws.CredentialsProvider
@@ -61,8 +61,8 @@ func (c limitClient) sign(r *http.Request) (*http.Request, error) {
 	return limited(c.signer, r, creds, c.limit)
 }
 
-// An announcer is the signer of requests that limitClient signs: it computes no signature,
-// and only writes down the key and the region that the SDK chose.
+// An announcer is the SDK's signer for requests that limitClient signs. It computes no
+// signature, and only records the key and the region that the SDK chose.
 type announcer struct{}
 
 // SignHTTP implements s3.HTTPSignerV4.
@@ -76,8 +76,8 @@ func (announcer) SignHTTP(
 	return nil
 }
 
-// announced is the SDK's scheme of Signature Version 4 with an announcer in it. Only a client
-// makes such schemes.
+// announced is the SDK's Signature Version 4 scheme with an announcer as its signer. Only
+// a client can create such a scheme.
 var announced = sync.OnceValue(func() smithyhttp.AuthScheme {
 	schemes := s3.New(s3.Options{HTTPSignerV4: announcer{}}).Options().AuthSchemes
 	return schemes[slices.IndexFunc(schemes, isV4)]

@@ -28,8 +28,8 @@ import (
 // store's order. A store that does not list its keys in order, such as an S3 directory
 // bucket, is an error.
 //
-// Metadata is an extension of MinIO, for objects and versions. Other stores leave it nil,
-// and so does MinIO if the caller may not read it.
+// Metadata is a MinIO extension, for objects and versions. Other stores leave it nil, and
+// so does MinIO if the caller may not read it.
 func (s *Store) List(ctx context.Context, opts guard.ListOptions) iter.Seq2[guard.Listed, error] {
 	return func(yield func(guard.Listed, error) bool) {
 		o := listing(opts)
@@ -75,8 +75,8 @@ func (s *Store) List(ctx context.Context, opts guard.ListOptions) iter.Seq2[guar
 	}
 }
 
-// startInPrefix leaves out a StartAfter that says nothing under the prefix,
-// since MinIO takes none outside it. It is false where nothing is left to list.
+// startInPrefix drops a StartAfter that is outside the prefix, since MinIO rejects it. It
+// returns false if nothing is left to list.
 func startInPrefix(opts guard.ListOptions) (guard.ListOptions, bool) {
 	if strings.HasPrefix(opts.StartAfter, opts.Prefix) {
 		return opts, true
@@ -86,8 +86,8 @@ func startInPrefix(opts guard.ListOptions) (guard.ListOptions, bool) {
 	return opts, left
 }
 
-// A pager fetches the page after the one that it fetched last, and says
-// whether there are more. An error leaves it where it was.
+// A pager fetches the next page and reports whether there are more. It does not advance
+// on an error.
 type pager func(ctx context.Context, options ...func(*s3.Options)) (page []guard.Listed, more bool, err error)
 
 // page fetches a page. Metadata is optional: a page that is unreadable because of it is
@@ -214,7 +214,7 @@ func versionsOf(out *s3.ListObjectVersionsOutput) []guard.Listed {
 	})
 }
 
-// merge makes one of two halves of a page, each in order.
+// merge merges the two sorted halves of a page.
 func merge(as, bs []guard.Listed, first func(a, b guard.Listed) bool) []guard.Listed {
 	all := make([]guard.Listed, 0, len(as)+len(bs))
 	for len(as) > 0 && len(bs) > 0 {
@@ -241,8 +241,8 @@ func decodeKey(encoding types.EncodingType, key *string) string {
 // the SDK drops unknown elements.
 type metadataTap struct {
 	entries []listedXML
-	// broken reports that the answer was complete but not XML: MinIO uses the names of
-	// metadata as element names, whatever they contain.
+	// broken reports whether the answer was complete but not XML: MinIO uses metadata
+	// names as element names, whatever they contain.
 	broken bool
 }
 
@@ -261,8 +261,7 @@ type metadataXML struct {
 	} `xml:",any"`
 }
 
-// maxPage is more than 1,000 entries with keys and metadata of the greatest length, all
-// escaped.
+// maxPage exceeds the size of 1,000 entries with maximum-length keys and metadata, all escaped.
 const maxPage = 64 << 20
 
 func (m *metadataTap) options(o *s3.Options) {

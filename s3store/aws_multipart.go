@@ -24,10 +24,10 @@ import (
 var errNoUploadID = errors.New("the store answered without an upload id")
 
 // CreateUpload begins a multipart upload, as [guard.Store] says. It refuses what Put
-// refuses, before it sends anything. With a Checksum, the object gets a checksum of the
-// whole with that algorithm, unless the client's RequestChecksumCalculation is when
-// required. Without one, requests carry no checksum, whatever the client's configuration,
-// since all requests of an upload must have one or none.
+// refuses, before it sends anything. With a Checksum, the object gets a full-object
+// checksum with that algorithm, unless the client's RequestChecksumCalculation is "when
+// required". Without one, requests carry no checksum, whatever the client's
+// configuration, since all requests of an upload must have one or none.
 func (s *Store) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
 	if err := s.checkUpload(ctx, key, req); err != nil {
 		return guard.Upload{}, err
@@ -116,9 +116,9 @@ func partChecksum(up guard.Upload, value string) guard.Checksum {
 }
 
 // CopyPart copies a part from another object, as [guard.Store] says. A missing source is
-// [guard.ErrNotFound]. The part's Size is that of the source's range, or 0 if the whole
-// source was copied, since the answer does not say it. MinIO can't copy into an upload that
-// has a Checksum.
+// [guard.ErrNotFound]. The part's Size is the size of the source's range, or 0 if the
+// whole source was copied, since the answer does not include it. MinIO can't copy into an
+// upload that has a Checksum.
 func (s *Store) CopyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource) (guard.Part, error) {
 	if err := s.checkCopy(ctx, up, number, src); err != nil {
 		return guard.Part{}, err
@@ -160,9 +160,9 @@ func copySource(bucket string, src guard.CopySource) string {
 	return header
 }
 
-// CompleteUpload makes the upload the object, as [guard.Store] says. A store
-// may answer 200 before it knows and put an error into the body; such an
-// answer, and one that ends early, leaves the outcome unknown.
+// CompleteUpload turns the upload into the object, as [guard.Store] says. A store may
+// answer 200 before the outcome is known, and put an error into the body; such an answer,
+// or a truncated one, leaves the outcome unknown.
 func (s *Store) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
 	if err := s.checkComplete(ctx, up, req); err != nil {
 		return guard.PutResult{}, err
@@ -219,7 +219,7 @@ func (s *Store) CompleteUpload(ctx context.Context, up guard.Upload, req guard.C
 	return guard.PutResult{ETag: *out.ETag, VersionID: aws.ToString(out.VersionId), Date: answerDate(out.ResultMetadata), SSE: string(out.ServerSideEncryption)}, nil
 }
 
-// AbortUpload throws an upload away, as [guard.Store] says.
+// AbortUpload discards an upload, as [guard.Store] says.
 func (s *Store) AbortUpload(ctx context.Context, up guard.Upload) error {
 	if err := s.checkPart(ctx, opAbort, up, 1); err != nil {
 		return err
@@ -234,9 +234,9 @@ func (s *Store) AbortUpload(ctx context.Context, up guard.Upload) error {
 	return err
 }
 
-// Uploads yields what the store lists, as [guard.Store] says, in no order. Of
-// those that are not at the very key, MinIO has the ones that were begun since
-// its server started.
+// Uploads yields what the store lists, as [guard.Store] says, in no particular order.
+// Unless an upload's key equals the prefix, MinIO lists it only if it began after the
+// server started.
 func (s *Store) Uploads(ctx context.Context, prefix string) iter.Seq2[guard.Upload, error] {
 	return func(yield func(guard.Upload, error) bool) {
 		if err := s.checkPrefix(ctx, opUploads, prefix); err != nil {
@@ -291,10 +291,10 @@ func (s *Store) uploads(ctx context.Context, prefix string) iter.Seq2[guard.Uplo
 	}
 }
 
-// StreamPart sends one part from a reader that is read once, as [guard.PartStreamer] says. Its
-// payload is signed if the reader knows its hash. It is not signed otherwise, since that would
-// take the bytes twice: over TLS the connection protects them, and the MD5 is compared with
-// the ETag, where that is one.
+// StreamPart sends one part from a reader that is read once, as [guard.PartStreamer]
+// says. Its payload is signed if the reader knows its hash. Otherwise it is unsigned,
+// since signing would read the bytes twice. Over TLS the connection protects them, and
+// the MD5 is compared with the ETag if the ETag is an MD5.
 func (s *Store) StreamPart(ctx context.Context, up guard.Upload, number int, r io.Reader, size int64) (guard.Part, error) {
 	if err := s.checkPart(ctx, opPart, up, number); err != nil {
 		return guard.Part{}, err
@@ -327,10 +327,10 @@ func (s *Store) StreamPart(ctx context.Context, up guard.Upload, number int, r i
 	return guard.Part{Number: number, ETag: *out.ETag, Size: size}, nil
 }
 
-// A sentBody sums up what is sent, and knows whether reading it failed.
+// A sentBody hashes the bytes that are sent and records any read error.
 type sentBody struct {
 	r   io.Reader
-	sum hash.Hash // nil if nobody asks for it
+	sum hash.Hash // nil if not needed
 	mu  sync.Mutex
 	err error
 }

@@ -17,11 +17,10 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// Put writes an object, as [guard.Store] says, in one PUT with a CRC-32C that
-// the store checks and keeps, unless the client's RequestChecksumCalculation is
-// when required. Metadata must be printable ASCII under lower-case keys;
-// anything that a header could not carry there and back unchanged is
-// [guard.ErrRejected] and not sent.
+// Put writes an object, as [guard.Store] says, in one PUT with a CRC-32C that the store
+// checks and keeps, unless the client's RequestChecksumCalculation is "when required".
+// Metadata must be printable ASCII under lower-case keys; anything that would not survive
+// a round trip in a header is [guard.ErrRejected] and not sent.
 func (s *Store) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
 	if err := s.checkPut(ctx, key, req); err != nil {
 		return guard.PutResult{}, err
@@ -80,15 +79,15 @@ func (s *Store) Put(ctx context.Context, key string, req guard.PutRequest) (guar
 // above 16 MiB.
 type summed struct {
 	body guard.Body
-	// algorithm is that of the input, "" for no checksum. The SDK computes it only if a
-	// wrapper drops the options of the call.
+	// algorithm points to the input's algorithm, "" for no checksum. The SDK computes the
+	// checksum only if a wrapper drops the options of the call.
 	algorithm *types.ChecksumAlgorithm
 
 	checksum guard.Checksum
-	err      error // of reading the body
+	err      error // from reading the body
 }
 
-// first is the option of the call that sends the body.
+// first is the option for the call that sends the body.
 func (s *summed) first(o *s3.Options) {
 	algorithm := string(*s.algorithm)
 	*s.algorithm = ""
@@ -109,7 +108,7 @@ func (s *summed) first(o *s3.Options) {
 	})(o)
 }
 
-// payloadHash has requests signed with the hash that of returns.
+// payloadHash returns an option that signs requests with the hash from the given function.
 func payloadHash(of func(context.Context, *smithyhttp.Request) (string, error)) func(*s3.Options) {
 	return s3.WithAPIOptions(func(stack *middleware.Stack) error {
 		return stack.Finalize.Insert(middleware.FinalizeMiddlewareFunc("s3fencePayload",
@@ -128,8 +127,8 @@ func payloadHash(of func(context.Context, *smithyhttp.Request) (string, error)) 
 	})
 }
 
-// expires sets the Expires header to a text; the SDK only takes a time. An empty text sets
-// no header.
+// expires sets the Expires header to a string; the SDK only takes a time. An empty string
+// sets no header.
 func expires(v string) func(*s3.Options) {
 	return func(o *s3.Options) {
 		if v != "" {

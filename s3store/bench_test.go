@@ -20,7 +20,7 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// A nothing store takes every write and holds no object.
+// A nothing store accepts every write and holds no object.
 type nothing struct{}
 
 func (nothing) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -42,8 +42,8 @@ func (nothing) RoundTrip(req *http.Request) (*http.Response, error) {
 	return res, nil
 }
 
-// What the guard adds to a small object at a new key: the same request by the
-// SDK alone, by the adapter, and by a session.
+// Measure the guard's overhead for a small object at a new key. The same request is sent
+// by the SDK alone, by the adapter and by a session.
 func BenchmarkSmallPut(b *testing.B) {
 	body := randomBytes(4 << 10)
 	c := s3.New(s3.Options{

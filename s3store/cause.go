@@ -15,9 +15,9 @@ import (
 // A Cause says why a request failed, where that is known, and what helps.
 // errors.As finds it in the errors of this package.
 type Cause struct {
-	// Code is the store's own word for it, "" where none came.
+	// Code is the store's error code, or "" if it sent none.
 	Code string
-	// What happened, in words.
+	// What describes what happened.
 	What string
 	// Cures are changes to the client's configuration that help.
 	Cures []guard.Cure
@@ -28,43 +28,42 @@ type Cause struct {
 // Error says what happened.
 func (c *Cause) Error() string { return c.What }
 
-// An answer is what a store said of a request that failed.
+// An answer is a store's response to a failed request.
 type answer struct {
 	status        int
 	code, message string
-	// told says that the code is the store's own, although there was no body.
+	// told reports whether the code came from the store, although there was no body.
 	told bool
-	// limited says that the request had a limit.
+	// limited reports whether the request had a limit.
 	limited bool
-	// queryRefused says of such a request that a harmless one was allowed with its
-	// signature in a header, and not with its signature in the query.
+	// queryRefused reports, for a limited request, whether a harmless test request was
+	// allowed with its signature in a header but denied with it in the query.
 	queryRefused bool
-	// region is the bucket's, where the answer names it, and signed the one that
-	// the request was signed for, where that is known.
+	// region is the bucket's region, if the answer names it. signed is the region that
+	// the request was signed for, if known.
 	region, signed string
-	// date is the store's clock, and sent when the request was signed by this
-	// machine's. Either may be zero.
+	// date is the store's time. sent is the local time at which the request was signed.
+	// Either may be zero.
 	date, sent time.Time
 	// source is where the credentials came from, as the SDK names it.
 	source string
-	// lost says that the store's host was not found before the request began.
+	// lost reports whether a lookup of the store's host had failed before the request began.
 	lost bool
 	// owner is the account that the bucket was expected to belong to.
 	owner string
 }
 
-// maxSkew is how far clocks may differ for S3 to take a request.
+// maxSkew is how far clocks may differ for S3 to accept a request.
 const maxSkew = 15 * time.Minute
 
-// A known answer is a row of the one table of what the codes of a store mean. In its
-// texts, {region} and the like stand for what the answer says: see answer.fill.
+// A known answer is a row in the table that explains a store's error codes. In its texts,
+// placeholders such as {region} stand for values from the answer: see bucket.fill.
 type known struct {
-	// codes are those that it is about. One that ends with a dot is how codes begin.
+	// codes are the error codes that the row matches. A code that ends with a dot is a prefix.
 	codes []string
 	// when must hold too, unless nil.
 	when func(answer) bool
-	// is what it comes to for the guard, which decides whether the request is
-	// tried again.
+	// is holds the guard's sentinel, which decides whether the request is retried.
 	is     error
 	what   string
 	cure   guard.CureKind
@@ -74,7 +73,7 @@ type known struct {
 // accessDenied are the codes for a refusal that may have any cause.
 var accessDenied = []string{"AccessDenied", "Forbidden", "AllAccessDisabled"}
 
-// causes is read from above: the first row that matches counts.
+// causes is searched from the top: the first matching row wins.
 var causes = []known{
 	{
 		codes: []string{"AuthorizationHeaderMalformed", "AuthorizationQueryParametersError", "PermanentRedirect", "MovedPermanently", "IllegalLocationConstraintException", "InvalidRegion", "BadRequest", "Forbidden", "AccessDenied", "301 Moved Permanently", "400 Bad Request"},
@@ -84,21 +83,21 @@ var causes = []known{
 	},
 	{
 		codes: []string{"ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired"},
-		// Refused before it was looked at. The next request is signed with what the
-		// provider has by then: parts in flight when credentials are renewed must
-		// not end an upload.
+		// Refused before it was processed. The next request is signed with the provider's
+		// current credentials: renewing them while parts are in flight must not fail an
+		// upload.
 		is:   guard.ErrNotSent,
 		what: "the session of the credentials{source} has expired", advice: []string{"{renew}"},
 	},
 	{
 		codes: []string{"InvalidToken", "InvalidSecurity"}, is: guard.ErrDenied, // S3 sends it with 400
 		what:   "the store does not accept the session token of the credentials{source}",
-		advice: []string{"{renew}", "a session token goes with one access key and one store: set all of one session, or none"},
+		advice: []string{"{renew}", "a session token belongs to one access key and one store: set all values from one session, or none"},
 	},
 	{
 		codes: []string{"InvalidAccessKeyId"}, is: guard.ErrDenied,
 		what:   "the store does not know the access key{source}",
-		advice: []string{"{check}", "another store has other keys: check the endpoint and the profile"},
+		advice: []string{"{check}", "each store has its own keys: check the endpoint and the profile"},
 	},
 	{
 		codes: []string{"SignatureDoesNotMatch"}, is: guard.ErrDenied,
@@ -110,10 +109,10 @@ var causes = []known{
 	},
 	{
 		codes: []string{"RequestTimeTooSkewed", "RequestInTheFuture", "RequestExpired"},
-		// Refused before it was looked at. The SDK of AWS learns the offset from the
-		// answer, so the next request may pass.
+		// Refused before it was processed. The AWS SDK learns the offset from the answer,
+		// so the next request may succeed.
 		is:   guard.ErrNotSent,
-		what: "the clock of this machine is wrong{skew}", advice: []string{"set the clock, and keep it right with NTP: timedatectl set-ntp true", "if it is right, check the clocks of the store and of any proxy"},
+		what: "the clock of this machine is wrong{skew}", advice: []string{"set the clock, and keep it in sync with NTP: timedatectl set-ntp true", "if it is right, check the clocks of the store and of any proxy"},
 	},
 	{
 		codes: []string{"InvalidObjectState"}, is: guard.ErrRejected,
@@ -135,15 +134,15 @@ var causes = []known{
 	},
 	{
 		codes: accessDenied, when: func(a answer) bool { return a.queryRefused }, is: guard.ErrDenied,
-		what: "a policy refuses signatures in the query, which requests with a time limit have (s3:authType REST-QUERY-STRING, s3:signatureAge), or a proxy on the way changes or drops the query{policy}",
+		what: "a policy refuses signatures in the query, which requests with a time limit have (s3:authType REST-QUERY-STRING, s3:signatureAge), or a proxy changes or drops the query{policy}",
 		advice: []string{
-			"let the policy allow REST-QUERY-STRING for these writes, and a s3:signatureAge as long as the time limit",
+			"let the policy allow REST-QUERY-STRING for these writes, and an s3:signatureAge as long as the time limit",
 			"a proxy must leave the query as it is",
 		},
 	},
 	{
 		codes: accessDenied, when: func(a answer) bool { return strings.Contains(strings.ToLower(a.message), "object lock") }, is: guard.ErrDenied,
-		what:   "Object Lock keeps this version",
+		what:   "Object Lock protects this version",
 		advice: []string{"wait until its retention ends, or remove its legal hold"},
 	},
 	{
@@ -176,12 +175,12 @@ var causes = []known{
 	{
 		codes: []string{"InvalidRequest"}, when: func(a answer) bool { return strings.Contains(strings.ToLower(a.message), "server side encryption") }, is: guard.ErrRejected,
 		what:   "the object is encrypted with a key that only its writer has (SSE-C)",
-		advice: []string{"write under another key of the bucket: an object under SSE-C can be neither read nor replaced without that key"},
+		advice: []string{"write to another key in the bucket: an object under SSE-C can be neither read nor replaced without that key"},
 	},
 }
 
-// about returns the row for an answer, nil for none. What a limit was refused for
-// says all by itself.
+// about returns the row for an answer, or nil. A refusal because of a time limit needs no
+// further explanation.
 func about(a answer) *known {
 	switch {
 	case a.outOfTime() != nil:
@@ -200,7 +199,7 @@ func about(a answer) *known {
 	return nil
 }
 
-// cause is what an answer to a request about key says of its cause; nil for nothing.
+// cause returns the cause given in the answer to a request for key, or nil.
 func (b bucket) cause(key string, a answer) *Cause {
 	k := about(a)
 	if k == nil {
@@ -216,7 +215,7 @@ func (b bucket) cause(key string, a answer) *Cause {
 	return c
 }
 
-// fill puts what the answer says into a text.
+// fill replaces the placeholders in text with values from the answer.
 func (b bucket) fill(text, key string, a answer) string {
 	with := func(format, s string) string {
 		if s == "" {
@@ -255,15 +254,15 @@ func submatch(re *regexp.Regexp, s string) string {
 	return ""
 }
 
-// action is the permission that S3 says is missing, explicit the kind of policy
-// that takes it away, and silent that of which none gives it.
+// action is the permission that S3 says is missing, explicit is the kind of policy that
+// denies it, and silent is the kind of policy that fails to allow it.
 func (a answer) action() string   { return submatch(notDoing, a.message) }
 func (a answer) explicit() string { return submatch(denying, a.message) }
 func (a answer) silent() string   { return submatch(notByAny, a.message) }
 
-// elsewhere reports whether the bucket is in another region than the request was
-// signed for. Some answers name a region that is right, so a refusal says nothing
-// unless the two differ, or the code says so.
+// elsewhere reports whether the request was signed for a region other than the bucket's.
+// Some answers name the region even when it is correct, so a refusal counts only if the
+// two differ or the code says so.
 func (a answer) elsewhere() bool {
 	if a.region == "" {
 		return false
@@ -274,16 +273,16 @@ func (a answer) elsewhere() bool {
 	return a.status == http.StatusMovedPermanently || a.status == http.StatusBadRequest
 }
 
-// infer names the cause of an answer without words to a request that was signed by a
-// clock too far from the store's. The SDK of AWS corrects its own for the next
-// request, so asking again would not show it.
+// infer sets the cause of an answer without a body if the signing clock was too far from
+// the store's. The AWS SDK corrects its clock for the next request, so asking again would
+// not reveal the skew.
 func (a *answer) infer(o op) {
 	if d := a.sent.Sub(a.date).Abs(); o == opHead && a.mute() && !a.date.IsZero() && !a.sent.IsZero() && d > maxSkew {
 		a.code, a.told = "RequestTimeTooSkewed", true
 	}
 }
 
-// skew says how far this machine's clock is from the store's, as far as it matters.
+// skew describes how far this machine's clock is from the store's, if the difference matters.
 func (a answer) skew() string {
 	if a.date.IsZero() || a.sent.IsZero() {
 		return ""

@@ -13,7 +13,7 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// xmlError answers as a store does: with words, unless it was HEAD that was asked.
+// xmlError answers as a store does: with an error body, unless the request is a HEAD.
 func xmlError(w http.ResponseWriter, r *http.Request, status int, code, message string) {
 	w.WriteHeader(status)
 	if code != "" && r.Method != http.MethodHead {
@@ -34,14 +34,14 @@ func TestHeadNamesItsCause(t *testing.T) {
 		name   string
 		status int // of the answer to HEAD
 		header map[string]string
-		// get is the answer to GET, and code and message what is in its body.
+		// get is the answer to GET, and code and message are in its body.
 		get           int
 		code, message string
 
 		want  error
 		says  string
 		cure  string
-		asked int // requests in all
+		asked int // total requests
 	}{
 		{name: "expired", status: 403, get: 400, code: "ExpiredToken", want: guard.ErrNotSent, says: "the session of the credentials", cure: "renew", asked: 2},
 		{name: "expired 400", status: 400, get: 400, code: "ExpiredToken", want: guard.ErrNotSent, says: "has expired", cure: "renew", asked: 2},
@@ -62,7 +62,7 @@ func TestHeadNamesItsCause(t *testing.T) {
 		{name: "region in the body", status: 400, get: 400, code: "AuthorizationHeaderMalformed", message: "The authorization header is malformed; the region 'us-east-1' is wrong; expecting 'eu-west-3'", want: guard.ErrRejected, says: "in region eu-west-3", cure: "region, eu-west-3", asked: 2},
 		{name: "right region", status: 403, header: map[string]string{"x-amz-bucket-region": "us-east-1"}, get: 403, code: "InvalidAccessKeyId", want: guard.ErrDenied, says: "does not know the access key", cure: "check", asked: 2},
 
-		// Where the two answers don't agree, HEAD's stays.
+		// If the two answers disagree, the answer to HEAD wins.
 		{name: "no words", status: 403, get: 403, code: "AccessDenied", message: "Access Denied", want: guard.ErrDenied, says: "without s3:ListBucket", asked: 2},
 		{name: "allowed", status: 403, get: 206, want: guard.ErrDenied, says: "s3:GetObject", asked: 2},
 		{name: "absent", status: 403, get: 404, code: "NoSuchKey", want: guard.ErrDenied, says: "s3:GetObject", asked: 2},
@@ -101,7 +101,7 @@ func TestHeadNamesItsCause(t *testing.T) {
 	}
 }
 
-// cures checks that one of the cures holds want; none where want is empty.
+// cures checks that one of the cures contains want, or that there are none if want is empty.
 func cures(t *testing.T, err error, want string) {
 	t.Helper()
 	c, ok := errors.AsType[*s3store.Cause](err)
@@ -125,7 +125,7 @@ func cures(t *testing.T, err error, want string) {
 	}
 }
 
-// TestCauses: what is said of the answer to a write.
+// TestCauses checks the cause that is reported for each answer to a write.
 func TestCauses(t *testing.T) {
 	for _, c := range []struct {
 		status        int
@@ -150,7 +150,7 @@ func TestCauses(t *testing.T) {
 		{403, "InvalidAccessKeyId", "x", guard.ErrDenied, "does not know the access key", "check"},
 		{403, "RequestTimeTooSkewed", "x", guard.ErrNotSent, "the clock of this machine is wrong", "NTP"},
 		{400, "ThrottlingException", "Rate exceeded", nil, "", ""},
-		{500, "InvalidAccessKeyId", "x", nil, "", ""}, // nothing but words
+		{500, "InvalidAccessKeyId", "x", nil, "", ""}, // a code alone proves nothing
 	} {
 		for _, sdk := range sdks {
 			t.Run(fmt.Sprintf("%s/%d-%s-%.20s", sdk.name, c.status, c.code, c.message), func(t *testing.T) {
@@ -182,13 +182,13 @@ func TestSourceOfTheKey(t *testing.T) {
 	}
 }
 
-// TestPolicyAgainstQueries: that it is the signature's place which a policy minds is
-// found out by a request that changes nothing, never guessed.
+// TestPolicyAgainstQueries: a harmless request determines whether a policy objects to the
+// signature's location. It is never guessed.
 func TestPolicyAgainstQueries(t *testing.T) {
 	const own = "a policy refuses signatures in the query, which"
 	for _, c := range []struct {
 		name          string
-		header, query int // what HEAD is answered, by the place of its signature
+		header, query int // the status of HEAD, by signature location
 		own           bool
 		heads         int
 	}{

@@ -31,7 +31,7 @@ func (b bucket) reject(o op, key string, err error) error {
 // An unsendable request counts as [guard.ErrRejected], but was not sent.
 type unsendable struct{ error }
 
-// Is says that it is ErrRejected.
+// Is reports whether target is ErrRejected.
 func (u unsendable) Is(target error) bool { return target == guard.ErrRejected }
 
 func (u unsendable) Unwrap() error { return u.error }
@@ -52,7 +52,7 @@ func (b bucket) checkCondition(o op, key string, c guard.Condition) error {
 		return b.reject(o, key, err)
 	}
 	if !c.Limit().IsZero() && (strings.HasSuffix(b.name, "--x-s3") || strings.HasSuffix(b.name, ".mrap")) {
-		return b.notSent(o, key, unlimited("directory buckets and multi-region access points have signatures of their own"))
+		return b.notSent(o, key, unlimited("directory buckets and multi-region access points use their own signature schemes"))
 	}
 	return b.checkETag(o, key, c.ETag())
 }
@@ -77,7 +77,7 @@ func (b bucket) checkHeaders(o op, key string, h guard.Headers, sse, sseKey stri
 		}
 	}
 	if sseKey != "" && sse == "" {
-		return b.reject(o, key, errors.New("an encryption key without an encryption"))
+		return b.reject(o, key, errors.New("an encryption key without an encryption type"))
 	}
 	for k, v := range h.Metadata {
 		switch {
@@ -103,7 +103,7 @@ func (b bucket) checkUpload(ctx context.Context, key string, req guard.UploadReq
 	return b.checkHeaders(opCreate, key, req.Headers, req.SSE, req.SSEKMSKeyID)
 }
 
-// checkFullChecksum takes the algorithms that make one checksum of the parts'.
+// checkFullChecksum accepts the algorithms whose part checksums can be combined into one.
 func (b bucket) checkFullChecksum(o op, key, algorithm string) error {
 	switch algorithm {
 	case "", "CRC32", "CRC32C", "CRC64NVME":
@@ -112,8 +112,8 @@ func (b bucket) checkFullChecksum(o op, key, algorithm string) error {
 	return b.reject(o, key, fmt.Errorf("checksum %q: for a whole multipart upload S3 has only CRC32, CRC32C and CRC64NVME", algorithm))
 }
 
-// checkPart refuses a request that is about no upload or no part of one.
-// number is 1 if the request is about the upload itself.
+// checkPart refuses a request without an upload id or a valid part number. number is 1 if
+// the request is about the upload itself.
 func (b bucket) checkPart(ctx context.Context, o op, up guard.Upload, number int) error {
 	switch {
 	case up.ID == "":
@@ -156,7 +156,7 @@ func (b bucket) checkComplete(ctx context.Context, up guard.Upload, req guard.Co
 	}
 	if sum := req.Checksum; sum != (guard.Checksum{}) {
 		if sum.Algorithm == "" || sum.Value == "" {
-			return b.reject(opComplete, up.Key, fmt.Errorf("checksum %+v is half of one", sum))
+			return b.reject(opComplete, up.Key, fmt.Errorf("checksum %+v is incomplete", sum))
 		}
 		if err := b.checkFullChecksum(opComplete, up.Key, sum.Algorithm); err != nil {
 			return err
@@ -165,7 +165,7 @@ func (b bucket) checkComplete(ctx context.Context, up guard.Upload, req guard.Co
 	return b.checkPart(ctx, opComplete, up, 1)
 }
 
-// checkList refuses a listing that S3 does not know.
+// checkList refuses a listing that S3 does not support.
 func (b bucket) checkList(ctx context.Context, opts guard.ListOptions) error {
 	o := listing(opts)
 	if opts.Versions && opts.Delimiter != "" {
@@ -196,8 +196,8 @@ func printable(s string) bool {
 	return strings.IndexFunc(s, func(r rune) bool { return r < ' ' || r > '~' }) < 0 && strings.Trim(s, " ") == s
 }
 
-// notMetadataKey: stores may change the case of header names, so only lower case is
-// preserved.
+// notMetadataKey reports whether r is invalid in a metadata key. Stores may change the
+// case of header names, so only lower case is preserved.
 func notMetadataKey(r rune) bool {
 	return (r < 'a' || r > 'z') && (r < '0' || r > '9') && !strings.ContainsRune("!#$%&'*+-.^_`|~", r)
 }

@@ -33,7 +33,7 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// What protects a body of one PUT: over TLS the CRC alone, in a header.
+// Check what protects the body of a single PUT. Over TLS it is only the CRC, in a header.
 func TestPutChecksumOnTheWire(t *testing.T) {
 	const sum, signed = "4waSgw==", "15e2b0d3c33891ebb0f1ef609ec419420c20e320ce94c65fbc8c3312448eb225"
 	const supported, required = aws.RequestChecksumCalculationWhenSupported, aws.RequestChecksumCalculationWhenRequired
@@ -87,8 +87,8 @@ type hashed struct {
 
 func (h hashed) SHA256() []byte { return h.sum }
 
-// A hash that the source knows is signed and not computed again, which a wrong one shows. Over
-// TLS, only a part that is streamed has one.
+// A hash that the source knows is signed without being recomputed, as a wrong hash shows.
+// Over TLS, only a streamed part has one.
 func TestKnownHashOnTheWire(t *testing.T) {
 	wrong := bytes.Repeat([]byte{0xab}, 32)
 	up := guard.Upload{Key: "k", ID: "id"}
@@ -143,7 +143,7 @@ func TestKnownHashOnTheWire(t *testing.T) {
 	}
 }
 
-// The client's setting leaves the comparison out, and only that one.
+// The client's setting disables the comparison and nothing else.
 func TestGetWhenRequired(t *testing.T) {
 	for validation, mode := range map[aws.ResponseChecksumValidation]string{
 		aws.ResponseChecksumValidationUnset:         "ENABLED",
@@ -163,12 +163,12 @@ func TestGetWhenRequired(t *testing.T) {
 	}
 }
 
-// The whole object's checksum is made of the parts' at completion.
+// The full-object checksum is combined from the part checksums at completion.
 func TestCompleteWithWholeChecksum(t *testing.T) {
 	part := func(n int, algorithm, value string, size int64) guard.Part {
 		return guard.Part{Number: n, ETag: `"p"`, Size: size, Checksum: guard.Checksum{Algorithm: algorithm, Value: value}}
 	}
-	// Of 1234 and 56789.
+	// The checksums of 1234 and 56789.
 	crc32c := []guard.Part{part(1, "CRC32C", "9jr07g==", 4), part(2, "CRC32C", "g7Vl2A==", 5)}
 	for _, tt := range []struct {
 		name  string
@@ -218,8 +218,8 @@ func TestCompleteWithWholeChecksum(t *testing.T) {
 	}
 }
 
-// A store that does not know of full-object checksums takes the algorithm for
-// the other kind, and says no type.
+// A store without full-object checksums uses the algorithm for a composite checksum, and
+// returns no type.
 func TestCreateUploadComposite(t *testing.T) {
 	for kind, want := range map[string]bool{"FULL_OBJECT": false, "COMPOSITE": true, "": true} {
 		r := serve(t, func(w http.ResponseWriter, _ *http.Request) {
@@ -233,9 +233,9 @@ func TestCreateUploadComposite(t *testing.T) {
 	}
 }
 
-// A flipper stands before a server and speaks TLS, so that no signature covers
-// the bodies: the checksums alone protect them. It flips a bit in the middle of
-// those that damage says.
+// A flipper sits in front of a server and speaks TLS, so that no signature covers the
+// bodies: the checksums alone protect them. It flips a bit in the middle of the bodies
+// that damage selects.
 type flipper struct {
 	*httptest.Server
 	damage atomic.Pointer[func(*http.Request) bool]
@@ -302,7 +302,7 @@ func (f *flipper) open(t *testing.T, s *servers.Server, bucket string) map[strin
 	}
 }
 
-// newToken returns a token of a counter of its own.
+// newToken returns a token from a new counter.
 func newToken(t *testing.T) guard.Token {
 	t.Helper()
 	l, err := localstack.Open(t.TempDir(), nil)
@@ -326,16 +326,16 @@ func randomBytes(n int) []byte {
 	return b
 }
 
-// crc32cOf is computed apart from what is tested.
+// crc32cOf is independent of the code under test.
 func crc32cOf(b []byte) string {
 	return base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli))))
 }
 
-// What is in one part and what is in several.
+// A single-part body and a multipart body.
 var bodies = map[string][]byte{"small": randomBytes(20 << 10), "parts": randomBytes(17<<20 + 5)}
 
-// The store has the checksum of the whole object, whatever the way it came, and
-// what is read is compared with it.
+// The store keeps the full-object checksum however the object was uploaded, and reads are
+// verified against it.
 func TestChecksumKept(t *testing.T) {
 	s := serverstest.SharedMinIO(t)
 	admin := serverstest.S3Client(s)
@@ -385,7 +385,7 @@ func TestChecksumKept(t *testing.T) {
 	}
 }
 
-// What changed on its way to the store never becomes an object.
+// Data that is corrupted in transit never becomes an object.
 func TestDamagedOnTheWay(t *testing.T) {
 	s := serverstest.SharedMinIO(t)
 	admin := serverstest.S3Client(s)

@@ -37,7 +37,7 @@ func newBucket(t *testing.T, c *s3.Client, versioned bool) string {
 	return name
 }
 
-// bothSDKs are the two ways to a bucket of one server.
+// bothSDKs are the two ways to access a bucket on one server.
 func bothSDKs(s *servers.Server, opts *s3store.Options) map[string]func(t *testing.T, bucket string) guard.Store {
 	return map[string]func(*testing.T, string) guard.Store{
 		"aws": func(_ *testing.T, bucket string) guard.Store {
@@ -72,8 +72,8 @@ func conformance(t *testing.T, s *servers.Server, h storetest.Harness, known, kn
 	}
 }
 
-// MinIO takes /lead for lead, so the two keys name one object. Its fence
-// record is one too: nothing is lost, but ls shows a key that nobody wrote.
+// MinIO treats /lead as lead, so the two keys name one object and share its fence record.
+// Nothing is lost, but ls shows a key that was never written.
 var minioKnown = map[string]string{
 	"Keys/lead":     "minio drops leading slashes: /lead and lead are one object",
 	"Keys/lead-two": "minio drops leading slashes: //foo and foo are one object",

@@ -19,18 +19,18 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// sources are the places that the SDK of AWS takes credentials from, by its own
-// names for them, with what a person calls them and how the credentials are renewed.
+// sources lists the AWS SDK's credential sources by their SDK names, each with a readable
+// name and advice on renewing the credentials.
 var sources = []struct{ prefix, name, renew string }{
-	{"EnvConfigCredentials", "AWS_ACCESS_KEY_ID of the environment", "renew AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN in the environment, all three"},
+	{"EnvConfigCredentials", "AWS_ACCESS_KEY_ID in the environment", "renew AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN in the environment, all three"},
 	{"SharedConfigCredentials: ", "a profile in %s", "renew the profile in %s"},
 	{"SSOProvider", "IAM Identity Center", "aws sso login, with the profile that is used here"},
 	{"LoginProvider", "aws login", "aws login, with the profile that is used here"},
 	{"AssumeRoleProvider", "a role assumed through STS", "renew the credentials that the role is assumed with; aws sts get-caller-identity shows whether they work"},
 	{"WebIdentityCredentials", "a role assumed with a web identity token", "renew the token in AWS_WEB_IDENTITY_TOKEN_FILE"},
-	{"EC2RoleProvider", "the instance's role", "see what the instance's metadata service gives out"},
-	{"CredentialsEndpointProvider", "the container's credentials endpoint", "see what AWS_CONTAINER_CREDENTIALS_FULL_URI or _RELATIVE_URI gives out"},
-	{"ProcessProvider", "a credential_process", "see what the credential_process of the profile prints"},
+	{"EC2RoleProvider", "the instance's role", "check what the instance's metadata service returns"},
+	{"CredentialsEndpointProvider", "the container's credentials endpoint", "check what AWS_CONTAINER_CREDENTIALS_FULL_URI or _RELATIVE_URI returns"},
+	{"ProcessProvider", "a credential_process", "check what the profile's credential_process prints"},
 }
 
 func sourceName(source string) string {
@@ -49,10 +49,10 @@ func renew(source string) string {
 			return strings.Replace(s.renew, "%s", rest, 1)
 		}
 	}
-	return "renew the credentials: aws sso login, or new keys where they come from"
+	return "renew the credentials: aws sso login, or get new keys from their source"
 }
 
-// check says where a key is to be looked up.
+// check returns advice on where to check the keys.
 func check(source string) string {
 	if n := sourceName(source); n != "" {
 		return "check the keys, which come from " + n
@@ -60,8 +60,8 @@ func check(source string) string {
 	return "check the access key and the secret key"
 }
 
-// unsigned is a request that could not be made ready to send, and so was not sent.
-// What may pass is [guard.ErrNotSent], to be tried again; the rest is
+// unsigned returns the error for a request that could not be prepared, and so was not
+// sent. A transient failure is [guard.ErrNotSent] and is retried; any other is
 // [guard.ErrDenied] as well.
 func unsigned(err error) error {
 	if strings.Contains(err.Error(), "Path-style addressing cannot be used") {
@@ -70,7 +70,7 @@ func unsigned(err error) error {
 		})
 	}
 	c := unsignedCause(err)
-	if passing(err) {
+	if transient(err) {
 		return fmt.Errorf("%w: %w", c, err)
 	}
 	return fmt.Errorf("%w: %w: %w", guard.ErrDenied, c, err)
@@ -103,15 +103,15 @@ func unsignedCause(err error) *Cause {
 		}
 	}
 	if noMetadata(err) {
-		c.What = "no credentials were found: not in the environment, not in a profile, and no metadata service gives them out"
+		c.What = "no credentials were found: not in the environment, not in a profile, and not from a metadata service"
 		c.Cures = []guard.Cure{{Kind: guard.CureCredentials}}
 		c.Advice = []string{"if the profile uses IAM Identity Center, sign in: aws sso login"}
 	}
 	return c
 }
 
-// noMetadata reports whether a metadata service was asked and did not answer at all,
-// as is so on every machine that is not in that cloud.
+// noMetadata reports whether a metadata service was asked and did not answer at all, as
+// on every machine outside that cloud.
 func noMetadata(err error) bool {
 	var answered interface{ HTTPStatusCode() int }
 	if errors.As(err, &answered) && answered.HTTPStatusCode() != 0 {
@@ -131,13 +131,12 @@ func noMetadata(err error) bool {
 	return splitErr == nil && (host == "169.254.169.254" || host == "fd00:ec2::254")
 }
 
-// httpStatus is how minio-go says what a source of credentials answered.
+// httpStatus matches the way minio-go reports a credential source's HTTP status.
 var httpStatus = regexp.MustCompile(`^(429|50[0234]) [A-Z]`)
 
-// passing reports whether a source of credentials failed in a way that may pass: it
-// answered 500 or that there were too many requests, it was not reached, or its file
-// was read while it was written.
-func passing(err error) bool {
+// transient reports whether a credential source's failure is transient: it had a server error,
+// throttled the request or was not reached, or its file was read while being written.
+func transient(err error) bool {
 	var syntax *json.SyntaxError
 	switch {
 	case unreachable(err), noMetadata(err):
@@ -153,8 +152,8 @@ func passing(err error) bool {
 	return retry.IsErrorRetryables(retry.DefaultRetryables).IsErrorRetryable(err) == aws.TrueTernary
 }
 
-// unreachable reports whether what err says of a connection stays so: nobody answers
-// there who speaks TLS as it must be spoken, with a certificate that can be trusted.
+// unreachable reports whether err is a permanent connection failure: the peer does not
+// speak TLS correctly, or its certificate can't be trusted.
 func unreachable(err error) bool {
 	var (
 		verification *tls.CertificateVerificationError
@@ -166,6 +165,6 @@ func unreachable(err error) bool {
 	)
 	return errors.As(err, &verification) || errors.As(err, &unknown) || errors.As(err, &host) ||
 		errors.As(err, &invalid) || errors.As(err, &record) || errors.Is(err, http.ErrSchemeMismatch) ||
-		// An alert of TLS, from either side.
+		// A TLS alert, from either side.
 		errors.As(err, &op) && (op.Op == "remote error" || op.Op == "local error")
 }

@@ -23,17 +23,17 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// A source is a place that gives out credentials, as this test has it.
+// A source describes a credential source for this test.
 type source struct {
 	name string
 	// config is what the AWS configuration file says.
 	config string
-	// env has URL replaced by that of the test's server.
+	// In env, URL is replaced by the test server's URL.
 	env  map[string]string
 	good http.HandlerFunc
-	// throttled is how it says that it is asked too often.
+	// throttled sends the source's throttling response.
 	throttled http.HandlerFunc
-	// itself says that the SDK asks it again by itself.
+	// itself reports whether the SDK retries the source on its own.
 	itself bool
 	// says is how an error names it.
 	says string
@@ -98,7 +98,7 @@ var awsSources = []source{
 	},
 }
 
-// ssoFile is where the token of single sign-on is kept under home.
+// ssoFile is where the single sign-on token is kept under home.
 func ssoFile(t *testing.T, home string) string {
 	t.Helper()
 	sum := sha1.Sum([]byte(someStart))
@@ -118,7 +118,7 @@ func write(t *testing.T, name, text string) {
 
 const ssoToken = `{"accessToken":"a","expiresAt":"` + later + `"}`
 
-// set makes src the only source there is, and returns the folder it has for a home.
+// set makes src the only source, and returns its home folder.
 func (src source) set(t *testing.T, url string) (home string) {
 	t.Helper()
 	home = t.TempDir()
@@ -137,7 +137,7 @@ func (src source) set(t *testing.T, url string) (home string) {
 	return home
 }
 
-// store is one whose credentials come from the environment.
+// store returns a store whose credentials come from the environment.
 func (src source) store(t *testing.T, url string) guard.Store {
 	t.Helper()
 	cfg, err := config.LoadDefaultConfig(t.Context(), config.WithRetryMaxAttempts(1))
@@ -147,7 +147,7 @@ func (src source) store(t *testing.T, url string) guard.Store {
 	return s3store.New(s3.NewFromConfig(cfg, func(o *s3.Options) { o.BaseEndpoint, o.UsePathStyle = aws.String(url), true }), "bucket", nil)
 }
 
-// quick tries again at once.
+// quick returns a guard that retries immediately.
 func quick(s guard.Store, attempts int) *guard.Guard {
 	return guard.New(s, &guard.Options{MaxAttempts: attempts, Backoff: func(int) time.Duration { return time.Millisecond }})
 }
@@ -161,7 +161,7 @@ func testToken(t *testing.T) guard.Token {
 	return tok
 }
 
-// accepting takes every write, and has no object.
+// accepting accepts every write, and has no object.
 func accepting(t *testing.T) *recorder {
 	return serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodPut {
@@ -172,8 +172,8 @@ func accepting(t *testing.T) *recorder {
 	})
 }
 
-// TestSourcePasses: a source of credentials that fails for a while is asked again
-// before anything is sent, within bounds.
+// TestSourcePasses: a credential source with a transient failure is retried, within
+// bounds, before anything is sent.
 func TestSourcePasses(t *testing.T) {
 	for _, src := range awsSources {
 		for what, fail := range map[string]http.HandlerFunc{
@@ -205,7 +205,7 @@ func TestSourcePasses(t *testing.T) {
 						t.Errorf("%d requests reached the store", n)
 					}
 				}
-				// It comes back while the write is under way.
+				// The source recovers during the write.
 				g := guard.New(s, &guard.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
 					down.Store(false)
 					return time.Millisecond
@@ -218,7 +218,7 @@ func TestSourcePasses(t *testing.T) {
 	}
 }
 
-// TestSourceFileIsRewritten: a token that is being renewed is half of a file for a while.
+// TestSourceFileIsRewritten: a token file is briefly incomplete while it is renewed.
 func TestSourceFileIsRewritten(t *testing.T) {
 	sso := awsSources[len(awsSources)-1]
 	for _, half := range []string{"", ssoToken[:20]} {
@@ -236,7 +236,7 @@ func TestSourceFileIsRewritten(t *testing.T) {
 	}
 }
 
-// TestSourceIsFinal: what asking again can't change ends at once.
+// TestSourceIsFinal: a permanent failure is not retried.
 func TestSourceIsFinal(t *testing.T) {
 	refuse := func(status int, body string) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) {
@@ -249,7 +249,7 @@ func TestSourceIsFinal(t *testing.T) {
 		name   string
 		source int
 		answer http.HandlerFunc
-		file   string // of single sign-on
+		file   string // for single sign-on
 		config string
 		says   string
 		cure   string
@@ -297,7 +297,7 @@ func TestNoSource(t *testing.T) {
 	cures(t, err, "choose a profile")
 }
 
-// TestMinIOSource is TestSourcePasses and TestSourceIsFinal of minio-go's own sources.
+// TestMinIOSource is TestSourcePasses and TestSourceIsFinal for minio-go's own sources.
 func TestMinIOSource(t *testing.T) {
 	for status, final := range map[int]bool{500: false, 503: false, 429: false, 403: true, 404: true} {
 		t.Run(fmt.Sprint(status), func(t *testing.T) {

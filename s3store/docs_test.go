@@ -48,7 +48,7 @@ func documented(k known) string {
 	return "| " + strings.Join([]string{strings.Join(codes, ", "), b.fill(k.what, "KEY", a), strings.Join(cures, "; "), again, "`" + word + "`"}, " | ") + " |"
 }
 
-// TestDocumentedCauses: the table of the docs is that of the code.
+// TestDocumentedCauses: the table in the docs matches the code.
 func TestDocumentedCauses(t *testing.T) {
 	text, err := os.ReadFile("../docs/errors.md")
 	if err != nil {
@@ -60,7 +60,7 @@ func TestDocumentedCauses(t *testing.T) {
 		t.Fatal("docs/errors.md has no table of causes")
 	}
 	want := new(strings.Builder)
-	want.WriteString("\n| code | what happened | what helps | tried again | `reason` |\n|---|---|---|---|---|\n")
+	want.WriteString("\n| code | what happened | what helps | retried | `reason` |\n|---|---|---|---|---|\n")
 	for _, k := range causes {
 		want.WriteString(documented(k) + "\n")
 	}

@@ -21,9 +21,9 @@ func (b bucket) notSent(o op, key string, err error) error {
 	return b.fail(o, key, err, true, answer{}, "")
 }
 
-// fail adds the meaning to err: notSent if nothing left this machine, else that of the
-// answer, else none (unknown). features is what the request needs from the store, for the
-// message about a missing feature.
+// fail wraps err in a sentinel: ErrNotSent if nothing left this machine, otherwise the
+// sentinel for the answer, or none if the outcome is unknown. features is what the
+// request needs from the store, for the message about a missing feature.
 func (b bucket) fail(o op, key string, err error, notSent bool, a answer, features string) error {
 	at := o.verb + " " + b.URL(key)
 	if a.limited {
@@ -47,7 +47,7 @@ func (b bucket) fail(o op, key string, err error, notSent bool, a answer, featur
 			}
 		}
 		if a.owner != "" && slices.Contains(accessDenied, a.code) && a.action() == "" {
-			cause.What += "; or the bucket does not belong to account " + a.owner + ", as was expected of it"
+			cause.What += "; or the bucket does not belong to account " + a.owner + ", the expected owner"
 		}
 		return fmt.Errorf("%s: %w (%w): %w", at, sentinel, cause, err)
 	case errors.Is(sentinel, guard.ErrUnsupported) && features != "":
@@ -140,8 +140,8 @@ func classify(a answer) error {
 	return guard.ErrRejected
 }
 
-// outOfTime returns whether a request was refused because of its limit, which S3 and most
-// other stores say only in the message.
+// outOfTime returns an error if a request was refused because of its limit. S3 and most
+// other stores say so only in the message.
 func (a answer) outOfTime() error {
 	if !a.limited || a.status != http.StatusForbidden && a.status != http.StatusBadRequest {
 		return nil
@@ -165,11 +165,11 @@ func (a answer) outOfTime() error {
 	return nil
 }
 
-// A flight follows one request on its way out. It has to be certain when it
-// says that nothing was sent, so each of its reasons is something that it saw.
+// A flight tracks one outgoing request. It must be certain when it reports that nothing
+// was sent, so it relies only on what it observed.
 type flight struct {
 	host       *host
-	lost       bool // the host was not found before it began
+	lost       bool // a host lookup had failed before it began
 	asked, got atomic.Bool
 }
 
@@ -187,16 +187,16 @@ func (f *flight) watch(ctx context.Context) context.Context {
 	})
 }
 
-// notSent reports whether err came before any connection was there to send
-// on. A transport that tells the trace nothing has no answer but its error's.
+// notSent reports whether err occurred before there was a connection. If the transport
+// does not report to the trace, only its error can tell.
 func (f *flight) notSent(err error) bool {
 	var dial *net.OpError
 	return f.asked.Load() && !f.got.Load() ||
 		!f.got.Load() && errors.As(err, &dial) && dial.Op == "dial"
 }
 
-// unlessGone is the error of a delete. Most stores don't even say that there was
-// nothing to delete.
+// unlessGone drops ErrNotFound from a delete. Most stores don't even report that there
+// was nothing to delete.
 func unlessGone(err error) error {
 	if errors.Is(err, guard.ErrNotFound) {
 		return nil
@@ -206,8 +206,8 @@ func unlessGone(err error) error {
 
 var errNoETag = errors.New("the store answered without an ETag")
 
-// unknowable reports whether err leaves a setting unknown for good, so that
-// Settings goes on without it. Some stores answer with another document.
+// unknowable reports whether err leaves a setting permanently unknown, so that Settings
+// continues without it. Some stores answer with a different document.
 func unknowable(err error) bool {
 	var otherXML xml.UnmarshalError
 	if errors.As(err, &otherXML) {

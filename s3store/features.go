@@ -6,7 +6,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// features names what a write needs besides storing bytes, since a 501 does not say it.
+// features names what a write needs besides storing bytes, since a 501 does not say what
+// is missing.
 func features(req guard.PutRequest) string {
 	return strings.Join(append(conditionFeature(req.Condition), headerFeatures(req.SSE, req.Headers, req.Tags)...), ", ")
 }

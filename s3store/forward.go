@@ -20,10 +20,11 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A Forwarder sends requests that somebody else made to one bucket, with the endpoint, the
-// region and the credentials of a client. It implements [http.RoundTripper]: the path of a
-// request's URL is the key, its host does not count. It sends each request once, and returns
-// the answer as it is, whatever its status. The body of a request is held in memory.
+// A Forwarder sends requests created elsewhere to one bucket, with the endpoint, the
+// region and the credentials of a client. It implements [http.RoundTripper]: the path of
+// a request's URL is the key, and the host is ignored. It sends each request once, and
+// returns the answer unchanged, whatever its status. The body of a request is held in
+// memory.
 type Forwarder struct {
 	client *s3.Client
 	bucket string
@@ -62,7 +63,7 @@ func (f *Forwarder) RoundTrip(r *http.Request) (*http.Response, error) {
 	for name, values := range r.Header {
 		out.Header[name] = values
 	}
-	// The answer is passed on as it is, not unpacked.
+	// The answer is passed on unchanged, not decompressed.
 	out.Header.Set("Accept-Encoding", "identity")
 	if f.opts.ExpectedBucketOwner != "" {
 		out.Header.Set("X-Amz-Expected-Bucket-Owner", f.opts.ExpectedBucketOwner)

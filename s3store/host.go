@@ -10,16 +10,16 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A host counts how often in a row the store's name was not found. Right after a
-// network came up that may pass, so only a request which began after such a failure
-// ends for it.
+// A host counts consecutive failures to resolve the store's name. Such a failure may be
+// transient right after a network comes up, so it is final only for a request that began
+// after an earlier one.
 type host struct{ lost atomic.Int64 }
 
-// found says that a connection was made, so the name is good.
+// found records that a connection was made, so the name resolves.
 func (h *host) found() { h.lost.Store(0) }
 
-// judge gives an error of a connection [guard.ErrUnreachable] where trying again does
-// not help, and what does. again says that the host was not found before, either.
+// judge adds [guard.ErrUnreachable] and advice to a connection error if retrying won't
+// help. again reports whether the previous host lookup failed too.
 func (h *host) judge(err error, again bool) error {
 	var dns *net.DNSError
 	var c *Cause
@@ -32,7 +32,7 @@ func (h *host) judge(err error, again bool) error {
 			return err
 		}
 		c = &Cause{What: "there is no host " + dns.Name, Advice: []string{
-			"check the endpoint, the region, and the bucket's name, which may be part of the host's",
+			"check the endpoint, the region, and the bucket's name, which may be part of the host name",
 		}}
 	default:
 		return err
@@ -40,8 +40,9 @@ func (h *host) judge(err error, again bool) error {
 	return fmt.Errorf("%w: %w: %w", guard.ErrUnreachable, c, err)
 }
 
-// Untrusted returns the cause of a request's error if TLS failed in a way that no retry
-// changes, and nil otherwise. It serves the clients of other services too, such as DynamoDB.
+// Untrusted returns the cause of a request's error if TLS failed in a way that retrying
+// can't fix, and nil otherwise. It also works for clients of other services, such as
+// DynamoDB.
 func Untrusted(err error) *Cause {
 	if !unreachable(err) {
 		return nil

@@ -23,7 +23,7 @@ func tried(ctx context.Context, s guard.Store) (waits int, err error) {
 	return waits, err
 }
 
-// TestUnreachable: what stays so is not tried again, and the host's name once more.
+// TestUnreachable: a permanent failure is not retried, and a failed host lookup is retried once.
 func TestUnreachable(t *testing.T) {
 	quiet := func(s *httptest.Server) *httptest.Server {
 		s.Config.ErrorLog = log.New(io.Discard, "", 0)
@@ -77,7 +77,7 @@ func TestUnreachable(t *testing.T) {
 	}
 }
 
-// TestHostIsFoundAgain: only a name that is not found twice in a row is given up.
+// TestHostIsFoundAgain: a failed lookup is final only if it happens twice in a row.
 func TestHostIsFoundAgain(t *testing.T) {
 	store := accepting(t)
 	lost := false

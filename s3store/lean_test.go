@@ -22,7 +22,7 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// byKey sends each key to a host of its own.
+// byKey sends each key to its own host.
 type byKey struct{}
 
 func (byKey) ResolveEndpoint(ctx context.Context, p s3.EndpointParameters) (smithyendpoints.Endpoint, error) {
@@ -30,7 +30,7 @@ func (byKey) ResolveEndpoint(ctx context.Context, p s3.EndpointParameters) (smit
 	return s3.NewDefaultEndpointResolverV2().ResolveEndpoint(ctx, p)
 }
 
-// A remembered endpoint addresses and signs each request as the SDK alone does.
+// A cached endpoint addresses and signs each request as the SDK alone does.
 func TestEndpointIsTheSDKs(t *testing.T) {
 	for bucket, resolver := range map[string]s3.EndpointResolverV2{
 		"bucket": nil, "with.dots": nil, "arn:aws:s3:eu-west-1:123456789012:accesspoint/name": nil, "sharded": byKey{},
@@ -72,7 +72,7 @@ func TestEndpointIsTheSDKs(t *testing.T) {
 	}
 }
 
-// A store that quotes a limited request's URL in its error gives no secret away through us.
+// No secret leaks through us if a store quotes a limited request's URL in its error.
 func TestQuotedQuery(t *testing.T) {
 	var signature atomic.Value
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

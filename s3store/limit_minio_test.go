@@ -20,7 +20,7 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// tamper changes requests on their way, behind the signature.
+// tamper changes requests in transit, after they are signed.
 type tamper func(*http.Request)
 
 func (t tamper) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -31,7 +31,7 @@ func (t tamper) RoundTrip(r *http.Request) (*http.Response, error) {
 	return http.DefaultTransport.RoundTrip(r)
 }
 
-// limitedStores are the two SDKs' stores of a bucket of s, whose requests t changes.
+// limitedStores returns each SDK's store for a bucket on s, with its requests tampered with.
 func limitedStores(t *testing.T, s *servers.Server, bucket string, change tamper) map[string]guard.Store {
 	t.Helper()
 	u, err := url.Parse(s.URL)
@@ -65,13 +65,13 @@ func head(t *testing.T, s guard.Store, key string) guard.Object {
 	return obj
 }
 
-// from is a limit that lasts for so long from before the object was looked at.
+// from returns a limit of length lasts. Its start is the time of the observation minus before.
 func from(obj guard.Object, before, lasts time.Duration) guard.Limit {
 	return guard.Limit{From: obj.Date.Add(-before), For: lasts}
 }
 
-// Whatever is changed behind the signature, the store refuses: the condition, the
-// metadata, the date and the expiry are signed.
+// The store refuses any change made after signing: the condition, the metadata, the date
+// and the expiry are signed.
 func TestLimitTampered(t *testing.T) {
 	m := serverstest.SharedMinIONoKMS(t)
 	bucket := newBucket(t, serverstest.S3Client(m), false)
@@ -119,8 +119,8 @@ func TestLimitTampered(t *testing.T) {
 	}
 }
 
-// TestLimitByPolicy: a policy that allows all but signatures in the query has a
-// message of its own, and one that allows no writes has not.
+// TestLimitByPolicy: a policy that denies only query signatures gets its own message. A
+// policy that denies all writes does not.
 func TestLimitByPolicy(t *testing.T) {
 	m := serverstest.SharedMinIONoKMS(t)
 	bucket := newBucket(t, serverstest.S3Client(m), false)

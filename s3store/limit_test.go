@@ -26,14 +26,14 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// longAgo is a limit that no clock of today's has to do with.
+// longAgo is a limit far from any current clock.
 var longAgo = guard.Limit{From: time.Date(2013, 5, 24, 10, 0, 0, 0, time.UTC), For: 35 * time.Second}
 
 // limitedWrites are a write of each kind, with all that a request may carry.
 var limitedWrites = []struct {
 	name  string
 	write func(context.Context, guard.Store, guard.Limit) (guard.PutResult, error)
-	// signed are the headers that must be.
+	// signed are the headers that must be signed.
 	signed []string
 	answer string
 }{
@@ -91,7 +91,8 @@ func TestLimitOnTheWire(t *testing.T) {
 					if len(reqs) != 2 {
 						t.Fatalf("%d requests for two writes", len(reqs))
 					}
-					// No clock, no attempt: signed again, it is the same.
+					// The signature depends on neither the clock nor the attempt, so it
+					// is the same again.
 					if a, b := reqs[0].URL.RawQuery, reqs[1].URL.RawQuery; a != b {
 						t.Errorf("sent again, the query is another:\n%s\n%s", a, b)
 					}
@@ -154,8 +155,8 @@ func TestLimitOnTheWire(t *testing.T) {
 	}
 }
 
-// signature works out what a store compares a query's signature with, from the
-// specification and not with the SDK.
+// signature computes the query signature that a store expects, from the specification
+// rather than with the SDK.
 func signature(r *http.Request, payload, secret string) string {
 	q := r.URL.Query()
 	var params []string
@@ -212,7 +213,7 @@ func signature(r *http.Request, payload, secret string) string {
 	return hex.EncodeToString(mac(key, text))
 }
 
-// TestLimitAnswers: what a store says of a limited request, and of one without.
+// TestLimitAnswers covers a store's answers to requests with and without a limit.
 func TestLimitAnswers(t *testing.T) {
 	for _, c := range []struct {
 		status        int
@@ -261,7 +262,7 @@ func TestLimitAnswers(t *testing.T) {
 	}
 }
 
-// TestLimitRefused: what can't be limited is refused, and nothing is written.
+// TestLimitRefused: a request that can't be limited is refused, and nothing is written.
 func TestLimitRefused(t *testing.T) {
 	writes := 0
 	r := serve(t, func(w http.ResponseWriter, req *http.Request) {
@@ -300,7 +301,7 @@ func TestLimitRefused(t *testing.T) {
 	}
 }
 
-// deaf is a client around the SDK's that forgets the options of a call.
+// deaf wraps the SDK's client and drops the options of a call.
 type deaf struct{ url string }
 
 func (d deaf) client() s3store.S3API {
@@ -326,7 +327,7 @@ func (d deafClient) CompleteMultipartUpload(
 	return d.Client.CompleteMultipartUpload(ctx, in)
 }
 
-// TestLimitInvalid: a limit that no signature can say is not sent.
+// TestLimitInvalid: a limit that no signature can express is not sent.
 func TestLimitInvalid(t *testing.T) {
 	r := serve(t, func(http.ResponseWriter, *http.Request) {})
 	for _, sdk := range sdks {
@@ -340,8 +341,8 @@ func TestLimitInvalid(t *testing.T) {
 	}
 }
 
-// TestLimitQueryIsSecret: what net/http and the SDKs say of a request holds no
-// query, whatever becomes of it and whatever the SDK is set to log.
+// TestLimitQueryIsSecret: messages from net/http and the SDKs never contain the query,
+// whatever the request's outcome and the SDK's log settings.
 func TestLimitQueryIsSecret(t *testing.T) {
 	cut := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		c, _, err := http.NewResponseController(w).Hijack()
@@ -372,7 +373,7 @@ func TestLimitQueryIsSecret(t *testing.T) {
 		},
 		"minio-go": func(url string) guard.Store { return client{url: url, session: "SESSION"}.minio(t) },
 	}
-	t.Cleanup(func() { // after the tests below, which run at once
+	t.Cleanup(func() { // after the parallel tests below
 		mu.Lock()
 		defer mu.Unlock()
 		if logged.Len() == 0 {

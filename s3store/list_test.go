@@ -73,7 +73,7 @@ func TestListOnTheWire(t *testing.T) {
 			t.Errorf("%+v", l)
 		}
 	}
-	// d itself is what the listing starts after.
+	// The listing starts after d itself.
 	if want := []string{"d a", "[d e/]", "d*", "[d+e/]", "d/é\x01"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
@@ -95,8 +95,7 @@ func TestListOnTheWire(t *testing.T) {
 
 func TestListVersionsOnTheWire(t *testing.T) {
 	pages := map[string]string{
-		// Of a: a marker, a version, a marker; b and c have one of each, c the
-		// two at one time.
+		// a has a marker, a version and a marker. b and c have one of each; c's have the same time.
 		"k": versionPage("c", "2",
 			version("a", "2", "02", false, false, "")+version("b x", "1", "03", true, false, "<StorageClass>GLACIER</StorageClass>")+version("c", "3", "03", true, false, "")+
 				version("a", "3", "03", true, true, "")+version("a", "1", "01", false, true, "")+version("b x", "0", "02", false, true, "")+version("c", "2", "03", false, true, "")),
@@ -117,7 +116,7 @@ func TestListVersionsOnTheWire(t *testing.T) {
 	if want := []string{"a@3", "a@2", "a@1", "b x@1", "b x@0", "c@3", "c@2", "c@1", "d@1"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q %v, want %q", got, err, want)
 	}
-	// A store that takes the marker for the first to list.
+	// A store that includes the marker in the listing.
 	pages["a"] = pages["k"]
 	got, err = names(t, s, guard.ListOptions{StartAfter: "a", Versions: true})
 	if want := []string{"b x@1", "b x@0", "c@3", "c@2", "c@1", "d@1"}; err != nil || !slices.Equal(got, want) {
@@ -158,7 +157,7 @@ func TestListOutOfOrder(t *testing.T) {
 	}
 }
 
-// A login page, for one, is no empty bucket.
+// A login page, for example, is not an empty bucket.
 func TestListOfNoStore(t *testing.T) {
 	r := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "<html><body>Log in</body></html>")
@@ -286,11 +285,11 @@ func TestListMetadata(t *testing.T) {
 	}
 }
 
-// Metadata is a wish: what stands in its way must not break the listing.
+// Metadata is optional: a problem with it must not break the listing.
 func TestListUnreadableMetadata(t *testing.T) {
 	for _, c := range []struct {
 		status int
-		last   bool // there is metadata of the last page
+		last   bool // the last page has metadata
 	}{{200, true}, {400, false}, {501, false}} {
 		t.Run(fmt.Sprint(c.status), func(t *testing.T) {
 			pages := map[string]func(inside string) string{
@@ -336,7 +335,7 @@ func TestListUnreadableMetadata(t *testing.T) {
 	}
 }
 
-// An answer that breaks off is none, with metadata or without: it is not asked for again.
+// A truncated answer is an error, with or without metadata, and is not requested again.
 func TestListCutShort(t *testing.T) {
 	page := objectPage("", contents(metadataFull, "a", "b"))
 	for _, metadata := range []bool{false, true} {

@@ -15,7 +15,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A MinIOStore is a bucket behind a client of minio-go. It implements
+// A MinIOStore is a bucket accessed through a minio-go client. It implements
 // [guard.Store] and is safe for concurrent use.
 type MinIOStore struct {
 	bucket
@@ -26,11 +26,11 @@ type MinIOStore struct {
 
 var _ guard.Store = (*MinIOStore)(nil)
 
-// NewMinIO returns the store that bucket is, through a client of the caller's.
-// It sends nothing. opts may be nil.
+// NewMinIO returns a store for bucket that uses the caller's client. It sends nothing.
+// opts may be nil.
 //
-// Create the client with minio.Options{MaxRetries: 1}: minio-go can't turn off its retries
-// of reads for one call (10 attempts by default). Writes always make one attempt, but in a
+// Create the client with minio.Options{MaxRetries: 1}: minio-go can't turn off read
+// retries for one call (10 attempts by default). Writes always make one attempt, but in a
 // multipart upload an answer that minio-go wants to retry is lost unless MaxRetries is 1.
 // Also set Region, or minio-go requests the bucket's region first. Creds must be set; for
 // anonymous access, use static ones with empty keys. Writes with a limit need
@@ -81,9 +81,9 @@ func quoted(etag string) string {
 	return `"` + etag + `"`
 }
 
-// Head observes an object, as [guard.Store] says. Its errors are the
-// sentinels of package guard, [guard.ErrNoBucket] only where the store names
-// it in a header, since the answer to HEAD has no body.
+// Head observes an object, as [guard.Store] says. Its errors are the sentinels of package
+// guard. It returns [guard.ErrNoBucket] only if the store names it in a header, since the
+// answer to HEAD has no body.
 func (s *MinIOStore) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
 	if err := s.checkKey(ctx, opHead, key); err != nil {
 		return guard.Object{}, err
@@ -118,9 +118,9 @@ func (s *MinIOStore) Head(ctx context.Context, key string, opts guard.HeadOption
 	return obj, nil
 }
 
-// Get reads an object, as [guard.Store] says. The bytes are verified with the checksum that
-// the store keeps of the whole object. minio-go returns no headers of a failed GET, so a
-// delete marker is just absent here; Head distinguishes it.
+// Get reads an object, as [guard.Store] says. The bytes are verified against the store's
+// full-object checksum. minio-go returns no headers for a failed GET, so a delete marker
+// is just absent here; Head distinguishes it.
 func (s *MinIOStore) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
 	if err := s.checkKey(ctx, opGet, key); err != nil {
 		return guard.Object{}, nil, err

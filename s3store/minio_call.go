@@ -110,7 +110,7 @@ func (s *MinIOStore) fail(o op, key string, err error, f *minioFlight, features 
 		err = &answered{resp}
 	}
 	f.answer = answer{
-		// minio-go makes words of its own of an answer without a body.
+		// minio-go makes up its own code and message for an answer without a body.
 		told:         f.told || resp.Code != "AccessDenied" && !strings.HasPrefix(resp.Code, strconv.Itoa(resp.StatusCode)),
 		queryRefused: f.queryRefused,
 		status:       resp.StatusCode, code: resp.Code, message: resp.Message, limited: !f.limit.IsZero(), lost: f.lost,
@@ -141,7 +141,7 @@ func (s *MinIOStore) failLimited(ctx context.Context, o op, key string, cause er
 	return err
 }
 
-// failHead is fail for Head, with the cause that the answer to a GET names.
+// failHead is fail for Head. It gets the cause from the answer to a GET.
 func (s *MinIOStore) failHead(ctx context.Context, key string, opts guard.HeadOptions, err error, f *minioFlight) error {
 	err = s.fail(opHead, key, err, f, "")
 	return s.whyHead(f.answer, err, func() (answer, error) {
@@ -158,7 +158,7 @@ func (s *MinIOStore) failHead(ctx context.Context, key string, opts guard.HeadOp
 	})
 }
 
-// checkTransport makes sure that the client has the transport which a pass needs.
+// checkTransport makes sure that the client has the transport that a pass needs.
 func (s *MinIOStore) checkTransport(ctx context.Context, o op, key string, p *pass) error {
 	what := "it can't carry a limit"
 	switch {
@@ -184,7 +184,7 @@ func (s *MinIOStore) checkTransport(ctx context.Context, o op, key string, p *pa
 	case err != nil && minio.ToErrorResponse(err).StatusCode == 0:
 		return s.notSent(o, key, err)
 	}
-	return s.notSent(o, key, refusedFor(what, errors.New("make the client with minio.Options{Transport: s3store.LimitTransport(base)}")))
+	return s.notSent(o, key, refusedFor(what, errors.New("create the client with minio.Options{Transport: s3store.LimitTransport(base)}")))
 }
 
 // failUnpaid is fail for a request to which minio-go can't add a header.
@@ -220,11 +220,11 @@ func (s *MinIOStore) getOptions() minio.GetObjectOptions {
 }
 
 var errRepeat = errors.New("minio-go got an answer that it wanted to retry; " +
-	"make the client with minio.Options{MaxRetries: 1} to see the answer")
+	"create the client with minio.Options{MaxRetries: 1} to see the answer")
 
-// once makes a call of minio-go with only one request. minio-go silently repeats requests
-// without a body of ours, up to the client's MaxRetries; the second request fails here,
-// unsent, with errRepeat. A request that certainly did not leave may be repeated.
+// once limits a minio-go call to one request. minio-go silently repeats requests without
+// a body of ours, up to the client's MaxRetries; the second request fails here, unsent,
+// with errRepeat. A request that was definitely not sent may be repeated.
 func (s *MinIOStore) once(ctx context.Context, f *minioFlight, call func(context.Context) error) error {
 	// This must not count as the first request. minio-go caches the location.
 	if _, err := s.client.GetBucketLocation(f.watch(ctx), s.name); err != nil {

@@ -23,8 +23,8 @@ import (
 // up to one page more than was yielded is requested, since minio-go lists a page's common
 // prefixes after its objects.
 //
-// Metadata is an extension of MinIO, for objects and versions. Other stores leave it nil,
-// and so does MinIO if the caller may not read it. If a page is unreadable because of
+// Metadata is a MinIO extension, for objects and versions. Other stores leave it nil, and
+// so does MinIO if the caller may not read it. If a page is unreadable because of
 // metadata, the listing continues without it.
 func (s *MinIOStore) List(ctx context.Context, opts guard.ListOptions) iter.Seq2[guard.Listed, error] {
 	return func(yield func(guard.Listed, error) bool) {
@@ -80,21 +80,21 @@ func (s *MinIOStore) List(ctx context.Context, opts guard.ListOptions) iter.Seq2
 	}
 }
 
-// unlistable reports whether requesting metadata may have caused err. MinIO uses the names
-// of metadata as XML names, whatever they contain.
+// unlistable reports whether requesting metadata may have caused err. MinIO uses metadata
+// names as XML names, whatever they contain.
 func unlistable(err error) bool {
 	var syntax *xml.SyntaxError
 	return errors.As(err, &syntax) || errors.Is(err, guard.ErrRejected) || errors.Is(err, guard.ErrUnsupported)
 }
 
 const (
-	// listPage is how many entries a page has at most.
+	// listPage is the maximum number of entries in a page.
 	listPage = 1000
 	// maxEmptyPages is how many requests may return no entry before the listing fails.
 	maxEmptyPages = 100
 )
 
-// entries yields what minio-go lists, in the store's order. Its errors have their meaning.
+// entries yields what minio-go lists, in the store's order. Its errors are already classified.
 func (s *MinIOStore) entries(ctx context.Context, o op, opts guard.ListOptions) iter.Seq2[guard.Listed, error] {
 	return func(yield func(guard.Listed, error) bool) {
 		var pages atomic.Int32
@@ -174,8 +174,7 @@ func listed(v minio.ObjectInfo, opts guard.ListOptions) guard.Listed {
 		return l
 	}
 	l.StorageClass = v.StorageClass
-	// MinIO omits the metadata of an object without any, but not the additional element for
-	// its own use.
+	// MinIO omits the metadata element if an object has none, but still sends its internal element.
 	if opts.Metadata && (v.UserMetadata != nil || v.Internal != nil) {
 		l.Metadata = make(map[string]string, len(v.UserMetadata))
 		for k, value := range v.UserMetadata {
@@ -249,9 +248,9 @@ func rolledUp(all iter.Seq2[guard.Listed, error], opts guard.ListOptions) iter.S
 	}
 }
 
-// Uploads yields what the store lists, as [guard.Store] says, in no order. Of
-// those that are not at the very key, MinIO has the ones that were begun since
-// its server started.
+// Uploads yields what the store lists, as [guard.Store] says, in no particular order.
+// Unless an upload's key equals the prefix, MinIO lists it only if it began after the
+// server started.
 func (s *MinIOStore) Uploads(ctx context.Context, prefix string) iter.Seq2[guard.Upload, error] {
 	return func(yield func(guard.Upload, error) bool) {
 		if err := s.checkPrefix(ctx, opUploads, prefix); err != nil {

@@ -10,8 +10,8 @@ import (
 )
 
 // CreateUpload begins a multipart upload, as [guard.Store] says. It refuses what Put
-// refuses, before it sends anything. With a Checksum, the object gets a checksum of the
-// whole with that algorithm; without one, the parts have the SHA-256 of the signature.
+// refuses, before it sends anything. With a Checksum, the object gets a full-object
+// checksum with that algorithm; without one, the parts have the SHA-256 of the signature.
 func (s *MinIOStore) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
 	if err := s.checkUpload(ctx, key, req); err != nil {
 		return guard.Upload{}, err
@@ -74,9 +74,9 @@ func (s *MinIOStore) UploadPart(ctx context.Context, up guard.Upload, number int
 }
 
 // CopyPart copies a part from another object, as [guard.Store] says. A missing source is
-// [guard.ErrNotFound]. The part's Size is that of the source's range, or 0 if the whole
-// source was copied, since the answer does not say it. MinIO can't copy into an upload that
-// has a Checksum.
+// [guard.ErrNotFound]. The part's Size is the size of the source's range, or 0 if the
+// whole source was copied, since the answer does not include it. MinIO can't copy into an
+// upload that has a Checksum.
 func (s *MinIOStore) CopyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource) (guard.Part, error) {
 	if err := s.checkCopy(ctx, up, number, src); err != nil {
 		return guard.Part{}, err
@@ -113,10 +113,10 @@ func (s *MinIOStore) CopyPart(ctx context.Context, up guard.Upload, number int, 
 	return guard.Part{Number: number, ETag: quoted(unquoted(p.ETag)), Size: src.Size, Checksum: partChecksum(up, value)}, nil
 }
 
-// CompleteUpload makes the upload the object, as [guard.Store] says. A store may answer 200
-// before the outcome is known, and put an error into the body; such an answer, or a
-// truncated one, leaves the outcome unknown. The result's SSE stays empty: minio-go does
-// not return it.
+// CompleteUpload turns the upload into the object, as [guard.Store] says. A store may
+// answer 200 before the outcome is known, and put an error into the body; such an answer,
+// or a truncated one, leaves the outcome unknown. The result's SSE stays empty: minio-go
+// does not return it.
 func (s *MinIOStore) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
 	if err := s.checkComplete(ctx, up, req); err != nil {
 		return guard.PutResult{}, err

@@ -23,7 +23,7 @@ import (
 
 var upload = guard.Upload{Key: "k", ID: "id"}
 
-// The requests that minio-go repeats by itself, to which answers are given.
+// The requests that minio-go retries on its own, for the tests to answer.
 var repeated = []struct {
 	name, answer string
 	call         func(context.Context, guard.Store) error
@@ -100,7 +100,7 @@ func TestMinIOSendsOnce(t *testing.T) {
 	}
 }
 
-// What never left may be tried again, and then the answer counts.
+// A request that was never sent may be retried, and then the answer counts.
 func TestMinIOSendsWhatWasNotSent(t *testing.T) {
 	for _, c := range repeated {
 		t.Run(c.name, func(t *testing.T) {
@@ -343,7 +343,7 @@ func TestMinIOTags(t *testing.T) {
 	contains(t, err, "read the tags of s3://bucket/k", "aws-sdk-go-v2")
 }
 
-// minio-go lets no header into these.
+// minio-go can't add a header to these requests.
 func TestMinIOCannotPay(t *testing.T) {
 	r := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
 	s := client{url: r.URL, opts: &s3store.Options{RequestPayer: true}}.minio(t)
@@ -363,7 +363,7 @@ func drain[T any](seq func(func(T, error) bool)) error {
 	return nil
 }
 
-// names gives a listing's keys, its versions after @, common prefixes in brackets.
+// names returns a listing's keys, its versions after @, common prefixes in brackets.
 func names(t *testing.T, s guard.Store, opts guard.ListOptions) (got []string, err error) {
 	t.Helper()
 	for l, err := range s.List(t.Context(), opts) {
@@ -429,7 +429,7 @@ func TestMinIOListOrder(t *testing.T) {
 	}
 }
 
-// minio-go knows no delimiter but /.
+// minio-go supports only the delimiter /.
 func TestMinIOListOtherDelimiter(t *testing.T) {
 	r := serve(t, func(w http.ResponseWriter, req *http.Request) {
 		if q := req.URL.Query(); q.Get("delimiter") != "" || q.Get("prefix") != "a-" {
@@ -467,7 +467,7 @@ func TestMinIOListMetadata(t *testing.T) {
 	}
 }
 
-// A name of metadata that is no XML name must not break the listing.
+// A metadata name that is not a valid XML name must not break the listing.
 func TestMinIOListUnreadableMetadata(t *testing.T) {
 	unreadable := "<UserMetadata><X-Amz-Meta-A!b>x</X-Amz-Meta-A!b></UserMetadata>"
 	readable := "<UserMetadata><X-Amz-Meta-N>1</X-Amz-Meta-N></UserMetadata>"
@@ -521,7 +521,7 @@ func TestMinIOListUnreadableMetadata(t *testing.T) {
 	}
 }
 
-// A listing that goes round in circles ends.
+// A listing that loops still ends.
 func TestMinIOListEndless(t *testing.T) {
 	for name, page := range map[string]string{
 		"empty":   "<R><IsTruncated>true</IsTruncated></R>",
@@ -549,7 +549,7 @@ func TestMinIOListEndless(t *testing.T) {
 	r.one(t)
 }
 
-// A place to start from that is outside the prefix is not the store's business.
+// A start key outside the prefix is not sent to the store.
 func TestMinIOListStartsOutsidePrefix(t *testing.T) {
 	r := serve(t, func(w http.ResponseWriter, req *http.Request) {
 		if q := req.URL.Query(); q.Has("start-after") || q.Has("key-marker") {
@@ -573,7 +573,7 @@ func TestMinIOUploadsPages(t *testing.T) {
 	pages := map[string]string{
 		" ":     "<IsTruncated>true</IsTruncated><NextKeyMarker>a+b</NextKeyMarker><NextUploadIdMarker>1</NextUploadIdMarker>" + entry("a b", "1"),
 		" 1":    entry("a b", "2") + entry("a b/c", "3") + entry("x", "4"),
-		"a b ":  entry("a b", "2") + entry("a b", "5"), // as MinIO: of this one key
+		"a b ":  entry("a b", "2") + entry("a b", "5"), // like MinIO: only this key
 		"a b/ ": entry("a b/c", "3"),
 		"none ": "",
 	}

@@ -45,7 +45,7 @@ func (c contextReader) Read(p []byte) (int, error) {
 }
 
 // headerOptions returns the options of a write for everything except the bytes, and a
-// function that sets more headers.
+// map for setting more headers.
 func (s *MinIOStore) headerOptions(h guard.Headers, sse, sseKey string, tagged map[string]string) (minio.PutObjectOptions, setHeaders) {
 	extra := setHeaders{}
 	opts := minio.PutObjectOptions{
@@ -65,7 +65,7 @@ func (s *MinIOStore) headerOptions(h guard.Headers, sse, sseKey string, tagged m
 		opts.UserMetadata["x-amz-meta-"+k] = v
 	}
 	for k, v := range map[string]string{
-		"Expires":                      h.Expires, // for which minio-go has only a time
+		"Expires":                      h.Expires, // minio-go only takes a time
 		"x-amz-server-side-encryption": sse,
 		"x-amz-server-side-encryption-aws-kms-key-id": sseKey,
 		// Not UserTags, which minio-go silently drops if one of them is invalid.
@@ -103,7 +103,7 @@ func (s *MinIOStore) checkExpires(o op, key string, h guard.Headers) error {
 	return nil
 }
 
-// sums computes the checksums of a body for the headers, and with payload also the hash
+// sums computes the checksums of a body for the headers, and if signed is set also the hash
 // for the signature.
 //
 // They are computed first instead of by minio-go's signing of each chunk: its reader for
@@ -129,7 +129,7 @@ func sums(ctx context.Context, body guard.Body, algorithm string, signed bool) (
 	return sum, payload, nil
 }
 
-// plain reports that only the signature protects what is sent.
+// plain reports whether only the signature protects what is sent.
 func (s *MinIOStore) plain() bool { return s.client.EndpointURL().Scheme != "https" }
 
 // unseekable is a body that minio-go sends only once, whatever the client's MaxRetries,
@@ -138,11 +138,10 @@ func unseekable(body guard.Body) io.Reader { return struct{ io.Reader }{body.Rea
 
 func checksumHeader(algorithm string) string { return "x-amz-checksum-" + strings.ToLower(algorithm) }
 
-// Put writes an object, as [guard.Store] says, in one PUT with a CRC-32C that
-// the store checks and keeps. Metadata must be printable ASCII under
-// lower-case keys; anything that a header could not carry there and back
-// unchanged is [guard.ErrRejected] and not sent. The result's SSE stays empty:
-// minio-go does not show it.
+// Put writes an object, as [guard.Store] says, in one PUT with a CRC-32C that the store
+// checks and keeps. Metadata must be printable ASCII under lower-case keys; anything that
+// would not survive a round trip in a header is [guard.ErrRejected] and not sent. The
+// result's SSE stays empty: minio-go does not return it.
 func (s *MinIOStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
 	if err := s.checkPut(ctx, key, req); err != nil {
 		return guard.PutResult{}, err

@@ -78,7 +78,7 @@ func TestAnswersToListingsAndUploads(t *testing.T) {
 						fmt.Fprintf(w, "<Error><Code>%s</Code><Message>words</Message></Error>", c.code)
 					})
 					retries := 5
-					if sdk.name == "minio-go" { // whose repetitions have tests of their own
+					if sdk.name == "minio-go" { // its retries are tested separately
 						retries = 1
 					}
 					err := call(t.Context(), sdk.open(client{url: r.URL, retries: retries}, t))
@@ -114,7 +114,7 @@ func TestListingsAndUploadsWithoutAnswer(t *testing.T) {
 	}
 }
 
-// What a store that answers 200 before it knows may go on to say.
+// What a store may send after it has answered 200 before knowing the outcome.
 func TestCompleteAnswers(t *testing.T) {
 	whole := `<CompleteMultipartUploadResult><Key>k</Key><ETag>"e"</ETag></CompleteMultipartUploadResult>`
 	done := func(t *testing.T, r *recorder) {
@@ -315,7 +315,7 @@ func TestMultipartOnTheWire(t *testing.T) {
 	}
 }
 
-// An upload that was found by its id: its checksum is known by its parts only.
+// For an upload found by its id, only the parts reveal the checksum.
 func TestCompleteWithPartChecksums(t *testing.T) {
 	r := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "<R><Bucket>bucket</Bucket><ETag>\"e\"</ETag></R>")
@@ -472,9 +472,9 @@ func TestUploadsPages(t *testing.T) {
 	pages := map[string]string{
 		" ":     "<IsTruncated>true</IsTruncated><NextKeyMarker>a+b</NextKeyMarker><NextUploadIdMarker>1</NextUploadIdMarker>" + entry("a b", "1"),
 		" 1":    entry("a b", "2") + entry("a b/c", "3") + entry("x", "4"),
-		"a b ":  entry("a b", "2") + entry("a b", "5"), // as MinIO: of this one key
+		"a b ":  entry("a b", "2") + entry("a b", "5"), // like MinIO: only this key
 		"a b/ ": entry("a b/c", "3"),
-		"a ":    entry("a b", "1") + entry("a b", "2") + entry("a b/c", "3"), // as others
+		"a ":    entry("a b", "1") + entry("a b", "2") + entry("a b/c", "3"), // like other stores
 		"none ": "",
 	}
 	r := serve(t, func(w http.ResponseWriter, req *http.Request) {

@@ -12,9 +12,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// An ownerClient names in each request the account that the bucket must belong to.
-// It sets the inputs, since a client that wraps the SDK's may drop the options of a
-// call.
+// An ownerClient adds the expected bucket owner to each request. It sets the inputs,
+// since a client that wraps the SDK's may drop the options of a call.
 type ownerClient struct {
 	client S3API
 	owner  *string
@@ -113,16 +112,16 @@ func (c ownerClient) GetBucketEncryption(ctx context.Context, in *s3.GetBucketEn
 	return c.client.GetBucketEncryption(ctx, in, opts...)
 }
 
-// expectedOwner is the header of [Options.ExpectedBucketOwner], and
-// expectedSourceOwner the same of a copy's source.
+// expectedOwner is the header for [Options.ExpectedBucketOwner], and expectedSourceOwner
+// is its equivalent for a copy's source.
 const (
 	expectedOwner       = "X-Amz-Expected-Bucket-Owner"
 	expectedSourceOwner = "X-Amz-Source-Expected-Bucket-Owner"
 )
 
-// owned returns a request of minio-go's, which has no option for it, with the account
-// that the bucket must belong to. It is signed again at the same time: S3 takes no
-// x-amz-* header that is not signed.
+// owned adds the expected bucket owner to a request from minio-go, which has no option
+// for it. It signs the request again with the same timestamp, since S3 rejects unsigned
+// x-amz-* headers.
 func owned(r *http.Request, creds aws.Credentials, owner string) (*http.Request, error) {
 	out := r.Clone(r.Context())
 	out.Header.Set(expectedOwner, owner)

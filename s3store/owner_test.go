@@ -15,7 +15,7 @@ import (
 
 const someAccount = "123456789012"
 
-// everyCall makes each call that a guard.Store has, and hands its error on.
+// everyCall calls each method of a guard.Store and passes its error to each.
 func everyCall(ctx context.Context, s guard.Store, each func(name string, err error)) {
 	up := guard.Upload{Key: "k", ID: "u"}
 	_, err := s.Head(ctx, "k", guard.HeadOptions{})
@@ -59,7 +59,7 @@ func everyCall(ctx context.Context, s guard.Store, each func(name string, err er
 	each("delete", s.Delete(ctx, "k"))
 }
 
-// TestExpectedOwner: every request names the account, and signs that.
+// TestExpectedOwner: every request names the account in a signed header.
 func TestExpectedOwner(t *testing.T) {
 	for _, sdk := range sdks {
 		for _, anonymous := range []bool{false, true} {
@@ -97,7 +97,7 @@ func TestExpectedOwner(t *testing.T) {
 // TestOwnerNeedsTheTransport: without it, nothing is sent.
 func TestOwnerNeedsTheTransport(t *testing.T) {
 	r := serve(t, func(w http.ResponseWriter, req *http.Request) {
-		if req.Method != http.MethodHead { // which asks for the transport
+		if req.Method != http.MethodHead { // HEAD checks for the transport
 			t.Errorf("%s %s", req.Method, req.URL)
 		}
 	})
@@ -118,7 +118,7 @@ func TestOwnerNeedsTheTransport(t *testing.T) {
 	}
 }
 
-// TestOwnerSignature: MinIO, which has no accounts, takes what is signed with one.
+// TestOwnerSignature: MinIO, which has no accounts, accepts requests signed with one.
 func TestOwnerSignature(t *testing.T) {
 	server := serverstest.SharedMinIONoKMS(t)
 	opts := &s3store.Options{ExpectedBucketOwner: someAccount}

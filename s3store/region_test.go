@@ -12,7 +12,7 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// A client without a region: the SDK says that it is an invalid one.
+// For a client without a region, the SDK reports an invalid region.
 func TestNoRegion(t *testing.T) {
 	for region, says := range map[string]string{
 		"":        "s3://bucket/k: not sent: invalid argument: the client has no region: it takes one from s3.Options, or from AWS_REGION",

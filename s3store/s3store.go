@@ -1,6 +1,6 @@
-// Package s3store makes a [guard.Store] from a bucket that speaks S3, through the SDK that
-// the program already uses: [New] takes a client of aws-sdk-go-v2, [NewMinIO] one of
-// minio-go.
+// Package s3store creates a [guard.Store] from a bucket that speaks S3, through the SDK
+// that the program already uses: [New] takes an aws-sdk-go-v2 client, and [NewMinIO] a
+// minio-go client.
 //
 // The caller creates and configures the client. The package reads neither the environment
 // nor files, and no constructor sends a request.
@@ -22,9 +22,9 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// Options refine a store. The zero value, and nil, are the defaults.
+// Options configure a store. The zero value, and nil, are the defaults.
 type Options struct {
-	// UniqueETags says that the store gives every write its own ETag even without
+	// UniqueETags declares that the store gives every write its own ETag even without
 	// encryption, whatever its bytes: S3 directory buckets, MinIO run with --no-compat.
 	// Settings passes it on to the guard, which relies on it, so it must be proven.
 	// Default false.
@@ -32,10 +32,10 @@ type Options struct {
 	// RequestPayer agrees to be charged for each request, as requester-pays buckets
 	// require. Default false.
 	RequestPayer bool
-	// ExpectedBucketOwner is the account, 12 digits, that the bucket must belong to:
-	// S3 refuses each request otherwise, so that a bucket which was deleted, and
-	// made again by somebody else, gets and gives no data. Stores that know no
-	// accounts ignore it. Default: any account.
+	// ExpectedBucketOwner is the 12-digit account that must own the bucket. Otherwise S3
+	// refuses every request, so no data goes to or comes from a bucket that was deleted
+	// and recreated by someone else. Stores without accounts ignore it. Default: any
+	// account.
 	ExpectedBucketOwner string
 }
 
@@ -65,8 +65,8 @@ type op struct {
 }
 
 var (
-	opHead       = op{"head", "s3:GetObject is not allowed; without s3:ListBucket, S3 says the same of a key that does not exist"}
-	opGet        = op{"get", "s3:GetObject is not allowed; without s3:ListBucket, S3 says the same of a key that does not exist"}
+	opHead       = op{"head", "s3:GetObject is not allowed; without s3:ListBucket, S3 gives the same answer for a key that does not exist"}
+	opGet        = op{"get", "s3:GetObject is not allowed; without s3:ListBucket, S3 gives the same answer for a key that does not exist"}
 	opPut        = op{"put", "s3:PutObject is not allowed, or s3:GetObject, which If-Match needs too"}
 	opList       = op{"list", "s3:ListBucket is not allowed"}
 	opVersions   = op{"list versions of", "s3:ListBucketVersions is not allowed"}
@@ -83,7 +83,7 @@ var (
 	opEncryption = op{"read the encryption of", "s3:GetEncryptionConfiguration is not allowed"}
 )
 
-// listing is what a listing asks for, for the messages about it.
+// listing returns the op for a listing, for error messages.
 func listing(opts guard.ListOptions) op {
 	if opts.Versions {
 		return opVersions
@@ -93,10 +93,10 @@ func listing(opts guard.ListOptions) op {
 
 type copyBuffer [256 << 10]byte
 
-// copyBuffers are lent to the reading of bodies.
+// copyBuffers holds the buffers for reading bodies.
 var copyBuffers = sync.Pool{New: func() any { return new(copyBuffer) }}
 
-// A bodyReader lends io.Copy a buffer, which would make one for each request.
+// A bodyReader supplies a pooled buffer, since io.Copy would allocate one per request.
 type bodyReader struct{ *io.SectionReader }
 
 // WriteTo implements io.WriterTo.
@@ -119,9 +119,9 @@ func versioning(status string) guard.Versioning {
 	return guard.VersioningUnknown
 }
 
-// uploadsUnder yields the uploads that list finds by their keys' prefix. MinIO
-// takes it for a whole key, so where it brings no other key, all uploads of the
-// bucket are listed as well.
+// uploadsUnder yields the uploads that list finds under a key prefix. MinIO treats the
+// prefix as a whole key, so if no other key is returned, all uploads in the bucket are
+// listed as well.
 func uploadsUnder(prefix string, list func(prefix string) iter.Seq2[guard.Upload, error]) iter.Seq2[guard.Upload, error] {
 	return func(yield func(guard.Upload, error) bool) {
 		seen := map[string]bool{}
@@ -155,7 +155,7 @@ func uploadsUnder(prefix string, list func(prefix string) iter.Seq2[guard.Upload
 // namesVersion refuses a deletion that names no version: it would delete the newest.
 func namesVersion(id string) error {
 	if id == "" {
-		return fmt.Errorf("%w: the deletion of a version without its id", guard.ErrRejected)
+		return fmt.Errorf("%w: can't delete a version without its id", guard.ErrRejected)
 	}
 	return nil
 }

@@ -27,14 +27,14 @@ const (
 
 // An unsignable request was not sent, since it can't be given a limit.
 type unsignable struct {
-	// is what it comes to for the guard: ErrUnsupported, ErrNotSent.
+	// is holds the guard's sentinel: ErrUnsupported or ErrNotSent.
 	is  error
 	why error
 }
 
 func (u *unsignable) Error() string { return u.why.Error() }
 
-// Unwrap leaves the meaning out: bucket.fail says it.
+// Unwrap omits the sentinel, which bucket.fail adds.
 func (u *unsignable) Unwrap() error { return u.why }
 
 func unlimited(format string, args ...any) *unsignable {
@@ -45,14 +45,13 @@ func refusedFor(what string, why error) *unsignable {
 	return &unsignable{guard.ErrUnsupported, fmt.Errorf("refused before it was sent: %s: %w", what, why)}
 }
 
-// limited returns a request that an SDK has signed in its headers with the
-// signature in the query instead, where it carries the limit: X-Amz-Date is when it
-// begins and X-Amz-Expires how long it lasts. No clock is asked, so a request that
-// is sent again is signed as it was. The scope is the SDK's own; creds must be the
-// ones that it signed with.
+// limited takes a request that an SDK has signed in its headers, and returns it signed in
+// the query instead. The query carries the limit: X-Amz-Date is when it begins and
+// X-Amz-Expires how long it lasts. No clock is read, so a resent request gets the same
+// signature. The scope is the SDK's own; creds must be the ones that it signed with.
 //
-// The hash of the body is signed where nothing else protects it. Over TLS it is left
-// out, as S3's documentation of signatures in the query has it.
+// The hash of the body is signed where nothing else protects it. Over TLS it is left out,
+// as S3 documents for query signatures.
 //
 // Every header that S3 acts on is signed, and stays a header: stores may drop
 // metadata that arrives in the query.
@@ -74,16 +73,16 @@ func limited(s *v4.Signer, r *http.Request, creds aws.Credentials, l guard.Limit
 	if r.URL.Scheme == "https" {
 		payload = unsignedPayload
 	}
-	out := r.WithContext(r.Context()) // a copy, but for the header and the URL
+	out := r.WithContext(r.Context()) // a copy that shares the header and the URL
 	out.Header = maps.Clone(r.Header)
 	for _, h := range []string{"Authorization", "X-Amz-Date", "X-Amz-Security-Token"} {
 		out.Header.Del(h)
 	}
 	if payload == unsignedPayload {
-		out.Header.Del(payloadHeader) // it is what no header means here
+		out.Header.Del(payloadHeader) // a missing header means unsigned here
 	}
 	sign := toSign(out)
-	sign.URL.RawQuery += "&X-Amz-Expires=" + strconv.FormatInt(int64(l.For/time.Second), 10) // the signer encodes it anew
+	sign.URL.RawQuery += "&X-Amz-Expires=" + strconv.FormatInt(int64(l.For/time.Second), 10) // the signer re-encodes it
 	text, _, err := s.PresignHTTP(r.Context(), creds, sign, payload, "s3", region, l.From.UTC())
 	if err != nil {
 		return nil, &unsignable{guard.ErrNotSent, withoutQueries(err)}
@@ -94,10 +93,10 @@ func limited(s *v4.Signer, r *http.Request, creds aws.Credentials, l guard.Limit
 }
 
 func otherKey() error {
-	return &unsignable{guard.ErrNotSent, errors.New("the credentials changed while the request was signed")}
+	return &unsignable{guard.ErrNotSent, errors.New("the credentials changed while the request was being signed")}
 }
 
-// signer returns a signer, which remembers what it derives from a secret key, by the access key.
+// signer returns a signer, which caches its derived signing keys by access key.
 func signer() *v4.Signer {
 	return v4.NewSigner(func(o *v4.SignerOptions) {
 		o.DisableHeaderHoisting, o.DisableURIPathEscaping = true, true
@@ -116,8 +115,7 @@ func toSign(r *http.Request) *http.Request {
 	return c
 }
 
-// signed reports whether a header is one that S3 acts on. Others may be changed on
-// the way, and some are.
+// signed reports whether S3 acts on a header. Others may be changed in transit, and some are.
 func signed(header string) bool {
 	header = http.CanonicalHeaderKey(header)
 	switch header {
@@ -132,7 +130,7 @@ func signed(header string) bool {
 	return false
 }
 
-// scope reads the access key and the region off a signature in a header.
+// scope reads the access key and the region from a signature in a header.
 func scope(authorization string) (key, region string, err error) {
 	method, rest, _ := strings.Cut(authorization, " ")
 	switch method {
@@ -140,14 +138,14 @@ func scope(authorization string) (key, region string, err error) {
 	case "":
 		return "", "", errors.New("it is not signed; give the client credentials")
 	case "AWS4-ECDSA-P256-SHA256":
-		return "", "", errors.New("it is signed for several regions (SigV4A), as those to multi-region access points are; use the bucket's own name")
+		return "", "", errors.New("it is signed for several regions (SigV4A), as requests to multi-region access points are; use the bucket's own name")
 	default:
 		return "", "", fmt.Errorf("it is signed with %q, not with Signature Version 4", method)
 	}
 	_, credential, _ := strings.Cut(rest, "Credential=")
 	credential, _, _ = strings.Cut(credential, ",")
-	// The key may hold slashes, the scope has four parts: date, region, service
-	// and aws4_request.
+	// The key may contain slashes. The scope has four parts: date, region, service and
+	// aws4_request.
 	parts := strings.Split(strings.TrimSpace(credential), "/")
 	if len(parts) < 5 {
 		return "", "", errors.New("its signature names no region")
@@ -159,8 +157,8 @@ func scope(authorization string) (key, region string, err error) {
 	return strings.Join(parts[:n], "/"), parts[n+1], nil
 }
 
-// withoutQueries takes the queries off the URLs that an error of net/http prints:
-// they hold the signature, and a session's token.
+// withoutQueries strips the queries from the URLs in a net/http error. They contain the
+// signature and the session token.
 func withoutQueries(err error) error {
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		u.URL, _, _ = strings.Cut(u.URL, "?")
@@ -168,7 +166,7 @@ func withoutQueries(err error) error {
 	return err
 }
 
-// An unquotedError leaves out a signed query that a store or a proxy has quoted in its answer.
+// An unquotedError redacts a signed query that a store or a proxy has quoted in its answer.
 type unquotedError struct{ error }
 
 var signedParameter = regexp.MustCompile(`(?i)(X-Amz-(?:Credential|Signature|Security-Token)=)[^&\s"]*`)
@@ -179,19 +177,19 @@ func (e unquotedError) Error() string {
 
 func (e unquotedError) Unwrap() error { return e.error }
 
-// LimitTransport is what limits the requests of a client of minio-go, and names in
-// them the account that [Options.ExpectedBucketOwner] is:
+// LimitTransport returns a transport that adds time limits and
+// [Options.ExpectedBucketOwner] to the requests of a minio-go client:
 //
 //	minio.New(host, &minio.Options{Transport: s3store.LimitTransport(base), ...})
 //
-// It hands all of them to base, minio-go's own default if that is nil, and those
-// of a [guard.Condition] with a limit signed in the query. A [MinIOStore] whose
-// client has another transport answers [guard.ErrUnsupported] to these, and to all
-// when it expects an owner, and gives no Date with the result of a write, nor of what
-// is absent.
+// It passes every request to base, or to minio-go's default transport if base is nil.
+// Requests whose [guard.Condition] has a limit are signed in the query. A [MinIOStore]
+// whose client has another transport returns [guard.ErrUnsupported] for these requests,
+// and for all requests if it expects an owner. It also returns no Date for a write or a
+// missing object.
 //
-// The query of a limited request is as good as its credentials for as long as it
-// lasts: a base that logs or traces requests must leave the query out.
+// The query of a limited request is as good as its credentials until it expires: a base
+// that logs or traces requests must leave the query out.
 func LimitTransport(base http.RoundTripper) http.RoundTripper {
 	if base == nil {
 		base = http.DefaultTransport
@@ -204,7 +202,7 @@ func LimitTransport(base http.RoundTripper) http.RoundTripper {
 
 type limitTransport struct{ base http.RoundTripper }
 
-// CloseIdleConnections is what http.Client looks for.
+// CloseIdleConnections implements the optional method that http.Client looks for.
 func (t limitTransport) CloseIdleConnections() {
 	if c, ok := t.base.(interface{ CloseIdleConnections() }); ok {
 		c.CloseIdleConnections()
@@ -231,33 +229,33 @@ func (t limitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// A pass goes with one call of minio-go's, in its context, down to the transport.
+// A pass travels in the context of one minio-go call down to the transport.
 type pass struct {
 	limit guard.Limit
 	owner string // that the bucket must belong to
 	creds aws.Credentials
-	// ask has the transport only say that it is there.
+	// ask makes the transport report its presence and send nothing.
 	ask bool
 
 	pen
 	cancel context.CancelFunc
 }
 
-// A pen is what the transport writes down.
+// A pen holds what the transport records.
 type pen struct {
 	seen    bool
 	region  string    // that the last request was signed for
 	sent    time.Time // when it was signed, by this machine's clock
 	date    time.Time // of the last answer
-	told    bool      // it has a code of the store's own in a header
+	told    bool      // it has the store's error code in a header
 	refused error
 	answer  answer // of a request that failed
 }
 
 type passKey struct{}
 
-// in returns a context for the call that ends when the transport refuses a request,
-// since minio-go would try again.
+// in returns a context for the call that ends when the transport refuses a request, since
+// minio-go would retry.
 func (p *pass) in(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, p.cancel = context.WithCancel(ctx)
 	return ctx, p.cancel
@@ -298,7 +296,7 @@ func signedAt(h http.Header) time.Time {
 	return t
 }
 
-// date reads the store's clock off an answer.
+// date reads the store's clock from an answer.
 func date(h http.Header) time.Time {
 	t, err := http.ParseTime(h.Get("Date"))
 	if err != nil {

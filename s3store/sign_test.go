@@ -12,8 +12,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// The keys, and the date, of the examples in AWS's documentation of Signature
-// Version 4. They open nothing.
+// The keys, and the date, of the examples in AWS's documentation of Signature Version 4.
+// They grant no access.
 var exampleKeys = aws.Credentials{
 	AccessKeyID: "AKIAIOSFODNN7EXAMPLE", SecretAccessKey: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY",
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/s3fence/s3fence/internal/golden"
 )
 
-var updateVectors = flag.Bool("vectors.update", false, "write the signed requests of docs/vectors.json anew")
+var updateVectors = flag.Bool("vectors.update", false, "rewrite the signed requests of docs/vectors.json")
 
 const vectorsFile = "../docs/vectors.json"
 

@@ -17,9 +17,9 @@ import (
 // The checksums that a store may keep, cheapest first.
 var checksums = []string{"CRC32C", "CRC64NVME", "CRC32", "SHA1", "SHA256"}
 
-// fullChecksum picks the first checksum of the whole object. One of a
-// multipart upload may be a checksum of checksums: its type says COMPOSITE, or
-// its value ends with the number of parts.
+// fullChecksum picks the first full-object checksum. A multipart upload's checksum may be
+// a checksum of checksums: its type says COMPOSITE, or its value ends with the number of
+// parts.
 func fullChecksum(kind string, value func(name string) string) guard.Checksum {
 	if strings.EqualFold(kind, "COMPOSITE") {
 		return guard.Checksum{}
@@ -33,14 +33,13 @@ func fullChecksum(kind string, value func(name string) string) guard.Checksum {
 }
 
 // wholeChecksum is the checksum of the whole object for an upload's completion: the given
-// one, or else the combination of those of its parts, if every part has a checksum and a
-// size.
+// one, or else the combined part checksums, if every part has a checksum and a size.
 func wholeChecksum(up guard.Upload, req guard.CompleteRequest) guard.Checksum {
 	if up.Checksum == "" || up.Composite || req.Checksum.Value != "" {
 		return req.Checksum
 	}
 	if len(req.Parts) == 1 && req.Parts[0].Size == 0 {
-		return guard.Checksum{} // MinIO refuses that of no bytes
+		return guard.Checksum{} // MinIO refuses the checksum of an empty object
 	}
 	parts := make([]minio.ObjectPart, len(req.Parts))
 	for i, p := range req.Parts {
@@ -49,7 +48,7 @@ func wholeChecksum(up guard.Upload, req guard.CompleteRequest) guard.Checksum {
 		}
 		parts[i] = minio.ObjectPart{
 			PartNumber: p.Number, Size: p.Size,
-			// The algorithm tells which of them counts.
+			// The algorithm selects which of them is used.
 			ChecksumCRC32: p.Checksum.Value, ChecksumCRC32C: p.Checksum.Value, ChecksumCRC64NVME: p.Checksum.Value,
 		}
 	}
@@ -62,7 +61,7 @@ func wholeChecksum(up guard.Upload, req guard.CompleteRequest) guard.Checksum {
 	return guard.Checksum{Algorithm: up.Checksum, Value: sum.Encoded()}
 }
 
-// rangeHeader asks for a part of the bytes.
+// rangeHeader returns the Range header for a partial read.
 func rangeHeader(o guard.ReadOptions) string {
 	if o.Size == 0 {
 		return fmt.Sprintf("bytes=%d-", o.Offset)

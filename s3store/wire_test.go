@@ -32,17 +32,17 @@ import (
 
 const secret = "SECRETSECRETSECRET"
 
-// A client is how to reach a server that the test wrote.
+// A client describes how to reach a test server.
 type client struct {
 	url       string
 	transport http.RoundTripper
-	// retries that the client is configured with, for nothing.
+	// retries is the client's retry setting, which should have no effect.
 	retries int
 	noCreds bool
-	// checksums is when the SDK of AWS adds some. Default when supported, as
+	// checksums controls when the AWS SDK adds checksums. Default: "when supported", as
 	// config.LoadDefaultConfig sets it.
 	checksums aws.RequestChecksumCalculation
-	// validation is when it compares some. Default left alone.
+	// validation controls when it verifies checksums. Default: unchanged.
 	validation aws.ResponseChecksumValidation
 	opts       *s3store.Options
 	// session is a session's token.
@@ -257,8 +257,8 @@ func TestAnswers(t *testing.T) {
 						fmt.Fprintf(w, "<Error><Code>%s</Code><Message>words</Message></Error>", c.code)
 					}
 				})
-				// Writes are one attempt whatever the client says; minio-go's
-				// reads are as often as it says.
+				// Writes make one attempt whatever the client's setting; minio-go's reads
+				// follow the setting.
 				writer := sdk.open(client{url: r.URL, retries: 5}, t)
 				reader := writer
 				if sdk.name == "minio-go" {
@@ -470,7 +470,7 @@ func TestNotSent(t *testing.T) {
 	fine := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("ETag", `"e"`) })
 	stranger := httptest.NewTLSServer(fine.Config.Handler)
 	defer stranger.Close()
-	stranger.Config.ErrorLog = log.New(io.Discard, "", 0) // it complains of what we are here for
+	stranger.Config.ErrorLog = log.New(io.Discard, "", 0) // it would log the expected error
 	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
 	dead := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -505,7 +505,7 @@ func TestNotSent(t *testing.T) {
 					defer cancel()
 				}
 				err := create(ctx, s)
-				if c.client.noCreds { // nothing was sent, and trying again won't help
+				if c.client.noCreds { // nothing was sent, and retrying won't help
 					if !errors.Is(err, guard.ErrNotSent) || !errors.Is(err, guard.ErrDenied) {
 						t.Errorf("put: %v", err)
 					}
@@ -523,7 +523,7 @@ func TestNotSent(t *testing.T) {
 	}
 }
 
-// silent is a transport that tells no httptrace anything.
+// silent is a transport that reports nothing to httptrace.
 type silent struct{ http.RoundTripper }
 
 func (s silent) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -591,7 +591,7 @@ func TestUnknown(t *testing.T) {
 	}
 }
 
-// dropper is a client around the SDK's that forgets the options of a call.
+// dropper wraps the SDK's client and drops the options of a call.
 type dropper struct{ *s3.Client }
 
 func (d dropper) PutObject(context.Context, *s3.PutObjectInput, ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
@@ -617,7 +617,7 @@ func objectAnswer(body string, h map[string]string) http.HandlerFunc {
 func TestHeadAndGetOnTheWire(t *testing.T) {
 	for _, sdk := range sdks {
 		t.Run(sdk.name, func(t *testing.T) {
-			// Bytes that say they are gzip and are not: unpacking would fail.
+			// Bytes that claim to be gzip but are not: decompressing would fail.
 			r := serve(t, objectAnswer("123456789", map[string]string{
 				"Content-Type": "text/plain", "Content-Encoding": "gzip", "Content-Disposition": "inline",
 				"Content-Language": "en", "Cache-Control": "no-store", "x-amz-storage-class": "GLACIER_IR",
@@ -722,7 +722,7 @@ func read(t *testing.T, s guard.Store, good bool) {
 		t.Fatal(err)
 	}
 	defer func() { _ = body.Close() }()
-	// One byte at a time, past the end: an error stays one.
+	// One byte at a time, past the end: the error is sticky.
 	b := make([]byte, 1)
 	for err == nil {
 		_, err = body.Read(b)

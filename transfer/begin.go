@@ -15,14 +15,14 @@ type Counter interface {
 	Peek(ctx context.Context, scope string) (id guard.IssuerID, last int64, err error)
 }
 
-// A Beginning describes how a run with a journal begins.
-type Beginning struct {
+// BeginOptions describe how a run with a journal begins.
+type BeginOptions struct {
 	// File keeps the journal. Required.
 	File *state.File
 	// Run identifies this run.
 	Run state.Run
-	// Token, if set, is the token to use: an unfinished run continues if it has this
-	// token, even if somebody has taken a newer one since.
+	// Token, if set, is the token to use: an unfinished run continues if it has this token,
+	// even if a newer one has been issued since.
 	Token guard.Token
 	// Scope is the scope of the token to write with, if Token is not set. An unfinished
 	// run continues if it has this scope and its token is the newest that Counter issued.
@@ -35,9 +35,9 @@ type Beginning struct {
 	DryRun bool
 }
 
-// Begin continues the unfinished run in b.File, or starts a new one. The token to write
-// with is that of the journal; in a dry run that starts over the journal is nil. anew
-// says why an unfinished run was not continued, "" if there was none or it was.
+// Begin continues the unfinished run in b.File, or starts a new one. It returns the journal's
+// token to write with. In a dry run that starts over, the journal is nil. why is the reason that an
+// unfinished run was not continued, and is otherwise "".
 //
 // The unfinished run continues only under its own token, and, unless Token is set, only
 // while that is the newest of the scope: another owner may have written since, and then
@@ -46,62 +46,62 @@ type Beginning struct {
 //
 // Errors are those of [state.File.Resume], of the counter, and of Take. A different
 // unfinished run of the same scope is an error only while it could be continued.
-func Begin(ctx context.Context, b Beginning) (tok guard.Token, j *state.Journal, anew string, err error) {
+func Begin(ctx context.Context, b BeginOptions) (tok guard.Token, j *state.Journal, why string, err error) {
 	other := new(state.OtherRunError)
 	switch j, err = b.File.Resume(b.Run); {
 	case errors.Is(err, state.ErrNoRun):
 	case errors.As(err, &other) && other.Token.Scope() == b.scope():
 		// If its token is not the newest, that run could not continue anyway.
 		cause := err
-		if anew, err = b.notToResume(ctx, other.Token); err == nil && anew == "" {
+		if why, err = b.whyRestart(ctx, other.Token); err == nil && why == "" {
 			err = cause
 		}
 		if err != nil {
 			return tok, nil, "", err
 		}
-		anew = abandoned(other.Token, anew)
+		why = abandoned(other.Token, why)
 	case err != nil:
 		return tok, nil, "", err
 	default:
-		anew, err = b.notToResume(ctx, j.Token())
-		if anew == "" && err == nil {
+		why, err = b.whyRestart(ctx, j.Token())
+		if why == "" && err == nil {
 			return j.Token(), j, "", nil
 		}
 		was := j.Token()
 		if err = errors.Join(err, j.Close()); err != nil {
 			return tok, nil, "", err
 		}
-		anew = abandoned(was, anew)
+		why = abandoned(was, why)
 	}
 	tok, err = b.Take(ctx)
 	if err != nil || b.DryRun {
-		return tok, nil, anew, err
+		return tok, nil, why, err
 	}
 	j, err = b.File.Begin(b.Run, tok)
-	return tok, j, anew, err
+	return tok, j, why, err
 }
 
 func abandoned(tok guard.Token, why string) string {
 	return fmt.Sprintf("the unfinished run with token %d of scope %s %s", tok.Number(), tok.Scope(), why)
 }
 
-// scope is that of the token to write with.
-func (b Beginning) scope() string {
+// scope returns the scope of the token to write with.
+func (b BeginOptions) scope() string {
 	if !b.Token.IsZero() {
 		return b.Token.Scope()
 	}
 	return b.Scope
 }
 
-// notToResume returns why a run with tok can't continue, "" if it can.
-func (b Beginning) notToResume(ctx context.Context, tok guard.Token) (why string, err error) {
+// whyRestart returns why a run with tok can't continue, "" if it can.
+func (b BeginOptions) whyRestart(ctx context.Context, tok guard.Token) (why string, err error) {
 	switch {
 	case !b.Token.IsZero() && b.Token != tok:
 		return "had another token", nil
 	case !b.Token.IsZero():
 		return "", nil
 	case b.Scope != tok.Scope():
-		return "was of another scope", nil
+		return "belonged to another scope", nil
 	}
 	c, err := b.Counter(ctx)
 	if err != nil {

@@ -18,7 +18,7 @@ func Counted(r io.ReaderAt, size int64, add func(n int64)) io.ReaderAt {
 	return c
 }
 
-// counted knows of each of its blocks how far it was read.
+// counted tracks how far each block has been read.
 type counted struct {
 	r     io.ReaderAt
 	add   func(int64)
@@ -51,14 +51,14 @@ func (c *counted) mark(from, to int64) (more int64) {
 	return more
 }
 
-// beyond calls add for what is read beyond the bytes that are known.
+// beyond calls add for the bytes read beyond those already reported.
 type beyond struct {
 	add   func(int64)
 	known int64
-	n     atomic.Int64 // read in all
+	n     atomic.Int64 // total bytes read
 }
 
-// count returns what counts bytes, nil if nobody wants to know.
+// count returns a function that counts bytes, or nil if add is nil.
 func (b *beyond) count() func(int64) {
 	if b.add == nil {
 		return nil

@@ -12,5 +12,5 @@
 // of package guard/state in the Guard's options, writing the same keys again takes one
 // request each.
 //
-// The package reads no environment and no configuration, and knows no SDK.
+// The package reads no environment and no configuration, and depends on no SDK.
 package transfer

@@ -15,7 +15,7 @@ import (
 	"github.com/s3fence/s3fence/internal/pool"
 )
 
-// DownloadOptions refine a Download. The zero value of each field means its default.
+// DownloadOptions configure a Download. The zero value of each field means its default.
 type DownloadOptions struct {
 	// Rules select names below the prefix. Default: everything.
 	Rules Rules
@@ -26,7 +26,7 @@ type DownloadOptions struct {
 	// FailFast starts no more objects after the first that is refused or fails.
 	// Default: the others continue.
 	FailFast bool
-	// DryRun only finds out what would be downloaded.
+	// DryRun only reports what would be downloaded.
 	DryRun bool
 }
 
@@ -39,15 +39,15 @@ type DownloadOptions struct {
 // below dir, if its folder leads out of dir through a symbolic link, or if another object
 // has the same file name. A key that ends in a slash is a folder.
 //
-// An error with a Result is the object's, and does not stop the others: those of
-// [guard.Guard.Download], and of writing the file. An object that was deleted after it
-// was listed is [NotFound], which is not an error. An error with the zero Result ends the
-// sequence: that of the listing, of creating dir, of the context, and [guard.ErrNotFound]
-// if there is nothing under key.
+// An error with a Result concerns that object and does not stop the others. It comes from
+// [guard.Guard.Download] or from writing the file. An object that was deleted after it was
+// listed is [NotFound], which is not an error. An error with the zero Result ends the
+// sequence. It comes from the listing, from creating dir or from the context, or is
+// [guard.ErrNotFound] if there is nothing under key.
 //
-// When the consumer leaves the loop, Download starts no more objects and waits for those
-// in progress; cancel ctx to end these. Memory use is bounded by Concurrency, except on a
-// file system that ignores case, where it holds the names of all objects.
+// When the consumer leaves the loop, Download starts no more objects and waits for those in
+// progress; cancel ctx to stop them. Memory use is bounded by Concurrency, except on a file
+// system that ignores case, where it holds the names of all objects.
 func Download(ctx context.Context, g *guard.Guard, key, dir string, opts *DownloadOptions) iter.Seq2[Result, error] {
 	d := newDownloader(g, key, dir, opts)
 	return func(yield func(Result, error) bool) {
@@ -196,7 +196,7 @@ func (d *downloader) fetch(ctx context.Context, o object) (guard.Info, error) {
 	defer body.Close()
 	switch {
 	case o.folder && info.Size != 0:
-		return info, fmt.Errorf("its key ends in a slash, which is a folder, and it has %d bytes: get it alone, to a file that you name", info.Size)
+		return info, fmt.Errorf("its key ends in a slash, which is a folder, and it has %d bytes: get it separately, with an explicit file name", info.Size)
 	case d.o.DryRun:
 		return info, nil
 	}
@@ -210,7 +210,7 @@ func (d *downloader) makeDir(name string) error {
 		}
 	}
 	if err := d.dir.MkdirAll(name, 0o777); err != nil {
-		return inDir("make the folder", d.dir, name, err)
+		return inDir("create the folder", d.dir, name, err)
 	}
 	return nil
 }
@@ -223,8 +223,8 @@ func DownloadFile(ctx context.Context, g *guard.Guard, key string, dir *os.Root,
 	return downloadFile(ctx, g, key, dir, name, false, opts)
 }
 
-// downloadFile is DownloadFile. If timed, it also sets the file's time to that of the
-// object, if the store returns one.
+// downloadFile is DownloadFile. If timed, it also sets the file's time to the object's time,
+// if the store returns one.
 func downloadFile(ctx context.Context, g *guard.Guard, key string, dir *os.Root, name string, timed bool, opts *guard.DownloadOptions) (info guard.Info, err error) {
 	err = appear(dir, name, func(tmp *os.File) (mtime time.Time, err error) {
 		if info, err = g.Download(ctx, key, tmp, opts); err != nil {

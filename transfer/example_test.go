@@ -12,9 +12,9 @@ import (
 	"github.com/s3fence/s3fence/transfer"
 )
 
-// A tree is uploaded under one token, without its temporary files, and downloaded
-// again. The embedded store stands for a bucket: a program that writes to S3 has an
-// s3store and an issuer instead.
+// A tree is uploaded under one token, without its temporary files, and downloaded again. The
+// embedded store stands in for a bucket: a program that writes to S3 has an s3store and an
+// issuer instead.
 func Example() {
 	dir, err := os.MkdirTemp("", "s3fence")
 	if err != nil {
@@ -51,7 +51,7 @@ func Example() {
 	up.Rules = transfer.Rules{noTemporary}
 	for res, err := range transfer.Upload(ctx, g, token, transfer.Dir(out), "reports", up) {
 		if err != nil {
-			log.Fatal(err) // or go on: the error is that of one file
+			log.Fatal(err) // or continue: the error concerns one file
 		}
 		fmt.Println(res.Outcome, res.Key, "with token", res.Write.Record.Number)
 	}

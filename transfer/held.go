@@ -14,7 +14,7 @@ import (
 type heldFile struct {
 	Entry
 	done       // of the first attempt
-	read int64 // bytes of it that Progress knows
+	read int64 // bytes already reported to Progress
 }
 
 // holds reports whether a file that ended with d is to be written later.
@@ -47,7 +47,7 @@ func (u *uploader) writeHeld(ctx context.Context, yield func(Result, error) bool
 	for d, err := range pool.Run(ctx, u.o.Concurrency, items, u.more, func(ctx context.Context, _ int, f heldFile) done {
 		return u.uploadFile(ctx, f.Nth, f.Entry, f.read)
 	}) {
-		if err != nil { // that of ctx
+		if err != nil { // ctx's error
 			break
 		}
 		ended[d.Nth] = true

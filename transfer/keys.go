@@ -52,7 +52,7 @@ func hasObject(ctx context.Context, g *guard.Guard, key string, o guard.WalkOpti
 		if info.Key == key {
 			return true, nil
 		}
-		break // what has the key as a prefix sorts after the key itself
+		break // longer keys with this prefix sort after the key itself
 	}
 	if !lost || guard.IsOwn(key) {
 		return false, nil

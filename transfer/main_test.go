@@ -40,7 +40,7 @@ func issue(t *testing.T, l *localstack.Local, scope string) guard.Token {
 	return tok
 }
 
-// tree makes a folder with files of the given texts, an hour old.
+// tree creates a folder with files of the given texts, an hour old.
 func tree(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -66,7 +66,7 @@ func write(t *testing.T, path, text string) {
 type summary struct {
 	results []Result
 	lines   []string
-	err     error // of the end
+	err     error // the error that ended the sequence
 }
 
 func collect(seq func(func(Result, error) bool)) (s summary) {
@@ -85,7 +85,7 @@ func collect(seq func(func(Result, error) bool)) (s summary) {
 	return s
 }
 
-// count returns how many lines end in a text, or hold it.
+// count returns how many lines end in a text, or contain it.
 func (s summary) count(text string) (n int) {
 	for _, l := range s.lines {
 		if strings.Contains(l, text) {

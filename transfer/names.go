@@ -21,11 +21,11 @@ type object struct {
 // names maps the keys of a listing, in its order, to the names of files in a folder.
 type names struct {
 	prefix string // of the keys, with its slash
-	// taken are the files that the key listed last, and what follows, may lie
-	// under if they were folders: the keys of all begin with those before them.
+	// taken holds the files whose names the last listed key, or a later one, may need as
+	// folders. Each of their keys is a prefix of the next.
 	taken []object
-	// folded has the key of each file by its name in lower case, where the file
-	// system does not tell these apart. Nil where it does.
+	// folded maps each lower-case file name to its key if the file system ignores case.
+	// Otherwise it is nil.
 	folded map[string]string
 }
 
@@ -51,12 +51,12 @@ func (n *names) object(key string) object {
 	var err error
 	o.local, err = filepath.Localize(o.name)
 	if err != nil || o.name == "." && key != n.prefix {
-		o.err = fmt.Errorf("%q can't be the name of a file: get it alone, to a file that you name", o.name)
+		o.err = fmt.Errorf("%q can't be the name of a file: get it separately, with an explicit file name", o.name)
 		return o
 	}
 	if first, ok := n.clash(o); ok {
 		o.first = first
-		o.err = fmt.Errorf("the file of the object %q is in its way: get it alone, to a file that you name", first)
+		o.err = fmt.Errorf("the file of the object %q is in its way: get it separately, with an explicit file name", first)
 		return o
 	}
 	if !o.folder {
@@ -74,8 +74,7 @@ func (n *names) free(key string) {
 	maps.DeleteFunc(n.folded, func(_, k string) bool { return k == key })
 }
 
-// clash returns the key whose file has the name of o, or that of a folder that
-// o is in.
+// clash returns the key whose file has the same name as o or one of its parent folders.
 func (n *names) clash(o object) (key string, found bool) {
 	for len(n.taken) > 0 && !strings.HasPrefix(o.key, n.taken[len(n.taken)-1].key) {
 		n.taken = n.taken[:len(n.taken)-1]

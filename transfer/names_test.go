@@ -103,8 +103,8 @@ func (o onlyObject) Get(context.Context, string, guard.ReadOptions) (guard.Objec
 	return guard.Object{ETag: `"1"`, Size: int64(len(o.body))}, io.NopCloser(strings.NewReader(o.body)), nil
 }
 
-// Whatever the keys are, nothing is written outside the folder, also where links
-// in it lead out; and what is said to be fetched is there.
+// No key causes a write outside the folder, even if links in it lead out. Every file reported
+// as fetched exists.
 func FuzzFetch(f *testing.F) {
 	for _, key := range []string{
 		"../x", "/etc/x", "a/../../b", "a//b", "a/./b", "a/", "dir/", "up/x", "abs/x", "in/x", "in/../up/x", "up/outside/secret",
@@ -173,8 +173,7 @@ func FuzzFetch(f *testing.F) {
 	})
 }
 
-// hashes returns what is in a folder, without what is in one part of it: of
-// files the hash.
+// hashes returns the contents of a folder, except for one part, with the hash of each file.
 func hashes(t *testing.T, root, without string) map[string]string {
 	t.Helper()
 	found := map[string]string{}

@@ -54,7 +54,7 @@ func newPart() string { return partPrefix + rand.Text() }
 
 var partText = regexp.MustCompile(`^[A-Z2-7]{26}$`)
 
-// isPart reports whether a name is one of newPart's, in the folder that it is in.
+// isPart reports whether a base name came from newPart.
 func isPart(name string) bool {
 	text, ok := strings.CutPrefix(name, partPrefix)
 	return ok && partText.MatchString(text)

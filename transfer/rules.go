@@ -19,18 +19,18 @@ type Rule struct {
 	include bool
 }
 
-// Include returns a Rule that includes the names that match pattern, and [Exclude] one
-// that excludes them. In a pattern, * matches any text including slashes, ? one
-// character, [a-z] one character of a class, {a,b} either alternative, and \ quotes the
-// next character. One that ends in a slash matches everything in that folder. A malformed
-// pattern is an error.
+// Include returns a Rule that includes the names that match pattern, and [Exclude] one that
+// excludes them. In a pattern, * matches any text including slashes, ? one character, [a-z]
+// one character of a class, {a,b} either alternative, and \ quotes the next character. A
+// pattern that ends in a slash matches everything in that folder. A malformed pattern is an
+// error.
 func Include(pattern string) (Rule, error) { return newRule(pattern, true) }
 
 // Exclude is described with [Include].
 func Exclude(pattern string) (Rule, error) { return newRule(pattern, false) }
 
 func newRule(pattern string, include bool) (Rule, error) {
-	if strings.HasSuffix(pattern, "/") { // as in rsync; no file's name ends so
+	if strings.HasSuffix(pattern, "/") { // as in rsync; no file name ends in a slash
 		pattern += "*"
 	}
 	p, err := glob.Compile(pattern)
@@ -57,7 +57,7 @@ func (r Rules) String() string {
 	return strings.Join(all, " ")
 }
 
-// Take reports whether the file with the name is taken.
+// Take reports whether the named file is included.
 func (r Rules) Take(name string) bool {
 	for i := len(r) - 1; i >= 0; i-- {
 		if r[i].pattern.Match(name) {
@@ -69,8 +69,8 @@ func (r Rules) Take(name string) bool {
 
 func (r Rules) byDefault() bool { return len(r) == 0 || !r[0].include }
 
-// Enter reports whether any file in the folder with the name may be included. If not, the
-// folder need not be read.
+// Enter reports whether any file in the named folder may be included. If not, the folder need
+// not be read.
 func (r Rules) Enter(folder string) bool {
 	folder += "/"
 	for i := len(r) - 1; i >= 0; i-- {

@@ -80,7 +80,7 @@ func TestEnter(t *testing.T) {
 	}
 }
 
-// Whatever the rules are, nothing is taken out of a folder that is not entered.
+// Whatever the rules are, no file is included from a folder that is not entered.
 func TestEnterMissesNothing(t *testing.T) {
 	part := rapid.StringMatching(`[ab*?/]{1,3}|\[ab\]|\{a,b/\*\}|\\\*`)
 	rapid.Check(t, func(rt *rapid.T) {

@@ -20,11 +20,11 @@ import (
 // A Source is a tree of files to upload: a [Dir] or an [FS].
 type Source struct {
 	fsys fs.FS
-	dir  string // of the system, where it is one
+	dir  string // the local folder, if any
 }
 
-// Dir is the tree in a folder of the system. Symbolic links in it are followed wherever
-// they lead, unless [Walk.NoFollow] is set.
+// Dir is the tree in a local folder. Symbolic links in it are followed wherever they lead,
+// unless [Walk.NoFollow] is set.
 func Dir(path string) Source { return Source{dirFS(path), path} }
 
 // FS is the tree in any file system: [os.Root.FS] for one that no link leads out of,
@@ -51,8 +51,8 @@ func (s Source) check() error {
 	return nil
 }
 
-// dirFS is an [os.DirFS] whose errors have the full path, and which accepts any name of
-// the system.
+// dirFS is an [os.DirFS] whose errors have the full path, and which accepts any name that the
+// operating system does.
 type dirFS string
 
 func (d dirFS) path(name string) string { return filepath.Join(string(d), filepath.FromSlash(name)) }
@@ -77,13 +77,12 @@ type File struct {
 	r          io.Reader   // the stream
 	size       int64
 	time       time.Time
-	failed     atomic.Bool // to be read
+	failed     atomic.Bool // a read failed
 	// waited: the write waits, or has waited, for minutes in which the file may change.
 	waited, changed atomic.Bool
 }
 
-// OpenFile opens a file of the system. A folder is an error that wraps
-// [guard.ErrInvalid].
+// OpenFile opens a local file. A folder is an error that wraps [guard.ErrInvalid].
 func OpenFile(path string) (*File, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -140,11 +139,11 @@ func (f *File) ReaderAt() io.ReaderAt { return f.at }
 // Close implements io.Closer.
 func (f *File) Close() error { return f.f.Close() }
 
-// Put uploads the file, and finds out whether it changed meanwhile, which is
-// [ErrChanged] next to the Result; a write that had to wait is not made then. A read that fails is [ErrUnreadable]. Other errors
-// are those of [guard.Guard.Put]. Without a content type in o it gets the one of its
-// name's ending. progress, unless it is nil, is called with the number of bytes that
-// were read, by many goroutines at once, and not again for what is read again.
+// Put uploads the file. If the file changes meanwhile, Put returns [ErrChanged] along with the
+// Result; if the write had to wait, nothing is written. A failed read returns [ErrUnreadable].
+// Other errors come from [guard.Guard.Put]. If o has no content type, the file extension
+// decides. progress, if not nil, is called concurrently with the number of bytes read. Bytes
+// that are read again are not counted again.
 func (f *File) Put(ctx context.Context, g *guard.Guard, tok guard.Token, key string, progress func(n int64), o guard.PutOptions) (guard.Result, error) {
 	if o.ContentType == "" {
 		o.ContentType = mime.TypeByExtension(path.Ext(f.name))
@@ -170,9 +169,9 @@ func (f *File) Put(ctx context.Context, g *guard.Guard, tok guard.Token, key str
 	case cerr == nil:
 		return res, err
 	case err == nil:
-		return res, fmt.Errorf("%w: %s was written, and may be a mix of old and new bytes: put it again when nobody writes to the file, under a new token or a higher sequence", cerr, res.URL)
+		return res, fmt.Errorf("%w: %s was written, and may be a mix of old and new bytes: put it again when nothing is writing to the file, under a new token or a higher sequence", cerr, res.URL)
 	default:
-		return res, fmt.Errorf("%w: %w: put it again when nobody writes to the file", err, cerr)
+		return res, fmt.Errorf("%w: %w: put it again when nothing is writing to the file", err, cerr)
 	}
 }
 
@@ -213,7 +212,7 @@ func (w watched) ReadAt(b []byte, off int64) (int, error) {
 	return n, err
 }
 
-// streamed is watched for a stream.
+// streamed is the equivalent of watched for a stream.
 type streamed struct {
 	f        *File
 	progress func(int64)

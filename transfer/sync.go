@@ -28,7 +28,7 @@ var (
 	// ErrTooManyDeletions: there would be more than MaxDelete deletions.
 	ErrTooManyDeletions = errors.New("too many deletions")
 	// ErrNotDeleted: not everything was sent, so nothing was deleted. It comes after the
-	// errors of what was not sent.
+	// errors for the files that were not sent.
 	ErrNotDeleted = errors.New("nothing was deleted, since not everything was transferred")
 )
 
@@ -38,7 +38,7 @@ type DeletionsError struct {
 	Would, Most int
 }
 
-// Error says how many there would be.
+// Error says how many deletions there would be.
 func (e *DeletionsError) Error() string {
 	return fmt.Sprintf("%v: %d would be deleted, but at most %d are allowed: nothing was deleted", ErrTooManyDeletions, e.Would, e.Most)
 }
@@ -59,8 +59,8 @@ type SyncOptions struct {
 	Checksum bool
 	// SizeOnly compares only the sizes. Default: the time is compared too.
 	SizeOnly bool
-	// Mirror remembers what was sent, so that unchanged files are known and not guessed
-	// by their times. It must be that of this folder and bucket. Default: none.
+	// Mirror remembers what was sent, so that unchanged files are known and not guessed from
+	// their times. It must belong to this folder and bucket. Default: none.
 	Mirror *state.Mirror
 	// Delete deletes what the source does not have, after everything was sent without an
 	// error: with a tombstone in the store, permanently in a folder. Files that Rules
@@ -74,7 +74,7 @@ type SyncOptions struct {
 	AllowEmptySource bool
 }
 
-// tooMany is the error of n deletions, if they are too many.
+// tooMany returns an error if n deletions are too many.
 func (o SyncOptions) tooMany(n int) error {
 	if most := max(o.MaxDelete, 0); o.MaxDelete != 0 && n > most {
 		return &DeletionsError{Would: n, Most: most}
@@ -107,7 +107,7 @@ func unquoted(etag string) string {
 // A listed is an object as it was listed.
 type listed struct{ key, etag string }
 
-// candidates are the objects to delete, in some fifty bytes each: of each key, it stores
+// candidates are the objects to delete, at about fifty bytes each. For each key, it stores
 // only what differs from the previous key.
 type candidates struct {
 	b    []byte

@@ -23,7 +23,7 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// A plain store lists no metadata, as most do, and counts its looks.
+// A plain store lists no metadata, as most do, and counts its lookups.
 type plain struct {
 	guard.Store
 	heads, gets atomic.Int64
@@ -114,8 +114,8 @@ func (p *place) put(scope, key, text string) {
 	}
 }
 
-// aTick waits until a file that was written before is older than what is sent now.
-// It is real time, as a file's is: that of the system's last tick.
+// aTick waits until a file that was written before is older than what is sent now. It uses
+// real time, because file times come from the system's last tick.
 func aTick() { time.Sleep(25 * time.Millisecond) }
 
 // age sets the time of a file back.
@@ -163,7 +163,7 @@ func TestSyncUp(t *testing.T) {
 	if got := p.live("m/"); !maps.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
-	// The tombstone is no object: it is not deleted again, and a file comes back over it.
+	// A tombstone is not an object: it is not deleted again, and a file can replace it.
 	p.mirror(dir, SyncUpOptions{SyncOptions: SyncOptions{Delete: true, MaxDelete: NoDeletions}}).
 		want(t, nil, "a unchanged", "b unchanged", "sub/c unchanged", "sub/older unchanged")
 	write(t, filepath.Join(dir, "sub/d"), "4")
@@ -173,8 +173,8 @@ func TestSyncUp(t *testing.T) {
 	}
 }
 
-// A file that has the size of the tombstone that stands in its place, and is older, is
-// not taken for unchanged, however the store lists.
+// A file that is older than its tombstone and has the same size does not count as unchanged,
+// however the store lists.
 func TestSyncUpOverTombstoneOfItsSize(t *testing.T) {
 	for _, lists := range []bool{false, true} {
 		p := newPlace(t)
@@ -215,7 +215,7 @@ func TestSyncUpDeletesOnlyItsOwn(t *testing.T) {
 		tok = issue(t, p.l, "s")
 		var up summary
 		for r, err := range SyncUp(t.Context(), p.g, tok, Dir(dir), "m", &SyncUpOptions{SyncOptions: SyncOptions{Delete: true}}) {
-			if r.Name == "b" { // the listing has ended or not; the tombstones have not begun
+			if r.Name == "b" { // the listing may have ended; no tombstone is written yet
 				if _, err := guard.New(p.Store, nil).Put(t.Context(), old, "m/rewritten", guard.Bytes([]byte("1")), nil); err != nil {
 					t.Fatal(err)
 				}
@@ -264,8 +264,8 @@ func TestSyncUpKeepsWhatCameLater(t *testing.T) {
 	}
 }
 
-// Mirrors have ruined people: nothing is deleted when the source is empty, when there
-// would be too much of it, or when anything could not be read or sent.
+// Mirrors can destroy data. Nothing is deleted if the source is empty, if there would be too
+// many deletions, or if anything could not be read or sent.
 func TestSyncUpRefuses(t *testing.T) {
 	del := func(o SyncOptions) SyncUpOptions { o.Delete = true; return SyncUpOptions{SyncOptions: o} }
 	full := func(t *testing.T) *place {
@@ -325,7 +325,7 @@ func TestSyncUpRefuses(t *testing.T) {
 		if up.count("deleted") != 0 || !errors.Is(up.err, ErrNotDeleted) || up.count("new created") != 1 || up.count("permission denied") != 1 {
 			t.Errorf("%v, %v", up.lines, up.err)
 		}
-		if !strings.Contains(up.err.Error(), "2 would be") { // b and c, and not what lies in dir
+		if !strings.Contains(up.err.Error(), "2 would be") { // b and c, but not the files in dir
 			t.Error(up.err)
 		}
 	})
@@ -351,7 +351,7 @@ func TestSyncUpRefuses(t *testing.T) {
 	})
 }
 
-// unmounted is a folder that is another one from the second time on that it is read.
+// unmounted is a folder whose contents change after the first read.
 type unmounted struct {
 	dirFS
 	then dirFS
@@ -366,8 +366,8 @@ func (u *unmounted) Open(name string) (fs.File, error) {
 	return u.dirFS.Open(name)
 }
 
-// What is there and is not taken is not gone: links that are not followed, what lies
-// behind them, files of the caller, parts of downloads; and so is what is excluded.
+// Skipped files do not count as deleted: unfollowed links and their targets, the caller's own
+// files, partial downloads and excluded files.
 func TestSyncUpKeepsWhatIsPresent(t *testing.T) {
 	p := newPlace(t)
 	part := newPart()
@@ -385,8 +385,8 @@ func TestSyncUpKeepsWhatIsPresent(t *testing.T) {
 	p.mirror(dir, o).want(t, nil, "a created", "gone deleted")
 }
 
-// By the checksum a file that was replaced by an older one is found, and one that only
-// has another time is not sent.
+// Checksum detects a file that was replaced by an older one, and skips a file if only its time
+// differs.
 func TestSyncUpChecksum(t *testing.T) {
 	p := newPlace(t)
 	dir := tree(t, map[string]string{"older": "1", "touched": "1", "same": "1"})
@@ -398,8 +398,8 @@ func TestSyncUpChecksum(t *testing.T) {
 	p.mirror(dir, SyncUpOptions{}).want(t, nil, "older unchanged", "same unchanged", "touched replaced")
 }
 
-// What was sent is remembered: a file that was replaced by an older one is found, and
-// an object that another writer replaced.
+// Remembering what was sent detects a file that was replaced by an older one, and an object
+// that another writer replaced.
 func TestSyncUpRemembers(t *testing.T) {
 	p := newPlace(t)
 	file, err := state.Open(filepath.Join(t.TempDir(), "state"))
@@ -432,7 +432,7 @@ func TestSyncUpRemembers(t *testing.T) {
 	}
 }
 
-// An unchanged tree takes no look at any object.
+// An unchanged tree needs no per-object request.
 func TestSyncUpRequests(t *testing.T) {
 	p := newPlace(t)
 	files := map[string]string{}
@@ -456,7 +456,7 @@ func TestSyncUpRequests(t *testing.T) {
 	}
 }
 
-// Candidates come back as they were added, in little room.
+// Candidates come back as they were added, and take little space.
 func TestCandidates(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		all := rapid.SliceOf(rapid.Custom(func(rt *rapid.T) listed {

@@ -16,7 +16,7 @@ import (
 	"github.com/s3fence/s3fence/internal/pool"
 )
 
-// SyncDownOptions refine a SyncDown. The zero value of each field means its default.
+// SyncDownOptions configure a SyncDown. The zero value of each field means its default.
 type SyncDownOptions struct {
 	// DownloadOptions are those of [Download].
 	DownloadOptions
@@ -43,16 +43,16 @@ type SyncDownOptions struct {
 // Unfinished downloads, of this or another process, stay. So do files that the rules
 // exclude, files that changed since they were found, and folders that become empty.
 //
-// It yields the result of each object and each deletion, as Download does, with its
-// errors. An error with the zero Result ends the sequence: those of the listing,
-// [guard.ErrNotFound] if there is nothing under prefix, unless AllowEmptySource is set,
-// and [ErrEmptySource], [ErrTooManyDeletions] and [ErrNotDeleted]. With DryRun, the
-// outcomes are those of a real run.
+// It yields the result of each object and each deletion, as Download does, with its errors. An
+// error with the zero Result ends the sequence. It is a listing error, [guard.ErrNotFound] if
+// there is nothing under prefix, unless AllowEmptySource is set, or one of [ErrEmptySource],
+// [ErrTooManyDeletions] and [ErrNotDeleted]. With DryRun, the outcomes are those of a real
+// run.
 //
-// It takes one request per thousand listed objects, and those of the downloads. If the
-// store's listing has no metadata (as in most stores), it takes one more for each
-// tombstone. Memory holds the names of all entries of each folder that is being read, and
-// with Delete some hundred bytes for each file to delete.
+// It takes one request per thousand listed objects, plus those for the downloads. If the
+// store's listing has no metadata (as in most stores), it takes one more for each tombstone.
+// Memory holds the names of all entries of each folder that is being read, and with Delete a
+// few hundred bytes for each file to delete.
 func SyncDown(ctx context.Context, g *guard.Guard, prefix, dir string, opts *SyncDownOptions) iter.Seq2[Result, error] {
 	var o SyncDownOptions
 	if opts != nil {
@@ -63,7 +63,7 @@ func SyncDown(ctx context.Context, g *guard.Guard, prefix, dir string, opts *Syn
 	return func(yield func(Result, error) bool) {
 		err := s.check(ctx)
 		if err == nil {
-			err = s.openThere()
+			err = s.openIfExists()
 		}
 		if err == nil {
 			err = s.run(ctx, yield)
@@ -94,7 +94,7 @@ type syncDown struct {
 // check validates the options.
 func (s *syncDown) check(ctx context.Context) error {
 	if s.Checksum && s.SizeOnly {
-		return fmt.Errorf("%w: Checksum and SizeOnly exclude each other", guard.ErrInvalid)
+		return fmt.Errorf("%w: Checksum and SizeOnly are mutually exclusive", guard.ErrInvalid)
 	}
 	if s.AllowEmptySource {
 		return nil
@@ -127,8 +127,8 @@ func (s *syncDown) empty() error {
 	return fmt.Errorf("%w: there is nothing under %q, and everything in %s would be deleted", ErrEmptySource, s.names.prefix, s.dst)
 }
 
-// openThere opens the folder if it exists. Otherwise the first download creates it.
-func (s *syncDown) openThere() error {
+// openIfExists opens the folder if it exists. Otherwise the first download creates it.
+func (s *syncDown) openIfExists() error {
 	fi, err := os.Stat(s.dst)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -315,7 +315,7 @@ func (c *linkChecks) throughLink(dir *os.Root, name string) error {
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
-			return inDir("make the folder", dir, filepath.FromSlash(at), err)
+			return inDir("create the folder", dir, filepath.FromSlash(at), err)
 		case fi.Mode()&fs.ModeSymlink != 0:
 			return fmt.Errorf("%s is a symbolic link, and a mirror does not write through links: move it away", filepath.Join(dir.Name(), filepath.FromSlash(at)))
 		}

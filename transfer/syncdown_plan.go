@@ -10,7 +10,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A pair is an object, a file, or both of one name.
+// A pair is an object, a file, or both with the same name.
 type pair struct {
 	object
 	info  guard.Info // as listed

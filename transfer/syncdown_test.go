@@ -61,8 +61,8 @@ func TestSyncDown(t *testing.T) {
 	}
 }
 
-// Nothing is deleted when there is nothing to mirror, when there would be too much of
-// it, or when anything could not be fetched.
+// Nothing is deleted if there is nothing to mirror, if there would be too many deletions, or
+// if anything could not be fetched.
 func TestSyncDownRefuses(t *testing.T) {
 	p := newPlace(t)
 	del := func(o SyncOptions) SyncDownOptions { o.Delete = true; return SyncDownOptions{SyncOptions: o} }
@@ -82,7 +82,7 @@ func TestSyncDownRefuses(t *testing.T) {
 	if _, err := p.g.Delete(t.Context(), issue(t, p.l, "s"), "m/a", nil); err != nil {
 		t.Fatal(err)
 	}
-	p.down(dst, del(SyncOptions{})).want(t, ErrEmptySource) // a tombstone is nothing
+	p.down(dst, del(SyncOptions{})).want(t, ErrEmptySource) // a tombstone does not count
 	unharmed()
 	p.put("s", "m/a", "1")
 	p.down(dst, SyncDownOptions{DownloadOptions: DownloadOptions{Rules: rules(t, "-*")}, SyncOptions: SyncOptions{Delete: true}}).want(t, ErrEmptySource)
@@ -109,8 +109,8 @@ func TestSyncDownRefuses(t *testing.T) {
 	p.down(dst, empty).want(t, nil, "a deleted")
 }
 
-// What is no regular file stays, links are not written through, and nothing outside the
-// folder is touched. What the rules leave out stays, and what others have not finished.
+// Non-regular files stay, links are not written through, and nothing outside the folder is
+// touched. Excluded files and others' unfinished downloads stay.
 func TestSyncDownKeepsToItself(t *testing.T) {
 	p := newPlace(t)
 	for _, name := range []string{"a", "in/x", "out/x", "f"} {
@@ -144,7 +144,7 @@ func TestSyncDownKeepsToItself(t *testing.T) {
 	}
 }
 
-// A file that took another's place since it was looked at is not deleted.
+// A file that was replaced after it was found is not deleted.
 func TestSyncDownKeepsWhatChanged(t *testing.T) {
 	p := newPlace(t)
 	p.put("s", "m/a", "1")
@@ -168,8 +168,7 @@ func TestSyncDownKeepsWhatChanged(t *testing.T) {
 	lines.want(t, nil, "a fetched <nil>", "changed deleted <nil>", "gone deleted <nil>", "replaced kept <nil>")
 }
 
-// By the checksum, and by what is remembered, a file is found that was replaced by as
-// many bytes of the same time.
+// Checksum and Mirror both detect a file that was replaced by one with the same size and time.
 func TestSyncDownChecksum(t *testing.T) {
 	for _, remembers := range []bool{false, true} {
 		p := newPlace(t)
@@ -215,7 +214,7 @@ func TestSyncDownChecksum(t *testing.T) {
 	}
 }
 
-// Mirrors into one folder at once, with deletions, don't destroy each other's files.
+// Concurrent mirrors into one folder, with deletions, don't destroy each other's files.
 func TestSyncDownTwice(t *testing.T) {
 	p := newPlace(t)
 	want := map[string]string{}
@@ -251,8 +250,7 @@ func TestSyncDownTwice(t *testing.T) {
 	}
 }
 
-// An object that was deleted is not in the way of others, also where the listing does
-// not tell that it is a tombstone.
+// A deleted object does not block others, even if the listing does not show that it is a tombstone.
 func TestSyncDownPastTombstones(t *testing.T) {
 	p := newPlace(t)
 	for _, name := range []string{"a", "../x", "b//c"} {

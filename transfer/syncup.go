@@ -15,7 +15,7 @@ import (
 	"github.com/s3fence/s3fence/internal/pool"
 )
 
-// SyncUpOptions refine a SyncUp. The zero value of each field means its default.
+// SyncUpOptions configure a SyncUp. The zero value of each field means its default.
 type SyncUpOptions struct {
 	// UploadOptions are those of [Upload]. Journal must be nil: to continue an interrupted
 	// mirror, run it again; files that were sent are then unchanged. Tombstones get the
@@ -33,24 +33,24 @@ type SyncUpOptions struct {
 // same size, or that was changed while this machine's clock was behind the store's. Mirror
 // detects both from the second run on, Checksum always.
 //
-// Only objects of tok's scope are deleted. Objects that are unfenced or of another scope
-// are [Kept], and so are objects that were written after they were listed: the tombstone
-// is conditional on the listed ETag. Whatever exists in the source but is not sent counts
-// as present: an unreadable file, one that vanished meanwhile, a link that is not followed
-// and whatever may be behind it, a socket, and files that the rules exclude. Objects whose
-// keys end in a slash have no file and stay.
+// Only objects of tok's scope are deleted. Objects that are unfenced or belong to another
+// scope are [Kept], and so are objects that were written after they were listed: the tombstone
+// is conditional on the listed ETag. Whatever exists in the source but is not sent counts as
+// present: an unreadable file, one that vanished meanwhile, a link that is not followed and
+// whatever may be behind it, a socket, and files that the rules exclude. Objects whose keys
+// end in a slash have no file and stay.
 //
-// It yields the result of each file and each deletion, as Upload does, with its errors.
-// An error with the zero Result ends the sequence: those of the listing and of
-// [guard.Guard.CheckListed], where a file has become a folder, and
-// [ErrEmptySource], [ErrTooManyDeletions] and [ErrNotDeleted]. With DryRun, the outcomes
-// are those of a real run.
+// It yields the result of each file and each deletion, as Upload does, with its errors. An
+// error with the zero Result ends the sequence. It comes from the listing, or from
+// [guard.Guard.CheckListed] if a file has become a folder, or is one of [ErrEmptySource],
+// [ErrTooManyDeletions] and [ErrNotDeleted]. With DryRun, the outcomes are those of a real
+// run.
 //
-// It takes one request per thousand listed objects, and those of the writes. If the
-// store's listing has no metadata (as in most stores), it takes one more for each object
-// without a file, with Delete, and for each unchanged file of some hundred bytes, to
-// distinguish an object from a tombstone. Memory holds the names of all entries of each
-// folder that is being read, and with Delete some fifty bytes for each object to delete.
+// It takes one request per thousand listed objects, plus those for the writes. If the store's
+// listing has no metadata (as in most stores), it takes one more for each object without a
+// file, with Delete, and for each unchanged file of a few hundred bytes, to distinguish an
+// object from a tombstone. Memory holds the names of all entries of each folder that is being
+// read, and with Delete about fifty bytes for each object to delete.
 func SyncUp(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, prefix string, opts *SyncUpOptions) iter.Seq2[Result, error] {
 	var o SyncUpOptions
 	if opts != nil {
@@ -83,14 +83,14 @@ type syncUp struct {
 }
 
 // Check reports what [SyncUp] refuses without a request: [guard.ErrInvalid], and
-// [ErrEmptySource], for which it looks for a first file. Whoever checks before taking a
-// token takes none in vain.
+// [ErrEmptySource], for which it looks for a first file. Call it before taking a token to
+// avoid wasting one.
 func (o *SyncUpOptions) Check(ctx context.Context, scope string, src Source, prefix string) error {
 	switch {
 	case o.Journal != nil:
 		return fmt.Errorf("%w: a mirror has no journal", guard.ErrInvalid)
 	case o.Checksum && o.SizeOnly:
-		return fmt.Errorf("%w: Checksum and SizeOnly exclude each other", guard.ErrInvalid)
+		return fmt.Errorf("%w: Checksum and SizeOnly are mutually exclusive", guard.ErrInvalid)
 	}
 	if err := o.UploadOptions.Check(scope, prefix); err != nil {
 		return err
@@ -149,7 +149,7 @@ func (s *syncUp) run(ctx context.Context, yield func(Result, error) bool) {
 	if !s.Delete {
 		return
 	}
-	// What was found out of a name may have come later than its object's turn.
+	// A name may have turned out to be present after its object became a candidate.
 	var left candidates
 	for l := range s.gone.all {
 		if !s.isPresent(strings.TrimPrefix(l.key, s.prefix)) {
@@ -218,8 +218,8 @@ func (s *syncUp) unchanged(nth int, t task) done {
 	return done{Result: Result{Name: t.Name, File: t.Path, Key: t.object.Key, URL: t.object.URL, Outcome: Unchanged, Bytes: t.Size, Nth: nth}}
 }
 
-// compare reports whether an object of the file's size has its bytes, or, without
-// Checksum, whether it is no tombstone.
+// compare reports whether an object of the file's size has its bytes, or, without Checksum,
+// whether it is not a tombstone.
 func (s *syncUp) compare(ctx context.Context, t task) (same bool, err error) {
 	if !s.Checksum {
 		info, err := s.g.Stat(ctx, t.object.Key)
@@ -266,7 +266,7 @@ func (s *syncUp) compare(ctx context.Context, t task) (same bool, err error) {
 	return same, nil
 }
 
-// look finds out whether to delete an object without a file.
+// look decides whether to delete an object without a file.
 func (s *syncUp) look(ctx context.Context, nth int, t task) planned {
 	info := t.object
 	p := planned{done: done{Result: Result{Name: t.Name, Key: info.Key, URL: info.URL, Nth: nth}}}

@@ -33,17 +33,17 @@ var (
 
 // A Result is the result for one file of a tree, or one object.
 type Result struct {
-	// Name is the file's, below the root of the tree, with slashes.
+	// Name is the file's path below the root of the tree, with slashes.
 	Name string
 	// File is the path of the local file, for messages. For an [FS] it is the Name.
 	File string
 	// Key of the object. URL is the same with the store's name before it, if a request
 	// was made.
 	Key, URL string
-	// Outcome is one of this package or of package guard. It may be set together with
-	// an error: then the object was written although something failed.
+	// Outcome is defined in this package or in package guard. It may be set together with an
+	// error: then the object was written although something failed.
 	Outcome guard.Outcome
-	// Bytes of the file.
+	// Bytes is the size of the file.
 	Bytes int64
 	// Write is the guard's result of a write, zero if there was none.
 	Write guard.Result
@@ -56,11 +56,10 @@ type Result struct {
 	Nth int
 }
 
-// Settle finds out what became of a write that was interrupted by the end of ctx. If err
-// is [guard.ErrOutcomeUnknown], it observes the object once more, for at most five
-// seconds. res must be the write's; its outcome becomes [guard.AlreadyApplied] if the
-// object is this write. Any other error, or one of a context that has not ended, is
-// returned unchanged.
+// Settle determines the outcome of a write that was interrupted by the end of ctx. If err is
+// [guard.ErrOutcomeUnknown], it observes the object once more, for at most five seconds. res
+// must be the write's result; its outcome becomes [guard.AlreadyApplied] if the object is this
+// write. Any other error, or any error while ctx has not ended, is returned unchanged.
 func Settle(ctx context.Context, g *guard.Guard, res *guard.Result, err error) error {
 	switch {
 	case err == nil || ctx.Err() == nil || errors.As(err, new(*guard.WaitError)):

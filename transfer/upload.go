@@ -15,14 +15,14 @@ import (
 	"github.com/s3fence/s3fence/internal/pool"
 )
 
-// UploadOptions refine an Upload. The zero value of each field means its default.
+// UploadOptions configure an Upload. The zero value of each field means its default.
 type UploadOptions struct {
 	// Walk selects the files.
 	Walk
 	// Put says how to write each file. If its ContentType is empty, the file extension
-	// decides. WriteID must be zero, since there are many writes. ExpectAbsent is not
-	// used: Upload guesses from the keys before. With DryRun nothing is written, and
-	// nothing recorded in the Journal.
+	// decides. WriteID must be zero, since there are many writes. ExpectAbsent is not used:
+	// Upload guesses from the previous keys. With DryRun nothing is written, and nothing is
+	// recorded in the Journal.
 	Put guard.PutOptions
 	// Concurrency is how many files to upload at once. Default: [DefaultConcurrency].
 	Concurrency int
@@ -40,23 +40,23 @@ type UploadOptions struct {
 	Total func(files, bytes int64)
 }
 
-// Upload writes the files of src to the keys under prefix, by their names below the root,
-// all with tok and one sequence, since each object compares only with its own. A prefix
-// that is not empty and does not end in a slash gets one. It yields the result of each
-// file, in the order of completion.
+// Upload writes the files of src to the keys under prefix, by their names below the root, all
+// with tok and one sequence, since numbers are compared per object. A prefix that is not empty
+// and does not end in a slash gets one. It yields the result of each file, in the order of
+// completion.
 //
-// An error with a Result is the file's, and does not stop the others: those of
-// [guard.Guard.Put], [ErrUnreadable], and [ErrChanged]. A file that was removed before it
-// could be read is [Vanished], which is not an error. An error with the zero Result ends
-// the sequence: that of [UploadOptions.Check], of the root of the tree, or of the context. When the Journal can't
-// be written any more ([state.ErrGivenUp]), no more files are started.
+// An error with a Result concerns that file and does not stop the others. It comes from
+// [guard.Guard.Put], or is [ErrUnreadable] or [ErrChanged]. A file that was removed before it
+// could be read is [Vanished], which is not an error. An error with the zero Result ends the
+// sequence. It comes from [UploadOptions.Check], the root of the tree or the context. When the
+// Journal can't be written any more ([state.ErrGivenUp]), no more files are started.
 //
-// If Put.Wait is set, files that must wait ([guard.Waiting]) are written after all others,
-// for one more observation each. Wait is called only then.
+// If Put.Wait is set, files that must wait ([guard.Waiting]) are written after all others, at
+// the cost of one more observation each. Wait is called only then.
 //
 // When the consumer leaves the loop, Upload starts no more files and waits for those in
-// progress; cancel ctx to end these. Upload holds at most Concurrency files open, and
-// keeps nothing about finished files.
+// progress; cancel ctx to stop them. Upload holds at most Concurrency files open, and keeps
+// nothing about finished files.
 func Upload(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, prefix string, opts *UploadOptions) iter.Seq2[Result, error] {
 	u := newUploader(g, tok, src, prefix, opts)
 	return func(yield func(Result, error) bool) {
@@ -81,8 +81,8 @@ func Upload(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, pr
 }
 
 // Check reports what [Upload] refuses without a request, as [guard.ErrInvalid]: a prefix or
-// options with which no token of scope can write any file. Whoever checks them before
-// taking a token takes none in vain.
+// options with which no token of scope can write any file. Call it before taking a token to
+// avoid wasting one.
 func (o *UploadOptions) Check(scope, prefix string) error {
 	if !o.Put.WriteID.IsZero() {
 		return fmt.Errorf("%w: a write id names one write, and an upload has many", guard.ErrInvalid)
@@ -90,7 +90,7 @@ func (o *UploadOptions) Check(scope, prefix string) error {
 	return guard.CheckPut(scope, slashed(prefix)+"x", &o.Put) // the shortest key there
 }
 
-// slashed is a prefix with its slash.
+// slashed adds a trailing slash to a non-empty prefix that lacks one.
 func slashed(prefix string) string {
 	if prefix != "" && !strings.HasSuffix(prefix, "/") {
 		prefix += "/"
@@ -145,7 +145,7 @@ func (u *uploader) upload(ctx context.Context, nth int, e Entry) done {
 	return u.uploadFile(ctx, nth, e, 0)
 }
 
-// uploadFile uploads one file, of which Progress knows some bytes already.
+// uploadFile uploads one file. known is the number of bytes already reported to Progress.
 func (u *uploader) uploadFile(ctx context.Context, nth int, e Entry, known int64) done {
 	d := done{Result: Result{Name: e.Name, File: e.Path, Key: u.prefix + e.Name, Nth: nth}}
 	if e.Err != nil {
@@ -193,7 +193,7 @@ func (u *uploader) put(ctx context.Context, r *Result, listed expectation, progr
 			return f.Put(ctx, u.g, u.tok, r.Key, progress, o)
 		}
 		switch {
-		case o.DryRun: // a dry run trusts the journal
+		case o.DryRun: // no PUT would reveal a wrong guess
 			return put(false)
 		case listed != unknown:
 			return put(listed == absent)

@@ -17,7 +17,7 @@ import (
 	"github.com/s3fence/s3fence/guard/state"
 )
 
-// A tree goes up under one token and comes back as it was.
+// A tree is uploaded under one token and downloads unchanged.
 func TestUploadDownload(t *testing.T) {
 	l := local(t)
 	g := guard.New(l.Store("bucket"), nil)
@@ -59,7 +59,7 @@ func TestUploadDownload(t *testing.T) {
 	}
 }
 
-// Files of any fs.FS, also those that can only be read as they come.
+// Any fs.FS works, including one whose files can only be streamed.
 func TestUploadFS(t *testing.T) {
 	l := local(t)
 	g := guard.New(l.Store("bucket"), nil)
@@ -98,8 +98,7 @@ func (s streamsOnly) Open(name string) (fs.File, error) {
 	return struct{ fs.File }{f}, nil
 }
 
-// What can't be read is named, stops nothing else, and what is left out is not looked
-// at.
+// Unreadable files are reported and stop nothing else. Excluded files are not examined.
 func TestUploadUnreadable(t *testing.T) {
 	l := local(t)
 	g := guard.New(l.Store("bucket"), nil)
@@ -167,7 +166,7 @@ func (v vanishing) Open(name string) (fs.File, error) {
 	return v.dirFS.Open(name)
 }
 
-// A file that is gone when its turn comes is no failure.
+// A file that is gone when its turn comes is not a failure.
 func TestUploadVanished(t *testing.T) {
 	l := local(t)
 	g := guard.New(l.Store("bucket"), nil)
@@ -182,7 +181,7 @@ func TestUploadVanished(t *testing.T) {
 	}
 }
 
-// A run that was cut short goes on, and one that was overtaken begins anew.
+// An interrupted run resumes, and an overtaken run starts over.
 func TestUploadJournal(t *testing.T) {
 	l := local(t)
 	g := guard.New(l.Store("bucket"), nil)
@@ -194,7 +193,7 @@ func TestUploadJournal(t *testing.T) {
 	defer file.Close()
 	begin := func() (guard.Token, *state.Journal, string) {
 		t.Helper()
-		tok, j, anew, err := Begin(t.Context(), Beginning{
+		tok, j, why, err := Begin(t.Context(), BeginOptions{
 			File: file, Run: state.Run{Op: "up", Source: src, Target: "b"}, Scope: "s",
 			Counter: func(context.Context) (Counter, error) { return l, nil },
 			Take:    func(ctx context.Context) (guard.Token, error) { return l.Issue(ctx, "s") },
@@ -202,11 +201,11 @@ func TestUploadJournal(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return tok, j, anew
+		return tok, j, why
 	}
-	tok, j, anew := begin()
-	if tok.Number() != 1 || j.Resumed() || anew != "" {
-		t.Errorf("%v, %q", tok, anew)
+	tok, j, why := begin()
+	if tok.Number() != 1 || j.Resumed() || why != "" {
+		t.Errorf("%v, %q", tok, why)
 	}
 	for r, err := range Upload(t.Context(), g, tok, Dir(src), "in", &UploadOptions{Journal: j, Concurrency: 1}) {
 		if err != nil || r.Outcome != guard.Created {
@@ -219,18 +218,18 @@ func TestUploadJournal(t *testing.T) {
 	if err := j.Close(); err != nil {
 		t.Fatal(err)
 	}
-	tok, j, anew = begin()
+	tok, j, why = begin()
 	again := collect(Upload(t.Context(), g, tok, Dir(src), "in", &UploadOptions{Journal: j, Concurrency: 1}))
-	if tok.Number() != 1 || !j.Resumed() || anew != "" || again.count("already-applied") != 2 || again.count("created") != 1 {
-		t.Errorf("token %d, %q: %v", tok.Number(), anew, again.lines)
+	if tok.Number() != 1 || !j.Resumed() || why != "" || again.count("already-applied") != 2 || again.count("created") != 1 {
+		t.Errorf("token %d, %q: %v", tok.Number(), why, again.lines)
 	}
 	if err := j.Close(); err != nil { // not finished
 		t.Fatal(err)
 	}
 	issue(t, l, "s") // another owner
-	tok, j, anew = begin()
-	if tok.Number() != 3 || j.Resumed() || !strings.Contains(anew, "has been overtaken: token 2 was taken since") {
-		t.Errorf("token %d, %q", tok.Number(), anew)
+	tok, j, why = begin()
+	if tok.Number() != 3 || j.Resumed() || !strings.Contains(why, "has been overtaken: token 2 was taken since") {
+		t.Errorf("token %d, %q", tok.Number(), why)
 	}
 	if all := collect(Upload(t.Context(), g, tok, Dir(src), "in", &UploadOptions{Journal: j})); all.count("replaced") != 3 {
 		t.Error(all.lines)
@@ -240,7 +239,7 @@ func TestUploadJournal(t *testing.T) {
 	}
 }
 
-// A dry run says of each file what would be, whatever the others would be.
+// A dry run reports each file's outcome independently of the others.
 func TestUploadDryRun(t *testing.T) {
 	l := local(t)
 	g := guard.New(l.Store("bucket"), nil)
@@ -254,7 +253,7 @@ func TestUploadDryRun(t *testing.T) {
 	}
 }
 
-// FailFast begins nothing more, and an error of one is otherwise nobody else's.
+// FailFast starts no more files. Without it, one file's error does not affect the others.
 func TestUploadFailFast(t *testing.T) {
 	l := local(t)
 	g := guard.New(l.Store("bucket"), nil)
@@ -281,8 +280,7 @@ func TestUploadFailFast(t *testing.T) {
 	}
 }
 
-// A file is never taken for one that a download has not finished, nor are those that
-// the caller leaves out.
+// Unfinished downloads and files that the caller leaves out are never uploaded.
 func TestFilesLeavesOut(t *testing.T) {
 	src := tree(t, map[string]string{"a": "", newPart(): "half", ".s3fence-short": "", "sub/own": "", "own": ""})
 	var got []string

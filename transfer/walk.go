@@ -34,7 +34,7 @@ type Entry struct {
 	Name string // below the root, with slashes
 	Path string // local path; for an [FS] it is Name
 	Size int64
-	Time time.Time // when it was changed last
+	Time time.Time // modification time
 	// Err is why the file, or the folder of this name, can't be read.
 	Err error
 	// left: this name exists but is not sent, and neither is anything below it.
@@ -53,9 +53,9 @@ const (
 	there
 )
 
-// Files yields the files of the source that w selects, in no order. It never yields
-// unfinished downloads, of this or another process. The error of a file or a folder is in
-// its Entry; an error of the sequence itself, of the root or the context, ends it.
+// Files yields the files of the source that w selects, in no particular order. It never yields
+// unfinished downloads, of this or another process. The error of a file or a folder is in its
+// Entry; an error from the root or the context ends the sequence.
 func (s Source) Files(ctx context.Context, w Walk) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		for e, err := range s.entries(ctx, w, entriesAtOnce) {
@@ -77,8 +77,8 @@ const entriesAtOnce = 1 << 14
 const sorted = -1
 
 // entries yields the files and everything else. If sorted, they come in the byte order of
-// their names; then the entries of a folder and its parents are held while they are
-// visited, some hundred bytes each.
+// their names; then the entries of a folder and its parents are held while they are visited, a
+// few hundred bytes each.
 func (s Source) entries(ctx context.Context, w Walk, atOnce int) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		if err := s.check(); err != nil {
@@ -273,7 +273,7 @@ func (w *walk) isLeft(path string, info fs.FileInfo) bool {
 	return w.dir != "" && (within(w.Leave, path) || slices.ContainsFunc(w.leave, func(l fs.FileInfo) bool { return os.SameFile(l, info) }))
 }
 
-// within reports whether path is one of paths, or lies below one.
+// within reports whether path is one of paths, or is below one.
 func within(paths []string, path string) bool {
 	if len(paths) == 0 {
 		return false

@@ -11,7 +11,8 @@ import (
 	"testing"
 )
 
-// What is neither a file nor a folder is named and left out, and is not gone.
+// Anything that is neither a file nor a folder is reported and skipped, but does not count as
+// deleted.
 func TestSpecialFiles(t *testing.T) {
 	p := newPlace(t)
 	dir := tree(t, map[string]string{"a": "1"})

@@ -16,7 +16,7 @@ import (
 	"github.com/s3fence/s3fence/worker"
 )
 
-// A Lambda function for an SQS queue. All but the handler is made once, when the
+// A Lambda function for an SQS queue. Everything but the handler is set up once, when the
 // process starts.
 func ExampleWorker_SQS() {
 	ctx := context.Background()

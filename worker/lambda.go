@@ -16,16 +16,16 @@ import (
 	"github.com/s3fence/s3fence/issuer/position"
 )
 
-// SQS returns a Lambda handler for messages of a queue, which runs handle for each in
-// turn. It reports failed messages, so that only these are redelivered; in a FIFO queue
-// also those after them. All others are done.
+// SQS returns a Lambda handler that runs handle for each queue message in turn. It reports
+// failed messages, so that only these are redelivered. In a FIFO queue it also reports those
+// after them. All others are done.
 //
 // The event source mapping must have ReportBatchItemFailures among its function
 // response types: without it, Lambda deletes the failed messages.
 //
-// The event is the message, by its id. A message that a producer sends twice is two
-// events, and so is one that is moved back from a dead-letter queue. With
-// [OrderBySource] the token of a FIFO queue's message is its sequence number.
+// The event is the message, identified by its id. A message that a producer sends twice is two
+// events, and so is one that is moved back from a dead-letter queue. With [OrderBySource] the
+// token of a FIFO queue's message is its sequence number.
 func (w *Worker) SQS(handle func(context.Context, *Job, events.SQSMessage) error) func(context.Context, events.SQSEvent) (events.SQSEventResponse, error) {
 	return func(ctx context.Context, e events.SQSEvent) (events.SQSEventResponse, error) {
 		var resp events.SQSEventResponse
@@ -41,14 +41,13 @@ func (w *Worker) SQS(handle func(context.Context, *Job, events.SQSMessage) error
 	}
 }
 
-// Kinesis returns a Lambda handler for records of a stream, which runs handle
-// for each in turn. It reports the first failed record, which is redelivered with all
-// records after it.
+// Kinesis returns a Lambda handler that runs handle for each stream record in turn. It reports
+// the first failed record, which is redelivered with all records after it.
 //
 // The event source mapping must have ReportBatchItemFailures among its function
 // response types: without it, Lambda continues after the failed records.
 //
-// The event is the record, by its stream, shard and sequence number.
+// The event is the record, identified by its stream, shard and sequence number.
 func (w *Worker) Kinesis(handle func(context.Context, *Job, events.KinesisEventRecord) error) func(context.Context, events.KinesisEvent) (events.KinesisEventResponse, error) {
 	return func(ctx context.Context, e events.KinesisEvent) (events.KinesisEventResponse, error) {
 		for _, r := range e.Records {
@@ -62,13 +61,13 @@ func (w *Worker) Kinesis(handle func(context.Context, *Job, events.KinesisEventR
 	}
 }
 
-// Kafka returns a Lambda handler for records of topics, which runs handle for
-// each in turn. After a failed record no other record of its partition is tried, and the
-// error makes Lambda redeliver the batch.
+// Kafka returns a Lambda handler that runs handle for each Kafka record in turn. After a failed
+// record no other record of its partition is tried, and the error makes Lambda redeliver the
+// batch.
 //
-// token returns a record's token from its place in the log (issuer.Position); nil takes
-// tokens from the worker's issuer. The event is the record, by its topic,
-// partition, offset and timestamp.
+// token returns a record's token from its place in the log (issuer.Position); nil takes tokens
+// from the worker's issuer. The event is the record, identified by its topic, partition, offset
+// and timestamp.
 func (w *Worker) Kafka(token func(events.KafkaRecord) (guard.Token, error), handle func(context.Context, *Job, events.KafkaRecord) error) func(context.Context, events.KafkaEvent) error {
 	return func(ctx context.Context, e events.KafkaEvent) error {
 		var errs []error
@@ -92,9 +91,9 @@ func (w *Worker) Kafka(token func(events.KafkaRecord) (guard.Token, error), hand
 	}
 }
 
-// S3 returns a Lambda handler for a bucket's notifications, which runs handle
-// for each in turn. The error of a failed record makes Lambda redeliver all of them. The
-// event is identified by [S3ID], and its token is that of [Worker.BeginS3].
+// S3 returns a Lambda handler that runs handle for each bucket notification in turn. The error
+// of a failed record makes Lambda redeliver all of them. The event is identified by [S3ID], and
+// its token comes from [Worker.BeginS3].
 func (w *Worker) S3(handle func(context.Context, *Job, events.S3EventRecord) error) func(context.Context, events.S3Event) error {
 	return func(ctx context.Context, e events.S3Event) error {
 		var errs []error
@@ -105,14 +104,15 @@ func (w *Worker) S3(handle func(context.Context, *Job, events.S3EventRecord) err
 	}
 }
 
-// EventBridge returns a Lambda handler for events of a bus, by their ids.
+// EventBridge returns a Lambda handler for events from a bus. Each event is identified by its
+// id.
 func (w *Worker) EventBridge(handle func(context.Context, *Job, events.EventBridgeEvent) error) func(context.Context, events.EventBridgeEvent) error {
 	return func(ctx context.Context, e events.EventBridgeEvent) error {
 		return w.issued(ctx, eventBridgeID(e), func(j *Job) error { return handle(ctx, j, e) })
 	}
 }
 
-// issued is run with a token from the issuer.
+// issued calls run with a token from the issuer.
 func (w *Worker) issued(ctx context.Context, event string, handle func(*Job) error) error {
 	return w.run(ctx, event, func() (*Job, error) { return w.Begin(ctx, event) }, handle)
 }
@@ -120,7 +120,7 @@ func (w *Worker) issued(ctx context.Context, event string, handle func(*Job) err
 // beginSQS begins the work on a message.
 func (w *Worker) beginSQS(ctx context.Context, m events.SQSMessage) (*Job, error) {
 	group, number := m.Attributes["MessageGroupId"], m.Attributes["SequenceNumber"]
-	// A message of a standard queue may have a group, but has no number.
+	// A message from a standard queue may have a group, but has no number.
 	if w.order != OrderBySource || number == "" || group == "" {
 		return w.Begin(ctx, sqsID(m))
 	}
@@ -135,9 +135,9 @@ func (w *Worker) beginSQS(ctx context.Context, m events.SQSMessage) (*Job, error
 	return w.BeginAt(place.Token, place.Sequence, sqsID(m)), nil
 }
 
-// BeginS3 begins the work on an S3 notification, including one that came through a queue
-// or a topic. Its event is [S3ID]. With [OrderBySource] its place is its sequencer, if it
-// has one; otherwise BeginS3 is Begin.
+// BeginS3 begins the work on an S3 notification, including one that came through a queue or a
+// topic. Its event is [S3ID]. With [OrderBySource] its place is its sequencer, if it has one;
+// otherwise BeginS3 behaves like Begin.
 func (w *Worker) BeginS3(ctx context.Context, r events.S3EventRecord) (*Job, error) {
 	if w.order != OrderBySource || r.S3.Object.Sequencer == "" {
 		return w.Begin(ctx, S3ID(r))
@@ -150,9 +150,8 @@ func (w *Worker) BeginS3(ctx context.Context, r events.S3EventRecord) (*Job, err
 	return w.BeginAt(place.Token, place.Sequence, S3ID(r)), nil
 }
 
-// S3Scope returns the scope of an S3 notification under [OrderBySource]:
-// scope/s3-HASH, with a hash of the bucket's name and the object's key as the
-// notification has them.
+// S3Scope returns the scope of an S3 notification under [OrderBySource]: scope/s3-HASH, with a
+// hash of the bucket's name and the object's key as they appear in the notification.
 func S3Scope(scope string, r events.S3EventRecord) string {
 	return partScope(scope, "s3", r.S3.Bucket.Name, r.S3.Object.Key)
 }
@@ -161,7 +160,7 @@ func S3Scope(scope string, r events.S3EventRecord) string {
 // [OrderBySource]: scope/group-HASH.
 func GroupScope(scope, group string) string { return partScope(scope, "group", group) }
 
-// partScope hashes names, which may have characters that a scope can't have.
+// partScope hashes names, which may contain characters that are not allowed in a scope.
 func partScope(scope, kind string, names ...string) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", names))
 	return fmt.Sprintf("%s/%s-%x", scope, kind, sum[:16])

@@ -82,7 +82,7 @@ func TestSQSPartialBatch(t *testing.T) {
 			if len(tt.failed) == 0 {
 				return
 			}
-			// Only these come again, and this time they work.
+			// Only these are redelivered, and this time they succeed.
 			clear(r.fail)
 			r.outcomes = nil
 			var again []string
@@ -99,7 +99,7 @@ func TestSQSPartialBatch(t *testing.T) {
 	}
 }
 
-// What is applied, superseded or kept is done: its message must not come again.
+// An event that is applied, superseded or kept is done: its message must not be redelivered.
 func TestSQSOutcomesAreDone(t *testing.T) {
 	w, g, _ := open(t)
 	var text string // the output, whatever the message says
@@ -125,8 +125,8 @@ func TestSQSOutcomesAreDone(t *testing.T) {
 	}
 }
 
-// A message whose token can't be had comes again; and why is in the log, as
-// Lambda is not told.
+// A message that gets no token is redelivered. The reason is logged, since Lambda does not
+// receive it.
 func TestSQSFailuresAreLogged(t *testing.T) {
 	var log bytes.Buffer
 	_, g, _ := open(t)
@@ -171,7 +171,7 @@ func TestKinesisStopsAtTheFirst(t *testing.T) {
 		t.Errorf("began %q, reported %v, %v", r.began, resp.BatchItemFailures, err)
 	}
 	clear(r.fail)
-	// Lambda may come back with the whole batch.
+	// Lambda may redeliver the whole batch.
 	r.outcomes = nil
 	resp, err = h(t.Context(), kinesisBatch("1", "2", "3"))
 	if err != nil || len(resp.BatchItemFailures) > 0 || !slices.Equal(r.outcomes, []guard.Outcome{guard.AlreadyApplied, guard.Created, guard.Created}) {
@@ -237,7 +237,7 @@ func TestKafka(t *testing.T) {
 	}
 }
 
-// The error of one record does not keep the others from being worked on.
+// The error of one record does not keep the others from being processed.
 func TestS3AndEventBridge(t *testing.T) {
 	w, _, _ := open(t)
 	r := &recorder{fail: map[string]bool{"1": true}}
@@ -286,8 +286,8 @@ func ids(t *testing.T, deliver func(w *worker.Worker)) (asked []string) {
 	return asked
 }
 
-// Ids are stored, so those of events that are the same must not change from one
-// release to the next; those of other events are others.
+// Ids are stored, so an event's id must not change between releases. Different events have
+// different ids.
 func TestEventIDs(t *testing.T) {
 	type record = events.S3EventRecord
 	s3 := func(change func(*record)) func(*worker.Worker) {
@@ -359,8 +359,8 @@ func permutations(n int) [][]int {
 	return all
 }
 
-// Whatever the order in which the events of one key are delivered, and delivered
-// again, the output of the newest stays.
+// Whatever the order in which the events of one key are delivered and redelivered, the output
+// of the newest stays.
 func TestOrderBySource(t *testing.T) {
 	sequencers := []string{"0055AED6DCD90281E5", "0055AED6DCD90281E6", "0055AED6DCD902820", "0055AED6DCD9038"}
 	numbers := []string{"18849496460467696128", "18849496460467696129", "18849496469057630720", "18849496999999999999"}
@@ -391,12 +391,12 @@ func TestOrderBySource(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, g, _ := open(t)
-			// No issuer: none is asked.
+			// No issuer is needed.
 			w := worker.New(g, nil, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler), Order: worker.OrderBySource})
 			for n, order := range permutations(len(sequencers)) {
 				key := fmt.Sprint("out/", n)
 				newest := -1
-				for _, i := range append(order, order...) { // each comes again
+				for _, i := range append(order, order...) { // each is redelivered
 					var got guard.Outcome
 					err := deliver(w, func(ctx context.Context, j *worker.Job) error {
 						res, err := j.Put(ctx, key, guard.Bytes([]byte(sequencers[i])), nil)
@@ -425,8 +425,8 @@ func TestOrderBySource(t *testing.T) {
 	}
 }
 
-// Events of two sources have no common order, so a key that both would write is
-// refused to the second; and the sequence is the source's.
+// Events of two sources have no common order, so the second is refused at a key that both would
+// write. The source determines the sequence.
 func TestOrderBySourceRefused(t *testing.T) {
 	_, g, _ := open(t)
 	w := worker.New(g, nil, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler), Order: worker.OrderBySource})
@@ -462,7 +462,7 @@ func TestOrderBySourceRefused(t *testing.T) {
 	}
 }
 
-// What carries no order of its own gets its number from the issuer, as before.
+// An event with no order of its own gets its number from the issuer, as before.
 func TestOrderBySourceWithout(t *testing.T) {
 	_, g, iss := open(t)
 	w := worker.New(g, iss, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler), Order: worker.OrderBySource})

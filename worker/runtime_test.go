@@ -25,11 +25,11 @@ import (
 	"github.com/s3fence/s3fence/worker"
 )
 
-// childEnv has the test binary be a Lambda function over the folder it names.
+// childEnv makes the test binary a Lambda function over the folder it names.
 const childEnv = "S3FENCE_WORKER_CHILD"
 
-// serve is that function: it writes a message's body, "KEY OUTPUT" or "fail",
-// and says on standard output what came of it.
+// serve is that function: it writes a message's body, "KEY OUTPUT" or "fail", and prints the
+// outcome to standard output.
 func serve(dir string) {
 	l, err := localstack.Open(dir, nil)
 	if err != nil {
@@ -53,7 +53,7 @@ func serve(dir string) {
 type function struct {
 	events  chan string
 	answers chan string
-	stdout  string // a file: what was written before the answer is in it by then
+	stdout  string // a file, so earlier output is visible when the response arrives
 }
 
 // startFunction starts one more instance of the function.

@@ -19,7 +19,7 @@ import (
 	"github.com/s3fence/s3fence/worker"
 )
 
-// counted returns s as it is reached through a proxy that counts.
+// counted returns s as it is reached through a counting proxy.
 func counted(t *testing.T, s *servers.Server) (*servers.Server, *faultproxy.Proxy) {
 	t.Helper()
 	p, err := faultproxy.New(s.URL)
@@ -34,9 +34,8 @@ func counted(t *testing.T, s *servers.Server) (*servers.Server, *faultproxy.Prox
 	return serverstest.At(s, p.URL()), p
 }
 
-// Case 23 on MinIO and dynalite, and what a worker asks of them: nothing until
-// the first event but what the issuer looks at once, and then what each event
-// costs.
+// Case 23 on MinIO and dynalite, with the worker's requests: only the issuer's one-time check
+// before the first event, and then the cost of each event.
 func TestServers(t *testing.T) {
 	serverstest.Require(t, "minio", "dynalite")
 	objects, objectsProxy := counted(t, serverstest.SharedMinIO(t))
@@ -67,7 +66,7 @@ func TestServers(t *testing.T) {
 		return ops
 	}
 	seen := [2]int{len(requests(objectsProxy)), len(requests(countersProxy))}
-	// fresh are the requests since it was last asked.
+	// fresh returns the requests since its last call.
 	fresh := func() (ofObjects, ofCounters []string) {
 		o, c := requests(objectsProxy), requests(countersProxy)
 		ofObjects, ofCounters = o[seen[0]:], c[seen[1]:]

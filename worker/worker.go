@@ -1,6 +1,6 @@
 // Package worker is for handlers of events that are delivered at least once, such as AWS
-// Lambda's: even if an event is redelivered, at the same time or days later, its output is
-// written once, and never replaces that of a newer event.
+// Lambda's. Even if an event is redelivered, at the same time or days later, its output is
+// written once, and never replaces a newer event's output.
 //
 // Every event gets one token, from a [guard.EventIssuer], and every write gets an id made
 // from the event and the key. So a repeated write is recognised as already applied. The
@@ -12,8 +12,8 @@
 // in which they happened, a handler should read the current state of its subject instead
 // of taking it from the event.
 //
-// Nobody may claim the scope (see [guard.Guard.Claim]): events of one scope are handled
-// in parallel, and the newest would fence out all the others.
+// Never claim the scope (see [guard.Guard.Claim]): events of one scope are handled in parallel,
+// and the newest would fence out all the others.
 package worker
 
 import (
@@ -35,17 +35,17 @@ const (
 	Kept guard.Outcome = "kept"
 )
 
-// Options of a Worker. The zero value of each field means its default.
+// Options configure a Worker. The zero value of each field means its default.
 type Options struct {
-	// Logger gets the error of each failed event, since some handlers report only ids to
-	// Lambda, and at info level each write with the outcome Superseded or Kept. Default:
-	// slog.Default().
+	// Logger logs the error of each failed event, since some handlers report only ids to
+	// Lambda. At info level it also logs each write with the outcome Superseded or Kept.
+	// Default: slog.Default().
 	Logger *slog.Logger
-	// Order says where the order of events comes from. Default: [OrderByIssuer].
+	// Order selects how events are ordered. Default: [OrderByIssuer].
 	Order Order
 }
 
-// An Order says where the numbers of events come from.
+// An Order selects the source of event numbers.
 type Order int
 
 const (
@@ -68,7 +68,7 @@ const (
 	OrderBySource
 )
 
-// A Worker makes the handlers of one scope. It is safe for concurrent use. Create one per
+// A Worker creates the handlers for one scope. It is safe for concurrent use. Create one per
 // process, with its guard and clients; creating it makes no request.
 type Worker struct {
 	g     *guard.Guard
@@ -97,7 +97,7 @@ func New(g *guard.Guard, iss guard.EventIssuer, scope string, opts *Options) *Wo
 // The handlers of this package call it. Call it for other sources of events.
 func (w *Worker) Begin(ctx context.Context, event string) (*Job, error) {
 	if w.iss == nil {
-		return nil, fmt.Errorf("%w: event %s needs a token, and the worker has no issuer: give New one", guard.ErrInvalid, event)
+		return nil, fmt.Errorf("%w: event %s needs a token, and the worker has no issuer: pass one to New", guard.ErrInvalid, event)
 	}
 	tok, err := w.g.IssueFor(ctx, w.iss, w.scope, event)
 	if err != nil {
@@ -120,7 +120,7 @@ func (w *Worker) BeginAt(tok guard.Token, sequence int64, event string) *Job {
 	return j
 }
 
-// run works on one event.
+// run handles one event.
 func (w *Worker) run(ctx context.Context, event string, begin func() (*Job, error), handle func(*Job) error) error {
 	job, err := begin()
 	if err == nil {
@@ -138,11 +138,11 @@ type Job struct {
 	w     *Worker
 	tok   guard.Token
 	event string
-	// sequence is the one to write with if the event's place has it, else 0.
+	// sequence is the write sequence from the event's place, or 0 if there is none.
 	sequence int64
 
 	mu      sync.Mutex
-	written map[string]int64 // by key, the highest sequence
+	written map[string]int64 // the highest sequence for each key
 }
 
 // Token returns the event's token.
@@ -151,9 +151,9 @@ func (j *Job) Token() guard.Token { return j.tok }
 // Event returns the event's id.
 func (j *Job) Event() string { return j.event }
 
-// Put is [guard.Guard.Put] with the event's token and a write id made from event
-// and key; opts must not give one. [Superseded] and [Kept] are outcomes and not errors,
-// so a handler can continue with its other keys.
+// Put is [guard.Guard.Put] with the event's token and a write id derived from the event and the
+// key. opts must not set a write id. [Superseded] and [Kept] are outcomes and not errors, so a
+// handler can continue with its other keys.
 //
 // An event writes a key once. A handler that writes it several times, such as a status,
 // numbers its writes with the Sequence, the same way at each delivery. A write with a
@@ -161,8 +161,8 @@ func (j *Job) Event() string { return j.event }
 // a sequence if the event's source determines it ([OrderBySource]). After an error the
 // write can be repeated.
 //
-// A write that the scope fence refuses is an error: somebody has claimed the scope, and
-// the output was not written.
+// A write that the scope fence refuses is an error: the scope has been claimed, and the output
+// was not written.
 func (j *Job) Put(ctx context.Context, key string, body guard.Body, opts *guard.PutOptions) (guard.Result, error) {
 	var o guard.PutOptions
 	if opts != nil {
@@ -173,7 +173,7 @@ func (j *Job) Put(ctx context.Context, key string, body guard.Body, opts *guard.
 	})
 }
 
-// Delete is [guard.Guard.Delete] as Put is [guard.Guard.Put].
+// Delete wraps [guard.Guard.Delete] in the same way that Put wraps [guard.Guard.Put].
 func (j *Job) Delete(ctx context.Context, key string, opts *guard.DeleteOptions) (guard.Result, error) {
 	var o guard.DeleteOptions
 	if opts != nil {
@@ -187,7 +187,7 @@ func (j *Job) Delete(ctx context.Context, key string, opts *guard.DeleteOptions)
 func (j *Job) write(ctx context.Context, key string, sequence *int64, id *guard.WriteID, dryRun bool, do func() (guard.Result, error)) (guard.Result, error) {
 	switch {
 	case j.sequence != 0 && *sequence != 0:
-		return guard.Result{Key: key}, fmt.Errorf("%w: the sequence of %q is taken from the event's place in its source: give none", guard.ErrInvalid, key)
+		return guard.Result{Key: key}, fmt.Errorf("%w: the sequence of %q is taken from the event's place in its source: do not set it", guard.ErrInvalid, key)
 	case j.sequence != 0:
 		*sequence = j.sequence
 	case *sequence == 0:
@@ -198,10 +198,10 @@ func (j *Job) write(ctx context.Context, key string, sequence *int64, id *guard.
 	j.mu.Unlock()
 	switch {
 	case !id.IsZero():
-		return guard.Result{Key: key}, fmt.Errorf("%w: the write id of %q is made from the event: give none", guard.ErrInvalid, key)
+		return guard.Result{Key: key}, fmt.Errorf("%w: the write id of %q is derived from the event: do not set it", guard.ErrInvalid, key)
 	case *sequence <= last:
 		// The same write in another delivery would be mistaken for this one.
-		return guard.Result{Key: key}, fmt.Errorf("%w: the event has written %q already, with sequence %d: give each write of a key a higher sequence",
+		return guard.Result{Key: key}, fmt.Errorf("%w: the event has already written %q with sequence %d: give each write of a key a higher sequence",
 			guard.ErrInvalid, key, last)
 	}
 	*id = writeID(j.event, key)
@@ -210,7 +210,7 @@ func (j *Job) write(ctx context.Context, key string, sequence *int64, id *guard.
 		return res, err
 	}
 	if res.Outcome == Superseded || res.Outcome == Kept {
-		j.w.log.InfoContext(ctx, "the key is left as it is", "outcome", res.Outcome, "url", res.URL, "event", j.event, "token", j.tok.Number())
+		j.w.log.InfoContext(ctx, "key left unchanged", "outcome", res.Outcome, "url", res.URL, "event", j.event, "token", j.tok.Number())
 	}
 	if !dryRun {
 		j.mu.Lock()
@@ -220,8 +220,8 @@ func (j *Job) write(ctx context.Context, key string, sequence *int64, id *guard.
 	return res, nil
 }
 
-// judge turns some refusals into outcomes: those by the object, which every later
-// delivery of the event would get again.
+// judge turns refusals by the object into outcomes, since every later delivery of the event
+// would get the same refusal.
 func judge(o guard.Outcome, err error) (guard.Outcome, error) {
 	var r *guard.Refusal
 	if !errors.As(err, &r) || r.Held == nil || r.Claim != nil {

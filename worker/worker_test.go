@@ -50,7 +50,7 @@ func begin(t testing.TB, w *worker.Worker, event string) *worker.Job {
 	return j
 }
 
-// put writes and checks what came of it.
+// put writes and checks the outcome.
 func put(t testing.TB, j *worker.Job, key, body string, opts *guard.PutOptions, want guard.Outcome) {
 	t.Helper()
 	res, err := j.Put(t.Context(), key, guard.Bytes([]byte(body)), opts)
@@ -124,8 +124,8 @@ func TestOldEventAgain(t *testing.T) {
 	}
 }
 
-// A paused delivery: it took its token before the newer event came, and writes
-// after it. What only it writes is written all the same.
+// A paused delivery: it took its token before the newer event came, and writes after it. Keys
+// that only it writes are still written.
 func TestLateWriteGoesOnWithOtherKeys(t *testing.T) {
 	w, g, _ := open(t)
 	paused := begin(t, w, "A")
@@ -137,7 +137,7 @@ func TestLateWriteGoesOnWithOtherKeys(t *testing.T) {
 	}
 }
 
-// Case 23: a late retry that came to another result, of the same size or empty.
+// Case 23: a late retry with a different result, of the same size or empty.
 func TestLateRetryWithOtherOutput(t *testing.T) {
 	w, g, _ := open(t)
 	put(t, begin(t, w, "A"), "key", "good", nil, guard.Created)
@@ -192,8 +192,8 @@ func TestDelete(t *testing.T) {
 	}
 }
 
-// What the event itself can't have led to, or what nothing was written for, is
-// an error and no outcome.
+// A refusal is an error, not an outcome, if the event itself can't have caused it or nothing
+// was written.
 func TestErrors(t *testing.T) {
 	w, g, l := open(t)
 	for name, tt := range map[string]struct {
@@ -225,7 +225,7 @@ func TestErrors(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			for range 2 { // a write that failed can be made again
+			for range 2 { // a failed write can be retried
 				if res, err := j.Put(t.Context(), name, guard.Bytes([]byte("x")), tt.opts); !errors.Is(err, tt.want) {
 					t.Errorf("%q, %v; want %v", res.Outcome, err, tt.want)
 				}
@@ -237,8 +237,8 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// The output of an event that a claim fenced out is nowhere: its message must
-// not be taken for done.
+// The output of an event that a claim fenced out was not written: its message must not be
+// treated as done.
 func TestClaimedScope(t *testing.T) {
 	w, g, l := open(t)
 	put(t, begin(t, w, "Z"), "older", "of Z", nil, guard.Created)
@@ -289,7 +289,7 @@ func TestWriteIDs(t *testing.T) {
 	}
 }
 
-// issuerFunc is an issuer of events' tokens by a function.
+// issuerFunc adapts a function to an event issuer.
 type issuerFunc func(event string) (guard.Token, error)
 
 func (f issuerFunc) Issue(context.Context, string) (guard.Token, error) { return f("") }

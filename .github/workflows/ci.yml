@@ -1,4 +1,4 @@
-# .ci/run decides what must hold; this only has it run.
+# .ci/run defines the checks; this workflow only runs it.
 name: ci
 on:
   push:
@@ -40,7 +40,7 @@ jobs:
       - run: .ci/run
 
   quick:
-    # Files, processes and terminals are not the same there.
+    # Files, processes and terminals behave differently on these systems.
     strategy:
       fail-fast: false
       matrix:

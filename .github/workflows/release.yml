@@ -1,5 +1,5 @@
-# A tag v1.2.3 becomes a draft of a release, if everything holds for it. A person
-# looks at the draft and publishes it.
+# A tag v1.2.3 becomes a draft release if all checks pass. A maintainer
+# reviews the draft and publishes it.
 name: release
 on:
   push:

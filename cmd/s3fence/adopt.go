@@ -23,7 +23,7 @@ ACLs, legal holds and retention are reset to those of a new object.
 
 In a bucket that keeps versions, --recover restores objects that were deleted or
 reverted to an older version without the guard. --from-issuer takes over objects
-of another counter. Use it once nobody writes with that counter's tokens.
+of another counter. Use it once that counter's tokens are no longer in use.
 
 With -r it adopts the object at URL and all objects under URL/, as rm -r does.
 With --recover these include deleted ones.`,

@@ -21,7 +21,7 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// saveProfile proves a bucket on MinIO by decree.
+// saveProfile saves a profile for a MinIO bucket without running the probe.
 func saveProfile(t *testing.T, bucket string, n int64, p guard.Profile) {
 	t.Helper()
 	saveProfileOn(t, serverstest.SharedMinIO(t), bucket, n, p)
@@ -44,7 +44,7 @@ func saveProfileOn(t testing.TB, m *servers.Server, bucket string, n int64, p gu
 	}
 }
 
-// What a store's profile forbids, and that another store's does not.
+// One store's profile forbids writes that another store's profile allows.
 func TestAdviceOnStores(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "advice"
@@ -55,7 +55,7 @@ func TestAdviceOnStores(t *testing.T) {
 		t.Helper()
 		cmd := program(t, m, append(append([]string{"put", "--token", tokenOf48}, proven...), args...)...)
 		cmd.Env = append(cmd.Env, "S3FENCE_NO_PROFILE=")
-		out, _ := cmd.CombinedOutput() // the exit code says it
+		out, _ := cmd.CombinedOutput() // the exit code is checked
 		t.Logf("%v: %s", args, out)
 		return cmd.ProcessState.ExitCode(), string(out)
 	}
@@ -99,7 +99,7 @@ type zeros struct{}
 
 func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 
-// What can be done about a counter in S3 that was changed without the guard.
+// The cures for a counter in S3 that was changed without the guard.
 func TestAdviceOnCounters(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	bucket := "advice-counters"
@@ -114,7 +114,7 @@ func TestAdviceOnCounters(t *testing.T) {
 	run := func(want int, args ...string) string {
 		t.Helper()
 		cmd := program(t, m, append(args, "--issuer", "s3://"+bucket, "--scope", "s")...)
-		out, _ := cmd.CombinedOutput() // the exit code says it
+		out, _ := cmd.CombinedOutput() // the exit code is checked
 		t.Logf("%v: %s", args, out)
 		if exit := cmd.ProcessState.ExitCode(); exit != want {
 			t.Errorf("%v: exit code %d, want %d", args, exit, want)
@@ -161,7 +161,7 @@ func TestAdviceOnCounters(t *testing.T) {
 	run(0, "token", "issue")
 }
 
-// A table that two regions write to, and another program's.
+// A table that two regions write to, and a table that belongs to another program.
 func TestAdviceOnTables(t *testing.T) {
 	var table string
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -40,7 +40,7 @@ type app struct {
 	logFmt  string
 	log     *slog.Logger
 	args    []string       // as given
-	cmd     *cobra.Command // the command that they call, nil for none
+	cmd     *cobra.Command // the command that args select, or nil
 	ran     bool           // a command started: later errors are not necessarily usage errors
 	aws     *aws.Config
 	local   *localstack.Local
@@ -48,12 +48,12 @@ type app struct {
 
 	taken     guard.Token // the token that this command took
 	takenFrom peeker      // its counter
-	counterAt int64       // the last number of the counter, as far as it was read
-	wentBack  bool        // the counter stands below a number that it gave
+	counterAt int64       // the counter's value when it was last read
+	wentBack  bool        // the counter is below a number that it issued
 
 	terminal io.Writer                // standard error, if it is a terminal
-	shown    atomic.Pointer[progress] // the one on that terminal
-	waits    countdown                // of the writes that wait
+	shown    atomic.Pointer[progress] // the progress shown on that terminal
+	waits    countdown                // tracks waiting writes
 
 	closers []func() error
 
@@ -61,7 +61,7 @@ type app struct {
 	skipProfile bool                     // --no-profile
 	noVerify    bool                     // --no-verify-ssl
 	noSign      bool                     // --no-sign-request
-	profiles    map[string]guard.Profile // read, by bucket
+	profiles    map[string]guard.Profile // cached by bucket
 	remembered  *state.File              // --state
 }
 
@@ -72,8 +72,8 @@ var settings = []struct{ flag, env, usage string }{
 	{"endpoint-url", "", "S3 endpoint `URL` (MinIO, R2, ...) [AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL]"},
 	{"dynamodb-endpoint-url", "", "DynamoDB endpoint `URL` [AWS_ENDPOINT_URL_DYNAMODB, AWS_ENDPOINT_URL]"},
 	{"region", "", "AWS region [AWS_REGION]"},
-	{"profile", "", "profile of the AWS configuration files [AWS_PROFILE]"},
-	{"ca-bundle", "", "`FILE` of the certificates to trust, instead of the system's [AWS_CA_BUNDLE]"},
+	{"profile", "", "profile in the AWS configuration files [AWS_PROFILE]"},
+	{"ca-bundle", "", "`FILE` with the certificates to trust, instead of the system's [AWS_CA_BUNDLE]"},
 	{"addressing", "", "where the bucket name goes: auto, path, virtual (auto: in the path if an endpoint is set)"},
 	{"issuer", "S3FENCE_ISSUER", "where tokens come from: dynamodb://TABLE (default dynamodb://s3fence), or s3://BUCKET/PREFIX [S3FENCE_ISSUER]"},
 	{"local", "S3FENCE_LOCAL", "embedded store and issuer kept in `DIR`: no account, no server [S3FENCE_LOCAL]"},
@@ -84,7 +84,7 @@ var settings = []struct{ flag, env, usage string }{
 	{"scope", "S3FENCE_SCOPE", "take a fresh token of this scope for this command [S3FENCE_SCOPE]"},
 }
 
-// setting returns the flag's value, or else that of its environment variable.
+// setting returns the flag's value, falling back to its environment variable.
 func (a *app) setting(name string) (value string, fromFlag bool) {
 	f := a.flags.Lookup(name)
 	if f.Changed {
@@ -147,9 +147,9 @@ Exit codes: 0 done, 1 failed, 2 usage, 10 stale, 11 replayed, 12 token missing
 or malformed, 13 object unfenced, its record corrupt, or fence lost, 14 issuer
 or scope mismatch, 15 store not safe or repeatable ETag, 16 outcome unknown, 17
 lease held by another, or lost, 18 issuer refuses, 19 the object exists
-(--if-absent), 20 some files can't be read, all else was done, 21 nothing was
-written through the guard (run --require-guarded), 130 interrupted, 141 nobody
-reads the output. For several objects the worst result decides: 16,
+(--if-absent), 20 some files can't be read, the rest was done, 21 nothing was
+written through the guard (run --require-guarded), 130 interrupted, 141 output
+pipe closed. For several objects the worst result decides: 16,
 then 10, then the first error, and 20 last.`,
 		Example: `  # 1. upload under a fresh token; needs no server and no account
   s3fence put --local ./demo --scope nightly/report report.csv s3://demo/report.csv
@@ -172,8 +172,8 @@ then 10, then the first error, and 20 last.`,
 		a.flags.String(s.flag, "", s.usage)
 	}
 	a.flags.BoolVar(&a.skipProfile, "no-profile", false, "write to a store that is not AWS without a proof that it is safe [S3FENCE_NO_PROFILE]")
-	a.flags.BoolVar(&a.noVerify, "no-verify-ssl", false, "trust any certificate: anybody on the way can read and change everything")
-	a.flags.BoolVar(&a.noSign, "no-sign-request", false, "use no credentials, to read what is public")
+	a.flags.BoolVar(&a.noVerify, "no-verify-ssl", false, "trust any certificate: anyone on the network path can read and change all traffic")
+	a.flags.BoolVar(&a.noSign, "no-sign-request", false, "use no credentials, for reading public objects")
 	a.flags.DurationVar(&a.fenceMaxAge, "fence-max-age", guard.DefaultFenceMaxAge, "how long a writer may rely on its last reading of the scope fence; 0 reads it at every write")
 	a.flags.BoolVar(&a.json, "json", false, "print one JSON object per line")
 	a.flags.BoolVarP(&a.quiet, "quiet", "q", false, "print only errors")
@@ -183,7 +183,7 @@ then 10, then the first error, and 20 last.`,
 	fixed(root, "log-format", "text", "json")
 	fixed(root, "request-payer", "requester")
 	root.AddCommand(a.initCommand(), a.tokenCommand(), a.putCommand(), a.getCommand(), a.catCommand(), a.statCommand(), a.lsCommand(), a.rmCommand(), a.cpCommand(), a.mvCommand(), a.presignCommand(), a.syncCommand(), a.adoptCommand(), a.publishCommand(), a.claimCommand(), a.leaseCommand(), a.runCommand(), a.serveCommand(), a.auditCommand(), a.proveCommand(), a.doctorCommand(), a.policyCommand(), a.demoCommand(), a.manCommand(), a.versionCommand())
-	root.SetOut(a.stdout) // cobra's completion takes it when it is made
+	root.SetOut(a.stdout) // cobra's completion captures the writer at creation
 	completionExamples(root)
 	return root
 }
@@ -222,7 +222,7 @@ func (a *app) start() error {
 	opts := &slog.HandlerOptions{Level: slog.LevelWarn}
 	switch {
 	case a.verbose && a.quiet:
-		return usagef("-v and -q exclude each other")
+		return usagef("-v and -q are mutually exclusive")
 	case a.verbose:
 		opts.Level = slog.LevelDebug
 	case a.quiet:
@@ -245,7 +245,7 @@ func (a *app) start() error {
 		return usagef("--request-payer %q is not requester", payer)
 	}
 	if owner, _ := a.setting("expected-bucket-owner"); owner != "" && !account.MatchString(owner) {
-		return usagef("--expected-bucket-owner %q is not an account of 12 digits", owner)
+		return usagef("--expected-bucket-owner %q is not a 12-digit account ID", owner)
 	}
 	a.ran = true
 	return nil
@@ -272,8 +272,8 @@ func (a *app) answer(v any, text string) error {
 	return err
 }
 
-// errOutputClosed means that nobody reads standard output any more. It is not
-// reported, since whoever closed the pipe knows.
+// errOutputClosed means that the reader closed standard output. It is not reported, since
+// whoever closed the pipe knows.
 var errOutputClosed = errors.New("standard output is closed")
 
 // exitPipe is the exit code that shells report for a program killed by SIGPIPE.
@@ -306,8 +306,8 @@ func onlyClosed(err error) bool {
 	return err == errOutputClosed || err == syscall.EPIPE
 }
 
-// sayEnd prints how a command ended for one object, and returns err. In text
-// mode it prints no error: main reports it at the very end.
+// sayEnd prints a command's result for one object, and returns err. In text mode it prints
+// no error: main reports it at the very end.
 func (a *app) sayEnd(v any, text string, err error) error {
 	if err != nil && !a.json {
 		return err

@@ -66,13 +66,13 @@ func TestPrintable(t *testing.T) {
 	}
 }
 
-// Case 28: requester pays, and the owner that is expected of the bucket, must reach
-// every request, HEAD included.
+// Case 28: the requester-pays and expected-owner settings must reach every request,
+// including HEAD.
 func TestRequestPayer(t *testing.T) {
 	var mu sync.Mutex
 	var without, all []string
 	ctx, enough := context.WithCancel(t.Context())
-	atMost := -1 // so many requests, where it is not negative
+	atMost := -1 // the number of requests, unless negative
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -129,9 +129,9 @@ func TestRequestPayer(t *testing.T) {
 	}
 	mu.Lock()
 	before := len(all)
-	atMost = before + 40 // doctor would go on for long: nothing works here
+	atMost = before + 40 // doctor would run for a long time: nothing works here
 	mu.Unlock()
-	run("doctor", "--quick", "s3://bucket") // which also asks around our own store
+	run("doctor", "--quick", "s3://bucket") // it also sends requests that bypass our store
 	mu.Lock()
 	defer mu.Unlock()
 	if len(without) > 0 || before < 10 || len(all) < atMost {

@@ -57,7 +57,7 @@ type auditJSON struct {
 	HTML       string               `json:"html,omitempty"`
 }
 
-// auditFlags are those of audit.
+// auditFlags are the flags of audit.
 type auditFlags struct {
 	startAfter, html     string
 	from                 string
@@ -71,7 +71,7 @@ func (a *app) auditCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "audit URL",
 		Short: "Find writes and deletes that bypassed the guard",
-		Long: `Audit checks all objects whose keys begin with URL's, and their older versions
+		Long: `Audit checks all objects whose keys begin with URL's key, and their older versions
 if the bucket keeps them. It finds objects that are not fenced, corrupt records,
 numbers that went down from one version to the next or occur twice, numbers of
 several issuers or scopes at one key, numbers above the issuer's counter, delete
@@ -80,8 +80,8 @@ exits with 1 if it finds a violation. It changes nothing without --abort-uploads
 
 Audit makes one request per object unless the store's listing includes metadata,
 as only MinIO's does. Memory use does not depend on the number of objects.
-For a bucket of many millions, let a query engine read S3's own metadata tables, and
-give the CSV that it writes to --from (docs/audit-tables.md has the queries).
+For many millions of objects, let a query engine read S3's own metadata tables, and
+pass the resulting CSV to --from (docs/audit-tables.md has the queries).
 
 Violations and warnings are printed as they are found, one per line; --all adds
 tombstones and other notes. A run that is stopped prints how to continue.
@@ -97,10 +97,10 @@ S3 does not say who started an upload: every upload under URL that is older than
   # 3. the objects whose number went down
   s3fence audit --json s3://bucket | jq -r 'select(.kind == "number-went-down").url'
 
-  # 4. abort uploads that nobody completed for a week
+  # 4. abort uploads that are still incomplete after a week
   s3fence audit --abort-uploads --older-than 168h s3://bucket/reports/
 
-  # 5. what a query found in the bucket's metadata table
+  # 5. audit the result of a query on the bucket's metadata table
   s3fence audit --from versions.csv s3://bucket`,
 		Args:              nargs("URL"),
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -125,11 +125,11 @@ var errViolation = errors.New("violation")
 func (a *app) audit(ctx context.Context, url string, o auditFlags) (err error) {
 	switch {
 	case o.concurrency < 1:
-		return usagef("--concurrency %d: at least 1", o.concurrency)
+		return usagef("--concurrency %d: must be at least 1", o.concurrency)
 	case o.maxKeys < 1:
-		return usagef("--max-keys-in-html %d: at least 1", o.maxKeys)
+		return usagef("--max-keys-in-html %d: must be at least 1", o.maxKeys)
 	case o.olderThan < 0:
-		return usagef("--older-than %s: at least 0", o.olderThan)
+		return usagef("--older-than %s: must be at least 0", o.olderThan)
 	case o.olderThan == 0:
 		o.olderThan = -1
 	}
@@ -192,7 +192,7 @@ func (a *app) audit(ctx context.Context, url string, o auditFlags) (err error) {
 	}
 	switch {
 	case err == nil && sum.Objects+sum.Uploads == 0 && prefix != "" && o.startAfter == "" && from == nil: // a query may find nothing
-		err = fmt.Errorf("audit %s: %w: no key begins with this", url, guard.ErrNotFound)
+		err = fmt.Errorf("audit %s: %w: no key begins with this prefix", url, guard.ErrNotFound)
 	case err != nil && sum.LastKey != "":
 		err = fmt.Errorf("%w: %s done: continue with --start-after %s", err, count(sum.Objects, "object"), shellWord(sum.LastKey))
 	case err == nil && sum.Violations > 0:
@@ -208,7 +208,7 @@ func (a *app) audit(ctx context.Context, url string, o auditFlags) (err error) {
 	return errors.Join(a.say(j, j.text()), err)
 }
 
-// auditFrom opens the file of --from.
+// auditFrom opens the --from file.
 func (a *app) auditFrom(name, bucket string) (t *audit.Table, done func(), err error) {
 	done = func() {}
 	in, what := a.stdin, "standard input"
@@ -244,7 +244,7 @@ func (a *app) counter(ctx context.Context) (func(context.Context, string) (guard
 	if named, _ := a.setting("issuer"); named != "" || ctx.Err() != nil || errors.Is(err, errUsage) {
 		return nil, err
 	}
-	a.log.WarnContext(ctx, "no number is compared with its counter", "error", err)
+	a.log.WarnContext(ctx, "numbers are not checked against their counters", "error", err)
 	return nil, nil
 }
 
@@ -276,7 +276,7 @@ func newAuditJSON(url string, s audit.Summary) auditJSON {
 	}
 }
 
-// text is the summary for people.
+// text returns the human-readable summary.
 func (j auditJSON) text() string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight)

@@ -35,11 +35,11 @@ import (
 
 const (
 	auditScope   = "audited"
-	auditNumbers = 50 // that its counter has given
+	auditNumbers = 50 // issued by its counter
 )
 
-// auditObjects is how many objects are audited; S3FENCE_AUDIT_OBJECTS asks for
-// more than a test can take its time for.
+// auditObjects is the number of objects to audit. S3FENCE_AUDIT_OBJECTS selects more than a
+// normal test run has time for.
 func auditObjects(t *testing.T) int {
 	t.Helper()
 	text := os.Getenv("S3FENCE_AUDIT_OBJECTS")
@@ -53,16 +53,15 @@ func auditObjects(t *testing.T) int {
 	return n
 }
 
-// An audited is a bucket that keeps versions, with one regression and three
-// uploads that nobody completed.
+// An audited is a versioned bucket with one regression and three incomplete uploads.
 type audited struct {
 	bucket, key string // the regression's
 	objects     int
 	store       guard.Store
 }
 
-// fillForAudit makes n objects as the guard leaves them, in one request each,
-// and one that it wrote itself and that was then written around it.
+// fillForAudit creates n objects in the guard's format, with one request each. It writes
+// one more through the guard and then overwrites it without the guard.
 func fillForAudit(t *testing.T, m *servers.Server, tokens []guard.Token, n int) audited {
 	t.Helper()
 	ctx := t.Context()
@@ -122,8 +121,7 @@ func fillForAudit(t *testing.T, m *servers.Server, tokens []guard.Token, n int) 
 	return a
 }
 
-// withoutMetadata is a server whose listings say of metadata what S3's do:
-// nothing.
+// withoutMetadata is a server whose listings omit metadata, as S3's do.
 func withoutMetadata(t *testing.T, m *servers.Server) *servers.Server {
 	t.Helper()
 	to, err := url.Parse(m.URL)
@@ -153,15 +151,15 @@ func withoutMetadata(t *testing.T, m *servers.Server) *servers.Server {
 	return serverstest.At(m, s.URL)
 }
 
-// auditResult is what a run of the command came to.
+// auditResult is the result of one run of the command.
 type auditResult struct {
 	auditJSON
 	findings []findingJSON
 	exit     int
-	rss      int64 // the most memory it had, in KiB; 0 where that is not known
+	rss      int64 // peak memory in KiB; 0 if unknown
 }
 
-// runAudit runs the command as a process of its own.
+// runAudit runs the command in a separate process.
 func runAudit(t *testing.T, env map[string]string, args ...string) auditResult {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), exe, append([]string{"audit", "--json"}, args...)...)
@@ -201,8 +199,8 @@ func runAudit(t *testing.T, env map[string]string, args ...string) auditResult {
 	return r
 }
 
-// peakRSS is the most memory that a process has had until it is done, in KiB; 0
-// where the system does not tell. What wait4 tells is at least its parent's.
+// peakRSS is the peak memory of a process over its lifetime, in KiB, or 0 if the system
+// does not report it. The figure from wait4 is never below the parent's.
 func peakRSS(pid int, done <-chan struct{}) int64 {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -224,9 +222,9 @@ func peakRSS(pid int, done <-chan struct{}) int64 {
 	}
 }
 
-// A regression is found among many objects on MinIO, where the listing has
-// metadata and where it has not, in memory that does not grow with them; and no
-// upload is left behind.
+// Audit finds a regression among many objects on MinIO, with and without metadata in the
+// listing. Memory use does not grow with the number of objects, and no upload is left
+// behind.
 func TestAuditMinIO(t *testing.T) {
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 	table := serverstest.Name(t)
@@ -260,7 +258,7 @@ func TestAuditMinIO(t *testing.T) {
 			env["S3FENCE_ISSUER"] = "dynamodb://" + table
 			page := filepath.Join(t.TempDir(), "audit.html")
 			args := []string{"s3://" + a.bucket, "--html", page}
-			if heads { // the last run takes the uploads away
+			if heads { // the last run aborts the uploads
 				args = append(args, "--abort-uploads", "--older-than", "0")
 			}
 			r := runAudit(t, env, args...)
@@ -292,7 +290,7 @@ func TestAuditMinIO(t *testing.T) {
 			auditHeads(t, a, iss)
 		}
 	}
-	const room = 48 << 10 // KiB that chance has: 90,000 objects more would take many times that
+	const room = 48 << 10 // KiB of noise: 90,000 more objects would take many times that
 	for heads, r := range rss {
 		if r[1] > r[0]+room {
 			t.Errorf("heads %t: %d KiB for %d objects, %d KiB for %d", heads, r[0], large/10, r[1], large)
@@ -300,7 +298,7 @@ func TestAuditMinIO(t *testing.T) {
 	}
 }
 
-// auditHeads tells the rate with a HEAD for each object and no proxy between.
+// auditHeads reports the rate with one HEAD per object and no proxy.
 func auditHeads(t *testing.T, a audited, iss *issuer.DynamoDB) {
 	t.Helper()
 	sum, err := audit.Run(t.Context(), plainStore{a.store}, &audit.Options{Counter: iss.Peek}, func(audit.Finding) error { return nil })
@@ -310,7 +308,7 @@ func auditHeads(t *testing.T, a audited, iss *issuer.DynamoDB) {
 	t.Logf("%d objects, a HEAD for each, in this process: %.0f objects a second (%.1f s)", sum.Objects, sum.Rate(), sum.Elapsed.Seconds())
 }
 
-// A plainStore is one whose listings leave out metadata.
+// A plainStore omits metadata from its listings.
 type plainStore struct{ guard.Store }
 
 // List implements guard.Store.

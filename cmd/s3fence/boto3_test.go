@@ -41,9 +41,9 @@ except S3UploadFailedError as e:
 
 var tooLate = regexp.MustCompile(`An error occurred \(PreconditionFailed\) when calling the \w+ operation[^\n]*: [^\n]*(already written with 2|lease lost)`)
 
-// TestBoto3TwoOwners: two owners run the same Python job. The first is stopped in the middle
-// of its upload, the second uploads, the first goes on: its client gets an error, and the
-// object is the second's.
+// TestBoto3TwoOwners: two owners run the same Python job. The first is stopped during its
+// upload, and the second uploads. When the first resumes, its client gets an error, and the
+// object keeps the second owner's data.
 func TestBoto3TwoOwners(t *testing.T) {
 	t.Parallel()
 	python, err := servers.Python(t.Context())

@@ -11,10 +11,10 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-// exe is the command, built once for all tests that run it as a process. It is
-// built without the race detector, also where the tests have it: a command under
-// the race detector takes a second to start, and the scripts start it some thousand
-// times. With S3FENCE_RACE_CHILDREN=1, as ./test long sets it, it has it too.
+// exe is the command, built once for all tests that run it as a process. It is built
+// without the race detector even if the tests use it: with the detector it takes a second
+// to start, and the scripts start it thousands of times. S3FENCE_RACE_CHILDREN=1, which
+// ./test long sets, enables the detector for the command too.
 var exe string
 
 func TestMain(m *testing.M) {

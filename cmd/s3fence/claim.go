@@ -75,7 +75,7 @@ func (a *app) claimBucket(urls []string) (string, error) {
 	}
 	bucket, _, err := a.root("")
 	if err == nil && bucket == "" {
-		err = usagef("in which bucket? give a URL, --root or S3FENCE_ROOT")
+		err = usagef("which bucket? give a URL, --root or S3FENCE_ROOT")
 	}
 	return bucket, err
 }

@@ -13,11 +13,12 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
-// clientVariable makes the test binary a program that knows nothing of s3fence: an S3
-// client that takes everything from its environment.
+// clientVariable turns the test binary into an S3 client that is unaware of s3fence and
+// reads all settings from its environment.
 const clientVariable = "S3FENCE_TEST_CLIENT"
 
-// client runs PUT URL TEXT, GET URL, RM URL, UNTAG URL, LS URL or SLEEP, and prints what comes of it.
+// client runs PUT URL TEXT, GET URL, RM URL, UNTAG URL, LS URL or SLEEP, and prints the
+// result.
 func client(args []string) int {
 	ctx := context.Background()
 	cfg, err := config.LoadDefaultConfig(ctx, config.WithRetryMaxAttempts(1))

@@ -41,7 +41,7 @@ func awsEnv(t *testing.T, key, secret string) {
 
 const someToken = "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde"
 
-// TestConnectionFlags: whom a connection trusts, and who signs.
+// TestConnectionFlags checks the flags for certificate trust and request signing.
 func TestConnectionFlags(t *testing.T) {
 	awsEnv(t, "k", "s")
 	var mu sync.Mutex
@@ -109,7 +109,7 @@ func TestHintsOfCauses(t *testing.T) {
 		code, message      string
 		reason, says, hint string
 	}{
-		{403, "InvalidAccessKeyId", "x", "access-denied", "does not know the access key (AWS_ACCESS_KEY_ID of the environment)", "check the keys, which come from AWS_ACCESS_KEY_ID of the environment"},
+		{403, "InvalidAccessKeyId", "x", "access-denied", "does not know the access key (AWS_ACCESS_KEY_ID in the environment)", "check the keys, which come from AWS_ACCESS_KEY_ID in the environment"},
 		{403, "InvalidObjectState", "x", "rejected", "is archived", "restore s3://bucket/"},
 		{403, "AccountProblem", "x", "access-denied", "the account", "support"},
 		{400, "AuthorizationHeaderMalformed", "the region 'us-east-1' is wrong; expecting 'eu-west-3'", "rejected", "is in region eu-west-3, and the request was signed for us-east-1", " --region eu-west-3 "},
@@ -165,8 +165,8 @@ func TestConnectionHints(t *testing.T) {
 	}
 }
 
-// TestInitInVersionedBucket: what leaves a version each is said, and the rules that
-// remove them are ones that the store takes.
+// TestInitInVersionedBucket: init reports which operations leave old versions, and the
+// store accepts the rules that remove them.
 func TestInitInVersionedBucket(t *testing.T) {
 	m := serverstest.SharedMinIONoKMS(t)
 	client := serverstest.S3Client(m)
@@ -195,7 +195,7 @@ func TestInitInVersionedBucket(t *testing.T) {
 	}
 }
 
-// TestTwoNamesOfAStore: proving a store under a second name does not stop the first.
+// TestTwoNamesOfAStore: proving a store under a second name keeps the first name working.
 func TestTwoNamesOfAStore(t *testing.T) {
 	m := serverstest.SharedMinIONoKMS(t)
 	awsEnv(t, m.AccessKey, m.SecretKey)

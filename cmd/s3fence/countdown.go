@@ -8,14 +8,14 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A countdown shows on the terminal how long the writes that wait still do. Many can wait
-// at once; it shows the longest.
+// A countdown shows on the terminal the remaining time of waiting writes. Many can wait at
+// once; it shows the longest.
 type countdown struct {
 	mu    sync.Mutex
-	waits map[<-chan struct{}]time.Time // when each ends, by what is closed then
+	waits map[<-chan struct{}]time.Time // end time of each wait, by its Over channel
 }
 
-// add takes in one more. It reports whether that is the only one.
+// add registers a wait and reports whether it is the only one.
 func (c *countdown) add(w guard.Waiting) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -26,8 +26,8 @@ func (c *countdown) add(w guard.Waiting) bool {
 	return len(c.waits) == 1
 }
 
-// left returns how many still wait, how long the longest does, and what is closed when that
-// one no longer waits.
+// left returns the number of pending waits, the longest remaining time, and the channel
+// that is closed when that wait ends.
 func (c *countdown) left() (n int, longest time.Duration, over <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -45,8 +45,8 @@ func (c *countdown) left() (n int, longest time.Duration, over <-chan struct{}) 
 	return len(c.waits), longest, over
 }
 
-// countDown shows the countdown until w, and all that wait with it, are over. It returns
-// at once.
+// countDown shows the countdown until w and all concurrent waits are over. It returns
+// immediately.
 func (a *app) countDown(w guard.Waiting) {
 	if a.terminal == nil || a.quiet || a.json || !a.waits.add(w) {
 		return
@@ -67,7 +67,7 @@ func (a *app) countDown(w guard.Waiting) {
 			}
 			text := "waiting " + longest.Round(time.Second).String()
 			if n > 1 {
-				text = fmt.Sprintf("%d objects wait %s", n, longest.Round(time.Second))
+				text = fmt.Sprintf("%d objects waiting %s", n, longest.Round(time.Second))
 			}
 			bar.describe(text)
 			bar.at(min(int64(time.Since(began)/time.Second), bar.total-1)) // the total would remove it

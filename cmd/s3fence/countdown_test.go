@@ -10,7 +10,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A terminal shows how long the writes still wait; anything else gets one line.
+// A terminal shows the remaining wait time. Any other output gets one line.
 func TestCountdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var term, plain bytes.Buffer
@@ -30,7 +30,7 @@ func TestCountdown(t *testing.T) {
 		second := wait(a, 451*time.Second)
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if got := last(term.String()); !strings.Contains(got, "2 objects wait 7m31s") {
+		if got := last(term.String()); !strings.Contains(got, "2 objects waiting 7m31s") {
 			t.Errorf("two: %q", got)
 		}
 		close(first)

@@ -19,8 +19,8 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-// counter set SCOPE NAME VALUE changes what a scope's counter holds, around the
-// issuer: number, issuer, or table_id, or url. counter rm SCOPE takes it away.
+// counter set SCOPE NAME VALUE changes a field of a scope's counter, bypassing the issuer:
+// number, issuer, table_id or url. counter rm SCOPE deletes the counter.
 func counter(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 4 && (len(args) != 2 || args[0] != "rm") {
 		ts.Fatalf("usage: counter set SCOPE NAME VALUE, or counter rm SCOPE")
@@ -33,8 +33,8 @@ func counter(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(set(context.Background(), args[1], name, value))
 }
 
-// counterIn returns what sets one field of a counter, or without a name takes
-// the counter away.
+// counterIn returns a function that sets one field of a counter, or deletes the counter if
+// the name is empty.
 func counterIn(ts *testscript.TestScript) func(ctx context.Context, scope, name, value string) error {
 	if dir := ts.Getenv("S3FENCE_LOCAL"); dir != "" {
 		return func(ctx context.Context, scope, name, value string) error {

@@ -13,7 +13,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// copyFlags are those of cp and mv.
+// copyFlags are the flags of cp and mv.
 type copyFlags struct {
 	guard.CopyOptions
 	version string
@@ -25,15 +25,14 @@ func (a *app) cpCommand() *cobra.Command {
 		Use:   "cp SRC DST",
 		Short: "Copy an object to another key under a fencing token, inside the store",
 		Long: `Cp writes the bytes, headers, metadata and tags of the object SRC to DST, as put
-writes a file: with the token, and refused if DST holds the same number or a higher
-one. Within one bucket the store copies them itself, in parts, from 6 MiB on. SRC need
-not be fenced. Cp copies one version of SRC or fails; it never mixes two.
-A DST that ends in a slash, or is a bucket,
-takes the name of SRC.`,
+writes a file. The write carries the token, and is refused if DST holds the same number
+or a higher one. Within one bucket, the store itself copies objects of 6 MiB or more, in
+parts. SRC need not be fenced. Cp copies one version of SRC or fails; it never mixes two.
+If DST ends in a slash or names only a bucket, the name of SRC is appended.`,
 		Example: `  # 1. within a bucket, or to another one
   s3fence cp --scope nightly/report s3://bucket/reports/today.csv s3://bucket/reports/yesterday.csv
 
-  # 2. only if there is nothing yet
+  # 2. only if the destination does not exist
   s3fence cp --if-absent --scope nightly/report s3://bucket/reports/today.csv s3://bucket/archive/`,
 	})
 }
@@ -44,7 +43,7 @@ func (a *app) mvCommand() *cobra.Command {
 		Short: "Move an object to another key under a fencing token",
 		Long: `Mv is cp, followed by rm of SRC under the same token. SRC is deleted only if it is
 still the object that was copied, and gets a tombstone. If the token may not delete SRC,
-nothing is copied. If the deletion fails later, both are there, and mv says so.`,
+nothing is copied. If the deletion fails later, both objects remain, and mv reports it.`,
 		Example: `  # 1. to another key
   s3fence mv --scope nightly/report s3://bucket/reports/today.csv s3://bucket/reports/2026-12-10.csv`,
 	})
@@ -58,7 +57,7 @@ func (a *app) copyCommand(move bool, c *cobra.Command) *cobra.Command {
 	if !move {
 		f.StringVar(&o.version, "version-id", "", "copy this version of SRC")
 	}
-	f.BoolVar(&o.CreateOnly, "if-absent", false, "refuse if DST is there")
+	f.BoolVar(&o.CreateOnly, "if-absent", false, "refuse if DST exists")
 	f.StringVar(&o.StorageClass, "storage-class", "", "storage class of DST")
 	sseFlags(c, &o.SSE, &o.SSEKMSKeyID)
 	var e etagFlags
@@ -81,7 +80,7 @@ func (a *app) copyCommand(move bool, c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// notFile refuses a path of a file, and says which command takes it.
+// notFile rejects a local path and suggests the command that accepts one.
 func notFile(src, dst string) error {
 	switch {
 	case isURL(src) && isURL(dst):
@@ -91,7 +90,7 @@ func notFile(src, dst string) error {
 	case isURL(src):
 		return curable{usagef("%s is not an S3 URL", dst), cureDownload}
 	}
-	return usagef("neither %s nor %s is a URL of an object, s3://BUCKET/KEY", src, dst)
+	return usagef("neither %s nor %s is an object URL, s3://BUCKET/KEY", src, dst)
 }
 
 func (a *app) copy(ctx context.Context, src, dst string, o copyFlags) error {
@@ -139,7 +138,7 @@ func (a *app) copy(ctx context.Context, src, dst string, o copyFlags) error {
 	j := writeJSON{Op: op, URL: dst, Source: src, DryRun: o.DryRun}
 	tok, fresh, err := a.token(ctx, to, o.DryRun, func(scope string) error {
 		err := guard.CheckPut(scope, toKey, &o.PutOptions)
-		if _, given := a.givenToken(); err == nil && !given && !o.move && o.version == "" { // a mistyped source shall cost no number
+		if _, given := a.givenToken(); err == nil && !given && !o.move && o.version == "" { // a mistyped source must not use up a number
 			if _, err := from.Stat(ctx, fromKey); errors.Is(err, guard.ErrNotFound) {
 				return err
 			}
@@ -147,7 +146,7 @@ func (a *app) copy(ctx context.Context, src, dst string, o copyFlags) error {
 		return err
 	})
 	var res guard.Result
-	if err == nil && o.move { // before there is a copy whose source would stay
+	if err == nil && o.move { // check before copying that the source can be deleted
 		if _, derr := from.Delete(ctx, tok, fromKey, o.deletion(source.ETag, true)); refused(derr) {
 			err = derr
 		}
@@ -171,17 +170,17 @@ func (a *app) copy(ctx context.Context, src, dst string, o copyFlags) error {
 	return a.removeMoved(ctx, from, tok, src, fromBucket, fromKey, source.ETag, o)
 }
 
-// deletion returns the options for SRC of a move.
+// deletion returns the options for deleting the source of a move.
 func (o copyFlags) deletion(etag string, dryRun bool) *guard.DeleteOptions {
 	return &guard.DeleteOptions{Sequence: o.Sequence, IfETag: etag, DryRun: dryRun, SSE: o.SSE, SSEKMSKeyID: o.SSEKMSKeyID}
 }
 
-// removeMoved deletes what was copied, if it is still the same.
+// removeMoved deletes the source if it has not changed since the copy.
 func (a *app) removeMoved(ctx context.Context, g *guard.Guard, tok guard.Token, url, bucket, key, etag string, o copyFlags) error {
 	res, err := g.Delete(ctx, tok, key, o.deletion(etag, o.DryRun))
 	err = a.interrupted(ctx, bucket, key, &res, err)
 	if err != nil {
-		err = fmt.Errorf("the copy was made, and %s was not deleted: %w", url, err)
+		err = fmt.Errorf("the copy was made, but %s was not deleted: %w", url, err)
 	}
 	j := writeJSON{Op: "rm", URL: url, DryRun: o.DryRun}
 	j.fill(res, err)
@@ -209,12 +208,12 @@ func (a *app) presignCommand() *cobra.Command {
 	var expires time.Duration
 	c := &cobra.Command{
 		Use:   "presign URL",
-		Short: "Print an HTTPS URL that reads an object for a while, without credentials",
-		Long: `Presign prints a URL with which anybody can read the object until --expires is
-over, or the credentials that signed it end, whichever is sooner. The object is looked
-at first: a deleted one (a tombstone) is not found. The URL returns the object as it is at
-the time of the request: a newer version, or the tombstone if it was deleted
-since. A presigned URL can't write: no guard would see it.`,
+		Short: "Print an HTTPS URL for temporary read access to an object without credentials",
+		Long: `Presign prints a URL that lets anyone read the object until --expires has
+elapsed or the signing credentials expire, whichever is sooner. Presign checks the object
+first: a deleted object (a tombstone) is not found. The URL returns the object as it is at
+the time of the request: a newer version, or the tombstone if it has since been deleted.
+A presigned URL can't write, because that would bypass the guard.`,
 		Example: `  # 1. for an hour
   s3fence presign --endpoint-url https://s3.example.com s3://bucket/reports/today.csv`,
 		Args:              nargs("URL"),
@@ -227,7 +226,7 @@ since. A presigned URL can't write: no guard would see it.`,
 
 func (a *app) presign(ctx context.Context, url string, expires time.Duration) error {
 	if expires < time.Second || expires > maxPresign {
-		return usagef("--expires %v is not from 1s to %v", expires, maxPresign)
+		return usagef("--expires %v is not between 1s and %v", expires, maxPresign)
 	}
 	if err := notBucket(url); err != nil {
 		return err

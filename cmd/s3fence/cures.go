@@ -12,7 +12,7 @@ import (
 	"github.com/s3fence/s3fence/transfer"
 )
 
-// The cures of errors that only the command line knows.
+// Cures for errors that are specific to the command line.
 const (
 	cureAllowEmpty       guard.CureKind = "allow-empty"
 	cureAllowEmptySource guard.CureKind = "allow-empty-source"
@@ -37,24 +37,23 @@ const (
 	cureHelp             guard.CureKind = "help"
 )
 
-// A remedy is how the command line does a cure. The words are the cure's own unless it
-// has its own.
+// A remedy is the command-line form of a cure. Its words default to the cure's text.
 type remedy struct {
 	words string
-	// command returns what is behind the name of the program, nil where the cure can't be
-	// a command. Then words are printed alone, with flags behind them, or nothing where
-	// there are none.
+	// command returns the arguments after the program name, or nil if no command applies.
+	// In that case words are printed followed by flags; if flags is empty, nothing is
+	// printed.
 	command func(h here, c guard.Cure) []string
-	// flags name what takes a value that only the user knows. A remedy without a command
+	// flags names the settings whose values only the user knows. A remedy without a command
 	// is advice.
 	flags string
-	// then is a second command, for what is to be done after the first.
+	// then is a second command to run after the first.
 	then func(h here, c guard.Cure) []string
 }
 
-const advice = "" // of a remedy without a command
+const advice = "" // marks a remedy without a command
 
-// remedies is the one table of hints. TestEveryHintIsRun wants a run of each.
+// remedies is the table of all hints. TestEveryHintIsRun requires a test that runs each.
 var remedies = map[guard.CureKind]remedy{
 	guard.CureStop:        {flags: advice},
 	guard.CureFreshToken:  {command: here.underFreshToken},
@@ -84,14 +83,14 @@ var remedies = map[guard.CureKind]remedy{
 	guard.CureUndo:       {flags: advice},
 	guard.CureReadAgain:  {flags: advice},
 
-	guard.CureEncrypt: {flags: "the bucket's default is what counts here", command: func(h here, _ guard.Cure) []string {
+	guard.CureEncrypt: {flags: "the bucket's default applies here", command: func(h here, _ guard.Cure) []string {
 		return h.with([]string{"sse", "sse-kms-key-id"}, "--sse", "aws:kms")
 	}},
 	guard.CureGiveKMS:     {flags: advice},
 	guard.CureUniqueETags: {flags: advice},
 	guard.CureNewKey:      {flags: advice},
 	guard.CureAcceptRepeatable: {command: func(h here, _ guard.Cure) []string {
-		if h.changed("if-absent") { // the two exclude each other
+		if h.changed("if-absent") { // the two are mutually exclusive
 			return nil
 		}
 		return h.with([]string{"strict-etag"}, "--accept-repeatable-etag")
@@ -144,7 +143,7 @@ var remedies = map[guard.CureKind]remedy{
 	guard.CurePublish:      {flags: advice},
 	guard.CureFreshWriteID: {command: here.nextSequence},
 
-	cureAllowEmpty: {words: "if the object should be empty, replace it by 0 bytes", command: func(h here, _ guard.Cure) []string {
+	cureAllowEmpty: {words: "if the object should be empty, replace it with 0 bytes", command: func(h here, _ guard.Cure) []string {
 		return h.with(nil, "--allow-empty")
 	}},
 	cureAllowEmptySource: {words: "if the source should be empty, mirror it", command: func(h here, _ guard.Cure) []string {
@@ -158,7 +157,7 @@ var remedies = map[guard.CureKind]remedy{
 	}},
 	cureResumePublish: {words: "continue with the same token, sequence and write id; files that were sent are not sent again", command: here.runAgain},
 	cureOtherStore:    {words: "write elsewhere, or upgrade the store: no guard can make this one safe", flags: advice},
-	cureLeaveProbe: {words: "prove it all the same, and leave about a hundred small versions there until their retention ends", command: func(h here, _ guard.Cure) []string {
+	cureLeaveProbe: {words: "prove it anyway, and leave about a hundred small versions there until their retention ends", command: func(h here, _ guard.Cure) []string {
 		return h.with(nil, "--leave-probe")
 	}},
 	cureSaveAgain: {words: "another doctor may have saved a profile meanwhile: run it again", command: func(h here, _ guard.Cure) []string {
@@ -167,7 +166,7 @@ var remedies = map[guard.CureKind]remedy{
 	cureSave: {words: "not saved: run it with --save", command: func(h here, _ guard.Cure) []string {
 		return h.with(nil, "--save")
 	}},
-	cureCountInBucket: {words: "if there is no DynamoDB here, count in a bucket; the commands that follow need this issuer too, as --issuer or S3FENCE_ISSUER",
+	cureCountInBucket: {words: "if there is no DynamoDB here, keep the counter in a bucket; later commands need this issuer too, as --issuer or S3FENCE_ISSUER",
 		flags: "--issuer s3://BUCKET", command: func(h here, _ guard.Cure) []string {
 			bucket, _, err := parseURL(h.target())
 			if err != nil {
@@ -183,7 +182,7 @@ var remedies = map[guard.CureKind]remedy{
 		return nil
 	}},
 	cureRegion: {words: "name the region of the bucket and the table", flags: "--region REGION, AWS_REGION, or region in the profile of ~/.aws/config"},
-	cureCounterBack: {words: "the counter has gone back: it stands below that number, and a fresh token does not help. Raise it above every number that it gave; name each place that the scope writes to",
+	cureCounterBack: {words: "the counter has gone back: it is below that number, and a fresh token does not help. Raise it above every number that it issued; name each place that the scope writes to",
 		command: here.reconcile, flags: reconcileFlagsText},
 	cureStage: {words: "send the stream again, staged", command: func(h here, _ guard.Cure) []string { return h.with(nil, "--stage") }},
 	cureUpload: {words: "to upload a file", command: func(h here, _ guard.Cure) []string {
@@ -202,7 +201,7 @@ var remedies = map[guard.CureKind]remedy{
 
 const reconcileFlagsText = "s3fence token reconcile --scope SCOPE --scan s3://BUCKET/PREFIX"
 
-// aboutToken are the flags that say under which token, and as which write of it.
+// aboutToken lists the flags that select the token and identify the write under it.
 var aboutToken = []string{"token", "scope", "sequence", "write-id"}
 
 // hint prints what can be done about an error.
@@ -212,7 +211,7 @@ func (a *app) hint(err error) {
 	l.print(here{a: a}, false)
 }
 
-// gatewayHint words a cure for a gateway's client. It is never a command: the client must
+// gatewayHint formats a cure for a gateway's client. It is never a command: the client must
 // not see the arguments of this process.
 func gatewayHint(c guard.Cure) string { return withFlags(c.String(), remedies[c.Kind].flags) }
 
@@ -222,7 +221,7 @@ func (a *app) printHints(h here, cures []guard.Cure) {
 	l.print(h, false)
 }
 
-// A curable error has a cure that only the command which met it knows.
+// A curable error has a cure that only the command that encountered it knows.
 type curable struct {
 	error
 	cure guard.CureKind
@@ -230,7 +229,7 @@ type curable struct {
 
 func (c curable) Unwrap() error { return c.error }
 
-// curesOf is what can be done about an error.
+// curesOf returns the cures for an error.
 func (a *app) curesOf(err error) []guard.Cure {
 	var r *guard.Refusal
 	var i *issuer.Error

@@ -12,13 +12,13 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// here is where an error was met: in the command as it was called, with its flags.
+// here is the context of an error: the command as it was invoked, with its flags.
 type here struct {
 	a    *app
 	file string
 }
 
-// hint is the line of a cure, and the one of what is to be done then; "" for none.
+// hint returns the line for a cure and the line for its follow-up. Either may be empty.
 func (h here) hint(c guard.Cure) (line, then string) {
 	r := remedies[c.Kind]
 	words := r.words
@@ -51,7 +51,7 @@ func (h here) hint(c guard.Cure) (line, then string) {
 
 const (
 	thenWords = "then run this again as the next write of the token"
-	adoptAll  = "bring it and all else that lies there under the guard, bytes and headers unchanged"
+	adoptAll  = "bring it and everything else there under the guard, bytes and headers unchanged"
 	sameBytes = "with the same bytes on standard input, "
 )
 
@@ -62,7 +62,7 @@ func withFlags(words, flags string) string {
 	return words + ": " + flags
 }
 
-// command puts a command that can be pasted behind words.
+// command returns words followed by a command that is ready to paste.
 func command(words string, args []string) string {
 	b := strings.Builder{}
 	b.WriteString(words + ": s3fence")
@@ -76,10 +76,10 @@ func command(words string, args []string) string {
 	return b.String()
 }
 
-// password is that of a URL, wherever it stands in an argument.
+// password matches a URL's password anywhere in an argument.
 var password = regexp.MustCompile(`(://[^/?#\s:@]*:)[^/?#\s]*@`)
 
-// redacted leaves passwords out of URLs: hints go to logs.
+// redacted masks passwords in URLs, because hints end up in logs.
 func redacted(arg string) string { return password.ReplaceAllString(arg, "${1}xxxxx@") }
 
 func (h here) args() []string { return h.a.args }
@@ -94,7 +94,7 @@ func (h here) path() []string {
 
 func (h here) name() string { return strings.Join(h.path(), " ") }
 
-// flag is a flag of the command, nil where it has none of that name.
+// flag returns the command's flag with the given name, or nil.
 func (h here) flag(name string) *pflag.Flag {
 	if h.a.cmd == nil {
 		return nil
@@ -107,17 +107,17 @@ func (h here) changed(name string) bool {
 	return f != nil && f.Changed
 }
 
-// many reports whether the command goes over many objects.
+// many reports whether the command operates on many objects.
 func (h here) many() bool { return h.name() == "sync" || h.changed("recursive") }
 
 // An argument is a flag with its value, or a word.
 type argument struct {
 	texts []string
-	flag  string // its name; "" of a word
-	rest  bool   // nothing behind it is the command's own
+	flag  string // its name; "" for a word
+	rest  bool   // the remaining arguments, which are not the command's own
 }
 
-// arguments divides what the command was called with.
+// arguments splits the command line into flags and words.
 func (h here) arguments() (all []argument) {
 	path := h.path()
 	for args := h.args(); len(args) > 0; {
@@ -134,7 +134,7 @@ func (h here) arguments() (all []argument) {
 				}
 			}
 		case len(args[0]) > 1 && args[0][0] == '-':
-			name = args[0] // short ones have no values
+			name = args[0] // short flags take no values
 		case len(path) > 0:
 			path = path[1:]
 		case h.name() == "run":
@@ -146,7 +146,7 @@ func (h here) arguments() (all []argument) {
 	return all
 }
 
-// again is the command as it was called, without the flags of drop, and with add.
+// again returns the original command line with the flags in drop removed and add inserted.
 func (h here) again(drop []string, add ...string) []string {
 	if h.a.cmd == nil {
 		return nil
@@ -167,7 +167,7 @@ func (h here) again(drop []string, add ...string) []string {
 	return out
 }
 
-// with is again, nil where the command has no flag as the first of add.
+// with is like again, but returns nil if the command does not have the flag add[0].
 func (h here) with(drop []string, add ...string) []string {
 	if h.flag(strings.TrimPrefix(add[0], "--")) == nil {
 		return nil
@@ -175,7 +175,7 @@ func (h here) with(drop []string, add ...string) []string {
 	return h.again(drop, add...)
 }
 
-// given are those of the flags that the command was called with, as they were given.
+// given returns the named flags exactly as they appear on the command line.
 func (h here) given(names ...string) (out []string) {
 	for _, arg := range h.arguments() {
 		if slices.Contains(names, arg.flag) {
@@ -185,8 +185,8 @@ func (h here) given(names ...string) (out []string) {
 	return out
 }
 
-// shared are the flags given that say how each object is written, and --json, as far as
-// another command has them.
+// shared returns --json and the given flags that control how each object is written,
+// limited to those that the named command accepts.
 func (h here) shared(name string) []string {
 	c, _, err := h.a.cmd.Root().Find([]string{name})
 	if err != nil {
@@ -203,8 +203,8 @@ func (h here) shared(name string) []string {
 	return h.given(names...)
 }
 
-// common are the flags of every command that say where the stores and the counters are.
-// The environment is there for the next command, too.
+// common returns the given global flags that locate the stores and counters. The next
+// command sees the same environment.
 func (h here) common() []string {
 	var names []string
 	h.a.flags.VisitAll(func(f *pflag.Flag) {
@@ -217,12 +217,12 @@ func (h here) common() []string {
 	return h.given(names...)
 }
 
-// other is another command, with the flags of this one that say where.
+// other returns another command with this command's common flags.
 func (h here) other(name string, args ...string) []string {
 	return slices.Concat(strings.Fields(name), h.common(), args)
 }
 
-// A writer says what the command writes under.
+// A writer identifies the source of the command's token.
 type writer int
 
 const (
@@ -232,7 +232,7 @@ const (
 	byRun // s3fence run counts the writes of its token
 )
 
-// writer is what the command writes under.
+// writer returns the source of the command's token.
 func (h here) writer() writer {
 	tok, tokFlag := h.a.setting("token")
 	scope, scopeFlag := h.a.setting("scope")
@@ -280,13 +280,13 @@ func (h here) nextSequence(c guard.Cure) []string {
 }
 
 func (h here) sameWriteID(c guard.Cure) []string {
-	if h.many() || strings.HasSuffix(strings.Join(h.given("write-id"), " "), c.WriteID.String()) { // with other bytes, then
+	if h.many() || strings.HasSuffix(strings.Join(h.given("write-id"), " "), c.WriteID.String()) { // so the bytes differ
 		return nil
 	}
 	return h.with([]string{"write-id"}, "--write-id", c.WriteID.String())
 }
 
-// runAgain is the very write again. One of many becomes a command of its own.
+// runAgain repeats the same write. A write that was one of many gets a separate command.
 func (h here) runAgain(c guard.Cure) []string {
 	if h.flag("write-id") == nil && !h.many() {
 		return h.again(nil)
@@ -317,8 +317,9 @@ func (h here) runAgain(c guard.Cure) []string {
 	return h.other(name, append(as, c.URL)...)
 }
 
-// adopt is to adopt the object, or all that a command goes over. A command that sends
-// files brings nothing back, and takes nothing over, where it has no file for it.
+// adopt returns the command that adopts the object, or all objects that this command
+// operates on. For an upload, it recovers or takes over only objects that have a source
+// file.
 func (h here) adopt(c guard.Cure, flags ...string) []string {
 	target := []string{c.URL}
 	sends := h.name() != "rm" && h.name() != "adopt"
@@ -340,7 +341,8 @@ func (h here) adopt(c guard.Cure, flags ...string) []string {
 	return h.other("adopt", append(flags, target...)...)
 }
 
-// afterAdoption is needed where the adoption took the write's place under the token.
+// afterAdoption returns the follow-up command that is needed if the adoption used up the
+// write's sequence.
 func (h here) afterAdoption(guard.Cure) []string {
 	if h.writer() != byToken {
 		return nil
@@ -361,7 +363,7 @@ func (h here) target() string {
 	return ""
 }
 
-// bucket is the one that the command writes to, as far as that is known.
+// bucket returns the bucket that the command writes to, if known.
 func (h here) bucket() string {
 	if bucket, _, err := parseURL(h.target()); err == nil {
 		return bucket
@@ -372,7 +374,7 @@ func (h here) bucket() string {
 	return ""
 }
 
-// reconcile scans all of the bucket: what the scope writes to is not known better.
+// reconcile scans the whole bucket, because it is unknown which keys the scope writes to.
 func (h here) reconcile(c guard.Cure) []string {
 	scan := c.URL
 	if scan == "" || c.Kind == guard.CureReconcileDeleted {

@@ -41,7 +41,7 @@ func hintsOf(stderr, kind string) (found []string) {
 		if r.words == "" {
 			c := guard.Cure{Kind: guard.CureKind(kind), URL: any, Scope: any, Table: any, Region: any, TTL: time.Nanosecond}
 			words[len(words)-1] = c.String()
-			c.Fence = guard.Fence{Number: 1234567, Sequence: 1} // another text in one case
+			c.Fence = guard.Fence{Number: 1234567, Sequence: 1} // the text differs in one case
 			words = append(words, c.String())
 		}
 	}
@@ -58,8 +58,8 @@ func hintsOf(stderr, kind string) (found []string) {
 	return found
 }
 
-// hint [-exit CODE] KIND runs the hint of that kind which the last command printed, as
-// it is printed: it must be the only one, and exit with CODE, by default 0. KIND may be
+// hint [-exit CODE] KIND runs the last command's hint of that kind exactly as printed.
+// There must be only one such hint, and it must exit with CODE (default 0). KIND may be
 // "then", the command that follows an adoption.
 func hint(ts *testscript.TestScript, neg bool, args []string) {
 	want := 0
@@ -87,8 +87,8 @@ func hint(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// hinted is the standard error that the hints are in: of the last program, or what
-// "hints" has kept of an earlier one, so that each of its hints can be tried.
+// hinted is the standard error that contains the hints. It comes from the last program, or
+// from an earlier one if "hints" saved it so that each hint can be tried.
 func hinted(ts *testscript.TestScript) string {
 	if kept := ts.Getenv(keptHints); kept != "" {
 		return kept
@@ -98,8 +98,8 @@ func hinted(ts *testscript.TestScript) string {
 
 const keptHints = "HINTS"
 
-// hints keeps the hints of the last command, for those that are run after the first;
-// hints - forgets them.
+// hints saves the last command's hints, so that more than one can be run. hints - discards
+// them.
 func hints(ts *testscript.TestScript, neg bool, args []string) {
 	switch {
 	case neg || len(args) > 1:
@@ -111,8 +111,8 @@ func hints(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// advice KIND checks that the last command printed that one, which is no command. The
-// lines behind it follow it.
+// advice KIND checks that the last command printed that advice, which is not a command. The
+// next lines of the script follow the advice.
 func adviceGiven(ts *testscript.TestScript, neg bool, args []string) {
 	if len(args) != 1 {
 		ts.Fatalf("usage: advice KIND")
@@ -123,8 +123,8 @@ func adviceGiven(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// Every hint is run by a test as it is printed, and every advice is followed: the
-// scripts say hint KIND or advice KIND, the other tests runHint(t, "KIND", ...).
+// Tests run every hint as printed and follow every piece of advice. Scripts use hint KIND
+// or advice KIND, and other tests use runHint(t, "KIND", ...).
 func TestEveryHintIsRun(t *testing.T) {
 	run := make(map[string]bool)
 	scripts, err := filepath.Glob("testdata/*/*.txtar")
@@ -175,7 +175,7 @@ func TestEveryHintIsRun(t *testing.T) {
 	}
 }
 
-// What is in a hint is what was in the command line, less what is replaced.
+// A hint preserves the command line, except for the parts that it replaces.
 func TestAgain(t *testing.T) {
 	for _, tt := range []struct {
 		args []string
@@ -208,7 +208,7 @@ func TestAgain(t *testing.T) {
 			t.Errorf("%q:\n%s, want\n%s", tt.args, got, tt.want)
 		}
 	}
-	// arguments counts on it: a short flag that took a value would be one more case.
+	// arguments relies on this: a short flag with a value would need another case.
 	root := (&app{}).command()
 	for _, c := range append(root.Commands(), root) {
 		c.Flags().VisitAll(func(f *pflag.Flag) {
@@ -219,7 +219,7 @@ func TestAgain(t *testing.T) {
 	}
 }
 
-// runHint runs the only hint of a kind as it is printed, and returns what comes of it.
+// runHint runs the only hint of a kind as printed, and returns the result.
 func runHint(t *testing.T, kind, stderr, stdin string, env ...string) (exitCode int, stdout, said string) {
 	t.Helper()
 	found := hintsOf(stderr, kind)
@@ -239,7 +239,7 @@ func runHint(t *testing.T, kind, stderr, stdin string, env ...string) (exitCode 
 	return cmd.ProcessState.ExitCode(), out.String(), errs.String()
 }
 
-// followAdvice checks that an advice is given.
+// followAdvice checks that the advice was printed.
 func followAdvice(t *testing.T, kind, stderr string) {
 	t.Helper()
 	if found := hintsOf(stderr, kind); len(found) != 1 || strings.HasPrefix(found[0], "s3fence ") {
@@ -247,8 +247,8 @@ func followAdvice(t *testing.T, kind, stderr string) {
 	}
 }
 
-// The library names no flag and no command of this program in what it says: other
-// programs use it, too.
+// The library's messages mention none of this program's flags or commands, because other
+// programs use the library too.
 func TestLibraryNamesNoCommand(t *testing.T) {
 	names := "help|completion"
 	for _, c := range (&app{}).command().Commands() {

@@ -27,8 +27,8 @@ folder: an owner pauses in the middle of its write, a new owner writes, and the
 old one wakes up. It makes the same writes as plain PUTs too, where the last
 one wins.
 
-With DST, s3://BUCKET/PREFIX, it runs there: on AWS, or on the server of
---endpoint-url. It needs permission to read and write objects under DST, and no more.
+With DST, s3://BUCKET/PREFIX, it runs there: on AWS, or on the server at
+--endpoint-url. It needs only permission to read and write objects under DST.
 Demo creates two small objects in a new folder there and removes them at the end, also
 after Ctrl-C; in a bucket that keeps versions, the versions stay. The tokens come from a
 counter in a temporary folder.`,
@@ -58,8 +58,8 @@ type stepJSON struct {
 type demoStore struct {
 	guard.Store
 	written *sync.Map // keys
-	// reached is closed when a write is held, which is until release is closed. Default:
-	// none is held.
+	// reached is closed when a write is held. The write continues when release is closed.
+	// By default no write is held.
 	reached, release chan struct{}
 	once             sync.Once
 }
@@ -79,8 +79,8 @@ func (s *demoStore) Put(ctx context.Context, key string, req guard.PutRequest) (
 	return s.Store.Put(ctx, key, req)
 }
 
-// Head implements guard.Store. S3 answers 403 instead of 404 to whoever may not list. In a
-// new folder there is only what the demo wrote.
+// Head implements guard.Store. S3 answers 403 instead of 404 to callers without list
+// permission. A new folder contains only what the demo wrote.
 func (s *demoStore) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
 	obj, err := s.Store.Head(ctx, key, opts)
 	if _, ours := s.written.Load(key); !ours && errors.Is(err, guard.ErrDenied) {
@@ -89,7 +89,7 @@ func (s *demoStore) Head(ctx context.Context, key string, opts guard.HeadOptions
 	return obj, err
 }
 
-// remove removes what the demo wrote. Who may not do that is told where it is.
+// removeDemo removes the demo's objects. If that is denied, it prints their location.
 func (a *app) removeDemo(ctx context.Context, s *demoStore, folder string) error {
 	err := prove.CleanUp(ctx, func(ctx context.Context) error {
 		var errs []error
@@ -101,7 +101,7 @@ func (a *app) removeDemo(ctx context.Context, s *demoStore, folder string) error
 	switch {
 	case errors.Is(err, guard.ErrDenied):
 		if !a.quiet {
-			fmt.Fprintf(a.stderr, "s3fence: note: you may not delete what the demo wrote: small objects stay under %s\n", printable(s.URL(folder)))
+			fmt.Fprintf(a.stderr, "s3fence: note: no permission to delete what the demo wrote: small objects remain under %s\n", printable(s.URL(folder)))
 		}
 	case err != nil:
 		return fmt.Errorf("small objects may be left under %s: %w", s.URL(folder), err)
@@ -160,7 +160,7 @@ func (a *app) demo(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	defer func() {
-		if ctx.Err() != nil { // what became of a write does not matter: it is removed
+		if ctx.Err() != nil { // a write's outcome does not matter: the object is removed
 			err = ctx.Err()
 		}
 		err = errors.Join(err, a.removeDemo(ctx, now, folder))
@@ -207,8 +207,8 @@ func (a *app) demo(ctx context.Context, args []string) (err error) {
 
 	close(paused.release)
 	lateErr := <-late
-	// A plain PUT goes over whatever is there. This one names it, since some buckets take
-	// no others.
+	// A plain PUT overwrites any object. This one uses If-Match, because some buckets
+	// accept only conditional writes.
 	if _, err := now.Put(ctx, plainKey, guard.PutRequest{Condition: guard.IfMatch(plain.ETag), Body: guard.Bytes([]byte(oldData))}); err != nil {
 		return err
 	}
@@ -238,7 +238,7 @@ func (a *app) demo(ctx context.Context, args []string) (err error) {
 	if string(got) != newData {
 		return fmt.Errorf("the object holds %q, not the new owner's data", got)
 	}
-	return show("What a reader sees.", fmt.Sprintf("%q", got), fmt.Sprintf("%q: the new owner's work is gone, and nobody was told", gotPlain))
+	return show("What a reader sees.", fmt.Sprintf("%q", got), fmt.Sprintf("%q: the new owner's work is gone, and nobody got an error", gotPlain))
 }
 
 func readAll(r io.ReadCloser) ([]byte, error) {

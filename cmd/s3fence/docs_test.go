@@ -108,7 +108,7 @@ func TestDocumentedJSON(t *testing.T) {
 	}
 }
 
-// The tables of the docs are those of the code.
+// The tables in the docs match the code.
 func TestDocumentedReasons(t *testing.T) {
 	exits := make(map[string]int)
 	for _, row := range regexp.MustCompile("(?m)^\\| (`[^|]*) \\| (\\d+) \\|$").FindAllStringSubmatch(readDocs(t, "docs/json.md"), -1) {

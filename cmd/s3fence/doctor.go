@@ -28,13 +28,14 @@ func (a *app) doctorCommand() *cobra.Command {
 writers race for them, and deletes them again. It changes no setting of the bucket. One
 test stops a request in the middle, and the store takes a minute or two to notice. --quick
 leaves that test out, and so can't prove time-limited replacement. With --save it keeps
-what an earlier run has found of it.
+an earlier run's result for that test.
 
-If the bucket keeps new objects under retention, the test objects ask for one of 20 seconds,
-and doctor waits until it ends. Where that is not allowed, --leave-probe leaves them there.
+If the bucket keeps new objects under retention, the test objects request a 20-second
+retention, and doctor waits until it ends. If that is not allowed, --leave-probe leaves
+them in the bucket.
 
 Doctor prints a verdict and the result of each property. If a result is wrong, it also
-prints the right one and why it matters; --wide does so for every property, in a wide
+prints the expected result and why it matters; --wide does so for every property, in a wide
 table.
 
 Doctor exits with 15 if the store fails a property that guarded PUTs need. A property
@@ -57,7 +58,7 @@ write only if the profile says that the store passed.`,
 	}
 	f := c.Flags()
 	f.BoolVar(&how.Quick, "quick", false, "shorter tests: a few seconds")
-	f.BoolVar(&wide, "wide", false, "print a table with what is wanted of each property, and why it matters")
+	f.BoolVar(&wide, "wide", false, "print a table with the expected result of each property, and why it matters")
 	f.BoolVar(&save, "save", false, "keep the result as the store's profile")
 	leaveProbe(c, &how)
 	c.RunE = func(c *cobra.Command, args []string) error { return a.doctor(c.Context(), args[0], how, save, wide) }
@@ -65,10 +66,10 @@ write only if the profile says that the store passed.`,
 }
 
 func leaveProbe(c *cobra.Command, how *probe.Options) {
-	c.Flags().BoolVar(&how.Leave, "leave-probe", false, "if the bucket keeps new objects under retention, and a short one is not allowed: leave the probe's objects there until it ends")
+	c.Flags().BoolVar(&how.Leave, "leave-probe", false, "if the bucket keeps new objects under retention, and a short retention is not allowed: leave the probe's objects there until it ends")
 }
 
-// errFailedProof is the error of a store that fails. more is added to its text.
+// errFailedProof returns the error for a store that fails. more is appended to its text.
 func errFailedProof(url string, failed []string, more string) error {
 	return &guard.Refusal{Reason: guard.ErrStoreUnsafe, URL: url, Detail: "it fails " + strings.Join(failed, ", ") + more,
 		Cures: []guard.Cure{{Kind: cureOtherStore, URL: url}}}
@@ -94,7 +95,7 @@ func (a *app) doctor(ctx context.Context, target string, how probe.Options, save
 	if a.json {
 		return a.say(j, "")
 	}
-	if !save && !a.quiet && j.Endpoint != awsEndpoint && j.Endpoint != localEndpoint { // which need no profile
+	if !save && !a.quiet && j.Endpoint != awsEndpoint && j.Endpoint != localEndpoint { // these need no profile
 		a.printHints(here{a: a}, []guard.Cure{{Kind: cureSave}})
 	}
 	return nil
@@ -124,7 +125,7 @@ func (a *app) prove(ctx context.Context, target string, how probe.Options, save 
 	}
 	if save && counter != bucket { // a bucket with the counter must be proven first
 		if _, err := a.openIssuer(ctx); err != nil {
-			return j, fmt.Errorf("--save takes a number from the issuer (s3fence init makes it, --issuer names another): %w", err)
+			return j, fmt.Errorf("--save takes a number from the issuer (s3fence init creates it, --issuer names another): %w", err)
 		}
 	}
 	if s.client != nil && (!how.Quick || how.TimeLimited) && a.terminal == nil && !a.quiet && !a.json {
@@ -191,10 +192,10 @@ func (a *app) prove(ctx context.Context, target string, how probe.Options, save 
 		}
 		j.Saved = saved
 		if err = a.readKept(ctx, bucket, &j); err != nil {
-			return j, errors.Join(failed, fmt.Errorf("the profile is saved, and only this failed: %w", err))
+			return j, errors.Join(failed, fmt.Errorf("the profile was saved, but reading it back failed: %w", err))
 		}
 		if failed != nil && j.Previous != nil { // with -q nothing else says so
-			failed = errFailedProof(target, j.Failed, "; that is saved, and counts instead of the run of "+j.Previous.Proven.Format(time.RFC3339)+", which passed")
+			failed = errFailedProof(target, j.Failed, "; this result is saved and supersedes the run of "+j.Previous.Proven.Format(time.RFC3339)+", which passed")
 		}
 	}
 	return j, failed
@@ -213,7 +214,7 @@ func (a *app) logRequests(stack *middleware.Stack) error {
 	}), middleware.Before)
 }
 
-// An opened is a bucket, and what is needed to prove it.
+// An opened is an open bucket with everything needed to prove it.
 type opened struct {
 	store guard.Store
 	// endpoint is the host of the store, "aws" for AWS itself, "local" for the

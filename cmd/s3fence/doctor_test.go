@@ -24,7 +24,7 @@ import (
 	"github.com/s3fence/s3fence/s3store/probe"
 )
 
-// Only S3's own hosts are known: under amazonaws.com anyone may rent one.
+// Only S3's own hosts are recognised, because anyone can rent a host under amazonaws.com.
 func TestEndpointHost(t *testing.T) {
 	for endpoint, own := range map[string]bool{
 		"https://s3.amazonaws.com":                                                           true,
@@ -71,8 +71,8 @@ func TestEndpointHost(t *testing.T) {
 	}
 }
 
-// A store that fails, and holds the very counter that its profile's number
-// would come from: it says once that it fails, and why that is not saved.
+// A failing store holds the counter that would issue its profile's number. Doctor reports
+// the failure once, and explains why the result is not saved.
 func TestFailingStoreWithCounter(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
@@ -107,8 +107,8 @@ func TestFailingStoreWithCounter(t *testing.T) {
 	}
 }
 
-// The table is at most 100 columns wide, whatever is in it, and --wide has all of it on
-// one line each. What is not as wanted has its details below.
+// The table is at most 100 columns wide regardless of content, and --wide prints each
+// property in full on one line. Unexpected results have their details below.
 func TestDoctorTable(t *testing.T) {
 	long := strings.Repeat("several winners in 3 of 20 rounds, ", 9) + "the end"
 	checks := []probe.Check{
@@ -144,7 +144,7 @@ func TestDoctorTable(t *testing.T) {
 	}
 }
 
-// Doctor says what its verdict takes the place of.
+// Doctor reports which verdict the new one replaces.
 func TestDoctorPrevious(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "store")
@@ -179,7 +179,7 @@ func TestDoctorPrevious(t *testing.T) {
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if out := doctor(); !strings.HasSuffix(out, saved+"; this verdict counts from now on, and the one before it is kept there: fail, proven 2026-12-02T03:04:05Z\n") {
+	if out := doctor(); !strings.HasSuffix(out, saved+"; this verdict applies from now on, and the previous one is kept there: fail, proven 2026-12-02T03:04:05Z\n") {
 		t.Errorf("after one that failed: %s", out)
 	}
 	want := `"saved":"s3://demo/.s3fence/profile.json","previous":{"verdict":"fail","failed":["create-race"],"quick":true,"proven":"2026-12-02T03:04:05Z"},"ms":`
@@ -188,9 +188,9 @@ func TestDoctorPrevious(t *testing.T) {
 	}
 }
 
-// A store that passes, then lies, then is cut off, then passes again, with a profile
-// saved each time: the newest verdict decides, the one before it is kept, and a lost
-// connection is no verdict.
+// A store passes, lies, is cut off, and passes again, with a profile saved each time. The
+// newest verdict applies, the previous one is kept, and a lost connection yields no
+// verdict.
 func TestSaveAfterFailure(t *testing.T) {
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 	bucket := serverstest.Name(t)
@@ -254,9 +254,9 @@ func TestSaveAfterFailure(t *testing.T) {
 	wants(0, `^created`, put...)
 
 	mode.Store("lying")
-	wants(15, `(?s)^[^\n]*: fail: create-race,\s.*FAIL +create-race .*saved as [^\n]*the one before it is kept there: pass, .*refused: store not safe .*; that is saved, and counts instead of the run of 20[^\n]*, which passed`,
+	wants(15, `(?s)^[^\n]*: fail: create-race,\s.*FAIL +create-race .*saved as [^\n]*the previous one is kept there: pass, .*refused: store not safe .*; this result is saved and supersedes the run of 20[^\n]*, which passed`,
 		"doctor", "--quick", "--save", u)
-	wants(15, `^s3fence: refused: store not safe .*; that is saved, and counts instead of the run of 20[^\n]*, which passed\n`, "doctor", "-q", "--quick", "--save", u)
+	wants(15, `^s3fence: refused: store not safe .*; this result is saved and supersedes the run of 20[^\n]*, which passed\n`, "doctor", "-q", "--quick", "--save", u)
 	mode.Store("honest")
 	wants(15, `its profile says that it fails: create-race`, put...)
 	if p := profile(); !strings.Contains(p, `"verdict": "fail"`) || !regexp.MustCompile(`(?s)"previous": \{.*"verdict": "pass"`).MatchString(p) {
@@ -271,7 +271,7 @@ func TestSaveAfterFailure(t *testing.T) {
 		t.Errorf("a lost connection changed the profile: %s", p)
 	}
 
-	wants(0, `(?s)^[^\n]*: pass .*the one before it is kept there: fail, `, "doctor", "--quick", "--save", u)
+	wants(0, `(?s)^[^\n]*: pass .*the previous one is kept there: fail, `, "doctor", "--quick", "--save", u)
 	wants(0, `^replaced`, put...)
 	before = profile()
 	mode.Store("cut")
@@ -283,13 +283,13 @@ func TestSaveAfterFailure(t *testing.T) {
 	wants(0, `^replaced`, put...)
 }
 
-// Ctrl-C in the middle of a doctor: it says where it is removing what it wrote,
-// and nothing is left there.
+// After Ctrl-C, doctor prints the location that it is cleaning up, and leaves nothing
+// there.
 func TestInterruptDoctor(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "interrupt-doctor")
 	exit, stdout, stderr := interrupted(t, m,
-		// The first upload after those of the properties of time-limited.
+		// The first upload after those for the time-limited properties.
 		faultproxy.Rule{Method: http.MethodPost, Query: "uploads", Nth: 11, Fault: faultproxy.Fault{Kind: faultproxy.HoldAnswer}},
 		"", "doctor", "--quick", "s3://interrupt-doctor")
 	if exit != 130 {

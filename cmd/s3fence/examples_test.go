@@ -13,8 +13,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// A flag has one spelling in what people read: that of the help, and not another which
-// is taken as well.
+// User-facing text spells each flag as the help does, and never uses an alias.
 func TestExamplesSpellFlagsAsHelpDoes(t *testing.T) {
 	spelled := func(words []string) error {
 		c, rest, err := newRoot().Find(words)
@@ -52,7 +51,7 @@ func TestExamplesSpellFlagsAsHelpDoes(t *testing.T) {
 	}
 }
 
-// notHere are examples that need what is not here, by what is in them.
+// notHere identifies, by substring, the examples that need something unavailable here.
 var notHere = map[string]string{
 	"--endpoint-url":  "a server",
 	"dynamodb://":     "a server",
@@ -65,8 +64,8 @@ var notHere = map[string]string{
 	"Invoke-":         "PowerShell",
 }
 
-// The examples of the help do what they say, on the embedded store: those of one command
-// in order, in a folder with what they speak of. Each ends with exit code 0.
+// The help examples work on the embedded store. Each command's examples run in order, in a
+// folder with the files that they mention. Each exits with 0.
 func TestExamplesRun(t *testing.T) {
 	t.Parallel()
 	bash, err := exec.LookPath("bash")
@@ -113,10 +112,10 @@ func TestExamplesRun(t *testing.T) {
 						continue next
 					}
 				}
-				if !strings.Contains(script, "--quick") { // all of it takes 10 s
+				if !strings.Contains(script, "--quick") { // a full run takes 10 s
 					script = strings.ReplaceAll(script, "s3fence doctor ", "s3fence doctor --quick ")
 				}
-				// It serves until it is told to end.
+				// It serves until it is signalled.
 				script = strings.ReplaceAll(script, "s3fence serve ", "briefly ")
 				const token = "S3FENCE_TOKEN=$(s3fence token issue --scope nightly/report | tee token.txt)\n" // not exported
 				if err := run(t, dir, token+script); err != nil {
@@ -131,7 +130,7 @@ func TestExamplesRun(t *testing.T) {
 	}
 }
 
-// briefly runs s3fence serve until it serves, and ends it.
+// briefly runs s3fence serve until it is ready, and then stops it.
 const briefly = `
 briefly() {
 	s3fence serve --listen 127.0.0.1:0 "$@" >served 2>/dev/null &
@@ -145,7 +144,7 @@ briefly() {
 }
 `
 
-// exampleFolder makes what the examples speak of.
+// exampleFolder creates everything that the examples refer to.
 const exampleFolder = `
 mkdir -p bin .local/bin out/day=2026-12-02 downloads shared
 echo a,b >report.csv

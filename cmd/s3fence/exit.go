@@ -10,8 +10,8 @@ import (
 	"github.com/s3fence/s3fence/transfer"
 )
 
-// exitCodes is the one table of exit codes. The first match counts. Scripts depend
-// on it: entries are added, never changed.
+// exitCodes is the table of all exit codes. The first match wins. Scripts depend on it:
+// entries are added, never changed.
 var exitCodes = []struct {
 	err    error
 	exit   int
@@ -49,8 +49,7 @@ var errUsage = errors.New("usage")
 // Is makes every usageError match errUsage.
 func (usageError) Is(target error) bool { return target == errUsage }
 
-// outcomeOf returns what err is called in JSON, the exit code, and whether it is
-// a refusal.
+// outcomeOf returns the JSON reason for err, the exit code, and whether it is a refusal.
 func outcomeOf(err error) (reason string, exit int, refused bool) {
 	reason, refused = guard.Explain(err)
 	for _, e := range exitCodes {
@@ -65,7 +64,7 @@ func outcomeOf(err error) (reason string, exit int, refused bool) {
 	case reason != guard.Unexplained:
 	case errors.Is(err, fs.ErrNotExist):
 		reason = "no-such-file"
-	case errors.As(err, &dial) && dial.Op == "dial": // an issuer's
+	case errors.As(err, &dial) && dial.Op == "dial": // from an issuer
 		reason, _ = guard.Explain(guard.ErrNotSent)
 	}
 	return reason, 1, refused
@@ -82,8 +81,7 @@ func exitCode(err error) int {
 	return exit
 }
 
-// An exitError carries an exit code that is not in the table, such as that of
-// another program.
+// An exitError carries an exit code that is not in the table, such as another program's.
 type exitError struct {
 	error
 	code int

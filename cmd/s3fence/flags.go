@@ -41,8 +41,8 @@ func (p *parsed[T]) String() string { return p.text }
 // Type implements pflag.Value.
 func (p *parsed[T]) Type() string { return p.kind }
 
-// httpDate returns a date as HTTP writes it, since readers take anything else for one that
-// has passed. The aws command line takes ISO 8601. 0 is common for "now".
+// httpDate returns a date in HTTP format, because readers treat any other value as a date
+// in the past. The AWS CLI accepts ISO 8601. 0 is common for "now".
 func httpDate(s string) (string, error) {
 	if t, err := http.ParseTime(s); err == nil {
 		return t.UTC().Format(http.TimeFormat), nil
@@ -165,7 +165,7 @@ type manyFlags struct {
 
 const (
 	defaultConcurrency = 16
-	// maxConcurrency keeps a typing error from using up all sockets.
+	// maxConcurrency keeps a typo from using up all sockets.
 	maxConcurrency = 1024
 )
 
@@ -179,14 +179,14 @@ func (m *manyFlags) add(f *pflag.FlagSet) {
 // those of add.
 func (m *manyFlags) check(f *pflag.FlagSet, only ...string) error {
 	if m.concurrency < 1 || m.concurrency > maxConcurrency {
-		return usagef("--concurrency %d is not from 1 to %d", m.concurrency, maxConcurrency)
+		return usagef("--concurrency %d is not between 1 and %d", m.concurrency, maxConcurrency)
 	}
 	if len(only) == 0 {
 		only = []string{"concurrency", "fail-fast"}
 	}
 	for _, name := range only {
 		if !m.recursive && f.Changed(name) {
-			return usagef("--%s goes with -r", name)
+			return usagef("--%s requires -r", name)
 		}
 	}
 	return nil
@@ -204,7 +204,7 @@ func partSizeFlag(f *pflag.FlagSet, n *int64, least uint64, usage, byDefault str
 			return 0, fmt.Errorf("%q is not a size such as 64MiB", s)
 		}
 		if n < least || n > guard.MaxSinglePart {
-			return 0, fmt.Errorf("it is not from %s", limits)
+			return 0, fmt.Errorf("it is not in the range %s", limits)
 		}
 		return int64(n), nil
 	}}, "part-size", fmt.Sprintf("%s, %s (default %s)", usage, limits, byDefault))

@@ -23,7 +23,7 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// gatewayFlags are those of the commands that put a gateway in front of a program.
+// gatewayFlags are the flags of the commands that put a gateway in front of a program.
 type gatewayFlags struct {
 	adopt, bucketChanges bool
 	maxWait              time.Duration
@@ -31,11 +31,11 @@ type gatewayFlags struct {
 
 func (f *gatewayFlags) add(fs *pflag.FlagSet) {
 	fs.BoolVar(&f.adopt, "adopt", false, "also overwrite unfenced objects, which brings them under the guard")
-	fs.BoolVar(&f.bucketChanges, "allow-bucket-changes", false, "pass on changes of a bucket and of tags, ACLs and retention, which no token covers")
-	fs.DurationVar(&f.maxWait, "max-wait", gateway.DefaultMaxWait, "how long a write waits, at most, if the object had the same bytes a short while ago")
+	fs.BoolVar(&f.bucketChanges, "allow-bucket-changes", false, "forward changes to a bucket and to tags, ACLs and retention, which no token covers")
+	fs.DurationVar(&f.maxWait, "max-wait", gateway.DefaultMaxWait, "maximum time that a write waits if the object recently had the same bytes")
 }
 
-// options returns the gateway's options, as yet without buckets, scopes and keys.
+// options returns the gateway's options, still without buckets, scopes and keys.
 func (f *gatewayFlags) options(log *slog.Logger, observe func(gateway.Event)) gateway.Options {
 	return gateway.Options{
 		Buckets: make(map[string]gateway.Bucket), Adopt: f.adopt, AllowBucketChanges: f.bucketChanges, MaxWait: f.maxWait,
@@ -43,7 +43,7 @@ func (f *gatewayFlags) options(log *slog.Logger, observe func(gateway.Event)) ga
 	}
 }
 
-// An endpoint is a gateway that listens.
+// An endpoint is a listening gateway.
 type endpoint struct {
 	gateway *gateway.Gateway
 	server  *http.Server
@@ -52,15 +52,15 @@ type endpoint struct {
 	served  chan error
 }
 
-// counts are the requests of a run.
-// Failed are requests to write that the guard didn't refuse and that failed all the same.
+// counts tallies the requests of a run. failed counts write requests that failed although
+// the guard did not refuse them.
 type counts struct{ writes, refused, failed, reads atomic.Int64 }
 
 func (c *counts) json() *guardedJSON {
 	return &guardedJSON{c.writes.Load(), c.refused.Load(), c.failed.Load(), c.reads.Load()}
 }
 
-// String is for the end of a run.
+// String returns the summary printed at the end of a run.
 func (j *guardedJSON) String() string {
 	s := fmt.Sprintf("%s through the guard, %d refused", counted(j.Writes, "write"), j.Refused)
 	if j.Failed > 0 {
@@ -105,8 +105,8 @@ func (a *app) gatewayBucket(ctx context.Context, name string) (gateway.Bucket, e
 	return b, nil
 }
 
-// ownKeys returns the credentials that this command has itself, none without any. The
-// program has them, too, and signs with them.
+// ownKeys returns this command's own credentials, if any. The program has the same
+// credentials and signs with them.
 func (a *app) ownKeys(ctx context.Context) ([]gateway.Key, error) {
 	if l, err := a.openLocal(); l != nil || err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func (a *app) ownKeys(ctx context.Context) ([]gateway.Key, error) {
 	return []gateway.Key{{Access: creds.AccessKeyID, Secret: creds.SecretAccessKey, Session: creds.SessionToken}}, nil
 }
 
-// headerTimeout and idleTimeout bound how long a connection may say nothing.
+// headerTimeout and idleTimeout bound how long a connection may stay silent.
 const (
 	headerTimeout = 10 * time.Second
 	idleTimeout   = 2 * time.Minute
@@ -141,8 +141,8 @@ func serveGateway(h http.Handler) *http.Server {
 	}
 }
 
-// memoryLimit is what the collector keeps this process to, if the user sets no GOMEMLIMIT:
-// bodies take 64 MiB of it, and the code some 22 MiB on top.
+// memoryLimit is the garbage collector's limit unless the user sets GOMEMLIMIT. Bodies use
+// 64 MiB of it, and the code needs about 22 MiB on top.
 const memoryLimit = 112 << 20
 
 // start serves the gateway on l.
@@ -165,7 +165,7 @@ func (e *endpoint) start(l net.Listener, h http.Handler) {
 	}()
 }
 
-// close ends the endpoint: requests under way have until ctx ends.
+// close shuts down the endpoint. Requests in progress may run until ctx ends.
 func (e *endpoint) close(ctx context.Context) error {
 	err := e.server.Shutdown(ctx)
 	if err != nil {
@@ -192,9 +192,9 @@ func listen(ctx context.Context, at string, withTLS bool) (net.Listener, string,
 		if fi, err := os.Lstat(path); err == nil && fi.Mode().Type() == fs.ModeSocket {
 			if c, err := net.DialTimeout("unix", path, time.Second); err == nil {
 				_ = c.Close()
-				return nil, "", fmt.Errorf("listen on %s: another process does", at)
+				return nil, "", fmt.Errorf("listen on %s: another process is listening there", at)
 			}
-			_ = os.Remove(path) // of a process that is gone
+			_ = os.Remove(path) // left by a dead process
 		}
 		l, err := lc.Listen(ctx, "unix", path)
 		if err != nil {
@@ -207,7 +207,7 @@ func listen(ctx context.Context, at string, withTLS bool) (net.Listener, string,
 		return nil, "", usagef("--listen %q is neither HOST:PORT nor unix:PATH", at)
 	}
 	if ip := net.ParseIP(host); !withTLS && host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-		return nil, "", usagef("--listen %s is not an address of this machine alone: other machines could read what passes; give --tls-cert and --tls-key, or listen on 127.0.0.1", at)
+		return nil, "", usagef("--listen %s is not a loopback address: other machines could read the traffic; give --tls-cert and --tls-key, or listen on 127.0.0.1", at)
 	}
 	l, err := lc.Listen(ctx, "tcp", at)
 	if err != nil {

@@ -44,7 +44,7 @@ func TestHostileHeaders(t *testing.T) {
 				b, _ := io.ReadAll(c)
 				answer <- string(b)
 			}()
-			// Writes fail once the server has had enough.
+			// Writes fail once the server stops reading.
 			_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n")
 			for range 100 {
 				time.Sleep(tt.pause)

@@ -54,8 +54,8 @@ with a warning.
 
 With --min-token, an object that is older than what the reader has already seen
 is refused (exit 10): it was reverted without the guard, or a cache or a replica
-lags behind. An object that is not fenced is refused too, and so is one with
-another scope or issuer than the token's (a bare number has neither).
+lags behind. An object that is not fenced is refused too, and so is one whose
+scope or issuer differs from the token's (a bare number has neither).
 
 With -r it downloads the object at URL and all objects under URL/: for s3://b/dir
 these are dir, and dir/x as the file x, but not dirty. DST is a folder, which is
@@ -132,9 +132,10 @@ func readFloor(c *cobra.Command, floor string) (guard.Floor, error) {
 	return guard.Floor{Fence: guard.Fence{Number: n, Sequence: s}}, nil
 }
 
-// readRange reads the text of --range: FIRST-LAST, FIRST- or -N, with bytes= or without.
+// readRange reads the text of --range: FIRST-LAST, FIRST- or -N, with an optional bytes=
+// prefix.
 func readRange(text string) (offset, size int64, last bool, err error) {
-	bad := usagef("--range %q is none of FIRST-LAST, FIRST- and -N, in bytes", text)
+	bad := usagef("--range %q is not FIRST-LAST, FIRST- or -N, in bytes", text)
 	first, end, ok := strings.Cut(strings.TrimPrefix(text, "bytes="), "-")
 	if !ok || first == "" && end == "" {
 		return 0, 0, false, bad
@@ -159,7 +160,7 @@ func readRange(text string) (offset, size int64, last bool, err error) {
 	return a, b - a + 1, false, nil
 }
 
-// catRange prints a part of the bytes. Without a size, all that follow are meant.
+// catRange prints a byte range. Without a size, it reads to the end.
 func (a *app) catRange(ctx context.Context, url, text string, floor guard.Floor) error {
 	offset, size, last, err := readRange(text)
 	if err != nil {
@@ -169,7 +170,7 @@ func (a *app) catRange(ctx context.Context, url, text string, floor guard.Floor)
 	if err != nil {
 		return err
 	}
-	if last { // the last bytes: of how many?
+	if last { // a suffix range needs the object's size
 		info, err := g.Stat(ctx, key)
 		if err != nil {
 			return err
@@ -189,7 +190,7 @@ func (a *app) catRange(ctx context.Context, url, text string, floor guard.Floor)
 	a.warnUnfenced(ctx, info)
 	n, err := io.Copy(writerFunc(a.print), body)
 	if err != nil {
-		return fmt.Errorf("get %s: %s written, which are not all: %w", info.URL, count(n, "byte"), err)
+		return fmt.Errorf("get %s: %s written, but the range is incomplete: %w", info.URL, count(n, "byte"), err)
 	}
 	return nil
 }
@@ -203,7 +204,7 @@ func (a *app) catCommand() *cobra.Command {
 download continues where it stopped. If cat exits with anything but 0, the output
 is incomplete or did not match its checksum. For --min-token, see s3fence help get.
 
-With --range it writes only some of the bytes, and there is no checksum of these.`,
+With --range it writes only a byte range, which has no checksum.`,
 		Example: `  # 1. look at the first lines
   s3fence cat s3://bucket/reports/today.csv | head
 
@@ -250,7 +251,7 @@ func (a *app) cat(ctx context.Context, url string, floor guard.Floor) error {
 		err = fmt.Errorf("%w: %d of %d bytes", io.ErrUnexpectedEOF, n, info.Size)
 	}
 	if err != nil {
-		return fmt.Errorf("get %s: %s written, which are not the whole object: %w", info.URL, count(n, "byte"), err)
+		return fmt.Errorf("get %s: %s written, but not the whole object: %w", info.URL, count(n, "byte"), err)
 	}
 	return nil
 }

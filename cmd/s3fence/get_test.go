@@ -19,8 +19,7 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// hashes returns what is in a folder, without what is in one part of it: of
-// files the hash.
+// hashes returns the entries of a folder, excluding one subtree, with a hash for each file.
 func hashes(t *testing.T, root, without string) map[string]string {
 	t.Helper()
 	found := map[string]string{}
@@ -50,8 +49,8 @@ func hashes(t *testing.T, root, without string) map[string]string {
 	return found
 }
 
-// minioApp returns what runs s3fence in this process against a server, maybe
-// through a proxy.
+// minioApp returns a function that runs s3fence in this process against a server,
+// optionally through a proxy.
 func minioApp(t *testing.T, url string, env map[string]string) func(args ...string) (exitCode int, stdout, stderr string) {
 	t.Helper()
 	for k, v := range env {
@@ -75,7 +74,7 @@ func minioApp(t *testing.T, url string, env map[string]string) func(args ...stri
 
 const tokenOf48 = "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde"
 
-// A tree with a large file and many small ones comes back as it was.
+// A tree with one large file and many small ones survives a round trip.
 func TestGetManyOnMinIO(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "get-many")
@@ -102,7 +101,7 @@ func TestGetManyOnMinIO(t *testing.T) {
 	if exit, _, _ := run("put", "-r", "--token", tokenOf48, src, "s3://get-many/tree"); exit != 0 {
 		t.Fatalf("put: exit code %d", exit)
 	}
-	for _, flags := range [][]string{nil, {"--part-size", "5MiB", "--concurrency", "3"}} { // the second time over what is there
+	for _, flags := range [][]string{nil, {"--part-size", "5MiB", "--concurrency", "3"}} { // the second run overwrites existing files
 		exit, stdout, _ := run(append(flags, "get", "-r", "--json", "s3://get-many/tree", dst)...)
 		if exit != 0 || !strings.Contains(stdout, `"counts":{"fetched":301}`) {
 			t.Errorf("get: exit code %d, %s", exit, stdout)
@@ -120,8 +119,8 @@ func TestGetManyOnMinIO(t *testing.T) {
 	}
 }
 
-// An object that is replaced by a shorter one while it is downloaded: the file
-// is one of the two, whole.
+// An object is replaced with a shorter one during its download. The file is a complete copy
+// of one of the two.
 func TestGetReplacedMeanwhile(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "get-replaced"
@@ -172,8 +171,7 @@ func TestGetReplacedMeanwhile(t *testing.T) {
 	}
 }
 
-// Ctrl-C while parts are on their way: what was there stays, and nothing else is
-// left.
+// Ctrl-C while parts are in flight: existing files stay, and nothing else is left.
 func TestGetInterrupted(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "get-interrupted"
@@ -192,7 +190,7 @@ func TestGetInterrupted(t *testing.T) {
 		name string
 		args []string
 		says string
-		want []string // what may be there, of which the first was there before
+		want []string // allowed entries; the first existed before
 	}{
 		{"one", []string{"s3://" + bucket + "/dir/1"}, "s3://" + bucket + "/dir/1: ", []string{"1"}},
 		{"many", []string{"-r", "--concurrency", "1", "s3://" + bucket + "/dir"}, "interrupted before all of s3://" + bucket + "/dir was listed", []string{"1", "0"}},
@@ -222,7 +220,7 @@ func TestGetInterrupted(t *testing.T) {
 	}
 }
 
-// A download that is cut short goes on, also one that is written as it comes.
+// A truncated download resumes, even if it is streamed.
 func TestCatCutShort(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "cat-cut-short"
@@ -240,7 +238,7 @@ func TestCatCutShort(t *testing.T) {
 		says string
 	}{
 		{"twice", faultproxy.Fault{}, 0, ""},
-		{"refused", faultproxy.Fault{Kind: faultproxy.Status, Status: http.StatusForbidden}, 1, ": 2359296 bytes written, which are not the whole object: "},
+		{"refused", faultproxy.Fault{Kind: faultproxy.Status, Status: http.StatusForbidden}, 1, ": 2359296 bytes written, but not the whole object: "},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p, err := faultproxy.New(m.URL)

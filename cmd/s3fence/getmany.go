@@ -49,7 +49,7 @@ func (a *app) getMany(ctx context.Context, url, dst string, p getFlags) error {
 	return t.end()
 }
 
-// downloaded returns how the download of one object ended.
+// downloaded returns the result of downloading one object.
 func (a *app) downloaded(ctx context.Context, bucket string, res transfer.Result, err error, dryRun bool) ending {
 	url := "s3://" + bucket + "/" + res.Key
 	if res.Outcome == transfer.NotFound {

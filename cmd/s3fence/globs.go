@@ -6,7 +6,7 @@ import (
 	"github.com/s3fence/s3fence/transfer"
 )
 
-// globFlags adds --include and --exclude, whose order on the command line counts.
+// globFlags adds --include and --exclude, whose order on the command line matters.
 func globFlags(f *pflag.FlagSet, rules *transfer.Rules) {
 	for _, r := range []struct {
 		name, usage string

@@ -11,26 +11,26 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// mostHints bounds the lines of one kind of cure, where each object has one of its own.
-// What settles an outcome is always printed: nothing else does.
+// mostHints limits the lines per kind of cure when each object has its own. Hints that
+// settle an unknown outcome are always printed, because nothing else can settle it.
 const mostHints = 5
 
-// A hintList holds what can be done about one error, or about those of many objects:
-// each line once.
+// A hintList holds the hints for one error or for the errors of many objects, without
+// duplicates.
 type hintList struct {
-	kinds  []guard.CureKind // in the order of the first of each
+	kinds  []guard.CureKind // in order of first appearance
 	lines  map[guard.CureKind][]string
 	more   map[guard.CureKind]int // lines that are left out
 	then   []string
 	advice []string // from s3store.Cause
 
-	// What one command does for all objects: the highest sequence, and the scopes that
-	// the objects are of.
+	// Cures that one command applies to all objects: the highest sequence, and the objects'
+	// scopes.
 	sequence guard.Cure
 	scopes   []guard.Cure
 }
 
-// addError adds the cures of err or, if it has none, those of the store's error behind it.
+// addError adds the cures of err or, if it has none, those of the underlying store error.
 func (l *hintList) addError(h here, err error) {
 	cures := h.a.curesOf(err)
 	if c, ok := errors.AsType[*s3store.Cause](err); ok && len(cures) == 0 {
@@ -44,7 +44,7 @@ func (l *hintList) addError(h here, err error) {
 	l.add(h, cures)
 }
 
-// add takes in the cures of one error.
+// add adds the cures of one error.
 func (l *hintList) add(h here, cures []guard.Cure) {
 	for _, c := range cures {
 		if !slices.Contains(l.kinds, c.Kind) {
@@ -82,8 +82,8 @@ func (l *hintList) line(h here, c guard.Cure) {
 	}
 }
 
-// print prints the hints. sent says that the command has written some objects: then what
-// it was called with is right for them.
+// print prints the hints. sent reports whether the command wrote some objects, in which
+// case its arguments were right for those.
 func (l *hintList) print(h here, sent bool) {
 	if l.sequence.Kind != "" {
 		l.line(h, l.sequence)
@@ -108,17 +108,17 @@ func (a *app) printHint(line string) {
 	fmt.Fprintf(a.stderr, "s3fence: hint: %s\n", printable(oneLine(line)))
 }
 
-// peekTimeout bounds the look at the counter that a hint is made of.
+// peekTimeout limits the time spent reading the counter for a hint.
 const peekTimeout = 5 * time.Second
 
-// counterBack reports whether held has a number that the counter can't have given since
+// counterBack reports whether held has a number that the counter can't have issued since
 // this command took its token there: the counter has gone back, and no fresh token helps.
 func (a *app) counterBack(held *guard.Record) bool {
 	tok := a.taken
 	switch {
 	case held == nil || tok.IsZero() || held.Issuer != tok.Issuer() || held.Scope != tok.Scope() || held.Number < tok.Number():
 		return false
-	case held.Number == tok.Number(): // given twice
+	case held.Number == tok.Number(): // issued twice
 		return true
 	case held.Number <= a.counterAt: // taken meanwhile
 		return false
@@ -129,7 +129,7 @@ func (a *app) counterBack(held *guard.Record) bool {
 	defer cancel()
 	id, last, err := a.takenFrom.Peek(ctx, tok.Scope())
 	if err != nil {
-		a.log.DebugContext(ctx, "the counter was not looked at", "scope", tok.Scope(), "error", err)
+		a.log.DebugContext(ctx, "the counter could not be read", "scope", tok.Scope(), "error", err)
 		a.takenFrom = nil
 		return false
 	}

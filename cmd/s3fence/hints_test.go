@@ -9,7 +9,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// countingPeeker is a counter that counts how often it is looked at.
+// countingPeeker is a counter that records how often it is read.
 type countingPeeker struct {
 	id    guard.IssuerID
 	last  int64
@@ -22,8 +22,7 @@ func (p *countingPeeker) Peek(context.Context, string) (guard.IssuerID, int64, e
 	return p.id, p.last, p.err
 }
 
-// The counter is looked at once, however many objects are refused: a run may have
-// thousands.
+// The counter is read once, however many objects are refused. A run may have thousands.
 func TestCounterBack(t *testing.T) {
 	id, other := guard.IssuerID{1}, guard.IssuerID{2}
 	tok, err := guard.NewToken(id, "s", 5)
@@ -44,7 +43,7 @@ func TestCounterBack(t *testing.T) {
 		{"given twice", countingPeeker{id: id, last: 5}, []*guard.Record{of(5)}, []bool{true}, 0},
 		{"lower", countingPeeker{id: id, last: 5}, []*guard.Record{of(4), nil}, []bool{false, false}, 0},
 		{"another counter's", countingPeeker{id: id, last: 5}, []*guard.Record{{Issuer: other, Scope: "s", Number: 8}, {Issuer: id, Scope: "t", Number: 8}}, []bool{false, false}, 0},
-		{"made anew", countingPeeker{id: other, last: 5}, []*guard.Record{of(8)}, []bool{false}, 1},
+		{"recreated", countingPeeker{id: other, last: 5}, []*guard.Record{of(8)}, []bool{false}, 1},
 		{"out of reach", countingPeeker{err: errors.New("no answer")}, []*guard.Record{of(8), of(9)}, []bool{false, false}, 1},
 	} {
 		a := &app{taken: tok, takenFrom: &tt.at, log: slog.New(slog.DiscardHandler)}

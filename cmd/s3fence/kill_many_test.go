@@ -20,9 +20,9 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// kill -9 in the middle of put -r, of small files and one in parts: each object
-// is there whole or not at all, --resume completes the rest, and what was done is
-// not written again: every object has one version in the end.
+// kill -9 during put -r of small files and one multipart file. Each object is complete or
+// absent. --resume uploads the rest without rewriting finished files, so every object ends
+// up with one version.
 func TestKillMany(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket, token = "kill-many", "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde"
@@ -84,8 +84,8 @@ func TestKillMany(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// Each file takes a look and a PUT, the large one seven requests. One of
-		// them, or its answer, is held, so that the process is killed there.
+		// Each file takes a read and a PUT, and the large file takes seven requests. One
+		// request or its response is held, so that the process is killed at that point.
 		held := p.Hold(faultproxy.Rule{
 			Nth:   1 + rng.IntN(2*len(files)),
 			Fault: faultproxy.Fault{Kind: []faultproxy.Kind{faultproxy.Hold, faultproxy.HoldAnswer}[rng.IntN(2)]},

@@ -24,8 +24,8 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// published are the files of a set, by their names, as a reader downloads them;
-// nil where there is no set.
+// published returns the files of a set by name, as a reader downloads them, or nil if there
+// is no set.
 func published(t *testing.T, g *guard.Guard, dataset string) map[string][]byte {
 	t.Helper()
 	m, err := publish.New(g).Resolve(t.Context(), dataset, nil)
@@ -100,20 +100,20 @@ func keysUnder(t *testing.T, s guard.Store, prefix string) (keys []string) {
 	return keys
 }
 
-// A publishKiller is what TestKillPublish needs of a store.
+// A publishKiller adapts a store for TestKillPublish.
 type publishKiller struct {
 	store guard.Store
 	// program is s3fence against the store.
 	program func(args ...string) *exec.Cmd
-	// kill runs s3fence and kills it somewhere. What was on its way then arrives
-	// when arrive is called.
+	// kill runs s3fence and kills it at some point. Requests in flight arrive when arrive
+	// is called.
 	kill func(rng *rand.Rand, dataset string, files int, args []string) (arrive func())
 }
 
-// kill -9 in the middle of publish, of small files and one in parts. Whatever was on
-// its way arrives soon, late or never. The set is the old one or the new one, whole,
-// at any time. The same publish completes it, or a newer owner passes over it; when
-// that one has published and cleaned up, the files of its set are all there is.
+// kill -9 during a publish of small files and one multipart file. Requests in flight arrive
+// soon, late or never. The set is always the complete old one or the complete new one.
+// Repeating the publish completes it, or a newer owner supersedes it. After that owner has
+// published and cleaned up, only the files of its set remain.
 func TestKillPublish(t *testing.T) {
 	for name, open := range map[string]func(*testing.T) publishKiller{"minio": killOnMinIO, "local": killOnLocal} {
 		t.Run(name, func(t *testing.T) { killPublish(t, open(t)) })
@@ -230,8 +230,8 @@ func killOnMinIO(t *testing.T) publishKiller {
 					t.Error(err)
 				}
 			})
-			// A look, one for each file, some more for the large one, then two for the
-			// manifest. What is seldom met among them is often chosen.
+			// One read, one request per file, several more for the large file, then two for
+			// the manifest. The choice favours the rare requests.
 			at := faultproxy.Rule{
 				Nth:   1 + rng.IntN(1+files),
 				Fault: faultproxy.Fault{Kind: []faultproxy.Kind{faultproxy.Hold, faultproxy.HoldAnswer}[rng.IntN(2)]},
@@ -278,7 +278,7 @@ func killOnLocal(t *testing.T) publishKiller {
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)
 			}
-			// When so many files are there; with all of them, the manifest is on its way.
+			// Kill once this many files exist. If all exist, the manifest is in flight.
 			lines, n := bufio.NewReader(out), files
 			if rng.IntN(2) == 0 {
 				n = rng.IntN(files)

@@ -17,8 +17,8 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// killAtOneOf runs s3fence and kills it while one of the requests, or its answer, is on its
-// way. That request arrives when arrive is called.
+// killAtOneOf runs s3fence and kills it while one of the requests, or its response, is in
+// flight. That request arrives when arrive is called.
 func killAtOneOf(t *testing.T, s *servers.Server, rng *rand.Rand, requests []faultproxy.Rule, args []string) (arrive func()) {
 	t.Helper()
 	p, err := faultproxy.New(s.URL)

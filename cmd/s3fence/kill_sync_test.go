@@ -17,10 +17,10 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// A tree is files by name.
+// A tree holds files by name.
 type tree map[string]string
 
-// trees are what a mirror goes from, and to: some files are new, some changed, some gone.
+// trees returns the states before and after a sync, with new, changed and deleted files.
 func trees() (before, after tree) {
 	before, after = tree{}, tree{}
 	for i := range 24 {
@@ -71,8 +71,8 @@ func readTree(t *testing.T, dir string) tree {
 	return f
 }
 
-// between checks that each file is as before or as after, whole, and counts those that are as
-// after.
+// between checks that each file is complete and in its old or new state, and counts the
+// files in the new state.
 func (f tree) between(t *testing.T, before, after tree) (done int) {
 	t.Helper()
 	names := map[string]bool{}
@@ -98,8 +98,8 @@ func (f tree) between(t *testing.T, before, after tree) (done int) {
 	return done
 }
 
-// kill -9 in the middle of a mirror, in both directions: each file is as before or as after,
-// never a part of it, and the next run completes it.
+// kill -9 during a sync, in both directions. Each file is in its old or new state, never
+// partial, and the next run completes the sync.
 func TestKillSync(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "kill-sync"

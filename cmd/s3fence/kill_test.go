@@ -33,7 +33,7 @@ var (
 	killSeed   = flag.Uint64("kill.seed", 1, "the seed that chooses where they are killed")
 )
 
-// program is s3fence against s, as a process of its own.
+// program runs s3fence against s in a separate process.
 func program(t testing.TB, s *servers.Server, args ...string) *exec.Cmd {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), exe, args...)
@@ -44,22 +44,22 @@ func program(t testing.TB, s *servers.Server, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// onItsWay reports whether a request that was held is still on its way.
+// onItsWay reports whether a held request is still in flight.
 func onItsWay(p *faultproxy.Proxy) bool {
 	return slices.ContainsFunc(p.Requests(), func(r faultproxy.Request) bool {
 		return len(r.Faults) > 0 && r.Upstream == 0 && r.Err == nil
 	})
 }
 
-// letArrive lets go of what is held, and waits for what the server makes of it.
+// letArrive releases the held request and waits for the server to process it.
 func letArrive(t *testing.T, p *faultproxy.Proxy, held *faultproxy.Injection) {
 	t.Helper()
 	held.Release()
 	serverstest.Until(t, "what was held has its answer", func() bool { return !onItsWay(p) })
 }
 
-// killAt runs s3fence behind the proxy and kills it soon after held is reached,
-// which arrives when arrive is called.
+// killAt runs s3fence through the proxy and kills it soon after held is reached. The held
+// request arrives when arrive is called.
 func killAt(t *testing.T, s *servers.Server, p *faultproxy.Proxy, held *faultproxy.Injection, rng *rand.Rand, args []string) (arrive func()) {
 	t.Helper()
 	cmd := program(t, serverstest.At(s, p.URL()), args...)
@@ -75,7 +75,7 @@ func killAt(t *testing.T, s *servers.Server, p *faultproxy.Proxy, held *faultpro
 	case err := <-ended:
 		t.Fatalf("%q: it ended before: %v\n%s", args, err, &stderr)
 	}
-	// No event to wait for: the others go on, and it may be killed at any time.
+	// No event to wait for: the other requests continue, and it may be killed at any time.
 	time.Sleep(time.Duration(rng.IntN(100)) * time.Millisecond)
 	if err := cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
@@ -84,8 +84,8 @@ func killAt(t *testing.T, s *servers.Server, p *faultproxy.Proxy, held *faultpro
 	return func() { letArrive(t, p, held) }
 }
 
-// nothingLeft fails the test for each multipart upload in the bucket. MinIO
-// sometimes goes on listing one that is gone.
+// nothingLeft fails the test for each multipart upload in the bucket. MinIO sometimes keeps
+// listing an upload that no longer exists.
 func nothingLeft(t *testing.T, s *servers.Server, bucket string) {
 	t.Helper()
 	client := serverstest.S3Client(s)
@@ -100,12 +100,10 @@ func nothingLeft(t *testing.T, s *servers.Server, bucket string) {
 	}
 }
 
-// kill -9 in the middle of an upload in parts: while a request is on its way to
-// the server, or its answer on its way back, whichever of them it is, or at any
-// time. A request that was on its way arrives when the process is gone: soon, or
-// after the upload was run again, or never. What is at the key is the old object
-// or the whole new one at any time, running it again completes it, and no upload
-// is left after an audit.
+// kill -9 during a multipart upload: while any one request or response is in flight, or at
+// an arbitrary time. A request in flight arrives after the process has died: soon, after
+// the upload was rerun, or never. The key always holds the old object or the complete new
+// one. A rerun completes the upload, and no upload is left after an audit.
 func TestKill(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket, size, token = "kill", 64 << 20, "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde"
@@ -155,13 +153,13 @@ func TestKill(t *testing.T) {
 	rng := rand.New(rand.NewPCG(*killSeed, 0))
 	outcomes := map[string]int{}
 	for round := range *killRounds {
-		// The requests are the look at the object, the scope fence, the upload's
-		// creation, eight parts or nine, another look and the completion.
+		// The requests read the object, read the scope fence, create the upload, send eight
+		// or nine parts, read again and complete the upload.
 		at := faultproxy.Rule{Nth: 1 + rng.IntN(13), Fault: faultproxy.Fault{Kind: faultproxy.Hold}}
 		if rng.IntN(2) == 0 {
 			at.Fault.Kind = faultproxy.HoldAnswer
 		}
-		if rng.IntN(3) == 0 { // otherwise it is seldom met
+		if rng.IntN(3) == 0 { // otherwise it is rarely hit
 			at.Method, at.Query, at.Nth = "POST", "uploadId", 1
 		}
 		arrives := []string{"soon", "late", "never"}[rng.IntN(3)]

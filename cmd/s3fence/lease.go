@@ -43,10 +43,10 @@ refused because of the token that each write carries.`,
 		Use:   "show",
 		Short: "Print who holds the lease of --scope",
 		Long: `Show prints who holds the lease, or held it last: since when, with which token,
-and when the last heartbeat was. The times are of the owner's clock.
+and when the last heartbeat was. The times come from the owner's clock.
 
 With --watch it waits until the lease is renewed, which shows that its owner is
-alive, or until it was not renewed for its whole TTL. After that others may take it.`,
+alive, or until its whole TTL passes without a renewal. After that others may take it.`,
 		Example: `  # 1. who is running?
   s3fence lease show --scope nightly/report
 

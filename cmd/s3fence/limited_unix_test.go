@@ -18,9 +18,10 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// A writer is stopped between its look at the object and its request, while two owners
-// write other bytes and then the first ones again. Continued, it is refused: at once,
-// since the same bytes got another ETag, and later, since MinIO refuses its request.
+// A writer is stopped between reading the object and sending its request, while two owners
+// write other bytes and then the original bytes. The writer is refused when it resumes:
+// immediately because the same bytes got another ETag, and later because MinIO refuses its
+// request.
 func TestStoppedBeforePut(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIONoKMS(t)

@@ -17,7 +17,7 @@ func (a *app) lsCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "ls URL",
 		Short: "List objects with their tokens",
-		Long: `Ls lists the objects whose keys begin with URL's, one level deep, as aws s3 ls
+		Long: `Ls lists the objects whose keys begin with URL's key, one level deep, as aws s3 ls
 does. Each folder below is shown once, as PRE, even if only tombstones are left in
 it, since finding that out would take a listing of each folder. -r lists all levels
 and shows no folders. The columns are: modified (UTC), bytes, token (48.3 is
@@ -43,7 +43,7 @@ per object.`,
 	}
 	f := c.Flags()
 	f.BoolVarP(&recursive, "recursive", "r", false, "list all levels")
-	f.BoolVar(&all, "all", false, "tombstones too")
+	f.BoolVar(&all, "all", false, "include tombstones")
 	c.RunE = func(c *cobra.Command, args []string) error { return a.ls(c.Context(), args[0], recursive, all) }
 	return c
 }

@@ -31,7 +31,7 @@ func runScripts(t *testing.T, dir string, env map[string]string) {
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Setup: func(e *testscript.Env) error {
-			for _, kv := range os.Environ() { // what the user has set must not matter
+			for _, kv := range os.Environ() { // the user's settings must not matter
 				if k, _, _ := strings.Cut(kv, "="); strings.HasPrefix(k, "AWS_") || strings.HasPrefix(k, "S3FENCE_") {
 					e.Setenv(k, "")
 				}
@@ -91,9 +91,8 @@ func keep(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Setenv(args[0], f[len(f)-1])
 }
 
-// around put URL FILE [RECORD] writes an object without the guard, with RECORD as
-// its fence record; around rm URL deletes one. In URL, \n and \x1b are what they
-// mean in Go.
+// around put URL FILE [RECORD] writes an object without the guard, with RECORD as its fence
+// record; around rm URL deletes one. In URL, \n and \x1b are Go escapes.
 func around(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: around put URL FILE [RECORD], or around rm URL")

@@ -18,8 +18,8 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-// The end of the terminal in the middle of an upload in parts leaves nothing of
-// it behind, and nohup lets it go on.
+// A terminal hangup during a multipart upload leaves nothing behind. Under nohup, the
+// upload continues.
 func TestHangup(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "hangup"
@@ -70,8 +70,7 @@ func TestHangup(t *testing.T) {
 	}
 }
 
-// Who reads the output and goes is no reason to leave things behind, nor to
-// complain.
+// If the reader closes the output, the command still cleans up and prints no error.
 func TestOutputClosed(t *testing.T) {
 	src, dst, local := t.TempDir(), t.TempDir(), t.TempDir()
 	for i := range 40 {
@@ -117,7 +116,7 @@ func TestOutputClosed(t *testing.T) {
 			t.Errorf("%s is left", name)
 		}
 	}
-	// What s3fence runs must not inherit any of it.
+	// Child processes must not inherit any of this.
 	cmd := s3fence("run", "--scope", "r", "--", "sh", "-c", "kill -PIPE $$; echo it goes on")
 	if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != exitPipe || strings.Contains(string(out), "goes on") {
 		t.Errorf("%v: %s", cmd.ProcessState, out)

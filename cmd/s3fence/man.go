@@ -13,7 +13,7 @@ func (a *app) manCommand() *cobra.Command {
 		Use:   "man DIR",
 		Short: "Write the manual pages into a folder",
 		Long: `Man writes a manual page for each command into DIR: s3fence.1, s3fence-put.1 and so
-on. The folder is made if it is missing. A release has them already.`,
+on. The folder is created if it does not exist. Releases already include the pages.`,
 		Example: `  # 1. for this user; man finds them if ~/.local/bin is in PATH
   s3fence man ~/.local/share/man/man1 && man s3fence-put`,
 		Args: nargs("DIR"),
@@ -21,9 +21,8 @@ on. The folder is made if it is missing. A release has them already.`,
 	}
 }
 
-// writeManPages writes a page for each command of root. Their date is that of the
-// source, so that the same source makes the same pages; cobra takes SOURCE_DATE_EPOCH
-// where the build knows no date.
+// writeManPages writes a page for each command of root. The pages carry the source's date,
+// so that they are reproducible. If the build has no date, cobra uses SOURCE_DATE_EPOCH.
 func writeManPages(root *cobra.Command, dir string) error {
 	v := buildVersion()
 	h := &doc.GenManHeader{Section: "1", Source: "s3fence " + v.Version, Manual: "s3fence"}

@@ -57,7 +57,7 @@ type tally struct {
 	bar    *progress
 	begun  time.Time
 	dryRun bool
-	// outcomes are those of success, in the order in which they are printed. The
+	// outcomes lists the successful outcomes, in the order in which they are printed. The
 	// first few (always) are printed even if their count is 0.
 	outcomes []string
 	always   int
@@ -76,7 +76,7 @@ type tally struct {
 	lost    bool // the journal can't be written any more
 
 	unreadable  int     // how many files and folders can't be read
-	unreadables []error // the errors of the first of them
+	unreadables []error // the first of their errors
 }
 
 // mostUnreadable limits how many are named at the end.
@@ -153,15 +153,14 @@ func (t *tally) fail(n int, err error) {
 	t.explain(err, "")
 }
 
-// note keeps the worst error; of two equally bad ones, that of the object listed first.
+// note keeps the worst error; in a tie, the object listed first wins.
 func (t *tally) note(n int, err error) {
 	if was, is := badness(t.worst), badness(err); is > was || is == was && n < t.nth {
 		t.worst, t.nth = err, n
 	}
 }
 
-// explain reports an error. Its hints are printed at the end, once for all objects that
-// they are the same for.
+// explain reports an error. Its hints are printed at the end, without duplicates.
 func (t *tally) explain(err error, file string) {
 	reason, _, _ := outcomeOf(err)
 	t.a.reportLine(err)
@@ -215,7 +214,7 @@ func (t *tally) end() error {
 	return nil
 }
 
-// wrote reports whether some objects are this command's writes.
+// wrote reports whether this command wrote any objects.
 func (t *tally) wrote() bool {
 	return slices.ContainsFunc([]guard.Outcome{guard.Created, guard.Replaced, guard.Removed, guard.Adopted, guard.AlreadyApplied},
 		func(o guard.Outcome) bool { return t.counts[string(o)] > 0 })

@@ -36,7 +36,7 @@ func (a *app) localDir() (string, error) {
 			continue
 		}
 		if fromFlag {
-			return "", usagef("--local and --%s exclude each other", f)
+			return "", usagef("--local and --%s are mutually exclusive", f)
 		}
 		return "", nil // a flag takes precedence over the environment
 	}
@@ -94,8 +94,8 @@ func (a *app) openGuard(ctx context.Context, bucket string) (*guard.Guard, error
 	return guard.New(s.store, &o), nil
 }
 
-// ownEndpoint is the value of S3FENCE_STORE_ENDPOINT, which run --guard-s3 sets for s3fence
-// commands in its command, for S3's own endpoint.
+// ownEndpoint is the value of S3FENCE_STORE_ENDPOINT that selects S3's own endpoint. run
+// --guard-s3 sets the variable for nested s3fence commands.
 const ownEndpoint = "aws"
 
 func (a *app) s3Client(ctx context.Context) (*s3.Client, error) {
@@ -109,7 +109,7 @@ func (a *app) s3Client(ctx context.Context) (*s3.Client, error) {
 		switch store := a.getenv("S3FENCE_STORE_ENDPOINT"); {
 		case endpoint != "":
 			o.BaseEndpoint = &endpoint
-		case store == ownEndpoint: // AWS_ENDPOINT_URL_S3 is that of the run's gateway
+		case store == ownEndpoint: // AWS_ENDPOINT_URL_S3 points to the run's gateway
 			o.BaseEndpoint = nil
 		case store != "":
 			o.BaseEndpoint = &store
@@ -134,7 +134,7 @@ func (a *app) payer() bool {
 	return payer != ""
 }
 
-// account matches the number of an AWS account.
+// account matches an AWS account ID.
 var account = regexp.MustCompile(`^[0-9]{12}$`)
 
 // storeOptions returns the options of every bucket that is opened.
@@ -157,8 +157,8 @@ var errRegion = errors.New("no AWS region")
 var regionName = regexp.MustCompile(`^[a-zA-Z0-9-]+$`)
 
 // checkRegion refuses a region that can't be part of a host name. The SDKs would say
-// "Invalid region" or "not a valid host label", even of a missing region, and not where
-// it comes from.
+// "Invalid region" or "not a valid host label", even for a missing region, without saying
+// where it comes from.
 func checkRegion(region string, endpoint *string) error {
 	const from = "it is taken from --region, AWS_REGION, AWS_DEFAULT_REGION, or the region of the profile in ~/.aws/config (AWS_CONFIG_FILE)"
 	switch {
@@ -235,8 +235,8 @@ func (a *app) awsConfig(ctx context.Context) (aws.Config, error) {
 		config.WithLogger(logging.LoggerFunc(func(class logging.Classification, format string, v ...any) {
 			a.log.DebugContext(ctx, fmt.Sprintf(format, v...), "sdk", string(class))
 		})),
-		// A server that never answers must not block a command for ever. The guard
-		// finds out whether the request was applied.
+		// A server that never answers must not block a command forever. The guard finds out
+		// whether the request was applied.
 		config.WithHTTPClient(awshttp.NewBuildableClient().WithTransportOptions(tune, a.trust)),
 	}
 	if name, _ := a.setting("ca-bundle"); name != "" {

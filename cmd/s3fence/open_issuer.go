@@ -113,15 +113,16 @@ type finalError struct{ error }
 
 func (e finalError) Unwrap() error { return e.error }
 
-// RetryableError is what the SDK's retryer asks.
+// RetryableError tells the SDK not to retry.
 func (finalError) RetryableError() bool { return false }
 
-// A noDynamoDBError says that no connection to DynamoDB could be made.
+// A noDynamoDBError means that no connection to DynamoDB could be made.
 type noDynamoDBError struct{ error }
 
 func (e noDynamoDBError) Unwrap() error { return e.error }
 
-// noDynamoDB returns err, as a noDynamoDBError if it is one.
+// noDynamoDB wraps a connection failure in a noDynamoDBError and returns other errors
+// unchanged.
 func noDynamoDB(err error) error {
 	if errors.As(err, new(*smithyhttp.RequestSendError)) && !errors.Is(err, context.Canceled) && !errors.As(err, new(finalError)) {
 		return noDynamoDBError{err}
@@ -159,7 +160,7 @@ func (a *app) token(ctx context.Context, g *guard.Guard, dryRun bool, check func
 	scope, scopeFlag := a.setting("scope")
 	switch {
 	case textFlag && scopeFlag:
-		return tok, false, usagef("--token and --scope exclude each other: a token already has a scope")
+		return tok, false, usagef("--token and --scope are mutually exclusive: a token already has a scope")
 	case text != "" && !scopeFlag, textFlag:
 		if tok, err = readToken(text); err == nil {
 			err = wrongCall(check(tok.Scope()))
@@ -193,7 +194,7 @@ func (a *app) token(ctx context.Context, g *guard.Guard, dryRun bool, check func
 	}}
 }
 
-// A callError says that a command's arguments can't be written with any token.
+// A callError means that a command's arguments are invalid with any token.
 type callError struct{ error }
 
 func (e callError) Unwrap() error { return e.error }

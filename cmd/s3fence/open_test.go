@@ -14,14 +14,14 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 )
 
-// Many requests at once leave their connections to the next ones, each of
-// which has one of its own.
+// Concurrent requests each have their own connection, and later requests reuse these
+// connections.
 func TestConnectionsAreKept(t *testing.T) {
 	for _, secure := range []bool{false, true} {
 		t.Run(fmt.Sprintf("tls=%t", secure), func(t *testing.T) {
 			const atOnce = 128
 			var opened, other atomic.Int64
-			var here sync.WaitGroup // until all of a wave are
+			var here sync.WaitGroup // until the whole wave has arrived
 			s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if r.ProtoMajor != 1 {
 					other.Add(1)

@@ -37,11 +37,11 @@ func (a *app) policyCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "policy URL",
 		Short: "Print policies that prevent writes that bypass the guard",
-		Long: `Policy prints policies for the guarded keys: all that begin with URL's, and
+		Long: `Policy prints policies for the guarded keys: all that begin with URL's key, and
 s3fence's own objects. It sends nothing and changes nothing.
 
   bucket   for the bucket: denies writes without a condition to everybody, and
-           deletes, copies, replication into it and changes of its settings to
+           deletes, copies, replication into it and changes to its settings to
            all but --admin-arn
   table    for the DynamoDB table; needs --region and --account
   writer   may write under the guard and take tokens of --scope from --issuer
@@ -67,7 +67,7 @@ policy conditions on If-Match: there, policies can deny only deletes and setting
   s3fence policy s3://bucket/reports/ --scope nightly --region eu-central-1 --account 111122223333 \
     --admin-arn arn:aws:iam::111122223333:role/admin --format terraform > s3fence.tf
 
-  # 3. a job's policy on MinIO, where the counters are, too
+  # 3. a job's policy on MinIO, which also holds the counters
   s3fence policy s3://bucket/reports/ --role writer --scope nightly --issuer s3://bucket/team --for minio > writer.json
   mc admin policy create minio nightly writer.json
 
@@ -77,7 +77,7 @@ policy conditions on If-Match: there, policies can deny only deletes and setting
 		Args: nargs("URL"),
 	}
 	f := c.Flags()
-	f.StringSliceVar(&p.roles, "role", []string{"all"}, "bucket, table, writer, reader, admin or all, or a list with commas")
+	f.StringSliceVar(&p.roles, "role", []string{"all"}, "bucket, table, writer, reader, admin or all, or a comma-separated list")
 	f.BoolVar(&p.lifecycle, "lifecycle", false, "print lifecycle rules for old versions of s3fence's own objects, and no policies")
 	f.StringVar(&p.format, "format", "json", "json or terraform")
 	f.StringVar(&p.dialect, "for", string(policy.AWS), "the server to print policies for: aws or minio")
@@ -87,8 +87,8 @@ policy conditions on If-Match: there, policies can deny only deletes and setting
 	f.StringArrayVar(&p.writers, "writer-arn", nil, "`ARN` of a writer in another account to allow in the bucket's policy; may be repeated")
 	f.StringArrayVar(&p.readers, "reader-arn", nil, "`ARN` of a reader in another account to allow in the bucket's policy; may be repeated")
 	f.StringArrayVar(&p.keys, "kms-key", nil, "`ARN` of a KMS key that the objects are encrypted with; may be repeated")
-	f.StringVar(&p.account, "account", "", "the 12 digits of the table's AWS account (default: any)")
-	f.StringVar(&p.partition, "partition", "", "aws, aws-cn or aws-us-gov (default: that of the region, or of the ARNs)")
+	f.StringVar(&p.account, "account", "", "the 12-digit ID of the table's AWS account (default: any)")
+	f.StringVar(&p.partition, "partition", "", "aws, aws-cn or aws-us-gov (default: derived from the region or the ARNs)")
 	c.RunE = func(_ *cobra.Command, args []string) error { return a.policy(args[0], p) }
 	return c
 }

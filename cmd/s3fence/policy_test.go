@@ -17,9 +17,9 @@ import (
 	"github.com/s3fence/s3fence/s3store/policy/policytest"
 )
 
-// TestEnforcedScripts runs the commands in buckets whose policies are those
-// that the policy command writes: as the administrator, and as a writer with
-// no more permissions than that role's.
+// TestEnforcedScripts runs the commands in buckets with the policies that the policy
+// command generates: as the administrator, and as a writer with only that role's
+// permissions.
 func TestEnforcedScripts(t *testing.T) {
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 	const admin = "arn:aws:iam::111122223333:role/admin"
@@ -62,8 +62,8 @@ func TestEnforcedScripts(t *testing.T) {
 	// In a group of their own, since scripts run in parallel with what follows.
 	t.Run("scripts", func(t *testing.T) { runScripts(t, "testdata/enforced", env) })
 
-	// Only the doctor tries what is denied, in its own corner, to see what a
-	// store does; and the script, once, to save a profile as a writer.
+	// Only doctor sends denied requests, under its own prefix, to test the store. The
+	// script also tries once to save a profile as a writer.
 	for _, d := range p.Denied() {
 		if !strings.Contains(d, "/.s3fence/probe-") && !strings.HasSuffix(d, "/.s3fence/profile.json DenyProfile") {
 			t.Errorf("a command was denied %s", d)

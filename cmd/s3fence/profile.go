@@ -26,7 +26,7 @@ func (a *app) saveProfile(ctx context.Context, endpoint, bucket string, j doctor
 		Probe: j.Probe, Quick: j.Quick, Proven: time.Now().UTC().Truncate(time.Second),
 	}
 	if p.Pass {
-		a.keepProfile(bucket, p) // before it is saved: the issuer may count in this bucket
+		a.keepProfile(bucket, p) // before it is saved: the issuer may keep its counter in this bucket
 	}
 	iss, err := a.openIssuer(ctx)
 	if err != nil {
@@ -50,7 +50,7 @@ func (a *app) saveProfile(ctx context.Context, endpoint, bucket string, j doctor
 	return res.URL, err
 }
 
-// readKept sets in j what its saved profile, of bucket, keeps of earlier runs.
+// readKept copies the results of earlier runs from the bucket's saved profile into j.
 func (a *app) readKept(ctx context.Context, bucket string, j *doctorJSON) error {
 	rootBucket, root, err := a.profileRoot(bucket)
 	if err != nil {
@@ -98,8 +98,8 @@ func (a *app) isProven(ctx context.Context, j doctorJSON) (bool, error) {
 	return err == nil && p.UniqueETags == j.UniqueETags && maps.Equal(p.ETagKinds, j.ETagKinds), err
 }
 
-// cureProfile puts the cures into a refused profile that are about its counter,
-// which nobody claims. Own is the URL of s3fence's own folder.
+// cureProfile sets the cures of a refused profile write. They concern the profile counter,
+// whose scope is never claimed. own is the URL of s3fence's own folder.
 func cureProfile(r *guard.Refusal, own string) {
 	switch r.Reason {
 	case guard.ErrStale, guard.ErrReplayed:
@@ -161,7 +161,7 @@ func endpointHost(endpoint string) (string, error) {
 	return strings.ToLower(u.Host), nil
 }
 
-// profileSource returns what reads the profile of bucket, nil if none is needed.
+// profileSource returns the source of the bucket's profile, or nil if none is needed.
 func (a *app) profileSource(ctx context.Context, bucket string, s opened) (guard.ProfileSource, error) {
 	off, err := a.noProfile()
 	switch {
@@ -201,7 +201,7 @@ func (a *app) profileSource(ctx context.Context, bucket string, s opened) (guard
 	}, nil
 }
 
-// vouched is the profile that counts if the user vouches for the store. It is then
+// vouched returns the profile that applies if the user vouches for the store. It is then
 // needed only for all writers to use the same request limits.
 func vouched(p guard.Profile, err error) (guard.Profile, error) {
 	switch {
@@ -233,7 +233,7 @@ func (a *app) noProfile() (bool, error) {
 	case "1", "true":
 		return true, nil
 	default:
-		return false, usagef("S3FENCE_NO_PROFILE is %q; it is 1 or 0", v)
+		return false, usagef("S3FENCE_NO_PROFILE is %q; it must be 1 or 0", v)
 	}
 }
 

@@ -10,9 +10,9 @@ import (
 	"github.com/schollz/progressbar/v3"
 )
 
-// A progress shows how far a long command is: a bar if the total is known, else a
-// count, with the rate. It has no colours, so NO_COLOR has no effect. A nil progress
-// shows nothing. It is safe for concurrent use. Only one is shown at a time.
+// A progress shows how far a long command has advanced: a bar if the total is known, else a
+// count, with the rate. It has no colours, so NO_COLOR has no effect. A nil progress shows
+// nothing. It is safe for concurrent use. Only one is shown at a time.
 type progress struct {
 	a *app
 
@@ -73,7 +73,7 @@ func newProgress(w io.Writer, doing string, total int64, u unit) *progress {
 		opts = append(opts, progressbar.OptionShowIts(), progressbar.OptionSetItsString("objects"))
 	}
 	p := &progress{bar: progressbar.NewOptions64(total, opts...), unit: u, doing: doing, total: total}
-	p.bar.StartWithoutRender() // or the first rate would be over no time
+	p.bar.StartWithoutRender() // otherwise the first rate would have a zero interval
 	return p
 }
 
@@ -85,7 +85,7 @@ func (p *progress) add(n int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.n += n
-	_ = p.bar.Add64(n) // an error of the terminal does not matter
+	_ = p.bar.Add64(n) // terminal errors do not matter
 }
 
 // at sets the count to n.
@@ -161,7 +161,7 @@ func (p *progress) end() {
 	}
 }
 
-// write replaces the bar by other output. The bar returns when it is drawn next.
+// write replaces the bar with other output. The bar returns when it is drawn next.
 func (p *progress) write(w io.Writer, b []byte) (int, error) {
 	if p == nil {
 		return w.Write(b)

@@ -72,7 +72,7 @@ func TestProgressBetweenLines(t *testing.T) {
 	}
 }
 
-// Of many files both are told: how many, and how many bytes.
+// For many files, the bar shows both the file count and the byte count.
 func TestProgressOfFiles(t *testing.T) {
 	var term bytes.Buffer
 	p := newProgress(&term, "sending", unknown, byteCount)

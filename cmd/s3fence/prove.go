@@ -22,14 +22,14 @@ type proveJSON struct {
 	Millis int64  `json:"ms"`
 }
 
-// errNotProven is the error of prove if a claim does not hold, or could not be tried.
+// errNotProven is the error of prove if a claim does not hold, or could not be checked.
 var errNotProven = errors.New("not proven")
 
 func (a *app) proveCommand() *cobra.Command {
 	var plain, all bool
 	c := &cobra.Command{
 		Use:   "prove URL [CLAIM...]",
-		Short: "Show what is guaranteed on a store of your own, within a minute",
+		Short: "Check the guarantees on your own store, within a minute",
 		Long: `Prove checks the claims of docs/guarantees.md, or only those named. For each one, two
 owners send real requests that would break it. Prove writes to a new folder with a random
 name below URL and deletes it at the end, also after Ctrl-C. A bucket with versioning keeps
@@ -63,12 +63,12 @@ Exit code 0 means that all claims hold, 1 that one fails or could not be checked
 		},
 		RunE: func(c *cobra.Command, args []string) error {
 			if all && len(args) > 1 {
-				return usagef("--all and the names of claims exclude each other")
+				return usagef("--all and claim names are mutually exclusive")
 			}
 			return a.proveClaims(c.Context(), args[0], args[1:], plain)
 		},
 	}
-	c.Flags().BoolVar(&plain, "plain", false, "play the stories with plain PUTs, without the guard: see the claims break")
+	c.Flags().BoolVar(&plain, "plain", false, "run the scenarios with plain PUTs, without the guard, to see the claims break")
 	c.Flags().BoolVar(&all, "all", false, "check every claim; the default if none is named")
 	return c
 }

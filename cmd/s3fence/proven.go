@@ -9,9 +9,10 @@ import (
 	"github.com/s3fence/s3fence/s3store/probe"
 )
 
-// proven returns the saved profile of the bucket of target, if it makes another proof
-// needless: it is of this version of the probe, allows writes here and, with full, says
-// how small objects are replaced. An error is none: a proof runs into it, too.
+// proven returns the saved profile of target's bucket if it makes a new proof unnecessary.
+// The profile must come from this version of the probe, allow writes here and, with full,
+// record how small objects are replaced. An error counts as no profile, because the proof
+// will hit the same error.
 func (a *app) proven(ctx context.Context, target string, full bool) (j doctorJSON, proven time.Time, ok bool) {
 	bucket, _, err := parseURL(target)
 	if err != nil {
@@ -39,7 +40,7 @@ func (a *app) proven(ctx context.Context, target string, full bool) (j doctorJSO
 	}, p.Proven, true
 }
 
-// provenText is what init says of a store that was proven before.
+// provenText returns init's output for a store that is already proven.
 func (a *app) provenText(j doctorJSON, when time.Time) string {
 	again := command("to test it again", here{a: a}.other("doctor", "--save", j.URL))
 	return fmt.Sprintf("store %s: already proven, %s\n%s\n%s", printable(j.URL), when.Format(time.RFC3339), j.replacing(), again)

@@ -39,14 +39,14 @@ with an older token is refused, wherever it was paused.
 The files first go to DATASET/data/NUMBER-WRITEID/NAME, where nothing refers to
 them yet. Then one guarded write replaces DATASET/manifest.json. If a file fails,
 publish stops and commits nothing. When it is repeated with the same token and
---write-id, it does not send again what was sent. With --append, the files of the
+--write-id, it does not resend files. With --append, the files of the
 previous set stay in the new one, unless a file of the same name is published.
 
 A set has at most 100,000 files, and its manifest is smaller than 32 MiB. Publish
 takes all files in DIR, including hidden ones, and follows links. --include and
 --exclude work as in put -r. If DIR has the name of one of the commands below, write
 it as ./get.`,
-		Example: `  # 1. replace yesterday's set by tonight's
+		Example: `  # 1. replace yesterday's set with tonight's
   s3fence publish --scope nightly/report out s3://bucket/reports
 
   # 2. list the set, and download it to a folder
@@ -70,7 +70,7 @@ it as ./get.`,
 	}
 	f.BoolVar(&p.NoFollow, "no-follow-symlinks", false, "skip symbolic links")
 	f.IntVar(&p.Concurrency, "concurrency", defaultConcurrency, "how many files at once")
-	partSizeFlag(f, &p.PartSize, guard.MinPart, "part size of large files", "8MiB; 16MiB for files from 256MiB")
+	partSizeFlag(f, &p.PartSize, guard.MinPart, "part size of large files", "8MiB; 16MiB for files of 256MiB or more")
 	sseFlags(c, &p.SSE, &p.SSEKMSKeyID)
 	writeIDFlag(f, &p.WriteID)
 	sequenceFlag(f, &p.Sequence)
@@ -164,7 +164,7 @@ func (a *app) publish(ctx context.Context, dir, url string, p publishFlags) erro
 	return a.published(t, set, err, url, p)
 }
 
-// published prints how a publish ended.
+// published prints the result of a publish.
 func (a *app) published(t *tally, set publish.Published, err error, url string, p publishFlags) error {
 	j := publishJSON{writeJSON: writeJSON{Op: "publish", URL: set.URL, DryRun: p.DryRun}, Dataset: url}
 	if j.URL == "" {
@@ -228,7 +228,7 @@ func (a *app) publishSources(ctx context.Context, dir string, p publishFlags) (f
 	case !fi.IsDir():
 		return nil, 0, usagef("%s is not a folder; s3fence put uploads one file", dir)
 	}
-	if p.Leave, err = a.ownPaths(lastingFlags{}); err != nil {
+	if p.Leave, err = a.ownPaths(stateFlags{}); err != nil {
 		return nil, 0, err
 	}
 	p.LeftOut = func(path string, mode fs.FileMode) {
@@ -270,7 +270,7 @@ func openUnchanging(name string, bar *progress) (body guard.Body, done func() er
 	return guard.ReaderAt(r, s.size()), func() error {
 		err := s.Unchanged()
 		if errors.Is(err, transfer.ErrChanged) {
-			err = fmt.Errorf("%w: publish when nobody writes to the folder", err)
+			err = fmt.Errorf("%w: publish when nothing is writing to the folder", err)
 		}
 		return errors.Join(err, s.close())
 	}, nil

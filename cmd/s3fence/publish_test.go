@@ -20,8 +20,8 @@ import (
 	"github.com/s3fence/s3fence/s3store/policy"
 )
 
-// Ctrl-C in the middle of publish: the person is told whether the set was
-// committed, and what the hint says goes on where it was.
+// After Ctrl-C, publish reports whether the set was committed, and the hinted command
+// resumes it.
 func TestInterruptPublish(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "interrupt-publish"
@@ -105,8 +105,8 @@ func TestInterruptPublish(t *testing.T) {
 	}
 }
 
-// A file that goes, or changes, after the folder was read: nothing is committed,
-// and when it is back the same publish completes.
+// If a file disappears or changes after the folder was read, nothing is committed. Once the
+// file is restored, the same publish completes.
 func TestPublishFileChanges(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "publish-changes"
@@ -115,7 +115,7 @@ func TestPublishFileChanges(t *testing.T) {
 	old := map[string][]byte{"a": []byte("old")}
 	for _, tt := range []struct {
 		name   string
-		change func(dir string) error // while the file b is on its way
+		change func(dir string) error // while the file b is in flight
 		file   string
 		reason string
 		says   string
@@ -123,7 +123,7 @@ func TestPublishFileChanges(t *testing.T) {
 		{"gone", func(dir string) error { return os.Remove(filepath.Join(dir, "c")) }, "c", "no-such-file", `open "c": read the source: `},
 		{
 			"changed", func(dir string) error { return os.WriteFile(filepath.Join(dir, "b"), []byte("newer"), 0o600) },
-			"b", "failed", "changed while it was read: publish when nobody writes to the folder",
+			"b", "failed", "changed while it was read: publish when nothing is writing to the folder",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -181,8 +181,8 @@ func TestPublishFileChanges(t *testing.T) {
 	}
 }
 
-// A writer with no more permissions than that role's policy publishes, and may not
-// remove what is garbage. The administrator may.
+// A writer with only that role's permissions can publish, but can't remove garbage. The
+// administrator can.
 func TestPublishGCDenied(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "publish-denied"

@@ -24,7 +24,7 @@ type putFlags struct {
 	guard.PutOptions
 	etagFlags etagFlags
 	manyFlags
-	lastingFlags
+	stateFlags
 	transfer.Walk
 	allowEmpty  bool
 	fromCommand bool
@@ -101,14 +101,14 @@ files again. With --token, it always uses that token.`,
 	}
 	f := c.Flags()
 	p.manyFlags.add(f)
-	p.lastingFlags.add(f)
+	p.stateFlags.add(f)
 	f.Lookup("recursive").Usage = "SRC is a folder: all files in it"
 	f.Lookup("concurrency").Usage = fmt.Sprintf("without -r, how many parts of the file at once, %d if not given; with -r, how many files", guard.DefaultConcurrency)
 	p.walkFlags(f)
 	p.writeFlags(c, &metadata, &tags)
 	writeIDFlag(f, &p.WriteID)
-	f.BoolVar(&p.Stage, "stage", false, "send large files and streams to a key of s3fence's own first, and have the store copy them: for keys that older owners still write")
-	f.BoolVar(&p.CreateOnly, "if-absent", false, "refuse if the object is there")
+	f.BoolVar(&p.Stage, "stage", false, "send large files and streams to an internal staging key first, and have the store copy them: for keys that older owners still write")
+	f.BoolVar(&p.CreateOnly, "if-absent", false, "refuse if the object exists")
 	dryRunFlag(f, &p.DryRun)
 	f.BoolVar(&p.allowEmpty, "allow-empty", false, "let an empty standard input or an empty output replace an object")
 	f.BoolVar(&p.fromCommand, "from-command", false, "upload the output of the command after --, if it succeeds")
@@ -133,7 +133,7 @@ files again. With --token, it always uses that token.`,
 		}
 		if p.fromCommand {
 			if p.recursive {
-				return usagef("--from-command and -r exclude each other")
+				return usagef("--from-command and -r are mutually exclusive")
 			}
 			dash := c.ArgsLenAtDash()
 			p.command = args[dash:]
@@ -149,7 +149,7 @@ files again. With --token, it always uses that token.`,
 
 func checkCreateOnly(p guard.PutOptions) error {
 	if p.CreateOnly && p.AcceptRepeatableETag {
-		return usagef("--if-absent and --accept-repeatable-etag exclude each other: the first never replaces an object")
+		return usagef("--if-absent and --accept-repeatable-etag are mutually exclusive: the first never replaces an object")
 	}
 	return nil
 }
@@ -161,14 +161,14 @@ func (p *putFlags) walkFlags(f *pflag.FlagSet) {
 	f.Var(&parsed[bool]{value: &p.NoFollow, kind: "bool", text: "true", parse: func(s string) (bool, error) {
 		follow, err := strconv.ParseBool(s)
 		return !follow, err
-	}}, "follow-symlinks", "with -r: follow symbolic links; the last of the two flags counts")
+	}}, "follow-symlinks", "with -r: follow symbolic links; the last of the two flags wins")
 	f.Lookup("follow-symlinks").NoOptDefVal = "true"
 }
 
 // writeFlags set how each object is written.
 func (p *putFlags) writeFlags(c *cobra.Command, metadata, tags *pairs) {
 	f := c.Flags()
-	partSizeFlag(f, &p.PartSize, guard.MinPart, "part size of large files", "8MiB; 16MiB for files from 256MiB")
+	partSizeFlag(f, &p.PartSize, guard.MinPart, "part size of large files", "8MiB; 16MiB for files of 256MiB or more")
 	f.StringVar(&p.ContentType, "content-type", "", "content type (default: by the file extension)")
 	f.StringVar(&p.ContentEncoding, "content-encoding", "", "content encoding, for example gzip")
 	f.StringVar(&p.ContentDisposition, "content-disposition", "", "content disposition, for example attachment")
@@ -209,7 +209,7 @@ func (a *app) put(ctx context.Context, src, dst string, p putFlags) error {
 		}
 		key += filepath.Base(src)
 	}
-	if _, err := a.openLasting(p.lastingFlags); err != nil {
+	if _, err := a.openState(p.stateFlags); err != nil {
 		return err
 	}
 	j := writeJSON{Op: "put", URL: "s3://" + bucket + "/" + key, DryRun: p.DryRun}
@@ -279,7 +279,7 @@ type source struct {
 	*transfer.File        // nil for a stream
 	what           string // names the stream in messages
 	r              io.Reader
-	// allowEmpty: an empty stream may replace an object.
+	// allowEmpty lets an empty stream replace an object.
 	allowEmpty bool
 	close      func() error
 }

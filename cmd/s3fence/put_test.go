@@ -15,8 +15,7 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-// whileSent runs s3fence, and change when the answer to its n-th PUT is on its
-// way back.
+// whileSent runs s3fence, and calls change while the response to its n-th PUT is in flight.
 func whileSent(t *testing.T, n int, change func() error, args ...string) (exitCode int, stdout, stderr string) {
 	t.Helper()
 	m := serverstest.SharedMinIO(t)
@@ -49,8 +48,8 @@ func appendTo(name string) error {
 	return err
 }
 
-// A file that changes while it is sent: what was written may be a mix, and what
-// fails for it is said to.
+// If a file changes while it is sent, the object may be a mix, and any resulting error
+// names the change as its cause.
 func TestPutChanging(t *testing.T) {
 	const bucket = "put-changing"
 	makeBuckets(t, serverstest.SharedMinIO(t), bucket)
@@ -82,7 +81,7 @@ func TestPutChanging(t *testing.T) {
 	}
 }
 
-// A file that changed while it was sent is not done, for --resume.
+// --resume does not count a file as done if it changed while it was sent.
 func TestResumeChanging(t *testing.T) {
 	const bucket = "resume-changing"
 	makeBuckets(t, serverstest.SharedMinIO(t), bucket)
@@ -104,7 +103,7 @@ func TestResumeChanging(t *testing.T) {
 	}
 }
 
-// An answer that can't be printed takes nothing back, and is complained of once.
+// A failure to print the result undoes nothing, and is reported once.
 func TestAnswerNotPrinted(t *testing.T) {
 	src, local := t.TempDir(), t.TempDir()
 	for i := range 5 {

@@ -22,8 +22,8 @@ type putFileJSON struct {
 	File string `json:"file"`
 }
 
-// putMany uploads all files under dir with one token and one sequence, since each
-// object compares only with its own.
+// putMany uploads all files under dir with one token and one sequence, since each write is
+// compared only with its own object's record.
 func (a *app) putMany(ctx context.Context, dir, dst string, p putFlags) error {
 	bucket, prefix, err := parseURL(dst)
 	if err != nil {
@@ -43,10 +43,10 @@ func (a *app) putMany(ctx context.Context, dir, dst string, p putFlags) error {
 	case !fi.IsDir():
 		return usagef("%s is not a folder; omit -r to upload one file", dir)
 	}
-	if p.Leave, err = a.ownPaths(p.lastingFlags); err != nil {
+	if p.Leave, err = a.ownPaths(p.stateFlags); err != nil {
 		return err
 	}
-	journal, err := a.openLasting(p.lastingFlags)
+	journal, err := a.openState(p.stateFlags)
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (a *app) putMany(ctx context.Context, dir, dst string, p putFlags) error {
 	return t.end()
 }
 
-// uploadOptions are those of the flags.
+// uploadOptions builds the upload options from the flags.
 func (a *app) uploadOptions(ctx context.Context, p putFlags, j *state.Journal, bar *progress) *transfer.UploadOptions {
 	o := &transfer.UploadOptions{Walk: p.Walk, Put: p.PutOptions, Concurrency: p.concurrency, FailFast: p.failFast, Journal: j}
 	o.LeftOut = func(path string, mode fs.FileMode) {
@@ -100,7 +100,7 @@ func (a *app) uploadOptions(ctx context.Context, p putFlags, j *state.Journal, b
 	return o
 }
 
-// uploaded returns how the upload of one file ended.
+// uploaded returns the result of uploading one file.
 func (a *app) uploaded(bucket string, res transfer.Result, err error, dryRun bool) ending {
 	w := res.Write
 	if w.URL == "" {

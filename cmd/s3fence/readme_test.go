@@ -20,7 +20,7 @@ import (
 
 var update = flag.Bool("update", false, "write into README.md what its commands print")
 
-// changing is what differs from run to run: the texts of tokens, write ids.
+// changing matches the text that differs between runs: tokens and write ids.
 var changing = regexp.MustCompile(`f1:\S+|\b[0-9a-f]{32}\b|\b[0-9a-f]{16}\b`)
 
 func lasting(out string) string {
@@ -32,9 +32,9 @@ func lasting(out string) string {
 	})
 }
 
-// What the README shows is what the command prints. Its first command is run, and then
-// the transcript, in one shell and with nothing set, as by somebody who copies it. With
-// -update the transcript is written anew.
+// The README matches the command's output. The test runs its first command and then the
+// transcript in one shell with nothing set, as a reader would. -update regenerates the
+// transcript.
 func TestREADME(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("its commands are those of a POSIX shell")
@@ -97,13 +97,13 @@ func TestREADME(t *testing.T) {
 	}
 }
 
-// An example is one command line of ours that someone is to run.
+// An example is one s3fence command line for readers to run.
 type example struct {
 	where string
-	words []string // behind the program's name
+	words []string // after the program's name
 }
 
-// examplesIn returns what script runs of ours.
+// examplesIn returns the s3fence commands in script.
 func examplesIn(t *testing.T, where, script string) []example {
 	t.Helper()
 	f, err := syntax.NewParser(syntax.Variant(syntax.LangBash)).Parse(strings.NewReader(script), where)
@@ -123,7 +123,7 @@ func examplesIn(t *testing.T, where, script string) []example {
 				words = append(words, lit)
 				continue
 			}
-			var text strings.Builder // what stands there, without its quotes
+			var text strings.Builder // the literal text, without its quotes
 			if err := syntax.NewPrinter().Print(&text, w); err != nil {
 				t.Fatal(err)
 			}
@@ -138,7 +138,7 @@ func examplesIn(t *testing.T, where, script string) []example {
 	return all
 }
 
-// allExamples are those of the pages and of the help.
+// allExamples returns the examples in the docs and the help.
 func allExamples(t *testing.T, root *cobra.Command) []example {
 	t.Helper()
 	pages, err := filepath.Glob("../../docs/*.md")
@@ -160,7 +160,7 @@ func allExamples(t *testing.T, root *cobra.Command) []example {
 			}
 			all = append(all, examplesIn(t, name, script)...)
 		}
-		// A block that is only indented has a command a line.
+		// An indented block has one command per line.
 		for _, line := range regexp.MustCompile(`(?m)^    (\./)?s3fence (.*\\\n)*.*$`).FindAllString(string(b), -1) {
 			all = append(all, examplesIn(t, name, line)...)
 		}
@@ -171,13 +171,13 @@ func allExamples(t *testing.T, root *cobra.Command) []example {
 	return all
 }
 
-// Each example calls a command that there is, with flags and arguments that it takes.
+// Each example calls an existing command with valid flags and arguments.
 func TestExamples(t *testing.T) {
 	all := allExamples(t, newRoot())
 	if len(all) < 100 {
 		t.Errorf("only %d examples were found", len(all))
 	}
-	forms := map[string]map[string][]string{} // of a flag: how it is written, where
+	forms := map[string]map[string][]string{} // each flag's spellings and their locations
 	for _, e := range all {
 		line := e.where + ": s3fence " + strings.Join(e.words, " ")
 		root := newRoot()
@@ -221,7 +221,8 @@ func TestExamples(t *testing.T) {
 	}
 }
 
-// Flags in the text of the pages exist, here or in the program that they are said to be of.
+// Every flag mentioned in the docs exists, in s3fence or in the program that it is
+// attributed to.
 func TestFlagsInText(t *testing.T) {
 	known := map[string]bool{}
 	for _, c := range allCommands(newRoot()) {

@@ -26,7 +26,7 @@ type reconcileJSON struct {
 	// Before is absent if there was no counter.
 	Before *counterJSON `json:"before,omitempty"`
 	After  *counterJSON `json:"after,omitempty"`
-	// Moved: the counter was created in another table or at another place.
+	// Moved reports whether the counter was created in another table or location.
 	Moved       bool        `json:"moved,omitempty"`
 	ScopeFences []foundJSON `json:"scope_fences,omitempty"`
 	Objects     []foundJSON `json:"objects,omitempty"`
@@ -47,7 +47,7 @@ type foundJSON struct {
 	Counted bool   `json:"counted"`
 }
 
-// reconcileFlags are those of token reconcile.
+// reconcileFlags are the flags of token reconcile.
 type reconcileFlags struct {
 	scan        []string
 	yes, dryRun bool
@@ -58,9 +58,9 @@ func (a *app) reconcileCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "reconcile",
 		Short: "Repair a counter that went back: raise it above every number in use",
-		Long: `Reconcile repairs a counter that issues no tokens any more: its table was restored
+		Long: `Reconcile repairs a counter that no longer issues tokens: its table was restored
 from a backup or recreated, its object was copied or deleted, or it issued a number
-that was already claimed. Run no writer of the scope meanwhile.
+that was already claimed. Do not run any of the scope's writers meanwhile.
 
 It reads the scope's fence (under --root, by default at the top of each --scan
 URL's bucket) and, with --scan, the fence records of all objects under URL. It
@@ -87,8 +87,8 @@ again. Objects of another issuer id are reported but not counted.`,
 		Args: cobra.NoArgs,
 	}
 	f := c.Flags()
-	f.StringArrayVar(&o.scan, "scan", nil, "read all objects whose keys begin with `URL`'s; may be repeated")
-	f.BoolVar(&o.yes, "yes", false, "do not ask")
+	f.StringArrayVar(&o.scan, "scan", nil, "read all objects whose keys begin with `URL`'s key; may be repeated")
+	f.BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
 	dryRunFlag(f, &o.dryRun)
 	c.RunE = func(c *cobra.Command, _ []string) error { return a.reconcile(c.Context(), o) }
 	return c
@@ -273,7 +273,7 @@ func (j *reconcileJSON) found() string {
 	return b.String()
 }
 
-// warnings are about facts that reconcile can't find out and the user must know.
+// warnings describes conditions that reconcile can't check and the user must know.
 func (j *reconcileJSON) warnings(changed, scanned bool) string {
 	var b strings.Builder
 	warn := func(format string, args ...any) { fmt.Fprintf(&b, "s3fence: warning: "+format+"\n", args...) }

@@ -23,7 +23,7 @@ func (f *peak) add(number int64, url string) {
 	}
 }
 
-// numbers are the numbers seen of a scope.
+// numbers are the numbers seen for a scope.
 type numbers struct {
 	fences, objects map[guard.IssuerID]*peak
 	corrupt         int64
@@ -110,9 +110,9 @@ func (a *app) addFence(ctx context.Context, n *numbers, bucket, scope string) er
 	return err
 }
 
-// issuer returns the id that the counter must get: that of the fence, without which no
-// write passes, else that of the objects, or zero if there is neither. own is the id
-// that it has now.
+// issuer returns the id that the counter must get: the fence's id, without which no write
+// succeeds, otherwise the objects' id, or zero if there is neither. own is the id that it
+// has now.
 func (n *numbers) issuer(own guard.IssuerID) (guard.IssuerID, error) {
 	from, what := n.fences, "the scope's fences"
 	if len(from) == 0 {
@@ -122,7 +122,7 @@ func (n *numbers) issuer(own guard.IssuerID) (guard.IssuerID, error) {
 		}
 	}
 	if len(from) > 1 {
-		return guard.IssuerID{}, fmt.Errorf("%s are of several counters, so it is unknown which one to restore: issuer ids %s", what, strings.Join(ids(from), ", "))
+		return guard.IssuerID{}, fmt.Errorf("%s belong to several counters, so it is unknown which one to restore: issuer ids %s", what, strings.Join(ids(from), ", "))
 	}
 	for id := range from {
 		return id, nil

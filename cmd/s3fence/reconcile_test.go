@@ -20,7 +20,7 @@ func (w *onWrite) Write(p []byte) (int, error) {
 	return w.Buffer.Write(p)
 }
 
-// A question ends with the context, whoever does not answer.
+// An unanswered prompt ends when the context does.
 func TestAskInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	in, silent := io.Pipe()

@@ -14,13 +14,13 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// newRoot is the tree of commands, as a run has it.
+// newRoot returns the command tree that a run uses.
 func newRoot() *cobra.Command {
 	a := &app{stdout: io.Discard, stderr: io.Discard, getenv: func(string) string { return "" }}
 	return a.command()
 }
 
-// allCommands are c and what is below it, without cobra's help.
+// allCommands returns c and its subcommands, without cobra's help.
 func allCommands(c *cobra.Command) []*cobra.Command {
 	all := []*cobra.Command{c}
 	for _, sub := range c.Commands() {
@@ -31,8 +31,8 @@ func allCommands(c *cobra.Command) []*cobra.Command {
 	return all
 }
 
-// roffText is what a page says, without what makes it a page: every run of blanks is
-// one, and macros, escapes and fonts are gone.
+// roffText returns the plain text of a page. It collapses whitespace and removes macros,
+// escapes and fonts.
 func roffText(page string) string {
 	var lines []string
 	for line := range strings.Lines(page) {
@@ -44,8 +44,8 @@ func roffText(page string) string {
 	return strings.Join(strings.Fields(plain), " ")
 }
 
-// Every command has its page, which says all that its help says. Pages are made by way
-// of Markdown, in which a star, an underscore or an indented line could get lost.
+// Every command has a page that contains all of its help. Pages are generated through
+// Markdown, which could lose an asterisk, an underscore or an indented line.
 func TestManPages(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new", "man1")
 	root := newRoot()
@@ -89,7 +89,7 @@ func TestManPages(t *testing.T) {
 	}
 }
 
-// The scripts are good ones of their shells, where those are here, and bash's completes.
+// The scripts are valid in each installed shell, and bash completion works.
 func TestCompletions(t *testing.T) {
 	for shell, check := range map[string][]string{
 		"bash": {"bash", "-n"}, "zsh": {"zsh", "-n"}, "fish": {"fish", "--no-execute"},
@@ -118,7 +118,7 @@ func TestCompletions(t *testing.T) {
 	}
 }
 
-// What the scripts ask the command: its own commands, flags and values.
+// The scripts query the command for its subcommands, flags and values.
 func TestCompletes(t *testing.T) {
 	for _, tt := range []struct {
 		line []string
@@ -137,7 +137,8 @@ func TestCompletes(t *testing.T) {
 	}
 }
 
-// The release has all systems, and each archive the pages that .ci/pages makes.
+// The release covers all systems, and each archive contains the pages that .ci/pages
+// generates.
 func TestReleaseConfiguration(t *testing.T) {
 	b, err := os.ReadFile("../../.goreleaser.yaml")
 	if err != nil {

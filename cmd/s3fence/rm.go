@@ -16,7 +16,7 @@ func (a *app) rmCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "rm URL",
 		Short: "Delete under a fencing token, leaving a tombstone with the number",
-		Long: `Rm replaces the object by a tombstone if the token is higher than the one that the
+		Long: `Rm replaces the object with a tombstone if the token is higher than the one that the
 object holds. Readers that use s3fence then find no object, and an older owner's
 writes are still refused: a plain delete would remove the number with the object.
 An object that is not fenced is refused; adopt it first. In a bucket that keeps
@@ -24,7 +24,7 @@ versions, older versions stay.
 
 With -r it deletes the object at URL and all objects under URL/: for s3://b/dir these
 are dir and dir/x, but not dirty. A URL that ends in a slash means only the objects
-under it, a URL of only a bucket means all of them. s3fence's own objects under
+under it; a bucket URL means all of them. s3fence's own objects under
 .s3fence/ are never deleted. All objects use one token and one --sequence. An object
 that is refused or fails does not stop the others. The order is undefined. --dryrun
 shows what would be deleted.`,
@@ -52,7 +52,7 @@ shows what would be deleted.`,
 			return err
 		}
 		if o.Absent && m.recursive {
-			return usagef("--absent and -r exclude each other; s3fence claim refuses an older owner at every key")
+			return usagef("--absent and -r are mutually exclusive; s3fence claim refuses an older owner at every key")
 		}
 		if err := a.fromRun(c, &o.Sequence); err != nil {
 			return err

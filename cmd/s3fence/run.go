@@ -47,7 +47,7 @@ func (a *app) runCommand() *cobra.Command {
 runs CMD. While CMD runs, heartbeats renew the lease. Run releases it at the end. No
 other run of the scope starts meanwhile.
 
-CMD gets the token in S3FENCE_TOKEN. s3fence put, rm and adopt in CMD write under
+CMD gets the token in S3FENCE_TOKEN. s3fence commands in CMD write under
 this token, each with the run's next sequence (S3FENCE_SEQUENCE), so a key may be
 written many times. Concurrent writes to one key have no order: the one with the
 lower sequence may be refused as stale.
@@ -64,8 +64,8 @@ has written.
 
 With --guard-s3, programs that don't know s3fence write under the token, too. CMD gets
 the address of an S3 endpoint on this machine in AWS_ENDPOINT_URL_S3, which the AWS SDKs
-use by default, and in S3FENCE_ENDPOINT. The endpoint guards every write: one of an older
-owner is refused with 412, PreconditionFailed. If the lease is lost, run aborts writes in
+use by default, and in S3FENCE_ENDPOINT. The endpoint guards every write: an older owner's
+write is refused with 412, PreconditionFailed. If the lease is lost, run aborts writes in
 progress before it signals CMD. At the end, run prints how many writes went through the
 endpoint. A program that uses another endpoint bypasses the guard. --only-s3 prevents
 that, and --require-guarded makes it an error.
@@ -96,7 +96,7 @@ be executed. As the first process of a container, run also reaps orphaned proces
 	f := c.Flags()
 	f.SetInterspersed(false) // what follows CMD is CMD's
 	f.DurationVar(&r.ttl, "ttl", issuer.DefaultLeaseTTL, "how long the lease outlives its last heartbeat")
-	f.DurationVar(&r.wait, "wait", 0, "how long to wait for a lease that another owner holds; if negative, look once, without waiting for an owner that is gone")
+	f.DurationVar(&r.wait, "wait", 0, "how long to wait for a lease that another owner holds; if negative, check once, without waiting for an owner that is gone")
 	f.DurationVar(&r.grace, "grace", 10*time.Second, "time between TERM and KILL when the lease is lost")
 	r.guard.add(f)
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -123,7 +123,7 @@ func (a *app) run(ctx context.Context, args []string, f runFlags) error {
 	case f.grace < 0:
 		return usagef("--grace %v is negative", f.grace)
 	case f.ttl == 0: // for the library this means the default
-		return usagef("--ttl 0 is not from %v to %v", issuer.MinLeaseTTL, issuer.MaxLeaseTTL)
+		return usagef("--ttl 0 is not between %v and %v", issuer.MinLeaseTTL, issuer.MaxLeaseTTL)
 	}
 	// Before taking the lease, so that a wrong name costs no number.
 	path, err := exec.LookPath(args[0])
@@ -174,7 +174,7 @@ func notRun(err error) error {
 	return &exitError{fmt.Errorf("run: %w", err), code}
 }
 
-// runGuarded is runHolding, with an endpoint for the command if that is asked for.
+// runGuarded is runHolding, with an endpoint for the command if requested.
 func (a *app) runGuarded(ctx context.Context, lease *issuer.Lease, sequence, path string, args []string, f runFlags, j *runJSON) (code int, err error) {
 	if !f.guard.on {
 		return a.runHolding(ctx, lease, sequence, path, args, f, nil, nil)
@@ -187,7 +187,7 @@ func (a *app) runGuarded(ctx context.Context, lease *issuer.Lease, sequence, pat
 	cctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
 	if cerr := e.close(cctx); cerr != nil {
-		a.log.WarnContext(ctx, "the S3 endpoint did not end well", "error", cerr)
+		a.log.WarnContext(ctx, "the S3 endpoint did not shut down cleanly", "error", cerr)
 	}
 	var gerr error
 	if j.Guarded, gerr = a.guarded(e, f.guard, code); err == nil && gerr != nil {
@@ -198,7 +198,7 @@ func (a *app) runGuarded(ctx context.Context, lease *issuer.Lease, sequence, pat
 }
 
 // runHolding runs the command while the lease is held. It returns the command's
-// exit code, or the error that the lease was lost.
+// exit code, or an error if the lease was lost.
 func (a *app) runHolding(ctx context.Context, lease *issuer.Lease, sequence, path string, args []string, f runFlags, e *endpoint, more []string) (int, error) {
 	env, err := a.childEnv(lease.Token(), sequence)
 	if err != nil {
@@ -231,12 +231,13 @@ func (a *app) runHolding(ctx context.Context, lease *issuer.Lease, sequence, pat
 		case <-lost:
 			lost = nil
 			loss = context.Cause(lease.Context())
-			a.log.WarnContext(ctx, "lease lost: the command is terminated", "grace", f.grace, "error", loss)
+			a.log.WarnContext(ctx, "lease lost: terminating the command", "grace", f.grace, "error", loss)
 			if e != nil {
-				// Before the command learns of it: it could write once more.
+				// Stop the gateway before signalling the command, which could write once
+				// more.
 				sctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 				if err := e.gateway.Stop(sctx, loss); err != nil {
-					a.log.WarnContext(ctx, "writes under way did not end in time", "error", err)
+					a.log.WarnContext(ctx, "writes in progress did not finish in time", "error", err)
 				}
 				cancel()
 			}

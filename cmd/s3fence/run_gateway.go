@@ -15,7 +15,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// guardFlags are the flags of run for programs that know nothing of s3fence.
+// guardFlags are the flags of run for programs that are unaware of s3fence.
 type guardFlags struct {
 	on, require, only bool
 	buckets           []string
@@ -37,13 +37,13 @@ func (g *guardFlags) check(f *pflag.FlagSet) error {
 	}
 	for _, name := range []string{"guard-bucket", "only-s3", "require-guarded", "adopt", "allow-bucket-changes", "max-wait"} {
 		if f.Changed(name) {
-			return usagef("--%s goes with --guard-s3", name)
+			return usagef("--%s requires --guard-s3", name)
 		}
 	}
 	return nil
 }
 
-// guardedJSON is what run says of the writes of CMD.
+// guardedJSON is run's summary of CMD's writes.
 type guardedJSON struct {
 	Writes  int64 `json:"writes"`
 	Refused int64 `json:"refused"`
@@ -54,7 +54,7 @@ type guardedJSON struct {
 // exitUnguarded is the exit code of --require-guarded.
 const exitUnguarded = 21
 
-// stopTimeout limits how long writes under way may take to end when the lease is lost.
+// stopTimeout limits how long writes in progress may take to finish when the lease is lost.
 const stopTimeout = 5 * time.Second
 
 // guarding opens the endpoint of a run. Its writes have the run's token and sequence.
@@ -115,8 +115,8 @@ func (a *app) guarding(ctx context.Context, tok guard.Token, sequence string, f 
 	return e, a.guardedEnv(e.url, run, len(o.Keys) == 1), nil
 }
 
-// guardedEnv is what CMD gets besides the run's own variables. only says that the run's
-// credentials take the place of all others.
+// guardedEnv returns the variables that CMD gets in addition to the run's own. If only is
+// set, the run's credentials replace all others.
 func (a *app) guardedEnv(url string, key gateway.Key, only bool) []string {
 	store, _ := a.setting("endpoint-url")
 	for _, name := range []string{"S3FENCE_STORE_ENDPOINT", "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"} {
@@ -134,7 +134,7 @@ func (a *app) guardedEnv(url string, key gateway.Key, only bool) []string {
 		"S3FENCE_ACCESS_KEY_ID=" + key.Access, "S3FENCE_SECRET_ACCESS_KEY=" + key.Secret,
 	}
 	if a.getenv("AWS_REGION") == "" && a.getenv("AWS_DEFAULT_REGION") == "" && !a.flags.Lookup("region").Changed {
-		env = append(env, "AWS_REGION=us-east-1") // a client signs for one, and any will do
+		env = append(env, "AWS_REGION=us-east-1") // a client needs a region to sign, and any will do
 	}
 	if only {
 		env = append(env, "AWS_ACCESS_KEY_ID="+key.Access, "AWS_SECRET_ACCESS_KEY="+key.Secret)
@@ -142,14 +142,14 @@ func (a *app) guardedEnv(url string, key gateway.Key, only bool) []string {
 	return env
 }
 
-// secretVariables are where SDKs find credentials, which --only-s3 takes away.
+// secretVariables are where SDKs find credentials. --only-s3 removes them.
 var secretVariables = []string{
 	"AWS_SESSION_TOKEN", "AWS_SECURITY_TOKEN", "AWS_PROFILE", "AWS_DEFAULT_PROFILE", "AWS_ROLE_ARN", "AWS_WEB_IDENTITY_TOKEN_FILE",
 	"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI", "AWS_CONTAINER_AUTHORIZATION_TOKEN",
 	"AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
 }
 
-// withGuard adds more to env, and takes away what more replaces.
+// withGuard adds more to env and removes the variables that more replaces.
 func withGuard(env, more []string, only bool) []string {
 	set := make(map[string]bool)
 	if only {
@@ -169,7 +169,8 @@ func withGuard(env, more []string, only bool) []string {
 	return append(env, more...)
 }
 
-// guarded says at the end of a run what went through the endpoint. code is CMD's exit code.
+// guarded reports at the end of a run what went through the endpoint. code is CMD's exit
+// code.
 func (a *app) guarded(e *endpoint, f guardFlags, code int) (j *guardedJSON, _ error) {
 	j = e.counts.json()
 	if !a.quiet && !a.json {
@@ -178,9 +179,9 @@ func (a *app) guarded(e *endpoint, f guardFlags, code int) (j *guardedJSON, _ er
 	if j.Writes > 0 || j.Refused > 0 || code != 0 {
 		return j, nil
 	}
-	why := "the command wrote nothing through the guarded endpoint: did it use another, or another S3 client? See AWS_ENDPOINT_URL_S3 and S3FENCE_ENDPOINT in its environment"
+	why := "the command wrote nothing through the guarded endpoint: did it use another endpoint or another S3 client? See AWS_ENDPOINT_URL_S3 and S3FENCE_ENDPOINT in its environment"
 	if j.Failed > 0 {
-		why = "no write of the command succeeded through the guarded endpoint"
+		why = "none of the command's writes through the guarded endpoint succeeded"
 	}
 	if f.require {
 		return j, &exitError{errors.New(why), exitUnguarded}

@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// As the first process of a container: orphans of the command are collected,
-// signals reach it, and its exit code is passed on.
+// As the first process of a container, run reaps the command's orphans, forwards signals,
+// and passes on the exit code.
 func TestRunAsFirstProcess(t *testing.T) {
 	ns := &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
 	if os.Geteuid() != 0 {
@@ -31,7 +31,7 @@ func TestRunAsFirstProcess(t *testing.T) {
 	run := func(script string) *running {
 		return begin(t, ns, env, "run", "--scope", "s", "--", "sh", "-c", script)
 	}
-	// kill -0 finds a process until it is collected.
+	// kill -0 finds a process until it is reaped.
 	r := run(`
 		orphan=$(sh -c 'sleep 0.2 >/dev/null & echo $!')
 		i=0
@@ -54,12 +54,12 @@ func TestRunAsFirstProcess(t *testing.T) {
 	run(`exit 0`).end(0)
 }
 
-// A shell is an interactive one at a terminal of its own.
+// A shell is an interactive shell with its own terminal.
 type shell struct {
 	*exec.Cmd
 	t        *testing.T
 	terminal *os.File
-	said     string // what nobody has waited for yet
+	said     string // output not yet consumed
 }
 
 func openShell(t *testing.T, env ...string) *shell {
@@ -147,7 +147,7 @@ func TestRunJobControl(t *testing.T) {
 	t.Run("stopped in the background", func(t *testing.T) {
 		s := openShell(t, "S3FENCE_LOCAL="+t.TempDir())
 		run := start(s, "exec cat")
-		wantStopped(t, run) // as cat wants to read
+		wantStopped(t, run) // because cat tries to read
 		s.enter("fg")
 		s.enter("hello")
 		s.waitFor("hello")
@@ -181,7 +181,7 @@ func TestRunJobControl(t *testing.T) {
 			t.Errorf("exit code %d", got)
 		}
 	})
-	// The terminal is the shell's again, and what ends must not take it back.
+	// The shell owns the terminal again, and the exiting process must not take it back.
 	t.Run("ends in the background", func(t *testing.T) {
 		dir := t.TempDir()
 		end := filepath.Join(dir, "end")
@@ -189,7 +189,8 @@ func TestRunJobControl(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := openShell(t, "S3FENCE_LOCAL="+dir)
-		// It starts nothing: a shell does not stop while what it has forked has, before it is another program.
+		// It starts no process: a shell does not stop if its child has stopped between fork
+		// and exec.
 		s.enter("s3fence run -q --ttl 1h --scope s -- sh -c 'echo run $PPID; read x < " + end + "'")
 		run := s.number("run")
 		s.send(ctrlZ)

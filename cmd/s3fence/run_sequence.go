@@ -40,7 +40,7 @@ func (a *app) sequence(ctx context.Context) (int64, error) {
 	return 0, fmt.Errorf("take the run's next sequence from %s: %w: start a new run, or give --sequence", name, err)
 }
 
-// newSequence creates the file of a sequence, in a private folder. remove removes it.
+// newSequence creates a sequence file in a private folder. remove removes it.
 func newSequence() (name string, remove func(), err error) {
 	dir, err := os.MkdirTemp("", "s3fence-run-") // 0700
 	if err != nil {

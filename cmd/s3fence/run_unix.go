@@ -37,7 +37,7 @@ func start(cmd *exec.Cmd) (*process, error) {
 	}
 	p := &process{pid: cmd.Process.Pid}
 	if ours {
-		p.giveTerminal() // if the command stopped before, as it read, wait continues it
+		p.giveTerminal() // if the command has already stopped on a read, wait resumes it
 	}
 	ended := make(chan int, 1)
 	p.ended = ended

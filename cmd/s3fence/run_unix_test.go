@@ -26,7 +26,7 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-// A running is an s3fence that runs, as a process of its own.
+// A running is a running s3fence process.
 type running struct {
 	*exec.Cmd
 	t   *testing.T
@@ -35,7 +35,7 @@ type running struct {
 	log string // the file with its standard error
 }
 
-// environment is one with s3fence on its PATH.
+// environment returns an environment with s3fence on its PATH.
 func environment(t *testing.T, env ...string) []string {
 	t.Helper()
 	all := slices.DeleteFunc(os.Environ(), func(kv string) bool {
@@ -82,8 +82,7 @@ func (r *running) stderr() string {
 	return string(b)
 }
 
-// line waits for the next line, and returns what comes after the word it begins
-// with.
+// line waits for the next line and returns the text after its first word.
 func (r *running) line(word string) string {
 	r.t.Helper()
 	s, err := r.out.ReadString('\n')
@@ -94,7 +93,7 @@ func (r *running) line(word string) string {
 	return strings.TrimSpace(rest)
 }
 
-// end waits until the process has ended, and all that shares its output.
+// end waits for the process and all processes that share its output.
 func (r *running) end(want int) (rest string) {
 	r.t.Helper()
 	b, err := io.ReadAll(r.out)
@@ -167,10 +166,9 @@ func wantReleased(t *testing.T, dir string) {
 	}
 }
 
-// Case 19: the holder is stopped past its lease, with its command; another owner
-// takes over and writes. When the first one wakes, its first write is refused,
-// at a key that the new owner wrote and at one that it did not, and the command
-// is ended. What it started is ended with it.
+// Case 19: the holder and its command are stopped until the lease expires, and another
+// owner takes over and writes. When the holder wakes, its first write is refused, whether
+// or not the new owner wrote that key. The command and its children are terminated.
 func TestRunStopped(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -213,7 +211,7 @@ func TestRunStopped(t *testing.T) {
 	wantReleased(t, dir)
 }
 
-// lockFolder lets nobody else write to the embedded folder.
+// lockFolder blocks all other writers of the embedded folder.
 func lockFolder(t *testing.T, dir string) (unlock func()) {
 	t.Helper()
 	db, err := sql.Open("sqlite", filepath.Join(dir, "s3fence.db"))
@@ -234,8 +232,8 @@ func lockFolder(t *testing.T, dir string) (unlock func()) {
 	})
 }
 
-// Case 20: renewal fails for longer than the lease. The command gets TERM, and
-// what does not end by itself KILL: the command itself, or what it started.
+// Case 20: renewal fails for longer than the lease. The command gets TERM. If it or its
+// children do not exit, they get KILL.
 func TestRunLosesLease(t *testing.T) {
 	for name, tt := range map[string]struct{ script, last string }{
 		"ends":                {`trap 'echo TERM; exit 0' TERM; echo ready; while :; do sleep 0.05; done`, ""},
@@ -253,7 +251,7 @@ func TestRunLosesLease(t *testing.T) {
 			unlock := lockFolder(t, dir)
 			defer unlock()
 			r.line("TERM")
-			unlock() // or giving it back would wait
+			unlock() // otherwise the release would block
 			if rest := r.end(17); rest != tt.last {
 				t.Errorf("it said %q, want %q", rest, tt.last)
 			}
@@ -270,8 +268,7 @@ func TestRunLosesLease(t *testing.T) {
 	}
 }
 
-// Signals reach the command, each once and as often as they come, and its exit
-// code is passed on.
+// Every signal reaches the command exactly once, and its exit code is passed on.
 func TestRunSignals(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -336,7 +333,7 @@ func TestRunSignals(t *testing.T) {
 	})
 }
 
-// A run that is killed leaves the lease to expire, and no sooner is it taken.
+// A killed run leaves its lease to expire. The lease can't be taken before then.
 func TestRunKilled(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -416,7 +413,7 @@ func TestRunSequence(t *testing.T) {
 	}
 }
 
-// Case 20 with DynamoDB: what answers no longer is behind a proxy.
+// Case 20 with DynamoDB, behind a proxy that makes it stop responding.
 func TestRunRenewalFails(t *testing.T) {
 	d := serverstest.SharedDynalite(t)
 	dynamoEnv := func(s *servers.Server) (env []string) {
@@ -445,7 +442,7 @@ func TestRunRenewalFails(t *testing.T) {
 			if s := r.stderr(); !strings.Contains(s, "s3fence: lease lost: ") || !strings.Contains(s, "no heartbeat was accepted for 2.7s") {
 				t.Errorf("it said:\n%s", s)
 			}
-			// It could not be given back, and nobody has it before it has expired.
+			// The lease could not be released, and can't be taken until it expires.
 			two := begin(t, nil, dynamoEnv(d), "run", "--issuer", table, "--scope", "s", "--wait", "10m", "--", "true")
 			two.end(0)
 		})

@@ -57,7 +57,8 @@ func TestStreamHintsAtStage(t *testing.T) {
 	}
 }
 
-// What no retry changes ends at once, with the flag that helps.
+// A permanent error ends the command immediately, and the message names the flag that
+// helps.
 func TestFinalErrors(t *testing.T) {
 	t.Parallel()
 	var connections atomic.Int32
@@ -84,8 +85,8 @@ func TestFinalErrors(t *testing.T) {
 	}
 }
 
-// An older owner writes while a newer one uploads. AWS never completes that upload, and the
-// newer owner wins all the same.
+// An older owner writes while a newer one uploads. AWS never completes that upload, but the
+// newer owner still wins.
 func TestUploadOvertakenAsOnAWS(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)

@@ -45,10 +45,10 @@ func (a *app) serveCommand() *cobra.Command {
 	var f serveFlags
 	c := &cobra.Command{
 		Use:   "serve --scope S s3://BUCKET[/PREFIX]...",
-		Short: "An S3 endpoint on this machine that guards what programs write",
+		Short: "Serve an S3 endpoint on this machine that guards what programs write",
 		Long: `Serve is an S3 endpoint on this machine that guards every write to the URLs given.
 Programs in any language write through it under a fencing token: serve takes a fresh one
-of --scope and claims the scope, so that older owners are refused. The rest of the
+of --scope and claims the scope, so that older owners are refused. Everything else in the
 buckets is read-only.
 
 Programs need the endpoint in AWS_ENDPOINT_URL_S3 or in a setting of their own. They sign
@@ -80,23 +80,23 @@ has metrics for Prometheus. After TERM, requests in progress have --grace to fin
 		RunE: func(c *cobra.Command, args []string) error { return a.serve(c.Context(), args, f) },
 	}
 	fs := c.Flags()
-	fs.StringVar(&f.listen, "listen", "127.0.0.1:9443", "`HOST:PORT` of this machine, or unix:PATH; of other interfaces only with TLS")
+	fs.StringVar(&f.listen, "listen", "127.0.0.1:9443", "`HOST:PORT` on loopback, or unix:PATH; other interfaces require TLS")
 	fs.StringVar(&f.cert, "tls-cert", "", "certificate `FILE`, for TLS")
 	fs.StringVar(&f.key, "tls-key", "", "key `FILE` of the certificate")
-	fs.StringVar(&f.credentials, "credentials-file", "", "`FILE` with the credentials that programs sign with, in the format of ~/.aws/credentials; made if it is not there")
+	fs.StringVar(&f.credentials, "credentials-file", "", "`FILE` with the credentials that programs sign with, in the format of ~/.aws/credentials; created if it does not exist")
 	fs.StringVar(&f.sequences, "sequence-file", "", "`FILE` that keeps the sequence of --token")
 	fs.BoolVar(&f.lease, "lease", false, "take the lease of --scope, and renew it")
 	fs.DurationVar(&f.ttl, "ttl", issuer.DefaultLeaseTTL, "with --lease: how long the lease outlives its last heartbeat")
 	fs.DurationVar(&f.wait, "wait", 0, "with --lease: how long to wait for a lease that another owner holds")
-	fs.DurationVar(&f.grace, "grace", 30*time.Second, "time for requests under way to end, after TERM")
-	fs.StringArrayVar(&f.also, "also", nil, "`SCOPE=URL`: write what is under URL under a token of another scope; may be repeated")
+	fs.DurationVar(&f.grace, "grace", 30*time.Second, "time for requests in progress to finish after TERM")
+	fs.StringArrayVar(&f.also, "also", nil, "`SCOPE=URL`: write keys under URL with a token of another scope; may be repeated")
 	f.add(fs)
 	return c
 }
 
 func (a *app) serve(ctx context.Context, urls []string, f serveFlags) (err error) {
 	if (f.cert == "") != (f.key == "") {
-		return usagef("--tls-cert and --tls-key go together")
+		return usagef("--tls-cert and --tls-key must be used together")
 	}
 	e := &endpoint{}
 	metrics := newMetrics()
@@ -158,13 +158,13 @@ func (a *app) serve(ctx context.Context, urls []string, f serveFlags) (err error
 		}
 	}
 	var l net.Listener
-	if !f.lease { // who waits for a lease listens once it has it
+	if !f.lease { // with --lease, listen only after acquiring the lease
 		if l, e.url, err = f.open(ctx); err != nil {
 			return err
 		}
 		defer l.Close()
 	}
-	// From here on, the owner that has served until now is refused.
+	// From here on, the previous owner is refused.
 	if first, err = a.own(ctx, urls[0], f); err != nil {
 		return err
 	}
@@ -225,7 +225,7 @@ func (f serveFlags) open(ctx context.Context) (net.Listener, string, error) {
 	return tls.NewListener(l, &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}), url, nil
 }
 
-// A scopeURL is what one --also says.
+// A scopeURL is one --also value.
 type scopeURL struct{ scope, url string }
 
 func parseAlso(texts []string) ([]scopeURL, error) {
@@ -246,21 +246,21 @@ func parseAlso(texts []string) ([]scopeURL, error) {
 	return all, nil
 }
 
-// serving waits for the end.
+// serving blocks until serve must stop, and then shuts it down.
 func (a *app) serving(ctx context.Context, e *endpoint, own *ownership, ready *readiness, f serveFlags) (err error) {
 	var lost <-chan struct{}
 	if own.lease != nil {
 		lost = own.lease.Context().Done()
 	}
 	select {
-	case <-ctx.Done(): // TERM, INT: a graceful end
+	case <-ctx.Done(): // TERM, INT: graceful shutdown
 	case <-lost:
 		err = context.Cause(own.lease.Context())
 		sctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 		defer cancel()
 		ready.set(false)
 		if serr := e.gateway.Stop(sctx, err); serr != nil {
-			a.log.WarnContext(ctx, "writes under way did not end in time", "error", serr)
+			a.log.WarnContext(ctx, "writes in progress did not finish in time", "error", serr)
 		}
 		f.grace = min(f.grace, stopTimeout)
 	case serr := <-e.served:
@@ -278,7 +278,7 @@ func (a *app) serving(ctx context.Context, e *endpoint, own *ownership, ready *r
 	return errors.Join(err, e.gateway.Stop(sctx, errors.New("s3fence serve has ended")))
 }
 
-// serveKeys are those that programs sign with.
+// serveKeys returns the keys that programs sign with.
 func (a *app) serveKeys(ctx context.Context, f serveFlags) ([]gateway.Key, error) {
 	keys, err := a.ownKeys(ctx)
 	if err != nil && f.credentials == "" {
@@ -297,7 +297,8 @@ func (a *app) serveKeys(ctx context.Context, f serveFlags) ([]gateway.Key, error
 	return keys, nil
 }
 
-// credentialsFile reads the credentials of programs, and makes them if there are none.
+// credentialsFile reads the programs' credentials, and generates them if the file does not
+// exist.
 func credentialsFile(name string) (gateway.Key, error) {
 	const fail = "--credentials-file: %w"
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -347,7 +348,7 @@ func (a *app) accessLog() *slog.Logger {
 	return slog.New(slog.NewTextHandler(a.stderr, opts))
 }
 
-// withAdmin serves what is not S3. No bucket can have the name "-".
+// withAdmin adds the health, readiness and metrics routes. No bucket can have the name "-".
 func withAdmin(s3 *gateway.Gateway, ready *readiness, m *metrics) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /-/healthy", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "healthy\n") })

@@ -25,8 +25,8 @@ import (
 
 // docs/gateway.md has the command for these benchmarks, and their results.
 
-// A bench is a MinIO with one bucket, and a file of 1 GiB. Each benchmark has its own, so
-// that its uploads go with it.
+// A bench is a MinIO server with one bucket, and a 1 GiB file. Each benchmark has its own,
+// so that its uploads are removed with it.
 type bench struct {
 	*testing.B
 	store *servers.Server
@@ -54,7 +54,7 @@ func (b *bench) serve() (*servers.Server, *os.Process) {
 	if err := errors.Join(err, cmd.Start()); err != nil {
 		b.Fatal(err)
 	}
-	b.Cleanup(func() { _ = cmd.Wait() }) // the end of the context has killed it
+	b.Cleanup(func() { _ = cmd.Wait() }) // cancelling the context killed it
 	s := &servers.Server{AccessKey: b.store.AccessKey, SecretKey: b.store.SecretKey, Region: b.store.Region}
 	if _, err := fmt.Fscanf(out, "serving %s", &s.URL); err != nil {
 		b.Fatal(err)
@@ -88,7 +88,7 @@ func (b *bench) download(at *servers.Server, _ string) error {
 	return b.cli(at, "s3", "cp", "--quiet", "s3://"+benchBucket+"/large", b.file)
 }
 
-// makeFolder makes 2,000 files of 4 KiB, and has the CLI send 16 at once.
+// makeFolder creates 2,000 files of 4 KiB, and has the CLI send 16 at once.
 func (b *bench) makeFolder() error {
 	err := os.Mkdir(b.file+"s", 0o700)
 	for n := 0; n < 2000 && err == nil; n++ {
@@ -115,8 +115,8 @@ func (b *bench) smallPuts(at *servers.Server, key string) error {
 	return all.Wait()
 }
 
-// compare runs do against the store and through a proxy, by turns, and reports the median
-// of the ratios.
+// compare runs do alternately against the store and through a proxy, and reports the median
+// ratio.
 func (b *bench) compare(proxy *servers.Server, do func(*bench, *servers.Server, string) error) {
 	var ratios []float64
 	for i := 0; b.Loop(); i++ {

@@ -11,14 +11,14 @@ import (
 	"github.com/s3fence/s3fence/gateway"
 )
 
-// readiness says whether writes are taken.
+// readiness tracks whether writes are accepted.
 type readiness struct{ v, superseded atomic.Bool }
 
 func (r *readiness) set(v bool) { r.v.Store(v) }
 
 func (r *readiness) get() bool { return r.v.Load() && !r.superseded.Load() }
 
-// metrics are those of serve, for Prometheus.
+// metrics holds serve's Prometheus metrics.
 type metrics struct {
 	registry *prometheus.Registry
 	requests *prometheus.CounterVec
@@ -31,16 +31,16 @@ func newMetrics() *metrics {
 	m := &metrics{
 		registry: prometheus.NewRegistry(),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "s3fence_requests_total", Help: "Requests answered, by S3's name of the operation, HTTP status and error code.",
+			Name: "s3fence_requests_total", Help: "Requests answered, by S3 operation name, HTTP status and error code.",
 		}, []string{"operation", "status", "code"}),
 		writes: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "s3fence_writes_total", Help: "Guarded writes, by their outcome; refused are those of an owner that is too late, or of objects of others.",
+			Name: "s3fence_writes_total", Help: "Guarded writes, by outcome; refused counts writes by a late owner or to objects that belong to others.",
 		}, []string{"outcome"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "s3fence_request_seconds", Help: "How long requests took.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
 		}, []string{"operation"}),
 		bytes: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "s3fence_bytes_total", Help: "Bytes of bodies, received from programs and sent to them.",
+			Name: "s3fence_bytes_total", Help: "Body bytes received from programs and sent to them.",
 		}, []string{"direction"}),
 	}
 	m.registry.MustRegister(m.requests, m.writes, m.seconds, m.bytes)

@@ -21,8 +21,8 @@ type ownership struct {
 	claimed map[string]bool
 }
 
-// claim claims the scope at the root of a bucket, once. A serve that is started again with
-// the same token makes the same claim again.
+// claim claims the scope at the root of a bucket, once. A serve that restarts with the same
+// token repeats the same claim.
 func (o *ownership) claim(ctx context.Context, g *guard.Guard, bucket string) error {
 	if o.lease != nil || o.claimed[bucket] {
 		return nil
@@ -46,10 +46,10 @@ func (a *app) own(ctx context.Context, url string, f serveFlags) (*ownership, er
 	scope, scopeFlag := a.setting("scope")
 	if text != "" && !scopeFlag {
 		if f.lease {
-			return nil, usagef("--lease takes a token of its own: give --scope, and no --token")
+			return nil, usagef("--lease takes a token of its own: give --scope without --token")
 		}
 		if f.sequences == "" {
-			return nil, usagef("--token needs --sequence-file: what was written before has sequences up to some number, and serve must go on above it")
+			return nil, usagef("--token needs --sequence-file: serve must continue above the highest sequence of earlier writes")
 		}
 		tok, err := readToken(text)
 		if err != nil {
@@ -61,7 +61,7 @@ func (a *app) own(ctx context.Context, url string, f serveFlags) (*ownership, er
 		return &ownership{tok: tok, next: func(ctx context.Context) (int64, error) { return nextSequence(ctx, f.sequences) }}, nil
 	}
 	if f.sequences != "" {
-		return nil, usagef("--sequence-file goes with --token: a fresh token begins a new sequence")
+		return nil, usagef("--sequence-file requires --token: a fresh token begins a new sequence")
 	}
 	if !f.lease {
 		if scope == "" {
@@ -70,7 +70,7 @@ func (a *app) own(ctx context.Context, url string, f serveFlags) (*ownership, er
 		return a.ownScope(ctx, scope, url)
 	}
 	if f.ttl == 0 {
-		return nil, usagef("--ttl 0 is not from %v to %v", issuer.MinLeaseTTL, issuer.MaxLeaseTTL)
+		return nil, usagef("--ttl 0 is not between %v and %v", issuer.MinLeaseTTL, issuer.MaxLeaseTTL)
 	}
 	if scope == "" {
 		return nil, usagef("--lease needs --scope")
@@ -115,14 +115,14 @@ func (a *app) ownScope(ctx context.Context, scope, url string) (*ownership, erro
 	return &ownership{tok: tok, next: new(sequenceCounter).next}, nil
 }
 
-// makeSequence makes the file of a sequence, if it is not there.
+// makeSequence creates a sequence file if it does not exist.
 func makeSequence(name string) error {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("make --sequence-file: %w", err)
+		return fmt.Errorf("create --sequence-file: %w", err)
 	}
 	_, err = f.Write(sequenceText(0))
 	return errors.Join(err, f.Sync(), f.Close())

@@ -35,7 +35,7 @@ func (r *running) logged() string {
 	return string(b)
 }
 
-// ends waits for the end, and returns the exit code and the rest of standard output.
+// ends waits for the process, and returns the exit code and the rest of standard output.
 func (r *running) endsWith() (int, string) {
 	r.t.Helper()
 	rest, _ := io.ReadAll(r.out)
@@ -81,7 +81,7 @@ func adminAs(t *testing.T, url, host string) (int, string) {
 	return resp.StatusCode, string(b)
 }
 
-// TestServe: a serve that programs write through, its metrics, its end, and its second start.
+// TestServe covers writes through serve, metrics, shutdown and restart.
 func TestServe(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -108,7 +108,7 @@ func TestServe(t *testing.T) {
 			t.Errorf("%s of another host: %d %s", path, status, text)
 		}
 	}
-	// A newer owner takes over, and what the programs of this one write is refused.
+	// A newer owner takes over, and writes through this serve are refused.
 	r2, url2 := serving(t, env, "--scope", "s", "--credentials-file", credentials, "s3://demo/mine")
 	if out, err := throughServe(t, url2, credentials, "put", "s3://demo/mine/k", "newer"); err != nil {
 		t.Errorf("%s, %v", out, err)
@@ -136,7 +136,7 @@ func TestServe(t *testing.T) {
 	}
 }
 
-// TestServeAgain: with one token, a serve that is started again goes on with the sequence.
+// TestServeAgain: a serve that restarts with the same token continues the sequence.
 func TestServeAgain(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -151,7 +151,7 @@ func TestServeAgain(t *testing.T) {
 		if out, err := throughServe(t, url, credentials, "put", "s3://demo/k", text, "get", "s3://demo/k"); err != nil || out != text+"\n" {
 			t.Errorf("%s, %v", out, err)
 		}
-		if err := r.Process.Kill(); err != nil { // not even told to end
+		if err := r.Process.Kill(); err != nil { // no graceful shutdown
 			t.Fatal(err)
 		}
 		r.endsWith()

@@ -22,7 +22,7 @@ import (
 	"github.com/s3fence/s3fence/s3store/policy/policytest"
 )
 
-// makeBuckets makes the buckets that the scripts use, and an unfenced object.
+// makeBuckets creates the buckets that the scripts use, and an unfenced object.
 func makeBuckets(t testing.TB, s *servers.Server, names ...string) {
 	t.Helper()
 	c := serverstest.S3Client(s)
@@ -65,8 +65,8 @@ func TestServerScripts(t *testing.T) {
 	runScripts(t, "testdata/servers", env)
 }
 
-// retained makes buckets with Object Lock and a default retention, and returns an endpoint
-// where nobody may ask for another one.
+// retained creates buckets with Object Lock and a default retention, and returns an
+// endpoint that denies requests for any other retention.
 func retained(t *testing.T, m *servers.Server, names ...string) string {
 	t.Helper()
 	c := serverstest.S3Client(m)
@@ -108,8 +108,7 @@ func TestExpiryScripts(t *testing.T) {
 	runScripts(t, "testdata/expiry", serverEnv(m, d))
 }
 
-// interrupted runs s3fence against m, with the fault held in its way, and
-// interrupts it when it gets there.
+// interrupted runs s3fence against m, and interrupts it when it reaches the fault held.
 func interrupted(t *testing.T, m *servers.Server, fault faultproxy.Rule, stdin string, args ...string) (exitCode int, stdout, stderr string) {
 	t.Helper()
 	p, err := faultproxy.New(m.URL)
@@ -140,8 +139,8 @@ func interrupted(t *testing.T, m *servers.Server, fault faultproxy.Rule, stdin s
 	return exit.ExitCode(), out.String(), errs.String()
 }
 
-// interruptedOnly is interrupted for a command that takes no token, and whose request goes on
-// afterwards, so that it lands while the command cleans up.
+// interruptedOnly is like interrupted, for a command that takes no token. The request
+// continues afterwards, so that it lands while the command cleans up.
 func interruptedOnly(t *testing.T, m *servers.Server, fault faultproxy.Rule, args ...string) (exitCode int, output string) {
 	t.Helper()
 	p, err := faultproxy.New(m.URL)
@@ -162,11 +161,11 @@ func interruptedOnly(t *testing.T, m *servers.Server, fault faultproxy.Rule, arg
 		t.Fatal(err)
 	}
 	held.Release()
-	_ = cmd.Wait() // what it exits with is looked at
+	_ = cmd.Wait() // the exit code is checked
 	return cmd.ProcessState.ExitCode(), out.String()
 }
 
-// Ctrl-C in the middle of prove: nothing is left behind, and what was there stays.
+// Ctrl-C during prove: nothing is left behind, and existing objects stay.
 func TestProveInterrupted(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "prove-interrupt"
@@ -196,14 +195,14 @@ func TestProveInterrupted(t *testing.T) {
 			for up, err := range store.Uploads(t.Context(), "") {
 				left = append(left, fmt.Sprint("upload of ", up.Key, err))
 			}
-			if len(left) != 2 { // the one above, and that of makeBuckets
+			if len(left) != 2 { // the one above, and the one from makeBuckets
 				t.Errorf("left behind: %v\n%s", left, out)
 			}
 		})
 	}
 }
 
-// Ctrl-C in the middle of the demo, wherever it is: nothing is left behind.
+// Ctrl-C at any point of the demo leaves nothing behind.
 func TestDemoInterrupted(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "demo-interrupt"
@@ -226,8 +225,8 @@ func TestDemoInterrupted(t *testing.T) {
 	}
 }
 
-// Ctrl-C while the request is out: nothing half-written, and the person is
-// told whether the write was applied.
+// Ctrl-C while the request is in flight: nothing is half-written, and the command reports
+// whether the write was applied.
 func TestInterrupt(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "interrupt")
@@ -255,8 +254,8 @@ func TestInterrupt(t *testing.T) {
 	}
 }
 
-// Ctrl-C among many objects: what is on its way is settled, nothing more begins,
-// and the summary says how far it got.
+// Ctrl-C with many objects: writes in flight are settled, no more start, and the summary
+// shows how far the command got.
 func TestInterruptMany(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "interrupt-many")

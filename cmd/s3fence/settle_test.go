@@ -17,8 +17,8 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// Exit 16 in each command that can end so: what it prints settles the outcome, whether
-// the request that was lost arrives before the command that it prints is run, or after.
+// Every command that can exit with 16 prints a command that settles the outcome, whether
+// the lost request arrives before or after that command runs.
 func TestSettleUnknownOutcome(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "settle"
@@ -51,8 +51,8 @@ func TestSettleUnknownOutcome(t *testing.T) {
 		key   string                   // of the request that is held, below the prefix
 		stdin string
 		begin func(t *testing.T, key string)
-		done  string // the outcome where the request did not arrive
-		body  string // "" of what is deleted
+		done  string // the outcome if the request did not arrive
+		body  string // "" for a deleted object
 	}{
 		{name: "put", args: func(at string) []string {
 			return []string{"put", "--metadata", "who=it's me", "--sequence", "3", file, at + "k"}
@@ -146,8 +146,8 @@ func TestSettleUnknownOutcome(t *testing.T) {
 	}
 }
 
-// A claim by s3fence run, and a profile that doctor saves, are made anew by the same
-// command: their numbers are taken by it.
+// Rerunning the same command repeats a claim by s3fence run or a profile save by doctor,
+// because these commands take their own numbers.
 func TestSettleByAnotherNumber(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "settle-anew"
@@ -184,9 +184,9 @@ func TestSettleByAnotherNumber(t *testing.T) {
 	}
 }
 
-// The token that the command took is in what settles the outcome, and only there: the
-// text output of a command that failed says nothing else of it. So it is within
-// s3fence run, whose token and sequence are in the environment of its child alone.
+// The text output of a failed command shows the token that it took only in the hint that
+// settles the outcome. The same holds within s3fence run, whose token and sequence exist
+// only in its child's environment.
 func TestSettleUnderTakenToken(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "settle-taken"
@@ -240,8 +240,7 @@ func TestSettleUnderTakenToken(t *testing.T) {
 	}
 }
 
-// cutShort runs s3fence, interrupts it where it is held, and wants the outcome to be
-// unknown then.
+// cutShort runs s3fence, interrupts it at the held request, and expects an unknown outcome.
 func cutShort(t *testing.T, held *faultproxy.Injection, env []string, stdin string, args ...string) (stderr string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), exe, args...)

@@ -28,8 +28,9 @@ func (a *app) standardInput(allowEmpty bool) (source, error) {
 	return source{what: "standard input", r: a.stdin, close: func() error { return nil }}, nil
 }
 
-// openNamed is the source of put FILE. What is not a regular file, such as /dev/stdin, a
-// named pipe or the shell's <(COMMAND), is a stream, and as likely empty by mistake.
+// openNamed is the source of put FILE. Anything other than a regular file, such as
+// /dev/stdin, a named pipe or the shell's <(COMMAND), is a stream, and is just as likely to
+// be empty by mistake.
 func openNamed(name string) (source, error) {
 	fi, err := os.Stat(name)
 	if err != nil || fi.IsDir() || fi.Mode().IsRegular() {

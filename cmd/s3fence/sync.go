@@ -47,8 +47,8 @@ file or that changed meanwhile. Nothing outside DST is touched.
 
 --include and --exclude work as in put -r. Uploads follow links; downloads never write
 through a link. A file that can't be read does not stop the others: it is named at the
-end, and the exit code is 20 if nothing worse happened. Start an interrupted run again
-to continue it.`,
+end, and the exit code is 20 if nothing worse happened. To continue an interrupted run,
+start it again.`,
 		Example: `  # 1. what would be sent and deleted?
   s3fence sync --dryrun --delete --scope nightly/site out s3://bucket/site
 
@@ -87,12 +87,12 @@ to continue it.`,
 		case p.maxDelete < 0:
 			return usagef("--max-delete %d is negative", p.maxDelete)
 		case f.Changed("max-delete") && !p.Delete:
-			return usagef("--max-delete goes with --delete")
+			return usagef("--max-delete requires --delete")
 		case f.Changed("max-delete") && p.maxDelete == 0:
 			p.MaxDelete = transfer.NoDeletions
 		}
 		if p.Checksum && p.SizeOnly {
-			return usagef("--checksum and --size-only exclude each other")
+			return usagef("--checksum and --size-only are mutually exclusive")
 		}
 		switch up, down := isURL(args[1]), isURL(args[0]); {
 		case up && down:
@@ -111,7 +111,7 @@ to continue it.`,
 				"sequence", "accept-repeatable-etag", "strict-etag", "no-wait", "timeout", "follow-symlinks", "no-follow-symlinks",
 			} {
 				if f.Changed(name) {
-					return usagef("--%s needs a DST of s3://", name)
+					return usagef("--%s needs an s3:// DST", name)
 				}
 			}
 			return a.syncDown(c.Context(), args[0], args[1], p)
@@ -121,7 +121,7 @@ to continue it.`,
 	return c
 }
 
-// emptyPrefixError: there is nothing to be mirrored down.
+// An emptyPrefixError means that the prefix has nothing to download.
 type emptyPrefixError struct{ error }
 
 func (e emptyPrefixError) Unwrap() error { return e.error }
@@ -135,7 +135,7 @@ func (a *app) openMirror(ctx context.Context, bucket, dir string, p *syncFlags) 
 	if p.state == "" {
 		return done, nil
 	}
-	if _, err := a.openLasting(p.lastingFlags); err != nil {
+	if _, err := a.openState(p.stateFlags); err != nil {
 		return done, err
 	}
 	s, err := a.openStore(ctx, bucket)
@@ -172,7 +172,7 @@ func (a *app) syncUp(ctx context.Context, dir, dst string, p syncFlags) error {
 	case !fi.IsDir():
 		return usagef("%s is not a folder; s3fence put uploads one file", dir)
 	}
-	if p.Leave, err = a.ownPaths(p.lastingFlags); err != nil {
+	if p.Leave, err = a.ownPaths(p.stateFlags); err != nil {
 		return err
 	}
 	done, err := a.openMirror(ctx, bucket, dir, &p)
@@ -224,7 +224,7 @@ func (a *app) syncDown(ctx context.Context, src, dir string, p syncFlags) error 
 	if _, err := os.Stat(dir); err == nil && !isDir(dir) {
 		return usagef("%s is not a folder; s3fence get downloads one object", dir)
 	}
-	own, err := a.ownPaths(p.lastingFlags)
+	own, err := a.ownPaths(p.stateFlags)
 	if err != nil {
 		return err
 	}
@@ -255,7 +255,7 @@ func (a *app) syncDown(ctx context.Context, src, dir string, p syncFlags) error 
 	return t.end()
 }
 
-// syncTally starts to count a mirror.
+// syncTally starts the tally for a sync.
 func (a *app) syncTally(url string, bar *progress, p syncFlags) *tally {
 	t := newTally(a, "sync", url, bar)
 	t.always, t.dryRun, t.sizes = 4, p.DryRun, true
@@ -277,7 +277,7 @@ type syncJSON struct {
 	Kept string `json:"kept,omitempty"`
 }
 
-// sentUp returns how the upload of a file, or the deletion of an object, ended.
+// sentUp returns the result of uploading a file or deleting an object.
 func (a *app) sentUp(bucket string, res transfer.Result, err error, dryRun bool) ending {
 	switch res.Outcome {
 	case transfer.Unchanged:
@@ -296,7 +296,7 @@ func (a *app) sentUp(bucket string, res transfer.Result, err error, dryRun bool)
 	return e
 }
 
-// sentDown returns how the download of an object, or the deletion of a file, ended.
+// sentDown returns the result of downloading an object or deleting a file.
 func (a *app) sentDown(ctx context.Context, bucket string, res transfer.Result, err error, dryRun bool) ending {
 	j := syncJSON{Op: "sync", DryRun: dryRun, File: res.File}
 	switch {

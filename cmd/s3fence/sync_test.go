@@ -18,8 +18,8 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// A mirror of small files and one in parts: up, changed, with deletions, compared by
-// the bytes, and down again.
+// Sync of small files and one multipart file: upload, changes, deletions, comparison by
+// content, and download.
 func TestSyncOnMinIO(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "sync"
@@ -45,7 +45,7 @@ func TestSyncOnMinIO(t *testing.T) {
 		}
 	}
 	for i := range 120 {
-		write(fmt.Sprintf("d%d/f%03d", i%7, i), 100+2*i) // some of the size of a tombstone
+		write(fmt.Sprintf("d%d/f%03d", i%7, i), 100+2*i) // some have the size of a tombstone
 	}
 	write("large", 17<<20)
 	n := int64(0)
@@ -61,7 +61,7 @@ func TestSyncOnMinIO(t *testing.T) {
 	sync(`{"created":121}`)
 	sync(`{"unchanged":121}`, "--delete", "--max-delete", "0")
 	sync(`{"unchanged":121}`, "--checksum")
-	write("d0/f000", 100) // as many bytes, as old
+	write("d0/f000", 100) // same size, same time
 	write("large", 17<<20)
 	write("new", 10)
 	for _, name := range []string{"d1/f001", "d1/f008"} {
@@ -92,7 +92,7 @@ func TestSyncOnMinIO(t *testing.T) {
 	}
 }
 
-// The listing fails in the middle: nothing is deleted, here or there.
+// If the listing fails partway, nothing is deleted on either side.
 func TestSyncListingFails(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "sync-listing-fails"

@@ -11,8 +11,8 @@ import (
 )
 
 // timeLimitedJSON is what a proof found about time-limited requests. Both fields are
-// absent if not all of it was tried. TimeLimitedProven is set if they are of an earlier
-// run, and kept.
+// absent if some of the tests did not run. TimeLimitedProven is set if they were kept from
+// an earlier run.
 type timeLimitedJSON struct {
 	TimeLimited       bool      `json:"time_limited,omitempty"`
 	TimeLimitedFailed []string  `json:"time_limited_failed,omitempty"`
@@ -33,9 +33,9 @@ func (j doctorJSON) replacing() string {
 	case j.UniqueETags:
 		return "replacing small objects: unique, because every write gets an ETag of its own"
 	case j.TimeLimited:
-		return "replacing small objects: limited, because the store refuses requests that come late" + earlier
+		return "replacing small objects: limited, because the store refuses late requests" + earlier
 	default:
-		how, limits := "refused", "time-limited was not tried"
+		how, limits := "refused", "time-limited was not tested"
 		if kms {
 			how = "refused without --sse aws:kms"
 		}
@@ -59,17 +59,17 @@ func (e *etagFlags) add(f *pflag.FlagSet, accept *bool) {
 	f.DurationVar(&e.timeout, "timeout", 0, "stop after this long, waiting included, as Ctrl-C would (default: no limit)")
 }
 
-// check sets the options of the flags.
+// check validates the flags and sets the corresponding options.
 func (e *etagFlags) check(a *app, accept, strict *bool, wait *func(guard.Waiting)) error {
 	if e.strict && *accept {
-		return usagef("--strict-etag and --accept-repeatable-etag exclude each other")
+		return usagef("--strict-etag and --accept-repeatable-etag are mutually exclusive")
 	}
 	if e.timeout < 0 {
 		return usagef("--timeout %s is negative", e.timeout)
 	}
 	if e.timeout > 0 {
 		time.AfterFunc(e.timeout, func() {
-			a.log.Warn("the time of --timeout is over", "timeout", e.timeout)
+			a.log.Warn("--timeout has expired", "timeout", e.timeout)
 			a.interrupt()
 		})
 	}
@@ -80,7 +80,7 @@ func (e *etagFlags) check(a *app, accept, strict *bool, wait *func(guard.Waiting
 	return nil
 }
 
-// waiting explains why a write takes minutes, and shows on a terminal how long it still does.
+// waiting explains why a write takes minutes, and shows the remaining time on a terminal.
 func (a *app) waiting(w guard.Waiting) {
 	if a.quiet {
 		return

@@ -117,7 +117,7 @@ type initJSON struct {
 	Limits  []string `json:"limits,omitempty"`
 	timeLimitedJSON
 	Saved string `json:"saved,omitempty"`
-	// Proven is when, if the store was proven before and not tested again.
+	// Proven is the time of the earlier proof, if the store was not tested again.
 	Proven time.Time `json:"proven,omitzero"`
 	// Notes are about buckets that keep versions.
 	Notes []string `json:"notes,omitempty"`
@@ -143,10 +143,10 @@ was saved with another issuer is kept.`,
 		Example: `  # 1. once for each scope
   s3fence init --scope nightly/report
 
-  # 2. the same, and prove a MinIO before s3fence writes to it
+  # 2. the same, and prove a MinIO server before s3fence writes to it
   s3fence init --scope nightly/report s3://bucket
 
-  # 3. in a table of another name
+  # 3. in a table with a different name
   s3fence init --issuer dynamodb://fences --scope nightly/report`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 1 {
@@ -239,7 +239,7 @@ func (a *app) init(ctx context.Context, urls []string, how probe.Options) error 
 			return noDynamoDB(err)
 		}
 		maker, j.CreatedTable = d, created
-		text = fmt.Sprintf("table %s: %s", table, madeOrThere(j.CreatedTable))
+		text = fmt.Sprintf("table %s: %s", table, createdOrExists(j.CreatedTable))
 	}
 	if scope != "" {
 		id, created, err := maker.CreateScope(ctx, scope)
@@ -247,7 +247,7 @@ func (a *app) init(ctx context.Context, urls []string, how probe.Options) error 
 			return err
 		}
 		j.IssuerID, j.CreatedScope = id.String(), created
-		text += fmt.Sprintf("\nscope %s: %s, issuer id %s", scope, madeOrThere(created), id)
+		text += fmt.Sprintf("\nscope %s: %s, issuer id %s", scope, createdOrExists(created), id)
 	}
 	if err := prove(); err != nil {
 		return err
@@ -263,8 +263,8 @@ func (a *app) init(ctx context.Context, urls []string, how probe.Options) error 
 	return errors.Join(a.say(j, text), unsafe)
 }
 
-// versionNotes says which of the issuer's bucket and the one that was proven keep
-// versions, and so keep each of s3fence's own objects that was replaced.
+// versionNotes returns a note for the issuer's bucket and for the proven bucket if they
+// keep versions. Such buckets retain every replaced version of s3fence's own objects.
 func (a *app) versionNotes(ctx context.Context, counters, url string) (notes []string, err error) {
 	var proven string
 	if url != "" {
@@ -281,7 +281,7 @@ func (a *app) versionNotes(ctx context.Context, counters, url string) (notes []s
 			return nil, err
 		}
 		if set, err := s.store.Settings(ctx); err != nil || set.Versioning != guard.VersioningOn {
-			continue // what can't be known is no reason to fail
+			continue // unreadable settings are not an error
 		}
 		what := "each claim of a scope"
 		if bucket == counters {
@@ -292,9 +292,9 @@ func (a *app) versionNotes(ctx context.Context, counters, url string) (notes []s
 	return notes, nil
 }
 
-func madeOrThere(created bool) string {
+func createdOrExists(created bool) string {
 	if created {
-		return "made"
+		return "created"
 	}
-	return "already there"
+	return "already exists"
 }

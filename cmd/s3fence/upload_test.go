@@ -16,9 +16,8 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// TestUploadScripts runs the scripts for which nothing but AWS_ENDPOINT_URL and
-// the credentials is set: no region, no other endpoint. $T1, $T2 and $T3 are
-// tokens of one scope.
+// TestUploadScripts runs scripts with only AWS_ENDPOINT_URL and the credentials set: no
+// region and no other endpoint. $T1, $T2 and $T3 are tokens of one scope.
 func TestUploadScripts(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "endpoint", "keys")
@@ -103,8 +102,7 @@ func TestRequestChecksums(t *testing.T) {
 	}
 }
 
-// checksumHeaders names the headers of a request that are about a checksum of
-// its body, the signature's own left out.
+// checksumHeaders lists a request's body checksum headers, excluding the signature's.
 func checksumHeaders(h http.Header) (names []string) {
 	for k, v := range h {
 		k = strings.ToLower(k)

@@ -39,12 +39,12 @@ type doctorJSON struct {
 	Quick    bool   `json:"quick,omitempty"`
 	Probe    int    `json:"probe"`
 	Saved    string `json:"saved,omitempty"`
-	// Previous is the newest profile of the other verdict, kept beside what was saved.
+	// Previous is the newest profile with the opposite verdict, kept beside what was saved.
 	Previous *previousJSON `json:"previous,omitempty"`
 	Millis   int64         `json:"ms"`
 }
 
-// previousJSON is the verdict that a saved one takes the place of.
+// previousJSON is the verdict that a saved verdict replaces.
 type previousJSON struct {
 	Verdict string    `json:"verdict"`
 	Failed  []string  `json:"failed,omitempty"`
@@ -52,10 +52,10 @@ type previousJSON struct {
 	Proven  time.Time `json:"proven"`
 }
 
-// columns is how wide the output is for people.
+// columns is the width of human-readable output.
 const columns = 100
 
-// table is what was checked, for people.
+// table formats the checks as text.
 func table(checks []probe.Check, wide bool) string {
 	var b strings.Builder
 	if wide {
@@ -64,7 +64,7 @@ func table(checks []probe.Check, wide bool) string {
 		for _, c := range checks {
 			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", verdictWord(c.Verdict), c.Property, c.Why, c.Wanted, printable(oneLine(c.Got)))
 		}
-		_ = w.Flush() // a strings.Builder takes everything
+		_ = w.Flush() // a strings.Builder never fails
 		return strings.TrimRight(b.String(), "\n")
 	}
 	width := len("PROPERTY")
@@ -95,8 +95,8 @@ func verdictWord(v probe.Verdict) string {
 	return string(v)
 }
 
-// wrap puts text behind head, in lines of at most columns but for words that are longer
-// by themselves. What follows the first line is indented by indent.
+// wrap appends text to head and wraps it at columns, without breaking words. Lines after
+// the first are indented by indent.
 func wrap(head, text string, indent int) string {
 	var b strings.Builder
 	line := head
@@ -115,8 +115,8 @@ func wrap(head, text string, indent int) string {
 	return b.String() + strings.TrimRight(line, " ") + "\n"
 }
 
-// summary is the first lines for people: the verdict, and how many properties came to
-// which.
+// summary returns the first lines of text: the overall verdict, and the number of
+// properties with each verdict.
 func (j doctorJSON) summary(checks []probe.Check) string {
 	verdict := j.Verdict
 	switch {
@@ -147,19 +147,19 @@ func (j doctorJSON) summary(checks []probe.Check) string {
 	return s
 }
 
-// savedText is the last lines for people.
+// savedText returns the last lines of text.
 func (j doctorJSON) savedText() string {
 	if j.Saved == "" {
 		return ""
 	}
 	s := "\n\nsaved as " + j.Saved
 	if p := j.Previous; p != nil {
-		s += fmt.Sprintf("; this verdict counts from now on, and the one before it is kept there: %s, proven %s", p.Verdict, p.Proven.Format(time.RFC3339))
+		s += fmt.Sprintf("; this verdict applies from now on, and the previous one is kept there: %s, proven %s", p.Verdict, p.Proven.Format(time.RFC3339))
 	}
 	return s
 }
 
-// text is what init says of it.
+// text returns the result as init prints it.
 func (j doctorJSON) text() string {
 	s := j.URL + ": " + j.Verdict
 	if len(j.Limits) > 0 {

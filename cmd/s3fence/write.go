@@ -14,12 +14,12 @@ import (
 	"github.com/s3fence/s3fence/transfer"
 )
 
-// writeJSON is the JSON of put, rm, adopt and claim, one for each object. It is a
+// writeJSON is the JSON of the commands that write, one for each object. It is a
 // contract, described in docs/json.md.
 type writeJSON struct {
 	Op  string `json:"op"`
 	URL string `json:"url"`
-	// Source is that of cp and mv.
+	// Source is set by cp and mv.
 	Source string `json:"source,omitempty"`
 	failure
 	DryRun bool `json:"dryrun,omitempty"`
@@ -65,7 +65,7 @@ func (j *writeJSON) fill(res guard.Result, err error) {
 	if errors.As(err, &refusal) {
 		j.Held, j.MayHave = newHeld(refusal.Held, res.Record), refusal.MayHaveApplied
 		j.ScopeFence = newHeld(refusal.Claim, res.Record)
-		j.Possible, j.Settled = when(cmp.Or(refusal.PossibleAnewFrom, refusal.PossibleFrom)), when(refusal.SettledFrom)
+		j.Possible, j.Settled = when(cmp.Or(refusal.NewProcessFrom, refusal.PossibleFrom)), when(refusal.SettledFrom)
 	}
 	if res.Waiting != nil {
 		j.Possible = when(res.Waiting.Until)
@@ -182,8 +182,8 @@ func notBucket(url string) error {
 	return err
 }
 
-// interrupted finds out what became of a write that Ctrl-C interrupted: it looks once
-// more, briefly, whether the object holds the write, since the user wants to know.
+// interrupted settles the outcome of a write that Ctrl-C interrupted. It briefly checks
+// whether the object holds the write, so that the user knows.
 func (a *app) interrupted(ctx context.Context, bucket, key string, res *guard.Result, err error) error {
 	if err == nil || ctx.Err() == nil {
 		return err
@@ -217,7 +217,7 @@ func atLeastOne(op, url string, keys iter.Seq2[string, error]) iter.Seq2[string,
 
 // summaryJSON is the last line of a command for many objects.
 type summaryJSON struct {
-	Op  string `json:"op"` // rm-summary, adopt-summary
+	Op  string `json:"op"` // the command and "-summary", such as rm-summary
 	URL string `json:"url"`
 	failure
 	DryRun    bool           `json:"dryrun,omitempty"`
@@ -228,7 +228,7 @@ type summaryJSON struct {
 }
 
 // writeMany does for all objects under url what writeOne does for one, with one token
-// and one sequence, since each object compares only with its own.
+// and one sequence, since each write is compared only with its own object's record.
 func (a *app) writeMany(ctx context.Context, v verb, url string, m manyFlags) error {
 	bucket, key, err := parseURL(url)
 	if err != nil {
@@ -243,7 +243,7 @@ func (a *app) writeMany(ctx context.Context, v verb, url string, m manyFlags) er
 	if err != nil {
 		return err
 	}
-	tok, fresh, err := a.token(ctx, g, v.dryRun, writable("x", v.opts)) // which keys is not known yet
+	tok, fresh, err := a.token(ctx, g, v.dryRun, writable("x", v.opts)) // the keys are not known yet
 	if err != nil {
 		return err
 	}

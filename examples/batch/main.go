@@ -1,14 +1,13 @@
-// Batch is a nightly job that must not run twice at once, and writes many
-// objects. It is run here on the embedded store and issuer, with no AWS account
-// and no server:
+// Batch is a nightly job that must not run twice at once, and writes many objects. Here
+// it runs on the embedded store and issuer, with no AWS account and no server:
 //
 //	go run ./examples/batch
 //
-// It runs on two nights. In the second one, the machine that makes the report is
-// cut off from the issuer in the middle, and another takes over: the context of
-// the first one's work ends, and what it writes all the same is refused. The
-// story is told on standard output, the log is on standard error. With -dir the
-// store is kept, and the next run goes on with it.
+// It runs on two nights. On the second night, the machine that builds the report is cut
+// off from the issuer halfway, and another takes over. The first machine's context is
+// canceled, and any write that it still attempts is refused. The story goes to standard
+// output and the log to standard error. With -dir the store is kept, and the next run
+// reuses it.
 package main
 
 import (
@@ -33,8 +32,7 @@ const (
 	scope   = "nightly/report"
 	status  = "status.json"
 	results = "results/"
-	// ttl is short, so that nobody waits long for the example. A job that runs
-	// for hours does well with the default.
+	// ttl is short to keep the example quick. The default suits a job that runs for hours.
 	ttl = 3 * time.Second
 )
 
@@ -66,12 +64,12 @@ func run(ctx context.Context, dir string, log *slog.Logger) (err error) {
 		return job{machine: machine, store: store, leases: leases, log: log.With("machine", machine), pause: func() {}}
 	}
 
-	fmt.Println("Monday: web1 makes the report.")
+	fmt.Println("Monday: web1 builds the report.")
 	if err := on("web1", local).run(ctx, "monday"); err != nil {
 		return err
 	}
 
-	fmt.Println("\nTuesday: web1 is cut off from the issuer in the middle, and web2 takes over.")
+	fmt.Println("\nTuesday: web1 is cut off from the issuer halfway, and web2 takes over.")
 	uplink := &line{LeaseStore: local}
 	cut, mended, ended := make(chan struct{}), make(chan struct{}), make(chan error, 1)
 	web1 := on("web1", uplink)
@@ -86,11 +84,11 @@ func run(ctx context.Context, dir string, log *slog.Logger) (err error) {
 	case err := <-ended:
 		return err
 	}
-	fmt.Println("  (web1 is cut off; web2 waits until its lease has stood still for its TTL)")
+	fmt.Println("  (web1 is cut off; web2 waits until its lease has not been renewed for its TTL)")
 	if err := on("web2", local).run(ctx, "tuesday"); err != nil {
 		return err
 	}
-	fmt.Println("  (web1 goes on)")
+	fmt.Println("  (web1 resumes)")
 	uplink.cut.Store(false)
 	close(mended)
 	if err := <-ended; !errors.Is(err, issuer.ErrLeaseLost) || !errors.Is(err, guard.ErrStale) {
@@ -99,7 +97,7 @@ func run(ctx context.Context, dir string, log *slog.Logger) (err error) {
 	return show(ctx, guard.New(store, nil))
 }
 
-// A job makes the report of one night on one machine.
+// A job builds one night's report on one machine.
 type job struct {
 	machine string
 	store   guard.Store
@@ -121,8 +119,8 @@ func (j job) run(ctx context.Context, night string) (err error) {
 	defer func() { err = errors.Join(err, lease.Release(context.WithoutCancel(ctx))) }()
 	j.say("holds the lease, with token %d", lease.Token().Number())
 
-	// The lease chooses an owner. What stops a former one is its token, which
-	// each write of the session carries.
+	// The lease chooses an owner. The token, which every write of the session carries,
+	// stops a former owner.
 	session, err := g.ResumeSession(lease.Context(), lease.Token(), nil)
 	if err != nil {
 		return err
@@ -132,14 +130,13 @@ func (j job) run(ctx context.Context, night string) (err error) {
 		j.say("stops: %v", err)
 		end = "stopped"
 	}
-	// Whatever happened, the status says so: with a context that lasts longer than
-	// the lease. Where another owner has taken over this is refused, and so does
-	// no harm.
+	// Always write the final status, with a context that outlives the lease. If another
+	// owner has taken over, this write is refused and does no harm.
 	return errors.Join(err, j.report(ctx, session, night+", "+end))
 }
 
-// work writes the parts of the report, and takes away those of other nights. It
-// ends when ctx does: when the lease is lost.
+// work writes the parts of the report and deletes those from other nights. It stops when
+// ctx ends, which happens when the lease is lost.
 func (j job) work(ctx context.Context, g *guard.Guard, s *guard.Session, night string) error {
 	parts := []string{"north", "south"}
 	for i, part := range parts {
@@ -172,7 +169,7 @@ func (j job) work(ctx context.Context, g *guard.Guard, s *guard.Session, night s
 	return nil
 }
 
-// report writes how far the job is.
+// report writes the job's progress.
 func (j job) report(ctx context.Context, s *guard.Session, says string) error {
 	b, err := json.Marshal(map[string]string{"by": j.machine, "says": says})
 	if err != nil {
@@ -181,8 +178,7 @@ func (j job) report(ctx context.Context, s *guard.Session, says string) error {
 	return j.put(ctx, s, status, b, "application/json", ": "+says)
 }
 
-// put writes one object. On AWS its options have SSE: "aws:kms" too, since an
-// object is replaced only under an ETag that can't come back: docs/protocol.md.
+// put writes one object and reports the result.
 func (j job) put(ctx context.Context, s *guard.Session, key string, b []byte, contentType, says string) error {
 	res, err := s.Put(ctx, key, guard.Bytes(b), &guard.PutOptions{Headers: guard.Headers{ContentType: contentType}})
 	if err != nil {
@@ -199,7 +195,7 @@ func (j job) say(format string, args ...any) {
 	fmt.Printf("  %s: %s\n", j.machine, fmt.Sprintf(format, args...))
 }
 
-// A line to the issuer, which can be cut.
+// A line is a connection to the issuer that can be cut.
 type line struct {
 	issuer.LeaseStore
 	cut atomic.Bool
@@ -213,7 +209,7 @@ func (l *line) SwapLease(ctx context.Context, scope string, over guard.WriteID, 
 	return l.LeaseStore.SwapLease(ctx, scope, over, next, claim)
 }
 
-// show tells what a reader finds.
+// show prints what a reader sees.
 func show(ctx context.Context, g *guard.Guard) error {
 	_, r, err := g.Get(ctx, status, nil)
 	if err != nil {

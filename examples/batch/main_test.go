@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// example runs the command of the package's text, as a reader does.
+// example runs the command from the package comment, as a reader would.
 func example(t *testing.T, args ...string) (stdout, stderr string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "go", append([]string{"run", "./examples/batch"}, args...)...)
@@ -23,7 +23,7 @@ func example(t *testing.T, args ...string) (stdout, stderr string) {
 func TestRun(t *testing.T) {
 	t.Parallel()
 	got, log := example(t)
-	const want = `Monday: web1 makes the report.
+	const want = `Monday: web1 builds the report.
   web1: holds the lease, with token 1
   web1: status.json created, token 1: monday, 0 of 2 parts
   web1: results/monday-north.csv created, token 1.2
@@ -31,11 +31,11 @@ func TestRun(t *testing.T) {
   web1: results/monday-south.csv created, token 1.4
   web1: status.json replaced, token 1.5: monday, done
 
-Tuesday: web1 is cut off from the issuer in the middle, and web2 takes over.
+Tuesday: web1 is cut off from the issuer halfway, and web2 takes over.
   web1: holds the lease, with token 2
   web1: status.json replaced, token 2: tuesday, 0 of 2 parts
   web1: results/tuesday-north.csv created, token 2.2
-  (web1 is cut off; web2 waits until its lease has stood still for its TTL)
+  (web1 is cut off; web2 waits until its lease has not been renewed for its TTL)
   web2: holds the lease, with token 3
   web2: status.json replaced, token 3: tuesday, 0 of 2 parts
   web2: results/tuesday-north.csv replaced, token 3.2
@@ -44,7 +44,7 @@ Tuesday: web1 is cut off from the issuer in the middle, and web2 takes over.
   web2: results/monday-north.csv deleted, token 3.5
   web2: results/monday-south.csv deleted, token 3.6
   web2: status.json replaced, token 3.7: tuesday, done
-  (web1 goes on)
+  (web1 resumes)
   web1: stops: lease lost: scope nightly/report, token 2: no heartbeat was accepted for 2.7s: not sent: the line is cut
   web1: refused: stale token 2.3 for s3://reports/status.json: scope nightly/report is claimed with 3
 
@@ -65,7 +65,7 @@ results/tuesday-south.csv has token 3.4
 	}
 }
 
-// A store that is kept is gone on with: the numbers, and what lies there.
+// A later run reuses a kept store, with its token numbers and objects.
 func TestKept(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -1,11 +1,11 @@
-// Prometheus shows the metrics of s3fence as Prometheus gets them. It runs on the
+// Prometheus shows the metrics of s3fence as Prometheus scrapes them. It runs on the
 // embedded store and issuer, with no AWS account and no server:
 //
 //	go run -C examples/prometheus . -once
 //
-// A job takes the lease of its scope and writes an object, a second one takes
-// over, and the first one comes late and is refused. Without -once the metrics are served until Ctrl-C, at the
-// address that it prints; -listen 127.0.0.1:9464 chooses one.
+// A job takes the lease of its scope and writes an object. A second job takes over, and
+// the first job's late write is refused. Without -once the metrics are served until
+// Ctrl-C, at the printed address; -listen 127.0.0.1:9464 sets the address.
 package main
 
 import (
@@ -34,7 +34,7 @@ import (
 
 func main() {
 	listen := flag.String("listen", "127.0.0.1:0", "where to serve /metrics")
-	once := flag.Bool("once", false, "print the metrics and end")
+	once := flag.Bool("once", false, "print the metrics and exit")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	err := run(ctx, os.Stdout, *listen, *once)
@@ -70,8 +70,7 @@ func run(ctx context.Context, out io.Writer, listen string, once bool) (err erro
 	return serve(ctx, out, listen, metrics)
 }
 
-// work is two jobs of one scope. The first one writes again when the second one
-// has taken over.
+// work runs two jobs in one scope. The first writes again after the second has taken over.
 func work(ctx context.Context, out io.Writer, observer guard.Observer) (err error) {
 	dir, err := os.MkdirTemp("", "s3fence-prometheus-*")
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// check looks for exactly the operations that the example makes.
+// check looks for exactly the operations that the example performs.
 func check(t *testing.T, text string) {
 	t.Helper()
 	var got []string
@@ -39,8 +39,7 @@ func check(t *testing.T, text string) {
 	}
 }
 
-// The command of the package's text, as a reader runs it; and what
-// docs/observability.md calls the metrics is what they are called.
+// The command from the package comment works, and the metric names match docs/observability.md.
 func TestOnce(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "go", "run", "-C", "examples/prometheus", ".", "-once")
 	cmd.Dir = "../.."

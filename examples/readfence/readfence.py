@@ -1,4 +1,4 @@
-"""Reads what s3fence wrote, without any of its code: docs/protocol.md is all it knows.
+"""Reads what s3fence wrote, without any of its code: it relies only on docs/protocol.md.
 
     readfence.py BUCKET KEY             checks record, ledger and tombstone of an object
     readfence.py --vectors FILE         checks itself against docs/vectors.json
@@ -20,7 +20,7 @@ LEDGER = re.compile(r"l1:([0-9a-f]{8}):([0-9a-f]*):([0-9a-f]*):([A-Za-z0-9_-]*):
 def record(text):
     m = RECORD.fullmatch(text)
     if not m or int(m[3]) == 0 or int(m[4]) == 0:
-        raise ValueError("this is no fence record")
+        raise ValueError("this is not a fence record")
     checked(text)
     return dict(issuer=m[1], scope=m[2], token=int(m[3]), sequence=int(m[4]), write_id=m[5],
                 state={"l": "live", "d": "deleted"}[m[6]])
@@ -28,10 +28,10 @@ def record(text):
 def ledger(text, rec):
     m = LEDGER.fullmatch(text)
     if not m or len(text) > 900:
-        raise ValueError("this is no ledger")
+        raise ValueError("this is not a ledger")
     checked(text)
     if m[1] != rec["write_id"][:8]:
-        raise ValueError("the ledger is of another write")
+        raise ValueError("the ledger belongs to another write")
     packed = base64.urlsafe_b64decode(m[4] + "=" * (-len(m[4]) % 4))
     if bool(m[2]) != bool(packed):
         raise ValueError("the ledger has entries without a date, or a date without entries")

@@ -1,5 +1,5 @@
-// Package readfence has a Python script that reads what s3fence wrote, with none of its code,
-// and the tests of it.
+// Package readfence has a Python script that reads what s3fence wrote, with none of its
+// code, and its tests.
 package readfence
 
 import (
@@ -76,7 +76,7 @@ func TestReadOnMinIO(t *testing.T) {
 	read(`"state": "live", "ledger": {"entries": 1, "any_up_to": null}}`)
 	put(9, "")
 	read(`"state": "deleted", "ledger": {"entries": 2,`)
-	// One that was edited.
+	// An edited object.
 	got, err := c.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: &bucket, Key: ptr("k")})
 	if err != nil {
 		t.Fatal(err)

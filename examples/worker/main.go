@@ -3,10 +3,10 @@
 //
 //	go run ./examples/worker
 //
-// A queue delivers each message at least once. The example delivers one three
-// times at once, an older one again after a newer one, and one again whose work
-// comes to nothing the second time; and shows what each delivery came to and
-// what the object holds after it.
+// A queue delivers each message at least once. The example delivers one message three
+// times at once, an older one again after a newer one, and one whose work produces
+// nothing on redelivery. It shows the outcome of each delivery and what the object holds
+// afterwards.
 package main
 
 import (
@@ -45,13 +45,13 @@ func run(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, local.Close()) }()
 
 	// On AWS these are s3store.New and issuer.OpenDynamoDB, and the last line is
-	// lambda.Start(handler): docs/workers.md has it.
+	// lambda.Start(handler). See docs/workers.md.
 	g := guard.New(local.Store("reports"), nil)
 	w := worker.New(g, local, "reports", &worker.Options{Logger: slog.New(slog.DiscardHandler)})
 	const key = "today.txt"
 
-	// The handler is all that a function has of its own: it makes a report of
-	// what the message says.
+	// The handler is the only code specific to a function. This one turns the message
+	// into a report.
 	handler := w.SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
 		res, err := job.Put(ctx, key, guard.Bytes([]byte(m.Body)), nil)
 		if err == nil {
@@ -94,7 +94,7 @@ func run(ctx context.Context) (err error) {
 		times          int
 	}{
 		{"Message A is delivered three times at once: one write.", "A", "report of Monday", 3},
-		{"Message A again, and its work comes to nothing: the good report stays.", "A", "", 1},
+		{"Message A again, and its work produces nothing: the good report stays.", "A", "", 1},
 		{"Message B is newer.", "B", "report of Tuesday", 1},
 		{"Message A once more, late: B's report stays.", "A", "report of Monday", 1},
 	} {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The command of the package's text, as a reader runs it.
+// Run the command from the package comment, as a reader would.
 func TestRun(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "go", "run", "./examples/worker")
 	cmd.Dir = "../.."
@@ -17,7 +17,7 @@ func TestRun(t *testing.T) {
 	}
 	lines := strings.Split(string(out), "\n")
 	if len(lines) > 4 {
-		slices.Sort(lines[1:4]) // the three at once end in any order
+		slices.Sort(lines[1:4]) // the three concurrent deliveries finish in any order
 	}
 	const want = `Message A is delivered three times at once: one write.
   message A, token 1: already-applied
@@ -25,7 +25,7 @@ func TestRun(t *testing.T) {
   message A, token 1: created
   today.txt holds "report of Monday"
 
-Message A again, and its work comes to nothing: the good report stays.
+Message A again, and its work produces nothing: the good report stays.
   message A, token 1: kept
   today.txt holds "report of Monday"
 

@@ -1,6 +1,6 @@
-// Package audit checks the objects of a bucket, and finds what the guard can't prevent:
-// writes and deletes that bypassed it, numbers that went down, counters that were set
-// back, abandoned uploads.
+// Package audit checks the objects of a bucket, and finds what the guard can't prevent: writes
+// and deletes that bypassed it, numbers that went down, counters that were rolled back,
+// abandoned uploads.
 //
 // It reads listings and metadata, never bytes, and changes nothing except to abort uploads
 // on request. Its memory use is bounded, however many objects and versions there are.
@@ -20,44 +20,43 @@ type Kind string
 
 // The kinds of findings. They are violations unless stated otherwise.
 const (
-	// Unfenced: an object that has no fence record. Of an older version it is a
-	// warning if fenced ones are older still, and else info: it was adopted.
-	// So is one of s3fence's own that need none.
+	// Unfenced: an object that has no fence record. For an older version it is a warning if a
+	// fenced version precedes it, and otherwise info: the key was adopted. It is also info for
+	// s3fence's own objects that need no record.
 	Unfenced Kind = "unfenced"
 	// CorruptRecord: a fence record that does not parse.
 	CorruptRecord Kind = "corrupt-record"
 	// WentDown: a version that has a lower number than an older one.
 	WentDown Kind = "number-went-down"
-	// SameNumber: two versions with one number and sequence, of different
-	// writes. Of one and the same write it is a warning: it was copied.
+	// SameNumber: two versions from different writes with the same number and sequence. If
+	// both are the same write, the object was copied, and it is a warning.
 	SameNumber Kind = "same-number"
-	// MixedIssuer: versions of one key with numbers of different issuers, or a
-	// newest one that is not of the counter that its scope now has. It is a
-	// warning, since an adoption may do that, unless an issuer comes back that
-	// had been replaced.
+	// MixedIssuer: versions of one key with numbers from different issuers, or a newest
+	// version that is not from its scope's current counter. An adoption can cause this, so it
+	// is a warning unless a replaced issuer reappears.
 	MixedIssuer Kind = "mixed-issuer"
-	// MixedScope is MixedIssuer of different scopes; also, as a violation, a
-	// scope fence that is another scope's.
+	// MixedScope is like MixedIssuer, but for scopes. It also covers, as a violation, a scope
+	// fence that belongs to another scope.
 	MixedScope Kind = "mixed-scope"
-	// AboveCounter: a number that the scope's counter has not given yet. Told
-	// once for each key and counter, at the newest version.
+	// AboveCounter: a number that the scope's counter has not issued yet. Reported once for
+	// each key and counter, at the newest version.
 	AboveCounter Kind = "above-counter"
-	// NoCounter: a scope whose counter could not be read, so that no number
-	// could be held against it. A warning, told once for each scope.
+	// NoCounter: a scope whose counter could not be read, so its numbers could not be checked.
+	// A warning, reported once for each scope.
 	NoCounter Kind = "no-counter"
-	// FenceLost: a delete marker over a fenced version. It is a warning where
-	// the key was written again since, and info over a file of a published set,
-	// whose key is not written again ([publish.Publisher.Discard]).
+	// FenceLost: a delete marker over a fenced version. It is a warning if the key has been
+	// rewritten since, and info for a file of a published set, whose key is not written again
+	// ([publish.Publisher.Discard]).
 	FenceLost Kind = "fence-lost"
-	// Unreadable: a version that the store lists and does not show, because it
-	// takes a key of the customer's for one. A warning.
+	// Unreadable: a version that the store lists but does not return, for example because it
+	// needs a customer-provided key. A warning.
 	Unreadable Kind = "unreadable"
 	// Upload: a multipart upload that is older than Options.OlderThan. A warning.
 	Upload Kind = "leftover-upload"
 	// Tombstone: a guarded delete. Info.
 	Tombstone Kind = "tombstone"
-	// CorruptLedger: the newest version has a ledger that does not parse, or is of
-	// another write. A warning: it makes somebody wait, and nothing else.
+	// CorruptLedger: the newest version has a ledger that does not parse, or belongs to
+	// another write. A warning: it only makes a writer wait.
 	CorruptLedger Kind = "corrupt-ledger"
 	// AboveFence: the highest number of a scope is above its scope fence, so it
 	// was written without a claim. Info.
@@ -77,11 +76,11 @@ type Severity int
 
 // The severities.
 const (
-	// Info is no fault.
+	// Info is not a problem.
 	Info Severity = iota
-	// Warning asks for somebody to look.
+	// Warning is a finding that needs review.
 	Warning
-	// Violation is a promise that does not hold, or can't.
+	// Violation means that a guarantee does not or can't hold.
 	Violation
 )
 
@@ -96,29 +95,30 @@ func (s Severity) String() string {
 	return "info"
 }
 
-// A Finding is one thing that was found.
+// A Finding is one result of an audit.
 type Finding struct {
 	Kind     Kind
 	Severity Severity
 	Key, URL string
-	// VersionID is set where versions were listed.
+	// VersionID is set if versions were listed.
 	VersionID string
-	// UploadID and Initiated are those of an Upload. Aborted says that it is gone.
+	// UploadID and Initiated describe an Upload finding. Aborted reports whether the upload
+	// was aborted.
 	UploadID  string
 	Initiated time.Time
 	Aborted   bool
-	// Record is that of the version, where it has one that parses.
+	// Record is the version's record, if it has a valid one.
 	Record *guard.Record
-	// Other is the record that it was held against: of the next older fenced
-	// version, of the newer one of the same counter, of the scope fence.
+	// Other is the record it was compared with, from the next older fenced version, the newer
+	// version with the same counter, or the scope fence.
 	Other *guard.Record
-	// Detail says in words what was found.
+	// Detail describes the finding.
 	Detail string
 
-	keyless bool // it is in no History
+	keyless bool // not part of any History
 }
 
-// String returns the finding on a line.
+// String returns the finding as one line.
 func (f Finding) String() string {
 	s := fmt.Sprintf("%s: %s: %s", f.Severity, f.Kind, f.URL)
 	if f.VersionID != "" && f.VersionID != nullVersion {
@@ -127,48 +127,44 @@ func (f Finding) String() string {
 	return s + ": " + f.Detail
 }
 
-// nullVersion is the id of a version in a bucket that keeps none.
+// nullVersion is the version id in an unversioned bucket.
 const nullVersion = "null"
 
-// Options say what to look at. The zero value of each field means its default.
+// Options select what to audit. The zero value of each field means its default.
 type Options struct {
-	// Prefix is what the keys begin with. Default: all keys.
+	// Prefix limits the audit to keys that begin with it. Default: all keys.
 	Prefix string
-	// From lists the versions in place of the store, which is then asked only for what is
-	// not in it: uploads, and metadata if the table has none. Default: the store lists them.
+	// From supplies the list of versions. The store is then queried only for uploads, and for
+	// metadata if the table has none. Default: the store lists the versions.
 	From *Table
-	// StartAfter leaves out this key and all before it, but no uploads.
+	// StartAfter skips this key and all earlier ones. It does not apply to uploads.
 	StartAfter string
-	// NewestOnly leaves older versions out. Default: they are looked at where
-	// the bucket keeps them.
+	// NewestOnly skips older versions. Default: they are checked if the bucket keeps them.
 	NewestOnly bool
-	// Concurrency is how many versions are asked for at once, where the listing
-	// leaves out what fence records they have. Default: 32.
+	// Concurrency is how many versions are requested at once if the listing omits their fence
+	// records. Default: 32.
 	Concurrency int
-	// Counter returns the issuer of a scope and the last number that it gave. It
-	// is asked once for each scope, and again before a number is said to be too
-	// high: counters move while the audit runs. Default: none, and no number is
-	// held against one.
+	// Counter returns the issuer of a scope and the last number it issued. It is called once
+	// for each scope, and again before a number is reported as too high, because counters
+	// advance during the audit. Default: numbers are not checked against a counter.
 	Counter func(ctx context.Context, scope string) (guard.IssuerID, int64, error)
-	// Fence returns the record of a scope's fence, nil where there is none, as
-	// [guard.Guard.Claimed] does. Default: none is looked at.
+	// Fence returns the record of a scope's fence, or nil if there is none, as
+	// [guard.Guard.Claimed] does. Default: scope fences are not checked.
 	Fence func(ctx context.Context, scope string) (*guard.Record, error)
-	// OlderThan is how old an upload must be to count as left behind, by this
-	// machine's clock and the store's. Default: [DefaultOlderThan]. Negative:
-	// every upload counts.
+	// OlderThan is how old an upload must be to count as abandoned, by this machine's clock
+	// and the store's. Default: [DefaultOlderThan]. Negative: every upload counts.
 	OlderThan time.Duration
-	// AbortUploads aborts those that count. S3 does not say whose they are.
+	// AbortUploads aborts abandoned uploads. S3 does not say who they belong to.
 	AbortUploads bool
-	// NoUploads leaves uploads out.
+	// NoUploads skips the check of uploads.
 	NoUploads bool
-	// History gets each key when it is done, with what can be drawn of it.
+	// History is called after each key with the data for its timeline.
 	History func(History)
-	// Progress is told after each key how many there were, and versions.
+	// Progress is called after each key with the number of objects and versions so far.
 	Progress func(objects, versions int64)
 	// Logger gets the requests that failed, at debug level. Default: none.
 	Logger *slog.Logger
-	// MaxAttempts bounds how often in a row a request may meet an error that
-	// may pass. Default: 10.
+	// MaxAttempts limits consecutive transient failures of a request. Default: 10.
 	MaxAttempts int
 	// Backoff returns how long to wait after the n-th such error, n from 1.
 	// Default: a random time up to 50 ms doubled each time, at most 5 s.
@@ -176,27 +172,27 @@ type Options struct {
 }
 
 const (
-	// DefaultOlderThan is how old an upload must be to count as left behind.
+	// DefaultOlderThan is how old an upload must be to count as abandoned.
 	DefaultOlderThan   = 24 * time.Hour
 	defaultConcurrency = 32
 	defaultAttempts    = 10
 )
 
-// A Summary is what an audit came to.
+// A Summary is the overall result of an audit.
 type Summary struct {
-	// Complete says that all was looked at. If not, LastKey is where to go on:
-	// the last key that is done.
+	// Complete reports whether everything was checked. If not, resume after LastKey, the last
+	// finished key.
 	Complete bool
 	LastKey  string
-	// Versions says whether older versions were looked at, and Note why not,
-	// where nobody asked for that.
+	// WithVersions reports whether older versions were checked. Note explains why not, if the
+	// caller did not ask to skip them.
 	WithVersions bool
 	Note         string
 
-	// Objects are keys, Versions all their versions and delete markers, Heads
-	// the requests for those whose records the listing left out.
+	// Objects counts keys, and Versions their versions and delete markers. Heads counts the
+	// requests for records that the listing omitted.
 	Objects, Versions, Heads int64
-	// Uploads under way that were seen, of any age, and those aborted.
+	// Uploads counts unfinished uploads of any age, and Aborted those that were aborted.
 	Uploads, Aborted int64
 
 	// Findings by kind, and by severity.
@@ -206,7 +202,7 @@ type Summary struct {
 	Elapsed time.Duration
 }
 
-// Rate returns objects a second.
+// Rate returns objects per second.
 func (s Summary) Rate() float64 {
 	if s.Elapsed <= 0 {
 		return 0
@@ -214,13 +210,13 @@ func (s Summary) Rate() float64 {
 	return float64(s.Objects) / s.Elapsed.Seconds()
 }
 
-// Run looks at the keys under opts.Prefix in their order, and calls visit with
-// each finding; those of one key come together. opts may be nil.
+// Run checks the keys under opts.Prefix in order and calls visit with each finding, grouped by
+// key. opts may be nil.
 //
-// An error of the store ends it, once it has come too often in a row; so does
-// a done context, and an error of visit. The Summary then says how far it came.
-// An object that is deleted while it is looked at is left out. An object that
-// is written meanwhile is found as it was, or as it is.
+// Run stops after too many consecutive store errors, when the context is done, or when visit
+// returns an error. The Summary then shows how far it got. An object that is deleted during
+// the audit is skipped. An object that is written during the audit is seen in either its old
+// or its new state.
 func Run(ctx context.Context, store guard.Store, opts *Options, visit func(Finding) error) (Summary, error) {
 	a := newAuditor(store, opts, visit)
 	err := a.run(ctx)
@@ -229,7 +225,7 @@ func Run(ctx context.Context, store guard.Store, opts *Options, visit func(Findi
 	return a.sum, err
 }
 
-// An auditor is one Run.
+// An auditor holds the state of one Run.
 type auditor struct {
 	store guard.Store
 	o     Options
@@ -239,7 +235,7 @@ type auditor struct {
 
 	keepsVersions guard.Versioning
 	scopes        map[string]*scopeState
-	key           *keyState // the key under way
+	key           *keyState // the current key
 }
 
 func newAuditor(store guard.Store, opts *Options, visit func(Finding) error) *auditor {
@@ -285,7 +281,7 @@ func (a *auditor) run(ctx context.Context) error {
 	return a.uploads(ctx)
 }
 
-// settings finds out whether there are versions to look at.
+// settings determines whether there are versions to check.
 func (a *auditor) settings(ctx context.Context) error {
 	if a.o.NewestOnly {
 		return nil
@@ -307,7 +303,7 @@ func (a *auditor) settings(ctx context.Context) error {
 	return nil
 }
 
-// found counts a finding and hands it on.
+// found counts a finding and passes it to visit.
 func (a *auditor) found(f Finding) error {
 	if f.URL == "" {
 		f.URL = a.store.URL(f.Key)

@@ -86,7 +86,7 @@ func kinds(fs []audit.Finding) string {
 	return strings.Join(ks, ", ")
 }
 
-// Each tampering is found as what it is, and as nothing else.
+// Each kind of tampering produces its own finding and no other.
 func TestKinds(t *testing.T) {
 	with := func(change func(*guard.Record)) func(*mems3.Store) {
 		return func(m *mems3.Store) {
@@ -99,13 +99,13 @@ func TestKinds(t *testing.T) {
 		plant  func(m *mems3.Store)
 		want   string
 		detail string
-		newest string // where only the newest versions are there to see; want if ""
+		newest string // if only the newest versions are visible; "" means want
 	}{
 		"nothing": {plant: func(*mems3.Store) {}},
 		"never fenced": {
 			plant:  func(m *mems3.Store) { m.Overwrite("other", "x", nil) },
 			want:   "violation unfenced",
-			detail: "it carries no fence record: anybody's write may replace it",
+			detail: "it carries no fence record: any write may replace it",
 		},
 		"written over": {
 			plant:  func(m *mems3.Store) { m.Overwrite("k", "x", nil); m.Overwrite("k", "y", nil) },
@@ -155,7 +155,7 @@ func TestKinds(t *testing.T) {
 				m.Overwrite("k", "guarded", ws[len(ws)-1].Metadata)
 			},
 			want:   "warning same-number",
-			detail: "the write with token 49 (scope nightly/report) stands here twice: it was copied without the guard",
+			detail: "the write with token 49 (scope nightly/report) appears twice: it was copied without the guard",
 			newest: "none",
 		},
 		"another issuer": {
@@ -193,7 +193,7 @@ func TestKinds(t *testing.T) {
 		"deleted twice": {
 			plant:  func(m *mems3.Store) { m.Remove("k"); m.Remove("k") },
 			want:   "violation fence-lost",
-			detail: "it was deleted without the guard, and the number with it: token 49 (scope nightly/report); 2 delete markers lie over it",
+			detail: "it was deleted without the guard, and the number with it: token 49 (scope nightly/report); 2 delete markers cover it",
 			newest: "none",
 		},
 		"deleted and written again": {
@@ -223,7 +223,7 @@ func TestKinds(t *testing.T) {
 		"another scope's fence": {
 			plant:  func(m *mems3.Store) { plant(m, ".s3fence/scopes/other.json", record(60)) },
 			want:   "violation mixed-scope",
-			detail: "it should be the fence of another scope, and is that of scope nightly/report",
+			detail: "it should be the fence of another scope, but belongs to scope nightly/report",
 		},
 		"an unfenced scope fence":     {plant: func(m *mems3.Store) { m.Overwrite("p/.s3fence/scopes/other.json", "x", nil) }, want: "violation unfenced"},
 		"an unfenced profile":         {plant: func(m *mems3.Store) { m.Overwrite(".s3fence/profile.json", "x", nil) }, want: "violation unfenced"},
@@ -269,7 +269,7 @@ func TestKinds(t *testing.T) {
 	}
 }
 
-// What a finding names.
+// The fields of a finding.
 func TestFinding(t *testing.T) {
 	m := bucket(guard.VersioningOn)
 	mustPut(t, m, "k", 49)
@@ -312,7 +312,7 @@ func TestAdopted(t *testing.T) {
 	}
 }
 
-// counters are what the issuer of each scope is and has given.
+// counters hold each scope's issuer and last issued number.
 type counters map[string]*struct {
 	id    guard.IssuerID
 	n     int64
@@ -362,22 +362,22 @@ func TestCounter(t *testing.T) {
 		t.Errorf("found %v after %d readings", fs, c[scope].asked)
 	}
 
-	// It was set back. Each key is told of once.
+	// The counter was rolled back. Each key is reported once.
 	c[scope].n = 15
 	o.Counter = c.counter
 	_, fs := run(t, m, o)
 	if kinds(fs) != "violation above-counter, violation above-counter" || fs[1].Record.Number != 31 ||
-		fs[1].Detail != "token 31 is higher than the counter of scope nightly/report ever gave: it is at 15" {
+		fs[1].Detail != "token 31 is higher than the counter of scope nightly/report ever issued: it is at 15" {
 		t.Errorf("found %v", fs)
 	}
 
-	// It was made anew.
+	// The counter was recreated.
 	c[scope].id = second
 	if _, fs = run(t, m, o); kinds(fs) != "warning mixed-issuer, warning mixed-issuer" || fs[0].Record.Number != 30 {
 		t.Errorf("found %v", fs)
 	}
 
-	// There is none.
+	// There is no counter.
 	delete(c, scope)
 	if _, fs = run(t, m, o); kinds(fs) != "warning no-counter" {
 		t.Errorf("found %v", fs)
@@ -484,7 +484,7 @@ func TestUploads(t *testing.T) {
 	})
 }
 
-// It goes on where it was stopped, and both parts are the whole.
+// An audit resumes where it stopped, and the two parts add up to a full audit.
 func TestResume(t *testing.T) {
 	m := bucket(guard.VersioningOn)
 	for i := range 50 {
@@ -519,7 +519,7 @@ func TestResume(t *testing.T) {
 	}
 }
 
-// An error that may pass leaves nothing out and tells nothing twice.
+// A transient error causes no missing or duplicate findings.
 func TestErrorsThatPass(t *testing.T) {
 	for _, v := range []guard.Versioning{guard.VersioningOn, guard.VersioningOff, guard.VersioningUnknown} {
 		m := bucket(v)
@@ -564,7 +564,7 @@ func (f *flakyStore) List(ctx context.Context, o guard.ListOptions) iter.Seq2[gu
 		n := 0
 		for l, err := range f.Store.List(ctx, o) {
 			if n++; n%f.each == 0 {
-				f.each += f.grow // or of a history longer than that nothing new would ever come
+				f.each += f.grow // otherwise a longer history would never make progress
 				f.failed++
 				yield(guard.Listed{}, errFlaky)
 				return
@@ -576,7 +576,7 @@ func (f *flakyStore) List(ctx context.Context, o guard.ListOptions) iter.Seq2[gu
 	}
 }
 
-// inBubble runs f where time passes at once.
+// inBubble runs f on a simulated clock.
 func inBubble(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	synctest.Test(t, f)

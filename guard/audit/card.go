@@ -12,14 +12,14 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A text is a piece of what came from the store. Esc says that it stands for a
-// character that can't be seen, or that changes how others are shown.
+// A text is a fragment of a string from the store. Esc reports whether it is the escape for a
+// character that is invisible or changes how others are displayed.
 type text struct {
 	Text string
 	Esc  bool
 }
 
-// visible makes every character of s one that can be seen.
+// visible escapes the unprintable characters in s.
 func visible(s string) []text {
 	var out []text
 	var b strings.Builder
@@ -50,7 +50,7 @@ func visible(s string) []text {
 	return out
 }
 
-// A line is a finding in words.
+// A line is a finding as displayed.
 type line struct {
 	Severity, Kind string
 	Where          []text
@@ -65,17 +65,17 @@ func newLine(f Finding, named bool) line {
 	return l
 }
 
-// A card is one key.
+// A card displays one key.
 type card struct {
 	Key      []text
-	Severity string // of the worst that was found; clean
+	Severity string // of the worst finding, or "clean"
 	Lines    []line
 	More     string // how many lines are left out
 	Count    string
 	Cells    []cell // the oldest first
 	Width    int
 	Height   int
-	Plain    bool // one version, and nothing to say about it
+	Plain    bool // one version and no findings
 }
 
 // A cell is one version in the timeline.
@@ -83,12 +83,12 @@ type cell struct {
 	Kind    string // number, tombstone, unfenced, corrupt, deleted, unreadable
 	Owner   string // the class of its colour
 	Label   string
-	Tags    []string // what was found here, in few words
-	Bad     string   // the class of the worst of it
-	Date    string   // where it is another one than before
+	Tags    []string // short labels for the findings
+	Bad     string   // the class of the worst finding
+	Date    string   // set if it differs from the previous cell's
 	Clock   string
 	Facts   []fact
-	Name    string // for those who can't see it
+	Name    string // for screen readers
 	Skipped string // versions that are left out before this one
 	Width   int
 	Height  int
@@ -128,13 +128,13 @@ func newCard(h History) card {
 }
 
 const (
-	atOnce = 14 // cells that are still seen at a glance
+	atOnce = 14 // cells that can be read at a glance
 	ends   = 6  // how many of the newest versions of a longer history are drawn
-	around = 2  // versions on each side of one at which something was found
+	around = 2  // versions on each side of a finding
 )
 
-// narrow leaves out of a long history what lies between the newest versions and
-// those at which something was found.
+// narrow shortens a long history by omitting the versions between the newest ones and those
+// with findings.
 func narrow(versions []Version) []Version {
 	if len(versions) <= atOnce || !slices.ContainsFunc(versions, func(v Version) bool { return len(v.Found) > 0 }) {
 		return versions
@@ -167,7 +167,7 @@ func narrow(versions []Version) []Version {
 	return out
 }
 
-// draw makes the cells: to the right the newer, upwards the higher numbers.
+// draw builds the cells, with newer versions to the right and higher numbers above.
 func (c *card) draw(versions []Version) {
 	var fences []guard.Fence
 	c.Width = 72
@@ -254,13 +254,13 @@ func (c *card) draw(versions []Version) {
 	}
 }
 
-// Left and Top are the corner of the square that stands for what is no number.
+// Left is the left edge of the square that marks a version not drawn as a number.
 func (d cell) Left() int { return d.X - 7 }
 
-// Top is its upper side.
+// Top is the square's top edge.
 func (d cell) Top() int { return d.Y - 7 }
 
-// TextY is the line that the label stands on: over its mark.
+// TextY is the baseline of the label, above its mark.
 func (d cell) TextY() int { return d.Y - 14 }
 
 // path is a line from one mark to the next that touches neither.
@@ -272,7 +272,7 @@ func path(x1, y1, x2, y2 int) string {
 	return fmt.Sprintf("M%.1f %.1fL%.1f %.1f", float64(x1)+dx, float64(y1)+dy, float64(x2)-dx, float64(y2)-dy)
 }
 
-// tags say what was found at a version, where there is little room.
+// tags are the short labels for findings.
 var tags = map[Kind]string{
 	Unfenced: "unfenced", CorruptRecord: "corrupt", WentDown: "▼ went down", SameNumber: "= same number",
 	MixedIssuer: "issuer changed", MixedScope: "scope changed", AboveCounter: "▲ above counter", NoCounter: "no counter",
@@ -280,7 +280,7 @@ var tags = map[Kind]string{
 	CorruptLedger: "ledger",
 }
 
-// what a version is, in words.
+// what describes a version.
 func (d cell) what(v Version) string {
 	var s string
 	switch r := v.Record; {
@@ -303,7 +303,7 @@ func (d cell) what(v Version) string {
 	return s
 }
 
-// facts are all that is known of a version.
+// facts returns everything known about a version.
 func facts(v Version) []fact {
 	var fs []fact
 	add := func(name, value string) {
@@ -340,7 +340,7 @@ func noun(n int64, what string) string {
 	return what
 }
 
-// count writes a number with its thousands apart.
+// count formats a number with thousands separators.
 func count(n int64) string {
 	s := strconv.FormatInt(n, 10)
 	for i := len(s) - 3; i > 0; i -= 3 {

@@ -18,7 +18,7 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers"
 )
 
-// queries are those of the page, in its order.
+// queries returns the page's queries, in order.
 func queries(t *testing.T) (tables, suspects, all, journal, report string) {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/audit-tables.md")
@@ -32,7 +32,7 @@ func queries(t *testing.T) (tables, suspects, all, journal, report string) {
 	return string(q[0][1]), string(q[1][1]), string(q[2][1]), string(q[3][1]), string(q[4][1])
 }
 
-// A duck is DuckDB with tables of a bucket that have the columns of S3's own.
+// A duck is DuckDB with bucket tables that have the same columns as S3's own.
 type duck struct{ path, folder string }
 
 const liveInventory = `bucket VARCHAR, key VARCHAR, sequence_number VARCHAR, version_id VARCHAR, is_delete_marker BOOLEAN,
@@ -102,8 +102,7 @@ func (d duck) audit(t *testing.T, m *mems3.Store, query string, o audit.Options)
 	return run(t, noListing{m}, o)
 }
 
-// tampered is a bucket with a history at random for each key: what the guard writes, and
-// what goes around it.
+// tampered returns a bucket in which each key has a random history of guarded and unguarded writes.
 func tampered(keys int) *mems3.Store {
 	r := rand.New(rand.NewPCG(1, 2))
 	m := bucket(guard.VersioningOn)
@@ -169,12 +168,12 @@ func TestQueries(t *testing.T) {
 	if got, _ = serious(got); !reflect.DeepEqual(got, want) {
 		t.Errorf("%d findings of the suspects, %d of all", len(got), len(want))
 	}
-	// The highest number of each counter comes too; no other key that is in order does.
+	// The key with each counter's highest number is returned too, but no other healthy key.
 	if extra := sum.Objects - int64(len(keys)); extra < 0 || extra > 20 || len(keys) < 100 {
 		t.Errorf("%d keys are suspects, %d have faults", sum.Objects, len(keys))
 	}
 
-	// A counter that was set back shows at the key with the highest number.
+	// A counter that was rolled back shows at the key with the highest number.
 	w := &world{issuer: issuer, number: 20}
 	if _, got := d.audit(t, m, tables+suspects, audit.Options{Counter: w.counter}); !containsKind(got, audit.AboveCounter) {
 		t.Error("no number is above the counter")

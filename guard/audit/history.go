@@ -6,9 +6,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A History is what can be drawn of a key: its versions, newest first, and the findings.
-// Both are bounded: a long history has only the newest versions, those with findings, and
-// the oldest.
+// A History is the timeline of a key: its versions, newest first, and the findings. Both are
+// bounded: a long history has only the newest versions, those with findings, and the oldest.
 type History struct {
 	Key, URL string
 	// Total is how many versions and delete markers there are.
@@ -17,7 +16,7 @@ type History struct {
 	Findings []Finding
 	// MoreFindings is how many are not in Findings.
 	MoreFindings int64
-	// Worst is the worst severity of all that was found.
+	// Worst is the worst severity of all findings.
 	Worst Severity
 }
 
@@ -39,7 +38,7 @@ type Version struct {
 	keep bool
 }
 
-// A Mark is what was found, in short.
+// A Mark summarises a finding.
 type Mark struct {
 	Kind     Kind
 	Severity Severity
@@ -47,7 +46,7 @@ type Mark struct {
 
 const (
 	maxNewest   = 40 // versions of a key that are always kept
-	maxKept     = 40 // and more of them, where something was found
+	maxKept     = 40 // additional versions kept for their findings
 	maxFindings = 20
 	maxMarks    = 8 // at one version
 )
@@ -56,7 +55,7 @@ const (
 type shown struct {
 	on      bool
 	h       History
-	tail    []Version // the last ones that came by, of which it is open whether they are kept
+	tail    []Version // the last versions seen, not yet kept or dropped
 	skipped int64
 }
 
@@ -76,7 +75,7 @@ func (s *shown) add(e entry) {
 	}
 }
 
-// release decides about the newest of the tail.
+// release keeps or drops the newest version in the tail.
 func (s *shown) release(keep bool) {
 	v := s.tail[0]
 	s.tail = append(s.tail[:0], s.tail[1:]...)
@@ -88,7 +87,7 @@ func (s *shown) release(keep bool) {
 	s.h.Versions = append(s.h.Versions, v)
 }
 
-// last is the version that came by last.
+// last returns the last version seen.
 func (s *shown) last() *Version {
 	switch {
 	case !s.on:
@@ -103,8 +102,7 @@ func (s *shown) record(r guard.Record) { s.last().Record = &r }
 
 func (s *shown) corrupt() { s.last().Corrupt = true }
 
-// found keeps a finding, and the version that it was found at, next to the one
-// that came by last.
+// found records a finding, and keeps both its version and the last version seen.
 func (s *shown) found(f Finding) {
 	if !s.on {
 		return
@@ -129,7 +127,7 @@ func (s *shown) found(f Finding) {
 	}
 }
 
-// history ends it.
+// history finishes and returns the History.
 func (s *shown) history() History {
 	for len(s.tail) > 0 {
 		keep := s.tail[0].keep

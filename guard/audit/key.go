@@ -19,13 +19,13 @@ type counter struct {
 // for each adoption from another.
 const maxCounters = 64
 
-// A keyState is what is remembered of a key while its versions arrive, newest first.
+// A keyState is the state of a key while its versions arrive, newest first.
 type keyState struct {
 	key, url string
-	own      string // what it is called under .s3fence/, "" for others
+	own      string // its name under .s3fence/, "" for other keys
 	versions int64
 
-	newer    *fenced // the last fenced version that came by
+	newer    *fenced // the last fenced version seen
 	counters map[counter]*fenced
 
 	unfenced run // versions without a record, since the last one that had one
@@ -37,14 +37,14 @@ type keyState struct {
 type fenced struct {
 	record  guard.Record
 	version string
-	above   bool // it was told already that its counter has not given such a number
+	above   bool // already reported as above its counter
 }
 
-// A run is versions that are alike.
+// A run is a series of similar versions.
 type run struct {
 	n      int64
 	newest bool   // the key's newest version is among them
-	first  string // the version that came by first: the newest of the run
+	first  string // the first version seen: the newest of the run
 	last   string
 }
 
@@ -61,7 +61,7 @@ func newKeyState(key, url string, shows bool) *keyState {
 	return &keyState{key: key, url: url, own: ownName(key), counters: make(map[counter]*fenced, 1), shown: shown{on: shows, h: History{Key: key, URL: url}}}
 }
 
-// ownName is what one of s3fence's own objects is called under .s3fence/.
+// ownName returns the name under .s3fence/ of one of s3fence's own objects.
 func ownName(key string) string {
 	if i := strings.Index("/"+key, "/"+guard.OwnPrefix); i >= 0 {
 		return key[i+len(guard.OwnPrefix):]
@@ -81,7 +81,7 @@ func (a *auditor) about(id string, kind Kind, severity Severity, format string, 
 	}
 }
 
-// version looks at one version of the key under way.
+// version checks one version of the current key.
 func (a *auditor) version(ctx context.Context, e entry) error {
 	k := a.key
 	newest := k.versions == 0
@@ -131,11 +131,11 @@ func (a *auditor) version(ctx context.Context, e entry) error {
 	return a.count(ctx, f, newest)
 }
 
-// newest makes the findings that only apply to the current object.
+// newest reports the findings that only apply to the current object.
 func (a *auditor) newest(f *fenced) error {
 	k, r := a.key, f.record
 	if name, ok := strings.CutPrefix(k.own, "scopes/"); ok && guard.ScopeFenceKey("", r.Scope) != guard.OwnPrefix+"scopes/"+name {
-		t := a.about(f.version, MixedScope, Violation, "it should be the fence of another scope, and is that of scope %s", r.Scope)
+		t := a.about(f.version, MixedScope, Violation, "it should be the fence of another scope, but belongs to scope %s", r.Scope)
 		t.Record = &r
 		return a.found(t)
 	}
@@ -153,10 +153,10 @@ func (a *auditor) compare(f *fenced) error {
 	of := counter{r.Issuer, r.Scope}
 	same := k.counters[of]
 	if n := k.newer; n != nil && (n.record.Scope != r.Scope || n.record.Issuer != r.Issuer) {
-		t := a.about(n.version, MixedIssuer, Warning, "token %s of issuer %s stands over token %s of issuer %s (scope %s)",
+		t := a.about(n.version, MixedIssuer, Warning, "token %s of issuer %s was written over token %s of issuer %s (scope %s)",
 			n.record.Fence(), n.record.Issuer, r.Fence(), r.Issuer, r.Scope)
 		if n.record.Scope != r.Scope {
-			t = a.about(n.version, MixedScope, Warning, "token %s of scope %s stands over token %s of scope %s",
+			t = a.about(n.version, MixedScope, Warning, "token %s of scope %s was written over token %s of scope %s",
 				n.record.Fence(), n.record.Scope, r.Fence(), r.Scope)
 		}
 		t.Record, t.Other = &n.record, &r
@@ -194,7 +194,7 @@ func (a *auditor) order(newer, older *fenced) error {
 	case order < 0:
 		t = a.about(newer.version, WentDown, Violation, "the number went down: %s was written after %s (scope %s)", n.Fence(), o.Fence(), n.Scope)
 	case n == o:
-		t = a.about(newer.version, SameNumber, Warning, "the write with token %s (scope %s) stands here twice: it was copied without the guard", n.Fence(), n.Scope)
+		t = a.about(newer.version, SameNumber, Warning, "the write with token %s (scope %s) appears twice: it was copied without the guard", n.Fence(), n.Scope)
 	default:
 		t = a.about(newer.version, SameNumber, Violation, "two writes have token %s (scope %s): %s and %s", n.Fence(), n.Scope, o.WriteID, n.WriteID)
 	}
@@ -202,8 +202,8 @@ func (a *auditor) order(newer, older *fenced) error {
 	return a.found(t)
 }
 
-// isData reports whether r is of the only write that the key of a published
-// file ever gets. With it goes no number that anybody could need.
+// isData reports whether r records the only write to a published file's key. Deleting such a
+// file loses no number that is still needed.
 func isData(key string, r *guard.Record) bool {
 	number, id, ok := publish.DataKey(key)
 	return ok && r != nil && r.Number == number && r.WriteID == id
@@ -224,14 +224,14 @@ func (a *auditor) closeRuns(under *fenced) error {
 	if d.n > 0 && under != nil {
 		t := a.about(d.last, FenceLost, Violation, "it was deleted without the guard, and the number with it: %s", beneath)
 		if d.n > 1 {
-			t.Detail += fmt.Sprintf("; %d delete markers lie over it", d.n)
+			t.Detail += fmt.Sprintf("; %d delete markers cover it", d.n)
 		}
 		switch {
 		case isData(k.key, other):
 			t.Severity, t.Detail = Info, fmt.Sprintf("a file of a published set was removed, as publish gc does: %s", beneath)
 		case !d.newest:
 			t.Severity = Warning
-			t.Detail += "; it was written again since"
+			t.Detail += "; it has been written again since"
 		}
 		t.Other = other
 		if err := a.found(t); err != nil {
@@ -241,7 +241,7 @@ func (a *auditor) closeRuns(under *fenced) error {
 	if u.n == 0 {
 		return nil
 	}
-	t := a.about(u.first, Unfenced, Violation, "it carries no fence record: anybody's write may replace it")
+	t := a.about(u.first, Unfenced, Violation, "it carries no fence record: any write may replace it")
 	switch {
 	case needsNone(k.own):
 		t.Severity, t.Detail = Info, "it carries no fence record, and needs none"
@@ -249,7 +249,7 @@ func (a *auditor) closeRuns(under *fenced) error {
 		t.Detail = "it was overwritten without the guard, and the number is lost: " + beneath
 	case u.newest:
 	case under != nil:
-		t.Severity, t.Detail = Warning, "it was overwritten without the guard, and is under it again since; below is "+beneath
+		t.Severity, t.Detail = Warning, "it was overwritten without the guard, and has been fenced again since; the overwrite replaced "+beneath
 	default:
 		t.Severity, t.Detail = Info, "it is from before the key was adopted"
 		if k.newer == nil {

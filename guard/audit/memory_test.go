@@ -15,7 +15,7 @@ import (
 	"github.com/s3fence/s3fence/guard/audit"
 )
 
-// A hugeStore lists objects that nobody keeps.
+// A hugeStore lists objects without storing them.
 type hugeStore struct {
 	guard.Store
 	keys, versions int
@@ -54,8 +54,8 @@ func (h hugeStore) Uploads(context.Context, string) iter.Seq2[guard.Upload, erro
 	}
 }
 
-// What is held does not grow with the objects, nor with the versions of one,
-// nor with what is found, nor with the scopes; not for the page either.
+// Memory use does not grow with the number of objects, versions, findings or scopes. The same
+// holds for the page.
 func TestConstantMemory(t *testing.T) {
 	live := func() uint64 {
 		runtime.GC()
@@ -119,15 +119,15 @@ func TestConstantMemory(t *testing.T) {
 		}
 		few, many := held(tt.few), held(tt.many)
 		t.Logf("%s: %d KiB, and of ten times as many %d KiB", name, few>>10, many>>10)
-		// 27,000 more, of which no more than the keys were held, would be over this.
+		// Holding just the keys of 27,000 more would exceed this limit.
 		if many > few+1<<20 {
 			t.Errorf("%s: %d KiB, and of ten times as many %d KiB", name, few>>10, many>>10)
 		}
 	}
 }
 
-// Where nobody may say whether versions are kept, they are looked at if they
-// can be, and if not the summary says so.
+// If the versioning status can't be read, versions are checked if possible. Otherwise the
+// summary says so.
 func TestVersionsUnknown(t *testing.T) {
 	m := bucket(guard.VersioningOn)
 	mustPut(t, m, "k", 49)
@@ -163,8 +163,7 @@ func (s noVersions) List(ctx context.Context, o guard.ListOptions) iter.Seq2[gua
 	return func(yield func(guard.Listed, error) bool) { yield(guard.Listed{}, fmt.Errorf("list: %w", s.err)) }
 }
 
-// What the store does not show is told, and does not end the audit; being
-// denied does.
+// An unreadable version is reported and does not end the audit. Denied access does end it.
 func TestUnreadable(t *testing.T) {
 	m := bucket(guard.VersioningOff)
 	mustPut(t, m, "a", 1)
@@ -186,7 +185,7 @@ func TestUnreadable(t *testing.T) {
 	}
 }
 
-// Objects that go while they are looked at are no findings.
+// Objects that are deleted during the audit produce no findings.
 func TestGone(t *testing.T) {
 	m := bucket(guard.VersioningOff)
 	mustPut(t, m, "a", 1)

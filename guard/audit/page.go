@@ -13,12 +13,12 @@ import (
 	"time"
 )
 
-// PageOptions refine a Page. The zero value of each field means its default.
+// PageOptions configure a Page. The zero value of each field means its default.
 type PageOptions struct {
 	// MaxKeys limits how many keys are drawn. Those with violations come first,
 	// then those with warnings. Default: 1,000.
 	MaxKeys int
-	// Time is when the audit was made; zero for no time on the page.
+	// Time is when the audit ran. If it is zero, the page shows no time.
 	Time time.Time
 }
 
@@ -35,11 +35,11 @@ type Page struct {
 	clean []History // nothing was found
 	held  int
 	left  int64
-	rest  []Finding // those of no key
+	rest  []Finding // findings without a key
 	more  int64     // left out of rest
 }
 
-// NewPage returns a page about what is under url. opts may be nil.
+// NewPage returns a page for the objects under url. opts may be nil.
 func NewPage(url string, opts *PageOptions) *Page {
 	var o PageOptions
 	if opts != nil {
@@ -69,7 +69,7 @@ func (p *Page) list(h History) *[]History {
 	return &p.keys[h.Worst]
 }
 
-// drop makes room for h, if something matters less.
+// drop makes room for h by dropping a less severe key, if there is one.
 func (p *Page) drop(h History) bool {
 	for _, list := range []*[]History{&p.clean, &p.keys[Info], &p.keys[Warning]} {
 		if list == p.list(h) {
@@ -136,7 +136,7 @@ func (p *Page) Write(w io.Writer, sum Summary) error {
 	})
 }
 
-// A view is what the template draws.
+// A view is the template's data.
 type view struct {
 	Title   []text
 	CSS     template.CSS
@@ -154,7 +154,7 @@ type group struct {
 	keys []History
 }
 
-// Groups are the keys by the worst that was found.
+// Groups yields the keys grouped by their worst finding.
 func (v view) Groups() iter.Seq[group] {
 	return func(yield func(group) bool) {
 		for _, g := range v.groups {
@@ -165,10 +165,10 @@ func (v view) Groups() iter.Seq[group] {
 	}
 }
 
-// Count is how many there are.
+// Count is the number of keys in the group.
 func (g group) Count() string { return count(int64(len(g.keys))) }
 
-// Cards are made one at a time: together they are many times larger than the keys.
+// Cards are built one at a time: together they are many times larger than the keys.
 func (g group) Cards() iter.Seq[card] {
 	return func(yield func(card) bool) {
 		for _, h := range g.keys {
@@ -179,7 +179,7 @@ func (g group) Cards() iter.Seq[card] {
 	}
 }
 
-// Verdict is the page in a few words, and its class.
+// Verdict returns the class and the text of the page's short summary.
 func (v view) Verdict() [2]string {
 	s := v.Summary
 	switch {
@@ -196,7 +196,7 @@ func (v view) Verdict() [2]string {
 // A tile is one number at the top.
 type tile struct{ Name, Value, Class string }
 
-// Tiles are what there was, in numbers.
+// Tiles returns the totals.
 func (v view) Tiles() []tile {
 	s := v.Summary
 	versions := tile{noun(s.Versions, "version"), count(s.Versions), ""}
@@ -216,7 +216,7 @@ func (v view) Tiles() []tile {
 		{noun(s.Objects, "object"), count(s.Objects), ""},
 		versions,
 		{"seconds", strconv.FormatFloat(s.Elapsed.Seconds(), 'f', 1, 64), ""},
-		{"objects a second", count(int64(s.Rate())), ""},
+		{"objects per second", count(int64(s.Rate())), ""},
 	}
 }
 
@@ -239,22 +239,22 @@ type kindRow struct{ Kind, Count, Means string }
 
 var meanings = map[Kind]string{
 	Unfenced:      "an object without a fence record: the guard did not write it",
-	CorruptRecord: "a fence record that does not parse: it was edited or cut",
+	CorruptRecord: "a fence record that does not parse: it was edited or truncated",
 	WentDown:      "a lower number was written over a higher one: a late writer got through",
 	SameNumber:    "two writes with one number: a token was used without the guard, or an object copied",
 	MixedIssuer:   "numbers of two counters, which can't be compared",
 	MixedScope:    "numbers of two scopes, which can't be compared",
-	AboveCounter:  "a number that the counter has not given: it was set back, or the number is made up",
+	AboveCounter:  "a number that the counter has not issued: it was rolled back, or the number is made up",
 	NoCounter:     "a counter that could not be read, so its numbers were not checked",
 	FenceLost:     "deleted without the guard: the number is gone with the object",
-	Unreadable:    "the store lists it and does not show it",
-	Upload:        "a multipart upload that nobody completed: its parts cost money",
+	Unreadable:    "the store lists it but does not return it",
+	Upload:        "a multipart upload that was never completed: its parts cost money",
 	Tombstone:     "deleted through the guard",
 	CorruptLedger: "a ledger that does not parse: small objects wait longer before they are replaced",
 	AboveFence:    "written without claiming the scope",
 }
 
-// Kinds are those that were found.
+// Kinds returns the kinds that were found.
 func (v view) Kinds() []kindRow {
 	var rows []kindRow
 	for _, k := range Kinds() {

@@ -23,7 +23,7 @@ import (
 
 var keepPage = flag.String("audit.page", "", "keep the page of the test, and its picture, in this `folder`")
 
-// hostile are keys that S3 takes.
+// hostile are awkward keys that S3 accepts.
 var hostile = []string{
 	`<script>document.title = "owned"</script>`,
 	`"><img src=x onerror=alert(1)>`, `' onmouseover='alert(1)`, `</style><b>`, `{{.CSS}}`, `&amp;&lt;`,
@@ -111,7 +111,7 @@ func draw(t testing.TB, m guard.Store, o *audit.PageOptions) string {
 type element struct {
 	name     string
 	attrs    map[string]string
-	text     string // of its own and of all in it
+	text     string // its own and its descendants'
 	children []*element
 }
 
@@ -212,7 +212,7 @@ func TestPage(t *testing.T) {
 			!strings.Contains(bad[0].attrs["aria-label"], "token 48 (scope nightly/report)") {
 			t.Errorf("the regression: %+v", bad)
 		}
-		// One owner has one colour, and its neighbours others.
+		// Each owner has one colour, which differs from its neighbours'.
 		owner := func(i int) string { return vs[i].attrs["class"][:len("v number o0")] }
 		if owner(1) != owner(2) || owner(0) == owner(1) || owner(2) == owner(3) {
 			t.Errorf("owners %q, %q, %q, %q", owner(0), owner(1), owner(2), owner(3))
@@ -237,7 +237,7 @@ func TestPage(t *testing.T) {
 	})
 }
 
-// Violations push out what matters less, and all is counted.
+// Violations displace less severe keys, and everything is counted.
 func TestPageIsBounded(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		root := parse(t, draw(t, scene(t), &audit.PageOptions{MaxKeys: 22}))
@@ -246,7 +246,7 @@ func TestPageIsBounded(t *testing.T) {
 			t.Errorf("%d cards", len(cards))
 		}
 		for i, c := range cards {
-			want := i < 21 // so many keys have violations
+			want := i < 21 // this many keys have violations
 			if got := strings.Contains(c.attrs["class"], "violation"); got != want {
 				t.Errorf("card %d: %s", i, c.attrs["class"])
 			}
@@ -284,8 +284,8 @@ func browser() string {
 	return ""
 }
 
-// frames shows the page as wide as a desktop's window and as a phone's, light
-// and dark, and writes down what a person would see.
+// frames shows the page at desktop and phone widths, in light and dark mode, and records what
+// a person would see.
 const frames = `<!DOCTYPE html><html><body style="margin:0">
 <iframe id="desktop" src="page.html" width="1280" height="900" style="border:0;color-scheme:light"></iframe>
 <iframe id="phone" src="page.html" width="390" height="900" style="border:0;color-scheme:light"></iframe>
@@ -313,9 +313,8 @@ function look(name) {
 window.onload = () => { ["desktop", "phone", "dark"].forEach(look); document.getElementById("out").textContent = JSON.stringify(saw); };
 </script></body></html>`
 
-// A real browser draws it: the styles are taken under the page's own policy,
-// what is wrong stands out, details come up and stay on the screen, and nothing
-// is wider than a phone.
+// A real browser renders the page: the styles load under the page's own policy, problems stand
+// out, details appear and stay on the screen, and nothing is wider than a phone.
 func TestPageInBrowser(t *testing.T) {
 	exe := browser()
 	if exe == "" {

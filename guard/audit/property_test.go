@@ -55,7 +55,7 @@ func (w *world) step(t *rapid.T, ctx context.Context) {
 			w.m.Overwrite(key, "theirs", nil)
 		}
 		_, err = g.Adopt(ctx, tok, key, nil)
-		if err != nil { // it is nobody's: take it away again
+		if err != nil { // not adopted: remove it again
 			w.m.Remove(key)
 		}
 	case "claim":
@@ -64,7 +64,7 @@ func (w *world) step(t *rapid.T, ctx context.Context) {
 		}
 	case "another issuer":
 		if claim, err := g.Claimed(ctx, scope); claim != nil || err != nil {
-			return // the scope is the old one's
+			return // the old issuer holds the scope
 		}
 		old := w.issuer
 		w.issuer[7]++
@@ -94,8 +94,8 @@ func audited(t *rapid.T, w *world) (audit.Summary, []audit.Finding) {
 	return sum, fs
 }
 
-// What is written through the guard is never called a violation. What goes
-// around it then is, as what it is, and as nothing else.
+// Guarded writes are never reported as violations. A later write that bypasses the guard is,
+// with the right kind and no other.
 func TestHistories(t *testing.T) {
 	planted := map[audit.Kind]int{}
 	rapid.Check(t, func(t *rapid.T) {
@@ -110,7 +110,7 @@ func TestHistories(t *testing.T) {
 			t.Fatalf("found %v", fs)
 		}
 
-		// A key of its own is never without a version.
+		// Use a dedicated key, which always has a version.
 		const key = "b"
 		g := guard.New(w.m, &guard.Options{FenceMaxAge: guard.EveryWrite})
 		w.issue(t)

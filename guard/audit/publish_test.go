@@ -10,8 +10,8 @@ import (
 	"github.com/s3fence/s3fence/guard/publish"
 )
 
-// Published sets are nothing to find, and what gc removed of them is no loss. A
-// manifest that was deleted is.
+// Published sets produce no findings, and files that gc removed are not a lost fence. A
+// deleted manifest is.
 func TestPublished(t *testing.T) {
 	for versioning, want := range map[guard.Versioning]string{
 		guard.VersioningOff: "", guard.VersioningOn: "info fence-lost, info fence-lost",
@@ -50,7 +50,7 @@ func TestPublished(t *testing.T) {
 			if versioning == guard.VersioningOff {
 				return
 			}
-			// Another's record there, or no number's loss of its own, is as ever.
+			// Deleting a file with another write's record, or the manifest, is still a violation.
 			plant(m, "ds/data/00000000000000000001-00000000000000000000000000000001/x", record(2))
 			m.Remove("ds/data/00000000000000000001-00000000000000000000000000000001/x")
 			m.Remove("ds/manifest.json")

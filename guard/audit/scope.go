@@ -14,14 +14,14 @@ import (
 // maxScopes limits the scopes that are remembered. Forgetting one costs another request.
 const maxScopes = 1 << 12
 
-// A scopeState is what is known of a scope.
+// A scopeState is what is known about a scope.
 type scopeState struct {
 	read   bool // the counter was read
-	failed bool // it can't be
+	failed bool // the counter can't be read
 	issuer guard.IssuerID
 	number int64
 
-	highest    guard.Record // of all that came by
+	highest    guard.Record // of all versions seen
 	key        string
 	highestVer string
 }
@@ -51,8 +51,8 @@ func (a *auditor) count(ctx context.Context, f *fenced, newest bool) error {
 	if a.o.Counter == nil || s.failed {
 		return nil
 	}
-	// It moves meanwhile: a number is too high only if it is above what the
-	// counter had after the number was seen.
+	// The counter keeps advancing. A number is too high only if it exceeds a counter value
+	// read after the number was seen.
 	if !s.read || r.Issuer == s.issuer && r.Number > s.number && !f.above {
 		var err error
 		if s.issuer, s.number, err = a.o.Counter(ctx, r.Scope); err != nil {
@@ -60,7 +60,7 @@ func (a *auditor) count(ctx context.Context, f *fenced, newest bool) error {
 				return fmt.Errorf("read the counter of scope %s: %w", r.Scope, ctx.Err())
 			}
 			s.failed = true
-			t := a.about(f.version, NoCounter, Warning, "the numbers of scope %s can't be held against its counter: %v", r.Scope, err)
+			t := a.about(f.version, NoCounter, Warning, "the numbers of scope %s can't be checked against its counter: %v", r.Scope, err)
 			t.Record = &r
 			return a.found(t)
 		}
@@ -69,10 +69,10 @@ func (a *auditor) count(ctx context.Context, f *fenced, newest bool) error {
 	var t Finding
 	switch {
 	case r.Issuer != s.issuer && newest:
-		t = a.about(f.version, MixedIssuer, Warning, "token %s is of issuer %s, and the counter of scope %s is issuer %s", r.Fence(), r.Issuer, r.Scope, s.issuer)
+		t = a.about(f.version, MixedIssuer, Warning, "token %s is from issuer %s, but the counter of scope %s is issuer %s", r.Fence(), r.Issuer, r.Scope, s.issuer)
 	case r.Issuer == s.issuer && r.Number > s.number && !f.above:
 		f.above = true
-		t = a.about(f.version, AboveCounter, Violation, "token %s is higher than the counter of scope %s ever gave: it is at %d", r.Fence(), r.Scope, s.number)
+		t = a.about(f.version, AboveCounter, Violation, "token %s is higher than the counter of scope %s ever issued: it is at %d", r.Fence(), r.Scope, s.number)
 	default:
 		return nil
 	}

@@ -16,10 +16,10 @@ import (
 // A Table lists versions that a query engine has selected from S3's own tables of a
 // bucket: CSV with a line of column names, as Athena and DuckDB write it.
 //
-// The columns are called as in those tables: key, and if wanted version_id,
-// is_delete_marker, size, last_modified_date, e_tag and bucket. fence_token and
-// fence_recent hold the user metadata of these names. Others are ignored. The rows are in
-// the byte order of the keys, and the versions of a key newest first.
+// The columns are named as in those tables: key, and optionally version_id, is_delete_marker,
+// size, last_modified_date, e_tag and bucket. fence_token and fence_recent hold the user
+// metadata with these names. Others are ignored. The rows are in the byte order of the keys,
+// and the versions of a key newest first.
 //
 // Without the column fence_token the audit asks the store for each version's metadata.
 type Table struct {
@@ -32,11 +32,11 @@ type Table struct {
 	last         string // the key of the row before
 }
 
-// maxRow is more than a row can have: a key of 1 KiB and 2 KiB of metadata, with quotes.
+// maxRow exceeds the longest valid row: a key of 1 KiB and 2 KiB of metadata, with quotes.
 const maxRow = 64 << 10
 
-// NewTable reads the column names from r. The name is for errors, as is the line of a bad
-// row; both then are [guard.ErrInvalid]. A row of another bucket is an error, too.
+// NewTable reads the column names from r. Errors about the table's content give name and the
+// line number, and wrap [guard.ErrInvalid]. A row from another bucket is also an error.
 func NewTable(r io.Reader, name, bucket string) (*Table, error) {
 	in := &limitedReader{r: r, left: maxRow}
 	t := &Table{name: name, bucket: bucket, in: in, csv: csv.NewReader(in), columns: make(map[string]int)}
@@ -50,12 +50,12 @@ func NewTable(r io.Reader, name, bucket string) (*Table, error) {
 	}
 	for i, column := range t.row {
 		if t.has(column) {
-			return nil, t.bad(fmt.Errorf("two columns are called %q", column))
+			return nil, t.bad(fmt.Errorf("two columns are named %q", column))
 		}
 		t.columns[column] = i
 	}
 	if !t.has("key") {
-		return nil, t.bad(fmt.Errorf("no column is called key, but %q", t.row))
+		return nil, t.bad(fmt.Errorf("no column is named key; found %q", t.row))
 	}
 	return t, nil
 }
@@ -65,8 +65,7 @@ func (t *Table) has(column string) bool {
 	return ok
 }
 
-// cell is "" where there is no such column, and for NULL, which DuckDB's command line
-// spells out.
+// cell returns "" for a missing column and for NULL, which DuckDB's command line spells out.
 func (t *Table) cell(column string) string {
 	if i, ok := t.columns[column]; ok && t.row[i] != "NULL" {
 		return t.row[i]
@@ -106,9 +105,9 @@ func (t *Table) next(first bool) (l guard.Listed, err error) {
 	case l.Key == "":
 		return l, t.bad(errors.New("it has no key"))
 	case !first && l.Key < t.last:
-		return l, t.bad(fmt.Errorf("key %q comes after %q: order the rows by key, and the versions of each from the newest", l.Key, t.last))
+		return l, t.bad(fmt.Errorf("key %q comes after %q: order the rows by key, and the versions of each key newest first", l.Key, t.last))
 	case t.has("bucket") && t.cell("bucket") != t.bucket:
-		return l, t.bad(fmt.Errorf("it is of bucket %q, not %q", t.cell("bucket"), t.bucket))
+		return l, t.bad(fmt.Errorf("it belongs to bucket %q, not %q", t.cell("bucket"), t.bucket))
 	}
 	if l.ID = t.cell("version_id"); l.ID == "" {
 		l.ID = nullVersion
@@ -129,7 +128,7 @@ func (t *Table) next(first bool) (l guard.Listed, err error) {
 	return l, nil
 }
 
-// parse reads a cell. An empty one, which is what becomes of NULL, is zero.
+// parse parses a cell. An empty cell, which represents NULL, gives the zero value.
 func parse[T any](cell string, as func(string) (T, error)) (v T, err error) {
 	if cell == "" {
 		return v, nil
@@ -137,8 +136,8 @@ func parse[T any](cell string, as func(string) (T, error)) (v T, err error) {
 	return as(cell)
 }
 
-// parseTime reads a timestamp as engines write it. Those of S3's tables are in UTC and do
-// not say so.
+// parseTime parses a timestamp as query engines write it. Timestamps in S3's tables are in UTC
+// but carry no zone.
 func parseTime(s string) (t time.Time, err error) {
 	for _, layout := range []string{time.DateTime, time.RFC3339, "2006-01-02 15:04:05Z07"} {
 		if t, err = time.Parse(layout, s); err == nil {
@@ -176,7 +175,7 @@ func (t *Table) bad(err error) error {
 
 var errLongRow = fmt.Errorf("a row of more than %d bytes: is a quote missing?", maxRow)
 
-// A limitedReader ends a row that has no end, which csv.Reader would keep whole.
+// A limitedReader cuts off an unterminated row, which csv.Reader would buffer in full.
 type limitedReader struct {
 	r    io.Reader
 	left int

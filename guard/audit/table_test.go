@@ -21,7 +21,7 @@ import (
 	"github.com/s3fence/s3fence/guard/internal/mems3"
 )
 
-// export writes what the query of docs/audit-tables.md makes of a bucket.
+// export writes the result of the query in docs/audit-tables.md for a bucket.
 func export(m *mems3.Store) (string, error) {
 	var b strings.Builder
 	w := csv.NewWriter(&b)
@@ -51,8 +51,7 @@ func table(t testing.TB, text string) *audit.Table {
 	return from
 }
 
-// A bucket that was tampered with is found to be the same from its table as from its
-// listing: whatever happened, with the same words.
+// A tampered bucket gives the same findings, word for word, from its table and from its listing.
 func TestTableAsListing(t *testing.T) {
 	found := 0
 	rapid.Check(t, func(t *rapid.T) {
@@ -116,7 +115,7 @@ func (noListing) Settings(context.Context) (guard.Settings, error) {
 	return guard.Settings{}, errors.New("its settings were read")
 }
 
-// What a table does not have is asked for or left out, and a part of it can be audited.
+// Data that a table lacks is requested or omitted, and part of a table can be audited.
 func TestTableColumns(t *testing.T) {
 	m := bucket(guard.VersioningOn)
 	mustPut(t, m, "a", 1)
@@ -157,15 +156,15 @@ func TestTableMalformed(t *testing.T) {
 	const head = "key,version_id,size,is_delete_marker,last_modified_date,fence_token,bucket\na,1,5,false,2026-12-01 10:11:12.123456,,mem\n"
 	for text, want := range map[string]string{
 		"":                                    "line 1: it is empty",
-		"bucket,name\n":                       "line 1: no column is called key",
-		"key,size,key\n":                      `line 1: two columns are called "key"`,
+		"bucket,name\n":                       "line 1: no column is named key",
+		"key,size,key\n":                      `line 1: two columns are named "key"`,
 		head + "b,1\n":                        "line 3: wrong number of fields",
 		head + "b,1,many,,,,mem\n":            `line 3: size: strconv.ParseInt: parsing "many"`,
 		head + "b,1,5,perhaps,,,mem\n":        "line 3: is_delete_marker: ",
 		head + "b,1,5,false,yesterday,,mem\n": "line 3: last_modified_date: ",
 		head + "\"b\nb\",1,5,,,,mem\na,,,,,,mem\n":                  `line 5: key "a" comes after "b\nb"`,
 		head + ",1,5,,,,\n":                                         "line 3: it has no key",
-		head + "b,1,5,,,,other\n":                                   `line 3: it is of bucket "other", not "mem"`,
+		head + "b,1,5,,,,other\n":                                   `line 3: it belongs to bucket "other", not "mem"`,
 		head + "b,1,5,,,\"r1,\nc,,,,,,\n":                           `line 3: extraneous or missing " in quoted-field`,
 		head + "b,1,5,,,\"r1" + strings.Repeat("\nc,,,,,,", 20_000): "line 3: a row of more than 65536 bytes",
 	} {
@@ -192,7 +191,7 @@ type failing struct{ err error }
 
 func (f failing) Read([]byte) (int, error) { return 0, f.err }
 
-// Tables of different engines have their times in different forms.
+// Different engines format times differently.
 func TestTableTimes(t *testing.T) {
 	want := time.Date(2026, 12, 1, 10, 11, 12, 0, time.UTC)
 	for _, text := range []string{"2026-12-01 10:11:12", "2026-12-01 10:11:12.000000", "2026-12-01T10:11:12Z", "2026-12-01 11:11:12+01"} {
@@ -207,7 +206,7 @@ func TestTableTimes(t *testing.T) {
 	}
 }
 
-// rows is a table of n keys that nobody keeps.
+// rows generates a table of n keys without storing it.
 type rows struct {
 	n, at int
 	rest  []byte
@@ -230,7 +229,7 @@ func (r *rows) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// What is held does not grow with the rows.
+// Memory use does not grow with the number of rows.
 func TestTableMemory(t *testing.T) {
 	held := func(n int) int64 {
 		var most, before runtime.MemStats
@@ -257,7 +256,7 @@ func TestTableMemory(t *testing.T) {
 	}
 }
 
-// BenchmarkTable says how many rows a second are audited.
+// BenchmarkTable measures how many rows are audited per second.
 func BenchmarkTable(b *testing.B) {
 	from, err := audit.NewTable(&rows{n: b.N}, "rows", "mem")
 	if err != nil {

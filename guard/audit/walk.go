@@ -11,7 +11,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// An entry is a version that is listed, and its record's text.
+// An entry is a listed version and the text of its record.
 type entry struct {
 	guard.Listed
 	text string
@@ -22,7 +22,7 @@ type entry struct {
 	err    error
 }
 
-// walk looks at every version, in the order of the listing.
+// walk checks every version, in listing order.
 func (a *auditor) walk(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -68,7 +68,7 @@ func (a *auditor) walk(ctx context.Context) error {
 	return a.endKey()
 }
 
-// take looks at one version.
+// take checks one version.
 func (a *auditor) take(ctx context.Context, e entry) error {
 	if e.head {
 		a.sum.Heads++
@@ -91,7 +91,7 @@ func (a *auditor) take(ctx context.Context, e entry) error {
 	return a.version(ctx, e)
 }
 
-// endKey ends the key under way.
+// endKey finishes the current key.
 func (a *auditor) endKey() error {
 	k := a.key
 	if k == nil {
@@ -115,9 +115,9 @@ func (a *auditor) endKey() error {
 	return nil
 }
 
-// list yields the listing. After a temporary error it continues where it was: a listing
-// can only start after a complete key, so the versions of a key that were already yielded
-// are skipped.
+// list yields the listing. After a transient error it resumes where it stopped: a listing can
+// only start after a complete key, so the versions of a key that were already yielded are
+// skipped.
 func (a *auditor) list(ctx context.Context, yield func(guard.Listed) bool) error {
 	if a.o.From != nil {
 		for l, err := range a.o.From.list(guard.ListOptions{Prefix: a.o.Prefix, StartAfter: a.o.StartAfter, Versions: a.sum.WithVersions}) {
@@ -127,7 +127,7 @@ func (a *auditor) list(ctx context.Context, yield func(guard.Listed) bool) error
 		}
 		return nil
 	}
-	behind := a.o.StartAfter // the last key that is yielded whole
+	behind := a.o.StartAfter // the last key yielded completely
 	var at *guard.Listed     // what was yielded last
 	failures := 0
 	for {
@@ -162,9 +162,9 @@ func (a *auditor) list(ctx context.Context, yield func(guard.Listed) bool) error
 			return nil
 		}
 		if at == nil && a.sum.WithVersions && a.keepsVersions == guard.VersioningUnknown && (errors.Is(err, guard.ErrDenied) || final(err) && !errors.Is(err, guard.ErrNoBucket)) {
-			// We may neither read whether there are versions nor list them.
+			// We can neither read the versioning status nor list versions.
 			a.sum.WithVersions = false
-			a.sum.Note = fmt.Sprintf("older versions, if there are any, were not looked at: %v", err)
+			a.sum.Note = fmt.Sprintf("older versions, if any, were not checked: %v", err)
 			continue
 		}
 		failures++
@@ -179,7 +179,7 @@ func (a *auditor) head(ctx context.Context, l guard.Listed) entry {
 	e := entry{Listed: l, head: true}
 	id := l.ID
 	if id == nullVersion && a.keepsVersions == guard.VersioningUnknown {
-		id = "" // not every store knows this name where it keeps no versions
+		id = "" // some stores reject this id in unversioned buckets
 	}
 	var obj guard.Object
 	e.err = a.retry(ctx, func() (err error) {
@@ -198,7 +198,7 @@ func (a *auditor) head(ctx context.Context, l guard.Listed) entry {
 	return e
 }
 
-// final reports whether asking again can't help.
+// final reports whether a retry can't help.
 func final(err error) bool {
 	for _, e := range []error{guard.ErrNoBucket, guard.ErrDenied, guard.ErrUnsupported, guard.ErrRejected, guard.ErrUnreachable} {
 		if errors.Is(err, e) {
@@ -208,7 +208,7 @@ func final(err error) bool {
 	return false
 }
 
-// retry asks again while errors may pass.
+// retry retries ask after transient errors.
 func (a *auditor) retry(ctx context.Context, ask func() error) error {
 	for n := 1; ; n++ {
 		err := ask()
@@ -221,8 +221,7 @@ func (a *auditor) retry(ctx context.Context, ask func() error) error {
 	}
 }
 
-// pause waits after the n-th consecutive error, or returns why there must be no other
-// attempt.
+// pause waits after the n-th consecutive error, or returns the reason to stop retrying.
 func (a *auditor) pause(ctx context.Context, n int, cause error) error {
 	switch {
 	case ctx.Err() != nil:
@@ -272,7 +271,7 @@ func (a *auditor) uploads(ctx context.Context) error {
 		case errors.As(err, &visit):
 			return visit.err
 		case !seen:
-			// Later on it would begin anew, and tell of the same uploads again.
+			// Retry only before the first upload: a later restart would report uploads twice.
 			failures++
 			if err = a.pause(ctx, failures, err); err == nil {
 				continue
@@ -282,7 +281,7 @@ func (a *auditor) uploads(ctx context.Context) error {
 	}
 }
 
-// visitError is an error that is not the listing's.
+// visitError wraps an error that did not come from the listing.
 type visitError struct{ err error }
 
 func (e *visitError) Error() string { return e.err.Error() }
@@ -295,10 +294,10 @@ func (a *auditor) upload(ctx context.Context, up guard.Upload) error {
 	}
 	f := Finding{
 		Kind: Upload, Severity: Warning, Key: up.Key, UploadID: up.ID, Initiated: up.Initiated,
-		Detail: "a multipart upload is under way, and the store does not say since when",
+		Detail: "a multipart upload is in progress, and the store does not report its start time",
 	}
 	if known {
-		f.Detail = "a multipart upload was begun " + up.Initiated.UTC().Format(time.RFC3339) + " and not completed"
+		f.Detail = "a multipart upload was started " + up.Initiated.UTC().Format(time.RFC3339) + " and not completed"
 	}
 	if a.o.AbortUploads && (known || a.o.OlderThan < 0) {
 		err := a.retry(ctx, func() error {
@@ -313,7 +312,7 @@ func (a *auditor) upload(ctx context.Context, up guard.Upload) error {
 		}
 		a.sum.Aborted++
 		f.Aborted = true
-		f.Detail += "; it was aborted now"
+		f.Detail += "; it has now been aborted"
 	}
 	return a.found(f)
 }

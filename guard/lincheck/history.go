@@ -1,13 +1,12 @@
-// Package lincheck checks that guarded writes to one key behave as one fenced
-// register, whatever goes wrong on the way: a [Workload] lets many clients
-// write and read, the [History] keeps what each was told and when, and
-// [History.Check] looks for one order of all of them that the register allows.
+// Package lincheck checks that guarded writes to one key behave as one fenced register,
+// whatever faults occur. A [Workload] lets many clients write and read, the [History] records
+// each call's result and timing, and [History.Check] looks for an order of all calls that the
+// register allows.
 //
-// The register's state is a fence record and a content. A put that succeeded
-// became the state, over nothing or over a lower fencing number. One that was
-// refused saw the very state that it names and changed nothing. One whose
-// outcome is unknown may become the state at any time from its start on, or
-// never. A read returns the state.
+// The register's state is a fence record and a content. A put that succeeded became the state,
+// replacing nothing or a lower fencing number. A refused put saw exactly the state that it
+// names and changed nothing. A put whose outcome is unknown may become the state at any time
+// after its start, or never. A read returns the state.
 package lincheck
 
 import (
@@ -26,36 +25,34 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// An Op is one call of one client and what it was told.
+// An Op is one call by one client, with its result.
 type Op struct {
 	Client int
-	// Call and Return order the ops among each other; they are no times.
+	// Call and Return order the ops relative to each other; they are not timestamps.
 	Call, Return int64
 	// Kind is put, get or stat.
 	Kind string
 	Err  error
 
-	// Of a put: the record that it carried, its content, what it came to and
-	// over what.
+	// For a put: its record, its content, its outcome and the record that it replaced.
 	Offered  guard.Record
-	Content  string // of a get, too
+	Content  string // also for a get
 	Outcome  guard.Outcome
 	Previous *guard.Record
 
-	// Of a read.
+	// For a read.
 	Found  bool
 	Record *guard.Record
 }
 
-// A History is what clients were told. Its methods are safe for concurrent use.
+// A History records the clients' calls and results. Its methods are safe for concurrent use.
 type History struct {
-	// LosesRecords says that the store under test may drop metadata: a read
-	// without a record then only has to have the right content.
+	// LosesRecords declares that the store under test may drop metadata: a read without a
+	// record then only has to have the right content.
 	LosesRecords bool
-	// HidesAnswers says that something on the way may send a request twice and
-	// pass on the second answer only. A 412 may then be the answer to a write
-	// that was applied: a writer that was told stale, or that did not get to
-	// look again, can't know.
+	// HidesAnswers declares that an intermediary may send a request twice and pass on the
+	// second answer only. A 412 may then be the answer to a write that was applied. A writer
+	// that was refused as stale, or could not observe the object again, can't know.
 	HidesAnswers bool
 
 	mu    sync.Mutex
@@ -108,8 +105,8 @@ type step struct {
 	reason guard.Reason
 }
 
-// steps says what an op's answer means; none when it says that nothing
-// happened and nothing was learned. forever is that maybe has no end.
+// steps returns the effects that an op's result implies, or none if nothing happened and
+// nothing was learned. forever reports whether a maybe step is open-ended.
 func (h *History) steps(o *Op) (steps []step, forever bool) {
 	switch {
 	case o.Kind != "put":
@@ -159,10 +156,9 @@ func (h *History) next(s state, st step) (bool, state) {
 	case was:
 		return higher || s == mine, mine
 	case maybe:
-		// Never having become the state is the same as becoming it after
-		// something higher. There is always such a place: right after what a
-		// stale writer saw, or the end of all, up to which an op whose outcome
-		// is unknown goes on.
+		// Never having become the state is the same as becoming it after something higher.
+		// There is always such a place: right after what a stale writer saw, or the end of the
+		// history, to which an op with an unknown outcome extends.
 		if higher {
 			return true, mine
 		}
@@ -215,7 +211,7 @@ func short(r guard.Record) string { return fmt.Sprintf("%s/%.6s", r.Fence(), r.W
 
 func (st step) String() string { return string(st.effect) + ": " + st.op.String() }
 
-// String tells the op and its answer in one line.
+// String describes the op and its answer in one line.
 func (o *Op) String() string {
 	switch {
 	case o.Kind == "put" && o.Err == nil:
@@ -238,8 +234,8 @@ func (o *Op) String() string {
 	return fmt.Sprintf("get: %s %q", short(*o.Record), o.Content)
 }
 
-// Written is one write that became the object, as the store tells it: a nil
-// Record when it carries none that parses.
+// Written is one write that became the object, as reported by the store. Record is nil if the
+// write has no valid record.
 type Written struct {
 	Record  *guard.Record
 	Content string
@@ -247,8 +243,8 @@ type Written struct {
 
 // A Violation is a history that the register does not allow.
 type Violation struct {
-	// Calls says that what clients were told can't be brought in any order;
-	// Objects what is wrong with what became the object, if anything.
+	// Calls reports whether the clients' results have no valid order. Objects is the problem
+	// with the applied writes, if any.
 	Calls   bool
 	Objects error
 	History *History
@@ -257,16 +253,16 @@ type Violation struct {
 	model porcupine.Model
 }
 
-// Error tells what is wrong and the whole history.
+// Error describes the violation and the whole history.
 func (v *Violation) Error() string {
 	var s string
 	if v.Calls {
-		s = "no order of these calls is one that a fenced register allows\n"
+		s = "a fenced register allows no order of these calls\n"
 	}
 	if v.Objects != nil {
 		s += v.Objects.Error() + "\n"
 	}
-	s += "what clients were told (call-return, client):\n"
+	s += "client results (call-return, client):\n"
 	for _, o := range v.History.Ops() {
 		s += fmt.Sprintf("  %3d-%-3d  %d  %s\n", o.Call, o.Return, o.Client, o)
 	}
@@ -281,14 +277,14 @@ func (v *Violation) Error() string {
 	return s
 }
 
-// checkTime bounds one check. Histories of a Workload's size take milliseconds;
-// one that takes this long is taken for a violation, to be looked at.
+// checkTime bounds one check. Histories of a Workload's size take milliseconds. A check that
+// takes this long counts as a violation and needs investigating.
 const checkTime = time.Minute
 
-// Check looks for a violation, twice: porcupine looks at what clients were
-// told, and what became the object is held against it with no search at all.
-// written is every write that became the object, oldest first; nil when the
-// store can't tell, and porcupine then looks alone.
+// Check looks for a violation in two ways: porcupine searches the clients' results, and the
+// applied writes are compared directly with those results. written is every write that became
+// the object, oldest first. It is nil if the store can't report them; then only porcupine
+// runs.
 func (h *History) Check(written []Written) *Violation {
 	model, ops := h.model(), h.porcupine()
 	v := &Violation{History: h, Written: written, model: model}
@@ -302,8 +298,8 @@ func (h *History) Check(written []Written) *Violation {
 	return v
 }
 
-// porcupine returns the history as porcupine takes it. A step that goes on
-// after its op, or beside another of it, gets a line of its own in the picture.
+// porcupine converts the history to porcupine's format. A step that outlasts its op, or
+// overlaps another step of the same op, gets its own line in the visualisation.
 func (h *History) porcupine() []porcupine.Operation {
 	var ops []porcupine.Operation
 	line := 0
@@ -327,8 +323,8 @@ func (h *History) porcupine() []porcupine.Operation {
 	return ops
 }
 
-// checkWritten holds what became the object against what clients were told.
-// What each write promises for itself is seen here without any search.
+// checkWritten compares the applied writes with the clients' results. It checks each write's
+// own guarantees, without a search.
 func (h *History) checkWritten(written []Written) error {
 	var last guard.Fence
 	applied := make(map[state]bool)
@@ -345,8 +341,7 @@ func (h *History) checkWritten(written []Written) error {
 		last = w.Record.Fence()
 		applied[state{true, *w.Record, w.Content}] = true
 	}
-	// The same write may be run twice, so that one run's denial says nothing
-	// about the other's.
+	// The same write may be run twice, so one run's failure says nothing about the other.
 	mayHave := make(map[state]bool)
 	ops := h.Ops()
 	for _, o := range ops {
@@ -362,15 +357,14 @@ func (h *History) checkWritten(written []Written) error {
 	for _, o := range ops {
 		mine := state{true, o.Offered, o.Content}
 		if o.Kind == "put" && o.Err != nil && !mayHave[mine] && applied[mine] {
-			return fmt.Errorf("%s became the object, though nobody was told that it may have: %s", short(o.Offered), o)
+			return fmt.Errorf("%s became the object, though no call reported that it may have: %s", short(o.Offered), o)
 		}
 	}
 	return nil
 }
 
-// Report fails the test with a violation: it tells the history, writes
-// porcupine's picture of it to a temporary file, and says where that is and
-// how to run it again.
+// Report fails the test with a violation. It prints the history, writes porcupine's
+// visualisation to a temporary file, and prints that file's path and the command to rerun.
 func (v *Violation) Report(t testing.TB, seed uint64, command string) {
 	t.Helper()
 	t.Errorf("seed %d: %v%s\nrun it again: %s", seed, v, v.draw(seed), command)

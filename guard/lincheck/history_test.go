@@ -7,7 +7,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// Histories told by hand, and whether a fenced register allows them.
+// Handwritten histories, and whether a fenced register allows them.
 func TestRegister(t *testing.T) {
 	rec := func(n int64, id byte) guard.Record {
 		return guard.Record{Scope: "s", Number: n, Sequence: 1, WriteID: guard.WriteID{id}, State: guard.Live}

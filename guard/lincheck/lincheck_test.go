@@ -59,14 +59,14 @@ func testMain(m *testing.M) int {
 	return m.Run()
 }
 
-// command is what runs one seed of this test again.
+// command returns the command that reruns one seed of this test.
 func command(t *testing.T, seed uint64) string {
 	return fmt.Sprintf("go test ./guard/lincheck -run '^%s$' -lincheck.seed %d -v",
 		strings.ReplaceAll(t.Name(), "/", "$/^"), seed)
 }
 
-// holds runs the seeds and reports each violation. It counts the faults that requests met,
-// and the results of the calls.
+// holds runs the seeds and reports each violation. It counts the injected faults, and the
+// results of the calls.
 func holds(t *testing.T, seeds []uint64, sub subject) (met map[fault]int, told map[string]int) {
 	t.Helper()
 	met, told = make(map[fault]int), make(map[string]int)
@@ -91,9 +91,8 @@ func holds(t *testing.T, seeds []uint64, sub subject) (met map[fault]int, told m
 	return met, told
 }
 
-// TestGuard runs the guard itself over every seed, and wants no violation. It
-// also wants that everything that can happen did: a run that never met a
-// fault, or never gave an answer, would prove nothing about it.
+// TestGuard runs the real guard over every seed and expects no violation. It also requires
+// every fault and every result to occur: a run proves nothing about those that never did.
 func TestGuard(t *testing.T) {
 	t.Parallel()
 	met, told := holds(t, seeds(), subject{})
@@ -115,7 +114,7 @@ func TestGuard(t *testing.T) {
 	}
 }
 
-// limited asks mostly for what can come back, and waits for it in two writes of three.
+// limited mostly requests repeatable ETags, and lets two writes in three wait.
 func limited(r *rand.Rand, o *guard.PutOptions) {
 	o.SSE = ""
 	if r.IntN(8) == 0 {
@@ -126,8 +125,8 @@ func limited(r *rand.Rand, o *guard.PutOptions) {
 	}
 }
 
-// TestGuardLimited runs the guard where ETags come back all the time, and the store
-// refuses what comes late: some requests are on their way for up to a quarter of an hour.
+// TestGuardLimited runs the guard where ETags come back all the time, and the store refuses
+// late requests: some requests are in flight for up to a quarter of an hour.
 func TestGuardLimited(t *testing.T) {
 	t.Parallel()
 	_, told := holds(t, seeds(), subject{limited: true, options: limited})
@@ -154,7 +153,7 @@ func TestGuardSalted(t *testing.T) {
 // enough seeds for every fault and every answer to come up.
 const enough = 200
 
-// A seed is a whole run: what clients are told does not change when it is run again.
+// A seed determines the whole run: a rerun gives clients the same results.
 func TestSeedReplays(t *testing.T) {
 	t.Parallel()
 	for _, seed := range []uint64{1, 2, 3} {
@@ -170,7 +169,7 @@ func TestSeedReplays(t *testing.T) {
 	}
 }
 
-// tell names what an op was told.
+// tell names an op's result.
 func tell(o *lincheck.Op) string {
 	var r *guard.Refusal
 	switch {

@@ -10,8 +10,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// naive is a writer as one writes it after reading docs/protocol.md, good
-// enough to pass every seed. Each field is a mistake to make in it.
+// naive is a straightforward implementation of docs/protocol.md that passes every seed. Each
+// field plants a mistake in it.
 type naive struct {
 	store   guard.Store
 	backoff func(int) time.Duration
@@ -32,7 +32,7 @@ func (n naive) Put(ctx context.Context, tok guard.Token, key string, body guard.
 	res := guard.Result{Record: mine}
 	content, _ := io.ReadAll(body.Reader())
 	req := guard.PutRequest{Body: body, SSE: opts.SSE, Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: mine.String()}}}
-	var lost bool // an answer was
+	var lost bool // an answer was lost
 	for try := range 5 {
 		if try > 0 {
 			time.Sleep(n.backoff(try))
@@ -66,8 +66,8 @@ func (n naive) Put(ctx context.Context, tok guard.Token, key string, body guard.
 				return no(guard.ErrReplayed)
 			}
 		}
-		// What the store gives no answer to is sent again as it was, once: if
-		// the first did arrive, the second's condition fails.
+		// An unanswered request is resent once, unchanged: if the first did arrive, the
+		// second's condition fails.
 		for range 2 {
 			_, err = n.store.Put(ctx, key, req)
 			if err == nil {

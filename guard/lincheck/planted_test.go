@@ -15,7 +15,7 @@ import (
 
 var countFlag = flag.Bool("lincheck.count", false, "count the seeds that find each planted bug")
 
-// writerWith makes naive writers with the mistakes that plant puts into them.
+// writerWith creates naive writers with the mistakes that plant puts into them.
 func writerWith(plant func(*naive)) func(guard.Store, func(int) time.Duration) lincheck.Writer {
 	return func(s guard.Store, backoff func(int) time.Duration) lincheck.Writer {
 		n := naive{store: s, backoff: backoff}
@@ -24,7 +24,7 @@ func writerWith(plant func(*naive)) func(guard.Store, func(int) time.Duration) l
 	}
 }
 
-// unique is the ETag rule kept by hand, as the naive writer has none.
+// unique enforces the ETag rule by hand, since the naive writer does not.
 func unique(_ *rand.Rand, o *guard.PutOptions) { o.SSE = "aws:kms" }
 
 // plain gives every object the MD5 of its bytes as ETag.
@@ -33,7 +33,7 @@ func plain(_ *rand.Rand, o *guard.PutOptions) { o.SSE = "AES256" }
 // drops loses the record of some objects on their way in or out.
 var drops = map[fault]int{noRecord: 4}
 
-// emptyLedger has a write forget which ETags the key had.
+// emptyLedger makes a write forget which ETags the key had.
 func emptyLedger(l *lateRequest) {
 	if text := l.metadata[guard.RecentKey]; text != "" {
 		text = strings.Join(strings.Split(text, ":")[:2], ":") + "::::"
@@ -41,11 +41,11 @@ func emptyLedger(l *lateRequest) {
 	}
 }
 
-// dawdling has more requests come late.
+// dawdling makes more requests arrive late.
 var dawdling = map[fault]int{late: 12, twice: 8}
 
-// With no bug planted these have no violation, so that what is found below is
-// the bug's, not that of the store or writer it is planted in.
+// Without a planted bug there is no violation, so the violations below come from the bug and
+// not from the store or writer.
 func TestNothingPlanted(t *testing.T) {
 	for name, sub := range map[string]subject{
 		"naive writer":              {writer: writerWith(func(*naive) {}), options: unique},
@@ -67,8 +67,8 @@ func TestPlantedBugs(t *testing.T) {
 			o.SSE, o.AcceptRepeatableETag = "AES256", true
 		}},
 		"limited, expiry ignored by the store": {limited: true, options: limited, puts: dawdling, ignoresLimits: true},
-		"limited, signed anew on the way": {limited: true, options: limited, puts: dawdling, onTheWay: func(l *lateRequest) {
-			if !l.condition.Limit().IsZero() { // as a retry would that takes the time of its own clock
+		"limited, signed again on the way": {limited: true, options: limited, puts: dawdling, onTheWay: func(l *lateRequest) {
+			if !l.condition.Limit().IsZero() { // like a retry that uses its own clock
 				l.condition = l.condition.Within(guard.Limit{From: l.now, For: time.Minute})
 			}
 		}},
@@ -121,11 +121,10 @@ func TestPlantedBugs(t *testing.T) {
 	}
 }
 
-// A proxy that sends a PUT again when its first answer is late, as nginx can,
-// passes on the 412 of the second though the first was applied. The guard then
-// recognises its write, unless a newer one has come over it meanwhile, or it
-// can't look: what it then says (stale, or that it gave up) does not say that
-// the write may have applied. All else that it promises holds.
+// A proxy that sends a PUT again when its first answer is late, as nginx can, passes on the
+// 412 of the second though the first was applied. The guard then recognises its write, unless
+// a newer one has replaced it or the object can't be observed. The error (stale, or that it
+// gave up) then does not say that the write may have applied. All other guarantees hold.
 func TestHiddenRetry(t *testing.T) {
 	t.Parallel()
 	told := 0

@@ -47,7 +47,7 @@ var (
 // far; a third are wild.
 func weigh(level int, weights map[fault]int) []fault {
 	var all []fault
-	// A fixed order: that of a map would choose otherwise at each run.
+	// Use a fixed order: map order would differ in each run.
 	for _, f := range []fault{answerLost, requestLost, late, twice, twiceLost, conflict, err500, did500, err503, notSent, noRecord, hidden} {
 		for range weights[f] * level {
 			all = append(all, f)
@@ -64,9 +64,9 @@ var (
 	headFaults = map[fault]int{requestLost: 3, err500: 3, notSent: 1}
 )
 
-// network is a Store a network away: every request and every answer takes its
-// time, and by seed they get lost, come late, come twice. A client that stops
-// waiting does not stop its request.
+// network is a Store behind a simulated network. Requests and answers take time and, depending
+// on the seed, are lost, delayed or duplicated. A client that stops waiting does not stop its
+// request.
 type network struct {
 	guard.Store
 	seed       uint64
@@ -77,17 +77,17 @@ type network struct {
 	// sends, or sends again.
 	limited  bool
 	onTheWay func(*lateRequest)
-	mu       sync.Mutex // of met: two requests may be at one instant
+	mu       sync.Mutex // guards met: two requests may be simultaneous
 }
 
-// A lateRequest is one that counts, as it arrives.
+// A lateRequest is a committing request as it arrives.
 type lateRequest struct {
 	condition guard.Condition
-	metadata  map[string]string // nil of a completion
+	metadata  map[string]string // nil for a completion
 	now       time.Time
 }
 
-// held is how long a late request is on its way.
+// held is how long a late request is in flight.
 func (n *network) held(r *rand.Rand) time.Duration {
 	if !n.limited {
 		return 0
@@ -118,8 +118,8 @@ type answer struct {
 	err  error
 }
 
-// send runs do on the store's side, with do's own time on the way there and
-// back, and returns when its answer is here or ctx ends.
+// send runs do on the store's side, with latency in both directions, and returns when the
+// answer arrives and back, and returns when its answer is here or ctx ends.
 func (n *network) send(ctx context.Context, f fault, r *rand.Rand, what string, do func() answer) answer {
 	there, back, again := lincheck.Pause(r), lincheck.Pause(r), lincheck.Pause(r)
 	reply := make(chan answer, 1)
@@ -273,7 +273,7 @@ func (n *network) List(context.Context, guard.ListOptions) iter.Seq2[guard.Liste
 	panic("nobody deletes without the guard here")
 }
 
-// A run is one seed's.
+// A run is the simulation of one seed.
 type run struct {
 	seed    uint64
 	history *lincheck.History
@@ -282,17 +282,17 @@ type run struct {
 	trace   []string
 }
 
-// A subject is what is put to the test.
+// A subject is the system under test.
 type subject struct {
-	// writer makes one process's writer; nil for a Guard.
+	// writer creates one process's writer; nil for a Guard.
 	writer func(s guard.Store, backoff func(int) time.Duration) lincheck.Writer
-	// options has the last word on a write's options.
+	// options makes the final changes to a write's options.
 	options func(*rand.Rand, *guard.PutOptions)
-	// puts and heads are faults beside the usual ones.
+	// puts and heads are faults in addition to the usual ones.
 	puts, heads                map[fault]int
 	losesRecords, hidesAnswers bool
-	// limited: the store is proven to refuse late requests, and replacements of what
-	// can come back rest on that. ignoresLimits is a store that does not.
+	// limited: the store is proven to refuse late requests, and replacements with repeatable
+	// ETags rely on that. ignoresLimits is a store that does not.
 	limited, ignoresLimits bool
 	onTheWay               func(*lateRequest)
 	// large: bodies are salted, on a bucket whose ETags can come back. Half of the stores
@@ -301,7 +301,7 @@ type subject struct {
 	large, sameSalt bool
 }
 
-// source draws write ids; several clients may at once.
+// source generates write ids. It is safe for concurrent use.
 type source struct {
 	mu sync.Mutex
 	r  *rand.ChaCha8
@@ -324,9 +324,8 @@ func (u unsalted) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// tokens are a real issuer's: the number that a scope gave as its nth, taken
-// when it is first asked for, and durably. Runs of one seed share a scope, so
-// that a token costs its sync to the disk once.
+// tokens come from a real issuer. A scope's nth number is taken, durably, on first request.
+// Runs of one seed share a scope, so that a token costs only one disk sync.
 type tokens struct {
 	iss guard.Issuer
 	mu  sync.Mutex
@@ -346,8 +345,8 @@ func (ts *tokens) nth(ctx context.Context, seed uint64, n int) (guard.Token, err
 	return ts.m[seed][n], nil
 }
 
-// outside lets those in a bubble take tokens from outside of it, where the
-// issuer's own waiting is. The bubble's clock stands still meanwhile.
+// outside lets goroutines in a bubble take tokens outside it, where the issuer does its own
+// waiting. The bubble's clock is stopped meanwhile.
 func (ts *tokens) outside(t *testing.T, seed uint64) (issue func(context.Context) (guard.Token, error), stop func()) {
 	type issued struct {
 		tok guard.Token
@@ -369,9 +368,9 @@ func (ts *tokens) outside(t *testing.T, seed uint64) (issue func(context.Context
 	}, func() { close(asked) }
 }
 
-// simulate runs one seed in a bubble. Whoever waits, waits on the bubble's
-// clock, for a time that the seed gives, down to the nanosecond: one thing
-// happens at a time, and in the same order whenever the seed is run.
+// simulate runs one seed in a bubble. Every wait uses the bubble's clock, and the seed sets
+// its length down to the nanosecond: one thing happens at a time, and in the same order
+// whenever the seed is run.
 func simulate(t *testing.T, seed uint64, sub subject) *run {
 	const key = "k"
 	issue, stop := issued.outside(t, seed)
@@ -432,7 +431,7 @@ func simulate(t *testing.T, seed uint64, sub subject) *run {
 			writers[i] = guard.New(net, o)
 		}
 		sleep := time.Sleep
-		if sub.limited && r.IntN(2) == 0 { // so that what was there comes back
+		if sub.limited && r.IntN(2) == 0 { // so that earlier contents recur
 			sleep = func(d time.Duration) { time.Sleep(600 * d) }
 		}
 		w := &lincheck.Workload{

@@ -13,32 +13,31 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A Writer is what is checked: a [*guard.Guard], or a writer that shall be
-// found out.
+// A Writer is the system under test: a [*guard.Guard], or a faulty writer that the check
+// should catch.
 type Writer interface {
 	Put(ctx context.Context, tok guard.Token, key string, body guard.Body, opts *guard.PutOptions) (guard.Result, error)
 }
 
-// A Workload is some clients that write and read one key. What each does
-// depends on the seed, on who it is and on how far it has come; what it is
-// told depends on the others.
+// A Workload is a set of clients that write and read one key. A client's actions depend on the
+// seed, its identity and its progress. Its results depend on the other clients.
 type Workload struct {
 	Seed uint64
 	Key  string
 	// Writers are the processes: client i writes through Writers[i], and runs
 	// a write of unknown outcome again through any of them.
 	Writers []Writer
-	// Reader and Readers: how many clients only read, and through what.
+	// Readers is the number of read-only clients, which read through Reader.
 	Reader  *guard.Guard
 	Readers int
-	// Ops is how many each client does, and one more where an outcome was unknown.
+	// Ops is the number of ops per client, plus up to two more after unknown outcomes.
 	Ops int
 	// Issue takes a token from the issuer.
 	Issue func(context.Context) (guard.Token, error)
 	// Sleep makes a client wait, for up to a second; most waits are a few
 	// milliseconds.
 	Sleep func(time.Duration)
-	// Options, if set, has the last word on a write's options.
+	// Options, if set, makes the final changes to a write's options.
 	Options func(*rand.Rand, *guard.PutOptions)
 	// Large makes each body that is not empty 6 MiB long, the least that can be salted.
 	Large bool
@@ -79,8 +78,8 @@ type Request struct{ Client, Op, N int }
 
 type requestKey struct{}
 
-// NextRequest returns who makes the request that ctx came with, for stores
-// that put faults into it; the zero Request when it isn't a Workload's.
+// NextRequest identifies the request that ctx belongs to, for stores that inject faults. It
+// returns the zero Request if ctx is not from a Workload.
 func NextRequest(ctx context.Context) Request {
 	r, ok := ctx.Value(requestKey{}).(*Request)
 	if !ok {
@@ -90,8 +89,8 @@ func NextRequest(ctx context.Context) Request {
 	return *r
 }
 
-// Rand returns the random numbers of one thing in one run: the same ones for
-// the same seed, whatever else happens.
+// Rand returns the random source for one actor in one run. The same seed gives the same
+// numbers, whatever else happens.
 func Rand(seed uint64, who ...int) *rand.Rand {
 	h := seed
 	for _, n := range who {
@@ -100,8 +99,7 @@ func Rand(seed uint64, who ...int) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, h))
 }
 
-// Pause draws a pause: mostly short, sometimes as long as that of a process
-// that was stopped.
+// Pause returns a random delay: usually short, sometimes as long as for a stopped process.
 func Pause(r *rand.Rand) time.Duration {
 	limit := 4 * time.Millisecond
 	switch n := r.IntN(100); {
@@ -113,25 +111,25 @@ func Pause(r *rand.Rand) time.Duration {
 	return time.Duration(1 + r.Int64N(int64(limit)))
 }
 
-// contents repeat, and are of one length where they differ, so that neither
-// bytes nor size tell two writes apart.
+// contents repeat, and have the same length where they differ, so that neither bytes nor size
+// tell two writes apart.
 var contents = []string{"", "A", "B"}
 
-// A write is all that makes one logical write.
+// A write holds everything that defines one logical write.
 type write struct {
 	token   guard.Token
 	content string
 	opts    guard.PutOptions
 }
 
-// shared is what the clients of one run have between them.
+// shared is the state that the clients of one run share.
 type shared struct {
 	mu   sync.Mutex
 	last *write // the last write that anybody began
 }
 
-// Run runs the workload and returns what the clients were told. It ends when
-// every client has; requests may still be under way then.
+// Run runs the workload and records the clients' results in h. It returns when every client
+// has finished; requests may still be in flight.
 func (w *Workload) Run(ctx context.Context, h *History) error {
 	var s shared
 	var wg sync.WaitGroup
@@ -152,7 +150,7 @@ func (w *Workload) Run(ctx context.Context, h *History) error {
 	return errors.Join(errs...)
 }
 
-// write is the life of one writer.
+// write runs one writer.
 func (w *Workload) write(ctx context.Context, h *History, s *shared, client int) error {
 	var own *write
 	for op := range w.Ops {
@@ -169,7 +167,7 @@ func (w *Workload) write(ctx context.Context, h *History, s *shared, client int)
 		w.Sleep(Pause(r)) // an owner that is slow to begin
 		for range 3 {
 			done := w.put(ctx, h, r, client, op, own)
-			// The id by which it is recognised, also where the guard drew it.
+			// Keep the id that identifies the write, even if the guard generated it.
 			s.mu.Lock()
 			own.opts.WriteID = done.Offered.WriteID
 			s.mu.Unlock()
@@ -182,9 +180,9 @@ func (w *Workload) write(ctx context.Context, h *History, s *shared, client int)
 	return nil
 }
 
-// choose decides what a writer does next. Mostly what it should: take a token
-// and write, or write once more under the one it has. Sometimes what people
-// do: run a write twice, count wrong, share a token.
+// choose decides what a writer does next. Usually it behaves correctly: it takes a token and
+// writes, or writes again under its current token. Sometimes it makes a human mistake: it runs
+// a write twice, miscounts or shares a token.
 func (w *Workload) choose(ctx context.Context, r *rand.Rand, s *shared, own *write) (*write, error) {
 	next := write{content: contents[r.IntN(len(contents))]}
 	next.opts.Sequence = 1 + r.Int64N(2)
@@ -233,8 +231,7 @@ func (w *Workload) choose(ctx context.Context, r *rand.Rand, s *shared, own *wri
 	return &next, nil
 }
 
-// put runs one write, through the client's own process or another, sometimes
-// with little time.
+// put runs one write, through the client's own process or another, sometimes with a short timeout.
 func (w *Workload) put(ctx context.Context, h *History, r *rand.Rand, client, op int, wr *write) *Op {
 	ctx = context.WithValue(ctx, requestKey{}, &Request{Client: client, Op: op})
 	if r.IntN(6) == 0 {
@@ -254,7 +251,7 @@ func (w *Workload) put(ctx context.Context, h *History, r *rand.Rand, client, op
 	})
 }
 
-// Read makes one read of the key a part of the history.
+// Read reads the key once and records the read in the history.
 func (w *Workload) Read(ctx context.Context, h *History, client, op int, statOnly bool) {
 	ctx = context.WithValue(ctx, requestKey{}, &Request{Client: client, Op: op})
 	kind := "get"

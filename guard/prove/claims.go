@@ -93,8 +93,8 @@ func missing(ctx context.Context, s *stage) error {
 	return err
 }
 
-// whilePaused has the older owner write over what was there before, and others while it is
-// paused, and expects it to be refused and the object to be theirs.
+// whilePaused pauses the older owner's overwrite while the newer owner writes. It expects the
+// paused write to be refused and the newer owner's object to remain.
 func whilePaused(ctx context.Context, s *stage, late string, meanwhile func(newer *owner) (leaves string, err error)) error {
 	old, newer, err := s.owners()
 	if err == nil {
@@ -134,13 +134,13 @@ func sameBytes(ctx context.Context, s *stage) error {
 		}
 		err := newer.put(ctx, "before", 2)
 		if errors.Is(err, guard.ErrRepeatableETag) {
-			return "other", nil // the guard lets them not come back yet, which is as good
+			return "other", nil // the guard refuses the earlier bytes for now, which is also safe
 		}
 		return "before", err
 	})
 }
 
-// largeSize is that of an upload in parts.
+// largeSize is large enough for a multipart upload.
 const largeSize = 2 * guard.DefaultPartSize
 
 func large(ctx context.Context, s *stage) error {
@@ -228,7 +228,7 @@ func twice(ctx context.Context, s *stage) error {
 	}
 	switch err := deliver(); {
 	case err == nil:
-		return broken("the store took it")
+		return broken("the store accepted it")
 	case !errors.Is(err, guard.ErrPreconditionFailed):
 		return err
 	}
@@ -253,7 +253,7 @@ func repeated(ctx context.Context, s *stage) error {
 	case err != nil:
 		return err
 	case outcome != guard.AlreadyApplied:
-		return broken("it was made again: %s", outcome)
+		return broken("it was applied again: %s", outcome)
 	}
 	if err = newer.put(ctx, "newer", 1); err == nil {
 		_, err = old.write(ctx, old.tok, "once", opts)
@@ -273,7 +273,7 @@ func lostAnswer(ctx context.Context, s *stage) error {
 	s.store.loseNext()
 	switch err := o.put(ctx, "once", 1); {
 	case errors.Is(err, errLost) || guard.ReasonOf(err) != "":
-		return broken("it is not reported as made: %w", err)
+		return broken("it is not reported as successful: %w", err)
 	case err != nil:
 		return err
 	}
@@ -302,7 +302,7 @@ func together(ctx context.Context, s *stage) error {
 				}
 				switch body, rec, err := o.read(ctx); {
 				case guard.ReasonOf(err) != "":
-					return broken("a reader saw a record that is none: %w", err)
+					return broken("a reader saw an invalid record: %w", err)
 				case err != nil:
 					return err
 				case rec == nil || body != text(rec.Sequence):
@@ -337,7 +337,7 @@ func unfenced(ctx context.Context, s *stage) error {
 	}
 	body, rec, err := o.read(ctx)
 	if err == nil && (body != theirs || rec != nil) {
-		err = broken("the object is another now")
+		err = broken("the object has changed")
 	}
 	return err
 }

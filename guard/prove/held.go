@@ -9,16 +9,16 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// held is the store, whose next deciding request can be held until others have written, as
-// that of a paused process, or lose its answer.
+// held wraps a store. It can hold the next deciding request until others have written, as if
+// the process were paused, or drop its response.
 type held struct {
 	guard.Store
 	mu sync.Mutex
 	// before is called once, before the next PUT or completion is sent: the writer is paused.
 	before func()
-	// lose has the next answer lost, once.
+	// lose drops the next response, once.
 	lose bool
-	// keep has a copy of the next PUT kept, as by the network, and again is what delivers it.
+	// keep saves a copy of the next PUT, as a network might. again delivers the copy.
 	keep  bool
 	again func() error
 }
@@ -63,8 +63,8 @@ func (h *held) CompleteUpload(ctx context.Context, up guard.Upload, req guard.Co
 	return h.answer(h.Store.CompleteUpload(ctx, up, req))
 }
 
-// copied keeps a copy of a request if one is wanted. The body is the writer's until it returns,
-// and so the copy has its own.
+// copied saves a copy of a request if keep is set. It copies the body too, which is valid only
+// until the writer returns.
 func (h *held) copied(ctx context.Context, key string, req guard.PutRequest) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -83,14 +83,14 @@ func (h *held) copied(ctx context.Context, key string, req guard.PutRequest) err
 	return nil
 }
 
-// loseNext has the next answer lost.
+// loseNext drops the next response.
 func (h *held) loseNext() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.lose = true
 }
 
-// keepNext keeps a copy of the next PUT, and returns what delivers it a second time.
+// keepNext keeps a copy of the next PUT, and returns a function that delivers it a second time.
 func (h *held) keepNext() (deliver func() error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -107,7 +107,7 @@ func (h *held) keepNext() (deliver func() error) {
 }
 
 // whenPaused runs do while the next writer is paused right before its request is sent: it has
-// observed, and decided.
+// already observed the object and decided to write.
 func (h *held) whenPaused(do func() error) (done func() error) {
 	var err error
 	ran := false

@@ -70,7 +70,7 @@ func (s *stopping) stop(at place) bool {
 	return is
 }
 
-// made notes a request that the store took, and says whether it loses the answer.
+// made records a request that the store accepted, and reports whether its response is lost.
 func (s *stopping) made(err error, lost ...place) error {
 	if err != nil {
 		return err
@@ -156,8 +156,8 @@ type scene struct {
 	store   guard.Store
 	folder  string
 	profile guard.ProfileSource
-	// wait has the others wait until bytes may come back, where ETags can: some minutes, by a
-	// clock that is not the real one.
+	// wait makes the others wait until bytes may be rewritten, on stores where ETags can come
+	// back. That takes some minutes on a simulated clock.
 	wait func(guard.Waiting)
 	body string // the writer's
 }
@@ -227,7 +227,7 @@ var meanwhile = []struct {
 	}},
 	{"a newer owner deleted", true, func(ctx context.Context, s *scene) error {
 		_, err := s.guard(s.store).Delete(ctx, s.token(newer), s.key(), nil)
-		if errors.Is(err, guard.ErrNotFound) { // a new key: it makes the object before
+		if errors.Is(err, guard.ErrNotFound) { // a new key: create the object first
 			if err = s.put(ctx, newer, 1, "newer"); err == nil {
 				_, err = s.guard(s.store).Delete(ctx, s.token(newer), s.key(), &guard.DeleteOptions{Sequence: 2})
 			}
@@ -247,8 +247,8 @@ var meanwhile = []struct {
 	}},
 }
 
-// play plays one cell, checks what must hold in each, and says what came out: nothing if
-// that would take too long.
+// play runs one cell, checks the invariants and returns the result, or nothing if the cell
+// would take too long.
 func (s *scene) play(t *testing.T, at place, with int, exists bool) string {
 	t.Helper()
 	ctx := t.Context()
@@ -276,7 +276,7 @@ func (s *scene) play(t *testing.T, at place, with int, exists bool) string {
 		return s.guard(st).Put(ctx, s.token(writer), s.key(), guard.Bytes([]byte(s.body)), &opts)
 	}
 	res, err := write(living)
-	before := false // what a run that was killed had done, the next one does not answer for
+	before := false // the next run is not responsible for what a killed run did
 	if living.Err() != nil {
 		before, st.applied = st.applied, false
 		res, err = write(ctx)
@@ -311,7 +311,7 @@ func (s *scene) play(t *testing.T, at place, with int, exists bool) string {
 	return told + ": " + holds
 }
 
-// holds says what the object is in the end, and whose number it holds.
+// holds describes the final object and whose number it holds.
 func (s *scene) holds(t *testing.T, ctx context.Context) (string, int64) {
 	t.Helper()
 	info, err := s.guard(s.store).Stat(ctx, s.key())
@@ -326,21 +326,21 @@ func (s *scene) holds(t *testing.T, ctx context.Context) (string, int64) {
 		t.Errorf("stat: %v", err)
 		return err.Error(), 0
 	case info.Record == nil:
-		return "theirs, with no number", 0
+		return "unfenced", 0
 	case info.Record.State == guard.Deleted:
 		return "a tombstone", number
 	case number == newer:
-		return "the newer's", number
+		return "the newer owner's", number
 	case number == former:
 		return "as before", number
 	case info.Record.Sequence > 1:
-		return "its later one", number
+		return "the writer's later write", number
 	}
 	return "the writer's", number
 }
 
-// memory is where the matrix is made: where each write has another ETag, or where ETags can
-// come back and requests are limited.
+// memory is the store for the matrix. Either each write gets a new ETag, or ETags can come
+// back and requests are time-limited.
 func memory(unique bool) (guard.Store, guard.ProfileSource) {
 	m := mems3.New()
 	if m.Bucket.UniqueETags = unique; unique {
@@ -363,7 +363,7 @@ func matrix(t *testing.T, exists bool, cell func(t *testing.T, play func(t *test
 	return all
 }
 
-// failures is the matrix as docs/failures.md has it: a row for each result, with the places
+// failures formats the matrix for docs/failures.md: a row for each result, with the places
 // that have it. A result that differs where ETags can come back says so.
 func failures(unique, repeatable map[place][]string) string {
 	var b strings.Builder
@@ -398,7 +398,7 @@ func failures(unique, repeatable map[place][]string) string {
 
 var variants = map[string]bool{"failures over an object": true, "failures of a new key": false}
 
-// inMemory makes the matrix in memory, with a clock of its own.
+// inMemory computes the matrix in memory, on a simulated clock.
 func inMemory(t *testing.T, exists, unique bool) map[place][]string {
 	return matrix(t, exists, func(t *testing.T, play func(*testing.T, *scene)) {
 		synctest.Test(t, func(t *testing.T) {
@@ -409,7 +409,7 @@ func inMemory(t *testing.T, exists, unique bool) map[place][]string {
 }
 
 // The matrix of failures: wherever a writer stops, and whatever others do meanwhile, the newer
-// write stays, and the writer is told the truth. docs/failures.md is what this test makes.
+// write stays, and the writer gets an accurate result. This test generates docs/failures.md.
 func TestFailures(t *testing.T) {
 	var unique, repeatable [2]map[place][]string
 	t.Run("play", func(t *testing.T) {

@@ -11,8 +11,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A stage is where one claim is played: a folder of its own, with a scope fence and a counter
-// of its own.
+// A stage is where one claim is tested. It has its own folder, scope fence and counter.
 type stage struct {
 	store   *held
 	folder  string
@@ -38,7 +37,7 @@ func newStage(t Target, folder string) (*stage, error) {
 	}, nil
 }
 
-// An owner is a process with a token of its own: a Guard that remembers nothing of others.
+// An owner simulates a process with its own token. Its Guard shares no memory with others.
 type owner struct {
 	*stage
 	guard *guard.Guard
@@ -55,7 +54,7 @@ func (s *stage) owner(number int64) (*owner, error) {
 	}), tok}, nil
 }
 
-// owners are an older owner and a newer one.
+// owners returns an older owner and a newer one.
 func (s *stage) owners() (old, newer *owner, err error) {
 	if old, err = s.owner(1); err == nil {
 		newer, err = s.owner(2)
@@ -78,7 +77,7 @@ func (o *owner) write(ctx context.Context, tok guard.Token, body string, opts gu
 	}
 	req := guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(body))}
 	if !tok.IsZero() {
-		// What the checks read. A program without the guard would not say it.
+		// The checks read this record. A real program without the guard would not write it.
 		req.Headers.Metadata = map[string]string{guard.RecordKey: guard.Record{
 			Issuer: tok.Issuer(), Scope: tok.Scope(), Number: tok.Number(), Sequence: max(opts.Sequence, 1),
 			WriteID: opts.WriteID, State: guard.Live,
@@ -98,13 +97,13 @@ func (o *owner) remove(ctx context.Context) error {
 
 func (o *owner) claim(ctx context.Context) error {
 	if o.plain {
-		return nil // there is no such thing
+		return nil // there are no claims without the guard
 	}
 	_, err := o.guard.Claim(ctx, o.tok, nil)
 	return err
 }
 
-// read returns what the object is, as one read sees it.
+// read returns the object's bytes and record from a single read.
 func (o *owner) read(ctx context.Context) (body string, rec *guard.Record, err error) {
 	info, r, err := o.guard.Get(ctx, o.key(), nil)
 	if err != nil {
@@ -114,7 +113,7 @@ func (o *owner) read(ctx context.Context) (body string, rec *guard.Record, err e
 	return string(b), info.Record, errors.Join(err, r.Close())
 }
 
-// holds checks what the object is: bytes and number, in one read.
+// holds checks the object's bytes and number in a single read.
 func (o *owner) holds(ctx context.Context, body string, number int64) error {
 	have, rec, err := o.read(ctx)
 	switch {
@@ -123,9 +122,9 @@ func (o *owner) holds(ctx context.Context, body string, number int64) error {
 	case err != nil:
 		return err
 	case have != body:
-		return broken("the object has other bytes: %d of them, and not %d", len(have), len(body))
+		return broken("the object has different content: %d bytes, expected %d", len(have), len(body))
 	case rec == nil || rec.Number != number:
-		return broken("the object holds another number than %d", number)
+		return broken("the object does not hold number %d", number)
 	}
 	return nil
 }
@@ -137,7 +136,7 @@ func (o *owner) absent(ctx context.Context) error {
 	case errors.Is(err, guard.ErrNotFound):
 		return nil
 	case err == nil || guard.ReasonOf(err) != "":
-		return broken("the object is there")
+		return broken("the object exists")
 	}
 	return err
 }
@@ -146,19 +145,18 @@ func broken(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrBroken, fmt.Errorf(format, args...))
 }
 
-// refused checks that a write was refused for a reason.
+// refused checks that a write was refused for the given reason.
 func refused(err error, reason guard.Reason) error {
 	switch {
 	case err == nil:
-		return broken("the write was made")
+		return broken("the write was accepted")
 	case guard.ReasonOf(err) == reason:
 		return nil
 	}
 	return err
 }
 
-// overwriting is a store as a program without a guard uses it: a write goes over whatever is
-// there.
+// overwriting is a store as an unguarded program uses it: every write overwrites the object.
 type overwriting struct{ guard.Store }
 
 // Put implements [guard.Store].

@@ -1,6 +1,5 @@
-// Package prove shows what the guard promises on a store of the reader's own: each claim is
-// a short story with two owners, played with real requests, in which the thing that must
-// not happen is tried.
+// Package prove tests the guard's guarantees on your own store. Each claim is a short scenario
+// with two owners that uses real requests to try to break the guarantee.
 package prove
 
 import (
@@ -18,9 +17,9 @@ import (
 
 // A Claim is one sentence of the guarantee.
 type Claim struct {
-	// Name is what it is called on the command line.
+	// Name identifies the claim on the command line.
 	Name string
-	// Says is the sentence, Shown how it is tried.
+	// Says states the claim. Shown describes how it is tested.
 	Says, Shown string
 	run         func(context.Context, *stage) error
 }
@@ -32,32 +31,32 @@ func Claims() []Claim { return slices.Clone(claims) }
 type Result struct {
 	Claim    Claim
 	Duration time.Duration
-	// Err is nil where the claim holds. [ErrBroken] says that it does not; any other error,
-	// that it could not be tried.
+	// Err is nil if the claim holds, and [ErrBroken] if it does not. Any other error means
+	// that it could not be tested.
 	Err error
 }
 
-// ErrBroken is the error of a claim that does not hold: what must not happen did.
+// ErrBroken means that a claim does not hold.
 var ErrBroken = errors.New("the claim does not hold")
 
-// Target is the store to show the claims on.
+// Target is the store to test the claims on.
 type Target struct {
 	Store guard.Store
-	// Profile is that of [guard.Options].
+	// Profile is as in [guard.Options].
 	Profile guard.ProfileSource
 	// Prefix is where the objects go: under a random folder below it, which is removed at the
 	// end. In a bucket that keeps versions, the versions stay.
 	Prefix string
 	Logger *slog.Logger
-	// Plain plays the stories without the guard, with writes that go over whatever is there:
-	// what the guard prevents then happens, and its claims are broken.
+	// Plain runs the scenarios without the guard, so writes overwrite whatever is there. The
+	// failures that the guard prevents then occur, and the claims break.
 	Plain bool
 	// Done, if set, is called after each claim.
 	Done func(Result)
 }
 
-// Run tries the named claims, all without a name. The error is about the run as a whole: an
-// unknown name, or what could not be removed. Whether the claims hold is in the results.
+// Run tests the named claims, or all claims if none is named. The error concerns the run as a
+// whole: an unknown name or a failed cleanup. The results show whether the claims hold.
 func Run(ctx context.Context, t Target, names ...string) (results []Result, err error) {
 	chosen, err := choose(names)
 	if err != nil {
@@ -75,7 +74,7 @@ func Run(ctx context.Context, t Target, names ...string) (results []Result, err 
 		folder += "/"
 	}
 	folder += "s3fence-prove-" + hex.EncodeToString(random[:]) + "/"
-	// An interrupt is an error wherever it comes, in the last claim and the removal too.
+	// An interrupt is always an error, even during the last claim or the cleanup.
 	defer func() {
 		err = errors.Join(err, CleanUp(ctx, func(ctx context.Context) error { return remove(ctx, t.Store, folder) }), ctx.Err())
 	}()
@@ -114,14 +113,14 @@ func choose(names []string) ([]Claim, error) {
 }
 
 const (
-	// cleanTimeout bounds the removal of what was written, also after an interrupt.
+	// cleanTimeout limits the cleanup, which also runs after an interrupt.
 	cleanTimeout = 30 * time.Second
-	// straggling is how long a request that an interrupt cut off gets to reach the store,
-	// before what it wrote is removed, too.
+	// straggling is how long an interrupted request has to reach the store before the second
+	// cleanup.
 	straggling = time.Second
 )
 
-// CleanUp calls remove in a time of its own, since ctx may have ended. If it has, remove is
+// CleanUp calls remove with its own timeout, since ctx may have ended. If it has, remove is
 // called again a little later: a request that the interrupt cut off may still reach the store.
 func CleanUp(ctx context.Context, remove func(context.Context) error) error {
 	interrupted := ctx.Err() != nil

@@ -54,7 +54,7 @@ func TestClaimsHold(t *testing.T) {
 // careless is a store with a fault.
 type careless struct {
 	*mems3.Store
-	// conditions are not looked at; metadata is lost on the way; reads of an object have the
+	// conditions are ignored; metadata is lost on the way; reads of an object have the
 	// metadata that it had before its last write.
 	conditions, metadata, torn bool
 	before                     *sync.Map
@@ -195,7 +195,7 @@ const page = "../../docs/guarantees.md"
 
 var update = flag.Bool("update", false, "write into docs/guarantees.md what the code says")
 
-// The page of the guarantee has the claims of the code, each with the command that shows it.
+// The guarantees page lists the claims in the code, each with the command that tests it.
 func TestClaimsDocumented(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("| claim | `s3fence prove` | how it is tried |\n|---|---|---|\n")

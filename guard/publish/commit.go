@@ -9,7 +9,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// commit writes the manifest, or finds out whether it would.
+// commit writes the manifest or, if dry, checks whether it could.
 func (p *publication) commit(ctx context.Context, dry bool) (Published, error) {
 	var files []SetFile
 	p.observed = !dry
@@ -29,7 +29,7 @@ func (p *publication) commit(ctx context.Context, dry bool) (Published, error) {
 	return Published{res, files}, nil
 }
 
-// manifest makes the manifest that replaces what e does.
+// manifest builds the new manifest for the edit e.
 func (p *publication) manifest(ctx context.Context, e *guard.Editing) ([]byte, []SetFile, error) {
 	files := slices.Clone(p.set)
 	if p.o.Append && e.Replaces != nil {
@@ -65,7 +65,7 @@ func (p *publication) base(ctx context.Context, e *guard.Editing) ([]SetFile, er
 	return files, nil
 }
 
-// merge is base with files in it, those of the same names replaced.
+// merge adds files to base, replacing files with the same names.
 func merge(base, files []SetFile) []SetFile {
 	names := make(map[string]bool, len(files))
 	for _, f := range files {

@@ -12,28 +12,27 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// DownloadOptions refine a Download. The zero value of each field means its
-// default.
+// DownloadOptions configure a Download. The zero value of each field means its default.
 type DownloadOptions struct {
-	// PartSize is that of [guard.DownloadOptions].
+	// PartSize is as in [guard.DownloadOptions].
 	PartSize int64
 	// Concurrency is how many files are read at once. Default: 16.
 	Concurrency int
-	// Progress is that of [guard.DownloadOptions], of all files together.
+	// Progress is as in [guard.DownloadOptions], but covers all files together.
 	Progress func(n int64)
 }
 
 // Download downloads the files of a set into the folder dir. Nothing is ever
 // written outside it, whatever names the manifest has.
 //
-// All files are first downloaded next to their destination, and verified with the
-// manifest's checksums. Then, if dir does not exist, it appears with all files or not at
-// all. If it exists, the files are moved into place one by one; only if the process ends
-// or the file system fails meanwhile is a mix left, which the next download repairs. Other
-// files in dir stay.
+// All files are first downloaded next to their destination, and verified with the manifest's
+// checksums. Then, if dir does not exist, it appears with all files or not at all. If it
+// exists, the files are moved into place one by one. A mix remains only if the process ends or
+// the file system fails during this step, and the next download repairs it. Other files in dir
+// stay.
 //
-// Errors are those of [guard.Guard.Get] and of the file system. ErrNotFound says that the
-// set's files were removed since it was resolved.
+// Errors are those of [guard.Guard.Get] and of the file system. ErrNotFound means that the
+// set's files were removed after it was resolved.
 func (p *Publisher) Download(ctx context.Context, m Manifest, dir string, opts *DownloadOptions) (err error) {
 	d := setDownload{g: p.g, m: m}
 	if opts != nil {
@@ -68,12 +67,12 @@ type setDownload struct {
 	g     *guard.Guard
 	m     Manifest
 	o     DownloadOptions
-	names []string // of the files, as the system has them
+	names []string // local file names
 	root  *os.Root
 	stage string // the folder in root that they are downloaded to
 }
 
-// localize finds out what the files are called here.
+// localize computes the local file names.
 func (d *setDownload) localize() error {
 	for _, f := range d.m.Files {
 		name, err := filepath.Localize(f.Name)
@@ -85,8 +84,8 @@ func (d *setDownload) localize() error {
 	return nil
 }
 
-// open makes the stage: in dir, or next to it if it is not there. into is where the
-// files go from there, "" if each goes to its own place in dir.
+// open creates the staging folder in dir, or next to dir if dir does not exist. into is the
+// name that the folder is later renamed to, or "" if the files move into dir one by one.
 func (d *setDownload) open(dir string) (into string, err error) {
 	dir = filepath.Clean(dir)
 	fi, err := os.Stat(dir)
@@ -119,7 +118,7 @@ func (d *setDownload) fetch(ctx context.Context) error {
 	})
 }
 
-// file downloads one file to the stage.
+// file downloads one file to the staging folder.
 func (d *setDownload) file(ctx context.Context, f SetFile, name string) (err error) {
 	if err := d.root.MkdirAll(filepath.Dir(name), 0o777); err != nil {
 		return err
@@ -144,12 +143,12 @@ func (d *setDownload) file(ctx context.Context, f SetFile, name string) (err err
 		return err
 	}
 	if info.Size != f.Size || sum != f.Checksum {
-		return fmt.Errorf("%s is not what was published: its size or its checksum is another one", info.URL)
+		return fmt.Errorf("%s is not what was published: its size or checksum differs", info.URL)
 	}
 	return to.Sync()
 }
 
-// place puts the files in their places.
+// place moves the files into place.
 func (d *setDownload) place(into string) error {
 	if into != "" {
 		return d.root.Rename(d.stage, into)

@@ -74,7 +74,7 @@ func TestDownloadSet(t *testing.T) {
 		t.Errorf("%d bytes were told of, want %d", n.Load(), want)
 	}
 
-	// Into a folder that is there: other files stay, links are replaced.
+	// Into an existing folder: other files stay, links are replaced.
 	mustPublish(t, g, 2, bodies{"a": "2", "new/h": "h"}, nil)
 	set = wantSet(t, m, bodies{"a": "2", "new/h": "h"})
 	outside := filepath.Join(base, "outside")
@@ -90,7 +90,7 @@ func TestDownloadSet(t *testing.T) {
 		t.Errorf("outside the folder: %q, %v", b, err)
 	}
 
-	// None of a set is there before all of it can be.
+	// No file of a set appears until all of them can.
 	fresh := filepath.Join(base, "fresh")
 	for _, tt := range []struct {
 		name  string
@@ -118,8 +118,8 @@ func TestDownloadSet(t *testing.T) {
 	noStage(t, filepath.Join(base, "new", "ds"), "a", "d", "new")
 }
 
-// Names in a manifest are anybody's: none leads outside, and what is in the way
-// stays.
+// Names in a manifest are untrusted: none leads outside the folder, and anything in the way is
+// kept.
 func TestDownloadSetInside(t *testing.T) {
 	m := mems3.New()
 	g := newGuard(m)

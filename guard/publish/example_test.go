@@ -12,7 +12,7 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// memoryFile is a file to be published whose bytes are here already.
+// memoryFile returns a file to publish from bytes in memory.
 func memoryFile(name, text string) publish.File {
 	return publish.File{Name: name, ContentType: "text/csv", Open: func() (guard.Body, func() error, error) {
 		return guard.Bytes([]byte(text)), func() error { return nil }, nil
@@ -69,7 +69,7 @@ func ExamplePublisher_Publish() {
 	// <nil>
 }
 
-// Whatever runs nightly cleans up, and then publishes.
+// A nightly job cleans up and then publishes.
 func ExamplePublisher_Garbage() {
 	dir, err := os.MkdirTemp("", "s3fence-example-*")
 	if err != nil {

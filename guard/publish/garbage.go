@@ -13,11 +13,10 @@ import (
 // DefaultKeep is how long files stay after the manifest stops referring to them.
 const DefaultKeep = 12 * time.Hour
 
-// GarbageOptions refine a Garbage.
+// GarbageOptions configure a call to Garbage.
 type GarbageOptions struct {
-	// Keep is how long files stay for readers who have resolved an older manifest,
-	// by this machine's clock and the store's. Default: [DefaultKeep]. Negative: they
-	// don't.
+	// Keep is how long files stay for readers who have resolved an older manifest, by this
+	// machine's clock and the store's. Default: [DefaultKeep]. Negative: files are not kept.
 	Keep time.Duration
 }
 
@@ -28,7 +27,7 @@ type Garbage struct {
 	Number       int64
 	Size         int64
 	LastModified time.Time
-	// Kept is how much longer it stays for readers; 0 if it may go.
+	// Kept is how much longer it stays for readers; 0 if it may be removed.
 	Kept time.Duration
 }
 
@@ -39,13 +38,13 @@ type Garbage struct {
 // lost. This stays true while Garbage runs, since the manifest's number only rises.
 //
 // A file may be removed when both it and the manifest are older than Keep, so readers that
-// resolved the previous manifest had that long to read. So Keep must be shorter than the
-// time between two publishes, or nothing is ever removed. If a dataset was deleted, its
-// tombstone counts as the manifest; if there is neither, the error is ErrNotFound. An
-// error ends the sequence: that of [Publisher.Resolve], or of the listing.
+// resolved the previous manifest had that long to read. Keep must therefore be shorter than
+// the time between two publishes, or nothing is ever removed. If a dataset was deleted, its
+// tombstone counts as the manifest; if there is neither, the error is ErrNotFound. An error
+// from [Publisher.Resolve] or the listing ends the sequence.
 //
-// Only a counter that takes the dataset over (AdoptOptions.From) can begin lower.
-// Nothing may look for garbage while it does.
+// Only a counter that takes the dataset over (AdoptOptions.From) can begin lower. Do not look
+// for garbage during such a takeover.
 func (p *Publisher) Garbage(ctx context.Context, dataset string, opts *GarbageOptions) iter.Seq2[Garbage, error] {
 	keep := DefaultKeep
 	if opts != nil && opts.Keep != 0 {
@@ -90,12 +89,12 @@ func (p *Publisher) garbage(ctx context.Context, dataset string, keep time.Durat
 // Discard removes a file that [Publisher.Garbage] has yielded, even one with Kept set, and
 // returns how many requests it took.
 //
-// It is a plain delete, the only one that the guard makes, and needs no token. No tombstone
-// is needed: the key contains the number and the write id of its only publish, so nobody
-// else writes it. If a late owner writes it again, no manifest accepts its number any more,
+// It is a plain delete, the only one that the guard makes, and needs no token. No tombstone is
+// needed: the key contains the number and the write id of its only publish, so no other
+// publish writes it. If a late owner writes it again, no manifest accepts its number any more,
 // and the file is garbage again. So removed files leave nothing behind. If the bucket keeps
 // versions, the bytes stay under a delete marker until a lifecycle rule removes them. Errors
-// are the store's, and the context's.
+// come from the store or the context.
 func (p *Publisher) Discard(ctx context.Context, f Garbage) (requests int, err error) {
 	if number, _, ok := DataKey(f.Key); !ok || number != f.Number {
 		return 0, invalid("%q is not garbage", f.Key)

@@ -24,7 +24,7 @@ var (
 func newGuard(s guard.Store) *guard.Guard {
 	return guard.New(s, &guard.Options{
 		Backoff:   func(int) time.Duration { return 0 },
-		RootStore: mems3.New(), // not to be counted, nor met by faults
+		RootStore: mems3.New(), // not counted, and free of faults
 	})
 }
 

@@ -26,9 +26,9 @@ const (
 
 // A SetFile is one file of a published set.
 type SetFile struct {
-	// Name below the set, with slashes.
+	// Name is the path within the set, with slashes.
 	Name string
-	// Folder below <dataset>/data/ that the file is in, <number>-<write id> of the
+	// Folder is the file's folder below <dataset>/data/: the <number>-<write id> of the
 	// publish that sent it.
 	Folder string
 	Size   int64
@@ -60,7 +60,7 @@ func parseFolder(s string) (number int64, id guard.WriteID, err error) {
 	case err != nil:
 		return 0, id, err
 	case n == 0 || len(digits) != numberDigits:
-		return 0, id, fmt.Errorf("%q is no fencing number of %d digits", digits, numberDigits)
+		return 0, id, fmt.Errorf("%q is not a fencing number of %d digits", digits, numberDigits)
 	}
 	id, err = guard.ParseWriteID(hex)
 	return int64(n), id, err
@@ -80,15 +80,15 @@ func DataKey(key string) (number int64, id guard.WriteID, ok bool) {
 	}
 }
 
-// checkDataset returns an error for an invalid name of a dataset.
+// checkDataset returns an error for an invalid dataset name.
 func checkDataset(dataset string) error {
 	switch {
 	case dataset == "":
-		return invalid("the dataset has no name: it takes a prefix of its own, not a bucket alone")
+		return invalid("the dataset has no name: it needs a prefix of its own, not just a bucket")
 	case strings.HasPrefix(dataset, "/") || strings.HasSuffix(dataset, "/"):
 		return invalid("dataset %q: leave out the slash at its start or end", dataset)
 	case guard.IsOwn(ManifestKey(dataset)):
-		return invalid("dataset %q: what lies under %s is s3fence's own", dataset, guard.OwnPrefix)
+		return invalid("dataset %q: keys under %s are reserved for s3fence", dataset, guard.OwnPrefix)
 	}
 	return guard.CheckKey(ManifestKey(dataset))
 }
@@ -97,7 +97,7 @@ func checkDataset(dataset string) error {
 // invalid or conflicts with another.
 func checkSet(dataset string, files []SetFile) error {
 	if len(files) > MaxFiles {
-		return invalid("the set has %d files; it takes at most %d", len(files), MaxFiles)
+		return invalid("the set has %d files; it may have at most %d", len(files), MaxFiles)
 	}
 	names := make(map[string]bool, len(files))
 	for _, f := range files {
@@ -107,7 +107,7 @@ func checkSet(dataset string, files []SetFile) error {
 		case !fs.ValidPath(f.Name) || f.Name == ".":
 			return invalid("%q can't be the name of a file: names are relative, with single slashes between parts that are not . or ..", f.Name)
 		case names[f.Name]:
-			return invalid("the file %q is there twice", f.Name)
+			return invalid("the file %q appears twice", f.Name)
 		}
 		if err := guard.CheckKey(f.Key(dataset)); err != nil {
 			return fmt.Errorf("file %q: %w", f.Name, err)
@@ -124,7 +124,7 @@ func checkSet(dataset string, files []SetFile) error {
 	return nil
 }
 
-// The manifest's text, as docs/protocol.md has it.
+// manifestJSON is the manifest format, as specified in docs/protocol.md.
 type manifestJSON struct {
 	Format   int           `json:"s3fence_manifest"`
 	Scope    string        `json:"scope"`
@@ -145,8 +145,7 @@ type setFileJSON struct {
 
 const manifestFormat = 1
 
-// formatManifest returns the text of a manifest of files, which are sorted by
-// their names.
+// formatManifest returns the text of a manifest of files, which are sorted by name.
 func formatManifest(r guard.Record, files []SetFile) ([]byte, error) {
 	m := manifestJSON{manifestFormat, r.Scope, r.Issuer.String(), r.Number, r.Sequence, r.WriteID.String(), make([]setFileJSON, len(files))}
 	for i, f := range files {
@@ -154,12 +153,12 @@ func formatManifest(r guard.Record, files []SetFile) ([]byte, error) {
 	}
 	b, err := json.Marshal(m)
 	if err == nil && len(b) >= MaxManifest {
-		err = invalid("the manifest of %d files has %d bytes; it takes less than %d", len(files), len(b), MaxManifest)
+		err = invalid("the manifest of %d files has %d bytes; it must have less than %d", len(files), len(b), MaxManifest)
 	}
 	return append(b, '\n'), err
 }
 
-// check refuses a writer that formatManifest would not have written.
+// check rejects writer fields that formatManifest would not have produced.
 func (m manifestJSON) check() (err error) {
 	r := guard.Record{Scope: m.Scope, Number: m.Token, Sequence: m.Sequence, State: guard.Live}
 	if r.Issuer, err = guard.ParseIssuerID(m.Issuer); err != nil {
@@ -168,7 +167,7 @@ func (m manifestJSON) check() (err error) {
 	if r.WriteID, err = guard.ParseWriteID(m.WriteID); err != nil {
 		return fmt.Errorf("write id: %w", err)
 	}
-	_, err = guard.ParseRecord(r.String()) // which knows the rest
+	_, err = guard.ParseRecord(r.String()) // validates the other fields
 	return err
 }
 
@@ -180,12 +179,12 @@ func parseManifest(dataset string, b []byte) ([]SetFile, error) {
 	}
 	var m manifestJSON
 	d := json.NewDecoder(bytes.NewReader(b))
-	d.DisallowUnknownFields() // of a format that is not known, they might matter
+	d.DisallowUnknownFields() // they might matter in an unknown format
 	if err := d.Decode(&m); err != nil {
 		return nil, err
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return nil, errors.New("something follows it")
+		return nil, errors.New("it has trailing data")
 	}
 	if m.Format != manifestFormat {
 		return nil, fmt.Errorf("its format is %d, not %d: a newer s3fence may read it", m.Format, manifestFormat)
@@ -205,7 +204,7 @@ func parseManifest(dataset string, b []byte) ([]SetFile, error) {
 		case f.Size < 0 || f.Size > guard.MaxObject:
 			return nil, fmt.Errorf("file %q: %d bytes", f.Name, f.Size)
 		case i > 0 && f.Name <= m.Files[i-1].Name:
-			return nil, fmt.Errorf("file %q is not in the order of names", f.Name)
+			return nil, fmt.Errorf("file %q is not sorted by name", f.Name)
 		}
 		files[i] = SetFile{f.Name, f.Folder, f.Size, guard.Checksum{Algorithm: "CRC32C", Value: f.CRC32C}, f.Type}
 	}

@@ -8,8 +8,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// What is read of a manifest can be written again, and is then the same; and no
-// name in it leads anywhere but below the dataset.
+// A parsed manifest survives a round trip, and no name in it leads outside the dataset.
 func FuzzParseManifest(f *testing.F) {
 	r := guard.Record{Issuer: guard.IssuerID{1}, Scope: "s", Number: 48, Sequence: 2, WriteID: guard.WriteID{7}, State: guard.Live}
 	for _, files := range [][]SetFile{nil, {
@@ -79,8 +78,8 @@ func TestParseManifestRefuses(t *testing.T) {
 		{`"issuer":"01`, `"issuer":"0X`, "issuer"},
 		{`"write_id":"07`, `"write_id":"7`, "write id"},
 		{`"files":[`, `"extra":1,"files":[`, "extra"},
-		{`"name":"a"`, `"name":"b"`, "order"},
-		{`"name":"a"`, `"name":"c"`, "order"},
+		{`"name":"a"`, `"name":"b"`, "not sorted"},
+		{`"name":"a"`, `"name":"c"`, "not sorted"},
 		{`"name":"a"`, `"name":"../a"`, "can't be the name of a file"},
 		{`"name":"b"`, `"name":"a/b"`, "the folder of"},
 		{`"folder":"0`, `"folder":"../0`, "folder"},
@@ -88,7 +87,7 @@ func TestParseManifestRefuses(t *testing.T) {
 		{`"crc32c":"AAAAAQ=="`, `"crc32c":"AAAAAQ"`, "crc32c"},
 		{`"crc32c":"AAAAAQ=="`, `"crc32c":"AAAAAR=="`, "crc32c"},
 		{`"crc32c":"AAAAAQ=="`, `"crc32c":"AAAA\nAQ=="`, "crc32c"},
-		{"]}\n", "]}\n{}", "follows"},
+		{"]}\n", "]}\n{}", "trailing data"},
 		{"]}\n", "]", "unexpected"},
 		{`"name":"a"`, "\"name\":\"\xff\"", "UTF-8"},
 	} {

@@ -24,7 +24,7 @@ func New(g *guard.Guard) *Publisher { return &Publisher{g} }
 
 func (p *Publisher) url(key string) string { return p.g.Store().URL(key) }
 
-// naming makes an error name its object.
+// naming adds the object's URL to an error that lacks it.
 func naming(verb, url string, err error) error {
 	if strings.Contains(err.Error(), url) {
 		return err
@@ -38,35 +38,33 @@ func invalid(format string, args ...any) error {
 
 // A File is a file to publish.
 type File struct {
-	// Name below the set, with slashes: relative, and with no part that is empty,
-	// . or ...
+	// Name is the relative path within the set, with slashes. No element may be empty, "." or "..".
 	Name        string
 	ContentType string
-	// Open returns the bytes, which must not change, and a function that ends their use;
-	// its error fails the publish. Open is called when the file is sent.
+	// Open returns the bytes, which must not change, and a function that releases them; its
+	// error fails the publish. Open is called when the file is sent.
 	Open func() (body guard.Body, done func() error, err error)
 }
 
-// Options refine a Publish. The zero value of each field means its
-// default.
+// Options configure a Publish. The zero value of each field means its default.
 type Options struct {
 	// Append keeps the files of the current set, except those whose names are published
 	// again. Default: the new set replaces it.
 	Append bool
-	// SSE, SSEKMSKeyID, Sequence and WriteID are those of [guard.PutOptions], for all
-	// files and the manifest. With the same WriteID and files, an interrupted publish
-	// sends only the missing files.
+	// SSE, SSEKMSKeyID, Sequence and WriteID are as in [guard.PutOptions], for all files and
+	// the manifest. With the same WriteID and files, an interrupted publish sends only the
+	// missing files.
 	SSE, SSEKMSKeyID string
 	Sequence         int64
 	WriteID          guard.WriteID
-	// PartSize is that of [guard.PutOptions].
+	// PartSize is as in [guard.PutOptions].
 	PartSize int64
 	// Concurrency is how many files are sent at once. Default: 16.
 	Concurrency int
-	// Sent is called for each file that is there, and for the one whose error ends the
+	// Sent is called for each file that is stored, and for the one whose error ends the
 	// publish. It is called by many goroutines at once.
 	Sent func(f SetFile, res guard.Result, err error)
-	// DryRun observes and decides, and does not write.
+	// DryRun observes and decides but does not write.
 	DryRun bool
 }
 
@@ -74,23 +72,21 @@ const atOnce = 16
 
 // A Published is the result of a publish.
 type Published struct {
-	// Result is the manifest's; its Requests are all that were made.
+	// Result describes the manifest write. Its Requests counts all requests of the publish.
 	guard.Result
-	// Files of the set as it is now, sorted by their names. Next to an error, and of
-	// a dry run, there are none.
+	// Files lists the current set, sorted by name. It is empty after an error or a dry run.
 	Files []SetFile
 }
 
 // Publish makes files the current set of a dataset in one step: readers that resolve it
 // ([Publisher.Resolve]) get the previous set or this one, never a mix.
 //
-// The files are sent first, to keys that nobody else writes,
-// <dataset>/data/<number>-<write id>/<name>. Nothing refers to them until the
-// manifest, <dataset>/manifest.json, is replaced by one guarded write. So the manifest of
-// a late older owner is refused, wherever it was paused, and the files that it sent are
-// never seen. The manifest contains the write id, so the ETag rule holds on every store.
-// As far as possible, Publish finds out before it sends anything that the manifest would
-// be refused.
+// The files are sent first, to keys that no other publish writes,
+// <dataset>/data/<number>-<write id>/<name>. Nothing refers to them until the manifest,
+// <dataset>/manifest.json, is replaced by one guarded write. So the manifest of a late older
+// owner is refused, wherever it was paused, and the files that it sent are never seen. The
+// manifest contains the write id, so the ETag rule holds on every store. Where possible,
+// Publish detects that the manifest would be refused before it sends anything.
 //
 // If a file fails, Publish stops and commits nothing. The files that were sent stay until
 // the same publish is repeated with its WriteID, or until they are [Publisher.Garbage]. An
@@ -120,8 +116,8 @@ func (p *Publisher) Publish(ctx context.Context, tok guard.Token, dataset string
 }
 
 // Check reports what [Publisher.Publish] refuses without a request, as [guard.ErrInvalid]:
-// names and options that no token of scope can publish. Whoever checks them before taking
-// a token takes none in vain.
+// names and options that no token of scope can publish. Call it before taking a token to avoid
+// wasting one.
 func Check(scope, dataset string, files []File, opts *Options) error {
 	run := publication{dataset: dataset, files: files}
 	if opts != nil {
@@ -130,7 +126,7 @@ func Check(scope, dataset string, files []File, opts *Options) error {
 	return run.check(scope, 0)
 }
 
-// check fills in the set, with what is known of it before it is sent.
+// check fills in the set with what is known before the files are sent.
 func (p *publication) check(scope string, number int64) error {
 	if err := checkDataset(p.dataset); err != nil {
 		return err
@@ -165,18 +161,18 @@ func (p *Publisher) PublishIn(ctx context.Context, s *guard.Session, dataset str
 	return set, err
 }
 
-// A publication is one publish.
+// A publication holds the state of one publish.
 type publication struct {
 	*Publisher
 	tok      guard.Token
 	dataset  string
 	files    []File
 	o        Options
-	again    bool // it may be a repetition: the write id is the caller's
+	again    bool // possibly a retry: the caller supplied the write id
 	observed bool // by the manifest's write
 
-	// set are the files as the manifest tells of them. What is not known before a
-	// file is sent has room there.
+	// set holds the files' manifest entries. Values that are unknown until a file is sent have
+	// placeholders.
 	set      []SetFile
 	requests atomic.Int64 // without those of the manifest's write
 }
@@ -203,7 +199,7 @@ func (p *publication) run(ctx context.Context) (Published, error) {
 			if same {
 				return early, nil
 			}
-			early.Outcome = "" // that of these files is not known, or another's came since
+			early.Outcome = "" // unknown for these files, or another publish followed
 			if err != nil {
 				return early, err
 			}
@@ -246,7 +242,7 @@ func (p *publication) send(ctx context.Context) error {
 	return nil
 }
 
-// each does something with 0 to count-1, n at once, and ends with the first error.
+// each calls do for 0 to count-1, n at a time, and stops at the first error.
 func each(ctx context.Context, n, count int, do func(ctx context.Context, i int) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -271,7 +267,7 @@ func (p *publication) put(ctx context.Context, i int) (res guard.Result, err err
 	}
 	defer func() {
 		if derr := done(); derr != nil {
-			res.Outcome, err = "", errors.Join(err, derr) // what is there is not the file
+			res.Outcome, err = "", errors.Join(err, derr) // the object does not match the file
 		}
 	}()
 	res, err = p.g.Put(ctx, p.tok, p.set[i].Key(p.dataset), body, &guard.PutOptions{
@@ -282,7 +278,7 @@ func (p *publication) put(ctx context.Context, i int) (res guard.Result, err err
 	var r *guard.Refusal
 	switch {
 	case errors.Is(err, guard.ErrOutcomeUnknown):
-		// Of the set it is known: nothing refers to the file.
+		// The outcome for the set is known: nothing refers to the file.
 		err = errors.Join(ctx.Err(), errors.New(err.Error()))
 	case errors.As(err, &r) && r.Reason == guard.ErrReplayed:
 		r.Detail, r.Cures = otherFiles, otherFilesCures(p.o.Sequence)
@@ -296,7 +292,7 @@ func otherFilesCures(sequence int64) []guard.Cure {
 	return []guard.Cure{{Kind: guard.CureFreshWriteID, Fence: guard.Fence{Sequence: max(sequence, 1)}}}
 }
 
-// open opens the i-th file, and finds out what the manifest tells of it.
+// open opens the i-th file and completes its manifest entry.
 func (p *publication) open(ctx context.Context, i int) (body guard.Body, done func() error, err error) {
 	f := &p.set[i]
 	body, done, err = p.files[i].Open()
@@ -311,8 +307,8 @@ func (p *publication) open(ctx context.Context, i int) (body guard.Body, done fu
 	return body, done, nil
 }
 
-// same finds out whether the publish of set, which is already applied, had the same files.
-// It returns false if another publish came since.
+// same reports whether the publish of set, which is already applied, had the same files. It
+// returns false if another publish has followed.
 func (p *publication) same(ctx context.Context, set *Published) (bool, error) {
 	now, err := p.resolve(ctx, p.dataset, guard.Floor{})
 	p.requests.Add(int64(now.Requests))

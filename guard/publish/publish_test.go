@@ -20,7 +20,7 @@ import (
 
 type bodies = map[string]string
 
-// toPublish are files of these bodies, by their names.
+// toPublish returns files with these names and bodies.
 func toPublish(files bodies) []publish.File {
 	var all []publish.File
 	for _, name := range slices.Sorted(maps.Keys(files)) {
@@ -78,7 +78,7 @@ func dataKeys(t *testing.T, s guard.Store) (keys []string) {
 	return keys
 }
 
-// collect removes what garbage may go, and returns its keys.
+// collect removes the expired garbage and returns its keys.
 func collect(t *testing.T, g *guard.Guard, keep time.Duration) (removed []string) {
 	t.Helper()
 	for f, err := range publish.New(g).Garbage(t.Context(), "ds", &publish.GarbageOptions{Keep: keep}) {
@@ -98,7 +98,7 @@ func collect(t *testing.T, g *guard.Guard, keep time.Duration) (removed []string
 
 const now = -1 // to keep nothing
 
-// manifestOnly is a hook for one kind of request of the manifest.
+// manifestOnly is a hook for one kind of manifest request.
 func manifestOnly(op string, do func() error) func(string, string) error {
 	return func(o, key string) error {
 		if o == op && key == "ds/manifest.json" {
@@ -150,7 +150,7 @@ func TestPublish(t *testing.T) {
 	wantSet(t, m, bodies{})
 }
 
-// One in parts, with the checksum of the whole.
+// A multipart file, with the checksum of the whole file.
 func TestPublishLarge(t *testing.T) {
 	m := mems3.New()
 	large := strings.Repeat("0123456789abcdef", 1<<20)
@@ -174,7 +174,7 @@ func TestPublishObserved(t *testing.T) {
 	mustPublish(t, g, 3, bodies{"a": "a"}, &publish.Options{DryRun: true})
 	o.Want(t)
 
-	// Those that were over before the manifest was written are told of, too.
+	// Publishes that end before the manifest is written are reported too.
 	mustPublish(t, g, 2, bodies{"a": "a"}, &publish.Options{WriteID: testWriteID})
 	_, err := publish.New(g).Publish(t.Context(), token(t, 1), "ds", toPublish(bodies{"a": "late"}), nil)
 	wantRefusal(t, err, guard.ErrStale)
@@ -204,8 +204,8 @@ func TestPublishDryRun(t *testing.T) {
 	wantRefusal(t, err, guard.ErrStale)
 }
 
-// An owner that is held up before its manifest, and one that was before all its
-// files, are refused; what they had sent is never referred to, and is garbage.
+// An owner is refused whether it pauses before its manifest or before all its files. The files
+// it sent are never referenced and become garbage.
 func TestPublishLateOwner(t *testing.T) {
 	m := mems3.New()
 	mustPublish(t, newGuard(m), 1, bodies{"a": "1"}, nil)
@@ -227,7 +227,7 @@ func TestPublishLateOwner(t *testing.T) {
 		t.Error("what was sure to be refused was sent")
 	}
 
-	// Of a claimed scope, the files are refused already.
+	// In a claimed scope, even the files are refused.
 	c := claiming(m, guard.EveryWrite)
 	mustClaim(t, claiming(m, 0), 5)
 	_, err = publish.New(c).Publish(t.Context(), token(t, 4), "ds", toPublish(bodies{"a": "late"}), nil)
@@ -258,7 +258,7 @@ func TestPublishAppend(t *testing.T) {
 	}
 	wantSet(t, m, bodies{"a": "1", "b": "2", "c": "2"})
 
-	// A name can't be a file and a folder, of two publishes neither.
+	// A name can't be both a file and a folder, even across two publishes.
 	puts := m.Puts
 	_, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 3), "ds", toPublish(bodies{"a/x": "3"}), add)
 	if !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), `"a" can't be a file and the folder of "a/x"`) || m.Puts != puts {
@@ -267,14 +267,14 @@ func TestPublishAppend(t *testing.T) {
 	mustPublish(t, newGuard(m), 4, bodies{"a/x": "4"}, nil)
 	wantSet(t, m, bodies{"a/x": "4"})
 
-	// Over a tombstone it begins anew.
+	// After a tombstone, the set starts empty.
 	mustDelete(t, newGuard(m), 5, "ds/manifest.json")
 	mustPublish(t, newGuard(m), 6, bodies{"z": "6"}, add)
 	wantSet(t, m, bodies{"z": "6"})
 }
 
-// While an append is on its way another one lands: at each of its requests of the
-// manifest, the files of both are in the set, or the late one is refused.
+// Another append lands while one is in progress. At whichever manifest request that happens,
+// the set has the files of both, or the late append is refused.
 func TestPublishAppendRace(t *testing.T) {
 	for _, op := range []string{"head", "get", "put"} {
 		for _, other := range []int64{2, 4} {
@@ -282,7 +282,7 @@ func TestPublishAppendRace(t *testing.T) {
 				m := mems3.New()
 				mustPublish(t, newGuard(m), 1, bodies{"a": "1"}, nil)
 				add := &publish.Options{Append: true}
-				nth, at := 0, 2 // of the second time, after the files
+				nth, at := 0, 2 // in the second round, after the files
 				if op == "put" {
 					at = 1
 				}
@@ -307,7 +307,7 @@ func TestPublishAppendRace(t *testing.T) {
 	}
 }
 
-// An older append that goes on and on meets its end: each round was another's.
+// An older append can't retry forever: each retry means that another append succeeded.
 func TestPublishAppendMany(t *testing.T) {
 	m := mems3.New()
 	var wg sync.WaitGroup
@@ -336,7 +336,7 @@ func TestPublishAppendMany(t *testing.T) {
 	wantSet(t, m, want)
 }
 
-// A file that fails ends it, is told of once, and nothing is committed.
+// A failed file ends the publish and is reported once. Nothing is committed.
 func TestPublishFails(t *testing.T) {
 	broken := errors.New("disk on fire")
 	for _, tt := range []struct {
@@ -389,7 +389,7 @@ func TestPublishFails(t *testing.T) {
 			if err == nil || tt.want != nil && !errors.Is(err, tt.want) || !strings.Contains(err.Error(), "nothing was committed") {
 				t.Errorf("%v, want %v", err, tt.want)
 			}
-			// Whether a file landed doesn't matter; the set is known.
+			// Whether a file landed doesn't matter; the set's outcome is known.
 			if errors.Is(err, guard.ErrOutcomeUnknown) || set.Outcome != "" {
 				t.Errorf("%v, %+v", err, set)
 			}
@@ -402,8 +402,8 @@ func TestPublishFails(t *testing.T) {
 	}
 }
 
-// Run again with its write id, a publish goes on where it was cut short, and is
-// applied already when it was not. Other files under the id are refused.
+// A publish that is repeated with its write id resumes if it was interrupted, and is otherwise
+// already applied. Different files under the same id are refused.
 func TestPublishAgain(t *testing.T) {
 	m := mems3.New()
 	opts := &publish.Options{WriteID: testWriteID, Concurrency: 1}
@@ -458,13 +458,13 @@ func TestPublishAgain(t *testing.T) {
 	_, err = publish.New(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(files), opts)
 	wantRefusal(t, err, guard.ErrStale)
 	wantSet(t, m, bodies{"a": "2.2"})
-	// Of one number: all its files stay.
+	// All files with the same number stay.
 	if removed := collect(t, newGuard(m), now); removed != nil || len(dataKeys(t, m)) != 4 {
 		t.Errorf("removed %q", removed)
 	}
 }
 
-// Applied already, as it seems, and then another owner publishes.
+// The publish appears to be already applied, and then another owner publishes.
 func TestPublishAgainReplaced(t *testing.T) {
 	m := mems3.New()
 	opts := &publish.Options{WriteID: testWriteID}
@@ -479,9 +479,9 @@ func TestPublishAgainReplaced(t *testing.T) {
 	wantSet(t, m, bodies{"a": "3"})
 }
 
-// Case 4: the answer to the manifest's PUT is lost, and nothing can be seen any
-// more. No clean-up takes a file of that publish while it may be the set, whether
-// it landed or not, and whoever cleans up.
+// Case 4: the answer to the manifest's PUT is lost, and nothing can be seen any more. No
+// clean-up removes a file of that publish while it may be the set, whether it landed or not,
+// and whoever cleans up.
 func TestPublishLostAnswer(t *testing.T) {
 	for _, landed := range []bool{true, false} {
 		t.Run(fmt.Sprint("landed=", landed), func(t *testing.T) {
@@ -555,7 +555,7 @@ func TestGarbageKeep(t *testing.T) {
 		if removed := collect(t, newGuard(m), time.Hour); len(removed) != 2 {
 			t.Errorf("removed %q", removed)
 		}
-		// A file that comes late is as old as it is.
+		// A file that arrives late is judged by its own age.
 		time.Sleep(24 * time.Hour)
 		m.Overwrite("ds/data/00000000000000000001-00000000000000000000000000000007/late", "x", nil)
 		if removed := collect(t, newGuard(m), 0); removed != nil {
@@ -580,7 +580,7 @@ func TestGarbage(t *testing.T) {
 		}
 	}
 	mustPublish(t, g, 2, bodies{"a": "2"}, nil)
-	// What is no file of a publish, or one at the manifest's number and above, stays.
+	// Objects that are not published files stay, as do files at or above the manifest's number.
 	for _, key := range []string{
 		"ds/data/x", "ds/data/1-7/x", "ds/data/00000000000000000001/x", old[:len(old)-1], old,
 		"ds/data/00000000000000000002-00000000000000000000000000000007/x",
@@ -627,8 +627,8 @@ func TestGarbage(t *testing.T) {
 	}
 }
 
-// What is deleted under the guard leaves garbage up to the tombstone's number. Its
-// bytes stay where versions are kept.
+// A dataset deleted through the guard leaves garbage up to the tombstone's number. Its bytes
+// stay where versions are kept.
 func TestGarbageOfDeleted(t *testing.T) {
 	m := mems3.New()
 	m.Bucket.Versioning = guard.VersioningOn
@@ -727,7 +727,7 @@ func TestResolveRefuses(t *testing.T) {
 	_, err = publish.New(g).Resolve(t.Context(), "ds", nil)
 	wantRefusal(t, err, guard.ErrUnfenced)
 
-	// Adopted, it is good again, and can be appended to.
+	// After adoption it is valid again and can be appended to.
 	if _, err := g.Adopt(t.Context(), token(t, 3), "ds/manifest.json", nil); err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ type Manifest struct {
 	Dataset string
 	// Info is the manifest's own object. Its Record says who published it.
 	guard.Info
-	// Files are sorted by their names.
+	// Files are sorted by name.
 	Files []SetFile
 }
 
@@ -50,7 +50,7 @@ func (p *Publisher) resolve(ctx context.Context, dataset string, floor guard.Flo
 		requests += m.Requests
 		if ended != nil {
 			if bare := errors.Unwrap(ended); m.Record != nil && bare != nil {
-				ended = bare // a tombstone is of the dataset, not of the manifest's key
+				ended = bare // report the dataset as deleted, not the manifest's key
 			}
 			return nil
 		}
@@ -92,12 +92,12 @@ func readManifest(size int64, body io.ReadCloser) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case size >= MaxManifest || len(b) == MaxManifest:
-		return nil, fmt.Errorf("%w: it has %d bytes or more, which no manifest has", guard.ErrRejected, max(size, MaxManifest))
+		return nil, fmt.Errorf("%w: it has %d bytes or more, which is too large for a manifest", guard.ErrRejected, max(size, MaxManifest))
 	}
 	return b, nil
 }
 
-// noManifest is the error of an invalid manifest.
+// noManifest returns the error for an invalid manifest.
 func noManifest(key, url string, err error) error {
 	return &guard.Refusal{
 		Reason: guard.ErrCorruptRecord, Key: key, URL: url, Err: err, Detail: "it is not a manifest",

@@ -5,14 +5,14 @@ import "time"
 const (
 	// leastAhead and mostAhead bound how many keys are read at once.
 	leastAhead, mostAhead = 4, 256
-	// aheadAge is how long what was read is good for: another process may have
-	// the file open.
+	// aheadAge is how long rows that were read ahead stay valid: another process may have the
+	// file open.
 	aheadAge = time.Second
 )
 
-// A stretch is a range of keys read from the file at once: uploads visit keys in order, and
-// a query costs more than its rows. It also knows which keys are absent. The File's lock is
-// held for all of it.
+// A stretch is a range of keys read from the file at once: uploads visit keys in order, and a
+// query costs more than its rows. It also knows which keys are absent. The File's lock
+// protects all its fields.
 type stretch struct {
 	bucket     int64
 	from, to   string // both included
@@ -31,8 +31,7 @@ func (s *stretch) covers(bucket int64, key string) bool {
 	return s.rows != nil && s.bucket == bucket && s.from <= key && key <= s.to
 }
 
-// row returns the row of a key. known says that the stretch tells whether there
-// is one.
+// row returns the row of a key. known reports whether the stretch can tell if the row exists.
 func (s *stretch) row(bucket int64, key string) (r aheadRow, there, known bool) {
 	if !s.covers(bucket, key) || time.Since(s.at) > aheadAge {
 		return r, false, false
@@ -95,7 +94,7 @@ func (f *File) readAhead(bucket int64, key string) (row aheadRow, there bool, er
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.written != written {
-		return row, there, nil // what was written meanwhile may be in it or not
+		return row, there, nil // the rows may miss a concurrent write
 	}
 	f.ahead = got
 	for _, b := range []*batch{f.taken, f.next} {

@@ -10,8 +10,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// Whatever was read ahead, and whatever batches are written meanwhile, a key has
-// what was remembered of it last.
+// A key always returns its latest entry, regardless of read-ahead and concurrent batches.
 func TestReadingAhead(t *testing.T) {
 	f := open(t, filepath.Join(t.TempDir(), "state"))
 	one, other := memoryOf(t, f, "bucket"), memoryOf(t, f, "other")
@@ -22,8 +21,7 @@ func TestReadingAhead(t *testing.T) {
 			r := rand.New(rand.NewPCG(1, uint64(w)))
 			last := map[string]int64{}
 			for i := range int64(3000) {
-				// Mostly in order, as an upload goes; the keys of the workers lie between
-				// each other's.
+				// Mostly in order, as in an upload. The workers' keys are interleaved.
 				n := int(i) % keys
 				if r.IntN(4) == 0 {
 					n = r.IntN(keys)

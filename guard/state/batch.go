@@ -40,13 +40,13 @@ func (b *batch) hasten() {
 	}
 }
 
-// end notifies those who wait for the batch.
+// end notifies the batch's waiters.
 func (b *batch) end(err error) {
 	b.err = err
 	close(b.done)
 }
 
-// add puts something into the next batch, which it returns, once there is room.
+// add waits for room in the next batch, adds to it and returns it.
 func (f *File) add(put func(*batch)) (*batch, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -92,7 +92,7 @@ func (f *File) writeBatches() {
 		f.written++
 		if err != nil {
 			f.giveUp(f.failed("write to", err))
-			// Not in the file, and so neither may be what came after it.
+			// This batch is not in the file, so later entries must not be written either.
 			f.next.end(f.broken)
 			f.next = newBatch()
 		}
@@ -128,8 +128,8 @@ func (f *File) giveUp(err error) {
 	}
 }
 
-// complaint returns why nothing is remembered any more, only to the first caller, so that
-// it is logged once. The lock is held.
+// complaint returns the error that disabled the file, but only to the first caller, so that it
+// is logged once. The lock is held.
 func (f *File) complaint() error {
 	if f.told {
 		return nil
@@ -139,7 +139,7 @@ func (f *File) complaint() error {
 }
 
 // Flush returns when all earlier entries are in the file. Its error is [ErrGivenUp] if the
-// file is not written any more.
+// file can no longer be written.
 func (f *File) Flush() error {
 	f.mu.Lock()
 	taken, next := f.taken, f.next
@@ -159,7 +159,7 @@ func (f *File) Flush() error {
 	return f.broken
 }
 
-// pending looks something up in what is not in the file yet, the newest first.
+// pending looks up key in the unwritten batches, newest first.
 func pending[K comparable, V any](f *File, of func(*batch) map[K]V, key K) (V, bool) {
 	for _, b := range []*batch{f.next, f.taken} {
 		if b != nil {

@@ -23,8 +23,8 @@ func cpu() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// benchRounds runs round over all keys in each iteration and reports the cost
-// of one, the file's included.
+// benchRounds runs round over all keys in each iteration and reports the cost per key,
+// including the cost of the file.
 func benchRounds(b *testing.B, f *File, round func(n int, key string)) {
 	keys := make([]string, benchKeys)
 	for i := range keys {

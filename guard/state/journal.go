@@ -19,9 +19,10 @@ import (
 // ErrNoRun means that there is no unfinished run to continue.
 var ErrNoRun = errors.New("no unfinished run")
 
-// An OtherRunError says that the unfinished run is another one: what differs, in words.
+// An OtherRunError means that the unfinished run is a different run. Its text describes the
+// difference.
 type OtherRunError struct {
-	// Token is what that run writes with.
+	// Token is that run's token.
 	Token guard.Token
 	text  string
 }
@@ -40,33 +41,32 @@ type Run struct {
 	Options map[string]string
 }
 
-// options returns the text of the options, the same for the same ones.
+// options returns a deterministic encoding of the options.
 func (r Run) options() string {
-	b, err := json.Marshal(r.Options) // in the order of the names
+	b, err := json.Marshal(r.Options) // sorted by name
 	if err != nil {
-		panic(err) // texts
+		panic(err) // strings always encode
 	}
 	return string(b)
 }
 
-// A Journal records for each file of one run whether it was written, and with which
-// sequence and write id. If a run was interrupted while a file was being written, the file
-// is written again with the same ones, so the guard finds out whether it was applied. A
-// Journal is safe for concurrent use, except for one key at once.
+// A Journal records for each file of one run whether it was written, and with which sequence
+// and write id. If a run was interrupted while a file was being written, the file is written
+// again with the same ones, so the guard finds out whether it was applied. A Journal is safe
+// for concurrent use, but not for the same key.
 //
-// A crash of the process may lose the latest entries, which does no harm. If the entry that
-// a file was written is lost, it is written again, and found to be already applied. If the
-// entry that its writing began is lost, the same sequence and write id are computed again,
-// unless the file has changed since. That is why [Step.Begin] waits for this entry: only a
-// crash of the machine can lose it, and then the changed file is refused as replayed, not
-// written wrongly.
+// A crash of the process may lose the latest entries, which does no harm. If a file's
+// completion entry is lost, the file is written again and found to be already applied. If its
+// start entry is lost, the same sequence and write id are computed again, unless the file has
+// changed since. That is why [Step.Begin] waits for this entry: only a crash of the machine
+// can lose it, and then the changed file is refused as replayed, not written wrongly.
 type Journal struct {
 	f     *File
 	lock  *flock.Flock
 	run   Run
 	id    string
 	token guard.Token
-	again bool // it was begun by an earlier start
+	again bool // the run was resumed
 }
 
 // Begin starts the journal of run with token, and drops the one in the file, finished or
@@ -82,7 +82,7 @@ func (f *File) Begin(run Run, token guard.Token) (*Journal, error) {
 	var id [16]byte
 	rand.Read(id[:]) // never fails
 	j.run, j.id, j.token = run, string(id[:]), token
-	err = f.Flush() // what is on its way of the last one
+	err = f.Flush() // pending entries of the previous journal
 	if err == nil {
 		ctx := context.Background()
 		err = f.failed("begin a journal in", f.write(ctx, func(tx *sql.Tx) error {
@@ -102,9 +102,9 @@ func (f *File) Begin(run Run, token guard.Token) (*Journal, error) {
 	return j, nil
 }
 
-// Resume opens the journal of run, which was started but not finished. If there is none,
-// the error is [ErrNoRun]; for that of another run, an [OtherRunError]. An open or damaged
-// journal is another error.
+// Resume opens the journal of run, which was started but not finished. If there is none, the
+// error is [ErrNoRun]; if it belongs to another run, the error is an [OtherRunError]. An open
+// or damaged journal gives a different error.
 func (f *File) Resume(run Run) (*Journal, error) {
 	j, err := f.lockJournal()
 	if err != nil {
@@ -131,7 +131,7 @@ func (j *Journal) resume(run Run) error {
 		return err
 	}
 	if err := json.Unmarshal([]byte(options), &was.Options); err != nil {
-		return fmt.Errorf("%w, or of another version of this program: remove the file, and run it from the start", errDamaged)
+		return fmt.Errorf("%w, or is from another version of this program: remove the file, and run it from the start", errDamaged)
 	}
 	if s := was.sum(string(id), token, finished); string(sum) != string(s[:]) {
 		return fmt.Errorf("%w: remove the file, and run it from the start", errDamaged)
@@ -173,7 +173,7 @@ func (f *File) lockJournal() (*Journal, error) {
 	j := &Journal{f: f, lock: flock.New(f.path+".lock", flock.SetPermissions(0o600))}
 	got, err := j.lock.TryLock()
 	if err == nil && !got {
-		err = errors.New("another run has it open: wait for its end, or name another file")
+		err = errors.New("another run has it open: wait for it to finish, or name another file")
 	}
 	if err != nil {
 		j.lock.Close()
@@ -182,13 +182,13 @@ func (f *File) lockJournal() (*Journal, error) {
 	return j, nil
 }
 
-// Token is what the run writes with.
+// Token returns the run's token.
 func (j *Journal) Token() guard.Token { return j.token }
 
-// Resumed reports whether the run was started before, and continues.
+// Resumed reports whether the journal continues an earlier run.
 func (j *Journal) Resumed() bool { return j.again }
 
-// A fileRow is what is noted of one file.
+// A fileRow is the journal entry for one file.
 type fileRow struct {
 	size, mtime, sequence int64
 	outcome               string
@@ -199,10 +199,10 @@ func (j *Journal) sum(key string, r fileRow) [16]byte {
 	return digest("file", j.id, key, r.size, r.mtime, r.sequence, r.outcome)
 }
 
-// A Step is what to do about one file.
+// A Step is the plan for one file.
 type Step struct {
-	// Outcome is what the writing of the file came to; empty when it is still to
-	// be written, with the other two.
+	// Outcome is the result of writing the file. It is empty if the file still has to be
+	// written, with Sequence and WriteID.
 	Outcome  guard.Outcome
 	Sequence int64
 	WriteID  guard.WriteID
@@ -213,11 +213,11 @@ type Step struct {
 	begun *batch
 }
 
-// Plan returns what to do about the file that is written to key. size and mtime must be
-// those of the bytes that are sent: read them from the open file, before its bytes. Plan
-// does not wait for the entry that the writing begins, so that files can be planned ahead.
+// Plan returns the step for the file that is written to key. size and mtime must be those of
+// the bytes that are sent: read them from the open file, before its bytes. Plan does not wait
+// for the start entry to be saved, so that files can be planned ahead.
 //
-// A damaged entry is an error, and one that can't be read or noted.
+// Plan returns an error if the entry is damaged or can't be read or recorded.
 func (j *Journal) Plan(key string, size int64, mtime time.Time) (*Step, error) {
 	s, inFile, err := j.plan(key, size, mtime)
 	if err == nil && !inFile {
@@ -235,7 +235,7 @@ func (j *Journal) Peek(key string, size int64, mtime time.Time) (*Step, error) {
 	return s, err
 }
 
-// plan also reports whether the file has the note that the writing begins.
+// plan also reports whether the start entry is already in the state file.
 func (j *Journal) plan(key string, size int64, mtime time.Time) (s *Step, inFile bool, err error) {
 	row, inFile, err := j.noted(key)
 	if err != nil {
@@ -260,8 +260,8 @@ func (j *Journal) writeID(key string, r fileRow) guard.WriteID {
 	return id
 }
 
-// noted returns what is noted of key, with a sequence of 0 when nothing is, and
-// whether that is in the file already.
+// noted returns the entry for key, with a sequence of 0 if there is none, and reports whether
+// it is already in the file.
 func (j *Journal) noted(key string) (r fileRow, inFile bool, err error) {
 	f := j.f
 	f.mu.Lock()
@@ -279,7 +279,7 @@ func (j *Journal) noted(key string) (r fileRow, inFile bool, err error) {
 		return fileRow{}, false, err
 	}
 	if r.sum = j.sum(key, r); string(sum) != string(r.sum[:]) {
-		return fileRow{}, false, fmt.Errorf("%w, that of %q: remove the file, and run it from the start", errDamaged, key)
+		return fileRow{}, false, fmt.Errorf("%w (key %q): remove the file, and run it from the start", errDamaged, key)
 	}
 	return r, true, nil
 }
@@ -289,8 +289,8 @@ func (s *Step) note() (*batch, error) {
 	return s.j.f.add(func(b *batch) { b.files[s.key] = s.row })
 }
 
-// Begin waits until the entry that the writing begins is in the file. Call it before the
-// first request, and send nothing if it fails.
+// Begin waits until the start entry is in the file. Call it before the first request, and send
+// nothing if it fails.
 func (s *Step) Begin() error {
 	if s.begun == nil {
 		return nil

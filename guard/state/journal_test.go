@@ -47,8 +47,8 @@ func closeAll(t testing.TB, closers ...interface{ Close() error }) {
 	}
 }
 
-// A run is cut short and goes on, in another process: what was written is left
-// out, what was begun is written as before, what has changed as the next.
+// An interrupted run resumes in another process. Finished files are skipped, started files are
+// written as before, and changed files get the next sequence.
 func TestResume(t *testing.T) {
 	path := path(t)
 	f := open(t, path)
@@ -131,7 +131,7 @@ func TestPlannedTwice(t *testing.T) {
 	}
 }
 
-// A new run takes the place of the last one, finished or not, and has other ids.
+// A new run replaces the last one, finished or not, and has different ids.
 func TestBeginAgain(t *testing.T) {
 	f := open(t, path(t))
 	if _, err := f.Resume(put); !errors.Is(err, ErrNoRun) {
@@ -199,7 +199,7 @@ func TestResumeRefuses(t *testing.T) {
 	}
 }
 
-// A note that was damaged is never taken for that of a file that was written.
+// A damaged entry is never mistaken for the entry of a written file.
 func TestDamagedNotes(t *testing.T) {
 	for _, damage := range []string{
 		"UPDATE files SET outcome = 'created'",
@@ -215,7 +215,7 @@ func TestDamagedNotes(t *testing.T) {
 		change(t, f, damage)
 		for _, key := range []string{"k", "other"} {
 			s, err := j.Plan(key, 7, mtime)
-			if err == nil && (s.Outcome != "" || s.Sequence != 1) || err != nil && !strings.Contains(err.Error(), "an entry is damaged, that of \""+key+"\": remove the file") {
+			if err == nil && (s.Outcome != "" || s.Sequence != 1) || err != nil && !strings.Contains(err.Error(), "an entry is damaged (key \""+key+"\"): remove the file") {
 				t.Errorf("%s, %s: %+v, %v", damage, key, s, err)
 			}
 		}
@@ -231,12 +231,12 @@ func TestOneJournalAtATime(t *testing.T) {
 		_, berr := h.Begin(put, token(t, 49))
 		_, rerr := h.Resume(put)
 		for _, err := range []error{berr, rerr} {
-			if want := "lock the journal of state file " + path + ": another run has it open: wait for its end, or name another file"; err == nil || err.Error() != want {
+			if want := "lock the journal of state file " + path + ": another run has it open: wait for it to finish, or name another file"; err == nil || err.Error() != want {
 				t.Errorf("got  %v\nwant %s", err, want)
 			}
 		}
 	}
-	remember(t, memoryOf(t, g, "bucket"), "k", guard.Remembered{Record: record(1, 1)}) // which is anyone's
+	remember(t, memoryOf(t, g, "bucket"), "k", guard.Remembered{Record: record(1, 1)}) // which is shared
 	closeAll(t, j)
 	closeAll(t, resume(t, g, put))
 }
@@ -262,7 +262,7 @@ func TestStoredForm(t *testing.T) {
 			},
 			ETag: rapid.String().Draw(rt, "etag"),
 		}
-		bucket := fmt.Sprint(rapid.String().Draw(rt, "bucket"), n) // of its own, as an older record does not pass over a newer
+		bucket := fmt.Sprint(rapid.String().Draw(rt, "bucket"), n) // unique, as an older record does not replace a newer one
 		remember(t, memoryOf(t, f, bucket), key, r)
 		j := begin(t, f, run)
 		s := plan(t, j, key, size, at)

@@ -18,9 +18,9 @@ import (
 // workers write in the child, each its own keys, one after another.
 const workers = 8
 
-// writeUntilKilled goes on with the run in the file, or begins one. It tells on
-// standard output what is in the file by then: "begun KEY SEQUENCE WRITE-ID" of
-// each step, and "flushed KEY" of what was done and remembered.
+// writeUntilKilled resumes the run in the file, or begins one. It prints what has reached the
+// file to standard output: "begun KEY SEQUENCE WRITE-ID" for each step, and "flushed KEY" for
+// each key that is done and remembered.
 func writeUntilKilled(path string) error {
 	f, err := Open(path)
 	if err != nil {
@@ -82,8 +82,8 @@ func writeUntilKilled(path string) error {
 	return <-ends
 }
 
-// A process that is killed at any moment leaves a file that opens, with all in
-// it that it was said to have, and a run that goes on as it would have.
+// A process that is killed at any moment leaves a file that opens and holds everything
+// reported as saved. The run resumes normally.
 func TestKill(t *testing.T) {
 	self, err := os.Executable()
 	if err != nil {

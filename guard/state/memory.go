@@ -11,10 +11,10 @@ import (
 // Memory returns the [guard.Memory] of one bucket. endpoint distinguishes buckets of the
 // same name: it is only compared, and must not be empty.
 //
-// An entry is visible at once in this File, and in others at most a second after it is in
-// the file. When the file can't be read or written any more, the first call that notices
-// returns the error, and then nothing is remembered any more. A damaged entry is also an
-// error, until it is replaced.
+// An entry is visible at once in this File, and in others at most a second after it is in the
+// file. When the file can't be read or written any more, the first call that notices returns
+// the error, and nothing more is remembered. A damaged entry is also an error, until it is
+// replaced.
 func (f *File) Memory(endpoint, bucket string) (guard.Memory, error) {
 	if endpoint == "" || bucket == "" {
 		return nil, f.failed("use", fmt.Errorf("endpoint %q and bucket %q don't name a bucket", endpoint, bucket))
@@ -51,8 +51,8 @@ type memoryRow struct {
 	sum    [16]byte
 }
 
-// sum is the check of a row. It names the bucket and the key, so that the row of
-// one can't become that of another.
+// sum returns the checksum of a row. It covers the bucket and the key, so that one key's row
+// can't be mistaken for another's.
 func (m *memory) sum(key, record, etag string) [16]byte {
 	return digest("memory", m.endpoint, m.bucket, key, record, etag)
 }
@@ -99,8 +99,8 @@ func (m *memory) Remember(key string, r guard.Remembered) error {
 	row := memoryRow{Remembered: r, record: r.Record.String()}
 	row.sum = m.sum(key, row.record, r.ETag)
 	_, err := f.add(func(b *batch) {
-		// Of one that came after an older one's time in the batches, only the ETag
-		// is lost, and some of what would tell that the object was set back.
+		// Only pending batches are checked. If an older record arrives later than that, only
+		// the ETag is lost, along with some evidence that the object was rolled back.
 		if was, ok := pending(f, func(b *batch) map[place]memoryRow { return b.memory }, p); !ok || !r.OlderThan(was.Remembered) {
 			b.memory[p] = row
 			f.ahead.learn(p, row)

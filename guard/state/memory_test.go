@@ -81,12 +81,12 @@ func (w *world) setBack(n int64) {
 	w.s.Overwrite("k", fmt.Sprint(n), map[string]string{guard.RecordKey: record(n, 1).String()})
 }
 
-// What a later command makes of the file. Each begins with a bucket that holds
-// 5 and a file that says so.
+// How a later command uses the file. Each case begins with a bucket that holds 5 and a file
+// that says so.
 func TestFromRunToRun(t *testing.T) {
 	for _, tt := range []struct {
 		name string
-		// before changes bucket or file, and returns another file if that is it.
+		// before changes the bucket or the file, and may return a different file to use.
 		before   func(w *world) string
 		number   int64
 		reason   guard.Reason // of the refusal, "" for none
@@ -174,9 +174,9 @@ func TestFromRunToRun(t *testing.T) {
 	}
 }
 
-// An entry that was damaged is forgotten and said to be, and the next write
-// mends it. Each would let a stale write pass over 7, were it believed: it gives
-// the object's very ETag to an older record, or makes that of one key another's.
+// A damaged entry is dropped and reported, and the next write repairs it. If trusted, each of
+// these would let a stale write overwrite 7: it pairs the object's current ETag with an older
+// record, or moves one key's entry to another key.
 func TestDamagedEntries(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -236,7 +236,7 @@ func TestDamagedEntries(t *testing.T) {
 	}
 }
 
-// Of two writes at once the newer is remembered, in whatever order the news come.
+// The newer of two concurrent writes is remembered, whichever is reported first.
 func TestNewerStays(t *testing.T) {
 	f := open(t, path(t))
 	m := memoryOf(t, f, "bucket")

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// mirrorSchema is not part of schema, since files of before it have the same format:
-// what does not know the table leaves it alone.
+// mirrorSchema is separate from schema because files that predate it have the same format.
+// Versions that don't know the table ignore it.
 const mirrorSchema = `
 CREATE TABLE IF NOT EXISTS mirror (
 	bucket INTEGER NOT NULL,
@@ -28,7 +28,7 @@ CREATE TABLE IF NOT EXISTS mirror (
 // from: while neither has changed, they have the same bytes.
 type Mirrored struct {
 	Size int64
-	Time time.Time // when the file was changed last
+	Time time.Time // the file's modification time
 	ETag string
 }
 
@@ -38,8 +38,8 @@ func (m Mirrored) same(o Mirrored) bool {
 }
 
 // A Mirror remembers what was [Mirrored] between one folder and one bucket. It is only a
-// memory: a damaged entry is ignored, and after an error of the file, which [Mirror.Close]
-// reports, it is not used any more. It is safe for concurrent use.
+// cache: a damaged entry is ignored, and after a file error, which [Mirror.Close] reports, it
+// is not used any more. It is safe for concurrent use.
 type Mirror struct {
 	f      *File
 	bucket int64
@@ -47,7 +47,7 @@ type Mirror struct {
 
 	mu      sync.Mutex
 	err     error
-	page    map[string]mirrorRow // of keys from one on, as they were in the file
+	page    map[string]mirrorRow // a range of keys, as read from the file
 	from    string
 	to      string
 	waiting []mirrorRow
@@ -59,12 +59,12 @@ type mirrorRow struct {
 }
 
 const (
-	mirrorPage  = 512 // read at once, since keys are asked for in their order
+	mirrorPage  = 512 // read at once, since keys are requested in order
 	mirrorBatch = 512 // written at once
 )
 
-// Mirror opens what the file remembers of a folder and a bucket. endpoint tells
-// buckets of one name apart; folder and endpoint are compared and not used.
+// Mirror opens the file's entries for a folder and a bucket. endpoint distinguishes buckets
+// with the same name. folder and endpoint are only compared, never accessed.
 func (f *File) Mirror(endpoint, bucket, folder string) (*Mirror, error) {
 	name := fmt.Sprintf("mirror of %q in %s", folder, endpoint)
 	m, err := f.Memory(name, bucket)
@@ -86,8 +86,7 @@ func (m *Mirror) sum(r mirrorRow) [16]byte {
 	return digest("mirror", m.name, r.key, r.Size, r.Time.UnixNano(), r.ETag)
 }
 
-// Recall returns what is remembered of key. What this Mirror has remembered itself may
-// be in it or not.
+// Recall returns the entry for key. It may miss entries that this Mirror added itself.
 func (m *Mirror) Recall(key string) (Mirrored, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -131,8 +130,8 @@ func (m *Mirror) read(key string) error {
 	return m.f.failed("read", rows.Err())
 }
 
-// Remember takes in r for what was remembered of key before. It is in the file when
-// the Mirror is closed, at the latest.
+// Remember replaces the entry for key with r. The entry reaches the file no later than when
+// the Mirror is closed.
 func (m *Mirror) Remember(key string, r Mirrored) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -145,7 +144,7 @@ func (m *Mirror) Remember(key string, r Mirrored) {
 	}
 }
 
-// flush writes what is waiting. The lock is held.
+// flush writes the pending entries. The lock is held.
 func (m *Mirror) flush() {
 	rows := m.waiting
 	m.waiting = m.waiting[:0]
@@ -170,8 +169,8 @@ func (m *Mirror) flush() {
 	}))
 }
 
-// Close writes what is not in the file yet, before the file is closed. Its error says
-// why something is not remembered, or was not recalled.
+// Close writes the pending entries. Call it before closing the file. Its error explains why an
+// entry was not saved or recalled.
 func (m *Mirror) Close() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

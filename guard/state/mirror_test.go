@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// What was mirrored is there for the next run, of its own folder and bucket alone.
+// Mirror entries are available to the next run, but only for the same folder and bucket.
 func TestMirror(t *testing.T) {
 	f := open(t, path(t))
 	mirror := func(bucket, folder string) *Mirror {
@@ -49,8 +49,7 @@ func TestMirror(t *testing.T) {
 	}
 }
 
-// An entry that was damaged is none, and a file that can't be written says so once, at
-// the end.
+// A damaged entry is ignored. An unwritable file is reported once, at the end.
 func TestMirrorDamaged(t *testing.T) {
 	f := open(t, path(t))
 	for _, damage := range []string{"size = size + 1", "mtime = mtime + 1", "etag = 'other'", "key = x'6f'", "bucket = bucket + 1"} {

@@ -3,14 +3,14 @@
 // keys again takes one request each, and the [Journal] of one run over many files, so that
 // an interrupted run can continue.
 //
-// It is only a memory. Without the file, or with an old one, everything takes more
-// requests, and a run starts over; nothing else changes. So writes are batched, and reach
-// the file some milliseconds later: a crash of the process loses those that did not, a
-// crash of the machine some more.
+// The file is only a cache. Without the file, or with an old one, everything takes more
+// requests, and a run starts over; nothing else changes. So writes are batched, and reach the
+// file milliseconds later. A process crash loses the pending writes, and a machine crash loses
+// some more.
 //
-// The file must be on a local disk, as SQLite's log and the locks used here
-// don't work over network file systems. Next to it are, while it is open, two
-// more of SQLite's, and one that locks the journal.
+// The file must be on a local disk, as SQLite's log and the locks used here don't work over
+// network file systems. While it is open, there are two more SQLite files and the journal's
+// lock file next to it.
 package state
 
 import (
@@ -39,12 +39,12 @@ const (
 	format = 1
 	// lockWait is how long to wait for another process that writes.
 	lockWait = 5 * time.Second
-	// readers is how many look something up at once.
+	// readers limits concurrent lookups.
 	readers = 4
 )
 
-// A key is a BLOB so that it is kept and compared byte by byte. Each row has a
-// check over all that it means: SQLite keeps none of its pages.
+// A key is a BLOB so that it is kept and compared byte by byte. Each row has a checksum over
+// its whole content, because SQLite does not checksum its pages.
 const schema = `
 CREATE TABLE buckets (
 	id       INTEGER PRIMARY KEY,
@@ -82,14 +82,14 @@ CREATE TABLE files (
 
 // ErrGivenUp means that a [File] can't be read or written any more. All later calls return
 // the same error.
-var ErrGivenUp = errors.New("the state file is given up")
+var ErrGivenUp = errors.New("the state file is no longer usable")
 
 // A givenUpError is ErrGivenUp with the text of its cause.
 type givenUpError struct{ error }
 
 func (e givenUpError) Unwrap() error { return e.error }
 
-// Is implements what errors.Is looks for.
+// Is supports errors.Is.
 func (e givenUpError) Is(target error) bool { return target == ErrGivenUp }
 
 var (
@@ -97,30 +97,30 @@ var (
 	errDamaged = errors.New("an entry is damaged")
 )
 
-// A File is an open state file. It is safe for concurrent use, and several
-// processes may have one open; the journal in it is one process's at a time.
+// A File is an open state file. It is safe for concurrent use, and several processes may open
+// the same file. Only one process at a time may use its journal.
 type File struct {
 	path string
 	w, r *sql.DB // one connection writes
 	recall, noted,
 	remember, note *sql.Stmt // closed with them
 
-	reading sync.Mutex // ahead
+	reading sync.Mutex // held while reading ahead
 	mu      sync.Mutex
 	room    *sync.Cond // in next
 	next    *batch     // being gathered
 	taken   *batch     // being written
-	writing bool       // a goroutine is at it
+	writing bool       // a goroutine is writing batches
 	broken  error      // why nothing is written any more
-	told    bool       // somebody, of broken
+	told    bool       // broken was reported
 	closed  bool
 	written int     // batches
 	ahead   stretch // what was read last
 }
 
-// Open opens the state file at path, and makes it, for its owner alone, when
-// there is none. It fails, and changes nothing, when path is anything but a
-// state file that this s3fence knows.
+// Open opens the state file at path. If there is none, Open creates it with owner-only
+// permissions. It fails without changing anything if path is not a state file that this
+// s3fence supports.
 func Open(path string) (*File, error) {
 	f := &File{path: path, next: newBatch()}
 	f.room = sync.NewCond(&f.mu)
@@ -143,7 +143,7 @@ func (f *File) open(ctx context.Context) error {
 	if err := makeFile(path); err != nil {
 		return err
 	}
-	// Looked at before the first write, which switching to WAL is.
+	// Check the file before the first write. Switching to WAL counts as a write.
 	if f.r, err = sql.Open("sqlite", f.source("query_only(1)")); err != nil {
 		return err
 	}
@@ -155,8 +155,8 @@ func (f *File) open(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	// NORMAL: a commit survives the process, and after the end of the machine the
-	// file is whole, without the last commits at worst.
+	// With NORMAL, a commit survives a process crash. A machine crash leaves the file intact
+	// and at worst loses the last commits.
 	if f.w, err = sql.Open("sqlite", f.source("journal_mode(WAL)", "synchronous(NORMAL)")+"&_txlock=immediate"); err != nil {
 		return err
 	}
@@ -180,8 +180,8 @@ func (f *File) open(ctx context.Context) error {
 	return errors.Join(errs[:]...)
 }
 
-// waiting runs a step of opening again while another process opens the file as
-// well: SQLite waits for a lock by itself, but not where it switches to WAL.
+// waiting retries a step of opening while another process is also opening the file. SQLite
+// normally waits for locks, but not when it switches to WAL.
 func waiting(step func() error) error {
 	for begun := time.Now(); ; {
 		err := step()
@@ -192,11 +192,11 @@ func waiting(step func() error) error {
 	}
 }
 
-// making is held while files are made: to close one that SQLite has open in this
-// process would take SQLite's locks away.
+// making is held while files are created. Closing a file that SQLite has open in this process
+// would release SQLite's locks.
 var making sync.Mutex
 
-// makeFile makes an empty file, for its owner alone, unless one is there.
+// makeFile creates an empty file with owner-only permissions, unless the file exists.
 func makeFile(path string) error {
 	making.Lock()
 	defer making.Unlock()
@@ -218,7 +218,7 @@ func makeFile(path string) error {
 	return err
 }
 
-// source names the database to the driver.
+// source returns the driver's data source name.
 func (f *File) source(pragmas ...string) string {
 	path := filepath.ToSlash(f.path)
 	if !strings.HasPrefix(path, "/") {
@@ -228,7 +228,7 @@ func (f *File) source(pragmas ...string) string {
 	return "file://" + (&url.URL{Path: path}).EscapedPath() + "?" + q.Encode()
 }
 
-// isNew reports whether the database has nothing in it. One that has must be ours.
+// isNew reports whether the database is empty. A non-empty database must be ours.
 func isNew(ctx context.Context, db interface {
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }) (bool, error) {
@@ -243,7 +243,7 @@ func isNew(ctx context.Context, db interface {
 	case app != application:
 		return false, errors.New("it is the database of another program: choose another name")
 	case version != format:
-		return false, fmt.Errorf("it has format %d and this s3fence knows format %d: use a newer s3fence, or remove the file, which is only a memory", version, format)
+		return false, fmt.Errorf("it has format %d, but this s3fence supports format %d: use a newer s3fence, or remove the file, which is only a cache", version, format)
 	}
 	return false, nil
 }
@@ -254,14 +254,14 @@ func (f *File) write(ctx context.Context, fn func(*sql.Tx) error) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = tx.Rollback() }() // of what is not committed
+	defer func() { _ = tx.Rollback() }() // no effect after a commit
 	if err := fn(tx); err != nil {
 		return err
 	}
 	return tx.Commit()
 }
 
-// busy is SQLite's code for a lock that another process has.
+// busy is SQLite's code for a lock that another process holds.
 const busy = 5
 
 func isBusy(err error) bool {
@@ -269,7 +269,7 @@ func isBusy(err error) bool {
 	return ok && e.Code()&0xff == busy
 }
 
-// failed names the file in err, and the cure where there is one.
+// failed adds the file name to err, and a cure if there is one.
 func (f *File) failed(doing string, err error) error {
 	if err == nil {
 		return nil
@@ -283,27 +283,26 @@ func (f *File) failed(doing string, err error) error {
 		case readOnly:
 			cure = "it can't be written: change its permissions: "
 		case corrupt:
-			cure = "it is damaged: remove it, with its -wal and -shm, since it is only a memory: "
+			cure = "it is damaged: remove it, with its -wal and -shm, since it is only a cache: "
 		case full:
 			cure = "the disk is full: "
 		case notDatabase:
-			cure = "it is no state file, or damaged: choose another name, or remove it: "
+			cure = "it is not a state file, or is damaged: choose another name, or remove it: "
 		}
 	}
 	return fmt.Errorf("%s state file %s: %s%w", doing, f.path, cure, err)
 }
 
-// Told reports whether a [guard.Memory] of the file has returned why nothing is
-// remembered any more, which it does once.
-func (f *File) Told() bool {
+// Reported reports whether a [guard.Memory] of the file has returned the error that disabled the
+// file. That error is returned only once.
+func (f *File) Reported() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.told
 }
 
-// Close writes what was gathered and closes the file, for all that came of it;
-// a journal is closed before. Its error is that of [File.Flush]. Closing twice
-// is fine.
+// Close writes the pending entries and closes the file, for everything obtained from it. Close
+// any journal first. Close returns the error from [File.Flush]. Closing twice is not an error.
 func (f *File) Close() error {
 	f.mu.Lock()
 	if f.closed {
@@ -325,7 +324,7 @@ func (f *File) closeDatabase() error {
 	return errors.Join(errs...)
 }
 
-// digest is a hash of fields, of which none can pass for part of another.
+// digest hashes fields so that their boundaries are unambiguous.
 func digest(fields ...any) [16]byte {
 	b := make([]byte, 0, 512)
 	for _, f := range fields {

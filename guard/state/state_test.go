@@ -13,7 +13,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// What is no state file is refused, by name and with a cure, and left as it was.
+// Anything but a state file is refused and left unchanged. The error has its name and a cure.
 func TestOpenRefuses(t *testing.T) {
 	build := func(t *testing.T, path string, statements string) {
 		db, err := sql.Open("sqlite", path)
@@ -34,12 +34,12 @@ func TestOpenRefuses(t *testing.T) {
 			if err := os.WriteFile(path, bytes.Repeat([]byte("not a database\n"), 1000), 0o600); err != nil {
 				t.Fatal(err)
 			}
-		}, "it is no state file, or damaged: choose another name, or remove it"},
+		}, "it is not a state file, or is damaged: choose another name, or remove it"},
 		{"short text", func(t *testing.T, path string) {
 			if err := os.WriteFile(path, []byte("a,b\n"), 0o600); err != nil {
 				t.Fatal(err)
 			}
-		}, "it is no state file, or damaged: choose another name, or remove it"},
+		}, "it is not a state file, or is damaged: choose another name, or remove it"},
 		{"another program's", func(t *testing.T, path string) {
 			build(t, path, "CREATE TABLE files (name TEXT)")
 		}, "it is the database of another program: choose another name"},
@@ -49,7 +49,7 @@ func TestOpenRefuses(t *testing.T) {
 		{"newer", func(t *testing.T, path string) {
 			open(t, path).Close()
 			build(t, path, "PRAGMA user_version = 2; PRAGMA wal_checkpoint")
-		}, "it has format 2 and this s3fence knows format 1: use a newer s3fence, or remove the file, which is only a memory"},
+		}, "it has format 2, but this s3fence supports format 1: use a newer s3fence, or remove the file, which is only a cache"},
 		{"damaged", func(t *testing.T, path string) {
 			f := open(t, path)
 			remember(t, memoryOf(t, f, "bucket"), "k", guard.Remembered{Record: record(1, 1)})
@@ -66,7 +66,7 @@ func TestOpenRefuses(t *testing.T) {
 			if err := os.WriteFile(path, b, 0o600); err != nil {
 				t.Fatal(err)
 			}
-		}, "it is damaged: remove it, with its -wal and -shm, since it is only a memory"},
+		}, "it is damaged: remove it, with its -wal and -shm, since it is only a cache"},
 		{"folder", func(t *testing.T, path string) {
 			if err := os.Mkdir(path, 0o700); err != nil {
 				t.Fatal(err)
@@ -97,7 +97,7 @@ func TestOpenRefuses(t *testing.T) {
 	}
 }
 
-// It holds tokens and names of files, which concern nobody else.
+// The file holds tokens and file names, which are private.
 func TestMode(t *testing.T) {
 	path := path(t)
 	f := open(t, path)
@@ -115,7 +115,7 @@ func TestMode(t *testing.T) {
 	}
 }
 
-// Names that mean something in a URL are names all the same.
+// Names with characters that are special in a URL still work.
 func TestNames(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"a b", "50%25", "what?mode=memory", "#1", "ü"} {
@@ -131,7 +131,7 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// Many open one file that is not there yet, and share its memory.
+// Many callers open the same new file and share its memory.
 func TestOpenAtOnce(t *testing.T) {
 	for range 10 {
 		path := path(t)
@@ -180,8 +180,8 @@ func TestOpenAtOnce(t *testing.T) {
 	}
 }
 
-// A disk that is full, a file that stays locked: one error, and nothing is
-// remembered from then on. Flush and Close keep saying so.
+// A full disk or a file that stays locked gives one error, and nothing is remembered from then
+// on. Flush and Close keep returning the error.
 func TestGivesUp(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -217,13 +217,13 @@ func TestGivesUp(t *testing.T) {
 					t.Errorf("flush: %v", err)
 				}
 			}
-			if f.Told() {
+			if f.Reported() {
 				t.Error("told before anybody asked")
 			}
 			if _, err := m.Recall("k"); err == nil || !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("recall: %v", err)
 			}
-			if !f.Told() {
+			if !f.Reported() {
 				t.Error("not told")
 			}
 			for range 2 * batchEntries { // it does not wait either

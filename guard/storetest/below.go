@@ -9,9 +9,9 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// Below returns what a store has below a prefix, as a store of its own whose keys begin
-// after the prefix. With it, the suite runs in a bucket that holds other objects, too: give
-// [Harness].Open a prefix of its own at each call.
+// Below returns a view of the objects below a prefix, with keys relative to the prefix. Use it
+// to run the suite in a bucket that holds other objects: use a new prefix for each call of
+// [Harness].Open.
 func Below(s guard.Store, prefix string) guard.Store { return below{s, prefix} }
 
 type below struct {
@@ -101,7 +101,8 @@ func (b below) Delete(ctx context.Context, key string) error {
 // URL implements guard.Store.
 func (b below) URL(key string) string { return b.Store.URL(b.prefix + key) }
 
-// key is the store's key for one of ours. No key stays none, for the store to refuse.
+// key maps a key to the underlying store's key. An empty key stays empty, so that the store
+// refuses it.
 func (b below) key(key string) string {
 	if key == "" {
 		return ""

@@ -57,8 +57,8 @@ const (
 	rounds = 10
 )
 
-// race has racers write to key at once under the same condition, and checks
-// that one of them won and that key holds that one's write.
+// race has racers write to key at once under the same condition, and checks that one of them
+// won and that key holds the winner's write.
 func race(t *testing.T, s guard.Store, key string, c guard.Condition, round int) written {
 	t.Helper()
 	var (
@@ -122,8 +122,8 @@ func (h Harness) readAfterWrite(t *testing.T) {
 	}
 }
 
-// notTorn: what one read says must come from one write. A Head with the old
-// metadata and the new ETag would let a stale writer through.
+// notTorn: the result of one read must come from one write. A Head with the old metadata and
+// the new ETag would let a stale writer through.
 func (h Harness) notTorn(t *testing.T) {
 	s := h.Open(t)
 	const writes, readers = 60, 4
@@ -134,9 +134,9 @@ func (h Harness) notTorn(t *testing.T) {
 	var (
 		wg    sync.WaitGroup
 		done  = make(chan struct{})
-		read  = make(chan struct{}, 1) // there was one
-		ended = make(chan struct{})    // there will be no more
-		etags [writes + 1]string       // by write, read only once the readers have ended
+		read  = make(chan struct{}, 1) // a read happened
+		ended = make(chan struct{})    // nothing more follows
+		etags [writes + 1]string       // indexed by write; read only after the readers have ended
 		seen  [2 * readers]map[string]string
 	)
 	w := put(t, s, "k", guard.IfAbsent(), string(bodies[0]), meta("n", "0"))

@@ -20,7 +20,7 @@ func remove(t *testing.T, s guard.Store, key string) {
 
 func (h Harness) delete(t *testing.T) {
 	s := h.Open(t)
-	remove(t, s, "k") // of what is not there, that is no error
+	remove(t, s, "k") // deleting a missing key is not an error
 	for i := range 2 {
 		w := put(t, s, "k", guard.IfAbsent(), fmt.Sprint("body ", i), meta("n", "1"))
 		other := put(t, s, "k/other", guard.IfAbsent(), "other", meta("n", "2"))
@@ -44,7 +44,7 @@ func (h Harness) delete(t *testing.T) {
 		t.Errorf("delete of no key: %v, want %v", err, guard.ErrRejected)
 	}
 
-	// Several at once do as one.
+	// Concurrent deletes have the same effect as one.
 	put(t, s, "k", guard.IfAbsent(), "x", meta())
 	var wg sync.WaitGroup
 	for range racers {
@@ -58,7 +58,7 @@ func (h Harness) delete(t *testing.T) {
 	absent(t, s, "k")
 }
 
-// versionedDelete: what is deleted stays, under a delete marker.
+// versionedDelete: a deleted object stays under a delete marker.
 func (h Harness) versionedDelete(t *testing.T) {
 	s, _ := h.versioned(t)
 	w := put(t, s, "k", guard.IfAbsent(), "one", meta("n", "1"))
@@ -74,7 +74,7 @@ func (h Harness) versionedDelete(t *testing.T) {
 	same(t, "head of the version", obj, w)
 }
 
-// deleteVersion: one version goes for good, and the others stay as they are.
+// deleteVersion: one version is removed permanently, and the others stay as they are.
 func (h Harness) deleteVersion(t *testing.T) {
 	s, _ := h.versioned(t)
 	d, ok := s.(guard.VersionDeleter)
@@ -83,7 +83,7 @@ func (h Harness) deleteVersion(t *testing.T) {
 	}
 	old := put(t, s, "k", guard.IfAbsent(), "one", meta("n", "1"))
 	now := put(t, s, "k", guard.IfMatch(old.res.ETag), "two", meta("n", "2"))
-	for range 2 { // a missing one is no error
+	for range 2 { // a missing version is not an error
 		if err := d.DeleteVersion(t.Context(), "k", old.res.VersionID); err != nil {
 			t.Fatal(err)
 		}

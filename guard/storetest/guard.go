@@ -14,10 +14,10 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// The guard's own promise, on the store under test: these sub-tests write only
-// through guards, each writer through one of its own, as processes would.
+// These sub-tests check the guard's guarantee on the store under test. They write only through
+// guards. Each writer has its own guard, as separate processes would.
 
-// tokens makes tokens of one counter, in any order the test wants.
+// tokens creates tokens from one counter, in any order the test wants.
 func tokens(t *testing.T) func(n int64) guard.Token {
 	t.Helper()
 	id, err := guard.NewIssuerID(rand.Reader)
@@ -33,8 +33,8 @@ func tokens(t *testing.T) func(n int64) guard.Token {
 	}
 }
 
-// replaceable are options under which the store lets a guard replace objects,
-// or nil, false when it has none.
+// replaceable returns options under which the store lets a guard replace objects, or nil, false
+// when it has none.
 func (h Harness) replaceable() (*guard.PutOptions, bool) {
 	return &guard.PutOptions{SSE: h.SSE}, h.SSE != "" || h.UniqueETags
 }
@@ -93,8 +93,8 @@ func (h Harness) writeRule(t *testing.T) {
 	step(2, 1, 1, "two", "", guard.ErrStale)
 }
 
-// pausedWriter is the story that all of this is for: an owner pauses in the
-// middle of its write, a newer one writes, the first one resumes.
+// pausedWriter is the central scenario: an owner pauses in the middle of its write, a newer one
+// writes, and the first one resumes.
 func (h Harness) pausedWriter(t *testing.T) {
 	opts, can := h.replaceable()
 	for _, there := range []bool{false, true} {
@@ -121,9 +121,8 @@ func (h Harness) pausedWriter(t *testing.T) {
 	}
 }
 
-// pausedPut begins a write and returns once it has observed the object and is
-// held just before its request. The returned function lets it go on and waits
-// for its end.
+// pausedPut begins a write and returns once it has observed the object and is held just before
+// its request. The returned function resumes the write and waits for it to finish.
 func pausedPut(t *testing.T, s guard.Store, tok guard.Token, key, body string, opts *guard.PutOptions) (resume func() error) {
 	t.Helper()
 	p := Pause(s)
@@ -144,9 +143,9 @@ func pausedPut(t *testing.T, s guard.Store, tok guard.Token, key, body string, o
 	}
 }
 
-// sameBytes is the hole that the ETag rule closes: between the late writer's
-// look and its request the object changed, and came back to the same bytes.
-// It returns how the promise was broken, nil if it was kept.
+// sameBytes tests the gap that the ETag rule closes: between the late writer's read and its
+// request the object changed, and came back to the same bytes. It returns how the guarantee was
+// broken, or nil if it held.
 func (h Harness) sameBytes(t *testing.T, bodies []string, opts *guard.PutOptions) error {
 	t.Helper()
 	s, tok := h.Open(t), tokens(t)
@@ -196,14 +195,14 @@ func (h Harness) sameBytesAll(t *testing.T) {
 	if h.UniqueETags {
 		return
 	}
-	// The test can fail: on this store, with the rule off, the stale write lands.
+	// Show that the test can fail: on this store, with the rule off, the stale write lands.
 	if h.sameBytes(t, []string{"A", "A"}, &guard.PutOptions{AcceptRepeatableETag: true}) == nil {
 		t.Error("with the ETag rule off, the stale write was not caught")
 	}
 }
 
-// sameBytesParts is the same hole for bodies that are sent in parts, which
-// their boundaries close on every store.
+// sameBytesParts tests the same gap for multipart bodies. Part boundaries close it on every
+// store.
 func (h Harness) sameBytesParts(t *testing.T) {
 	opts, _ := h.replaceable()
 	big := strings.Repeat("0123456789abcde\n", 7<<16)
@@ -213,13 +212,13 @@ func (h Harness) sameBytesParts(t *testing.T) {
 	if h.UniqueETags {
 		return
 	}
-	// Without any encryption too, where a single part could not be replaced.
+	// Also test without encryption, where a single part could not be replaced.
 	if err := h.sameBytes(t, []string{big, "", big}, nil); err != nil {
 		t.Error(err)
 	}
 }
 
-// foreign: what was written without the guard is never written over.
+// foreign: an object written without the guard is never overwritten.
 func (h Harness) foreign(t *testing.T) {
 	s, tok := h.Open(t), tokens(t)
 	opts, _ := h.replaceable()
@@ -263,7 +262,7 @@ func (h Harness) fenceLost(t *testing.T) {
 	if !can {
 		return
 	}
-	// Another key of the bucket is none the wiser, and versions pile up.
+	// Another key in the bucket is unaffected, and its versions accumulate.
 	for n := int64(1); n <= 3; n++ {
 		if _, err := guarded(s).Put(t.Context(), tok(n), "other", guard.Bytes([]byte("same")), opts); err != nil {
 			t.Errorf("other %d: %v", n, err)
@@ -271,7 +270,7 @@ func (h Harness) fenceLost(t *testing.T) {
 	}
 }
 
-// manyWriters race for one key with their numbers in any order.
+// manyWriters has writers race for one key with their numbers in any order.
 func (h Harness) manyWriters(t *testing.T) {
 	opts, can := h.replaceable()
 	if !can {
@@ -313,7 +312,7 @@ func (h Harness) manyWriters(t *testing.T) {
 	}
 }
 
-// canceledPut: a context that is done changes nothing, and says so.
+// canceledPut: a Put with a cancelled context changes nothing, and reports that.
 func (h Harness) canceledPut(t *testing.T) {
 	s, tok := h.Open(t), tokens(t)
 	ctx, cancel := context.WithCancel(t.Context())

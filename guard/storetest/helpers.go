@@ -12,7 +12,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A written is a write that a test made, to be found again.
+// A written records a test's write for later checks.
 type written struct {
 	body []byte
 	h    guard.Headers
@@ -43,8 +43,8 @@ func put(t *testing.T, s guard.Store, key string, c guard.Condition, body string
 	return written{[]byte(body), h, res}
 }
 
-// get reads an object to its end. The error is that of Get or of the first
-// Read or Close to fail.
+// get reads an object to its end. The error comes from Get or from the first Read or Close to
+// fail.
 func get(ctx context.Context, s guard.Store, key string) (guard.Object, []byte, error) {
 	obj, r, err := s.Get(ctx, key, guard.ReadOptions{})
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// dates: every answer that a limit may rest on says what the store's clock was.
+// dates: every response that a limit may be based on includes the store's time.
 func (h Harness) dates(t *testing.T) {
 	if !h.Limits {
 		t.Skip("the store has no limits to be taken from its dates")
@@ -68,7 +68,7 @@ func limitedUpload(t *testing.T, s guard.Store, key, body string, c guard.Condit
 	return up, guard.CompleteRequest{Condition: c, Parts: []guard.Part{p}}
 }
 
-// limitedWays are the requests that a limit goes with.
+// limitedWays are the requests that can carry a limit.
 var limitedWays = []struct {
 	name  string
 	write func(t *testing.T, s guard.Store, key, body string, c guard.Condition) (written, error)
@@ -89,7 +89,7 @@ var limitedWays = []struct {
 	}},
 }
 
-// limitFrom returns a limit by the store's own clock, that begins after so long.
+// limitFrom returns a limit that begins after the given delay, by the store's own clock.
 func limitFrom(t *testing.T, s guard.Store, after, long time.Duration) guard.Limit {
 	t.Helper()
 	obj, err := s.Head(t.Context(), "clock", guard.HeadOptions{})
@@ -101,13 +101,13 @@ func limitFrom(t *testing.T, s guard.Store, after, long time.Duration) guard.Lim
 		t.Fatal(err)
 	}
 	if obj.Date.IsZero() {
-		// One that has no limits may say no date either.
+		// A store without limits may not report a date either.
 		obj.Date = time.Now().UTC().Truncate(time.Second)
 	}
 	return guard.Limit{From: obj.Date.Add(after), For: long}
 }
 
-// limit: within it, a request is what it is without.
+// limit: a request within its limit behaves like one without a limit.
 func (h Harness) limit(t *testing.T) {
 	for _, way := range limitedWays {
 		h.run(t, "Limit/"+way.name, func(t *testing.T) {
@@ -155,12 +155,12 @@ func (h Harness) limit(t *testing.T) {
 	}
 }
 
-// limitExpired: what arrives late changes nothing, though its condition holds.
+// limitExpired: a late request changes nothing, though its condition holds.
 func (h Harness) limitExpired(t *testing.T) {
 	h.outOfTime(t, "LimitExpired", -time.Hour, guard.ErrExpired)
 }
 
-// limitNotYetValid: nor does what arrives early.
+// limitNotYetValid: an early request changes nothing either.
 func (h Harness) limitNotYetValid(t *testing.T) {
 	h.outOfTime(t, "LimitNotYetValid", time.Hour, guard.ErrNotYetValid)
 }

@@ -50,8 +50,8 @@ func lists(t *testing.T, s guard.Store, opts guard.ListOptions, want ...string) 
 	return ls
 }
 
-// Keys to list, in no order. Sorted by bytes, they are not in the order of
-// UTF-16, of a locale, of folders, or of their encoded forms.
+// Keys to list, unsorted. Their byte order differs from UTF-16 order, locale order, folder
+// order and the order of their encoded forms.
 var unsorted = []string{
 	"b", "a/x", "a-b", "a.b", "a+b", "a b", "a%20b", "a&b", "a<b", `a"b`, "a?b", "a#b", "a=b",
 	"B", "\U0001F600", "\uFF5E", "caf\u00e9", "cafe\u0301", "a/y/z", "ab", "a0",
@@ -106,7 +106,7 @@ func (h Harness) list(t *testing.T) {
 		})
 		h.run(t, "List/"+how+"start-after", func(t *testing.T) {
 			for _, key := range []string{
-				"a/x", "a b", "a%20b", "a+b", "a&b", "cafe\u0301", "\U0001F600", "0", "a", "a/xx", "\U0001F601", // the last are no keys of its
+				"a/x", "a b", "a%20b", "a+b", "a&b", "cafe\u0301", "\U0001F600", "0", "a", "a/xx", "\U0001F601", // the last ones don't exist
 			} {
 				check(t, versions, guard.ListOptions{StartAfter: key})
 			}
@@ -116,7 +116,7 @@ func (h Harness) list(t *testing.T) {
 		})
 	}
 	h.run(t, "List/read", func(t *testing.T) {
-		// What is read during a listing does no harm, in either direction.
+		// Reads and a running listing do not disturb each other.
 		for l, err := range s.List(t.Context(), guard.ListOptions{Prefix: "a"}) {
 			if err != nil {
 				t.Fatal(err)
@@ -249,7 +249,7 @@ func (h Harness) listVersions(t *testing.T) {
 	}
 }
 
-// listMetadata: what a listing says of metadata is what the object has.
+// listMetadata: the listed metadata matches the object's.
 func (h Harness) listMetadata(t *testing.T) {
 	s := h.Open(t)
 	ws := map[string]written{}
@@ -278,8 +278,8 @@ func (h Harness) listMetadata(t *testing.T) {
 	lists(t, s, guard.ListOptions{Metadata: true, Delimiter: "/"}, "... a b/", "many", "plain", "record")
 }
 
-// listPages: a listing goes on where its last page ended, in the middle of a
-// key's versions as well.
+// listPages: a listing resumes where its last page ended, even in the middle of a key's
+// versions.
 func (h Harness) listPages(t *testing.T) {
 	if h.PageSize == 0 {
 		t.Skip("left out: the harness names no page size")
@@ -288,7 +288,7 @@ func (h Harness) listPages(t *testing.T) {
 	if h.Versioned != nil {
 		s, remove = h.Versioned(t)
 	}
-	// Folders of four, and a page must end in the middle of one.
+	// Each folder has four keys, and a page must end in the middle of one.
 	var keys, folders []string
 	for i := range h.PageSize + 5 {
 		keys = append(keys, fmt.Sprintf("a b+%04d/%d%%", i/4, i))
@@ -322,7 +322,7 @@ func (h Harness) listPages(t *testing.T) {
 		lists(t, s, guard.ListOptions{Versions: true}, keys...)
 		return
 	}
-	// With its three versions and a marker this key lies across the first page's end.
+	// With its three versions and a marker this key spans the end of the first page.
 	at := h.PageSize - 2
 	obj, err := s.Head(t.Context(), keys[at], guard.HeadOptions{})
 	if err != nil {
@@ -348,7 +348,7 @@ func (h Harness) listCancelled(t *testing.T) {
 		var keys []string
 		var errs []error
 		for l, err := range s.List(ctx, guard.ListOptions{Versions: versions}) {
-			cancel() // it is noticed at the next entry, though that was fetched before
+			cancel() // noticed at the next entry, although that was already fetched
 			if err != nil {
 				errs = append(errs, err)
 			} else {

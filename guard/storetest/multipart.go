@@ -16,7 +16,7 @@ func (h Harness) multipart(t *testing.T) {
 		s := h.Open(t)
 		key := "a/b c+100%.csv"
 		up := begin(t, s, key, guard.UploadRequest{Headers: meta("n", "1")})
-		// In any order, and one of them twice: the later bytes count.
+		// Send the parts in any order, and one of them twice. The later bytes win.
 		send(t, s, up, 7, []byte("not these"))
 		last := send(t, s, up, 7, whole[partSize:])
 		first := send(t, s, up, 2, whole[:partSize])
@@ -29,13 +29,13 @@ func (h Harness) multipart(t *testing.T) {
 				t.Errorf("list: %+v, want ETag %s and size %d", l, w.res.ETag, len(whole))
 			}
 		}
-		// It can be replaced as any other, and replace.
+		// A multipart object can be replaced like any other, and can replace another.
 		w = put(t, s, key, guard.IfMatch(w.res.ETag), "put", meta())
 		w = assemble(t, s, key, meta("n", "3"), []byte("three")).become(t, s, guard.IfMatch(w.res.ETag))
 		put(t, s, key, guard.IfMatch(w.res.ETag), "", meta())
 	})
 	h.run(t, "Multipart/some-parts", func(t *testing.T) {
-		// Parts that the completion leaves out are thrown away.
+		// Parts that the completion leaves out are discarded.
 		s := h.Open(t)
 		a := assemble(t, s, "k", meta(), []byte("ours"), []byte("not ours"))
 		a.parts, a.body = a.parts[:1], a.body[:4]
@@ -45,8 +45,8 @@ func (h Harness) multipart(t *testing.T) {
 		s := h.Open(t)
 		assemble(t, s, "k", meta("n", "1"), nil).become(t, s, guard.IfAbsent())
 	})
-	// What makes a multipart ETag unique: where the parts end, and that there
-	// are parts. The guard stakes a replacement on it.
+	// The use of parts and their boundaries make a multipart ETag unique. The guard relies on
+	// this to replace objects.
 	h.run(t, "Multipart/boundary", func(t *testing.T) {
 		s := h.Open(t)
 		one := assemble(t, s, "one", meta(), whole[:partSize], whole[partSize:]).become(t, s, guard.IfAbsent())
@@ -89,7 +89,7 @@ func (h Harness) multipart(t *testing.T) {
 		absent(t, s, "k")
 		a.become(t, s, guard.IfAbsent())
 	})
-	// A completion that comes again, late, as a duplicated request does.
+	// A completion arrives again later, like a duplicated request.
 	h.run(t, "Multipart/again", func(t *testing.T) {
 		s := h.Open(t)
 		a := assemble(t, s, "k", meta("n", "1"), []byte("first"))
@@ -157,7 +157,7 @@ func (h Harness) multipartAbort(t *testing.T) {
 			} else {
 				absent(t, s, "k")
 			}
-			// The other upload of the key is none the wiser.
+			// The other upload of the key is unaffected.
 			kept.become(t, s, c)
 		})
 	}
@@ -190,7 +190,7 @@ func (h Harness) multipartMissing(t *testing.T) {
 		stands(t, s, "k", w)
 		absent(t, s, "new")
 	})
-	// An id is that of one key's upload.
+	// An upload id is valid for only one key.
 	h.run(t, "MultipartMissing/other-key", func(t *testing.T) {
 		s, w, src := start(t)
 		mine := assemble(t, s, "mine", meta(), []byte("x"))
@@ -280,7 +280,7 @@ func (h Harness) uploads(t *testing.T) {
 	for range s.Uploads(t.Context(), "") {
 		break
 	}
-	// What was found in the listing can be thrown away.
+	// An upload found in the listing can be aborted.
 	for up, err := range s.Uploads(t.Context(), "") {
 		if err != nil {
 			t.Fatal(err)
@@ -292,7 +292,7 @@ func (h Harness) uploads(t *testing.T) {
 			delete(all, "b")
 		}
 	}
-	// What became the object is under way no more.
+	// A completed upload is no longer in progress.
 	part := send(t, s, ups["a"], 1, []byte("x"))
 	assembled{up: ups["a"], parts: []guard.Part{part}, body: []byte("x")}.become(t, s, guard.IfAbsent())
 	delete(all, "a")

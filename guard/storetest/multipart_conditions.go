@@ -11,8 +11,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// settled completes an upload that was refused before under a condition that
-// holds. It either becomes the object or is gone, and then before stands.
+// settled retries a refused completion under a condition that holds. Either the upload becomes
+// the object, or it is gone and the key still holds before.
 func settled(t *testing.T, s guard.Store, a assembled, c guard.Condition, before *written) {
 	t.Helper()
 	res, err := a.complete(t, s, c)
@@ -48,7 +48,7 @@ func (h Harness) multipartConditions(t *testing.T) {
 		stands(t, s, "k", w)
 		settled(t, s, a, guard.IfMatch(w.res.ETag), &w)
 
-		// The ETag of an upload is as good as any other, and no better once it is gone.
+		// A multipart ETag works like any other, and stops matching once it is gone.
 		obj, err := s.Head(t.Context(), "k", guard.HeadOptions{})
 		if err != nil {
 			t.Fatal(err)
@@ -75,8 +75,8 @@ const (
 	multipartRounds = 2
 )
 
-// contest has writers write to key at once, and checks that one of them won
-// and that key holds that one's write. A loser's upload may be gone.
+// contest has writers write to key at once, and checks that one of them won and that key holds
+// the winner's write. A loser's upload may be gone.
 func contest(t *testing.T, s guard.Store, key string, writers []func() (written, error)) written {
 	t.Helper()
 	var (
@@ -111,9 +111,8 @@ func contest(t *testing.T, s guard.Store, key string, writers []func() (written,
 	return ws[winner]
 }
 
-// completions are n uploads of key, each ready to be completed under c. Their
-// bytes are of that round alone: where ETags are hashes, one that comes back
-// would let a loser in.
+// completions returns n uploads of key, each ready to be completed under c. Their bytes are
+// unique to the round: if ETags are hashes, a repeated one would let a loser in.
 func completions(t *testing.T, s guard.Store, key string, c guard.Condition, round, n int) []func() (written, error) {
 	t.Helper()
 	var writers []func() (written, error)
@@ -144,7 +143,7 @@ func (h Harness) multipartRace(t *testing.T) {
 			w = contest(t, s, "k", completions(t, s, "k", guard.IfMatch(w.res.ETag), round, completers))
 		}
 	})
-	// One upload, completed by several at once: a request that was duplicated.
+	// Several callers complete one upload at once, as with a duplicated request.
 	h.run(t, "MultipartRace/one-upload", func(t *testing.T) {
 		s := h.Open(t)
 		for round := range multipartRounds {

@@ -60,7 +60,7 @@ func (h Harness) copyPart(t *testing.T) {
 		// A copy that was refused leaves the part as it was.
 		a.become(t, s, guard.IfAbsent())
 	})
-	// What adopt does: an object is made anew of its own bytes.
+	// Recreate an object from its own bytes, as adopt does.
 	h.run(t, "CopyPart/onto-itself", func(t *testing.T) {
 		s := h.Open(t)
 		w := put(t, s, "k", guard.IfAbsent(), "theirs", meta("n", "1"))
@@ -70,7 +70,7 @@ func (h Harness) copyPart(t *testing.T) {
 		stands(t, s, "k", w)
 		a := assembled{up, []guard.Part{p}, w.body, adopted}
 		if again := a.become(t, s, guard.IfMatch(w.res.ETag)); again.res.ETag == w.res.ETag {
-			t.Errorf("the object that was made anew has its old ETag %s", w.res.ETag)
+			t.Errorf("the object that was recreated has its old ETag %s", w.res.ETag)
 		}
 	})
 	h.run(t, "CopyPart/other-key", func(t *testing.T) {

@@ -11,7 +11,7 @@ func (h Harness) multipartHeaders(t *testing.T) {
 	req := guard.UploadRequest{
 		Headers: guard.Headers{
 			ContentType:        "text/csv; charset=utf-8",
-			ContentEncoding:    "gzip", // of bytes that are not: nobody may unpack them
+			ContentEncoding:    "gzip", // the bytes are not gzip: nothing may decompress them
 			ContentDisposition: `attachment; filename="a b.csv"`,
 			ContentLanguage:    "en, de",
 			CacheControl:       "max-age=60, must-revalidate",
@@ -41,14 +41,14 @@ func (h Harness) multipartHeaders(t *testing.T) {
 		if w.res.SSE != "" && h.SSE != "" && w.res.SSE != h.SSE {
 			t.Errorf("complete: encryption %q, asked for %q", w.res.SSE, h.SSE)
 		}
-		// And none of it stays behind.
+		// None of it survives a replacement.
 		w = assemble(t, s, key, guard.Headers{}, []byte("bare")).become(t, s, guard.IfMatch(w.res.ETag))
 		tagged(t, s, key, "", nil)
 		if h.SSE == "" {
 			continue
 		}
-		// With the encryption that the harness names, the same parts get
-		// another ETag, as the same bytes do.
+		// With the encryption that the harness names, the same parts get a different ETag, as
+		// the same bytes do in a single PUT.
 		up = begin(t, s, key, req)
 		a = assembled{up, []guard.Part{send(t, s, up, 1, []byte("body"))}, []byte("body"), req.Headers}
 		if again := a.become(t, s, guard.IfMatch(w.res.ETag)); again.res.ETag == obj.ETag {

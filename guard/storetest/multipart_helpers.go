@@ -10,10 +10,10 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// partSize is the least that S3 takes for any part but the last.
+// partSize is S3's minimum size for any part but the last.
 const partSize = 5 << 20
 
-// big is n bytes that are the same every time.
+// big returns n bytes that are the same every time.
 func big(n int) []byte {
 	b := make([]byte, n)
 	rng := rand.NewChaCha8([32]byte{2})
@@ -21,7 +21,7 @@ func big(n int) []byte {
 	return b
 }
 
-// begin begins an upload, which is thrown away when the test ends.
+// begin begins an upload, which is aborted when the test ends.
 func begin(t *testing.T, s guard.Store, key string, req guard.UploadRequest) guard.Upload {
 	t.Helper()
 	up, err := s.CreateUpload(t.Context(), key, req)
@@ -48,7 +48,7 @@ func send(t *testing.T, s guard.Store, up guard.Upload, number int, body []byte)
 	return p
 }
 
-// An assembled is an upload whose parts are sent: all but its completion.
+// An assembled is an upload whose parts are sent, and which only needs to be completed.
 type assembled struct {
 	up    guard.Upload
 	parts []guard.Part
@@ -84,7 +84,7 @@ func (a assembled) become(t *testing.T, s guard.Store, c guard.Condition) writte
 	return w
 }
 
-// underWay returns the ids of the uploads under way of keys with a prefix, by key.
+// underWay returns the ids of the unfinished uploads below a prefix, by key.
 func underWay(t *testing.T, s guard.Store, prefix string) map[string][]string {
 	t.Helper()
 	m := map[string][]string{}
@@ -123,7 +123,7 @@ func checksumOf(algorithm string, body []byte) guard.Checksum {
 	return c
 }
 
-// copied makes a part a copy of src.
+// copied copies src into a part.
 func copied(t *testing.T, s guard.Store, up guard.Upload, number int, src guard.CopySource) guard.Part {
 	t.Helper()
 	p, err := s.CopyPart(t.Context(), up, number, src)

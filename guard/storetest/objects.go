@@ -20,7 +20,7 @@ func (h Harness) metadataReplaced(t *testing.T) {
 	stands(t, s, "k", w)
 }
 
-// metadata: an entry comes back as it was or is refused.
+// metadata: an entry is returned unchanged or is refused.
 func (h Harness) metadata(t *testing.T) {
 	for name, kv := range map[string][2]string{
 		"header-name":     {"content-type", "not the header of that name"},
@@ -56,7 +56,7 @@ func (h Harness) metadata(t *testing.T) {
 	}
 }
 
-// Keys, each with keys that a store or an SDK might take it for.
+// Keys, each with keys that a store or an SDK might mistake it for.
 var keys = []struct {
 	name, key  string
 	neighbours []string
@@ -95,7 +95,7 @@ var keys = []struct {
 	{"longest-segment", strings.Repeat("k", 1024), []string{strings.Repeat("k", 255)}},
 }
 
-// keys: a key comes back as it was or is refused. It never ends up as another.
+// keys: a key is returned unchanged or is refused. It never ends up as a different key.
 func (h Harness) keys(t *testing.T) {
 	for _, k := range keys {
 		h.run(t, "Keys/"+k.name, func(t *testing.T) {

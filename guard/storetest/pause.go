@@ -9,9 +9,9 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A Paused is a Store whose first Put, or CompleteUpload if that comes first,
-// waits: a writer that observed the object, decided, and was then held up, as by
-// a long pause of its process.
+// A Paused is a Store whose first Put, or CompleteUpload if that comes first, blocks. It
+// simulates a writer that observed the object, decided, and was then held up, for example by a
+// long pause of its process.
 type Paused struct {
 	guard.Store
 	first   atomic.Bool
@@ -29,11 +29,11 @@ func Pause(s guard.Store) *Paused {
 // Reached is closed when the first write has begun to wait.
 func (p *Paused) Reached() <-chan struct{} { return p.reached }
 
-// Release lets the first write go on, or pass if it has not come yet. It may be
-// called more than once.
+// Release lets the first write continue, or pass straight through if it has not arrived yet. It
+// may be called more than once.
 func (p *Paused) Release() { p.once.Do(func() { close(p.release) }) }
 
-// Put implements [guard.Store]. One whose context ends while it waits is
+// Put implements [guard.Store]. If the context ends during the wait, it returns
 // [guard.ErrNotSent].
 func (p *Paused) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
 	if err := p.wait(ctx); err != nil {
@@ -42,8 +42,8 @@ func (p *Paused) Put(ctx context.Context, key string, req guard.PutRequest) (gua
 	return p.Store.Put(ctx, key, req)
 }
 
-// CompleteUpload implements [guard.Store]. One whose context ends while it
-// waits is [guard.ErrNotSent].
+// CompleteUpload implements [guard.Store]. If the context ends during the wait, it returns
+// [guard.ErrNotSent].
 func (p *Paused) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
 	if err := p.wait(ctx); err != nil {
 		return guard.PutResult{}, err
@@ -51,7 +51,7 @@ func (p *Paused) CompleteUpload(ctx context.Context, up guard.Upload, req guard.
 	return p.Store.CompleteUpload(ctx, up, req)
 }
 
-// wait is where the first write waits.
+// wait blocks the first write.
 func (p *Paused) wait(ctx context.Context) error {
 	if !p.first.CompareAndSwap(false, true) {
 		return nil

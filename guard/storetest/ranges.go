@@ -8,7 +8,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// ranges: parts of the bytes, of one write.
+// ranges: a ranged read returns part of the bytes of one write.
 func (h Harness) ranges(t *testing.T) {
 	s := h.Open(t)
 	const body = "0123456789"

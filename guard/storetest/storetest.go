@@ -5,8 +5,8 @@
 //		storetest.Run(t, storetest.Harness{Open: openMyStore})
 //	}
 //
-// What it asks for is what the protocol stands on; a store that fails a part
-// can lose or mix up writes, so a failure is not a matter of taste.
+// The protocol depends on everything that the suite checks. A store that fails any part can
+// lose or mix up writes.
 package storetest
 
 import (
@@ -21,28 +21,28 @@ import (
 
 // A Harness opens the store under test and says what to expect of it.
 type Harness struct {
-	// Open gives a Store over an empty bucket, or an unused prefix of one.
-	// It is called once for each sub-test. Required.
+	// Open returns a Store over an empty bucket, or an unused prefix of one. It is called once
+	// for each sub-test. Required.
 	Open func(t *testing.T) guard.Store
-	// UniqueETags claims that every write gets an ETag of its own with no
-	// encryption asked for. Default false: the same bytes get the same ETag.
+	// UniqueETags reports whether every write gets a unique ETag without encryption. Default
+	// false: the same bytes get the same ETag.
 	UniqueETags bool
-	// SSE is an encryption to ask for under which every write gets an ETag
-	// of its own, such as "aws:kms". Default "": there is none.
+	// SSE is an encryption setting under which every write gets a unique ETag, such as
+	// "aws:kms". Default "": there is none.
 	SSE string
-	// Versioned, if set, gives a Store over an empty bucket that keeps
-	// versions, and a function that deletes the newest version of a key
-	// without the guard, so that a delete marker stands.
+	// Versioned, if set, returns a Store over an empty bucket that keeps versions, and a
+	// function that deletes the newest version of a key without the guard, which leaves a
+	// delete marker.
 	Versioned func(t *testing.T) (s guard.Store, remove func(t *testing.T, key string))
-	// ListsMetadata says that List gives user metadata when it is asked for.
-	// Default false: where it does, it must be right.
+	// ListsMetadata reports whether List returns user metadata on request. Default false: any
+	// metadata that it does return must still be correct.
 	ListsMetadata bool
-	// Limits says that the store refuses what arrives outside of its limit
-	// ([guard.Condition.Within]). Default false: then it must answer
-	// [guard.ErrUnsupported] and change nothing.
+	// Limits reports whether the store refuses a request that arrives outside its limit
+	// ([guard.Condition.Within]). Default false: then it must return [guard.ErrUnsupported] and
+	// change nothing.
 	Limits bool
-	// PageSize, if set, is how many entries the store lists in one answer at
-	// most; the suite then writes and lists a few more, which takes a while.
+	// PageSize, if set, is the maximum number of entries in one list response. The suite then
+	// writes and lists a few more, which takes a while.
 	PageSize int
 	// Known names sub-tests, as "Keys/lead" without the outer test's name,
 	// that this store is known to fail, with the reason. They are skipped
@@ -125,7 +125,7 @@ func (h Harness) roundTrip(t *testing.T) {
 	_, _ = rng.Read(big)
 	all := guard.Headers{
 		ContentType:        "text/csv; charset=utf-8",
-		ContentEncoding:    "gzip", // of bytes that are not: nobody may unpack them
+		ContentEncoding:    "gzip", // the bytes are not gzip: nothing may decompress them
 		ContentDisposition: `attachment; filename="a b.csv"`,
 		ContentLanguage:    "en, de",
 		CacheControl:       "max-age=60, must-revalidate",
@@ -169,7 +169,7 @@ func (h Harness) notFound(t *testing.T) {
 	for v, err := range guard.Versions(t.Context(), s, "missing") {
 		t.Errorf("versions of a missing key: %v %v", v, err)
 	}
-	// A key is no folder: what is below it doesn't make it exist.
+	// A key is not a folder: keys below it don't make it exist.
 	put(t, s, "a/b", guard.IfAbsent(), "x", meta())
 	absent(t, s, "a")
 	absent(t, s, "a/")

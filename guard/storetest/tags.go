@@ -7,7 +7,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// tagged checks an object's tags, a missing map being an empty one.
+// tagged checks an object's tags. A nil map counts as empty.
 func tagged(t *testing.T, s guard.Store, key, versionID string, want map[string]string) {
 	t.Helper()
 	got, err := s.Tags(t.Context(), key, versionID)

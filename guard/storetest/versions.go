@@ -47,7 +47,7 @@ func (h Harness) versions(t *testing.T) {
 		w := put(t, s, "k", c, fmt.Sprint("k", i), meta("n", fmt.Sprint(i)))
 		ws, c = append(ws, w), guard.IfMatch(w.res.ETag)
 		want = append([]string{w.res.ETag}, want...)
-		// Neighbours whose versions are none of k's.
+		// Neighbouring keys, whose versions must not be listed for k.
 		for _, n := range []string{"k/", "k0", "j"} {
 			put(t, s, fmt.Sprintf("%s%d", n, i), guard.IfAbsent(), "n", meta())
 		}

@@ -1,4 +1,4 @@
-// Package golden compares what the code makes with a file, for tests.
+// Package golden compares generated output with a file, for tests.
 package golden
 
 import (
@@ -31,7 +31,7 @@ func JSON(t *testing.T, file string, v any, update bool) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(b.Bytes(), have) {
-		t.Errorf("the code makes of %s:\n%s", file, &b)
+		t.Errorf("%s differs from the generated output:\n%s", file, &b)
 	}
 }
 
@@ -56,6 +56,6 @@ func Section(t *testing.T, file, name, text string, update bool) {
 			t.Fatal(err)
 		}
 	default:
-		t.Errorf("run with -update: section %q of %s is\n%s\nand the code makes of it\n%s", name, file, have, want)
+		t.Errorf("run with -update: section %q of %s is\n%s\nbut the code generates\n%s", name, file, have, want)
 	}
 }

@@ -1,4 +1,4 @@
-// Package pool does one thing to many items, some at once.
+// Package pool applies a function to many items with bounded concurrency.
 package pool
 
 import (
@@ -7,14 +7,14 @@ import (
 	"sync"
 )
 
-// Run calls do for each item, up to n at once, and yields what do returned, in the
-// order in which that happens; nth is the item's place in the sequence, from 0. An
-// item's slot is free again when the consumer has taken its result, so no more than n
-// results are held, and with n of 1 no item begins before the last one is dealt with.
+// Run calls do for each item, up to n at once, and yields the results in order of
+// completion; nth is the item's index in the sequence, from 0. An item's slot is free
+// again when the consumer has taken its result, so no more than n results are held, and
+// with n of 1 no item starts until the previous result is handled.
 //
-// more is asked before each item. When it says no, or the consumer leaves, no item
-// begins any more, and those under way are waited for. An error of items, or the end
-// of ctx, is yielded next to a zero result, and ends the sequence in the same way.
+// more is called before each item. When it returns false or the consumer stops, Run
+// starts no more items and waits for those in progress. An error from items, or the end
+// of ctx, is yielded with a zero result, and ends the sequence in the same way.
 func Run[T, R any](ctx context.Context, n int, items iter.Seq2[T, error], more func() bool, do func(ctx context.Context, nth int, item T) R) iter.Seq2[R, error] {
 	return func(yield func(R, error) bool) {
 		r := run[T, R]{
@@ -29,7 +29,7 @@ func Run[T, R any](ctx context.Context, n int, items iter.Seq2[T, error], more f
 		defer func() { // also when the consumer panics
 			close(r.left)
 			for range r.results {
-				// What was under way is done, and nobody wants to know.
+				// Discard the results of the items that were in progress.
 			}
 		}()
 		for res := range r.results {
@@ -55,18 +55,18 @@ type result[R any] struct {
 }
 
 type run[T, R any] struct {
-	slots   chan struct{} // taken by the items under way
+	slots   chan struct{} // held by the items in progress
 	jobs    chan job[T]
 	results chan result[R]
-	left    chan struct{} // closed when the consumer has left
+	left    chan struct{} // closed when the consumer has stopped
 	more    func() bool
 	do      func(context.Context, int, T) R
 	wg      sync.WaitGroup
 }
 
-// feed hands the items to workers. Those are as many as there were items at once,
-// since a goroutine for each item would grow its stack for each: in the SDK to tens of
-// KiB, an eighth of the CPU time that a small object takes.
+// feed hands the items to workers, one worker per slot in use. With a goroutine per item,
+// the stack would have to grow again for each item, to tens of KiB in the SDK. That costs
+// an eighth of the CPU time of a small object.
 func (r *run[T, R]) feed(ctx context.Context, items iter.Seq2[T, error]) {
 	defer close(r.jobs)
 	nth := 0

@@ -28,7 +28,7 @@ func count(n int, end error) iter.Seq2[int, error] {
 
 func always() bool { return true }
 
-// Every item is done once, no more than n at a time, and each result comes.
+// Every item is processed once, no more than n at a time, and each result is yielded.
 func TestRun(t *testing.T) {
 	for _, n := range []int{1, 3, 100} {
 		var now, most atomic.Int64
@@ -58,8 +58,8 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// One at a time: none begins before the result of the last one is dealt with, so that
-// whoever leaves, or says that there is no more, knows what has begun.
+// With one at a time, no item starts until the previous result is handled. A caller that
+// stops, or returns false from more, therefore knows what has started.
 func TestRunEnds(t *testing.T) {
 	broken := errors.New("broken")
 	ctx, cancel := context.WithCancel(t.Context())
@@ -104,7 +104,7 @@ func TestRunEnds(t *testing.T) {
 	}
 }
 
-// What was under way when the consumer left is waited for.
+// Run waits for the items that were in progress when the consumer stopped.
 func TestRunWaits(t *testing.T) {
 	hold, entered := make(chan struct{}), make(chan struct{}, 8)
 	var ended atomic.Int64

@@ -10,7 +10,7 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// heldTTL leaves slow servers the time for a heartbeat.
+// heldTTL gives slow servers enough time for a heartbeat.
 const heldTTL = 4 * time.Second
 
 func acquire(t *testing.T, l LeaseIssuer, scope, owner string, wait time.Duration) *issuer.Lease {
@@ -39,7 +39,7 @@ func (h Harness) leaseAcquire(t *testing.T) {
 	if !errors.As(err, &e) || !errors.Is(err, issuer.ErrLeaseHeld) || e.Holder.Owner != "one" || e.Holder.Token != one.Token() {
 		t.Errorf("while it is held: %v", err)
 	}
-	// The heartbeats go on by themselves.
+	// The heartbeats continue in the background.
 	seen := make(map[guard.WriteID]bool)
 	for len(seen) < 3 {
 		r, err := b.Lease(t.Context(), scope)
@@ -60,7 +60,7 @@ func (h Harness) leaseAcquire(t *testing.T) {
 	}
 }
 
-// leaseWait: who waits gets it when it is released.
+// leaseWait: a waiter gets the lease when it is released.
 func (h Harness) leaseWait(t *testing.T) {
 	a := h.leases(t)
 	scope := h.scope(t, a)
@@ -91,7 +91,7 @@ func (h Harness) leaseWait(t *testing.T) {
 	release(t, last)
 }
 
-// leaseTakeOver: an owner that is gone is found out, also by who would not wait.
+// leaseTakeOver: a dead owner is detected, even by a caller that did not ask to wait.
 func (h Harness) leaseTakeOver(t *testing.T) {
 	for _, wait := range []time.Duration{0, time.Minute} {
 		t.Run(wait.String(), func(t *testing.T) {
@@ -106,7 +106,7 @@ func (h Harness) leaseTakeOver(t *testing.T) {
 	}
 }
 
-// leaseLost: a holder whose lease another took is told.
+// leaseLost: a holder is notified when another owner takes its lease.
 func (h Harness) leaseLost(t *testing.T) {
 	a, b := h.leases(t), h.leases(t)
 	scope := h.scope(t, a)

@@ -11,7 +11,7 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// An EventIssuer knows events again.
+// An EventIssuer recognises redelivered events.
 type EventIssuer interface {
 	Issuer
 	guard.EventIssuer
@@ -24,7 +24,7 @@ func RunEvents(t *testing.T, h Harness) {
 	t.Run("no counter", h.eventNoCounter)
 	t.Run("bad calls", h.eventBadCalls)
 	t.Run("at once", h.eventsAtOnce)
-	t.Run("counter made anew", h.eventCounterAnew)
+	t.Run("counter recreated", h.eventCounterRecreated)
 	t.Run("crash", h.eventCrash)
 }
 
@@ -49,7 +49,7 @@ func issueFor(t *testing.T, iss EventIssuer, scope, event string) guard.Token {
 	return tok
 }
 
-// eventSameToken: an event keeps its place, whatever was given in between.
+// eventSameToken: an event keeps its place, whatever was issued in between.
 func (h Harness) eventSameToken(t *testing.T) {
 	a, b := h.events(t), h.events(t)
 	scope := h.scope(t, a)
@@ -77,7 +77,7 @@ func (h Harness) eventSameToken(t *testing.T) {
 	}
 }
 
-// eventIDsApart: ids are told apart byte by byte, and by scope.
+// eventIDsApart: ids are distinguished byte by byte, and by scope.
 func (h Harness) eventIDsApart(t *testing.T) {
 	iss := h.events(t)
 	scope := h.scope(t, iss)
@@ -132,8 +132,8 @@ func (h Harness) eventBadCalls(t *testing.T) {
 	issueFor(t, iss, scope, "A")
 }
 
-// eventsAtOnce: an event that is delivered to many at once has one token, and
-// no other event has the same.
+// eventsAtOnce: an event that is delivered to many callers at once gets one token, which no
+// other event shares.
 func (h Harness) eventsAtOnce(t *testing.T) {
 	DeliverAtOnce(t, h.events(t), func() EventIssuer { return h.events(t) }, 64)
 }
@@ -183,8 +183,8 @@ func DeliverAtOnce(t *testing.T, first EventIssuer, another func() EventIssuer, 
 	}
 }
 
-// eventCounterAnew: the token of another counter is given to nobody.
-func (h Harness) eventCounterAnew(t *testing.T) {
+// eventCounterRecreated: a token from a previous counter is never returned.
+func (h Harness) eventCounterRecreated(t *testing.T) {
 	r, iss := h.reconciler(t), h.events(t)
 	scope := h.scope(t, iss)
 	first := issueFor(t, iss, scope, "A")
@@ -202,7 +202,7 @@ func (h Harness) eventCounterAnew(t *testing.T) {
 	}
 }
 
-// eventCrash: what was told to anybody stands after a crash.
+// eventCrash: every returned token survives a crash.
 func (h Harness) eventCrash(t *testing.T) {
 	if h.Crash == nil {
 		t.Skip("left out: the harness can't crash this issuer")

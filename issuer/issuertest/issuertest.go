@@ -1,6 +1,5 @@
-// Package issuertest is the conformance suite for issuers: what every
-// guard.Issuer must hold, whatever it counts in. Anyone can run it on an
-// issuer of their own.
+// Package issuertest is the conformance suite for issuers. Every guard.Issuer must pass it,
+// wherever it stores its counters. You can run it on your own issuer.
 package issuertest
 
 import (
@@ -13,30 +12,29 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// An Issuer can make a scope's counter besides counting.
+// An Issuer issues tokens and can create a scope's counter.
 type Issuer interface {
 	guard.Issuer
 	CreateScope(ctx context.Context, scope string) (id guard.IssuerID, created bool, err error)
 }
 
-// A Peeker can tell how far a counter is. Issuers need not be one.
+// A Peeker can read a counter's current value. The interface is optional.
 type Peeker interface {
-	// Peek returns the scope's issuer id and the last number that it gave, 0 for
-	// none. It takes no number, and makes no counter.
+	// Peek returns the scope's issuer id and the last number that it issued, 0 for none. It
+	// takes no number and creates no counter.
 	Peek(ctx context.Context, scope string) (guard.IssuerID, int64, error)
 }
 
 // A Harness says how to reach the issuer under test.
 type Harness struct {
-	// Open returns one more client of the same counters, as another process
-	// would have.
+	// Open returns a new client for the same counters, as another process would have.
 	Open func(t *testing.T) Issuer
-	// MadeOnUse says that a scope's counter is made when it is first asked.
+	// MadeOnUse reports whether a scope's counter is created on first use.
 	MadeOnUse bool
-	// Crash stops what holds the counters as a power cut would, and starts it
-	// again. Clients opened before must work after. nil leaves that test out.
+	// Crash stops the counters' backend as a power cut would, and restarts it. Existing clients
+	// must keep working. If Crash is nil, the crash test is skipped.
 	Crash func(t *testing.T)
-	// Callers and Each say how many callers take how many tokens at once.
+	// Callers is the number of concurrent callers, and Each the number of tokens per caller.
 	// Default: 64 and 200.
 	Callers, Each int
 }
@@ -60,7 +58,7 @@ func Run(t *testing.T, h Harness) {
 	t.Run("crash", h.crash)
 }
 
-// scope makes the counter of a scope named after the test.
+// scope creates the counter of a scope named after the test.
 func (h Harness) scope(t *testing.T, iss Issuer) string {
 	t.Helper()
 	s := "suite/" + strings.NewReplacer(" ", "-", "#", "-").Replace(t.Name())
@@ -199,7 +197,7 @@ func (h Harness) canceled(t *testing.T) {
 	issue(t, iss, scope)
 }
 
-// peek changes nothing, and sees what any client took.
+// peek checks that Peek changes nothing and sees the numbers that any client took.
 func (h Harness) peek(t *testing.T) {
 	iss, other := h.Open(t), h.Open(t)
 	p, ok := other.(Peeker)
@@ -235,8 +233,8 @@ func (h Harness) peek(t *testing.T) {
 	}
 }
 
-// claimed holds the counter against claims: one above it is that of a counter
-// which went back, and takes no number from it.
+// claimed checks the counter against claims. A claim above the counter means that the counter
+// went back, so no number is taken.
 func (h Harness) claimed(t *testing.T) {
 	iss, ok := h.Open(t).(guard.ClaimedIssuer)
 	if !ok {
@@ -255,7 +253,7 @@ func (h Harness) claimed(t *testing.T) {
 	if tok, err := iss.IssueAfter(t.Context(), claim); err != nil || tok.Number() != first.Number()+1 {
 		t.Errorf("at the claim: %s, %v", tok, err)
 	}
-	claim.Number = issue(t, other, scope).Number() // which iss has not seen
+	claim.Number = issue(t, other, scope).Number() // iss has not seen this number
 	if tok, err := iss.IssueAfter(t.Context(), claim); err != nil || tok.Number() != claim.Number+1 {
 		t.Errorf("at the claim of another process's number: %s, %v", tok, err)
 	}
@@ -265,8 +263,8 @@ func (h Harness) claimed(t *testing.T) {
 	}
 }
 
-// distinct checks that no number was given twice, and that each caller's rise.
-// It returns how many there are.
+// distinct checks that no number was issued twice, and that each caller's numbers rise. It
+// returns how many there are.
 func distinct(t *testing.T, taken [][]int64) int {
 	t.Helper()
 	owner := make(map[int64]int)
@@ -314,8 +312,8 @@ func (h Harness) allDistinct(t *testing.T) {
 	}
 }
 
-// crash takes numbers while what holds them is killed: whatever was told to
-// anybody before, the next number is higher.
+// crash takes numbers while the backend is killed. The next number must be higher than every
+// number returned before.
 func (h Harness) crash(t *testing.T) {
 	if h.Crash == nil {
 		t.Skip("left out: the harness can't crash this issuer")
@@ -333,7 +331,7 @@ func (h Harness) crash(t *testing.T) {
 			for ctx.Err() == nil {
 				tok, err := iss.Issue(ctx, scope)
 				if err != nil {
-					continue // killed meanwhile; no token was given
+					continue // killed meanwhile; no token was issued
 				}
 				mu.Lock()
 				if seen[tok.Number()] {

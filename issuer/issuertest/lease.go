@@ -25,7 +25,7 @@ func RunLeases(t *testing.T, h Harness) {
 	t.Run("one winner", h.leaseOneWinner)
 	t.Run("no counter", h.leaseNoCounter)
 	t.Run("bad calls", h.leaseBadCalls)
-	// These wait for heartbeats, for most of their time: they do so side by side.
+	// These tests mostly wait for heartbeats, so they run in parallel.
 	t.Run("held", func(t *testing.T) {
 		for name, test := range map[string]func(*testing.T){
 			"acquire": h.leaseAcquire, "wait": h.leaseWait, "take over": h.leaseTakeOver, "lost": h.leaseLost,
@@ -47,8 +47,8 @@ func (h Harness) leases(t *testing.T) LeaseIssuer {
 	return l
 }
 
-// lease is one as an owner would write it. Times lose what is below a
-// nanosecond and all of the monotonic clock on their way.
+// lease returns a record as an owner would write it. Stored times lose their monotonic clock
+// reading and any precision below a nanosecond.
 func lease(version byte, tok guard.Token) issuer.LeaseRecord {
 	return issuer.LeaseRecord{
 		Owner: "host:812", Token: tok, Version: guard.WriteID{version}, TTL: 1500 * time.Millisecond,
@@ -73,7 +73,7 @@ func (h Harness) standing(t *testing.T, scope string, want issuer.LeaseRecord) {
 	}
 }
 
-// leaseSwap replaces only what it was told to, and takes numbers only then.
+// leaseSwap: a swap replaces only the given version, and takes a number only if it does.
 func (h Harness) leaseSwap(t *testing.T) {
 	a, b := h.leases(t), h.leases(t)
 	scope := h.scope(t, a)
@@ -86,7 +86,7 @@ func (h Harness) leaseSwap(t *testing.T) {
 		t.Fatalf("taken after %s: %+v", before, held)
 	}
 	h.standing(t, scope, want)
-	// What does not stand is not replaced, and no number is taken.
+	// If the version is not current, nothing is replaced and no number is taken.
 	for _, over := range []byte{0, 2, 9} {
 		if got := swap(t, b, scope, over, lease(2, guard.Token{})); got != want {
 			t.Errorf("over version %d: %+v", over, got)
@@ -95,7 +95,7 @@ func (h Harness) leaseSwap(t *testing.T) {
 			t.Errorf("with a token, over version %d: %+v", over, got)
 		}
 	}
-	// The same again, as a client does that got no answer.
+	// Repeat the swap, like a client that got no response.
 	if got := swap(t, a, scope, 0, lease(1, guard.Token{})); got != want {
 		t.Errorf("the same again: %+v", got)
 	}
@@ -131,8 +131,8 @@ func (h Harness) leaseSwap(t *testing.T) {
 	}
 }
 
-// leaseClaimed holds the counter against claims where a number is taken: one
-// above it is that of a counter which went back, and takes no number from it.
+// leaseClaimed checks the counter against claims when a swap takes a number. A claim above the
+// counter means that the counter went back, so no number is taken.
 func (h Harness) leaseClaimed(t *testing.T) {
 	a, b := h.leases(t), h.leases(t)
 	scope := h.scope(t, a)
@@ -169,12 +169,12 @@ func (h Harness) leaseClaimed(t *testing.T) {
 	refused()
 	claim.Number = last
 	taken("at the claim", a)
-	last = issue(t, b, scope).Number() // which a has not seen
+	last = issue(t, b, scope).Number() // a has not seen this number
 	claim.Number = last
 	taken("at the claim of another process's number", a)
 	taken("above the claim", b)
 
-	// A heartbeat takes no number, and a release neither.
+	// Neither a heartbeat nor a release takes a number.
 	claim.Number = last + 10
 	stands.Released, stands.Version = true, guard.WriteID{over + 1}
 	if got, err := a.SwapLease(t.Context(), scope, guard.WriteID{over}, stands, claim); err != nil || got != stands {
@@ -189,7 +189,7 @@ func (h Harness) leaseClaimed(t *testing.T) {
 	}
 }
 
-// leaseFields are kept as they are.
+// leaseFields checks that the fields are stored unchanged.
 func (h Harness) leaseFields(t *testing.T) {
 	l := h.leases(t)
 	scope := h.scope(t, l)
@@ -211,7 +211,7 @@ func (h Harness) leaseFields(t *testing.T) {
 	}
 }
 
-// leaseOneWinner lets many take one lease at once.
+// leaseOneWinner has many callers race for one lease.
 func (h Harness) leaseOneWinner(t *testing.T) {
 	first := h.leases(t)
 	scope := h.scope(t, first)

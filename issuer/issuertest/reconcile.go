@@ -11,7 +11,7 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// reconciler is one more client, if it can reconcile. Issuers need not.
+// reconciler returns a new client if the issuer can reconcile, which is optional.
 func (h Harness) reconciler(t *testing.T) issuer.Reconciler {
 	t.Helper()
 	r, ok := h.Open(t).(issuer.Reconciler)
@@ -51,7 +51,7 @@ func (h Harness) reconcile(t *testing.T) {
 		}
 	}
 
-	// Another id, for new clients; a number is never lowered with it.
+	// New clients see a changed id. Changing the id never lowers the number.
 	other := guard.IssuerID{1, 2, 3}
 	got := reconcile(t, r, scope, issuer.ReconcileOptions{AtLeast: 50, Issuer: other})
 	if !got.Changed || got.Before.Issuer != id || got.After != (issuer.Counter{Issuer: other, Number: 101}) {
@@ -64,7 +64,7 @@ func (h Harness) reconcile(t *testing.T) {
 		t.Errorf("by the client that reconciled: %s, %v", tok, err)
 	}
 
-	// A counter that is gone is made again, if it is known with which id.
+	// A missing counter is recreated if its id is known.
 	gone := scope + "/gone"
 	if _, err := r.Reconcile(t.Context(), gone, issuer.ReconcileOptions{AtLeast: 7}); !errors.Is(err, guard.ErrIssuerRefuses) {
 		t.Errorf("no counter, no id: %v", err)

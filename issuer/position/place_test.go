@@ -22,7 +22,7 @@ func TestSequencer(t *testing.T) {
 		{"0055AED6DCD90281E5", 0x0055AED6DCD90281E5 >> 9, 0x1E5<<24 + 1}, // 72 bits, padded to 96
 		{"0055aed6dcd90281e5", 0x0055AED6DCD90281E5 >> 9, 0x1E5<<24 + 1},
 		{"0055AED6DCD90281E5000000", 0x0055AED6DCD90281E5 >> 9, 0x1E5<<24 + 1},
-		{"0055AED6DCD90281E500000000", 0x0055AED6DCD90281E5 >> 9, 0x1E5<<24 + 1}, // only pads
+		{"0055AED6DCD90281E500000000", 0x0055AED6DCD90281E5 >> 9, 0x1E5<<24 + 1}, // padding
 		{"8", 1 << 62, 1},
 		{"ffffffffffffffffffffffff", 1<<63 - 1, 1 << 33},
 		{"000000000000000200000000", 1, 1},
@@ -77,7 +77,7 @@ func check(t *testing.T, text string, got position.Place, err error, number, seq
 	}
 }
 
-// A place that names no source, or whose scope can't be one, is none.
+// A place without a source or with an invalid scope is refused.
 func TestPlaceInvalid(t *testing.T) {
 	for _, p := range []position.Position{{}, position.New("s3", "bucket", "")} {
 		scope := "in/key"
@@ -93,8 +93,8 @@ func TestPlaceInvalid(t *testing.T) {
 	}
 }
 
-// The order of the source is the order of (number, sequence), and what differs
-// there differs here.
+// The order of the source is the order of (number, sequence), and distinct source numbers get
+// distinct places.
 func TestPlaceOrder(t *testing.T) {
 	p := position.New("s3", "bucket", "")
 	rnd := rand.New(rand.NewPCG(1, 2))

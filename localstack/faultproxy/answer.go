@@ -10,8 +10,8 @@ import (
 	"strconv"
 )
 
-// reset resets the client's connection. Without lingering, the system sends
-// RST instead of an orderly end.
+// reset resets the client's connection. Without lingering, the system sends RST instead of
+// closing gracefully.
 func reset(w http.ResponseWriter) {
 	conn, _, err := http.NewResponseController(w).Hijack()
 	if err != nil {
@@ -27,7 +27,7 @@ func answerHeader(resp *http.Response) http.Header {
 	h := resp.Header.Clone()
 	delete(h, "Connection")
 	delete(h, "Keep-Alive")
-	// net/http adds these where they are missing; nil keeps it from that.
+	// net/http adds these headers if they are missing. A nil value prevents that.
 	for _, name := range []string{"Date", "Content-Type"} {
 		if _, ok := h[name]; !ok {
 			h[name] = nil
@@ -36,7 +36,7 @@ func answerHeader(resp *http.Response) http.Header {
 	return h
 }
 
-// stream passes the answer on as it arrives. If the server disconnects, so does the proxy
+// stream forwards the response as it arrives. If the server disconnects, the proxy disconnects
 // from the client.
 func stream(w http.ResponseWriter, resp *http.Response) {
 	maps.Copy(w.Header(), answerHeader(resp))
@@ -64,12 +64,12 @@ func stream(w http.ResponseWriter, resp *http.Response) {
 	maps.Copy(w.Header(), resp.Trailer)
 }
 
-// An answer is one that is here as a whole.
+// An answer is a fully buffered response.
 type answer struct {
 	status int
 	header http.Header
 	body   []byte
-	head   bool // to a HEAD: Content-Length speaks of a body that isn't there
+	head   bool // response to a HEAD: it has a Content-Length but no body
 }
 
 func (a answer) write(w http.ResponseWriter) {
@@ -102,5 +102,5 @@ func (a answer) writeTruncated(w http.ResponseWriter) {
 		panic(http.ErrAbortHandler)
 	}
 	_, _ = conn.Write(text.Bytes()[:cut])
-	_ = conn.Close() // in order, so that what was written arrives
+	_ = conn.Close() // close gracefully, so that the written bytes arrive
 }

@@ -20,7 +20,7 @@ var (
 // injectedMessage shows in logs that the error did not come from a server.
 const injectedMessage = "injected by faultproxy"
 
-// errorAnswer is an error of the kind of server that the request is for.
+// errorAnswer returns an error response in the format of the request's service.
 func errorAnswer(q *Request, status int) answer {
 	a := answer{status: status, header: http.Header{}, head: q.Method == http.MethodHead}
 	if q.Op != "" {

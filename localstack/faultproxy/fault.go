@@ -15,11 +15,11 @@ type Kind string
 
 // These let the request continue, and later rules may apply too.
 const (
-	// Delay reads the complete request and forwards it later, whether or not the client
-	// still waits.
+	// Delay reads the complete request and forwards it later, whether or not the client is
+	// still waiting.
 	Delay Kind = "delay"
-	// Hold reads the complete request and forwards it when it is released, whether or not
-	// the client still waits: like a packet that was delayed for a long time.
+	// Hold reads the complete request and forwards it when it is released, whether or not the
+	// client is still waiting, like a packet that was delayed for a long time.
 	Hold Kind = "hold"
 	// HoldAnswer keeps the server's answer until it is released.
 	HoldAnswer Kind = "hold-answer"
@@ -35,8 +35,8 @@ const (
 const (
 	// Reset resets the client's connection; the server sees nothing.
 	Reset Kind = "reset"
-	// DropAnswer forwards, reads the whole answer, and resets the client's
-	// connection without a byte of it.
+	// DropAnswer forwards, reads the whole answer, and resets the client's connection without
+	// sending any of it.
 	DropAnswer Kind = "drop-answer"
 	// TruncateAnswer forwards and ends the client's connection in the middle
 	// of the answer's body, or of its headers when it has no body.
@@ -44,27 +44,26 @@ const (
 	// EmptyAnswer forwards and returns the answer's status and headers with an empty body,
 	// well formed.
 	EmptyAnswer Kind = "empty-answer"
-	// Status answers with a status and an error body as S3 (or DynamoDB)
-	// gives it; the server sees nothing.
+	// Status answers with a status and an error body in S3's (or DynamoDB's) format; the server
+	// sees nothing.
 	Status Kind = "status"
 	// ErrorIn200 answers 200 with an error in its body, as
 	// CompleteMultipartUpload and CopyObject may; the server sees nothing.
 	ErrorIn200 Kind = "error-in-200"
 )
 
-// A Fault is one thing that can go wrong. Its text is the kind, followed for
-// three of them by = and a value: delay=50ms, status=503,
-// strip-headers=x-amz-meta-*,if-match.
+// A Fault is one thing that can go wrong. Its text is the kind. Three kinds add = and a value:
+// delay=50ms, status=503, strip-headers=x-amz-meta-*,if-match.
 type Fault struct {
 	Kind   Kind
-	Delay  time.Duration // of Delay
-	Status int           // of Status
-	// Headers, of StripHeaders, are names with commas between, in lower
-	// case; one that ends in * stands for all that begin so.
+	Delay  time.Duration // for Delay
+	Status int           // for Status
+	// Headers lists the names for StripHeaders, comma-separated and in lower case. A name that
+	// ends in * matches by prefix.
 	Headers string
 }
 
-// ParseFault reads what [Fault.String] writes.
+// ParseFault parses the output of [Fault.String].
 func ParseFault(text string) (Fault, error) {
 	kind, value, hasValue := strings.Cut(text, "=")
 	f := Fault{Kind: Kind(kind)}
@@ -110,15 +109,15 @@ func (f Fault) check() error {
 	switch f.Kind {
 	case Delay:
 		if f.Delay <= 0 {
-			return errors.New("a delay is more than nothing")
+			return errors.New("the delay must be positive")
 		}
 	case Status:
 		if f.Status < 200 || f.Status > 599 {
-			return errors.New("a status is from 200 to 599")
+			return errors.New("the status must be from 200 to 599")
 		}
 	case StripHeaders:
 		if f.Headers == "" || f.Headers != strings.ToLower(f.Headers) || strings.ContainsFunc(f.Headers, unicode.IsSpace) {
-			return errors.New("it needs header names in lower case with commas between")
+			return errors.New("it needs comma-separated header names in lower case")
 		}
 	case Hold, HoldAnswer, DuplicateLater, Reset, DropAnswer, TruncateAnswer, EmptyAnswer, ErrorIn200:
 	default:
@@ -127,7 +126,7 @@ func (f Fault) check() error {
 	return nil
 }
 
-// only returns f with the value of its kind and no other.
+// only returns f with only the value that its kind uses.
 func (f Fault) only() Fault {
 	g := Fault{Kind: f.Kind}
 	switch f.Kind {
@@ -150,7 +149,7 @@ func (f Fault) decides() bool {
 	return true
 }
 
-// strip removes what a StripHeaders fault names.
+// strip removes the headers that a StripHeaders fault names.
 func strip(h http.Header, names string) {
 	for pattern := range strings.SplitSeq(names, ",") {
 		prefix, open := strings.CutSuffix(pattern, "*")

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// An outgoing request is one as it came, to be forwarded.
+// An outgoing is a request to forward, as it was received.
 type outgoing struct {
 	method, target, host string
 	header, trailer      http.Header
@@ -44,13 +44,13 @@ func (o *outgoing) buffer() error {
 		return fmt.Errorf("reading the client's request: %w", err)
 	}
 	o.buffered, o.isBuffered = body, true
-	// The client has had its 100, and the body is here.
+	// The client has received its 100 Continue, and the body is buffered.
 	delete(o.header, "Expect")
 	return nil
 }
 
-// url gives the request target byte for byte. Opaque is written as it is,
-// unless it begins with two slashes, which net/http would take for a host.
+// url returns the request target byte for byte. Opaque is written as it is, unless it begins
+// with two slashes, which net/http would mistake for a host.
 func (o *outgoing) url(host string) (*url.URL, error) {
 	path, query, hasQuery := strings.Cut(o.target, "?")
 	u := &url.URL{Scheme: "http", Host: host, Opaque: path, RawQuery: query, ForceQuery: hasQuery && query == ""}
@@ -92,9 +92,9 @@ func (p *Proxy) forward(ctx context.Context, o *outgoing) (*http.Response, error
 	return p.transport.RoundTrip(req)
 }
 
-// SendDuplicates sends the requests that DuplicateLater kept again, in order,
-// each once, and returns the server's statuses. It stops at the first that
-// gets no answer; those after it are kept. They are in the log as duplicates.
+// SendDuplicates resends the requests that DuplicateLater kept, in order, each once, and
+// returns the server's statuses. It stops at the first that gets no answer; those after it are
+// kept. The requests are logged as duplicates.
 func (p *Proxy) SendDuplicates(ctx context.Context) ([]int, error) {
 	var statuses []int
 	for {

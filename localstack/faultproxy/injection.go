@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// An Injection is a rule in use.
+// An Injection is an active rule.
 type Injection struct {
 	proxy   *Proxy
 	rule    Rule
@@ -47,7 +47,7 @@ func (p *Proxy) AddText(text string) ([]*Injection, error) {
 	return all, nil
 }
 
-// Hold adds a rule whose fault is Hold, or HoldAnswer if it says so.
+// Hold adds a rule whose fault is Hold, or HoldAnswer if the rule specifies that.
 func (p *Proxy) Hold(rule Rule) *Injection {
 	if rule.Fault.Kind != HoldAnswer {
 		rule.Fault = Fault{Kind: Hold}
@@ -55,8 +55,8 @@ func (p *Proxy) Hold(rule Rule) *Injection {
 	return p.Add(rule)
 }
 
-// Randomly applies the chooser's faults to every request that no rule decides; nil ends
-// this.
+// Randomly applies the chooser's faults to every request that no rule decides; nil turns this
+// off.
 func (p *Proxy) Randomly(c *Chooser) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -64,7 +64,7 @@ func (p *Proxy) Randomly(c *Chooser) {
 	clear(p.counts)
 }
 
-// Unused returns the rules in use that no request has met.
+// Unused returns the active rules that have never fired.
 func (p *Proxy) Unused() Rules {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -80,19 +80,19 @@ func (p *Proxy) Unused() Rules {
 // Rule returns the rule.
 func (in *Injection) Rule() Rule { return in.rule }
 
-// Fired is how many requests have met the fault so far.
+// Fired returns how many requests have triggered the fault so far.
 func (in *Injection) Fired() int {
 	in.proxy.mu.Lock()
 	defer in.proxy.mu.Unlock()
 	return in.fired
 }
 
-// Reached is closed when the fault first took effect: with Hold, the complete request has
-// arrived, but the server has not seen it; with HoldAnswer, DropAnswer, TruncateAnswer and
+// Reached is closed when the fault first takes effect. With Hold, the complete request has
+// arrived, but the server has not seen it. With HoldAnswer, DropAnswer, TruncateAnswer and
 // EmptyAnswer, the server has answered.
 func (in *Injection) Reached() <-chan struct{} { return in.reached }
 
-// Release releases all that is held, now and later.
+// Release releases everything that the rule holds, now and later.
 func (in *Injection) Release() { in.free.Do(func() { close(in.freed) }) }
 
 // Remove removes the rule, and releases what it holds.
@@ -103,20 +103,20 @@ func (in *Injection) Remove() {
 	in.Release()
 }
 
-// A met fault is one with the rule that asked for it, nil if a chooser did.
+// A met is a fault and the rule that triggered it. The rule is nil for a chooser's fault.
 type met struct {
 	Fault
 	in *Injection
 }
 
-// takesEffect tells those who wait for it.
+// takesEffect notifies callers that are waiting for the fault.
 func (m met) takesEffect() {
 	if m.in != nil {
 		m.in.reach.Do(func() { close(m.in.reached) })
 	}
 }
 
-// wait waits out a delay or a hold; false says that the proxy was closed.
+// wait waits out a delay or a hold. It returns false if the proxy was closed.
 func (p *Proxy) wait(f met) bool {
 	if f.Kind == Delay {
 		timer := time.NewTimer(f.Delay)
@@ -148,7 +148,7 @@ func (p *Proxy) waitAll(held []met) bool {
 
 // ConflictAsAWS makes the proxy answer 409 to every completion of an upload whose key was
 // written or deleted through the proxy since the upload began, as AWS does and MinIO does not.
-// It goes by the log, and takes an upload for the last one that was begun at its key before
+// It relies on the log, and assumes that an upload is the last one created at its key before
 // its first part.
 func (p *Proxy) ConflictAsAWS() {
 	p.mu.Lock()

@@ -12,11 +12,11 @@
 //	if lost.Fired() != 1 { ... }
 //
 // Without a rule it forwards requests unchanged, so signatures stay valid: the path and the
-// query reach the server byte for byte, and the Host header, the other headers, body,
-// chunks and trailers are those of the client. Only headers of a single connection
-// (Connection, Keep-Alive) are its own. It never sends a request twice by itself. If the
-// server can't be reached or does not answer, it resets the client's connection, since a
-// 502 would be an answer that no server gave.
+// query reach the server byte for byte, and the Host header, the other headers, body, chunks
+// and trailers are the client's. Only the per-connection headers (Connection, Keep-Alive) are
+// the proxy's own. It never sends a request twice by itself. If the server can't be reached or
+// does not answer, it resets the client's connection, since a 502 would be an answer that no
+// server gave.
 package faultproxy
 
 import (
@@ -54,18 +54,18 @@ type Proxy struct {
 	duplicates []*outgoing
 }
 
-// A Request is what the proxy saw of one request.
+// A Request is the proxy's log entry for one request.
 type Request struct {
 	Method string
-	// Path and Query are as they were on the wire, but for the signature and the
-	// session's token in the query of a presigned request.
+	// Path and Query are as they were on the wire, except for the signature and the session
+	// token in the query of a presigned request.
 	Path, Query string
 	Key         string // without the bucket, decoded; "" when the path has none
 	Op          string // the DynamoDB operation, from X-Amz-Target
 	// Header is as received, without Authorization and X-Amz-Security-Token.
 	Header http.Header
-	Faults []Fault // that it met
-	// Upstream is the server's status; 0 when the server wasn't asked or gave no answer.
+	Faults []Fault // the faults applied to it
+	// Upstream is the server's status; 0 when the server wasn't contacted or did not respond.
 	Upstream int
 	// Status is what the client got; 0 when it got no answer.
 	Status    int
@@ -91,15 +91,14 @@ func New(target string) (*Proxy, error) {
 		target:   u,
 		listener: listener,
 		transport: &http.Transport{
-			// No connection is kept: on one that was used before, the
-			// transport sends some requests again when the server hangs up.
-			// DisableKeepAlives would do, too, but by "Connection: close",
-			// and a Go server that reads this resets the connection after an
-			// early answer, such as a 412, instead of reading the body first.
+			// Keep no idle connections: on a reused one, the transport resends some requests
+			// when the server hangs up. DisableKeepAlives would also work, but it sends
+			// "Connection: close". A Go server then resets the connection after an early
+			// response, such as a 412, instead of reading the body first.
 			MaxIdleConnsPerHost: -1,
-			DisableCompression:  true, // or it would ask for gzip and undo it
-			// The server's own 100 comes first: reading the body is what makes
-			// this end send its 100. As long as Go's client would wait for it.
+			DisableCompression:  true, // or it would request and decode gzip
+			// Wait for the server's 100 first, because reading the body makes the proxy send
+			// its own 100. The timeout matches Go's client.
 			ExpectContinueTimeout: time.Second,
 		},
 		counts: map[string]int{},
@@ -108,12 +107,11 @@ func New(target string) (*Proxy, error) {
 	p.server = &http.Server{
 		Handler:                      http.HandlerFunc(p.serve),
 		BaseContext:                  func(net.Listener) context.Context { return p.ctx },
-		ErrorLog:                     log.New(io.Discard, "", 0), // aborted answers are the point
+		ErrorLog:                     log.New(io.Discard, "", 0), // aborts are intentional
 		DisableGeneralOptionsHandler: true,
 	}
-	// For the same reason on the client's side: Go's client, under the SDK,
-	// sends a GET again with no word when a connection that was used before is
-	// reset, and an injected fault would never surface.
+	// The same applies on the client side. Go's client, which the SDK uses, silently resends a
+	// GET when a reused connection is reset, so an injected fault would never surface.
 	p.server.SetKeepAlivesEnabled(false)
 	p.working.Go(func() { _ = p.server.Serve(listener) }) // Close ends it
 	return p, nil
@@ -122,8 +120,8 @@ func New(target string) (*Proxy, error) {
 // URL is the endpoint to give to clients.
 func (p *Proxy) URL() string { return "http://" + p.listener.Addr().String() }
 
-// Close ends the proxy. It aborts pending requests, never forwards held ones, and returns
-// when all of them have ended.
+// Close stops the proxy. It aborts pending requests, never forwards held ones, and returns when
+// all of them have ended.
 func (p *Proxy) Close() error {
 	p.mu.Lock()
 	p.closed = true
@@ -154,7 +152,7 @@ func (p *Proxy) ClearRequests() {
 	p.log = nil
 }
 
-// arrive logs a request and says which faults it meets.
+// arrive logs a request and returns the faults that apply to it.
 func (p *Proxy) arrive(r *http.Request) (*Request, []met) {
 	q := &Request{Method: r.Method, Header: r.Header.Clone()}
 	q.Header.Del("Authorization")
@@ -299,8 +297,8 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 		reset(w)
 		return
 	case Status, ErrorIn200:
-		// A server would have read it, too; and a client that is still
-		// sending might miss the answer.
+		// Read the body as a server would. A client that is still sending might miss the
+		// response.
 		_ = out.buffer()
 		status := final.Status
 		if final.Kind == ErrorIn200 {

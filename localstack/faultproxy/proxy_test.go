@@ -434,7 +434,7 @@ func TestChunksAndTrailers(t *testing.T) {
 	}))
 	defer b.Close()
 	p := start(t, b.URL)
-	fault(t, p, "PUT nth=2 delay=1ms") // the second time it is kept whole first
+	fault(t, p, "PUT nth=2 delay=1ms") // the second time it is buffered first
 	for range 2 {
 		req, _ := http.NewRequestWithContext(t.Context(), http.MethodPut, p.URL()+"/bucket/key", io.MultiReader(strings.NewReader("chunks")))
 		req.Trailer = http.Header{"X-Checksum": {"crc"}}
@@ -453,8 +453,8 @@ func TestChunksAndTrailers(t *testing.T) {
 	}
 }
 
-// The client sends its body only once the server has said 100; a server that
-// says no never gets it.
+// The client sends its body only once the server has sent 100; a server that refuses never gets
+// it.
 func TestExpectContinue(t *testing.T) {
 	b := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Expect") != "100-continue" {
@@ -499,8 +499,8 @@ func (c *countingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// A server that hangs up with no answer is asked once, also for a GET, which
-// Go's transports send again if they may.
+// A server that hangs up with no answer gets the request once, even for a GET, which Go's
+// transports retry when they can.
 func TestNoRetries(t *testing.T) {
 	var asked atomic.Int32
 	b := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {

@@ -22,7 +22,7 @@ type Chooser struct {
 	total   int
 }
 
-// Random returns a chooser. It can't choose holds, since nobody would release them.
+// Random returns a chooser. It can't choose holds, since nothing would release them.
 func Random(seed uint64, weights ...Weight) (*Chooser, error) {
 	c := &Chooser{seed: seed, weights: weights}
 	for _, w := range weights {
@@ -57,7 +57,7 @@ func (c *Chooser) Choose(operation string, n int) Fault {
 	panic("unreachable: k is below the sum of the weights")
 }
 
-// String says how to make this chooser again.
+// String describes how to recreate this chooser.
 func (c *Chooser) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "seed %d:", c.seed)
@@ -72,7 +72,7 @@ func (c *Chooser) String() string {
 }
 
 // BadNetwork returns a chooser that loses, delays, repeats or fails about a third of all
-// requests. It empties no answer: to a HEAD that would be a false Content-Length.
+// requests. It never empties a response, since a HEAD would then get a false Content-Length.
 func BadNetwork(seed uint64) *Chooser {
 	c, err := Random(seed,
 		Weight{Weight: 64},

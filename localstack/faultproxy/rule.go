@@ -9,7 +9,7 @@ import (
 	"unicode"
 )
 
-// Forever as [Rule].Times is without end.
+// Forever, as the value of [Rule].Times, applies the rule indefinitely.
 const Forever = -1
 
 // A Rule says which requests get a fault. Empty fields match everything. Its text is a line
@@ -20,25 +20,24 @@ const Forever = -1
 //	POST op=UpdateItem drop-answer
 //	* prefix="with space/" delay=50ms
 //
-// A value in double quotes is read as Go reads it.
+// A value in double quotes is parsed as a Go string.
 type Rule struct {
 	Method string
 	Key    string // exact, without the bucket and percent-decoded
-	Prefix string // what the key begins with
-	// Query is a parameter that is there (uploadId), has a value
-	// (partNumber=2), or is not there (!uploadId).
+	Prefix string // a key prefix
+	// Query is a parameter that is present (uploadId), has a value (partNumber=2), or is absent
+	// (!uploadId).
 	Query string
 	Op    string // a DynamoDB operation, such as UpdateItem
-	Nth   int    // the first request that meets it, of those that match: 1, the default, is the first
-	Times int    // how many in a row meet it; default 1, or Forever
+	Nth   int    // the first matching request to get the fault, counted from 1; default 1
+	Times int    // how many in a row get the fault; default 1, or Forever
 	Fault Fault
 }
 
-// Rules are looked at in order. Their text is one line each.
+// Rules are evaluated in order. Their text has one line per rule.
 type Rules []Rule
 
-// ParseRules reads rules, one a line. Empty lines and those that begin with #
-// are passed over.
+// ParseRules reads rules, one per line. Empty lines and those that begin with # are skipped.
 func ParseRules(text string) (Rules, error) {
 	var rules Rules
 	n := 0
@@ -66,8 +65,7 @@ func (rules Rules) String() string {
 	return b.String()
 }
 
-// ParseRule reads what [Rule.String] writes. Numbers that are the default may
-// be given.
+// ParseRule parses the output of [Rule.String]. It also accepts explicit default numbers.
 func ParseRule(text string) (Rule, error) {
 	fail := func(err error) (Rule, error) { return Rule{}, fmt.Errorf("rule %q: %w", text, err) }
 	words, err := split(text)
@@ -109,10 +107,10 @@ func ParseRule(text string) (Rule, error) {
 			if value == "all" {
 				r.Times = Forever
 			} else if r.Times, err = strconv.Atoi(value); err == nil && r.Times < 1 {
-				err = errors.New("times is 1 or more, or all")
+				err = errors.New("times must be 1 or more, or all")
 			}
 		default:
-			err = fmt.Errorf("no condition is called %q", name)
+			err = fmt.Errorf("unknown condition %q", name)
 		}
 		if err != nil {
 			return fail(err)
@@ -124,7 +122,7 @@ func ParseRule(text string) (Rule, error) {
 	return r.normal(), nil
 }
 
-// String returns the rule's text, without what is the default.
+// String returns the rule's text, omitting defaults.
 func (r Rule) String() string {
 	r = r.normal()
 	words := []string{r.Method}
@@ -163,10 +161,10 @@ func (r Rule) normal() Rule {
 // Check returns an error for an invalid rule.
 func (r Rule) Check() error {
 	if r.Method == "*" || strings.ContainsFunc(r.Method, func(c rune) bool { return c < 'A' || c > 'Z' }) {
-		return errors.New("a method is in capital letters")
+		return errors.New("the method must be in capital letters")
 	}
 	if r.Key != "" && r.Prefix != "" {
-		return errors.New("key and prefix together")
+		return errors.New("key and prefix can't be combined")
 	}
 	if r.Nth < 0 || r.Times < Forever {
 		return errors.New("a negative count")
@@ -174,7 +172,7 @@ func (r Rule) Check() error {
 	return r.Fault.check()
 }
 
-// split cuts text at spaces, outside of double quotes, and takes them away.
+// split splits text at spaces outside double quotes, and removes the quotes.
 func split(text string) ([]string, error) {
 	var words []string
 	for {
@@ -190,7 +188,7 @@ func split(text string) ([]string, error) {
 		case text[end] == '"' && end > 0 && text[end-1] == '=':
 			quoted, err := strconv.QuotedPrefix(text[end:])
 			if err != nil {
-				return nil, errors.New("a quote has no end")
+				return nil, errors.New("unterminated quote")
 			}
 			value, err := strconv.Unquote(quoted)
 			if err != nil {
@@ -209,7 +207,7 @@ func split(text string) ([]string, error) {
 	}
 }
 
-// quote quotes a value that split would not give back as it is.
+// quote quotes a value that split would not return unchanged.
 func quote(s string) string {
 	odd := func(c rune) bool {
 		return c == '"' || c == unicode.ReplacementChar || !unicode.IsPrint(c) || unicode.IsSpace(c)
@@ -243,8 +241,8 @@ func queryMatches(want, rawQuery string) bool {
 	return absent
 }
 
-// parameters yields the decoded parameters of a raw query, in order. What
-// doesn't decode is taken as it is.
+// parameters yields the decoded parameters of a raw query, in order. Text that can't be decoded
+// is used as is.
 func parameters(rawQuery string) func(yield func(name, value string) bool) {
 	decode := func(s string) string {
 		if d, err := url.QueryUnescape(s); err == nil {

@@ -120,12 +120,12 @@ func TestSignaturesStayValid(t *testing.T) {
 	}
 }
 
-// MinIO refuses some keys, with or without a proxy. What matters is that both
-// ways give the same.
+// MinIO refuses some keys, with or without a proxy. What matters is that both ways give the
+// same result.
 func TestOddKeysAreTheSameBothWays(t *testing.T) {
 	_, proxied, direct, bucket := through(t)
 	remove := func(key string) {
-		// Where the key was refused there is nothing to remove, and an error to pass over.
+		// If the key was refused there is nothing to remove, and the error is ignored.
 		direct.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: bucket, Key: &key})
 	}
 	for _, key := range []string{"a b/+%?&#ü//x", "//lead", "/lead", "a/../b", "a/./b", "dir/", "a\\b", strings.Repeat("k", 1024)} {
@@ -139,7 +139,7 @@ func TestOddKeysAreTheSameBothWays(t *testing.T) {
 		if err2 == nil {
 			mustHold(t, direct, bucket, key, []byte("body"))
 		}
-		remove(key) // MinIO takes "/lead" and "//lead" for one key
+		remove(key) // MinIO treats "/lead" and "//lead" as one key
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 )
 
 func TestEventsDynalite(t *testing.T) {
-	s := serverstest.Dynalite(t, nil) // one of its own: it is killed
+	s := serverstest.Dynalite(t, nil) // not shared, since it is killed
 	h := harness(t, s)
 	h.Crash = func(t *testing.T) {
 		if err := errors.Join(s.Kill(), s.Restart(t.Context())); err != nil {
@@ -33,7 +33,7 @@ func TestEventsMoto(t *testing.T) {
 	issuertest.RunEvents(t, harness(t, serverstest.SharedMoto(t)))
 }
 
-// updates counts the UpdateItems that the server was sent.
+// updates counts the UpdateItems sent to the server.
 func updates(p *faultproxy.Proxy) (n int) {
 	for _, r := range p.Requests() {
 		if r.Op == "UpdateItem" {
@@ -43,7 +43,7 @@ func updates(p *faultproxy.Proxy) (n int) {
 	return n
 }
 
-// An event takes two requests, a new one and one that comes again.
+// An event takes two requests, whether it is new or redelivered.
 func TestEventRequests(t *testing.T) {
 	for name, start := range dynamoServers {
 		t.Run(name, func(t *testing.T) {
@@ -69,8 +69,8 @@ func TestEventRequests(t *testing.T) {
 	}
 }
 
-// Answers that are lost, requests that are lost and 500s: the client sends
-// again, and 64 callers at once still get one token for one event.
+// With lost responses, lost requests and 500s, the client retries, and 64 concurrent callers
+// still get one token for one event.
 func TestEventFaults(t *testing.T) {
 	for name, start := range dynamoServers {
 		t.Run(name, func(t *testing.T) {
@@ -98,9 +98,8 @@ POST op=UpdateItem nth=70 times=20 drop-answer`)
 	}
 }
 
-// Each of the two requests loses its answer, and the client does not send it
-// again by itself: the event is delivered again, and its token is the one that
-// was recorded.
+// Each of the two requests loses its answer, and the client does not retry. The event is
+// redelivered, and its token is the one that was recorded.
 func TestEventLostAnswer(t *testing.T) {
 	for name, start := range dynamoServers {
 		for nth, recorded := range map[int]bool{1: false, 2: true} {
@@ -120,7 +119,7 @@ func TestEventLostAnswer(t *testing.T) {
 				if tok, err := d.IssueFor(t.Context(), "s", "A"); err == nil || !tok.IsZero() {
 					t.Fatalf("got %s, %v, though the answer was lost", tok, err)
 				}
-				want := int64(1) // what the lost answer was about
+				want := int64(1) // the number in the lost response
 				if !recorded {
 					want = 2 // that number is a gap
 				}

@@ -27,13 +27,12 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// shortLived are credentials of MinIO's STS that end when the third part of an
-// upload comes in: a proxy then answers all that they signed with ExpiredToken.
-// They implement the providers of both SDKs, and know by themselves that they
-// have ended.
+// shortLived are MinIO STS credentials that expire when the third part of an upload arrives. A
+// proxy then answers every request signed with them with ExpiredToken. They implement the
+// providers of both SDKs, and know when they have expired.
 type shortLived struct {
 	first, next credentials.Value
-	// lost is why there are no next ones.
+	// lost is the reason why no new credentials are available.
 	lost error
 
 	mu    sync.Mutex
@@ -62,7 +61,7 @@ func (s *shortLived) Retrieve(context.Context) (aws.Credentials, error) {
 // A minioProvider is shortLived for minio-go.
 type minioProvider struct {
 	*shortLived
-	given bool // the next ones
+	given bool // the new credentials were returned
 }
 
 func (p *minioProvider) Retrieve() (credentials.Value, error) {
@@ -76,7 +75,7 @@ func (p *minioProvider) RetrieveWithCredContext(*credentials.CredContext) (crede
 
 func (p *minioProvider) IsExpired() bool { return p.ended() && !p.given }
 
-// before stands in front of m.
+// before puts the proxy in front of m.
 func (s *shortLived) before(t *testing.T, m *servers.Server) string {
 	t.Helper()
 	target, err := url.Parse(m.URL)
@@ -88,7 +87,7 @@ func (s *shortLived) before(t *testing.T, m *servers.Server) string {
 			r.SetURL(target)
 			r.Out.Host = r.In.Host // it is signed
 		},
-		ErrorLog: log.New(io.Discard, "", 0), // requests that their client gave up
+		ErrorLog: log.New(io.Discard, "", 0), // clients abandon some requests
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Has("partNumber") {
@@ -121,7 +120,7 @@ func assume(t *testing.T, m *servers.Server) credentials.Value {
 	var v credentials.Value
 	serverstest.Until(t, "MinIO gives credentials", func() (given bool) {
 		v, err = c.GetWithContext(&credentials.CredContext{Client: http.DefaultClient})
-		// Right after its start MinIO serves objects and no credentials yet.
+		// Right after it starts, MinIO serves objects but does not issue credentials yet.
 		if err != nil && !strings.Contains(err.Error(), "Server not initialized") {
 			t.Fatal(err)
 		}
@@ -130,11 +129,10 @@ func assume(t *testing.T, m *servers.Server) credentials.Value {
 	return v
 }
 
-// Case 27: the credentials end at part 3. Where there are others the upload goes
-// on with them. Where there are none, or the provider goes on giving the same,
-// it fails with words that say so, nothing is at the key, and the upload, which
-// can't be aborted without credentials, is named in the log for an audit to
-// find.
+// Case 27: the credentials expire at part 3. If new ones are available, the upload continues
+// with them. If not, or if the provider keeps returning the same ones, it fails with a clear
+// message and the key stays empty. The upload can't be aborted without credentials, so it is
+// logged for an audit to find.
 func TestCredentialsExpire(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	for sdk, open := range map[string]func(t *testing.T, s *shortLived, bucket string) guard.Store{
@@ -203,7 +201,7 @@ func TestCredentialsExpire(t *testing.T) {
 						}
 						return
 					}
-					// Of those under way, any may be the first to learn of it.
+					// Any request in flight may be the first to notice.
 					if err == nil || !strings.Contains(err.Error(), says) && !strings.Contains(err.Error(), "ExpiredToken") || guard.ReasonOf(err) != "" {
 						t.Errorf("%v", err)
 					}

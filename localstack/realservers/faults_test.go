@@ -19,8 +19,8 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-// behind returns s as it is reached through a proxy with these faults. The
-// test fails if one of them was never met.
+// behind returns s as it is reached through a proxy with these faults. The test fails if one of
+// them never fired.
 func behind(t *testing.T, s *servers.Server, faults string) (*servers.Server, *faultproxy.Proxy) {
 	t.Helper()
 	p, err := faultproxy.New(s.URL)
@@ -58,7 +58,7 @@ func count(p *faultproxy.Proxy, method string) (sent, applied int) {
 	return sent, applied
 }
 
-// about counts the requests about one key.
+// about counts the requests for one key.
 func about(p *faultproxy.Proxy, key string) (n int) {
 	for _, r := range p.Requests() {
 		if r.Key == key {
@@ -68,12 +68,12 @@ func about(p *faultproxy.Proxy, key string) (n int) {
 	return n
 }
 
-// What goes wrong between an SDK and MinIO, and what must come of it. Each
-// runs with both SDKs, on a key that is new and on one that is there.
+// Faults between an SDK and MinIO, and their expected outcomes. Each runs with both SDKs, on a
+// new key and on an existing one.
 func TestFaults(t *testing.T) {
 	for _, tt := range []struct {
 		name, faults  string
-		outcome       guard.Outcome // "" when an error is right
+		outcome       guard.Outcome // "" when an error is expected
 		err           error
 		puts, applied int
 	}{
@@ -183,8 +183,8 @@ func TestConditionsOnTheWire(t *testing.T) {
 	}
 }
 
-// Case 3: the metadata is stripped on the way and the answer is lost. moto, as
-// it does not check that what was signed has come.
+// Case 3: the metadata is stripped on the way and the answer is lost. This uses moto, which
+// does not check that the signed headers arrived.
 func TestStrippedMetadata(t *testing.T) {
 	m := serverstest.SharedMoto(t)
 	for sdk, open := range sdks {
@@ -200,8 +200,8 @@ func TestStrippedMetadata(t *testing.T) {
 	}
 }
 
-// A write is held on the wire, a newer one lands, the late one arrives: it is
-// refused by the object, and its writer is told.
+// A write is held on the wire, a newer one lands, the late one arrives: it is refused by the
+// object, and its writer gets the refusal.
 func TestLateArrival(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	bucket := newBucket(t, m)
@@ -230,8 +230,8 @@ func TestLateArrival(t *testing.T) {
 	}
 }
 
-// Case 8: the key is deleted without the guard between its look and its PUT:
-// decided again, and created under a condition.
+// Case 8: the key is deleted without the guard between the read and the PUT. The guard decides
+// again and creates it conditionally.
 func TestDeletedBetweenLookAndPut(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	for sdk, open := range sdks {
@@ -265,8 +265,8 @@ func TestDeletedBetweenLookAndPut(t *testing.T) {
 	}
 }
 
-// Case 10: the first connection is refused: nothing was sent, and it is tried
-// again without a word.
+// Case 10: the first connection is refused. Nothing was sent, and the request is retried
+// silently.
 func TestFirstConnectionRefused(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	for sdk, open := range sdks {
@@ -350,8 +350,8 @@ func TestLostAnswerOfTheCounter(t *testing.T) {
 	}
 }
 
-// The answer to making the counter is lost: the client sends it again, and it
-// is recognised as ours.
+// The response to creating the counter is lost: the client retries, and the counter is
+// recognised as ours.
 func TestLostAnswerOfInit(t *testing.T) {
 	for name, start := range dynamoServers {
 		t.Run(name, func(t *testing.T) {

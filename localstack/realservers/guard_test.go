@@ -106,8 +106,8 @@ func TestMinIOWithoutKMS(t *testing.T) {
 	}
 }
 
-// What the guard wrote is an ordinary object to another program: boto3 reads
-// its bytes exactly, and its metadata is a record that parses.
+// A guarded object is an ordinary object to another program: boto3 reads its bytes exactly, and
+// its metadata is a record that parses.
 func TestBoto3ReadsIt(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	bucket := newBucket(t, m)

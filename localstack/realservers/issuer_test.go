@@ -19,7 +19,7 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-// newTable makes a table through the issuer itself.
+// newTable creates a table through the issuer itself.
 func newTable(t *testing.T, s *servers.Server) string {
 	t.Helper()
 	name := fmt.Sprintf("fences-%d", names.Add(1))
@@ -45,7 +45,7 @@ func harness(t *testing.T, s *servers.Server) issuertest.Harness {
 }
 
 func TestIssuerDynalite(t *testing.T) {
-	s := serverstest.Dynalite(t, nil) // one of its own: it is killed
+	s := serverstest.Dynalite(t, nil) // not shared, since it is killed
 	h := harness(t, s)
 	h.Crash = func(t *testing.T) {
 		if err := errors.Join(s.Kill(), s.Restart(t.Context())); err != nil {
@@ -112,9 +112,9 @@ func TestIssuerRequests(t *testing.T) {
 	}
 }
 
-// The table is dropped and made anew while processes still hold the old one,
-// and when a fresh process comes to a counter of another table.
-func TestIssuerTableMadeAnew(t *testing.T) {
+// The table is dropped and recreated while processes still hold the old one, and a fresh
+// process finds a counter from another table.
+func TestIssuerTableRecreated(t *testing.T) {
 	for name, start := range dynamoServers {
 		t.Run(name, func(t *testing.T) {
 			s := start(t)
@@ -152,9 +152,9 @@ func TestIssuerTableMadeAnew(t *testing.T) {
 				t.Fatal(err)
 			}
 			if _, err := old.Issue(t.Context(), "s"); !errors.Is(err, guard.ErrIssuerRefuses) {
-				t.Errorf("table made anew, no counter: %v", err)
+				t.Errorf("table recreated, no counter: %v", err)
 			}
-			// As a restore from a backup leaves it: the old item in a new table.
+			// Simulate a restore from a backup: the old item in a new table.
 			if _, err := client.PutItem(t.Context(), &dynamodb.PutItemInput{TableName: &table, Item: item.Items[0]}); err != nil {
 				t.Fatal(err)
 			}
@@ -175,7 +175,7 @@ func TestIssuerTableMadeAnew(t *testing.T) {
 			if _, err := old.Issue(t.Context(), "s"); !errors.Is(err, guard.ErrIssuerRefuses) {
 				t.Errorf("reconciled, a process that opened the old table: %v", err)
 			}
-			// A counter made anew has another id, which the old process notices.
+			// A recreated counter has a different id, which the old process notices.
 			if _, err := client.DeleteItem(t.Context(), &dynamodb.DeleteItemInput{
 				TableName: &table, Key: map[string]types.AttributeValue{"scope": item.Items[0]["scope"], "item": item.Items[0]["item"]},
 			}); err != nil {
@@ -183,10 +183,10 @@ func TestIssuerTableMadeAnew(t *testing.T) {
 			}
 			newID, created, err := fresh.CreateScope(t.Context(), "s")
 			if err != nil || !created || newID == id {
-				t.Errorf("made anew: %s (was %s), %v, %v", newID, id, created, err)
+				t.Errorf("recreated: %s (was %s), %v, %v", newID, id, created, err)
 			}
 			if _, err := old.Issue(t.Context(), "s"); !errors.Is(err, guard.ErrIssuerRefuses) {
-				t.Errorf("counter made anew, old process: %v", err)
+				t.Errorf("counter recreated, old process: %v", err)
 			}
 		})
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-// oddKeys are keys that a store, an SDK or a proxy might take for others.
+// oddKeys are keys that a store, an SDK or a proxy might mistake for others.
 var oddKeys = map[string]string{
 	"lead":      "/lead",
 	"lead two":  "//foo",
@@ -28,9 +28,8 @@ var oddKeys = map[string]string{
 	"not UTF-8": "a\xffb",
 }
 
-// Case 24 through the whole guard: what is put, in one part or in several, is
-// found, listed, read and deleted under that very key, or refused before
-// anything is there.
+// Case 24 through the whole guard: an object that is put, in one part or in several, is found,
+// listed, read and deleted under exactly that key, or refused before anything is stored.
 func TestKeys(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	stores := map[string]func(*testing.T) guard.Store{
@@ -39,7 +38,7 @@ func TestKeys(t *testing.T) {
 	for sdk, open := range sdks {
 		stores[sdk] = func(t *testing.T) guard.Store { return open(t, m, newBucket(t, m)) }
 	}
-	// MinIO's names are those of files.
+	// MinIO stores keys as file names.
 	everywhere, onMinIO := []string{"embedded", "aws", "minio-go"}, []string{"aws", "minio-go"}
 	refused := map[string][]string{
 		"too long": everywhere, "not UTF-8": everywhere, "double": onMinIO, "dot dot": onMinIO, "long name": onMinIO,
@@ -68,7 +67,7 @@ func TestKeys(t *testing.T) {
 					}
 					as := key
 					if name != "embedded" {
-						as = strings.TrimLeft(key, "/") // MinIO takes /lead for lead
+						as = strings.TrimLeft(key, "/") // MinIO treats /lead as lead
 					}
 					if !slices.Equal(listed, []string{as}) {
 						t.Errorf("listed %q", listed)

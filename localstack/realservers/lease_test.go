@@ -37,8 +37,7 @@ func TestLeasesS3(t *testing.T) {
 	}})
 }
 
-// applied counts the writes of leases that the server took, whatever the client
-// was told.
+// applied counts the lease writes that the server accepted, whatever response the client got.
 func applied(p *faultproxy.Proxy) (n int) {
 	for _, r := range p.Requests() {
 		if (r.Op == "UpdateItem" || r.Method == http.MethodPut) && r.Upstream == 200 {
@@ -48,8 +47,8 @@ func applied(p *faultproxy.Proxy) (n int) {
 	return n
 }
 
-// Case 1 for leases: the answer is lost. What was written is ours, once, and one
-// number is taken; whether the client sends it again by itself or not.
+// Case 1 for leases: the answer is lost. The write is applied once and recognised as ours, and
+// one number is taken, whether or not the client retries.
 func TestLeaseLostAnswers(t *testing.T) {
 	type opener func(t *testing.T, s, proxied *servers.Server, scope string) issuer.LeaseStore
 	dynamo := func(opts ...func(*dynamodb.Options)) opener {
@@ -85,7 +84,7 @@ func TestLeaseLostAnswers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := tt.start(t)
-			// Each of taking, renewing and giving back loses its first answer.
+			// The acquisition, the renewal and the release each lose their first response.
 			through, p := behind(t, s, "")
 			store := tt.open(t, s, through, "lost")
 			lose := func() {
@@ -114,7 +113,7 @@ func TestLeaseLostAnswers(t *testing.T) {
 				}
 				return r.Version != taken.Version
 			})
-			// The holder knows this heartbeat for its own: another comes after it.
+			// The holder recognises this heartbeat as its own, so another one follows.
 			before := applied(p)
 			serverstest.Until(t, "another heartbeat is there", func() bool {
 				return applied(p) != before || l.Context().Err() != nil
@@ -142,9 +141,9 @@ func TestLeaseLostAnswers(t *testing.T) {
 	}
 }
 
-// TestLeaseVersions: in a bucket that keeps versions, a lease leaves one, however long it was
-// held, beside that of the counter's creation. Where the store refuses to remove them, they
-// stay, and the lease is held all the same.
+// TestLeaseVersions: in a bucket that keeps versions, a lease leaves one version, however long
+// it was held, besides the one from the counter's creation. If the store refuses to remove
+// them, they stay, and the lease is still held.
 func TestLeaseVersions(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	for sdk, open := range sdks {
@@ -175,7 +174,7 @@ func TestLeaseVersions(t *testing.T) {
 					}
 					versions++
 				}
-				// Where it is refused, it is asked for once.
+				// A refused removal is requested only once.
 				if last := beats.last.Load(); last != 2 && !locked || last != 1 && locked {
 					t.Errorf("the last heartbeat took %d requests", last)
 				}
@@ -205,7 +204,8 @@ func (n *renewals) Begin(ctx context.Context, _ guard.Operation) (context.Contex
 	}
 }
 
-// versionedBucket makes a bucket that keeps versions: if locked, each for a day.
+// versionedBucket creates a versioned bucket. If locked is set, each version is retained for a
+// day.
 func versionedBucket(t *testing.T, m *servers.Server, locked bool) string {
 	t.Helper()
 	c, bucket := serverstest.S3Client(m), serverstest.Name(t)

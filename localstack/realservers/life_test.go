@@ -24,8 +24,7 @@ import (
 
 var large = flag.Bool("large", false, "adopt an object of 5.1 GiB too: takes 12 GB of disk and some minutes")
 
-// Case 17: a versioned bucket, a plain delete without the guard, twice; and the
-// way back.
+// Case 17: a versioned bucket, a plain delete without the guard, twice; and the recovery.
 func TestFenceLostAndRecovered(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	for sdk, open := range sdks {
@@ -76,8 +75,8 @@ func TestFenceLostAndRecovered(t *testing.T) {
 	}
 }
 
-// Case 21: the counter is set back, and made anew. The scope fence has seen
-// what it gave before.
+// Case 21: the counter is set back, and recreated. The scope fence has seen the numbers that it
+// issued before.
 func TestCounterSetBack(t *testing.T) {
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 	table, client := newTable(t, d), serverstest.DynamoDBClient(d)
@@ -105,21 +104,21 @@ func TestCounterSetBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Another process: this one remembers what the counter gave.
+	// Use another process: this one remembers what the counter issued.
 	if _, err := g.OpenSession(t.Context(), openIssuer(t, d, table), "back", nil); guard.ReasonOf(err) != guard.ErrIssuerRefuses {
 		t.Errorf("a counter that went back: %v", err)
 	}
 	if _, err := client.DeleteItem(t.Context(), &dynamodb.DeleteItemInput{TableName: &table, Key: key}); err != nil {
 		t.Fatal(err)
 	}
-	anew := openIssuer(t, d, table)
-	if _, _, err := anew.CreateScope(t.Context(), "back"); err != nil {
+	recreated := openIssuer(t, d, table)
+	if _, _, err := recreated.CreateScope(t.Context(), "back"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := g.OpenSession(t.Context(), anew, "back", nil); guard.ReasonOf(err) != guard.ErrIssuerMismatch {
-		t.Errorf("a counter made anew: %v", err)
+	if _, err := g.OpenSession(t.Context(), recreated, "back", nil); guard.ReasonOf(err) != guard.ErrIssuerMismatch {
+		t.Errorf("a counter recreated: %v", err)
 	}
-	tok, err := anew.Issue(t.Context(), "back")
+	tok, err := recreated.Issue(t.Context(), "back")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -203,7 +202,7 @@ func TestObjectLock(t *testing.T) {
 			if _, _, err := g.Get(t.Context(), "k", nil); !errors.Is(err, guard.ErrNotFound) {
 				t.Errorf("a tombstone: %v", err)
 			}
-			// What was there stays under its retention: only a bypass gets at it.
+			// The old version stays under its retention. Only a bypass can remove it.
 			var kept int
 			for v, err := range guard.Versions(t.Context(), open(t, m, bucket), "k") {
 				if err != nil {
@@ -228,7 +227,7 @@ func TestObjectLock(t *testing.T) {
 	}
 }
 
-// Case 28, its other half: who pays is said in every request.
+// Case 28, second half: every request names the payer.
 func TestRequesterPays(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	for sdk, open := range map[string]func(s *servers.Server, bucket string) guard.Store{
@@ -263,7 +262,7 @@ func TestRequesterPays(t *testing.T) {
 			}
 			for _, r := range proxy.Requests() {
 				settings := r.Key == "" && (strings.Contains(r.Query, "versioning") || strings.Contains(r.Query, "encryption") || strings.Contains(r.Query, "location"))
-				// minio-go has no way to say it there.
+				// minio-go can't set it on these requests.
 				unable := sdk == "minio-go" && (strings.Contains(r.Query, "tagging"))
 				if !settings && !unable && r.Header.Get("X-Amz-Request-Payer") != "requester" {
 					t.Errorf("%s %s?%s says nothing", r.Method, r.Path, r.Query)
@@ -371,7 +370,7 @@ func TestAdoptSizes(t *testing.T) {
 	}
 }
 
-// An adopted object stays under the encryption, and the key, that it had.
+// An adopted object keeps its encryption and its encryption key.
 func TestAdoptEncrypted(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	for sdk, open := range sdks {
@@ -443,8 +442,8 @@ func TestRecordDroppedByACopy(t *testing.T) {
 	}
 }
 
-// Case 5: the upload is aborted behind our back, and another object stands at
-// the key. Case 6 and 7 for a completion.
+// Case 5: the upload is aborted behind our back, and another object is at the key. Cases 6 and
+// 7 for a completion.
 func TestUploadFaults(t *testing.T) {
 	for _, tt := range []struct {
 		name, faults string

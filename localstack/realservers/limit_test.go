@@ -44,8 +44,8 @@ var throughSDKs = map[string]func(t *testing.T, url, region, bucket string, v cr
 	},
 }
 
-// limitedWays are the two requests that a limit goes with. Each returns a function
-// that sends nothing but that request.
+// limitedWays are the two requests that can carry a limit. Each returns a function that sends
+// nothing but that request.
 var limitedWays = map[string]func(t *testing.T, s guard.Store, body string) func(context.Context, guard.Condition) (guard.PutResult, error){
 	"put": func(_ *testing.T, s guard.Store, body string) func(context.Context, guard.Condition) (guard.PutResult, error) {
 		return func(ctx context.Context, c guard.Condition) (guard.PutResult, error) {
@@ -86,9 +86,9 @@ func holds(t *testing.T, s guard.Store, want string) guard.Object {
 	return obj
 }
 
-// TestLimitHeldRequests: MinIO refuses a request that was held on its way until
-// its limit had passed, a copy of one that it took before, and one that lost a
-// signed header. Credentials of a session are signed as well.
+// TestLimitHeldRequests: MinIO refuses a request that was held in transit until its limit had
+// passed, a copy of one that it accepted before, and one that lost a signed header. Session
+// credentials are signed as well.
 func TestLimitHeldRequests(t *testing.T) {
 	m := serverstest.SharedMinIONoKMS(t)
 	session := assume(t, m)
@@ -149,7 +149,7 @@ func TestLimitHeldRequests(t *testing.T) {
 						rule.Times, rule.Fault = faultproxy.Forever, faultproxy.Fault{Kind: faultproxy.StripHeaders, Headers: header}
 						strip := p.Add(rule)
 						_, err := write(t.Context(), guard.IfMatch(first.ETag).Within(guard.Limit{From: now(), For: time.Minute}))
-						// What MinIO says where a signed header is not there at all.
+						// MinIO's response when a signed header is missing.
 						if !errors.Is(err, guard.ErrRejected) || !strings.Contains(err.Error(), "headers present in the request which were not signed") {
 							t.Errorf("without %s: %v", header, err)
 						}
@@ -171,7 +171,7 @@ func TestLimitHeldRequests(t *testing.T) {
 					if err != nil || res.Date.Before(limit.From) {
 						t.Fatalf("%+v %v", res, err)
 					}
-					// The ETag comes back, so that the copy's condition holds again.
+					// The ETag repeats, so the copy's condition holds again.
 					back, err := begin(t, direct, "A")(t.Context(), guard.IfMatch(res.ETag))
 					if err != nil || back.ETag != first.ETag {
 						t.Fatalf("%+v %v, want the ETag %s", back, err, first.ETag)

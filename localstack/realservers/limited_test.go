@@ -18,18 +18,18 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-// limitedOptions are those of a Guard over a store that is proven to refuse what comes
-// late, as MinIO is (s3store/probe).
+// limitedOptions returns the options for a Guard over a store that is proven to refuse late
+// requests, as MinIO is (s3store/probe).
 func limitedOptions() *guard.Options {
 	return &guard.Options{Profile: func(context.Context) (guard.Profile, error) {
 		return guard.Profile{Pass: true, TimeLimited: true}, nil
 	}}
 }
 
-// TestLimitedHeldPut: a small object of an ordinary bucket is replaced by one owner
-// after the other, with contents that come back. A request of an older owner that was
-// held on its way until its limit had passed is refused by MinIO itself, and its writer
-// then sees that it is stale. One that is let go in time meets another ETag.
+// TestLimitedHeldPut: a small object in an ordinary bucket is replaced by one owner after the
+// other, with contents that repeat. A request of an older owner that was held in transit until
+// its limit had passed is refused by MinIO itself, and its writer then sees that it is stale.
+// One that is released in time finds a different ETag.
 func TestLimitedHeldPut(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIONoKMS(t)
@@ -69,7 +69,7 @@ func TestLimitedHeldPut(t *testing.T) {
 				if newest.ETag == first.ETag {
 					t.Errorf("the ETag %s came back at once", first.ETag)
 				}
-				time.Sleep(after) // as long as MinIO's own clock takes
+				time.Sleep(after) // wait for MinIO's own clock
 				held.Release()
 				if err := <-done; !errors.Is(err, guard.ErrStale) {
 					t.Errorf("got %v, want stale", err)
@@ -90,8 +90,8 @@ func TestLimitedHeldPut(t *testing.T) {
 	}
 }
 
-// TestLimitedQueryDropped: a proxy that drops the query drops the signature with it. Nothing
-// is written without a limit, and the error names what it may be.
+// TestLimitedQueryDropped: a proxy that drops the query drops the signature with it. Nothing is
+// written without a limit, and the error names the possible cause.
 func TestLimitedQueryDropped(t *testing.T) {
 	m := serverstest.SharedMinIONoKMS(t)
 	to, err := url.Parse(m.URL)
@@ -118,7 +118,7 @@ func TestLimitedQueryDropped(t *testing.T) {
 			o := limitedOptions()
 			o.Backoff = impatient.Backoff
 			_, err := guard.New(open(t, proxy.URL, m.Region, bucket, v), o).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("second")), nil)
-			if !errors.Is(err, guard.ErrDenied) || !strings.Contains(err.Error(), "a proxy on the way changes or drops the query") {
+			if !errors.Is(err, guard.ErrDenied) || !strings.Contains(err.Error(), "a proxy changes or drops the query") {
 				t.Error(err)
 			}
 			info, body, err := direct.Get(t.Context(), "k", nil)

@@ -25,16 +25,16 @@ var (
 	seedFlag   = flag.Uint64("lincheck.seed", 0, "the one seed that TestLinearizable runs")
 )
 
-// Writers on both SDKs, with tokens from dynalite, write one key on MinIO while
-// their requests get lost, come late and come twice. What they were told is
-// held against a fenced register. A seed gives each client the same things to
-// do, and each request the same fault, but not the same times.
+// Writers on both SDKs, with tokens from dynalite, write one key on MinIO while their requests
+// are lost, delayed and duplicated. Their results are checked against a fenced register. A seed
+// gives each client the same operations, and each request the same fault, but not the same
+// timing.
 func TestLinearizable(t *testing.T) {
 	linearizable(t, serverstest.SharedMinIO(t), impatient, nil)
 }
 
 // TestLinearizableLimited is the same on an ordinary bucket without KMS: small objects whose
-// ETags can come back, replaced under time limits.
+// ETags can repeat, replaced under time limits.
 func TestLinearizableLimited(t *testing.T) {
 	o := limitedOptions()
 	o.Backoff = impatient.Backoff
@@ -59,7 +59,7 @@ func linearizable(t *testing.T, m *servers.Server, opts *guard.Options, change f
 			Key: fmt.Sprintf("lin/%d/key", seed), Readers: 2, Ops: 2, Options: change,
 			Issue:  func(ctx context.Context) (guard.Token, error) { return iss.Issue(ctx, scope) },
 			Reader: guard.New(s3store.New(direct, buckets[seed%2], nil), nil),
-			// Pauses are real, as the server has no fake clock; one of a second is 50 ms.
+			// Pauses are real, as the server has no fake clock. A one-second pause takes 50 ms.
 			Sleep: func(d time.Duration) { time.Sleep(d / 20) },
 		}
 		h, log := linRun(t, m, buckets[seed%2], seed, w, opts)
@@ -107,8 +107,8 @@ func linRun(t *testing.T, m *servers.Server, bucket string, seed uint64, w *linc
 		if err := w.Run(t.Context(), h); err != nil {
 			t.Fatal(err)
 		}
-		// The copies come after the requests that they are copies of: one
-		// that overtakes is another story, which TestHiddenRetry tells.
+		// Duplicates arrive after their originals. TestHiddenRetry covers a duplicate that
+		// overtakes.
 		if _, err := proxy.SendDuplicates(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -1,7 +1,6 @@
-// Package realservers runs the whole product on real servers: the issuer on
-// dynalite and moto, stories end to end on MinIO and moto, and another
-// program's reading of what the guard wrote. It has tests only, and without
-// servers none of them: `go test` then says that it ran no tests.
+// Package realservers runs the whole product on real servers: the issuer on dynalite and moto,
+// end-to-end scenarios on MinIO and moto, and another program reading what the guard wrote. It
+// contains only tests. Without servers, `go test` reports that it ran none.
 package realservers
 
 import (
@@ -28,7 +27,7 @@ func TestMain(m *testing.M) {
 
 var names atomic.Int64
 
-// newBucket makes an empty bucket.
+// newBucket creates an empty bucket.
 func newBucket(t *testing.T, s *servers.Server) string {
 	t.Helper()
 	name := fmt.Sprintf("real-%d", names.Add(1))
@@ -38,7 +37,7 @@ func newBucket(t *testing.T, s *servers.Server) string {
 	return name
 }
 
-// sdks are the two ways to the same server.
+// sdks are the two ways to reach the same server.
 var sdks = map[string]func(t *testing.T, s *servers.Server, bucket string) guard.Store{
 	"aws": func(_ *testing.T, s *servers.Server, bucket string) guard.Store {
 		return s3store.New(serverstest.S3Client(s), bucket, nil)

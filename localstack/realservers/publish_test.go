@@ -23,7 +23,7 @@ import (
 
 type bodies = map[string]string
 
-// toPublish are files of these bodies, by their names.
+// toPublish returns files with the given names and bodies.
 func toPublish(files bodies) []publish.File {
 	var all []publish.File
 	for name, body := range files {
@@ -43,7 +43,7 @@ func mustPublish(t *testing.T, s guard.Store, tok guard.Token, files bodies, opt
 	return set
 }
 
-// wantSet downloads the set, which must be these files, each whole.
+// wantSet downloads the set, which must consist of these files, intact.
 func wantSet(t *testing.T, s guard.Store, want bodies) publish.Manifest {
 	t.Helper()
 	g := guard.New(s, nil)
@@ -91,7 +91,7 @@ func setKeys(files []publish.SetFile) (keys []string) {
 	return keys
 }
 
-// collect removes all garbage, of which nothing is kept, and returns its keys.
+// collect removes all garbage, keeping none, and returns its keys.
 func collect(ctx context.Context, g *guard.Guard) (removed []string, err error) {
 	for f, err := range publish.New(g).Garbage(ctx, "ds", &publish.GarbageOptions{Keep: -1}) {
 		if err != nil {
@@ -116,17 +116,17 @@ func mustCollect(t *testing.T, g *guard.Guard) []string {
 
 const (
 	manifest = "ds/manifest.json"
-	blind    = "\nHEAD key=" + manifest + " nth=3 times=all status=500" // both looks before the PUT are answered
+	blind    = "\nHEAD key=" + manifest + " nth=3 times=all status=500" // both reads before the PUT are answered
 )
 
-// Case 4: the answer to the manifest's PUT is lost. No clean-up takes a file of
-// that publish while it is the set or may become it, whoever cleans up; and the
-// request that was lost, when it arrives after a newer owner's, changes nothing.
+// Case 4: the answer to the manifest's PUT is lost. No clean-up removes a file of that publish
+// while it is the set or may become it, whoever cleans up. The lost request changes nothing if
+// it arrives after a newer owner's.
 func TestPublishLostAnswer(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	for _, tt := range []struct {
 		name, faults string
-		ends         bool // the context does, before the answer comes
+		ends         bool // the context ends before the response arrives
 		err          error
 		landed       bool
 		late         bool // it lands after the clean-ups
@@ -195,7 +195,7 @@ func TestPublishLostAnswer(t *testing.T) {
 						wantSet(t, store, files)
 					}
 
-					// Run again, nothing is sent but, at most, the manifest.
+					// A second run sends at most the manifest.
 					through, wire := behind(t, m, "")
 					again, err := publish.New(guard.New(open(t, through, bucket), nil)).Publish(t.Context(), toks[1], "ds", toPublish(files),
 						&publish.Options{WriteID: set.Record.WriteID})
@@ -256,8 +256,8 @@ func TestPublishLostAnswer(t *testing.T) {
 	}
 }
 
-// The old owner is held up right before its manifest lands. Meanwhile the new one
-// publishes, and a clean-up takes the files of the old one.
+// The old owner is held up right before its manifest lands. Meanwhile the new one publishes,
+// and a clean-up removes the files of the old one.
 func TestPublishPausedOwner(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	for sdk, open := range sdks {
@@ -292,9 +292,9 @@ func TestPublishPausedOwner(t *testing.T) {
 	}
 }
 
-// Two processes append at once, under one token with sequences or with a token
-// each time, one of them behind lost answers, and a third cleans up all the while.
-// What was added successfully is there, but for what a later one replaced.
+// Two processes append at once, under one token with sequences or with a token each time. One
+// of them loses responses, and a third process cleans up throughout. Every successfully added
+// file exists, unless a later one replaced it.
 func TestPublishAppends(t *testing.T) {
 	const each = 6
 	m := serverstest.SharedMinIO(t)
@@ -373,7 +373,7 @@ func TestPublishAppends(t *testing.T) {
 				if *set.Record != last {
 					t.Errorf("the set is of %s, the last that was told of success %s", set.Record, last)
 				}
-				// At the set's own number all stays.
+				// Everything with the set's own number stays.
 				for _, key := range dataKeys(t, store) {
 					if n, _, ok := publish.DataKey(key); (!ok || n < last.Number) && !slices.Contains(setKeys(set.Files), key) {
 						t.Errorf("%s is left", key)

@@ -16,11 +16,11 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-// The S3 counter holds what every issuer must, kill -9 of the store included.
+// The S3 counter passes the issuer suite, kill -9 of the store included.
 func TestS3CounterConformance(t *testing.T) {
 	for sdk, open := range sdks {
 		t.Run(sdk, func(t *testing.T) {
-			m := serverstest.MinIO(t, nil) // one of its own: it is killed
+			m := serverstest.MinIO(t, nil) // not shared, since it is killed
 			bucket := newBucket(t, m)
 			issuertest.Run(t, issuertest.Harness{
 				Open:    func(t *testing.T) issuertest.Issuer { return issuer.NewS3(open(t, m, bucket), "team") },
@@ -35,13 +35,13 @@ func TestS3CounterConformance(t *testing.T) {
 	}
 }
 
-// What goes wrong between an SDK and MinIO while numbers are taken: none comes
-// twice, and none is lost for a reason that the counter could have found out.
+// Faults between an SDK and MinIO while numbers are taken: no number repeats, and none is lost
+// for a reason that the counter could have detected.
 func TestS3CounterFaults(t *testing.T) {
 	const key = ".s3fence/counters/s.json"
 	for _, tt := range []struct {
 		name, faults  string
-		first, second int64 // 0 when an error is right
+		first, second int64 // 0 when an error is expected
 		err           error
 		puts, applied int // for the first
 	}{

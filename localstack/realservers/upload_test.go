@@ -28,8 +28,8 @@ var (
 	uploadsSeed = flag.Uint64("uploads.seed", 0, "the one seed that TestUploadRace runs")
 )
 
-// A pattern is a body of any size that takes a MiB of memory: bytes that come
-// again after a number of them that is no multiple of a part's size.
+// A pattern is a body of any size that takes a MiB of memory. Its bytes repeat with a period
+// that is not a multiple of the part size.
 type pattern []byte
 
 func newPattern(seed uint64) pattern {
@@ -62,7 +62,7 @@ func sumOf(t *testing.T, r io.Reader) string {
 	return fmt.Sprintf("%x", h.Sum(nil))
 }
 
-// uploadFaults are what happens to every request of an upload.
+// uploadFaults are the faults that apply to every request of an upload.
 var uploadFaults = []faultproxy.Weight{
 	{Weight: 80},
 	{Weight: 6, Fault: faultproxy.Fault{Kind: faultproxy.DropAnswer}},
@@ -73,11 +73,10 @@ var uploadFaults = []faultproxy.Weight{
 	{Weight: 3, Fault: faultproxy.Fault{Kind: faultproxy.Status, Status: 503}},
 }
 
-// Writers on both SDKs send large bodies in parts to one key on MinIO, each with
-// a token of its own, while requests get lost and come late. What becomes the
-// object has rising numbers and whole bodies, nobody is told anything else than
-// what happened, and no upload is left behind but those of which no client ever
-// learned. A seed gives each request the same fault, but not the same times.
+// Writers on both SDKs send large bodies in parts to one key on MinIO, each with a token of its
+// own, while requests are lost and delayed. The object's numbers rise, its bodies are intact,
+// and every writer gets an accurate result. The only uploads left behind are those that no
+// client learned about. A seed gives each request the same fault, but not the same timing.
 func TestUploadRace(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	writers, size, seeds := 8, int64(12<<20), []uint64{1, 2, 3, 4, 5, 6}
@@ -100,8 +99,8 @@ func TestUploadRace(t *testing.T) {
 	}
 }
 
-// uploadRace runs one seed on a bucket of its own, with versions when the seed
-// is even, which then tell all that was written. It counts what writers were told.
+// uploadRace runs one seed on a bucket of its own. For even seeds the bucket keeps versions,
+// which show every write. It counts the writers' results.
 func uploadRace(t *testing.T, m *servers.Server, seed uint64, writers int, size int64, told map[string]int) {
 	const key = "race/key"
 	bucket := newBucket(t, m)
@@ -131,10 +130,10 @@ func uploadRace(t *testing.T, m *servers.Server, seed uint64, writers int, size 
 	rng := rand.New(rand.NewPCG(seed, 0))
 	for i, tok := range toks {
 		sdk := []string{"aws", "minio-go"}[(i+int(seed))%2]
-		// Some come after the end of others, and some of those are older.
+		// Some writers start after others have finished, and some of those are older.
 		later := time.Duration(rng.IntN(200*writers)) * time.Millisecond / 2
 		wg.Go(func() {
-			time.Sleep(later) // real: the servers and their faults are
+			time.Sleep(later) // real time, since the servers and faults are real
 			g := guard.New(sdks[sdk](t, through, bucket), impatient)
 			res, err := g.Put(t.Context(), tok, key, newPattern(seed<<32|uint64(i)).body(size), &guard.PutOptions{PartSize: guard.MinPart, Concurrency: 4})
 			ends[i] = end{res, err}
@@ -214,7 +213,7 @@ func uploadRace(t *testing.T, m *servers.Server, seed uint64, writers int, size 
 		told[what]++
 	}
 
-	// Uploads that are left: only such as no client learned the id of.
+	// The only uploads left are those whose id no client learned.
 	lost := 0
 	named := map[string]bool{}
 	for _, q := range proxy.Requests() {

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// certify makes a certificate for 127.0.0.1 in dir, under the names that MinIO reads, and
+// certify creates a certificate for 127.0.0.1 in dir, under the names that MinIO reads, and
 // returns its file and a client that trusts it.
 func certify(dir string) (file string, client *http.Client, err error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -30,7 +30,7 @@ func startChild(cmd *exec.Cmd, out *ring) (*child, error) {
 		err := cmd.Start()
 		started <- err
 		if err == nil {
-			_ = cmd.Wait() // a server's exit status says nothing that its output doesn't
+			_ = cmd.Wait() // the exit status adds nothing to the server's output
 			close(c.gone)
 		}
 	}()
@@ -46,7 +46,7 @@ func (c *child) alive() bool {
 	}
 }
 
-// kill ends the process and what it started, and waits for it.
+// kill kills the process and its children, and waits for it.
 func (c *child) kill() {
 	if c.alive() {
 		killGroup(c.cmd)
@@ -54,7 +54,7 @@ func (c *child) kill() {
 	<-c.gone
 }
 
-// stop asks the process to end, kills it after grace, and waits for it.
+// stop asks the process to exit, kills it after grace, and waits for it.
 func (c *child) stop(grace time.Duration) {
 	if c.alive() {
 		terminate(c.cmd)

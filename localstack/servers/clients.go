@@ -15,10 +15,10 @@ import (
 	"strings"
 )
 
-// A client is a program of other people that speaks S3. The tests of the gateway run it.
+// A client is a third-party S3 program that the gateway tests run.
 type client struct {
 	name string
-	// anywhere: the one on PATH is as good as ours, whatever its version.
+	// anywhere reports whether any version on PATH is acceptable.
 	anywhere bool
 	// ways to install it, the best first.
 	ways []way
@@ -26,7 +26,7 @@ type client struct {
 
 // A way installs a client into a folder of the cache.
 type way struct {
-	// folder is named after the client and what is pinned of it.
+	// folder is named after the client and its pinned version.
 	folder string
 	// path is where the client is in the folder.
 	path string
@@ -41,7 +41,7 @@ var (
 	jsLock []byte
 )
 
-// clients are in the order in which they are installed: what takes long comes last.
+// clients are listed in installation order, with the slow ones last.
 var clients = []client{
 	{name: "js", ways: []way{{
 		folder: "js-3.1178.0",
@@ -54,7 +54,7 @@ var clients = []client{
 	{name: "duckdb", anywhere: true, ways: []way{fromCondaForge("duckdb", "duckdb-cli=1.5.1")}},
 	{name: "tofu", ways: []way{fromCondaForge("tofu", "opentofu=1.11.5")}},
 	{name: "aws", ways: []way{fromCondaForge("aws", "awscli=2.36.47")}},
-	// Not the one on PATH, which may be the Midnight Commander.
+	// Ignore the mc on PATH, which may be Midnight Commander.
 	{name: "mc", ways: []way{fromCondaForge("mc", "minio-client=2025.08.13.08.35.41"), built("mc", "github.com/minio/mc", "v0.0.0-20250313080218-cf909e1063a9")}},
 	{name: "rclone", anywhere: true, ways: []way{fromCondaForge("rclone", "rclone=1.73.3"), built("rclone", "github.com/rclone/rclone", "v1.76.0")}},
 }
@@ -94,7 +94,7 @@ func InstallClients(ctx context.Context, progress io.Writer, names ...string) er
 // ErrNoClient means that a client is neither on PATH nor in the cache.
 var ErrNoClient = errors.New("not installed")
 
-// Client returns the path of a client that is installed. It installs none.
+// Client returns the path of an installed client. It never installs one.
 func Client(name string) (string, error) {
 	c, err := findClient(name)
 	if err != nil {
@@ -121,12 +121,12 @@ func Client(name string) (string, error) {
 func findClient(name string) (client, error) {
 	i := slices.IndexFunc(clients, func(c client) bool { return c.name == name })
 	if i < 0 {
-		return client{}, fmt.Errorf("servers: no client is called %q; there are %s", name, strings.Join(ClientNames(), ", "))
+		return client{}, fmt.Errorf("servers: unknown client %q; choose from %s", name, strings.Join(ClientNames(), ", "))
 	}
 	return clients[i], nil
 }
 
-// installClient installs a client in the first way that works.
+// installClient installs a client with the first method that works.
 func installClient(ctx context.Context, progress io.Writer, name string) (string, error) {
 	c, err := findClient(name)
 	if err != nil {
@@ -159,18 +159,18 @@ func built(name, module, version string) way {
 	}
 }
 
-// fromCondaForge installs a program from conda-forge, built, with all that it needs.
+// fromCondaForge installs a prebuilt program and its dependencies from conda-forge.
 func fromCondaForge(name string, packages ...string) way {
 	pinned := sha256.Sum256([]byte(strings.Join(packages, " ")))
 	return way{
 		folder: fmt.Sprintf("%s-conda-%x", name, pinned[:4]), path: filepath.Join("bin", name),
 		install: func(ctx context.Context, progress io.Writer, tmp, dir string) error {
 			micromamba, err := exec.LookPath("micromamba")
-			if err != nil || runtime.GOOS == "windows" { // where programs are in other folders
-				return errors.New("it can be installed where micromamba is on PATH")
+			if err != nil || runtime.GOOS == "windows" { // Windows keeps programs in other folders
+				return errors.New("installing it requires micromamba on PATH")
 			}
 			fmt.Fprintf(progress, "%s: installing %s\n", name, strings.Join(packages, ", "))
-			// Scripts hold the name of their folder, which is the one that tmp gets.
+			// Scripts embed their folder's path, so use the path that tmp will be renamed to.
 			args := []string{"create", "--yes", "--quiet", "--no-pyc", "--prefix", tmp, "--relocate-prefix", dir, "--override-channels", "--channel", "conda-forge"}
 			return run(exec.CommandContext(ctx, micromamba, append(args, packages...)...), tmp, progress)
 		},

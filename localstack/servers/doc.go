@@ -6,13 +6,13 @@
 // is impossible, the error names the program and what is needed; nothing is skipped.
 //
 // Guarantees:
-//   - A Start function returns when the server answers, and answers as the
-//     process just started: never another one that took the port.
+//   - A Start function returns when the process that it started responds. It never mistakes
+//     another process on the same port for the server.
 //   - Every server listens on 127.0.0.1 only.
 //   - [Server.Stop] returns when the process is gone. On Linux the process
 //     also dies with this one, however this one ends; elsewhere a parent
 //     that is killed leaves its servers behind.
-//   - A folder serves one process at a time.
-//   - The caller's AWS_* and MINIO_* variables don't reach a server, and a
-//     server's secrets are in no error or output of this package.
+//   - Only one process at a time uses a folder.
+//   - The caller's AWS_* and MINIO_* variables don't reach a server, and a server's secrets
+//     never appear in this package's errors or output.
 package servers

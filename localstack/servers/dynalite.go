@@ -13,16 +13,16 @@ import (
 	"strings"
 )
 
-// DynaliteOptions configure [StartDynalite]; nil is all defaults.
+// DynaliteOptions configure [StartDynalite]; nil means all defaults.
 type DynaliteOptions struct {
-	// Dir is made if absent and keeps the tables. Default: a temporary
-	// folder that goes with Stop.
+	// Dir is created if absent and holds the tables. Default: a temporary folder that Stop
+	// removes.
 	Dir string
 }
 
-// StartDynalite starts dynalite, installing it first where it is neither on
-// PATH nor in the cache. Tables are ready as soon as they are made. It takes
-// any credentials. ctx bounds the start only: the server runs until Stop.
+// StartDynalite starts dynalite, installing it first if it is neither on PATH nor in the cache.
+// Tables are ready as soon as they are created. It accepts any credentials. ctx bounds the
+// start only: the server runs until Stop.
 func StartDynalite(ctx context.Context, opts *DynaliteOptions) (*Server, error) {
 	if opts == nil {
 		opts = &DynaliteOptions{}
@@ -47,7 +47,7 @@ func StartDynalite(ctx context.Context, opts *DynaliteOptions) (*Server, error) 
 	if err != nil {
 		return nil, err
 	}
-	// It makes its own folder, but not the way to it.
+	// Dynalite creates its own folder, but not the parent folders.
 	if err := os.MkdirAll(filepath.Join(s.dir, "data"), 0o700); err != nil {
 		_ = s.removeTemp()
 		return nil, fmt.Errorf("servers: dynalite: %w", err)
@@ -56,8 +56,8 @@ func StartDynalite(ctx context.Context, opts *DynaliteOptions) (*Server, error) 
 	return s.start(ctx)
 }
 
-// listsTables waits for printed, which the server prints when the port is its
-// own: the answer alone could be another process's. Then it asks for ListTables.
+// listsTables waits for printed, which the server prints once it has bound the port. A response
+// alone could come from another process. It then calls ListTables.
 func listsTables(ctx context.Context, s *Server, printed string) error {
 	if !strings.Contains(s.out.String(), printed) {
 		return errors.New("not listening yet")

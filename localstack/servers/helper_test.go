@@ -5,7 +5,7 @@ import (
 	"runtime"
 )
 
-// DiesWithParent says whether this system promises it.
+// DiesWithParent reports whether this system guarantees that a server dies with its parent.
 const DiesWithParent = runtime.GOOS == "linux"
 
 // StartHelper starts a helper server on dir and returns its process id.

@@ -17,10 +17,10 @@ import (
 	"github.com/gofrs/flock"
 )
 
-// The versions that are built where PATH has none.
+// The versions to build if a server is not on PATH.
 const (
 	MinIOVersion    = "v0.0.0-20260212201848-7aac2a2c5b7c"
-	DynaliteVersion = "4.0.0" // pinned with all it needs by dynalite/package-lock.json
+	DynaliteVersion = "4.0.0" // dynalite/package-lock.json pins it and its dependencies
 	MotoVersion     = "5.2.1"
 )
 
@@ -31,13 +31,12 @@ var (
 	dynaliteLock []byte
 )
 
-// Names returns what [Install] knows.
+// Names returns the server names that [Install] knows.
 func Names() []string { return []string{"minio", "dynalite", "moto"} }
 
-// Install finds or builds the named servers, all of them if none is named, so
-// that later starts are quick. It tells progress, which may be nil, what it
-// found and what it builds. It tries them all; the error holds each failure.
-// A cancelled context leaves nothing half-built in use.
+// Install finds or builds the named servers, all of them if none is named, so that later starts
+// are quick. It reports what it finds and builds to progress, which may be nil. It tries them
+// all; the error holds each failure. A cancelled context leaves nothing half-built in use.
 func Install(ctx context.Context, progress io.Writer, names ...string) error {
 	if progress == nil {
 		progress = io.Discard
@@ -60,7 +59,7 @@ func Install(ctx context.Context, progress io.Writer, names ...string) error {
 		case "moto":
 			where, err = findMoto(ctx, progress)
 		default:
-			err = fmt.Errorf("servers: no server is called %q; there are %s", name, strings.Join(Names(), ", "))
+			err = fmt.Errorf("servers: unknown server %q; choose from %s", name, strings.Join(Names(), ", "))
 		}
 		if err != nil {
 			errs = append(errs, err)
@@ -91,20 +90,20 @@ func goInstall(ctx context.Context, progress io.Writer, dir, name, module string
 		return fmt.Errorf("%s needs go on PATH, to build it, or %s itself", name, name)
 	}
 	_, version, _ := strings.Cut(module, "@")
-	fmt.Fprintf(progress, "%s: building %s; this takes some minutes\n", name, version)
+	fmt.Fprintf(progress, "%s: building %s; this takes a few minutes\n", name, version)
 	flags, err := goFlags(ctx, goTool, dir)
 	if err != nil {
 		return err
 	}
 	cmd := exec.CommandContext(ctx, goTool, "install", module)
-	// What the caller builds s3fence with must not change this build, and
-	// go install refuses GOBIN for another system.
+	// The caller's build settings for s3fence must not change this build, and go install
+	// refuses GOBIN when cross-compiling.
 	cmd.Env = append(without(os.Environ(), "GOOS=", "GOARCH=", "GOFLAGS=", "GOEXPERIMENT="),
 		"GOBIN="+dir, "CGO_ENABLED=0", "GO111MODULE=on", "GOWORK=off", "GOFLAGS="+flags)
 	return run(cmd, dir, progress)
 }
 
-// npmInstall installs what a lock file pins into a folder.
+// npmInstall installs the packages that a lock file pins into a folder.
 func npmInstall(ctx context.Context, progress io.Writer, dir, name string, manifest, lock []byte) error {
 	npm, err := exec.LookPath("npm")
 	if err != nil {
@@ -117,7 +116,7 @@ func npmInstall(ctx context.Context, progress io.Writer, dir, name string, manif
 	if err := os.WriteFile(filepath.Join(dir, "package-lock.json"), lock, 0o600); err != nil {
 		return err
 	}
-	// No package's script has to run here: native modules bring their binaries along.
+	// No install scripts are needed: native modules ship with their binaries.
 	return run(exec.CommandContext(ctx, npm, "ci", "--ignore-scripts", "--no-audit", "--no-fund"), dir, progress)
 }
 
@@ -133,11 +132,11 @@ func goFlags(ctx context.Context, goTool, dir string) (string, error) {
 	flags := slices.DeleteFunc(strings.Fields(string(out)), func(f string) bool {
 		return hasAnyPrefix(strings.TrimLeft(f, "-"), "mod=", "modfile=", "overlay=", "race", "msan", "asan", "cover")
 	})
-	// Never empty: then the go command would read it from its own settings again.
+	// Never return an empty value, or the go command would fall back to its own settings.
 	return strings.Join(append(flags, "-trimpath"), " "), nil
 }
 
-// findDynalite returns the start of its command line.
+// findDynalite returns the start of dynalite's command line.
 func findDynalite(ctx context.Context, progress io.Writer) ([]string, error) {
 	if path, err := exec.LookPath("dynalite"); err == nil {
 		return []string{path}, nil
@@ -159,7 +158,7 @@ func findDynalite(ctx context.Context, progress io.Writer) ([]string, error) {
 // [StartMoto] uses.
 func Python(ctx context.Context) (string, error) { return findMoto(ctx, io.Discard) }
 
-// findMoto returns a python that has moto's server, in our version of it.
+// findMoto returns a python that has the pinned version of moto's server.
 func findMoto(ctx context.Context, progress io.Writer) (string, error) {
 	cache, err := cacheDir()
 	if err == nil {
@@ -174,9 +173,9 @@ func findMoto(ctx context.Context, progress io.Writer) (string, error) {
 		if err != nil {
 			continue
 		}
-		// The answer is the real interpreter: the one on PATH may be a shim
-		// that starts slowly. Python imports from the current folder first,
-		// so it must be one that only this user writes to.
+		// The script prints the real interpreter: the one on PATH may be a shim that starts
+		// slowly. Python imports from the current folder first, so it must be one that only
+		// this user writes to.
 		cmd := exec.CommandContext(ctx, path, "-c",
 			"import sys, moto, moto.server; moto.__version__ == sys.argv[1] or sys.exit(1); print(sys.executable)", MotoVersion)
 		cmd.Dir = cache
@@ -202,8 +201,8 @@ func findMoto(ctx context.Context, progress io.Writer) (string, error) {
 		if err := run(exec.CommandContext(ctx, base, "-m", "venv", tmp), tmp, progress); err != nil {
 			return fmt.Errorf("moto needs python3 with its venv module, or with moto[server]==%s: %w", MotoVersion, err)
 		}
-		// Started through the interpreter, never through the scripts beside
-		// it: those hold the folder's name from before it is renamed.
+		// Use the interpreter, never the scripts beside it: they embed the folder's path from
+		// before the rename.
 		return run(exec.CommandContext(ctx, filepath.Join(tmp, python), "-m", "pip", "install",
 			"--disable-pip-version-check", "--no-input", "moto[server]=="+MotoVersion), tmp, progress)
 	})
@@ -225,10 +224,9 @@ func cacheDir() (string, error) {
 	return filepath.Join(dir, "s3fence"), nil
 }
 
-// cached returns the cache's folder for name, which build fills if there is
-// none yet: in another folder that gets its name when all is done, so a
-// half-built one is never used, and under a lock, so that the test binaries
-// that `go test` runs side by side build once.
+// cached returns the cache folder for name. If it does not exist, build fills a temporary
+// folder that is renamed on success, so a half-built folder is never used. A lock ensures that
+// the test binaries that `go test` runs in parallel build only once.
 func cached(ctx context.Context, name string, build func(tmp string) error) (string, error) {
 	cache, err := cacheDir()
 	if err != nil {
@@ -249,7 +247,7 @@ func cached(ctx context.Context, name string, build func(tmp string) error) (str
 	if isDir(dir) {
 		return dir, nil
 	}
-	// Nobody else builds it now: what lies there is of one that was killed.
+	// No other build is running, so any leftovers come from one that was killed.
 	left, _ := filepath.Glob(dir + ".tmp-*") // fails on a bad pattern only
 	for _, tmp := range left {
 		_ = os.RemoveAll(tmp)
@@ -258,7 +256,7 @@ func cached(ctx context.Context, name string, build func(tmp string) error) (str
 	if err != nil {
 		return "", err
 	}
-	defer func() { _ = os.RemoveAll(tmp) }() // gone already when all went well
+	defer func() { _ = os.RemoveAll(tmp) }() // already gone on success
 	if err := build(tmp); err != nil {
 		return "", err
 	}

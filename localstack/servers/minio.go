@@ -21,29 +21,28 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 )
 
-// MinIOOptions configure [StartMinIO]; nil is all defaults.
+// MinIOOptions configure [StartMinIO]; nil means all defaults.
 type MinIOOptions struct {
-	// Dir is made if absent and keeps the data, and in credentials.json,
-	// readable by its owner only, the root user's keys and the KMS key: what
-	// was encrypted by one start is read by the next. Default: a temporary
-	// folder that goes with Stop.
+	// Dir holds the data and is created if absent. Its credentials.json, readable only by its
+	// owner, holds the root user's keys and the KMS key, so encrypted data stays readable
+	// across starts. Default: a temporary folder that Stop removes.
 	Dir string
 	// NoKMS leaves the key service off: aws:kms is refused, so every
 	// single-part ETag is an MD5. Default: on, with a key named s3fence-key.
 	NoKMS bool
-	// NoCompat runs it with --no-compat, where every write gets a unique
-	// ETag. Default: ETags as S3 has them.
+	// NoCompat runs it with --no-compat, where every write gets a unique ETag. Default: the
+	// same ETags as S3.
 	NoCompat bool
-	// Compress objects whose keys end in .zeros, so that a test of large ones needs little
-	// disk. Default: MinIO compresses none.
+	// Compress compresses objects whose keys end in .zeros, so that a test of large ones needs
+	// little disk. Default: MinIO compresses none.
 	Compress bool
-	// TLS has it serve HTTPS, with a certificate that is made now: see [Server.Roots].
+	// TLS makes MinIO serve HTTPS with a newly generated certificate. See [Server.Roots].
 	TLS bool
 }
 
-// StartMinIO starts MinIO, building it first where it is neither on PATH nor
-// in the cache, which takes minutes. ctx bounds the start only: the server
-// runs until Stop. Credentials are random for each new data folder.
+// StartMinIO starts MinIO, building it first if it is neither on PATH nor in the cache, which
+// takes minutes. ctx bounds the start only: the server runs until Stop. Credentials are random
+// for each new data folder.
 func StartMinIO(ctx context.Context, opts *MinIOOptions) (*Server, error) {
 	if opts == nil {
 		opts = &MinIOOptions{}
@@ -141,7 +140,7 @@ func minioGivesCredentials(ctx context.Context, s *Server, keys aws.Credentials)
 	defer res.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(res.Body, 64<<10))
 	if err == nil && strings.Contains(string(text), "not initialized") {
-		err = errors.New("it gives no session's credentials yet")
+		err = errors.New("it does not issue session credentials yet")
 	}
 	return err
 }
@@ -152,8 +151,8 @@ type minioKeys struct {
 	KMSKey    string `json:"kms_key"`
 }
 
-// loadMinIOKeys reads the folder's keys, or makes them. MinIO encrypts its own
-// settings with the KMS key, so a folder can't be served with another.
+// loadMinIOKeys reads the folder's keys, or generates them. MinIO encrypts its own settings
+// with the KMS key, so a folder can't be served with another.
 func loadMinIOKeys(dir string) (minioKeys, error) {
 	path := filepath.Join(dir, "credentials.json")
 	var keys minioKeys
@@ -180,8 +179,8 @@ func loadMinIOKeys(dir string) (minioKeys, error) {
 	if text, err = json.MarshalIndent(keys, "", "  "); err != nil {
 		return keys, err
 	}
-	// Linked, not renamed, into place: of two that start at once on a new
-	// folder both use the first one's keys, and one is told that it is in use.
+	// Link the file into place instead of renaming it. If two servers start at once on a new
+	// folder, both use the first one's keys, and one fails because the folder is in use.
 	f, err := os.CreateTemp(dir, "credentials-*")
 	if err != nil {
 		return keys, err

@@ -12,9 +12,9 @@ import (
 	"github.com/gofrs/flock"
 )
 
-// Ports are taken from below the range that systems give to outgoing
-// connections and to listeners that ask for any port, so that nobody gets a
-// server's port while it is down between Kill and Restart.
+// Ports are taken from below the range that systems give to outgoing connections and to
+// listeners that ask for any port, so that nothing else takes a server's port while it is down
+// between Kill and Restart.
 const (
 	firstPort = 23000
 	ports     = 4000

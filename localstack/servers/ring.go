@@ -15,7 +15,7 @@ type ring struct {
 
 	mu   sync.Mutex
 	buf  []byte
-	next int // where the oldest byte is, once buf is full
+	next int // index of the oldest byte, once buf is full
 }
 
 // Write never fails.
@@ -39,7 +39,7 @@ func (r *ring) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-// String returns what is kept, oldest first.
+// String returns the buffered output, oldest first.
 func (r *ring) String() string {
 	r.mu.Lock()
 	s := string(r.buf[r.next:]) + string(r.buf[:r.next])

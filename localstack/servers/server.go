@@ -23,23 +23,22 @@ const (
 	pollEvery    = 20 * time.Millisecond
 )
 
-// A Server is a server process on 127.0.0.1 and what a client needs to use it.
-// The fields never change, not by [Server.Restart] either. Its methods may be
-// called from several goroutines.
+// A Server is a server process on 127.0.0.1 and what a client needs to use it. The fields never
+// change, not even on [Server.Restart]. Its methods may be called from several goroutines.
 type Server struct {
 	URL                  string // http://127.0.0.1:PORT, or https
 	AccessKey, SecretKey string
 	Region               string
-	// SessionToken goes with temporary keys, which none of the servers here has.
+	// SessionToken is for temporary keys, which none of the servers here has.
 	SessionToken string
-	Roots        string // the file with the certificate to verify https with
+	Roots        string // the certificate file for verifying https
 
 	spec spec
-	// probe is what asks whether it is ready.
+	// probe is the client for readiness checks.
 	probe  *http.Client
 	scheme string
 	dir    string // data lives below it
-	temp   bool   // dir goes with Stop
+	temp   bool   // Stop removes dir
 	ports  []port
 	out    *ring
 
@@ -53,18 +52,16 @@ type Server struct {
 type spec struct {
 	name  string
 	ports int
-	// command returns the process to start. Its Env is what to add to the
-	// filtered environment.
+	// command returns the process to start. Its Env is added to the filtered environment.
 	command func(s *Server) *exec.Cmd
-	// ready returns nil when the server answers as the process that s
-	// started, and an error when it doesn't yet.
+	// ready returns nil once the process that s started responds, and an error until then.
 	ready func(ctx context.Context, s *Server) error
 }
 
-// errPort is a start that failed because something else has the port.
+// errPort means that a start failed because something else has the port.
 var errPort = errors.New("port in use")
 
-// newServer makes the data folder; "" makes a temporary one.
+// newServer creates the data folder, or a temporary one if dir is "".
 func newServer(sp spec, dir string) (*Server, error) {
 	s := &Server{spec: sp, probe: probe, scheme: "http", dir: dir, out: &ring{}}
 	var err error
@@ -80,8 +77,8 @@ func newServer(sp spec, dir string) (*Server, error) {
 	return s, nil
 }
 
-// start picks ports and starts the server for the first time. When it fails
-// nothing is left of it.
+// start picks ports and starts the server for the first time. On failure it leaves nothing
+// behind.
 func (s *Server) start(ctx context.Context) (*Server, error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -127,7 +124,7 @@ func (s *Server) releasePorts() {
 // launch starts the process and waits until it is ready. When it fails, the
 // process is gone. s.mu is held.
 func (s *Server) launch(ctx context.Context) (err error) {
-	// Not every server locks its own folder: two MinIOs on one spoil it.
+	// Not every server locks its own folder, and two MinIOs would corrupt a shared one.
 	s.inUse = flock.New(filepath.Join(s.dir, ".lock"))
 	if locked, err := s.inUse.TryLock(); err != nil {
 		return err
@@ -160,7 +157,7 @@ func (s *Server) launch(ctx context.Context) (err error) {
 		}
 		select {
 		case <-c.gone:
-			return s.failed(fmt.Errorf("ended at once (%v)", c.cmd.ProcessState))
+			return s.failed(fmt.Errorf("exited immediately (%v)", c.cmd.ProcessState))
 		case <-ctx.Done():
 			c.kill()
 			return s.failed(fmt.Errorf("not ready: %w (last: %w)", ctx.Err(), notReady))
@@ -169,7 +166,7 @@ func (s *Server) launch(ctx context.Context) (err error) {
 	}
 }
 
-// failed adds what the server printed.
+// failed adds the server's output to err.
 func (s *Server) failed(err error) error {
 	out := strings.TrimSpace(s.out.String())
 	if low := strings.ToLower(out); strings.Contains(low, "in use") || strings.Contains(low, "eaddrinuse") {
@@ -181,9 +178,9 @@ func (s *Server) failed(err error) error {
 	return fmt.Errorf("%w; it printed:\n%s", err, out)
 }
 
-// Stop asks the server to end, kills it if it hasn't after ten seconds, and
-// returns when the process is gone. It removes the data if no folder was
-// given for it. Stopping a stopped server does nothing.
+// Stop asks the server to exit, kills it if it hasn't after ten seconds, and returns when the
+// process is gone. It removes the data if no folder was given for it. Stopping a stopped server
+// does nothing.
 func (s *Server) Stop() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -208,10 +205,9 @@ func (s *Server) removeTemp() error {
 	return os.RemoveAll(s.dir)
 }
 
-// Kill ends the server with no warning (SIGKILL), as a crash looks
-// to its clients, and returns when the process is gone. Its
-// data and its port are kept for [Server.Restart]. The machine itself doesn't
-// crash, so what the server wrote and never synced is still there.
+// Kill kills the server without warning (SIGKILL), which looks like a crash to its clients, and
+// returns when the process is gone. Its data and its port are kept for [Server.Restart]. The
+// machine itself doesn't crash, so data that the server wrote and never synced is still there.
 func (s *Server) Kill() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -222,10 +218,10 @@ func (s *Server) Kill() error {
 	return s.inUse.Unlock()
 }
 
-// Restart starts the server again on the same data and port, with the same
-// credentials, after it has ended it (as Stop does) if it still runs. It
-// returns when the server answers. A server that was stopped stays so: that is
-// an error. A failed Restart may be tried again. ctx bounds the start only.
+// Restart starts the server again on the same data and port, with the same credentials. If the
+// server is still running, Restart first shuts it down as Stop does. It returns when the server
+// answers. Restart after Stop is an error. A failed Restart can be retried. ctx bounds the
+// start only.
 func (s *Server) Restart(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -243,7 +239,7 @@ func (s *Server) Restart(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
-		// Something holds the port for now: a connection of a test that happens to use it.
+		// A test's connection may happen to hold the port for a moment.
 		if !errors.Is(err, errPort) || ctx.Err() != nil {
 			return fmt.Errorf("servers: %s: %w", s.spec.name, err)
 		}
@@ -272,8 +268,8 @@ func (s *Server) String() string { return s.spec.name + " at " + s.URL }
 // GoString is String.
 func (s *Server) GoString() string { return s.String() }
 
-// environment is the caller's without what would change a server's behaviour
-// or hand it credentials that aren't its own.
+// environment returns the caller's environment without variables that would change a server's
+// behaviour or hand it credentials that aren't its own.
 func environment() []string {
 	var env []string
 	for _, kv := range os.Environ() {

@@ -17,8 +17,8 @@ import (
 	"go.uber.org/goleak"
 )
 
-// Helper is the variable that makes the test binary a process of another
-// kind; TestMain, which is in the other test package, looks at it.
+// Helper is the variable that makes the test binary a helper process; TestMain, which is in the
+// other test package, reads it.
 const Helper = "S3FENCE_TEST_HELPER"
 
 // helperSpec runs the test binary as a small HTTP server.
@@ -236,7 +236,7 @@ func TestCacheWaitsNoLongerThanItsContext(t *testing.T) {
 		_, _ = cached(context.Background(), "tool-1", func(string) error { close(building); <-done; return nil })
 	})
 	<-building
-	defer wg.Wait() // it writes to the folder that goes with the test
+	defer wg.Wait() // it writes to a folder that is removed when the test ends
 	defer close(done)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

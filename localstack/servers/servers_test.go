@@ -209,7 +209,7 @@ func count(ctx context.Context, c *dynamodb.Client) (int, error) {
 	return strconv.Atoi(out.Attributes["n"].(*dynamodbtypes.AttributeValueMemberN).Value)
 }
 
-// mustCount has several callers count at once: each number comes once.
+// mustCount has several callers count at once: each number appears once.
 func mustCount(t *testing.T, c *dynamodb.Client) {
 	t.Helper()
 	const callers, each = 8, 10

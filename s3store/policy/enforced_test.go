@@ -13,9 +13,8 @@ import (
 	"github.com/s3fence/s3fence/s3store/policy/policytest"
 )
 
-// The bucket's policy in force on the wire, before a real server: what an SDK
-// sends is denied where it bypasses the guard, and comes through, with its
-// signature, where it does not.
+// With the bucket's policy enforced in front of a real server, an SDK request is denied
+// if it bypasses the guard. Otherwise it passes with its signature intact.
 func TestEnforced(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	_, bucket := minioBucket(t, m)
@@ -37,9 +36,9 @@ func TestEnforced(t *testing.T) {
 		}
 	}
 	from := aws.String(bucket + "/" + source)
-	// MinIO takes no UploadPartCopy in an upload that has a checksum algorithm.
+	// MinIO rejects UploadPartCopy in an upload that has a checksum algorithm.
 	plain := func(o *s3.Options) { o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired }
-	// upload sends all of an upload but its end, and then does end.
+	// upload sends an upload without completing it, and then calls end.
 	upload := func(c *s3.Client, end func(id *string, parts []types.CompletedPart) error) error {
 		up, err := c.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: &bucket, Key: &key}, plain)
 		if err != nil {

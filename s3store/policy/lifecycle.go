@@ -13,7 +13,7 @@ type Lifecycle struct {
 	Rules []LifecycleRule
 }
 
-// A LifecycleRule removes old versions of what lies under a prefix.
+// A LifecycleRule removes old versions of the objects under a prefix.
 type LifecycleRule struct {
 	ID, Status                     string
 	Filter                         LifecycleFilter
@@ -28,7 +28,7 @@ type Expiration struct{ Days int }
 // An AbortIncomplete says when an upload that was not completed is removed.
 type AbortIncomplete struct{ DaysAfterInitiation int }
 
-// A LifecycleFilter says what a rule is about.
+// A LifecycleFilter selects the objects that a rule applies to.
 type LifecycleFilter struct{ Prefix string }
 
 // A NoncurrentExpiration says when a version that was replaced is removed.
@@ -37,14 +37,15 @@ type NoncurrentExpiration struct {
 	NewerNoncurrentVersions int `json:",omitempty"`
 }
 
-// stagedDays is how long an upload in parts takes at most.
+// stagedDays is the maximum duration of a multipart upload.
 const stagedDays = 7
 
 // Lifecycles returns, by bucket, rules that remove the old versions of s3fence's own
-// objects: where the bucket keeps versions, each token of a counter in S3 and each claim
-// leaves one, and so does each heartbeat of a lease whose holder may not delete versions.
-// They touch no current version. Two replaced ones are kept of each object for good: where
-// a plain delete has put a delete marker over it, its record can still be found.
+// objects. In a versioned bucket, each token of a counter in S3 and each claim leaves
+// one, and so does each heartbeat of a lease whose holder may not delete versions. The
+// rules never touch a current version. They always keep two noncurrent versions of each
+// object, so its record can still be found after a plain delete has put a delete marker
+// over it.
 func Lifecycles(c Config) map[string]Lifecycle {
 	all := make(map[string]Lifecycle)
 	add := func(bucket, prefix string) {
@@ -70,8 +71,7 @@ func Lifecycles(c Config) map[string]Lifecycle {
 		})
 		all[bucket] = l
 	}
-	// What was staged and not removed: by a process that was killed, or by a writer that may
-	// not delete.
+	// Staged data left behind by a killed process, or by a writer that may not delete.
 	all[c.Bucket] = Lifecycle{Rules: []LifecycleRule{{
 		ID: "s3fence-staged", Status: "Enabled", Filter: LifecycleFilter{c.staging()},
 		Expiration: &Expiration{stagedDays}, AbortIncompleteMultipartUpload: &AbortIncomplete{stagedDays},

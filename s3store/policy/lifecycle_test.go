@@ -51,7 +51,7 @@ func TestLifecycles(t *testing.T) {
 	}
 }
 
-// TestLifecyclesOnMinIO: a store takes the rules, and has them as they are meant.
+// TestLifecyclesOnMinIO: a store accepts the rules and stores them as intended.
 func TestLifecyclesOnMinIO(t *testing.T) {
 	client, bucket := minioBucket(t, serverstest.SharedMinIONoKMS(t))
 	text, err := json.Marshal(policy.Lifecycles(policy.Config{Bucket: bucket, IssuerBucket: bucket, IssuerPrefix: "team"})[bucket])

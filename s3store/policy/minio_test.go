@@ -21,11 +21,11 @@ import (
 	"github.com/s3fence/s3fence/s3store/policy"
 )
 
-// as returns a client whose permissions are policy's: a session of the root
-// user's, limited to it, which MinIO judges as it does a user's policy.
+// as returns a client with the permissions of a policy. It uses a root user session
+// limited to that policy, which MinIO evaluates like a user's policy.
 func as(t *testing.T, s *servers.Server, text []byte) (*s3.Client, error) {
 	t.Helper()
-	var short bytes.Buffer // MinIO takes 2,048 characters
+	var short bytes.Buffer // MinIO accepts at most 2,048 characters
 	if err := json.Compact(&short, text); err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +78,7 @@ func TestMinIO(t *testing.T) {
 	_, bucket := minioBucket(t, s)
 	c := policy.Config{Bucket: bucket, Prefix: "reports/", Table: "s3fence", Scopes: []string{"nightly"}, Dialect: policy.MinIO}
 	docs, notes := documents(t, c)
-	if !strings.Contains(strings.Join(notes, "\n"), "nothing stops a writer who leaves the guard out from writing with no condition") {
+	if !strings.Contains(strings.Join(notes, "\n"), "nothing stops a writer that bypasses the guard from writing unconditionally") {
 		t.Errorf("the notes don't say what is not enforced: %q", notes)
 	}
 	ctx := t.Context()
@@ -199,8 +199,8 @@ func TestMinIO(t *testing.T) {
 	}
 }
 
-// Why MinIO has a dialect of its own: what it says to AWS's policies, and whom
-// its buckets' policies are for. Should it learn these conditions, this fails.
+// This shows why MinIO has its own dialect: how it answers AWS's policies, and whom its
+// bucket policies apply to. The test fails if MinIO adds these conditions.
 func TestMinIORefusesConditions(t *testing.T) {
 	s := serverstest.SharedMinIO(t)
 	root, bucket := minioBucket(t, s)

@@ -1,15 +1,14 @@
-// Package policy writes the policies that leave writers no way around the
-// guard: for the bucket, for what the issuer counts in, and for the roles that
-// write, read and administer.
+// Package policy generates the policies that stop writers from bypassing the guard: for
+// the bucket, for the issuer's counters, and for the roles that write, read and
+// administer.
 //
 //	docs, notes, err := policy.Documents(policy.Config{
 //		Bucket: "bucket", Prefix: "reports/", Table: "s3fence", Scopes: []string{"nightly"},
 //		Admins: []string{"arn:aws:iam::111122223333:role/admin"},
 //	}, policy.Bucket, policy.Writer)
 //
-// The functions are pure: nothing is read from the environment and nothing is
-// sent. What the statements are for, and what no policy can stop, is in
-// docs/policy.md.
+// The functions are pure: nothing is read from the environment and nothing is sent.
+// docs/policy.md explains the statements and what no policy can stop.
 package policy
 
 import (
@@ -21,23 +20,23 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A Role names a document by whom, or what, it is for.
+// A Role identifies who or what a document is for.
 type Role string
 
 // The roles.
 const (
-	// Bucket is the bucket's own policy. Where the root, or the counters, are in
-	// another bucket, there is one for each.
+	// Bucket is the bucket's own policy. If the root or the counters are in another
+	// bucket, each bucket gets a policy.
 	Bucket Role = "bucket"
 	// Table is the DynamoDB table's own policy.
 	Table Role = "table"
-	// Writer may write under the guard, and take tokens of its scopes.
+	// Writer may write under the guard, and take tokens for its scopes.
 	Writer Role = "writer"
 	// Reader may read.
 	Reader Role = "reader"
-	// Admin may init, adopt, prove, audit and delete. What else the denials
-	// leave an administrator, such as the bucket's settings, is for other
-	// policies to allow.
+	// Admin may init, adopt, prove, audit and delete. Other policies must grant anything
+	// else that the denials leave open to an administrator, such as the bucket's
+	// settings.
 	Admin Role = "admin"
 )
 
@@ -50,50 +49,49 @@ type Dialect string
 // The dialects.
 const (
 	AWS Dialect = "aws"
-	// MinIO knows no conditions on If-Match and If-None-Match, and looks at a
-	// bucket's policy only for requests without credentials: what can be
-	// enforced there is said in the notes.
+	// MinIO has no policy conditions for If-Match and If-None-Match, and applies a
+	// bucket's policy only to requests without credentials. The notes say what it can
+	// enforce.
 	MinIO Dialect = "minio"
 )
 
 // A Config says what to guard, and from whom.
 type Config struct {
-	// Bucket and Prefix are what is guarded: every key that begins with
-	// Prefix. Bucket is required; no Prefix is the whole bucket.
+	// Bucket and Prefix are what is guarded: every key that begins with Prefix. Bucket is
+	// required; an empty Prefix means the whole bucket.
 	Bucket, Prefix string
-	// RootBucket and Root are where s3fence's own objects are:
-	// <Root>/.s3fence/, and in another bucket than Bucket also
-	// <Root>/<Bucket>/.s3fence/. Default: the top of Bucket.
+	// RootBucket and Root are where s3fence's own objects are: <Root>/.s3fence/, and in a
+	// bucket other than Bucket also <Root>/<Bucket>/.s3fence/. Default: the top of
+	// Bucket.
 	RootBucket, Root string
-	// IssuerBucket and IssuerPrefix are where an issuer that counts in S3 has its
-	// counters: <IssuerPrefix>/.s3fence/counters/. No IssuerBucket is none: the
-	// tokens come from Table, or from elsewhere.
+	// IssuerBucket and IssuerPrefix are where an issuer that counts in S3 keeps its
+	// counters: <IssuerPrefix>/.s3fence/counters/. If IssuerBucket is empty, the tokens
+	// come from Table, or from elsewhere.
 	IssuerBucket, IssuerPrefix string
-	// Partition is aws, aws-cn or aws-us-gov. Default: that of Region, else
-	// of the first ARN given, else aws.
+	// Partition is aws, aws-cn or aws-us-gov. Default: derived from Region, otherwise
+	// from the first ARN given, otherwise aws.
 	Partition string
-	// Region and Account are the table's. Default: any, which leaves no table
-	// policy.
+	// Region and Account locate the table. Default: any, in which case there is no table policy.
 	Region, Account string
 	// Table is the issuer's DynamoDB table. Empty leaves DynamoDB out: tokens
 	// come from elsewhere.
 	Table string
-	// Scopes are those whose tokens a writer may take. One that ends with an
-	// asterisk stands for all that begin so. Required for a writer.
+	// Scopes are the scopes whose tokens a writer may take. A trailing asterisk matches
+	// all scopes with that prefix. Required for a writer.
 	Scopes []string
 	// Admins are the ARNs of roles and users to whom the denials of deletes
 	// and settings don't apply; * and ? are wildcards in a name. Required for
 	// a bucket and a table: without one, only the account's root user could
 	// undo them.
 	Admins []string
-	// Writers and Readers are ARNs that the bucket's policy lets in, for
-	// roles and users of other accounts. Those of the bucket's own account
-	// need only their role's policy.
+	// Writers and Readers are ARNs that the bucket's policy grants access to, for roles
+	// and users in other accounts. Those in the bucket's own account need only their
+	// role's policy.
 	Writers, Readers []string
 	// KMSKeys are the ARNs of the keys that the objects are encrypted with.
 	// None: no customer key.
 	KMSKeys []string
-	// Dialect. Default: AWS.
+	// Dialect is the policy language. Default: AWS.
 	Dialect Dialect
 
 	noRoot bool // RootBucket is a default: each bucket has its profile at its top
@@ -101,26 +99,26 @@ type Config struct {
 
 // A Document is one policy, and what it is to be attached to.
 type Document struct {
-	// Name is the role's, with -root for the root's bucket, -issuer for that of
-	// the counters and -table for what MinIO can't hold of a role.
+	// Name is the role's name, with the suffix -root for the root's bucket, -issuer for
+	// the counters' bucket, and -table for the part of a role that MinIO can't hold.
 	Name string
-	// On is the bucket's name or the table's ARN, for a policy of its own;
-	// empty for one of a role.
+	// On is the bucket's name or the table's ARN for a resource policy, and empty for a
+	// role's policy.
 	On string
 	// statements of the policy.
 	statements []statement
 }
 
-// The limits of AWS: of a managed policy, not counting white space, and of a
-// bucket's or a table's, counting it.
+// AWS's size limits: for a managed policy, excluding white space, and for a bucket or
+// table policy, including it.
 const (
 	maxManaged  = 6144
 	maxResource = 20 << 10
 )
 
-// Documents returns the documents of roles, and notes on what they leave out,
-// for people. The error names all that is wrong with c at once. A document
-// that is larger than AWS takes is an error as well.
+// Documents returns the documents for roles, and human-readable notes on what they leave
+// out. The error lists every problem with c. A document that is larger than AWS accepts
+// is an error as well.
 func Documents(c Config, roles ...Role) (docs []Document, notes []string, err error) {
 	if err := c.settle(roles); err != nil {
 		return nil, nil, err
@@ -134,15 +132,15 @@ func Documents(c Config, roles ...Role) (docs []Document, notes []string, err er
 	}
 	if c.Dialect == MinIO {
 		notes = append(notes,
-			"MinIO knows no conditions on If-Match and If-None-Match: nothing stops a writer who leaves the guard out from writing with no condition; only deletes and settings are denied",
-			"attach each to a user or a group, not to the bucket: MinIO looks at a bucket's policy only for requests without credentials")
+			"MinIO has no policy conditions for If-Match and If-None-Match: nothing stops a writer that bypasses the guard from writing unconditionally; only deletes and settings are denied",
+			"attach each to a user or a group, not to the bucket: MinIO applies a bucket's policy only to requests without credentials")
 	} else if slices.Contains(roles, Writer) && c.covers(c.RootBucket, guard.RootKey(c.Root, "")) {
 		notes = append(notes, fmt.Sprintf(
 			"%s holds s3fence's own objects as well: a writer can raise the fences of other scopes; guard a prefix to prevent that", c.url()))
 	}
 	if slices.Contains(roles, Writer) && c.covers(c.IssuerBucket, c.counters()) {
 		notes = append(notes, fmt.Sprintf(
-			"%s holds the counters as well: a writer can set those of other scopes back; guard a prefix, or count in another bucket, to prevent that", c.url()))
+			"%s holds the counters as well: a writer can roll back the counters of other scopes; guard a prefix, or keep the counters in another bucket, to prevent that", c.url()))
 	}
 	var errs []error
 	for _, d := range docs {
@@ -160,7 +158,7 @@ func (c *Config) role(r Role) (docs []Document, notes []string) {
 		}
 	}
 	switch {
-	case r == Bucket && c.Dialect == MinIO: // a note of the dialect's says why
+	case r == Bucket && c.Dialect == MinIO: // the dialect's note says why
 	case r == Bucket:
 		for _, b := range c.buckets() {
 			add(strings.TrimSuffix(name+"-"+b.what, "-"), b.name, c.bucketPolicy(b.name))
@@ -175,7 +173,7 @@ func (c *Config) role(r Role) (docs []Document, notes []string) {
 		add(name, "", c.s3Statements(r))
 		add(name+"-table", "", c.tableStatements(r))
 		if c.Table != "" && r == Writer {
-			notes = append(notes, "the -table policies are for the roles in AWS that use DynamoDB: MinIO takes no dynamodb actions")
+			notes = append(notes, "the -table policies are for the roles in AWS that use DynamoDB: MinIO does not accept dynamodb actions")
 		}
 	default:
 		add(name, "", slices.Concat(c.s3Statements(r), c.tableStatements(r)))
@@ -187,23 +185,23 @@ func (c *Config) url() string { return "s3://" + c.Bucket + "/" + c.Prefix }
 
 func (c *Config) knowsTable() bool { return c.Region != "*" && c.Account != "*" }
 
-// covers: what begins so in bucket is among the keys that a writer may write.
+// covers reports whether a writer may write the keys in bucket that start with begin.
 func (c *Config) covers(bucket, begin string) bool {
 	return bucket == c.Bucket && strings.HasPrefix(begin, c.Prefix)
 }
 
-// counters is the beginning of all counters' keys.
+// counters is the key prefix of all counters.
 func (c *Config) counters() string { return guard.RootKey(c.IssuerPrefix, "counters/") }
 
 func (d Document) checkSize() error {
 	long, limit := len(d.JSON()), maxResource
-	what := "a policy of a bucket or a table"
+	what := "a bucket or table policy"
 	if d.On == "" {
 		// White space in a key counts, though AWS does not say so.
 		long, limit, what = len(d.compact()), maxManaged, "a managed policy"
 	}
 	if long > limit {
-		return fmt.Errorf("the %s policy has %d characters, %s at most %d: name fewer scopes and ARNs, or the scopes' common beginning with an asterisk", d.Name, long, what, limit)
+		return fmt.Errorf("the %s policy has %d characters, %s at most %d: name fewer scopes and ARNs, or the scopes' common prefix with an asterisk", d.Name, long, what, limit)
 	}
 	return nil
 }
@@ -219,7 +217,7 @@ func (c *Config) object(bucket, key string) string {
 
 func (c *Config) bucketARN(bucket string) string { return "arn:" + c.s3Partition() + ":s3:::" + bucket }
 
-// MinIO's ARNs are those of the partition aws.
+// MinIO's ARNs use the aws partition.
 func (c *Config) s3Partition() string {
 	if c.Dialect == MinIO {
 		return "aws"
@@ -231,8 +229,8 @@ func (c *Config) tableARN() string {
 	return fmt.Sprintf("arn:%s:dynamodb:%s:%s:table/%s", c.Partition, c.Region, c.Account, c.Table)
 }
 
-// begins are the beginnings of all keys in bucket that are guarded: the prefix,
-// and where s3fence's own objects are.
+// begins returns the prefixes of all guarded keys in bucket: the configured prefix and
+// the locations of s3fence's own objects.
 func (c *Config) begins(bucket string) []string {
 	var all []string
 	add := func(in, begin string) {
@@ -253,8 +251,7 @@ func (c *Config) begins(bucket string) []string {
 	return all
 }
 
-// proven are the buckets that are written to, each of which has a profile where
-// it is not AWS's.
+// proven returns the buckets that are written to. Each has a profile unless it is on AWS.
 func (c *Config) proven() []string {
 	if c.IssuerBucket == "" || c.IssuerBucket == c.Bucket {
 		return []string{c.Bucket}
@@ -262,8 +259,8 @@ func (c *Config) proven() []string {
 	return []string{c.Bucket, c.IssuerBucket}
 }
 
-// profileRoot is the root of the profile of bucket, and the bucket that it is
-// in. A root in another bucket serves several, so it has a folder for each.
+// profileRoot is the root of the profile of bucket, and the bucket that it is in. A root
+// in another bucket serves several buckets, so it has a folder for each.
 func (c *Config) profileRoot(bucket string) (in, root string) {
 	switch {
 	case c.noRoot:
@@ -282,7 +279,7 @@ func (c *Config) probeRoot(bucket string) string {
 	return ""
 }
 
-// guarded are the ARNs of all that is guarded in bucket.
+// guarded returns the ARNs of all guarded objects in bucket.
 func (c *Config) guarded(bucket string) []string {
 	var arns []string
 	for _, b := range c.begins(bucket) {
@@ -291,8 +288,8 @@ func (c *Config) guarded(bucket string) []string {
 	return arns
 }
 
-// staging is the beginning of the keys, in Bucket, at which a writer keeps what it copies to
-// its place. It removes them itself.
+// staging is the prefix in Bucket where a writer stages data before copying it into
+// place. The writer removes these objects itself.
 func (c *Config) staging() string {
 	if c.RootBucket == c.Bucket {
 		return guard.RootKey(c.Root, "staging/")
@@ -300,9 +297,9 @@ func (c *Config) staging() string {
 	return guard.RootKey("", "staging/")
 }
 
-// removesStaged reports whether a writer may delete what it staged. A policy has no way to
-// name a prefix without a part of it, so that needs a prefix without s3fence's own objects.
-// Of a whole bucket, AWS's bucket policy can name all but a part.
+// removesStaged reports whether a writer may delete what it staged. A policy can't
+// exclude part of a prefix, so the prefix must not contain s3fence's own objects. An AWS
+// bucket policy can exclude part of a whole bucket, though.
 func (c *Config) removesStaged() bool {
 	if c.Prefix == "" {
 		return c.Dialect == AWS
@@ -310,13 +307,13 @@ func (c *Config) removesStaged() bool {
 	return !strings.HasPrefix(c.staging(), c.Prefix)
 }
 
-// ownNames are the beginnings of the names of s3fence's own objects, but for staging/: those
-// of counters/, probe-, profile.json and scopes/, as short as can be, since MinIO takes 2,048
-// characters for a session.
+// ownNames are the name prefixes of s3fence's own objects other than staging/: counters/,
+// probe-, profile.json and scopes/. They are as short as possible, since MinIO limits a
+// session policy to 2,048 characters.
 var ownNames = []string{"c", "p", "sc"}
 
-// kept are the ARNs of what no writer may delete in bucket, as far as a role's policy can
-// name them.
+// kept returns the ARNs of the objects in bucket that no writer may delete, as far as a
+// role's policy can name them.
 func (c *Config) kept(bucket string) []string {
 	var arns []string
 	for _, b := range c.begins(bucket) {
@@ -339,10 +336,10 @@ func (c *Config) allGuarded() []string {
 	return arns
 }
 
-// A usedBucket is one of those that a config names.
+// A usedBucket is a bucket that a config names.
 type usedBucket struct {
 	name string
-	what string // it is for besides what is guarded: "", root, issuer
+	what string // its purpose: "" (guarded objects), root or issuer
 }
 
 func (c *Config) buckets() []usedBucket {
@@ -355,7 +352,8 @@ func (c *Config) buckets() []usedBucket {
 	return all
 }
 
-// onlyCounters: nobody who takes no tokens has to do with bucket.
+// onlyCounters reports whether bucket holds only counters, so that only roles that take
+// tokens need it.
 func (c *Config) onlyCounters(bucket string) bool {
 	return bucket != c.Bucket && bucket != c.RootBucket
 }
@@ -368,8 +366,7 @@ func (c *Config) bucketARNs() []string {
 	return arns
 }
 
-// ofScopes are the ARNs of what is kept of the writer's scopes in a folder under
-// a root.
+// ofScopes returns the ARNs of the objects for the writer's scopes in a folder under a root.
 func (c *Config) ofScopes(bucket, root, folder string) []string {
 	var arns []string
 	for _, s := range c.Scopes {

@@ -18,7 +18,7 @@ import (
 	"github.com/s3fence/s3fence/s3store/policy/policytest"
 )
 
-var update = flag.Bool("update", false, "write the golden documents anew")
+var update = flag.Bool("update", false, "rewrite the golden documents")
 
 func TestMain(m *testing.M) { os.Exit(serverstest.Main(m)) }
 
@@ -28,7 +28,7 @@ const (
 	stranger = "arn:aws:iam::444455556666:user/eve"
 )
 
-// configs are the golden documents' by name.
+// configs returns the configs of the golden documents, by name.
 func configs() map[string]policy.Config {
 	plain := policy.Config{
 		Bucket: "bucket", Prefix: "reports/", Region: "eu-central-1", Account: "111122223333",
@@ -99,7 +99,7 @@ func golden(t *testing.T, name string, got []byte) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(got, want) {
-		t.Errorf("%s is not what it was; go test -update writes it anew. It is now:\n%s", name, got)
+		t.Errorf("%s is not what it was; go test -update rewrites it. It is now:\n%s", name, got)
 	}
 }
 
@@ -198,7 +198,7 @@ func checkStatement(t *testing.T, s map[string]json.RawMessage, resourcePolicy b
 		}
 		for _, byKey := range condition {
 			for key := range byKey {
-				// s3:prefix is of ListBucket and ListBucketVersions alike.
+				// s3:prefix applies to both ListBucket and ListBucketVersions.
 				if !strings.HasPrefix(key, "aws:") && !slices.Contains(keys, key) {
 					t.Errorf("%s: %s has no key %s", sid, a, key)
 				}
@@ -207,8 +207,8 @@ func checkStatement(t *testing.T, s map[string]json.RawMessage, resourcePolicy b
 	}
 }
 
-// actionKeys reads what AWS says of each action: its name and the condition
-// keys of its service that it has.
+// actionKeys reads AWS's description of each action: its name and its service-specific
+// condition keys.
 func actionKeys(t *testing.T) map[string][]string {
 	text, err := os.ReadFile("testdata/actions.txt")
 	if err != nil {
@@ -223,7 +223,7 @@ func actionKeys(t *testing.T) map[string][]string {
 	return all
 }
 
-// what the SDKs send, and what bypasses the guard.
+// These helpers build the requests that the SDKs send, and those that bypass the guard.
 func put(key string, context ...string) policytest.Request {
 	c := map[string][]string{"s3:ObjectCreationOperation": {"true"}}
 	for i := 0; i < len(context); i += 2 {
@@ -264,7 +264,7 @@ const (
 	etag        = `"9e107d9d372bb6826bd81d3542a419d6"`
 )
 
-// attempts are what each role may, and what nobody may.
+// attempts lists what each role may do, and what no role may do.
 var attempts = []struct {
 	name                            string
 	request                         policytest.Request
@@ -295,7 +295,7 @@ var attempts = []struct {
 	{"read the counter", item("dynamodb:GetItem", "nightly"), yes, none, yes, yes},
 	{"describe the table", item("dynamodb:DescribeTable"), yes, none, yes, yes},
 
-	// Writes with no condition, or one that says nothing.
+	// Writes with no condition, or a meaningless one.
 	{"PutObject, unconditional", put("reports/a"), no, no, no, no},
 	{"CopyObject, unconditional", put("reports/a", copySource, "bucket/reports/b"), no, no, no, no},
 	{"a request that does not say whether it creates", put("reports/a", creates, ""), no, no, no, no},
@@ -304,7 +304,7 @@ var attempts = []struct {
 	{"PutObject on the fences, unconditional", put(".s3fence/scopes/nightly.json"), no, no, no, no},
 	{"CopyObject with a condition", put("reports/a", ifMatch, etag, copySource, "bucket/reports/b"), no, no, yes, no},
 
-	// Deletes, and what comes to the same.
+	// Deletes and their equivalents.
 	{"DeleteObject", on("s3:DeleteObject", "reports/a"), no, no, yes, no},
 	{"DeleteObject with If-Match", policytest.Request{Action: "s3:DeleteObject", Resource: "arn:aws:s3:::bucket/reports/a",
 		Context: map[string][]string{ifMatch: {etag}}}, no, no, yes, no},
@@ -339,7 +339,7 @@ var attempts = []struct {
 	{"the table's policy", item("dynamodb:DeleteResourcePolicy"), no, no, none, no},
 	{"restore", item("dynamodb:RestoreTableToPointInTime"), no, none, none, yes},
 
-	// Not ours: none of these policies' business.
+	// Outside the reach of these policies.
 	{"a key beside the prefix", put("other/a"), none, none, none, yes},
 	{"list beside the prefix", bucket("s3:ListBucket", prefix, "other/"), none, none, none, yes},
 }
@@ -371,7 +371,7 @@ func TestAttempts(t *testing.T) {
 			if got, sid := policytest.Decide(r, all[who], own); got != want {
 				t.Errorf("%s by the %s: %s by %q, want %s", tt.name, who, got, sid, want)
 			}
-			// The role's policy alone holds, too, where it has a say.
+			// The role's policy is also enough on its own, where it applies.
 			if who == "writer" && want == no {
 				if got, sid := policytest.Decide(r, all[who], all["anything"]); got != no {
 					t.Errorf("%s with the writer's policy beside one that allows all: %s by %q", tt.name, got, sid)
@@ -381,7 +381,7 @@ func TestAttempts(t *testing.T) {
 	}
 }
 
-// Where the whole bucket is guarded, too, a writer removes what it staged, and nothing else.
+// Even if the whole bucket is guarded, a writer can remove what it staged, and nothing else.
 func TestStagedInWholeBucket(t *testing.T) {
 	docs, _ := documents(t, policy.Config{Bucket: "bucket", Scopes: []string{"nightly"}, Admins: []string{admin}}, policy.Bucket, policy.Writer)
 	own, of := parse(t, docs[0].JSON()), parse(t, docs[1].JSON())
@@ -405,7 +405,7 @@ func parse(t testing.TB, text []byte) *policytest.Policy {
 	return p
 }
 
-// Nobody known is no administrator, and neither is a role of the same name
+// An unknown caller is not an administrator, and neither is a role of the same name
 // elsewhere; a session's context has its role's ARN.
 func TestAdministrators(t *testing.T) {
 	c := configs()["other-root"]
@@ -422,12 +422,12 @@ func TestAdministrators(t *testing.T) {
 			t.Errorf("DeleteObject by %q: %s, want %s", who, got, want)
 		}
 	}
-	// The prefix's $, * and ? are themselves.
+	// The prefix's $, * and ? are literal.
 	r.Principal, r.Resource = stranger, "arn:aws:s3:::bucket/odd $xx \\\"%{x}${y}/a"
 	if got, _ := policytest.Decide(r, own); got != none {
 		t.Errorf("a key that differs where the prefix has *: %s", got)
 	}
-	// Another account's writer is let in by the bucket itself.
+	// The bucket's own policy admits another account's writer.
 	in := put(c.Prefix+"a", ifMatch, etag)
 	in.Principal = c.Writers[0]
 	if got, _ := policytest.Decide(in, own); got != yes {
@@ -462,8 +462,8 @@ func TestScopePatterns(t *testing.T) {
 	}
 }
 
-// Counters in S3: a writer may read those of its scopes and write them under a
-// condition, and nobody but an administrator may take one away.
+// Counters in S3: a writer may read those of its scopes and write them under a condition,
+// and only an administrator may delete one.
 func TestCounters(t *testing.T) {
 	for name, at := range map[string]string{
 		"counters": "arn:aws:s3:::bucket/team/.s3fence/counters/", "counters-apart": "arn:aws:s3:::counters/.s3fence/counters/",
@@ -518,7 +518,7 @@ func TestCounters(t *testing.T) {
 	c := configs()["counters"]
 	c.Prefix = "te"
 	if _, notes := documents(t, c, policy.Writer); !slices.ContainsFunc(notes, func(n string) bool {
-		return strings.Contains(n, "s3://bucket/te holds the counters as well: a writer can set those of other scopes back")
+		return strings.Contains(n, "s3://bucket/te holds the counters as well: a writer can roll back the counters of other scopes")
 	}) {
 		t.Errorf("notes of a prefix that holds the counters: %q", notes)
 	}
@@ -533,7 +533,7 @@ func TestPartitions(t *testing.T) {
 	}
 }
 
-// What AWS takes: 6,144 characters of a managed policy, 20 KB of a bucket's.
+// AWS's limits: 6,144 characters for a managed policy, 20 KB for a bucket policy.
 func TestSizes(t *testing.T) {
 	c := configs()["whole-bucket"]
 	long := func(n int) (all []string) {
@@ -577,36 +577,36 @@ func TestBadConfigs(t *testing.T) {
 		role policy.Role
 		want []string
 	}{
-		{"nothing", policy.Config{}, policy.Bucket, []string{`bucket "" is not a bucket's name`, "needs an administrator"}},
+		{"nothing", policy.Config{}, policy.Bucket, []string{`bucket "" is not a valid bucket name`, "needs an administrator"}},
 		{"directory bucket", policy.Config{Bucket: "b--euc1-az1--x-s3"}, policy.Reader, []string{"directory bucket"}},
-		{"wildcard in the bucket", policy.Config{Bucket: "b*"}, policy.Reader, []string{"is not a bucket's name"}},
+		{"wildcard in the bucket", policy.Config{Bucket: "b*"}, policy.Reader, []string{"is not a valid bucket name"}},
 		{"prefix", policy.Config{Bucket: "bucket", Prefix: "a/日本"}, policy.Reader, []string{`name the part before "日本"`}},
 		{"session", policy.Config{Bucket: "bucket", Admins: []string{"arn:aws:sts::111122223333:assumed-role/admin/ann"}}, policy.Bucket, []string{"is a session: name its role"}},
 		{"everybody", policy.Config{Bucket: "bucket", Admins: []string{"arn:aws:iam::111122223333:role/*"}}, policy.Bucket, []string{"not the ARN of a role or user"}},
 		{"a name", policy.Config{Bucket: "bucket", Admins: []string{"admin"}}, policy.Bucket, []string{`"admin" is not the ARN of a role or user, such as arn:aws:iam::123456789012:role/admin`}},
 		{"no ARN", policy.Config{Bucket: "bucket", Admins: []string{"*"}}, policy.Bucket, []string{"not the ARN of a role or user"}},
 		{"wildcard writer", policy.Config{Bucket: "bucket", Writers: []string{"arn:aws:iam::111122223333:role/a*"}}, policy.Reader, []string{"not the ARN of a role or user"}},
-		{"partitions", policy.Config{Bucket: "bucket", Region: "cn-north-1", Admins: []string{admin}}, policy.Bucket, []string{"is not of the partition aws-cn"}},
-		{"partition", policy.Config{Bucket: "bucket", Partition: "azure"}, policy.Reader, []string{"none of aws, aws-cn, aws-us-gov"}},
+		{"partitions", policy.Config{Bucket: "bucket", Region: "cn-north-1", Admins: []string{admin}}, policy.Bucket, []string{"is not in partition aws-cn"}},
+		{"partition", policy.Config{Bucket: "bucket", Partition: "azure"}, policy.Reader, []string{"not one of aws, aws-cn, aws-us-gov"}},
 		{"region", policy.Config{Bucket: "bucket", Region: "Europe"}, policy.Reader, []string{`region "Europe"`}},
 		{"account", policy.Config{Bucket: "bucket", Account: "1111"}, policy.Reader, []string{`account "1111"`}},
 		{"table", policy.Config{Bucket: "bucket", Table: "t/*"}, policy.Reader, []string{`table "t/*"`}},
-		{"alias", policy.Config{Bucket: "bucket", KMSKeys: []string{"arn:aws:kms:eu-central-1:111122223333:alias/k"}}, policy.Reader, []string{"an alias is none"}},
+		{"alias", policy.Config{Bucket: "bucket", KMSKeys: []string{"arn:aws:kms:eu-central-1:111122223333:alias/k"}}, policy.Reader, []string{"aliases are not accepted"}},
 		{"no scope", policy.Config{Bucket: "bucket", Table: "s3fence"}, policy.Writer, []string{"at least one scope"}},
 		{"no scope, counters", policy.Config{Bucket: "bucket", IssuerBucket: "bucket"}, policy.Writer, []string{"at least one scope"}},
-		{"counters' bucket", policy.Config{Bucket: "bucket", IssuerBucket: "c*"}, policy.Reader, []string{`bucket "c*" is not a bucket's name`}},
+		{"counters' bucket", policy.Config{Bucket: "bucket", IssuerBucket: "c*"}, policy.Reader, []string{`bucket "c*" is not a valid bucket name`}},
 		{"counters' prefix", policy.Config{Bucket: "bucket", IssuerBucket: "bucket", IssuerPrefix: "日"}, policy.Reader, []string{`prefix "日"`}},
 		{"bad scope", policy.Config{Bucket: "bucket", Table: "s3fence", Scopes: []string{"a b"}}, policy.Writer, []string{"scope"}},
-		{"all scopes", policy.Config{Bucket: "bucket", Table: "s3fence", Scopes: []string{"*"}}, policy.Writer, []string{"s3fence/profile is the administrator's"}},
-		{"the profile's scope", policy.Config{Bucket: "bucket", Table: "s3fence", Scopes: []string{"s3fence/profile"}}, policy.Writer, []string{"the administrator's"}},
-		{"MinIO", policy.Config{Bucket: "bucket", Prefix: "a*", Dialect: policy.MinIO}, policy.Reader, []string{"MinIO's policies have no way"}},
+		{"all scopes", policy.Config{Bucket: "bucket", Table: "s3fence", Scopes: []string{"*"}}, policy.Writer, []string{"s3fence/profile is reserved for the administrator"}},
+		{"the profile's scope", policy.Config{Bucket: "bucket", Table: "s3fence", Scopes: []string{"s3fence/profile"}}, policy.Writer, []string{"reserved for the administrator"}},
+		{"MinIO", policy.Config{Bucket: "bucket", Prefix: "a*", Dialect: policy.MinIO}, policy.Reader, []string{"MinIO's policies can't escape"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			docs, _, err := policy.Documents(tt.c, tt.role)
 			if err == nil || docs != nil {
 				t.Fatalf("%d documents, %v", len(docs), err)
 			}
-			if strings.Contains(err.Error(), `partition ""`) { // of what is no ARN at all
+			if strings.Contains(err.Error(), `partition ""`) { // from an invalid ARN
 				t.Errorf("%q", err)
 			}
 			for _, w := range tt.want {

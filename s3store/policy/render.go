@@ -74,7 +74,7 @@ func (d Document) object() object {
 	for _, s := range d.statements {
 		all = append(all, s.object())
 	}
-	// With the older version, ${*} would be text.
+	// With the older version, ${*} would be literal text.
 	return object{{"Version", "2012-10-17"}, {"Statement", all}}
 }
 
@@ -89,11 +89,10 @@ func (d Document) compact() []byte {
 	return b
 }
 
-// JSON returns the policy, indented, with a line feed at its end.
+// JSON returns the policy, indented, with a trailing newline.
 func (d Document) JSON() []byte { return indented(d.compact()) }
 
-// JSON returns a single document as [Document.JSON] does, and several as one
-// object that holds them by their names.
+// JSON returns a single document as [Document.JSON] does, and several as one object keyed by name.
 func JSON(docs []Document) []byte {
 	if len(docs) == 1 {
 		return docs[0].JSON()
@@ -112,16 +111,15 @@ func JSON(docs []Document) []byte {
 func indented(compact []byte) []byte {
 	var b bytes.Buffer
 	if err := json.Indent(&b, compact, "", "  "); err != nil {
-		panic(err) // it was made by marshal
+		panic(err) // marshal produced it
 	}
 	b.WriteByte('\n')
 	return b.Bytes()
 }
 
-// Terraform returns resources for docs, and the notes as comments, in the
-// layout of terraform fmt. Policies of roles are managed policies, named
-// s3fence-BUCKET-ROLE; attaching them is left to the configuration that has
-// the roles.
+// Terraform returns resources for docs, and the notes as comments, in the layout of
+// terraform fmt. Role policies are managed policies, named s3fence-BUCKET-ROLE; attaching
+// them is left to the configuration that has the roles.
 func Terraform(c Config, docs []Document, notes []string) []byte {
 	var b bytes.Buffer
 	for _, n := range notes {
@@ -153,8 +151,8 @@ func Terraform(c Config, docs []Document, notes []string) []byte {
 
 var identifier = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_-]*$`)
 
-// writeFields writes an object's fields, a line each. The equals signs of
-// neighbours that take one line stand below one another.
+// writeFields writes an object's fields, one per line. It aligns the equals signs of
+// adjacent single-line fields.
 func writeFields(b *bytes.Buffer, indent string, o object) {
 	for i := 0; i < len(o); {
 		if !oneLine(o[i].value) {
@@ -226,5 +224,5 @@ func writeValue(b *bytes.Buffer, indent string, v any) {
 
 var hclQuoted = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "${", "$${", "%{", "%%{")
 
-// quote writes a string of HCL. Control characters never come here.
+// quote returns s as an HCL string. s never contains control characters.
 func quote(s string) string { return `"` + hclQuoted.Replace(s) + `"` }

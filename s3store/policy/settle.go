@@ -30,13 +30,13 @@ var (
 	region     = regexp.MustCompile(`^[a-z]{2,}(-[a-z0-9]+)+$`)
 	partition  = regexp.MustCompile(`^aws(-[a-z]+)*$`)
 	oneRole    = regexp.MustCompile(`^arn:aws[a-z-]*:iam::[0-9]{12}:(root|(user|role)/[\w+=,.@/-]+)$`)
-	// Wildcards stand for a part of a name, as in that of a single sign-on's
-	// role; one that stands for all names is no administrator.
+	// Wildcards may match part of a name, as in a single sign-on role. A pattern that
+	// matches every name is not a valid administrator.
 	likeOne = regexp.MustCompile(`^arn:aws[a-z-]*:iam::[0-9]{12}:(root|(user|role)/[\w+=,.@/*?-]*[\w+=,.@-][\w+=,.@/*?-]*)$`)
 	kmsKey  = regexp.MustCompile(`^arn:aws[a-z-]*:kms:[a-z0-9-]+:[0-9]{12}:key/[\w-]+$`)
 )
 
-// settle fills in what c leaves out and checks it all.
+// settle fills in c's defaults and validates it.
 func (c *Config) settle(roles []Role) error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
@@ -51,27 +51,27 @@ func (c *Config) settle(roles []Role) error {
 		switch {
 		case i == 1 && b == c.Bucket, i == 2 && b == "":
 		case len(b) > 63, !bucketName.MatchString(b):
-			bad("bucket %q is not a bucket's name", b)
+			bad("bucket %q is not a valid bucket name", b)
 		case strings.HasSuffix(b, "--x-s3"):
-			bad("bucket %q is a directory bucket: access to it is by sessions, and no policy can demand conditional writes", b)
+			bad("bucket %q is a directory bucket: it uses session-based access, and no policy can require conditional writes", b)
 		}
 	}
 	for _, key := range []string{c.Prefix, c.Root, c.IssuerPrefix} {
 		if i := strings.IndexFunc(key, func(r rune) bool { return r < ' ' || r > 0xff || r == 0x7f }); i >= 0 {
-			bad("prefix %q: a policy takes no control characters and none beyond U+00FF: name the part before %q", key, key[i:])
+			bad("prefix %q: a policy can't contain control characters or characters beyond U+00FF: name the part before %q", key, key[i:])
 		}
 		if c.Dialect == MinIO && strings.ContainsAny(key, "*?$") {
-			bad("prefix %q: MinIO's policies have no way to write *, ? and $ as themselves: name the part before", key)
+			bad("prefix %q: MinIO's policies can't escape *, ? and $: name the part before them", key)
 		}
 	}
 	if c.Table != "" && (len(c.Table) > 255 || !tableName.MatchString(c.Table)) {
-		bad("table %q is not a DynamoDB table's name", c.Table)
+		bad("table %q is not a valid DynamoDB table name", c.Table)
 	}
 	if c.Account != "" && !account.MatchString(c.Account) {
-		bad("account %q is not the 12 digits of an AWS account", c.Account)
+		bad("account %q is not a 12-digit AWS account ID", c.Account)
 	}
 	if c.Region != "" && !region.MatchString(c.Region) {
-		bad("region %q is not a region's name, such as eu-central-1", c.Region)
+		bad("region %q is not a region name, such as eu-central-1", c.Region)
 	}
 	for _, who := range []struct {
 		what string
@@ -89,7 +89,7 @@ func (c *Config) settle(roles []Role) error {
 	}
 	for _, arn := range c.KMSKeys {
 		if !kmsKey.MatchString(arn) {
-			bad("KMS key %q is not a key's ARN, such as arn:aws:kms:eu-central-1:123456789012:key/0a1b2c3d; an alias is none", arn)
+			bad("KMS key %q is not a key ARN, such as arn:aws:kms:eu-central-1:123456789012:key/0a1b2c3d; aliases are not accepted", arn)
 		}
 	}
 	c.settlePartition(&errs)
@@ -98,7 +98,7 @@ func (c *Config) settle(roles []Role) error {
 		if err := guard.CheckScope(begin + map[bool]string{true: "x"}[any]); err != nil {
 			errs = append(errs, err)
 		} else if rest, with := strings.CutPrefix(guard.ProfileScope, begin); with && (any || rest == "") {
-			bad("scope %q: %s is the administrator's, who proves the store", s, guard.ProfileScope)
+			bad("scope %q: %s is reserved for the administrator, who proves the store", s, guard.ProfileScope)
 		}
 	}
 	if slices.Contains(roles, Writer) && len(c.Scopes) == 0 && (c.Table != "" || c.IssuerBucket != "") {
@@ -127,20 +127,20 @@ func (c *Config) settlePartition(errs *[]error) {
 		c.Partition = "aws-us-gov"
 	default:
 		c.Partition = "aws"
-		// What is no ARN has an error of its own, and says nothing of the partition.
+		// An invalid ARN gets its own error and does not determine the partition.
 		if i := slices.IndexFunc(arns, func(arn string) bool { return partition.MatchString(of(arn)) }); i >= 0 {
 			c.Partition = of(arns[i])
 		}
 	}
 	if !partition.MatchString(c.Partition) {
-		*errs = append(*errs, fmt.Errorf("partition %q is none of aws, aws-cn, aws-us-gov", c.Partition))
+		*errs = append(*errs, fmt.Errorf("partition %q is not one of aws, aws-cn, aws-us-gov", c.Partition))
 	}
 	for _, arn := range arns {
 		if p := of(arn); p != c.Partition && partition.MatchString(p) {
-			*errs = append(*errs, fmt.Errorf("%q is not of the partition %s", arn, c.Partition))
+			*errs = append(*errs, fmt.Errorf("%q is not in partition %s", arn, c.Partition))
 		}
 	}
 }
 
-// wildcards are written so that a policy takes them for themselves.
+// wildcards escapes wildcard characters so that a policy reads them literally.
 var wildcards = strings.NewReplacer("$", "${$}", "*", "${*}", "?", "${?}")

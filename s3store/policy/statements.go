@@ -21,9 +21,9 @@ const allow, deny = "Allow", "Deny"
 // The actions that a role needs, or that bypass the guard.
 var (
 	readObjects = []string{"s3:GetObject", "s3:GetObjectTagging", "s3:GetObjectVersion"}
-	// HEAD of a missing key is answered 403 to whoever may not list.
+	// HEAD of a missing key returns 403 to callers that may not list.
 	listBucket = []string{"s3:ListBucket", "s3:ListBucketVersions"}
-	// What the guard looks at before it writes.
+	// What the guard reads before it writes.
 	readSettings = []string{"s3:GetBucketLocation", "s3:GetBucketObjectLockConfiguration", "s3:GetBucketVersioning", "s3:GetEncryptionConfiguration"}
 
 	writeObjects = []string{"s3:AbortMultipartUpload", "s3:ListMultipartUploadParts", "s3:PutObject", "s3:PutObjectTagging"}
@@ -39,7 +39,7 @@ var (
 		"s3:DeleteBucket", "s3:DeleteBucketPolicy", "s3:PutBucketPolicy", "s3:PutBucketVersioning",
 		"s3:PutEncryptionConfiguration", "s3:PutLifecycleConfiguration", "s3:PutReplicationConfiguration",
 	}
-	// A bucket's removal with all that is in it, which only MinIO has.
+	// Deleting a bucket with all its contents, which only MinIO supports.
 	changeMinIO = []string{"s3:ForceDeleteBucket"}
 
 	useScope = []string{"dynamodb:GetItem", "dynamodb:UpdateItem"}
@@ -52,23 +52,23 @@ var (
 		"dynamodb:DeleteResourcePolicy", "dynamodb:DeleteTable", "dynamodb:PutResourcePolicy",
 		"dynamodb:UpdateTable", "dynamodb:UpdateTimeToLive",
 	}
-	// What has the tokens of old events removed.
+	// Needed to expire the tokens of old events.
 	expireEvents = []string{"dynamodb:DescribeTimeToLive", "dynamodb:UpdateTimeToLive"}
-	// A table's own policy can't name these: they make a table.
+	// A table's own policy can't name these: they create a table.
 	makeTable = []string{
 		"dynamodb:CreateTable", "dynamodb:ImportTable", "dynamodb:RestoreTableFromAwsBackup",
 		"dynamodb:RestoreTableFromBackup", "dynamodb:RestoreTableToPointInTime",
 	}
 )
 
-// everybodyElse: all but the administrators, those with no ARN included.
+// everybodyElse matches everyone except the administrators, including callers without an ARN.
 func (c *Config) everybodyElse() field {
 	return field{"ArnNotLike", object{{"aws:PrincipalArn", c.Admins}}}
 }
 
-// creates is true of the operations that make an object: PutObject, CopyObject
-// and CompleteMultipartUpload, not the steps that lead to the latter. With
-// IfExists a request that does not say is taken for one that does.
+// creates matches the operations that create an object: PutObject, CopyObject and
+// CompleteMultipartUpload, but not the earlier steps of an upload. With IfExists, a
+// request without the key also matches.
 func creates() field { return field{"BoolIfExists", object{{"s3:ObjectCreationOperation", "true"}}} }
 
 // conditional denies every write that does not name what it replaces.
@@ -82,8 +82,8 @@ func conditional(resources []string) []statement {
 				creates(),
 			},
 		},
-		// The guard sends one ETag, or If-None-Match: *. Anything else that a
-		// store takes may hold of an object that nobody looked at.
+		// The guard sends one ETag, or If-None-Match: *. Any other condition that a store
+		// accepts could match an object that the writer never saw.
 		{
 			sid: "DenyIfMatchAny", effect: deny, actions: put, resources: resources,
 			condition: object{{"StringEquals", object{{"s3:if-match", "*"}}}},
@@ -98,14 +98,14 @@ func conditional(resources []string) []statement {
 	}
 }
 
-// around are the other ways to bypass the guard, in s3.
+// around denies the other ways to bypass the guard in S3.
 func (c *Config) around(objects, buckets []string) []statement {
 	settings := changeSettings
 	var all []statement
 	if c.Dialect == MinIO {
 		settings = slices.Concat(settings, changeMinIO)
 	} else {
-		// A copy brings its source's fence record along.
+		// A copy carries its source's fence record.
 		all = append(all, statement{
 			sid: "DenyCopies", effect: deny, actions: []string{"s3:PutObject"}, resources: objects,
 			condition: object{{"Null", object{{"s3:x-amz-copy-source", "false"}}}, creates()},
@@ -157,7 +157,7 @@ func (c *Config) bucketPolicy(bucket string) []statement {
 	return all
 }
 
-// use lets somebody read what is guarded in bucket, and a writer write it.
+// use lets a role read the guarded objects in bucket, and lets a writer write them.
 func (c *Config) use(bucket string, r Role) []statement {
 	switch {
 	case !c.onlyCounters(bucket):
@@ -201,7 +201,7 @@ func (c *Config) use(bucket string, r Role) []statement {
 		statement{sid: "Settings", effect: allow, actions: settings, resources: arn})
 }
 
-// count lets a writer take numbers from counters in a bucket of their own.
+// count lets a writer take numbers from counters in a separate bucket.
 func (c *Config) count() []statement {
 	b := c.IssuerBucket
 	all := []statement{{sid: "Counters", effect: allow, actions: []string{"s3:GetObject", "s3:PutObject"}, resources: c.ofScopes(b, c.IssuerPrefix, "counters")}}
@@ -211,8 +211,8 @@ func (c *Config) count() []statement {
 	return append(all, statement{sid: "List", effect: allow, actions: []string{"s3:ListBucket"}, resources: []string{c.bucketARN(b)}, condition: c.listed(b)})
 }
 
-// listed limits listing to what is guarded. IfExists: the question that HEAD
-// of a missing key comes to names no prefix. MinIO has no IfExists.
+// listed limits listing to the guarded prefixes. It uses IfExists because the permission
+// check for a HEAD of a missing key has no prefix. MinIO has no IfExists.
 func (c *Config) listed(bucket string) object {
 	whole := bucket == c.Bucket && c.Prefix == ""
 	if whole || c.Dialect == MinIO {
@@ -225,9 +225,9 @@ func (c *Config) listed(bucket string) object {
 	return object{{"StringLikeIfExists", object{{"s3:prefix", prefixes}}}}
 }
 
-// s3Statements are the part of a role's policy that is about objects. The
-// denials are those of the bucket's policy once more: they hold where the
-// bucket's is not in place, or another policy allows more.
+// s3Statements returns the part of a role's policy that covers objects. It repeats the
+// bucket policy's denials, so they apply even if that policy is missing or another policy
+// allows more.
 func (c *Config) s3Statements(r Role) []statement {
 	var all []statement
 	for _, b := range c.buckets() {
@@ -262,8 +262,7 @@ func (c *Config) s3Statements(r Role) []statement {
 	return all
 }
 
-// keys lets a role use the objects' KMS keys. Decrypt is for multipart
-// uploads, too.
+// keys lets a role use the objects' KMS keys. Decrypt is also needed for multipart uploads.
 func (c *Config) keys(r Role) []statement {
 	if len(c.KMSKeys) == 0 || c.Dialect == MinIO {
 		return nil
@@ -275,7 +274,7 @@ func (c *Config) keys(r Role) []statement {
 	return []statement{{sid: "Keys", effect: allow, actions: actions, resources: c.KMSKeys}}
 }
 
-// tableStatements are the part of a role's policy that is about tokens.
+// tableStatements returns the part of a role's policy that covers tokens.
 func (c *Config) tableStatements(r Role) []statement {
 	if c.Table == "" || r == Reader {
 		return nil
@@ -295,7 +294,7 @@ func (c *Config) tableStatements(r Role) []statement {
 	return []statement{
 		{
 			sid: "Tokens", effect: allow, actions: useScope, resources: table,
-			// ForAllValues is true of none at all.
+			// ForAllValues is true for an empty set.
 			condition: object{
 				{"ForAllValues:" + op, scopes},
 				{"Null", object{{"dynamodb:LeadingKeys", "false"}}},
@@ -310,8 +309,8 @@ func (c *Config) tableStatements(r Role) []statement {
 	}
 }
 
-// tablePolicy is the table's own. What it denies it denies to its account,
-// too, whatever a role's policy says.
+// tablePolicy is the table's resource policy. Its denials also apply to the table's own
+// account, whatever a role's policy says.
 func (c *Config) tablePolicy() []statement {
 	return []statement{{
 		sid: "DenyTable", effect: deny, principals: []string{"*"}, resources: []string{c.tableARN()},

@@ -43,13 +43,12 @@ func TestTerraformLayout(t *testing.T) {
 	}
 }
 
-// What terraform makes of the HCL is the very JSON.
+// terraform evaluates the HCL to exactly the same JSON.
 func TestTerraformValues(t *testing.T) {
 	for name, c := range configs() {
 		t.Run(name, func(t *testing.T) {
 			docs, notes := documents(t, c)
-			// Resources of a provider can't be evaluated without it, their
-			// policies can.
+			// Resources can't be evaluated without their provider, but their policies can.
 			var locals strings.Builder
 			locals.WriteString("locals {\n")
 			n := 0

@@ -14,7 +14,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// An answer is what a store said to a write.
+// An answer is the kind of response that a store gave to a write.
 type answer int
 
 const (
@@ -34,7 +34,7 @@ const (
 	none
 )
 
-// judge reads an error of a guard.Store, or of the SDK itself.
+// judge classifies an error from a guard.Store or from the SDK itself.
 func judge(err error) answer {
 	if err == nil {
 		return took
@@ -73,7 +73,7 @@ func judge(err error) answer {
 	return none
 }
 
-// statusOf returns the answer's status and S3's code, where err holds them.
+// statusOf returns the answer's status and S3's code, if err holds them.
 func statusOf(err error) (status int, code string) {
 	if a, ok := errors.AsType[interface {
 		error
@@ -87,16 +87,15 @@ func statusOf(err error) (status int, code string) {
 	return status, code
 }
 
-// denied reports whether the store did not allow a request. A policy that
-// leaves no way around a guard allows no deletes and no copies, which the
-// guard never makes and the probe can do without.
+// denied reports whether the store did not allow a request. A policy that prevents
+// bypassing the guard denies deletes and copies. The guard never sends these, and the
+// probe can do without them.
 func denied(err error) bool {
 	status, _ := statusOf(err)
 	return errors.Is(err, guard.ErrDenied) || status == http.StatusForbidden
 }
 
-// meaning gives an error of the SDK's own the sentinel that a guard.Store
-// would have given it.
+// meaning wraps an SDK error in the sentinel that a guard.Store would have used.
 func meaning(err error) error {
 	status, code := statusOf(err)
 	switch {
@@ -109,7 +108,7 @@ func meaning(err error) error {
 	return err
 }
 
-// words says an answer in few words: "412", "501 NotImplemented".
+// words summarizes an answer: "412", "501 NotImplemented".
 func words(err error) string {
 	if err == nil {
 		return "200"
@@ -138,8 +137,7 @@ func words(err error) string {
 	return strings.Join(strings.Fields(err.Error()), " ")
 }
 
-// A stepError is a step on the way to a check that the store answered with
-// something else than was needed to go on.
+// A stepError reports a setup step of a check that did not get the answer needed to continue.
 type stepError struct {
 	step string
 	err  error
@@ -148,7 +146,8 @@ type stepError struct {
 func (e *stepError) Error() string { return e.step + ": " + words(e.err) }
 func (e *stepError) Unwrap() error { return e.err }
 
-// step names what failed. An error that is no answer stays one of the probe's.
+// step names the step that failed. An error that is not an answer from the store remains
+// a probe error.
 func step(name string, err error) error {
 	if err == nil {
 		return nil
@@ -159,11 +158,11 @@ func step(name string, err error) error {
 	return &stepError{name, err}
 }
 
-// once makes a call of the SDK one attempt, as guard.Store's are.
+// once limits an SDK call to one attempt, like the calls of a guard.Store.
 func once(o *s3.Options) { o.Retryer = aws.NopRetryer{} }
 
-// plain is once without the SDK's own checksums: an upload names its algorithm
-// at every step or at none, and stores differ in how they mind.
+// plain is once without the SDK's own checksums: an upload names its algorithm at every
+// step or at none, and stores differ in how they handle a mismatch.
 func plain(o *s3.Options) {
 	once(o)
 	o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired

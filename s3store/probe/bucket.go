@@ -13,8 +13,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// setting judges the error of reading a setting: absent says that there is
-// none. What may not be read is no failure of the store's.
+// setting interprets the error from reading a setting. absent is the text for a setting
+// that does not exist. A denied read is not a failure of the store.
 func setting(err error, absent string) (finding, error) {
 	status, code := statusOf(err)
 	switch {
@@ -49,10 +49,11 @@ func (p *probe) bucketVersioning(ctx context.Context) (finding, error) {
 	return found(Info, "%s", strings.ToLower(p.versioning)), nil
 }
 
-// unknown is a versioning that can't be found out.
+// unknown means that the versioning state can't be determined.
 const unknown = "unknown"
 
-// versionsByAnswer looks at the answer to a write for what can't be read, as f says.
+// versionsByAnswer infers versioning from the answer to a write. f says why the setting
+// can't be read.
 func (p *probe) versionsByAnswer(ctx context.Context, f finding) (finding, error) {
 	p.versioning = unknown
 	w, err := p.tryFirst(ctx)
@@ -64,10 +65,10 @@ func (p *probe) versionsByAnswer(ctx context.Context, f finding) (finding, error
 	case w.id != "":
 		p.versioning = "Enabled"
 	default:
-		f.got = "not known, and a write's answer named no version; " + f.got
+		f.got = "not known, and a write returned no version; " + f.got
 		return f, nil
 	}
-	return found(Info, "%s, by the version that a write's answer named; %s", strings.ToLower(p.versioning), f.got), nil
+	return found(Info, "%s, inferred from the version that a write returned; %s", strings.ToLower(p.versioning), f.got), nil
 }
 
 // keepsVersions reports whether a delete by name leaves a marker.
@@ -75,15 +76,15 @@ func (p *probe) keepsVersions() bool {
 	return p.versioning == "Enabled" || p.versioning == "Suspended"
 }
 
-// A firstWrite is one version that was written before the many.
+// A firstWrite is a single version, written before all others.
 type firstWrite struct {
 	id string
 	// kept is why it could not be removed.
 	kept error
 }
 
-// tryFirst writes one object where a setting can't be read, once, and removes
-// its version.
+// tryFirst writes one object, at most once per run, and removes its version. It is used
+// when a setting can't be read.
 func (p *probe) tryFirst(ctx context.Context) (firstWrite, error) {
 	if p.first != nil {
 		return *p.first, nil
@@ -95,7 +96,7 @@ func (p *probe) tryFirst(ctx context.Context) (firstWrite, error) {
 	switch a := judge(err); {
 	case a == none:
 		return firstWrite{}, err
-	case a != took, res.VersionID == "": // what is wrong with it is for other checks
+	case a != took, res.VersionID == "": // other checks report what is wrong
 		return firstWrite{}, nil
 	}
 	p.first.id = res.VersionID
@@ -117,11 +118,11 @@ func (p *probe) bucketObjectLock(ctx context.Context) (finding, error) {
 		if f.verdict != Skipped || err != nil {
 			return f, err
 		}
-		// Retention takes versions: a version that can be removed has none.
+		// Retention applies to versions: a version that can be removed has no retention.
 		w, err := p.tryFirst(ctx)
 		if err == nil && w.kept != nil {
 			if p.stays = p.opts.Leave; !p.stays {
-				err = fmt.Errorf("%w: its Object Lock can't be read (%s), and what was written first can't be removed (%w)", ErrRetention, f.got, w.kept)
+				err = fmt.Errorf("%w: its Object Lock can't be read (%s), and the first object written can't be removed (%w)", ErrRetention, f.got, w.kept)
 			}
 		}
 		return f, err
@@ -156,7 +157,7 @@ func (p *probe) bucketLifecycle(ctx context.Context) (finding, error) {
 		}
 	}
 	if len(bad) > 0 {
-		return found(Warn, "%s: with an object goes its high-water mark", strings.Join(bad, "; ")), nil
+		return found(Warn, "%s: an expired object loses its high-water mark", strings.Join(bad, "; ")), nil
 	}
 	return found(Info, "%d rules, none expires guarded objects", len(out.Rules)), nil
 }
@@ -247,8 +248,8 @@ func (p *probe) suspendedVersioning(ctx context.Context) (finding, error) {
 	return found(Skipped, "versioning is not suspended"), nil
 }
 
-// overMarker deletes an object without the guard, twice, and looks what can be
-// seen and written then.
+// overMarker deletes an object without the guard, twice, and checks what can be read and
+// written afterwards.
 func (p *probe) overMarker(ctx context.Context) (finding, error) {
 	key, w, err := p.create(ctx, "marker")
 	if err != nil {
@@ -270,10 +271,10 @@ func (p *probe) overMarker(ctx context.Context) (finding, error) {
 		case !errors.Is(err, guard.ErrNotFound):
 			return finding{}, err
 		case !obj.DeleteMarker:
-			lost = "HEAD does not tell a delete marker from no object"
+			lost = "HEAD does not distinguish a delete marker from a missing object"
 		}
-		// In a bucket whose versioning is suspended, the null version is gone
-		// with its marker: there is no fenced version left to be seen.
+		// If versioning is suspended, the marker replaces the null version, so no fenced
+		// version remains visible.
 		if p.versioning == "Enabled" {
 			under, err := p.underMarker(ctx, key, w)
 			if err != nil {
@@ -296,7 +297,7 @@ func (p *probe) overMarker(ctx context.Context) (finding, error) {
 		case none, failed:
 			return finding{}, err
 		default:
-			create = "If-None-Match:* over a delete marker is answered " + words(err)
+			create = "If-None-Match:* over a delete marker returns " + words(err)
 			return limited(LimitCreateOverMarker, "%s", create), nil
 		}
 		diff, err := p.compare(ctx, key, w)
@@ -310,7 +311,7 @@ func (p *probe) overMarker(ctx context.Context) (finding, error) {
 	if lost != "" {
 		return limited(LimitFenceLost, "%s", lost), nil
 	}
-	return found(Pass, "the marker is seen, If-Match refused, If-None-Match:* taken, twice"), nil
+	return found(Pass, "the marker is seen, If-Match refused, If-None-Match:* accepted, twice"), nil
 }
 
 // underMarker looks for w's record in the versions under the marker.

@@ -16,8 +16,8 @@ import (
 
 const cleanTime = 30 * time.Second
 
-// clean removes all that the run wrote, in a time of its own: the caller's
-// context may have ended. What is left is a warning, with its place.
+// clean removes everything that the run wrote. It has its own timeout, since the caller's
+// context may have ended. Leftovers produce a warning with their location.
 func (p *probe) clean(ctx context.Context) {
 	begin := time.Now()
 	c := Check{Property: "cleanup", Why: "the probe leaves nothing behind", Wanted: "all removed", Verdict: Pass}
@@ -51,9 +51,9 @@ func (p *probe) clean(ctx context.Context) {
 	unlisted, unsure := errors.AsType[*unlistedError](err)
 	switch {
 	case denied(err):
-		c.Verdict, c.Got = Warn, fmt.Sprintf("not allowed to delete (%s): whoever may can remove what is left under %s", words(err), p.Store.URL(p.root))
+		c.Verdict, c.Got = Warn, fmt.Sprintf("not allowed to delete (%s): someone with permission can remove what is left under %s", words(err), p.Store.URL(p.root))
 	case unsure:
-		c.Verdict, c.Got = Warn, fmt.Sprintf("what answers named is removed; whether more is left under %s can't be listed: %s", p.Store.URL(p.root), words(unlisted.err))
+		c.Verdict, c.Got = Warn, fmt.Sprintf("the known objects were removed; can't list %s to check for more: %s", p.Store.URL(p.root), words(unlisted.err))
 	case err != nil:
 		c.Verdict, c.Got = Warn, fmt.Sprintf("some are left under %s: %v", p.Store.URL(p.root), words(err))
 	case c.Got == "":
@@ -63,7 +63,7 @@ func (p *probe) clean(ctx context.Context) {
 	p.checked(c)
 }
 
-// each calls f for all of them, eight at a time, and joins what failed.
+// each calls f for every item, eight at a time, and joins the errors.
 func each[T any](all []T, f func(T) error) error {
 	var (
 		mu   sync.Mutex
@@ -92,9 +92,9 @@ func each[T any](all []T, f func(T) error) error {
 
 func (p *probe) cleanS3(ctx context.Context) error {
 	err := p.abortUploads(ctx)
-	// A request that was under way when the run was interrupted may land after
-	// its key was removed, so the keys are gone through at least once, and
-	// what is listed until nothing is.
+	// A request that was in flight when the run was interrupted may land after its key
+	// was removed. So delete each key at least once, then list and delete until the
+	// listing is empty.
 	if !p.keepsVersions() { // else each would only leave a marker
 		err = errors.Join(err, p.deleteKeys(ctx))
 	}
@@ -130,8 +130,8 @@ func (p *probe) abort(ctx context.Context, u upload) error {
 	return err
 }
 
-// cleanVersions removes what is listed, and where that can't be done, the
-// versions that answers named.
+// cleanVersions removes the listed versions. If listing fails, it removes the versions
+// named in the store's answers.
 func (p *probe) cleanVersions(ctx context.Context) error {
 	remove := func(v version) error { return p.remove(ctx, v) }
 	for range 100 {
@@ -157,10 +157,10 @@ func (p *probe) cleanVersions(ctx context.Context) error {
 			return err
 		}
 	}
-	return errors.New("the list of what is left does not end")
+	return errors.New("the listing of leftovers does not end")
 }
 
-// cleanPending aborts the uploads whose begin had no answer. Each is listed by
+// cleanPending aborts the uploads whose create request got no answer. Each is listed by
 // its whole key: MinIO lists none by a shorter prefix.
 func (p *probe) cleanPending(ctx context.Context) error {
 	for _, key := range p.left.pending {
@@ -180,8 +180,8 @@ func (p *probe) cleanPending(ctx context.Context) error {
 	return nil
 }
 
-// An unlistedError: what is left could not be listed, so that more may be. It
-// hides its cause, which is no refusal to remove anything.
+// An unlistedError means that the leftovers could not be listed, so more may remain. It
+// does not unwrap to its cause, which must not be mistaken for a denied delete.
 type unlistedError struct{ err error }
 
-func (e *unlistedError) Error() string { return "what is left can't be listed: " + words(e.err) }
+func (e *unlistedError) Error() string { return "the leftovers can't be listed: " + words(e.err) }

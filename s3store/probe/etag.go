@@ -11,8 +11,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// etagAsGiven hands back each ETag exactly as the store wrote it, by PUT, by
-// HEAD and by GET: the forms may differ.
+// etagAsGiven sends back each ETag exactly as the store returned it from PUT, HEAD and
+// GET: the forms may differ.
 func (p *probe) etagAsGiven(ctx context.Context) (finding, error) {
 	key, w, err := p.create(ctx, "etag")
 	if err != nil {
@@ -49,7 +49,7 @@ func (p *probe) etagAsGiven(ctx context.Context) (finding, error) {
 	if !strings.HasPrefix(w.etag, `"`) {
 		form = "unquoted"
 	}
-	return found(Pass, "%s, the same each time, and taken", form), nil
+	return found(Pass, "%s, the same each time, and accepted", form), nil
 }
 
 func (p *probe) etagQuotes(ctx context.Context) (finding, error) {
@@ -75,16 +75,16 @@ func (p *probe) etagQuotes(ctx context.Context) (finding, error) {
 	}
 	switch {
 	case taken["quoted"] && taken["unquoted"]:
-		return found(Info, "both are taken in If-Match"), nil
+		return found(Info, "both are accepted in If-Match"), nil
 	case taken["quoted"]:
-		return found(Info, "only quoted ones are taken in If-Match"), nil
+		return found(Info, "only quoted ones are accepted in If-Match"), nil
 	case taken["unquoted"]:
-		return found(Warn, "only unquoted ones are taken in If-Match, which clients that quote can't use"), nil
+		return found(Warn, "only unquoted ones are accepted in If-Match, which clients that quote can't use"), nil
 	}
-	return found(Warn, "neither is taken in If-Match"), nil
+	return found(Warn, "neither is accepted in If-Match"), nil
 }
 
-// input is w as the SDK's own request.
+// input returns w as an SDK request.
 func (w written) input(bucket, key string, set func(*s3.PutObjectInput)) *s3.PutObjectInput {
 	in := &s3.PutObjectInput{
 		Bucket: &bucket, Key: &key, Body: strings.NewReader(string(w.body)),
@@ -147,8 +147,8 @@ func (p *probe) etagKind(sse string) func(context.Context) (finding, error) {
 		kms := strings.HasPrefix(last, "aws:kms")
 		switch sse {
 		case "":
-			// What the bucket's default encryption gives, a change of the
-			// default takes away: that is not the store's own doing.
+			// Uniqueness that comes from the bucket's default encryption is lost if the
+			// default changes, so it is not a property of the store.
 			p.report.UniqueETags = kind == guard.ETagUnique && !kms
 			if kms {
 				return found(Info, "%s, by the bucket's default encryption %s", kind, last), nil

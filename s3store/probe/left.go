@@ -12,14 +12,15 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// left is what the run's writes may have left.
+// left tracks what the run's writes may have left behind.
 type left struct {
 	mu sync.Mutex
-	// landed says that one was applied, or may have been.
+	// landed reports whether any write was, or may have been, applied.
 	landed bool
-	// versions are those that answers named.
+	// versions are the versions named in the store's answers.
 	versions []version
-	// uploads were begun, pending are the keys of those whose answer did not come.
+	// uploads are the started uploads. pending holds the keys of uploads whose create
+	// request got no answer.
 	uploads []upload
 	pending []string
 }
@@ -31,7 +32,7 @@ type version struct {
 	id  *string
 }
 
-// wrote notes a write's answer.
+// wrote records a write's answer.
 func (l *left) wrote(key, id string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -41,7 +42,7 @@ func (l *left) wrote(key, id string, err error) {
 	}
 }
 
-// A notedStore notes what its writes leave.
+// A notedStore records what its writes leave behind.
 type notedStore struct {
 	guard.Store
 	left *left
@@ -69,14 +70,14 @@ func (s notedStore) CompleteUpload(ctx context.Context, up guard.Upload, req gua
 	return res, err
 }
 
-// beginning notes an upload before it is begun.
+// beginning records an upload before it starts.
 func (l *left) beginning(key string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.pending = append(l.pending, key)
 }
 
-// began notes its answer.
+// began records the answer to an upload's create request.
 func (l *left) began(key, id string, err error) {
 	l.wrote(key, "", err)
 	if a := judge(err); a == none && !denied(err) || a == failed {
@@ -91,7 +92,7 @@ func (l *left) began(key, id string, err error) {
 	}
 }
 
-// A notedS3 is the same for what goes around the store.
+// A notedS3 is like notedStore, for requests that bypass the store.
 type notedS3 struct {
 	S3API
 	left *left

@@ -12,11 +12,11 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// LimitTimeLimited is the capability to replace an object whose ETag may come
-// back: by requests with a [guard.Limit], which the store refuses once they are old.
+// LimitTimeLimited is the capability to replace an object whose ETag may recur, using
+// requests with a [guard.Limit], which the store refuses once they are old.
 const LimitTimeLimited = "time-limited"
 
-// The properties that time-limited takes, all of them.
+// The properties that time-limited requires. All must hold.
 const (
 	limitExpired  = "limit-expired"
 	limitSigned   = "limit-signed"
@@ -30,21 +30,21 @@ const (
 	lasts = 30 * time.Second
 	// early is how long before the store's date they begin.
 	early = 5 * time.Second
-	// apart is how far the clocks of a store's nodes may be from each other, and its
-	// dates from what it refuses requests by.
+	// apart is the maximum skew between the clocks of a store's nodes, and between its
+	// dates and the clock that it uses to refuse requests.
 	apart = 15 * time.Second
 )
 
-// limitProperties are those of time-limited that take no time. They come before what
-// takes some, so that a silent body can be waited for meanwhile.
+// limitProperties are the time-limited properties that need no waiting. They run before
+// the slower checks, so that the wait for a silent body overlaps with those.
 func (p *probe) limitProperties() []property {
 	return []property{
-		{name: limitExpired, why: "a paused writer's request must not be taken when it comes late",
+		{name: limitExpired, why: "a paused writer's request must not be accepted when it arrives late",
 			wanted: "refused as expired, by PUT and Complete; also with its date altered", check: p.limitExpired},
 		{name: limitSigned, why: "the fence is in headers, and the signature in the query",
-			wanted: "conditions and metadata hold; one that is changed on the way is refused", check: p.limitSigned},
-		{name: limitETagForm, why: "the ETags of a replacement are worked out before it is sent",
-			wanted: "MD5, and of one part the MD5 of that with -1", check: p.limitETagForms},
+			wanted: "conditions and metadata hold; a request changed in transit is refused", check: p.limitSigned},
+		{name: limitETagForm, why: "the ETags of a replacement are computed before it is sent",
+			wanted: "MD5; for one part, the MD5 of the MD5 with -1", check: p.limitETagForms},
 	}
 }
 
@@ -52,14 +52,14 @@ func (p *probe) limitProperties() []property {
 func (p *probe) lateLimitProperties() []property {
 	return []property{
 		{name: limitDate, why: "limits are taken from the store's clock",
-			wanted: "in answers to HEAD and PUT; it goes on, and is what expiry goes by", check: p.limitDate},
-		{name: limitSilent, why: "a writer that stops while it sends must not end its write much later",
+			wanted: "in answers to HEAD and PUT; it advances and controls expiry", check: p.limitDate},
+		{name: limitSilent, why: "a writer that stalls while sending must not finish its write much later",
 			wanted: fmt.Sprintf("dropped within %d s, object as before", int(maxSilence.Seconds())), s3: true, check: p.limitSilent},
 	}
 }
 
-// timeLimited reads off the report whether all of it holds, and what does not. What
-// has no requests has no requests that stop half way.
+// timeLimited records whether all time-limited properties hold, and which fail. A store
+// that uses no requests can't have one stop halfway.
 func (r *Report) timeLimited(overS3 bool) {
 	r.TimeLimited, r.TimeLimitedFailed = true, nil
 	proven := 0
@@ -155,9 +155,9 @@ func (p *probe) signedWay(ctx context.Context, way limitedWay, l guard.Limit) (f
 	}{
 		{"with If-None-Match over an object", guard.IfAbsent(), nil},
 		{"with If-Match of an older ETag", guard.IfMatch(old.etag), nil},
-		{"with If-Match changed on the way", guard.IfMatch(old.etag), header("If-Match", w.etag)},
-		{"with metadata changed on the way", guard.IfMatch(w.etag), header("X-Amz-Meta-"+tagKey, "another")},
-		{"with metadata lost on the way", guard.IfMatch(w.etag), header("X-Amz-Meta-"+tagKey, "")},
+		{"with If-Match changed in transit", guard.IfMatch(old.etag), header("If-Match", w.etag)},
+		{"with metadata changed in transit", guard.IfMatch(w.etag), header("X-Amz-Meta-"+tagKey, "another")},
+		{"with metadata lost in transit", guard.IfMatch(w.etag), header("X-Amz-Meta-"+tagKey, "")},
 	} {
 		t := trial{no.what, way, p.Store, t.key, w, no.c.Within(l)}
 		if no.alter != nil {
@@ -172,7 +172,7 @@ func (p *probe) signedWay(ctx context.Context, way limitedWay, l guard.Limit) (f
 	return finding{}, nil
 }
 
-// limitETagForms works out both ETags of some bytes beforehand.
+// limitETagForms checks that both ETags of a body can be computed in advance.
 func (p *probe) limitETagForms(ctx context.Context) (finding, error) {
 	sum := md5.Sum(p.content("forms").body)
 	ofOne := md5.Sum(sum[:])
@@ -200,13 +200,13 @@ func (p *probe) limitETagForms(ctx context.Context) (finding, error) {
 		if bare(twin) != bare(etag) {
 			return found(Info, "unique as the bucket is now: no limit is needed"), nil
 		}
-		return unlimited("%s: %s, which comes again and is not %s", way.name, etag, want[way.name]), nil
+		return unlimited("%s: %s, which repeats and is not %s", way.name, etag, want[way.name]), nil
 	}
 	return found(Pass, "as predicted"), nil
 }
 
-// limitDate compares the store's dates with each other, and with what it refuses
-// requests by.
+// limitDate compares the store's dates with each other, and with the clock that it uses
+// to refuse requests.
 func (p *probe) limitDate(ctx context.Context) (finding, error) {
 	key, w, err := p.create(ctx, "date")
 	if err != nil {
@@ -221,7 +221,7 @@ func (p *probe) limitDate(ctx context.Context) (finding, error) {
 	case p.undated:
 		return unlimited("no Date in the answer to PUT"), nil
 	}
-	// One that expired just now, and one that has not yet.
+	// Try a request that has just expired, and one that is still valid.
 	const margin = 5 * time.Second
 	l, err := p.within(ctx, key, lasts+margin)
 	if err != nil {
@@ -239,7 +239,7 @@ func (p *probe) limitDate(ctx context.Context) (finding, error) {
 	if _, f, err := p.holds(ctx, t); err != nil || f.verdict != "" {
 		return f, err
 	}
-	// This machine's clock tells only whether the store's goes on.
+	// The local clock is used only to check that the store's clock advances.
 	const pass = 2200 * time.Millisecond
 	select {
 	case <-time.After(pass - time.Since(p.firstAt)):
@@ -254,9 +254,9 @@ func (p *probe) limitDate(ctx context.Context) (finding, error) {
 	case last.IsZero():
 		return unlimited("%v", errNoDate), nil
 	case went <= 0:
-		return unlimited("it stands still: %s, and after %.1f s %s", clockTime(p.firstDate), real.Seconds(), clockTime(last)), nil
+		return unlimited("it does not advance: %s, and after %.1f s %s", clockTime(p.firstDate), real.Seconds(), clockTime(last)), nil
 	case (went - real).Abs() > apart:
-		return unlimited("it went on by %s in %.1f s", went, real.Seconds()), nil
+		return unlimited("it advanced by %s in %.1f s", went, real.Seconds()), nil
 	}
 	return found(Pass, "it advances and controls expiry"), nil
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/s3fence/s3fence/s3store/probe"
 )
 
-// Stores that are good for all but time-limited replacement: each fails by the
-// property that it breaks, passes all the same, and has that one limit.
+// These stores support everything except time-limited replacement. Each fails the
+// property that it breaks, still passes overall, and has only that limit.
 func TestTimeLimitedLiars(t *testing.T) {
 	off := func(d time.Duration) func() time.Time {
 		return func() time.Time { return time.Now().Add(d).UTC().Truncate(time.Second) }
@@ -21,16 +21,16 @@ func TestTimeLimitedLiars(t *testing.T) {
 		fails []string
 		got   string
 	}{
-		"takes late requests":      {lies{lateTaken: true}, []string{"limit-expired", "limit-date"}, "PUT past its expiry: taken: 200"},
-		"writes late requests":     {lies{lateWritten: true}, []string{"limit-expired", "limit-date"}, "refused, and yet its bytes are others"},
-		"ignores their conditions": {lies{limitIgnores: true}, []string{"limit-expired", "limit-signed", "limit-date"}, "with If-None-Match over an object: taken: 200"},
-		"drops their metadata":     {lies{limitDrops: true}, []string{"limit-signed", "limit-date"}, "taken, but HEAD gives the metadata"},
+		"takes late requests":      {lies{lateTaken: true}, []string{"limit-expired", "limit-date"}, "PUT past its expiry: accepted: 200"},
+		"writes late requests":     {lies{lateWritten: true}, []string{"limit-expired", "limit-date"}, "refused, and yet its bytes differ"},
+		"ignores their conditions": {lies{limitIgnores: true}, []string{"limit-expired", "limit-signed", "limit-date"}, "with If-None-Match over an object: accepted: 200"},
+		"drops their metadata":     {lies{limitDrops: true}, []string{"limit-signed", "limit-date"}, "accepted, but HEAD gives the metadata"},
 		"no date":                  {lies{date: func() time.Time { return time.Time{} }}, []string{"limit-expired", "limit-signed", "limit-date"}, "no Date in the answer to HEAD"},
 		"no date from PUT":         {lies{undated: true}, []string{"limit-date"}, "no Date in the answer to PUT"},
-		"a date that stands still": {lies{date: sync.OnceValue(off(0))}, []string{"limit-date"}, "it stands still"},
+		"a date that stands still": {lies{date: sync.OnceValue(off(0))}, []string{"limit-date"}, "it does not advance"},
 		"a date that is behind":    {lies{date: off(-time.Minute)}, []string{"limit-signed", "limit-date"}, "answered request expired"},
-		"a date that is ahead":     {lies{date: off(20 * time.Second)}, []string{"limit-signed", "limit-date"}, "taken: 200"},
-		"ETags of its own":         {lies{sums: true}, []string{"limit-etag-forms"}, "which comes again and is not"},
+		"a date that is ahead":     {lies{date: off(20 * time.Second)}, []string{"limit-signed", "limit-date"}, "accepted: 200"},
+		"ETags of its own":         {lies{sums: true}, []string{"limit-etag-forms"}, "which repeats and is not"},
 	} {
 		bubble(t, name, func(t *testing.T) {
 			l := newLiar(tt.lies)

@@ -17,11 +17,11 @@ import (
 )
 
 // latency is how long a liar takes for each request. Its tests run on the clock of
-// testing/synctest, which goes on only while all wait: what the probe does for a
-// time ends after so many requests.
+// testing/synctest, which advances only while all goroutines wait. A timed check
+// therefore ends after a fixed number of requests.
 const latency = time.Millisecond
 
-// A liar is an honest bucket in memory but for what its lies say.
+// A liar is an in-memory bucket that is honest except for its configured lies.
 type liar struct {
 	guard.Store // nil: what the probe does not call
 	lies
@@ -33,15 +33,15 @@ type liar struct {
 
 // lies are what real stores were seen to do.
 type lies struct {
-	// gap is between checking the condition and writing.
+	// gap is the delay between checking the condition and writing.
 	gap time.Duration
-	// ignore takes conditions and does not look at them.
+	// ignore accepts conditions without checking them.
 	ignore bool
 	// unsupported answers 501 to a write with a condition.
 	unsupported bool
-	// ifMatchCreates lets If-Match pass where there is nothing.
+	// ifMatchCreates lets If-Match pass on a missing key.
 	ifMatchCreates bool
-	// give is the form of ETags that it gives, take those that it takes.
+	// give is the ETag form that it returns, and take the forms that it accepts.
 	give, take form
 	// tornHead and tornGet answer the ETag of the newest write with the
 	// metadata, or the bytes, of the one before.
@@ -51,25 +51,25 @@ type lies struct {
 	stale time.Duration
 	// half writes the body, and then refuses.
 	half bool
-	// short cuts metadata values.
+	// short truncates metadata values.
 	short int
-	// refuseLong refuses metadata over so many bytes.
+	// refuseLong refuses metadata over this many bytes.
 	refuseLong int
-	// lateTaken takes what is past its limit.
+	// lateTaken accepts a write that is past its limit.
 	lateTaken bool
-	// lateWritten refuses what is past its limit, and writes it.
+	// lateWritten refuses a write that is past its limit, but applies it anyway.
 	lateWritten bool
-	// limitIgnores takes requests with a limit whatever their condition.
+	// limitIgnores accepts requests with a limit whatever their condition.
 	limitIgnores bool
 	// limitDrops loses the metadata of requests with a limit.
 	limitDrops bool
-	// date is the clock of its dates, which its limits don't go by. Default: the same.
+	// date is the clock for its dates, but not for its limits. Default: one clock for both.
 	date func() time.Time
 	// undated PUTs have no date in their answers.
 	undated bool
-	// sums are ETags that come again and are not MD5.
+	// sums are ETags that repeat and are not MD5.
 	sums bool
-	// fails answers with this instead, to every write after the n-th.
+	// fails is returned for every write after the n-th.
 	fails error
 	after int
 }
@@ -91,7 +91,7 @@ type stored struct {
 
 func newLiar(l lies) *liar { return &liar{lies: l, objects: map[string]stored{}} }
 
-// now is what its answers say of the time.
+// now returns the time that its answers report.
 func (l *liar) now() time.Time {
 	if l.date != nil {
 		return l.date()

@@ -8,8 +8,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// metadataRoundTrip: the guard's own must come back to the letter; other
-// people's is theirs to know of.
+// metadataRoundTrip checks that the guard's metadata is returned exactly. Changes to user
+// metadata are only a warning.
 func (p *probe) metadataRoundTrip(ctx context.Context) (finding, error) {
 	key := p.key("metadata")
 	w := p.content("metadata")
@@ -30,7 +30,7 @@ func (p *probe) metadataRoundTrip(ctx context.Context) (finding, error) {
 	f := found(Pass, "as sent, by HEAD and GET")
 	for name, obj := range map[string]guard.Object{"HEAD": head, "GET": get} {
 		if got, ok := obj.Metadata[tagKey]; !ok {
-			return found(Fail, "%s gives none of it back", name), nil
+			return found(Fail, "%s returns none of it", name), nil
 		} else if got != w.meta[tagKey] {
 			return found(Fail, "%s gives %q for %q", name, got, w.meta[tagKey]), nil
 		}
@@ -99,7 +99,7 @@ func (p *probe) metadataLimit(ctx context.Context) (finding, error) {
 	case err != nil:
 		return limited(LimitMetadata2KB, "%d bytes are refused: %s", guard.MaxMetadata, words(err)), nil
 	case w == nil:
-		return found(Fail, "%d bytes are taken and don't come back", guard.MaxMetadata), nil
+		return found(Fail, "%d bytes are accepted but don't come back", guard.MaxMetadata), nil
 	}
 	const more = 3000
 	w, err = try(more)
@@ -109,7 +109,7 @@ func (p *probe) metadataLimit(ctx context.Context) (finding, error) {
 	case err != nil:
 		return found(Pass, "%d bytes come back; %d are refused: %s", guard.MaxMetadata, more, words(err)), nil
 	case w == nil:
-		return found(Warn, "%d bytes come back; %d are taken and don't", guard.MaxMetadata, more), nil
+		return found(Warn, "%d bytes come back; %d are accepted but don't", guard.MaxMetadata, more), nil
 	}
 	return found(Pass, "%d bytes come back, and so do %d", guard.MaxMetadata, more), nil
 }

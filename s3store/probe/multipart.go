@@ -13,10 +13,10 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// minPart is the smallest part that is not the last.
+// minPart is the minimum size of every part except the last.
 const minPart = 5 << 20
 
-// A session is a multipart upload whose parts are sent: all but Complete.
+// A session is a multipart upload whose parts are sent: only Complete remains.
 type session struct {
 	upload
 	parts []types.CompletedPart
@@ -103,7 +103,7 @@ func (p *probe) multipartIfNoneMatch(ctx context.Context) (finding, error) {
 	return p.refusedComplete(ctx, "If-None-Match:* over an object", LimitMultipartIfNoneMatch, err, key, w)
 }
 
-// noMultipart: a store that takes no multipart uploads is limited, not skipped.
+// noMultipart reports a store without multipart uploads as limited, not skipped.
 func (p *probe) noMultipart(err error) (finding, error) {
 	if se, ok := errors.AsType[*stepError](err); ok {
 		return limited(LimitMultipart, "%v", se), nil
@@ -151,7 +151,7 @@ func (p *probe) multipartIfMatch(ctx context.Context) (finding, error) {
 	}
 	switch _, err := p.complete(ctx, s, guard.IfMatch(w.etag)); judge(err) {
 	case took:
-		return found(Pass, "an older ETag and a missing key are refused, the right ETag is taken"), nil
+		return found(Pass, "an older ETag and a missing key are refused, the right ETag is accepted"), nil
 	case none, failed:
 		return finding{}, err
 	default:
@@ -203,8 +203,8 @@ func (p *probe) multipartAfterRefusal(ctx context.Context) (finding, error) {
 	}
 }
 
-// multipartAfterChange completes an upload over an object that was written since the upload
-// began. AWS refuses that with 409, and never takes it.
+// multipartAfterChange completes an upload over an object that was written after the
+// upload began. AWS refuses that with 409, and never accepts it.
 func (p *probe) multipartAfterChange(ctx context.Context) (finding, error) {
 	key, w, err := p.create(ctx, "multipart")
 	if err != nil {
@@ -225,7 +225,7 @@ func (p *probe) multipartAfterChange(ctx context.Context) (finding, error) {
 	case none, failed:
 		return finding{}, err
 	default:
-		return found(Info, "refused: %s; the parts of programs are staged", words(err)), nil
+		return found(Info, "refused: %s; parts uploaded by programs are staged", words(err)), nil
 	}
 }
 
@@ -245,8 +245,8 @@ func (p *probe) multipartTwice(ctx context.Context) (finding, error) {
 	return found(Info, "the same Complete with If-None-Match:* twice: %s, then %s", said[0], said[1]), nil
 }
 
-// multipartPutRace completes an upload and sends a PUT at once, under the same
-// condition, on new keys and over objects by turns.
+// multipartPutRace completes an upload and sends a PUT at once, under the same condition,
+// alternating between new keys and existing objects.
 func (p *probe) multipartPutRace(ctx context.Context) (finding, error) {
 	both, nobody, rounds := 0, 0, 0
 	var wrong string
@@ -297,7 +297,7 @@ func (p *probe) multipartPutRace(ctx context.Context) (finding, error) {
 			return finding{}, err
 		}
 		if diff != "" {
-			wrong = "the winner was told 200, but " + diff
+			wrong = "the winner got 200, but " + diff
 		}
 	}
 	switch {
@@ -306,7 +306,7 @@ func (p *probe) multipartPutRace(ctx context.Context) (finding, error) {
 	case wrong != "":
 		return limited(LimitMultipartRace, "%s", wrong), nil
 	case nobody == rounds:
-		return limited(LimitMultipartRace, "nobody won in %d rounds", rounds), nil
+		return limited(LimitMultipartRace, "no winner in %d rounds", rounds), nil
 	}
 	return found(Pass, "one winner in %d rounds", rounds-nobody), nil
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A written is one write of the probe's: its tag is in its bytes and in its
-// metadata, so that a reader can tell which write it sees of each.
+// A written is one write by the probe. Its tag is in both its bytes and its metadata, so
+// a reader can tell which write each came from.
 type written struct {
 	tag  string
 	body []byte
@@ -40,15 +40,15 @@ func (p *probe) put(ctx context.Context, key string, c guard.Condition, w *writt
 	return err
 }
 
-// create puts an object where there is none, as a step of a check.
+// create puts an object at a new key, as a step of a check.
 func (p *probe) create(ctx context.Context, name string) (string, written, error) {
 	key := p.key(name)
 	w := p.content("%s-first", name)
 	return key, w, step("create an object", p.put(ctx, key, guard.IfAbsent(), &w))
 }
 
-// read gets an object whole. One too long for anything of the probe's small
-// objects is cut.
+// read gets a whole object. It truncates a body that is too long to be one of the probe's
+// small objects.
 func (p *probe) read(ctx context.Context, key string) (guard.Object, []byte, error) {
 	obj, r, err := p.Store.Get(ctx, key, guard.ReadOptions{})
 	if err != nil {
@@ -89,12 +89,12 @@ func (p *probe) compare(ctx context.Context, key string, w written) (string, err
 		}
 	}
 	if !bytes.Equal(body, w.body) {
-		return "its bytes are others", nil
+		return "its bytes differ", nil
 	}
 	return "", nil
 }
 
-// refusal checks after a refused write that w is still what stands at key.
+// refusal checks after a refused write that key still holds w.
 func (p *probe) refusal(ctx context.Context, what, key string, w written) error {
 	p.refusals++
 	diff, err := p.compare(ctx, key, w)

@@ -12,8 +12,8 @@ import (
 	"github.com/s3fence/s3fence/s3store/probe"
 )
 
-// In a bucket whose policy demands conditions, and allows no deletes and no
-// copies, everything that guarded writes need is proven all the same.
+// In a bucket whose policy demands conditions, and allows no deletes and no copies,
+// everything that guarded writes need is still proven.
 func TestPolicyInForce(t *testing.T) {
 	for name, versions := range map[string][]types.BucketVersioningStatus{
 		"no versions": nil, "versions": {types.BucketVersioningStatusEnabled},
@@ -39,7 +39,7 @@ func TestPolicyInForce(t *testing.T) {
 					t.Errorf("%s: %s, %s", property, c.Verdict, c.Got)
 				}
 			}
-			if c := got(r, "cleanup"); c.Verdict != probe.Warn || !strings.Contains(c.Got, "whoever may can remove what is left under") {
+			if c := got(r, "cleanup"); c.Verdict != probe.Warn || !strings.Contains(c.Got, "someone with permission can remove what is left under") {
 				t.Errorf("cleanup: %s, %s", c.Verdict, c.Got)
 			}
 			for _, d := range p.Denied() {

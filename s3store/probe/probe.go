@@ -1,20 +1,19 @@
-// Package probe proves with real requests what a store does, instead of
-// believing what it says. Many stores that speak S3 take If-Match and
-// If-None-Match and ignore them, or get one PUT right and a multipart upload
-// wrong, or answer HEAD with the metadata of one write and the ETag of
-// another; a guard over such a store guards nothing.
+// Package probe proves with real requests what a store does, instead of believing what it
+// says. Many stores that speak S3 accept If-Match and If-None-Match and ignore them, or
+// get one PUT right and a multipart upload wrong, or answer HEAD with the metadata of one
+// write and the ETag of another; a guard over such a store guards nothing.
 //
 //	report, err := probe.Run(ctx, probe.Target{
 //		Store: s3store.New(client, "bucket", nil), S3: client, Bucket: "bucket",
 //	}, nil)
 //
-// Run writes small objects under <root>/.s3fence/probe-<random>/ and removes
-// them again. It never changes a setting of the bucket. Where the bucket keeps each
-// new object under retention, the probe's objects ask for one of some seconds.
+// Run writes small objects under <root>/.s3fence/probe-<random>/ and removes them
+// afterwards. It never changes a setting of the bucket. If the bucket keeps each new
+// object under retention, the probe's objects ask for a retention measured in seconds.
 //
-// A run can find that a store lies; that it found nothing is strong evidence
-// and no proof, since races and torn reads come by chance. What it says holds
-// for the store as it was then: prove it again after an upgrade.
+// A run can find that a store lies. A clean run is strong evidence but not proof, since
+// races and torn reads happen by chance. The result applies to the store at the time of
+// the run: prove it again after an upgrade.
 package probe
 
 import (
@@ -32,11 +31,10 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// Version of the probe: it rises when a run proves more than it did before.
+// Version is the probe's version. It increases whenever a run proves more than before.
 const Version = 2
 
-// S3API is what the probe calls of an *s3.Client, for what [guard.Store] has
-// no method for.
+// S3API is the subset of *s3.Client that the probe uses for operations that [guard.Store] lacks.
 type S3API interface {
 	PutObject(context.Context, *s3.PutObjectInput, ...func(*s3.Options)) (*s3.PutObjectOutput, error)
 	DeleteObject(context.Context, *s3.DeleteObjectInput, ...func(*s3.Options)) (*s3.DeleteObjectOutput, error)
@@ -60,53 +58,52 @@ var _ S3API = (*s3.Client)(nil)
 type Target struct {
 	// Store is the bucket as a guard would use it. Required.
 	Store guard.Store
-	// S3 is the same bucket's client, where it speaks S3. Without it, what
-	// only S3 has (multipart uploads, deletes, copies, settings) is skipped.
+	// S3 is a client for the same bucket, if the store speaks S3. Without it, the S3-only
+	// checks (multipart uploads, deletes, copies, settings) are skipped.
 	S3 S3API
 	// Bucket is its name, required with S3.
 	Bucket string
-	// Remove deletes an object of the probe's where there is no S3 to do it
-	// with. Default: none, and the probe's objects stay.
+	// Remove deletes one of the probe's objects if S3 is nil. Default: none, and the
+	// probe's objects stay.
 	Remove func(ctx context.Context, key string) error
-	// Guarded is the prefix of the keys that will be guarded: lifecycle rules
-	// that expire them are warned of. Default: the whole bucket.
+	// Guarded is the prefix of the keys that will be guarded: lifecycle rules that expire
+	// them produce a warning. Default: the whole bucket.
 	Guarded string
-	// Open makes Store over another client, for requests that the probe changes: those
-	// with a retention of their own, and those that are altered on their way. Default:
-	// [s3store.New] without options.
+	// Open creates Store with another client, for requests that the probe gives their own
+	// retention or alters in transit. Default: [s3store.New] without options.
 	Open func(*s3.Client) guard.Store
 }
 
-// Options of a run. The zero value of each field, and nil, mean its default.
+// Options configure a run. A nil *Options or a zero field means the default.
 type Options struct {
-	// Quick makes fewer and smaller races and shorter hunts: under three
-	// seconds on a local store. It asks for every property all the same.
+	// Quick runs fewer and smaller races and shorter searches for torn reads. It takes
+	// under three seconds on a local store, and still covers every property.
 	Quick bool
-	// TimeLimited has a quick run wait too for what takes a minute or two: whether
-	// the store drops a body that falls silent ([LimitTimeLimited]). Runs that are
-	// not quick always do.
+	// TimeLimited makes a quick run include the check that takes a minute or two: whether
+	// the store drops a body that falls silent ([LimitTimeLimited]). Full runs always
+	// include it.
 	TimeLimited bool
-	// Progress is called before each check, and each second of one that waits, from
+	// Progress is called before each check, and every second while a check waits, from
 	// one goroutine.
 	Progress func(done, total int, property string)
 	// Checked is called after each check, from one goroutine.
 	Checked func(Check)
-	// Interrupted is called when the context has ended and objects of the
-	// probe's, under where, are about to be removed.
+	// Interrupted is called when the context has ended and the probe's objects are about
+	// to be removed. where is their location.
 	Interrupted func(where string)
 	// Prefix is the root: the probe's objects go to <Prefix>/.s3fence/.
 	// Default: the top of the bucket.
 	Prefix string
-	// Leave allows the probe's objects to stay where a bucket keeps each new object
-	// under retention, and a shorter one is not possible. Without it, Run returns
-	// [ErrRetention] there.
+	// Leave allows the probe's objects to stay if a bucket keeps each new object under
+	// retention, and a shorter one is not possible. Without it, Run returns
+	// [ErrRetention] in that case.
 	Leave bool
 }
 
-// A Verdict is what one check comes to, and what a whole run does.
+// A Verdict is the result of one check or of a whole run.
 type Verdict string
 
-// The verdicts. A run's own is Pass or Fail.
+// The verdicts. A run's verdict is Pass or Fail.
 const (
 	// Pass: the store does what was wanted.
 	Pass Verdict = "pass"
@@ -118,7 +115,7 @@ const (
 	Info Verdict = "info"
 	// Skipped: not applicable here, or not allowed.
 	Skipped Verdict = "skipped"
-	// Warn: nothing that the guard needs, but something to know of.
+	// Warn: nothing that the guard needs, but worth knowing.
 	Warn Verdict = "warn"
 )
 
@@ -134,7 +131,7 @@ const (
 	LimitFenceLost            = "fence-lost-detection"
 )
 
-// A Check is one property and what became of it.
+// A Check is one property and its result.
 type Check struct {
 	Property string
 	// Why it matters.
@@ -151,20 +148,21 @@ type Check struct {
 type Report struct {
 	// Verdict is Fail when a property that plain guarded PUTs need fails, else Pass.
 	Verdict Verdict
-	// Limits are the capabilities that are unsafe all the same, sorted.
+	// Limits are the capabilities that are unsafe regardless of Verdict, sorted.
 	Limits []string
 	Checks []Check
-	// ETagKinds says for each encryption asked for ("none", "AES256",
-	// "aws:kms") whether the same bytes get the same ETag again. One that the
-	// store refuses is absent.
+	// ETagKinds says for each requested encryption ("none", "AES256", "aws:kms") whether
+	// the same bytes get the same ETag again. An encryption that the store refuses is
+	// absent.
 	ETagKinds map[string]guard.ETagKind
-	// UniqueETags: every write gets an ETag of its own with no encryption.
+	// UniqueETags reports whether every write gets its own ETag without encryption.
 	UniqueETags bool
-	// CompletesAfterChange: an upload can be completed over an object that was written since
-	// the upload began, under its ETag.
+	// CompletesAfterChange reports whether an upload can be completed over an object that
+	// was written after the upload began, using that object's ETag.
 	CompletesAfterChange bool
-	// TimeLimited: all holds that time-limited replacement takes. TimeLimitedFailed
-	// are the properties of it that do not; what was not tried is neither.
+	// TimeLimited reports whether every property that time-limited replacement requires
+	// holds. TimeLimitedFailed lists those that failed. An untested property counts as
+	// neither passed nor failed.
 	TimeLimited       bool
 	TimeLimitedFailed []string
 	// Version of the probe, and whether the run was a quick one.
@@ -174,12 +172,12 @@ type Report struct {
 	Duration time.Duration
 }
 
-// Run proves target. It returns an error, next to what it found so far, when
-// it could not go on: the network, permissions, the context. That says nothing
-// of the store; a store that misbehaves is no error but the verdict Fail.
+// Run proves target. If the network, permissions or the context keep it from continuing,
+// it returns its findings so far and an error. Such an error says nothing about the
+// store: a misbehaving store gets the verdict Fail instead.
 //
-// The probe's objects are removed at the end, also after an error and when ctx
-// has ended (in a time of its own, at most 30 seconds).
+// The probe's objects are removed at the end, even after an error or when ctx has ended
+// (with a separate timeout of 30 seconds).
 func Run(ctx context.Context, target Target, opts *Options) (Report, error) {
 	p := &probe{Target: target, silence: maxSilence}
 	if opts != nil {
@@ -210,7 +208,7 @@ func Run(ctx context.Context, target Target, opts *Options) (Report, error) {
 	slices.Sort(p.report.Limits)
 	p.report.timeLimited(p.S3 != nil)
 	if err != nil {
-		p.report.Verdict = "" // it can't be told
+		p.report.Verdict = "" // unknown
 		return p.report, fmt.Errorf("probe %s: %w", target.Store.URL(p.root), err)
 	}
 	return p.report, nil
@@ -224,26 +222,26 @@ type probe struct {
 	root   string
 	report Report
 
-	// versioning is the bucket's own word: "", Enabled, Suspended; or unknown.
+	// versioning is the status that the bucket reports: "", Enabled, Suspended; or unknown.
 	versioning string
-	// first was written where a setting can't be read.
+	// first is the trial write made when a setting can't be read.
 	first *firstWrite
-	// retention is what the probe's objects ask for, where the bucket has a default one.
+	// retention is what the probe's objects ask for, if the bucket has a default retention.
 	retention *retention
-	// stays says that they can't be removed before the default one ends.
+	// stays reports whether the objects must stay until the default retention ends.
 	stays bool
-	// changed are the refusals after which the object was not what it was.
+	// changed are the refusals after which the object had changed.
 	changed   []string
 	refusals  int
 	bigBuffer []byte
 
-	// client is S3 where that is the SDK's own.
+	// client is S3, if that is the SDK's own client.
 	client *s3.Client
-	// firstDate is the first that the store gave, at firstAt by this machine.
+	// firstDate is the first date that the store returned, at local time firstAt.
 	firstDate, firstAt time.Time
-	// undated says that a PUT was answered with no Date.
+	// undated reports whether an answer to a PUT had no Date.
 	undated bool
-	// silent is under way, or notSilent says why it is not.
+	// silent is the silent request in progress. If there is none, notSilent says why.
 	silent      *silentRun
 	silence     time.Duration
 	silentErr   error
@@ -259,10 +257,10 @@ type probe struct {
 // A property is one row of the report.
 type property struct {
 	name, why, wanted string
-	// s3 says that it takes Target.S3.
+	// s3 reports whether the check needs Target.S3.
 	s3 bool
-	// needed says that plain guarded PUTs stand on it: not even getting as far
-	// as to try it is then a failure.
+	// needed reports whether plain guarded PUTs depend on the property. If so, being
+	// unable to test it is a failure.
 	needed bool
 	check  func(context.Context) (finding, error)
 }
@@ -304,7 +302,7 @@ func (p *probe) all(ctx context.Context) error {
 			var step *stepError
 			switch {
 			case err == nil:
-			case ctx.Err() != nil: // whatever else the requests under way said of it
+			case ctx.Err() != nil: // whatever the requests in flight returned
 				return fmt.Errorf("%s: %w", prop.name, ctx.Err())
 			case errors.As(err, &step):
 				f = found(Skipped, "could not be tried: %v", step)
@@ -336,7 +334,7 @@ func (p *probe) checked(c Check) {
 	}
 }
 
-// size picks a number by the kind of the run.
+// size picks the value for a full or a quick run.
 func size[T any](p *probe, full, quick T) T {
 	if p.opts.Quick {
 		return quick

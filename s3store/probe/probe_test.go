@@ -56,8 +56,8 @@ func bubble(t *testing.T, name string, test func(*testing.T)) {
 	})
 }
 
-// Each liar fails for its own reason. among is the property that names the
-// lie; the others are those that it can't help but break too.
+// Each liar fails for its own reason. among is the property that names the lie; the
+// others are properties that the lie inevitably breaks too.
 func TestLiars(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
@@ -68,12 +68,12 @@ func TestLiars(t *testing.T) {
 	}{
 		{"check then write", lies{gap: 50 * time.Millisecond}, "create-race", "several winners", false},
 		{"check then write", lies{gap: 50 * time.Millisecond}, "replace-race", "several winners", false},
-		{"ignores conditions", lies{ignore: true}, "create-existing-refused", "taken: 200", false},
-		{"ignores conditions", lies{ignore: true}, "wrong-etag-refused", "taken: 200", false},
-		{"ignores conditions", lies{ignore: true}, "if-match-missing-refused", "taken: 200", false},
+		{"ignores conditions", lies{ignore: true}, "create-existing-refused", "accepted: 200", false},
+		{"ignores conditions", lies{ignore: true}, "wrong-etag-refused", "accepted: 200", false},
+		{"ignores conditions", lies{ignore: true}, "if-match-missing-refused", "accepted: 200", false},
 		{"ignores conditions", lies{ignore: true}, "create-race", "several winners", false},
 		{"501", lies{unsupported: true}, "create-race", "not supported", false},
-		{"if-match creates", lies{ifMatchCreates: true}, "if-match-missing-refused", "taken: 200", true},
+		{"if-match creates", lies{ifMatchCreates: true}, "if-match-missing-refused", "accepted: 200", true},
 		{"gives unquoted, takes quoted", lies{give: unquotedOnly, take: quotedOnly}, "etag-as-given", "precondition failed", false},
 		{"gives quoted, takes unquoted", lies{take: unquotedOnly}, "etag-as-given", "precondition failed", false},
 		{"torn HEAD", lies{tornHead: true}, "head-not-torn", "with the metadata of write", false},
@@ -82,7 +82,7 @@ func TestLiars(t *testing.T) {
 		{"drops metadata", lies{drop: true}, "metadata-roundtrip", "none of it", false},
 		{"cuts metadata", lies{short: 100}, "metadata-roundtrip", "for \"r1:", false},
 		{"stale reads", lies{stale: 5 * time.Millisecond}, "read-after-write", "HEAD gives the ETag", false},
-		{"writes what it refuses", lies{half: true}, "refused-unchanged", "its bytes are others", false},
+		{"writes what it refuses", lies{half: true}, "refused-unchanged", "its bytes differ", false},
 	} {
 		bubble(t, tt.name+"/"+tt.among, func(t *testing.T) {
 			l := newLiar(tt.lies)
@@ -114,7 +114,7 @@ func TestLiars(t *testing.T) {
 	}
 }
 
-// Stores that differ in what does not matter pass.
+// Stores that differ only in irrelevant ways pass.
 func TestHonest(t *testing.T) {
 	for name, l := range map[string]lies{
 		"quoted":                     {},
@@ -188,7 +188,7 @@ func TestErrorsAreNotVerdicts(t *testing.T) {
 	}
 }
 
-// Interrupted in any check, it ends at once and leaves nothing.
+// A run that is interrupted in any check ends at once and leaves nothing behind.
 func TestInterrupted(t *testing.T) {
 	for _, at := range []string{"create-race", "replace-race", "wrong-etag-refused", "read-after-write", "head-not-torn", "overlapped-uploads"} {
 		bubble(t, at, func(t *testing.T) {

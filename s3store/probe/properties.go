@@ -2,8 +2,9 @@ package probe
 
 import "slices"
 
-// properties lists what is proven, in the order in which it is: what decides
-// most comes first, but for Object Lock: under retention nothing may be written.
+// properties lists the properties in the order in which they are checked. The most
+// decisive come first, except that Object Lock leads: nothing may be written under
+// retention.
 func (p *probe) properties() []property {
 	return slices.Concat(p.bucketProperties(), p.limitProperties(), p.writeProperties(), p.lateLimitProperties())
 }
@@ -12,13 +13,13 @@ func (p *probe) bucketProperties() []property {
 	return []property{
 		{name: "bucket-object-lock", why: "objects under retention can't be removed",
 			wanted: "known", s3: true, check: p.bucketObjectLock},
-		{name: "bucket-versioning", why: "a delete leaves a marker over the fence record, or takes it along",
+		{name: "bucket-versioning", why: "a delete leaves a marker over the fence record, or removes it",
 			wanted: "known", s3: true, check: p.bucketVersioning},
-		{name: "bucket-lifecycle", why: "an expired object takes its high-water mark along",
+		{name: "bucket-lifecycle", why: "an expired object loses its high-water mark",
 			wanted: "no rule that expires guarded objects", s3: true, check: p.bucketLifecycle},
-		{name: "bucket-replication", why: "a copy that is written too has a second high-water mark",
+		{name: "bucket-replication", why: "a replica that is also written to has a second high-water mark",
 			wanted: "none", s3: true, check: p.bucketReplication},
-		{name: "bucket-encryption", why: "SSE-KMS by default makes ETags that can't come back",
+		{name: "bucket-encryption", why: "SSE-KMS by default produces ETags that can't recur",
 			wanted: "known", s3: true, check: p.bucketEncryption},
 	}
 }
@@ -29,7 +30,7 @@ func (p *probe) writeProperties() []property {
 			wanted: "one winner, all others refused", needed: true, check: p.createRace},
 		{name: "replace-race", why: "two owners replace what both have seen",
 			wanted: "one winner, all others refused", needed: true, check: p.replaceRace},
-		{name: "create-existing-refused", why: "a writer that saw nothing comes late",
+		{name: "create-existing-refused", why: "a writer that saw no object arrives late",
 			wanted: "If-None-Match:* refused", needed: true, check: p.createExisting},
 		{name: "wrong-etag-refused", why: "a paused writer saw an older object",
 			wanted: "If-Match refused", needed: true, check: p.wrongETag},
@@ -37,19 +38,19 @@ func (p *probe) writeProperties() []property {
 			wanted: "If-Match refused", needed: true, check: p.ifMatchMissing},
 		{name: "refused-unchanged", why: "a refused write must leave no trace",
 			wanted: "bytes, ETag and metadata as before", needed: true, check: p.refusedUnchanged},
-		{name: "etag-as-given", why: "the guard hands an ETag back as the store wrote it",
-			wanted: "the same from PUT, HEAD and GET, and taken in If-Match", needed: true, check: p.etagAsGiven},
+		{name: "etag-as-given", why: "the guard sends an ETag back as the store returned it",
+			wanted: "the same from PUT, HEAD and GET, and accepted in If-Match", needed: true, check: p.etagAsGiven},
 		{name: "metadata-roundtrip", why: "the fence record is metadata",
 			wanted: "comes back as it was sent", needed: true, check: p.metadataRoundTrip},
-		{name: "metadata-replaced", why: "what is left of older metadata is a fence that nobody wrote",
+		{name: "metadata-replaced", why: "leftover metadata is a fence that no writer set",
 			wanted: "an overwrite replaces it all", needed: true, check: p.metadataReplaced},
-		{name: "metadata-limit", why: "the fence record shares 2 KB with the user's own",
+		{name: "metadata-limit", why: "the fence record shares 2 KB with user metadata",
 			wanted: "2 KB come back", needed: true, check: p.metadataLimit},
 		{name: "read-after-write", why: "an older answer hides a newer owner",
 			wanted: "the newest write, at once", needed: true, check: p.readAfterWrite},
 		{name: "head-not-torn", why: "an old record with a new ETag lets a stale writer in",
 			wanted: "ETag and metadata of one write, under overwrites", needed: true, check: p.headNotTorn},
-		{name: "get-not-torn", why: "a reader takes old bytes for new",
+		{name: "get-not-torn", why: "a reader mistakes old bytes for new",
 			wanted: "body, ETag and metadata of one write, under overwrites", needed: true, check: p.getNotTorn},
 		{name: "overlapped-uploads", why: "a slow upload meets a fast one",
 			wanted: "one winner", needed: true, check: p.overlappedUploads},
@@ -62,15 +63,15 @@ func (p *probe) writeProperties() []property {
 			wanted: "comes back as it was sent", s3: true, check: p.multipartMetadata},
 		{name: "multipart-after-412", why: "saves sending the parts again",
 			wanted: "the upload can still be completed", s3: true, check: p.multipartAfterRefusal},
-		{name: "multipart-after-change", why: "saves copying a program's parts; AWS refuses it for good",
-			wanted: "an upload over an object that was written since it began", s3: true, check: p.multipartAfterChange},
+		{name: "multipart-after-change", why: "saves copying a program's parts; AWS refuses it permanently",
+			wanted: "an upload over an object that was written after it began", s3: true, check: p.multipartAfterChange},
 		{name: "multipart-twice", why: "a lost answer, and the request sent again",
 			wanted: "known", s3: true, check: p.multipartTwice},
 		{name: "multipart-put-race", why: "an upload is completed while a PUT comes in",
 			wanted: "one winner", s3: true, check: p.multipartPutRace},
 
 		{name: "delete-marker", why: "a delete without the guard in a bucket that keeps versions",
-			wanted: "seen as a marker; If-Match refused, If-None-Match taken", s3: true, check: p.deleteMarker},
+			wanted: "seen as a marker; If-Match refused, If-None-Match accepted", s3: true, check: p.deleteMarker},
 		{name: "suspended-versioning", why: "the null version comes and goes beside the others",
 			wanted: "as delete-marker", s3: true, check: p.suspendedVersioning},
 
@@ -82,7 +83,7 @@ func (p *probe) writeProperties() []property {
 			wanted: "unique", check: p.etagKind("aws:kms")},
 		{name: "etag-quotes", why: "clients that add or drop the quotes",
 			wanted: "known: quoted, unquoted or both", s3: true, check: p.etagQuotes},
-		{name: "checksum-refused", why: "bytes that changed on the way",
+		{name: "checksum-refused", why: "bytes that changed in transit",
 			wanted: "a wrong CRC refused", s3: true, check: p.checksumRefused},
 		{name: "checksum-kept", why: "tells one write's bytes from another's without reading them",
 			wanted: "kept with the object", check: p.checksumKept},

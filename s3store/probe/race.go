@@ -18,7 +18,7 @@ type contest struct {
 	rounds, several, most int
 	conflicts, unanswered int
 	wrong                 string // what a reader saw after a round
-	empty                 int    // rounds that nobody won
+	empty                 int    // rounds without a winner
 	last                  error
 }
 
@@ -28,7 +28,7 @@ type entry struct {
 	err error
 }
 
-// run lets all writers go at once and waits for them.
+// race starts all writers at once and waits for them.
 func race(n int, write func(i int) entry) []entry {
 	entries := make([]entry, n)
 	start := make(chan struct{})
@@ -44,7 +44,7 @@ func race(n int, write func(i int) entry) []entry {
 	return entries
 }
 
-// round judges one round. It returns a finding when there is no need to go on.
+// round judges one round. It returns a finding when there is no need to continue.
 func (p *probe) round(ctx context.Context, c *contest, key string, entries []entry) (*finding, error) {
 	winners, unknown := 0, 0
 	var won []written
@@ -78,7 +78,7 @@ func (p *probe) round(ctx context.Context, c *contest, key string, entries []ent
 		c.most = max(c.most, winners)
 		return nil, nil
 	case winners == 0 && unknown > 0:
-		return nil, nil // one of them may have won: nothing to be told
+		return nil, nil // inconclusive: one of them may have won
 	case winners == 0:
 		c.empty++
 		return nil, nil
@@ -86,7 +86,7 @@ func (p *probe) round(ctx context.Context, c *contest, key string, entries []ent
 	c.rounds++
 	diff, err := p.compare(ctx, key, won[0])
 	if diff != "" && c.wrong == "" {
-		c.wrong = "the winner was told 200, but " + diff
+		c.wrong = "the winner got 200, but " + diff
 	}
 	return nil, err
 }
@@ -108,7 +108,7 @@ func (c *contest) finding(writers int) (finding, error) {
 	case c.wrong != "":
 		return found(Fail, "%s", c.wrong), nil
 	case c.rounds == 0:
-		return found(Fail, "nobody won in %d rounds of %d writers%s", c.empty, writers, note), nil
+		return found(Fail, "no winner in %d rounds of %d writers%s", c.empty, writers, note), nil
 	}
 	return found(Pass, "one winner in each of %d rounds of %d writers%s", c.rounds, writers, note), nil
 }
@@ -161,8 +161,8 @@ func (p *probe) replaceRace(ctx context.Context) (finding, error) {
 	return c.finding(writers)
 }
 
-// overlappedUploads sends a slow upload, and while its body is under way a
-// fast one under the same condition. Who wins tells when the store decides.
+// overlappedUploads starts a slow upload and, while its body is in flight, sends a fast
+// one with the same condition. The winner shows when the store decides.
 func (p *probe) overlappedUploads(ctx context.Context) (finding, error) {
 	key, base, err := p.create(ctx, "overlap")
 	if err != nil {
@@ -213,26 +213,26 @@ func (p *probe) overlappedUploads(ctx context.Context) (finding, error) {
 	got := fmt.Sprintf("the slow one won, the fast one waited %d ms: decided when an upload begins", waited.Milliseconds())
 	switch {
 	case slowErr == nil && fastErr == nil:
-		return found(Fail, "both were told 200"), nil
+		return found(Fail, "both got 200"), nil
 	case slowErr != nil && fastErr != nil:
-		return found(Fail, "nobody won: %s and %s", words(slowErr), words(fastErr)), nil
+		return found(Fail, "no winner: %s and %s", words(slowErr), words(fastErr)), nil
 	case fastErr == nil:
 		winner = fast
 		got = fmt.Sprintf("the fast one won after %d ms, the slow one was refused at its end: decided when an upload ends", waited.Milliseconds())
 	case ended:
-		got = "the slow one was taken before the fast one was sent: they did not overlap"
+		got = "the slow one was accepted before the fast one was sent: they did not overlap"
 	case waited < pace/2:
 		got = fmt.Sprintf("the slow one won, the fast one was refused after %d ms: decided when an upload begins", waited.Milliseconds())
 	}
 	diff, err := p.compare(ctx, key, winner)
 	if diff != "" {
-		return found(Fail, "the winner was told 200, but %s", diff), nil
+		return found(Fail, "the winner got 200, but %s", diff), nil
 	}
 	return found(Pass, "%s", got), err
 }
 
-// slowBody hands out its bytes over the time pace, once they are being sent:
-// the SDK reads a body before that, to sign it.
+// slowBody spreads its bytes over the duration pace, but only once sending has started:
+// the SDK reads a body earlier to sign it.
 type slowBody struct {
 	ctx context.Context
 	r   interface {

@@ -16,7 +16,7 @@ import (
 func wantRefused(err error) (finding, error) {
 	switch judge(err) {
 	case took:
-		return found(Fail, "taken: 200"), nil
+		return found(Fail, "accepted: 200"), nil
 	case refused, conflict:
 		return found(Pass, "%s", words(err)), nil
 	case unsupported, rejected:
@@ -91,9 +91,9 @@ func (p *probe) ifMatchMissing(ctx context.Context) (finding, error) {
 		return finding{}, err
 	}
 	missing := p.key("missing")
-	keys := []struct{ name, key string }{{"a key that never was", missing}}
+	keys := []struct{ name, key string }{{"a key that never existed", missing}}
 	note := ""
-	// Where versions are kept, deleting leaves a marker: delete-marker's matter.
+	// In a versioned bucket a delete leaves a marker, which the delete-marker check covers.
 	if p.S3 != nil && !p.keepsVersions() {
 		_, err := p.S3.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &p.Bucket, Key: &key}, once)
 		switch {
@@ -150,7 +150,7 @@ func (p *probe) checksumKept(ctx context.Context) (finding, error) {
 	if h == nil || obj.Checksum.Value == "" {
 		return found(Info, "none is kept"), nil
 	}
-	_, _ = h.Write(w.body) // a hash takes everything
+	_, _ = h.Write(w.body) // writing to a hash never fails
 	if sum := base64Sum(h); sum != obj.Checksum.Value {
 		return found(Warn, "%s is %s, not %s", obj.Checksum.Algorithm, obj.Checksum.Value, sum), nil
 	}
@@ -168,7 +168,7 @@ func (p *probe) checksumRefused(ctx context.Context) (finding, error) {
 	}), once)
 	switch judge(err) {
 	case took:
-		return found(Warn, "a wrong CRC-32C is taken: bytes that change on the way go unseen"), nil
+		return found(Warn, "a wrong CRC-32C is accepted: corruption in transit goes undetected"), nil
 	case none, failed:
 		return finding{}, err
 	case unsupported:
@@ -178,7 +178,7 @@ func (p *probe) checksumRefused(ctx context.Context) (finding, error) {
 		if err != nil {
 			return finding{}, err
 		}
-		return found(Warn, "a wrong CRC-32C is answered %s, and the object is there", words(err)), nil
+		return found(Warn, "a wrong CRC-32C returns %s, but the object exists", words(err)), nil
 	}
 	return found(Pass, "%s", words(err)), nil
 }
@@ -203,7 +203,7 @@ func (p *probe) conditionalDelete(ctx context.Context) (finding, error) {
 	case herr != nil:
 		return finding{}, herr
 	case err == nil:
-		return found(Info, "a wrong If-Match is answered 200 and does nothing"), nil
+		return found(Info, "a wrong If-Match returns 200 and does nothing"), nil
 	}
 	both, rounds, err := p.deleteRace(ctx)
 	if err != nil {

@@ -17,16 +17,16 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// ErrRetention is the error of a run in a bucket that keeps each new object for a time, and
-// does not let the probe ask for a shorter one. [Options.Leave] proves such a bucket.
+// ErrRetention means that the bucket keeps each new object under retention, and does not
+// let the probe ask for a shorter period. Set [Options.Leave] to prove such a bucket.
 var ErrRetention = errors.New("the bucket keeps each new object under retention, so the probe's objects could not be removed, and no more were written")
 
 // briefly is how long the probe's objects are under retention. It is longer than a request
 // takes, since the store refuses a date that has passed.
 const briefly = 20 * time.Second
 
-// A retention gives each object of the probe's a retention of its own, which ends soon. It
-// takes the place of the bucket's default.
+// A retention gives each of the probe's objects a short retention period, which overrides
+// the bucket's default.
 type retention struct {
 	mode types.ObjectLockRetentionMode
 	// ahead is how far the store's clock is ahead of this machine's.
@@ -37,7 +37,7 @@ type retention struct {
 	ends time.Time
 }
 
-// until is the date for one more object.
+// until returns the retain-until date for the next object.
 func (r *retention) until() *time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -45,7 +45,7 @@ func (r *retention) until() *time.Time {
 	return aws.Time(r.ends.Add(r.ahead).UTC().Truncate(time.Second))
 }
 
-// ask is an option of a client: its writes ask for the retention.
+// ask is a client option that makes writes request the retention.
 func (r *retention) ask(stack *middleware.Stack) error {
 	return stack.Initialize.Add(middleware.InitializeMiddlewareFunc("s3fence:retention", func(
 		ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
@@ -77,8 +77,8 @@ func (p *probe) over(c *s3.Client) guard.Store {
 	return notedStore{s3store.New(c, p.Bucket, nil), &p.left}
 }
 
-// underRetention prepares a run in a bucket whose default retention is d. answer is that of
-// the request that said so.
+// underRetention prepares a run in a bucket whose default retention is d. answer is the
+// metadata of the response that reported it.
 func (p *probe) underRetention(ctx context.Context, d types.DefaultRetention, answer middleware.Metadata) (finding, error) {
 	r := &retention{mode: d.Mode}
 	r.ahead, _ = awsmiddleware.GetAttemptSkew(answer)
@@ -88,7 +88,7 @@ func (p *probe) underRetention(ctx context.Context, d types.DefaultRetention, an
 	case err != nil:
 		return finding{}, err
 	case why == "":
-		return found(Info, "every object is kept for %s; the probe's ask for %d s", period(d), int(briefly.Seconds())), nil
+		return found(Info, "every object is kept for %s; the probe's objects ask for %d s", period(d), int(briefly.Seconds())), nil
 	case !p.opts.Leave:
 		return finding{}, fmt.Errorf("%w: a retention of %d s was not possible: %s", ErrRetention, int(briefly.Seconds()), why)
 	}
@@ -108,11 +108,11 @@ func period(d types.DefaultRetention) string {
 	return fmt.Sprintf("%d %ss", n, unit)
 }
 
-// retainBriefly has all further objects ask for r, and writes one to see that it gets it.
-// why says that it does not.
+// retainBriefly makes all further objects request r, and writes one to verify that the
+// store applies it. If not, why gives the reason.
 func (p *probe) retainBriefly(ctx context.Context, r *retention) (why string, err error) {
 	if p.client == nil {
-		return "it takes the SDK's own client", nil
+		return "it requires the SDK's own client", nil
 	}
 	c := s3.New(p.client.Options(), s3.WithAPIOptions(r.ask))
 	p.S3, p.Store = notedS3{c, &p.left}, p.over(c)
@@ -133,7 +133,7 @@ func (p *probe) retainBriefly(ctx context.Context, r *retention) (why string, er
 	case err != nil:
 		return "it can't be read: " + words(err), nil
 	case out.Retention == nil || out.Retention.RetainUntilDate == nil || out.Retention.RetainUntilDate.After(r.ends.Add(r.ahead)):
-		return "the store gave another", nil
+		return "the store applied a different retention", nil
 	}
 	p.client = c
 	return "", nil

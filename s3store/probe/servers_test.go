@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(serverstest.Main(m)) }
 
-// bucket makes a bucket, with versions or without.
+// bucket creates a bucket, with or without versioning.
 func bucket(t *testing.T, c *s3.Client, versions ...types.BucketVersioningStatus) string {
 	t.Helper()
 	name := serverstest.Name(t)
@@ -98,7 +98,7 @@ func TestMinIO(t *testing.T) {
 			if r.Verdict != probe.Pass || len(r.Limits) > 0 || r.UniqueETags != tt.unique || !r.CompletesAfterChange {
 				t.Error("not so")
 			}
-			// A quick run does not wait for the silent body, and so proves nothing of it.
+			// A quick run does not wait for the silent body, and so proves nothing about it.
 			if r.TimeLimited != (full && !tt.unique) || len(r.TimeLimitedFailed) > 0 {
 				t.Errorf("time-limited %t, failed are %v", r.TimeLimited, r.TimeLimitedFailed)
 			}
@@ -118,8 +118,8 @@ func TestMinIO(t *testing.T) {
 	}
 }
 
-// All that time-limited replacement takes, in a quick run that waits for it. It takes
-// the minute after which MinIO drops a silent body.
+// Check everything that time-limited replacement requires, in a quick run that waits for
+// it. This takes a minute, until MinIO drops a silent body.
 func TestMinIOTimeLimited(t *testing.T) {
 	t.Parallel()
 	s := serverstest.SharedMinIONoKMS(t)
@@ -140,7 +140,7 @@ func TestMinIOTimeLimited(t *testing.T) {
 	mustBeEmpty(t, c, b)
 }
 
-// Buckets that keep versions, or kept them once.
+// Buckets that keep versions, or used to.
 func TestMinIOVersions(t *testing.T) {
 	s := serverstest.SharedMinIO(t)
 	c := serverstest.S3Client(s)
@@ -187,7 +187,7 @@ func TestMinIOLifecycle(t *testing.T) {
 	}
 }
 
-// locked makes a bucket with Object Lock.
+// locked creates a bucket with Object Lock.
 func locked(t *testing.T, c *s3.Client) string {
 	t.Helper()
 	b := serverstest.Name(t)
@@ -223,7 +223,7 @@ func TestMinIORetention(t *testing.T) {
 	}
 	retain(t, c, b)
 	r = run(t, c, b, &probe.Options{Quick: true})
-	if g := got(r, "bucket-object-lock").Got; r.Verdict != probe.Pass || g != "every object is kept for a day; the probe's ask for 20 s" {
+	if g := got(r, "bucket-object-lock").Got; r.Verdict != probe.Pass || g != "every object is kept for a day; the probe's objects ask for 20 s" {
 		t.Errorf("%s: %s", r.Verdict, g)
 	}
 	if g := got(r, "delete-marker"); g.Verdict != probe.Pass {
@@ -232,8 +232,8 @@ func TestMinIORetention(t *testing.T) {
 	mustBeEmpty(t, c, b)
 }
 
-// Where a shorter retention is not allowed, nothing is written. Who agrees to leave the
-// objects gets the proof all the same.
+// If a shorter retention is not allowed, nothing is written. A caller that agrees to
+// leave the objects still gets the proof.
 func TestMinIORetentionStays(t *testing.T) {
 	c := serverstest.S3Client(serverstest.SharedMinIO(t))
 	b := locked(t, c)
@@ -257,7 +257,7 @@ func TestMinIORetentionStays(t *testing.T) {
 	}
 }
 
-// moto passes, but for multipart uploads under If-Match.
+// moto passes, except for multipart uploads under If-Match.
 func TestMoto(t *testing.T) {
 	s := serverstest.SharedMoto(t)
 	c := serverstest.S3Client(s)
@@ -273,8 +273,8 @@ func TestMoto(t *testing.T) {
 	mustBeEmpty(t, c, b)
 }
 
-// The same server, when something on the way takes the conditions off: moto
-// does not check signatures, so nothing else gives it away.
+// The same server, when the conditions are stripped in transit: moto does not check
+// signatures, so nothing else gives it away.
 func TestStrippedConditions(t *testing.T) {
 	s := serverstest.SharedMoto(t)
 	px, err := faultproxy.New(s.URL)

@@ -15,10 +15,10 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// maxSilence is how long a request may live inside the store at most.
+// maxSilence is the longest that a request may stay inside the store.
 const maxSilence = 120 * time.Second
 
-// A silentRun is a request whose body has stopped half way, while other checks go on.
+// A silentRun is a request whose body has stopped halfway, while other checks continue.
 type silentRun struct {
 	key    string
 	first  written
@@ -30,9 +30,9 @@ type silentRun struct {
 	err  error
 }
 
-// A stopped body gives half of what it was to give, and then nothing until its
-// request has ended. That it has to find out itself: net/http waits for the Read
-// before it says that the connection is closed.
+// A stopped body yields half of its bytes, then blocks until its request has ended. It
+// must detect that itself: net/http waits for Read to return before it reports a closed
+// connection.
 type stopped struct {
 	io.Reader
 	silent func()
@@ -44,7 +44,7 @@ type stopped struct {
 
 var errStopped = errors.New("the body was stopped")
 
-// stop makes the body of r a stopped one.
+// stop replaces the body of r with a stopped body.
 func stop(r *http.Request, silent func()) {
 	s := &stopped{Reader: io.LimitReader(r.Body, r.ContentLength/2), silent: sync.OnceFunc(silent), closed: make(chan struct{})}
 	s.ctx = httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{
@@ -69,7 +69,7 @@ func (s *stopped) Read(b []byte) (int, error) {
 			return 0, s.ctx.Err()
 		case <-time.After(100 * time.Millisecond):
 		}
-		// One that net/http has closed, after the server did, takes no deadline.
+		// Setting a deadline fails once the server, and then net/http, has closed the connection.
 		if c := s.conn.Load(); c != nil && errors.Is((*c).SetWriteDeadline(time.Time{}), net.ErrClosed) {
 			return 0, errStopped
 		}
@@ -102,7 +102,7 @@ func (p *probe) fallSilent(ctx context.Context) (*silentRun, error) {
 			close(silent)
 		})
 	})
-	// More than any buffer on the way holds back.
+	// More than any buffer on the path can hold back.
 	late := p.content("silent-late")
 	late.body = append(late.body, make([]byte, 256<<10)...)
 	go func() {
@@ -122,14 +122,14 @@ func (p *probe) fallSilent(ctx context.Context) (*silentRun, error) {
 	}
 }
 
-// startSilent begins it where it can tell something, once the other properties are
-// known that need no waiting.
+// startSilent starts the silent request if its result would be meaningful. It runs after
+// the other limit checks that need no waiting.
 func (p *probe) startSilent(ctx context.Context) {
 	for _, c := range p.report.Checks {
 		switch c.Property {
 		case limitExpired, limitSigned, limitETagForm:
 			if c.Verdict != Pass {
-				p.notSilent = "not tried, since it takes " + c.Property
+				p.notSilent = "not tried, since it requires " + c.Property
 				return
 			}
 		}
@@ -137,7 +137,7 @@ func (p *probe) startSilent(ctx context.Context) {
 	switch {
 	case p.S3 == nil:
 	case p.client == nil:
-		p.notSilent = "not tried: it takes the SDK's own client"
+		p.notSilent = "not tried: it requires the SDK's own client"
 	case p.opts.Quick && !p.opts.TimeLimited:
 		p.notSilent = "takes up to two minutes: not tried in a quick run"
 	default:
@@ -145,7 +145,7 @@ func (p *probe) startSilent(ctx context.Context) {
 	}
 }
 
-// stopSilent ends what is under way.
+// stopSilent cancels the silent request, if any.
 func (p *probe) stopSilent() {
 	if p.silent != nil {
 		p.silent.cancel()
@@ -173,7 +173,7 @@ func (p *probe) limitSilent(ctx context.Context) (finding, error) {
 			return finding{}, ctx.Err()
 		case <-deadline:
 			p.stopSilent()
-			return unlimited("the store still waited after %d s", int(p.silence.Seconds())), nil
+			return unlimited("the store was still waiting after %d s", int(p.silence.Seconds())), nil
 		case <-tick.C:
 			if p.opts.Progress != nil {
 				p.opts.Progress(p.done, p.total, fmt.Sprintf("%s: %d s of at most %d", limitSilent, int(time.Since(r.began).Seconds()), int(p.silence.Seconds())))
@@ -185,7 +185,7 @@ func (p *probe) limitSilent(ctx context.Context) (finding, error) {
 func (p *probe) silentEnd(ctx context.Context) (finding, error) {
 	r := p.silent
 	if r.err == nil {
-		return unlimited("half a body was taken: 200"), nil
+		return unlimited("half a body was accepted: 200"), nil
 	}
 	diff, err := p.compare(ctx, r.key, r.first)
 	if err != nil {

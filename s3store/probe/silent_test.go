@@ -17,8 +17,8 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// A keeper is a server of one bucket that is asked for HEAD, GET and PUT. What
-// it does with a body that stops is up to stop, which gets what came of it.
+// A keeper serves HEAD, GET and PUT for one bucket. If a body stops, stop gets the bytes
+// received so far and decides what happens.
 type keeper struct {
 	mu      sync.Mutex
 	objects map[string]kept
@@ -80,7 +80,7 @@ func (k *keeper) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// TestSilentBody: what stores do with a body that falls silent, but for the wait.
+// TestSilentBody: what stores do with a body that falls silent, without the long wait.
 func TestSilentBody(t *testing.T) {
 	closes := func(w http.ResponseWriter) {
 		c, _, err := http.NewResponseController(w).Hijack()
@@ -102,12 +102,12 @@ func TestSilentBody(t *testing.T) {
 			w.Header().Set("ETag", k.put(r, half))
 			w.Header().Set("Connection", "close")
 			w.WriteHeader(http.StatusOK)
-		}, Limit, "half a body was taken: 200"},
+		}, Limit, "half a body was accepted: 200"},
 		"takes half and closes": {func(k *keeper, w http.ResponseWriter, r *http.Request, half []byte, _ <-chan struct{}) {
 			k.put(r, half)
 			closes(w)
 		}, Limit, "and yet HEAD gives the ETag"},
-		"waits": {func(_ *keeper, _ http.ResponseWriter, _ *http.Request, _ []byte, rest <-chan struct{}) { <-rest }, Limit, "still waited after 1 s"},
+		"waits": {func(_ *keeper, _ http.ResponseWriter, _ *http.Request, _ []byte, rest <-chan struct{}) { <-rest }, Limit, "was still waiting after 1 s"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -34,7 +34,7 @@ func (p *probe) readAfterWrite(ctx context.Context) (finding, error) {
 		case none, failed:
 			return finding{}, err
 		default:
-			return found(Fail, "the ETag of the newest write is answered %s", words(err)), nil
+			return found(Fail, "the ETag of the newest write is answered with %s", words(err)), nil
 		}
 		diff, err := p.compare(ctx, key, w)
 		if err != nil {
@@ -47,7 +47,7 @@ func (p *probe) readAfterWrite(ctx context.Context) (finding, error) {
 	return found(Pass, "the newest, in each of %d writes", n), nil
 }
 
-// A sight is what one read showed: which write each part of it is of.
+// A sight is what one read showed: which write each of its parts came from.
 type sight struct {
 	etag       string
 	meta, size int
@@ -59,8 +59,8 @@ const (
 	mixed = -3 // a body of two writes, or of none
 )
 
-// huntSize makes the size tell the write, and the body long enough to be
-// caught in the middle.
+// huntSize returns a size that identifies write n and is large enough for a read to catch
+// the write halfway.
 func huntSize(n int) int { return 8<<10 + n%1000 }
 
 func (p *probe) huntBody(n int) written {
@@ -100,10 +100,9 @@ func (p *probe) getNotTorn(ctx context.Context) (finding, error) {
 	})
 }
 
-// hunt overwrites one key as fast as it goes, while others read it, and looks
-// for a read whose parts are of two writes. Each write has a size, metadata
-// and ETag of its own; what was seen is kept once, and judged when all ETags
-// are known.
+// hunt overwrites one key as fast as possible while others read it, and looks for a read
+// whose parts come from two writes. Each write has its own size, metadata and ETag. Each
+// distinct sight is stored once and judged when all ETags are known.
 func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (sight, error)) (finding, error) {
 	key := p.key("hunt")
 	w := p.huntBody(0)
@@ -158,7 +157,7 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 		case none, failed:
 			writeErr = err
 		default:
-			bad = found(Fail, "the ETag of the newest write is answered %s", words(err))
+			bad = found(Fail, "the ETag of the newest write is answered with %s", words(err))
 		}
 	}
 	cancel()
@@ -182,7 +181,7 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 	return found(Pass, "none torn of %d under %d overwrites", reads.Load(), writes), nil
 }
 
-// torn says of which two writes a sight is; "" when of one.
+// torn describes how a sight mixes two writes. It returns "" if it shows only one.
 func (s sight) torn(etags map[string]int) string {
 	n, known := etags[s.etag]
 	switch {

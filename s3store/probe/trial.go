@@ -15,11 +15,10 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A limitedWay is a kind of request that a limit goes with.
+// A limitedWay is a kind of request that can carry a limit.
 type limitedWay struct {
 	name string
-	// begin does all that comes before the request that w becomes the object by,
-	// and returns that one.
+	// begin prepares the write of w, and returns a function that sends the request that commits it.
 	begin func(ctx context.Context, s guard.Store, key string, w *written) (send func(guard.Condition) error, err error)
 }
 
@@ -65,7 +64,7 @@ func (p *probe) now(ctx context.Context, key string) (time.Time, error) {
 
 var errNoDate = errors.New("no Date in the answer to HEAD")
 
-// within returns a limit that began before for ago, by the store's date.
+// within returns a limit that starts at the store's date minus ago.
 func (p *probe) within(ctx context.Context, key string, ago time.Duration) (guard.Limit, error) {
 	d, err := p.now(ctx, key)
 	if err == nil && d.IsZero() {
@@ -88,8 +87,8 @@ func (a altered) Do(r *http.Request) (*http.Response, error) {
 	return a.HTTPClient.Do(r)
 }
 
-// altered returns the store through a client whose limited requests are changed on
-// their way; nil where the client is not the SDK's own.
+// altered returns the store through a client whose limited requests are changed in
+// transit, or nil if the client is not the SDK's own.
 func (p *probe) altered(alter func(*http.Request)) guard.Store {
 	if p.client == nil {
 		return nil
@@ -107,7 +106,7 @@ func query(name, value string) func(*http.Request) {
 	}
 }
 
-// header sets a header, or with an empty value takes it away.
+// header sets a header, or removes it if value is empty.
 func header(name, value string) func(*http.Request) {
 	return func(r *http.Request) {
 		if value == "" {
@@ -118,8 +117,8 @@ func header(name, value string) func(*http.Request) {
 	}
 }
 
-// answered reports whether err is the store's own word on a limited request, and
-// not what became of the request on its way.
+// answered reports whether err is the store's answer to a limited request, rather than a
+// failure in transit.
 func answered(err error) bool {
 	status, _ := statusOf(err)
 	return status >= 400 || slices.ContainsFunc([]error{
@@ -138,8 +137,8 @@ type trial struct {
 	c    guard.Condition
 }
 
-// fails makes a write that must not be taken, and looks at the object. With as, it
-// must be refused for that. A finding without a verdict says that all is well.
+// fails sends a write that must be refused, then checks the object. If as is not nil, the
+// refusal must match it. A finding without a verdict means success.
 func (p *probe) fails(ctx context.Context, t trial, as error) (finding, error) {
 	late := p.content("%s-late", p.name(t.what))
 	send, err := t.way.begin(ctx, t.s, t.key, &late)
@@ -150,13 +149,13 @@ func (p *probe) fails(ctx context.Context, t trial, as error) (finding, error) {
 	what := t.way.name + " " + t.what
 	switch {
 	case err == nil:
-		return unlimited("%s: taken: 200", what), nil
+		return unlimited("%s: accepted: 200", what), nil
 	case !answered(err):
 		return finding{}, err
 	case errors.Is(err, guard.ErrUnsupported):
 		return unlimited("%s: %v", what, err), nil
 	case as != nil && !errors.Is(err, as):
-		return unlimited("%s: refused with %s, which does not say so", what, words(err)), nil
+		return unlimited("%s: refused with %s, which does not give that reason", what, words(err)), nil
 	}
 	diff, err := p.compare(ctx, t.key, t.w)
 	if err != nil || diff == "" {
@@ -165,7 +164,7 @@ func (p *probe) fails(ctx context.Context, t trial, as error) (finding, error) {
 	return unlimited("%s: refused, and yet %s", what, diff), nil
 }
 
-// holds makes a write that must be taken, and returns it.
+// holds sends a write that must be accepted, and returns it.
 func (p *probe) holds(ctx context.Context, t trial) (written, finding, error) {
 	w := p.content("%s", p.name(t.what))
 	send, err := t.way.begin(ctx, t.s, t.key, &w)
@@ -186,10 +185,10 @@ func (p *probe) holds(ctx context.Context, t trial) (written, finding, error) {
 	if err != nil || diff == "" {
 		return w, finding{}, err
 	}
-	return w, unlimited("%s: taken, but %s", what, diff), nil
+	return w, unlimited("%s: accepted, but %s", what, diff), nil
 }
 
-// name makes each write's bytes its own.
+// name makes each write's bytes unique.
 func (p *probe) name(what string) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

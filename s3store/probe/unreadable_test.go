@@ -35,7 +35,7 @@ func without(t *testing.T, bucket string, actions ...string) *s3.Client {
 	return serverstest.S3Client(serverstest.At(m, p.URL))
 }
 
-// What a bucket is set to, and may not be asked, is seen from answers.
+// Bucket settings that may not be read are inferred from answers.
 func TestSettingsUnreadable(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
@@ -47,9 +47,9 @@ func TestSettingsUnreadable(t *testing.T) {
 		cleanup      probe.Verdict
 	}{
 		{"versions", []types.BucketVersioningStatus{types.BucketVersioningStatusEnabled}, []string{readLock, readVersioning},
-			"enabled, by the version", probe.Pass, "the marker is seen", probe.Pass},
+			"enabled, inferred from the version", probe.Pass, "the marker is seen", probe.Pass},
 		{"versions, not listed", []types.BucketVersioningStatus{types.BucketVersioningStatusEnabled}, []string{readLock, readVersioning, listVersions},
-			"enabled, by the version", probe.Limit, "versions can't be listed", probe.Warn},
+			"enabled, inferred from the version", probe.Limit, "versions can't be listed", probe.Warn},
 		{"no versions", nil, []string{readLock, readVersioning, listVersions},
 			"not known", probe.Skipped, "not known whether the bucket keeps versions", probe.Pass},
 	} {
@@ -74,8 +74,7 @@ func TestSettingsUnreadable(t *testing.T) {
 	}
 }
 
-// Under default retention that may not be read, one version is left, and not
-// all of a run's.
+// If the default retention may not be read, a run leaves only one version behind.
 func TestRetentionUnreadable(t *testing.T) {
 	c := serverstest.S3Client(serverstest.SharedMinIO(t))
 	b := locked(t, c)
@@ -91,7 +90,7 @@ func TestRetentionUnreadable(t *testing.T) {
 	}
 }
 
-// An upload that was begun, whose answer the interruption cut off, is aborted.
+// An upload is aborted even if the interruption cut off the answer to its create request.
 func TestInterruptedUpload(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	b := bucket(t, serverstest.S3Client(m))
@@ -124,7 +123,7 @@ func TestInterruptedUpload(t *testing.T) {
 	mustBeEmpty(t, serverstest.S3Client(m), b)
 }
 
-// A name that no bucket can have is an error, and no table of failures.
+// An invalid bucket name produces an error, not a table of failures.
 func TestBucketName(t *testing.T) {
 	c := serverstest.S3Client(serverstest.SharedMinIO(t))
 	for _, b := range []string{"A_b", "buck4?x"} {
@@ -136,7 +135,7 @@ func TestBucketName(t *testing.T) {
 	}
 }
 
-// A rule that expires objects is named with all that it looks at.
+// A rule that expires objects is reported with all its filters.
 func TestLifecycleFilter(t *testing.T) {
 	c := serverstest.S3Client(serverstest.SharedMinIO(t))
 	tag := func(k string) types.Tag { return types.Tag{Key: aws.String(k), Value: aws.String("yes")} }

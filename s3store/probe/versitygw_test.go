@@ -9,7 +9,7 @@ import (
 	"github.com/s3fence/s3fence/s3store/probe"
 )
 
-// A real store that must fail: it reads an object and its metadata apart.
+// A real store that must fail: it reads an object and its metadata separately.
 func TestVersitygw(t *testing.T) {
 	c := serverstest.S3Client(serverstest.Versitygw(t, "posix", "--versioning-dir", t.TempDir(), t.TempDir()))
 	for name, versions := range map[string][]types.BucketVersioningStatus{

@@ -31,19 +31,19 @@ var digests = map[string]func() hash.Hash{
 
 const checksumHeader = "X-Amz-Checksum-"
 
-// A Body is the decoded body of a request. Its Reader delivers the last bytes only when all
-// of them are known to be what the client signed and summed up; if anything is wrong, the
-// end is an [*Error] in their place. A body that was cut is an error, too. Only
-// [Body.LeaveSHA256] leaves something unchecked.
+// A Body is the decoded body of a request. It returns the last bytes only after the whole body
+// has matched the client's signature and checksums. On a mismatch it returns an [*Error]
+// instead. A truncated body is also an error. Only [Body.LeaveSHA256] leaves something
+// unchecked.
 type Body struct {
 	src  io.Reader
 	size int64
 	read int64
-	// checks are made of all bytes.
+	// checks cover the whole body.
 	checks []check
 	sums   map[string]string
 	sha256 []byte
-	// finish makes the checks that need what follows the bytes.
+	// finish runs the checks that depend on data after the payload.
 	finish func() error
 	end    error
 }
@@ -52,7 +52,7 @@ type Body struct {
 type check struct {
 	hash.Hash
 	want []byte
-	// trailer is the name of the trailer that has what to compare with, in place of want.
+	// trailer names the trailer that supplies the expected value instead of want.
 	trailer, algorithm string
 	failed             error
 	signed             bool // want is SHA256
@@ -61,27 +61,27 @@ type check struct {
 // Size returns the number of bytes.
 func (b *Body) Size() int64 { return b.size }
 
-// SHA256 returns the hash that the client signed, nil if it signed none of the whole body.
+// SHA256 returns the hash that the client signed, or nil if it signed no whole-body hash.
 func (b *Body) SHA256() []byte { return b.sha256 }
 
-// LeaveSHA256 leaves the comparison with SHA256 to the caller, who has a store make it. It is
-// called before the first Read.
+// LeaveSHA256 leaves the SHA256 check to the caller, which delegates it to a store. Call it
+// before the first Read.
 func (b *Body) LeaveSHA256() {
 	b.checks = slices.DeleteFunc(b.checks, func(c check) bool { return c.signed })
 }
 
-// Checksums returns those that the client gave, in base64, by algorithm. It is complete
-// after the end.
+// Checksums returns the client's checksums in base64, by algorithm. The map is complete once
+// the whole body has been read.
 func (b *Body) Checksums() map[string]string { return b.sums }
 
-// BodyOptions refine a Body.
+// BodyOptions configure a Body.
 type BodyOptions struct {
-	// OfObject says that the x-amz-checksum- headers are not of this body, but of an object:
-	// those of CompleteMultipartUpload are.
+	// OfObject means that the x-amz-checksum- headers describe an object rather than this
+	// body, as in CompleteMultipartUpload.
 	OfObject bool
 }
 
-// Body returns the body of r, which was verified.
+// Body returns the body of the verified request r.
 func (s *Signed) Body(r *http.Request, o BodyOptions) (*Body, error) {
 	b := &Body{sums: make(map[string]string)}
 	raw := &source{r.Body}
@@ -112,11 +112,11 @@ func (s *Signed) Body(r *http.Request, o BodyOptions) (*Body, error) {
 	default:
 		want, err := hex.DecodeString(s.payload)
 		if err != nil || len(want) != sha256.Size {
-			return nil, bad("InvalidArgument", "x-amz-content-sha256 is neither a SHA-256 nor a form that s3fence takes")
+			return nil, bad("InvalidArgument", "x-amz-content-sha256 is neither a SHA-256 nor a form that s3fence supports")
 		}
 		b.src, b.sha256 = raw, want
 		b.checks = append(b.checks, check{Hash: sha256.New(), want: want, signed: true,
-			failed: bad("XAmzContentSHA256Mismatch", "the body is not the one that was signed: its SHA-256 is another")})
+			failed: bad("XAmzContentSHA256Mismatch", "the body is not the one that was signed: its SHA-256 differs")})
 	}
 	if b.size == 0 {
 		b.end = b.ended()
@@ -124,14 +124,14 @@ func (s *Signed) Body(r *http.Request, o BodyOptions) (*Body, error) {
 	return b, nil
 }
 
-// expect gathers the digests that the headers announce.
+// expect collects the digests that the headers declare.
 func (b *Body) expect(h http.Header, o BodyOptions) error {
 	if text := h.Get("Content-Md5"); text != "" {
 		want, err := base64.StdEncoding.DecodeString(text)
 		if err != nil || len(want) != md5.Size {
-			return bad("InvalidDigest", "Content-MD5 is no MD5")
+			return bad("InvalidDigest", "Content-MD5 is not a valid MD5")
 		}
-		b.checks = append(b.checks, check{Hash: md5.New(), want: want, failed: bad("BadDigest", "the body's MD5 is not that of Content-MD5")})
+		b.checks = append(b.checks, check{Hash: md5.New(), want: want, failed: bad("BadDigest", "the body's MD5 does not match Content-MD5")})
 	}
 	for _, name := range slices.Sorted(maps.Keys(h)) {
 		algorithm, ok := strings.CutPrefix(name, checksumHeader)
@@ -149,7 +149,7 @@ func (b *Body) expect(h http.Header, o BodyOptions) error {
 		}
 		algorithm, ok := strings.CutPrefix(name, strings.ToLower(checksumHeader))
 		if !ok {
-			return bad("InvalidRequest", "the trailer %q is none that s3fence takes", name)
+			return bad("InvalidRequest", "the trailer %q is not supported by s3fence", name)
 		}
 		if err := b.expectSum(strings.ToUpper(algorithm), "", name); err != nil {
 			return err
@@ -161,13 +161,13 @@ func (b *Body) expect(h http.Header, o BodyOptions) error {
 func (b *Body) expectSum(algorithm, text, trailer string) error {
 	digest, ok := digests[algorithm]
 	if !ok {
-		return bad("InvalidRequest", "s3fence can't verify the checksum %s: let the client use CRC32, CRC32C, CRC64NVME, SHA1 or SHA256", algorithm)
+		return bad("InvalidRequest", "s3fence can't verify the checksum %s: configure the client to use CRC32, CRC32C, CRC64NVME, SHA1 or SHA256", algorithm)
 	}
-	c := check{Hash: digest(), algorithm: algorithm, trailer: trailer, failed: bad("BadDigest", "the %s of the body is not the one that the client gave", algorithm)}
+	c := check{Hash: digest(), algorithm: algorithm, trailer: trailer, failed: bad("BadDigest", "the %s of the body does not match the client's checksum", algorithm)}
 	if trailer == "" {
 		var err error
 		if c.want, err = base64.StdEncoding.DecodeString(text); err != nil || len(c.want) != c.Size() {
-			return bad("InvalidRequest", "the value of x-amz-checksum-%s is none", strings.ToLower(algorithm))
+			return bad("InvalidRequest", "the value of x-amz-checksum-%s is invalid", strings.ToLower(algorithm))
 		}
 		b.sums[algorithm] = text
 	}
@@ -207,10 +207,10 @@ func (b *Body) Read(p []byte) (int, error) {
 }
 
 func short() error {
-	return bad("IncompleteBody", "the body is shorter than announced")
+	return bad("IncompleteBody", "the body is shorter than declared")
 }
 
-// ended checks everything, when all bytes were read. It returns io.EOF if all is right.
+// ended runs all checks after the last byte is read. It returns io.EOF if they pass.
 func (b *Body) ended() error {
 	if b.finish != nil {
 		if err := b.finish(); err != nil {
@@ -221,7 +221,7 @@ func (b *Body) ended() error {
 		if c.trailer != "" && c.want == nil {
 			var err error
 			if c.want, err = base64.StdEncoding.DecodeString(b.sums[c.algorithm]); err != nil || len(c.want) != c.Size() {
-				return bad("MalformedTrailerError", "the trailer %s is missing, or its value is none", c.trailer)
+				return bad("MalformedTrailerError", "the trailer %s is missing or invalid", c.trailer)
 			}
 		}
 		if subtle.ConstantTimeCompare(c.Sum(nil), c.want) != 1 {

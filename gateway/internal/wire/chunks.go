@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// A source names the error of a connection that broke.
+// A source converts the error from a broken connection into an S3 error.
 type source struct{ io.Reader }
 
 func (s *source) Read(p []byte) (int, error) {
@@ -27,9 +27,9 @@ func (s *source) Read(p []byte) (int, error) {
 }
 
 const (
-	// maxLine is how long the line before a chunk, or a trailer, is at most.
+	// maxLine is the maximum length of a chunk header or a trailer.
 	maxLine = 512
-	// maxTrailers is how many there are at most.
+	// maxTrailers is the maximum number of trailers.
 	maxTrailers = 8
 
 	trailerSignature = "x-amz-trailer-signature"
@@ -39,7 +39,7 @@ const (
 type chunks struct {
 	r    *bufio.Reader
 	body *Body
-	// left is what is left of the chunk; -1: its line has not been read.
+	// left is the number of bytes left in the chunk, or -1 before its header is read.
 	left     int64
 	signer   *signer // nil: chunks are not signed
 	sum      hash.Hash
@@ -69,7 +69,7 @@ func (c *chunks) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// begin reads the line of a chunk: its size in hexadecimal, and its signature.
+// begin reads a chunk header: the size in hexadecimal and the signature.
 func (c *chunks) begin() error {
 	line, err := c.line()
 	if err != nil {
@@ -78,7 +78,7 @@ func (c *chunks) begin() error {
 	text, extension, _ := strings.Cut(line, ";")
 	size, err := strconv.ParseInt(strings.TrimSpace(text), 16, 64)
 	if err != nil || strings.ContainsAny(text, "+-_") {
-		return bad("InvalidChunkSizeError", "a chunk's size is none")
+		return bad("InvalidChunkSizeError", "a chunk's size is invalid")
 	}
 	if c.signer != nil {
 		signature, ok := strings.CutPrefix(strings.TrimSpace(extension), "chunk-signature=")
@@ -102,7 +102,7 @@ func (c *chunks) verify() error {
 	return nil
 }
 
-// endChunk reads what follows the bytes of a chunk.
+// endChunk reads the line ending after a chunk's data.
 func (c *chunks) endChunk() error {
 	if err := c.verify(); err != nil {
 		return err
@@ -168,7 +168,7 @@ func (c *chunks) finish() error {
 		name, value, ok := strings.Cut(line, ":")
 		name, value = strings.ToLower(strings.TrimSpace(name)), strings.TrimSpace(value)
 		if _, twice := got[name]; !ok || twice || !c.trailers {
-			return bad("MalformedTrailerError", "what follows the last chunk is no trailer")
+			return bad("MalformedTrailerError", "the data after the last chunk is not a valid trailer")
 		}
 		got[name] = value
 		order = append(order, name)
@@ -194,7 +194,7 @@ func (c *chunks) trailer(got map[string]string, order []string) error {
 	for name, value := range got {
 		i := slices.IndexFunc(c.body.checks, func(k check) bool { return k.trailer == name })
 		if i < 0 {
-			return bad("MalformedTrailerError", "the trailer %q was not announced", name[:min(len(name), 60)])
+			return bad("MalformedTrailerError", "the trailer %q was not declared", name[:min(len(name), 60)])
 		}
 		c.body.sums[c.body.checks[i].algorithm] = value
 	}

@@ -13,7 +13,7 @@ import (
 	"testing/iotest"
 )
 
-// chain makes the signatures that follow the one of r.
+// chain computes the signatures that follow r's signature.
 func chain(r *http.Request) *signer {
 	_, signature, _ := strings.Cut(r.Header.Get("Authorization"), "Signature=")
 	return (&Signed{key: testKey, date: now, region: "us-east-1", signature: signature}).signer()
@@ -42,7 +42,7 @@ func TestBrokenBodies(t *testing.T) {
 			}
 		}
 	}
-	// The signatures are right, and the last chunk comes too early.
+	// The signatures are valid, but the last chunk comes too early.
 	r := chunked(t, signedChunks, []string{"hello"}, "")
 	signer := chain(r)
 	signer.chunk(sha256.New().Sum(nil), "")
@@ -52,7 +52,7 @@ func TestBrokenBodies(t *testing.T) {
 	}
 }
 
-// The checksum is right, and its signature is not: it may be the checksum of other bytes.
+// The checksum is right, but its signature is not: it may be the checksum of other bytes.
 func TestTrailerSignature(t *testing.T) {
 	const name = "x-amz-trailer-signature:"
 	for what, change := range map[string]func(before, signature string) string{
@@ -79,7 +79,7 @@ func TestTrailerSignature(t *testing.T) {
 	}
 }
 
-// Each signature counts, also where those after it are right.
+// Every signature is checked, even if the later ones are valid.
 func TestEverySignatureCounts(t *testing.T) {
 	for _, payload := range []string{signedChunks, signedTrailers} {
 		r := chunked(t, payload, []string{"hello ", "world"}, "")

@@ -14,8 +14,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
-// What a request says of its signature is checked before the signature, and the answer
-// says what is wrong with it.
+// The signature parameters are checked before the signature, and the response says what is
+// wrong with them.
 func TestClaimRefused(t *testing.T) {
 	const (
 		malformed  = "AuthorizationHeaderMalformed: "
@@ -52,30 +52,30 @@ func TestClaimRefused(t *testing.T) {
 		"a query that is none":       {query("%zz"), "InvalidURI: the query", 400},
 		"an algorithm in the query":  {query("X-Amz-Algorithm=x"), "InvalidArgument: ", 400},
 		"a credential in the query":  {query("X-Amz-Credential=x"), "InvalidArgument: ", 400},
-		"version 2, signature only":  {query("Signature=x"), "InvalidRequest: s3fence takes Signature Version 4", 400},
-		"version 2, key only":        {query("AWSAccessKeyId=x"), "InvalidRequest: s3fence takes Signature Version 4", 400},
+		"version 2, signature only":  {query("Signature=x"), "InvalidRequest: s3fence supports Signature Version 4", 400},
+		"version 2, key only":        {query("AWSAccessKeyId=x"), "InvalidRequest: s3fence supports Signature Version 4", 400},
 		"no algorithm":               {instead(algorithm+" ", ""), malformed + "the Authorization header is not", 400},
 		"an unknown field":           {instead("Signature=", "Seal=x, Signature="), malformed + "the Authorization header is not", 400},
 		"a field without a value":    {instead("Signature=", "Signature, Signature="), malformed + "the Authorization header is not", 400},
 		"a short credential":         {instead("/us-east-1/s3/", "/"), malformed + "the credential is not of the form", 400},
 		"another end":                {instead("aws4_request", "aws5_request"), malformed + "the credential is not of the form", 400},
-		"another day":                {instead("/20260304/", "/20260305/"), malformed + "the credential is of another day", 400},
+		"another day":                {instead("/20260304/", "/20260305/"), malformed + "the credential date does not match", 400},
 		"another service":            {instead("/s3/", "/sts/"), malformed + "the credential is not for the service s3", 400},
 		"a short signature":          {instead("Signature=", "Signature=,Signature=0"), malformed + "the signature is not complete", 400},
 		"headers in another order":   {instead("host;", "x-amz-date;host;"), malformed + "the signature is not complete", 400},
 		"no host":                    {instead("host;", ""), malformed + "the signature is not complete", 400},
-		"two dates":                  {twice(dateHeader), "AccessDenied: the header x-amz-date must be there once", 403},
+		"two dates":                  {twice(dateHeader), "AccessDenied: the header x-amz-date must appear exactly once", 403},
 		"no date":                    {func(r *http.Request) { r.Header.Set(dateHeader, "today") }, "AccessDenied: the date of the request", 403},
 		"a header that is missing":   {instead("x-amz-content-sha256;", "user-agent;x-amz-content-sha256;"), "SignatureDoesNotMatch: the signed header user-agent is missing", 403},
 		"a header in upper case":     {instead("SignedHeaders=", "SignedHeaders=Accept;"), malformed + "the names of signed headers", 400},
 		"no digest, and none signed": {func(r *http.Request) { instead("x-amz-content-sha256;", "")(r); r.Header.Del(contentHeader) }, "InvalidRequest: the header x-amz-content-sha256 is missing", 400},
-		"two digests":                {twice(contentHeader), "InvalidRequest: the header x-amz-content-sha256 is there 2 times", 400},
-		"two lengths":                {twice("Content-Length"), "InvalidRequest: the header content-length is there 2 times", 400},
-		"two MD5s":                   {twice("Content-Md5"), "InvalidRequest: the header content-md5 is there 2 times", 400},
+		"two digests":                {twice(contentHeader), "InvalidRequest: the header x-amz-content-sha256 appears 2 times", 400},
+		"two lengths":                {twice("Content-Length"), "InvalidRequest: the header content-length appears 2 times", 400},
+		"two MD5s":                   {twice("Content-Md5"), "InvalidRequest: the header content-md5 appears 2 times", 400},
 		"two checksums": {func(r *http.Request) {
 			instead("x-amz-content-sha256;", "x-amz-checksum-crc32;x-amz-content-sha256;")(r)
 			twice("X-Amz-Checksum-Crc32")(r)
-		}, "InvalidRequest: the header x-amz-checksum-crc32 is there 2 times", 400},
+		}, "InvalidRequest: the header x-amz-checksum-crc32 appears 2 times", 400},
 		"another algorithm in a URL": {inQuery(algorithm, "AWS4-ECDSA-P256-SHA256"), parameters + "the algorithm is not", 400},
 		"a credential in a URL":      {inQuery("%2Faws4_request", ""), malformed + "the credential is not of the form", 400},
 		"a date in a URL":            {inQuery("X-Amz-Date=2026", "X-Amz-Date=in2026"), "AccessDenied: the date of the request", 403},
@@ -134,7 +134,7 @@ func TestTimes(t *testing.T) {
 	}
 }
 
-// Headers of a presigned request count like those of any other: also the digest of its body.
+// A presigned request's headers are checked like any others, including the body digest.
 func TestPresignedHeaders(t *testing.T) {
 	header := http.Header{"X-Amz-Meta-A": {"1"}, "X-Amz-Content-Sha256": {sha("hello")}}
 	summed := header.Clone()
@@ -175,7 +175,7 @@ func TestPresignedSession(t *testing.T) {
 	}
 }
 
-// What is verified says who signed, and how.
+// The result of verification says who signed, and how.
 func TestSigned(t *testing.T) {
 	v := &Verifier{Keys: []Key{testKey}, Now: func() time.Time { return now }}
 	for want, r := range map[bool]*http.Request{

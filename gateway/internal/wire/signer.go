@@ -15,7 +15,7 @@ import (
 	"github.com/aws/smithy-go/encoding/httpbinding"
 )
 
-// canonical is the form of a request that is signed, with the headers that the client signed.
+// canonical returns the canonical request, with the headers that the client signed.
 func canonical(r *http.Request, query url.Values, c claim, payload string) (string, error) {
 	path, err := url.PathUnescape(r.URL.EscapedPath())
 	if err != nil {
@@ -41,7 +41,7 @@ func canonical(r *http.Request, query url.Values, c claim, payload string) (stri
 	return b.String(), nil
 }
 
-// canonicalQuery has the parameters in the order of their encoded names, without the signature.
+// canonicalQuery returns the parameters sorted by encoded name, without the signature.
 func canonicalQuery(query url.Values) string {
 	encode := func(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
 	var all [][2]string
@@ -60,8 +60,8 @@ func canonicalQuery(query url.Values) string {
 	return strings.Join(text, "&")
 }
 
-// A signer makes the signatures of a request and of its chunks, each of which covers the one
-// before.
+// A signer computes the signatures of a request and its chunks. Each signature covers the
+// previous one.
 type signer struct {
 	key         []byte
 	date, scope string

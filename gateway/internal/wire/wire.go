@@ -1,10 +1,10 @@
-// Package wire decides who sent an S3 request, and which bytes it carries: AWS Signature
-// Version 4 in its header and its query form, bodies in aws-chunked encoding with and
-// without signatures and trailers, and the digests that clients add.
+// Package wire authenticates S3 requests and decodes their bodies. It handles AWS Signature
+// Version 4 in header and query form, bodies in aws-chunked encoding with and without
+// signatures and trailers, and the digests that clients add.
 //
 // Signatures are computed here, not by signing the request again with aws-sdk-go-v2: its
-// signer leaves out headers that others sign, as AWS's SDK for C++ does with an empty
-// body's Content-Length and the one for Java with User-Agent.
+// signer omits headers that other SDKs sign. The AWS SDK for C++ signs an empty body's
+// Content-Length, and the SDK for Java signs User-Agent.
 package wire
 
 import (
@@ -21,7 +21,7 @@ import (
 // A Key is what a client signs with. Session is the token of temporary credentials, or "".
 type Key struct{ Access, Secret, Session string }
 
-// An Error is the answer that S3 gives.
+// An Error is an S3 error response.
 type Error struct {
 	Status        int
 	Code, Message string
@@ -47,7 +47,7 @@ type Verifier struct {
 const (
 	// maxSkew is how far the client's clock may be from ours.
 	maxSkew = 15 * time.Minute
-	// maxExpires is how long a presigned URL is valid at most.
+	// maxExpires is the maximum lifetime of a presigned URL.
 	maxExpires = 7 * 24 * time.Hour
 	algorithm  = "AWS4-HMAC-SHA256"
 	dateFormat = "20060102T150405Z"
@@ -64,9 +64,9 @@ const (
 	unsignedTrailers = "STREAMING-UNSIGNED-PAYLOAD-TRAILER"
 )
 
-// Signed is a request whose signature is right.
+// Signed is a request with a valid signature.
 type Signed struct {
-	// Access is the id of the key. Presigned: the signature was in the query.
+	// Access is the access key id. Presigned reports whether the signature was in the query.
 	Access    string
 	Presigned bool
 	key       Key
@@ -76,7 +76,7 @@ type Signed struct {
 	signature string
 }
 
-// claim is what a request says of its signature.
+// claim holds the signature parameters that a request declares.
 type claim struct {
 	access, day, region, service, signature string
 	signed                                  []string
@@ -85,7 +85,7 @@ type claim struct {
 	presigned                               bool
 }
 
-// Verify verifies the signature of r. It reads nothing of the body.
+// Verify verifies the signature of r. It does not read the body.
 func (v *Verifier) Verify(r *http.Request) (*Signed, error) {
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
@@ -97,13 +97,13 @@ func (v *Verifier) Verify(r *http.Request) (*Signed, error) {
 	case len(headers) > 1, len(headers) == 1 && inQuery:
 		return nil, bad("InvalidArgument", "the request is signed more than once")
 	case query.Has("Signature") || query.Has("AWSAccessKeyId") || len(headers) == 1 && strings.HasPrefix(headers[0], "AWS "):
-		return nil, bad("InvalidRequest", "s3fence takes Signature Version 4 only: configure the client for s3v4")
+		return nil, bad("InvalidRequest", "s3fence supports Signature Version 4 only: configure the client for s3v4")
 	case inQuery:
 		c, err = fromQuery(query)
 	case len(headers) == 1:
 		c, err = fromHeader(headers[0], r.Header)
 	default:
-		return nil, deny("AccessDenied", "the request is not signed: use the credentials that s3fence gave")
+		return nil, deny("AccessDenied", "the request is not signed: use the credentials that s3fence provided")
 	}
 	if err != nil {
 		return nil, err
@@ -123,7 +123,7 @@ func (v *Verifier) Verify(r *http.Request) (*Signed, error) {
 		token = query.Get(tokenHeader)
 	}
 	if subtle.ConstantTimeCompare([]byte(token), []byte(key.Session)) != 1 {
-		return nil, deny("InvalidToken", "the session token is not that of the access key: use the credentials that s3fence gave, all of them")
+		return nil, deny("InvalidToken", "the session token does not match the access key: use all the credentials that s3fence provided")
 	}
 	payload := r.Header.Get(contentHeader)
 	switch {
@@ -138,21 +138,21 @@ func (v *Verifier) Verify(r *http.Request) (*Signed, error) {
 		return nil, err
 	}
 	if !s.signer().request(request) {
-		return nil, deny("SignatureDoesNotMatch", "the signature does not match the request: the secret key is another, or something between changed the request")
+		return nil, deny("SignatureDoesNotMatch", "the signature does not match the request: the secret key is wrong, or the request was changed in transit")
 	}
 	return s, nil
 }
 
-// key finds a key, in a time that does not depend on how much of it is right.
+// key looks up a key, using constant-time comparison.
 func (v *Verifier) key(access string) (Key, error) {
 	for _, k := range v.Keys {
 		if subtle.ConstantTimeCompare([]byte(k.Access), []byte(access)) == 1 {
 			return k, nil
 		}
 	}
-	return Key{}, deny("InvalidAccessKeyId", "s3fence did not give the access key id that signed this request. "+
-		"The program uses other credentials for S3 than those in its environment: a profile, or a role that it assumes. "+
-		"Let its S3 client use AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; other services can keep theirs")
+	return Key{}, deny("InvalidAccessKeyId", "s3fence did not issue the access key id that signed this request. "+
+		"The program uses S3 credentials other than those in its environment: a profile, or a role that it assumes. "+
+		"Configure its S3 client to use AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; other services can keep theirs")
 }
 
 func (v *Verifier) inTime(c claim) error {
@@ -163,7 +163,7 @@ func (v *Verifier) inTime(c claim) error {
 	age := now.Sub(c.date)
 	switch {
 	case !c.presigned && (age > maxSkew || age < -maxSkew):
-		return deny("RequestTimeTooSkewed", "the request is dated %s, and it is %s here", c.date.Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+		return deny("RequestTimeTooSkewed", "the request is dated %s, but the gateway's time is %s", c.date.Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	case c.presigned && age < -maxSkew:
 		return deny("AccessDenied", "the request is not valid yet")
 	case c.presigned && age > c.expires:
@@ -174,7 +174,7 @@ func (v *Verifier) inTime(c claim) error {
 
 // fromHeader reads the Authorization header.
 func fromHeader(text string, h http.Header) (c claim, err error) {
-	malformed := bad("AuthorizationHeaderMalformed", "the Authorization header is not of Signature Version 4")
+	malformed := bad("AuthorizationHeaderMalformed", "the Authorization header is not in Signature Version 4 format")
 	rest, ok := strings.CutPrefix(text, algorithm+" ")
 	if !ok {
 		return c, malformed
@@ -198,7 +198,7 @@ func fromHeader(text string, h http.Header) (c claim, err error) {
 		}
 	}
 	if dates := h.Values(dateHeader); len(dates) != 1 {
-		return c, deny("AccessDenied", "the header x-amz-date must be there once")
+		return c, deny("AccessDenied", "the header x-amz-date must appear exactly once")
 	}
 	return c, c.complete(h.Get(dateHeader))
 }
@@ -208,7 +208,7 @@ func fromQuery(q url.Values) (c claim, err error) {
 	c.presigned = true
 	for _, name := range []string{"X-Amz-Algorithm", "X-Amz-Credential", "X-Amz-Date", "X-Amz-Expires", "X-Amz-SignedHeaders", "X-Amz-Signature"} {
 		if len(q[name]) != 1 {
-			return c, bad("AuthorizationQueryParametersError", "the parameter %s must be there once", name)
+			return c, bad("AuthorizationQueryParametersError", "the parameter %s must appear exactly once", name)
 		}
 	}
 	if q.Get("X-Amz-Algorithm") != algorithm {
@@ -219,7 +219,7 @@ func fromQuery(q url.Values) (c claim, err error) {
 	}
 	seconds, err := strconv.ParseInt(q.Get("X-Amz-Expires"), 10, 32)
 	if err != nil || seconds < 1 || seconds > int64(maxExpires/time.Second) {
-		return c, bad("AuthorizationQueryParametersError", "X-Amz-Expires is not from 1 to %d seconds", int64(maxExpires/time.Second))
+		return c, bad("AuthorizationQueryParametersError", "X-Amz-Expires must be from 1 to %d seconds", int64(maxExpires/time.Second))
 	}
 	c.expires = time.Duration(seconds) * time.Second
 	c.signed, c.signature = strings.Split(q.Get("X-Amz-SignedHeaders"), ";"), q.Get("X-Amz-Signature")
@@ -243,7 +243,7 @@ func (c *claim) complete(date string) error {
 	case err != nil:
 		return deny("AccessDenied", "the date of the request is not of the form %s", dateFormat)
 	case t.Format("20060102") != c.day:
-		return bad("AuthorizationHeaderMalformed", "the credential is of another day than the request")
+		return bad("AuthorizationHeaderMalformed", "the credential date does not match the request date")
 	case c.service != "s3":
 		return bad("AuthorizationHeaderMalformed", "the credential is not for the service s3")
 	case len(c.signature) != 64 || !slices.IsSorted(c.signed) || !slices.Contains(c.signed, "host"):
@@ -253,7 +253,7 @@ func (c *claim) complete(date string) error {
 	return nil
 }
 
-// allSigned makes sure that the signature covers what changes the meaning of the request.
+// allSigned checks that the signature covers the headers that affect the request's meaning.
 func allSigned(r *http.Request, c claim) error {
 	for _, name := range c.signed {
 		if name != strings.ToLower(name) {
@@ -271,7 +271,7 @@ func allSigned(r *http.Request, c claim) error {
 			return deny("AccessDenied", "the header %s is not signed", lower)
 		}
 		if n := len(r.Header.Values(name)); n > 1 && (lower == "content-md5" || lower == "content-length" || lower == "x-amz-content-sha256" || strings.HasPrefix(lower, "x-amz-checksum-")) {
-			return bad("InvalidRequest", "the header %s is there %d times", lower, n)
+			return bad("InvalidRequest", "the header %s appears %d times", lower, n)
 		}
 	}
 	return nil

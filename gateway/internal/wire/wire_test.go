@@ -164,7 +164,7 @@ func TestVerifyMinIO(t *testing.T) {
 	}
 }
 
-// signed is a PUT of the SDK's signer, with the payload given.
+// signed returns a PUT with the given payload, signed by the SDK's signer.
 func signed(t testing.TB, body, payload string, header map[string]string, date time.Time) *http.Request {
 	r := httptest.NewRequest(http.MethodPut, "http://127.0.0.1:9000/b/k", strings.NewReader(body))
 	r.RequestURI = ""
@@ -280,8 +280,8 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// An empty request as AWS's SDKs for C++ and Java sign it: with its length, and its User-Agent.
-// The signature is one of github.com/aws/smithy-go/aws-http-auth.
+// An empty request as AWS's SDKs for C++ and Java sign it: with its length, and its
+// User-Agent. The signature comes from github.com/aws/smithy-go/aws-http-auth.
 func TestMoreHeadersSigned(t *testing.T) {
 	make := func() *http.Request {
 		r := httptest.NewRequest(http.MethodPost, "http://127.0.0.1:9000/b/k%20%C3%BC?uploads", http.NoBody)
@@ -428,8 +428,8 @@ func text(r *http.Request) string {
 	return string(b)
 }
 
-// Whatever byte of a signed body is changed, and wherever it is cut: it is refused, and its
-// end is never seen.
+// A signed body that is changed or truncated at any byte is refused, and its end is never
+// delivered.
 func TestEveryByteCounts(t *testing.T) {
 	chunks := []string{"hello ", "world"}
 	for name, make := range map[string]func() *http.Request{
@@ -497,8 +497,8 @@ func TestChunksRefused(t *testing.T) {
 	}
 }
 
-// FuzzBody: whatever comes in chunks, nothing panics, and no body is taken that is not of
-// the announced length and does not have the announced checksum.
+// FuzzBody: no chunked input causes a panic, and a body is accepted only if it has the
+// declared length and checksum.
 func FuzzBody(f *testing.F) {
 	f.Add([]byte("5\r\nhello\r\n0\r\nx-amz-checksum-crc32:NhCmhg==\r\n\r\n"), int64(5))
 	f.Add([]byte("0\r\n\r\n"), int64(0))
@@ -525,7 +525,7 @@ func FuzzBody(f *testing.F) {
 	})
 }
 
-// FuzzVerify: whatever headers and query come, nothing panics and nothing is accepted.
+// FuzzVerify: arbitrary headers and queries cause no panic and are never accepted.
 func FuzzVerify(f *testing.F) {
 	r := signed(f, "hello", sha("hello"), nil, now)
 	f.Add(r.Header.Get("Authorization")[:len(r.Header.Get("Authorization"))-1]+"z", "", "20260304T050607Z", "/b/k")

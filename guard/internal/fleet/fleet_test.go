@@ -33,7 +33,7 @@ func (c *counter) Issue(_ context.Context, scope string) (guard.Token, error) {
 	return guard.NewToken(guard.IssuerID{1}, scope, c.last.Add(1))
 }
 
-// requests are those to the store.
+// requests counts the requests to the store.
 type requests struct {
 	guard.Store
 	fences, reads, puts atomic.Int64
@@ -125,8 +125,8 @@ func session(s guard.Store, iss guard.Issuer) writer {
 	}
 }
 
-// TestFleet counts the requests of one write, when the key exists and the process has
-// written before. Nothing of it depends on the number of writers.
+// TestFleet counts the requests of one write, when the key exists and the process has written
+// before. None of this depends on the number of writers.
 func TestFleet(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("| for each write | DynamoDB write units | HEADs of the scope fence | other HEADs and GETs | PUTs | for 600,000 writes |\n|---|---|---|---|---|---|\n")
@@ -150,7 +150,7 @@ func TestFleet(t *testing.T) {
 				}
 			}
 			fmt.Fprintf(&b, "| %s |", f.name)
-			// AWS, us-east-1, 2026: dollars for a million.
+			// AWS, us-east-1, 2026: dollars per million.
 			price, dollars := [4]float64{0.625, 0.4, 0.4, 5}, 0.0
 			for i, n := range count() {
 				each := float64(n-before[i]) / writes

@@ -24,8 +24,8 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// A tenth of the processes meets a tenth of what DynamoDB allows. The result is the same, in
-// a tenth of the time.
+// A tenth of the processes runs against a tenth of DynamoDB's limit. The result is the same,
+// in a tenth of the time.
 const (
 	tenth       = 10
 	processes   = 10_000 / tenth
@@ -33,7 +33,7 @@ const (
 )
 
 // A table answers the SDK's requests as DynamoDB does. It refuses further updates of an item
-// that had so many in this second.
+// that has reached its limit for this second.
 type table struct {
 	mu      sync.Mutex
 	second  time.Time

@@ -21,11 +21,11 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// A slowStore makes the requests for one key take time: some to reach the store and return,
-// and a write that is applied some more, in which it has the key to itself. Another request
-// that finds the key taken looks again after a random time up to retry, as in MinIO.
+// A slowStore adds latency to the requests for one key: a round trip, plus the time for which
+// an applied write locks the key. A request that finds the key locked retries after a random
+// delay of up to retry, as in MinIO.
 //
-// The random numbers are one writer's own, so a simulation always has the same result.
+// Each writer has its own random source, so a simulation always has the same result.
 type slowStore struct {
 	guard.Store
 	latency
@@ -67,7 +67,7 @@ func (s *slowStore) Put(ctx context.Context, key string, req guard.PutRequest) (
 	return res, err
 }
 
-// A contest is the result of writers that all write one key, for each second.
+// A contest is the result of writers that all write one key, per second.
 type contest struct{ written, stale, requests float64 }
 
 // compete runs writers that each take a token and write the key, again and again.
@@ -134,7 +134,7 @@ func TestOneKey(t *testing.T) {
 		{2, contest{67, 6, 81}},
 		{8, contest{38, 44, 150}},
 	} {
-		// One write took 16 ms. MinIO looks again after up to 50 ms (lockRetryInterval).
+		// One write took 16 ms. MinIO retries after up to 50 ms (lockRetryInterval).
 		c := simulate(t, tt.writers, 10*time.Second, latency{travel: 5 * time.Millisecond, apply: 11 * time.Millisecond, retry: 50 * time.Millisecond})
 		fmt.Fprintf(&b, "| %d | %v | %v |\n", tt.writers, tt.measured, c)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// List implements [guard.Store]. It lists what there was when it began.
+// List implements [guard.Store]. It lists a snapshot taken at the start.
 func (s *Store) List(ctx context.Context, opts guard.ListOptions) iter.Seq2[guard.Listed, error] {
 	return func(yield func(guard.Listed, error) bool) {
 		err := ctx.Err()
@@ -71,7 +71,7 @@ func (s *Store) listed(opts guard.ListOptions) []guard.Listed {
 	return ls
 }
 
-// entry is what a listing says of one version.
+// entry returns the listing entry for one version.
 func (s *Store) entry(key string, v version, opts guard.ListOptions) guard.Listed {
 	l := guard.Listed{
 		Key:          key,

@@ -1,8 +1,7 @@
-// Package mems3 is an S3 bucket in memory, for tests: what S3 does and the
-// embedded store does not. ETags are the MD5 of the bytes, unless SSE-KMS is
-// asked for or the bucket is set otherwise; versions are kept where they are
-// turned on; a delete then leaves a marker. Multipart uploads are S3's too, the
-// ETag of parts included. Hooks are where tests put faults.
+// Package mems3 is an in-memory S3 bucket for tests. It models S3 behaviour that the embedded
+// store lacks. ETags are the MD5 of the bytes, unless SSE-KMS is requested or the bucket is
+// configured otherwise. If versioning is on, versions are kept and a delete leaves a marker.
+// Multipart uploads and their ETags also follow S3. Tests inject faults through hooks.
 package mems3
 
 import (
@@ -23,31 +22,29 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A Store is one bucket. Make it with [New]. Its methods are safe for
-// concurrent use; its fields are set, and read, while no request is under way
-// or from a hook.
+// A Store is one bucket. Create it with [New]. Its methods are safe for concurrent use. Access
+// its fields only from a hook or while no request is in flight.
 type Store struct {
-	// Bucket is what Settings answers, and what the bucket then does.
+	// Bucket is returned by Settings and controls the bucket's behaviour.
 	Bucket guard.Settings
 
-	// SmallParts allows every part of an upload to be under S3's 5 MiB, which
-	// are refused at the completion otherwise.
+	// SmallParts allows any part to be smaller than S3's 5 MiB. Otherwise such parts are
+	// refused on completion.
 	SmallParts bool
 	// ForgetRefused throws away an upload whose completion was refused by its
 	// condition, as AWS does after some conflicts. Otherwise it stays.
 	ForgetRefused bool
-	// ConflictsAfterChange refuses to complete an upload, with ErrConflict and for good, once
+	// ConflictsAfterChange permanently refuses to complete an upload, with ErrConflict, once
 	// the object was written or deleted since the upload began, as AWS does.
 	ConflictsAfterChange bool
 	// MD5UnderKMS makes the ETag the MD5 of the bytes under SSE-KMS, too.
 	MD5UnderKMS bool
-	// ListsMetadata has List give the metadata that it is asked for.
+	// ListsMetadata makes List return metadata on request.
 	ListsMetadata bool
 
 	// Now is the store's clock, for dates and limits. Default: time.Now.
 	Now func() time.Time
-	// IgnoresLimits takes requests that are past their limit, as stores do that
-	// check no signatures.
+	// IgnoresLimits accepts requests past their limit, like stores that check no signatures.
 	IgnoresLimits bool
 
 	// Before is called with each request ("head", "get", "put", "list", "tags",
@@ -59,7 +56,7 @@ type Store struct {
 
 	// Puts and Heads count the requests, those that failed included.
 	Puts, Heads int
-	// Conditions are those of each Put and CompleteUpload, in order.
+	// Conditions holds the condition of each Put and CompleteUpload, in order.
 	Conditions []guard.Condition
 
 	mu      sync.Mutex
@@ -105,7 +102,7 @@ func (s *Store) now() time.Time {
 	return s.Now()
 }
 
-// date is now as the Date header says it.
+// date returns the current time as it appears in the Date header.
 func (s *Store) date() time.Time { return s.now().UTC().Truncate(time.Second) }
 
 func (s *Store) before(op, key string) error {
@@ -122,7 +119,7 @@ func (s *Store) after(op, key string) error {
 	return s.After(op, key)
 }
 
-// check is what is refused of a key before anything is sent.
+// check rejects an invalid key before anything is sent.
 func check(ctx context.Context, key string) error {
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("%w: %w", guard.ErrNotSent, err)
@@ -259,7 +256,7 @@ func (s *Store) apply(key string, req guard.PutRequest, body []byte) (guard.PutR
 	}), nil
 }
 
-// holds says what is wrong with a condition, or its limit.
+// holds returns an error if a condition or its limit does not hold.
 func (s *Store) holds(key string, c guard.Condition) error {
 	if err := c.Limit().Check(s.now()); err != nil && !s.IgnoresLimits {
 		return fmt.Errorf("%s: %w", key, err)
@@ -277,8 +274,7 @@ func (s *Store) holds(key string, c guard.Condition) error {
 	return nil
 }
 
-// sum is the hash that is the ETag of b under the encryption that was asked
-// for, and the encryption.
+// sum returns the effective encryption and the hash that serves as b's ETag under it.
 func (s *Store) sum(sse string, b []byte) (string, [md5.Size]byte) {
 	if sse == "" {
 		sse = s.Bucket.DefaultSSE

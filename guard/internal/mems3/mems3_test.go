@@ -48,7 +48,7 @@ func upload(t *testing.T, s guard.Store, body string) (guard.Upload, []guard.Par
 	return up, []guard.Part{p}
 }
 
-// The ETag is S3's: a known one, of the parts "a" and "b".
+// The ETag matches S3's known value for the parts "a" and "b".
 func TestMultipartETag(t *testing.T) {
 	s := mems3.New()
 	s.SmallParts = true
@@ -83,7 +83,7 @@ func TestForgetRefused(t *testing.T) {
 	}
 }
 
-// Before stops a request; after After it has been made.
+// Before stops a request; After runs once it has been applied.
 func TestHooks(t *testing.T) {
 	s := mems3.New()
 	var ops []string

@@ -89,7 +89,7 @@ func (s *Store) CopyPart(ctx context.Context, up guard.Upload, number int, src g
 		return guard.Part{}, err
 	}
 	if src.ETag == "" {
-		return guard.Part{}, errors.Join(guard.ErrRejected, errors.New("a copy of no particular ETag"))
+		return guard.Part{}, errors.Join(guard.ErrRejected, errors.New("a copy without a source ETag"))
 	}
 	return s.part("copy-part", up, number, func() ([]byte, error) {
 		v, err := s.find(src.Key, src.VersionID)
@@ -108,7 +108,7 @@ func (s *Store) CopyPart(ctx context.Context, up guard.Upload, number int, src g
 	})
 }
 
-// part makes a part of what bytes returns, which is called with the mutex held.
+// part creates a part from the result of bytes, which it calls with the mutex held.
 func (s *Store) part(op string, up guard.Upload, number int, bytes func() ([]byte, error)) (guard.Part, error) {
 	if err := s.before(op, up.Key); err != nil {
 		return guard.Part{}, err
@@ -209,7 +209,7 @@ func (s *Store) complete(up guard.Upload, req guard.CompleteRequest) (guard.PutR
 	}), nil
 }
 
-// assemble returns the bytes of the parts, and the MD5 sums of each in a row.
+// assemble returns the parts' bytes and their concatenated MD5 sums.
 func (s *Store) assemble(u *upload, parts []guard.Part) (body, sums []byte, err error) {
 	if len(parts) == 0 {
 		return nil, nil, fmt.Errorf("%s: an upload of no parts: %w", u.Key, guard.ErrRejected)
@@ -251,7 +251,7 @@ func (s *Store) AbortUpload(ctx context.Context, up guard.Upload) error {
 	return s.after("abort", up.Key)
 }
 
-// Uploads implements [guard.Store]. It lists what there was when it began.
+// Uploads implements [guard.Store]. It lists a snapshot taken at the start.
 func (s *Store) Uploads(ctx context.Context, prefix string) iter.Seq2[guard.Upload, error] {
 	return func(yield func(guard.Upload, error) bool) {
 		err := ctx.Err()

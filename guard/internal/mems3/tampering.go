@@ -28,7 +28,7 @@ func (s *Store) Overwrite(key, body string, metadata map[string]string) {
 	}
 }
 
-// Body returns what the key holds, "(absent)" when nothing.
+// Body returns the key's content, or "(absent)".
 func (s *Store) Body(key string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -39,8 +39,8 @@ func (s *Store) Body(key string) string {
 	return string(v.Body)
 }
 
-// Written returns every write that ever became the object, oldest first, also
-// where the bucket keeps no versions.
+// Written returns every write that ever became the object, oldest first, even if the bucket
+// keeps no versions.
 func (s *Store) Written(key string) []Written {
 	s.mu.Lock()
 	defer s.mu.Unlock()

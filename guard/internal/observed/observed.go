@@ -1,4 +1,4 @@
-// Package observed has an observer for tests.
+// Package observed provides an observer for tests.
 package observed
 
 import (
@@ -12,7 +12,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// An Observer notes what it is told, as text. It is safe for concurrent use.
+// An Observer records operations as text. It is safe for concurrent use.
 type Observer struct {
 	mu   sync.Mutex
 	told []string
@@ -43,8 +43,8 @@ func (o *Observer) Begin(ctx context.Context, op guard.Operation) (context.Conte
 	}
 }
 
-// Want fails the test unless want is what was told since the last Want, and every
-// operation has ended.
+// Want fails the test unless want matches the operations recorded since the last Want, and
+// every operation has ended.
 func (o *Observer) Want(t *testing.T, want ...string) {
 	t.Helper()
 	o.mu.Lock()

@@ -24,13 +24,13 @@ type history struct {
 	Processes []process
 }
 
-// A process is a fighter and what happened to it, in the order of time.
+// A process is a fighter and what happened to it, in chronological order.
 type process struct {
 	Name   string
 	Events []event
 }
 
-// reports are what all fighters were told.
+// reports returns the results that all fighters received.
 func (h history) reports() (all []report) {
 	for _, p := range h.Processes {
 		for _, e := range p.Events {
@@ -42,8 +42,8 @@ func (h history) reports() (all []report) {
 	return all
 }
 
-// readLogs reads what the fighters wrote, and adds what was done to them. The last line of
-// one that was killed may be cut.
+// readLogs reads what the fighters wrote, and adds what was done to them. The last line of one
+// that was killed may be truncated.
 func readLogs(t *testing.T, dir string, done map[string][]event) (all []process) {
 	t.Helper()
 	logs, err := filepath.Glob(filepath.Join(dir, "*"))
@@ -75,8 +75,7 @@ func readLogs(t *testing.T, dir string, done map[string][]event) (all []process)
 	return all
 }
 
-// check looks at all versions: the audit finds nothing, and what was reported is
-// there.
+// check inspects all versions: the audit finds nothing, and every reported write exists.
 func check(t *testing.T, a *arena, made []report) {
 	t.Helper()
 	store, iss, err := a.open(t.Context())
@@ -135,9 +134,9 @@ func check(t *testing.T, a *arena, made []report) {
 	}
 }
 
-// checkLast is check for a bucket that keeps no versions. What each writer was told that it
-// replaced tells the same: a number only follows lower ones, no write was replaced
-// twice, and the last ones are there.
+// checkLast is check for a bucket that keeps no versions. The replaced writes that the writers
+// reported show the same: a number only follows lower ones, no write was replaced twice, and
+// the last ones are there.
 func checkLast(t *testing.T, store guard.Store, made []report) {
 	t.Helper()
 	written := make(map[string]report)

@@ -13,16 +13,16 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// What an event says.
+// The kinds of event.
 const (
 	took     = "took"     // the lease, and a token with it
 	released = "released" // the lease
 	looked   = "looked"   // at an object
 	sent     = "sent"     // a write
-	answered = "answered" // what the store said to it
-	made     = "made"     // what the guard said in the end: the write is there,
+	answered = "answered" // the store's response
+	made     = "made"     // the guard's final result: the write was applied,
 	refused  = "refused"  // or it is stale
-	// These are of the one who stops the fighters.
+	// These come from the process that stops the fighters.
 	begun   = "begun"
 	stopped = "stopped"
 	woken   = "woken"
@@ -55,7 +55,7 @@ func (d *diary) write(e event) error {
 	return err
 }
 
-// holds is a record in short: the number, and the write under it.
+// holds summarises a record: its number and sequence.
 func holds(r guard.Record) string { return fmt.Sprintf("%d.%d", r.Number, r.Sequence) }
 
 func over(r *guard.Record) string {
@@ -65,7 +65,7 @@ func over(r *guard.Record) string {
 	return r.WriteID.String()
 }
 
-// request is a write as it is sent: what the object will hold, and the condition.
+// request describes a write as it is sent: what the object will hold, and the condition.
 func request(req guard.PutRequest) string {
 	condition := "If-Match"
 	if req.Condition.Absent() {
@@ -78,7 +78,7 @@ func request(req guard.PutRequest) string {
 	return holds(rec) + ", " + condition
 }
 
-// answer is an error of the store in a few words.
+// answer summarises a store error.
 func answer(err error) string {
 	switch {
 	case errors.Is(err, guard.ErrPreconditionFailed):
@@ -89,7 +89,7 @@ func answer(err error) string {
 	return err.Error()
 }
 
-// refusal is what the guard says of a stale write, without the URL.
+// refusal returns the guard's message for a stale write, without the URL.
 func refusal(err error) string {
 	var r *guard.Refusal
 	switch {

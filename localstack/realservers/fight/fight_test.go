@@ -1,8 +1,7 @@
 //go:build unix
 
-// Package fight has processes fight over one lease: each is a process of its own
-// that may be stopped for longer than its lease lasts, or killed, at any moment.
-// It needs MinIO and dynalite.
+// Package fight has processes fight over one lease. Each may be stopped for longer than its
+// lease lasts, or killed, at any moment. It needs MinIO and dynalite.
 package fight
 
 import (
@@ -56,10 +55,10 @@ const (
 	arenaVariable = "S3FENCE_TEST_ARENA"
 )
 
-// Eight processes fight over one lease, and write the same few keys while they
-// hold it, or believe to. They are stopped for longer than the lease lasts, in the
-// middle of a write, too, woken up again, and killed. In all versions of the keys no
-// number goes down, and every write that was told to have been made is there.
+// Eight processes fight over one lease, and write the same few keys while they hold it, or
+// believe that they do. They are stopped for longer than the lease lasts, even in the middle of
+// a write, then resumed and killed. In all versions of the keys no number goes down, and every
+// write that was reported as applied exists.
 func TestLeaseFight(t *testing.T) {
 	var fights []history
 	for _, f := range []struct {
@@ -94,7 +93,7 @@ func proxy(t *testing.T, s *servers.Server) *faultproxy.Proxy {
 	return p
 }
 
-// shielded is a proxy for dynalite, which ends when a client is killed while it sends.
+// shielded is a proxy for dynalite, which exits when a client is killed while it sends.
 // Requests that are delayed reach it whole or not at all.
 func shielded(t *testing.T, d *servers.Server) *faultproxy.Proxy {
 	t.Helper()
@@ -147,7 +146,7 @@ func leaseFight(t *testing.T, a *arena, d time.Duration, s *storm) history {
 	return h
 }
 
-// makeBucket makes a bucket that keeps versions.
+// makeBucket creates a bucket that keeps versions.
 func makeBucket(t *testing.T, a *arena) {
 	t.Helper()
 	c := serverstest.S3Client(a.S3)
@@ -157,7 +156,7 @@ func makeBucket(t *testing.T, a *arena) {
 	serverstest.KeepVersions(t, a.S3, a.Bucket)
 }
 
-// makeScope makes the scope's counter, and the table if it is not there.
+// makeScope creates the scope's counter, and the table if it is absent.
 func makeScope(t *testing.T, a *arena) {
 	t.Helper()
 	iss, _, err := issuer.InitDynamoDB(t.Context(), serverstest.DynamoDBClient(a.DynamoDB), a.Table)
@@ -169,7 +168,7 @@ func makeScope(t *testing.T, a *arena) {
 	}
 }
 
-// A tally has what was done to the fighters, by their names.
+// A tally records what was done to each fighter, by name.
 type tally struct {
 	mu   sync.Mutex
 	done map[string][]event
@@ -195,7 +194,7 @@ func (a *tally) count(what string) (n int) {
 	return n
 }
 
-// A ring is one fighter's place, in which another takes over from a killed one.
+// A ring is one fighter's slot. A new fighter replaces a killed one.
 type ring struct {
 	t      *testing.T
 	arena  arena
@@ -245,7 +244,7 @@ func (r *ring) round(ctx context.Context) {
 		}
 	}()
 	r.watch(ctx, a.Name, cmd.Process, says)
-	_ = cmd.Process.Kill() // or it has ended by itself, which its status tells
+	_ = cmd.Process.Kill() // or it has already exited, as its status shows
 	for range says {
 	}
 	err = cmd.Wait()
@@ -254,8 +253,8 @@ func (r *ring) round(ctx context.Context) {
 	}
 }
 
-// watch stops the process now and then, for longer than its lease lasts or not,
-// until it shall be killed or has ended by itself.
+// watch stops the process now and then, sometimes for longer than its lease lasts, until it
+// exits or is due to be killed.
 func (r *ring) watch(ctx context.Context, name string, p *os.Process, says <-chan string) {
 	for {
 		stumbled := false

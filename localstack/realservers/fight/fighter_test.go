@@ -21,21 +21,21 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// An arena is what a fighter is told.
+// An arena is a fighter's configuration.
 type arena struct {
 	S3, DynamoDB          *servers.Server
 	Bucket, Prefix, Table string
 	Name, Log             string // its own
 	Seed                  uint64
-	// Limited: small objects on an ordinary bucket, replaced under time limits, with bytes
-	// that come back now and then. Otherwise every ETag is unique.
+	// Limited: small objects on an ordinary bucket, replaced under time limits, with bytes that
+	// repeat now and then. Otherwise every ETag is unique.
 	Limited bool
-	// Storm: any request may fail for good, and half of the writes go to keys with unique
+	// Storm: any request may fail permanently, and half of the writes go to keys with unique
 	// ETags.
 	Storm bool
 }
 
-// options are those of the fighters' Guards.
+// options returns the options for the fighters' Guards.
 func (a *arena) options() *guard.Options {
 	if !a.Limited {
 		return nil
@@ -50,7 +50,8 @@ func (a *arena) write(tok guard.Token, rng *rand.Rand) (key, body string, _ *gua
 	key = "k" + strconv.Itoa(rng.IntN(keys))
 	switch {
 	case a.Storm && rng.IntN(2) == 0:
-		// MinIO rewrites the list of a key's versions at each write, so the keys move on.
+		// MinIO rewrites the list of a key's versions at each write, so the keys change over
+		// time.
 		key += fmt.Sprint("-", tok.Number()/100)
 	case a.Limited:
 		return key, strconv.Itoa(rng.IntN(500)), nil
@@ -58,7 +59,7 @@ func (a *arena) write(tok guard.Token, rng *rand.Rand) (key, body string, _ *gua
 	return key, tok.String(), &guard.PutOptions{SSE: "aws:kms"}
 }
 
-// survives reports whether a fighter goes on after err. No storm excuses a refusal that says
+// survives reports whether a fighter continues after err. No storm excuses a refusal that says
 // that a fence record or the counter is damaged.
 func (a *arena) survives(err error) bool {
 	switch guard.ReasonOf(err) {
@@ -76,8 +77,7 @@ func (a *arena) open(ctx context.Context) (guard.Store, *issuer.DynamoDB, error)
 	return storetest.Below(s3store.New(serverstest.S3Client(a.S3), a.Bucket, nil), a.Prefix), d, err
 }
 
-// A report is a write that a fighter was told has been made, or that it was
-// refused as stale.
+// A report is a write that a fighter saw applied, or refused as stale.
 type report struct {
 	Key       string
 	Number    int64
@@ -88,14 +88,14 @@ type report struct {
 	Over      string `json:",omitempty"` // the id of the write that it replaced
 }
 
-// What a fighter says to the one who stops it.
+// Messages from a fighter to the process that stops it.
 const (
 	stopping = "stopping"
 	awake    = "awake"
 )
 
-// A stumbler is a store that stops its own process just before some writes are
-// sent, when all is decided: the moment that a fencing token is for.
+// A stumbler is a store that stops its own process just before some writes are sent, after the
+// guard has decided. Fencing tokens exist for this moment.
 type stumbler struct {
 	guard.Store
 	rng *rand.Rand
@@ -135,9 +135,9 @@ func (s stumbler) Put(ctx context.Context, key string, req guard.PutRequest) (gu
 	return res, errors.Join(err, s.log.write(event{What: answered, Key: key, Text: text, ETag: res.ETag}))
 }
 
-// fight acquires the lease and writes, again and again, until it is killed. It
-// writes on when the lease is lost, as a holder does that has not noticed yet:
-// nothing but the tokens keeps it from doing harm.
+// fight acquires the lease and writes, again and again, until it is killed. It keeps writing
+// after the lease is lost, like a holder that has not noticed yet. Only the tokens keep it from
+// doing harm.
 func fight(text string) error {
 	var a arena
 	if err := json.Unmarshal([]byte(text), &a); err != nil {
@@ -195,7 +195,7 @@ func hold(ctx context.Context, g *guard.Guard, a *arena, lease *issuer.Lease, rn
 		key, body, opts := a.write(lease.Token(), rng)
 		res, err := session.Put(ctx, key, guard.Bytes([]byte(body)), opts)
 		if errors.Is(err, guard.ErrOutcomeUnknown) {
-			return nil // it may be there or not: nobody was told that it is
+			return nil // it may have been applied, but was never reported
 		}
 		if errors.Is(err, guard.ErrRepeatableETag) {
 			continue // these bytes were there a short while ago

@@ -61,7 +61,7 @@ func render(fights []history) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// The sizes of the time lines, in the units of their picture.
+// The sizes of the timelines, in SVG units.
 const (
 	left, width, laneHeight = 76.0, 1100.0, 30.0
 )
@@ -79,7 +79,7 @@ type drawing struct {
 	start, end                     time.Time
 }
 
-// A lane is the time line of one fighter's place. Another process takes over from a killed one.
+// A lane is the timeline of one fighter's slot. Another process takes over from a killed one.
 type lane struct {
 	Name string
 	Y    float64
@@ -89,7 +89,7 @@ type lane struct {
 	Kills         []float64
 }
 
-// A bar is a time with a token, or one in which the process was stopped.
+// A bar is a period with a token, or one in which the process was stopped.
 type bar struct {
 	X, W  float64
 	Class string
@@ -139,7 +139,7 @@ func (d *drawing) x(at time.Time) float64 {
 	return left + width*float64(at.Sub(d.start))/float64(max(1, d.end.Sub(d.start)))
 }
 
-// process draws one process into the lane of its place.
+// process draws one process into the lane of its slot.
 func (d *drawing) process(p process, owners map[int64]bool) {
 	l := &d.Lanes[placeOf(p.Name)]
 	var ticks strings.Builder
@@ -184,14 +184,14 @@ func (d *drawing) process(p process, owners map[int64]bool) {
 	l.Ticks += ticks.String()
 }
 
-// placeOf is the number of the place that a fighter's name has.
+// placeOf returns the slot number in a fighter's name.
 func placeOf(name string) (place int) {
-	_, _ = fmt.Sscanf(name, "fighter-%d", &place) // ring.round gives them
+	_, _ = fmt.Sscanf(name, "fighter-%d", &place) // ring.round assigns the names
 	return place
 }
 
 // A writer is stopped between its HEAD and its PUT, and another takes over: the page shows
-// both, in the order of time.
+// both, in chronological order.
 func TestPage(t *testing.T) {
 	start := time.Date(2026, 12, 24, 18, 0, 0, 0, time.UTC)
 	at := func(ms int, e event) event {

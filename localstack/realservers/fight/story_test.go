@@ -17,7 +17,7 @@ type story struct {
 	Title     string
 	Processes []string // the refused one first
 	Steps     []step
-	X, Y      float64 // where it is in the time lines
+	X, Y      float64 // its position in the timelines
 	worth     int
 	at        time.Time
 }
@@ -39,7 +39,7 @@ const (
 	maxRun     = 3  // writes in a row of one process
 )
 
-// stories tells of the refused writes.
+// stories describes the refused writes.
 func stories(h history, start time.Time, fight int) (all []story, left int) {
 	for i, p := range h.Processes {
 		for j, e := range p.Events {
@@ -58,12 +58,12 @@ func stories(h history, start time.Time, fight int) (all []story, left int) {
 	return all, left
 }
 
-// newStory tells how event j of process i came about.
+// newStory describes how event j of process i came about.
 func newStory(h history, i, j int, start time.Time) story {
 	p, e := h.Processes[i], h.Processes[i].Events[j]
 	s := story{Key: e.Key, at: e.At, Processes: []string{p.Name}}
 	var steps []step
-	// From the last time that the key was as the process knew it.
+	// Start from the last time that the key was as the process knew it.
 	from := j
 	for ; from > 0; from-- {
 		if x := p.Events[from]; x.What == took || x.Key == e.Key && x.What == made {
@@ -111,7 +111,7 @@ func newStory(h history, i, j int, start time.Time) story {
 	return s
 }
 
-// others returns what matters to key of another process's events: the tokens that it took,
+// others returns another process's events that are relevant to key: the tokens that it took,
 // its writes, and one that it sent but didn't live to report.
 func others(events []event, key string, from, to time.Time) (all []event) {
 	var unanswered []event
@@ -132,7 +132,7 @@ func others(events []event, key string, from, to time.Time) (all []event) {
 	return append(all, unanswered...)
 }
 
-// shorten leaves out what is between the first and the last of many writes in a row.
+// shorten keeps only the first and last of many consecutive writes.
 func shorten(steps []step) []step {
 	var out []step
 	for len(steps) > 0 {
@@ -175,7 +175,7 @@ func lay(steps []step, columns int, start time.Time) []step {
 	return steps
 }
 
-// words says what happened.
+// words describes an event.
 func words(e event) string {
 	tag := ""
 	if e.ETag != "" {

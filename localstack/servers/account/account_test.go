@@ -43,7 +43,7 @@ var theirs = "theirs"
 func newStandIn(t *testing.T, store, tables *servers.Server) *standIn {
 	t.Helper()
 	s := &standIn{s3: proxy(t, store), dynamo: proxy(t, tables), direct: serverstest.S3Client(store), tables: serverstest.DynamoDBClient(tables), bucket: serverstest.Name(t)}
-	// Dynalite ends when a client is killed while it sends. Requests that are delayed reach it
+	// Dynalite exits when a client is killed while it sends. Requests that are delayed reach it
 	// whole or not at all.
 	s.dynamo.Add(faultproxy.Rule{Times: faultproxy.Forever, Fault: faultproxy.Fault{Kind: faultproxy.Delay, Delay: time.Millisecond}})
 	if _, err := s.direct.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &s.bucket}); err != nil {
@@ -103,7 +103,7 @@ func TestAccount(t *testing.T) {
 	}
 }
 
-// cost is what the requests would cost on AWS, by the prices of us-east-1 in USD.
+// cost is what the requests would cost on AWS, at us-east-1 prices in USD.
 func (s *standIn) cost(t *testing.T) (usd float64) {
 	t.Helper()
 	count := make(map[string]int)

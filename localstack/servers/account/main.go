@@ -1,8 +1,8 @@
 //go:build unix
 
-// Account runs, for ./test aws, all that shows whether S3 and DynamoDB of an account behave as
-// s3fence needs it. It prints what that creates and costs, removes it at the end, also after
-// Ctrl-C, and prints a report.
+// Account implements ./test aws. It runs all checks of whether an account's S3 and DynamoDB
+// behave as s3fence requires. It prints what the run creates and costs, cleans up at the end or
+// after Ctrl-C, and prints a report.
 package main
 
 import (
@@ -27,14 +27,15 @@ import (
 
 const plan = `This tests s3fence on s3://%[1]s, region %[2]s. It creates
 
-  objects      below s3://%[1]s/%[3]s: some thousands, all removed at the end
+  objects      below s3://%[1]s/%[3]s: a few thousand, all removed at the end
   one table    %[4]s in DynamoDB, on demand, removed at the end
 
-and changes nothing else. It takes some minutes, and costs less than 0.20 USD by the
-prices of us-east-1. Ctrl-C stops it and removes both. If it is killed, remove them yourself.
+and changes nothing else. It takes a few minutes, and costs less than 0.20 USD at
+us-east-1 prices. Ctrl-C stops it and removes both. If it is killed, remove them yourself.
 `
 
-// steps are the commands, each with its title. URL stands for where they may write.
+// steps are the commands, each with its title. URL is a placeholder for the location where they
+// may write.
 var steps = [][]string{
 	{"What the store honours", "go", "run", "./cmd/s3fence", "doctor", "--wide", "--save", "URL"},
 	{"The claims of docs/guarantees.md", "go", "run", "./cmd/s3fence", "prove", "URL"},
@@ -78,7 +79,8 @@ func run(ctx context.Context, bucket string) error {
 	_, _, err = issuer.InitDynamoDB(ctx, a.dynamo, a.table) // not stopped: a table that is being created can't be removed
 	report := newReport(cfg.Region, a)
 	for i, s := range steps {
-		// Where the store fails, nothing more is written: it may have to stay (Object Lock).
+		// If the store fails, write nothing more: it might be impossible to remove (Object
+		// Lock).
 		if err != nil || i == 1 && report.failed > 0 {
 			break
 		}
@@ -101,7 +103,7 @@ func run(ctx context.Context, bucket string) error {
 	return err
 }
 
-// command is a step that writes only where it may.
+// command returns a step's command, set up to write only to the allowed locations.
 func (a account) command(ctx context.Context, args []string) *exec.Cmd {
 	url := "s3://" + a.bucket + "/" + a.prefix
 	for i := range args {
@@ -110,7 +112,7 @@ func (a account) command(ctx context.Context, args []string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), serverstest.GivenStore+"="+url, serverstest.GivenTable+"="+a.table,
 		"S3FENCE_ROOT="+url, "S3FENCE_ISSUER=dynamodb://"+a.table, "S3FENCE_LOCAL=", "S3FENCE_NO_PROFILE=")
-	// In a group of its own, all its processes can be killed at once, stopped ones too.
+	// A separate process group lets us kill all its processes at once, including stopped ones.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	return cmd

@@ -25,10 +25,10 @@ type account struct {
 	bucket, prefix, table string
 }
 
-// remove removes all that the steps left.
+// remove removes everything that the steps left.
 func (a account) remove(ctx context.Context) error {
 	err := errors.Join(a.removeObjects(ctx), a.removeTable(ctx))
-	// Again, for requests of a killed process that the store applied late.
+	// Repeat, in case the store applied a killed process's requests late.
 	if err = errors.Join(err, a.removeObjects(ctx)); err != nil {
 		return fmt.Errorf("remove s3://%s/%s and the table %s yourself: %w", a.bucket, a.prefix, a.table, err)
 	}
@@ -38,7 +38,7 @@ func (a account) remove(ctx context.Context) error {
 // removeObjects removes the unfinished uploads and all versions below the prefix.
 func (a account) removeObjects(ctx context.Context) error {
 	store := s3store.New(a.s3, a.bucket, nil)
-	for up, err := range store.Uploads(ctx, "") { // MinIO lists none by a prefix
+	for up, err := range store.Uploads(ctx, "") { // MinIO can't list by prefix
 		if err == nil && strings.HasPrefix(up.Key, a.prefix) {
 			err = store.AbortUpload(ctx, up)
 		}
@@ -46,7 +46,7 @@ func (a account) removeObjects(ctx context.Context) error {
 			return err
 		}
 	}
-	// MinIO lists what is below an object's key only when that object is gone.
+	// MinIO lists keys below an object's key only when that object is gone.
 	for found := true; found; {
 		found = false
 		var all errgroup.Group
@@ -69,7 +69,8 @@ func (a account) removeObjects(ctx context.Context) error {
 }
 
 func (a account) removeTable(ctx context.Context) error {
-	// Dynalite doesn't know the protection. Where it can't be lifted, the deletion fails.
+	// Dynalite has no deletion protection. Elsewhere, if it can't be lifted, the deletion
+	// fails.
 	_, lifted := a.dynamo.UpdateTable(ctx, &dynamodb.UpdateTableInput{TableName: &a.table, DeletionProtectionEnabled: aws.Bool(false)})
 	active := dynamodb.NewTableExistsWaiter(a.dynamo).Wait(ctx, &dynamodb.DescribeTableInput{TableName: &a.table}, time.Minute)
 	if _, err := a.dynamo.DeleteTable(ctx, &dynamodb.DeleteTableInput{TableName: &a.table}); err != nil {

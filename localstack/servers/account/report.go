@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 )
 
-// A report is Markdown for an issue, without what identifies the account.
+// A report is Markdown for an issue, without anything that identifies the account.
 type report struct {
 	summary, details strings.Builder
 	bucket           *regexp.Regexp

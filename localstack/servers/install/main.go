@@ -1,7 +1,6 @@
-// Install finds or builds the servers that the tests run against, all of them
-// or those it is given by name, and says on standard error where they are. With the word
-// clients first, it does so with other people's S3 clients, which the tests of the gateway
-// run.
+// Install finds or builds the named test servers, or all of them, and prints their locations to
+// standard error. If the first argument is clients, it does the same for the third-party S3
+// clients that the gateway tests run.
 package main
 
 import (
@@ -21,8 +20,8 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	var err error
 	if len(os.Args) > 1 && os.Args[1] == "clients" {
-		// The tests do without one that takes longer. What was compiled by then is in Go's
-		// cache, so that the next time is shorter.
+		// The tests run without any client that takes longer. Go's cache keeps the packages
+		// compiled so far, so the next build is faster.
 		ctx, cancel := context.WithTimeout(ctx, clientsTime)
 		err = servers.InstallClients(ctx, os.Stderr, os.Args[2:]...)
 		cancel()

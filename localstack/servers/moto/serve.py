@@ -13,13 +13,13 @@ from werkzeug.serving import make_server
 
 port = int(sys.argv[1])
 
-# Nothing is kept, so nothing is worth an orderly end. Even a request that is
-# being answered must not delay it.
+# Nothing is persisted, so no graceful shutdown is needed. Not even a request
+# in progress may delay the exit.
 for sig in (signal.SIGTERM, signal.SIGINT):
     signal.signal(sig, lambda *_: os._exit(0))
 
-# What run_simple(threaded=False) does, except that this can say when the port
-# is really its own: by then make_server has bound it.
+# Like run_simple(threaded=False), except that this can report when
+# make_server has bound the port.
 server = make_server(
     "127.0.0.1", port, DomainDispatcherApplication(create_backend_app), threaded=False
 )

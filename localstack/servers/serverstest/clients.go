@@ -23,7 +23,7 @@ func At(s *servers.Server, url string) *servers.Server {
 	return &servers.Server{URL: url, AccessKey: s.AccessKey, SecretKey: s.SecretKey, SessionToken: s.SessionToken, Region: s.Region}
 }
 
-// endpoint is the server's URL for a client of AWS's SDK; nil is AWS itself.
+// endpoint returns the server's URL for an AWS SDK client. nil means AWS itself.
 func endpoint(s *servers.Server) *string {
 	if s.URL == "" {
 		return nil
@@ -31,8 +31,7 @@ func endpoint(s *servers.Server) *string {
 	return &s.URL
 }
 
-// S3Client returns a client of aws-sdk-go-v2, set up as its own configuration
-// loading does.
+// S3Client returns an aws-sdk-go-v2 client, set up as the SDK's configuration loader would.
 func S3Client(s *servers.Server) *s3.Client {
 	return s3.New(s3.Options{
 		Region: s.Region, BaseEndpoint: endpoint(s), UsePathStyle: s.URL != "",
@@ -41,7 +40,7 @@ func S3Client(s *servers.Server) *s3.Client {
 	})
 }
 
-// MinIOClient returns a client of minio-go that makes one attempt per request.
+// MinIOClient returns a minio-go client that makes one attempt per request.
 func MinIOClient(t testing.TB, s *servers.Server) *minio.Client {
 	t.Helper()
 	u, err := url.Parse(cmp.Or(s.URL, "https://s3.amazonaws.com"))
@@ -59,7 +58,7 @@ func MinIOClient(t testing.TB, s *servers.Server) *minio.Client {
 	return c
 }
 
-// DynamoDBClient returns a client of aws-sdk-go-v2.
+// DynamoDBClient returns an aws-sdk-go-v2 client.
 func DynamoDBClient(s *servers.Server) *dynamodb.Client {
 	return dynamodb.New(dynamodb.Options{
 		Region: s.Region, BaseEndpoint: endpoint(s),

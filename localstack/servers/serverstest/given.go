@@ -14,24 +14,24 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers"
 )
 
-// The variables that name what tests may use of an account, which ./test aws sets.
+// These variables name the account resources that tests may use. ./test aws sets them.
 const (
-	// GivenStore is s3://BUCKET/PREFIX/ of a bucket that exists. Only what is below the
-	// prefix is the tests'.
+	// GivenStore is s3://BUCKET/PREFIX/ in an existing bucket. Tests may use only keys below
+	// the prefix.
 	GivenStore = "S3FENCE_GIVEN_STORE"
 	// GivenTable is an issuer's table in DynamoDB.
 	GivenTable = "S3FENCE_GIVEN_TABLE"
 )
 
-// A Given is what tests may use of an account: AWS's, or one that stands in for it.
+// A Given holds the resources that tests may use in an AWS account or a stand-in.
 type Given struct {
 	// S3 and DynamoDB are for clients. Without a URL they are AWS's own.
 	S3, DynamoDB          *servers.Server
 	Bucket, Prefix, Table string
 }
 
-// Account returns what the environment gives, and skips the test if it gives nothing.
-// Credentials, region and endpoints are found as AWS's own tools find them.
+// Account returns the resources that the environment names, and skips the test if it names
+// none. Credentials, region and endpoints are found as AWS's own tools find them.
 func Account(t testing.TB) Given {
 	t.Helper()
 	g := Given{Table: os.Getenv(GivenTable)}

@@ -1,9 +1,9 @@
 // Package serverstest gives tests the real servers of package servers.
 //
-// Tests that need one run only where the environment variable S3FENCE_SERVERS
-// names it ("all", or minio, dynalite and moto with commas between), as the
-// script ./test does. Elsewhere they are skipped with a text that says so.
-// Where it is asked for, a server that can't be had fails the test.
+// Tests that need a server run only if the environment variable S3FENCE_SERVERS names it:
+// "all", or a comma-separated list of minio, dynalite and moto. The script ./test sets it.
+// Otherwise the tests are skipped with a message. If a requested server is unavailable, the
+// test fails.
 //
 // A package that uses the shared servers has
 //
@@ -42,11 +42,11 @@ type sharedServer struct {
 	err    error
 }
 
-// MainOnly is [Main] for a package that has tests of servers and no others. Where
-// no server is asked for it prints that tests, which are named, are left out.
+// MainOnly is [Main] for a package that has only server tests. If no server is requested, it
+// prints that the named tests are left out.
 func MainOnly(m *testing.M, tests string) int {
 	if os.Getenv(Variable) == "" && os.Getenv(GivenStore) == "" {
-		// The first line is what makes go test add "[no tests to run]".
+		// The first line makes go test add "[no tests to run]".
 		fmt.Println("testing: warning: no tests to run")
 		fmt.Printf("left out: %s; ./test runs it\n", tests)
 		return 0
@@ -54,10 +54,9 @@ func MainOnly(m *testing.M, tests string) int {
 	return Main(m)
 }
 
-// Main runs a package's tests, stops the shared servers and returns what to
-// exit with. It prints a line that names the servers whose tests were left
-// out; like all output of a package that passed, `go test` shows it with -v or
-// when it is run in the package's own folder.
+// Main runs a package's tests, stops the shared servers and returns the exit code. It prints a
+// line that names the servers whose tests were left out. Like all output of a package that
+// passed, `go test` shows it with -v or when it is run in the package's own folder.
 func Main(m *testing.M) int {
 	mu.Lock()
 	inMain = true
@@ -85,9 +84,8 @@ func Main(m *testing.M) int {
 	return code
 }
 
-// Require skips the test unless every one of the named servers is asked for.
-// It starts none. A name that doesn't exist, in the variable as well, fails
-// the test, so that a typing error skips nothing.
+// Require skips the test unless all the named servers are requested. It starts none of them. An
+// unknown name, here or in the variable, fails the test, so that a typo can't skip tests.
 func Require(t testing.TB, names ...string) {
 	t.Helper()
 	asked, err := askedFor(os.Getenv(Variable))
@@ -96,7 +94,7 @@ func Require(t testing.TB, names ...string) {
 	}
 	for _, name := range names {
 		if !slices.Contains(servers.Names(), name) {
-			t.Fatalf("no server is called %q", name)
+			t.Fatalf("unknown server %q", name)
 		}
 		if !slices.Contains(asked, name) {
 			mu.Lock()
@@ -107,7 +105,7 @@ func Require(t testing.TB, names ...string) {
 	}
 }
 
-// LeaveOut skips the test for the lack of a program, and has [Main] name it.
+// LeaveOut skips the test because a program is missing. [Main] reports the program's name.
 func LeaveOut(t testing.TB, name string) {
 	t.Helper()
 	mu.Lock()
@@ -116,7 +114,7 @@ func LeaveOut(t testing.TB, name string) {
 	t.Skipf("left out: needs %s", name)
 }
 
-// askedFor reads the variable's text.
+// askedFor parses the variable's value.
 func askedFor(text string) ([]string, error) {
 	if text == "all" {
 		return servers.Names(), nil
@@ -127,7 +125,7 @@ func askedFor(text string) ([]string, error) {
 			continue
 		}
 		if !slices.Contains(servers.Names(), name) {
-			return nil, fmt.Errorf("%s: no server is called %q; there are %s, or all",
+			return nil, fmt.Errorf("%s: unknown server %q; choose from %s, or all",
 				Variable, name, strings.Join(servers.Names(), ", "))
 		}
 		names = append(names, name)
@@ -160,7 +158,7 @@ func SharedMinIO(t testing.TB) *servers.Server {
 	return share(t, "minio", "minio", func(ctx context.Context) (*servers.Server, error) { return servers.StartMinIO(ctx, nil) })
 }
 
-// SharedMinIONoKMS is SharedMinIO of another one, with no key service.
+// SharedMinIONoKMS is like SharedMinIO, but returns a separate server without a key service.
 func SharedMinIONoKMS(t testing.TB) *servers.Server {
 	t.Helper()
 	return share(t, "minio", "minio without KMS", func(ctx context.Context) (*servers.Server, error) {
@@ -168,7 +166,7 @@ func SharedMinIONoKMS(t testing.TB) *servers.Server {
 	})
 }
 
-// SharedMinIONoCompat is SharedMinIO of another one, with unique ETags.
+// SharedMinIONoCompat is like SharedMinIO, but returns a separate server with unique ETags.
 func SharedMinIONoCompat(t testing.TB) *servers.Server {
 	t.Helper()
 	return share(t, "minio", "minio --no-compat", func(ctx context.Context) (*servers.Server, error) {
@@ -190,9 +188,8 @@ func SharedMoto(t testing.TB) *servers.Server {
 	return share(t, "moto", "moto", func(ctx context.Context) (*servers.Server, error) { return servers.StartMoto(ctx, nil) })
 }
 
-// Name makes a name from the test's that is good for a bucket and a table and
-// new at every call, so that tests on a shared server, and `go test -count`,
-// never meet each other's.
+// Name derives a valid bucket or table name from the test's name. Each call returns a new name,
+// so that tests never collide on a shared server or under `go test -count`.
 func Name(t testing.TB) string {
 	name := strings.Map(func(c rune) rune {
 		switch {
@@ -236,7 +233,7 @@ func share(t testing.TB, name, kind string, start func(context.Context) (*server
 		shared[kind] = s
 	}
 	mu.Unlock()
-	// Not the test's context: one that ends early must not fail the others.
+	// Don't use the test's context: a test that ends early must not fail the others.
 	s.once.Do(func() { s.server, s.err = start(context.Background()) })
 	if s.err != nil {
 		t.Fatal(s.err)
@@ -255,8 +252,8 @@ func Until(t testing.TB, what string, done func() bool) {
 	}
 }
 
-// Seeds runs a subtest for each seed from 1 to n, or for the seed only if that is not 0. It
-// runs several at once, since a history on a real server mostly waits.
+// Seeds runs a subtest for each seed from 1 to n, or just for the seed in only if it is not 0.
+// It runs several at once, since a history on a real server mostly waits.
 func Seeds(t *testing.T, n int, only uint64, run func(t *testing.T, seed uint64)) {
 	t.Helper()
 	first, last := uint64(1), uint64(n)
@@ -271,5 +268,5 @@ func Seeds(t *testing.T, n int, only uint64, run func(t *testing.T, seed uint64)
 			return nil
 		})
 	}
-	_ = all.Wait() // subtests fail by themselves
+	_ = all.Wait() // subtests report their own failures
 }

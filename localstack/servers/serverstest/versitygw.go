@@ -10,12 +10,12 @@ import (
 )
 
 // Versitygw starts the versitygw that S3FENCE_VERSITYGW names, with the given backend and its
-// arguments, or skips the test. It takes minutes to build, so it is no server of ./test.
+// arguments, or skips the test. It takes minutes to build, so ./test does not include it.
 func Versitygw(t testing.TB, backend ...string) *servers.Server {
 	t.Helper()
 	path := os.Getenv("S3FENCE_VERSITYGW")
 	if path == "" {
-		t.Skip("left out: needs S3FENCE_VERSITYGW=path; go install github.com/versity/versitygw/cmd/versitygw@v1.8.0 makes one")
+		t.Skip("left out: needs S3FENCE_VERSITYGW=path; go install github.com/versity/versitygw/cmd/versitygw@v1.8.0 builds it")
 	}
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package tiny has one decision for the test of the mutations.
+// Package tiny has one decision for testing the mutation tool.
 package tiny
 
 // May reports whether a write with number n may replace one with number held.

@@ -1,7 +1,7 @@
-// Package policytest evaluates policies as IAM does, and stands in front of a
-// real server with a bucket's policy in force: few servers know the conditions
-// of S3 on If-Match and If-None-Match. It knows what package policy writes, and
-// refuses what it does not know.
+// Package policytest evaluates policies as IAM does, and enforces a bucket's policy in
+// front of a real server, since few servers support S3's policy conditions for If-Match
+// and If-None-Match. It supports what package policy generates and rejects anything
+// unknown.
 package policytest
 
 import (
@@ -11,10 +11,10 @@ import (
 	"strings"
 )
 
-// A Request is one action that somebody asks for.
+// A Request is one requested action.
 type Request struct {
-	// Principal is an ARN, in the context as aws:PrincipalArn; "" is nobody
-	// known, or a service.
+	// Principal is an ARN, exposed in the context as aws:PrincipalArn. "" is an unknown
+	// caller or a service.
 	Principal string
 	// Action and Resource, such as s3:PutObject and arn:aws:s3:::b/k.
 	Action, Resource string
@@ -79,7 +79,7 @@ func Parse(text []byte) (*Policy, error) {
 	return &Policy{doc.Statement}, nil
 }
 
-// A Decision is what policies come to.
+// A Decision is the result of evaluating policies.
 type Decision string
 
 // The decisions. Implicit is neither allowed nor denied, so not allowed.
@@ -124,7 +124,7 @@ func (s statement) applies(r Request) bool {
 	return true
 }
 
-// values are the request's of a key, whose name has no case.
+// values returns the request's values for a key. Key names are case-insensitive.
 func (r Request) values(key string) []string {
 	if strings.EqualFold(key, "aws:PrincipalArn") && r.Principal != "" {
 		return []string{r.Principal}
@@ -137,7 +137,7 @@ func (r Request) values(key string) []string {
 	return nil
 }
 
-// principal: a policy of a role's names none.
+// principal reports whether the statement applies to who. A role's policy names no principal.
 func (s statement) principal(who string) bool {
 	var named struct{ AWS list }
 	switch {
@@ -153,7 +153,7 @@ func anyMatch(patterns []string, s string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool { return match(p, s) })
 }
 
-// operator splits an operator's name: its qualifier, itself, and IfExists.
+// operator splits an operator's name into qualifier, base operator and IfExists.
 func operator(name string) (set, op string, ifExists bool, err error) {
 	if before, after, ok := strings.Cut(name, ":"); ok {
 		set, name = before, after
@@ -171,12 +171,12 @@ func operator(name string) (set, op string, ifExists bool, err error) {
 	return "", "", false, fmt.Errorf("operator %q is not known", name)
 }
 
-// holds evaluates one operator with one key. Of a key that the request does
-// not have, only the negated operators hold.
+// holds evaluates one operator with one key. If the request lacks the key, only the
+// negated operators hold.
 func holds(name string, have, want []string) bool {
 	set, op, ifExists, err := operator(name)
 	if err != nil {
-		return false // Parse let none through
+		return false // Parse has rejected these
 	}
 	if op == "Null" {
 		return (len(have) == 0) == (want[0] == "true")
@@ -214,8 +214,8 @@ func holds(name string, have, want []string) bool {
 	return all
 }
 
-// match compares with a pattern of * and ?, which ${*}, ${?} and ${$} write as
-// themselves.
+// match matches s against a pattern with the wildcards * and ?. ${*}, ${?} and ${$} stand
+// for the literal characters.
 func match(pattern, s string) bool {
 	for pattern != "" {
 		switch {

@@ -9,7 +9,7 @@ import (
 	"github.com/s3fence/s3fence/s3store/policy/policytest"
 )
 
-// The operators, on keys that the request has and has not.
+// The operators, with present and missing keys.
 func TestDecide(t *testing.T) {
 	for _, tt := range []struct {
 		condition string

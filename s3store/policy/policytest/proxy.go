@@ -15,13 +15,13 @@ import (
 	"testing"
 )
 
-// A Proxy is an S3 endpoint that has buckets' policies in force, in front of a
-// server that knows no such policies. What the policy denies is answered with
-// 403 AccessDenied; all else goes through as it came, signature and all.
+// A Proxy is an S3 endpoint that enforces bucket policies in front of a server that does
+// not support them. Denied requests get 403 AccessDenied; all others pass through
+// unchanged, including the signature.
 //
-// It denies and never allows: what may be done at all is the server's affair.
+// The proxy only denies; granting access is up to the server.
 type Proxy struct {
-	// URL is the endpoint. The server is at its end.
+	// URL is the proxy's endpoint, which forwards to the server.
 	URL string
 
 	policies   []*Policy
@@ -32,9 +32,9 @@ type Proxy struct {
 	asked  []string
 }
 
-// NewProxy starts one in front of the server at target, until the test ends,
-// with the policies of one or more buckets. principals says which ARN signs
-// with which access key; others are nobody.
+// NewProxy runs a Proxy in front of the server at target, until the test ends, with the
+// policies of one or more buckets. principals maps access keys to ARNs; other keys are
+// unknown callers.
 func NewProxy(t testing.TB, target string, principals map[string]string, policies ...[]byte) *Proxy {
 	t.Helper()
 	to, err := url.Parse(target)
@@ -72,15 +72,14 @@ func NewProxy(t testing.TB, target string, principals map[string]string, policie
 	return p
 }
 
-// Denied returns what was denied so far: the action, the resource, and the
-// statement that did.
+// Denied returns the denials so far: the action, the resource and the denying statement.
 func (p *Proxy) Denied() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Clone(p.denied)
 }
 
-// Actions returns the actions that were asked for, once each.
+// Actions returns the requested actions, without duplicates.
 func (p *Proxy) Actions() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -106,7 +105,7 @@ func (p *Proxy) denies(r *http.Request) (action, sid string) {
 	return "", ""
 }
 
-// accessKey reads who signed.
+// accessKey returns the access key that signed r.
 func accessKey(r *http.Request) string {
 	_, rest, _ := strings.Cut(r.Header.Get("Authorization"), "Credential=")
 	if rest == "" {
@@ -116,9 +115,8 @@ func accessKey(r *http.Request) string {
 	return key
 }
 
-// Requests reads what a request in path style asks S3 for: an action on a
-// resource, or, for a delete of many, one for each of them. It keeps the body
-// readable.
+// Requests returns what a path-style request asks S3 for: an action on a resource, or one
+// action per object for a batch delete. It keeps the body readable.
 func Requests(r *http.Request) []Request {
 	bucket, key, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	resource := "arn:aws:s3:::" + bucket
@@ -169,7 +167,7 @@ func Requests(r *http.Request) []Request {
 	return []Request{one}
 }
 
-// settings are the bucket's by their name in the query, as actions end.
+// settings maps the query name of each bucket setting to the suffix of its actions.
 var settings = map[string]string{
 	"policy": "BucketPolicy", "lifecycle": "LifecycleConfiguration", "replication": "ReplicationConfiguration",
 	"versioning": "BucketVersioning", "encryption": "EncryptionConfiguration", "object-lock": "BucketObjectLockConfiguration",
@@ -195,7 +193,7 @@ func bucketRequests(r *http.Request, resource string, q url.Values) []Request {
 	}
 	switch {
 	case r.Method == http.MethodPost:
-		// A form's upload holds its key inside and can carry no condition.
+		// A form upload has its key in the body and can't carry a condition.
 		return []Request{{Action: "s3:PutObject", Resource: resource + "/", Context: map[string][]string{"s3:ObjectCreationOperation": {"true"}}}}
 	case verb == "Put":
 		return []Request{{Action: "s3:CreateBucket", Resource: resource}}
@@ -209,8 +207,7 @@ func bucketRequests(r *http.Request, resource string, q url.Values) []Request {
 	return []Request{{Action: "s3:ListBucket", Resource: resource}}
 }
 
-// deletes reads the body of a delete of many. S3 answers for each; this is
-// all or none.
+// deletes reads the body of a batch delete. S3 decides per object; the proxy allows all or none.
 func deletes(r *http.Request, resource string) []Request {
 	body, err := io.ReadAll(r.Body)
 	r.Body = io.NopCloser(bytes.NewReader(body))
@@ -231,7 +228,7 @@ func deletes(r *http.Request, resource string) []Request {
 	return all
 }
 
-// refuse answers as S3 does to what a policy denies.
+// refuse sends S3's answer to a request that a policy denies.
 func refuse(w http.ResponseWriter, r *http.Request, action, sid string) {
 	_, _ = io.Copy(io.Discard, r.Body) // a client that is still sending might miss the answer
 	w.Header().Set("Content-Type", "application/xml")

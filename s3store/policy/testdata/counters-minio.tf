@@ -1,5 +1,5 @@
-# MinIO knows no conditions on If-Match and If-None-Match: nothing stops a writer who leaves the guard out from writing with no condition; only deletes and settings are denied
-# attach each to a user or a group, not to the bucket: MinIO looks at a bucket's policy only for requests without credentials
+# MinIO has no policy conditions for If-Match and If-None-Match: nothing stops a writer that bypasses the guard from writing unconditionally; only deletes and settings are denied
+# attach each to a user or a group, not to the bucket: MinIO applies a bucket's policy only to requests without credentials
 
 resource "aws_iam_policy" "s3fence_writer" {
   name = "s3fence-bucket-writer"

@@ -1,6 +1,6 @@
-# the -table policies are for the roles in AWS that use DynamoDB: MinIO takes no dynamodb actions
-# MinIO knows no conditions on If-Match and If-None-Match: nothing stops a writer who leaves the guard out from writing with no condition; only deletes and settings are denied
-# attach each to a user or a group, not to the bucket: MinIO looks at a bucket's policy only for requests without credentials
+# the -table policies are for the roles in AWS that use DynamoDB: MinIO does not accept dynamodb actions
+# MinIO has no policy conditions for If-Match and If-None-Match: nothing stops a writer that bypasses the guard from writing unconditionally; only deletes and settings are denied
+# attach each to a user or a group, not to the bucket: MinIO applies a bucket's policy only to requests without credentials
 
 resource "aws_dynamodb_resource_policy" "s3fence" {
   resource_arn = "arn:aws:dynamodb:eu-central-1:111122223333:table/s3fence"

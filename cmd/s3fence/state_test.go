@@ -14,9 +14,8 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-// A file that can't be written any more in the middle of a run: what --state
-// remembers is given up, with a warning, and a run that --resume could not go on
-// with ends at once.
+// The file becomes unwritable during a run. --state is abandoned with a warning, and a run
+// that --resume could not continue ends immediately.
 func TestLastingGivesUp(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket, files = "lasting-gives-up", 40

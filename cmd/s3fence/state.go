@@ -13,19 +13,19 @@ import (
 	"github.com/s3fence/s3fence/transfer"
 )
 
-// lastingFlags name the files that keep a command's state from run to run.
-type lastingFlags struct {
+// stateFlags name the files that keep a command's state from run to run.
+type stateFlags struct {
 	state, resume string
 }
 
-func (l *lastingFlags) add(f *pflag.FlagSet) {
+func (l *stateFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&l.state, "state", "", "remember the ETags of the keys in `FILE`, so that the next run's writes take one request each")
 	f.StringVar(&l.resume, "resume", "", "with -r: continue the unfinished run recorded in FILE, if there is one; may be the `FILE` of --state")
 }
 
-// openLasting opens the files and returns the one with the journal, or nil. They are
+// openState opens the files and returns the one with the journal, or nil. They are
 // closed when the command ends.
-func (a *app) openLasting(l lastingFlags) (*state.File, error) {
+func (a *app) openState(l stateFlags) (*state.File, error) {
 	open := func(path string, closed func(*state.File, error) error) (*state.File, error) {
 		f, err := state.Open(path)
 		if err == nil {
@@ -40,8 +40,8 @@ func (a *app) openLasting(l lastingFlags) (*state.File, error) {
 		return err
 	}
 	memory := func(f *state.File, err error) error {
-		// It is only a memory: the writes themselves may have succeeded.
-		if err != nil && !f.Told() {
+		// It is only a cache: the writes themselves may have succeeded.
+		if err != nil && !f.Reported() {
 			a.log.Warn("the state file was not updated, so the next run takes more requests", "error", err)
 		}
 		return nil
@@ -65,9 +65,9 @@ func (a *app) openLasting(l lastingFlags) (*state.File, error) {
 	return open(l.resume, journal)
 }
 
-// ownPaths are what no tree includes: the embedded store, the files that the flags name, and
-// their companion files while they are open.
-func (a *app) ownPaths(l lastingFlags) (all []string, err error) {
+// ownPaths returns the paths that are excluded from every tree: the embedded store, the
+// files that the flags name, and their companion files while they are open.
+func (a *app) ownPaths(l stateFlags) (all []string, err error) {
 	dir, err := a.localDir()
 	if err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func (a *app) memoryOf(endpoint, bucket string) (guard.Memory, error) {
 	return a.remembered.Memory(endpoint, bucket)
 }
 
-// memoryEndpoint is the name of an endpoint in the file of --state.
+// memoryEndpoint is the name of an endpoint in the --state file.
 func (a *app) memoryEndpoint(endpoint string) (string, error) {
 	if endpoint != localEndpoint {
 		return endpoint, nil
@@ -117,14 +117,14 @@ func (a *app) memoryEndpoint(endpoint string) (string, error) {
 }
 
 // begin opens the journal of a run in file (--resume), and returns the token to write
-// with: that of the unfinished run, or the one that take returns. Without a file there
-// is no journal.
+// with: the unfinished run's token, or the one that take returns. Without a file there is
+// no journal.
 func (a *app) begin(ctx context.Context, file *state.File, p putFlags, run state.Run, take func() (guard.Token, bool, error)) (tok guard.Token, fresh bool, j *state.Journal, err error) {
 	if file == nil {
 		tok, fresh, err = take()
 		return tok, fresh, nil, err
 	}
-	b := transfer.Beginning{
+	b := transfer.BeginOptions{
 		File: file, Run: run, DryRun: p.DryRun,
 		Counter: func(ctx context.Context) (transfer.Counter, error) { return a.openIssuer(ctx) },
 		Take: func(context.Context) (tok guard.Token, err error) {
@@ -140,9 +140,9 @@ func (a *app) begin(ctx context.Context, file *state.File, p putFlags, run state
 	} else {
 		b.Scope, _ = a.setting("scope")
 	}
-	tok, j, anew, err := transfer.Begin(ctx, b)
-	if anew != "" {
-		a.log.WarnContext(ctx, anew+", so all files are written again", "file", p.resume)
+	tok, j, why, err := transfer.Begin(ctx, b)
+	if why != "" {
+		a.log.WarnContext(ctx, why+", so all files are written again", "file", p.resume)
 	}
 	return tok, fresh, j, err
 }
