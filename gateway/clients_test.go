@@ -63,6 +63,7 @@ func (p *program) run(argv ...string) (string, error) {
 		"HOME={home}", "AWS_ENDPOINT_URL_S3={endpoint}", "AWS_ACCESS_KEY_ID={access}", "AWS_SECRET_ACCESS_KEY={secret}",
 		"AWS_REGION=us-east-1", "AWS_DEFAULT_REGION=us-east-1", "AWS_MAX_ATTEMPTS=2", "BUCKET={bucket}", "AWS_EC2_METADATA_DISABLED=true",
 		"RCLONE_CONFIG=/dev/null", "MC_HOST_g=http://{access}:{secret}@{host}", "MC_CONFIG_DIR={home}/.mc", "PYTHONWARNINGS=ignore",
+		"PYTHONDONTWRITEBYTECODE=", // or the AWS CLI compiles itself at every start
 	} {
 		cmd.Env = append(cmd.Env, strings.ReplaceAll(fill.Replace(kv), "{home}", p.dir))
 	}

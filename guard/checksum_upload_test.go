@@ -10,6 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/internal/noise"
 )
 
 // An asked store records the checksum that each upload starts with, and rejects the uploads
@@ -59,7 +60,7 @@ func TestUploadChecksum(t *testing.T) {
 			m := &asked{Store: mems3.New(), refuse: tt.refuse}
 			g := newGuard(m)
 			for _, key := range []string{"one", "two"} {
-				b := noise(4, 17*mib)
+				b := noise.Bytes(4, 17*mib)
 				if _, err := f.put(g, token(t, 5), key, b, nil); !errors.Is(err, tt.err) || err == nil && m.Body(key) != string(b) {
 					t.Errorf("%s %s %s: %v", f.name, tt.name, key, err)
 				}
@@ -75,7 +76,7 @@ func TestUploadChecksum(t *testing.T) {
 // MinIO copies no parts into an upload that has a checksum.
 func TestAdoptionHasNoChecksum(t *testing.T) {
 	m := &asked{Store: mems3.New()}
-	if _, err := m.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(noise(5, 7*mib))}); err != nil {
+	if _, err := m.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(noise.Bytes(5, 7*mib))}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := newGuard(m).Adopt(t.Context(), token(t, 5), "k", nil); err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/internal/noise"
 )
 
 func target(t *testing.T) *os.File {
@@ -38,7 +39,7 @@ func content(t *testing.T, f *os.File) []byte {
 func TestDownload(t *testing.T) {
 	for _, size := range []int{0, 1, 1999, 2000, 2001, 10000} {
 		m := mems3.New()
-		b := noise(1, size)
+		b := noise.Bytes(1, size)
 		mustPut(t, newGuard(m), 5, "k", string(b), nil)
 		f := target(t)
 		var seen atomic.Int64
@@ -76,12 +77,12 @@ func TestDownloadReplacedMeanwhile(t *testing.T) {
 
 func TestDownloadErrors(t *testing.T) {
 	m := mems3.New()
-	mustPut(t, newGuard(m), 5, "k", string(noise(2, 10000)), nil)
+	mustPut(t, newGuard(m), 5, "k", string(noise.Bytes(2, 10000)), nil)
 	parts := &guard.DownloadOptions{PartSize: 1000}
 	for n := 1; n <= 5; n++ {
 		m.Before = once("get", n, errLost)
 		f := target(t)
-		if _, err := newGuard(m).Download(t.Context(), "k", f, parts); err != nil || !bytes.Equal(content(t, f), noise(2, 10000)) {
+		if _, err := newGuard(m).Download(t.Context(), "k", f, parts); err != nil || !bytes.Equal(content(t, f), noise.Bytes(2, 10000)) {
 			t.Errorf("request %d fails once: %v", n, err)
 		}
 	}
@@ -117,7 +118,7 @@ func TestDownloadErrors(t *testing.T) {
 // Bytes that were damaged at rest are not accepted as the object.
 func TestDownloadDamaged(t *testing.T) {
 	m := mems3.New()
-	mustPut(t, newGuard(m), 5, "k", string(noise(3, 10000)), nil)
+	mustPut(t, newGuard(m), 5, "k", string(noise.Bytes(3, 10000)), nil)
 	f := flipping{target(t)}
 	_, err := newGuard(m).Download(t.Context(), "k", f, &guard.DownloadOptions{PartSize: 1000})
 	if err == nil || !strings.Contains(err.Error(), "are not what was stored") {

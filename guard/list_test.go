@@ -10,6 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/internal/noise"
 )
 
 func TestWalk(t *testing.T) {
@@ -202,7 +203,7 @@ func TestErrorsInWords(t *testing.T) {
 			return failed
 		}},
 		{"create-upload", "begin a multipart upload of s3://mem/new", func(g *guard.Guard) error {
-			_, err := g.Put(t.Context(), token(t, 5), "new", guard.Bytes(noise(1, 17*mib)), nil)
+			_, err := g.Put(t.Context(), token(t, 5), "new", guard.Bytes(noise.Bytes(1, 17*mib)), nil)
 			return err
 		}},
 		{"create-upload", "begin a multipart upload of s3://mem/k", func(g *guard.Guard) error {

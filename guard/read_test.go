@@ -11,6 +11,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/internal/noise"
 )
 
 func TestGet(t *testing.T) {
@@ -93,7 +94,7 @@ func (c *cutting) Get(ctx context.Context, key string, o guard.ReadOptions) (gua
 }
 
 func TestGetResumes(t *testing.T) {
-	text := string(noise(4, 1000))
+	text := string(noise.Bytes(4, 1000))
 	crc := guard.Checksum{Algorithm: "CRC32"}
 	h := crc.NewHash()
 	h.Write([]byte(text))

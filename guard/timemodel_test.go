@@ -36,7 +36,7 @@ type timeObject struct {
 	recent string
 }
 
-type timePhase uint8
+type timePhase uint16
 
 const (
 	timeIdle timePhase = iota
@@ -56,9 +56,10 @@ type timeWriter struct {
 }
 
 type timeState struct {
-	now     int8
-	object  int16
+	// No padding between the fields, here and in timeWriter, so that a map hashes them in one go.
 	writers [4]timeWriter
+	object  int16
+	now     int8
 }
 
 // A timeModel explores one choice of bodies.

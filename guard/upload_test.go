@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"strings"
 	"sync"
 	"testing"
@@ -15,17 +14,10 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/internal/noise"
 )
 
 const mib = 1 << 20
-
-// noise returns bytes that change under any shift or swap.
-func noise(seed uint64, n int) []byte {
-	b := make([]byte, n)
-	r := rand.NewChaCha8([32]byte{byte(seed)})
-	_, _ = r.Read(b)
-	return b
-}
 
 // upload is a way to hand over a body.
 type uploadForm struct {
@@ -49,7 +41,7 @@ func TestUploadInParts(t *testing.T) {
 		for _, size := range []int{0, 1, 6*mib - 1, 6 * mib, 8 * mib, 8*mib + 1, 16 * mib, 24*mib + 3} {
 			t.Run(fmt.Sprint(f.name, size), func(t *testing.T) {
 				m := mems3.New() // MD5 ETags
-				b := noise(1, size)
+				b := noise.Bytes(1, size)
 				o := &guard.PutOptions{Headers: guard.Headers{ContentType: "text/x"}, Tags: map[string]string{"a": "b"}}
 				res, err := f.put(newGuard(m), token(t, 5), "k", b, o)
 				if err != nil || res.Outcome != guard.Created || res.Bytes != int64(size) || m.Body("k") != string(b) {
@@ -81,7 +73,7 @@ func TestUploadInParts(t *testing.T) {
 func TestUploadSameBytes(t *testing.T) {
 	for _, f := range uploadForms(t) {
 		m := mems3.New()
-		b := noise(2, 17*mib)
+		b := noise.Bytes(2, 17*mib)
 		if _, err := f.put(newGuard(m), token(t, 5), "k", b, nil); err != nil {
 			t.Fatal(err)
 		}
@@ -158,7 +150,7 @@ func TestUploadCompletion(t *testing.T) {
 					}
 					return nil
 				}
-				b := noise(3, 20*mib)
+				b := noise.Bytes(3, 20*mib)
 				res, err := f.put(newGuard(m), token(t, 5), "k", b, nil)
 				if !tt.want(res, err) {
 					t.Errorf("%+v, %v", res, err)
@@ -202,7 +194,7 @@ func TestUploadAbortedBehindOurBack(t *testing.T) {
 			}
 			return nil
 		}
-		b := noise(4, 20*mib)
+		b := noise.Bytes(4, 20*mib)
 		res, err := newGuard(m).Put(t.Context(), token(t, 5), "k", guard.Bytes(b), nil)
 		if tt.reason != "" {
 			wantRefusal(t, err, tt.reason)
@@ -224,7 +216,7 @@ func TestUploadForgotten(t *testing.T) {
 		}
 		return nil
 	}
-	b := noise(4, 20*mib)
+	b := noise.Bytes(4, 20*mib)
 	res, err := newGuard(m).Put(t.Context(), token(t, 5), "k", guard.Bytes(b), nil)
 	if err != nil || res.Outcome != guard.Replaced || m.Body("k") != string(b) {
 		t.Errorf("%+v, %v", res, err)
@@ -273,7 +265,7 @@ func TestUploadBrokenBody(t *testing.T) {
 	for _, at := range []int{0, 3, 20 * mib} {
 		for _, cause := range []error{broken, io.ErrUnexpectedEOF} {
 			m := mems3.New()
-			r := io.MultiReader(bytes.NewReader(noise(6, at)), iotest.ErrReader(cause))
+			r := io.MultiReader(bytes.NewReader(noise.Bytes(6, at)), iotest.ErrReader(cause))
 			_, err := newGuard(m).PutStream(t.Context(), token(t, 5), "k", r, nil)
 			if !errors.Is(err, cause) || !errors.Is(err, guard.ErrRejected) || guard.ReasonOf(err) != "" {
 				t.Errorf("%d: %v", at, err)
@@ -285,7 +277,7 @@ func TestUploadBrokenBody(t *testing.T) {
 		}
 	}
 	m := mems3.New()
-	_, err := newGuard(m).Put(t.Context(), token(t, 5), "k", guard.ReaderAt(bytes.NewReader(noise(7, 10*mib)), 30*mib), nil)
+	_, err := newGuard(m).Put(t.Context(), token(t, 5), "k", guard.ReaderAt(bytes.NewReader(noise.Bytes(7, 10*mib)), 30*mib), nil)
 	if !errors.Is(err, guard.ErrRejected) || m.Body("k") != "(absent)" {
 		t.Errorf("a file that became shorter: %v", err)
 	}
@@ -303,7 +295,7 @@ func TestUploadCanceled(t *testing.T) {
 			}
 			return nil
 		}
-		_, err := newGuard(m).PutStream(ctx, token(t, 5), "k", bytes.NewReader(noise(8, 20*mib)), nil)
+		_, err := newGuard(m).PutStream(ctx, token(t, 5), "k", bytes.NewReader(noise.Bytes(8, 20*mib)), nil)
 		want := guard.Reason("")
 		if op == "complete" {
 			want = guard.ErrOutcomeUnknown
@@ -387,7 +379,7 @@ func TestUploadWhereMultipartIsUnsafe(t *testing.T) {
 			return guard.Profile{Pass: true, Limits: []string{"multipart-if-match"}}, nil
 		}})
 	}
-	b := noise(9, 20*mib)
+	b := noise.Bytes(9, 20*mib)
 	if res := mustPut(t, open(), 5, "k", string(b), nil); res.Outcome != guard.Created || strings.Contains(res.ETag, "-") {
 		t.Errorf("in one part: %+v", res)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
+	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store/probe"
 )
@@ -74,6 +75,7 @@ func TestEndpointHost(t *testing.T) {
 // A failing store holds the counter that would issue its profile's number. Doctor reports
 // the failure once, and explains why the result is not saved.
 func TestFailingStoreWithCounter(t *testing.T) {
+	t.Parallel()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		switch r.Method {
@@ -87,18 +89,13 @@ func TestFailingStoreWithCounter(t *testing.T) {
 		}
 	}))
 	defer s.Close()
-	for k, v := range map[string]string{
-		"AWS_ACCESS_KEY_ID": "k", "AWS_SECRET_ACCESS_KEY": "s", "AWS_REGION": "us-east-1",
-		"AWS_CONFIG_FILE": "nofile", "AWS_SHARED_CREDENTIALS_FILE": "nofile", "AWS_EC2_METADATA_DISABLED": "true",
-	} {
-		t.Setenv(k, v)
-	}
-	env := map[string]string{"S3FENCE_ISSUER": "s3://bucket/counters"}
+	store := &servers.Server{URL: s.URL, AccessKey: "k", SecretKey: "s", Region: "us-east-1"}
 	for _, args := range [][]string{{"doctor", "-q", "--quick", "--save", "s3://bucket"}, {"init", "--quick", "--scope", "s", "s3://bucket"}} {
 		var stderr strings.Builder
-		a := &app{stdout: io.Discard, stderr: &stderr, getenv: func(k string) string { return env[k] }}
-		code := a.main(t.Context(), append(args, "--endpoint-url", s.URL))
-		said := stderr.String()
+		cmd := program(t, store, append(args, "--no-profile=false", "--issuer", "s3://bucket/counters")...)
+		cmd.Stderr = &stderr
+		_ = cmd.Run() // the exit code is checked
+		code, said := cmd.ProcessState.ExitCode(), stderr.String()
 		if code != 15 || strings.Count(said, "refused: ") != 1 || strings.Count(said, "store not safe") != 1 ||
 			!strings.Contains(said, "it fails create-race, ") || !strings.Contains(said, "not saved, since the issuer's counter is in this bucket") {
 			t.Errorf("%v: exit code %d, said %s", args, code, said)

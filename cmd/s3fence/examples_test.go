@@ -77,6 +77,7 @@ func TestExamplesRun(t *testing.T) {
 		c.Dir = dir
 		c.Env = []string{
 			"PATH=" + filepath.Join(dir, "bin") + ":" + filepath.Join(dir, ".local", "bin") + ":" + os.Getenv("PATH"), "HOME=" + dir, "S3FENCE_LOCAL=" + filepath.Join(dir, "store"),
+			"GOGC=" + os.Getenv("GOGC"),
 		}
 		if out, err := c.CombinedOutput(); err != nil {
 			return fmt.Errorf("%w\n%s", err, out)

@@ -22,6 +22,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/noise"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -119,8 +120,7 @@ func TestKill(t *testing.T) {
 		t.Fatal(err)
 	}
 	file := filepath.Join(t.TempDir(), "file")
-	body := make([]byte, size)
-	_, _ = rand.NewChaCha8([32]byte{1}).Read(body)
+	body := noise.Bytes(1, size)
 	if err := os.WriteFile(file, body, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -36,6 +36,7 @@ func runScripts(t *testing.T, dir string, env map[string]string) {
 					e.Setenv(k, "")
 				}
 			}
+			e.Setenv("GOGC", os.Getenv("GOGC")) // ./test says why
 			e.Setenv("AWS_CONFIG_FILE", "nofile")
 			e.Setenv("AWS_SHARED_CREDENTIALS_FILE", "nofile")
 			e.Setenv("AWS_EC2_METADATA_DISABLED", "true")

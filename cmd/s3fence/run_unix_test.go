@@ -235,6 +235,7 @@ func lockFolder(t *testing.T, dir string) (unlock func()) {
 // Case 20: renewal fails for longer than the lease. The command gets TERM. If it or its
 // children do not exit, they get KILL.
 func TestRunLosesLease(t *testing.T) {
+	t.Parallel()
 	for name, tt := range map[string]struct{ script, last string }{
 		"ends":                {`trap 'echo TERM; exit 0' TERM; echo ready; while :; do sleep 0.05; done`, ""},
 		"begins again":        {`[ -e "$S3FENCE_LOCAL/begun" ] && { echo again; exit 0; }; touch "$S3FENCE_LOCAL/begun"; trap 'echo TERM; exit 0' TERM; echo ready; while :; do sleep 0.05; done`, ""},

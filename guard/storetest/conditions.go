@@ -134,9 +134,9 @@ func (h Harness) notTorn(t *testing.T) {
 	var (
 		wg    sync.WaitGroup
 		done  = make(chan struct{})
-		read  = make(chan struct{}, 1) // a read happened
-		ended = make(chan struct{})    // nothing more follows
-		etags [writes + 1]string       // indexed by write; read only after the readers have ended
+		read  = make(chan struct{}) // a read ended while the writer waited
+		ended = make(chan struct{}) // nothing more follows
+		etags [writes + 1]string    // indexed by write; read only after the readers have ended
 		seen  [2 * readers]map[string]string
 	)
 	w := put(t, s, "k", guard.IfAbsent(), string(bodies[0]), meta("n", "0"))

@@ -3,23 +3,18 @@ package storetest
 import (
 	"context"
 	"encoding/base64"
-	"math/rand/v2"
 	"slices"
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/noise"
 )
 
 // partSize is S3's minimum size for any part but the last.
 const partSize = 5 << 20
 
 // big returns n bytes that are the same every time.
-func big(n int) []byte {
-	b := make([]byte, n)
-	rng := rand.NewChaCha8([32]byte{2})
-	_, _ = rng.Read(b)
-	return b
-}
+func big(n int) []byte { return noise.Bytes(2, n) }
 
 // begin begins an upload, which is aborted when the test ends.
 func begin(t *testing.T, s guard.Store, key string, req guard.UploadRequest) guard.Upload {

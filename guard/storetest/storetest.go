@@ -11,12 +11,12 @@ package storetest
 
 import (
 	"context"
-	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/noise"
 )
 
 // A Harness opens the store under test and says what to expect of it.
@@ -120,9 +120,7 @@ func (h Harness) run(t *testing.T, name string, f func(*testing.T)) {
 
 func (h Harness) roundTrip(t *testing.T) {
 	s := h.Open(t)
-	big := make([]byte, 1<<20+7)
-	rng := rand.NewChaCha8([32]byte{1})
-	_, _ = rng.Read(big)
+	big := noise.Bytes(1, 1<<20+7)
 	all := guard.Headers{
 		ContentType:        "text/csv; charset=utf-8",
 		ContentEncoding:    "gzip", // the bytes are not gzip: nothing may decompress them

@@ -18,6 +18,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
+	"github.com/s3fence/s3fence/internal/noise"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -32,15 +33,7 @@ var (
 // that is not a multiple of the part size.
 type pattern []byte
 
-func newPattern(seed uint64) pattern {
-	p := make(pattern, 1<<20+7)
-	var key [32]byte
-	for i := range 8 {
-		key[i] = byte(seed >> (8 * i))
-	}
-	_, _ = rand.NewChaCha8(key).Read(p)
-	return p
-}
+func newPattern(seed uint64) pattern { return noise.Bytes(seed, 1<<20+7) }
 
 // ReadAt implements io.ReaderAt.
 func (p pattern) ReadAt(b []byte, off int64) (int, error) {

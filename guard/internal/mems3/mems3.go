@@ -279,9 +279,11 @@ func (s *Store) sum(sse string, b []byte) (string, [md5.Size]byte) {
 	if sse == "" {
 		sse = s.Bucket.DefaultSSE
 	}
-	sum := md5.Sum(b)
+	var sum [md5.Size]byte
 	if s.Bucket.UniqueETags || !s.MD5UnderKMS && (sse == "aws:kms" || sse == "aws:kms:dsse") {
 		rand.Read(sum[:]) // never fails
+	} else {
+		sum = md5.Sum(b)
 	}
 	return sse, sum
 }

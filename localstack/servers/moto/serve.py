@@ -4,6 +4,7 @@ moto_server itself answers every request in its own thread, and its UpdateItem
 is not atomic across threads: two callers of one counter got the same number.
 """
 
+import gc
 import os
 import signal
 import sys
@@ -12,6 +13,9 @@ from moto.server import DomainDispatcherApplication, create_backend_app
 from werkzeug.serving import make_server
 
 port = int(sys.argv[1])
+
+# By default the collector rescans moto's large, static service models again and again.
+gc.set_threshold(100_000)
 
 # Nothing is persisted, so no graceful shutdown is needed. Not even a request
 # in progress may delay the exit.
