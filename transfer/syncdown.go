@@ -58,7 +58,7 @@ func SyncDown(ctx context.Context, g *guard.Guard, prefix, dir string, opts *Syn
 	if opts != nil {
 		o = *opts
 	}
-	s := &syncDown{downloader: newDownloader(g, prefix, dir, &o.DownloadOptions), SyncOptions: o.SyncOptions, leave: o.Leave}
+	s := &syncDown{downloader: newDownloader(g, prefix, dir, &o.DownloadOptions), SyncOptions: o.SyncOptions, leave: absolute(o.Leave)}
 	s.mirror, s.fetched = true, s.note
 	return func(yield func(Result, error) bool) {
 		err := s.check(ctx)

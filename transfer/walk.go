@@ -86,7 +86,8 @@ func (s Source) entries(ctx context.Context, w Walk, atOnce int) iter.Seq2[Entry
 			return
 		}
 		t := walk{Source: s, Walk: w, ctx: ctx, atOnce: atOnce, yield: yield}
-		for _, p := range w.Leave {
+		t.Leave = absolute(w.Leave)
+		for _, p := range t.Leave {
 			if info, err := os.Stat(p); err == nil {
 				t.leave = append(t.leave, info)
 			}
@@ -273,17 +274,24 @@ func (w *walk) isLeft(path string, info fs.FileInfo) bool {
 	return w.dir != "" && (within(w.Leave, path) || slices.ContainsFunc(w.leave, func(l fs.FileInfo) bool { return os.SameFile(l, info) }))
 }
 
-// within reports whether path is one of paths, or is below one.
+// within reports whether path is one of the absolute paths, or is below one.
 func within(paths []string, path string) bool {
 	if len(paths) == 0 {
 		return false
 	}
 	const slash = string(filepath.Separator)
 	path, _ = filepath.Abs(path) // without a working folder, a relative path can't be opened either
-	return slices.ContainsFunc(paths, func(p string) bool {
-		p, err := filepath.Abs(p)
-		return err == nil && strings.HasPrefix(path+slash, p+slash)
-	})
+	return slices.ContainsFunc(paths, func(p string) bool { return strings.HasPrefix(path+slash, p+slash) })
+}
+
+// absolute prepares paths for within.
+func absolute(paths []string) (all []string) {
+	for _, p := range paths {
+		if p, err := filepath.Abs(p); err == nil {
+			all = append(all, p)
+		}
+	}
+	return all
 }
 
 func (w *walk) leaveOut(t thing) { w.found(Entry{Name: t.name, Path: w.path(t.name), left: true}) }
