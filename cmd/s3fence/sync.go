@@ -107,7 +107,8 @@ start it again.`,
 			return a.syncUp(c.Context(), args[0], args[1], p)
 		case down:
 			for _, name := range []string{
-				"content-type", "content-encoding", "cache-control", "metadata", "tags", "storage-class", "sse", "sse-kms-key-id",
+				"content-type", "content-encoding", "content-disposition", "content-language", "cache-control", "expires", "website-redirect",
+				"metadata", "tags", "storage-class", "sse", "sse-kms-key-id",
 				"sequence", "accept-repeatable-etag", "strict-etag", "no-wait", "timeout", "follow-symlinks", "no-follow-symlinks",
 			} {
 				if f.Changed(name) {
