@@ -9,7 +9,7 @@ import (
 	"unicode"
 )
 
-// Forever, as the value of [Rule].Times, applies the rule indefinitely.
+// Forever is the value of [Rule].Times that applies the rule indefinitely.
 const Forever = -1
 
 // A Rule says which requests get a fault. Empty fields match everything. Its text is a line
