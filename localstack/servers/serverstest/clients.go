@@ -47,10 +47,15 @@ func MinIOClient(t testing.TB, s *servers.Server) *minio.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
+	secure := u.Scheme == "https"
+	base, err := minio.DefaultTransport(secure) // a secure one parses all of SSL_CERT_FILE
+	if err != nil {
+		t.Fatal(err)
+	}
 	c, err := minio.New(u.Host, &minio.Options{
 		Creds: miniocreds.NewStaticV4(s.AccessKey, s.SecretKey, s.SessionToken), Region: s.Region, MaxRetries: 1,
-		Secure:    u.Scheme == "https",
-		Transport: s3store.LimitTransport(nil),
+		Secure:    secure,
+		Transport: s3store.LimitTransport(base),
 	})
 	if err != nil {
 		t.Fatal(err)
