@@ -107,6 +107,9 @@ func (s *Store) fail(o op, key string, err error, f *awsFlight, features string)
 	if c := header.Get("x-minio-error-code"); c != "" {
 		a.code, a.told = c, true
 	}
+	if a.status == http.StatusBadRequest && (a.code == "" || a.code == "BadRequest") && wantsTLS(resp.Response.Response) {
+		a.code, a.wantsTLS = "BadRequest", true
+	}
 	a.queryRefused = f.queryRefused
 	a.region, a.date = cmp.Or(header.Get("x-amz-bucket-region"), submatch(expecting, a.message)), date(header)
 	if desc := header.Get("x-minio-error-desc"); desc != "" {
@@ -126,6 +129,13 @@ func (s *Store) fail(o op, key string, err error, f *awsFlight, features string)
 	}
 	f.answer = a
 	return header, s.bucket.fail(o, key, err, f.notSent(err), a, features)
+}
+
+// wantsTLS reports whether a 400 looks like a TLS port's answer to plain HTTP. Go servers such
+// as MinIO send no headers, and nginx sends HTML. The body says so too, but the server often
+// resets the connection before it can be read.
+func wantsTLS(r *http.Response) bool {
+	return r.TLS == nil && (len(r.Header) == 0 || strings.HasPrefix(r.Header.Get("Content-Type"), "text/html"))
 }
 
 // errNoRegion is the error of a client without a region, which can't make requests. The SDK

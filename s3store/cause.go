@@ -2,6 +2,7 @@ package s3store
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"regexp"
@@ -28,6 +29,15 @@ type Cause struct {
 // Error says what happened.
 func (c *Cause) Error() string { return c.What }
 
+// CauseOf returns the Cause in err, or nil. It also recognises missing credentials in the
+// errors of other AWS clients, such as DynamoDB's.
+func CauseOf(err error) *Cause {
+	if c, ok := errors.AsType[*Cause](err); ok || err == nil {
+		return c
+	}
+	return credentialsCause(err)
+}
+
 // An answer is a store's response to a failed request.
 type answer struct {
 	status        int
@@ -39,6 +49,8 @@ type answer struct {
 	// queryRefused reports, for a limited request, whether a harmless test request was
 	// allowed with its signature in a header but denied with it in the query.
 	queryRefused bool
+	// wantsTLS reports whether it looks like a TLS port's answer to plain HTTP.
+	wantsTLS bool
 	// region is the bucket's region, if the answer names it. signed is the region that
 	// the request was signed for, if known.
 	region, signed string
@@ -80,6 +92,11 @@ var causes = []known{
 		when:  answer.elsewhere, is: guard.ErrRejected,
 		what: "the bucket is in region {region}{signed}",
 		cure: guard.CureBucketRegion,
+	},
+	{
+		codes: []string{"BadRequest"}, when: func(a answer) bool { return a.wantsTLS }, is: guard.ErrRejected,
+		what:   "the response to plain HTTP is not an S3 response; the port may expect TLS",
+		advice: []string{"start the endpoint with https://, or check its port"},
 	},
 	{
 		codes: []string{"ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired"},

@@ -1,6 +1,7 @@
 package s3store
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
@@ -69,14 +70,15 @@ func unsigned(err error) error {
 			What: "this bucket can't be addressed by path", Cures: []guard.Cure{{Kind: guard.CureVirtualHost}},
 		})
 	}
-	c := unsignedCause(err)
+	c := cmp.Or(credentialsCause(err), &Cause{What: "the request could not be signed; check the region, the credentials and the endpoint"})
 	if transient(err) {
 		return fmt.Errorf("%w: %w", c, err)
 	}
 	return fmt.Errorf("%w: %w: %w", guard.ErrDenied, c, err)
 }
 
-func unsignedCause(err error) *Cause {
+// credentialsCause returns the cause if err comes from a source of credentials, or nil.
+func credentialsCause(err error) *Cause {
 	var o *smithy.OperationError
 	for next := err; errors.As(next, &o); next = o.Err { // the innermost is the source
 	}
@@ -84,7 +86,6 @@ func unsignedCause(err error) *Cause {
 	if o != nil {
 		service, operation = o.Service(), o.Operation()
 	}
-	c := &Cause{What: "the request could not be signed; check the region, the credentials and the endpoint"}
 	for _, s := range []struct {
 		is     bool
 		source string
@@ -97,17 +98,17 @@ func unsignedCause(err error) *Cause {
 		{service == "ec2imds" && !noMetadata(err), "EC2RoleProvider"},
 	} {
 		if s.is {
-			c.What = "the credentials could not be fetched from their source, " + sourceName(s.source)
-			c.Advice = []string{renew(s.source)}
-			return c
+			return &Cause{What: "the credentials could not be fetched from their source, " + sourceName(s.source), Advice: []string{renew(s.source)}}
 		}
 	}
-	if noMetadata(err) {
-		c.What = "no credentials were found: not in the environment, not in a profile, and not from a metadata service"
-		c.Cures = []guard.Cure{{Kind: guard.CureCredentials}}
-		c.Advice = []string{"if the profile uses IAM Identity Center, sign in: aws sso login"}
+	if !noMetadata(err) {
+		return nil
 	}
-	return c
+	return &Cause{
+		What:   "no credentials were found: not in the environment, not in a profile, and not from a metadata service",
+		Cures:  []guard.Cure{{Kind: guard.CureCredentials}},
+		Advice: []string{"if the profile uses IAM Identity Center, sign in: aws sso login"},
+	}
 }
 
 // noMetadata reports whether a metadata service was asked and did not answer at all, as

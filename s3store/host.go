@@ -2,6 +2,7 @@ package s3store
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -49,9 +50,11 @@ func Untrusted(err error) *Cause {
 	}
 	c := &Cause{
 		What:   "no trusted connection to the store can be made",
-		Advice: []string{"check the endpoint: https or http, the port, and the name in the certificate"},
+		Advice: []string{"check the endpoint: https or http, the port, and the dates and the name in the certificate"},
 	}
-	if errors.As(err, new(*tls.CertificateVerificationError)) {
+	// Trusting the authority does not help if the certificate has another name or has expired.
+	if errors.As(err, new(*tls.CertificateVerificationError)) &&
+		!errors.As(err, new(x509.HostnameError)) && !errors.As(err, new(x509.CertificateInvalidError)) {
 		c.Cures = []guard.Cure{{Kind: guard.CureTrust}}
 	}
 	return c

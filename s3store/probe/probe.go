@@ -29,6 +29,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/s3store"
 )
 
 // Version is the probe's version. It increases whenever a run proves more than before.
@@ -284,6 +285,9 @@ func (p *probe) all(ctx context.Context) error {
 	if p.S3 != nil && p.Bucket == "" {
 		return errors.New("a target with S3 needs its bucket's name")
 	}
+	if err := p.reach(ctx); err != nil {
+		return err
+	}
 	props := p.properties()
 	p.total = len(props)
 	for i, prop := range props {
@@ -323,6 +327,18 @@ func (p *probe) all(ctx context.Context) error {
 	}
 	if p.opts.Progress != nil {
 		p.opts.Progress(len(props), len(props), "")
+	}
+	return nil
+}
+
+// reach returns an error if the client can't talk to the bucket at all, for example because of
+// its region or a certificate. Every check would fail, through no fault of the store. A denied
+// HEAD is no such error: S3 denies it for a missing key unless the caller may list the bucket.
+func (p *probe) reach(ctx context.Context) error {
+	_, err := p.Store.Head(ctx, p.root+"absent", guard.HeadOptions{})
+	status, _ := statusOf(err)
+	if errors.Is(err, guard.ErrNotSent) && status == 0 || errors.Is(err, guard.ErrRejected) && s3store.CauseOf(err) != nil {
+		return err
 	}
 	return nil
 }
