@@ -138,8 +138,8 @@ func (g *Gateway) cure(why *guard.Refusal) string {
 			return "A later write under the same token has overtaken this one"
 		}
 		return "A newer owner has taken over: end this program"
-	case guard.ErrIssuerMismatch, guard.ErrScopeMismatch:
-		if len(why.Cures) > 0 { // the object's own scope or counter; a gateway can't take it over
+	case guard.ErrIssuerMismatch, guard.ErrScopeMismatch, guard.ErrRepeatableETag, guard.ErrStoreUnsafe, guard.ErrFenceLost, guard.ErrCorruptRecord:
+		if len(why.Cures) > 0 { // the later ones need options that a gateway lacks
 			return g.hint(why.Cures[0])
 		}
 	}

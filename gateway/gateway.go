@@ -206,7 +206,8 @@ func (g *Gateway) scope(bucket, key string) (Scope, error) {
 		}
 	}
 	return Scope{}, refused(http.StatusForbidden, "AccessDenied",
-		"s3fence has no fencing token for s3://%s/%s: it guards other keys, and this one can only be read", bucket, key)
+		"s3fence has no fencing token for s3://%s/%s: it guards other keys, and this one can only be read. %s", bucket, key,
+		g.hint(guard.Cure{Kind: guard.CureServe, URL: "s3://" + bucket + "/" + key}))
 }
 
 // ServeHTTP implements http.Handler.
@@ -254,7 +255,8 @@ func (g *Gateway) serve(w *writer, q *request) error {
 				// A 404 without a body would mean that the object does not exist.
 				return refused(http.StatusForbidden, "AccessDenied", "this endpoint does not serve the bucket %q", q.bucket)
 			}
-			return refused(http.StatusNotFound, "NoSuchBucket", "this endpoint does not serve the bucket %q", q.bucket)
+			return refused(http.StatusNotFound, "NoSuchBucket", "this endpoint does not serve the bucket %q. %s", q.bucket,
+				g.hint(guard.Cure{Kind: guard.CureServe, URL: "s3://" + q.bucket}))
 		}
 	}
 	op := q.find()

@@ -146,6 +146,8 @@ const (
 	// CureCredentials: give the client credentials.
 	CureCredentials CureKind = "credentials"
 
+	// CureServe: add URL to what a gateway serves.
+	CureServe CureKind = "serve"
 	// CureAdoptOnWrite: let a gateway adopt the unfenced objects that its clients overwrite.
 	CureAdoptOnWrite CureKind = "adopt-on-write"
 	// CureAllowBucketChanges: let a gateway forward changes that no token covers.
@@ -172,7 +174,7 @@ var cureWords = map[CureKind]string{
 	CureTakeOver:    "take it over, if nobody writes with tokens from issuer {issuer} any more",
 	CureAudit:       "find out what happened to it, and who changed it",
 	CureStripRecord: "copy the object onto itself without the metadata " + RecordKey + " (where versions are kept, remove those that have it)",
-	CureOwnScope:    "write it under its own scope, {scope}",
+	CureOwnScope:    "if the object is yours, write it under its own scope, {scope}",
 	CureOwnCounter:  "take tokens from the counter that issued {fence}, issuer id {issuer}",
 	CureUndo:        "undo it: where versions are kept, remove that version or the delete marker; otherwise remove the object, which will be recreated",
 	CureReadAgain:   "read it again later",
@@ -216,6 +218,7 @@ var cureWords = map[CureKind]string{
 	CureTrust:        "if your own authority signed the certificate, trust that authority",
 	CureCredentials:  "set an access key or choose a profile",
 
+	CureServe:              "add it to what the gateway guards",
 	CureAdoptOnWrite:       "let the gateway adopt unfenced objects",
 	CureAllowBucketChanges: "let the gateway forward such changes",
 

@@ -70,7 +70,7 @@ var reasonText = map[Reason]string{
 	ErrRepeatableETag: "repeatable ETag",
 	ErrOutcomeUnknown: "outcome unknown",
 	ErrIssuerRefuses:  "issuer refuses",
-	ErrLeaseHeld:      "lease held by another",
+	ErrLeaseHeld:      "lease is taken",
 	ErrLeaseLost:      "lease lost",
 	ErrInvalid:        "invalid argument",
 }

@@ -86,7 +86,7 @@ func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
 		case w.opts.StrictETag:
 			r.Cures = append(r.Cures, Cure{Kind: CureNotStrict})
 		}
-		if p != nil && !p.TimeLimited && len(p.TimeLimitedFailed) == 0 {
+		if p != nil && !p.TimeLimited && len(p.TimeLimitedFailed) == 0 && !w.opts.StrictETag {
 			// Where the caller vouches for the store, p names no bucket.
 			r.Cures = append([]Cure{{Kind: CureProve, URL: strings.TrimSuffix(w.g.store.URL(""), "/")}}, r.Cures...)
 		}

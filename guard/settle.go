@@ -68,7 +68,7 @@ func (w *write) done(ctx context.Context, v verdict, seen sighting, answer PutRe
 			"url", res.URL, "etag", res.ETag, "sse_asked", w.opts.SSE, "sse_answered", answer.SSE)
 	case strings.HasSuffix(w.key, "/") && w.body.Size() == 0: // a folder's marker has nothing to lose
 	case w.accepts() && v.action == replace && res.ETagKind == ETagRepeatable:
-		w.g.log.WarnContext(ctx, "replaced under a repeatable ETag, as accepted", "url", res.URL, "etag", res.ETag)
+		w.g.log.WarnContext(ctx, "the new ETag can recur; the caller accepted this risk", "url", res.URL, "etag", res.ETag)
 	}
 	if v.ledger != nil && isMultipart(answer.ETag) {
 		w.g.uploads.learn(w.key, look{etag: answer.ETag, version: answer.VersionID, record: res.Record.String()}, *v.ledger)

@@ -59,7 +59,7 @@ func TestDone(t *testing.T) {
 	accept := PutOptions{AcceptRepeatableETag: true}
 	adopt := kind{wants: offer{aim: adopting}}
 	plain := PutResult{ETag: `"` + md5x + `"`}
-	const accepted = `msg="replaced under a repeatable ETag, as accepted"`
+	const accepted = `msg="the new ETag can recur; the caller accepted this risk"`
 	const other = `msg="the store returned an ETag that differs from the computed one"`
 	const same = `msg="the object was adopted, but its ETag did not change"`
 	for name, tt := range map[string]struct {

@@ -233,7 +233,7 @@ func (a *acquisition) held() error {
 		cure.Kind = guard.CureWatch
 	}
 	return &LeaseError{
-		Reason: ErrLeaseHeld, Scope: a.scope, Holder: a.seen, Detail: "by " + a.seen.String(),
+		Reason: ErrLeaseHeld, Scope: a.scope, Holder: a.seen, Detail: "held by " + a.seen.String(),
 		Cures: []guard.Cure{{Kind: guard.CureWait, Scope: a.scope, TTL: a.seen.TTL}, cure},
 	}
 }

@@ -327,7 +327,7 @@ func TestLeaseWait(t *testing.T) {
 			_, err := Acquire(t.Context(), m, "s", LeaseOptions{Owner: "two", Wait: wait})
 			var e *LeaseError
 			if !errors.Is(err, ErrLeaseHeld) || !errors.As(err, &e) || e.Holder.Owner != "web1:812" || e.Holder.Token != one.Token() ||
-				!strings.Contains(err.Error(), "scope s: by web1:812 with token 1 since 2000-01-01T00:00:00Z") {
+				!strings.Contains(err.Error(), "scope s: held by web1:812 with token 1 since 2000-01-01T00:00:00Z") {
 				t.Errorf("wait %v: %v", wait, err)
 			}
 			if got := time.Since(begun); got < after-time.Millisecond || got > after+2*time.Second || wait > ttl/3 && got != wait {

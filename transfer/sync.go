@@ -40,7 +40,7 @@ type DeletionsError struct {
 
 // Error says how many deletions there would be.
 func (e *DeletionsError) Error() string {
-	return fmt.Sprintf("%v: %d would be deleted, but at most %d are allowed: nothing was deleted", ErrTooManyDeletions, e.Would, e.Most)
+	return fmt.Sprintf("%v: %d, and the limit is %d; nothing was deleted", ErrTooManyDeletions, e.Would, e.Most)
 }
 
 // Unwrap returns ErrTooManyDeletions.

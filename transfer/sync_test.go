@@ -325,7 +325,7 @@ func TestSyncUpRefuses(t *testing.T) {
 		if up.count("deleted") != 0 || !errors.Is(up.err, ErrNotDeleted) || up.count("new created") != 1 || up.count("permission denied") != 1 {
 			t.Errorf("%v, %v", up.lines, up.err)
 		}
-		if !strings.Contains(up.err.Error(), "2 would be") { // b and c, but not the files in dir
+		if !strings.Contains(up.err.Error(), "deletions skipped: 2") { // b and c, but not the files in dir
 			t.Error(up.err)
 		}
 	})

@@ -171,7 +171,7 @@ func (s *syncDown) run(ctx context.Context, yield func(Result, error) bool) erro
 	switch err := s.tooMany(len(s.gone)); {
 	case failed || s.over.Load():
 		if n := len(s.gone); n > 0 {
-			return fmt.Errorf("%w: %d would be", ErrNotDeleted, n)
+			return fmt.Errorf("%w; deletions skipped: %d", ErrNotDeleted, n)
 		}
 		return nil
 	case err != nil:

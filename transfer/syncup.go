@@ -159,7 +159,7 @@ func (s *syncUp) run(ctx context.Context, yield func(Result, error) bool) {
 	switch err := s.tooMany(left.n); {
 	case failed || s.over.Load():
 		if left.n > 0 {
-			yield(Result{}, fmt.Errorf("%w: %d would be", ErrNotDeleted, left.n))
+			yield(Result{}, fmt.Errorf("%w; deletions skipped: %d", ErrNotDeleted, left.n))
 		}
 		return
 	case s.taken == 0 && !s.AllowEmptySource: // it became empty meanwhile

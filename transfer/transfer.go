@@ -26,6 +26,9 @@ const (
 var (
 	// ErrUnreadable: a file or folder of the source can't be read. The others continue.
 	ErrUnreadable = errors.New("the source can't be read")
+	// ErrBadLink: a symbolic link is broken or leads to a folder that contains it. It comes
+	// with ErrUnreadable. [Walk.NoFollow] skips all links.
+	ErrBadLink = errors.New("can't follow the symbolic link")
 	// ErrChanged: the file changed while it was read, so a mix of old and new bytes may
 	// have been sent.
 	ErrChanged = errors.New("changed while it was read")

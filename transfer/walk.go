@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -161,7 +162,7 @@ func (w *walk) folder(t thing, above []fs.FileInfo) {
 	case len(above) > maxDepth:
 		err = fmt.Errorf("%s is more than %d folders deep: is there a loop?", w.path(t.name), maxDepth)
 	case slices.ContainsFunc(above, func(a fs.FileInfo) bool { return os.SameFile(a, info) }):
-		err = fmt.Errorf("%s is a link to a folder that contains it: skip links", w.path(t.name))
+		err = fmt.Errorf("%w %s: it leads to a folder that contains it", ErrBadLink, w.path(t.name))
 	}
 	if err != nil {
 		w.fail(t, err)
@@ -226,8 +227,8 @@ func (w *walk) look(e fs.DirEntry, in string) (t thing, ok bool) {
 		return t, enters
 	case err == nil:
 		t.info, t.mode = info, info.Mode()
-	case errors.Is(err, fs.ErrNotExist):
-		err = fmt.Errorf("%s is a broken symbolic link: remove it, or skip links: %w", w.path(t.name), fs.ErrNotExist)
+	default:
+		err = fmt.Errorf("%w %s: %w", ErrBadLink, w.path(t.name), cmp.Or(errors.Unwrap(err), err)) // without a PathError's path
 	}
 	t.err = err
 	return t, takes

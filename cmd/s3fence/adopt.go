@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"iter"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -13,6 +15,8 @@ import (
 func (a *app) adoptCommand() *cobra.Command {
 	var o guard.AdoptOptions
 	var m manyFlags
+	var source string
+	var walk transfer.Walk
 	c := &cobra.Command{
 		Use:   "adopt URL",
 		Short: "Put existing objects under the guard without changing bytes or headers",
@@ -26,7 +30,9 @@ reverted to an older version without the guard. --from-issuer takes over objects
 of another counter. Use it once that counter's tokens are no longer in use.
 
 With -r it adopts the object at URL and all objects under URL/, as rm -r does.
-With --recover these include deleted ones.`,
+With --recover these include deleted ones. With --source DIR it adopts only the objects
+that put -r DIR URL would write. Prefer that if others write under URL too: once an
+object is adopted, sync --delete may delete it.`,
 		Example: `  # 1. one object
   s3fence adopt --scope nightly/report s3://bucket/reports/today.csv
 
@@ -40,6 +46,11 @@ With --recover these include deleted ones.`,
 	}
 	f := c.Flags()
 	m.add(f)
+	f.StringVar(&source, "source", "", "with -r: only the objects that have a file in the folder `DIR`")
+	walkFlags(f, &walk)
+	for _, name := range aboutWalk {
+		f.Lookup(name).Usage = strings.Replace(f.Lookup(name).Usage, "with -r", "with --source", 1)
+	}
 	f.BoolVar(&o.Recover, "recover", false, "restore what was deleted or reverted without the guard")
 	f.Var(&parsed[guard.IssuerID]{value: &o.From, kind: "hex", parse: guard.ParseIssuerID},
 		"from-issuer", "take over objects of this issuer id, 16 `hex` digits")
@@ -50,8 +61,14 @@ With --recover these include deleted ones.`,
 	sequenceFlag(f, &o.Sequence)
 	dryRunFlag(f, &o.DryRun)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if err := m.check(f); err != nil {
+		if err := m.check(f, "concurrency", "fail-fast", "source"); err != nil {
 			return err
+		}
+		switch i := slices.IndexFunc(aboutWalk, f.Changed); {
+		case f.Changed("source") && !isDir(source):
+			return usagef("--source %q is not a folder", source)
+		case source == "" && i >= 0:
+			return usagef("--%s requires --source", aboutWalk[i])
 		}
 		if err := e.check(a, &o.AcceptRepeatableETag, &o.StrictETag, &o.Wait); err != nil {
 			return err
@@ -65,6 +82,9 @@ With --recover these include deleted ones.`,
 				return g.Adopt(ctx, tok, key, &o)
 			},
 			keys: func(ctx context.Context, g *guard.Guard, key string) iter.Seq2[string, error] {
+				if source != "" {
+					return atLeastOne("adopt --source", source, a.sourceKeys(ctx, source, walk, key))
+				}
 				// Tombstones of another counter and reverted ones are adopted too.
 				w := guard.WalkOptions{Concurrency: m.concurrency, Tombstones: o.Recover || o.From != guard.IssuerID{}}
 				return atLeastOne("adopt", args[0], transfer.Keys(ctx, g, key, w, o.Recover))
@@ -73,4 +93,20 @@ With --recover these include deleted ones.`,
 		}, args[0], m)
 	}
 	return c
+}
+
+// sourceKeys yields the keys that an upload of dir to prefix would write.
+func (a *app) sourceKeys(ctx context.Context, dir string, w transfer.Walk, prefix string) iter.Seq2[string, error] {
+	if prefix != "" && !strings.HasSuffix(prefix, "/") {
+		prefix += "/"
+	}
+	return func(yield func(string, error) bool) {
+		for e, err := range transfer.Dir(dir).Files(ctx, w) {
+			if e.Err != nil {
+				a.log.WarnContext(ctx, "skipped, since it can't be uploaded", "error", e.Err)
+			} else if !yield(prefix+e.Name, err) {
+				return
+			}
+		}
+	}
 }

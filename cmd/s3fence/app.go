@@ -146,7 +146,7 @@ paused and wakes after a newer owner has written can't overwrite the newer data.
 Exit codes: 0 done, 1 failed, 2 usage, 10 stale, 11 replayed, 12 token missing
 or malformed, 13 object unfenced, its record corrupt, or fence lost, 14 issuer
 or scope mismatch, 15 store not safe or repeatable ETag, 16 outcome unknown, 17
-lease held by another, or lost, 18 issuer refuses, 19 the object exists
+lease taken or lost, 18 issuer refuses, 19 the object exists
 (--if-absent), 20 some files can't be read, the rest was done, 21 nothing was
 written through the guard (run --require-guarded), 130 interrupted, 141 output
 pipe closed. For several objects the worst result decides: 16,

@@ -165,6 +165,42 @@ func TestConnectionHints(t *testing.T) {
 	}
 }
 
+// TestFirstContact: whichever command meets a wrong connection setting first gives the hint
+// for it, and none blames the store.
+func TestFirstContact(t *testing.T) {
+	t.Parallel()
+	elsewhere := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("X-Amz-Bucket-Region", "eu-west-3")
+		w.WriteHeader(http.StatusBadRequest)
+	}))
+	defer elsewhere.Close()
+	secure := httptest.NewTLSServer(http.NotFoundHandler())
+	defer secure.Close()
+	store := []string{"stat s3://bucket/k", "doctor --quick s3://bucket", "init --quick --issuer s3://bucket s3://bucket"}
+	both := append([]string{"init", "token issue --scope s"}, store...)
+	for _, tt := range []struct {
+		url, key  string
+		commands  []string
+		firstHint string
+	}{
+		{elsewhere.URL, "", both, "set an access key"},
+		{elsewhere.URL, "key", store, "use the bucket's region, eu-west-3"},
+		{secure.URL, "key", both, "if your own authority signed"},
+		{strings.Replace(secure.URL, "127.0.0.1", "localhost", 1), "key", both, "check the endpoint"},
+		{strings.Replace(secure.URL, "https", "http", 1), "key", store, "start the endpoint with https://"},
+	} {
+		for _, line := range tt.commands {
+			cmd := program(t, &servers.Server{URL: tt.url, AccessKey: tt.key, SecretKey: tt.key}, strings.Fields(line)...)
+			cmd.Env = append(cmd.Env, "AWS_ENDPOINT_URL_DYNAMODB="+tt.url, "AWS_EC2_METADATA_DISABLED=true", "AWS_CONFIG_FILE=nofile", "AWS_SHARED_CREDENTIALS_FILE=nofile")
+			out, _ := cmd.CombinedOutput()
+			_, rest, _ := strings.Cut(string(out), "\n")
+			if code := cmd.ProcessState.ExitCode(); code != 1 || !strings.HasPrefix(rest, "s3fence: hint: "+tt.firstHint) {
+				t.Errorf("%s at %s: exit code %d, want 1 with one line and then the hint %q:\n%s", line, tt.url, code, tt.firstHint, out)
+			}
+		}
+	}
+}
+
 // TestInitInVersionedBucket: init reports which operations leave old versions, and the
 // store accepts the rules that remove them.
 func TestInitInVersionedBucket(t *testing.T) {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"slices"
 	"strconv"
 
 	"github.com/s3fence/s3fence/guard"
@@ -31,6 +30,8 @@ const (
 	cureStage            guard.CureKind = "stage"
 	cureUpload           guard.CureKind = "upload"
 	cureDownload         guard.CureKind = "download"
+	cureSkipLinks        guard.CureKind = "skip-links"
+	cureNameIssuer       guard.CureKind = "name-issuer"
 	cureWriterScope      guard.CureKind = "writer-scope"
 	cureAdmin            guard.CureKind = "admin"
 	cureTableARN         guard.CureKind = "table-arn"
@@ -63,28 +64,26 @@ var remedies = map[guard.CureKind]remedy{
 	guard.CureRunAgain:    {command: here.runAgain},
 	guard.CureGiveToken:   {flags: "--token TOKEN, --token @FILE or S3FENCE_TOKEN"},
 	guard.CureTakeToken:   {words: "or take a fresh one for this command", flags: "--scope SCOPE"},
-	guard.CureAdopt: {flags: "s3fence adopt --scope SCOPE", then: here.afterAdoption, command: func(h here, c guard.Cure) []string {
+	guard.CureAdopt: {flags: "s3fence adopt --scope SCOPE URL", then: here.afterAdoption, command: func(h here, c guard.Cure) []string {
 		return h.adopt(c)
 	}},
-	guard.CureRecover: {then: here.afterAdoption, command: func(h here, c guard.Cure) []string {
+	guard.CureRecover: {flags: "s3fence adopt --recover --scope SCOPE URL", then: here.afterAdoption, command: func(h here, c guard.Cure) []string {
 		return h.adopt(c, "--recover")
 	}},
 	guard.CureTakeOver: {then: here.afterAdoption, command: func(h here, c guard.Cure) []string {
 		return h.adopt(c, "--from-issuer", c.Issuer.String())
 	}},
-	guard.CureAudit: {command: func(h here, c guard.Cure) []string {
+	guard.CureAudit: {flags: "s3fence audit URL", command: func(h here, c guard.Cure) []string {
 		return h.other("audit", c.URL)
 	}},
 	guard.CureStripRecord: {flags: advice},
-	guard.CureOwnScope: {command: func(h here, c guard.Cure) []string {
-		return h.again(aboutToken, "--scope", c.Scope)
-	}},
-	guard.CureOwnCounter: {flags: "--issuer URL"},
-	guard.CureUndo:       {flags: advice},
-	guard.CureReadAgain:  {flags: advice},
+	guard.CureOwnScope:    {command: here.underOwnScope, flags: "start s3fence run or serve with that --scope"},
+	guard.CureOwnCounter:  {flags: "--issuer URL"},
+	guard.CureUndo:        {flags: advice},
+	guard.CureReadAgain:   {flags: advice},
 
 	guard.CureEncrypt: {flags: "the bucket's default applies here", command: func(h here, _ guard.Cure) []string {
-		return h.with([]string{"sse", "sse-kms-key-id"}, "--sse", "aws:kms")
+		return h.retry([]string{"sse", "sse-kms-key-id"}, "--sse", "aws:kms")
 	}},
 	guard.CureGiveKMS:     {flags: advice},
 	guard.CureUniqueETags: {flags: advice},
@@ -93,12 +92,12 @@ var remedies = map[guard.CureKind]remedy{
 		if h.changed("if-absent") { // the two are mutually exclusive
 			return nil
 		}
-		return h.with([]string{"strict-etag"}, "--accept-repeatable-etag")
+		return h.retry([]string{"strict-etag"}, "--accept-repeatable-etag")
 	}},
-	guard.CureNotStrict:  {command: func(h here, _ guard.Cure) []string { return h.again([]string{"strict-etag"}) }},
+	guard.CureNotStrict:  {command: func(h here, _ guard.Cure) []string { return h.retry([]string{"strict-etag"}) }},
 	guard.CureWriteLater: {flags: "without --no-wait"},
 	guard.CureOnePart:    {flags: advice},
-	guard.CureProve: {command: func(h here, c guard.Cure) []string {
+	guard.CureProve: {flags: "s3fence init s3://BUCKET, then restart s3fence run or serve", command: func(h here, c guard.Cure) []string {
 		return h.other("init", append(h.given("scope"), c.URL)...)
 	}},
 	guard.CureVouch: {command: func(h here, _ guard.Cure) []string { return h.with(nil, "--no-profile") }},
@@ -137,6 +136,7 @@ var remedies = map[guard.CureKind]remedy{
 	guard.CureTrust:       {flags: "--ca-bundle FILE or AWS_CA_BUNDLE"},
 	guard.CureCredentials: {flags: "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, --profile NAME or AWS_PROFILE"},
 
+	guard.CureServe:              {flags: "start s3fence run with --guard-bucket s3://BUCKET/PREFIX, or serve with that URL"},
 	guard.CureAdoptOnWrite:       {flags: "start s3fence run or serve with --adopt"},
 	guard.CureAllowBucketChanges: {flags: "start s3fence run or serve with --allow-bucket-changes"},
 
@@ -150,10 +150,10 @@ var remedies = map[guard.CureKind]remedy{
 		return h.with(nil, "--allow-empty-source")
 	}},
 	cureShowDeletions: {words: "see what would be deleted", command: func(h here, _ guard.Cure) []string {
-		return h.with([]string{"max-delete", "dryrun"}, "--dryrun")
+		return h.retry([]string{"max-delete", "dryrun"}, "--dryrun")
 	}},
 	cureMoreDeletions: {words: "if all of these may be deleted, allow it", command: func(h here, c guard.Cure) []string {
-		return h.with([]string{"max-delete"}, "--max-delete", strconv.FormatInt(c.Fence.Number, 10))
+		return h.retry([]string{"max-delete"}, "--max-delete", strconv.FormatInt(c.Fence.Number, 10))
 	}},
 	cureResumePublish: {words: "continue with the same token, sequence and write id; files that were sent are not sent again", command: here.runAgain},
 	cureOtherStore:    {words: "write elsewhere, or upgrade the store: no guard can make this one safe", flags: advice},
@@ -184,13 +184,15 @@ var remedies = map[guard.CureKind]remedy{
 	cureRegion: {words: "name the region of the bucket and the table", flags: "--region REGION, AWS_REGION, or region in the profile of ~/.aws/config"},
 	cureCounterBack: {words: "the counter has gone back: it is below that number, and a fresh token does not help. Raise it above every number that it issued; name each place that the scope writes to",
 		command: here.reconcile, flags: reconcileFlagsText},
-	cureStage: {words: "send the stream again, staged", command: func(h here, _ guard.Cure) []string { return h.with(nil, "--stage") }},
-	cureUpload: {words: "to upload a file", command: func(h here, _ guard.Cure) []string {
-		return h.other("put", slices.Concat(h.given(aboutToken...), h.shared("put"), h.a.cmd.Flags().Args())...)
+	cureStage:    {words: "send the stream again, staged", command: func(h here, _ guard.Cure) []string { return h.with(nil, "--stage") }},
+	cureUpload:   {words: "to upload, use put", command: here.asUpload},
+	cureDownload: {words: "to download, use get", command: here.asDownload},
+	cureSkipLinks: {words: "remove the link, or skip all symbolic links", command: func(h here, _ guard.Cure) []string {
+		// A run can't be resumed with another selection of files.
+		return h.retry([]string{"follow-symlinks", "no-follow-symlinks", "resume"}, "--no-follow-symlinks")
 	}},
-	cureDownload: {words: "to download to a file", command: func(h here, _ guard.Cure) []string {
-		return h.other("get", slices.Concat(h.shared("get"), h.a.cmd.Flags().Args())...)
-	}},
+	cureNameIssuer: {words: "check that DynamoDB is reachable; if init created the counter elsewhere, name that place",
+		flags: "--issuer URL or --dynamodb-endpoint-url URL"},
 	cureWriterScope: {words: "name the scopes that the writer takes tokens from", flags: "--scope SCOPE"},
 	cureAdmin:       {words: "name the administrator's role or user", flags: "--admin-arn arn:aws:iam::ACCOUNT:role/NAME"},
 	cureTableARN:    {words: "to include it, name both", flags: "--region REGION --account ACCOUNT"},
@@ -204,22 +206,12 @@ const reconcileFlagsText = "s3fence token reconcile --scope SCOPE --scan s3://BU
 // aboutToken lists the flags that select the token and identify the write under it.
 var aboutToken = []string{"token", "scope", "sequence", "write-id"}
 
-// hint prints what can be done about an error.
-func (a *app) hint(err error) {
-	var l hintList
-	l.addError(here{a: a}, err)
-	l.print(here{a: a}, false)
-}
+// aboutWalk lists the flags that select the files of a folder.
+var aboutWalk = []string{"include", "exclude", "follow-symlinks", "no-follow-symlinks"}
 
 // gatewayHint formats a cure for a gateway's client. It is never a command: the client must
 // not see the arguments of this process.
 func gatewayHint(c guard.Cure) string { return withFlags(c.String(), remedies[c.Kind].flags) }
-
-func (a *app) printHints(h here, cures []guard.Cure) {
-	var l hintList
-	l.add(h, cures)
-	l.print(h, false)
-}
 
 // A curable error has a cure that only the command that encountered it knows.
 type curable struct {
@@ -256,8 +248,12 @@ func (a *app) curesOf(err error) []guard.Cure {
 		return []guard.Cure{{Kind: cureAllowEmpty}}
 	case errors.Is(err, probe.ErrRetention):
 		return []guard.Cure{{Kind: cureLeaveProbe}}
-	case errors.As(err, new(noDynamoDBError)):
+	case errors.Is(err, transfer.ErrBadLink):
+		return []guard.Cure{{Kind: cureSkipLinks}}
+	case noDynamoDB(err) && (here{a: a}).name() == "init":
 		return []guard.Cure{{Kind: cureCountInBucket}}
+	case noDynamoDB(err): // the scope may be in use, so a new counter is no cure
+		return []guard.Cure{{Kind: cureNameIssuer}}
 	case errors.Is(err, errRegion):
 		return []guard.Cure{{Kind: cureRegion}}
 	case errors.Is(err, policy.ErrNoScope) && errors.Is(err, policy.ErrNoAdmin):

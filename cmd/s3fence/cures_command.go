@@ -51,7 +51,7 @@ func (h here) hint(c guard.Cure) (line, then string) {
 
 const (
 	thenWords = "then run this again as the next write of the token"
-	adoptAll  = "bring it and everything else there under the guard, bytes and headers unchanged"
+	adoptAll  = "bring the objects that this command writes under the guard, bytes and headers unchanged"
 	sameBytes = "with the same bytes on standard input, "
 )
 
@@ -109,6 +109,11 @@ func (h here) changed(name string) bool {
 
 // many reports whether the command operates on many objects.
 func (h here) many() bool { return h.name() == "sync" || h.changed("recursive") }
+
+// downloads reports whether the command copies from a URL to a local path.
+func (h here) downloads() bool {
+	return h.name() == "get" || h.name() == "sync" && isURL(h.a.cmd.Flags().Arg(0))
+}
 
 // An argument is a flag with its value, or a word.
 type argument struct {
@@ -220,134 +225,6 @@ func (h here) common() []string {
 // other returns another command with this command's common flags.
 func (h here) other(name string, args ...string) []string {
 	return slices.Concat(strings.Fields(name), h.common(), args)
-}
-
-// A writer identifies the source of the command's token.
-type writer int
-
-const (
-	noToken writer = iota
-	byToken
-	byScope
-	byRun // s3fence run counts the writes of its token
-)
-
-// writer returns the source of the command's token.
-func (h here) writer() writer {
-	tok, tokFlag := h.a.setting("token")
-	scope, scopeFlag := h.a.setting("scope")
-	switch {
-	case tok != "" && !tokFlag && !scopeFlag && h.a.getenv("S3FENCE_SEQUENCE") != "" && !h.changed("sequence"):
-		return byRun
-	case tok != "" && !scopeFlag:
-		return byToken
-	case scope != "":
-		return byScope
-	}
-	return noToken
-}
-
-// sequence is the number of the write under its token.
-func (h here) sequence() int64 {
-	if f := h.flag("sequence"); f != nil {
-		if n, err := strconv.ParseInt(f.Value.String(), 10, 64); err == nil {
-			return n
-		}
-	}
-	return 1
-}
-
-func (h here) underFreshToken(c guard.Cure) []string {
-	switch h.writer() {
-	case byRun:
-		return nil // a new run takes it
-	case byScope:
-		return h.again(nil)
-	}
-	return h.again(aboutToken, "--scope", c.Scope)
-}
-
-func (h here) nextSequence(c guard.Cure) []string {
-	switch h.writer() {
-	case byRun, byScope:
-		return h.again([]string{"write-id"})
-	}
-	next := max(c.Fence.Sequence, h.sequence()) + 1
-	if next > guard.MaxSequence {
-		return nil
-	}
-	return h.with([]string{"sequence", "write-id"}, "--sequence", strconv.FormatInt(next, 10))
-}
-
-func (h here) sameWriteID(c guard.Cure) []string {
-	if h.many() || strings.HasSuffix(strings.Join(h.given("write-id"), " "), c.WriteID.String()) { // so the bytes differ
-		return nil
-	}
-	return h.with([]string{"write-id"}, "--write-id", c.WriteID.String())
-}
-
-// runAgain repeats the same write. A write that was one of many gets a separate command.
-func (h here) runAgain(c guard.Cure) []string {
-	if h.flag("write-id") == nil && !h.many() {
-		return h.again(nil)
-	}
-	tok, err := c.Token()
-	if err != nil {
-		return nil
-	}
-	as := []string{"--token", tok.String()}
-	if h.flag("sequence") != nil {
-		as = append(as, "--sequence", strconv.FormatInt(c.Fence.Sequence, 10))
-	}
-	as = append(as, "--write-id", c.WriteID.String())
-	if !h.many() {
-		return h.again(aboutToken, as...)
-	}
-	name := h.path()[0]
-	switch {
-	case h.file != "":
-		name = "put"
-	case name == "sync":
-		name = "rm"
-	}
-	as = append(as, h.shared(name)...)
-	if h.file != "" {
-		as = append(as, h.file)
-	}
-	return h.other(name, append(as, c.URL)...)
-}
-
-// adopt returns the command that adopts the object, or all objects that this command
-// operates on. For an upload, it recovers or takes over only objects that have a source
-// file.
-func (h here) adopt(c guard.Cure, flags ...string) []string {
-	target := []string{c.URL}
-	sends := h.name() != "rm" && h.name() != "adopt"
-	if t := h.target(); h.many() && t != "" && (!sends || len(flags) == 0) {
-		if sends && !strings.HasSuffix(t, "/") {
-			t += "/"
-		}
-		target = []string{"-r", t}
-	}
-	switch h.writer() {
-	case noToken:
-		return nil
-	case byToken:
-		flags = append(flags, h.given("token", "sequence")...)
-	case byScope:
-		flags = append(flags, h.given("scope")...)
-	}
-	flags = append(flags, h.given("sse", "sse-kms-key-id", "accept-repeatable-etag")...)
-	return h.other("adopt", append(flags, target...)...)
-}
-
-// afterAdoption returns the follow-up command that is needed if the adoption used up the
-// write's sequence.
-func (h here) afterAdoption(guard.Cure) []string {
-	if h.writer() != byToken {
-		return nil
-	}
-	return h.with([]string{"sequence", "write-id"}, "--sequence", strconv.FormatInt(h.sequence()+1, 10))
 }
 
 // target is the URL that the command was called with.

@@ -96,7 +96,7 @@ func (a *app) doctor(ctx context.Context, target string, how probe.Options, save
 		return a.say(j, "")
 	}
 	if !save && !a.quiet && j.Endpoint != awsEndpoint && j.Endpoint != localEndpoint { // these need no profile
-		a.printHints(here{a: a}, []guard.Cure{{Kind: cureSave}})
+		a.suggest(cureSave)
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -33,7 +32,7 @@ type hintList struct {
 // addError adds the cures of err or, if it has none, those of the underlying store error.
 func (l *hintList) addError(h here, err error) {
 	cures := h.a.curesOf(err)
-	if c, ok := errors.AsType[*s3store.Cause](err); ok && len(cures) == 0 {
+	if c := s3store.CauseOf(err); c != nil && len(cures) == 0 {
 		cures = c.Cures
 		for _, line := range c.Advice {
 			if len(l.advice) < mostHints && !slices.Contains(l.advice, line) {
@@ -102,6 +101,19 @@ func (l *hintList) print(h here, sent bool) {
 	for _, line := range slices.Concat(l.then, l.advice) {
 		h.a.printHint(line)
 	}
+}
+
+// hint prints what can be done about an error.
+func (a *app) hint(err error) {
+	var l hintList
+	l.addError(here{a: a}, err)
+	l.print(here{a: a}, false)
+}
+
+// suggest prints a hint although nothing failed.
+func (a *app) suggest(kind guard.CureKind) {
+	line, _ := here{a: a}.hint(guard.Cure{Kind: kind})
+	a.printHint(line)
 }
 
 func (a *app) printHint(line string) {

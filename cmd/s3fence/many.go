@@ -99,6 +99,7 @@ func (t *tally) add(n int, e ending) {
 		lost := errors.Is(e.err, state.ErrGivenUp)
 		switch {
 		case errors.Is(e.err, transfer.ErrUnreadable): // printed at the end, where people look
+			t.hints.addError(here{t.a, e.file}, e.err)
 			if t.unreadable++; t.unreadable <= mostUnreadable {
 				t.unreadables = append(t.unreadables, e.err)
 			}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
+	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
@@ -116,18 +117,11 @@ func (e finalError) Unwrap() error { return e.error }
 // RetryableError tells the SDK not to retry.
 func (finalError) RetryableError() bool { return false }
 
-// A noDynamoDBError means that no connection to DynamoDB could be made.
-type noDynamoDBError struct{ error }
-
-func (e noDynamoDBError) Unwrap() error { return e.error }
-
-// noDynamoDB wraps a connection failure in a noDynamoDBError and returns other errors
-// unchanged.
-func noDynamoDB(err error) error {
-	if errors.As(err, new(*smithyhttp.RequestSendError)) && !errors.Is(err, context.Canceled) && !errors.As(err, new(finalError)) {
-		return noDynamoDBError{err}
-	}
-	return err
+// noDynamoDB reports whether a request did not reach DynamoDB, for no better known reason.
+func noDynamoDB(err error) bool {
+	op, ok := errors.AsType[*smithy.OperationError](err)
+	return ok && op.Service() == dynamodb.ServiceID && errors.As(err, new(*smithyhttp.RequestSendError)) &&
+		!errors.Is(err, context.Canceled) && s3store.CauseOf(err) == nil
 }
 
 // openIssuer opens the issuer, which must exist.

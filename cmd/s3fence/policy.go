@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/s3store/policy"
 )
 
@@ -119,7 +118,7 @@ func (a *app) policy(url string, p policyFlags) error {
 		for _, n := range notes {
 			fmt.Fprintf(a.stderr, "s3fence: note: %s\n", n)
 			if n == policy.NoteNoTable {
-				a.printHints(here{a: a}, []guard.Cure{{Kind: cureTableARN}})
+				a.suggest(cureTableARN)
 			}
 		}
 	}

@@ -104,7 +104,7 @@ files again. With --token, it always uses that token.`,
 	p.stateFlags.add(f)
 	f.Lookup("recursive").Usage = "SRC is a folder: all files in it"
 	f.Lookup("concurrency").Usage = fmt.Sprintf("without -r, how many parts of the file at once, %d if not given; with -r, how many files", guard.DefaultConcurrency)
-	p.walkFlags(f)
+	walkFlags(f, &p.Walk)
 	p.writeFlags(c, &metadata, &tags)
 	writeIDFlag(f, &p.WriteID)
 	f.BoolVar(&p.Stage, "stage", false, "send large files and streams to an internal staging key first, and have the store copy them: for keys that older owners still write")
@@ -122,7 +122,7 @@ files again. With --token, it always uses that token.`,
 		if err := checkCreateOnly(p.PutOptions); err != nil {
 			return err
 		}
-		if err := p.check(f, "include", "exclude", "follow-symlinks", "no-follow-symlinks", "fail-fast", "resume"); err != nil {
+		if err := p.check(f, append([]string{"fail-fast", "resume"}, aboutWalk...)...); err != nil {
 			return err
 		}
 		if f.Changed("concurrency") {
@@ -155,10 +155,10 @@ func checkCreateOnly(p guard.PutOptions) error {
 }
 
 // walkFlags select the files of a folder.
-func (p *putFlags) walkFlags(f *pflag.FlagSet) {
-	globFlags(f, &p.Rules)
-	f.BoolVar(&p.NoFollow, "no-follow-symlinks", false, "with -r: skip symbolic links")
-	f.Var(&parsed[bool]{value: &p.NoFollow, kind: "bool", text: "true", parse: func(s string) (bool, error) {
+func walkFlags(f *pflag.FlagSet, w *transfer.Walk) {
+	globFlags(f, &w.Rules)
+	f.BoolVar(&w.NoFollow, "no-follow-symlinks", false, "with -r: skip symbolic links")
+	f.Var(&parsed[bool]{value: &w.NoFollow, kind: "bool", text: "true", parse: func(s string) (bool, error) {
 		follow, err := strconv.ParseBool(s)
 		return !follow, err
 	}}, "follow-symlinks", "with -r: follow symbolic links; the last of the two flags wins")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -69,12 +70,15 @@ start it again.`,
 	f.BoolVar(&p.Checksum, "checksum", false, "compare the bytes of files with the same size, not the times")
 	f.BoolVar(&p.SizeOnly, "size-only", false, "compare only the sizes")
 	f.StringVar(&p.state, "state", "", "remember what was sent in `FILE`, so that the next run knows what changed and writes with one request each")
-	p.walkFlags(f)
+	walkFlags(f, &p.Walk)
 	f.IntVar(&p.concurrency, "concurrency", defaultConcurrency, "how many files at once")
 	f.BoolVar(&p.failFast, "fail-fast", false, "start no more files after the first one that is refused or fails")
 	dryRunFlag(f, &p.DryRun)
 	f.Lookup("dryrun").Usage = "show what would be sent and deleted; change nothing and take no number; also --dry-run"
+	common := flagNames(f)
 	p.writeFlags(c, &metadata, &tags)
+	uploadOnly := slices.DeleteFunc(flagNames(f), func(name string) bool { return name == "part-size" || slices.Contains(common, name) })
+	uploadOnly = append(uploadOnly, "follow-symlinks", "no-follow-symlinks")
 	f.VisitAll(func(f *pflag.Flag) { f.Usage = strings.TrimPrefix(f.Usage, "with -r: ") })
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := p.addPairs(metadata, tags); err != nil {
@@ -106,11 +110,7 @@ start it again.`,
 			}
 			return a.syncUp(c.Context(), args[0], args[1], p)
 		case down:
-			for _, name := range []string{
-				"content-type", "content-encoding", "content-disposition", "content-language", "cache-control", "expires", "website-redirect",
-				"metadata", "tags", "storage-class", "sse", "sse-kms-key-id",
-				"sequence", "accept-repeatable-etag", "strict-etag", "no-wait", "timeout", "follow-symlinks", "no-follow-symlinks",
-			} {
+			for _, name := range uploadOnly {
 				if f.Changed(name) {
 					return usagef("--%s needs an s3:// DST", name)
 				}
@@ -120,6 +120,11 @@ start it again.`,
 		return usagef("SRC or DST must be s3://BUCKET/PREFIX")
 	}
 	return c
+}
+
+func flagNames(f *pflag.FlagSet) (names []string) {
+	f.VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
+	return names
 }
 
 // An emptyPrefixError means that the prefix has nothing to download.

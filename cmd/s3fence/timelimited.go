@@ -31,18 +31,18 @@ func (j doctorJSON) replacing() string {
 	}
 	switch kms := j.ETagKinds["aws:kms"] == guard.ETagUnique; {
 	case j.UniqueETags:
-		return "replacing small objects: unique, because every write gets an ETag of its own"
+		return "small objects can be replaced safely, because every write gets an ETag of its own"
 	case j.TimeLimited:
-		return "replacing small objects: limited, because the store refuses late requests" + earlier
+		return "small objects can be replaced safely, because the store refuses late requests" + earlier
 	default:
-		how, limits := "refused", "time-limited was not tested"
+		how, limits := "", "time limits were not tested"
 		if kms {
-			how = "refused without --sse aws:kms"
+			how = " without --sse aws:kms"
 		}
 		if len(j.TimeLimitedFailed) > 0 {
-			limits = "time-limited fails " + strings.Join(j.TimeLimitedFailed, ", ") + earlier
+			limits = "the store fails " + strings.Join(j.TimeLimitedFailed, ", ") + earlier
 		}
-		return "replacing small objects: " + how + ", because the same bytes get the same ETag again; " + limits
+		return "small objects cannot be replaced" + how + ", because the same bytes get the same ETag again; " + limits
 	}
 }
 

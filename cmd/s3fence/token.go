@@ -236,7 +236,7 @@ func (a *app) init(ctx context.Context, urls []string, how probe.Options) error 
 		}
 		d, created, err := issuer.InitDynamoDB(ctx, client, table)
 		if err != nil {
-			return noDynamoDB(err)
+			return err
 		}
 		maker, j.CreatedTable = d, created
 		text = fmt.Sprintf("table %s: %s", table, createdOrExists(j.CreatedTable))

@@ -125,7 +125,7 @@ func (j doctorJSON) summary(checks []probe.Check) string {
 	case len(j.Failed) > 0:
 		verdict += ": " + strings.Join(j.Failed, ", ")
 	}
-	if len(j.Limits) > 0 {
+	if len(j.Limits) > 0 && j.Verdict != "" {
 		verdict += " with limits: " + strings.Join(j.Limits, ", ")
 	}
 	s := wrap("", fmt.Sprintf("%s: %s (%.1f s)", j.URL, verdict, float64(j.Millis)/1000), 2)

@@ -71,12 +71,12 @@ func run(ctx context.Context, dir string, log *slog.Logger) (err error) {
 
 	fmt.Println("\nTuesday: web1 is cut off from the issuer halfway, and web2 takes over.")
 	uplink := &line{LeaseStore: local}
-	cut, mended, ended := make(chan struct{}), make(chan struct{}), make(chan error, 1)
+	cut, restored, ended := make(chan struct{}), make(chan struct{}), make(chan error, 1)
 	web1 := on("web1", uplink)
 	web1.pause = func() {
 		uplink.cut.Store(true)
 		close(cut)
-		<-mended
+		<-restored
 	}
 	go func() { ended <- web1.run(ctx, "tuesday") }()
 	select {
@@ -90,7 +90,7 @@ func run(ctx context.Context, dir string, log *slog.Logger) (err error) {
 	}
 	fmt.Println("  (web1 resumes)")
 	uplink.cut.Store(false)
-	close(mended)
+	close(restored)
 	if err := <-ended; !errors.Is(err, issuer.ErrLeaseLost) || !errors.Is(err, guard.ErrStale) {
 		return fmt.Errorf("web1 was not stopped: %w", err)
 	}

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,14 +57,8 @@ func (a *auditor) walk(ctx context.Context) error {
 		}
 	}
 	// The queue is closed, so listErr is set.
-	if listErr == nil {
-		listErr = ctx.Err()
-	}
-	if listErr != nil && a.o.From == nil {
-		return fmt.Errorf("list %s: %w", a.store.URL(a.o.Prefix), listErr)
-	}
-	if listErr != nil {
-		return listErr
+	if err := cmp.Or(listErr, ctx.Err()); err != nil {
+		return err
 	}
 	return a.endKey()
 }

@@ -230,7 +230,7 @@ func TestDamagedEntries(t *testing.T) {
 			}
 			w.log.Reset()
 			if res := w.mustPut(w.path, 10); res.Requests != 1 || w.log.Len() > 0 {
-				t.Errorf("mended: %+v, logged %s", res, &w.log)
+				t.Errorf("restored: %+v, logged %s", res, &w.log)
 			}
 		})
 	}

@@ -1,0 +1,179 @@
+package main
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// A writer identifies the source of the command's token.
+type writer int
+
+const (
+	noToken writer = iota
+	byToken
+	byScope
+	byRun // s3fence run counts the writes of its token
+)
+
+// writer returns the source of the command's token.
+func (h here) writer() writer {
+	tok, tokFlag := h.a.setting("token")
+	scope, scopeFlag := h.a.setting("scope")
+	switch {
+	case tok != "" && !tokFlag && !scopeFlag && h.a.getenv("S3FENCE_SEQUENCE") != "" && !h.changed("sequence"):
+		return byRun
+	case tok != "" && !scopeFlag:
+		return byToken
+	case scope != "":
+		return byScope
+	}
+	return noToken
+}
+
+// sequence is the number of the write under its token.
+func (h here) sequence() int64 {
+	if f := h.flag("sequence"); f != nil {
+		if n, err := strconv.ParseInt(f.Value.String(), 10, 64); err == nil {
+			return n
+		}
+	}
+	return 1
+}
+
+func (h here) underFreshToken(c guard.Cure) []string {
+	switch h.writer() {
+	case byRun:
+		return nil // a new run takes it
+	case byScope:
+		return h.again(nil)
+	}
+	return h.again(aboutToken, "--scope", c.Scope)
+}
+
+func (h here) nextSequence(c guard.Cure) []string {
+	switch h.writer() {
+	case byRun, byScope:
+		return h.again([]string{"write-id"})
+	}
+	next := max(c.Fence.Sequence, h.sequence()) + 1
+	if next > guard.MaxSequence {
+		return nil
+	}
+	return h.with([]string{"sequence", "write-id"}, "--sequence", strconv.FormatInt(next, 10))
+}
+
+func (h here) sameWriteID(c guard.Cure) []string {
+	if h.many() || strings.HasSuffix(strings.Join(h.given("write-id"), " "), c.WriteID.String()) { // so the bytes differ
+		return nil
+	}
+	return h.with([]string{"write-id"}, "--write-id", c.WriteID.String())
+}
+
+// runAgain repeats the same write. A write that was one of many gets a separate command.
+func (h here) runAgain(c guard.Cure) []string {
+	if h.flag("write-id") == nil && !h.many() {
+		return h.again(nil)
+	}
+	tok, err := c.Token()
+	if err != nil {
+		return nil
+	}
+	as := []string{"--token", tok.String()}
+	if h.flag("sequence") != nil {
+		as = append(as, "--sequence", strconv.FormatInt(c.Fence.Sequence, 10))
+	}
+	as = append(as, "--write-id", c.WriteID.String())
+	if !h.many() {
+		return h.again(aboutToken, as...)
+	}
+	name := h.path()[0]
+	switch {
+	case h.file != "":
+		name = "put"
+	case name == "sync":
+		name = "rm"
+	}
+	as = append(as, h.shared(name)...)
+	if h.file != "" {
+		as = append(as, h.file)
+	}
+	return h.other(name, append(as, c.URL)...)
+}
+
+// retry is like with, for a command that may have written some of its objects. Under the
+// same token and sequence, those would be refused as replays.
+func (h here) retry(drop []string, add ...string) []string {
+	if len(add) > 0 && h.with(nil, add...) == nil {
+		return nil
+	}
+	if h.many() && h.writer() == byToken && !h.downloads() {
+		drop = append(drop, "sequence")
+		add = append(add, "--sequence", strconv.FormatInt(h.sequence()+1, 10))
+	}
+	return h.again(drop, add...)
+}
+
+// underOwnScope repeats the command under the scope of the object. A mirror deletes nothing
+// then: it would reach that scope's other objects, which the refused command had to keep.
+func (h here) underOwnScope(c guard.Cure) []string {
+	if h.writer() == byRun {
+		return nil // a fresh token would bypass the lease
+	}
+	return h.again(slices.Concat(aboutToken, []string{"delete", "max-delete", "allow-empty-source"}), "--scope", c.Scope)
+}
+
+// adopt returns the command that adopts the object, or all objects that this command writes.
+// For an upload, those are the objects with a source file. Any other object under the prefix
+// must stay as it is, or the next sync --delete would delete it.
+func (h here) adopt(c guard.Cure, flags ...string) []string {
+	target := []string{c.URL}
+	if h.many() && !h.downloads() {
+		source := h.given("source")
+		if dir := h.a.cmd.Flags().Arg(0); !isURL(dir) {
+			source = []string{"--source", dir}
+		}
+		target = slices.Concat([]string{"-r"}, source, h.given(aboutWalk...), []string{h.target()})
+	}
+	switch h.writer() {
+	case noToken:
+		return nil
+	case byToken:
+		flags = append(flags, h.given("token", "sequence")...)
+	case byScope:
+		flags = append(flags, h.given("scope")...)
+	}
+	flags = append(flags, h.given("sse", "sse-kms-key-id", "accept-repeatable-etag")...)
+	return h.other("adopt", append(flags, target...)...)
+}
+
+// afterAdoption returns the follow-up command that is needed if the adoption used up the
+// write's sequence.
+func (h here) afterAdoption(guard.Cure) []string {
+	if h.writer() != byToken {
+		return nil
+	}
+	return h.with([]string{"sequence", "write-id"}, "--sequence", strconv.FormatInt(h.sequence()+1, 10))
+}
+
+// asUpload returns the put for a cp or mv from a local path.
+func (h here) asUpload(guard.Cure) []string {
+	args := h.a.cmd.Flags().Args()
+	flags := slices.Concat(h.given(aboutToken...), h.shared("put"))
+	if isDir(args[0]) {
+		flags = slices.Concat([]string{"-r"}, h.given("token", "scope", "sequence"), h.shared("put"))
+	}
+	return h.other("put", append(flags, args...)...)
+}
+
+// asDownload returns the get for a cp or mv to a local path.
+func (h here) asDownload(guard.Cure) []string {
+	args := h.a.cmd.Flags().Args()
+	flags := h.shared("get")
+	if _, key, _ := parseURL(args[0]); key == "" || strings.HasSuffix(key, "/") {
+		flags = append(flags, "-r")
+	}
+	return h.other("get", append(flags, args...)...)
+}
