@@ -58,22 +58,22 @@ func benchMain(ctx context.Context, args []string) error {
 	var s settings
 	var quick bool
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
-	f.BoolVar(&quick, "quick", false, "small sizes and 2 runs, to see that it works; the ratios say little")
-	f.IntVar(&s.runs, "runs", 0, "how often each contestant runs (default 5)")
+	f.BoolVar(&quick, "quick", false, "small sizes and 2 runs, to see that it works; the ratios mean little")
+	f.IntVar(&s.runs, "runs", 0, "how many times each contestant runs (default 5)")
 	f.IntVar(&s.concurrency, "concurrency", 32, "how many files are sent at once")
-	f.StringVar(&s.only, "only", "", "the workloads to run, by name, with commas between (default all)")
-	f.StringVar(&s.without, "without", "", "the contestants to leave out, by name, with commas between")
+	f.StringVar(&s.only, "only", "", "the workloads to run, by name, comma-separated (default all)")
+	f.StringVar(&s.without, "without", "", "the contestants to leave out, by name, comma-separated")
 	f.IntVar(&s.small, "files", 0, "how many files of 4 KiB (default 10000)")
 	f.BoolVar(&s.tls, "tls", false, "over HTTPS, with a certificate made for the run; requests are not counted")
 	f.StringVar(&s.out, "out", "", "a `file` for the tables and every single measurement")
-	f.StringVar(&s.dir, "dir", "", "a `folder` for the server's data and the files that are sent (default: the system's for temporary files)")
+	f.StringVar(&s.dir, "dir", "", "a `folder` for the server's data and the files that are sent (default: the system's temporary folder)")
 	f.StringVar(&s.profile, "profile", "", "a `folder` for CPU and allocation profiles of one more run of each library")
 	f.StringVar(&s.label, "label", "", "a remark for the output, such as what else the machine was doing")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
 	if f.NArg() > 0 {
-		return fmt.Errorf("what is %q? There are only flags: see -h", f.Arg(0))
+		return fmt.Errorf("unexpected argument %q; only flags are accepted: see -h", f.Arg(0))
 	}
 	runs, small := 5, 10_000
 	s.medium, s.mirrored, s.big = 2_000, 5_000, 1<<30
@@ -88,7 +88,7 @@ func benchMain(ctx context.Context, args []string) error {
 		s.runs = runs
 	}
 	if s.runs < 1 || s.concurrency < 1 || s.small < 1 {
-		return errors.New("-runs, -concurrency and -files are 1 or more")
+		return errors.New("-runs, -concurrency and -files must be at least 1")
 	}
 	return bench(ctx, s)
 }
@@ -193,7 +193,7 @@ func choose(all []workload, s settings) ([]workload, error) {
 	}
 	for _, name := range only {
 		if !slices.ContainsFunc(all, func(w workload) bool { return w.name == name }) {
-			return nil, fmt.Errorf("no workload is called %q", name)
+			return nil, fmt.Errorf("unknown workload %q", name)
 		}
 	}
 	return chosen, nil

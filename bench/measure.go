@@ -48,7 +48,7 @@ func measureMain(argv []string) error {
 	}
 	u, ok := cmd.ProcessState.SysUsage().(*syscall.Rusage)
 	if !ok {
-		return errors.New("this system does not say what a process took")
+		return errors.New("this system does not report a process's resource usage")
 	}
 	m.CPU, m.Peak = seconds(u), mebibytes(u)
 	out := os.NewFile(3, "measurement")

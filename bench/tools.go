@@ -51,7 +51,7 @@ func (t *tool) find(ctx context.Context, progress io.Writer) error {
 	}
 	t.says, _, _ = strings.Cut(strings.TrimSpace(string(out)), "\n")
 	if t.name == "mc" && strings.Contains(t.says, "Midnight") {
-		fmt.Fprintln(progress, "mc is left out: the one on PATH is the Midnight Commander")
+		fmt.Fprintln(progress, "mc is left out: the one on PATH is Midnight Commander")
 		t.path = ""
 	}
 	return nil

@@ -76,7 +76,7 @@ func workerMain(args []string) error {
 	f.StringVar(&w.bucket, "bucket", "", "the bucket")
 	f.StringVar(&w.key, "key", "", "the key, or the prefix of a folder's keys")
 	f.StringVar(&w.sse, "sse", "", "encryption to ask for")
-	f.BoolVar(&w.limits, "limits", false, "of s3fence: the store is proven to refuse late requests")
+	f.BoolVar(&w.limits, "limits", false, "for s3fence: the store is proven to refuse late requests")
 	f.StringVar(&w.token, "token", "", "the token's text")
 	f.StringVar(&w.etagFile, "etags", "", "where a conditional loop keeps the ETags of its objects from run to run")
 	f.IntVar(&w.concurrency, "concurrency", 32, "how many files at once")
@@ -292,7 +292,7 @@ func (w *worker) put(ctx context.Context, f file, mode string) error {
 		return w.manage(ctx, key, source)
 	case "raw", "conditional", "presigned":
 	default:
-		return fmt.Errorf("no way to upload is called %q", w.how)
+		return fmt.Errorf("unknown upload method %q", w.how)
 	}
 	in := &s3.PutObjectInput{Bucket: &w.bucket, Key: &key, Body: body, ServerSideEncryption: types.ServerSideEncryption(w.sse)}
 	if w.how == "presigned" {

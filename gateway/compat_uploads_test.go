@@ -107,7 +107,7 @@ var uploadCases = []compatCase{
 		etag = c.head("k").ETag
 		return steps(created, exists, late, try(match), c.get("k"))
 	}},
-	{name: "test_multipart_checksum_sha256", differs: "the checksums of the parts are verified, but the store keeps none of the object", do: func(c *tried) string {
+	{name: "test_multipart_checksum_sha256", differs: "the checksums of the parts are verified, but the store keeps no checksum for the whole object", do: func(c *tried) string {
 		u := c.begin("k", func(in *s3.CreateMultipartUploadInput) { in.ChecksumAlgorithm = types.ChecksumAlgorithmSha256 })
 		out, err := c.UploadPart(c.t.Context(), &s3.UploadPartInput{
 			Bucket: c.bucket, Key: c.key("k"), UploadId: &u.id, PartNumber: aws.Int32(1), Body: strings.NewReader("bar"), ChecksumAlgorithm: types.ChecksumAlgorithmSha256,

@@ -52,7 +52,7 @@ func init() {
 		{name: "UploadPartCopy", level: ofObject, method: put, sub: []string{"partNumber", "uploadId"}, header: copySource, serve: (*Gateway).uploadPartCopy, write: true, does: "a part of a guarded write, copied inside the store"},
 		{name: "CompleteMultipartUpload", level: ofObject, method: post, sub: []string{"uploadId"}, serve: (*Gateway).completeUpload, write: true, does: "the guarded write itself"},
 		{name: "AbortMultipartUpload", level: ofObject, method: del, sub: []string{"uploadId"}, serve: (*Gateway).abortUpload, does: "ends the upload"},
-		{name: "ListParts", level: ofObject, method: get, sub: []string{"uploadId"}, with: []string{"max-parts", "part-number-marker", "encoding-type"}, serve: (*Gateway).listParts, does: "the parts of an upload of the gateway"},
+		{name: "ListParts", level: ofObject, method: get, sub: []string{"uploadId"}, with: []string{"max-parts", "part-number-marker", "encoding-type"}, serve: (*Gateway).listParts, does: "the parts of an upload created through the gateway"},
 		{name: "ListMultipartUploads", level: ofBucket, method: get, sub: []string{"uploads"}, with: []string{"prefix", "delimiter", "encoding-type", "max-uploads", "key-marker", "upload-id-marker"}, serve: (*Gateway).listUploads, does: "the uploads created through this gateway since it started"},
 
 		{name: "ListObjects", level: ofBucket, method: get, with: listing, serve: (*Gateway).listObjects, does: "without tombstones and s3fence's own objects"},

@@ -41,7 +41,7 @@ func TestDeleteLeavesATombstone(t *testing.T) {
 	}
 	// A higher number finds nothing to delete, and may write.
 	_, err := newGuard(m).Delete(t.Context(), token(t, 7), "k", nil)
-	if !errors.Is(err, guard.ErrNotFound) || guard.ReasonOf(err) != "" || !strings.Contains(err.Error(), "deleted already, with token 6") {
+	if !errors.Is(err, guard.ErrNotFound) || guard.ReasonOf(err) != "" || !strings.Contains(err.Error(), "already deleted with token 6") {
 		t.Errorf("delete again: %v", err)
 	}
 	if res := mustPut(t, newGuard(m), 7, "k", "seven", kms); res.Outcome != guard.Replaced || m.Body("k") != "seven" {

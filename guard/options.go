@@ -44,7 +44,7 @@ type PutOptions struct {
 	Concurrency int
 	// Stage sends a body in parts to a key under .s3fence/staging/ first, and then has the
 	// store copy it, so that the upload at the key itself begins and ends within moments. AWS
-	// does not complete an upload over an object that was written since the upload began. A
+	// does not complete an upload over an object that was written after the upload began. A
 	// body that can be read again is then resent through staging; a stream can't be. Default:
 	// a stream is staged if the object was written by another owner less than a minute ago.
 	Stage bool

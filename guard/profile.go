@@ -43,7 +43,7 @@ type Profile struct {
 	// than the other fields. [Guard.SaveProfile] fills it in.
 	TimeLimitedProven time.Time
 	// CompletesAfterChange: the store completes a multipart upload under a condition that
-	// holds, even if the object was written since the upload began. AWS does not.
+	// holds, even if the object was written after the upload began. AWS does not.
 	CompletesAfterChange bool
 	// Probe is the version of the probe, Quick whether it made a quick run.
 	Probe int
@@ -129,7 +129,7 @@ func ParseProfile(b []byte) (Profile, error) {
 	p.WriteID, err = ParseWriteID(t.WriteID)
 	switch {
 	case t.Format != profileFormat && t.Format != profileFormatLimited:
-		return Profile{}, fmt.Errorf("not a store profile of format %d or %d but %d", profileFormat, profileFormatLimited, t.Format)
+		return Profile{}, fmt.Errorf("not a store profile of format %d or %d: its format is %d", profileFormat, profileFormatLimited, t.Format)
 	case t.Verdict != "pass" && t.Verdict != "fail":
 		return Profile{}, fmt.Errorf("store profile: verdict %q is neither pass nor fail", t.Verdict)
 	case t.Endpoint == "" || t.Bucket == "":
@@ -152,7 +152,7 @@ func ParseProfile(b []byte) (Profile, error) {
 func (p Profile) Check(endpoint, bucket string) error {
 	switch {
 	case !p.at(endpoint):
-		return unproven(bucket, fmt.Sprintf("its profile was made at the endpoint %s, this one is %s", strings.Join(p.endpoints(), " and "), endpoint))
+		return unproven(bucket, fmt.Sprintf("its profile was made at the endpoint %s, but this one is %s", strings.Join(p.endpoints(), " and "), endpoint))
 	case p.Bucket != bucket:
 		return unproven(bucket, fmt.Sprintf("its profile is for the bucket %s", p.Bucket))
 	}

@@ -359,7 +359,7 @@ func TestProfileOfTwoNames(t *testing.T) {
 				t.Errorf("at the name before: %v", err)
 			}
 			err = p.Check("elsewhere", "mem")
-			if r := wantRefusal(t, err, guard.ErrStoreUnsafe); tt.keeps && !strings.Contains(r.Detail, "at the endpoint Balancer:443 and 127.0.0.1:9000, this one is elsewhere") {
+			if r := wantRefusal(t, err, guard.ErrStoreUnsafe); tt.keeps && !strings.Contains(r.Detail, "at the endpoint Balancer:443 and 127.0.0.1:9000, but this one is elsewhere") {
 				t.Errorf("elsewhere: %v", err)
 			}
 			// Saving again does not duplicate a name.

@@ -502,9 +502,9 @@ func sameBytes(t *testing.T, m *mems3.Store, body string, opts *guard.PutOptions
 	case paused && seven == nil && info.Record.Number != 7:
 		return fmt.Errorf("7 was written, and the object says %d", info.Record.Number)
 	case paused && seven == nil && !errors.Is(err, guard.ErrStale):
-		return fmt.Errorf("writer 6 was told %v", err)
+		return fmt.Errorf("writer 6 got %v", err)
 	case !paused && !errors.Is(err, guard.ErrRepeatableETag):
-		return fmt.Errorf("writer 6 was told %v without writing", err)
+		return fmt.Errorf("writer 6 got %v without writing", err)
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func (w *write) knownClaim() *Record {
 // missing returns the error for a write that has no object to act on.
 func (w *write) missing(v verdict) error {
 	if v.held != nil {
-		return fmt.Errorf("%w: deleted already, with token %s (scope %s)", ErrNotFound, v.held.Fence(), v.held.Scope)
+		return fmt.Errorf("%w: already deleted with token %s (scope %s)", ErrNotFound, v.held.Fence(), v.held.Scope)
 	}
 	return ErrNotFound
 }

@@ -16,7 +16,7 @@ type SessionOptions struct {
 	// there was none.
 	LastSequence int64
 	// Next, if set, counts the sequence in place of the session, for writers of several
-	// processes under one token. Each call must return a higher number than all before.
+	// processes under one token. Each call must return a higher number than every earlier call.
 	Next func(context.Context) (int64, error)
 }
 

@@ -78,7 +78,7 @@ func parseHex(dst []byte, s string) error {
 // . _ / and -. The error wraps [ErrInvalid].
 func CheckScope(s string) error {
 	if s == "" || len(s) > MaxScope {
-		return invalid("a scope is 1 to %d characters long, this one %d", MaxScope, len(s))
+		return invalid("a scope is 1 to %d characters long, but this one has %d", MaxScope, len(s))
 	}
 	for i := range len(s) {
 		c := s[i]

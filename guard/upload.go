@@ -205,9 +205,9 @@ func (u *upload) send(ctx context.Context, w *write, v verdict, seen sighting) (
 		return res, err
 	}
 	if u.stream != nil {
-		return res, &gaveUp{1, fmt.Errorf("%w: the object was written since the upload began, so the store will not complete it, and a stream can't be sent again; have it staged (PutOptions.Stage): %w", ErrConflict, err)}
+		return res, &gaveUp{1, fmt.Errorf("%w: the object was written after the upload began, so the store will not complete it, and a stream can't be sent again; have it staged (PutOptions.Stage): %w", ErrConflict, err)}
 	}
-	w.g.log.WarnContext(ctx, "the object was written since the upload began, so the store will not complete it; the parts are sent again, to be copied inside the store", "url", w.res.URL)
+	w.g.log.WarnContext(ctx, "the object was written after the upload began, so the store will not complete it; the parts are sent again, to be copied inside the store", "url", w.res.URL)
 	u.close(ctx, w)
 	return res, err
 }

@@ -69,7 +69,7 @@ func (w *write) whyWait(v verdict, seen sighting) string {
 		return "the object had the same bytes a few minutes ago"
 	}
 	unknown := func(since string) string {
-		return "s3fence doesn't know which contents this object had in the last minutes (" + since + ")"
+		return "s3fence doesn't know what this object contained in the last few minutes (" + since + ")"
 	}
 	r, err := ParseRecord(seen.record)
 	switch {

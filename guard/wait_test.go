@@ -88,7 +88,7 @@ func TestWaitLooks(t *testing.T) {
 
 // The reason for a wait is the true one.
 func TestWaitWhy(t *testing.T) {
-	const unknown = "s3fence doesn't know which contents this object had in the last minutes "
+	const unknown = "s3fence doesn't know what this object contained in the last few minutes "
 	put := func(t *testing.T, s *mems3.Store, n int64, body string, o *guard.PutOptions) {
 		t.Helper()
 		mustPut(t, limitedGuard(s), n, "k", body, o)

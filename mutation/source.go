@@ -149,7 +149,7 @@ var mutantOn, mutantsSeen = func() (int, *os.File) {
 
 var mutantSeen [%d]atomic.Bool
 
-// mutant is asked where it makes a difference whether one is on.
+// mutant is called wherever an active mutant would make a difference.
 func mutant(id int) bool {
 	if mutantsSeen != nil && !mutantSeen[id].Swap(true) {
 		mutantsSeen.WriteString(strconv.Itoa(id) + "\n")

@@ -104,7 +104,7 @@ var causes = []known{
 		// current credentials: renewing them while parts are in flight must not fail an
 		// upload.
 		is:   guard.ErrNotSent,
-		what: "the session of the credentials{source} has expired", advice: []string{"{renew}"},
+		what: "the session for the credentials{source} has expired", advice: []string{"{renew}"},
 	},
 	{
 		codes: []string{"InvalidToken", "InvalidSecurity"}, is: guard.ErrDenied, // S3 sends it with 400
@@ -147,11 +147,11 @@ var causes = []known{
 	{
 		codes: accessDenied, when: func(a answer) bool { return strings.HasPrefix(a.action(), "kms:") }, is: guard.ErrDenied,
 		what:   "{action} is not allowed on the encryption key{kms}{policy}",
-		advice: []string{"allow {action} on that key, both in the key's own policy and to the identity that writes"},
+		advice: []string{"allow {action} on that key, both in the key's own policy and in the writer's identity policy"},
 	},
 	{
 		codes: accessDenied, when: func(a answer) bool { return a.queryRefused }, is: guard.ErrDenied,
-		what: "a policy refuses signatures in the query, which requests with a time limit have (s3:authType REST-QUERY-STRING, s3:signatureAge), or a proxy changes or drops the query{policy}",
+		what: "a policy refuses signatures in the query, which time-limited requests use (s3:authType REST-QUERY-STRING, s3:signatureAge), or a proxy changes or drops the query{policy}",
 		advice: []string{
 			"let the policy allow REST-QUERY-STRING for these writes, and an s3:signatureAge as long as the time limit",
 			"a proxy must leave the query as it is",

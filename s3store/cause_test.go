@@ -43,7 +43,7 @@ func TestHeadNamesItsCause(t *testing.T) {
 		cure  string
 		asked int // total requests
 	}{
-		{name: "expired", status: 403, get: 400, code: "ExpiredToken", want: guard.ErrNotSent, says: "the session of the credentials", cure: "renew", asked: 2},
+		{name: "expired", status: 403, get: 400, code: "ExpiredToken", want: guard.ErrNotSent, says: "the session for the credentials", cure: "renew", asked: 2},
 		{name: "expired 400", status: 400, get: 400, code: "ExpiredToken", want: guard.ErrNotSent, says: "has expired", cure: "renew", asked: 2},
 		{name: "bad token", status: 400, get: 400, code: "InvalidToken", want: guard.ErrDenied, says: "session token", cure: "one store", asked: 2},
 		{name: "unknown key", status: 403, get: 403, code: "InvalidAccessKeyId", want: guard.ErrDenied, says: "does not know the access key", cure: "check", asked: 2},

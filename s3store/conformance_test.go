@@ -50,7 +50,7 @@ func bothSDKs(s *servers.Server, opts *s3store.Options) map[string]func(t *testi
 }
 
 // conformance runs the suite on one server through both SDKs.
-// known is what the server fails with either, and knownMinIOGo with minio-go only.
+// known lists the server's failures with both SDKs; knownMinIOGo, those with minio-go only.
 func conformance(t *testing.T, s *servers.Server, h storetest.Harness, known, knownMinIOGo map[string]string) {
 	admin := serverstest.S3Client(s)
 	for sdk, open := range bothSDKs(s, &s3store.Options{UniqueETags: h.UniqueETags}) {

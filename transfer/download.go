@@ -196,7 +196,7 @@ func (d *downloader) fetch(ctx context.Context, o object) (guard.Info, error) {
 	defer body.Close()
 	switch {
 	case o.folder && info.Size != 0:
-		return info, fmt.Errorf("its key ends in a slash, which is a folder, and it has %d bytes: get it separately, with an explicit file name", info.Size)
+		return info, fmt.Errorf("its key ends in a slash, which marks a folder, but it has %d bytes: get it separately, with an explicit file name", info.Size)
 	case d.o.DryRun:
 		return info, nil
 	}

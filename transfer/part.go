@@ -19,7 +19,7 @@ func appear(dir *os.Root, name string, fill func(*os.File) (time.Time, error)) (
 	fi, err := dir.Lstat(name)
 	switch {
 	case err == nil && !fi.Mode().IsRegular() && fi.Mode()&fs.ModeSymlink == 0:
-		return fmt.Errorf("%s is not a regular file: move it away", filepath.Join(dir.Name(), name))
+		return fmt.Errorf("%s is not a regular file: move it out of the way", filepath.Join(dir.Name(), name))
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return inDir("write", dir, name, err)
 	}

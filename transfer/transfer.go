@@ -80,5 +80,5 @@ func Settle(ctx context.Context, g *guard.Guard, res *guard.Result, err error) e
 		res.Outcome = guard.AlreadyApplied
 		return fmt.Errorf("interrupted: the write was applied to %s: %w", res.URL, context.Canceled)
 	}
-	return fmt.Errorf("interrupted: %w; the object did not have it afterwards, but it may still be applied", err)
+	return fmt.Errorf("interrupted: %w; the object did not show the write afterwards, but the write may still be applied", err)
 }

@@ -122,7 +122,7 @@ type thing struct {
 	err    error // why it can't be read
 }
 
-// order is the sort key of the things of one folder, which matches the order of all names
+// order is the sort key of the entries in one folder, which matches the order of all names
 // in them.
 func (t thing) order() string {
 	if t.folder {

@@ -29,7 +29,7 @@ one wins.
 
 With DST, s3://BUCKET/PREFIX, it runs there: on AWS, or on the server at
 --endpoint-url. It needs only permission to read and write objects under DST.
-Demo creates two small objects in a new folder there and removes them at the end, also
+Demo creates two small objects in a new folder there and removes them at the end, even
 after Ctrl-C; in a bucket that keeps versions, the versions stay. The tokens come from a
 counter in a temporary folder.`,
 		Example: `  # 1. needs no server and no account

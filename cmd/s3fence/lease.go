@@ -31,7 +31,7 @@ func (a *app) leaseCommand() *cobra.Command {
 		Use:   "lease",
 		Short: "See who holds a scope's lease",
 		Long: `A scope's lease selects one owner at a time, for as long as heartbeats renew it.
-s3fence run takes it. The lease only keeps order: a former owner's writes are
+s3fence run takes it. The lease only coordinates work: a former owner's writes are
 refused because of the token that each write carries.`,
 		Example: `  # 1. who is running?
   s3fence lease show --scope nightly/report`,

@@ -19,7 +19,7 @@ type policyJSON struct {
 	// the two is set.
 	Documents map[string]policy.Document `json:"documents,omitempty"`
 	Terraform string                     `json:"terraform,omitempty"`
-	// Lifecycle are lifecycle configurations by bucket, with --lifecycle.
+	// Lifecycle holds the lifecycle configurations by bucket, with --lifecycle.
 	Lifecycle map[string]policy.Lifecycle `json:"lifecycle,omitempty"`
 	Notes     []string                    `json:"notes,omitempty"`
 }

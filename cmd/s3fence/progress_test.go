@@ -108,6 +108,6 @@ func TestProgressIsForPeople(t *testing.T) {
 	}
 	a := &app{stdout: &term, stderr: &term, getenv: func(string) string { return "" }}
 	if a.watch(); a.terminal != nil {
-		t.Error("a buffer is no terminal")
+		t.Error("a buffer is not a terminal")
 	}
 }

@@ -32,7 +32,7 @@ func (a *app) proveCommand() *cobra.Command {
 		Short: "Check the guarantees on your own store, within a minute",
 		Long: `Prove checks the claims of docs/guarantees.md, or only those named. For each one, two
 owners send real requests that would break it. Prove writes to a new folder with a random
-name below URL and deletes it at the end, also after Ctrl-C. A bucket with versioning keeps
+name below URL and deletes it at the end, even after Ctrl-C. A bucket with versioning keeps
 the old versions. It takes no number from a counter and touches no other object. It sends
 about 200 requests, two of them with 16 MiB. A store other than AWS needs s3fence init first.
 

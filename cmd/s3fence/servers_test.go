@@ -239,7 +239,7 @@ func TestInterrupt(t *testing.T) {
 	}{
 		{"applied", http.MethodPut, faultproxy.HoldAnswer, 130, "interrupted: the write was applied to s3://interrupt/applied"},
 		{"looking", http.MethodHead, faultproxy.Hold, 130, "interrupted, nothing was written"},
-		{"held", http.MethodPut, faultproxy.Hold, 16, "did not have it afterwards, but it may still be applied"},
+		{"held", http.MethodPut, faultproxy.Hold, 16, "did not show the write afterwards, but the write may still be applied"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			exit, _, stderr := interrupted(t, m, faultproxy.Rule{Method: tt.verb, Fault: faultproxy.Fault{Kind: tt.kind}},

@@ -138,7 +138,7 @@ for time-limited replacement of small objects; --quick leaves that out and takes
 seconds. The races are the short ones of doctor --quick.
 
 A store that was proven at this endpoint by this version of the test is not tested again;
-doctor --save does that, for instance after an upgrade of the store. An equal result that
+doctor --save does that, for instance after an upgrade of the store. An identical result that
 was saved with another issuer is kept.`,
 		Example: `  # 1. once for each scope
   s3fence init --scope nightly/report

@@ -204,7 +204,7 @@ type line struct {
 // SwapLease implements [issuer.LeaseStore].
 func (l *line) SwapLease(ctx context.Context, scope string, over guard.WriteID, next issuer.LeaseRecord, claim guard.Record) (issuer.LeaseRecord, error) {
 	if l.cut.Load() {
-		return issuer.LeaseRecord{}, fmt.Errorf("%w: the line is cut", guard.ErrNotSent)
+		return issuer.LeaseRecord{}, fmt.Errorf("%w: the connection is down", guard.ErrNotSent)
 	}
 	return l.LeaseStore.SwapLease(ctx, scope, over, next, claim)
 }

@@ -45,7 +45,7 @@ Tuesday: web1 is cut off from the issuer halfway, and web2 takes over.
   web2: results/monday-south.csv deleted, token 3.6
   web2: status.json replaced, token 3.7: tuesday, done
   (web1 resumes)
-  web1: stops: lease lost: scope nightly/report, token 2: no heartbeat was accepted for 2.7s: not sent: the line is cut
+  web1: stops: lease lost: scope nightly/report, token 2: no heartbeat was accepted for 2.7s: not sent: the connection is down
   web1: refused: stale token 2.3 for s3://reports/status.json: scope nightly/report is claimed with 3
 
 status.json holds {"by":"web2","says":"tuesday, done"}

@@ -93,10 +93,10 @@ func run(ctx context.Context) (err error) {
 		says, id, body string
 		times          int
 	}{
-		{"Message A is delivered three times at once: one write.", "A", "report of Monday", 3},
+		{"Message A is delivered three times at once: one write.", "A", "report for Monday", 3},
 		{"Message A again, and its work produces nothing: the good report stays.", "A", "", 1},
-		{"Message B is newer.", "B", "report of Tuesday", 1},
-		{"Message A once more, late: B's report stays.", "A", "report of Monday", 1},
+		{"Message B is newer.", "B", "report for Tuesday", 1},
+		{"Message A once more, late: B's report stays.", "A", "report for Monday", 1},
 	} {
 		fmt.Println(step.says)
 		if err := deliver(step.id, step.body, step.times); err != nil {

@@ -23,19 +23,19 @@ func TestRun(t *testing.T) {
   message A, token 1: already-applied
   message A, token 1: already-applied
   message A, token 1: created
-  today.txt holds "report of Monday"
+  today.txt holds "report for Monday"
 
 Message A again, and its work produces nothing: the good report stays.
   message A, token 1: kept
-  today.txt holds "report of Monday"
+  today.txt holds "report for Monday"
 
 Message B is newer.
   message B, token 2: replaced
-  today.txt holds "report of Tuesday"
+  today.txt holds "report for Tuesday"
 
 Message A once more, late: B's report stays.
   message A, token 1: superseded
-  today.txt holds "report of Tuesday"
+  today.txt holds "report for Tuesday"
 
 `
 	if got := strings.Join(lines, "\n"); got != want {

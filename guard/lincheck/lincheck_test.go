@@ -109,7 +109,7 @@ func TestGuard(t *testing.T) {
 		"exists", "repeatable-etag", "outcome-unknown", "error", "read",
 	} {
 		if told[k] == 0 {
-			t.Errorf("nobody was told %q", k)
+			t.Errorf("nobody got %q", k)
 		}
 	}
 }
@@ -132,7 +132,7 @@ func TestGuardLimited(t *testing.T) {
 	_, told := holds(t, seeds(), subject{limited: true, options: limited})
 	for _, k := range []string{"created", "replaced", "stale", "repeatable-etag", "outcome-unknown"} {
 		if told[k] == 0 && len(seeds()) >= enough {
-			t.Errorf("nobody was told %q", k)
+			t.Errorf("nobody got %q", k)
 		}
 	}
 }

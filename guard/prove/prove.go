@@ -105,7 +105,7 @@ func choose(names []string) ([]Claim, error) {
 	for _, name := range names {
 		i := slices.IndexFunc(claims, func(c Claim) bool { return c.Name == name })
 		if i < 0 {
-			return nil, fmt.Errorf("%w: no claim is called %q", guard.ErrInvalid, name)
+			return nil, fmt.Errorf("%w: unknown claim %q", guard.ErrInvalid, name)
 		}
 		chosen = append(chosen, claims[i])
 	}

@@ -159,7 +159,7 @@ func (d *setDownload) place(into string) error {
 		}
 		fi, err := d.root.Lstat(name)
 		if err == nil && !fi.Mode().IsRegular() && fi.Mode()&fs.ModeSymlink == 0 {
-			return fmt.Errorf("%s is not a regular file: move it away", name)
+			return fmt.Errorf("%s is not a regular file: move it out of the way", name)
 		}
 	}
 	for _, name := range d.names {

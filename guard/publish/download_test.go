@@ -71,7 +71,7 @@ func TestDownloadSet(t *testing.T) {
 	wantFolder(t, dir, bodies{"a": "1", "d/e/f": large, "d/g": ""})
 	noStage(t, filepath.Dir(filepath.Clean(dir)), "ds")
 	if want := int64(1 + len(large)); n.Load() != want {
-		t.Errorf("%d bytes were told of, want %d", n.Load(), want)
+		t.Errorf("%d bytes were reported, want %d", n.Load(), want)
 	}
 
 	// Into an existing folder: other files stay, links are replaced.

@@ -52,7 +52,7 @@ func (p *Publisher) Garbage(ctx context.Context, dataset string, opts *GarbageOp
 	}
 	return func(yield func(Garbage, error) bool) {
 		if err := p.garbage(ctx, dataset, keep, yield); err != nil {
-			yield(Garbage{}, naming("look for garbage of", p.url(dataset), err))
+			yield(Garbage{}, naming("look for garbage in", p.url(dataset), err))
 		}
 	}
 }

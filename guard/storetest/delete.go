@@ -41,7 +41,7 @@ func (h Harness) delete(t *testing.T) {
 		lists(t, s, guard.ListOptions{})
 	}
 	if err := s.Delete(t.Context(), ""); !errors.Is(err, guard.ErrRejected) {
-		t.Errorf("delete of no key: %v, want %v", err, guard.ErrRejected)
+		t.Errorf("delete of a missing key: %v, want %v", err, guard.ErrRejected)
 	}
 
 	// Concurrent deletes have the same effect as one.
@@ -50,7 +50,7 @@ func (h Harness) delete(t *testing.T) {
 	for range racers {
 		wg.Go(func() {
 			if err := s.Delete(t.Context(), "k"); err != nil {
-				t.Errorf("delete at once with others: %v", err)
+				t.Errorf("concurrent delete: %v", err)
 			}
 		})
 	}

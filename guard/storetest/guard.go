@@ -113,7 +113,7 @@ func (h Harness) pausedWriter(t *testing.T) {
 		}
 		err := late()
 		if guard.ReasonOf(err) != guard.ErrStale || errors.Is(err, guard.ErrOutcomeUnknown) {
-			t.Errorf("there=%v: the late writer was told %v", there, err)
+			t.Errorf("there=%v: the late writer got %v", there, err)
 		}
 		if got := content(t, s, "k"); got != "new" {
 			t.Errorf("there=%v: the object holds %q", there, got)
@@ -162,15 +162,15 @@ func (h Harness) sameBytes(t *testing.T, bodies []string, opts *guard.PutOptions
 		case err == nil:
 			held = n
 		case guard.ReasonOf(err) != guard.ErrRepeatableETag:
-			return fmt.Errorf("writer %d was told %w", n, err)
+			return fmt.Errorf("writer %d got %w", n, err)
 		}
 	}
 	err := late()
 	if want := guard.ErrStale; held > 5 && guard.ReasonOf(err) != want {
-		return fmt.Errorf("writer 6 was told %v (want %v) after %d had written", err, want, held)
+		return fmt.Errorf("writer 6 got %v (want %v) after %d had written", err, want, held)
 	}
 	if want := guard.ErrRepeatableETag; held == 5 && guard.ReasonOf(err) != want {
-		return fmt.Errorf("writer 6 was told %v (want %v)", err, want)
+		return fmt.Errorf("writer 6 got %v (want %v)", err, want)
 	}
 	info, err := guarded(s).Stat(t.Context(), "k")
 	if err != nil {
@@ -274,7 +274,7 @@ func (h Harness) fenceLost(t *testing.T) {
 func (h Harness) manyWriters(t *testing.T) {
 	opts, can := h.replaceable()
 	if !can {
-		t.Skip("left out: this store lets nothing be replaced")
+		t.Skip("left out: this store allows no replacements")
 	}
 	s, tok := h.Open(t), tokens(t)
 	const writers = 12

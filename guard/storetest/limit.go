@@ -13,7 +13,7 @@ import (
 // dates: every response that a limit may be based on includes the store's time.
 func (h Harness) dates(t *testing.T) {
 	if !h.Limits {
-		t.Skip("the store has no limits to be taken from its dates")
+		t.Skip("the store does not support time limits based on its dates")
 	}
 	s := h.Open(t)
 	var last time.Time

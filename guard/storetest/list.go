@@ -211,7 +211,7 @@ func (h Harness) listVersions(t *testing.T) {
 		ids := map[string]bool{}
 		for i, l := range got {
 			if l.ID == "" || ids[l.Key+l.ID] {
-				t.Errorf("list %+v: version id %q of %q is empty or comes twice", opts, l.ID, l.Key)
+				t.Errorf("list %+v: version id %q of %q is empty or appears twice", opts, l.ID, l.Key)
 			}
 			ids[l.Key+l.ID] = true
 			if l.LastModified.IsZero() || l.DeleteMarker != (l.ETag == "") {
@@ -271,7 +271,7 @@ func (h Harness) listMetadata(t *testing.T) {
 				t.Errorf("list (versions: %t): metadata of %q is %v, want %v", versions, l.Key, l.Metadata, want)
 			}
 			if h.ListsMetadata && l.Metadata == nil && len(want) > 0 {
-				t.Errorf("list (versions: %t): no metadata of %q, the harness says that there is", versions, l.Key)
+				t.Errorf("list (versions: %t): no metadata for %q, but the harness says that listings include it", versions, l.Key)
 			}
 		}
 	}

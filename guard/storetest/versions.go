@@ -20,7 +20,7 @@ func (h Harness) versioned(t *testing.T) (guard.Store, func(*testing.T, string))
 func (h Harness) deleteMarker(t *testing.T) {
 	s, remove := h.versioned(t)
 	if obj, err := s.Head(t.Context(), "k", guard.HeadOptions{}); !errors.Is(err, guard.ErrNotFound) || obj.DeleteMarker {
-		t.Errorf("head of a key that never was: %+v %v", obj, err)
+		t.Errorf("head of a key that never existed: %+v %v", obj, err)
 	}
 	w := put(t, s, "k", guard.IfAbsent(), "one", meta("n", "1"))
 	for i := range 2 {
@@ -66,7 +66,7 @@ func (h Harness) versions(t *testing.T) {
 			t.Fatal(err)
 		}
 		if v.ID == "" || ids[v.ID] {
-			t.Errorf("version id %q is empty or comes twice", v.ID)
+			t.Errorf("version id %q is empty or appears twice", v.ID)
 		}
 		ids[v.ID] = true
 		if v.Latest != (len(got) == 0) {

@@ -20,7 +20,7 @@ type EventIssuer interface {
 // RunEvents runs the suite for events. The harness opens EventIssuers.
 func RunEvents(t *testing.T, h Harness) {
 	t.Run("same token", h.eventSameToken)
-	t.Run("ids are apart", h.eventIDsApart)
+	t.Run("ids are independent", h.eventIDsApart)
 	t.Run("no counter", h.eventNoCounter)
 	t.Run("bad calls", h.eventBadCalls)
 	t.Run("at once", h.eventsAtOnce)
@@ -32,7 +32,7 @@ func (h Harness) events(t *testing.T) EventIssuer {
 	t.Helper()
 	e, ok := h.Open(t).(EventIssuer)
 	if !ok {
-		t.Fatal("the issuer knows no events")
+		t.Fatal("the issuer does not support events")
 	}
 	return e
 }
@@ -73,7 +73,7 @@ func (h Harness) eventSameToken(t *testing.T) {
 		}
 	}
 	if tok := issue(t, b, scope); tok.Number() <= second.Number() {
-		t.Errorf("%s was given after B's %s", tok, second)
+		t.Errorf("%s was issued after B's %s", tok, second)
 	}
 }
 

@@ -46,7 +46,7 @@ func Run(t *testing.T, h Harness) {
 	}
 	t.Run("rises", h.rises)
 	t.Run("created once", h.createdOnce)
-	t.Run("scopes are apart", h.scopesApart)
+	t.Run("scopes are independent", h.scopesApart)
 	t.Run("no counter", h.noCounter)
 	t.Run("invalid scope", h.invalidScope)
 	t.Run("canceled", h.canceled)
@@ -124,7 +124,7 @@ func (h Harness) createdOnce(t *testing.T) {
 		wg.Go(func() {
 			id, created, err := iss.CreateScope(t.Context(), fresh)
 			if err != nil {
-				t.Errorf("create at once: %v", err)
+				t.Errorf("concurrent create: %v", err)
 			}
 			ids <- id
 			mu.Lock()
@@ -138,7 +138,7 @@ func (h Harness) createdOnce(t *testing.T) {
 	want := issue(t, a, fresh).Issuer()
 	for range cap(ids) {
 		if id := <-ids; id != want {
-			t.Errorf("told id %s, the counter has %s", id, want)
+			t.Errorf("got id %s, but the counter has %s", id, want)
 		}
 	}
 	if made != 1 {
@@ -202,7 +202,7 @@ func (h Harness) peek(t *testing.T) {
 	iss, other := h.Open(t), h.Open(t)
 	p, ok := other.(Peeker)
 	if !ok {
-		t.Skip("left out: the issuer is no Peeker")
+		t.Skip("left out: the issuer is not a Peeker")
 	}
 	scope := h.scope(t, iss)
 	var id guard.IssuerID
@@ -238,7 +238,7 @@ func (h Harness) peek(t *testing.T) {
 func (h Harness) claimed(t *testing.T) {
 	iss, ok := h.Open(t).(guard.ClaimedIssuer)
 	if !ok {
-		t.Skip("left out: the issuer is no ClaimedIssuer")
+		t.Skip("left out: the issuer is not a ClaimedIssuer")
 	}
 	other := h.Open(t)
 	scope := h.scope(t, other)
@@ -335,7 +335,7 @@ func (h Harness) crash(t *testing.T) {
 				}
 				mu.Lock()
 				if seen[tok.Number()] {
-					t.Errorf("%d was given twice", tok.Number())
+					t.Errorf("%d was issued twice", tok.Number())
 				}
 				seen[tok.Number()] = true
 				highest = max(highest, tok.Number())
@@ -351,6 +351,6 @@ func (h Harness) crash(t *testing.T) {
 	cancel()
 	wg.Wait()
 	if tok := issue(t, h.Open(t), scope); tok.Number() <= highest {
-		t.Errorf("%d after a crash, %d was given before it", tok.Number(), highest)
+		t.Errorf("%d after a crash, but %d was issued before it", tok.Number(), highest)
 	}
 }

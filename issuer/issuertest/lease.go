@@ -238,7 +238,7 @@ func (h Harness) leaseOneWinner(t *testing.T) {
 		winner := got[0]
 		for i, r := range got {
 			if r != winner {
-				t.Fatalf("round %d: caller 0 was told %+v, and caller %d %+v", round, winner, i, r)
+				t.Fatalf("round %d: caller 0 got %+v, and caller %d got %+v", round, winner, i, r)
 			}
 		}
 		if n := winner.Token.Number(); n != last+1 {

@@ -16,7 +16,7 @@ func (h Harness) reconciler(t *testing.T) issuer.Reconciler {
 	t.Helper()
 	r, ok := h.Open(t).(issuer.Reconciler)
 	if !ok {
-		t.Skip("left out: the issuer is no Reconciler")
+		t.Skip("left out: the issuer is not a Reconciler")
 	}
 	return r
 }

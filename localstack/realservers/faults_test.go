@@ -223,7 +223,7 @@ func TestLateArrival(t *testing.T) {
 	}
 	held.Release()
 	if err := <-end; guard.ReasonOf(err) != guard.ErrStale {
-		t.Errorf("the late writer was told %v", err)
+		t.Errorf("the late writer got %v", err)
 	}
 	if got := string(read(t, direct, "k")); got != "newer" {
 		t.Errorf("the object holds %q", got)

@@ -55,7 +55,7 @@ func TestPausedWriter(t *testing.T) {
 			paused.Release()
 			var r *guard.Refusal
 			if err := <-end; !errors.As(err, &r) || r.Reason != guard.ErrStale || r.Held.Number != 2 || r.MayHaveApplied {
-				t.Errorf("the late writer was told %v", err)
+				t.Errorf("the late writer got %v", err)
 			}
 			if got := read(t, g, "report.csv"); string(got) != "new" {
 				t.Errorf("the object holds %q", got)

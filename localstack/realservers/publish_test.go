@@ -282,7 +282,7 @@ func TestPublishPausedOwner(t *testing.T) {
 			held.Release()
 			var r *guard.Refusal
 			if err := <-end; !errors.As(err, &r) || r.Reason != guard.ErrStale || r.MayHaveApplied || r.Held.Number != toks[2].Number() {
-				t.Errorf("the old owner was told %v", err)
+				t.Errorf("the old owner got %v", err)
 			}
 			wantSet(t, store, bodies{"a": "3", "c": "3"})
 			if got, want := dataKeys(t, store), setKeys(set.Files); !slices.Equal(got, want) {
@@ -371,7 +371,7 @@ func TestPublishAppends(t *testing.T) {
 
 				set := wantSet(t, store, want)
 				if *set.Record != last {
-					t.Errorf("the set is of %s, the last that was told of success %s", set.Record, last)
+					t.Errorf("the set is from %s, but the last reported success is %s", set.Record, last)
 				}
 				// Everything with the set's own number stays.
 				for _, key := range dataKeys(t, store) {

@@ -182,7 +182,7 @@ func uploadRace(t *testing.T, m *servers.Server, seed uint64, writers int, size 
 		switch {
 		case e.err == nil:
 			if number > last || versions && !there {
-				t.Errorf("writer %d was told success: %+v", number, e.res)
+				t.Errorf("writer %d reported success: %+v", number, e.res)
 			}
 		case guard.ReasonOf(e.err) == guard.ErrOutcomeUnknown:
 			what = "unknown"
@@ -199,7 +199,7 @@ func uploadRace(t *testing.T, m *servers.Server, seed uint64, writers int, size 
 		default:
 			what = "failed"
 			if there {
-				t.Errorf("writer %d was told a plain failure, and it was written: %v", number, e.err)
+				t.Errorf("writer %d got a plain failure, and it was written: %v", number, e.err)
 			}
 			t.Logf("writer %d: %v", number, e.err)
 		}

@@ -201,7 +201,7 @@ func (d Document) checkSize() error {
 		long, limit, what = len(d.compact()), maxManaged, "a managed policy"
 	}
 	if long > limit {
-		return fmt.Errorf("the %s policy has %d characters, %s at most %d: name fewer scopes and ARNs, or the scopes' common prefix with an asterisk", d.Name, long, what, limit)
+		return fmt.Errorf("the %s policy has %d characters, but %s allows at most %d: name fewer scopes and ARNs, or the scopes' common prefix with an asterisk", d.Name, long, what, limit)
 	}
 	return nil
 }

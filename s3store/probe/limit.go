@@ -40,7 +40,7 @@ const (
 func (p *probe) limitProperties() []property {
 	return []property{
 		{name: limitExpired, why: "a paused writer's request must not be accepted when it arrives late",
-			wanted: "refused as expired, by PUT and Complete; also with its date altered", check: p.limitExpired},
+			wanted: "refused as expired, by PUT and Complete, even with its date altered", check: p.limitExpired},
 		{name: limitSigned, why: "the fence is in headers, and the signature in the query",
 			wanted: "conditions and metadata hold; a request changed in transit is refused", check: p.limitSigned},
 		{name: limitETagForm, why: "the ETags of a replacement are computed before it is sent",
@@ -198,7 +198,7 @@ func (p *probe) limitETagForms(ctx context.Context) (finding, error) {
 			return finding{}, err
 		}
 		if bare(twin) != bare(etag) {
-			return found(Info, "unique as the bucket is now: no limit is needed"), nil
+			return found(Info, "unique with the current bucket settings: no limit is needed"), nil
 		}
 		return unlimited("%s: %s, which repeats and is not %s", way.name, etag, want[way.name]), nil
 	}

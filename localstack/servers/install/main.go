@@ -20,7 +20,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	var err error
 	if len(os.Args) > 1 && os.Args[1] == "clients" {
-		// The tests run without any client that takes longer. Go's cache keeps the packages
+		// The tests skip any client that takes longer to install. Go's cache keeps the packages
 		// compiled so far, so the next build is faster.
 		ctx, cancel := context.WithTimeout(ctx, clientsTime)
 		err = servers.InstallClients(ctx, os.Stderr, os.Args[2:]...)
