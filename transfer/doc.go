@@ -13,4 +13,6 @@
 // request each.
 //
 // The package reads no environment and no configuration, and depends on no SDK.
+//
+// Nothing happens until the caller ranges over the results, and each loop is a new run.
 package transfer

@@ -49,8 +49,8 @@ type DownloadOptions struct {
 // progress; cancel ctx to stop them. Memory use is bounded by Concurrency, except on a file
 // system that ignores case, where it holds the names of all objects.
 func Download(ctx context.Context, g *guard.Guard, key, dir string, opts *DownloadOptions) iter.Seq2[Result, error] {
-	d := newDownloader(g, key, dir, opts)
 	return func(yield func(Result, error) bool) {
+		d := newDownloader(g, key, dir, opts)
 		left := false
 		for r, err := range pool.Run(ctx, d.o.Concurrency, d.objects(ctx, key), d.more, d.download) {
 			if err == nil {

@@ -24,8 +24,13 @@ type Source struct {
 }
 
 // Dir is the tree in a local folder. Symbolic links in it are followed wherever they lead,
-// unless [Walk.NoFollow] is set.
-func Dir(path string) Source { return Source{dirFS(path), path} }
+// unless [Walk.NoFollow] is set. An empty path is invalid; the working directory is ".".
+func Dir(path string) Source {
+	if path == "" {
+		return Source{}
+	}
+	return Source{dirFS(path), path}
+}
 
 // FS is the tree in any file system: [os.Root.FS] for one that no link leads out of,
 // an embed.FS, a zip archive. Files that can't be read at an offset are sent as a
@@ -42,6 +47,9 @@ func (s Source) path(name string) string {
 
 // check returns an error if the source is not a readable folder.
 func (s Source) check() error {
+	if s.fsys == nil {
+		return fmt.Errorf("%w: the source names no folder", guard.ErrInvalid)
+	}
 	switch fi, err := fs.Stat(s.fsys, "."); {
 	case err != nil:
 		return fmt.Errorf("read the source: %w", err)
@@ -49,6 +57,21 @@ func (s Source) check() error {
 		return fmt.Errorf("%w: the source %s is not a folder", guard.ErrInvalid, s.path("."))
 	}
 	return nil
+}
+
+// watch returns a function that fails if the source is no longer the same folder, for example
+// because its disk was unmounted.
+func (s Source) watch() (unchanged func() error) {
+	was, err := os.Stat(s.dir)
+	if err != nil { // an FS, or the walk reports it
+		return func() error { return nil }
+	}
+	return func() error {
+		if is, err := os.Stat(s.dir); err != nil || !os.SameFile(was, is) {
+			return fmt.Errorf("%s %w: it was moved, removed or unmounted, so the mirror may be incomplete", s.dir, ErrChanged)
+		}
+		return nil
+	}
 }
 
 // dirFS is an [os.DirFS] whose errors have the full path, and which accepts any name that the

@@ -38,10 +38,11 @@ type SyncDownOptions struct {
 // set back. Mirror detects the first, for objects that it saw being fetched, and Checksum
 // detects both.
 //
-// Nothing outside dir is touched, and only regular files in it are. Links stay, and a key
-// that leads through one is an error, even if the link leads to a folder in dir.
+// Nothing outside dir is touched, and only regular files are deleted. A file replaces a link
+// of the same name. A key that leads through a link is an error, even if the link leads to a
+// folder in dir.
 // Unfinished downloads, of this or another process, stay. So do files that the rules
-// exclude, files that changed since they were found, and folders that become empty.
+// exclude, files that appeared or changed during the run, and folders that become empty.
 //
 // It yields the result of each object and each deletion, as Download does, with its errors. An
 // error with the zero Result ends the sequence. It is a listing error, [guard.ErrNotFound] if
@@ -51,16 +52,16 @@ type SyncDownOptions struct {
 //
 // It takes one request per thousand listed objects, plus those for the downloads. If the
 // store's listing has no metadata (as in most stores), it takes one more for each tombstone.
-// Memory holds the names of all entries of each folder that is being read, and with Delete a
-// few hundred bytes for each file to delete.
+// Memory holds the names of all entries of each folder that is being read, and with Delete
+// eight bytes for each file and a few hundred for each file to delete.
 func SyncDown(ctx context.Context, g *guard.Guard, prefix, dir string, opts *SyncDownOptions) iter.Seq2[Result, error] {
 	var o SyncDownOptions
 	if opts != nil {
 		o = *opts
 	}
-	s := &syncDown{downloader: newDownloader(g, prefix, dir, &o.DownloadOptions), SyncOptions: o.SyncOptions, leave: absolute(o.Leave)}
-	s.mirror, s.fetched = true, s.note
 	return func(yield func(Result, error) bool) {
+		s := &syncDown{downloader: newDownloader(g, prefix, dir, &o.DownloadOptions), SyncOptions: o.SyncOptions, leave: absolute(o.Leave)}
+		s.mirror, s.fetched = true, s.note
 		err := s.check(ctx)
 		if err == nil {
 			err = s.openIfExists()
@@ -147,6 +148,10 @@ func (s *syncDown) openIfExists() error {
 }
 
 func (s *syncDown) run(ctx context.Context, yield func(Result, error) bool) error {
+	wasThere, err := s.snapshot(ctx)
+	if err != nil {
+		return err
+	}
 	failed := false
 	for d, err := range pool.Run(ctx, s.o.Concurrency, s.tasks(ctx), s.more, s.one) {
 		s.nth++
@@ -155,8 +160,12 @@ func (s *syncDown) run(ctx context.Context, yield func(Result, error) bool) erro
 		}
 		failed = failed || d.err != nil
 		if d.gone {
-			if d.local.info != nil && s.Delete {
-				s.gone = append(s.gone, d.local)
+			switch e := d.local; {
+			case e.info == nil || !s.Delete:
+			case wasThere(e):
+				s.gone = append(s.gone, e)
+			case !yield(Result{Name: e.Name, File: e.Path, Bytes: e.Size, Outcome: Kept, Why: guard.ErrPreconditionFailed, Nth: d.Nth}, nil):
+				return errLeft
 			}
 			continue
 		}
@@ -204,7 +213,7 @@ func (s *syncDown) run(ctx context.Context, yield func(Result, error) bool) erro
 func (s *syncDown) one(ctx context.Context, nth int, p pair) paired {
 	do := p.do
 	if do == deleting {
-		return paired{local: p.local, gone: true}
+		return paired{done: done{Result: Result{Nth: nth}}, local: p.local, gone: true}
 	}
 	if do == sending && p.folder && p.info.Size == 0 && s.dir != nil {
 		if fi, err := s.dir.Lstat(p.object.local); err == nil && fi.IsDir() {

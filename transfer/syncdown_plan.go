@@ -3,8 +3,10 @@ package transfer
 import (
 	"context"
 	"errors"
+	"hash/maphash"
 	"iter"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
@@ -133,6 +135,32 @@ func (s *syncDown) files(ctx context.Context) iter.Seq2[Entry, error] {
 		return func(func(Entry, error) bool) {}
 	}
 	return Source{s.dir.FS(), s.dst}.entries(ctx, Walk{Rules: s.o.Rules, NoFollow: true, Leave: s.leave}, sorted)
+}
+
+// snapshot walks the folder before the listing starts, and returns whether a file is still as
+// it was then. Only those files may be deleted: a later one may belong to an object that is
+// newer than the listing.
+func (s *syncDown) snapshot(ctx context.Context) (wasThere func(Entry) bool, err error) {
+	type identity struct {
+		name       string
+		size, time int64
+	}
+	seed := maphash.MakeSeed()
+	hash := func(e Entry) uint64 { return maphash.Comparable(seed, identity{e.Name, e.Size, e.Time.UnixNano()}) }
+	var all []uint64
+	if s.Delete {
+		for e, err := range s.files(ctx) {
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, hash(e))
+		}
+	}
+	slices.Sort(all)
+	return func(e Entry) bool {
+		_, ok := slices.BinarySearch(all, hash(e))
+		return ok
+	}, nil
 }
 
 // decide decides what to do about an object from its listing.

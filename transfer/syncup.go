@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"iter"
 	"strings"
+	"sync/atomic"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/pool"
@@ -31,20 +32,22 @@ type SyncUpOptions struct {
 // A file is unchanged if its object has the same size and is not older. This is a guess,
 // as in aws-cli: SyncUp does not detect a file that was replaced by an older one of the
 // same size, or that was changed while this machine's clock was behind the store's. Mirror
-// detects both from the second run on, Checksum always.
+// detects both from the second run on, Checksum always. Files without a time, such as those of
+// an embed.FS, are compared as with Checksum.
 //
 // Only objects of tok's scope are deleted. Objects that are unfenced or belong to another
 // scope are [Kept], and so are objects that were written after they were listed: the tombstone
 // is conditional on the listed ETag. Whatever exists in the source but is not sent counts as
 // present: an unreadable file, one that vanished meanwhile, a link that is not followed and
 // whatever may be behind it, a socket, and files that the rules exclude. Objects whose keys
-// end in a slash have no file and stay.
+// end in a slash have no file and stay. If SyncUp sees that a newer owner of the scope has
+// written under prefix, it yields [guard.ErrStale] and starts no more deletions.
 //
 // It yields the result of each file and each deletion, as Upload does, with its errors. An
 // error with the zero Result ends the sequence. It comes from the listing, or from
 // [guard.Guard.CheckListed] if a file has become a folder, or is one of [ErrEmptySource],
-// [ErrTooManyDeletions] and [ErrNotDeleted]. With DryRun, the outcomes are those of a real
-// run.
+// [ErrTooManyDeletions] and [ErrNotDeleted], or [ErrChanged] if the folder src was replaced
+// meanwhile. With DryRun, the outcomes are those of a real run.
 //
 // It takes one request per thousand listed objects, plus those for the writes. If the store's
 // listing has no metadata (as in most stores), it takes one more for each object without a
@@ -56,9 +59,9 @@ func SyncUp(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, pr
 	if opts != nil {
 		o = *opts
 	}
-	s := &syncUp{uploader: newUploader(g, tok, src, prefix, &o.UploadOptions), SyncOptions: o.SyncOptions, present: map[string]struct{}{}}
-	s.sent = func(key string, f *File, etag string) { s.remember(key, f.Size(), f.ModTime(), etag) }
 	return func(yield func(Result, error) bool) {
+		s := &syncUp{uploader: newUploader(g, tok, src, prefix, &o.UploadOptions), SyncOptions: o.SyncOptions, present: map[string]struct{}{}}
+		s.sent = func(key string, f *File, etag string) { s.remember(key, f.Size(), f.ModTime(), etag) }
 		if err := o.Check(ctx, tok.Scope(), src, prefix); err != nil {
 			yield(Result{}, err)
 			return
@@ -80,6 +83,8 @@ type syncUp struct {
 	// fileless are keys without a file that may turn out to name a folder; covering are those
 	// that did.
 	fileless, covering []string
+	// newer is an object that a newer owner wrote, if one was seen.
+	newer atomic.Pointer[listed]
 }
 
 // Check reports what [SyncUp] refuses without a request: [guard.ErrInvalid], and
@@ -111,7 +116,7 @@ func errEmptySource(src Source) error {
 }
 
 func (s *syncUp) run(ctx context.Context, yield func(Result, error) bool) {
-	failed := false
+	failed, unchanged := false, s.src.watch()
 	for d, err := range pool.Run(ctx, s.o.Concurrency, s.tasks(ctx), s.more, s.one) {
 		s.nth++
 		if err == nil && d.held {
@@ -138,6 +143,10 @@ func (s *syncUp) run(ctx context.Context, yield func(Result, error) bool) {
 	}) {
 		return
 	}
+	if err := unchanged(); err != nil && !failed {
+		yield(Result{}, err)
+		return
+	}
 	if !failed && !s.o.Put.DryRun {
 		for _, key := range s.covering {
 			if err := s.g.CheckListed(ctx, key); err != nil {
@@ -146,45 +155,8 @@ func (s *syncUp) run(ctx context.Context, yield func(Result, error) bool) {
 			}
 		}
 	}
-	if !s.Delete {
-		return
-	}
-	// A name may have turned out to be present after its object became a candidate.
-	var left candidates
-	for l := range s.gone.all {
-		if !s.isPresent(strings.TrimPrefix(l.key, s.prefix)) {
-			left.add(l)
-		}
-	}
-	switch err := s.tooMany(left.n); {
-	case failed || s.over.Load():
-		if left.n > 0 {
-			yield(Result{}, fmt.Errorf("%w; deletions skipped: %d", ErrNotDeleted, left.n))
-		}
-		return
-	case s.taken == 0 && !s.AllowEmptySource: // it became empty meanwhile
-		err = errEmptySource(s.src)
-		fallthrough
-	case err != nil:
-		yield(Result{}, err)
-		return
-	}
-	first := s.nth
-	items := func(yield func(listed, error) bool) {
-		for l := range left.all {
-			if !yield(l, nil) {
-				return
-			}
-		}
-	}
-	for d, err := range pool.Run(ctx, s.o.Concurrency, items, s.more, s.remove) {
-		d.Nth += first
-		if err == nil {
-			err = d.err
-		}
-		if !yield(d.Result, err) {
-			return
-		}
+	if s.Delete {
+		s.deleteGone(ctx, failed, yield)
 	}
 }
 
@@ -218,11 +190,12 @@ func (s *syncUp) unchanged(nth int, t task) done {
 	return done{Result: Result{Name: t.Name, File: t.Path, Key: t.object.Key, URL: t.object.URL, Outcome: Unchanged, Bytes: t.Size, Nth: nth}}
 }
 
-// compare reports whether an object of the file's size has its bytes, or, without Checksum,
+// compare reports whether an object of the file's size has its bytes, or, unless byBytes,
 // whether it is not a tombstone.
 func (s *syncUp) compare(ctx context.Context, t task) (same bool, err error) {
-	if !s.Checksum {
+	if !s.byBytes(t) {
 		info, err := s.g.Stat(ctx, t.object.Key)
+		s.saw(info)
 		if errors.Is(err, guard.ErrNotFound) || guard.ReasonOf(err) == guard.ErrCorruptRecord {
 			return false, nil // the write reports it
 		}
@@ -250,6 +223,7 @@ func (s *syncUp) compare(ctx context.Context, t task) (same bool, err error) {
 	}
 	if !same {
 		info, equal, _, err := s.g.Compare(ctx, t.object.Key, guard.ReaderAt(r, f.size))
+		s.saw(info)
 		switch {
 		case f.failed.Load():
 			return false, f.unreadable(err)
@@ -264,52 +238,4 @@ func (s *syncUp) compare(ctx context.Context, t task) (same bool, err error) {
 		s.remember(t.object.Key, f.size, f.time, etag)
 	}
 	return same, nil
-}
-
-// look decides whether to delete an object without a file.
-func (s *syncUp) look(ctx context.Context, nth int, t task) planned {
-	info := t.object
-	p := planned{done: done{Result: Result{Name: t.Name, Key: info.Key, URL: info.URL, Nth: nth}}}
-	if info.Metadata == nil {
-		info, p.err = s.g.Stat(ctx, info.Key)
-	}
-	switch {
-	case errors.Is(p.err, guard.ErrNotFound):
-		p.err, p.nothing = nil, true
-	case guard.ReasonOf(p.err) == guard.ErrCorruptRecord:
-		p.err = nil
-		p.candidate = &listed{t.object.Key, t.object.ETag} // the delete refuses it
-	case p.err != nil:
-	case isTombstone(info):
-		p.nothing = true
-	case info.Record == nil:
-		p.Outcome, p.Why = Kept, guard.ErrUnfenced
-	case info.Record.Scope != s.tok.Scope():
-		p.Outcome, p.Why = Kept, guard.ErrScopeMismatch
-	default:
-		p.candidate = &listed{t.object.Key, t.object.ETag}
-	}
-	return p
-}
-
-// remove leaves a tombstone.
-func (s *syncUp) remove(ctx context.Context, nth int, l listed) done {
-	d := done{Result: Result{Name: strings.TrimPrefix(l.key, s.prefix), Key: l.key, Nth: nth}}
-	put := s.o.Put
-	res, err := s.g.Delete(ctx, s.tok, l.key, &guard.DeleteOptions{
-		SSE: put.SSE, SSEKMSKeyID: put.SSEKMSKeyID, Sequence: put.Sequence, DryRun: put.DryRun, IfETag: l.etag,
-	})
-	err = Settle(ctx, s.g, &res, err)
-	d.Write, d.URL, d.Outcome, d.err = res, res.URL, res.Outcome, err
-	_, refused := guard.Explain(err)
-	switch {
-	case errors.Is(err, guard.ErrPreconditionFailed) && guard.ReasonOf(err) == "":
-		d.Outcome, d.Why, d.err = Kept, guard.ErrPreconditionFailed, nil
-	case errors.Is(err, guard.ErrNotFound) && !refused:
-		d.Outcome, d.err = NotFound, nil
-	case guard.ReasonOf(err) == guard.ErrUnfenced, guard.ReasonOf(err) == guard.ErrScopeMismatch:
-		d.Outcome, d.Why, d.err = Kept, guard.ReasonOf(err), nil
-	}
-	s.ended(d.err)
-	return d
 }

@@ -61,6 +61,7 @@ func (s *syncUp) tasks(ctx context.Context) iter.Seq2[task, error] {
 				}
 				name := strings.TrimPrefix(object.Key, s.prefix)
 				if !more || name != "" && !strings.HasSuffix(name, "/") && s.o.Rules.Take(name) {
+					s.saw(object)
 					return nil
 				}
 			}
@@ -141,7 +142,7 @@ func (s *syncUp) decide(t task) doing {
 	switch {
 	case t.Err != nil || o.Key == "" || o.Size != t.Size || isTombstone(o):
 		return sending
-	case s.Checksum:
+	case s.byBytes(t):
 		return comparing
 	}
 	same, known := s.recalled(o.Key, t.Size, t.Time, o.ETag)
@@ -155,6 +156,9 @@ func (s *syncUp) decide(t task) doing {
 	}
 	return skipping
 }
+
+// byBytes reports whether only the bytes can show that the file is unchanged.
+func (s *syncUp) byBytes(t task) bool { return s.Checksum || t.Time.IsZero() && !s.SizeOnly }
 
 // newer reports whether a file may have changed after its object was written. A file's
 // time has the resolution of the system's tick or, without a fraction, of a file system

@@ -58,8 +58,8 @@ type UploadOptions struct {
 // progress; cancel ctx to stop them. Upload holds at most Concurrency files open, and keeps
 // nothing about finished files.
 func Upload(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, prefix string, opts *UploadOptions) iter.Seq2[Result, error] {
-	u := newUploader(g, tok, src, prefix, opts)
 	return func(yield func(Result, error) bool) {
+		u := newUploader(g, tok, src, prefix, opts)
 		if err := u.o.Check(tok.Scope(), prefix); err != nil {
 			yield(Result{}, err)
 			return

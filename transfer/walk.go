@@ -93,7 +93,7 @@ func (s Source) entries(ctx context.Context, w Walk, atOnce int) iter.Seq2[Entry
 				t.leave = append(t.leave, info)
 			}
 		}
-		t.folder(thing{}, nil)
+		t.folder(child{}, nil)
 		if err := ctx.Err(); err != nil && !t.over {
 			yield(Entry{}, err)
 		}
@@ -110,8 +110,8 @@ type walk struct {
 	over   bool
 }
 
-// A thing is an entry of a folder.
-type thing struct {
+// A child is an entry of a folder.
+type child struct {
 	name   string
 	mode   fs.FileMode // of the target, for a link
 	entry  fs.DirEntry
@@ -124,7 +124,7 @@ type thing struct {
 
 // order is the sort key of the entries in one folder, which matches the order of all names
 // in them.
-func (t thing) order() string {
+func (t child) order() string {
 	if t.folder {
 		return t.name + "/"
 	}
@@ -135,7 +135,7 @@ func (t thing) order() string {
 const maxDepth = 512
 
 // folder walks one folder; above are its parents.
-func (w *walk) folder(t thing, above []fs.FileInfo) {
+func (w *walk) folder(t child, above []fs.FileInfo) {
 	open := t.name
 	if open == "" {
 		open = "."
@@ -171,17 +171,17 @@ func (w *walk) folder(t thing, above []fs.FileInfo) {
 	above = append(above[:len(above):len(above)], info)
 	for !w.stopped() {
 		entries, err := dir.ReadDir(w.atOnce)
-		things := make([]thing, 0, len(entries))
+		children := make([]child, 0, len(entries))
 		for _, e := range entries {
 			if w.stopped() {
 				return
 			}
 			if t, ok := w.look(e, t.name); ok {
-				things = append(things, t)
+				children = append(children, t)
 			}
 		}
-		slices.SortFunc(things, func(a, b thing) int { return strings.Compare(a.order(), b.order()) })
-		for _, t := range things {
+		slices.SortFunc(children, func(a, b child) int { return strings.Compare(a.order(), b.order()) })
+		for _, t := range children {
 			switch {
 			case w.stopped():
 				return
@@ -202,8 +202,8 @@ func (w *walk) folder(t thing, above []fs.FileInfo) {
 
 // look finds out what an entry of a folder is, and whether any of it may be selected. It
 // does not examine entries that are excluded by name.
-func (w *walk) look(e fs.DirEntry, in string) (t thing, ok bool) {
-	t = thing{name: e.Name(), entry: e, mode: e.Type(), folder: e.IsDir()}
+func (w *walk) look(e fs.DirEntry, in string) (t child, ok bool) {
+	t = child{name: e.Name(), entry: e, mode: e.Type(), folder: e.IsDir()}
 	if in != "" {
 		t.name = in + "/" + t.name
 	}
@@ -235,7 +235,7 @@ func (w *walk) look(e fs.DirEntry, in string) (t thing, ok bool) {
 }
 
 // file yields a file.
-func (w *walk) file(t thing) {
+func (w *walk) file(t child) {
 	switch {
 	case t.err != nil:
 		w.fail(t, t.err)
@@ -270,7 +270,7 @@ func (w *walk) file(t thing) {
 	}
 }
 
-// isLeft compares identities too: through a link, the same thing has another path.
+// isLeft compares identities too: through a link, the same file has another path.
 func (w *walk) isLeft(path string, info fs.FileInfo) bool {
 	return w.dir != "" && (within(w.Leave, path) || slices.ContainsFunc(w.leave, func(l fs.FileInfo) bool { return os.SameFile(l, info) }))
 }
@@ -295,9 +295,9 @@ func absolute(paths []string) (all []string) {
 	return all
 }
 
-func (w *walk) leaveOut(t thing) { w.found(Entry{Name: t.name, Path: w.path(t.name), left: true}) }
+func (w *walk) leaveOut(t child) { w.found(Entry{Name: t.name, Path: w.path(t.name), left: true}) }
 
-func (w *walk) fail(t thing, err error) {
+func (w *walk) fail(t child, err error) {
 	w.found(Entry{Name: t.name, Path: w.path(t.name), Err: fmt.Errorf("read the source: %w", err)})
 }
 

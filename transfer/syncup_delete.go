@@ -1,0 +1,118 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/pool"
+)
+
+// deleteGone deletes the objects without a file, unless something forbids all deletions.
+func (s *syncUp) deleteGone(ctx context.Context, failed bool, yield func(Result, error) bool) {
+	// A name may have turned out to be present after its object became a candidate.
+	var left candidates
+	for l := range s.gone.all {
+		if !s.isPresent(strings.TrimPrefix(l.key, s.prefix)) {
+			left.add(l)
+		}
+	}
+	if newer := s.newer.Load(); newer != nil && left.n > 0 && !failed {
+		failed = true
+		// The guard's refusal explains why.
+		if d := s.remove(ctx, s.nth, *newer, true); d.err != nil && !yield(d.Result, d.err) {
+			return
+		}
+	}
+	switch err := s.tooMany(left.n); {
+	case failed || s.over.Load():
+		if left.n > 0 {
+			yield(Result{}, fmt.Errorf("%w; deletions skipped: %d", ErrNotDeleted, left.n))
+		}
+		return
+	case s.taken == 0 && !s.AllowEmptySource: // it became empty meanwhile
+		err = errEmptySource(s.src)
+		fallthrough
+	case err != nil:
+		yield(Result{}, err)
+		return
+	}
+	remove := func(ctx context.Context, nth int, l listed) done { return s.remove(ctx, s.nth+nth, l, s.o.Put.DryRun) }
+	items := func(yield func(listed, error) bool) {
+		for l := range left.all {
+			if !yield(l, nil) {
+				return
+			}
+		}
+	}
+	for d, err := range pool.Run(ctx, s.o.Concurrency, items, s.more, remove) {
+		if err == nil {
+			err = d.err
+		}
+		if !yield(d.Result, err) {
+			return
+		}
+	}
+}
+
+// saw notes an object or a tombstone that a newer owner of the scope wrote. That owner left
+// the old number on the objects that it found unchanged, so their own records would not
+// protect them from this mirror.
+func (s *syncUp) saw(info guard.Info) {
+	if r := info.Record; r != nil && r.Issuer == s.tok.Issuer() && r.Scope == s.tok.Scope() && r.Number > s.tok.Number() {
+		s.newer.CompareAndSwap(nil, &listed{key: info.Key})
+	}
+}
+
+// look decides whether to delete an object without a file.
+func (s *syncUp) look(ctx context.Context, nth int, t task) planned {
+	info := t.object
+	p := planned{done: done{Result: Result{Name: t.Name, Key: info.Key, URL: info.URL, Nth: nth}}}
+	if info.Metadata == nil {
+		info, p.err = s.g.Stat(ctx, info.Key)
+		s.saw(info)
+	}
+	switch {
+	case errors.Is(p.err, guard.ErrNotFound):
+		p.err, p.nothing = nil, true
+	case guard.ReasonOf(p.err) == guard.ErrCorruptRecord:
+		p.err = nil
+		p.candidate = &listed{t.object.Key, t.object.ETag} // the delete refuses it
+	case p.err != nil:
+	case isTombstone(info):
+		p.nothing = true
+	case info.Record == nil:
+		p.Outcome, p.Why = Kept, guard.ErrUnfenced
+	case info.Record.Scope != s.tok.Scope():
+		p.Outcome, p.Why = Kept, guard.ErrScopeMismatch
+	default:
+		p.candidate = &listed{t.object.Key, t.object.ETag}
+	}
+	return p
+}
+
+// remove leaves a tombstone.
+func (s *syncUp) remove(ctx context.Context, nth int, l listed, dryRun bool) done {
+	d := done{Result: Result{Name: strings.TrimPrefix(l.key, s.prefix), Key: l.key, Nth: nth}}
+	put := s.o.Put
+	res, err := s.g.Delete(ctx, s.tok, l.key, &guard.DeleteOptions{
+		SSE: put.SSE, SSEKMSKeyID: put.SSEKMSKeyID, Sequence: put.Sequence, DryRun: dryRun, IfETag: l.etag,
+	})
+	err = Settle(ctx, s.g, &res, err)
+	d.Write, d.URL, d.Outcome, d.err = res, res.URL, res.Outcome, err
+	_, refused := guard.Explain(err)
+	switch {
+	case errors.Is(err, guard.ErrPreconditionFailed) && guard.ReasonOf(err) == "":
+		d.Outcome, d.Why, d.err = Kept, guard.ErrPreconditionFailed, nil
+	case errors.Is(err, guard.ErrNotFound) && !refused:
+		d.Outcome, d.err = NotFound, nil
+	case guard.ReasonOf(err) == guard.ErrUnfenced, guard.ReasonOf(err) == guard.ErrScopeMismatch:
+		d.Outcome, d.Why, d.err = Kept, guard.ReasonOf(err), nil
+	case guard.ReasonOf(err) == guard.ErrStale:
+		s.over.Store(true)
+	}
+	s.ended(d.err)
+	return d
+}
