@@ -1,12 +1,20 @@
 package probe_test
 
 import (
+	"io"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/iotest"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store/probe"
 )
 
@@ -58,5 +66,24 @@ func TestTimeLimitedLiars(t *testing.T) {
 				t.Errorf("%d objects are left", len(l.objects))
 			}
 		})
+	}
+}
+
+// A refusal that loses its body in transit does not count against the store.
+func TestTruncatedRefusal(t *testing.T) {
+	o := serverstest.S3Client(serverstest.SharedMinIO(t)).Options()
+	var cut atomic.Bool
+	next := o.HTTPClient
+	o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
+		resp, err := next.Do(r)
+		if err == nil && resp.StatusCode == http.StatusForbidden && !cut.Swap(true) {
+			err = resp.Body.Close()
+			resp.Body = io.NopCloser(iotest.ErrReader(io.ErrUnexpectedEOF))
+		}
+		return resp, err
+	})
+	client := s3.New(o)
+	if c := got(run(t, client, bucket(t, client), &probe.Options{Quick: true}), "limit-expired"); c.Verdict != probe.Pass || !cut.Load() {
+		t.Errorf("%s: %s; cut: %t", c.Verdict, c.Got, cut.Load())
 	}
 }

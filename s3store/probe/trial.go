@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/smithy-go"
 
 	"github.com/s3fence/s3fence/guard"
 )
@@ -127,6 +130,12 @@ func answered(err error) bool {
 	}, func(e error) bool { return errors.Is(err, e) })
 }
 
+// truncated reports whether err is an answer whose body could not be read.
+func truncated(err error) bool {
+	return errors.As(err, new(*smithy.DeserializationError)) &&
+		(errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, new(*net.OpError)))
+}
+
 // A trial is a limited write, to an object that holds w.
 type trial struct {
 	what string
@@ -146,6 +155,14 @@ func (p *probe) fails(ctx context.Context, t trial, as error) (finding, error) {
 		return finding{}, err
 	}
 	err = send(t.c)
+	// A store that refuses before it has read the request may reset the connection, which
+	// loses the reason.
+	for tries := 1; as != nil && truncated(err); tries++ {
+		if tries == 3 {
+			return finding{}, err
+		}
+		err = send(t.c)
+	}
 	what := t.way.name + " " + t.what
 	switch {
 	case err == nil:
