@@ -90,6 +90,8 @@ const (
 	CureOnePart CureKind = "one-part"
 	// CureProve: prove the store of the bucket at URL.
 	CureProve CureKind = "prove"
+	// CureOtherStore: the store failed its proof; use another one, or another version.
+	CureOtherStore CureKind = "other-store"
 	// CureVouch: write without a proof.
 	CureVouch CureKind = "vouch"
 
@@ -162,7 +164,7 @@ const (
 // cureWords holds the text of every cure. Braces mark a field of the Cure.
 var cureWords = map[CureKind]string{
 	CureStop:        "a newer owner has written: stop",
-	CureFreshToken:  "start over under a fresh token",
+	CureFreshToken:  "if your data is still current, start over under a fresh token",
 	CureWritten:     "a later write under this token has already been applied; its concurrent writes to one key are unordered",
 	CureSequence:    "to write again under one token, number the writes with the sequence",
 	CureSameWriteID: "if this repeats the stored write, give it that write's id",
@@ -188,6 +190,7 @@ var cureWords = map[CureKind]string{
 	CureWriteLater:       "retry at that time, or let the write wait",
 	CureOnePart:          "send it in one part: a file of less than 5 GiB, not a stream",
 	CureProve:            "prove the store, once",
+	CureOtherStore:       "write elsewhere, or upgrade the store and prove it again: no guard can make this one safe",
 	CureVouch:            "vouch for the store yourself",
 
 	CureReconcile:        "raise the counter of scope {scope} above every number that it issued; name each place that the scope writes to",

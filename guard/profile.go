@@ -197,7 +197,9 @@ func (p Profile) passed() error {
 	if p.Pass {
 		return nil
 	}
-	return unproven(p.Bucket, "its profile says that it fails: "+strings.Join(p.Failed, ", "))
+	r := unproven(p.Bucket, "its profile says that it fails: "+strings.Join(p.Failed, ", "))
+	r.Cures = []Cure{{Kind: CureOtherStore, URL: r.URL}}
+	return r
 }
 
 // WhyUnlimited returns why requests with a [Limit] can't be relied on, or "" if they can.
@@ -264,7 +266,7 @@ func storedProfile(store Store, root, endpoint, bucket string, again bool) Profi
 			err = p.Check(endpoint, bucket)
 		}
 		at, url := strings.TrimSuffix(store.URL(root), "/"), "s3://"+bucket
-		if r := new(Refusal); at != url && errors.As(err, &r) {
+		if r := new(Refusal); at != url && errors.As(err, &r) && slices.Equal(r.Cures, proofs(url, "")) {
 			r.Cures = proofs(url, at)
 		}
 		return p, err

@@ -128,7 +128,11 @@ func TestProfileGate(t *testing.T) {
 			if !strings.Contains(r.Error(), tt.says) || r.URL != "s3://mem/k" || r.Offered.Number != 5 {
 				t.Errorf("%v", r)
 			}
-			if want := []guard.Cure{{Kind: guard.CureProve, URL: "s3://mem", Root: "s3://mem/root"}, {Kind: guard.CureVouch, URL: "s3://mem"}}; !slices.Equal(r.Cures, want) {
+			want := []guard.Cure{{Kind: guard.CureProve, URL: "s3://mem", Root: "s3://mem/root"}, {Kind: guard.CureVouch, URL: "s3://mem"}}
+			if name == "fails" { // nobody should vouch for it
+				want = []guard.Cure{{Kind: guard.CureOtherStore, URL: "s3://mem"}}
+			}
+			if !slices.Equal(r.Cures, want) {
 				t.Errorf("cures: %+v, want %+v", r.Cures, want)
 			}
 			if got := s.Body("k"); got != "(absent)" {

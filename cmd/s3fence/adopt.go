@@ -23,7 +23,8 @@ func (a *app) adoptCommand() *cobra.Command {
 		Long: `Adopt adds a fence record to an object that was written without the guard.
 Bytes, content headers, metadata, tags and storage class stay the same; the ETag
 changes. An object that the token's own counter already fences is left alone.
-ACLs, legal holds and retention are reset to those of a new object.
+ACLs, legal holds and retention are reset to those of a new object. Where replacement is
+time-limited, writes to a small object wait until about eight minutes after its adoption.
 
 In a bucket that keeps versions, --recover restores objects that were deleted or
 reverted to an older version without the guard. --from-issuer takes over objects

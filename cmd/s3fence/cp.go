@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -154,6 +155,9 @@ func (a *app) copy(ctx context.Context, src, dst string, o copyFlags) error {
 	if err == nil {
 		res, err = to.Copy(ctx, tok, toKey, source, &o.CopyOptions)
 		err = a.interrupted(ctx, bucket, toKey, &res, err)
+		if r, ok := errors.AsType[*guard.Refusal](err); ok && o.move { // under the destination's scope, the source would be refused
+			r.Cures = slices.DeleteFunc(r.Cures, func(c guard.Cure) bool { return c.Kind == guard.CureOwnScope })
+		}
 	}
 	j.fill(res, err)
 	text := ""

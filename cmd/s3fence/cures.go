@@ -18,7 +18,6 @@ const (
 	cureShowDeletions    guard.CureKind = "show-deletions"
 	cureMoreDeletions    guard.CureKind = "more-deletions"
 	cureResumePublish    guard.CureKind = "resume-publish"
-	cureOtherStore       guard.CureKind = "other-store"
 	cureLeaveProbe       guard.CureKind = "leave-probe"
 	cureSaveAgain        guard.CureKind = "save-again"
 	cureSave             guard.CureKind = "save"
@@ -100,7 +99,8 @@ var remedies = map[guard.CureKind]remedy{
 	guard.CureProve: {flags: "s3fence init s3://BUCKET, then restart s3fence run or serve", command: func(h here, c guard.Cure) []string {
 		return h.other("init", append(h.given("scope"), c.URL)...)
 	}},
-	guard.CureVouch: {command: func(h here, _ guard.Cure) []string { return h.with(nil, "--no-profile") }},
+	guard.CureOtherStore: {flags: advice},
+	guard.CureVouch:      {command: func(h here, _ guard.Cure) []string { return h.with(nil, "--no-profile") }},
 
 	guard.CureReconcile:        {command: here.reconcile, flags: reconcileFlagsText},
 	guard.CureReconcileGone:    {command: here.reconcile, flags: reconcileFlagsText},
@@ -156,7 +156,6 @@ var remedies = map[guard.CureKind]remedy{
 		return h.retry([]string{"max-delete"}, "--max-delete", strconv.FormatInt(c.Fence.Number, 10))
 	}},
 	cureResumePublish: {words: "continue with the same token, sequence and write id; files that were sent are not sent again", command: here.runAgain},
-	cureOtherStore:    {words: "write elsewhere, or upgrade the store: no guard can make this one safe", flags: advice},
 	cureLeaveProbe: {words: "prove it anyway, and leave about a hundred small versions there until their retention ends", command: func(h here, _ guard.Cure) []string {
 		return h.with(nil, "--leave-probe")
 	}},
@@ -186,8 +185,11 @@ var remedies = map[guard.CureKind]remedy{
 		command: here.reconcile, flags: reconcileFlagsText},
 	cureStage:    {words: "send the stream again, staged", command: func(h here, _ guard.Cure) []string { return h.with(nil, "--stage") }},
 	cureUpload:   {words: "to upload, use put", command: here.asUpload},
-	cureDownload: {words: "to download, use get", command: here.asDownload},
+	cureDownload: {words: "to download, use get", flags: "s3fence get URL FILE", command: here.asDownload},
 	cureSkipLinks: {words: "remove the link, or skip all symbolic links", command: func(h here, _ guard.Cure) []string {
+		if !h.many() { // a published set would lose the files behind the other links
+			return nil
+		}
 		// A run can't be resumed with another selection of files.
 		return h.retry([]string{"follow-symlinks", "no-follow-symlinks", "resume"}, "--no-follow-symlinks")
 	}},

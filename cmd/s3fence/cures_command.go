@@ -27,29 +27,39 @@ func (h here) hint(c guard.Cure) (line, then string) {
 	}
 	if r.then != nil {
 		if args := r.then(h, c); args != nil {
-			then = command(thenWords, args)
+			then = command(h.needs(c, args)+thenWords, args)
 		}
 	}
 	var args []string
 	if r.command != nil {
 		args = r.command(h, c)
 	}
-	switch {
-	case args != nil && c.Kind == guard.CureAdopt && slices.Contains(args, "-r"):
+	if c.Kind == guard.CureAdopt && slices.Contains(args, "-r") {
 		words = adoptAll
-	case args != nil && (c.Kind == guard.CureRunAgain || c.Kind == cureResumePublish) && slices.Contains(h.args(), "-"):
-		words = sameBytes + words
 	}
 	switch {
 	case args != nil:
-		return command(words, args), then
+		return command(h.needs(c, args)+words, args), then
 	case r.command == nil || r.flags != "":
 		return withFlags(words, r.flags), then
 	}
 	return "", then
 }
 
+// needs returns what a pasted command needs besides its arguments, as the start of a hint.
+func (h here) needs(c guard.Cure, args []string) string {
+	switch {
+	case c.Kind == cureAllowEmpty:
+	case slices.Contains(args, "-") && !h.downloads() && c.Kind != cureDownload:
+		return sameBytes
+	case args[0] == "adopt" && h.writer() == byRun:
+		return insideRun
+	}
+	return ""
+}
+
 const (
+	insideRun = "inside s3fence run, "
 	thenWords = "then run this again as the next write of the token"
 	adoptAll  = "bring the objects that this command writes under the guard, bytes and headers unchanged"
 	sameBytes = "with the same bytes on standard input, "

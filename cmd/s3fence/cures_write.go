@@ -44,6 +44,9 @@ func (h here) sequence() int64 {
 }
 
 func (h here) underFreshToken(c guard.Cure) []string {
+	if h.changed("delete") {
+		return nil // it would delete the newer owner's files
+	}
 	switch h.writer() {
 	case byRun:
 		return nil // a new run takes it
@@ -145,14 +148,14 @@ func (h here) adopt(c guard.Cure, flags ...string) []string {
 	case byScope:
 		flags = append(flags, h.given("scope")...)
 	}
-	flags = append(flags, h.given("sse", "sse-kms-key-id", "accept-repeatable-etag")...)
+	flags = append(flags, h.given("sse", "sse-kms-key-id", "accept-repeatable-etag", "dryrun")...)
 	return h.other("adopt", append(flags, target...)...)
 }
 
 // afterAdoption returns the follow-up command that is needed if the adoption used up the
 // write's sequence.
 func (h here) afterAdoption(guard.Cure) []string {
-	if h.writer() != byToken {
+	if h.writer() != byToken || h.changed("dryrun") {
 		return nil
 	}
 	return h.with([]string{"sequence", "write-id"}, "--sequence", strconv.FormatInt(h.sequence()+1, 10))
@@ -170,6 +173,9 @@ func (h here) asUpload(guard.Cure) []string {
 
 // asDownload returns the get for a cp or mv to a local path.
 func (h here) asDownload(guard.Cure) []string {
+	if h.changed("if-absent") || h.changed("dryrun") {
+		return nil // get would overwrite the file
+	}
 	args := h.a.cmd.Flags().Args()
 	flags := h.shared("get")
 	if _, key, _ := parseURL(args[0]); key == "" || strings.HasSuffix(key, "/") {

@@ -28,7 +28,7 @@ func (a *app) doctorCommand() *cobra.Command {
 writers race for them, and deletes them again. It changes no setting of the bucket. One
 test stops a request in the middle, and the store takes a minute or two to notice. --quick
 leaves that test out, and so can't prove time-limited replacement. With --save it keeps
-an earlier run's result for that test.
+an earlier run's result for that test, if that run used the same endpoint.
 
 If the bucket keeps new objects under retention, the test objects request a 20-second
 retention, and doctor waits until it ends. If that is not allowed, --leave-probe leaves
@@ -72,7 +72,7 @@ func leaveProbe(c *cobra.Command, how *probe.Options) {
 // errFailedProof returns the error for a store that fails. more is appended to its text.
 func errFailedProof(url string, failed []string, more string) error {
 	return &guard.Refusal{Reason: guard.ErrStoreUnsafe, URL: url, Detail: "it fails " + strings.Join(failed, ", ") + more,
-		Cures: []guard.Cure{{Kind: cureOtherStore, URL: url}}}
+		Cures: []guard.Cure{{Kind: guard.CureOtherStore, URL: url}}}
 }
 
 func (a *app) doctor(ctx context.Context, target string, how probe.Options, save, wide bool) error {
@@ -183,6 +183,7 @@ func (a *app) prove(ctx context.Context, target string, how probe.Options, save 
 		failed = errFailedProof(target, j.Failed, "")
 	}
 	if save {
+		hadLimits := a.hasTimeLimits(ctx, rootBucket, root, j.Endpoint, bucket)
 		saved, err := a.saveProfile(ctx, s.endpoint, bucket, j)
 		switch {
 		case failed != nil && counter == bucket && errors.Is(err, guard.ErrStoreUnsafe):
@@ -193,6 +194,9 @@ func (a *app) prove(ctx context.Context, target string, how probe.Options, save 
 		j.Saved = saved
 		if err = a.readKept(ctx, bucket, &j); err != nil {
 			return j, errors.Join(failed, fmt.Errorf("the profile was saved, but reading it back failed: %w", err))
+		}
+		if hadLimits && failed == nil && !j.TimeLimited {
+			a.log.WarnContext(ctx, "this result replaces one that proved time-limited replacement, which is now off at every endpoint; to prove it again, run init without --quick at each")
 		}
 		if failed != nil && j.Previous != nil { // with -q nothing else says so
 			failed = errFailedProof(target, j.Failed, "; this result is saved and supersedes the run of "+j.Previous.Proven.Format(time.RFC3339)+", which passed")

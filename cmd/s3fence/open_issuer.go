@@ -241,7 +241,9 @@ func readToken(text string) (guard.Token, error) {
 		if err != nil {
 			return guard.Token{}, fmt.Errorf("read the token: %w", err)
 		}
-		text = strings.TrimRight(string(b), "\r\n")
+		if text = strings.TrimRight(string(b), "\r\n"); text == "" {
+			return guard.Token{}, fmt.Errorf("%w: the file %s is empty", guard.ErrMissingToken, name)
+		}
 	}
 	return guard.ParseToken(text)
 }

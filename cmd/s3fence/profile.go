@@ -50,6 +50,17 @@ func (a *app) saveProfile(ctx context.Context, endpoint, bucket string, j doctor
 	return res.URL, err
 }
 
+// hasTimeLimits reports whether the saved profile allows time-limited replacement at any
+// endpoint.
+func (a *app) hasTimeLimits(ctx context.Context, rootBucket, root, endpoint, bucket string) bool {
+	s, err := a.openStore(ctx, rootBucket)
+	if err != nil {
+		return false
+	}
+	p, _ := guard.GlanceProfile(s.store, root, endpoint, bucket)(ctx) // it comes with the refusal of another endpoint
+	return p.Pass && p.TimeLimited
+}
+
 // readKept copies the results of earlier runs from the bucket's saved profile into j.
 func (a *app) readKept(ctx context.Context, bucket string, j *doctorJSON) error {
 	rootBucket, root, err := a.profileRoot(bucket)

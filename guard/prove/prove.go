@@ -115,9 +115,9 @@ func choose(names []string) ([]Claim, error) {
 const (
 	// cleanTimeout limits the cleanup, which also runs after an interrupt.
 	cleanTimeout = 30 * time.Second
-	// straggling is how long an interrupted request has to reach the store before the second
+	// settleTime is how long an interrupted request has to reach the store before the second
 	// cleanup.
-	straggling = time.Second
+	settleTime = time.Second
 )
 
 // CleanUp calls remove with its own timeout, since ctx may have ended. If it has, remove is
@@ -129,7 +129,7 @@ func CleanUp(ctx context.Context, remove func(context.Context) error) error {
 	err := remove(ctx)
 	if interrupted {
 		select {
-		case <-time.After(straggling):
+		case <-time.After(settleTime):
 		case <-ctx.Done():
 		}
 		err = remove(ctx)
