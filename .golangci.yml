@@ -26,7 +26,7 @@ linters:
   settings:
     depguard:
       rules:
-        # guard is the product: it knows neither an SDK nor who implements it.
+        # guard is the product: it depends on no SDK and on no implementation.
         guard:
           list-mode: lax
           files: ["**/guard/*.go", "!$test"]
@@ -41,7 +41,7 @@ linters:
           deny:
             - {pkg: github.com/s3fence/s3fence/cmd, desc: cmd is on top}
             - {pkg: github.com/s3fence/s3fence/localstack, desc: localstack is for cmd and tests}
-        # A worker is a guard with events before it: who runs one chooses the SDK,
+        # A worker is a guard driven by events: the caller chooses the SDK,
         # the issuer and the store.
         worker:
           list-mode: strict
@@ -51,7 +51,7 @@ linters:
             - github.com/s3fence/s3fence/guard
             - github.com/s3fence/s3fence/issuer/position
             - github.com/aws/aws-lambda-go
-        # Folders, on top of the guard alone: who uses it chooses the store.
+        # Folders, on top of the guard alone: the caller chooses the store.
         transfer:
           list-mode: strict
           files: ["**/transfer/*.go", "!$test"]
@@ -88,7 +88,7 @@ linters:
         - fmt.Fprintln
     errorlint:
       # io.EOF is compared as readers return it; errors are put into messages
-      # as text where nobody shall unwrap them.
+      # as text where they must not be unwrapped.
       comparison: false
       errorf: false
     revive:

@@ -18,7 +18,7 @@ builds:
     goarch: [amd64, arm64]
     flags: [-trimpath]
     ldflags: ["-s -w -X main.release=v{{ .Version }}"]
-    mod_timestamp: "{{ .CommitTimestamp }}" # the same source makes the same bytes
+    mod_timestamp: "{{ .CommitTimestamp }}" # the same source produces the same bytes
 
 archives:
   - id: s3fence
@@ -42,11 +42,11 @@ checksum:
   name_template: SHA256SUMS
   algorithm: sha256
 
-# One SPDX document an archive, made by syft, which must be on PATH.
+# One SPDX document per archive, made by syft, which must be on PATH.
 sboms:
   - artifacts: archive
 
-# A tag has its section in CHANGELOG.md.
+# Each tag has a section in CHANGELOG.md.
 changelog:
   disable: true
 

@@ -93,7 +93,7 @@ func (r *runner) environment(endpoint string) []string {
 	s := r.server
 	awsConfig := filepath.Join(r.dir, "aws-config")
 	text := fmt.Sprintf("[default]\nregion = %s\ns3 =\n  max_concurrent_requests = %d\n", s.Region, r.concurrency)
-	_ = os.WriteFile(awsConfig, []byte(text), 0o600) // without it the program has its defaults
+	_ = os.WriteFile(awsConfig, []byte(text), 0o600) // without it the program uses its defaults
 	if s.Roots != "" {
 		env = append(env, "AWS_CA_BUNDLE="+s.Roots)
 	}

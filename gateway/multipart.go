@@ -102,7 +102,7 @@ func (g *Gateway) uploadPart(w *writer, q *request) error {
 	}
 	part, err := p.SendPart(ctx, n, body, body.Size())
 	if err != nil {
-		return g.ofStop(ctx, err)
+		return g.withStopError(ctx, err)
 	}
 	g.received.put(q.partName(part), received(body))
 	w.Header().Set("ETag", quoted(part.ETag))
@@ -113,8 +113,8 @@ func (g *Gateway) uploadPart(w *writer, q *request) error {
 	return nil
 }
 
-// ofStop adds the stop error to err if stopping the Gateway caused err.
-func (g *Gateway) ofStop(ctx context.Context, err error) error {
+// withStopError adds the stop error to err if stopping the Gateway caused err.
+func (g *Gateway) withStopError(ctx context.Context, err error) error {
 	if err != nil && g.stopped.Err() != nil && ctx.Err() != nil {
 		return errors.Join(g.stopError(), err)
 	}
@@ -166,7 +166,7 @@ func (g *Gateway) uploadPartCopy(w *writer, q *request) error {
 			part, err = g.partFrom(ctx, p, n, src, from, size)
 		}
 		if err != nil {
-			return nil, g.ofStop(ctx, err)
+			return nil, g.withStopError(ctx, err)
 		}
 		g.received.put(q.partName(part), receivedPart{size: size})
 		return xmlCopiedPart{LastModified: time.Now().UTC().Format(timeFormat), ETag: quoted(part.ETag)}, nil
@@ -308,6 +308,6 @@ func (g *Gateway) listParts(w *writer, q *request) error {
 
 func escaped(s string) string {
 	var b strings.Builder
-	_ = xml.EscapeText(&b, []byte(s)) // a Builder has no errors
+	_ = xml.EscapeText(&b, []byte(s)) // a Builder never fails
 	return b.String()
 }

@@ -22,7 +22,7 @@ const (
 	writesAge = 15 * time.Minute
 )
 
-// writes remembers the sequence and the write id of each call of a program.
+// writes remembers the sequence and the write id of each call that a program makes.
 type writes struct {
 	mu    sync.Mutex
 	known map[string]*calledWrite
@@ -85,11 +85,11 @@ func (g *Gateway) stopError() error {
 	return fmt.Errorf("%w: %w", ErrStopped, context.Cause(g.stopped))
 }
 
-// A made performs one write attempt with the given token, sequence and write id.
-type made func(ctx context.Context, tok guard.Token, sequence int64, id guard.WriteID, wait func(guard.Waiting)) (guard.Result, error)
+// A writeFunc performs one write attempt with the given token, sequence and write id.
+type writeFunc func(ctx context.Context, tok guard.Token, sequence int64, id guard.WriteID, wait func(guard.Waiting)) (guard.Result, error)
 
 // write performs a guarded write to key for the request.
-func (g *Gateway) write(ctx context.Context, q *request, key string, do made) (guard.Result, error) {
+func (g *Gateway) write(ctx context.Context, q *request, key string, do writeFunc) (guard.Result, error) {
 	s, err := g.scope(q.bucket, key)
 	if err != nil {
 		return guard.Result{}, err
@@ -122,7 +122,7 @@ func (g *Gateway) write(ctx context.Context, q *request, key string, do made) (g
 		}
 		break
 	}
-	if err = g.ofStop(ctx, err); err == nil {
+	if err = g.withStopError(ctx, err); err == nil {
 		err = g.checkFolders(ctx, q.bucket, res)
 	}
 	var r *guard.Refusal

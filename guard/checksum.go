@@ -56,7 +56,7 @@ func (c Checksum) matches(ctx context.Context, body Body) (same, known bool, err
 	return got == c, true, nil
 }
 
-// Of returns the checksum of body by the algorithm of c, which must be a known one.
+// Of returns the checksum of body using the algorithm of c, which must be a known one.
 func (c Checksum) Of(ctx context.Context, body Body) (Checksum, error) {
 	h := c.NewHash()
 	if err := hashBody(ctx, h, body); err != nil {

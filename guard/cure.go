@@ -103,7 +103,7 @@ const (
 	CureReconcileNew CureKind = "reconcile-new"
 	// CureReconcileID: the same for a counter whose issuer id is damaged or unknown.
 	CureReconcileID CureKind = "reconcile-id"
-	// CureReconcileDeleted: delete the counter at URL first, then the same.
+	// CureReconcileDeleted: delete the counter at URL first, then do the same.
 	CureReconcileDeleted CureKind = "reconcile-deleted"
 	// CureRestoreCounter: restore an intact version of the counter at URL.
 	CureRestoreCounter CureKind = "restore-counter"

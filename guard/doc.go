@@ -31,7 +31,7 @@
 //
 // # What is not promised
 //
-// The guard can't detect in advance writers and deletes that bypass it, a bucket that is
+// The guard can't detect these in advance: writers and deletes that bypass it, a bucket that is
 // restored or copied and then written on both sides, and a store that ignores conditions.
 //
 // # The ETag rule

@@ -69,8 +69,8 @@ type judgement struct {
 	// lasting: the next write may rely on this ETag. An ETag that can come back may belong to
 	// another write by then.
 	lasting bool
-	// belied: it was believed to be unique, and is the MD5 of the bytes.
-	belied bool
+	// notUnique: it was believed to be unique, and is the MD5 of the bytes.
+	notUnique bool
 }
 
 // judge classifies the ETag that a write of body received. forms are the forms that the write
@@ -89,7 +89,7 @@ func (e etags) judge(ctx context.Context, etag string, body Body, forms ...form)
 	case kind == ETagRepeatable:
 		return judgement{kind: looks(etag)}
 	case kind == ETagUnique && isMD5(ctx, etag, body):
-		return judgement{kind: ETagRepeatable, belied: true}
+		return judgement{kind: ETagRepeatable, notUnique: true}
 	}
 	return judgement{kind: kind, lasting: true}
 }

@@ -36,11 +36,11 @@ func TestETagKinds(t *testing.T) {
 				t.Errorf("%s, want %s", got, tt.want)
 			}
 			j := tt.e.judge(t.Context(), `"0123456789abcdef0123456789abcdef"`, Bytes([]byte("x")), f)
-			if j.kind != tt.want || j.lasting != tt.lasting || j.belied {
+			if j.kind != tt.want || j.lasting != tt.lasting || j.notUnique {
 				t.Errorf("judged %+v", j)
 			}
 			j = tt.e.judge(t.Context(), md5OfX, Bytes([]byte("x")), f)
-			if belied := tt.want == ETagUnique && !tt.f.own; j.belied != belied || belied && (j.kind != ETagRepeatable || j.lasting) {
+			if notUnique := tt.want == ETagUnique && !tt.f.own; j.notUnique != notUnique || notUnique && (j.kind != ETagRepeatable || j.lasting) {
 				t.Errorf("the MD5 judged %+v", j)
 			}
 		})

@@ -87,7 +87,7 @@ func (m *multipart) begin(ctx context.Context, w *write, req UploadRequest) (err
 // These set how long a multipart upload may take before its ledger is out of date: by a
 // minimum speed, or a fixed time for a stream of unknown length.
 const (
-	slowest      = 64 << 10 // bytes a second
+	slowest      = 64 << 10 // bytes per second
 	shortestTime = time.Hour
 	streamTime   = 20 * time.Hour // under a day, so the next night's small write need not wait
 )
@@ -96,7 +96,7 @@ const (
 // time-limited. The store assembles that many quickly.
 const limitedParts = 255
 
-// partSize returns the part size for a body, preferably least.
+// partSize returns the part size for a body. The preferred size is least.
 func (v verdict) partSize(body, least int64) int64 {
 	if v.limit.IsZero() {
 		return least

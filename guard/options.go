@@ -140,7 +140,7 @@ const (
 // An ETagKind says whether an object's ETag can come back.
 type ETagKind string
 
-// The kinds. An empty one means not known.
+// The kinds. An empty one means unknown.
 const (
 	// ETagUnique: every write gets a different ETag.
 	ETagUnique ETagKind = "unique"

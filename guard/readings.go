@@ -57,7 +57,7 @@ func (f *readings) of(scope string) *reading {
 	return r
 }
 
-// claimed reports whether the scope was claimed when it was read last.
+// claimed reports whether the scope was claimed when it was last read.
 func (f *readings) claimed(scope string) bool {
 	r := f.of(scope)
 	r.mu.Lock()

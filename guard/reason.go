@@ -41,7 +41,7 @@ const (
 	// come back with the same bytes, so that a paused older writer could
 	// still pass its If-Match (the ETag rule).
 	ErrRepeatableETag Reason = "repeatable-etag"
-	// ErrOutcomeUnknown: the write was sent and it could not be settled
+	// ErrOutcomeUnknown: the write was sent and it could not be determined
 	// whether the store applied it.
 	ErrOutcomeUnknown Reason = "outcome-unknown"
 	// ErrIssuerRefuses: the issuer would not issue a number: its counter was rolled back, is

@@ -63,7 +63,7 @@ func (w *write) done(ctx context.Context, v verdict, seen sighting, answer PutRe
 		w.g.log.WarnContext(ctx, "the object was adopted, but its ETag did not change", "url", res.URL, "etag", res.ETag)
 	}
 	switch {
-	case j.belied:
+	case j.notUnique:
 		w.g.log.WarnContext(ctx, "the store was believed to give unique ETags, but this one is the MD5 of the bytes",
 			"url", res.URL, "etag", res.ETag, "sse_asked", w.opts.SSE, "sse_answered", answer.SSE)
 	case strings.HasSuffix(w.key, "/") && w.body.Size() == 0: // a folder's marker has nothing to lose

@@ -19,12 +19,12 @@ const (
 	sequenceDigits = 10
 	// MaxScope is the longest scope, in bytes.
 	MaxScope = 128
-	// MaxSequence is the highest sequence of one token: what ten digits hold.
+	// MaxSequence is the highest sequence of one token: the largest ten-digit number.
 	MaxSequence = 9_999_999_999
 )
 
 // An IssuerID names one counter: 64 random bits, created once with the counter. A recreated
-// counter gets another id, so its numbers are never compared with the old one's.
+// counter gets a different id, so its numbers are never compared with the old one's.
 type IssuerID [8]byte
 
 // NewIssuerID reads a fresh id from rand (crypto/rand.Reader outside tests).

@@ -48,7 +48,7 @@ func (u *upload) etags(ctx context.Context, w *write, _ sighting) ([]string, err
 		return nil, bodyError{err}
 	}
 	forms := repeatableETags([md5.Size]byte(sum.Sum(nil)))
-	if w.g.multipartLimit() != "" || strings.HasSuffix(w.key, "/") { // MinIO takes no uploads at such a key
+	if w.g.multipartLimit() != "" || strings.HasSuffix(w.key, "/") { // MinIO accepts no uploads at such a key
 		forms = forms[:onePartForm]
 	}
 	return forms, nil
@@ -117,7 +117,7 @@ func (u *upload) prepare(ctx context.Context, w *write, v verdict, seen sighting
 	}
 	u.inPartsOf(w, seen, w.body.Size())
 	next, offset := 0, int64(0)
-	return u.parted(ctx, w, glance, func(context.Context) (Body, func(), error) {
+	return u.sendAll(ctx, w, glance, func(context.Context) (Body, func(), error) {
 		if next == len(cuts) {
 			return Body{}, nil, io.EOF
 		}
@@ -141,8 +141,8 @@ func (u *upload) onePart(ctx context.Context, w *write, v verdict) error {
 	return unsent(err)
 }
 
-// parted sends the parts that next returns, up to io.EOF. There are enough of them to take a while.
-func (u *upload) parted(ctx context.Context, w *write, glance func(context.Context) error, next func(context.Context) (part Body, done func(), err error)) (prepared, error) {
+// sendAll sends the parts that next returns, up to io.EOF. There are enough of them to take a while.
+func (u *upload) sendAll(ctx context.Context, w *write, glance func(context.Context) error, next func(context.Context) (part Body, done func(), err error)) (prepared, error) {
 	if err := u.begin(ctx, w, w.upload()); err != nil {
 		return ready, err
 	}
@@ -286,7 +286,7 @@ func (u *upload) prepareStream(ctx context.Context, w *write, glance func(contex
 	}
 	var rest []byte // read and not sent
 	parts, ended := 0, false
-	next, err := u.parted(ctx, w, glance, func(ctx context.Context) (Body, func(), error) {
+	next, err := u.sendAll(ctx, w, glance, func(ctx context.Context) (Body, func(), error) {
 		if ended {
 			return Body{}, nil, io.EOF
 		}

@@ -108,7 +108,7 @@ func (w *write) highestVersion(ctx context.Context) (highest *Record, newest Obj
 	}
 	if !listed {
 		// Not even the marker: MinIO lists nothing for a key with a leading
-		// slash. Not seeing a fenced version is no proof that there is none.
+		// slash. Not seeing a fenced version does not prove that there is none.
 		return nil, newest, w.refusal(ErrFenceLost, nil, errors.New("the store lists no versions of it"))
 	}
 	return highest, newest, nil

@@ -60,7 +60,7 @@ func (s *S3) swap(ctx context.Context, scope string, c *s3Scope, change func(gla
 	at := c.last
 	c.last = glance{} // unknown until the end
 	var from glance
-	var sent *counterState // derived from from; its outcome is unknown
+	var sent *counterState // based on the state in from; its outcome is unknown
 	failures, lost := 0, 0
 	for {
 		if !at.exists { // not read yet

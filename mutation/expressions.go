@@ -123,7 +123,7 @@ func (p *planter) more(e ast.Expr) {
 }
 
 // condition forces e to true, to false, or both, as requested. That drops each operand of &&
-// and || alone, and each of them as a whole. It finds whatever negated comparisons and swapped
+// and || alone, and each such expression as a whole. It finds whatever negated comparisons and swapped
 // operators would.
 func (p *planter) condition(e ast.Expr, yes, no bool) {
 	switch x := e.(type) {

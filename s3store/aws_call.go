@@ -105,7 +105,7 @@ func (s *Store) fail(o op, key string, err error, f *awsFlight, features string)
 	}
 	// The answer to HEAD has no body with a code; MinIO repeats the code here.
 	if c := header.Get("x-minio-error-code"); c != "" {
-		a.code, a.told = c, true
+		a.code, a.hasCode = c, true
 	}
 	if a.status == http.StatusBadRequest && (a.code == "" || a.code == "BadRequest") && wantsTLS(resp.Response.Response) {
 		a.code, a.wantsTLS = "BadRequest", true

@@ -42,8 +42,8 @@ func CauseOf(err error) *Cause {
 type answer struct {
 	status        int
 	code, message string
-	// told reports whether the code came from the store, although there was no body.
-	told bool
+	// hasCode reports whether the code came from the store, although there was no body.
+	hasCode bool
 	// limited reports whether the request had a limit.
 	limited bool
 	// queryRefused reports, for a limited request, whether a harmless test request was
@@ -295,7 +295,7 @@ func (a answer) elsewhere() bool {
 // not reveal the skew.
 func (a *answer) infer(o op) {
 	if d := a.sent.Sub(a.date).Abs(); o == opHead && a.mute() && !a.date.IsZero() && !a.sent.IsZero() && d > maxSkew {
-		a.code, a.told = "RequestTimeTooSkewed", true
+		a.code, a.hasCode = "RequestTimeTooSkewed", true
 	}
 }
 
@@ -318,7 +318,7 @@ func (a answer) skew() string {
 func (a answer) mute() bool {
 	switch a.status {
 	case http.StatusMovedPermanently, http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden:
-		return !a.told && !a.elsewhere()
+		return !a.hasCode && !a.elsewhere()
 	}
 	return false
 }

@@ -52,7 +52,7 @@ func Untrusted(err error) *Cause {
 		What:   "no trusted connection to the store can be made",
 		Advice: []string{"check the endpoint: https or http, the port, and the dates and the name in the certificate"},
 	}
-	// Trusting the authority does not help if the certificate has another name or has expired.
+	// Trusting the authority does not help if the certificate has a different name or has expired.
 	if errors.As(err, new(*tls.CertificateVerificationError)) &&
 		!errors.As(err, new(x509.HostnameError)) && !errors.As(err, new(x509.CertificateInvalidError)) {
 		c.Cures = []guard.Cure{{Kind: guard.CureTrust}}

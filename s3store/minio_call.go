@@ -57,7 +57,7 @@ func (s *MinIOStore) readyFor(ctx context.Context, o op, key string, c guard.Con
 // again returns a flight for another request of the same call.
 func (f *minioFlight) again() *minioFlight {
 	p := *f.pass
-	p.pen = pen{}
+	p.transportRecord = transportRecord{}
 	return &minioFlight{flight: flight{host: f.host}, pass: &p}
 }
 
@@ -111,7 +111,7 @@ func (s *MinIOStore) fail(o op, key string, err error, f *minioFlight, features 
 	}
 	f.answer = answer{
 		// minio-go makes up its own code and message for an answer without a body.
-		told:         f.told || resp.Code != "AccessDenied" && !strings.HasPrefix(resp.Code, strconv.Itoa(resp.StatusCode)),
+		hasCode:      f.hasCode || resp.Code != "AccessDenied" && !strings.HasPrefix(resp.Code, strconv.Itoa(resp.StatusCode)),
 		queryRefused: f.queryRefused,
 		status:       resp.StatusCode, code: resp.Code, message: resp.Message, limited: !f.limit.IsZero(), lost: f.lost,
 		region: cmp.Or(resp.Region, submatch(expecting, resp.Message)), signed: f.region, date: f.date, sent: f.sent, owner: f.owner,

@@ -86,7 +86,7 @@ func (s *MinIOStore) CopyPart(ctx context.Context, up guard.Upload, number int, 
 		return guard.Part{}, err
 	}
 	h := map[string]string{
-		"x-amz-copy-source":          copySource(s.name, src), // minio-go's own has no version
+		"x-amz-copy-source":          copySource(s.name, src), // minio-go's own header omits the version
 		"x-amz-copy-source-if-match": src.ETag,
 	}
 	if s.opts.RequestPayer {

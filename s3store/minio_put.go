@@ -17,7 +17,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// setHeaders sets headers for which minio-go has no option. It poses as an encryption,
+// setHeaders sets headers for which minio-go has no option. It poses as an encryption setting,
 // the only option that may write headers.
 type setHeaders map[string]string
 
@@ -85,7 +85,7 @@ func setCondition(opts *minio.PutObjectOptions, c guard.Condition) {
 	if c.Absent() {
 		opts.SetMatchETagExcept("*")
 	} else {
-		opts.SetMatchETag(unquoted(c.ETag())) // it quotes
+		opts.SetMatchETag(unquoted(c.ETag())) // it adds the quotes
 	}
 }
 

@@ -224,7 +224,7 @@ func (t limitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	resp, err := t.base.RoundTrip(out)
 	if err == nil {
-		p.date, p.told = date(resp.Header), resp.Header.Get("x-minio-error-code") != ""
+		p.date, p.hasCode = date(resp.Header), resp.Header.Get("x-minio-error-code") != ""
 	}
 	return resp, err
 }
@@ -237,17 +237,17 @@ type pass struct {
 	// ask makes the transport report its presence and send nothing.
 	ask bool
 
-	pen
+	transportRecord
 	cancel context.CancelFunc
 }
 
-// A pen holds what the transport records.
-type pen struct {
+// A transportRecord holds what the transport records.
+type transportRecord struct {
 	seen    bool
 	region  string    // that the last request was signed for
 	sent    time.Time // when it was signed, by this machine's clock
 	date    time.Time // of the last answer
-	told    bool      // it has the store's error code in a header
+	hasCode bool      // it has the store's error code in a header
 	refused error
 	answer  answer // of a request that failed
 }

@@ -31,7 +31,7 @@ type BeginOptions struct {
 	Counter func(context.Context) (Counter, error)
 	// Take takes the token of a run that starts over. It returns Token if that is set.
 	Take func(context.Context) (guard.Token, error)
-	// DryRun reads the journal, and starts none.
+	// DryRun reads the journal, but does not start one.
 	DryRun bool
 }
 

@@ -14,5 +14,5 @@
 //
 // The package reads no environment and no configuration, and depends on no SDK.
 //
-// Nothing happens until the caller ranges over the results, and each loop is a new run.
+// Each loop over a sequence is a new run.
 package transfer

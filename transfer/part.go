@@ -61,9 +61,9 @@ func isPart(name string) bool {
 }
 
 // inDir adds the full path to an error, which has only the name in dir.
-func inDir(doing string, dir *os.Root, name string, err error) error {
+func inDir(action string, dir *os.Root, name string, err error) error {
 	for p := new(fs.PathError); errors.As(err, &p); {
 		err = p.Err
 	}
-	return fmt.Errorf("%s %s: %w", doing, filepath.Join(dir.Name(), name), err)
+	return fmt.Errorf("%s %s: %w", action, filepath.Join(dir.Name(), name), err)
 }

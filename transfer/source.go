@@ -101,7 +101,7 @@ type File struct {
 	size       int64
 	time       time.Time
 	failed     atomic.Bool // a read failed
-	// waited: the write waits, or has waited, for minutes in which the file may change.
+	// waited: the write waits, or has waited, for minutes, during which the file may change.
 	waited, changed atomic.Bool
 }
 

@@ -17,7 +17,7 @@ type pair struct {
 	object
 	info  guard.Info // as listed
 	local Entry      // with an info if there is a file
-	do    doing
+	do    action
 }
 
 // tasks merges the objects and the files, which both come in the order of their names.
@@ -164,7 +164,7 @@ func (s *syncDown) snapshot(ctx context.Context) (wasThere func(Entry) bool, err
 }
 
 // decide decides what to do about an object from its listing.
-func (s *syncDown) decide(p pair) doing {
+func (s *syncDown) decide(p pair) action {
 	l := p.local
 	switch {
 	case p.err != nil || p.folder || l.info == nil || l.Size != p.info.Size:

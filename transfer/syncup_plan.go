@@ -15,13 +15,13 @@ type task struct {
 	Entry
 	// object is the object of the name; its key is empty if there is none.
 	object guard.Info
-	do     doing
+	do     action
 }
 
-type doing int
+type action int
 
 const (
-	sending doing = iota
+	sending action = iota
 	comparing
 	skipping
 	deleting
@@ -137,7 +137,7 @@ func (s *syncUp) noteCovering(key string) {
 }
 
 // decide decides what to do about a file from the listing.
-func (s *syncUp) decide(t task) doing {
+func (s *syncUp) decide(t task) action {
 	o := t.object
 	switch {
 	case t.Err != nil || o.Key == "" || o.Size != t.Size || isTombstone(o):

@@ -9,7 +9,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// DefaultConcurrency is the default number of files or objects at once.
+// DefaultConcurrency is the default number of files or objects transferred at once.
 const DefaultConcurrency = 16
 
 // Outcomes besides those of writes, which are in package guard.

@@ -74,7 +74,7 @@ func (s Source) Files(ctx context.Context, w Walk) iter.Seq2[Entry, error] {
 // by name: a memory reads its keys ahead in that order.
 const entriesAtOnce = 1 << 14
 
-// sorted, as atOnce, reads each folder completely.
+// sorted, when passed as atOnce, reads each folder completely.
 const sorted = -1
 
 // entries yields the files and everything else. If sorted, they come in the byte order of
@@ -281,7 +281,7 @@ func within(paths []string, path string) bool {
 		return false
 	}
 	const slash = string(filepath.Separator)
-	path, _ = filepath.Abs(path) // without a working folder, a relative path can't be opened either
+	path, _ = filepath.Abs(path) // without a working directory, a relative path can't be opened either
 	return slices.ContainsFunc(paths, func(p string) bool { return strings.HasPrefix(path+slash, p+slash) })
 }
 

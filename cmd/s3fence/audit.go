@@ -51,7 +51,7 @@ type auditJSON struct {
 	Aborted    int64                `json:"aborted_uploads,omitempty"`
 	Heads      int64                `json:"heads,omitempty"`
 	Seconds    float64              `json:"seconds"`
-	Rate       float64              `json:"rate"` // objects a second
+	Rate       float64              `json:"rate"` // objects per second
 	LastKey    string               `json:"last_key,omitempty"`
 	Note       string               `json:"note,omitempty"`
 	HTML       string               `json:"html,omitempty"`

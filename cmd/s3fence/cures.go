@@ -254,7 +254,7 @@ func (a *app) curesOf(err error) []guard.Cure {
 		return []guard.Cure{{Kind: cureSkipLinks}}
 	case noDynamoDB(err) && (here{a: a}).name() == "init":
 		return []guard.Cure{{Kind: cureCountInBucket}}
-	case noDynamoDB(err): // the scope may be in use, so a new counter is no cure
+	case noDynamoDB(err): // the scope may be in use, so a new counter won't help
 		return []guard.Cure{{Kind: cureNameIssuer}}
 	case errors.Is(err, errRegion):
 		return []guard.Cure{{Kind: cureRegion}}

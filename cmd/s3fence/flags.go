@@ -192,8 +192,8 @@ func (m *manyFlags) check(f *pflag.FlagSet, only ...string) error {
 	return nil
 }
 
-// leastRead is the smallest --part-size of a download: each part is a request.
-const leastRead = 1 << 20
+// minDownloadPart is the smallest --part-size of a download: each part is a request.
+const minDownloadPart = 1 << 20
 
 // partSizeFlag adds --part-size: bytes, with or without a unit.
 func partSizeFlag(f *pflag.FlagSet, n *int64, least uint64, usage, byDefault string) {

@@ -83,7 +83,7 @@ get fails with not found.`,
 	p.add(f)
 	f.Lookup("concurrency").Usage = fmt.Sprintf("how many objects at once; without -r, how many parts of the object (default %d)", guard.DefaultConcurrency)
 	globFlags(f, &p.rules)
-	partSizeFlag(f, &p.PartSize, leastRead, "size of the parts in which large objects are read", "16MiB")
+	partSizeFlag(f, &p.PartSize, minDownloadPart, "size of the parts in which large objects are read", "16MiB")
 	dryRunFlag(f, &p.dryRun)
 	f.Lookup("dryrun").Usage = "with -r: show what would be downloaded, and write nothing"
 	c.RunE = func(c *cobra.Command, args []string) (err error) {

@@ -50,12 +50,12 @@ func (a *app) getMany(ctx context.Context, url, dst string, p getFlags) error {
 }
 
 // downloaded returns the result of downloading one object.
-func (a *app) downloaded(ctx context.Context, bucket string, res transfer.Result, err error, dryRun bool) ending {
+func (a *app) downloaded(ctx context.Context, bucket string, res transfer.Result, err error, dryRun bool) objectResult {
 	url := "s3://" + bucket + "/" + res.Key
 	if res.Outcome == transfer.NotFound {
 		j := getJSON{Op: "get", URL: url, DryRun: dryRun, Requests: res.Info.Requests}
 		j.Outcome = string(res.Outcome)
-		return ending{json: j, outcome: j.Outcome, text: outcomeText(j.Outcome, false) + " " + printable(url)}
+		return objectResult{json: j, outcome: j.Outcome, text: outcomeText(j.Outcome, false) + " " + printable(url)}
 	}
 	switch {
 	case err == nil:
@@ -64,5 +64,5 @@ func (a *app) downloaded(ctx context.Context, bucket string, res transfer.Result
 		err = fmt.Errorf("get %s: %w", url, err)
 	}
 	j, text := newGetJSON(url, res.File, dryRun, res.Info, err)
-	return ending{json: j, text: text, outcome: j.Outcome, err: err, bytes: res.Bytes}
+	return objectResult{json: j, text: text, outcome: j.Outcome, err: err, bytes: res.Bytes}
 }

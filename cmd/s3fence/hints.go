@@ -10,9 +10,9 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// mostHints limits the lines per kind of cure when each object has its own. Hints that
+// maxHints limits the lines per kind of cure when each object has its own. Hints that
 // settle an unknown outcome are always printed, because nothing else can settle it.
-const mostHints = 5
+const maxHints = 5
 
 // A hintList holds the hints for one error or for the errors of many objects, without
 // duplicates.
@@ -35,7 +35,7 @@ func (l *hintList) addError(h here, err error) {
 	if c := s3store.CauseOf(err); c != nil && len(cures) == 0 {
 		cures = c.Cures
 		for _, line := range c.Advice {
-			if len(l.advice) < mostHints && !slices.Contains(l.advice, line) {
+			if len(l.advice) < maxHints && !slices.Contains(l.advice, line) {
 				l.advice = append(l.advice, line)
 			}
 		}
@@ -70,7 +70,7 @@ func (l *hintList) line(h here, c guard.Cure) {
 		if l.lines == nil {
 			l.lines, l.more = make(map[guard.CureKind][]string), make(map[guard.CureKind]int)
 		}
-		if len(l.lines[c.Kind]) < mostHints || c.Kind == guard.CureRunAgain {
+		if len(l.lines[c.Kind]) < maxHints || c.Kind == guard.CureRunAgain {
 			l.lines[c.Kind] = append(l.lines[c.Kind], line)
 		} else {
 			l.more[c.Kind]++

@@ -20,8 +20,8 @@ import (
 	"github.com/s3fence/s3fence/transfer"
 )
 
-// An ending is the result for one of many objects.
-type ending struct {
+// An objectResult is the result for one of many objects.
+type objectResult struct {
 	json    any    // its JSON line, nil for none
 	text    string // its line of text; an error's text is the error itself
 	outcome string // counted under this name
@@ -32,9 +32,9 @@ type ending struct {
 
 // overMany calls do for all items, several at once. An item that is refused or fails
 // does not stop the others, unless m says so. An error from items ends it.
-func overMany[T any](ctx context.Context, t *tally, m manyFlags, items iter.Seq2[T, error], do func(context.Context, T) ending) {
+func overMany[T any](ctx context.Context, t *tally, m manyFlags, items iter.Seq2[T, error], do func(context.Context, T) objectResult) {
 	type numbered struct {
-		ending
+		objectResult
 		nth int
 	}
 	more := func() bool { return !t.stops(m.failFast) }
@@ -45,7 +45,7 @@ func overMany[T any](ctx context.Context, t *tally, m manyFlags, items iter.Seq2
 			t.ended(ctx, err)
 			continue
 		}
-		t.add(e.nth, e.ending)
+		t.add(e.nth, e.objectResult)
 	}
 }
 
@@ -79,8 +79,8 @@ type tally struct {
 	unreadables []error // the first of their errors
 }
 
-// mostUnreadable limits how many are named at the end.
-const mostUnreadable = 1000
+// maxUnreadable limits how many are named at the end.
+const maxUnreadable = 1000
 
 // newTally starts to count. The caller must call end.
 func newTally(a *app, op, url string, bar *progress) *tally {
@@ -88,7 +88,7 @@ func newTally(a *app, op, url string, bar *progress) *tally {
 }
 
 // add counts the n-th object and prints its result.
-func (t *tally) add(n int, e ending) {
+func (t *tally) add(n int, e objectResult) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.counts[e.outcome]++
@@ -100,7 +100,7 @@ func (t *tally) add(n int, e ending) {
 		switch {
 		case errors.Is(e.err, transfer.ErrUnreadable): // printed at the end, where people look
 			t.hints.addError(here{t.a, e.file}, e.err)
-			if t.unreadable++; t.unreadable <= mostUnreadable {
+			if t.unreadable++; t.unreadable <= maxUnreadable {
 				t.unreadables = append(t.unreadables, e.err)
 			}
 		case !lost || !t.lost: // once, although all pending objects have this error
@@ -123,7 +123,7 @@ func (t *tally) say(n int, v any, text string) {
 }
 
 // one counts a result of package transfer. It reports whether to continue.
-func (t *tally) one(ctx context.Context, res transfer.Result, err error, e ending) bool {
+func (t *tally) one(ctx context.Context, res transfer.Result, err error, e objectResult) bool {
 	switch {
 	case errors.Is(err, transfer.ErrNotDeleted): // the reasons were already reported
 		t.a.reportLine(err)
@@ -175,8 +175,8 @@ func (t *tally) stops(failFast bool) bool {
 	return t.broken || t.lost || failFast && t.worst != nil
 }
 
-// well reports whether everything was done.
-func (t *tally) well() bool {
+// succeeded reports whether everything was done.
+func (t *tally) succeeded() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.worst == nil && !t.broken

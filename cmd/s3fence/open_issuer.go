@@ -117,7 +117,7 @@ func (e finalError) Unwrap() error { return e.error }
 // RetryableError tells the SDK not to retry.
 func (finalError) RetryableError() bool { return false }
 
-// noDynamoDB reports whether a request did not reach DynamoDB, for no better known reason.
+// noDynamoDB reports whether a request did not reach DynamoDB, with no more specific cause.
 func noDynamoDB(err error) bool {
 	op, ok := errors.AsType[*smithy.OperationError](err)
 	return ok && op.Service() == dynamodb.ServiceID && errors.As(err, new(*smithyhttp.RequestSendError)) &&
@@ -173,7 +173,7 @@ func (a *app) token(ctx context.Context, g *guard.Guard, dryRun bool, check func
 		}
 		var iss guard.Issuer = counter
 		if dryRun {
-			if iss, err = a.foresee(ctx, counter, scope); err != nil {
+			if iss, err = a.newDryRunIssuer(ctx, counter, scope); err != nil {
 				return tok, false, err
 			}
 		}
@@ -205,11 +205,11 @@ func writable(key string, o guard.PutOptions) func(scope string) error {
 	return func(scope string) error { return guard.CheckPut(scope, key, &o) }
 }
 
-// A foreseer returns the token that the counter would issue next, and takes none.
-type foreseer struct{ peeker }
+// A dryRunIssuer returns the token that the counter would issue next, and takes none.
+type dryRunIssuer struct{ peeker }
 
 // Issue implements guard.Issuer.
-func (f foreseer) Issue(ctx context.Context, scope string) (guard.Token, error) {
+func (f dryRunIssuer) Issue(ctx context.Context, scope string) (guard.Token, error) {
 	id, last, err := f.Peek(ctx, scope)
 	if err != nil {
 		return guard.Token{}, err
@@ -217,14 +217,14 @@ func (f foreseer) Issue(ctx context.Context, scope string) (guard.Token, error) 
 	return guard.NewToken(id, scope, last+1)
 }
 
-// foresee returns an issuer for a dry run.
-func (a *app) foresee(ctx context.Context, iss scopeMaker, scope string) (guard.Issuer, error) {
+// newDryRunIssuer returns an issuer for a dry run.
+func (a *app) newDryRunIssuer(ctx context.Context, iss scopeMaker, scope string) (guard.Issuer, error) {
 	if a.local != nil { // it creates a counter when its scope is first used
 		if _, _, err := iss.CreateScope(ctx, scope); err != nil {
 			return nil, err
 		}
 	}
-	return foreseer{iss}, nil
+	return dryRunIssuer{iss}, nil
 }
 
 // readToken parses the text of a token, or of the file after an @.

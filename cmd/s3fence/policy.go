@@ -80,7 +80,7 @@ policy conditions on If-Match: there, policies can deny only deletes and setting
 	f.BoolVar(&p.lifecycle, "lifecycle", false, "print lifecycle rules for old versions of s3fence's own objects, and no policies")
 	f.StringVar(&p.format, "format", "json", "json or terraform")
 	f.StringVar(&p.dialect, "for", string(policy.AWS), "the server to print policies for: aws or minio")
-	// This replaces the persistent flag, which names the one scope to take a token of.
+	// This replaces the persistent flag, which names the one scope to take a token for.
 	f.StringArrayVar(&p.scopes, "scope", nil, "a writer may take tokens of this `SCOPE`, or of all scopes with a prefix (SCOPE*); may be repeated [S3FENCE_SCOPE]")
 	f.StringArrayVar(&p.admins, "admin-arn", nil, "`ARN` of a role or user who may delete and change settings; may be repeated")
 	f.StringArrayVar(&p.writers, "writer-arn", nil, "`ARN` of a writer in another account to allow in the bucket's policy; may be repeated")

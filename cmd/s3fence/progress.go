@@ -192,8 +192,7 @@ func (p *progress) count() func(n int64) {
 	return p.add
 }
 
-// A screen is standard output or standard error. Its terminal may also show a
-// progress.
+// A screen is standard output or standard error. Its terminal may also show progress.
 type screen struct {
 	a *app
 	w io.Writer
@@ -203,7 +202,7 @@ type screen struct {
 func (s screen) Write(b []byte) (int, error) { return s.a.shown.Load().write(s.w, b) }
 
 // watch finds out whether standard error is a terminal. Later output does not mix with
-// a progress.
+// the progress display.
 func (a *app) watch() {
 	if !isTerminal(a.stderr) || a.getenv("TERM") == "dumb" {
 		return

@@ -152,7 +152,7 @@ func (a *app) publish(ctx context.Context, dir, url string, p publishFlags) erro
 			t.failed(j, j.Outcome)
 			return
 		}
-		t.add(0, ending{json: j, outcome: j.Outcome, text: describe(res, p.DryRun), bytes: res.Bytes})
+		t.add(0, objectResult{json: j, outcome: j.Outcome, text: describe(res, p.DryRun), bytes: res.Bytes})
 	}
 	set, err := publish.New(g).Publish(ctx, tok, dataset, files, &p.Options)
 	switch {

@@ -94,7 +94,7 @@ func (a *app) publishGC(ctx context.Context, url string, p gcFlags) error {
 	t := newTally(a, "publish-gc", url, a.progress("removing", unknown, objects))
 	t.outcomes, t.always, t.dryRun, t.sizes = []string{garbageRemoved, garbageKept}, 2, p.dryRun, true
 	var until time.Duration
-	overMany(ctx, t, p.manyFlags, t.garbage(ctx, g, dataset, p.keep, &until), func(ctx context.Context, f publish.Garbage) ending {
+	overMany(ctx, t, p.manyFlags, t.garbage(ctx, g, dataset, p.keep, &until), func(ctx context.Context, f publish.Garbage) objectResult {
 		j := garbageJSON{Op: "publish-gc", URL: f.URL, DryRun: p.dryRun, Token: f.Number, Bytes: f.Size}
 		j.Outcome = garbageRemoved
 		if !f.LastModified.IsZero() {
@@ -107,9 +107,9 @@ func (a *app) publishGC(ctx context.Context, url string, p gcFlags) error {
 		}
 		if err != nil {
 			j.failure = newFailure(err)
-			return ending{json: j, outcome: j.Outcome, err: err}
+			return objectResult{json: j, outcome: j.Outcome, err: err}
 		}
-		return ending{json: j, text: outcomeText(garbageRemoved, p.dryRun) + " " + printable(f.URL), outcome: garbageRemoved, bytes: f.Size}
+		return objectResult{json: j, text: outcomeText(garbageRemoved, p.dryRun) + " " + printable(f.URL), outcome: garbageRemoved, bytes: f.Size}
 	})
 	if until > 0 && !a.json && !a.quiet {
 		fmt.Fprintf(a.stderr, "s3fence: note: some files are kept for readers of an older set, until %s (--keep %s)\n",

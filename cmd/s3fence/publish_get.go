@@ -137,7 +137,7 @@ run get again. Other files in DIR stay. Nothing is written outside DIR.`,
 	f := c.Flags()
 	floorFlag(c, &floor)
 	f.IntVar(&o.Concurrency, "concurrency", defaultConcurrency, "how many files at once")
-	partSizeFlag(f, &o.PartSize, leastRead, "size of the parts in which large files are read", "16MiB")
+	partSizeFlag(f, &o.PartSize, minDownloadPart, "size of the parts in which large files are read", "16MiB")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		m := manyFlags{recursive: true, concurrency: o.Concurrency}
 		if err := m.check(f); err != nil {

@@ -236,7 +236,7 @@ func (a *app) put(ctx context.Context, src, dst string, p putFlags) error {
 }
 
 // putObject checks the source before it takes a token, so that a wrong file
-// name costs no number. fresh is the token that it took, if any.
+// name doesn't use up a number. fresh is the token that it took, if any.
 func (a *app) putObject(ctx context.Context, open func() (source, error), bucket, key string, p putFlags) (res guard.Result, fresh guard.Token, err error) {
 	if err := guard.CheckKey(key); err != nil {
 		return res, fresh, err

@@ -101,7 +101,7 @@ func (a *app) uploadOptions(ctx context.Context, p putFlags, j *state.Journal, b
 }
 
 // uploaded returns the result of uploading one file.
-func (a *app) uploaded(bucket string, res transfer.Result, err error, dryRun bool) ending {
+func (a *app) uploaded(bucket string, res transfer.Result, err error, dryRun bool) objectResult {
 	w := res.Write
 	if w.URL == "" {
 		w.URL = "s3://" + bucket + "/" + res.Key
@@ -111,9 +111,9 @@ func (a *app) uploaded(bucket string, res transfer.Result, err error, dryRun boo
 	if res.Outcome == transfer.Vanished {
 		j.Outcome = string(res.Outcome)
 		a.log.Warn("the file was removed before it could be read", "file", res.File)
-		return ending{json: j, outcome: j.Outcome, text: outcomeText(j.Outcome, false) + " " + printable(res.File)}
+		return objectResult{json: j, outcome: j.Outcome, text: outcomeText(j.Outcome, false) + " " + printable(res.File)}
 	}
-	e := ending{json: j, outcome: j.Outcome, err: err, file: res.File}
+	e := objectResult{json: j, outcome: j.Outcome, err: err, file: res.File}
 	if err == nil {
 		e.text, e.bytes = describe(w, dryRun), w.Bytes
 	}

@@ -125,7 +125,7 @@ func (a *app) run(ctx context.Context, args []string, f runFlags) error {
 	case f.ttl == 0: // for the library this means the default
 		return usagef("--ttl 0 is not between %v and %v", issuer.MinLeaseTTL, issuer.MaxLeaseTTL)
 	}
-	// Before taking the lease, so that a wrong name costs no number.
+	// Before taking the lease, so that a wrong name doesn't use up a number.
 	path, err := exec.LookPath(args[0])
 	if err != nil {
 		return notRun(err)
@@ -278,7 +278,7 @@ func (a *app) childEnv(tok guard.Token, sequence string) ([]string, error) {
 		set["S3FENCE_NO_PROFILE"] = "1"
 	}
 	// Empty if a flag of ours overrides our variable. Absolute, since the command may
-	// change its folder.
+	// change directory.
 	dir, err := a.localDir()
 	if err == nil && dir != "" {
 		dir, err = filepath.Abs(dir)

@@ -47,7 +47,7 @@ func newSequence() (name string, remove func(), err error) {
 		return "", nil, fmt.Errorf("create the run's private folder, see TMPDIR: %w", err)
 	}
 	remove = func() { _ = os.RemoveAll(dir) }
-	// Absolute, since the command may change its folder.
+	// Absolute, since the command may change directory.
 	if dir, err = filepath.Abs(dir); err == nil {
 		name = filepath.Join(dir, "sequence")
 		err = os.WriteFile(name, sequenceText(0), 0o600)

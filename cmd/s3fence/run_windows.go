@@ -38,7 +38,7 @@ func start(cmd *exec.Cmd) (*process, error) {
 
 func (p *process) signal(os.Signal) {}
 
-// terminate kills: Windows has no softer way to end a program without a window.
+// terminate kills: Windows has no gentler way to end a program without a window.
 func (p *process) terminate() { p.kill() }
 
 func (p *process) kill() { _ = p.cmd.Process.Kill() }

@@ -83,8 +83,8 @@ func (a *app) ownPaths(l stateFlags) (all []string, err error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, ending := range []string{"", "-wal", "-shm", "-journal", ".lock"} {
-			all = append(all, abs+ending)
+		for _, objectResult := range []string{"", "-wal", "-shm", "-journal", ".lock"} {
+			all = append(all, abs+objectResult)
 		}
 	}
 	return all, nil
@@ -164,8 +164,8 @@ func (a *app) endJournal(ctx context.Context, j *state.Journal, t *tally, file s
 	}
 	_, insists := a.givenToken()
 	over := !insists && (t.reasons[string(guard.ErrStale)] || t.reasons[string(guard.ErrReplayed)])
-	switch well := t.well() && ctx.Err() == nil; {
-	case t.dryRun || !well && !over:
+	switch succeeded := t.succeeded() && ctx.Err() == nil; {
+	case t.dryRun || !succeeded && !over:
 		return j.Close()
 	case over:
 		a.log.WarnContext(ctx, "the token was refused, so the next run takes a fresh one and writes all files again", "file", file, "token", j.Token().Number())

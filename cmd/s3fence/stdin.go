@@ -125,7 +125,7 @@ func (c *commandSource) Read(p []byte) (int, error) {
 	return n, c.err
 }
 
-// Close ends the command if it still runs.
+// Close ends the command if it is still running.
 func (c *commandSource) Close() error {
 	c.cancel()
 	if c.out != nil && !c.ended {

@@ -284,10 +284,10 @@ type syncJSON struct {
 }
 
 // sentUp returns the result of uploading a file or deleting an object.
-func (a *app) sentUp(bucket string, res transfer.Result, err error, dryRun bool) ending {
+func (a *app) sentUp(bucket string, res transfer.Result, err error, dryRun bool) objectResult {
 	switch res.Outcome {
 	case transfer.Unchanged:
-		return ending{outcome: string(res.Outcome)}
+		return objectResult{outcome: string(res.Outcome)}
 	case transfer.Kept, transfer.NotFound:
 		url := "s3://" + bucket + "/" + res.Key
 		return stays(syncJSON{Op: "sync", URL: url, DryRun: dryRun}, res, url)
@@ -303,19 +303,19 @@ func (a *app) sentUp(bucket string, res transfer.Result, err error, dryRun bool)
 }
 
 // sentDown returns the result of downloading an object or deleting a file.
-func (a *app) sentDown(ctx context.Context, bucket string, res transfer.Result, err error, dryRun bool) ending {
+func (a *app) sentDown(ctx context.Context, bucket string, res transfer.Result, err error, dryRun bool) objectResult {
 	j := syncJSON{Op: "sync", DryRun: dryRun, File: res.File}
 	switch {
 	case res.Outcome == transfer.Unchanged:
-		return ending{outcome: string(res.Outcome)}
+		return objectResult{outcome: string(res.Outcome)}
 	case res.Outcome == transfer.Kept:
 		return stays(j, res, res.File)
 	case res.Key == "" && err != nil:
 		j.failure = newFailure(err)
-		return ending{json: j, outcome: j.Outcome, err: err}
+		return objectResult{json: j, outcome: j.Outcome, err: err}
 	case res.Key == "":
 		j.Outcome = string(res.Outcome)
-		return ending{json: j, outcome: j.Outcome, text: outcomeText(j.Outcome, dryRun) + " " + printable(res.File)}
+		return objectResult{json: j, outcome: j.Outcome, text: outcomeText(j.Outcome, dryRun) + " " + printable(res.File)}
 	}
 	e := a.downloaded(ctx, bucket, res, err, dryRun)
 	get := e.json.(getJSON)
@@ -324,8 +324,8 @@ func (a *app) sentDown(ctx context.Context, bucket string, res transfer.Result, 
 	return e
 }
 
-// stays returns the ending of something that was not deleted.
-func stays(j syncJSON, res transfer.Result, name string) ending {
+// stays returns the result for something that was not deleted.
+func stays(j syncJSON, res transfer.Result, name string) objectResult {
 	j.Outcome = string(res.Outcome)
 	text := outcomeText(j.Outcome, false) + " " + printable(name)
 	switch {
@@ -337,5 +337,5 @@ func stays(j syncJSON, res transfer.Result, name string) ending {
 		j.Kept, _ = guard.Explain(res.Why)
 		text += ": " + res.Why.Error()
 	}
-	return ending{json: j, outcome: j.Outcome, text: text}
+	return objectResult{json: j, outcome: j.Outcome, text: text}
 }

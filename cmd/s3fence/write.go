@@ -255,23 +255,23 @@ func (a *app) writeMany(ctx context.Context, v verb, url string, m manyFlags) er
 	if fresh {
 		t.token = tok
 	}
-	overMany(ctx, t, m, v.keys(ctx, g, key), func(ctx context.Context, key string) ending {
+	overMany(ctx, t, m, v.keys(ctx, g, key), func(ctx context.Context, key string) objectResult {
 		res, err := v.write(ctx, g, tok, key)
 		err = a.interrupted(ctx, bucket, key, &res, err)
-		return v.ending(res, err)
+		return v.objectResult(res, err)
 	})
 	return t.end()
 }
 
-func (v verb) ending(res guard.Result, err error) ending {
+func (v verb) objectResult(res guard.Result, err error) objectResult {
 	j := writeJSON{Op: v.op, URL: res.URL, DryRun: v.dryRun}
 	if errors.Is(err, guard.ErrNotFound) && !refused(err) {
 		j.fill(res, nil)
 		j.Outcome, j.Bytes = v.gone, nil
-		return ending{json: j, outcome: v.gone, text: outcomeText(v.gone, false) + " " + printable(res.URL)}
+		return objectResult{json: j, outcome: v.gone, text: outcomeText(v.gone, false) + " " + printable(res.URL)}
 	}
 	j.fill(res, err)
-	e := ending{json: j, outcome: j.Outcome, err: err}
+	e := objectResult{json: j, outcome: j.Outcome, err: err}
 	if err == nil {
 		e.text = describe(res, v.dryRun)
 	}

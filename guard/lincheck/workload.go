@@ -224,7 +224,7 @@ func (w *Workload) choose(ctx context.Context, r *rand.Rand, s *shared, own *wri
 		return other, nil
 	case n < 94: // somebody's token, under a number of its own choice
 		next.token = other.token
-	default: // somebody's write again, with other bytes
+	default: // somebody's write again, with different bytes
 		other.content = next.content
 		return other, nil
 	}

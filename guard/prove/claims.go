@@ -297,7 +297,7 @@ func together(ctx context.Context, s *stage) error {
 			for more := true; more; {
 				select {
 				case <-stop:
-					more = false // after one more read, of what was written last
+					more = false // after one more read, which sees the last write
 				default:
 				}
 				switch body, rec, err := o.read(ctx); {

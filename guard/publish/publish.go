@@ -94,7 +94,7 @@ type Published struct {
 //
 // A set has at most [MaxFiles] files and its manifest less than [MaxManifest]
 // bytes. Errors are those of [guard.Guard.Put]. [guard.ErrOutcomeUnknown] is about the
-// manifest, never about a file. The same WriteID with other files is [guard.ErrReplayed].
+// manifest, never about a file. The same WriteID with different files is [guard.ErrReplayed].
 func (p *Publisher) Publish(ctx context.Context, tok guard.Token, dataset string, files []File, opts *Options) (Published, error) {
 	run := publication{Publisher: p, tok: tok, dataset: dataset, files: files}
 	if opts != nil {

@@ -3,8 +3,8 @@ package state
 import "time"
 
 const (
-	// leastAhead and mostAhead bound how many keys are read at once.
-	leastAhead, mostAhead = 4, 256
+	// minAhead and maxAhead bound how many keys are read at once.
+	minAhead, maxAhead = 4, 256
 	// aheadAge is how long rows that were read ahead stay valid: another process may have the
 	// file open.
 	aheadAge = time.Second
@@ -51,9 +51,9 @@ func (s *stretch) learn(p place, r memoryRow) {
 // next is how many keys to read next: more while they are used, fewer while they are not.
 func (s *stretch) next() int {
 	if s.hits >= s.size/2 {
-		return min(max(2*s.size, leastAhead), mostAhead)
+		return min(max(2*s.size, minAhead), maxAhead)
 	}
-	return max(s.size/2, leastAhead)
+	return max(s.size/2, minAhead)
 }
 
 // readAhead reads the row of a key and some that come after it.

@@ -131,10 +131,10 @@ func (f *File) giveUp(err error) {
 // complaint returns the error that disabled the file, but only to the first caller, so that it
 // is logged once. The lock is held.
 func (f *File) complaint() error {
-	if f.told {
+	if f.reported {
 		return nil
 	}
-	f.told = true
+	f.reported = true
 	return f.broken
 }
 

@@ -105,17 +105,17 @@ type File struct {
 	recall, noted,
 	remember, note *sql.Stmt // closed with them
 
-	reading sync.Mutex // held while reading ahead
-	mu      sync.Mutex
-	room    *sync.Cond // in next
-	next    *batch     // being gathered
-	taken   *batch     // being written
-	writing bool       // a goroutine is writing batches
-	broken  error      // why nothing is written any more
-	told    bool       // broken was reported
-	closed  bool
-	written int     // batches
-	ahead   stretch // what was read last
+	reading  sync.Mutex // held while reading ahead
+	mu       sync.Mutex
+	room     *sync.Cond // in next
+	next     *batch     // being gathered
+	taken    *batch     // being written
+	writing  bool       // a goroutine is writing batches
+	broken   error      // why nothing is written any more
+	reported bool       // broken was reported
+	closed   bool
+	written  int     // batches
+	ahead    stretch // what was read last
 }
 
 // Open opens the state file at path. If there is none, Open creates it with owner-only
@@ -298,7 +298,7 @@ func (f *File) failed(doing string, err error) error {
 func (f *File) Reported() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.told
+	return f.reported
 }
 
 // Close writes the pending entries and closes the file, for everything obtained from it. Close

@@ -185,7 +185,7 @@ func (h Harness) notTorn(t *testing.T) {
 			break
 		}
 		etags[i] = res.ETag
-		if i%10 == 0 { // a store may be quicker than the readers start
+		if i%10 == 0 { // a fast store may finish before the readers start
 			select {
 			case <-read:
 			case <-ended:

@@ -43,7 +43,7 @@ func send(t *testing.T, s guard.Store, up guard.Upload, number int, body []byte)
 	return p
 }
 
-// An assembled is an upload whose parts are sent, and which only needs to be completed.
+// An assembled is an upload whose parts were sent, and which only needs to be completed.
 type assembled struct {
 	up    guard.Upload
 	parts []guard.Part

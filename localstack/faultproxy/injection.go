@@ -103,21 +103,21 @@ func (in *Injection) Remove() {
 	in.Release()
 }
 
-// A met is a fault and the rule that triggered it. The rule is nil for a chooser's fault.
-type met struct {
+// A firedFault is a fault and the rule that triggered it. The rule is nil for a chooser's fault.
+type firedFault struct {
 	Fault
 	in *Injection
 }
 
 // takesEffect notifies callers that are waiting for the fault.
-func (m met) takesEffect() {
+func (m firedFault) takesEffect() {
 	if m.in != nil {
 		m.in.reach.Do(func() { close(m.in.reached) })
 	}
 }
 
 // wait waits out a delay or a hold. It returns false if the proxy was closed.
-func (p *Proxy) wait(f met) bool {
+func (p *Proxy) wait(f firedFault) bool {
 	if f.Kind == Delay {
 		timer := time.NewTimer(f.Delay)
 		defer timer.Stop()
@@ -136,7 +136,7 @@ func (p *Proxy) wait(f met) bool {
 	}
 }
 
-func (p *Proxy) waitAll(held []met) bool {
+func (p *Proxy) waitAll(held []firedFault) bool {
 	for _, f := range held {
 		f.takesEffect()
 		if !p.wait(f) {

@@ -153,7 +153,7 @@ func (p *Proxy) ClearRequests() {
 }
 
 // arrive logs a request and returns the faults that apply to it.
-func (p *Proxy) arrive(r *http.Request) (*Request, []met) {
+func (p *Proxy) arrive(r *http.Request) (*Request, []firedFault) {
 	q := &Request{Method: r.Method, Header: r.Header.Clone()}
 	q.Header.Del("Authorization")
 	q.Header.Del("X-Amz-Security-Token")
@@ -170,7 +170,7 @@ func (p *Proxy) arrive(r *http.Request) (*Request, []met) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.log = append(p.log, q)
-	var faults []met
+	var faults []firedFault
 	decided := false
 	for _, in := range p.injections {
 		if !in.rule.matches(q) {
@@ -182,19 +182,19 @@ func (p *Proxy) arrive(r *http.Request) (*Request, []met) {
 			continue
 		}
 		in.fired++
-		faults = append(faults, met{in.rule.Fault, in})
+		faults = append(faults, firedFault{in.rule.Fault, in})
 		if decided = in.rule.Fault.decides(); decided {
 			break
 		}
 	}
 	if p.asAWS && !decided && p.overtaken(q) {
-		faults, decided = append(faults, met{Fault{Kind: Status, Status: http.StatusConflict}, nil}), true
+		faults, decided = append(faults, firedFault{Fault{Kind: Status, Status: http.StatusConflict}, nil}), true
 	}
 	if p.chooser != nil && !decided {
 		op := operation(q)
 		p.counts[op]++
 		if f := p.chooser.Choose(op, p.counts[op]); f != (Fault{}) {
-			faults = append(faults, met{f, nil})
+			faults = append(faults, firedFault{f, nil})
 		}
 	}
 	for _, f := range faults {
@@ -253,8 +253,8 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 	if len(faults) > 0 {
 		ctx = p.ctx
 	}
-	var final met
-	var held []met
+	var final firedFault
+	var held []firedFault
 	duplicate := false
 	for _, f := range faults {
 		switch f.Kind {

@@ -34,7 +34,7 @@ type MinIOOptions struct {
 	// same ETags as S3.
 	NoCompat bool
 	// Compress compresses objects whose keys end in .zeros, so that a test of large ones needs
-	// little disk. Default: MinIO compresses none.
+	// little disk. Default: MinIO compresses nothing.
 	Compress bool
 	// TLS makes MinIO serve HTTPS with a newly generated certificate. See [Server.Roots].
 	TLS bool

@@ -271,7 +271,7 @@ func (c *Config) profileRoot(bucket string) (in, root string) {
 	return c.RootBucket, strings.TrimLeft(strings.TrimRight(c.Root, "/")+"/"+bucket, "/")
 }
 
-// probeRoot is the root of what the doctor writes into bucket itself.
+// probeRoot is the root of what doctor writes into bucket itself.
 func (c *Config) probeRoot(bucket string) string {
 	if c.RootBucket == bucket {
 		return c.Root

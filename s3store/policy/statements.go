@@ -33,7 +33,7 @@ var (
 	deleteObjects = []string{"s3:DeleteObject", "s3:DeleteObjectVersion"}
 	// Replication into the bucket writes and deletes with no condition.
 	replicate = []string{"s3:ReplicateDelete", "s3:ReplicateObject"}
-	// What the doctor reads.
+	// What doctor reads.
 	readAllSettings = []string{"s3:GetLifecycleConfiguration", "s3:GetReplicationConfiguration"}
 	changeSettings  = []string{
 		"s3:DeleteBucket", "s3:DeleteBucketPolicy", "s3:PutBucketPolicy", "s3:PutBucketVersioning",

@@ -66,7 +66,7 @@ func judge(err error) answer {
 	case status >= 500, status == http.StatusRequestTimeout, status == http.StatusTooManyRequests, status == 499:
 		return failed
 	case code == "RequestTimeout", code == "SlowDown", code == "Throttling", code == "ThrottlingException", code == "RequestLimitExceeded":
-		return failed // S3 says with 400 that a body did not arrive in time
+		return failed // S3 answers 400 if a body did not arrive in time
 	case status >= 400:
 		return rejected
 	}

@@ -16,7 +16,7 @@ import (
 // minPart is the minimum size of every part except the last.
 const minPart = 5 << 20
 
-// A session is a multipart upload whose parts are sent: only Complete remains.
+// A session is a multipart upload whose parts were sent: only Complete remains.
 type session struct {
 	upload
 	parts []types.CompletedPart

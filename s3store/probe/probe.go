@@ -333,7 +333,7 @@ func (p *probe) all(ctx context.Context) error {
 
 // reach returns an error if the client can't talk to the bucket at all, for example because of
 // its region or a certificate. Every check would fail, through no fault of the store. A denied
-// HEAD is no such error: S3 denies it for a missing key unless the caller may list the bucket.
+// HEAD does not count: S3 denies it for a missing key unless the caller may list the bucket.
 func (p *probe) reach(ctx context.Context) error {
 	_, err := p.Store.Head(ctx, p.root+"absent", guard.HeadOptions{})
 	status, _ := statusOf(err)

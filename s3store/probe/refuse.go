@@ -157,7 +157,7 @@ func (p *probe) checksumKept(ctx context.Context) (finding, error) {
 	return found(Info, "%s", obj.Checksum.Algorithm), nil
 }
 
-// checksumRefused sends the CRC of other bytes.
+// checksumRefused sends the CRC of different bytes.
 func (p *probe) checksumRefused(ctx context.Context) (finding, error) {
 	key := p.key("crc")
 	w := p.content("crc")

@@ -28,7 +28,7 @@ type part struct {
 	body []byte
 }
 
-const leastPart = 5 << 20
+const minPart = 5 << 20
 
 // CreateUpload implements [guard.Store].
 func (s *Store) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
@@ -222,7 +222,7 @@ func (s *Store) assemble(u *upload, parts []guard.Part) (body, sums []byte, err 
 			return nil, nil, fmt.Errorf("%s: part %d after part %d: %w", u.Key, p.Number, parts[i-1].Number, guard.ErrRejected)
 		case !ok || quote(have.sum, "") != p.ETag:
 			return nil, nil, fmt.Errorf("%s: no part %d with ETag %s: %w", u.Key, p.Number, p.ETag, guard.ErrRejected)
-		case i < len(parts)-1 && len(have.body) < leastPart && !s.SmallParts:
+		case i < len(parts)-1 && len(have.body) < minPart && !s.SmallParts:
 			return nil, nil, fmt.Errorf("%s: part %d has %d bytes: %w", u.Key, p.Number, len(have.body), guard.ErrRejected)
 		}
 		bodies = append(bodies, have.body)

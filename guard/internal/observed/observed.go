@@ -50,7 +50,7 @@ func (o *Observer) Want(t *testing.T, want ...string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if !slices.Equal(o.told, want) {
-		t.Errorf("told\n%s\nwant\n%s", strings.Join(o.told, "\n"), strings.Join(want, "\n"))
+		t.Errorf("got\n%s\nwant\n%s", strings.Join(o.told, "\n"), strings.Join(want, "\n"))
 	}
 	if o.open != 0 {
 		t.Errorf("%d operations did not end", o.open)
