@@ -27,6 +27,8 @@ type Cure struct {
 	Issuer  IssuerID
 	Fence   Fence
 	WriteID WriteID
+	// ETag is the caller's condition on the write to repeat, if it had one.
+	ETag string
 	// TTL is the lease's time to live.
 	TTL time.Duration
 }

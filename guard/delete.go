@@ -41,7 +41,7 @@ func (g *Guard) Delete(ctx context.Context, tok Token, key string, opts *DeleteO
 	}
 	return g.write(ctx, tok, key, deletion(o), Body{}, PutOptions{
 		Headers: ownHeaders,
-		SSE:     o.SSE, SSEKMSKeyID: o.SSEKMSKeyID, Sequence: o.Sequence, WriteID: o.WriteID, DryRun: o.DryRun,
+		SSE:     o.SSE, SSEKMSKeyID: o.SSEKMSKeyID, Sequence: o.Sequence, WriteID: o.WriteID, DryRun: o.DryRun, IfETag: o.IfETag,
 	})
 }
 

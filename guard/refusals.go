@@ -98,7 +98,7 @@ func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
 			r.Detail = "if it is not in the object at " + clock(w.settled) + ", by the store's clock, it never will be"
 		}
 		o := r.Offered
-		r.Cures = []Cure{{Kind: CureRunAgain, URL: w.res.URL, Issuer: o.Issuer, Scope: o.Scope, Fence: o.Fence(), WriteID: o.WriteID}}
+		r.Cures = []Cure{{Kind: CureRunAgain, URL: w.res.URL, Issuer: o.Issuer, Scope: o.Scope, Fence: o.Fence(), WriteID: o.WriteID, ETag: w.opts.IfETag}}
 	}
 	if !w.kind.internal {
 		return r

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"testing/fstest"
 
@@ -139,5 +140,32 @@ func TestSyncUpOfReplacedSource(t *testing.T) {
 	}
 	if !errors.Is(last, ErrChanged) || p.live("m/")["b"] != "1" {
 		t.Errorf("%v; left: %v", last, p.live("m/"))
+	}
+}
+
+// A link to a disk that is not mounted may hide included files, even if its own name is not
+// included.
+func TestSyncUpKeepsWhatIsBehindBrokenLink(t *testing.T) {
+	p := newPlace(t)
+	p.put("s", "m/disk/f.csv", "1")
+	dir := tree(t, map[string]string{"k.csv": "1"})
+	if err := os.Symlink("nowhere", filepath.Join(dir, "disk")); err != nil {
+		t.Fatal(err)
+	}
+	o := deleteUp()
+	o.Rules = rules(t, "+*.csv")
+	p.mirror(dir, *o).want(t, nil, "k.csv created")
+}
+
+// Unchanged files count towards the total.
+func TestSyncUpProgress(t *testing.T) {
+	p := newPlace(t)
+	dir := tree(t, map[string]string{"a": "12"})
+	p.mirror(dir, SyncUpOptions{})
+	write(t, filepath.Join(dir, "b"), "345")
+	var done atomic.Int64
+	p.mirror(dir, SyncUpOptions{UploadOptions: UploadOptions{Progress: func(n int64) { done.Add(n) }, Total: func(_, _ int64) {}}})
+	if done.Load() != 5 {
+		t.Errorf("progress of %d bytes, want 5", done.Load())
 	}
 }

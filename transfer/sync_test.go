@@ -420,7 +420,9 @@ func TestSyncUpRemembers(t *testing.T) {
 		}
 		return s
 	}
-	mirror().want(t, nil, "older created", "same created", "theirs created", "touched created")
+	// It also learns about a file that was sent before there was a Mirror.
+	p.put("s", "m/older", "1")
+	mirror().want(t, nil, "older unchanged", "same created", "theirs created", "touched created")
 	mirror().want(t, nil, "older unchanged", "same unchanged", "theirs unchanged", "touched unchanged")
 	write(t, filepath.Join(dir, "older"), "2")
 	age(t, filepath.Join(dir, "older"), time.Hour)

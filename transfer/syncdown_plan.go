@@ -3,6 +3,7 @@ package transfer
 import (
 	"context"
 	"errors"
+	"fmt"
 	"hash/maphash"
 	"iter"
 	"path/filepath"
@@ -40,11 +41,13 @@ func (s *syncDown) tasks(ctx context.Context) iter.Seq2[pair, error] {
 		upTo := func(name string, all bool) (ok bool, err error) {
 			for more && (all || file.Name < name) {
 				switch {
+				case !s.Delete: // not even an unreadable folder matters, such as lost+found
 				case file.Err != nil:
-					if !yield(pair{object: object{name: file.Name, err: file.Err}, local: file}, nil) {
+					err := fmt.Errorf("look for files to delete in %s: %w", s.dst, errors.Unwrap(file.Err))
+					if !yield(pair{object: object{name: file.Name, err: err}, local: file}, nil) {
 						return false, nil
 					}
-				case s.Delete:
+				default:
 					if !yield(pair{local: file, do: deleting}, nil) {
 						return false, nil
 					}

@@ -20,7 +20,8 @@ import (
 type SyncUpOptions struct {
 	// UploadOptions are those of [Upload]. Journal must be nil: to continue an interrupted
 	// mirror, run it again; files that were sent are then unchanged. Tombstones get the
-	// encryption and the Sequence of Put.
+	// encryption and the Sequence of Put. If Total is set, it and Progress count unchanged
+	// files too.
 	UploadOptions
 	SyncOptions
 }
@@ -33,7 +34,8 @@ type SyncUpOptions struct {
 // as in aws-cli: SyncUp does not detect a file that was replaced by an older one of the
 // same size, or that was changed while this machine's clock was behind the store's. Mirror
 // detects both from the second run on, Checksum always. Files without a time, such as those of
-// an embed.FS, are compared as with Checksum.
+// an embed.FS, are compared as with Checksum. Adoption updates the time of an object, so use
+// Checksum for the first run after it.
 //
 // Only objects of tok's scope are deleted. Objects that are unfenced or belong to another
 // scope are [Kept], and so are objects that were written after they were listed: the tombstone
@@ -187,6 +189,12 @@ func (s *syncUp) one(ctx context.Context, nth int, t task) planned {
 }
 
 func (s *syncUp) unchanged(nth int, t task) done {
+	if _, known := s.recalled(t.object.Key, t.Size, t.Time, t.object.ETag); !known && !s.byBytes(t) && !s.SizeOnly && !s.o.Put.DryRun {
+		s.remember(t.object.Key, t.Size, t.Time, t.object.ETag)
+	}
+	if s.o.Progress != nil && s.o.Total != nil {
+		s.o.Progress(t.Size)
+	}
 	return done{Result: Result{Name: t.Name, File: t.Path, Key: t.object.Key, URL: t.object.URL, Outcome: Unchanged, Bytes: t.Size, Nth: nth}}
 }
 

@@ -227,6 +227,9 @@ func (w *walk) look(e fs.DirEntry, in string) (t child, ok bool) {
 		return t, enters
 	case err == nil:
 		t.info, t.mode = info, info.Mode()
+	case !takes: // it may stand for a folder of included files, which a mirror must not delete
+		t.left = true
+		return t, true
 	default:
 		err = fmt.Errorf("%w %s: %w", ErrBadLink, w.path(t.name), cmp.Or(errors.Unwrap(err), err)) // without a PathError's path
 	}

@@ -184,7 +184,7 @@ func (a *app) removeMoved(ctx context.Context, g *guard.Guard, tok guard.Token, 
 	res, err := g.Delete(ctx, tok, key, o.deletion(etag, o.DryRun))
 	err = a.interrupted(ctx, bucket, key, &res, err)
 	if err != nil {
-		err = fmt.Errorf("the copy was made, but %s was not deleted: %w", url, err)
+		err = fmt.Errorf("the copy was made, but deleting %s failed: %w", url, err)
 	}
 	j := writeJSON{Op: "rm", URL: url, DryRun: o.DryRun}
 	j.fill(res, err)

@@ -48,7 +48,7 @@ type remedy struct {
 	// is advice.
 	flags string
 	// then is a second command to run after the first.
-	then func(h here, c guard.Cure) []string
+	then func(h here) (words string, args []string)
 }
 
 const advice = "" // marks a remedy without a command

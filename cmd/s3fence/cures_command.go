@@ -26,8 +26,8 @@ func (h here) hint(c guard.Cure) (line, then string) {
 		words = c.String()
 	}
 	if r.then != nil {
-		if args := r.then(h, c); args != nil {
-			then = command(h.needs(c, args)+thenWords, args)
+		if words, args := r.then(h); args != nil {
+			then = command(h.needs(c, args)+words, args)
 		}
 	}
 	var args []string
@@ -47,22 +47,29 @@ func (h here) hint(c guard.Cure) (line, then string) {
 }
 
 // needs returns what a pasted command needs besides its arguments, as the start of a hint.
-func (h here) needs(c guard.Cure, args []string) string {
-	switch {
-	case c.Kind == cureAllowEmpty:
-	case slices.Contains(args, "-") && !h.downloads() && c.Kind != cureDownload:
-		return sameBytes
-	case args[0] == "adopt" && h.writer() == byRun:
-		return insideRun
+func (h here) needs(c guard.Cure, args []string) (words string) {
+	if h.a.cmd == nil {
+		return ""
 	}
-	return ""
+	next, _, err := h.a.cmd.Root().Find(args)
+	if err != nil || next.Flags().Lookup("sequence") == nil || h.downloads() { // not a write
+		return ""
+	}
+	if h.writer() == byRun && !slices.Contains(args, "--token") {
+		words = insideRun
+	}
+	if slices.Contains(args, "-") && c.Kind != cureAllowEmpty {
+		words += sameBytes
+	}
+	return words
 }
 
 const (
-	insideRun = "inside s3fence run, "
-	thenWords = "then run this again as the next write of the token"
-	adoptAll  = "bring the objects that this command writes under the guard, bytes and headers unchanged"
-	sameBytes = "with the same bytes on standard input, "
+	insideRun   = "inside s3fence run, "
+	thenWords   = "then run this again as the next write of the token"
+	thenCompare = "then sync once by content, because adoption updates the times of the objects"
+	adoptAll    = "bring the objects that this command writes under the guard, bytes and headers unchanged"
+	sameBytes   = "with the same bytes on standard input, "
 )
 
 func withFlags(words, flags string) string {

@@ -89,15 +89,16 @@ func (h here) runAgain(c guard.Cure) []string {
 		as = append(as, "--sequence", strconv.FormatInt(c.Fence.Sequence, 10))
 	}
 	as = append(as, "--write-id", c.WriteID.String())
-	if !h.many() {
+	moved := h.name() == "mv" && c.URL == h.target() // only the deletion is left
+	if !h.many() && !moved {
 		return h.again(aboutToken, as...)
 	}
 	name := h.path()[0]
 	switch {
 	case h.file != "":
 		name = "put"
-	case name == "sync":
-		name = "rm"
+	case name == "sync", moved:
+		name, as = "rm", append(as, "--if-match", c.ETag)
 	}
 	as = append(as, h.shared(name)...)
 	if h.file != "" {
@@ -152,13 +153,18 @@ func (h here) adopt(c guard.Cure, flags ...string) []string {
 	return h.other("adopt", append(flags, target...)...)
 }
 
-// afterAdoption returns the follow-up command that is needed if the adoption used up the
-// write's sequence.
-func (h here) afterAdoption(guard.Cure) []string {
-	if h.writer() != byToken || h.changed("dryrun") {
-		return nil
+// afterAdoption returns the follow-up to an adoption, if repeating the command won't do. The
+// adoption uses up the write's sequence. It also makes the objects newer than their files, so
+// sync would skip a changed file of the same size.
+func (h here) afterAdoption() (words string, args []string) {
+	switch {
+	case h.changed("dryrun"):
+	case h.name() == "sync" && !h.downloads() && !h.changed("size-only"):
+		return thenCompare, h.retry([]string{"checksum"}, "--checksum")
+	case h.writer() == byToken:
+		return thenWords, h.with([]string{"sequence", "write-id"}, "--sequence", strconv.FormatInt(h.sequence()+1, 10))
 	}
-	return h.with([]string{"sequence", "write-id"}, "--sequence", strconv.FormatInt(h.sequence()+1, 10))
+	return "", nil
 }
 
 // asUpload returns the put for a cp or mv from a local path.

@@ -43,6 +43,7 @@ shows what would be deleted.`,
 	f := c.Flags()
 	m.add(f)
 	f.BoolVar(&o.Absent, "absent", false, "leave a tombstone even if there is no object")
+	f.StringVar(&o.IfETag, "if-match", "", "delete only if the object still has this `ETAG`")
 	sseFlags(c, &o.SSE, &o.SSEKMSKeyID)
 	writeIDFlag(f, &o.WriteID)
 	sequenceFlag(f, &o.Sequence)
@@ -53,6 +54,9 @@ shows what would be deleted.`,
 		}
 		if o.Absent && m.recursive {
 			return usagef("--absent and -r are mutually exclusive; s3fence claim refuses an older owner at every key")
+		}
+		if f.Changed("if-match") && (o.IfETag == "" || o.Absent || m.recursive) {
+			return usagef("--if-match needs the ETag of one object, without -r or --absent")
 		}
 		if err := a.fromRun(c, &o.Sequence); err != nil {
 			return err

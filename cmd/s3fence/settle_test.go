@@ -206,6 +206,8 @@ func TestSettleUnderTakenToken(t *testing.T) {
 		{"publish", "manifest.json", func(url string) []string {
 			return []string{"publish", "--scope", "s", dir, strings.TrimSuffix(url, "/")}
 		}, "already published"},
+		{"mv", "old", func(url string) []string { return []string{"mv", "--scope", "s", url + "old", url + "new"} }, "already applied"},
+		{"sync", "old", func(url string) []string { return []string{"sync", "--delete", "--scope", "s", dir, url} }, "already applied"},
 		{"run", "k", func(url string) []string { return []string{"run", "--scope", "s", "--", exe, "put", file, url + "k"} }, "already applied"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -216,14 +218,19 @@ func TestSettleUnderTakenToken(t *testing.T) {
 			defer p.Close()
 			env := []string{"S3FENCE_LOCAL=", "S3FENCE_NO_PROFILE=1", "S3FENCE_ISSUER=s3://" + bucket + "/counters", "AWS_ENDPOINT_URL_S3=" + p.URL(),
 				"AWS_ACCESS_KEY_ID=" + m.AccessKey, "AWS_SECRET_ACCESS_KEY=" + m.SecretKey, "AWS_REGION=" + m.Region}
-			cmd := exec.CommandContext(t.Context(), exe, "init", "--scope", "s")
-			cmd.Env = append(os.Environ(), env...)
-			if out, err := cmd.CombinedOutput(); err != nil {
-				t.Fatalf("%v: %s", err, out)
-			}
 			key := tt.name + "/" + tt.key
+			for _, args := range [][]string{{"init"}, {"put", file, "s3://" + bucket + "/" + tt.name + "/old"}} {
+				cmd := exec.CommandContext(t.Context(), exe, append(args, "--scope", "s")...)
+				cmd.Env = append(os.Environ(), env...)
+				if out, err := cmd.CombinedOutput(); err != nil {
+					t.Fatalf("%v: %s", err, out)
+				}
+			}
 			held := p.Hold(faultproxy.Rule{Method: http.MethodPut, Key: key, Nth: 1, Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
 			stderr := cutShort(t, held, env, "", tt.args("s3://"+bucket+"/"+tt.name+"/")...)
+			if tt.key == "old" && !strings.Contains(stderr, " --if-match ") {
+				t.Errorf("the hint could delete a later write:\n%s", stderr)
+			}
 			letArrive(t, p, held)
 			before, err := g.Stat(t.Context(), key)
 			if err != nil {
