@@ -28,7 +28,9 @@ type account struct {
 // remove removes everything that the steps left.
 func (a account) remove(ctx context.Context) error {
 	err := errors.Join(a.removeObjects(ctx), a.removeTable(ctx))
-	// Repeat, in case the store applied a killed process's requests late.
+	// Repeat, in case the store applies a killed process's requests late. Nothing signals when
+	// it has finished them.
+	time.Sleep(3 * time.Second)
 	if err = errors.Join(err, a.removeObjects(ctx)); err != nil {
 		return fmt.Errorf("remove s3://%s/%s and the table %s yourself: %w", a.bucket, a.prefix, a.table, err)
 	}
