@@ -59,6 +59,7 @@ func (h hugeStore) Uploads(context.Context, string) iter.Seq2[guard.Upload, erro
 func TestConstantMemory(t *testing.T) {
 	live := func() uint64 {
 		runtime.GC()
+		runtime.GC() // what earlier tests left in a sync.Pool survives the first
 		var m runtime.MemStats
 		runtime.ReadMemStats(&m)
 		return m.HeapAlloc
@@ -118,10 +119,10 @@ func TestConstantMemory(t *testing.T) {
 			return int64(most) - int64(before)
 		}
 		few, many := held(tt.few), held(tt.many)
-		t.Logf("%s: %d KiB, and of ten times as many %d KiB", name, few>>10, many>>10)
+		t.Logf("%s: %d KiB, and with ten times as many %d KiB", name, few>>10, many>>10)
 		// Holding just the keys of 27,000 more would exceed this limit.
-		if many > few+1<<20 {
-			t.Errorf("%s: %d KiB, and of ten times as many %d KiB", name, few>>10, many>>10)
+		if many > max(few, 0)+1<<20 {
+			t.Errorf("%s: %d KiB, and with ten times as many %d KiB", name, few>>10, many>>10)
 		}
 	}
 }

@@ -234,6 +234,7 @@ func TestTableMemory(t *testing.T) {
 	held := func(n int) int64 {
 		var most, before runtime.MemStats
 		runtime.GC()
+		runtime.GC() // empties the pools
 		runtime.ReadMemStats(&before)
 		from, err := audit.NewTable(&rows{n: n}, "rows", "mem")
 		if err != nil {
