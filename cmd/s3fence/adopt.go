@@ -99,9 +99,7 @@ object is adopted, sync --delete may delete it.`,
 
 // sourceKeys yields the keys that an upload of dir to prefix would write.
 func (a *app) sourceKeys(ctx context.Context, dir string, w transfer.Walk, prefix string) iter.Seq2[string, error] {
-	if prefix != "" && !strings.HasSuffix(prefix, "/") {
-		prefix += "/"
-	}
+	prefix = slashed(prefix)
 	return func(yield func(string, error) bool) {
 		for e, err := range transfer.Dir(dir).Files(ctx, w) {
 			if e.Err != nil {

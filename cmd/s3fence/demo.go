@@ -131,9 +131,7 @@ func (a *app) demo(ctx context.Context, args []string) (err error) {
 		if err != nil {
 			return err
 		}
-		if prefix != "" && !strings.HasSuffix(prefix, "/") {
-			prefix += "/"
-		}
+		prefix = slashed(prefix)
 		store, folder = s.store, prefix+"s3fence-demo-"+rand.Text()+"/"
 	}
 	key, plainKey := folder+"report.csv", folder+"plain.csv"

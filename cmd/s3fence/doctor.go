@@ -183,7 +183,7 @@ func (a *app) prove(ctx context.Context, target string, how probe.Options, save 
 		failed = errFailedProof(target, j.Failed, "")
 	}
 	if save {
-		hadLimits := a.hasTimeLimits(ctx, rootBucket, root, j.Endpoint, bucket)
+		hadLimits := a.hasTimeLimits(ctx, j.Endpoint, bucket)
 		saved, err := a.saveProfile(ctx, s.endpoint, bucket, j)
 		switch {
 		case failed != nil && counter == bucket && errors.Is(err, guard.ErrStoreUnsafe):

@@ -52,8 +52,8 @@ func (a *app) saveProfile(ctx context.Context, endpoint, bucket string, j doctor
 
 // hasTimeLimits reports whether the saved profile allows time-limited replacement at any
 // endpoint.
-func (a *app) hasTimeLimits(ctx context.Context, rootBucket, root, endpoint, bucket string) bool {
-	s, err := a.openStore(ctx, rootBucket)
+func (a *app) hasTimeLimits(ctx context.Context, endpoint, bucket string) bool {
+	s, root, err := a.openProfileRoot(ctx, bucket)
 	if err != nil {
 		return false
 	}
@@ -63,11 +63,7 @@ func (a *app) hasTimeLimits(ctx context.Context, rootBucket, root, endpoint, buc
 
 // readKept copies the results of earlier runs from the bucket's saved profile into j.
 func (a *app) readKept(ctx context.Context, bucket string, j *doctorJSON) error {
-	rootBucket, root, err := a.profileRoot(bucket)
-	if err != nil {
-		return err
-	}
-	s, err := a.openStore(ctx, rootBucket)
+	s, root, err := a.openProfileRoot(ctx, bucket)
 	if err != nil {
 		return err
 	}
@@ -94,11 +90,7 @@ func (a *app) isProven(ctx context.Context, j doctorJSON) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	rootBucket, root, err := a.profileRoot(bucket)
-	if err != nil {
-		return false, err
-	}
-	s, err := a.openStore(ctx, rootBucket)
+	s, root, err := a.openProfileRoot(ctx, bucket)
 	if err != nil {
 		return false, err
 	}
@@ -144,6 +136,16 @@ func (a *app) profileRoot(bucket string) (rootBucket, prefix string, err error) 
 		prefix = strings.TrimLeft(prefix+"/"+bucket, "/")
 	}
 	return rootBucket, prefix, err
+}
+
+// openProfileRoot opens the bucket that holds the profile of bucket.
+func (a *app) openProfileRoot(ctx context.Context, bucket string) (s opened, prefix string, err error) {
+	rootBucket, prefix, err := a.profileRoot(bucket)
+	if err != nil {
+		return opened{}, "", err
+	}
+	s, err = a.openStore(ctx, rootBucket)
+	return s, prefix, err
 }
 
 const awsEndpoint, localEndpoint = "aws", "local"

@@ -18,15 +18,11 @@ func (a *app) proven(ctx context.Context, target string, full bool) (j doctorJSO
 	if err != nil {
 		return j, proven, false
 	}
-	rootBucket, root, err := a.profileRoot(bucket)
-	if err != nil {
-		return j, proven, false
-	}
 	s, err := a.openStore(ctx, bucket)
 	if err != nil {
 		return j, proven, false
 	}
-	r, err := a.openStore(ctx, rootBucket)
+	r, root, err := a.openProfileRoot(ctx, bucket)
 	if err != nil {
 		return j, proven, false
 	}

@@ -9,7 +9,6 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/state"
@@ -29,9 +28,7 @@ func (a *app) putMany(ctx context.Context, dir, dst string, p putFlags) error {
 	if err != nil {
 		return err
 	}
-	if prefix != "" && !strings.HasSuffix(prefix, "/") {
-		prefix += "/"
-	}
+	prefix = slashed(prefix)
 	if !p.WriteID.IsZero() {
 		return usagef("--write-id names one write; with -r there are many")
 	}

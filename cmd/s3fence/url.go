@@ -56,3 +56,11 @@ func parseARN(url, text string) (bucket, key string, err error) {
 	a.Resource = "accesspoint" + resource[:1] + name
 	return a.String(), key, nil
 }
+
+// slashed adds a trailing slash to a non-empty prefix that lacks one.
+func slashed(prefix string) string {
+	if prefix != "" && !strings.HasSuffix(prefix, "/") {
+		prefix += "/"
+	}
+	return prefix
+}
