@@ -120,7 +120,7 @@ func (s *Store) fail(o op, key string, err error, f *awsFlight, features string)
 		if f.home == "" {
 			err = fmt.Errorf("%w: %w", errNoRegion, err)
 		} else {
-			err = unsigned(err)
+			err = unsignedBy(f.credentials, err)
 		}
 	}
 	a.infer(o)

@@ -56,7 +56,7 @@ func (c limitClient) sign(r *http.Request) (*http.Request, error) {
 	}
 	creds, err := c.creds.Retrieve(r.Context())
 	if err != nil {
-		return nil, &unsignable{guard.ErrNotSent, unsigned(err)}
+		return nil, &unsignable{guard.ErrNotSent, unsignedBy(c.creds, err)}
 	}
 	return limited(c.signer, r, creds, c.limit)
 }

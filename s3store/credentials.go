@@ -138,11 +138,10 @@ var httpStatus = regexp.MustCompile(`^(429|50[0234]) [A-Z]`)
 // transient reports whether a credential source's failure is transient: it had a server error,
 // throttled the request or was not reached, or its file was read while being written.
 func transient(err error) bool {
-	var syntax *json.SyntaxError
 	switch {
 	case unreachable(err), noMetadata(err):
 		return false
-	case errors.As(err, &syntax), errors.Is(err, io.ErrUnexpectedEOF):
+	case halfWritten(err):
 		return true
 	}
 	for e := err; e != nil; e = errors.Unwrap(e) {
@@ -151,6 +150,21 @@ func transient(err error) bool {
 		}
 	}
 	return retry.IsErrorRetryables(retry.DefaultRetryables).IsErrorRetryable(err) == aws.TrueTernary
+}
+
+// halfWritten reports whether a credential source may have read its file during a renewal.
+func halfWritten(err error) bool {
+	var syntax *json.SyntaxError
+	return errors.As(err, &syntax) || errors.Is(err, io.ErrUnexpectedEOF)
+}
+
+// unsignedBy is unsigned for the AWS SDK. Its cache repeats the error about a half-written
+// file for up to 5 s, which would use up the retries.
+func unsignedBy(source aws.CredentialsProvider, err error) error {
+	if cache, ok := source.(*aws.CredentialsCache); ok && halfWritten(err) {
+		cache.Invalidate()
+	}
+	return unsigned(err)
 }
 
 // unreachable reports whether err is a permanent connection failure: the peer does not
