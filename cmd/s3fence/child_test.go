@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,6 +22,12 @@ func TestMain(m *testing.M) {
 	if os.Getenv(clientVariable) != "" {
 		os.Exit(client(os.Args[1:]))
 	}
+	if os.Getenv(residentVariable) != "" {
+		if err := reside(); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
 	os.Exit(runTests(m))
 }
 
@@ -35,11 +42,13 @@ func runTests(m *testing.M) int {
 	if runtime.GOOS == "windows" {
 		exe += ".exe"
 	}
-	args := []string{"build", "-o", exe, "-ldflags", "-s -w -X main.release=v1.2.3"} // as a release is linked
+	build := exec.Command("go", "build", "-o", exe, "-ldflags", "-s -w -X main.release=v1.2.3")
 	if os.Getenv("S3FENCE_RACE_CHILDREN") != "" {
-		args = append(args, "-race")
+		build.Args = append(build.Args, "-race")
+	} else {
+		build.Env = append(os.Environ(), "CGO_ENABLED=0") // stripped and static, like a release
 	}
-	if out, err := exec.Command("go", append(args, ".")...).CombinedOutput(); err != nil {
+	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "build the command for the tests: %v\n%s", err, out)
 		return 1
 	}

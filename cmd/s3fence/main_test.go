@@ -26,8 +26,13 @@ func TestScripts(t *testing.T) {
 
 func runScripts(t *testing.T, dir string, env map[string]string) {
 	t.Helper()
-	testscript.Run(t, testscript.Params{
-		Dir:                 dir,
+	p := scriptParams(env, testing.Short())
+	p.Dir = dir
+	testscript.Run(t, p)
+}
+
+func scriptParams(env map[string]string, residents bool) testscript.Params {
+	return testscript.Params{
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Setup: func(e *testscript.Env) error {
@@ -48,6 +53,9 @@ func runScripts(t *testing.T, dir string, env map[string]string) {
 				return err
 			}
 			e.Setenv("CLIENT", client)
+			if residents {
+				e.Values[residentVariable] = new(resident)
+			}
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
@@ -59,7 +67,7 @@ func runScripts(t *testing.T, dir string, env map[string]string) {
 			"hints":   hints,
 			"advice":  adviceGiven,
 		},
-	})
+	}
 }
 
 // exits CODE PROGRAM ARG... runs a program and checks its exit code.
@@ -69,8 +77,12 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	want, err := strconv.Atoi(args[0])
 	ts.Check(err)
-	err = ts.Exec(args[1], args[2:]...)
 	got := 0
+	if r, _ := ts.Value(residentVariable).(*resident); r.suits(ts, args[1:]) {
+		got = r.run(ts, args[2:])
+	} else {
+		err = ts.Exec(args[1], args[2:]...)
+	}
 	var exit *exec.ExitError
 	switch {
 	case errors.As(err, &exit):
