@@ -44,19 +44,30 @@ func (g *Gateway) watched(b *wire.Body, q *request) *Body {
 
 // Read implements io.Reader.
 func (b *Body) Read(p []byte) (int, error) {
-	_ = b.control.SetReadDeadline(time.Now().Add(b.idle))
+	if b.q.silent() {
+		return 0, errSilent
+	}
+	due := time.Now().Add(b.idle)
+	b.q.due.Store(&due)
+	_ = b.control.SetReadDeadline(due)
 	n, err := b.Body.Read(p)
 	b.q.received.Add(int64(n))
-	switch {
-	case errors.Is(err, os.ErrDeadlineExceeded):
-		// The timeout also cancels the request's context, and the guard may see that first.
-		b.q.silent.Store(true)
-		err = errSilent
-	case err == io.EOF, b.q.received.Load() == b.Size():
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return n, errSilent
+	}
+	b.q.due.Store(nil)
+	if err == io.EOF || b.q.received.Load() == b.Size() {
 		// The deadline must not apply to the next request on the connection.
 		_ = b.control.SetReadDeadline(time.Time{})
 	}
 	return n, err
+}
+
+// silent reports whether the client stopped sending the body. The timeout also cancels the
+// request's context, so the guard may give up before Read returns.
+func (q *request) silent() bool {
+	due := q.due.Load()
+	return due != nil && !time.Now().Before(*due)
 }
 
 // end checks that no bytes remain and that the body matches its signature.

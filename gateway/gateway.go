@@ -228,7 +228,7 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 		g.ended(r.Context(), q, w, time.Since(start))
 	}()
 	if err := g.serve(w, q); err != nil {
-		if q.silent.Load() {
+		if q.silent() {
 			err = errSilent
 		} else {
 			w.drain(q)

@@ -587,6 +587,44 @@ func (o *owner) raw(t *testing.T, method, path string, body io.Reader, size int6
 	return resp
 }
 
+// The timeout cancels the request before the read returns. The answer is the same if the guard
+// notices the cancellation first.
+func TestSilentBodyCancelsFirst(t *testing.T) {
+	l := openLocal(t)
+	o := (&world{store: l.Store("bucket"), bucket: "bucket", forward: gateway.FromStore(l.Store("bucket")), issuer: l}).unserved(t)
+	o.gateway.SetTimes(0, time.Millisecond)
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		answered := make(chan struct{})
+		defer close(answered)
+		r = r.Clone(r.Context())
+		r.Body = &heldError{ReadCloser: r.Body, until: answered}
+		o.gateway.ServeHTTP(w, r)
+	}))
+	defer srv.Close()
+	o.url = srv.URL
+	r, pipe := io.Pipe()
+	defer pipe.Close()
+	b, err := io.ReadAll(o.raw(t, http.MethodPut, "/bucket/silent", r, 20<<20).Body)
+	if !strings.Contains(string(b), "<Code>RequestTimeout</Code>") || err != nil {
+		t.Errorf("%s, %v", b, err)
+	}
+}
+
+// heldError delays the first read that fails.
+type heldError struct {
+	io.ReadCloser
+	until <-chan struct{}
+	held  atomic.Bool
+}
+
+func (h *heldError) Read(p []byte) (int, error) {
+	n, err := h.ReadCloser.Read(p)
+	if err != nil && !h.held.Swap(true) {
+		<-h.until
+	}
+	return n, err
+}
+
 // TestSilentBody: a client that stalls in the middle of a body blocks nothing, and a client
 // that is merely slow is served.
 func TestSilentBody(t *testing.T) {

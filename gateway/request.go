@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/s3fence/s3fence/gateway/internal/wire"
 	"github.com/s3fence/s3fence/guard"
@@ -24,8 +25,8 @@ type request struct {
 	op          *operation
 	// received counts the body bytes read. It is atomic because the guard may leave a read running.
 	received atomic.Int64
-	// silent reports whether the client stopped sending the body.
-	silent atomic.Bool
+	// due is the deadline of a read of the body that is under way or has timed out.
+	due atomic.Pointer[time.Time]
 
 	mu      sync.Mutex
 	outcome guard.Outcome
