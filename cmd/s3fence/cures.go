@@ -30,6 +30,7 @@ const (
 	cureUpload           guard.CureKind = "upload"
 	cureDownload         guard.CureKind = "download"
 	cureSkipLinks        guard.CureKind = "skip-links"
+	cureRealCredentials  guard.CureKind = "real-credentials"
 	cureNameIssuer       guard.CureKind = "name-issuer"
 	cureWriterScope      guard.CureKind = "writer-scope"
 	cureAdmin            guard.CureKind = "admin"
@@ -193,6 +194,8 @@ var remedies = map[guard.CureKind]remedy{
 		// A run can't be resumed with another selection of files.
 		return h.retry([]string{"follow-symlinks", "no-follow-symlinks", "resume"}, "--no-follow-symlinks")
 	}},
+	cureRealCredentials: {words: "s3fence talks to the store directly, but this run's credentials work only at its endpoint",
+		flags: "start s3fence run without --only-s3"},
 	cureNameIssuer: {words: "check that DynamoDB is reachable; if init created the counter elsewhere, name that place",
 		flags: "--issuer URL or --dynamodb-endpoint-url URL"},
 	cureWriterScope: {words: "name the scopes that the writer takes tokens from", flags: "--scope SCOPE"},
@@ -252,6 +255,8 @@ func (a *app) curesOf(err error) []guard.Cure {
 		return []guard.Cure{{Kind: cureLeaveProbe}}
 	case errors.Is(err, transfer.ErrBadLink):
 		return []guard.Cure{{Kind: cureSkipLinks}}
+	case errors.Is(err, guard.ErrDenied) && a.underOnlyS3():
+		return []guard.Cure{{Kind: cureRealCredentials}}
 	case noDynamoDB(err) && (here{a: a}).name() == "init":
 		return []guard.Cure{{Kind: cureCountInBucket}}
 	case noDynamoDB(err): // the scope may be in use, so a new counter won't help

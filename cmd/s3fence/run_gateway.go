@@ -142,6 +142,12 @@ func (a *app) guardedEnv(url string, key gateway.Key, only bool) []string {
 	return env
 }
 
+// underOnlyS3 reports whether this process has only the credentials of a run's endpoint.
+func (a *app) underOnlyS3() bool {
+	key := a.getenv("S3FENCE_ACCESS_KEY_ID")
+	return key != "" && key == a.getenv("AWS_ACCESS_KEY_ID")
+}
+
 // secretVariables are where SDKs find credentials. --only-s3 removes them.
 var secretVariables = []string{
 	"AWS_SESSION_TOKEN", "AWS_SECURITY_TOKEN", "AWS_PROFILE", "AWS_DEFAULT_PROFILE", "AWS_ROLE_ARN", "AWS_WEB_IDENTITY_TOKEN_FILE",
