@@ -2,108 +2,63 @@ package guard
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"strings"
 	"time"
 )
 
-// waiting describes the wait that v asks for.
-func (w *write) waiting(v verdict, seen sighting) Waiting {
-	return Waiting{Key: w.key, URL: w.res.URL, For: v.until.Sub(seen.date), Until: v.until, Why: w.whyWait(v, seen)}
+// mayWait returns the write's error if waiting would not help, or if the caller does not allow it.
+func (w *write) mayWait(ctx context.Context, v verdict, seen sighting) error {
+	if o, ok := w.sender.(*over); ok && !sameETag(o.etag, seen.etag) {
+		return o.another()
+	}
+	if w.waitIsFutile(ctx, seen) {
+		return w.refusal(ErrRepeatableETag, v.held, nil)
+	}
+	if w.opts.Wait == nil {
+		return w.tooEarly(v, seen)
+	}
+	return nil
 }
 
-// waitIsFutile reports whether the object has the only ETag that the write can get. That ETag
-// always counts as just replaced, however long the write waits.
-func (w *write) waitIsFutile(ctx context.Context, seen sighting) bool {
-	if seen.uniqueETag {
-		return false
-	}
-	forms, err := w.sender.etags(ctx, w, seen)
-	return err == nil && len(forms) == 1 && sameETag(forms[0], seen.etag)
-}
+// lookEvery is how often a waiting write checks whether a newer owner has written.
+const lookEvery = 30 * time.Second
 
-// tooEarly is the error of a write that would have to wait.
-func (w *write) tooEarly(v verdict, seen sighting) *Refusal {
-	r := w.refusal(ErrRepeatableETag, v.held, nil)
-	r.PossibleFrom = v.until
-	r.Detail = w.whyWait(v, seen) + ", and an older writer's request may still be on its way; possible from " + clock(v.until) + " on, by the store's clock"
-	r.Cures = []Cure{{Kind: CureWriteLater}}
-	// A wait that counts from this process's first observation restarts in the next process.
-	never := seen.date.AddDate(1, 0, 0)
-	seen.uploaded, seen.first = nil, never
-	switch base := seen.ledger(w.kind.wants.adopts).base; {
-	case base.Equal(never):
-		r.Detail += ", but only for a write that waits"
-	case base.After(seen.date.Add(w.g.terms.S)):
-		r.NewProcessFrom = ledger{base: base}.possible("", w.g.terms)
-		r.Detail += ", for a write that waits, and from " + clock(r.NewProcessFrom) + " on for a new process"
-	}
-	return r
-}
-
-// blameDate names the store's Date if a write gave up because its limits, which are counted
-// from that Date, were refused.
-func (w *write) blameDate(err error) error {
-	if !errors.As(err, new(*gaveUp)) || !errors.Is(err, ErrExpired) && !errors.Is(err, ErrNotYetValid) {
-		return err
-	}
-	r := w.refusal(ErrStoreUnsafe, nil, err)
-	r.Detail = "its Date header disagrees with the clock that it checks time limits by; check the clocks of its servers and of any proxy"
-	return r
-}
-
-// checkDates warns if the answer to a write is dated before the observation that it relies on.
-func (w *write) checkDates(ctx context.Context, observed, answered time.Time) {
-	if t := w.terms(); t != nil && !answered.IsZero() && observed.Sub(answered) > t.S {
-		w.g.log.WarnContext(ctx, "the store's Date jumped back during this write; time-limited replacement is unsafe until its clocks agree",
-			"url", w.res.URL, "observed", clock(observed), "answered", clock(answered))
-	}
-}
-
-// whyWait explains why the write must wait: either the key is known to have had the ETag, or
-// the ledger does not list all recent ETags.
-func (w *write) whyWait(v verdict, seen sighting) string {
-	t := w.terms()
-	if t == nil || v.ledger == nil || v.ledger.base.IsZero() || !v.until.Equal((ledger{base: v.ledger.base}).possible("", *t)) {
-		return "the object had the same bytes a few minutes ago"
-	}
-	unknown := func(since string) string {
-		return "s3fence doesn't know what this object contained in the last few minutes (" + since + ")"
-	}
-	r, err := ParseRecord(seen.record)
-	switch {
-	case seen.lost != nil:
-		return unknown("it was deleted or set back without the guard")
-	case err != nil:
-		return unknown("it was written without the guard")
-	case isMultipart(seen.etag) && !strings.HasSuffix(strings.Trim(seen.etag, `"`), "-1"):
-		return unknown("it was uploaded in parts")
-	case seen.recent == "":
-		return unknown("its metadata " + RecentKey + " is missing")
-	}
-	l, err := parseLedger(seen.recent, r)
-	if err != nil {
-		return unknown("its metadata " + RecentKey + " is damaged")
-	}
-	if n := len(l.entries); n > 0 && ledgerRoom(seen.object.Metadata)-len(seen.recent) < fullLedger {
-		return fmt.Sprintf("the object was written more than %d times in %s minutes", n, minutes(t.h()))
-	}
-	return unknown("it was adopted, restored or written very often")
-}
-
-// fullLedger is the most bytes that a ledger leaves free after it has dropped entries.
-const fullLedger = 8
-
-// ledgerRoom is how long the ledger in an object's metadata could be.
-func ledgerRoom(m map[string]string) int {
-	others := len(metadataPrefix) + len(RecentKey)
-	for k, v := range m {
-		if k != RecentKey {
-			others += len(metadataPrefix) + len(k) + len(v)
+// wait waits until the ETag may come back, then observes the object again. It ends early if
+// the object changes, or if the write would now be refused.
+func (w *write) wait(ctx context.Context, v verdict, seen sighting) (sighting, error) {
+	over := make(chan struct{})
+	defer close(over)
+	waiting := w.waiting(v, seen)
+	waiting.Over = over
+	w.opts.Wait(waiting)
+	end, look := time.NewTimer(waiting.For), time.NewTicker(lookEvery)
+	defer end.Stop()
+	defer look.Stop()
+	for {
+		select {
+		case <-end.C:
+			return w.observe(ctx)
+		case <-look.C:
+			if now, ok := w.lookWaiting(ctx, seen); ok {
+				return now, nil
+			}
+		case <-ctx.Done():
+			if w.lost != nil { // this write may have been applied
+				return seen, canceled(ctx.Err(), w.lost)
+			}
+			return seen, &WaitError{PossibleFrom: v.until, Err: ctx.Err()}
 		}
 	}
-	return min(maxLedger, MaxMetadata-others)
 }
 
-func minutes(d time.Duration) string { return fmt.Sprintf("%g", d.Minutes()) }
+// lookWaiting observes the object during a wait. decide reports whether a new decision is due.
+// Failures are ignored, because a final observation follows the wait.
+func (w *write) lookWaiting(ctx context.Context, before sighting) (now sighting, decide bool) {
+	failures := w.failures
+	defer func() { w.failures = failures }()
+	now, err := w.observe(ctx)
+	if err != nil {
+		return now, false
+	}
+	v, err := w.decideUnderClaim(ctx, &now)
+	return now, err == nil && (v.action != wait || now.etag != before.etag)
+}
