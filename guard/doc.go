@@ -22,6 +22,22 @@
 //	case errors.Is(err, guard.ErrOutcomeUnknown): // it may have been applied: repeat it with the same write id
 //	}
 //
+// # Where to start
+//
+// Most programs need only the first three lines:
+//
+//   - Set up: [New], [Options], [Guard.Issue], [Token].
+//   - Write: [Guard.Put], [Guard.PutStream], [Guard.Delete], [Guard.Copy], [Guard.Adopt].
+//   - Handle errors: errors.Is finds a [Reason], and errors.As a [Refusal] with its [Cure] values.
+//   - Read: [Guard.Get], [Guard.Download], [Guard.Stat], [Guard.Walk].
+//   - Write a key many times, or shut older owners out of every key: [Session], [Guard.Claim].
+//   - Write only to a proven store: [Profile], [StoredProfile].
+//   - Record metrics and traces: [Observer].
+//
+// The rest is for extensions. [Store] and its request types are for a new kind of store, and
+// [Issuer] for a new source of tokens. [Guard.Edit], [Guard.NewParts] and [Guard.Retry] are for
+// new ways to write, such as the packages publish and gateway.
+//
 // # What is promised
 //
 // For one key: once a write with number N is in the object, no write with a
@@ -39,6 +55,14 @@
 // On most stores the ETag of a plain object is the MD5 of its bytes, without the metadata.
 // If a writer is paused after it observed the object, and others write meanwhile so that the
 // bytes are the same again (an empty marker file, an unchanged report), its If-Match would
-// still match. So a write that replaces an object must get an ETag that can't come back, or
-// it is refused with [ErrRepeatableETag]. A write that creates a key may get any ETag.
+// still match. So a write that replaces an object must do one of two things, or it is refused
+// with [ErrRepeatableETag]:
+//
+//   - It gets an ETag that can't come back: from SSE-KMS, from random part boundaries (6 MiB or
+//     more), or from a store whose ETags are unique.
+//   - It is time-limited: the store refuses the request if it arrives late, and an ETag comes back
+//     only after every request that saw it has expired. This needs a [Profile] that proves it.
+//     The third write of the same bytes within minutes must wait ([PutOptions.Wait]).
+//
+// A write that creates a key may get any ETag.
 package guard
