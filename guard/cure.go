@@ -31,6 +31,8 @@ type Cure struct {
 	ETag string
 	// TTL is the lease's time to live.
 	TTL time.Duration
+	// Until is when a wait ends, by the store's clock.
+	Until time.Time
 }
 
 // A CureKind says what a [Cure] is. Its text never changes.
@@ -86,7 +88,7 @@ const (
 	CureAcceptRepeatable CureKind = "accept-repeatable-etag"
 	// CureNotStrict: leave out StrictETag, since the store refuses late requests.
 	CureNotStrict CureKind = "not-strict"
-	// CureWriteLater: retry when the same bytes are allowed again.
+	// CureWriteLater: let the write wait until Until, when the same bytes are allowed again.
 	CureWriteLater CureKind = "write-later"
 	// CureOnePart: send the body in one part.
 	CureOnePart CureKind = "one-part"
@@ -189,7 +191,7 @@ var cureWords = map[CureKind]string{
 	CureNewKey:           "write to a key that does not exist yet",
 	CureAcceptRepeatable: "accept the repeatable ETag for this write",
 	CureNotStrict:        "replace it in a time-limited request, which the store refuses if it comes late",
-	CureWriteLater:       "retry at that time, or let the write wait",
+	CureWriteLater:       "let the write wait until {until}",
 	CureOnePart:          "send it in one part: a file of less than 5 GiB, not a stream",
 	CureProve:            "prove the store, once",
 	CureOtherStore:       "write elsewhere, or upgrade the store and prove it again: no guard can make this one safe",
@@ -244,7 +246,7 @@ func (c Cure) String() string {
 		words = "a newer owner has claimed the scope with {fence}: stop"
 	}
 	return strings.NewReplacer("{url}", c.URL, "{region}", c.Region, "{table}", c.Table, "{scope}", c.Scope, "{issuer}", c.Issuer.String(),
-		"{fence}", c.Fence.String(), "{ttl}", c.TTL.String()).Replace(words)
+		"{fence}", c.Fence.String(), "{ttl}", c.TTL.String(), "{until}", clock(c.Until)).Replace(words)
 }
 
 // Token returns the token that a [CureRunAgain] names.

@@ -28,7 +28,7 @@ func (w *write) tooEarly(v verdict, seen sighting) *Refusal {
 	r := w.refusal(ErrRepeatableETag, v.held, nil)
 	r.PossibleFrom = v.until
 	r.Detail = w.whyWait(v, seen) + ", and an older writer's request may still be on its way; possible from " + clock(v.until) + " on, by the store's clock"
-	r.Cures = []Cure{{Kind: CureWriteLater}}
+	r.Cures = []Cure{{Kind: CureWriteLater, Until: v.until}}
 	// A wait that counts from this process's first observation restarts in the next process.
 	never := seen.date.AddDate(1, 0, 0)
 	seen.uploaded, seen.first = nil, never

@@ -66,6 +66,9 @@ func TestLimitedWait(t *testing.T) {
 		if d := r.PossibleFrom.Sub(began); d <= h || d > h+3*time.Second {
 			t.Errorf("possible %s after the second one", d)
 		}
+		if want := "let the write wait until " + r.PossibleFrom.UTC().Format(time.RFC3339); len(r.Cures) != 1 || r.Cures[0].String() != want {
+			t.Errorf("cures %v, want %q", r.Cures, want)
+		}
 		var waited []guard.Waiting
 		third := mustPut(t, limitedGuard(s), 3, "k", "a", &guard.PutOptions{Wait: func(w guard.Waiting) { waited = append(waited, w) }})
 		if len(waited) != 1 || third.ETag != first.ETag || third.ETagKind != guard.ETagLimited || !time.Now().After(began.Add(h)) {

@@ -94,9 +94,12 @@ var remedies = map[guard.CureKind]remedy{
 		}
 		return h.retry([]string{"strict-etag"}, "--accept-repeatable-etag")
 	}},
-	guard.CureNotStrict:  {command: func(h here, _ guard.Cure) []string { return h.retry([]string{"strict-etag"}) }},
-	guard.CureWriteLater: {flags: "without --no-wait"},
-	guard.CureOnePart:    {flags: advice},
+	guard.CureNotStrict: {command: func(h here, _ guard.Cure) []string { return h.retry([]string{"strict-etag"}) }},
+	// Without the time, so that many objects share one hint.
+	guard.CureWriteLater: {words: "let the write wait", command: func(h here, _ guard.Cure) []string {
+		return h.retry([]string{"no-wait"})
+	}},
+	guard.CureOnePart: {flags: advice},
 	guard.CureProve: {flags: "s3fence init s3://BUCKET, then restart s3fence run or serve", command: func(h here, c guard.Cure) []string {
 		return h.other("init", append(h.given("scope"), c.URL)...)
 	}},

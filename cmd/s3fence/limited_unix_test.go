@@ -4,9 +4,14 @@ package main
 
 import (
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -98,5 +103,61 @@ func TestStoppedBeforePut(t *testing.T) {
 				t.Errorf("after %d requests: %+v, %v, before them %+v", puts, after, err, before)
 			}
 		})
+	}
+}
+
+// The hint after --no-wait waits, and then writes. A proxy moves the store's Date forward, so
+// that the wait lasts a second, not minutes.
+func TestHintToWait(t *testing.T) {
+	t.Parallel()
+	m := serverstest.SharedMinIONoKMS(t)
+	target, err := url.Parse(m.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var (
+		mu     sync.Mutex
+		jumpTo time.Time // the Date of the object's next HEAD
+		ahead  time.Duration
+	)
+	proxy := httptest.NewServer(&httputil.ReverseProxy{
+		Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target); r.Out.Host = r.In.Host },
+		ModifyResponse: func(r *http.Response) error {
+			mu.Lock()
+			defer mu.Unlock()
+			date, err := http.ParseTime(r.Header.Get("Date"))
+			if !jumpTo.IsZero() && strings.HasSuffix(r.Request.URL.Path, "/k") {
+				ahead, jumpTo = jumpTo.Sub(date), time.Time{}
+			}
+			r.Header.Set("Date", date.Add(ahead).Format(http.TimeFormat))
+			return err
+		},
+	})
+	defer proxy.Close()
+	s, bucket := serverstest.At(m, proxy.URL), serverstest.Name(t)
+	makeBuckets(t, m, bucket)
+	saveProfileOn(t, s, bucket, 1, guard.Profile{Pass: true, TimeLimited: true})
+	env := []string{"S3FENCE_LOCAL="}
+	for k, v := range serverEnv(s, s) {
+		env = append(env, k+"="+v)
+	}
+	put := func(n int64, exit int) string {
+		r := begin(t, nil, env, "put", "--no-wait", "--token", nthToken(t, n).String(), "main.go", "s3://"+bucket+"/k")
+		r.end(exit)
+		return r.stderr()
+	}
+	put(1, 0)
+	put(2, 0)
+	said := put(3, 15)
+	from, err := time.Parse(time.RFC3339, regexp.MustCompile(`\d{4}-[\d-]+T[\d:]+Z`).FindString(said))
+	if err != nil {
+		t.Fatal(err, said)
+	}
+	mu.Lock()
+	jumpTo = from.Add(-time.Second)
+	mu.Unlock()
+	exit, out, said := runHint(t, "write-later", said, "", env...)
+	if exit != 0 || !strings.Contains(said, "waiting 1s") || !strings.HasPrefix(out, "replaced ") {
+		t.Errorf("exit code %d: %s%s", exit, said, out)
 	}
 }
