@@ -143,14 +143,7 @@ tokens: numbers that only rise. Each object holds the number it was last written
 with, and a write with a number that is not higher is refused. A writer that was
 paused and wakes after a newer owner has written can't overwrite the newer data.
 
-Exit codes: 0 done, 1 failed, 2 usage, 10 stale, 11 replayed, 12 token missing
-or malformed, 13 object unfenced, its record corrupt, or fence lost, 14 issuer
-or scope mismatch, 15 store not safe or repeatable ETag, 16 outcome unknown, 17
-lease taken or lost, 18 issuer refuses, 19 the object exists
-(--if-absent), 20 some files can't be read, the rest was done, 21 nothing was
-written through the guard (run --require-guarded), 130 interrupted, 141 output
-pipe closed. For several objects the worst result decides: 16,
-then 10, then the first error, and 20 last.`,
+` + exitCodesHelp,
 		Example: `  # 1. upload under a fresh token; needs no server and no account
   s3fence put --local ./demo --scope nightly/report report.csv s3://demo/report.csv
 

@@ -44,6 +44,29 @@ var exitCodes = []struct {
 	{context.Canceled, 130, ""},
 }
 
+// exitCodesHelp is indented so that the manual page keeps its lines.
+const exitCodesHelp = `Exit codes:
+
+      0  done
+      1  failed: network, I/O, not found
+      2  usage error
+     10  stale: a newer owner has written
+     11  replayed: another write has already used this number
+     12  token missing or malformed
+     13  object not fenced, or its fence record damaged or lost
+     14  token belongs to another scope or issuer
+     15  store not safe, or the replacement would get an ETag that can come back
+     16  outcome unknown: the request was sent, and no response arrived
+     17  another owner holds the lease, or the lease was lost
+     18  the issuer refuses to issue a token
+     19  the object exists, and --if-absent was given
+     20  some source files could not be read; everything else was done
+     21  the command wrote nothing through the guard, and --require-guarded was given
+    130  interrupted
+    141  broken pipe: the reader closed the output
+
+For several objects the worst result decides: 16, then 10, then the first error, and 20 last.`
+
 var errUsage = errors.New("usage")
 
 // Is makes every usageError match errUsage.
