@@ -58,6 +58,7 @@ linters:
           allow:
             - $gostd
             - github.com/s3fence/s3fence/guard
+            - github.com/s3fence/s3fence/internal/fspath
             - github.com/s3fence/s3fence/internal/pool
             - github.com/gobwas/glob
         # Sets of files, on top of the guard alone.
@@ -67,6 +68,7 @@ linters:
           allow:
             - $gostd
             - github.com/s3fence/s3fence/guard
+            - github.com/s3fence/s3fence/internal/fspath
             - github.com/s3fence/s3fence/internal/pool
         # Only the command line reads the environment's AWS configuration.
         configuration:

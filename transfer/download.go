@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/fspath"
 	"github.com/s3fence/s3fence/internal/pool"
 )
 
@@ -82,7 +83,7 @@ type downloader struct {
 }
 
 func newDownloader(g *guard.Guard, key, dir string, opts *DownloadOptions) *downloader {
-	d := &downloader{g: g, dst: dir, names: names{prefix: slashed(key)}}
+	d := &downloader{g: g, dst: fspath.Resolve(dir), names: names{prefix: slashed(key)}}
 	if opts != nil {
 		d.o = *opts
 	}

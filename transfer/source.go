@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/fspath"
 )
 
 // A Source is a tree of files to upload: a [Dir] or an [FS].
@@ -29,6 +30,7 @@ func Dir(path string) Source {
 	if path == "" {
 		return Source{}
 	}
+	path = fspath.Resolve(path)
 	return Source{dirFS(path), path}
 }
 
@@ -78,7 +80,12 @@ func (s Source) watch() (unchanged func() error) {
 // operating system does.
 type dirFS string
 
-func (d dirFS) path(name string) string { return filepath.Join(string(d), filepath.FromSlash(name)) }
+func (d dirFS) path(name string) string {
+	if name == "." { // Join would turn missing/../out into out
+		return string(d)
+	}
+	return filepath.Join(string(d), filepath.FromSlash(name))
+}
 
 // Open implements fs.FS.
 func (d dirFS) Open(name string) (fs.File, error) {

@@ -2,9 +2,11 @@ package transfer
 
 import (
 	"errors"
+	"io/fs"
 	"iter"
 	"os"
 	"path/filepath"
+	"runtime"
 	"sync/atomic"
 	"testing"
 	"testing/fstest"
@@ -168,4 +170,22 @@ func TestSyncUpProgress(t *testing.T) {
 	if done.Load() != 5 {
 		t.Errorf("progress of %d bytes, want 5", done.Load())
 	}
+}
+
+// A link that leads nowhere does not make "link/../out" mean "out".
+func TestSourceBehindBrokenLink(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows removes .. as text")
+	}
+	p := newPlace(t)
+	dir := tree(t, map[string]string{"out/wrong": "1"})
+	p.mirror(dir+"/current/../out", *deleteUp()).want(t, fs.ErrNotExist)
+}
+
+// Leave applies to a file system that has local files.
+func TestLeaveInFS(t *testing.T) {
+	p := newPlace(t)
+	dir := tree(t, map[string]string{"a": "1", "own": "1"})
+	o := &UploadOptions{Walk: Walk{Leave: []string{filepath.Join(dir, "own")}}}
+	collect(Upload(t.Context(), p.g, issue(t, p.l, "s"), FS(os.DirFS(dir)), "m", o)).want(t, nil, "a created")
 }

@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/fspath"
 	"github.com/s3fence/s3fence/internal/pool"
 )
 
@@ -60,7 +61,7 @@ func SyncDown(ctx context.Context, g *guard.Guard, prefix, dir string, opts *Syn
 		o = *opts
 	}
 	return func(yield func(Result, error) bool) {
-		s := &syncDown{downloader: newDownloader(g, prefix, dir, &o.DownloadOptions), SyncOptions: o.SyncOptions, leave: absolute(o.Leave)}
+		s := &syncDown{downloader: newDownloader(g, prefix, dir, &o.DownloadOptions), SyncOptions: o.SyncOptions, real: fspath.Real(dir), leave: absolute(o.Leave)}
 		s.mirror, s.fetched = true, s.note
 		err := s.check(ctx)
 		if err == nil {
@@ -86,6 +87,7 @@ var errLeft = errors.New("left")
 type syncDown struct {
 	*downloader
 	SyncOptions
+	real  string // the folder's path, without links
 	leave []string
 	gone  []Entry
 	taken int // objects

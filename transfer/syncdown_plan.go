@@ -70,7 +70,7 @@ func (s *syncDown) tasks(ctx context.Context) iter.Seq2[pair, error] {
 				return
 			}
 			name, folder := s.names.below(info.Key)
-			if !folder && !s.o.Rules.Take(name) || filepath.IsLocal(name) && within(s.leave, filepath.Join(s.dst, name)) {
+			if !folder && !s.o.Rules.Take(name) || filepath.IsLocal(name) && within(s.leave, filepath.Join(s.real, name)) {
 				continue
 			}
 			if s.dir == nil && !s.o.DryRun {

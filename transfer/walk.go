@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/fspath"
 )
 
 // A Walk selects the files of a tree. The zero value of each field means its default.
@@ -275,7 +277,7 @@ func (w *walk) file(t child) {
 
 // isLeft compares identities too: through a link, the same file has another path.
 func (w *walk) isLeft(path string, info fs.FileInfo) bool {
-	return w.dir != "" && (within(w.Leave, path) || slices.ContainsFunc(w.leave, func(l fs.FileInfo) bool { return os.SameFile(l, info) }))
+	return w.dir != "" && within(w.Leave, path) || slices.ContainsFunc(w.leave, func(l fs.FileInfo) bool { return os.SameFile(l, info) })
 }
 
 // within reports whether path is one of the absolute paths, or is below one.
@@ -288,14 +290,14 @@ func within(paths []string, path string) bool {
 	return slices.ContainsFunc(paths, func(p string) bool { return strings.HasPrefix(path+slash, p+slash) })
 }
 
-// absolute prepares paths for within.
+// absolute prepares paths for within: each as it was given, and without links.
 func absolute(paths []string) (all []string) {
 	for _, p := range paths {
-		if p, err := filepath.Abs(p); err == nil {
-			all = append(all, p)
+		if abs, err := filepath.Abs(p); err == nil {
+			all = append(all, abs, fspath.Real(p))
 		}
 	}
-	return all
+	return slices.Compact(all)
 }
 
 func (w *walk) leaveOut(t child) { w.found(Entry{Name: t.name, Path: w.path(t.name), left: true}) }

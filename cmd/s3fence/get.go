@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/fspath"
 	"github.com/s3fence/s3fence/transfer"
 )
 
@@ -298,7 +299,7 @@ func (a *app) getFile(ctx context.Context, url, dst string, o guard.DownloadOpti
 	if err != nil {
 		return info, "", err
 	}
-	if name, err = target(dst, key); err != nil {
+	if name, err = target(fspath.Resolve(dst), key); err != nil {
 		return info, "", err
 	}
 	dir, err := os.OpenRoot(filepath.Dir(name))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/state"
+	"github.com/s3fence/s3fence/internal/fspath"
 	"github.com/s3fence/s3fence/transfer"
 )
 
@@ -121,7 +122,7 @@ func (a *app) uploaded(bucket string, res transfer.Result, err error, dryRun boo
 // concurrency, what is accepted) may change when the run is resumed, and so may the
 // sequence, which rises within s3fence run.
 func (p putFlags) run(dir, dst string) (state.Run, error) {
-	root, err := filepath.Abs(dir)
+	root, err := filepath.Abs(fspath.Resolve(dir))
 	if err != nil {
 		return state.Run{}, err
 	}

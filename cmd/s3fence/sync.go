@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/fspath"
 	"github.com/s3fence/s3fence/transfer"
 )
 
@@ -152,7 +153,7 @@ func (a *app) openMirror(ctx context.Context, bucket, dir string, p *syncFlags) 
 	if err != nil {
 		return done, err
 	}
-	if dir, err = filepath.Abs(dir); err != nil {
+	if dir, err = filepath.Abs(fspath.Resolve(dir)); err != nil {
 		return done, err
 	}
 	m, err := a.remembered.Mirror(endpoint, bucket, dir)

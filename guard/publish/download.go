@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/fspath"
 )
 
 // DownloadOptions configure a Download. The zero value of each field means its default.
@@ -87,7 +88,7 @@ func (d *setDownload) localize() error {
 // open creates the staging folder in dir, or next to dir if dir does not exist. into is the
 // name that the folder is later renamed to, or "" if the files move into dir one by one.
 func (d *setDownload) open(dir string) (into string, err error) {
-	dir = filepath.Clean(dir)
+	dir = filepath.Clean(fspath.Resolve(dir))
 	fi, err := os.Stat(dir)
 	switch {
 	case err == nil && !fi.IsDir():
