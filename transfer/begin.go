@@ -27,7 +27,8 @@ type BeginOptions struct {
 	// Scope is the scope of the token to write with, if Token is not set. An unfinished
 	// run continues if it has this scope and its token is the newest that Counter issued.
 	Scope string
-	// Counter opens the counter. It is called only if there is an unfinished run.
+	// Counter opens the counter. It is required without Token, but called only if there is an
+	// unfinished run.
 	Counter func(context.Context) (Counter, error)
 	// Take takes the token of a run that starts over. It returns Token if that is set.
 	Take func(context.Context) (guard.Token, error)
@@ -47,6 +48,9 @@ type BeginOptions struct {
 // Errors are those of [state.File.Resume], of the counter, and of Take. A different
 // unfinished run of the same scope is an error only while it could be continued.
 func Begin(ctx context.Context, b BeginOptions) (tok guard.Token, j *state.Journal, why string, err error) {
+	if b.File == nil || b.Take == nil || b.Counter == nil && b.Token.IsZero() {
+		return tok, nil, "", fmt.Errorf("%w: a run needs File, Take, and either Token or Counter", guard.ErrInvalid)
+	}
 	other := new(state.OtherRunError)
 	switch j, err = b.File.Resume(b.Run); {
 	case errors.Is(err, state.ErrNoRun):

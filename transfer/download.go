@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -188,6 +189,14 @@ func (d *downloader) fetch(ctx context.Context, o object) (guard.Info, error) {
 			d.fetched(o, info)
 		}
 		return info, err
+	}
+	if !o.folder && d.dir != nil { // a mirror's dry run
+		if err := d.links.throughLink(d.dir, path.Dir(o.name)); err != nil {
+			return guard.Info{}, err
+		}
+		if _, err := replaceable(d.dir, o.local); err != nil {
+			return guard.Info{}, err
+		}
 	}
 	// The body is not needed.
 	info, body, err := d.g.Get(ctx, o.key, &guard.GetOptions{Floor: d.o.Get.Floor})

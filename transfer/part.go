@@ -16,15 +16,12 @@ import (
 // only when it is complete. An existing non-regular file is an error. The file gets the
 // time that fill returns, unless it is zero.
 func appear(dir *os.Root, name string, fill func(*os.File) (time.Time, error)) (err error) {
-	fi, err := dir.Lstat(name)
-	switch {
-	case err == nil && !fi.Mode().IsRegular() && fi.Mode()&fs.ModeSymlink == 0:
-		return fmt.Errorf("%s is not a regular file: move it out of the way", filepath.Join(dir.Name(), name))
-	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		return inDir("write", dir, name, err)
+	perm, err := replaceable(dir, name)
+	if err != nil {
+		return err
 	}
 	part := filepath.Join(filepath.Dir(name), newPart())
-	tmp, err := dir.OpenFile(part, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o666)
+	tmp, err := dir.OpenFile(part, os.O_CREATE|os.O_EXCL|os.O_RDWR, perm)
 	if err != nil {
 		return inDir("write next to", dir, name, err)
 	}
@@ -44,6 +41,21 @@ func appear(dir *os.Root, name string, fill func(*os.File) (time.Time, error)) (
 		return err
 	}
 	return dir.Rename(part, name)
+}
+
+// replaceable returns an error if a file can't take the name, and otherwise its permissions:
+// those of the file that it replaces, so that a private file stays private.
+func replaceable(dir *os.Root, name string) (fs.FileMode, error) {
+	switch fi, err := dir.Lstat(name); {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return 0, inDir("write", dir, name, err)
+	case fi.Mode().IsRegular():
+		return fi.Mode().Perm() | 0o600, nil
+	case fi.Mode()&fs.ModeSymlink == 0:
+		return 0, fmt.Errorf("%s is not a regular file: move it out of the way", filepath.Join(dir.Name(), name))
+	}
+	return 0o666, nil
 }
 
 const partPrefix = ".s3fence-"

@@ -12,7 +12,7 @@ import (
 // rule is an Include. The zero Rules include everything.
 type Rules []Rule
 
-// A Rule includes or excludes names.
+// A Rule includes or excludes names. The zero Rule excludes nothing.
 type Rule struct {
 	text    string
 	pattern *glob.Pattern
@@ -23,7 +23,7 @@ type Rule struct {
 // excludes them. In a pattern, * matches any text including slashes, ? one character, [a-z]
 // one character of a class, {a,b} either alternative, and \ quotes the next character. A
 // pattern that ends in a slash matches everything in that folder. A malformed pattern is an
-// error.
+// error, and so is a class with a range and anything else: write {[a-z],[0-9]} for [a-z0-9].
 func Include(pattern string) (Rule, error) { return newRule(pattern, true) }
 
 // Exclude is described with [Include].
@@ -35,6 +35,9 @@ func newRule(pattern string, include bool) (Rule, error) {
 	}
 	p, err := glob.Compile(pattern)
 	if err != nil {
+		if strings.Contains(pattern, "[") {
+			err = fmt.Errorf("%w; a class has one range or a list of characters: write {[a-z],[0-9]} for [a-z0-9]", err)
+		}
 		return Rule{}, fmt.Errorf("not a pattern: %w", err)
 	}
 	return Rule{pattern, p, include}, nil
@@ -60,7 +63,7 @@ func (r Rules) String() string {
 // Take reports whether the named file is included.
 func (r Rules) Take(name string) bool {
 	for i := len(r) - 1; i >= 0; i-- {
-		if r[i].pattern.Match(name) {
+		if r[i].pattern != nil && r[i].pattern.Match(name) {
 			return r[i].include
 		}
 	}

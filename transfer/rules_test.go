@@ -35,6 +35,8 @@ func TestTake(t *testing.T) {
 		{"+*.csv", "a/b", false},
 		{"-* +*.csv", "a/b.csv", true},
 		{"+*.csv -*", "a/b.csv", false},
+		{"-{[a-z],[0-9]}.log", "7.log", false},
+		{"-{[a-z],[0-9]}.log", "_.log", true},
 	} {
 		if got := rules(t, tt.rules).Take(tt.name); got != tt.want {
 			t.Errorf("%s takes %s: %t", tt.rules, tt.name, got)
@@ -42,6 +44,9 @@ func TestTake(t *testing.T) {
 	}
 	if _, err := Include("[a"); err == nil {
 		t.Error("a pattern that is none")
+	}
+	if zero := (Rules{{}}); !zero.Take("a") || !zero.Enter("a") {
+		t.Error("the zero Rule excludes something")
 	}
 	if got := rules(t, "+*.csv -x").String(); got != "--include *.csv --exclude x" {
 		t.Error(got)

@@ -36,7 +36,7 @@ func Dir(path string) Source {
 
 // FS is the tree in any file system: [os.Root.FS] for one that no link leads out of,
 // an embed.FS, a zip archive. Files that can't be read at an offset are sent as a
-// stream.
+// stream, and count as changed wherever bytes are compared.
 func FS(fsys fs.FS) Source { return Source{fsys: fsys} }
 
 // path is the name of a file in messages.
@@ -105,11 +105,11 @@ type File struct {
 	f          fs.File
 	at         io.ReaderAt // nil for a stream
 	r          io.Reader   // the stream
-	size       int64
+	size       int64       // when it was opened; for a stream, only what the file system claimed
 	time       time.Time
 	failed     atomic.Bool // a read failed
-	// waited: the write waits, or has waited, for minutes, during which the file may change.
-	waited, changed atomic.Bool
+	// strict: a change fails the next read, so that nothing is written.
+	strict, changed atomic.Bool
 }
 
 // OpenFile opens a local file. A folder is an error that wraps [guard.ErrInvalid].
@@ -139,8 +139,12 @@ func newFile(f fs.File, name, path string) (*File, error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	file := &File{name: name, path: path, f: f, r: f, size: -1}
+	if !fi.Mode().IsRegular() {
+		return file, nil
+	}
+	file.size, file.time = fi.Size(), fi.ModTime()
 	at, ok := f.(io.ReaderAt)
-	if !ok || !fi.Mode().IsRegular() {
+	if !ok {
 		return file, nil
 	}
 	if fi.Size() == 0 { // files in /proc and the like have size 0 until they are read
@@ -150,12 +154,17 @@ func newFile(f fs.File, name, path string) (*File, error) {
 			return file, nil
 		}
 	}
-	file.at, file.size, file.time = at, fi.Size(), fi.ModTime()
+	file.at = at
 	return file, nil
 }
 
 // Size is the file's size, -1 if it is unknown before the file is read.
-func (f *File) Size() int64 { return f.size }
+func (f *File) Size() int64 {
+	if f.at == nil {
+		return -1
+	}
+	return f.size
+}
 
 // ModTime is when the file was last changed.
 func (f *File) ModTime() time.Time { return f.time }
@@ -182,12 +191,12 @@ func (f *File) Put(ctx context.Context, g *guard.Guard, tok guard.Token, key str
 		res, err := g.PutStream(ctx, tok, key, &streamed{f, progress}, &o)
 		return res, f.unreadable(err)
 	}
-	if wait := o.Wait; wait != nil {
-		o.Wait = func(w guard.Waiting) { f.waited.Store(true); wait(w) }
+	if wait := o.Wait; wait != nil { // the file may change during those minutes
+		o.Wait = func(w guard.Waiting) { f.strict.Store(true); wait(w) }
 	}
 	res, err := g.Put(ctx, tok, key, guard.ReaderAt(Counted(watched{f}, f.size, progress), f.size), &o)
-	if f.changed.Load() && err != nil {
-		return res, fmt.Errorf("%s %w, since the write had to wait; nothing was written: put it again", f.path, ErrChanged)
+	if f.changed.Load() && err != nil && !errors.Is(err, guard.ErrOutcomeUnknown) {
+		return res, fmt.Errorf("%s %w; nothing was written: send it again", f.path, ErrChanged)
 	}
 	if f.failed.Load() {
 		return res, f.unreadable(err)
@@ -229,13 +238,13 @@ type watched struct{ f *File }
 
 // ReadAt implements io.ReaderAt.
 func (w watched) ReadAt(b []byte, off int64) (int, error) {
-	if w.f.waited.Load() {
+	n, err := w.f.at.ReadAt(b, off)
+	if w.f.strict.Load() { // after the read, so that it covers the last bytes too
 		if err := w.f.Unchanged(); err != nil {
 			w.f.changed.Store(true)
 			return 0, err
 		}
 	}
-	n, err := w.f.at.ReadAt(b, off)
 	if err != nil && err != io.EOF {
 		w.f.failed.Store(true)
 	}

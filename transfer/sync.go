@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
@@ -31,6 +33,11 @@ var (
 	// errors for the files that were not sent.
 	ErrNotDeleted = errors.New("nothing was deleted, since not everything was transferred")
 )
+
+// ErrOutdated means that a file changed, but not in size, just as its upload ended. Its object
+// has the earlier bytes and a later time, so only Checksum or Mirror detects the change in the
+// next run. It comes with [ErrChanged].
+var ErrOutdated = errors.New("has the earlier bytes, and a comparison by time won't notice")
 
 // A DeletionsError is [ErrTooManyDeletions] with the numbers.
 type DeletionsError struct {
@@ -72,6 +79,20 @@ type SyncOptions struct {
 	// AllowEmptySource lets Delete delete everything if the source is empty. Default:
 	// [ErrEmptySource], since the disk may not be mounted.
 	AllowEmptySource bool
+}
+
+// validate refuses options and rules that no mirror can follow.
+func (o SyncOptions) validate(rules Rules) error {
+	if o.Checksum && o.SizeOnly {
+		return fmt.Errorf("%w: Checksum and SizeOnly are mutually exclusive", guard.ErrInvalid)
+	}
+	for _, r := range rules {
+		// In aws-cli and rsync such a pattern protects files. Here they would be deleted.
+		if strings.HasPrefix(r.text, "/") || strings.HasPrefix(r.text, "./") || filepath.IsAbs(r.text) {
+			return fmt.Errorf("%w: the pattern %q matches no file: give the name below the folder, such as logs/*", guard.ErrInvalid, r.text)
+		}
+	}
+	return nil
 }
 
 // tooMany returns an error if n deletions are too many.

@@ -1,17 +1,22 @@
 package transfer
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"iter"
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/fstest"
+	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/state"
 )
 
 func deleteUp() *SyncUpOptions {
@@ -188,4 +193,166 @@ func TestLeaveInFS(t *testing.T) {
 	dir := tree(t, map[string]string{"a": "1", "own": "1"})
 	o := &UploadOptions{Walk: Walk{Leave: []string{filepath.Join(dir, "own")}}}
 	collect(Upload(t.Context(), p.g, issue(t, p.l, "s"), FS(os.DirFS(dir)), "m", o)).want(t, nil, "a created")
+}
+
+// An overtaken mirror fails even if it has nothing to delete.
+func TestOvertakenSyncUpFails(t *testing.T) {
+	p := newPlace(t)
+	old := issue(t, p.l, "s")
+	p.put("s", "m/a", "2")
+	up := collect(SyncUp(t.Context(), guard.New(p.Store, nil), old, Dir(tree(t, map[string]string{"a": "1"})), "m", deleteUp()))
+	if up.count("stale token") != 1 {
+		t.Errorf("%q, %v", up.lines, up.err)
+	}
+	collect(SyncUp(t.Context(), p.g, guard.Token{}, Dir(tree(t, map[string]string{"a": "1"})), "m", nil)).want(t, guard.ErrMissingToken)
+}
+
+// remembering returns a function that runs a mirror with one state file.
+func remembering(t *testing.T) func(run func(SyncOptions) summary) summary {
+	file, err := state.Open(filepath.Join(t.TempDir(), "state"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = file.Close() })
+	return func(run func(SyncOptions) summary) summary {
+		m, err := file.Mirror("here", "bucket", "folder")
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := run(SyncOptions{Mirror: m})
+		if err := m.Close(); err != nil {
+			t.Error(err)
+		}
+		return s
+	}
+}
+
+// A mix of old and new bytes would be newer than its file, and so stay for ever.
+func TestSyncUpWritesNoMix(t *testing.T) {
+	p := newPlace(t)
+	const size = 1 << 20
+	dir := tree(t, map[string]string{"a": strings.Repeat("1", size)})
+	var once sync.Once
+	up := p.mirror(dir, SyncUpOptions{UploadOptions: UploadOptions{Progress: func(int64) {
+		once.Do(func() { write(t, filepath.Join(dir, "a"), strings.Repeat("2", size)) })
+	}}})
+	if up.count("changed while it was read; nothing was written") != 1 || len(p.live("m/")) != 0 {
+		t.Errorf("%q, %v", up.lines, up.err)
+	}
+	p.mirror(dir, SyncUpOptions{}).want(t, nil, "a created")
+}
+
+// afterPut is a store that calls a function after each PUT.
+type afterPut struct {
+	guard.Store
+	do func()
+}
+
+func (s afterPut) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
+	defer s.do()
+	return s.Store.Put(ctx, key, r)
+}
+
+// Another file takes the name during the upload. The run fails, and the next one sends it.
+func TestSyncUpOutdated(t *testing.T) {
+	p, with := newPlace(t), remembering(t)
+	dir, next := tree(t, map[string]string{"a": "1"}), filepath.Join(tree(t, map[string]string{"a": "2"}), "a")
+	age(t, next, time.Minute)
+	p.g = guard.New(afterPut{p.plain, func() { _ = os.Rename(next, filepath.Join(dir, "a")) }}, nil) // only the first finds it
+	mirror := func(o SyncOptions) summary { return p.mirror(dir, SyncUpOptions{SyncOptions: o}) }
+	if up := with(mirror); up.count(ErrOutdated.Error()) != 1 {
+		t.Errorf("%q, %v", up.lines, up.err)
+	}
+	with(mirror).want(t, nil, "a replaced")
+}
+
+// A file that can only be streamed, as from a zip archive, has a size and a time like any other.
+func TestStreamsAreRemembered(t *testing.T) {
+	p, with := newPlace(t), remembering(t)
+	archive := func(text string, age time.Duration) Source {
+		return FS(streamsOnly{fstest.MapFS{"a": {Data: []byte(text), ModTime: time.Unix(1e9, 0).Add(-age)}}})
+	}
+	file, err := state.Open(filepath.Join(t.TempDir(), "journal"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	resumed := issue(t, p.l, "r")
+	for _, step := range []struct {
+		src          Source
+		sync, upload string
+	}{
+		{archive("1", time.Hour), "a created", "a created"},
+		{archive("1", time.Hour), "a unchanged", "a already-applied"},
+		{archive("2", time.Minute), "a replaced", "a replaced"},
+	} {
+		with(func(o SyncOptions) summary {
+			return collect(SyncUp(t.Context(), p.g, issue(t, p.l, "s"), step.src, "m", &SyncUpOptions{SyncOptions: o}))
+		}).want(t, nil, step.sync)
+		_, j, _, err := Begin(t.Context(), BeginOptions{File: file, Run: state.Run{Op: "up", Source: "zip", Target: "r"}, Token: resumed,
+			Take: func(context.Context) (guard.Token, error) { return resumed, nil }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		collect(Upload(t.Context(), p.g, resumed, step.src, "r", &UploadOptions{Journal: j})).want(t, nil, step.upload)
+		if err := j.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, _, _, err := Begin(t.Context(), BeginOptions{File: file, Scope: "r"}); !errors.Is(err, guard.ErrInvalid) {
+		t.Errorf("without a counter: %v", err)
+	}
+}
+
+// A downloaded file has its object's time. Its bytes decide whether it is sent back.
+func TestSyncRoundTrip(t *testing.T) {
+	p, dir := newPlace(t), t.TempDir()
+	p.put("s", "m/a", "1")
+	p.put("s", "m/b", "1")
+	p.down(dir, SyncDownOptions{}).want(t, nil, "a fetched", "b fetched")
+	b := filepath.Join(dir, "b")
+	was, err := os.Stat(b)
+	if err != nil {
+		t.Fatal(err)
+	}
+	write(t, b, "2")
+	if err := os.Chtimes(b, time.Time{}, was.ModTime()); err != nil {
+		t.Fatal(err)
+	}
+	p.mirror(dir, SyncUpOptions{}).want(t, nil, "a unchanged", "b replaced")
+}
+
+func TestSyncDownOfTombstoneOfItsSize(t *testing.T) {
+	p := newPlace(t)
+	p.put("s", "m/a", "1")
+	p.put("s", "m/b", "1")
+	res, err := p.g.Delete(t.Context(), issue(t, p.l, "s"), "m/a", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := tree(t, map[string]string{"a": strings.Repeat("x", int(res.Bytes))})
+	p.down(dir, SyncDownOptions{SyncOptions: SyncOptions{SizeOnly: true, Delete: true}}).want(t, nil, "a deleted", "b fetched")
+}
+
+// A dry run fails where the real run would.
+func TestSyncDownDryRunFails(t *testing.T) {
+	p := newPlace(t)
+	p.put("s", "m/link/x", "1")
+	p.put("s", "m/folder", "1")
+	dir := tree(t, map[string]string{"folder/extra": "1"})
+	if err := os.Symlink("folder", filepath.Join(dir, "link")); err != nil {
+		t.Fatal(err)
+	}
+	dry := p.down(dir, SyncDownOptions{DownloadOptions: DownloadOptions{DryRun: true}, SyncOptions: SyncOptions{Delete: true}})
+	dry.want(t, ErrNotDeleted, p.down(dir, SyncDownOptions{SyncOptions: SyncOptions{Delete: true}}).lines...)
+}
+
+func TestSyncDownKeepsFilesPrivate(t *testing.T) {
+	p, dir := newPlace(t), tree(t, map[string]string{"a": "1"})
+	p.put("s", "m/a", "22")
+	was, err := os.Stat(filepath.Join(dir, "a"))
+	p.down(dir, SyncDownOptions{}).want(t, err, "a fetched")
+	if is, err := os.Stat(filepath.Join(dir, "a")); err != nil || is.Mode() != was.Mode() {
+		t.Errorf("%v, %v; it was %v", is.Mode(), err, was.Mode())
+	}
 }

@@ -402,23 +402,9 @@ func TestSyncUpChecksum(t *testing.T) {
 // that another writer replaced.
 func TestSyncUpRemembers(t *testing.T) {
 	p := newPlace(t)
-	file, err := state.Open(filepath.Join(t.TempDir(), "state"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer file.Close()
-	dir := tree(t, map[string]string{"older": "1", "touched": "1", "same": "1", "theirs": "1"})
+	dir, with := tree(t, map[string]string{"older": "1", "touched": "1", "same": "1", "theirs": "1"}), remembering(t)
 	mirror := func() summary {
-		t.Helper()
-		m, err := file.Mirror("here", "bucket", dir)
-		if err != nil {
-			t.Fatal(err)
-		}
-		s := p.mirror(dir, SyncUpOptions{SyncOptions: SyncOptions{Mirror: m}})
-		if err := m.Close(); err != nil {
-			t.Error(err)
-		}
-		return s
+		return with(func(o SyncOptions) summary { return p.mirror(dir, SyncUpOptions{SyncOptions: o}) })
 	}
 	// It also learns about a file that was sent before there was a Mirror.
 	p.put("s", "m/older", "1")

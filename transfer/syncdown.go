@@ -52,7 +52,8 @@ type SyncDownOptions struct {
 // run.
 //
 // It takes one request per thousand listed objects, plus those for the downloads. If the
-// store's listing has no metadata (as in most stores), it takes one more for each tombstone.
+// store's listing has no metadata (as in most stores), it takes one more for each tombstone,
+// and for each unchanged file of a few hundred bytes.
 // Memory holds the names of all entries of each folder that is being read, and with Delete
 // eight bytes for each file and a few hundred for each file to delete.
 func SyncDown(ctx context.Context, g *guard.Guard, prefix, dir string, opts *SyncDownOptions) iter.Seq2[Result, error] {
@@ -96,11 +97,8 @@ type syncDown struct {
 
 // check validates the options.
 func (s *syncDown) check(ctx context.Context) error {
-	if s.Checksum && s.SizeOnly {
-		return fmt.Errorf("%w: Checksum and SizeOnly are mutually exclusive", guard.ErrInvalid)
-	}
-	if s.AllowEmptySource {
-		return nil
+	if err := s.validate(s.o.Rules); err != nil || s.AllowEmptySource {
+		return err
 	}
 	for info, err := range s.g.Walk(ctx, s.names.prefix, &guard.WalkOptions{Listed: true}) {
 		if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
@@ -109,7 +107,7 @@ func (s *syncDown) check(ctx context.Context) error {
 		if name, folder := s.names.below(info.Key); folder || !s.o.Rules.Take(name) {
 			continue
 		}
-		if info.Metadata == nil && guard.MayBeTombstone(info.Size) {
+		if mayBeTombstone(info) {
 			info, err = s.g.Stat(ctx, info.Key)
 			switch {
 			case errors.Is(err, guard.ErrNotFound) || err == nil && isTombstone(info):
@@ -215,12 +213,10 @@ func (s *syncDown) run(ctx context.Context, yield func(Result, error) bool) erro
 func (s *syncDown) one(ctx context.Context, nth int, p pair) paired {
 	do := p.do
 	if do == deleting {
-		return paired{done: done{Result: Result{Nth: nth}}, local: p.local, gone: true}
+		return s.unlisted(ctx, nth, p)
 	}
-	if do == sending && p.folder && p.info.Size == 0 && s.dir != nil {
-		if fi, err := s.dir.Lstat(p.object.local); err == nil && fi.IsDir() {
-			do = skipping
-		}
+	if do == sending && p.folder && p.info.Size == 0 && s.isFolder(p.object.local) {
+		do = skipping
 	}
 	if do == comparing {
 		same, err := s.compare(ctx, p)
@@ -239,7 +235,7 @@ func (s *syncDown) one(ctx context.Context, nth int, p pair) paired {
 	d := s.download(ctx, nth, p.object)
 	switch {
 	case d.err == nil:
-	case p.key != "" && p.info.Metadata == nil && guard.MayBeTombstone(p.info.Size) && s.isGone(ctx, p.key):
+	case p.key != "" && mayBeTombstone(p.info) && s.isGone(ctx, p.key):
 		// Even if something was in the way of its file.
 		return paired{local: p.local, gone: true}
 	case s.o.FailFast:
@@ -251,14 +247,31 @@ func (s *syncDown) one(ctx context.Context, nth int, p pair) paired {
 	return paired{done: d, local: p.local, gone: d.err == nil && d.Outcome == NotFound}
 }
 
+// unlisted returns the result for a file whose object is not in the listing. MinIO lists nothing
+// below the name of a tombstone, so there the object may still exist.
+func (s *syncDown) unlisted(ctx context.Context, nth int, p pair) paired {
+	r := paired{done: done{Result: Result{Nth: nth}}, local: p.local, gone: true}
+	if key := s.names.prefix + p.local.Name; p.under != "" && !s.isGone(ctx, key) {
+		r.gone, r.Name, r.File = false, p.local.Name, p.local.Path
+		r.err = fmt.Errorf("%s stays, because its object may exist: the store lists nothing below the deleted %s (%w)",
+			p.local.Path, s.g.Store().URL(s.names.prefix+p.under), guard.ErrUnsupported)
+	}
+	return r
+}
+
 // isGone reports whether there is certainly no object, or only a tombstone.
 func (s *syncDown) isGone(ctx context.Context, key string) bool {
 	info, err := s.g.Stat(ctx, key)
 	return errors.Is(err, guard.ErrNotFound) || err == nil && isTombstone(info)
 }
 
-// compare reports whether an object of the file's size has its bytes.
+// compare reports whether an object of the file's size has its bytes, or, unless Checksum,
+// whether it is not a tombstone.
 func (s *syncDown) compare(ctx context.Context, p pair) (same bool, err error) {
+	if !s.Checksum {
+		info, err := s.g.Stat(ctx, p.key)
+		return err == nil && !isTombstone(info), nil // the download reports any error
+	}
 	f, err := s.dir.Open(p.object.local)
 	if err != nil {
 		return false, nil // it is replaced

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
@@ -19,6 +20,7 @@ type pair struct {
 	info  guard.Info // as listed
 	local Entry      // with an info if there is a file
 	do    action
+	under string // a folder of the file that has the name of a tombstone
 }
 
 // tasks merges the objects and the files, which both come in the order of their names.
@@ -28,6 +30,7 @@ func (s *syncDown) tasks(ctx context.Context) iter.Seq2[pair, error] {
 		defer stop()
 		var file Entry
 		more := true
+		var covered []string // the folders that have the name of a tombstone
 		next := func() error {
 			var err error
 			for {
@@ -48,7 +51,11 @@ func (s *syncDown) tasks(ctx context.Context) iter.Seq2[pair, error] {
 						return false, nil
 					}
 				default:
-					if !yield(pair{local: file, do: deleting}, nil) {
+					p := pair{local: file, do: deleting}
+					if i := slices.IndexFunc(covered, func(name string) bool { return strings.HasPrefix(file.Name, name+"/") }); i >= 0 {
+						p.under = covered[i]
+					}
+					if !yield(p, nil) {
 						return false, nil
 					}
 				}
@@ -63,14 +70,17 @@ func (s *syncDown) tasks(ctx context.Context) iter.Seq2[pair, error] {
 			yield(pair{}, err)
 			return
 		}
-		for info, err := range s.g.Walk(ctx, s.names.prefix, &guard.WalkOptions{Listed: true}) {
+		for info, err := range s.g.Walk(ctx, s.names.prefix, &guard.WalkOptions{Listed: true, Tombstones: true}) {
 			corrupt := guard.ReasonOf(err) == guard.ErrCorruptRecord
 			if err != nil && !corrupt {
 				yield(pair{}, err)
 				return
 			}
 			name, folder := s.names.below(info.Key)
-			if !folder && !s.o.Rules.Take(name) || filepath.IsLocal(name) && within(s.leave, filepath.Join(s.real, name)) {
+			if s.Delete && !folder && (isTombstone(info) || mayBeTombstone(info)) && s.isFolder(name) {
+				covered = append(covered, name)
+			}
+			if isTombstone(info) || !folder && !s.o.Rules.Take(name) || filepath.IsLocal(name) && within(s.leave, filepath.Join(s.real, name)) {
 				continue
 			}
 			if s.dir == nil && !s.o.DryRun {
@@ -110,6 +120,15 @@ func (s *syncDown) tasks(ctx context.Context) iter.Seq2[pair, error] {
 			yield(pair{}, err)
 		}
 	}
+}
+
+// isFolder reports whether the mirror has a folder of this name.
+func (s *syncDown) isFolder(name string) bool {
+	if s.dir == nil {
+		return false
+	}
+	fi, err := s.dir.Lstat(filepath.FromSlash(name))
+	return err == nil && fi.IsDir()
 }
 
 // name returns the file of an object. If a tombstone has taken the name, the object gets
@@ -176,10 +195,15 @@ func (s *syncDown) decide(p pair) action {
 		return comparing
 	}
 	same, known := s.recalled(p.key, l.Size, l.Time, p.info.ETag)
-	if known && same || s.SizeOnly || !known && sameSecond(l.Time, p.info.LastModified) {
+	switch {
+	case known && same:
 		return skipping
+	case !s.SizeOnly && (known || !sameSecond(l.Time, p.info.LastModified)):
+		return sending
+	case mayBeTombstone(p.info):
+		return comparing
 	}
-	return sending
+	return skipping
 }
 
 // sameSecond compares times, one of which may lack its fraction of a second.

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/hex"
@@ -35,7 +36,8 @@ type SyncUpOptions struct {
 // same size, or that was changed while this machine's clock was behind the store's. Mirror
 // detects both from the second run on, Checksum always. Files without a time, such as those of
 // an embed.FS, are compared as with Checksum. Adoption updates the time of an object, so use
-// Checksum for the first run after it.
+// Checksum for the first run after it. A file that changes while it is read is not written
+// ([ErrChanged]); see also [ErrOutdated].
 //
 // Only objects of tok's scope are deleted. Objects that are unfenced or belong to another
 // scope are [Kept], and so are objects that were written after they were listed: the tombstone
@@ -43,7 +45,7 @@ type SyncUpOptions struct {
 // present: an unreadable file, one that vanished meanwhile, a link that is not followed and
 // whatever may be behind it, a socket, and files that the rules exclude. Objects whose keys
 // end in a slash have no file and stay. If SyncUp sees that a newer owner of the scope has
-// written under prefix, it yields [guard.ErrStale] and starts no more deletions.
+// written under prefix, with Delete it yields [guard.ErrStale] and starts no more deletions.
 //
 // It yields the result of each file and each deletion, as Upload does, with its errors. An
 // error with the zero Result ends the sequence. It comes from the listing, or from
@@ -63,8 +65,12 @@ func SyncUp(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, pr
 	}
 	return func(yield func(Result, error) bool) {
 		s := &syncUp{uploader: newUploader(g, tok, src, prefix, &o.UploadOptions), SyncOptions: o.SyncOptions, present: map[string]struct{}{}}
-		s.sent = func(key string, f *File, etag string) { s.remember(key, f.Size(), f.ModTime(), etag) }
-		if err := o.Check(ctx, tok.Scope(), src, prefix); err != nil {
+		s.sent = s.written
+		err := o.Check(ctx, tok.Scope(), src, prefix)
+		if err == nil && tok.IsZero() { // even if nothing has changed
+			err = guard.ErrMissingToken
+		}
+		if err != nil {
 			yield(Result{}, err)
 			return
 		}
@@ -93,13 +99,10 @@ type syncUp struct {
 // [ErrEmptySource], for which it looks for a first file. Call it before taking a token to
 // avoid wasting one.
 func (o *SyncUpOptions) Check(ctx context.Context, scope string, src Source, prefix string) error {
-	switch {
-	case o.Journal != nil:
+	if o.Journal != nil {
 		return fmt.Errorf("%w: a mirror has no journal", guard.ErrInvalid)
-	case o.Checksum && o.SizeOnly:
-		return fmt.Errorf("%w: Checksum and SizeOnly are mutually exclusive", guard.ErrInvalid)
 	}
-	if err := o.UploadOptions.Check(scope, prefix); err != nil {
+	if err := cmp.Or(o.validate(o.Rules), o.UploadOptions.Check(scope, prefix)); err != nil {
 		return err
 	}
 	if err := src.check(); err != nil || !o.Delete || o.AllowEmptySource {
@@ -188,8 +191,18 @@ func (s *syncUp) one(ctx context.Context, nth int, t task) planned {
 	return planned{done: s.upload(ctx, nth, t.Entry)}
 }
 
+// written remembers which file an object was made from, and checks that the next run will notice
+// if the name has other bytes by now.
+func (s *syncUp) written(f *File, res guard.Result, err error) error {
+	s.remember(res.Key, f.size, f.time, res.ETag)
+	if now, serr := fs.Stat(s.src.fsys, f.name); serr == nil && f.at != nil && now.Size() == f.size && !now.ModTime().Equal(f.time) {
+		return fmt.Errorf("%s %w: %s %w", f.path, ErrChanged, res.URL, ErrOutdated)
+	}
+	return err
+}
+
 func (s *syncUp) unchanged(nth int, t task) done {
-	if _, known := s.recalled(t.object.Key, t.Size, t.Time, t.object.ETag); !known && !s.byBytes(t) && !s.SizeOnly && !s.o.Put.DryRun {
+	if _, known := s.recalled(t.object.Key, t.Size, t.Time, t.object.ETag); !known && !t.byBytes && !s.SizeOnly && !s.o.Put.DryRun {
 		s.remember(t.object.Key, t.Size, t.Time, t.object.ETag)
 	}
 	if s.o.Progress != nil && s.o.Total != nil {
@@ -201,7 +214,7 @@ func (s *syncUp) unchanged(nth int, t task) done {
 // compare reports whether an object of the file's size has its bytes, or, unless byBytes,
 // whether it is not a tombstone.
 func (s *syncUp) compare(ctx context.Context, t task) (same bool, err error) {
-	if !s.byBytes(t) {
+	if !t.byBytes {
 		info, err := s.g.Stat(ctx, t.object.Key)
 		s.saw(info)
 		if errors.Is(err, guard.ErrNotFound) || guard.ReasonOf(err) == guard.ErrCorruptRecord {

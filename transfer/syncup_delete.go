@@ -19,7 +19,7 @@ func (s *syncUp) deleteGone(ctx context.Context, failed bool, yield func(Result,
 			left.add(l)
 		}
 	}
-	if newer := s.newer.Load(); newer != nil && left.n > 0 && !failed {
+	if newer := s.newer.Load(); newer != nil && !failed {
 		failed = true
 		// The guard's refusal explains why.
 		if d := s.remove(ctx, s.nth, *newer, true); d.err != nil && !yield(d.Result, d.err) {

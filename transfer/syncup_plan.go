@@ -16,6 +16,8 @@ type task struct {
 	// object is the object of the name; its key is empty if there is none.
 	object guard.Info
 	do     action
+	// byBytes: only the bytes can show that the file is unchanged.
+	byBytes bool
 }
 
 type action int
@@ -110,7 +112,7 @@ func (s *syncUp) tasks(ctx context.Context) iter.Seq2[task, error] {
 			}
 			s.taken++
 			s.noteCovering(s.prefix + e.Name)
-			t.do = s.decide(t)
+			t.do, t.byBytes = s.decide(t)
 			if !yield(t, nil) {
 				return
 			}
@@ -137,38 +139,42 @@ func (s *syncUp) noteCovering(key string) {
 }
 
 // decide decides what to do about a file from the listing.
-func (s *syncUp) decide(t task) action {
+func (s *syncUp) decide(t task) (do action, byBytes bool) {
 	o := t.object
 	switch {
 	case t.Err != nil || o.Key == "" || o.Size != t.Size || isTombstone(o):
-		return sending
-	case s.byBytes(t):
-		return comparing
+		return sending, false
+	case s.Checksum || t.Time.IsZero() && !s.SizeOnly:
+		return comparing, true
 	}
 	same, known := s.recalled(o.Key, t.Size, t.Time, o.ETag)
 	switch {
 	case known && same:
-		return skipping
-	case !s.SizeOnly && (known || newer(t.Time, o.LastModified)):
-		return sending
-	case o.Metadata == nil && guard.MayBeTombstone(o.Size):
-		return comparing
+		return skipping, false
+	case s.SizeOnly:
+	case known || t.Time.After(o.LastModified):
+		return sending, false
+	case tooClose(t.Time, o.LastModified):
+		return comparing, true
 	}
-	return skipping
+	if mayBeTombstone(o) {
+		return comparing, false
+	}
+	return skipping, false
 }
 
-// byBytes reports whether only the bytes can show that the file is unchanged.
-func (s *syncUp) byBytes(t task) bool { return s.Checksum || t.Time.IsZero() && !s.SizeOnly }
-
-// newer reports whether a file may have changed after its object was written. A file's
-// time has the resolution of the system's tick or, without a fraction, of a file system
-// that rounds to a second or two.
-func newer(file, object time.Time) bool {
+// tooClose reports whether a file that is not newer than its object may still have changed
+// after it. A file's time has the resolution of the system's tick or, without a fraction, of a
+// file system that rounds to a second or two. A downloaded file has such a time, too.
+func tooClose(file, object time.Time) bool {
 	tick := 20 * time.Millisecond
 	if file.Nanosecond() == 0 {
 		tick = 2 * time.Second
 	}
 	return file.Add(tick).After(object)
 }
+
+// mayBeTombstone reports whether it takes a request to tell a listed object from a tombstone.
+func mayBeTombstone(o guard.Info) bool { return o.Metadata == nil && guard.MayBeTombstone(o.Size) }
 
 func isTombstone(o guard.Info) bool { return o.Record != nil && o.Record.State == guard.Deleted }

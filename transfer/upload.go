@@ -114,8 +114,9 @@ type uploader struct {
 	o      UploadOptions
 	guess  presence
 	over   atomic.Bool // no more files
-	// sent is called after each file that was written, if set.
-	sent func(key string, f *File, etag string)
+	// sent is set by a mirror. It is called after each file that was written, with the write's
+	// error, and returns the file's.
+	sent func(f *File, res guard.Result, err error) error
 
 	// wait is Put.Wait until all files were tried without waiting; held are those that
 	// must wait.
@@ -187,6 +188,8 @@ func (u *uploader) put(ctx context.Context, r *Result, listed expectation, progr
 		return unreadableError{err}
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+	// A mirror's next run would take a mix of old and new bytes for unchanged.
+	f.strict.Store(u.sent != nil)
 	res, err := u.step(ctx, r.Key, f, func(o guard.PutOptions) (guard.Result, error) {
 		put := func(expectAbsent bool) (guard.Result, error) {
 			o.ExpectAbsent = expectAbsent
@@ -202,8 +205,8 @@ func (u *uploader) put(ctx context.Context, r *Result, listed expectation, progr
 	})
 	err = Settle(ctx, u.g, &res, err)
 	r.Write, r.URL, r.Outcome, r.Bytes = res, res.URL, res.Outcome, res.Bytes
-	if err == nil && u.sent != nil && !u.o.Put.DryRun && f.at != nil {
-		u.sent(r.Key, f, res.ETag)
+	if res.ETag != "" && u.sent != nil && !u.o.Put.DryRun {
+		return u.sent(f, res, err)
 	}
 	return err
 }
@@ -220,19 +223,19 @@ func (u *uploader) step(ctx context.Context, key string, f *File, write func(gua
 	if o.DryRun {
 		plan = j.Peek
 	}
-	step, err := plan(key, f.Size(), f.ModTime())
+	step, err := plan(key, f.size, f.time)
 	if err != nil {
 		return guard.Result{}, journalError(err)
 	}
 	o.Sequence, o.WriteID = max(o.Sequence, 1)+step.Sequence-1, step.WriteID
-	if step.Outcome != "" && j.Resumed() {
+	if step.Outcome != "" && j.Resumed() && !f.time.IsZero() { // without a time, the write compares the bytes
 		mine := guard.Record{
 			Issuer: u.tok.Issuer(), Scope: u.tok.Scope(), Number: u.tok.Number(), Sequence: o.Sequence, WriteID: step.WriteID, State: guard.Live,
 		}
 		if info, err := u.g.Stat(ctx, key); err == nil && info.Record != nil && *info.Record == mine {
 			return guard.Result{
 				Key: key, URL: info.URL, Outcome: guard.AlreadyApplied, Record: mine, ETag: strings.Trim(info.ETag, `"`), VersionID: info.VersionID,
-				Bytes: f.Size(), Requests: info.Requests,
+				Bytes: info.Size, Requests: info.Requests,
 			}, nil
 		}
 		// In any other case, the write finds out and reports it.

@@ -15,6 +15,8 @@ import (
 const (
 	cureAllowEmpty       guard.CureKind = "allow-empty"
 	cureAllowEmptySource guard.CureKind = "allow-empty-source"
+	cureNoWildcard       guard.CureKind = "no-wildcard"
+	cureCompare          guard.CureKind = "compare"
 	cureShowDeletions    guard.CureKind = "show-deletions"
 	cureMoreDeletions    guard.CureKind = "more-deletions"
 	cureResumePublish    guard.CureKind = "resume-publish"
@@ -153,6 +155,10 @@ var remedies = map[guard.CureKind]remedy{
 	cureAllowEmptySource: {words: "if the source should be empty, mirror it", command: func(h here, _ guard.Cure) []string {
 		return h.with(nil, "--allow-empty-source")
 	}},
+	cureNoWildcard: {words: "a URL has no wildcards: name the prefix, and select files with a pattern", flags: "--include GLOB"},
+	cureCompare: {words: "when nothing writes to the files, sync once by content", command: func(h here, _ guard.Cure) []string {
+		return h.retry([]string{"checksum", "size-only"}, "--checksum")
+	}},
 	cureShowDeletions: {words: "see what would be deleted", command: func(h here, _ guard.Cure) []string {
 		return h.retry([]string{"max-delete", "dryrun"}, "--dryrun")
 	}},
@@ -248,7 +254,9 @@ func (a *app) curesOf(err error) []guard.Cure {
 		return i.Cures
 	case errors.As(err, &l):
 		return l.Cures
-	case errors.Is(err, transfer.ErrEmptySource), errors.As(err, new(emptyPrefixError)):
+	case errors.Is(err, transfer.ErrOutdated):
+		return []guard.Cure{{Kind: cureCompare}}
+	case isEmptySource(err):
 		return []guard.Cure{{Kind: cureAllowEmptySource}}
 	case errors.As(err, &d):
 		return []guard.Cure{{Kind: cureShowDeletions}, {Kind: cureMoreDeletions, Fence: guard.Fence{Number: int64(d.Would)}}}

@@ -76,10 +76,12 @@ start it again.`,
 	f.BoolVar(&p.failFast, "fail-fast", false, "start no more files after the first one that is refused or fails")
 	dryRunFlag(f, &p.DryRun)
 	f.Lookup("dryrun").Usage = "show what would be sent and deleted; change nothing and take no number; also --dry-run"
-	common := flagNames(f)
+	f.Bool("exact-timestamps", false, "has no effect: downloads always compare times this way; accepted as in aws s3 sync")
+	f.BoolVar(&a.quiet, "only-show-errors", false, "the same as --quiet")
+	common := append(flagNames(f), "part-size", "timeout")
 	p.writeFlags(c, &metadata, &tags)
-	uploadOnly := slices.DeleteFunc(flagNames(f), func(name string) bool { return name == "part-size" || slices.Contains(common, name) })
-	uploadOnly = append(uploadOnly, "follow-symlinks", "no-follow-symlinks")
+	uploadOnly := slices.DeleteFunc(flagNames(f), func(name string) bool { return slices.Contains(common, name) })
+	uploadOnly = append(uploadOnly, "follow-symlinks")
 	f.VisitAll(func(f *pflag.Flag) { f.Usage = strings.TrimPrefix(f.Usage, "with -r: ") })
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := p.addPairs(metadata, tags); err != nil {
@@ -99,13 +101,13 @@ start it again.`,
 		if p.Checksum && p.SizeOnly {
 			return usagef("--checksum and --size-only are mutually exclusive")
 		}
+		if err := p.etagFlags.check(a, &p.AcceptRepeatableETag, &p.StrictETag, &p.Wait); err != nil {
+			return err
+		}
 		switch up, down := isURL(args[1]), isURL(args[0]); {
 		case up && down:
 			return usagef("SRC or DST must be a folder; to mirror one prefix to another, sync to a folder and back")
 		case up:
-			if err := p.etagFlags.check(a, &p.AcceptRepeatableETag, &p.StrictETag, &p.Wait); err != nil {
-				return err
-			}
 			if err := a.fromRun(c, &p.Sequence); err != nil {
 				return err
 			}
@@ -132,6 +134,10 @@ func flagNames(f *pflag.FlagSet) (names []string) {
 type emptyPrefixError struct{ error }
 
 func (e emptyPrefixError) Unwrap() error { return e.error }
+
+func isEmptySource(err error) bool {
+	return errors.Is(err, transfer.ErrEmptySource) || errors.As(err, new(emptyPrefixError))
+}
 
 func isURL(s string) bool { return strings.HasPrefix(s, "s3://") }
 
@@ -253,6 +259,9 @@ func (a *app) syncDown(ctx context.Context, src, dir string, p syncFlags) error 
 	for res, err := range transfer.SyncDown(ctx, g, prefix, dir, o) {
 		if errors.Is(err, guard.ErrNotFound) && res.Key == "" && res.File == "" {
 			err = fmt.Errorf("sync %s: %w", src, emptyPrefixError{err})
+		}
+		if isEmptySource(err) && strings.Contains(prefix, "*") { // as for s5cmd; allowing it would empty the folder
+			err = curable{err, cureNoWildcard}
 		}
 		e := a.sentDown(ctx, bucket, res, err, p.DryRun)
 		if !t.one(ctx, res, e.err, e) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -90,6 +91,11 @@ func TestSyncOnMinIO(t *testing.T) {
 	if exit != 1 || !strings.Contains(stderr, "no listing shows the folder s3://sync/site/d1/f001/,") {
 		t.Errorf("exit code %d: %s", exit, stderr)
 	}
+	// A mirror that has the hidden object's file keeps it.
+	exit, _, stderr = run("sync", "--delete", "s3://"+bucket+"/site", src)
+	if _, err := os.Stat(filepath.Join(src, "d1/f001/part")); err != nil || exit != 1 || !strings.Contains(stderr, "lists nothing below the deleted s3://sync/site/d1/f001 ") {
+		t.Errorf("%v; exit code %d: %s", err, exit, stderr)
+	}
 }
 
 // If the listing fails partway, nothing is deleted on either side.
@@ -129,5 +135,40 @@ func TestSyncListingFails(t *testing.T) {
 	}
 	if _, err := os.Stat(filepath.Join(src, "1")); err != nil || !slices.Equal(left, []string{"m/0", "m/1", "m/2"}) {
 		t.Errorf("%v, %v", left, err)
+	}
+}
+
+// A file changes, but not in size, while its bytes are on their way to the store.
+func TestSyncOutdated(t *testing.T) {
+	t.Parallel()
+	m, bucket := serverstest.SharedMinIO(t), serverstest.Name(t)
+	makeBuckets(t, m, bucket)
+	p, err := faultproxy.New(m.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	held := p.Hold(faultproxy.Rule{Method: http.MethodPut, Key: "m/a"})
+	file := filepath.Join(t.TempDir(), "a")
+	write := func(text string, age time.Duration) {
+		if err := errors.Join(os.WriteFile(file, []byte(text), 0o600), os.Chtimes(file, time.Time{}, time.Now().Add(-age))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("old", 2*time.Hour)
+	var said strings.Builder
+	cmd := program(t, serverstest.At(m, p.URL()), "sync", "--sse", "aws:kms", "--token", tokenOf48, filepath.Dir(file), "s3://"+bucket+"/m")
+	cmd.Stderr = &said
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	<-held.Reached()
+	write("new", time.Hour)
+	held.Release()
+	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != 1 {
+		t.Fatalf("%v: %s", err, &said)
+	}
+	if exit, out, _ := runHint(t, "compare", said.String(), "", cmd.Env...); exit != 0 || !strings.HasPrefix(out, "replaced ") {
+		t.Errorf("exit code %d: %s", exit, out)
 	}
 }
