@@ -115,7 +115,10 @@ const (
 	CureRemoveMarker CureKind = "remove-marker"
 	// CureRemoveCounter: remove what is left of the counter of a scope that never wrote.
 	CureRemoveCounter CureKind = "remove-counter"
-	// CureMakeScope: create the counter of Scope.
+	// CureOtherIssuer: use the issuer that has the counter, if there is one.
+	CureOtherIssuer CureKind = "other-issuer"
+	// CureMakeScope: create the counter of Scope, if the scope is new. A second counter would
+	// split a scope that is in use.
 	CureMakeScope CureKind = "make-scope"
 	// CureMakeTable: create Table.
 	CureMakeTable CureKind = "make-table"
@@ -179,9 +182,9 @@ var cureWords = map[CureKind]string{
 	CureRecover:     "bring it back under a token",
 	CureTakeOver:    "take it over, if nobody writes with tokens from issuer {issuer} any more",
 	CureAudit:       "find out what happened to it, and who changed it",
-	CureStripRecord: "copy the object onto itself without the metadata " + RecordKey + " (where versions are kept, remove those that have it)",
+	CureStripRecord: "first copy the object onto itself without the metadata " + RecordKey + " (where versions are kept, remove those that have it); only then can it be adopted",
 	CureOwnScope:    "if the object is yours, write it under its own scope, {scope}",
-	CureOwnCounter:  "take tokens from the counter that issued {fence}, issuer id {issuer}",
+	CureOwnCounter:  "use the issuer that token {fence} came from, whose id is {issuer}",
 	CureUndo:        "undo it: where versions are kept, remove that version or the delete marker; otherwise remove the object, which will be recreated",
 	CureReadAgain:   "read it again later",
 
@@ -198,14 +201,15 @@ var cureWords = map[CureKind]string{
 	CureVouch:            "vouch for the store yourself",
 
 	CureReconcile:        "raise the counter of scope {scope} above every number that it issued; name each place that the scope writes to",
-	CureReconcileGone:    "if scope {scope} was in use, and its counter is nowhere else, recreate it above its numbers; name each place that the scope writes to",
+	CureReconcileGone:    "if scope {scope} was in use, and its counter is nowhere else, recreate it above the highest token in use; name each place that the scope writes to",
 	CureReconcileNew:     "if the counter of scope {scope} was recreated and the old one is gone for good, restore the old id and raise the counter above every number; name each place that the scope writes to",
 	CureReconcileID:      "if scope {scope} wrote anything, take its issuer id from its objects; name each place that the scope writes to",
-	CureReconcileDeleted: "delete the counter, {url}, and recreate it above its numbers; name each place that scope {scope} writes to",
+	CureReconcileDeleted: "first delete {url} with another S3 tool, then recreate the counter above the highest token in use; name each place that scope {scope} writes to",
 	CureRestoreCounter:   "restore the newest intact version of {url}, then raise the counter above every number that it issued",
 	CureRemoveMarker:     "remove the delete marker of {url}, which brings the counter back",
 	CureRemoveCounter:    "if scope {scope} never wrote anything, remove what is left of its counter, including delete markers, and create a new one",
-	CureMakeScope:        "create the counter of scope {scope}",
+	CureOtherIssuer:      "if the counter is kept elsewhere, use that issuer",
+	CureMakeScope:        "if scope {scope} is new, create its counter",
 	CureMakeTable:        "create the table {table}",
 	CureOtherTable:       "name another table",
 	CureOneRegion:        "use a single-Region table, or a global table with multi-Region strong consistency",

@@ -215,13 +215,7 @@ func (p Profile) WhyUnlimited() string {
 
 func unproven(bucket, detail string) *Refusal {
 	url := "s3://" + bucket
-	return &Refusal{Reason: ErrStoreUnsafe, URL: url, Detail: detail, Cures: proofs(url, "")}
-}
-
-// proofs returns the cures that allow writing to the bucket at url. root is the location of
-// its profile, if that is elsewhere.
-func proofs(url, root string) []Cure {
-	return []Cure{{Kind: CureProve, URL: url, Root: root}, {Kind: CureVouch, URL: url}}
+	return &Refusal{Reason: ErrStoreUnsafe, URL: url, Detail: detail, Cures: []Cure{{Kind: CureProve, URL: url}, {Kind: CureVouch, URL: url}}}
 }
 
 // ProfileScope is the scope of the tokens that profiles are saved with.
@@ -266,8 +260,10 @@ func storedProfile(store Store, root, endpoint, bucket string, again bool) Profi
 			err = p.Check(endpoint, bucket)
 		}
 		at, url := strings.TrimSuffix(store.URL(root), "/"), "s3://"+bucket
-		if r := new(Refusal); at != url && errors.As(err, &r) && slices.Equal(r.Cures, proofs(url, "")) {
-			r.Cures = proofs(url, at)
+		if r := new(Refusal); at != url && errors.As(err, &r) {
+			if i := slices.Index(r.Cures, Cure{Kind: CureProve, URL: url}); i >= 0 {
+				r.Cures[i].Root = at
+			}
 		}
 		return p, err
 	}
@@ -295,7 +291,7 @@ func seekAgain(ctx context.Context, err error, look func() error) error {
 
 func readProfile(ctx context.Context, store Store, root, bucket string) (Profile, error) {
 	key := RootKey(root, profileName)
-	_, r, err := store.Get(ctx, key, ReadOptions{})
+	obj, r, err := store.Get(ctx, key, ReadOptions{})
 	if err != nil {
 		return Profile{}, fmt.Errorf("read the store's profile: %w", err)
 	}
@@ -305,7 +301,12 @@ func readProfile(ctx context.Context, store Store, root, bucket string) (Profile
 	}
 	p, err := ParseProfile(text)
 	if err != nil {
-		return Profile{}, unproven(bucket, fmt.Sprintf("%s: %v", store.URL(key), err))
+		refusal := unproven(bucket, fmt.Sprintf("%s: %v", store.URL(key), err))
+		if _, err := ParseRecord(obj.Metadata[RecordKey]); err != nil { // a new proof could not replace it
+			refusal.Detail += "; it was overwritten without the guard"
+			refusal.Cures = slices.Insert(refusal.Cures, 0, Cure{Kind: CureUndo, URL: store.URL(key)})
+		}
+		return Profile{}, refusal
 	}
 	return p, nil
 }

@@ -194,7 +194,7 @@ func (f Floor) check(info Info) error {
 	}
 	switch held := info.Record; {
 	case held == nil:
-		r.Reason, r.Detail = ErrUnfenced, "the reader has seen it with "+f.Fence.String()
+		r.Reason, r.Detail = ErrUnfenced, "the reader requires token "+f.Fence.String()+" or later"
 	case f.Scope != "" && f.Scope != held.Scope:
 		r.Reason = ErrScopeMismatch
 	case f.Issuer != IssuerID{} && f.Issuer != held.Issuer:
@@ -236,7 +236,7 @@ func (c *call) get(ctx context.Context, key string, floor Floor, part ReadOption
 			if floor.Fence.Number > 0 {
 				// A guarded delete leaves a tombstone.
 				err = &Refusal{Reason: ErrFenceLost, Key: key, URL: info.URL, Err: err,
-					Detail: "the reader has seen it with " + floor.Fence.String() + ", and it was deleted without the guard"}
+					Detail: "the reader requires token " + floor.Fence.String() + " or later, but it was deleted without the guard"}
 			}
 			return nil, err
 		}

@@ -71,6 +71,8 @@ func (r *Refusal) Error() string {
 	case r.Reason == ErrScopeMismatch && r.Held != nil:
 		fmt.Fprintf(&b, "%s for %s: token %s belongs to scope %s, but the object holds %s from scope %s; numbers of two scopes can't be compared",
 			r.Reason.Error(), r.URL, r.Offered.Fence(), r.Offered.Scope, r.Held.Fence(), r.Held.Scope)
+	case r.Reason == ErrFenceLost && r.Held != nil:
+		fmt.Fprintf(&b, "%s for %s, which last held token %s (scope %s)", r.Reason.Error(), r.URL, r.Held.Fence(), r.Held.Scope)
 	case r.Reason == ErrUnfenced:
 		fmt.Fprintf(&b, "object %s is not fenced", r.URL)
 	default:

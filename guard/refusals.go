@@ -49,7 +49,10 @@ func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
 			r.Cures = []Cure{{Kind: CureWritten}, {Kind: CureSequence, Fence: held.Fence()}}
 		}
 	case ErrReplayed: // held is what was written
-		r.Cures = []Cure{{Kind: CureSequence, Fence: held.Fence()}, {Kind: CureSameWriteID, WriteID: held.WriteID}}
+		r.Cures = []Cure{{Kind: CureSequence, Fence: held.Fence()}}
+		if held.State == r.Offered.State { // a delete can't repeat a put
+			r.Cures = append(r.Cures, Cure{Kind: CureSameWriteID, WriteID: held.WriteID})
+		}
 	case ErrUnfenced:
 		r.Detail = "it was written without the guard, or before there was one"
 		r.Cures = []Cure{{Kind: CureAdopt, URL: w.res.URL}}
@@ -63,7 +66,7 @@ func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
 			r.Cures = []Cure{counterOf(*held), w.takeOver(*held)}
 		}
 	case ErrFenceLost:
-		r.Detail = "it was deleted, or set back to an older version, without the guard"
+		r.Detail = "it was deleted or reverted without the guard"
 		r.Cures = []Cure{{Kind: CureRecover, URL: w.res.URL}}
 	case ErrRepeatableETag:
 		r.Detail = "the same bytes would get the same ETag again, and a paused older writer could pass its If-Match"
@@ -91,7 +94,7 @@ func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
 			r.Cures = append([]Cure{{Kind: CureProve, URL: strings.TrimSuffix(w.g.store.URL(""), "/")}}, r.Cures...)
 		}
 	case ErrStoreUnsafe:
-		r.Detail = "it lacks something that this write needs, and nothing was written without it"
+		r.Detail = "nothing was written, because it lacks a feature that this write needs"
 	case ErrOutcomeUnknown:
 		r.SettledFrom = w.settled
 		if !w.settled.IsZero() {

@@ -79,7 +79,7 @@ func OpenDynamoDB(ctx context.Context, client DynamoDBAPI, table string) (*Dynam
 	if err != nil {
 		var missing *types.ResourceNotFoundException
 		if errors.As(err, &missing) {
-			return nil, d.refuse("", err, "the table does not exist", makeTable(table))
+			return nil, d.refuse("", err, "the table does not exist", guard.Cure{Kind: guard.CureOtherIssuer}, makeTable(table))
 		}
 		return nil, otherServer(table, fmt.Errorf("describe table %s: %w", table, err))
 	}

@@ -105,7 +105,7 @@ func (d *DynamoDB) judge(scope string, item map[string]types.AttributeValue, bef
 	id, created, is := text(item[attrTableID]), text(item[attrTableCreated]), text(item[attrIssuer])
 	switch {
 	case len(item) == 0:
-		return d.refuse(scope, nil, "it has no counter", makeScope(scope), recreate(scope))
+		return d.refuse(scope, nil, "it has no counter", noCounter(scope)...)
 	case id != d.id || created != d.created:
 		return d.refuse(scope, nil, fmt.Sprintf(
 			"the counter was created in table %s (created %s), and this one is %s (created %s): the table was restored or copied, so the counter may have gone back",

@@ -141,6 +141,12 @@ func recreate(scope string) guard.Cure {
 // makeScope returns the cure for a scope that has no counter.
 func makeScope(scope string) guard.Cure { return guard.Cure{Kind: guard.CureMakeScope, Scope: scope} }
 
+// noCounter returns the cures for a missing counter. Creating one comes last, since it does harm
+// if the scope is in use.
+func noCounter(scope string) []guard.Cure {
+	return []guard.Cure{{Kind: guard.CureOtherIssuer}, recreate(scope), makeScope(scope)}
+}
+
 func makeTable(table string) guard.Cure { return guard.Cure{Kind: guard.CureMakeTable, Table: table} }
 
 // otherScope returns the cure for a counter that can count no further.

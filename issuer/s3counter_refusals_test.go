@@ -37,7 +37,7 @@ func TestS3RefusalsInFull(t *testing.T) {
 		fresh, known refusal // an empty known defaults to fresh
 	}{
 		"gone": {func(f *fakeStore) { f.body = nil },
-			refusal{"it has no counter", cure(guard.CureMakeScope, guard.CureReconcileGone)}, gone},
+			refusal{"it has no counter", append([]guard.Cure{{Kind: guard.CureOtherIssuer}}, cure(guard.CureReconcileGone, guard.CureMakeScope)...)}, gone},
 		"deleted": {func(f *fakeStore) { f.body, f.marker = nil, true },
 			refusal{"its counter was deleted without the guard", []guard.Cure{{Kind: guard.CureRemoveMarker, Scope: "nightly", URL: url}, gone.cures[0]}}, gone},
 		"damaged": {change: edit(`}`, ``), fresh: refusal{"the counter is damaged: unexpected end of JSON input", restore}},

@@ -206,7 +206,7 @@ func (s *S3) whole(scope string, at glance) error {
 		return s.refuse(scope, nil, "its counter was deleted without the guard",
 			s.about(guard.CureRemoveMarker, scope), recreate(scope))
 	case !at.exists:
-		return s.refuse(scope, nil, "it has no counter", makeScope(scope), recreate(scope))
+		return s.refuse(scope, nil, "it has no counter", noCounter(scope)...)
 	case at.err != nil:
 		return damaged(at.err, "the counter is damaged")
 	case st.Format != counterFormat:

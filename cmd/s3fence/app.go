@@ -188,6 +188,7 @@ func completionExamples(root *cobra.Command) {
 		if c.Name() != "completion" {
 			continue
 		}
+		c.RunE = func(c *cobra.Command, _ []string) error { return c.Help() } // so that cobra refuses an unknown shell
 		c.Example = `  # 1. for this shell only
   source <(s3fence completion bash)
 
@@ -377,7 +378,7 @@ func nargs(names ...string) cobra.PositionalArgs {
 		if len(args) == len(names) {
 			return nil
 		}
-		return usagef("%s takes %s, got %d arguments", c.CommandPath(), strings.Join(names, " and "), len(args))
+		return usagef("%s needs %s, but got %s", strings.TrimPrefix(c.CommandPath(), "s3fence "), strings.Join(names, " and "), count(int64(len(args)), "argument"))
 	}
 }
 

@@ -117,7 +117,8 @@ var remedies = map[guard.CureKind]remedy{
 	guard.CureRemoveMarker:     {flags: advice},
 	guard.CureRemoveCounter:    {flags: advice},
 	guard.CureMakeScope:        {command: func(h here, c guard.Cure) []string { return h.other("init", "--scope", c.Scope) }},
-	guard.CureMakeTable:        {command: func(h here, _ guard.Cure) []string { return h.other("init", h.given("scope")...) }},
+	guard.CureMakeTable:        {command: here.makeTable, flags: "s3fence init, without S3FENCE_SCOPE"},
+	guard.CureOtherIssuer:      {flags: "--issuer URL or S3FENCE_ISSUER"},
 	guard.CureOtherTable:       {flags: "--issuer dynamodb://TABLE"},
 	guard.CureOneRegion:        {flags: advice},
 	guard.CureOtherScope:       {flags: "--scope SCOPE"},
@@ -251,7 +252,7 @@ func (a *app) curesOf(err error) []guard.Cure {
 	case errors.As(err, &c):
 		return []guard.Cure{{Kind: c.cure}}
 	case errors.As(err, &i):
-		return i.Cures
+		return a.issuerCures(i.Cures)
 	case errors.As(err, &l):
 		return l.Cures
 	case errors.Is(err, transfer.ErrOutdated):
@@ -284,4 +285,19 @@ func (a *app) curesOf(err error) []guard.Cure {
 		return []guard.Cure{{Kind: cureHelp}}
 	}
 	return nil
+}
+
+// issuerCures adds what only the command knows to the cures of an issuer.
+func (a *app) issuerCures(cures []guard.Cure) (all []guard.Cure) {
+	scope, _ := a.setting("scope")
+	for _, c := range cures {
+		if c.Kind == guard.CureCountInStore && (here{a: a}).name() == "init" {
+			c.Kind = cureCountInBucket
+		}
+		all = append(all, c)
+		if c.Kind == guard.CureMakeTable && scope != "" { // init creates both
+			all = append(all, guard.Cure{Kind: guard.CureMakeScope, Scope: scope})
+		}
+	}
+	return all
 }

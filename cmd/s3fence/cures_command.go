@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -27,7 +28,7 @@ func (h here) hint(c guard.Cure) (line, then string) {
 	}
 	if r.then != nil {
 		if words, args := r.then(h); args != nil {
-			then = command(h.needs(c, args)+words, args)
+			then = command(h.withNeeds(words, c, args), args)
 		}
 	}
 	var args []string
@@ -39,26 +40,38 @@ func (h here) hint(c guard.Cure) (line, then string) {
 	}
 	switch {
 	case args != nil:
-		return command(h.needs(c, args)+words, args), then
+		return command(h.withNeeds(words, c, args), args), then
+	case strings.HasPrefix(r.flags, "s3fence ") && (c.Scope != "" || c.URL != ""):
+		return command(words, h.filled(r.flags, c)), then
 	case r.command == nil || r.flags != "":
 		return withFlags(words, r.flags), then
 	}
 	return "", then
 }
 
-// needs returns what a pasted command needs besides its arguments, as the start of a hint.
-func (h here) needs(c guard.Cure, args []string) (words string) {
+// filled returns a command with placeholders, of which those that the cure knows are filled in.
+func (h here) filled(template string, c guard.Cure) []string {
+	args := strings.Fields(template)[1:]
+	known := map[string]string{"SCOPE": c.Scope, "URL": c.URL}
+	for i, arg := range args {
+		args[i] = cmp.Or(known[arg], arg)
+	}
+	return append(args, h.common()...)
+}
+
+// withNeeds adds to the words of a hint what its command needs besides its arguments.
+func (h here) withNeeds(words string, c guard.Cure, args []string) string {
 	if h.a.cmd == nil {
-		return ""
+		return words
 	}
 	next, _, err := h.a.cmd.Root().Find(args)
 	if err != nil || next.Flags().Lookup("sequence") == nil || h.downloads() { // not a write
-		return ""
+		return words
 	}
 	if h.writer() == byRun && !slices.Contains(args, "--token") {
-		words = insideRun
+		words = insideRun + words
 	}
-	if slices.Contains(args, "-") && c.Kind != cureAllowEmpty {
+	if slices.Contains(args, "-") && c.Kind != cureAllowEmpty && c.Kind != cureUpload {
 		words += sameBytes
 	}
 	return words
@@ -69,7 +82,7 @@ const (
 	thenWords   = "then run this again as the next write of the token"
 	thenCompare = "then sync once by content, because adoption updates the times of the objects"
 	adoptAll    = "bring the objects that this command writes under the guard, bytes and headers unchanged"
-	sameBytes   = "with the same bytes on standard input, "
+	sameBytes   = " (pipe the same bytes in again)"
 )
 
 func withFlags(words, flags string) string {
@@ -270,6 +283,9 @@ func (h here) bucket() string {
 
 // reconcile scans the whole bucket, because it is unknown which keys the scope writes to.
 func (h here) reconcile(c guard.Cure) []string {
+	if c.Kind == guard.CureReconcileDeleted && h.changed("scan") {
+		return h.again(nil)
+	}
 	scan := c.URL
 	if scan == "" || c.Kind == guard.CureReconcileDeleted {
 		b := h.bucket()
@@ -279,4 +295,12 @@ func (h here) reconcile(c guard.Cure) []string {
 		scan = "s3://" + b
 	}
 	return h.other("token reconcile", "--scope", c.Scope, "--scan", scan)
+}
+
+// makeTable creates the table alone: a new counter would split a scope that is in use.
+func (h here) makeTable(guard.Cure) []string {
+	if h.a.getenv("S3FENCE_SCOPE") != "" {
+		return nil
+	}
+	return h.other("init")
 }

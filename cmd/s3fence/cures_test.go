@@ -50,7 +50,7 @@ func hintsOf(stderr, kind string) (found []string) {
 			continue // it names no fence
 		}
 		pattern := strings.NewReplacer(any, `\S+`, "0000000000000000", "[0-9a-f]{16}", "1ns", "[0-9a-z.]+", "1234567", `[0-9.]+`).Replace(regexp.QuoteMeta(w))
-		re := regexp.MustCompile(`(?m)(?:^s3fence: hint|\. Hint): (?:` + sameBytes + `|` + insideRun + `)*` + pattern + `(?:: (.*))?$`)
+		re := regexp.MustCompile(`(?m)(?:^s3fence: hint|\. Hint): (?:` + insideRun + `)?` + pattern + `(?:` + regexp.QuoteMeta(sameBytes) + `)?(?:: (.*))?$`)
 		for _, m := range re.FindAllStringSubmatch(stderr, -1) {
 			found = append(found, m[1])
 		}

@@ -44,7 +44,7 @@ func (h here) sequence() int64 {
 }
 
 func (h here) underFreshToken(c guard.Cure) []string {
-	if h.changed("delete") {
+	if h.changed("delete") || h.name() == "rm" || h.name() == "mv" {
 		return nil // it would delete the newer owner's files
 	}
 	switch h.writer() {

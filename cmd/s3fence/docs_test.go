@@ -155,9 +155,6 @@ func TestPackagesInREADME(t *testing.T) {
 	}
 	for _, p := range packages {
 		name := strings.TrimPrefix(p, "github.com/s3fence/s3fence/")
-		if strings.Contains(name, "internal/") || name == "localstack/servers/install" {
-			continue
-		}
 		if !strings.Contains(readme, "`"+name+"`") {
 			t.Errorf("the README's table of packages leaves out %s", name)
 		}

@@ -123,7 +123,7 @@ func TestDoctorTable(t *testing.T) {
 		}
 	}
 	for _, want := range []string{
-		"s3://bucket: fail: create-race with limits: ", "\n5 properties: 1 fail, 1 limit, 1 pass, 2 info\n",
+		"s3://bucket: fail: create-race; limits: ", "\n5 properties: 1 fail, 1 limit, 1 pass, 2 info\n",
 		"\nFAIL     create-race         got-1 ", "\n         wanted: wanted-1 ", "\n         why:    why-1 ",
 		"\nlimit    multipart-if-match  got-3\n         wanted: wanted-3\n         why:    why-3\ninfo     empty",
 		"\ninfo     odd                 the store's \\x1b[31mown; words",

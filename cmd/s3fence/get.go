@@ -59,7 +59,7 @@ lags behind. An object that is not fenced is refused too, and so is one whose
 scope or issuer differs from the token's (a bare number has neither).
 
 With -r it downloads the object at URL and all objects under URL/: for s3://b/dir
-these are dir, and dir/x as the file x, but not dirty. DST is a folder, which is
+these are dir, and dir/x as the file x, but not dir2. DST is a folder, which is
 created if necessary. Nothing is written outside DST: a key fails if it contains
 .. or //, if another object's file is in its way, or if it leads out of DST through
 a symbolic link. A key that ends in a slash is a folder. An object that is refused
@@ -82,7 +82,7 @@ get fails with not found.`,
 	f := c.Flags()
 	floorFlag(c, &floor)
 	p.add(f)
-	f.Lookup("concurrency").Usage = fmt.Sprintf("how many objects at once; without -r, how many parts of the object (default %d)", guard.DefaultConcurrency)
+	f.Lookup("concurrency").Usage = fmt.Sprintf("without -r, how many parts of the object at once, %d if not given; with -r, how many objects", guard.DefaultConcurrency)
 	globFlags(f, &p.rules)
 	partSizeFlag(f, &p.PartSize, minDownloadPart, "size of the parts in which large objects are read", "16MiB")
 	dryRunFlag(f, &p.dryRun)

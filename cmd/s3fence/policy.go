@@ -39,13 +39,12 @@ func (a *app) policyCommand() *cobra.Command {
 		Long: `Policy prints policies for the guarded keys: all that begin with URL's key, and
 s3fence's own objects. It sends nothing and changes nothing.
 
-  bucket   for the bucket: denies writes without a condition to everybody, and
-           deletes, copies, replication into it and changes to its settings to
-           all but --admin-arn
-  table    for the DynamoDB table; needs --region and --account
-  writer   may write under the guard and take tokens of --scope from --issuer
-  reader   may read
-  admin    may init, adopt, prove, audit and delete
+    bucket   for the bucket. Nobody may write without a condition. Only --admin-arn
+             may delete, copy, replicate into it or change its settings
+    table    for the DynamoDB table; needs --region and --account
+    writer   may write under the guard and take tokens of --scope from --issuer
+    reader   may read
+    admin    may init, adopt, prove, audit and delete
 
 With --lifecycle it prints lifecycle rules instead, for buckets that keep versions. They
 remove the old versions of s3fence's own objects: with an issuer in S3, each token leaves
@@ -88,6 +87,10 @@ policy conditions on If-Match: there, policies can deny only deletes and setting
 	f.StringArrayVar(&p.keys, "kms-key", nil, "`ARN` of a KMS key that the objects are encrypted with; may be repeated")
 	f.StringVar(&p.account, "account", "", "the 12-digit ID of the table's AWS account (default: any)")
 	f.StringVar(&p.partition, "partition", "", "aws, aws-cn or aws-us-gov (default: derived from the region or the ARNs)")
+	fixed(c, "role", "bucket", "table", "writer", "reader", "admin", "all")
+	fixed(c, "format", "json", "terraform")
+	fixed(c, "for", "aws", "minio")
+	fixed(c, "partition", "aws", "aws-cn", "aws-us-gov")
 	c.RunE = func(_ *cobra.Command, args []string) error { return a.policy(args[0], p) }
 	return c
 }

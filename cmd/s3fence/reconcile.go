@@ -9,7 +9,6 @@ import (
 	"os"
 	"strings"
 
-	humanize "github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/s3fence/s3fence/guard"
@@ -256,19 +255,16 @@ func (j *reconcileJSON) found() string {
 	}
 	list := func(all []foundJSON, what string) {
 		for _, f := range all {
-			fmt.Fprintf(&b, "\n%s: highest %d (issuer %s), %s", what, f.Token, f.Issuer, printable(f.URL))
-			if f.Objects > 1 {
-				fmt.Fprintf(&b, ", of %s", humanize.Comma(f.Objects))
-			}
+			fmt.Fprintf(&b, "\n%s: the highest token is %d (issuer %s), at %s", count(max(f.Objects, 1), what), f.Token, f.Issuer, printable(f.URL))
 			if !f.Counted {
 				b.WriteString(": not counted; tokens of this counter are refused there")
 			}
 		}
 	}
 	list(j.ScopeFences, "scope fence")
-	list(j.Objects, "objects")
+	list(j.Objects, "object")
 	if j.Corrupt > 0 {
-		fmt.Fprintf(&b, "\n%s objects with a corrupt record: not counted (s3fence audit names them)", humanize.Comma(j.Corrupt))
+		fmt.Fprintf(&b, "\n%s with a corrupt record: not counted (see s3fence audit)", count(j.Corrupt, "object"))
 	}
 	return b.String()
 }
@@ -296,23 +292,29 @@ func (j *reconcileJSON) did(would bool) string {
 	if j.Outcome == "nothing-to-do" {
 		return fmt.Sprintf("nothing to do: the next token is %d", j.After.Token+1)
 	}
-	var does []string
+	var steps []string
+	step := func(verb, past, format string, args ...any) {
+		if !would {
+			verb = past
+		}
+		steps = append(steps, verb+" "+fmt.Sprintf(format, args...))
+	}
 	if j.Before == nil {
-		does = append(does, fmt.Sprintf("recreate the counter at %d with issuer id %s", j.After.Token, j.After.Issuer))
+		step("recreate", "recreated", "the counter at %d with issuer id %s", j.After.Token, j.After.Issuer)
 	} else {
 		if j.Before.Token != j.After.Token {
-			does = append(does, fmt.Sprintf("raise the counter from %d to %d", j.Before.Token, j.After.Token))
+			step("raise", "raised", "the counter from %d to %d", j.Before.Token, j.After.Token)
 		}
 		if j.Before.Issuer != j.After.Issuer {
-			does = append(does, "restore the issuer id "+j.After.Issuer)
+			step("restore", "restored", "the issuer id %s", j.After.Issuer)
 		}
 		if j.Moved {
-			does = append(does, "bind it to its current place")
+			step("bind", "bound", "the counter to its current place")
 		}
 	}
-	prefix := "done: "
+	text := fmt.Sprintf("%s; the next token is %d", strings.Join(steps, ", "), j.After.Token+1)
 	if would {
-		prefix = "would "
+		return "would " + text
 	}
-	return prefix + strings.Join(does, ", ") + fmt.Sprintf("; the next token is %d", j.After.Token+1)
+	return text
 }

@@ -128,6 +128,7 @@ func TestCompletes(t *testing.T) {
 		{[]string{"token", ""}, "reconcile\t"},
 		{[]string{"sync", "--del"}, "--delete\t"},
 		{[]string{"put", "--addressing", ""}, "virtual\n"},
+		{[]string{"policy", "--for", ""}, "minio\n"},
 	} {
 		var out strings.Builder
 		a := &app{stdout: &out, stderr: io.Discard, getenv: func(string) string { return "" }}

@@ -23,7 +23,7 @@ An object that is not fenced is refused; adopt it first. In a bucket that keeps
 versions, older versions stay.
 
 With -r it deletes the object at URL and all objects under URL/: for s3://b/dir these
-are dir and dir/x, but not dirty. A URL that ends in a slash means only the objects
+are dir and dir/x, but not dir2. A URL that ends in a slash means only the objects
 under it; a bucket URL means all of them. s3fence's own objects under
 .s3fence/ are never deleted. All objects use one token and one --sequence. An object
 that is refused or fails does not stop the others. The order is undefined. --dryrun

@@ -126,7 +126,7 @@ func (j doctorJSON) summary(checks []probe.Check) string {
 		verdict += ": " + strings.Join(j.Failed, ", ")
 	}
 	if len(j.Limits) > 0 && j.Verdict != "" {
-		verdict += " with limits: " + strings.Join(j.Limits, ", ")
+		verdict += "; limits: " + strings.Join(j.Limits, ", ")
 	}
 	s := wrap("", fmt.Sprintf("%s: %s (%.1f s)", j.URL, verdict, float64(j.Millis)/1000), 2)
 	counts := map[probe.Verdict]int{}
@@ -163,7 +163,7 @@ func (j doctorJSON) savedText() string {
 func (j doctorJSON) text() string {
 	s := j.URL + ": " + j.Verdict
 	if len(j.Limits) > 0 {
-		s += " with limits: " + strings.Join(j.Limits, ", ")
+		s += "; limits: " + strings.Join(j.Limits, ", ")
 	}
 	s += fmt.Sprintf(" (%.1f s)", float64(j.Millis)/1000)
 	if j.Verdict == string(probe.Pass) {

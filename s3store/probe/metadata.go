@@ -111,5 +111,5 @@ func (p *probe) metadataLimit(ctx context.Context) (finding, error) {
 	case w == nil:
 		return found(Warn, "%d bytes come back; %d are accepted but don't", guard.MaxMetadata, more), nil
 	}
-	return found(Pass, "%d bytes come back, and so do %d", guard.MaxMetadata, more), nil
+	return found(Pass, "%d and %d bytes round-trip", guard.MaxMetadata, more), nil
 }

@@ -178,7 +178,7 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 	if torn > 0 {
 		return found(Fail, "%d torn of %d under %d overwrites: %s", torn, reads.Load(), writes, example), nil
 	}
-	return found(Pass, "none torn of %d under %d overwrites", reads.Load(), writes), nil
+	return found(Pass, "0 of %d reads were torn during %d overwrites", reads.Load(), writes), nil
 }
 
 // torn describes how a sight mixes two writes. It returns "" if it shows only one.
