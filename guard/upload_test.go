@@ -37,8 +37,12 @@ func uploadForms(t *testing.T) []uploadForm {
 }
 
 func TestUploadInParts(t *testing.T) {
+	sizes := []int{0, 1, 6*mib - 1, 6 * mib, 8*mib + 1, 8 * mib, 16 * mib, 24*mib + 3}
+	if testing.Short() {
+		sizes = sizes[:5]
+	}
 	for _, f := range uploadForms(t) {
-		for _, size := range []int{0, 1, 6*mib - 1, 6 * mib, 8 * mib, 8*mib + 1, 16 * mib, 24*mib + 3} {
+		for _, size := range sizes {
 			t.Run(fmt.Sprint(f.name, size), func(t *testing.T) {
 				m := mems3.New() // MD5 ETags
 				b := noise.Bytes(1, size)

@@ -25,7 +25,11 @@ func openLocal(t *testing.T, dir string, opts *localstack.Options) *localstack.L
 }
 
 func TestStoreConformance(t *testing.T) {
-	for name, md5 := range map[string]bool{"unique ETags": false, "MD5 ETags": true} {
+	kinds := map[string]bool{"unique ETags": false, "MD5 ETags": true}
+	if testing.Short() {
+		delete(kinds, "MD5 ETags")
+	}
+	for name, md5 := range kinds {
 		t.Run(name, func(t *testing.T) {
 			l := openLocal(t, t.TempDir(), &localstack.Options{MD5ETags: md5})
 			buckets := 0

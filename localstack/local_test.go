@@ -297,7 +297,11 @@ func TestKilledProcess(t *testing.T) {
 	witness := open(t, dir, nil)
 	var s guard.Store
 	acked := map[string]int{}
-	for round := range 8 {
+	rounds := 8
+	if testing.Short() {
+		rounds = 3
+	}
+	for round := range rounds {
 		cmd := osexec.Command(os.Args[0])
 		cmd.Env = append(os.Environ(), childEnv+"="+dir)
 		var stderr strings.Builder

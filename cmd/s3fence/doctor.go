@@ -158,6 +158,7 @@ func (a *app) prove(ctx context.Context, target string, how probe.Options, save 
 		t.Open = func(c *s3.Client) guard.Store { return s3store.New(c, bucket, a.storeOptions()) }
 		t.S3, t.Store = client, t.Open(client)
 	} else {
+		opts.Overwrites = 10 // no write to the embedded store depends on this proof
 		t.Remove = func(ctx context.Context, key string) error { return s.local.Remove(ctx, bucket, key) }
 	}
 	r, err := probe.Run(ctx, t, opts)

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"github.com/s3fence/s3fence/localstack"
 )
 
 // User-facing text spells each flag as the help does, and never uses an alias.
@@ -85,6 +87,13 @@ func TestExamplesRun(t *testing.T) {
 		return nil
 	}
 	folder := t.TempDir()
+	l, err := localstack.Open(filepath.Join(folder, "store"), nil)
+	for i := 0; i < 47 && err == nil; i++ { // the examples expect token 48
+		_, err = l.Issue(t.Context(), "nightly/report")
+	}
+	if err != nil || l.Close() != nil {
+		t.Fatal("take tokens:", err)
+	}
 	if err := run(t, folder, exampleFolder); err != nil {
 		t.Fatal(err)
 	}
@@ -118,8 +127,10 @@ func TestExamplesRun(t *testing.T) {
 				}
 				// It serves until it is signalled.
 				script = strings.ReplaceAll(script, "s3fence serve ", "briefly ")
-				const token = "S3FENCE_TOKEN=$(s3fence token issue --scope nightly/report | tee token.txt)\n" // not exported
-				if err := run(t, dir, token+script); err != nil {
+				if strings.Contains(script, "S3FENCE_TOKEN") || strings.Contains(script, "token.txt") {
+					script = "S3FENCE_TOKEN=$(s3fence token issue --scope nightly/report | tee token.txt)\n" + script // not exported
+				}
+				if err := run(t, dir, script); err != nil {
 					t.Errorf("%s\n%v", script, err)
 				}
 			}
@@ -159,7 +170,6 @@ printf '#!/bin/sh\necho done | s3fence put - s3://bucket/status\n' >report.sh
 command -v jq >/dev/null || printf '#!/bin/sh\ncat >/dev/null\n' >bin/jq
 command -v man >/dev/null || printf '#!/bin/sh\n' >bin/man
 chmod +x bin/* report.sh
-for i in $(seq 47); do s3fence token issue --scope nightly/report; done >tokens
 for key in reports/today.csv reports/2024/old.csv site/index.html; do
 	s3fence put -q --scope nightly/report report.csv s3://bucket/$key
 done

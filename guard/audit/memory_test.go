@@ -86,6 +86,9 @@ func TestConstantMemory(t *testing.T) {
 		"many scopes":             {hugeStore{keys: 6_000, versions: 1, record: scopes}, hugeStore{keys: 60_000, versions: 1, record: scopes}},
 		"unfenced, many versions": {hugeStore{keys: 1, versions: 3_000, record: func(int, int) string { return "" }}, hugeStore{keys: 1, versions: 30_000, record: func(int, int) string { return "" }}},
 	} {
+		if testing.Short() && name != "many objects" {
+			continue
+		}
 		held := func(s hugeStore) int64 {
 			before := live()
 			p := audit.NewPage("s3://huge", &audit.PageOptions{MaxKeys: 100})

@@ -411,24 +411,17 @@ func inMemory(t *testing.T, exists, unique bool) map[place][]string {
 // The matrix of failures: wherever a writer stops, and whatever others do meanwhile, the newer
 // write stays, and the writer gets an accurate result. This test generates docs/failures.md.
 func TestFailures(t *testing.T) {
-	var unique, repeatable [2]map[place][]string
-	t.Run("play", func(t *testing.T) {
-		for i, exists := range []bool{false, true} {
-			t.Run(fmt.Sprintf("unique, %v", exists), func(t *testing.T) {
-				t.Parallel()
-				unique[i] = inMemory(t, exists, true)
-			})
-			t.Run(fmt.Sprintf("repeatable, %v", exists), func(t *testing.T) {
-				t.Parallel()
-				repeatable[i] = inMemory(t, exists, false)
-			})
+	for variant, exists := range variants {
+		if testing.Short() && !exists {
+			continue
 		}
-	})
-	if t.Failed() {
-		return
+		t.Run(variant, func(t *testing.T) {
+			table := failures(inMemory(t, exists, true), inMemory(t, exists, false))
+			if !t.Failed() {
+				golden.Section(t, "../../docs/failures.md", variant, table, *update)
+			}
+		})
 	}
-	golden.Section(t, "../../docs/failures.md", "failures of a new key", failures(unique[0], repeatable[0]), *update)
-	golden.Section(t, "../../docs/failures.md", "failures over an object", failures(unique[1], repeatable[1]), *update)
 }
 
 // The results on MinIO are the same.

@@ -80,6 +80,9 @@ type Options struct {
 	// Quick runs fewer and smaller races and shorter searches for torn reads. It takes
 	// under three seconds on a local store, and still covers every property.
 	Quick bool
+	// Overwrites ends each search for torn reads in a quick run after this many overwrites, if
+	// its 300 ms are not over before. Default: 100.
+	Overwrites int
 	// TimeLimited makes a quick run include the check that takes a minute or two: whether
 	// the store drops a body that falls silent ([LimitTimeLimited]). Full runs always
 	// include it.

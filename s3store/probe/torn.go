@@ -2,6 +2,7 @@ package probe
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -116,7 +117,7 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 	// A slow store needs longer for the same number of chances, and a fast one
 	// gives enough of them sooner.
 	until := time.Now().Add(size(p, 4*time.Second, 300*time.Millisecond))
-	least, most := size(p, 50, 5), size(p, math.MaxInt, 100)
+	least, most := size(p, 50, 5), size(p, math.MaxInt, cmp.Or(p.opts.Overwrites, 100))
 	var (
 		mu      sync.Mutex
 		seen    = map[sight]int{}
@@ -176,7 +177,7 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 		}
 	}
 	if torn > 0 {
-		return found(Fail, "%d torn of %d under %d overwrites: %s", torn, reads.Load(), writes, example), nil
+		return found(Fail, "%d of %d reads were torn during %d overwrites: %s", torn, reads.Load(), writes, example), nil
 	}
 	return found(Pass, "0 of %d reads were torn during %d overwrites", reads.Load(), writes), nil
 }
