@@ -95,7 +95,7 @@ func notFile(src, dst string) error {
 }
 
 func (a *app) copy(ctx context.Context, src, dst string, o copyFlags) error {
-	if o.version != "" && !(isURL(src) && isURL(dst)) { // get would fetch the newest version
+	if o.version != "" && (!isURL(src) || !isURL(dst)) { // get would fetch the newest version
 		return usagef("--version-id needs two S3 URLs: copy the version to another key, and get that")
 	}
 	if err := notFile(src, dst); err != nil {
