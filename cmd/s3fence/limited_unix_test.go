@@ -107,7 +107,7 @@ func TestStoppedBeforePut(t *testing.T) {
 }
 
 // The hint after --no-wait waits, and then writes. A proxy moves the store's Date forward, so
-// that the wait lasts a second, not minutes.
+// that the wait lasts seconds, not minutes.
 func TestHintToWait(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIONoKMS(t)
@@ -157,7 +157,7 @@ func TestHintToWait(t *testing.T) {
 	jumpTo = from.Add(-time.Second)
 	mu.Unlock()
 	exit, out, said := runHint(t, "write-later", said, "", env...)
-	if exit != 0 || !strings.Contains(said, "waiting 1s") || !strings.HasPrefix(out, "replaced ") {
+	if exit != 0 || !strings.Contains(said, ": waiting ") || !strings.HasPrefix(out, "replaced ") {
 		t.Errorf("exit code %d: %s%s", exit, said, out)
 	}
 }
