@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -158,5 +159,19 @@ func TestPackagesInREADME(t *testing.T) {
 		if !strings.Contains(readme, "`"+name+"`") {
 			t.Errorf("the README's table of packages leaves out %s", name)
 		}
+	}
+}
+
+// The help and the README have the same table of exit codes.
+func TestExitCodesInHelp(t *testing.T) {
+	readme, err := os.ReadFile("../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	inREADME := regexp.MustCompile(`(?m)^\| (\d+) \| (.*) \|$`).FindAllStringSubmatch(strings.ReplaceAll(string(readme), "`", ""), -1)
+	inHelp := regexp.MustCompile(`(?m)^ +(\d+)  (.*)$`).FindAllStringSubmatch(exitCodesHelp, -1)
+	same := func(r, h []string) bool { return r[1] == h[1] && strings.HasPrefix(r[2], h[2]) }
+	if len(inHelp) == 0 || !slices.EqualFunc(inREADME, inHelp, same) {
+		t.Errorf("README.md has %q,\nthe help has %q", inREADME, inHelp)
 	}
 }
