@@ -158,6 +158,13 @@ func findDynalite(ctx context.Context, progress io.Writer) ([]string, error) {
 // [StartMoto] uses.
 func Python(ctx context.Context) (string, error) { return findMoto(ctx, io.Discard) }
 
+// hasMoto checks for moto and the packages of its server. Importing them would take a second.
+const hasMoto = `import sys
+from importlib.metadata import version
+version("flask"), version("flask-cors")
+version("moto") == sys.argv[1] or sys.exit(1)
+print(sys.executable)`
+
 // findMoto returns a python that has the pinned version of moto's server.
 func findMoto(ctx context.Context, progress io.Writer) (string, error) {
 	cache, err := cacheDir()
@@ -176,8 +183,7 @@ func findMoto(ctx context.Context, progress io.Writer) (string, error) {
 		// The script prints the real interpreter: the one on PATH may be a shim that starts
 		// slowly. Python imports from the current folder first, so it must be one that only
 		// this user writes to.
-		cmd := exec.CommandContext(ctx, path, "-c",
-			"import sys, moto, moto.server; moto.__version__ == sys.argv[1] or sys.exit(1); print(sys.executable)", MotoVersion)
+		cmd := exec.CommandContext(ctx, path, "-c", hasMoto, MotoVersion)
 		cmd.Dir = cache
 		if out, err := cmd.Output(); err == nil {
 			return strings.TrimSpace(string(out)), nil
