@@ -74,7 +74,8 @@ func TestKillMany(t *testing.T) {
 	}
 
 	inTheMiddle := 0
-	for round := range *killRounds {
+	enough := func() bool { return inTheMiddle >= *killRounds/2 }
+	for round := range roundsUntil(enough) {
 		prefix := fmt.Sprintf("r%d/", round)
 		args := []string{
 			"put", "-r", "-q", "--token", token, "--concurrency", "8",
@@ -125,8 +126,8 @@ func TestKillMany(t *testing.T) {
 			t.Errorf("round %d: %d keys", round, len(versions))
 		}
 	}
-	if inTheMiddle < *killRounds/2 {
-		t.Errorf("only %d of %d runs were killed in the middle", inTheMiddle, *killRounds)
+	if !enough() {
+		t.Errorf("only %d runs were killed in the middle", inTheMiddle)
 	}
 	if out, err := program(t, m, "audit", "--abort-uploads", "--older-than", "0", "s3://"+bucket+"/r").CombinedOutput(); err != nil {
 		t.Errorf("audit: %v: %s", err, out)

@@ -137,7 +137,7 @@ func killPublish(t *testing.T, k publishKiller) {
 	dir := folderOf(t, files)
 
 	inTheMiddle, outcomes := 0, map[string]int{}
-	for round := range *killRounds {
+	for round := range roundsUntil(func() bool { return inTheMiddle > 0 }) {
 		dataset := fmt.Sprintf("r%d/ds", round)
 		url := "s3://kill-publish/" + dataset
 		var before map[string][]byte
@@ -201,7 +201,7 @@ func killPublish(t *testing.T, k publishKiller) {
 			t.Errorf("round %d: left behind: %q", round, keys)
 		}
 	}
-	t.Logf("seed %d: %d of %d killed in the middle; run again: %v", *killSeed, inTheMiddle, *killRounds, outcomes)
+	t.Logf("seed %d: %d killed in the middle; run again: %v", *killSeed, inTheMiddle, outcomes)
 	if inTheMiddle == 0 {
 		t.Error("none was killed in the middle")
 	}

@@ -139,7 +139,8 @@ func TestKillSync(t *testing.T) {
 		killAtOneOf(t, m, rng, []faultproxy.Rule{{Nth: 1 + rng.IntN(requests)}}, args)()
 	}
 	up, down := 0, 0
-	for round := range *killRounds {
+	enough := func() bool { return min(up, down) >= *killRounds/3 }
+	for round := range roundsUntil(enough) {
 		prefix := fmt.Sprintf("r%d/", round)
 		url, dir := "s3://"+bucket+"/"+prefix, filepath.Join(t.TempDir(), "dir")
 		sync := func(n int64, from, to string) []string {
@@ -171,8 +172,8 @@ func TestKillSync(t *testing.T) {
 			t.Errorf("round %d: %d differ", round, n)
 		}
 	}
-	if up < *killRounds/3 || down < *killRounds/3 {
-		t.Errorf("of %d runs, only %d up and %d down were killed in the middle", *killRounds, up, down)
+	if !enough() {
+		t.Error("too few runs were killed in the middle")
 	}
-	t.Logf("killed in the middle: %d up, %d down, of %d", up, down, *killRounds)
+	t.Logf("killed in the middle: %d up, %d down", up, down)
 }

@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"iter"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -33,6 +34,18 @@ var (
 	killRounds = flag.Int("kill.rounds", 6, "how many processes each TestKill... kills, of each kind")
 	killSeed   = flag.Uint64("kill.seed", 1, "the seed that chooses where they are killed")
 )
+
+// roundsUntil yields the rounds that -kill.rounds asks for, and up to 20 more until enough is true.
+// A kill may come before the work or after it, and then shows little.
+func roundsUntil(enough func() bool) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for round := range *killRounds + 20 {
+			if round >= *killRounds && enough() || !yield(round) {
+				return
+			}
+		}
+	}
+}
 
 // program runs s3fence against s in a separate process.
 func program(t testing.TB, s *servers.Server, args ...string) *exec.Cmd {
@@ -150,9 +163,19 @@ func TestKill(t *testing.T) {
 		return "old"
 	}
 
+	uploads := func() (n int) {
+		for _, err := range store.Uploads(t.Context(), "") {
+			if err != nil {
+				t.Fatal(err)
+			}
+			n++
+		}
+		return n
+	}
+
 	rng := rand.New(rand.NewPCG(*killSeed, 0))
 	outcomes := map[string]int{}
-	for round := range *killRounds {
+	for round := range roundsUntil(func() bool { return uploads() > 0 }) {
 		// The requests read the object, read the scope fence, create the upload, send eight
 		// or nine parts, read again and complete the upload.
 		at := faultproxy.Rule{Nth: 1 + rng.IntN(13), Fault: faultproxy.Fault{Kind: faultproxy.Hold}}
@@ -243,13 +266,7 @@ func TestKill(t *testing.T) {
 	}
 	t.Logf("seed %d: run again: %v", *killSeed, outcomes)
 
-	left := 0
-	for _, err := range store.Uploads(t.Context(), "") {
-		if err != nil {
-			t.Fatal(err)
-		}
-		left++
-	}
+	left := uploads()
 	if left == 0 {
 		t.Error("no upload was left behind: nothing was killed in the middle of one")
 	}

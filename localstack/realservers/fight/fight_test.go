@@ -109,7 +109,7 @@ func TestLeaseFightAccount(t *testing.T) {
 	draw(t, []history{leaseFight(t, &a, *fightFor, nil)})
 }
 
-// leaseFight runs a fight, in a storm unless that is nil, and checks what it left.
+// leaseFight runs a fight for at least d, in a storm unless that is nil, and checks what it left.
 func leaseFight(t *testing.T, a *arena, d time.Duration, s *storm) history {
 	seed := *fightSeed
 	if seed == 0 {
@@ -118,11 +118,15 @@ func leaseFight(t *testing.T, a *arena, d time.Duration, s *storm) history {
 	t.Logf("for %v, with -lease.seed %d", d, seed)
 	makeScope(t, a)
 	dir := t.TempDir()
-	ctx, cancel := context.WithTimeout(t.Context(), d)
-	defer cancel()
+	ctx, cancel := context.WithCancel(t.Context())
 	h := history{Name: t.Name(), Seed: seed}
 	var all tally
 	var wg sync.WaitGroup
+	end := func() {
+		cancel()
+		wg.Wait()
+	}
+	defer end()
 	inside := *a
 	if s != nil {
 		inside = s.over(inside, seed)
@@ -136,7 +140,13 @@ func leaseFight(t *testing.T, a *arena, d time.Duration, s *storm) history {
 			}
 		})
 	}
-	wg.Wait()
+	// On a busy machine, the first owner may still hold the lease after d.
+	for due := time.Now().Add(d); !t.Failed() && time.Now().Before(due.Add(time.Minute)); time.Sleep(100 * time.Millisecond) {
+		if time.Now().After(due) && tookOver(history{Processes: readLogs(t, dir, nil)}.reports()) {
+			break
+		}
+	}
+	end()
 	h.Processes = readLogs(t, dir, all.done)
 	reports := h.reports()
 	made := slices.DeleteFunc(slices.Clone(reports), func(r report) bool { return r.Stale })
@@ -144,6 +154,17 @@ func leaseFight(t *testing.T, a *arena, d time.Duration, s *storm) history {
 		len(made), len(reports)-len(made), all.count(begun), all.count(stopped), all.count(killed))
 	check(t, a, made)
 	return h
+}
+
+// tookOver reports whether more than one owner has written.
+func tookOver(reports []report) bool {
+	owners := map[int64]bool{}
+	for _, r := range reports {
+		if !r.Stale {
+			owners[r.Number] = true
+		}
+	}
+	return len(owners) > 1
 }
 
 // makeBucket creates a bucket that keeps versions.
