@@ -10,7 +10,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/smithy-go/middleware"
 )
 
@@ -47,10 +46,10 @@ func TestPartOfOtherBytes(t *testing.T) {
 		const gateway, minio = "the body is not the one that was signed", "header does not match what was computed"
 		wrong(gateway)
 		first := strings.Repeat("a", 5<<20)
-		var one types.CompletedPart
-		for range 16 {
-			one = up.part(1, first)
+		for range 15 { // after 16 parts, the gateway tests the store
+			up.part(1, "replaced")
 		}
+		one := up.part(1, first)
 		if w.profile == nil {
 			wrong(gateway)
 		} else {

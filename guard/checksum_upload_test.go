@@ -36,6 +36,7 @@ func (s *asked) CreateUpload(ctx context.Context, key string, req guard.UploadRe
 }
 
 func TestUploadChecksum(t *testing.T) {
+	b := noise.Bytes(4, 17*mib)
 	withOne := func(err error) func(guard.UploadRequest) error {
 		return func(req guard.UploadRequest) error {
 			if req.Checksum != "" {
@@ -60,7 +61,6 @@ func TestUploadChecksum(t *testing.T) {
 			m := &asked{Store: mems3.New(), refuse: tt.refuse}
 			g := newGuard(m)
 			for _, key := range []string{"one", "two"} {
-				b := noise.Bytes(4, 17*mib)
 				if _, err := f.put(g, token(t, 5), key, b, nil); !errors.Is(err, tt.err) || err == nil && m.Body(key) != string(b) {
 					t.Errorf("%s %s %s: %v", f.name, tt.name, key, err)
 				}

@@ -101,6 +101,7 @@ func TestUploadSameBytes(t *testing.T) {
 
 // The answers to a completion, and what becomes of the parts.
 func TestUploadCompletion(t *testing.T) {
+	b := noise.Bytes(3, 20*mib)
 	for _, f := range uploadForms(t) {
 		for _, tt := range []struct {
 			name string
@@ -154,7 +155,6 @@ func TestUploadCompletion(t *testing.T) {
 					}
 					return nil
 				}
-				b := noise.Bytes(3, 20*mib)
 				res, err := f.put(newGuard(m), token(t, 5), "k", b, nil)
 				if !tt.want(res, err) {
 					t.Errorf("%+v, %v", res, err)

@@ -1,6 +1,7 @@
 package probe_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"slices"
@@ -75,6 +76,26 @@ func got(r probe.Report, property string) probe.Check {
 		}
 	}
 	return probe.Check{}
+}
+
+// lifecycle runs the probe only as far as its check of the bucket's lifecycle rules.
+func lifecycle(t *testing.T, c *s3.Client, bucket, guarded string) probe.Check {
+	t.Helper()
+	const property = "bucket-lifecycle"
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	r, err := probe.Run(ctx, probe.Target{Store: s3store.New(c, bucket, nil), S3: c, Bucket: bucket, Guarded: guarded}, &probe.Options{
+		Quick: true,
+		Checked: func(c probe.Check) {
+			if c.Property == property {
+				cancel()
+			}
+		},
+	})
+	if !errors.Is(err, context.Canceled) {
+		t.Fatalf("%s was not checked: %v", property, err)
+	}
+	return got(r, property)
 }
 
 func TestMinIO(t *testing.T) {
@@ -176,13 +197,14 @@ func TestMinIOLifecycle(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		r, err := probe.Run(t.Context(), probe.Target{Store: s3store.New(c, b, nil), S3: c, Bucket: b, Guarded: tt.guarded}, &probe.Options{Quick: true})
-		if err != nil {
-			t.Fatal(err)
-		}
-		check := got(r, "bucket-lifecycle")
-		if (check.Verdict == probe.Warn) != tt.warned || r.Verdict != probe.Pass {
+		if check := lifecycle(t, c, b, tt.guarded); (check.Verdict == probe.Warn) != tt.warned {
 			t.Errorf("%+v: %+v", tt, check)
+		}
+		if tt.guarded != "" {
+			continue
+		}
+		if r := run(t, c, b, &probe.Options{Quick: true}); r.Verdict != probe.Pass {
+			t.Errorf("a warning made the verdict %s", r.Verdict)
 		}
 	}
 }

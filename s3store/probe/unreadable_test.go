@@ -152,7 +152,7 @@ func TestLifecycleFilter(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		if g := got(run(t, c, b, &probe.Options{Quick: true}), "bucket-lifecycle").Got; !strings.Contains(g, want) {
+		if g := lifecycle(t, c, b, "").Got; !strings.Contains(g, want) {
 			t.Errorf("%s, not %s", g, want)
 		}
 	}
