@@ -47,6 +47,7 @@ func TestStoreConformance(t *testing.T) {
 				ListsMetadata: true,
 				Limits:        true,
 				PageSize:      256,
+				Brief:         testing.Short(),
 			})
 		})
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/storetest"
+	"github.com/s3fence/s3fence/internal/testsize"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -53,6 +54,7 @@ func bothSDKs(s *servers.Server, opts *s3store.Options) map[string]func(t *testi
 // known lists the server's failures with both SDKs; knownMinIOGo, those with minio-go only.
 func conformance(t *testing.T, s *servers.Server, h storetest.Harness, known, knownMinIOGo map[string]string) {
 	admin := serverstest.S3Client(s)
+	h.Brief = !testsize.Full()
 	for sdk, open := range bothSDKs(s, &s3store.Options{UniqueETags: h.UniqueETags}) {
 		h.Open = func(t *testing.T) guard.Store { return open(t, newBucket(t, admin, false)) }
 		h.Versioned = func(t *testing.T) (guard.Store, func(*testing.T, string)) {

@@ -27,6 +27,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
+	"github.com/s3fence/s3fence/internal/testsize"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -44,7 +45,7 @@ func auditObjects(t *testing.T) int {
 	t.Helper()
 	text := os.Getenv("S3FENCE_AUDIT_OBJECTS")
 	if text == "" {
-		return 1500
+		return testsize.Pick(1100, 1500) // more than one page
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 100 {

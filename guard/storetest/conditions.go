@@ -52,10 +52,9 @@ func (h Harness) ifMatch(t *testing.T) {
 	absent(t, s, "missing")
 }
 
-const (
-	racers = 16
-	rounds = 10
-)
+const racers = 16
+
+func (h Harness) rounds() int { return h.size(10, 2) }
 
 // race has racers write to key at once under the same condition, and checks that one of them
 // won and that key holds the winner's write.
@@ -99,7 +98,7 @@ func race(t *testing.T, s guard.Store, key string, c guard.Condition, round int)
 
 func (h Harness) racingCreators(t *testing.T) {
 	s := h.Open(t)
-	for round := range rounds {
+	for round := range h.rounds() {
 		race(t, s, fmt.Sprintf("k%d", round), guard.IfAbsent(), round)
 	}
 }
@@ -107,7 +106,7 @@ func (h Harness) racingCreators(t *testing.T) {
 func (h Harness) racingReplacers(t *testing.T) {
 	s := h.Open(t)
 	w := put(t, s, "k", guard.IfAbsent(), "first", meta())
-	for round := range rounds {
+	for round := range h.rounds() {
 		w = race(t, s, "k", guard.IfMatch(w.res.ETag), round)
 	}
 }
@@ -115,7 +114,7 @@ func (h Harness) racingReplacers(t *testing.T) {
 func (h Harness) readAfterWrite(t *testing.T) {
 	s := h.Open(t)
 	c := guard.IfAbsent()
-	for i := range 50 {
+	for i := range h.size(50, 10) {
 		w := put(t, s, "k", c, fmt.Sprint("body ", i), meta("n", fmt.Sprint(i)))
 		stands(t, s, "k", w)
 		c = guard.IfMatch(w.res.ETag)
@@ -126,17 +125,18 @@ func (h Harness) readAfterWrite(t *testing.T) {
 // the new ETag would let a stale writer through.
 func (h Harness) notTorn(t *testing.T) {
 	s := h.Open(t)
-	const writes, readers = 60, 4
-	var bodies [writes + 1][]byte
+	const readers = 4
+	writes := h.size(60, 20)
+	bodies := make([][]byte, writes+1)
 	for i := range bodies {
 		bodies[i] = []byte(strings.Repeat(fmt.Sprintf("%03d ", i), 64+i*16))
 	}
 	var (
 		wg    sync.WaitGroup
 		done  = make(chan struct{})
-		read  = make(chan struct{}) // a read ended while the writer waited
-		ended = make(chan struct{}) // nothing more follows
-		etags [writes + 1]string    // indexed by write; read only after the readers have ended
+		read  = make(chan struct{})      // a read ended while the writer waited
+		ended = make(chan struct{})      // nothing more follows
+		etags = make([]string, writes+1) // indexed by write; read only after the readers have ended
 		seen  [2 * readers]map[string]string
 	)
 	w := put(t, s, "k", guard.IfAbsent(), string(bodies[0]), meta("n", "0"))
@@ -185,7 +185,7 @@ func (h Harness) notTorn(t *testing.T) {
 			break
 		}
 		etags[i] = res.ETag
-		if i%10 == 0 { // a fast store may finish before the readers start
+		if i%(writes/6) == 0 { // a fast store may finish before the readers start
 			select {
 			case <-read:
 			case <-ended:

@@ -70,10 +70,7 @@ func (h Harness) multipartConditions(t *testing.T) {
 	})
 }
 
-const (
-	completers      = 32
-	multipartRounds = 2
-)
+func (h Harness) multipartRounds() int { return h.size(2, 1) }
 
 // contest has writers write to key at once, and checks that one of them won and that key holds
 // the winner's write. A loser's upload may be gone.
@@ -129,9 +126,10 @@ func completions(t *testing.T, s guard.Store, key string, c guard.Condition, rou
 }
 
 func (h Harness) multipartRace(t *testing.T) {
+	completers := h.size(32, 8)
 	h.run(t, "MultipartRace/creators", func(t *testing.T) {
 		s := h.Open(t)
-		for round := range multipartRounds {
+		for round := range h.multipartRounds() {
 			key := fmt.Sprint("k", round)
 			contest(t, s, key, completions(t, s, key, guard.IfAbsent(), round, completers))
 		}
@@ -139,14 +137,14 @@ func (h Harness) multipartRace(t *testing.T) {
 	h.run(t, "MultipartRace/replacers", func(t *testing.T) {
 		s := h.Open(t)
 		w := put(t, s, "k", guard.IfAbsent(), "first", meta())
-		for round := range multipartRounds {
+		for round := range h.multipartRounds() {
 			w = contest(t, s, "k", completions(t, s, "k", guard.IfMatch(w.res.ETag), round, completers))
 		}
 	})
 	// Several callers complete one upload at once, as with a duplicated request.
 	h.run(t, "MultipartRace/one-upload", func(t *testing.T) {
 		s := h.Open(t)
-		for round := range multipartRounds {
+		for round := range h.multipartRounds() {
 			key := fmt.Sprint("k", round)
 			one := completions(t, s, key, guard.IfAbsent(), round, 1)
 			contest(t, s, key, slices.Repeat(one, 8))
@@ -157,8 +155,9 @@ func (h Harness) multipartRace(t *testing.T) {
 func (h Harness) multipartAgainstPut(t *testing.T) {
 	against := func(t *testing.T, s guard.Store, key string, c guard.Condition, round int) written {
 		t.Helper()
-		writers := completions(t, s, key, c, round, racers)
-		for i := range racers {
+		each := h.size(racers, 6)
+		writers := completions(t, s, key, c, round, each)
+		for i := range each {
 			name := fmt.Sprintf("put %d.%d", round, i)
 			w := written{body: bytes.Repeat([]byte(name+"\n"), 1+i*50), h: meta("writer", name)}
 			writers = slices.Insert(writers, 2*i, func() (written, error) {
@@ -171,14 +170,14 @@ func (h Harness) multipartAgainstPut(t *testing.T) {
 	}
 	h.run(t, "MultipartAgainstPut/creators", func(t *testing.T) {
 		s := h.Open(t)
-		for round := range multipartRounds {
+		for round := range h.multipartRounds() {
 			against(t, s, fmt.Sprint("k", round), guard.IfAbsent(), round)
 		}
 	})
 	h.run(t, "MultipartAgainstPut/replacers", func(t *testing.T) {
 		s := h.Open(t)
 		w := put(t, s, "k", guard.IfAbsent(), "first", meta())
-		for round := range multipartRounds {
+		for round := range h.multipartRounds() {
 			w = against(t, s, "k", guard.IfMatch(w.res.ETag), round)
 		}
 	})

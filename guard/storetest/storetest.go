@@ -44,6 +44,9 @@ type Harness struct {
 	// PageSize, if set, is the maximum number of entries in one list response. The suite then
 	// writes and lists a few more, which takes a while.
 	PageSize int
+	// Brief runs the same cases with fewer rounds and fewer racing uploads, which gives a store
+	// fewer chances to fail. Default false.
+	Brief bool
 	// Known names sub-tests, as "Keys/lead" without the outer test's name,
 	// that this store is known to fail, with the reason. They are skipped
 	// and the reason printed.
@@ -116,6 +119,14 @@ func (h Harness) run(t *testing.T, name string, f func(*testing.T)) {
 		}
 		f(t)
 	})
+}
+
+// size picks the number for a full or a brief run.
+func (h Harness) size(full, brief int) int {
+	if h.Brief {
+		return brief
+	}
+	return full
 }
 
 func (h Harness) roundTrip(t *testing.T) {

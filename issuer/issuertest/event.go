@@ -1,6 +1,7 @@
 package issuertest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -135,7 +136,7 @@ func (h Harness) eventBadCalls(t *testing.T) {
 // eventsAtOnce: an event that is delivered to many callers at once gets one token, which no
 // other event shares.
 func (h Harness) eventsAtOnce(t *testing.T) {
-	DeliverAtOnce(t, h.events(t), func() EventIssuer { return h.events(t) }, 64)
+	DeliverAtOnce(t, h.events(t), func() EventIssuer { return h.events(t) }, cmp.Or(h.Callers, defaultCallers))
 }
 
 // DeliverAtOnce delivers four events at once to callers, some of which have a

@@ -39,10 +39,12 @@ type Harness struct {
 	Callers, Each int
 }
 
+const defaultCallers = 64
+
 // Run runs the suite.
 func Run(t *testing.T, h Harness) {
 	if h.Callers == 0 {
-		h.Callers, h.Each = 64, 200
+		h.Callers, h.Each = defaultCallers, 200
 	}
 	t.Run("rises", h.rises)
 	t.Run("created once", h.createdOnce)

@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
+	"github.com/s3fence/s3fence/internal/testsize"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/issuer/issuertest"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
@@ -30,7 +31,9 @@ func TestEventsDynalite(t *testing.T) {
 }
 
 func TestEventsMoto(t *testing.T) {
-	issuertest.RunEvents(t, harness(t, serverstest.SharedMoto(t)))
+	h := harness(t, serverstest.SharedMoto(t))
+	h.Callers = motoCallers
+	issuertest.RunEvents(t, h)
 }
 
 // updates counts the UpdateItems sent to the server.
@@ -69,7 +72,7 @@ func TestEventRequests(t *testing.T) {
 	}
 }
 
-// With lost responses, lost requests and 500s, the client retries, and 64 concurrent callers
+// With lost responses, lost requests and 500s, the client retries, and concurrent callers
 // still get one token for one event.
 func TestEventFaults(t *testing.T) {
 	for name, start := range dynamoServers {
@@ -93,7 +96,7 @@ POST op=UpdateItem nth=70 times=20 drop-answer`)
 				}
 				return d
 			}
-			issuertest.DeliverAtOnce(t, open(through), func() issuertest.EventIssuer { return open(through) }, 64)
+			issuertest.DeliverAtOnce(t, open(through), func() issuertest.EventIssuer { return open(through) }, testsize.Pick(16, 64))
 		})
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/aws/smithy-go/middleware"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testsize"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/issuer/issuertest"
 	"github.com/s3fence/s3fence/localstack/servers"
@@ -52,12 +53,16 @@ func TestIssuerDynalite(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	h.Callers, h.Each = 64, testsize.Pick(10, 200)
 	issuertest.Run(t, h)
 }
 
+// motoCallers is the number of concurrent callers on moto, which answers one request at a time.
+var motoCallers = testsize.Pick(8, 64)
+
 func TestIssuerMoto(t *testing.T) {
 	h := harness(t, serverstest.SharedMoto(t))
-	h.Callers, h.Each = 8, 25 // it answers one request at a time
+	h.Callers, h.Each = motoCallers, 5
 	issuertest.Run(t, h)
 }
 

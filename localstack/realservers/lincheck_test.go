@@ -13,6 +13,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/lincheck"
+	"github.com/s3fence/s3fence/internal/testsize"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -20,7 +21,7 @@ import (
 )
 
 var (
-	seedsFlag  = flag.Int("lincheck.seeds", 10, "how many seeds TestLinearizable runs, from 1 up")
+	seedsFlag  = flag.Int("lincheck.seeds", testsize.Pick(4, 10), "how many seeds TestLinearizable runs, from 1 up")
 	roundsFlag = flag.Uint64("lincheck.rounds", 3, "how many rounds of 12 calls a seed of TestLinearizable has")
 	seedFlag   = flag.Uint64("lincheck.seed", 0, "the one seed that TestLinearizable runs")
 )

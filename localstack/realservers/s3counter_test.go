@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testsize"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/issuer/issuertest"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -24,7 +25,7 @@ func TestS3CounterConformance(t *testing.T) {
 			bucket := newBucket(t, m)
 			issuertest.Run(t, issuertest.Harness{
 				Open:    func(t *testing.T) issuertest.Issuer { return issuer.NewS3(open(t, m, bucket), "team") },
-				Callers: 64, Each: 50,
+				Callers: 64, Each: testsize.Pick(10, 50),
 				Crash: func(t *testing.T) {
 					if err := errors.Join(m.Kill(), m.Restart(t.Context())); err != nil {
 						t.Fatal(err)

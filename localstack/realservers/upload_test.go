@@ -19,6 +19,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
 	"github.com/s3fence/s3fence/internal/noise"
+	"github.com/s3fence/s3fence/internal/testsize"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -72,7 +73,7 @@ var uploadFaults = []faultproxy.Weight{
 // client learned about. A seed gives each request the same fault, but not the same timing.
 func TestUploadRace(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
-	writers, size, seeds := 8, int64(12<<20), []uint64{1, 2, 3, 4, 5, 6}
+	writers, size, seeds := 8, int64(12<<20), testsize.Pick([]uint64{1, 2}, []uint64{1, 2, 3, 4, 5, 6})
 	if *uploadsFull {
 		writers, size, seeds = 20, 64<<20, []uint64{1, 2}
 	}

@@ -28,7 +28,7 @@ func TestConformance(t *testing.T) {
 					s.Bucket.Versioning = guard.VersioningOn
 					return s, func(_ *testing.T, key string) { s.Remove(key) }
 				},
-				SSE: "aws:kms", UniqueETags: unique, ListsMetadata: unique, Limits: true, PageSize: 10,
+				SSE: "aws:kms", UniqueETags: unique, ListsMetadata: unique, Limits: true, PageSize: 10, Brief: testing.Short(),
 			})
 		})
 	}
