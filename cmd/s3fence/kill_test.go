@@ -24,6 +24,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/noise"
+	"github.com/s3fence/s3fence/internal/testsize"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -31,7 +32,7 @@ import (
 )
 
 var (
-	killRounds = flag.Int("kill.rounds", 6, "how many processes each TestKill... kills, of each kind")
+	killRounds = flag.Int("kill.rounds", testsize.Pick(3, 6), "how many processes each TestKill... kills, of each kind")
 	killSeed   = flag.Uint64("kill.seed", 1, "the seed that chooses where they are killed")
 )
 

@@ -36,6 +36,9 @@ type MinIOOptions struct {
 	// Compress compresses objects whose keys end in .zeros, so that a test of large ones needs
 	// little disk. Default: MinIO compresses nothing.
 	Compress bool
+	// NoScanner turns off the background scanner, which reads every object each minute.
+	// Lifecycle rules then expire nothing. Default: on.
+	NoScanner bool
 	// TLS makes MinIO serve HTTPS with a newly generated certificate. See [Server.Roots].
 	TLS bool
 }
@@ -52,7 +55,7 @@ func StartMinIO(ctx context.Context, opts *MinIOOptions) (*Server, error) {
 		return nil, err
 	}
 	var keys minioKeys
-	noKMS, noCompat, compress := opts.NoKMS, opts.NoCompat, opts.Compress
+	noKMS, noCompat, compress, noScanner := opts.NoKMS, opts.NoCompat, opts.Compress, opts.NoScanner
 	s, err := newServer(spec{
 		name:  "minio",
 		ports: 2,
@@ -76,6 +79,9 @@ func StartMinIO(ctx context.Context, opts *MinIOOptions) (*Server, error) {
 			}
 			if compress {
 				cmd.Env = append(cmd.Env, "MINIO_COMPRESSION_ENABLE=on", "MINIO_COMPRESSION_EXTENSIONS=.zeros", "MINIO_COMPRESSION_MIME_TYPES=none/none")
+			}
+			if noScanner {
+				cmd.Env = append(cmd.Env, "_MINIO_SCANNER=off")
 			}
 			return cmd
 		},

@@ -29,6 +29,10 @@ import (
 // Variable is the environment variable that names the servers to run.
 const Variable = "S3FENCE_SERVERS"
 
+// OnlyVariable is the environment variable that gives servers to some tests only: their names,
+// separated by white space. Tests that need no server run regardless. ./test race sets it.
+const OnlyVariable = "S3FENCE_SERVERS_FOR"
+
 var (
 	mu      sync.Mutex
 	inMain  bool
@@ -92,6 +96,10 @@ func Require(t testing.TB, names ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	test, _, _ := strings.Cut(t.Name(), "/")
+	if only := strings.Fields(os.Getenv(OnlyVariable)); len(only) > 0 && !slices.Contains(only, test) {
+		asked = nil
+	}
 	for _, name := range names {
 		if !slices.Contains(servers.Names(), name) {
 			t.Fatalf("unknown server %q", name)
@@ -151,18 +159,20 @@ func Moto(t testing.TB, opts *servers.MotoOptions) *servers.Server {
 	return own(t, "moto", func(ctx context.Context) (*servers.Server, error) { return servers.StartMoto(ctx, opts) })
 }
 
-// SharedMinIO returns the test binary's MinIO with default options, started
+// SharedMinIO returns the test binary's MinIO, without its scanner, started
 // on first use. Its tests use names (buckets) of their own and never stop it.
 func SharedMinIO(t testing.TB) *servers.Server {
 	t.Helper()
-	return share(t, "minio", "minio", func(ctx context.Context) (*servers.Server, error) { return servers.StartMinIO(ctx, nil) })
+	return share(t, "minio", "minio", func(ctx context.Context) (*servers.Server, error) {
+		return servers.StartMinIO(ctx, &servers.MinIOOptions{NoScanner: true})
+	})
 }
 
 // SharedMinIONoKMS is like SharedMinIO, but returns a separate server without a key service.
 func SharedMinIONoKMS(t testing.TB) *servers.Server {
 	t.Helper()
 	return share(t, "minio", "minio without KMS", func(ctx context.Context) (*servers.Server, error) {
-		return servers.StartMinIO(ctx, &servers.MinIOOptions{NoKMS: true})
+		return servers.StartMinIO(ctx, &servers.MinIOOptions{NoKMS: true, NoScanner: true})
 	})
 }
 
@@ -170,7 +180,7 @@ func SharedMinIONoKMS(t testing.TB) *servers.Server {
 func SharedMinIONoCompat(t testing.TB) *servers.Server {
 	t.Helper()
 	return share(t, "minio", "minio --no-compat", func(ctx context.Context) (*servers.Server, error) {
-		return servers.StartMinIO(ctx, &servers.MinIOOptions{NoCompat: true})
+		return servers.StartMinIO(ctx, &servers.MinIOOptions{NoCompat: true, NoScanner: true})
 	})
 }
 

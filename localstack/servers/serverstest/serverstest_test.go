@@ -29,6 +29,7 @@ func TestAskedFor(t *testing.T) {
 
 func TestRequireSkipsWhatIsNotAskedFor(t *testing.T) {
 	t.Setenv(Variable, "minio")
+	t.Setenv(OnlyVariable, "")
 	ok := t.Run("one of two", func(t *testing.T) {
 		Require(t, "minio")
 		Require(t, "minio", "moto")
@@ -38,6 +39,21 @@ func TestRequireSkipsWhatIsNotAskedFor(t *testing.T) {
 	defer mu.Unlock()
 	if !ok || !leftOut["moto"] || leftOut["minio"] {
 		t.Errorf("left out: %v", leftOut)
+	}
+}
+
+func TestRequireForSomeTests(t *testing.T) {
+	t.Setenv(Variable, "dynalite")
+	for only, want := range map[string]bool{"": true, "TestOther\n\t" + t.Name(): true, "TestOther TestRequire": false} {
+		t.Setenv(OnlyVariable, only)
+		ran := false
+		t.Run("sub", func(t *testing.T) {
+			Require(t, "dynalite")
+			ran = true
+		})
+		if ran != want {
+			t.Errorf("%q: ran %t, want %t", only, ran, want)
+		}
 	}
 }
 
