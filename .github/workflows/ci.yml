@@ -1,18 +1,20 @@
-# .ci/run defines the checks; this workflow only runs it.
+# .ci/run defines the checks. This workflow runs it, and once a week a longer run too.
 name: ci
 on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 3 * * 1"
 permissions:
   contents: read
 concurrency:
-  group: ci-${{ github.ref }}
+  group: ci-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 jobs:
   run:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60 # the first run builds MinIO and the linter
+    timeout-minutes: 90 # the first run builds MinIO and the linter
     env:
       S3FENCE_CACHE: ${{ github.workspace }}/../s3fence-cache
     steps:
@@ -38,6 +40,9 @@ jobs:
           key: servers-${{ runner.os }}-${{ hashFiles('.ci/run', 'localstack/servers/**') }}
           restore-keys: servers-${{ runner.os }}-
       - run: .ci/run
+      - name: every test under the race detector, at full size
+        if: github.event_name == 'schedule'
+        run: S3FENCE_TEST_SIZE=full ./test -race -count=1
 
   quick:
     # Files, processes and terminals behave differently on these systems.
