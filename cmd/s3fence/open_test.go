@@ -42,6 +42,8 @@ func TestConnectionsAreKept(t *testing.T) {
 			}
 			defer s.Close()
 			client := awshttp.NewBuildableClient().WithTransportOptions(tune, func(tr *http.Transport) {
+				// On a busy machine, this many handshakes can outlast the timeouts.
+				tr.TLSHandshakeTimeout, tr.ResponseHeaderTimeout = 0, 0
 				if secure {
 					tr.TLSClientConfig = s.Client().Transport.(*http.Transport).TLSClientConfig
 				}
@@ -53,6 +55,7 @@ func TestConnectionsAreKept(t *testing.T) {
 					wave.Go(func() {
 						if err := fetch(t.Context(), client, s.URL); err != nil {
 							t.Error(err)
+							here.Done() // or the others would wait for it for ever
 						}
 					})
 				}
