@@ -103,7 +103,7 @@ func (h Harness) reconcileUnderIssuers(t *testing.T) {
 	scope := h.scope(t, first)
 	stop := make(chan struct{})
 	// Callers that never pause can keep a locking issuer from reconciling for seconds.
-	turns := make(chan struct{}, h.Callers)
+	turns := make(chan struct{}, 64)
 	taken := make([][]int64, 4)
 	var wg sync.WaitGroup
 	for i := range taken {
