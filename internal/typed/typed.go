@@ -1,0 +1,87 @@
+// Package typed reads values as people type them, and text as their editors and shells save it.
+package typed
+
+import (
+	"errors"
+	"io"
+	"math"
+	"regexp"
+	"strings"
+	"time"
+	"unicode"
+
+	utf "golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+// Trim removes what an editor or a paste leaves around a value: white space, a carriage return,
+// a byte order mark, a zero-width space.
+func Trim(s string) string {
+	return strings.TrimFunc(s, func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b' })
+}
+
+// Text returns r without its byte order mark. If the mark says UTF-16, as Windows PowerShell
+// writes it, the text is converted to UTF-8. Any other bytes are unchanged.
+func Text(r io.Reader) io.Reader { return transform.NewReader(r, utf.BOMOverride(transform.Nop)) }
+
+var (
+	term  = regexp.MustCompile(`^([0-9.]+) *([a-z]+) *`)
+	units = map[string]time.Duration{
+		"ms": time.Millisecond,
+		"s":  time.Second, "sec": time.Second, "second": time.Second,
+		"m": time.Minute, "min": time.Minute, "minute": time.Minute,
+		"h": time.Hour, "hr": time.Hour, "hour": time.Hour,
+		"d": 24 * time.Hour, "day": 24 * time.Hour,
+		"w": 7 * 24 * time.Hour, "week": 7 * 24 * time.Hour,
+	}
+	errDuration = errors.New("it is not a duration such as 30s, 5min, 2h or 7d")
+)
+
+// Duration parses what [time.ParseDuration] does, and also days of 24 hours, weeks, and units
+// in words: 7d, 5min, "1 day 12 hours". A number other than 0 needs a unit.
+func Duration(s string) (time.Duration, error) {
+	s = Trim(s)
+	if d, err := time.ParseDuration(s); err == nil {
+		return d, nil
+	}
+	var sum time.Duration
+	for {
+		m := term.FindStringSubmatch(s)
+		if m == nil {
+			return 0, errDuration
+		}
+		unit, ok := units[m[2]]
+		if !ok && len(m[2]) > 2 {
+			unit, ok = units[strings.TrimSuffix(m[2], "s")]
+		}
+		n, err := time.ParseDuration(m[1] + "s")
+		if !ok || err != nil {
+			return 0, errDuration
+		}
+		d := math.Round(n.Seconds() * float64(unit))
+		if d >= float64(math.MaxInt64-sum) {
+			return 0, errors.New("it is longer than 290 years")
+		}
+		if sum, s = sum+time.Duration(d), s[len(m[0]):]; s == "" {
+			return sum, nil
+		}
+	}
+}
+
+// Time parses an ISO 8601 date, with or without a time, as programs and query engines write it:
+// with T or a space, with or without seconds and their fraction. Without a zone it is in UTC.
+func Time(s string) (time.Time, error) {
+	s = strings.TrimSuffix(strings.TrimSuffix(strings.ToUpper(Trim(s)), " UTC"), " GMT")
+	if t, err := time.Parse(time.DateOnly, s); err == nil {
+		return t, nil
+	}
+	s = strings.ReplaceAll(strings.Replace(strings.Replace(s, "T", " ", 1), " ", "T", 1), " ", "")
+	for _, clock := range []string{"15:04:05", "15:04"} {
+		for _, zone := range []string{"", "Z07:00", "Z07", "Z0700"} {
+			if t, err := time.Parse(time.DateOnly+"T"+clock+zone, s); err == nil {
+				return t.UTC(), nil
+			}
+		}
+	}
+	return time.Time{}, errors.New("it is not a date such as 2026-12-02 or 2026-12-02T10:00:00Z")
+}

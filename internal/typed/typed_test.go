@@ -1,0 +1,52 @@
+package typed
+
+import (
+	"io"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestDuration(t *testing.T) {
+	const day = 24 * time.Hour
+	for text, want := range map[string]time.Duration{
+		"0": 0, "-1s": -time.Second, "1h30m": 90 * time.Minute, "7d": 7 * day, "5min\r": 5 * time.Minute,
+		"1.5d": 36 * time.Hour, "2w": 14 * day, "1 day 12 hours": 36 * time.Hour, "1d500ms": day + time.Second/2,
+	} {
+		if got, err := Duration(text); got != want || err != nil {
+			t.Errorf("%q: %v, %v; want %v", text, got, err, want)
+		}
+	}
+	for _, text := range []string{"", "7", "d", "1M", "1mo", "1ds", "1,5h", "1.2.3d", "7d later", "999999999w", "10000w10000w"} {
+		if got, err := Duration(text); err == nil {
+			t.Errorf("%q is taken for %v", text, got)
+		}
+	}
+}
+
+func TestTime(t *testing.T) {
+	want := time.Date(2026, 12, 2, 10, 30, 0, 0, time.UTC)
+	for _, text := range []string{
+		"2026-12-02T10:30:00Z", "2026-12-02T10:30:00", "2026-12-02 10:30", "2026-12-02 10:30:00.000 UTC", "2026-12-02t10:30:00z",
+		"2026-12-02 11:30:00+01", "2026-12-02T16:00:00+05:30", "2026-12-02 05:30:00 -0500", " 2026-12-02T10:30Z\r",
+	} {
+		if got, err := Time(text); !got.Equal(want) || err != nil {
+			t.Errorf("%q: %v, %v", text, got, err)
+		}
+	}
+	for _, text := range []string{"", "01/02/2026", "2026-13-02", "2026-12-02 10:30 CET", "46358"} {
+		if got, err := Time(text); err == nil {
+			t.Errorf("%q is taken for %v", text, got)
+		}
+	}
+}
+
+func TestText(t *testing.T) {
+	for saved, want := range map[string]string{
+		"": "", "a": "a", "\xef\xbb\xbfé": "é", "\xff\xfe\xe9\x00\n\x00": "é\n", "\xfe\xff\x00\xe9": "é", "caf\xe9": "caf\xe9",
+	} {
+		if got, err := io.ReadAll(Text(strings.NewReader(saved))); string(got) != want || err != nil {
+			t.Errorf("%q: %q, %v; want %q", saved, got, err, want)
+		}
+	}
+}
