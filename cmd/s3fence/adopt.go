@@ -91,7 +91,7 @@ object is adopted, sync --delete may delete it.`,
 				w := guard.WalkOptions{Concurrency: m.concurrency, Tombstones: o.Recover || o.From != guard.IssuerID{}}
 				return atLeastOne("adopt", args[0], transfer.Keys(ctx, g, key, w, o.Recover))
 			},
-			outcomes: []string{string(guard.Adopted), string(guard.AlreadyFenced)}, gone: "not-found",
+			outcomes: []string{string(guard.Adopted), string(guard.AlreadyFenced)}, gone: "not-found", needsKeys: true,
 		}, args[0], m)
 	}
 	return c

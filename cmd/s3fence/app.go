@@ -46,6 +46,8 @@ type app struct {
 	local   *localstack.Local
 	said    bool // something was written to standard output
 
+	runToken guard.Token // the token of the surrounding run, if the command's scope is that run's
+
 	taken     guard.Token // the token that this command took
 	takenFrom peeker      // its counter
 	counterAt int64       // the counter's value when it was last read
@@ -63,39 +65,6 @@ type app struct {
 	noSign      bool                     // --no-sign-request
 	profiles    map[string]guard.Profile // cached by bucket
 	remembered  *state.File              // --state
-}
-
-// settings are the flags of all commands; env is the variable that a flag
-// overrides. Variables that the SDK reads itself (AWS_REGION, AWS_PROFILE,
-// AWS_ENDPOINT_URL...) are not listed: an empty flag leaves them to the SDK.
-var settings = []struct{ flag, env, usage string }{
-	{"endpoint-url", "", "S3 endpoint `URL` (MinIO, R2, ...) [AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL]"},
-	{"dynamodb-endpoint-url", "", "DynamoDB endpoint `URL` [AWS_ENDPOINT_URL_DYNAMODB, AWS_ENDPOINT_URL]"},
-	{"region", "", "AWS region [AWS_REGION]"},
-	{"profile", "", "profile in the AWS configuration files [AWS_PROFILE]"},
-	{"ca-bundle", "", "`FILE` with the certificates to trust, instead of the system's [AWS_CA_BUNDLE]"},
-	{"addressing", "", "where the bucket name goes: auto, path, virtual (auto: in the path if an endpoint is set)"},
-	{"issuer", "S3FENCE_ISSUER", "where tokens come from: dynamodb://TABLE (default dynamodb://s3fence), or s3://BUCKET/PREFIX [S3FENCE_ISSUER]"},
-	{"local", "S3FENCE_LOCAL", "embedded store and issuer kept in `DIR`: no account, no server [S3FENCE_LOCAL]"},
-	{"root", "S3FENCE_ROOT", "where scope fences and the store's profile are kept, s3://`BUCKET/PREFIX` (default: the top of the bucket) [S3FENCE_ROOT]"},
-	{"request-payer", "", "requester: agree to be charged, as requester-pays buckets require"},
-	{"expected-bucket-owner", "", "`ACCOUNT` that must own every bucket in use, 12 digits; AWS refuses requests for other owners' buckets, and stores without accounts ignore it"},
-	{"token", "S3FENCE_TOKEN", "fencing token, or @FILE that contains it [S3FENCE_TOKEN]"},
-	{"scope", "S3FENCE_SCOPE", "take a fresh token of this scope for this command [S3FENCE_SCOPE]"},
-}
-
-// setting returns the flag's value, falling back to its environment variable.
-func (a *app) setting(name string) (value string, fromFlag bool) {
-	f := a.flags.Lookup(name)
-	if f.Changed {
-		return f.Value.String(), true
-	}
-	for _, s := range settings {
-		if s.flag == name && s.env != "" {
-			return a.getenv(s.env), false
-		}
-	}
-	return "", false
 }
 
 func (a *app) main(ctx context.Context, args []string) int {
@@ -155,7 +124,7 @@ paused and wakes after a newer owner has written can't overwrite the newer data.
 		SilenceUsage:      true,
 		SilenceErrors:     true,
 		Args:              cobra.NoArgs,
-		PersistentPreRunE: func(*cobra.Command, []string) error { return a.start() },
+		PersistentPreRunE: func(c *cobra.Command, _ []string) error { return a.start(c) },
 		RunE:              func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	root.SetVersionTemplate("s3fence {{.Version}}\n")
@@ -178,7 +147,22 @@ paused and wakes after a newer owner has written can't overwrite the newer data.
 	root.AddCommand(a.initCommand(), a.tokenCommand(), a.putCommand(), a.getCommand(), a.catCommand(), a.statCommand(), a.lsCommand(), a.rmCommand(), a.cpCommand(), a.mvCommand(), a.presignCommand(), a.syncCommand(), a.adoptCommand(), a.publishCommand(), a.claimCommand(), a.leaseCommand(), a.runCommand(), a.serveCommand(), a.auditCommand(), a.proveCommand(), a.doctorCommand(), a.policyCommand(), a.demoCommand(), a.manCommand(), a.versionCommand())
 	root.SetOut(a.stdout) // cobra's completion captures the writer at creation
 	completionExamples(root)
+	knownTopics(root)
+	typedDurations(root)
 	return root
+}
+
+// knownTopics makes help for a command that does not exist a usage error.
+func knownTopics(root *cobra.Command) {
+	root.InitDefaultHelpCmd()
+	help, _, _ := root.Find([]string{"help"})
+	help.Args = func(_ *cobra.Command, args []string) error {
+		// What follows a command without subcommands may be its arguments.
+		if c, rest, err := root.Find(args); err != nil || len(rest) > 0 && c.HasSubCommands() {
+			return usagef("there is no command %q; s3fence help lists them", strings.Join(args, " "))
+		}
+		return nil
+	}
 }
 
 // completionExamples adds examples to the help of cobra's completion command.
@@ -208,7 +192,10 @@ func completionExamples(root *cobra.Command) {
 }
 
 // start reads the flags that all commands share.
-func (a *app) start() error {
+func (a *app) start(c *cobra.Command) error {
+	if err := errors.Join(a.trimEnvironment(), trimFlags(c.Flags())); err != nil {
+		return err
+	}
 	if a.logFmt == "" {
 		a.logFmt = a.getenv("S3FENCE_LOG")
 	}
@@ -230,18 +217,14 @@ func (a *app) start() error {
 	default:
 		return usagef("log format %q is neither text nor json", a.logFmt)
 	}
-	for _, s := range settings {
-		if f := a.flags.Lookup(s.flag); f.Changed && f.Value.String() == "" && s.flag != "token" {
-			return usagef("--%s is empty", s.flag)
-		}
+	if err := a.checkSettings(); err != nil {
+		return err
 	}
-	if payer, _ := a.setting("request-payer"); payer != "" && payer != "requester" {
-		return usagef("--request-payer %q is not requester", payer)
-	}
-	if owner, _ := a.setting("expected-bucket-owner"); owner != "" && !account.MatchString(owner) {
-		return usagef("--expected-bucket-owner %q is not a 12-digit account ID", owner)
-	}
+	a.joinRun()
 	a.ran = true
+	if readsOnly(c) {
+		return a.needLocalStore()
+	}
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -123,9 +124,10 @@ S3 does not say who started an upload: every upload under URL that is older than
 var errViolation = errors.New("violation")
 
 func (a *app) audit(ctx context.Context, url string, o auditFlags) (err error) {
+	if err := cmp.Or(checkConcurrency(o.concurrency), notURL(o.html), notURL(o.from)); err != nil {
+		return err
+	}
 	switch {
-	case o.concurrency < 1:
-		return usagef("--concurrency %d: must be at least 1", o.concurrency)
 	case o.maxKeys < 1:
 		return usagef("--max-keys-in-html %d: must be at least 1", o.maxKeys)
 	case o.olderThan < 0:

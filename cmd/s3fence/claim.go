@@ -93,6 +93,11 @@ func (a *app) claim(ctx context.Context, bucket string, o *guard.ClaimOptions) e
 	if err != nil {
 		return err
 	}
+	if tok == a.runToken && o.WriteID.IsZero() { // the run may have claimed: repeat that
+		if r, err := g.Claimed(ctx, tok.Scope()); err == nil && r != nil && r.Number == tok.Number() {
+			o.WriteID = r.WriteID
+		}
+	}
 	res, err := g.Claim(ctx, tok, o)
 	err = a.interrupted(ctx, rootBucket, res.Key, &res, err)
 	j := writeJSON{Op: "claim", URL: res.URL, DryRun: o.DryRun}
@@ -106,10 +111,12 @@ func (a *app) claim(ctx context.Context, bucket string, o *guard.ClaimOptions) e
 		if res.Previous != nil {
 			text += fmt.Sprintf(", previously token %s", res.Previous.Fence())
 		}
-		text += ": " + res.URL
+		text += ": " + printable(res.URL)
+	}
+	if fresh || tok == a.runToken {
+		j.TokenText = tok.String()
 	}
 	if fresh {
-		j.TokenText = tok.String()
 		text += "\ntoken " + tok.String()
 	}
 	return a.sayEnd(j, text, err)
@@ -117,6 +124,9 @@ func (a *app) claim(ctx context.Context, bucket string, o *guard.ClaimOptions) e
 
 func (a *app) showClaim(ctx context.Context, bucket string) error {
 	scope, err := a.needScope()
+	if err == nil {
+		err = a.needLocalStore()
+	}
 	if err != nil {
 		return err
 	}

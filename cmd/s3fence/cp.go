@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,7 +102,7 @@ func (a *app) copy(ctx context.Context, src, dst string, o copyFlags) error {
 	if err := notFile(src, dst); err != nil {
 		return err
 	}
-	if err := notBucket(src); err != nil {
+	if err := cmp.Or(notBucket(src), a.needLocalStore()); err != nil {
 		return err
 	}
 	from, fromKey, err := a.openObject(ctx, src)

@@ -2,20 +2,19 @@ package main
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	humanize "github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/typed"
 )
 
 // A parsed flag is parsed when it is set, so that a bad value is a usage error.
@@ -44,18 +43,45 @@ func (p *parsed[T]) Type() string { return p.kind }
 // httpDate returns a date in HTTP format, because readers treat any other value as a date
 // in the past. The AWS CLI accepts ISO 8601. 0 is common for "now".
 func httpDate(s string) (string, error) {
+	s = typed.Trim(s)
 	if t, err := http.ParseTime(s); err == nil {
 		return t.UTC().Format(http.TimeFormat), nil
-	}
-	for _, layout := range []string{time.RFC3339, time.DateOnly} {
-		if t, err := time.Parse(layout, s); err == nil {
-			return t.UTC().Format(http.TimeFormat), nil
-		}
 	}
 	if s == "" || s == "0" {
 		return s, nil
 	}
-	return "", errors.New("it is not a date")
+	t, err := typed.Time(s)
+	return t.Format(http.TimeFormat), err
+}
+
+// typedDurations lets every duration flag of c and its subcommands take 7d and 5min.
+func typedDurations(c *cobra.Command) {
+	for _, set := range []*pflag.FlagSet{c.Flags(), c.PersistentFlags()} {
+		set.VisitAll(func(f *pflag.Flag) {
+			if f.Value.Type() != "duration" {
+				return
+			}
+			f.Value = duration{f.Value}
+			if f.DefValue == "0s" {
+				f.DefValue = "0" // the help leaves this out
+			}
+		})
+	}
+	for _, sub := range c.Commands() {
+		typedDurations(sub)
+	}
+}
+
+// A duration is pflag's duration with more units.
+type duration struct{ pflag.Value }
+
+// Set implements pflag.Value.
+func (d duration) Set(s string) error {
+	v, err := typed.Duration(s)
+	if err != nil {
+		return err
+	}
+	return d.Value.Set(v.String())
 }
 
 // pairs are the values of a flag that is given once per pair as KEY=VALUE, or once
@@ -169,6 +195,13 @@ const (
 	maxConcurrency = 1024
 )
 
+func checkConcurrency(n int) error {
+	if n < 1 || n > maxConcurrency {
+		return usagef("--concurrency %d is not between 1 and %d", n, maxConcurrency)
+	}
+	return nil
+}
+
 func (m *manyFlags) add(f *pflag.FlagSet) {
 	f.BoolVarP(&m.recursive, "recursive", "r", false, "the object and everything under URL/")
 	f.IntVar(&m.concurrency, "concurrency", defaultConcurrency, "with -r: how many objects at once")
@@ -178,8 +211,8 @@ func (m *manyFlags) add(f *pflag.FlagSet) {
 // check validates the flags. only lists the flags that require -r, by default
 // those of add.
 func (m *manyFlags) check(f *pflag.FlagSet, only ...string) error {
-	if m.concurrency < 1 || m.concurrency > maxConcurrency {
-		return usagef("--concurrency %d is not between 1 and %d", m.concurrency, maxConcurrency)
+	if err := checkConcurrency(m.concurrency); err != nil {
+		return err
 	}
 	if len(only) == 0 {
 		only = []string{"concurrency", "fail-fast"}
@@ -199,7 +232,7 @@ const minDownloadPart = 1 << 20
 func partSizeFlag(f *pflag.FlagSet, n *int64, least uint64, usage, byDefault string) {
 	limits := fmt.Sprintf("%s to 5GiB", strings.ReplaceAll(humanize.IBytes(least), ".0 ", ""))
 	f.Var(&parsed[int64]{value: n, kind: "size", parse: func(s string) (int64, error) {
-		n, err := humanize.ParseBytes(s)
+		n, err := humanize.ParseBytes(typed.Trim(s))
 		if err != nil {
 			return 0, fmt.Errorf("%q is not a size such as 64MiB", s)
 		}

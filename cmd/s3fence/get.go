@@ -94,6 +94,9 @@ get fails with not found.`,
 		if args[1] == "" {
 			return usagef("DST is empty")
 		}
+		if err := notURL(args[1]); err != nil {
+			return err
+		}
 		if p.Floor, err = readFloor(c, floor); err != nil {
 			return err
 		}

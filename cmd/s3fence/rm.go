@@ -58,6 +58,11 @@ shows what would be deleted.`,
 		if f.Changed("if-match") && (o.IfETag == "" || o.Absent || m.recursive) {
 			return usagef("--if-match needs the ETag of one object, without -r or --absent")
 		}
+		if !o.Absent {
+			if err := a.needLocalStore(); err != nil {
+				return err
+			}
+		}
 		if err := a.fromRun(c, &o.Sequence); err != nil {
 			return err
 		}

@@ -27,6 +27,9 @@ func (l *stateFlags) add(f *pflag.FlagSet) {
 // closed when the command ends.
 func (a *app) openState(l stateFlags) (*state.File, error) {
 	open := func(path string, closed func(*state.File, error) error) (*state.File, error) {
+		if err := notURL(path); err != nil {
+			return nil, err
+		}
 		f, err := state.Open(path)
 		if err == nil {
 			a.closers = append(a.closers, func() error { return closed(f, f.Close()) })

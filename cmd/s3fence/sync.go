@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -233,6 +234,9 @@ func (a *app) syncDown(ctx context.Context, src, dir string, p syncFlags) error 
 	}
 	if dir == "" {
 		return usagef("DST is empty")
+	}
+	if err := cmp.Or(notURL(dir), a.needLocalStore()); err != nil {
+		return err
 	}
 	if _, err := os.Stat(dir); err == nil && !isDir(dir) {
 		return usagef("%s is not a folder; s3fence get downloads one object", dir)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"regexp"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws/arn"
@@ -20,6 +21,8 @@ func parseURL(s string) (bucket, key string, err error) {
 	switch {
 	case bucket == "":
 		return "", "", usagef("%q names no bucket", s)
+	case strings.ContainsFunc(bucket, func(r rune) bool { return r == ' ' || unprintable(r) }):
+		return "", "", usagef("%+q has white space or an invisible character in the name of its bucket", s)
 	case strings.HasPrefix(bucket, "arn:"):
 		return "", "", usagef("%q has an incomplete ARN: an access point's is arn:aws:s3:REGION:ACCOUNT:accesspoint/NAME, followed by /KEY", s)
 	}
@@ -55,6 +58,18 @@ func parseARN(url, text string) (bucket, key string, err error) {
 	}
 	a.Resource = "accesspoint" + resource[:1] + name
 	return a.String(), key, nil
+}
+
+// scheme matches the start of any URL, also after a library for paths has removed one slash from
+// s3://. A single letter is a drive.
+var scheme = regexp.MustCompile(`(?i)^([a-z][a-z0-9+.-]+://|s3[an]?:/)`)
+
+// notURL refuses a URL in place of a local path, where it would create a folder named s3:.
+func notURL(path string) error {
+	if scheme.MatchString(path) {
+		return usagef("%s is a URL, but a local path is needed here; s3fence cp copies within the store, and ./%[1]s names a local path", path)
+	}
+	return nil
 }
 
 // slashed adds a trailing slash to a non-empty prefix that lacks one.

@@ -133,6 +133,8 @@ type verb struct {
 	keys     func(ctx context.Context, g *guard.Guard, key string) iter.Seq2[string, error]
 	outcomes []string
 	gone     string
+	// needsKeys: keys yields ErrNotFound if there are none.
+	needsKeys bool
 }
 
 func (a *app) runVerb(ctx context.Context, v verb, url string, m manyFlags) error {
@@ -243,14 +245,29 @@ func (a *app) writeMany(ctx context.Context, v verb, url string, m manyFlags) er
 	if err != nil {
 		return err
 	}
-	tok, fresh, err := a.token(ctx, g, v.dryRun, writable("x", v.opts)) // the keys are not known yet
-	if err != nil {
+	tok, fresh, err := a.token(ctx, g, v.dryRun, func(scope string) error {
+		if err := guard.CheckPut(scope, "x", &v.opts); err != nil || !v.needsKeys { // the keys are not known yet
+			return err
+		}
+		for _, err := range v.keys(ctx, g, key) { // a mistyped prefix must not use up a number
+			if errors.Is(err, guard.ErrNotFound) {
+				return err
+			}
+			break
+		}
+		return nil
+	})
+	if err != nil && !errors.Is(err, guard.ErrNotFound) {
 		return err
 	}
 	t := newTally(a, v.op, url, a.progress(v.doing, unknown, objects))
 	t.dryRun, t.outcomes, t.always = v.dryRun, append(slices.Clone(v.outcomes), string(guard.AlreadyApplied)), len(v.outcomes)
 	if !slices.Contains(v.outcomes, v.gone) {
 		t.outcomes = append(t.outcomes, v.gone)
+	}
+	if err != nil {
+		t.fail(0, err)
+		return t.end()
 	}
 	if fresh {
 		t.token = tok

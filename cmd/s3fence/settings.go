@@ -1,0 +1,136 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/typed"
+	"github.com/s3fence/s3fence/localstack"
+)
+
+// settings are the flags of all commands; env is the variable that a flag
+// overrides. Variables that the SDK reads itself (AWS_REGION, AWS_PROFILE,
+// AWS_ENDPOINT_URL...) are not listed: an empty flag leaves them to the SDK.
+var settings = []struct{ flag, env, usage string }{
+	{"endpoint-url", "", "S3 endpoint `URL` (MinIO, R2, ...) [AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL]"},
+	{"dynamodb-endpoint-url", "", "DynamoDB endpoint `URL` [AWS_ENDPOINT_URL_DYNAMODB, AWS_ENDPOINT_URL]"},
+	{"region", "", "AWS region [AWS_REGION]"},
+	{"profile", "", "profile in the AWS configuration files [AWS_PROFILE]"},
+	{"ca-bundle", "", "`FILE` with the certificates to trust, instead of the system's [AWS_CA_BUNDLE]"},
+	{"addressing", "", "where the bucket name goes: auto, path, virtual (auto: in the path if an endpoint is set)"},
+	{"issuer", "S3FENCE_ISSUER", "where tokens come from: dynamodb://TABLE (default dynamodb://s3fence), or s3://BUCKET/PREFIX [S3FENCE_ISSUER]"},
+	{"local", "S3FENCE_LOCAL", "embedded store and issuer kept in `DIR`: no account, no server [S3FENCE_LOCAL]"},
+	{"root", "S3FENCE_ROOT", "where scope fences and the store's profile are kept, s3://`BUCKET/PREFIX` (default: the top of the bucket) [S3FENCE_ROOT]"},
+	{"request-payer", "", "requester: agree to be charged, as requester-pays buckets require"},
+	{"expected-bucket-owner", "", "`ACCOUNT` that must own every bucket in use, 12 digits; AWS refuses requests for other owners' buckets, and stores without accounts ignore it"},
+	{"token", "S3FENCE_TOKEN", "fencing token, or @FILE that contains it [S3FENCE_TOKEN]"},
+	{"scope", "S3FENCE_SCOPE", "take a fresh token of this scope for this command; inside a run of this scope, use the run's [S3FENCE_SCOPE]"},
+}
+
+// setting returns the flag's value, falling back to its environment variable. The scope of a
+// surrounding run never counts as a flag, so that the run's token takes precedence.
+func (a *app) setting(name string) (value string, fromFlag bool) {
+	f := a.flags.Lookup(name)
+	if f.Changed {
+		return f.Value.String(), name != "scope" || a.runToken.IsZero()
+	}
+	for _, s := range settings {
+		if s.flag == name && s.env != "" {
+			return a.getenv(s.env), false
+		}
+	}
+	return "", false
+}
+
+// trimEnvironment trims our variables and the SDK's. A file of variables from Windows leaves a
+// carriage return after each value, which would name another root, and so another fence.
+func (a *app) trimEnvironment() error {
+	getenv := a.getenv
+	a.getenv = func(name string) string { return typed.Trim(getenv(name)) }
+	for _, kv := range os.Environ() { // the SDK and the command of run read these
+		name, value, _ := strings.Cut(kv, "=")
+		if trimmed := typed.Trim(value); trimmed != value && (strings.HasPrefix(name, "AWS_") || strings.HasPrefix(name, "S3FENCE_")) {
+			if err := os.Setenv(name, trimmed); err != nil {
+				return fmt.Errorf("trim %s: %w", name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// exactFlags take a key, or a part of one. They are never trimmed.
+var exactFlags = []string{"start-after"}
+
+// trimFlags trims the flags that take any text. All others refuse what they can't parse.
+func trimFlags(flags *pflag.FlagSet) (err error) {
+	flags.Visit(func(f *pflag.Flag) {
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			values := list.GetSlice()
+			for i, v := range values {
+				values[i] = typed.Trim(v)
+			}
+			err = errors.Join(err, list.Replace(values))
+		} else if f.Value.Type() == "string" && !slices.Contains(exactFlags, f.Name) {
+			err = errors.Join(err, f.Value.Set(typed.Trim(f.Value.String())))
+		}
+	})
+	return err
+}
+
+// checkSettings refuses settings that no command can use.
+func (a *app) checkSettings() error {
+	for _, s := range settings {
+		if f := a.flags.Lookup(s.flag); f.Changed && f.Value.String() == "" && s.flag != "token" {
+			return usagef("--%s is empty", s.flag)
+		}
+	}
+	if payer, _ := a.setting("request-payer"); payer != "" && payer != "requester" {
+		return usagef("--request-payer %q is not requester", payer)
+	}
+	if owner, _ := a.setting("expected-bucket-owner"); owner != "" && !account.MatchString(owner) {
+		return usagef("--expected-bucket-owner %q is not a 12-digit account ID", owner)
+	}
+	if dir, _ := a.setting("local"); notURL(dir) != nil {
+		return usagef("the folder of the embedded store is a URL, %s; --endpoint-url names a server", dir)
+	}
+	// Any prefix is valid, so a stray character would silently select another fence or counter.
+	for _, name := range []string{"root", "issuer"} {
+		switch v, fromFlag := a.setting(name); {
+		case strings.ContainsFunc(v, unprintable) || !utf8.ValidString(v):
+			return usagef("the %s %+q has an invisible character: type it again", name, v)
+		case !fromFlag && strings.Contains(v, " #"):
+			return usagef("the %s %q ends in a comment: move that to a line of its own, or give --%[1]s", name, v)
+		}
+	}
+	return nil
+}
+
+// readsOnly reports whether a command works only on what the store already has.
+func readsOnly(c *cobra.Command) bool {
+	switch strings.TrimPrefix(c.CommandPath(), "s3fence ") {
+	case "ls", "stat", "get", "cat", "audit", "adopt", "publish get":
+		return true
+	}
+	return false
+}
+
+// needLocalStore refuses a --local folder that has no store, so that a typo creates none.
+func (a *app) needLocalStore() error {
+	dir, err := a.localDir()
+	if dir == "" || err != nil {
+		return err
+	}
+	if _, err := os.Stat(localstack.Paths(dir)[0]); errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("the embedded store in %s: %w: check --local and S3FENCE_LOCAL; the first write creates a store", dir, guard.ErrNotFound)
+	}
+	return nil
+}
