@@ -41,7 +41,7 @@ var exitCodes = []struct {
 	{transfer.ErrEmptySource, 1, "empty-source"},
 	{transfer.ErrTooManyDeletions, 1, "max-delete"},
 	{transfer.ErrUnreadable, 20, "unreadable"},
-	{context.Canceled, 130, ""},
+	{context.Canceled, exitInterrupted, ""},
 }
 
 // exitCodesHelp is indented so that the manual page keeps its lines.

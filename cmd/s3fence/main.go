@@ -9,6 +9,9 @@ import (
 	"syscall"
 )
 
+// exitInterrupted is the exit code that shells report for a program killed by SIGINT.
+const exitInterrupted = 128 + 2
+
 func main() { os.Exit(run()) }
 
 func run() int {
@@ -24,5 +27,9 @@ func run() int {
 	// before it cleans up. Child processes would inherit signal.Ignore.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	a := &app{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, getenv: os.Getenv}
-	return a.main(ctx, os.Args[1:])
+	code := a.main(ctx, os.Args[1:])
+	if code == exitInterrupted && ctx.Err() != nil {
+		dieInterrupted()
+	}
+	return code
 }

@@ -70,7 +70,8 @@ progress before it signals CMD. At the end, run prints how many writes went thro
 endpoint. A program that uses another endpoint bypasses the guard. --only-s3 prevents
 that, and --require-guarded makes it an error.
 
-CMD has its own process group and gets the signals that run gets. Run exits with
+CMD and the processes below it get the signals that run gets. If a signal ends CMD, the
+others keep the lease and the endpoint for --grace, and then get KILL. Run exits with
 CMD's exit code, 128 + N for signal N, 127 if CMD was not found, and 126 if it can't
 be executed. As the first process of a container, run also reaps orphaned processes.`,
 		Example: `  # 1. one at a time, on whichever machine cron starts it
@@ -97,7 +98,7 @@ be executed. As the first process of a container, run also reaps orphaned proces
 	f.SetInterspersed(false) // what follows CMD is CMD's
 	f.DurationVar(&r.ttl, "ttl", issuer.DefaultLeaseTTL, "how long the lease outlives its last heartbeat")
 	f.DurationVar(&r.wait, "wait", 0, "how long to wait for a lease that another owner holds; if negative, check once, without waiting for an owner that is gone")
-	f.DurationVar(&r.grace, "grace", 10*time.Second, "time between TERM and KILL when the lease is lost")
+	f.DurationVar(&r.grace, "grace", 10*time.Second, "time between TERM and KILL when the lease is lost, or for the processes that a signalled CMD leaves")
 	r.guard.add(f)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := r.guard.check(c.Flags()); err != nil {
@@ -213,9 +214,9 @@ func (a *app) runHolding(ctx context.Context, lease *issuer.Lease, sequence, pat
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 
 	signals := make(chan os.Signal, 64)
-	signal.Notify(signals, forwarded...)
+	signal.Notify(signals, forwarded()...)
 	defer signal.Stop(signals)
-	p, err := start(cmd)
+	p, err := start(cmd, "S3FENCE_SEQUENCE="+sequence)
 	if err != nil {
 		return 0, notRun(err)
 	}
@@ -242,20 +243,32 @@ func (a *app) runHolding(ctx context.Context, lease *issuer.Lease, sequence, pat
 				cancel()
 			}
 			p.terminate()
-			grace = time.After(f.grace)
+			if grace == nil {
+				grace = time.After(f.grace)
+			}
 		case <-grace:
+			if ended == nil {
+				a.log.WarnContext(ctx, "killing the processes that the command left", "grace", f.grace)
+			}
 			p.kill()
 			grace = nil
 		case code = <-ended:
 			ended = nil
+			for len(signals) > 0 {
+				p.signal(<-signals)
+			}
+			if loss == nil && p.cutShort(code) {
+				grace = time.After(f.grace)
+			}
 		case <-look:
 		}
-		// Processes that CMD started may outlive CMD, but not the lease.
-		if ended == nil && (loss == nil || grace == nil || !p.alive()) {
+		// The processes below a command that was told to end keep the lease and the endpoint
+		// while they finish.
+		if ended == nil && (grace == nil || !p.alive()) {
 			return code, loss
 		}
 		if ended == nil {
-			look = time.After(20 * time.Millisecond)
+			look = time.After(50 * time.Millisecond)
 		}
 	}
 }

@@ -4,6 +4,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -66,7 +67,9 @@ func begin(t *testing.T, attr *syscall.SysProcAttr, env []string, args ...string
 		t.Fatal(err)
 	}
 	r.in, r.out = in, bufio.NewReader(out)
-	r.SysProcAttr = attr
+	// Without the terminal of whoever runs the tests.
+	r.SysProcAttr = cmp.Or(attr, &syscall.SysProcAttr{})
+	r.SysProcAttr.Setsid = !r.SysProcAttr.Setpgid
 	if err := r.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -331,6 +334,58 @@ func TestRunSignals(t *testing.T) {
 			t.Error(err)
 		}
 		one.end(1)
+	})
+}
+
+// Under nohup a hangup ends neither run nor its command.
+func TestRunNohup(t *testing.T) {
+	t.Parallel()
+	cmd := exec.CommandContext(t.Context(), "nohup", exe, "run", "-q", "--scope", "s", "--", "sh", "-c", "kill -HUP $PPID $$; sleep 0.2; echo survived")
+	cmd.Env = environment(t, "S3FENCE_LOCAL="+t.TempDir())
+	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "survived\n" {
+		t.Errorf("%v: %s", err, out)
+	}
+}
+
+// checkpoint is a job below a wrapper. After a signal it waits until the wrapper is gone, and
+// writes once more.
+const checkpoint = `
+	trap 'while kill -0 $PPID 2>/dev/null; do sleep 0.05; done; sleep 0.3
+		` + clientVariable + `=1 "$CLIENT" put s3://demo/checkpoint last && echo saved; s3fence lease show; exit' TERM INT
+	echo ready; while :; do sleep 0.05; done`
+
+func testClient(t *testing.T) string {
+	t.Helper()
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return self
+}
+
+// After TERM, the processes below the command keep the endpoint and the lease for --grace.
+func TestRunWaitsForTheGroup(t *testing.T) {
+	t.Parallel()
+	wrapped := func(t *testing.T, grace, job string) (*running, string) {
+		t.Helper()
+		dir := t.TempDir()
+		r := begin(t, nil, []string{"S3FENCE_LOCAL=" + dir, "JOB=" + job, "CLIENT=" + testClient(t), "AWS_EC2_METADATA_DISABLED=true"},
+			"run", "--scope", "s", "--root", "s3://demo", "--guard-s3", "--grace", grace, "--", "sh", "-c", `sh -c "$JOB"; echo not reached`)
+		r.line("ready")
+		r.send(syscall.SIGTERM)
+		return r, dir
+	}
+	t.Run("it saves", func(t *testing.T) {
+		r, dir := wrapped(t, "10m", checkpoint)
+		r.line("saved")
+		r.line("scope s is held by")
+		r.end(143)
+		wantReleased(t, dir)
+	})
+	t.Run("it does not end", func(t *testing.T) {
+		r, dir := wrapped(t, "100ms", "trap '' TERM; echo ready; exec sleep 600")
+		r.end(143)
+		wantReleased(t, dir)
 	})
 }
 

@@ -6,9 +6,9 @@ import (
 	"os/exec"
 )
 
-// forwarded are the signals that must not end us. The command is in our console and
+// forwarded returns the signals that must not end us. The command is in our console and
 // gets Ctrl-C directly.
-var forwarded = []os.Signal{os.Interrupt}
+func forwarded() []os.Signal { return []os.Signal{os.Interrupt} }
 
 // A process is a command. The processes that it starts are not tracked.
 type process struct {
@@ -16,7 +16,7 @@ type process struct {
 	ended <-chan int // its exit code, once
 }
 
-func start(cmd *exec.Cmd) (*process, error) {
+func start(cmd *exec.Cmd, _ string) (*process, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
@@ -45,6 +45,12 @@ func (p *process) kill() { _ = p.cmd.Process.Kill() }
 
 func (p *process) alive() bool { return false }
 
+func (p *process) cutShort(int) bool { return false }
+
 func (p *process) close() {}
+
+func viaShell(*exec.Cmd) {}
+
+func dieInterrupted() {}
 
 func reap([]string) error { return errors.New("run: Windows containers have no first process") }

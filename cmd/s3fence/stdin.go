@@ -73,6 +73,8 @@ func (e *notEmpty) Read(p []byte) (int, error) {
 // that nothing is written.
 type commandSource struct {
 	cmd    *exec.Cmd
+	name   string
+	done   <-chan struct{} // closed when we are interrupted
 	cancel context.CancelFunc
 	out    io.ReadCloser
 	err    error
@@ -81,6 +83,9 @@ type commandSource struct {
 
 // commandGrace is how long a command may take to end after it was signalled.
 const commandGrace = 10 * time.Second
+
+// signalDelay is how long we may take to notice a signal.
+const signalDelay = 200 * time.Millisecond
 
 // fromCommand is the source of put --from-command. It fails at once if the command
 // can't be found.
@@ -94,10 +99,11 @@ func (a *app) fromCommand(ctx context.Context, argv []string) (source, error) {
 		cancel()
 		return source{}, fmt.Errorf("run the command: %w", cmd.Err)
 	}
+	c := &commandSource{cmd: cmd, name: cmd.Path, done: ctx.Done(), cancel: cancel}
+	viaShell(cmd)
 	cmd.Stdin, cmd.Stderr = a.stdin, a.stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = commandGrace
-	c := &commandSource{cmd: cmd, cancel: cancel}
 	return source{what: "the output of " + argv[0], r: c, close: c.Close}, nil
 }
 
@@ -120,7 +126,13 @@ func (c *commandSource) Read(p []byte) (int, error) {
 	}
 	c.ended, c.err = true, io.EOF
 	if err := c.cmd.Wait(); err != nil {
-		c.err = fmt.Errorf("%s failed (%w), so its output is not written", c.cmd.Path, err)
+		c.err = fmt.Errorf("%s failed (%w), so its output is not written", c.name, err)
+		// Ctrl-C reaches the command too, which may end before we notice ours.
+		select {
+		case <-c.done:
+			c.err = fmt.Errorf("interrupted, the output of %s is not written: %w", c.name, context.Canceled)
+		case <-time.After(signalDelay):
+		}
 	}
 	return n, c.err
 }

@@ -1,0 +1,62 @@
+//go:build unix
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// reap is what run does as a container's first process: it starts itself again with the
+// same arguments, forwards signals, and reaps orphaned processes. This takes a second
+// process, since waiting for any child would also reap children that the AWS SDK waits
+// for, such as a credential_process.
+func reap(args []string) error {
+	exe, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	signals := make(chan os.Signal, 64)
+	signal.Notify(signals, append(forwarded(), syscall.SIGCHLD)...)
+	defer signal.Stop(signals)
+	cmd := exec.Command(exe, args...)
+	cmd.Args[0] = os.Args[0]
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	if group, err := unix.IoctlGetInt(unix.Stdin, unix.TIOCGPGRP); err == nil && group == syscall.Getpgrp() {
+		// Otherwise Ctrl-C would reach it twice: from the terminal, and from us.
+		cmd.SysProcAttr = &syscall.SysProcAttr{Foreground: true, Ctty: unix.Stdin}
+	}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	for s := range signals {
+		if s != syscall.SIGCHLD {
+			_ = cmd.Process.Signal(s)
+			continue
+		}
+		for {
+			var status syscall.WaitStatus
+			pid, err := syscall.Wait4(-1, &status, syscall.WNOHANG, nil)
+			if errors.Is(err, syscall.EINTR) {
+				continue
+			}
+			if err != nil || pid <= 0 {
+				break
+			}
+			if pid == cmd.Process.Pid {
+				code := exitStatus(status)
+				if code == 0 {
+					return nil
+				}
+				return reportedError{&exitError{fmt.Errorf("exit code %d", code), code}}
+			}
+		}
+	}
+	return nil
+}
