@@ -52,6 +52,10 @@ type LeaseOptions struct {
 	// counter that is lower than the record has gone back and issues no number, however
 	// often it is asked. Default: the fence is not read.
 	Claimed func(ctx context.Context, scope string) (*guard.Record, error)
+	// Resume, if set, is the token of an owner that has restarted. The lease is taken with this
+	// token and no new number, at once if the owner's earlier process still holds it. If
+	// another owner has taken the lease since, the error is [ErrLeaseLost].
+	Resume guard.Token
 	// Logger logs waits, and failed heartbeats as warnings. Default: none.
 	Logger *slog.Logger
 	// Observer observes the acquisition, each heartbeat and the release. Default: none.

@@ -29,6 +29,9 @@ func Acquire(ctx context.Context, store LeaseStore, scope string, opts LeaseOpti
 	if err := errors.Join(guard.CheckScope(scope), opts.check()); err != nil {
 		return nil, err
 	}
+	if !opts.Resume.IsZero() && opts.Resume.Scope() != scope {
+		return nil, fmt.Errorf("%w: a token of scope %s can't resume the lease of scope %s", guard.ErrInvalid, opts.Resume.Scope(), scope)
+	}
 	a := acquisition{store: store, scope: scope, opts: opts, begun: time.Now(), tried: make(map[guard.WriteID]time.Time)}
 	rec, since, err := a.observed(ctx)
 	if err != nil {
@@ -90,7 +93,7 @@ func (a *acquisition) acquire(ctx context.Context) (LeaseRecord, time.Time, erro
 			return rec, since, nil
 		case err == nil:
 			a.failures = 0
-		case !a.looked, errors.Is(err, guard.ErrIssuerRefuses), errors.Is(err, guard.ErrInvalid), errors.As(err, new(*guard.Refusal)):
+		case !a.looked, errors.Is(err, guard.ErrIssuerRefuses), errors.Is(err, guard.ErrInvalid), errors.Is(err, ErrLeaseLost), errors.As(err, new(*guard.Refusal)):
 			return rec, since, err
 		default:
 			a.failures++
@@ -123,10 +126,15 @@ func (a *acquisition) try(ctx context.Context) (LeaseRecord, time.Time, error) {
 	for {
 		a.note(standing)
 		tried, ours := a.tried[a.seen.Version]
+		resume, last := a.opts.Resume, a.seen.Token
 		switch {
+		case !resume.IsZero() && !last.IsZero() && (last.Issuer() != resume.Issuer() || last.Number() > resume.Number()):
+			return LeaseRecord{}, time.Time{}, &LeaseError{
+				Reason: ErrLeaseLost, Scope: a.scope, Token: resume, Holder: a.seen, Detail: "taken over by " + a.seen.String(),
+			}
 		case ours && !a.seen.Released && time.Since(tried) < a.opts.TTL/3:
 			return a.seen, tried, nil
-		case ours, a.seen.Free(), time.Since(a.still) >= a.seen.TTL:
+		case ours, a.seen.Free(), last == resume, time.Since(a.still) >= a.seen.TTL:
 		default:
 			a.opts.Logger.DebugContext(ctx, "lease is held", "scope", a.scope, "by", a.seen.String())
 			return LeaseRecord{}, time.Time{}, nil
@@ -142,7 +150,7 @@ func (a *acquisition) try(ctx context.Context) (LeaseRecord, time.Time, error) {
 		now := time.Now()
 		a.tried[version] = now
 		standing, err = a.store.SwapLease(ctx, a.scope, a.seen.Version, LeaseRecord{
-			Owner: a.opts.Owner, Version: version, TTL: a.opts.TTL, Since: now, Beat: now,
+			Owner: a.opts.Owner, Token: resume, Version: version, TTL: a.opts.TTL, Since: now, Beat: now,
 		}, claim)
 		if err != nil {
 			return LeaseRecord{}, time.Time{}, err
