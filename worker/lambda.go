@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -93,11 +94,14 @@ func (w *Worker) Kafka(token func(events.KafkaRecord) (guard.Token, error), hand
 
 // S3 returns a Lambda handler that runs handle for each bucket notification in turn. The error
 // of a failed record makes Lambda redeliver all of them. The event is identified by [S3ID], and
-// its token comes from [Worker.BeginS3].
+// its token comes from [Worker.BeginS3]. Notifications about s3fence's own objects are skipped.
 func (w *Worker) S3(handle func(context.Context, *Job, events.S3EventRecord) error) func(context.Context, events.S3Event) error {
 	return func(ctx context.Context, e events.S3Event) error {
 		var errs []error
 		for _, r := range e.Records {
+			if S3Own(r) {
+				continue
+			}
 			errs = append(errs, w.run(ctx, S3ID(r), func() (*Job, error) { return w.BeginS3(ctx, r) }, func(j *Job) error { return handle(ctx, j, r) }))
 		}
 		return errors.Join(errs...)
@@ -147,7 +151,19 @@ func (w *Worker) BeginS3(ctx context.Context, r events.S3EventRecord) (*Job, err
 	if err != nil {
 		return nil, err
 	}
-	return w.BeginAt(place.Token, place.Sequence, S3ID(r)), nil
+	j := w.BeginAt(place.Token, place.Sequence, S3ID(r))
+	j.sequencer = true
+	return j, nil
+}
+
+// S3Own reports whether a notification is about one of s3fence's own objects ([guard.IsOwn]).
+// A handler that reads notifications from a queue or a topic must skip these.
+func S3Own(r events.S3EventRecord) bool {
+	key, err := url.QueryUnescape(r.S3.Object.Key)
+	if err != nil {
+		key = r.S3.Object.Key
+	}
+	return guard.IsOwn(key)
 }
 
 // S3Scope returns the scope of an S3 notification under [OrderBySource]: scope/s3-HASH, with a

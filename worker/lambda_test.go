@@ -362,7 +362,7 @@ func permutations(n int) [][]int {
 // Whatever the order in which the events of one key are delivered and redelivered, the output
 // of the newest stays.
 func TestOrderBySource(t *testing.T) {
-	sequencers := []string{"0055AED6DCD90281E5", "0055AED6DCD90281E6", "0055AED6DCD902820", "0055AED6DCD9038"}
+	sequencers := []string{"0055AED6DCD90281E5", "0055AED6DCD90281E6", "055AED6DCD9028200", "55AED6DCD9038000"}
 	numbers := []string{"18849496460467696128", "18849496460467696129", "18849496469057630720", "18849496999999999999"}
 	s3Event := func(i int) events.S3EventRecord {
 		var r events.S3EventRecord

@@ -140,6 +140,8 @@ type Job struct {
 	event string
 	// sequence is the write sequence from the event's place, or 0 if there is none.
 	sequence int64
+	// sequencer reports whether the place is an S3 sequencer.
+	sequencer bool
 
 	mu      sync.Mutex
 	written map[string]int64 // the highest sequence for each key
@@ -173,12 +175,14 @@ func (j *Job) Put(ctx context.Context, key string, body guard.Body, opts *guard.
 	})
 }
 
-// Delete wraps [guard.Guard.Delete] in the same way that Put wraps [guard.Guard.Put].
+// Delete wraps [guard.Guard.Delete] in the same way that Put wraps [guard.Guard.Put]. It
+// always leaves a tombstone, as with Absent: an older event may have yet to write the key.
 func (j *Job) Delete(ctx context.Context, key string, opts *guard.DeleteOptions) (guard.Result, error) {
 	var o guard.DeleteOptions
 	if opts != nil {
 		o = *opts
 	}
+	o.Absent = true
 	return j.write(ctx, key, &o.Sequence, &o.WriteID, o.DryRun, func() (guard.Result, error) {
 		return j.w.g.Delete(ctx, j.tok, key, &o)
 	})
@@ -206,6 +210,9 @@ func (j *Job) write(ctx context.Context, key string, sequence *int64, id *guard.
 	}
 	*id = writeID(j.event, key)
 	res, err := do()
+	if j.sequencer && rightPadded(err) {
+		return res, fmt.Errorf("%w: its number is that of a short sequencer padded on the right, which no later event reaches: remove the object with another tool, or write to another key", err)
+	}
 	if res.Outcome, err = judge(res.Outcome, err); err != nil {
 		return res, err
 	}
@@ -234,6 +241,14 @@ func judge(o guard.Outcome, err error) (guard.Outcome, error) {
 		return Kept, nil
 	}
 	return o, err
+}
+
+// rightPadded reports whether err is a refusal by an object whose place was made from a
+// sequencer of fewer than 18 digits with zeros added on the right, as early releases did. Such a
+// place ends in zeros and is at least 16 times too high.
+func rightPadded(err error) bool {
+	r, ok := errors.AsType[*guard.Refusal](err)
+	return ok && r.Reason == guard.ErrStale && r.Held != nil && r.Held.Sequence%(1<<28) == 1 && r.Held.Number/8 > r.Offered.Number
 }
 
 // writeID is never zero, since the zero id means a random one.

@@ -25,8 +25,9 @@ const (
 	// MaxPlaceBits is the width of the widest number that a [Place] holds: 63 bits
 	// of the token's number, and 33 of the sequence.
 	MaxPlaceBits = 63 + placeBits
-	// sequencerDigits is MaxPlaceBits in hexadecimal digits.
-	sequencerDigits = MaxPlaceBits / 4
+	// sequencerBits is the width of a sequencer of 18 digits, the usual length on AWS. Stored
+	// places have it in their upper bits.
+	sequencerBits = 18 * 4
 )
 
 // Sequencer returns the place of an S3 event notification from its sequencer, a hexadecimal
@@ -34,23 +35,20 @@ const (
 // scope must belong to one object key, and a key that the guard writes must be written only
 // from the events of one object key.
 //
-// Two sequencers are compared after the shorter one is padded with zeros on the right (AWS's
-// documents disagree about the side; see docs/workers.md). Sequencer pads to 24 digits: the
-// upper 63 bits are the token's number, and the lower 33 bits plus one are the sequence.
+// The greater value is the later event, so a shorter sequencer counts as padded with zeros on
+// the left. Of its 72 bits, the upper 63 are the token's number, and the lower 9 determine the
+// sequence.
 //
-// A sequencer that is empty, is not hexadecimal, has more than 24 significant digits, or whose
-// upper 63 bits are zero is [guard.ErrInvalid]: it is never truncated. The same error applies
-// to an invalid scope and to a Position that names no source.
+// A sequencer that is empty, is not hexadecimal, has more than 18 digits after its leading
+// zeros, or whose upper 63 bits are zero is [guard.ErrInvalid]: it is never truncated. The same
+// error applies to an invalid scope and to a Position that names no source.
 func (p Position) Sequencer(scope, sequencer string) (Place, error) {
-	digits := strings.TrimRight(sequencer, "0") // padding
-	if len(digits) > sequencerDigits || strings.ContainsFunc(sequencer, func(r rune) bool { return !strings.ContainsRune("0123456789abcdefABCDEF", r) }) {
-		return Place{}, fmt.Errorf("%w: sequencer %q of scope %q is not a hexadecimal number of up to %d digits", guard.ErrInvalid, sequencer, scope, sequencerDigits)
+	n, ok := new(big.Int).SetString(sequencer, 16)
+	if !ok || strings.ContainsAny(sequencer, "+-") || n.BitLen() > sequencerBits || n.BitLen() <= sequencerBits-63 {
+		return Place{}, fmt.Errorf("%w: sequencer %q of scope %q is not a hexadecimal number between 2^%d and 2^%d-1: take the tokens of this source from an issuer",
+			guard.ErrInvalid, sequencer, scope, sequencerBits-63, sequencerBits)
 	}
-	n, ok := new(big.Int).SetString(digits+strings.Repeat("0", sequencerDigits-len(digits)), 16)
-	if !ok {
-		return Place{}, fmt.Errorf("%w: sequencer %q of scope %q is not a number", guard.ErrInvalid, sequencer, scope)
-	}
-	return p.place(scope, "sequencer "+sequencer, n)
+	return p.place(scope, "sequencer "+sequencer, n.Lsh(n, MaxPlaceBits-sequencerBits))
 }
 
 // SequenceNumber returns the place of a message in an SQS FIFO queue from its sequence number,

@@ -21,13 +21,14 @@ func TestSequencer(t *testing.T) {
 	}{
 		{"0055AED6DCD90281E5", 0x0055AED6DCD90281E5 >> 9, 0x1E5<<24 + 1}, // 72 bits, padded to 96
 		{"0055aed6dcd90281e5", 0x0055AED6DCD90281E5 >> 9, 0x1E5<<24 + 1},
-		{"0055AED6DCD90281E5000000", 0x0055AED6DCD90281E5 >> 9, 0x1E5<<24 + 1},
-		{"0055AED6DCD90281E500000000", 0x0055AED6DCD90281E5 >> 9, 0x1E5<<24 + 1}, // padding
-		{"8", 1 << 62, 1},
-		{"ffffffffffffffffffffffff", 1<<63 - 1, 1 << 33},
-		{"000000000000000200000000", 1, 1},
-		{"0000000000000001ffffffff", 0, 0}, // nothing in the number
-		{"ffffffffffffffffffffffff1", 0, 0},
+		{"55AED6DCD90281E5", 0x0055AED6DCD90281E5 >> 9, 0x1E5<<24 + 1},
+		{"000000000055AED6DCD90281E5", 0x0055AED6DCD90281E5 >> 9, 0x1E5<<24 + 1},
+		{"617f08299329d189", 0x617f08299329d189 >> 9, 0x189<<24 + 1},
+		{"ffffffffffffffffff", 1<<63 - 1, 0x1ff<<24 + 1},
+		{"200", 1, 1},
+		{"1ff", 0, 0}, // nothing in the number
+		{"1000000000000000000", 0, 0},
+		{"+55AED6DCD90281E5", 0, 0},
 		{"0", 0, 0},
 		{"", 0, 0},
 		{"-1", 0, 0},
@@ -102,10 +103,10 @@ func TestPlaceOrder(t *testing.T) {
 	for range 2000 {
 		// Many neighbours, of every length.
 		h := fmt.Sprintf("00%010X%06X", 0x55AED6DCD9+rnd.Int64N(3), rnd.Int64N(4))
-		hex = append(hex, h, h[:2+rnd.IntN(16)])
+		hex = append(hex, h, h[:5+rnd.IntN(13)])
 		dec = append(dec, fmt.Sprintf("%020d", new(big.Int).Add(new(big.Int).Lsh(big.NewInt(2194354185+rnd.Int64N(3)), 33), big.NewInt(rnd.Int64N(4)))))
 	}
-	pad := func(s string) string { return s + strings.Repeat("0", 24-len(s)) }
+	pad := func(s string) string { return strings.Repeat("0", 24-len(s)) + s }
 	for name, source := range map[string]struct {
 		texts []string
 		key   func(string) string
@@ -120,9 +121,6 @@ func TestPlaceOrder(t *testing.T) {
 		for _, text := range source.texts {
 			place, err := source.place("scope", text)
 			if err != nil {
-				if strings.Trim(text, "0") == "" {
-					continue
-				}
 				t.Fatal(err)
 			}
 			n++
