@@ -247,3 +247,10 @@ func readToken(text string) (guard.Token, error) {
 	}
 	return guard.ParseToken(text)
 }
+
+// issuing is what a command has learned about its issuer.
+type issuing struct {
+	opened scopeMaker        // nil until it is needed
+	homes  map[string]string // by scope, as its counter says
+	home   string            // of the scope that the command writes in
+}
