@@ -103,16 +103,6 @@ func TestWholeChecksum(t *testing.T) {
 	}
 }
 
-func TestOvertakenByItself(t *testing.T) {
-	o := localWorld(t).owner(t)
-	up := o.begin("k")
-	if err := o.writes("k"); err != nil {
-		t.Fatal(err)
-	}
-	_, err := up.complete(up.part(1, "late"))
-	refused(t, err, "PreconditionFailed", "A later write under the same token")
-}
-
 // TestSlowDownSaysWhy: the next job learns when a new process can write, too.
 func TestSlowDownSaysWhy(t *testing.T) {
 	w := minioWorld(t, serverstest.SharedMinIO(t), openLocal(t), true)

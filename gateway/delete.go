@@ -5,7 +5,9 @@ import (
 	"encoding/xml"
 	"errors"
 	"net/http"
-	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/s3fence/s3fence/guard"
 )
@@ -15,27 +17,46 @@ func (g *Gateway) deleteObject(w *writer, q *request) error {
 	if err := q.conditions(&o); err != nil || o.CreateOnly {
 		return errors.Join(err, refused(http.StatusNotImplemented, "NotImplemented", "this condition is not supported on a delete"))
 	}
-	if err := g.delete(q, q.key, o.IfETag); err != nil {
+	if _, err := g.delete(q, q.key, o.IfETag); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
-// delete leaves a tombstone. As in S3, deleting a missing object succeeds.
-func (g *Gateway) delete(q *request, key, etag string) error {
+// delete deletes the object at key, and reports whether there was one. As in S3, deleting a
+// missing object succeeds.
+func (g *Gateway) delete(q *request, key, etag string) (existed bool, err error) {
 	if guard.IsOwn(key) {
-		return refused(http.StatusForbidden, "AccessDenied", "keys under %s are reserved for s3fence", guard.OwnPrefix)
+		return false, forbidden("keys under %s are reserved for s3fence", guard.OwnPrefix)
 	}
-	_, err := g.write(q.Context(), q, key, func(ctx context.Context, tok guard.Token, sequence int64, id guard.WriteID, _ func(guard.Waiting)) (guard.Result, error) {
-		return g.o.Buckets[q.bucket].Guard.Delete(ctx, tok, key, &guard.DeleteOptions{
-			Sequence: sequence, WriteID: id, IfETag: etag, Adopt: g.o.Adopt,
-		})
+	gd := q.of.Guard
+	if _, err := g.scope(q.bucket, key); err != nil {
+		// s3fs and Hadoop delete the name of a folder along with its files, whether it exists or not.
+		if _, there := gd.Stat(q.Context(), key); isGone(there) && etag == "" {
+			return false, nil
+		}
+		return false, err
+	}
+	existed = true
+	_, err = g.write(q, key, func(ctx context.Context, a attempt) (guard.Result, error) {
+		o := &guard.DeleteOptions{Sequence: a.sequence, WriteID: a.id, IfETag: etag, Adopt: g.o.Adopt}
+		res, err := gd.Delete(ctx, a.tok, key, o)
+		if !isGone(err) || inDoubt(err) || etag != "" {
+			return res, err
+		}
+		existed = false
+		// An older owner's tombstone would let that owner's delayed write bring the object back.
+		switch info, err := gd.Stat(ctx, key); {
+		case err == nil && info.Record != nil && info.Record.Number < a.tok.Number():
+			o.Absent = true
+			return gd.Delete(ctx, a.tok, key, o)
+		case err != nil && !isGone(err):
+			return res, err
+		}
+		return guard.Result{Outcome: guard.AlreadyApplied}, nil
 	})
-	if errors.Is(err, guard.ErrNotFound) && !errors.Is(err, guard.ErrNoBucket) && etag == "" {
-		err = nil
-	}
-	return err
+	return existed && err == nil, err
 }
 
 const (
@@ -82,30 +103,45 @@ func (g *Gateway) deleteObjects(w *writer, q *request) error {
 	if err := xml.Unmarshal(b, &doc); err != nil || len(doc.Objects) == 0 || len(doc.Objects) > maxDeletes {
 		return refused(http.StatusBadRequest, "MalformedXML", "the document is not a list of 1 to %d keys to delete", maxDeletes)
 	}
-	errs := make([]error, len(doc.Objects))
+	q.reported = true
 	return w.slowly(g, q, func() (any, error) {
-		var wg sync.WaitGroup
-		room := make(chan struct{}, deletesAtOnce)
+		errs := make([]error, len(doc.Objects))
+		var deleted atomic.Bool
+		var deletes errgroup.Group
+		deletes.SetLimit(deletesAtOnce)
 		for i, o := range doc.Objects {
-			room <- struct{}{}
-			wg.Go(func() {
-				defer func() { <-room }()
+			deletes.Go(func() error {
+				existed := false
 				if o.VersionID != "" && o.VersionID != "null" {
 					errs[i] = refuseVersion(g, w, q)
 				} else if errs[i] = guard.CheckKey(o.Key); errs[i] == nil {
-					errs[i] = g.delete(q, o.Key, o.ETag)
+					existed, errs[i] = g.delete(q, o.Key, o.ETag)
 				}
+				deleted.CompareAndSwap(false, existed)
+				return nil
 			})
 		}
-		wg.Wait()
+		_ = deletes.Wait() // the errors are in errs
 		var out xmlDeleted
+		var failure *refusal
 		for i, o := range doc.Objects {
-			if errs[i] != nil {
-				e := g.explain(q, errs[i])
-				out.Errors = append(out.Errors, xmlDeleteError{Key: o.Key, VersionID: o.VersionID, Code: e.code, Message: e.message})
-			} else if !doc.Quiet {
-				out.Deleted = append(out.Deleted, xmlDeletedKey{Key: o.Key})
+			if errs[i] == nil {
+				if !doc.Quiet {
+					out.Deleted = append(out.Deleted, xmlDeletedKey{Key: o.Key})
+				}
+				continue
 			}
+			e := g.explain(q, errs[i])
+			g.report(q, o.Key, e)
+			out.Errors = append(out.Errors, xmlDeleteError{Key: o.Key, VersionID: o.VersionID, Code: e.code, Message: e.message})
+			// A key that may have been deleted comes first: the request must not look refused.
+			if e.status >= http.StatusInternalServerError || failure == nil && e.guarded {
+				failure = e
+			}
+		}
+		// Some clients ignore the errors of single keys, and would carry on.
+		if failure != nil && !deleted.Load() {
+			return nil, failure
 		}
 		return out, nil
 	})

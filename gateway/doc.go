@@ -13,7 +13,7 @@
 // # What a program sees
 //
 // A refusal caused by a newer owner or a lost lease is 412 PreconditionFailed, which no SDK
-// retries. An object that is unfenced, or belongs to another counter or scope, gives 409. A
+// retries; such a write has not landed and never will. An object that is unfenced, or belongs to another counter or scope, gives 409. A
 // write whose outcome is unknown gives 500: SDKs retry it, and the gateway recognises the
 // retry as the same write by its amz-sdk-invocation-id. Transient errors give 503.
 package gateway

@@ -11,8 +11,8 @@ import (
 // checkFolders makes a write fail loudly if it leaves objects that no listing shows. A program
 // that deletes the file a and writes a/b expects to find a/b, but MinIO lists nothing below the
 // tombstone. It takes one HEAD for each folder that this Gateway has not written to yet.
-func (g *Gateway) checkFolders(ctx context.Context, bucket string, wrote guard.Result) error {
-	key := wrote.Key
+func (g *Gateway) checkFolders(ctx context.Context, q *request, wrote guard.Result) error {
+	bucket, key := q.bucket, wrote.Key
 	if wrote.Record.State == guard.Deleted {
 		if _, isFolder := g.folders.get(bucket + "/" + key); isFolder {
 			return g.checkFolder(ctx, bucket, key)

@@ -39,6 +39,8 @@ type Bucket struct {
 	// request is the object's path in the bucket. s3store.NewForwarder creates one;
 	// [FromStore] answers from a guard.Store instead.
 	Forward http.RoundTripper
+	// ReadOnly refuses every request that would change the bucket or its objects.
+	ReadOnly bool
 }
 
 // A Scope is what one token covers: the objects of Bucket whose keys begin with Prefix.
@@ -53,13 +55,21 @@ type Scope struct {
 type Options struct {
 	// Buckets by name. Required.
 	Buckets map[string]Bucket
+	// OtherBucket opens a bucket that is not among Buckets, which is then read-only. It is
+	// called for each request. Default: such a bucket does not exist.
+	OtherBucket func(ctx context.Context, name string) (Bucket, error)
 	// Keys that requests are signed with. Required.
 	Keys []Key
+	// LookupKey is asked for an access key id that is not among Keys, for credentials that
+	// rotate. Default: the request is refused.
+	LookupKey func(ctx context.Context, access string) (Key, bool)
 	// Scopes to write under. If several cover a key, the longest prefix wins. A key outside
 	// all scopes is read-only.
 	Scopes []Scope
 	// Adopt adopts unfenced objects on their first write. Default: such writes are refused.
 	Adopt bool
+	// AcceptRepeatableETag is [guard.PutOptions.AcceptRepeatableETag] for every write.
+	AcceptRepeatableETag bool
 	// AllowBucketChanges forwards bucket changes: policies, lifecycle rules, tags, versioning.
 	// Default: they are refused.
 	AllowBucketChanges bool
@@ -71,8 +81,8 @@ type Options struct {
 	Hosts []string
 	// Memory is roughly how many bytes of request bodies are held in memory. Default: 64 MiB.
 	Memory int64
-	// Logger gets a line for each request at info level: never a body, a query or a
-	// credential. Default: none.
+	// Logger gets a line for each request at info level, and a warning for each refused key:
+	// never a body, a query or a credential. Default: none.
 	Logger *slog.Logger
 	// Observe is called at the end of each request. Default: none.
 	Observe func(Event)
@@ -106,6 +116,12 @@ type Event struct {
 	Duration   time.Duration
 	// Received and Sent count body bytes.
 	Received, Sent int64
+	// Refused is the number of keys that the guard refused to write or delete, which
+	// [Gateway.Refused] names. A DeleteObjects can succeed for its other keys.
+	Refused int
+	// Tombstone reports whether a delete left a tombstone. Waited reports whether a write waited,
+	// or was put off, because the object had the same bytes a short while ago.
+	Tombstone, Waited bool
 }
 
 // A Gateway is an http.Handler. It is safe for concurrent use.
@@ -115,8 +131,9 @@ type Gateway struct {
 	log    *slog.Logger
 	memory *semaphore.Weighted
 	// created reports whether the last write of a small object created a new key.
-	created atomic.Bool
-	writes  writes
+	created  atomic.Bool
+	calls    calls
+	refusals refusals
 	// hashes tracks who verifies part hashes, by bucket.
 	hashes map[string]*hashes
 	// uploads holds the uploads started here, by id.
@@ -175,7 +192,13 @@ func New(o Options) (*Gateway, error) {
 		g.hashes[name] = new(hashes)
 	}
 	for _, k := range o.Keys {
-		g.verify.Keys = append(g.verify.Keys, wire.Key{Access: k.Access, Secret: k.Secret, Session: k.Session})
+		g.verify.Keys = append(g.verify.Keys, wire.Key(k))
+	}
+	if o.LookupKey != nil {
+		g.verify.Lookup = func(ctx context.Context, access string) (wire.Key, bool) {
+			k, ok := o.LookupKey(ctx, access)
+			return wire.Key(k), ok
+		}
 	}
 	g.stopped, g.stop = context.WithCancelCause(context.Background())
 	return g, nil
@@ -198,6 +221,16 @@ func (g *Gateway) Stop(ctx context.Context, reason error) error {
 	}
 }
 
+// bucket returns the bucket of this name, and whether the Gateway serves it.
+func (g *Gateway) bucket(ctx context.Context, name string) (b Bucket, ok bool, err error) {
+	if b, ok = g.o.Buckets[name]; ok || g.o.OtherBucket == nil {
+		return b, ok, nil
+	}
+	b, err = g.o.OtherBucket(ctx, name)
+	b.ReadOnly = true
+	return b, err == nil, err
+}
+
 // scope returns the scope that covers a key.
 func (g *Gateway) scope(bucket, key string) (Scope, error) {
 	for _, s := range g.o.Scopes {
@@ -205,8 +238,12 @@ func (g *Gateway) scope(bucket, key string) (Scope, error) {
 			return s, nil
 		}
 	}
-	return Scope{}, refused(http.StatusForbidden, "AccessDenied",
-		"s3fence has no fencing token for s3://%s/%s: it guards other keys, and this one can only be read. %s", bucket, key,
+	return Scope{}, g.unguarded(bucket, key)
+}
+
+// unguarded is the error for a write that no token covers.
+func (g *Gateway) unguarded(bucket, key string) error {
+	return forbidden("s3fence has no fencing token for s3://%s/%s: it guards other keys, and this one can only be read. %s", bucket, key,
 		g.hint(guard.Cure{Kind: guard.CureServe, URL: "s3://" + bucket + "/" + key}))
 }
 
@@ -217,6 +254,11 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	w.Header().Set("x-amz-request-id", w.id)
 	w.Header().Set("Server", "s3fence")
 	q := &request{Request: r, w: w}
+	if r.ContentLength == 0 && r.ProtoAtLeast(1, 1) && strings.EqualFold(r.Header.Get("Expect"), "100-continue") {
+		// net/http sends this only when a body is read. Without it, botocore takes this request's
+		// status for that of the next one on the connection, and stalls.
+		rw.WriteHeader(http.StatusContinue)
+	}
 	defer func() {
 		if p := recover(); p != nil {
 			if p == http.ErrAbortHandler { //nolint:errorlint // as net/http compares it
@@ -250,11 +292,14 @@ func (g *Gateway) serve(w *writer, q *request) error {
 	}
 	q.signed = signed
 	if q.bucket != "" {
-		if _, ok := g.o.Buckets[q.bucket]; !ok {
-			if q.Method == http.MethodHead && q.key != "" {
-				// A 404 without a body would mean that the object does not exist.
-				return refused(http.StatusForbidden, "AccessDenied", "this endpoint does not serve the bucket %q", q.bucket)
-			}
+		var ok bool
+		switch q.of, ok, err = g.bucket(q.Context(), q.bucket); {
+		case err != nil:
+			return err
+		case !ok && q.Method == http.MethodHead && q.key != "":
+			// A 404 without a body would mean that the object does not exist.
+			return refused(http.StatusForbidden, "AccessDenied", "this endpoint does not serve the bucket %q", q.bucket)
+		case !ok:
 			return refused(http.StatusNotFound, "NoSuchBucket", "this endpoint does not serve the bucket %q. %s", q.bucket,
 				g.hint(guard.Cure{Kind: guard.CureServe, URL: "s3://" + q.bucket}))
 		}
@@ -265,6 +310,9 @@ func (g *Gateway) serve(w *writer, q *request) error {
 			"s3fence does not forward unknown requests: %s with the parameters %s", q.Method, q.parameters())
 	}
 	q.op = op
+	if q.of.ReadOnly && q.Method != http.MethodGet && q.Method != http.MethodHead {
+		return g.unguarded(q.bucket, q.key)
+	}
 	if op.change && !g.o.AllowBucketChanges {
 		return refused(http.StatusForbidden, "AccessDenied",
 			"%s changes the bucket, or an object without writing it, which no fencing token covers. %s", op.name, g.hint(guard.Cure{Kind: guard.CureAllowBucketChanges}))
@@ -299,10 +347,13 @@ func (g *Gateway) CheckOrigin(r *http.Request) error {
 }
 
 func (g *Gateway) ended(ctx context.Context, q *request, w *writer, took time.Duration) {
-	e := Event{
-		Bucket: q.bucket, Key: q.key, Status: w.status, Code: w.code, Outcome: q.outcome, Superseded: q.superseded,
-		Duration: took, Received: q.received.Load(), Sent: w.sent,
+	if q.op != nil && q.op.write && w.refusal != nil && !q.reported {
+		g.report(q, q.key, w.refusal)
 	}
+	var e Event
+	q.note(func(noted *Event) { e = *noted })
+	e.Bucket, e.Key, e.Status, e.Code = q.bucket, q.key, w.status, w.code
+	e.Duration, e.Received, e.Sent = took, q.received.Load(), w.sent
 	if q.op != nil {
 		e.Operation, e.Write = q.op.name, q.op.write
 	}

@@ -114,6 +114,7 @@ type owner struct {
 	t       testing.TB
 	gateway *gateway.Gateway
 	guard   *guard.Guard
+	server  *httptest.Server
 	url     string
 	key     gateway.Key
 	token   guard.Token
@@ -129,7 +130,7 @@ func (w *world) owner(t testing.TB, change ...func(*gateway.Options)) *owner {
 	o := w.unserved(t, change...)
 	srv := httptest.NewServer(o.gateway)
 	t.Cleanup(srv.Close)
-	o.url = srv.URL
+	o.server, o.url = srv, srv.URL
 	o.Client = o.client(o.key)
 	return o
 }
@@ -239,10 +240,8 @@ func TestStaleProgram(t *testing.T) {
 		refused(t, err, "PreconditionFailed", "with 2")
 		_, err = old.CopyObject(t.Context(), &s3.CopyObjectInput{Bucket: old.bucket, Key: aws.String("k"), CopySource: aws.String(w.bucket + "/k"), MetadataDirective: "REPLACE"})
 		refused(t, err, "PreconditionFailed", "with 2")
-		out, err := old.DeleteObjects(t.Context(), &s3.DeleteObjectsInput{Bucket: old.bucket, Delete: &types.Delete{Objects: []types.ObjectIdentifier{{Key: aws.String("k")}}}})
-		if err != nil || len(out.Errors) != 1 || *out.Errors[0].Code != "PreconditionFailed" {
-			t.Errorf("%+v, %v", out, err)
-		}
+		_, err = old.deleteAll("k")
+		refused(t, err, "PreconditionFailed", "with 2")
 		newer.holds("k", "newer")
 	})
 }
@@ -573,6 +572,12 @@ func (o *owner) raw(t *testing.T, method, path string, body io.Reader, size int6
 		t.Fatal(err)
 	}
 	r.ContentLength = size
+	return o.do(t, r)
+}
+
+// do signs a request and sends it.
+func (o *owner) do(t *testing.T, r *http.Request) *http.Response {
+	t.Helper()
 	r.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
 	creds := aws.Credentials{AccessKeyID: o.key.Access, SecretAccessKey: o.key.Secret}
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
@@ -694,8 +699,8 @@ func TestSlowAnswer(t *testing.T) {
 	newer.holds("k", "newer")
 }
 
-// In a bucket that encrypts with KMS, parts go straight to their key: the same bytes get a new
-// ETag each time, and no write waits.
+// In a bucket that encrypts with KMS, the same bytes get a new ETag each time, and no write
+// waits. The library needs no staging there.
 func TestUnstagedWithKMS(t *testing.T) {
 	w := kmsWorld(t, serverstest.SharedMinIO(t))
 	etags := make(map[string]bool)

@@ -228,12 +228,10 @@ func (h *history) play(o *owner, n int, r *rand.Rand) {
 	}
 	c.text += ": " + err.Error()
 	if api, ok := errors.AsType[smithy.APIError](err); ok && api.ErrorCode() == "PreconditionFailed" {
-		c.effect = overtaken
-		h.add(c, from, to)
+		c.effect = overtaken // no attempt of the call has landed, or ever will
 	} else {
-		to = math.MaxInt64 // its request may still be on its way
+		c.effect, to = mayWrite, math.MaxInt64 // its request may still be on its way
 	}
-	c.effect = mayWrite // by an earlier attempt, if the last one was refused
 	h.add(c, from, to)
 }
 

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"cmp"
-	"context"
 	"encoding/base64"
 	"encoding/xml"
 	"net/http"
@@ -10,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
@@ -128,7 +126,7 @@ func (g *Gateway) listObjects(w *writer, q *request) error {
 	if v2 {
 		doc.StartAfter = p.encode(q.query.Get("start-after"))
 	}
-	entries, more, err := g.list(q.Context(), q.bucket, p)
+	entries, more, err := g.list(q, p)
 	if err != nil {
 		return err
 	}
@@ -168,7 +166,7 @@ const tokenPrefix = "s3fence1."
 
 // list returns the entries of one page, and whether more follow. A page is full unless it is
 // the last.
-func (g *Gateway) list(ctx context.Context, bucket string, p page) (page []guard.Info, more bool, err error) {
+func (g *Gateway) list(q *request, p page) (page []guard.Info, more bool, err error) {
 	if p.max == 0 {
 		return nil, false, nil
 	}
@@ -176,118 +174,9 @@ func (g *Gateway) list(ctx context.Context, bucket string, p page) (page []guard
 	if p.last && p.delimiter != "" && strings.HasPrefix(after, p.prefix) && strings.HasSuffix(after[len(p.prefix):], p.delimiter) {
 		after += "\U0010FFFF" // all keys of that common prefix come before this
 	}
-	gd := g.o.Buckets[bucket].Guard
-	live := g.live(ctx, gd, bucket, p.max+1)
-	defer live.stop()
-	for info, err := range gd.Walk(ctx, p.prefix, &guard.WalkOptions{StartAfter: after, Delimiter: p.delimiter, Listed: true}) {
-		if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
-			return nil, false, err
-		}
-		if live.add(info) {
-			break
-		}
-	}
-	page, err = live.wait()
+	page, err = g.live(q.Context(), q, p.prefix, guard.WalkOptions{StartAfter: after, Delimiter: p.delimiter}, p.max+1)
 	if len(page) > p.max {
 		page, more = page[:p.max], true
 	}
 	return page, more, err
-}
-
-// looksAtOnce is how many listed objects are checked concurrently.
-const looksAtOnce = 16
-
-// A liveList collects the entries that are not tombstones, in order, up to a limit.
-type liveList struct {
-	g      *Gateway
-	gd     *guard.Guard
-	bucket string
-	ctx    context.Context
-	cancel context.CancelFunc
-	want   int
-
-	entries []*liveEntry
-	asked   []*liveEntry // entries not checked yet
-	count   int          // entries that are live
-	err     error
-}
-
-type liveEntry struct {
-	info guard.Info
-	dead bool
-	err  error
-}
-
-func (g *Gateway) live(ctx context.Context, gd *guard.Guard, bucket string, want int) *liveList {
-	ctx, cancel := context.WithCancel(ctx)
-	return &liveList{g: g, gd: gd, bucket: bucket, ctx: ctx, cancel: cancel, want: want}
-}
-
-func (l *liveList) stop() { l.cancel() }
-
-// add adds an entry, and reports whether there are enough.
-func (l *liveList) add(info guard.Info) (enough bool) {
-	e := &liveEntry{info: info}
-	l.entries = append(l.entries, e)
-	l.count++
-	// If the listing has metadata, tombstones are already filtered out.
-	if !info.Prefix && info.Metadata == nil && guard.MayBeTombstone(info.Size) {
-		if is, known := l.g.tombs.get(l.name(info)); known {
-			if e.dead = is; is {
-				l.count--
-			}
-		} else {
-			l.asked = append(l.asked, e)
-		}
-	}
-	if len(l.asked) >= looksAtOnce || l.count >= l.want {
-		l.ask()
-	}
-	return l.err != nil || l.count >= l.want
-}
-
-func (l *liveList) name(i guard.Info) string {
-	return l.bucket + "\x00" + i.Key + "\x00" + i.ETag + "\x00" + i.LastModified.UTC().Format(time.RFC3339Nano)
-}
-
-// ask checks the entries that may be tombstones.
-func (l *liveList) ask() {
-	var wg sync.WaitGroup
-	for _, e := range l.asked {
-		wg.Go(func() {
-			now, err := l.gd.Stat(l.ctx, e.info.Key)
-			switch {
-			case isGone(err):
-				e.dead = true
-			case err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord:
-				e.err = err
-			case now.Record != nil && now.Record.State == guard.Deleted:
-				e.dead = true
-				l.g.tombs.put(l.name(e.info), true)
-			case sameETag(now.ETag, e.info.ETag):
-				l.g.tombs.put(l.name(e.info), false)
-			}
-		})
-	}
-	wg.Wait()
-	for _, e := range l.asked {
-		if e.err != nil {
-			l.err = e.err
-		}
-		if e.dead {
-			l.count--
-		}
-	}
-	l.asked = nil
-}
-
-func (l *liveList) wait() ([]guard.Info, error) {
-	l.ask()
-	var infos []guard.Info
-	for _, e := range l.entries {
-		if !e.dead {
-			infos = append(infos, e.info)
-		}
-	}
-	return infos, l.err
 }

@@ -2,10 +2,7 @@ package gateway
 
 import (
 	"context"
-	"crypto/hmac"
-	"encoding/base64"
 	"encoding/xml"
-	"errors"
 	"io"
 	"net/http"
 	"strconv"
@@ -16,14 +13,25 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// parts opens the upload that the request names.
+// parts opens the upload that the request names. Any gateway with the same token may have
+// begun it.
 func (g *Gateway) parts(q *request) (*guard.Parts, error) {
-	id, signature, _ := strings.Cut(q.query.Get("uploadId"), ".")
-	got, err := base64.RawURLEncoding.DecodeString(signature)
-	if err != nil || !hmac.Equal(got, g.signID(q.bucket, id)) {
-		return nil, refused(http.StatusNotFound, "NoSuchUpload", "there is no such upload, or another gateway began it")
+	s, err := g.scope(q.bucket, q.key)
+	if err != nil {
+		return nil, err
 	}
-	return g.o.Buckets[q.bucket].Guard.OpenParts(q.key, id)
+	id, _, _ := strings.Cut(q.query.Get("uploadId"), ".") // a signature may follow, which is not needed
+	p, err := q.of.Guard.OpenParts(q.key, id)
+	if err != nil {
+		return nil, err
+	}
+	// The program could have changed the id, so it must not allow more than this gateway does.
+	// Anybody may look at an upload or abort it.
+	allowed := guard.PutOptions{Adopt: g.o.Adopt, AcceptRepeatableETag: g.o.AcceptRepeatableETag}
+	if q.op.write && !p.BegunWith(s.Session.Token(), &allowed) {
+		return nil, refused(http.StatusNotFound, "NoSuchUpload", "the upload was begun under another token, or through a gateway with other options")
+	}
+	return p, nil
 }
 
 type xmlUpload struct {
@@ -38,16 +46,17 @@ func (g *Gateway) createUpload(w *writer, q *request) error {
 		return err
 	}
 	var p *guard.Parts
-	_, err = g.write(q.Context(), q, q.key, func(ctx context.Context, tok guard.Token, sequence int64, id guard.WriteID, _ func(guard.Waiting)) (guard.Result, error) {
-		o.Sequence, o.WriteID = sequence, id
-		var err error
-		p, err = g.o.Buckets[q.bucket].Guard.NewParts(ctx, tok, q.key, &o)
+	// An upload that goes straight to its key keeps the sequence that it began with, and would
+	// lose to any write or delete in between. A staged one takes its sequence when it is completed.
+	o.Stage = true
+	_, err = g.write(q, q.key, func(ctx context.Context, a attempt) (_ guard.Result, err error) {
+		p, err = q.of.Guard.NewParts(ctx, a.tok, q.key, a.of(o))
 		return guard.Result{}, err
 	})
 	if err != nil {
 		return err
 	}
-	id := g.uploadID(q.bucket, p)
+	id := p.ID()
 	g.uploads.add(begunUpload{q.bucket, q.key, id, time.Now()})
 	if a := q.Header.Get("X-Amz-Checksum-Algorithm"); a != "" {
 		w.Header().Set("x-amz-checksum-algorithm", a)
@@ -111,14 +120,6 @@ func (g *Gateway) uploadPart(w *writer, q *request) error {
 	}
 	w.WriteHeader(http.StatusOK)
 	return nil
-}
-
-// withStopError adds the stop error to err if stopping the Gateway caused err.
-func (g *Gateway) withStopError(ctx context.Context, err error) error {
-	if err != nil && g.stopped.Err() != nil && ctx.Err() != nil {
-		return errors.Join(g.stopError(), err)
-	}
-	return err
 }
 
 type xmlCopiedPart struct {
@@ -234,9 +235,8 @@ func (g *Gateway) completeUpload(w *writer, q *request) error {
 		return err
 	}
 	return w.slowly(g, q, func() (any, error) {
-		res, err := g.write(q.Context(), q, q.key, func(ctx context.Context, _ guard.Token, _ int64, _ guard.WriteID, wait func(guard.Waiting)) (guard.Result, error) {
-			own.Wait = wait
-			return p.Complete(ctx, parts, &own)
+		res, err := g.write(q, q.key, func(ctx context.Context, a attempt) (guard.Result, error) {
+			return p.Complete(ctx, parts, a.of(own))
 		})
 		if err != nil {
 			return nil, err

@@ -114,6 +114,5 @@ func refuseOperation(_ *Gateway, _ *writer, q *request) error {
 }
 
 func refuseVersion(*Gateway, *writer, *request) error {
-	return refused(http.StatusForbidden, "AccessDenied",
-		"s3fence does not delete versions: the version may hold the object's highest fencing number. Without a version id, the delete leaves a tombstone")
+	return forbidden("s3fence does not delete versions: the version may hold the object's highest fencing number. Without a version id, the delete leaves a tombstone")
 }

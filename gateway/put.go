@@ -3,13 +3,11 @@ package gateway
 import (
 	"bytes"
 	"context"
-	"encoding/xml"
 	"errors"
 	"io"
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
 	"github.com/s3fence/s3fence/guard"
 )
@@ -49,7 +47,7 @@ func (q *request) options(g *Gateway) (guard.PutOptions, error) {
 			Metadata: userMetadata(h),
 		},
 		SSE: h.Get("X-Amz-Server-Side-Encryption"), SSEKMSKeyID: h.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id"),
-		PartSize: streamPart, Concurrency: streamAtOnce, Adopt: g.o.Adopt,
+		PartSize: streamPart, Concurrency: streamAtOnce, Adopt: g.o.Adopt, AcceptRepeatableETag: g.o.AcceptRepeatableETag,
 	}
 	if o.ContentType == "" {
 		o.ContentType = "binary/octet-stream" // S3's default
@@ -139,6 +137,9 @@ func (g *Gateway) putObject(w *writer, q *request) error {
 	if err != nil {
 		return err
 	}
+	if res.Outcome == guard.AlreadyApplied {
+		w.drain(q) // a large body was not read
+	}
 	g.wrote(w, res, o)
 	for algorithm, sum := range body.Checksums() {
 		w.Header().Set("x-amz-checksum-"+strings.ToLower(algorithm), sum)
@@ -164,8 +165,7 @@ func quoted(etag string) string { return `"` + strings.Trim(etag, `"`) + `"` }
 
 // putBody writes the object from memory, or as a stream if it is large.
 func (g *Gateway) putBody(q *request, body *Body, o guard.PutOptions) (guard.Result, error) {
-	bucket := g.o.Buckets[q.bucket].Guard
-	if size := body.Size(); size >= 0 && size <= wholeBody {
+	if size := body.Size(); size <= wholeBody {
 		release, err := g.hold(q.Context(), max(size, 1))
 		if err != nil {
 			return guard.Result{}, err
@@ -182,12 +182,11 @@ func (g *Gateway) putBody(q *request, body *Body, o guard.PutOptions) (guard.Res
 		o.ExpectAbsent = size <= guessedBody && o.IfETag == "" && g.created.Load()
 		// An empty object at such a key marks a folder. Programs rewrite it often, and a late
 		// write to it is harmless.
-		o.AcceptRepeatableETag = size == 0 && strings.HasSuffix(q.key, "/")
-		return g.write(q.Context(), q, q.key, func(ctx context.Context, tok guard.Token, sequence int64, id guard.WriteID, wait func(guard.Waiting)) (res guard.Result, err error) {
+		o.AcceptRepeatableETag = o.AcceptRepeatableETag || size == 0 && strings.HasSuffix(q.key, "/")
+		return g.write(q, q.key, func(ctx context.Context, a attempt) (res guard.Result, err error) {
 			defer func() { g.created.Store(res.Outcome == guard.Created) }()
-			o.Sequence, o.WriteID, o.Wait = sequence, id, wait
 			source := guard.ReaderAt(hashed{bytes.NewReader(b), body.SHA256()}, size)
-			return bucket.Put(ctx, tok, q.key, source, &o)
+			return q.of.Guard.Put(ctx, a.tok, q.key, source, a.of(o))
 		})
 	}
 	release, err := g.hold(q.Context(), streamMemory)
@@ -195,9 +194,11 @@ func (g *Gateway) putBody(q *request, body *Body, o guard.PutOptions) (guard.Res
 		return guard.Result{}, err
 	}
 	defer release()
-	return g.write(q.Context(), q, q.key, func(ctx context.Context, tok guard.Token, sequence int64, id guard.WriteID, wait func(guard.Waiting)) (guard.Result, error) {
-		o.Sequence, o.WriteID, o.Wait = sequence, id, wait
-		return bucket.PutStream(ctx, tok, q.key, body, &o)
+	return g.write(q, q.key, func(ctx context.Context, a attempt) (guard.Result, error) {
+		if q.received.Load() > 0 { // an earlier attempt has read it
+			return guard.Result{}, errContended
+		}
+		return q.of.Guard.PutStream(ctx, a.tok, q.key, body, a.of(o))
 	})
 }
 
@@ -225,127 +226,3 @@ func unread(err error) error {
 	}
 	return err
 }
-
-// xmlCopied is the answer to CopyObject.
-type xmlCopied struct {
-	XMLName      xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ CopyObjectResult"`
-	LastModified string
-	ETag         string
-}
-
-// timeFormat is the time format in S3's XML documents.
-const timeFormat = "2006-01-02T15:04:05.000Z"
-
-func (g *Gateway) copyObject(w *writer, q *request) error {
-	src, err := g.source(q)
-	if err != nil {
-		return err
-	}
-	o, err := q.options(g)
-	if err != nil {
-		return err
-	}
-	c := guard.CopyOptions{}
-	if c.ReplaceHeaders, err = q.directive("X-Amz-Metadata-Directive"); err != nil {
-		return err
-	}
-	if c.ReplaceTags, err = q.directive("X-Amz-Tagging-Directive"); err != nil {
-		return err
-	}
-	if !c.ReplaceHeaders && src.name == q.bucket && src.key == q.key && src.version == "" && o.StorageClass == "" && o.SSE == "" {
-		return refused(http.StatusBadRequest, "InvalidRequest", "the object would be copied to itself, and nothing would change")
-	}
-	from := guard.CopyFrom{Key: src.key, VersionID: src.version, ETag: src.object.ETag}
-	if src.name != q.bucket {
-		from.Store = src.bucket.Guard.Store()
-	}
-	release, err := g.hold(q.Context(), streamMemory)
-	if err != nil {
-		return err
-	}
-	return w.slowly(g, q, func() (any, error) {
-		defer release()
-		res, err := g.write(q.Context(), q, q.key, func(ctx context.Context, tok guard.Token, sequence int64, id guard.WriteID, wait func(guard.Waiting)) (guard.Result, error) {
-			c.PutOptions = o
-			c.Sequence, c.WriteID, c.Wait = sequence, id, wait
-			return g.o.Buckets[q.bucket].Guard.Copy(ctx, tok, q.key, from, &c)
-		})
-		if err != nil {
-			return nil, err
-		}
-		return xmlCopied{LastModified: time.Now().UTC().Format(timeFormat), ETag: quoted(res.ETag)}, nil
-	})
-}
-
-// directive reports whether the copy's own headers replace those of the source.
-func (q *request) directive(name string) (replace bool, err error) {
-	switch q.Header.Get(name) {
-	case "", "COPY":
-		return false, nil
-	case "REPLACE":
-		return true, nil
-	}
-	return false, refused(http.StatusBadRequest, "InvalidArgument", "%s must be COPY or REPLACE", strings.ToLower(name))
-}
-
-// A source is the source object of a copy.
-type source struct {
-	bucket       Bucket
-	name         string
-	key, version string
-	object       guard.Object
-}
-
-// source finds the object named by x-amz-copy-source and checks the request's conditions
-// against it.
-func (g *Gateway) source(q *request) (*source, error) {
-	text, query, _ := strings.Cut(q.Header.Get(copySource), "?")
-	path, err := url.PathUnescape(text)
-	if err != nil {
-		return nil, refused(http.StatusBadRequest, "InvalidArgument", "x-amz-copy-source can't be read")
-	}
-	var s source
-	s.name, s.key, _ = strings.Cut(strings.TrimPrefix(path, "/"), "/")
-	if v, err := url.ParseQuery(query); err == nil {
-		s.version = v.Get("versionId")
-	}
-	var ok bool
-	if s.bucket, ok = g.o.Buckets[s.name]; !ok {
-		return nil, refused(http.StatusForbidden, "AccessDenied", "s3fence copies only from its own buckets, and %q is not one of them", s.name)
-	}
-	if err := guard.CheckKey(s.key); err != nil {
-		return nil, err
-	}
-	if guard.IsOwn(s.key) {
-		return nil, refused(http.StatusNotFound, "NoSuchKey", "there is no object %q", s.key)
-	}
-	s.object, err = s.bucket.Guard.Store().Head(q.Context(), s.key, guard.HeadOptions{VersionID: s.version})
-	if err == nil && isTombstone(s.object.Metadata[guard.RecordKey]) {
-		err = guard.ErrNotFound
-	}
-	if err != nil {
-		return nil, err
-	}
-	return &s, q.checkSource(s.object)
-}
-
-// checkSource checks the conditions on the source of a copy.
-func (q *request) checkSource(o guard.Object) error {
-	const name = copySource + "-"
-	failed := refused(http.StatusPreconditionFailed, "PreconditionFailed", "the source of the copy does not meet the request's condition")
-	if e := q.Header.Get(name + "If-Match"); e != "" && !sameETag(e, o.ETag) {
-		return failed
-	}
-	if e := q.Header.Get(name + "If-None-Match"); e != "" && sameETag(e, o.ETag) {
-		return failed
-	}
-	if t, err := http.ParseTime(q.Header.Get(name + "If-Modified-Since")); err == nil && !o.LastModified.Truncate(time.Second).After(t) {
-		return failed
-	}
-	if t, err := http.ParseTime(q.Header.Get(name + "If-Unmodified-Since")); err == nil && q.Header.Get(name+"If-Match") == "" && o.LastModified.Truncate(time.Second).After(t) {
-		return failed
-	}
-	return nil
-}
-
-func sameETag(a, b string) bool { return strings.Trim(a, `" `) == strings.Trim(b, `" `) }

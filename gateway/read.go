@@ -63,7 +63,7 @@ func (g *Gateway) forward(q *request, method string, body []byte) (*http.Respons
 			r.Header[name] = values
 		}
 	}
-	resp, err := g.o.Buckets[q.bucket].Forward.RoundTrip(r)
+	resp, err := q.of.Forward.RoundTrip(r)
 	if err != nil {
 		if q.Context().Err() != nil {
 			return nil, err
@@ -109,7 +109,7 @@ func (g *Gateway) readAside(w *writer, q *request) error {
 
 // checkLive looks for a tombstone with a HEAD.
 func (g *Gateway) checkLive(q *request) error {
-	obj, err := g.o.Buckets[q.bucket].Guard.Store().Head(q.Context(), q.key, guard.HeadOptions{VersionID: q.query.Get("versionId")})
+	obj, err := q.of.Guard.Store().Head(q.Context(), q.key, guard.HeadOptions{VersionID: q.query.Get("versionId")})
 	if err != nil {
 		return err
 	}

@@ -21,6 +21,7 @@ type request struct {
 	w           *writer
 	signed      *wire.Signed
 	bucket, key string
+	of          Bucket // the one that bucket names
 	query       url.Values
 	op          *operation
 	// received counts the body bytes read. It is atomic because the guard may leave a read running.
@@ -28,10 +29,18 @@ type request struct {
 	// due is the deadline of a read of the body that is under way or has timed out.
 	due atomic.Pointer[time.Time]
 
-	mu      sync.Mutex
-	outcome guard.Outcome
-	// superseded becomes Event.Superseded.
-	superseded bool
+	// reported is set if the handler reports refused keys itself.
+	reported bool
+
+	mu    sync.Mutex
+	event Event
+}
+
+// note records something for the request's Event.
+func (q *request) note(change func(*Event)) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	change(&q.event)
 }
 
 // level is the kind of resource that a request addresses.

@@ -2,19 +2,13 @@ package gateway
 
 import (
 	"cmp"
-	"crypto/hmac"
-	"crypto/sha256"
-	"encoding/base64"
 	"encoding/xml"
-	"io"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/s3fence/s3fence/guard"
 )
 
 // uploads tracks the unfinished uploads started here, so that they can be listed.
@@ -59,19 +53,6 @@ func (u *uploads) of(bucket, prefix string) []begunUpload {
 		return cmp.Or(cmp.Compare(a.key, b.key), a.at.Compare(b.at), cmp.Compare(a.id, b.id))
 	})
 	return all
-}
-
-// uploadID returns the upload id for the client: the guard.Parts id plus a signature, so that
-// it can't be forged.
-func (g *Gateway) uploadID(bucket string, p *guard.Parts) string {
-	id := p.ID()
-	return id + "." + base64.RawURLEncoding.EncodeToString(g.signID(bucket, id))
-}
-
-func (g *Gateway) signID(bucket, id string) []byte {
-	h := hmac.New(sha256.New, []byte("s3fence upload "+g.o.Keys[0].Secret))
-	_, _ = io.WriteString(h, bucket+"\x00"+id)
-	return h.Sum(nil)[:16]
 }
 
 type xmlUploads struct {

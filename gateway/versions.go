@@ -2,8 +2,10 @@ package gateway
 
 import (
 	"encoding/xml"
+	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 
 	"github.com/s3fence/s3fence/guard"
 )
@@ -25,9 +27,13 @@ type xmlEntry struct {
 type xmlVersion struct {
 	Key       string
 	VersionID string `xml:"VersionId"`
+	ETag      string
 	Size      int64
 	Prefix    string
 }
+
+// versionFields are the elements of a version that describe its bytes.
+var versionFields = regexp.MustCompile(`<(LastModified|ETag|Size)>[^<]*</\w+>`)
 
 func (g *Gateway) listVersions(w *writer, q *request) error {
 	// The keys are read here. The response has no EncodingType, so clients don't decode them.
@@ -61,12 +67,16 @@ func (g *Gateway) listVersions(w *writer, q *request) error {
 				continue
 			}
 			if guard.MayBeTombstone(v.Size) {
-				obj, err := g.o.Buckets[q.bucket].Guard.Store().Head(q.Context(), v.Key, guard.HeadOptions{VersionID: v.VersionID})
+				obj, err := q.of.Guard.Store().Head(q.Context(), v.Key, guard.HeadOptions{VersionID: v.VersionID})
 				if isGone(err) || err == nil && isTombstone(obj.Metadata[guard.RecordKey]) {
 					continue
 				}
 				if err != nil {
 					return err
+				}
+				if !sameETag(obj.ETag, v.ETag) { // the version "null" was written again
+					e.Inner = versionFields.ReplaceAllString(e.Inner, "") + fmt.Sprintf("<LastModified>%s</LastModified><ETag>%s</ETag><Size>%d</Size>",
+						obj.LastModified.UTC().Format(timeFormat), escaped(quoted(obj.ETag)), obj.Size)
 				}
 			}
 		case "DeleteMarker":

@@ -2,70 +2,12 @@ package gateway
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
 )
-
-// invocation is the header that SDKs use to identify retries of the same call.
-const invocation = "Amz-Sdk-Invocation-Id"
-
-const (
-	// maxWrites is how many writes are remembered, to recognise retries.
-	maxWrites = 16384
-	// writesAge is how long they are remembered: longer than an SDK retries a request.
-	writesAge = 15 * time.Minute
-)
-
-// writes remembers the sequence and the write id of each call that a program makes.
-type writes struct {
-	mu    sync.Mutex
-	known map[string]*calledWrite
-	// order lists the writes in the order they were first seen.
-	order []*calledWrite
-}
-
-// A calledWrite is a write that a program requested. Its mutex is held during the write,
-// because a retry may arrive while the first request is still running.
-type calledWrite struct {
-	name     string
-	first    time.Time
-	mu       sync.Mutex
-	sequence int64
-	id       guard.WriteID
-}
-
-// of returns the write for a call, or a new one if the client does not identify the call.
-func (ws *writes) of(q *request, key string) *calledWrite {
-	call := q.Header.Get(invocation)
-	if call == "" {
-		return &calledWrite{}
-	}
-	sum := sha256.Sum256([]byte(strings.Join([]string{q.signed.Access, call, q.Method, q.bucket, key, q.query.Get("uploadId")}, "\x00")))
-	name := string(sum[:16])
-	ws.mu.Lock()
-	defer ws.mu.Unlock()
-	now := time.Now()
-	for len(ws.order) > 0 && (len(ws.order) >= maxWrites || now.Sub(ws.order[0].first) > writesAge) {
-		delete(ws.known, ws.order[0].name)
-		ws.order = ws.order[1:]
-	}
-	if w := ws.known[name]; w != nil {
-		return w
-	}
-	if ws.known == nil {
-		ws.known = make(map[string]*calledWrite)
-	}
-	w := &calledWrite{name: name, first: now}
-	ws.known[name] = w
-	ws.order = append(ws.order, w)
-	return w
-}
 
 // begin registers a write and returns a context that is cancelled when the Gateway stops.
 // Every write runs between begin and end.
@@ -85,52 +27,149 @@ func (g *Gateway) stopError() error {
 	return fmt.Errorf("%w: %w", ErrStopped, context.Cause(g.stopped))
 }
 
-// A writeFunc performs one write attempt with the given token, sequence and write id.
-type writeFunc func(ctx context.Context, tok guard.Token, sequence int64, id guard.WriteID, wait func(guard.Waiting)) (guard.Result, error)
+// withStopError adds the stop error to err if stopping the Gateway caused err.
+func (g *Gateway) withStopError(ctx context.Context, err error) error {
+	if err != nil && g.stopped.Err() != nil && ctx.Err() != nil {
+		return errors.Join(g.stopError(), err)
+	}
+	return err
+}
 
-// write performs a guarded write to key for the request.
-func (g *Gateway) write(ctx context.Context, q *request, key string, do writeFunc) (guard.Result, error) {
+// An attempt is what one guarded write is made with.
+type attempt struct {
+	tok      guard.Token
+	sequence int64
+	id       guard.WriteID
+	wait     func(guard.Waiting)
+}
+
+// of returns o for this attempt.
+func (a attempt) of(o guard.PutOptions) *guard.PutOptions {
+	o.Sequence, o.WriteID, o.Wait = a.sequence, a.id, a.wait
+	return &o
+}
+
+// A writeFunc makes one guarded write. A result without an outcome means that it changed no
+// object, and that a retry may call it again.
+type writeFunc func(context.Context, attempt) (guard.Result, error)
+
+// write performs a guarded write to key for the request, unless an earlier request of the same
+// call has done so.
+func (g *Gateway) write(q *request, key string, do writeFunc) (guard.Result, error) {
 	s, err := g.scope(q.bucket, key)
 	if err != nil {
 		return guard.Result{}, err
 	}
-	ctx, end, err := g.begin(ctx)
+	ctx := q.Context()
+	c := g.calls.of(q, key)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.doubt && !c.guessed {
+		// The object can show that it landed, even if no write is possible any more.
+		if info, err := q.of.Guard.Stat(ctx, key); err == nil && info.Record != nil && info.Record.WriteID == c.id {
+			c.done = &guard.Result{Key: key, Record: *info.Record, ETag: info.ETag, VersionID: info.VersionID}
+		}
+	}
+	var res guard.Result
+	if c.done != nil {
+		res = *c.done
+		res.Outcome = guard.AlreadyApplied
+	} else {
+		res, err = g.attempts(q, s.Session, key, c, do)
+	}
+	switch {
+	case err == nil:
+		c.doubt = false
+		if res.Outcome != "" {
+			g.refusals.forget(q.bucket, key)
+			if !c.guessed {
+				c.done = &guard.Result{Key: key, Record: res.Record, ETag: res.ETag, VersionID: res.VersionID}
+			}
+		}
+	case inDoubt(err):
+		c.doubt = true
+	case c.doubt && !c.guessed && errors.Is(err, guard.ErrExists):
+		c.doubt = false // the object is an earlier write, which ours can't replace
+	case c.doubt:
+		err = fmt.Errorf("%w: an earlier attempt of this write may have been applied; this one was not: %w", guard.ErrOutcomeUnknown, err)
+	}
+	if err == nil {
+		err = g.checkFolders(ctx, q, res)
+	}
+	r, _ := errors.AsType[*guard.Refusal](err)
+	for r != nil && r.Reason == guard.ErrOutcomeUnknown {
+		r, _ = errors.AsType[*guard.Refusal](r.Err)
+	}
+	q.note(func(e *Event) {
+		e.Superseded = e.Superseded || r != nil && r.Reason == guard.ErrStale && r.Claim != nil
+		e.Tombstone = e.Tombstone || res.Outcome == guard.Removed && res.Record.State == guard.Deleted
+		if err == nil {
+			e.Outcome = res.Outcome
+		}
+	})
+	return res, err
+}
+
+// inDoubt reports whether the write that failed with err may have landed, or may still land.
+func inDoubt(err error) bool {
+	r, _ := errors.AsType[*guard.Refusal](err)
+	return errors.Is(err, guard.ErrOutcomeUnknown) || r != nil && r.MayHaveApplied
+}
+
+// maxOvertaken is how often a write may lose to other writes of its own token before the
+// program is told to retry.
+const maxOvertaken = 32
+
+// attempts makes the write, and makes it again if the guard's refusal is not the program's
+// concern: it only has to wait a little, or to take a higher sequence.
+//
+// Gateways that share a token count their sequences separately. So a write that finds a later
+// sequence of its own token at the key continues from there, and writes are ordered as they
+// arrive, as on S3. A write that may have landed keeps its sequence, so it never lands twice.
+func (g *Gateway) attempts(q *request, s *guard.Session, key string, c *call, do writeFunc) (res guard.Result, err error) {
+	ctx, end, err := g.begin(q.Context())
 	if err != nil {
-		return guard.Result{}, err
+		return res, err
 	}
 	defer end()
-	call := g.writes.of(q, key)
-	call.mu.Lock()
-	defer call.mu.Unlock()
-	var wait func(guard.Waiting)
-	var res guard.Result
-	for {
-		err = s.Session.Do(ctx, key, func(tok guard.Token, sequence int64) (err error) {
-			if call.sequence == 0 {
-				if call.id, err = g.o.Buckets[q.bucket].Guard.NewWriteID(); err != nil {
+	err = s.Do(ctx, key, func(tok guard.Token, sequence int64) (err error) {
+		retry := c.doubt && !c.guessed
+		if !retry {
+			if c.id, err = q.of.Guard.NewWriteID(); err != nil {
+				return err
+			}
+			c.sequence = sequence
+		}
+		var wait func(guard.Waiting)
+		for overtaken := 0; ; {
+			res, err = do(ctx, attempt{tok, c.sequence, c.id, wait})
+			if !res.Record.WriteID.IsZero() {
+				c.id = res.Record.WriteID // an upload has its own
+			}
+			why, _ := errors.AsType[*guard.Refusal](err)
+			switch {
+			case why == nil || inDoubt(err):
+				return err
+			case why.Reason == guard.ErrRepeatableETag && !why.PossibleFrom.IsZero():
+				q.note(func(e *Event) { e.Waited = true })
+				if wait != nil || time.Until(why.PossibleFrom) >= g.o.MaxWait {
 					return err
 				}
-				call.sequence = sequence
+				wait = func(guard.Waiting) {}
+			case !bySameToken(why) || retry:
+				return err
+			case overtaken == maxOvertaken:
+				return errContended
+			default:
+				overtaken++
+				c.sequence = why.Held.Sequence + 1
 			}
-			res, err = do(ctx, tok, call.sequence, call.id, wait)
-			return err
-		})
-		var why *guard.Refusal
-		if wait == nil && errors.As(err, &why) && why.Reason == guard.ErrRepeatableETag && !why.PossibleFrom.IsZero() && time.Until(why.PossibleFrom) < g.o.MaxWait {
-			wait = func(guard.Waiting) {}
-			continue
 		}
-		break
-	}
-	if err = g.withStopError(ctx, err); err == nil {
-		err = g.checkFolders(ctx, q.bucket, res)
-	}
-	var r *guard.Refusal
-	superseded := errors.As(err, &r) && r.Reason == guard.ErrStale && r.Claim != nil
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.superseded = q.superseded || superseded; err == nil {
-		q.outcome = res.Outcome
-	}
-	return res, err
+	})
+	return res, g.withStopError(ctx, err)
+}
+
+// bySameToken reports whether a write was refused only because of its sequence.
+func bySameToken(r *guard.Refusal) bool {
+	return (r.Reason == guard.ErrStale || r.Reason == guard.ErrReplayed) && r.Claim == nil && r.Held != nil && r.Held.Number == r.Offered.Number
 }

@@ -48,10 +48,12 @@ type partsState struct {
 	Adopt      bool   `json:"a,omitempty"`
 	Accept     bool   `json:"p,omitempty"`
 	Strict     bool   `json:"x,omitempty"`
+	Class      string `json:"l,omitempty"` // the storage class, which the staged object does not have
 }
 
 // NewParts begins a multipart write of key. It observes the object and refuses whatever
-// [Guard.Put] would refuse now. It ignores opts.PartSize and opts.Concurrency.
+// [Guard.Put] would refuse now. It ignores opts.PartSize and opts.Concurrency. With opts.Stage
+// the parts are staged on any store.
 func (g *Guard) NewParts(ctx context.Context, tok Token, key string, opts *PutOptions) (*Parts, error) {
 	var o PutOptions
 	if opts != nil {
@@ -92,7 +94,7 @@ func (g *Guard) OpenParts(key, id string) (*Parts, error) {
 	if subtle.ConstantTimeCompare(b[:partsCheck], checkOf(text)) != 1 || json.Unmarshal(text, &p.partsState) != nil || p.Key != hashKey(key) {
 		return nil, bad
 	}
-	if _, err := ParseRecord(p.Record); err != nil {
+	if r, err := ParseRecord(p.Record); err != nil || p.Staged() && p.partsState.Staged != g.stagingKey(r.WriteID) {
 		return nil, bad
 	}
 	return p, nil
@@ -112,14 +114,21 @@ func hashKey(key string) string {
 }
 
 // ID returns the text with which [Guard.OpenParts] reopens the write. It holds no secret and
-// is URL-safe. Anyone who can change it can change the fence record, so a gateway signs it
-// before giving it to programs.
+// is URL-safe. Anyone who can change it can change the fence record, so a gateway checks an id
+// that comes from a program with [Parts.BegunWith].
 func (p *Parts) ID() string {
 	text, err := json.Marshal(p.partsState)
 	if err != nil {
 		panic(err) // strings and numbers only
 	}
 	return base64.RawURLEncoding.EncodeToString(append(checkOf(text), text...))
+}
+
+// BegunWith reports whether the write is one of tok, and adopts an object or accepts a repeatable
+// ETag only if opts do.
+func (p *Parts) BegunWith(tok Token, opts *PutOptions) bool {
+	own, err := p.token()
+	return err == nil && own == tok && (!p.Adopt || opts.Adopt) && (!p.Accept || opts.AcceptRepeatableETag)
 }
 
 // Staged reports whether the parts are staged.
@@ -232,7 +241,8 @@ func (p *Parts) unstage(ctx context.Context) error {
 // Complete commits the parts in numerical order, unless the write is too late by then.
 // Otherwise it behaves like [Guard.Put]. Repeating it after success gives [AlreadyApplied].
 // opts may be nil. Only Wait, CreateOnly and IfETag are used; the last two apply in addition
-// to those given to NewParts.
+// to those given to NewParts. A staged write also takes a Sequence, in place of the one that it
+// began with.
 func (p *Parts) Complete(ctx context.Context, parts []Part, opts *PutOptions) (Result, error) {
 	tok, err := p.token()
 	if err != nil {
@@ -247,6 +257,9 @@ func (p *Parts) Complete(ctx context.Context, parts []Part, opts *PutOptions) (R
 		o.Wait = opts.Wait
 		o.CreateOnly = o.CreateOnly || opts.CreateOnly
 		o.IfETag = cmp.Or(opts.IfETag, o.IfETag)
+		if p.Staged() {
+			o.Sequence = cmp.Or(opts.Sequence, o.Sequence)
+		}
 	}
 	if p.Staged() {
 		return p.completeStaged(ctx, tok, parts, o)
@@ -265,9 +278,10 @@ func (p *Parts) Complete(ctx context.Context, parts []Part, opts *PutOptions) (R
 func (p *Parts) completeStaged(ctx context.Context, tok Token, parts []Part, o PutOptions) (Result, error) {
 	g, at := p.g, p.partsState.Staged
 	res := Result{Key: p.key, URL: g.store.URL(p.key)}
+	again := false
 	err := g.Retry(ctx, func(ctx context.Context) error {
 		_, err := g.store.CompleteUpload(ctx, p.StoreUpload(), CompleteRequest{Condition: IfAbsent(), Parts: parts})
-		if errors.Is(err, ErrPreconditionFailed) || errors.Is(err, ErrNoUpload) {
+		if again = errors.Is(err, ErrPreconditionFailed) || errors.Is(err, ErrNoUpload); again {
 			return nil // completed by an earlier call or attempt
 		}
 		return err
@@ -275,23 +289,41 @@ func (p *Parts) completeStaged(ctx context.Context, tok Token, parts []Part, o P
 	if err != nil {
 		return res, p.naming("put together", unsent(err))
 	}
-	copied := &CopyOptions{PutOptions: o, ReplaceTags: !p.Tagged}
-	res, err = g.Copy(ctx, tok, p.key, CopyFrom{Key: at}, copied)
-	if errors.Is(err, ErrNotFound) {
-		// The staged object is gone. The target shows whether the write has completed.
-		info, serr := g.Stat(ctx, p.key)
-		if serr == nil && info.Record != nil && info.Record.String() == p.Record {
+	if again {
+		// The object shows whether that call went on to write it, under whichever sequence.
+		var info Info
+		if info, err = g.Stat(ctx, p.key); err == nil && info.Record != nil && info.Record.WriteID == o.WriteID {
 			res.Outcome, res.Record, res.ETag, res.Bytes = AlreadyApplied, *info.Record, strings.Trim(info.ETag, `"`), info.Size
-			return res, nil
 		}
+	}
+	if res.Outcome == "" {
+		o.StorageClass = p.Class
+		res, err = g.Copy(ctx, tok, p.key, CopyFrom{Key: at}, &CopyOptions{PutOptions: o, ReplaceTags: !p.Tagged})
+	}
+	if errors.Is(err, ErrNotFound) && !errors.Is(err, ErrOutcomeUnknown) {
 		return res, fmt.Errorf("%s: %w: it was completed or aborted", res.URL, ErrNoUpload)
 	}
-	if _, refused := Explain(err); err == nil || refused && ReasonOf(err) != ErrRepeatableETag {
+	if !mayComplete(err) {
 		if derr := p.unstage(context.WithoutCancel(ctx)); derr != nil {
 			g.leftStaged(ctx, at, derr)
 		}
 	}
 	return res, err
+}
+
+// mayComplete reports whether a completion that ended with err may succeed if it is repeated:
+// later, or with a higher sequence.
+func mayComplete(err error) bool {
+	r, refused := errors.AsType[*Refusal](err)
+	switch {
+	case err == nil:
+		return false
+	case !refused:
+		return !settled(err) && !errors.Is(err, ErrPreconditionFailed)
+	case r.Reason == ErrStale, r.Reason == ErrReplayed:
+		return r.Claim == nil && r.Held != nil && r.Held.Number == r.Offered.Number && !r.MayHaveApplied
+	}
+	return r.Reason == ErrOutcomeUnknown || !r.PossibleFrom.IsZero()
 }
 
 // errBegun stops the engine once a multipart write has begun.
@@ -336,9 +368,10 @@ func (b *beginning) prepare(ctx context.Context, w *write, v verdict, _ sighting
 		}
 		direct = usual == ETagUnique && (w.opts.SSE == "" || isKMS(w.opts.SSE))
 	}
-	if !direct {
+	if !direct || w.opts.Stage {
 		b.aside = w.stagingKey()
-		p.partsState.Staged = b.aside
+		// An object of a cold class can't be copied, or is billed for months.
+		p.partsState.Staged, p.Class, req.Headers.StorageClass = b.aside, req.Headers.StorageClass, ""
 	}
 	if err := b.begin(ctx, w, req); err != nil {
 		return ready, err

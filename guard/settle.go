@@ -74,7 +74,9 @@ func (w *write) done(ctx context.Context, v verdict, seen sighting, answer PutRe
 		w.g.uploads.learn(w.key, look{etag: answer.ETag, version: answer.VersionID, record: res.Record.String()}, *v.ledger)
 	}
 	now := Remembered{Record: res.Record}
-	if j.lasting {
+	// A delete that relied on a salted ETag would have no date, and so would drop the ledger.
+	// Every other write observes such an object anyway.
+	if j.lasting && (j.kind != ETagSalted || w.terms() == nil) {
 		now.ETag = answer.ETag
 	}
 	w.remember(ctx, now)

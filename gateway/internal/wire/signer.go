@@ -16,7 +16,7 @@ import (
 )
 
 // canonical returns the canonical request, with the headers that the client signed.
-func canonical(r *http.Request, query url.Values, c claim, payload string) (string, error) {
+func canonical(r *http.Request, query url.Values, c claim, payload string, space func(rune) bool) (string, error) {
 	path, err := url.PathUnescape(r.URL.EscapedPath())
 	if err != nil {
 		return "", bad("InvalidURI", "the path can't be read")
@@ -32,7 +32,7 @@ func canonical(r *http.Request, query url.Values, c claim, payload string) (stri
 			values = []string{strconv.FormatInt(r.ContentLength, 10)}
 		default:
 			for _, v := range r.Header.Values(name) {
-				values = append(values, strings.Join(strings.FieldsFunc(v, func(ch rune) bool { return ch == ' ' }), " "))
+				values = append(values, strings.Join(strings.FieldsFunc(v, space), " "))
 			}
 		}
 		b.WriteString(name + ":" + strings.Join(values, ",") + "\n")

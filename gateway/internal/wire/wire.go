@@ -8,6 +8,7 @@
 package wire
 
 import (
+	"context"
 	"crypto/subtle"
 	"fmt"
 	"net/http"
@@ -16,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 )
 
 // A Key is what a client signs with. Session is the token of temporary credentials, or "".
@@ -40,6 +42,8 @@ func bad(code, format string, args ...any) error {
 // A Verifier verifies signatures. Its Keys are fixed before the first request.
 type Verifier struct {
 	Keys []Key
+	// Lookup, if set, is asked for an access key id that is not among Keys.
+	Lookup func(ctx context.Context, access string) (Key, bool)
 	// Now is the clock. Default: time.Now.
 	Now func() time.Time
 }
@@ -108,7 +112,7 @@ func (v *Verifier) Verify(r *http.Request) (*Signed, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, err := v.key(c.access)
+	key, err := v.key(r.Context(), c.access)
 	if err != nil {
 		return nil, err
 	}
@@ -133,20 +137,29 @@ func (v *Verifier) Verify(r *http.Request) (*Signed, error) {
 		return nil, bad("InvalidRequest", "the header x-amz-content-sha256 is missing")
 	}
 	s := &Signed{Access: c.access, Presigned: c.presigned, key: key, date: c.date, region: c.region, payload: payload, signature: c.signature}
-	request, err := canonical(r, query, c, payload)
-	if err != nil {
-		return nil, err
+	// Signers disagree on the white space that is collapsed in a header's value: botocore and
+	// minio-go include tabs, and aws-sdk-go-v2 does not.
+	for _, space := range []func(rune) bool{func(ch rune) bool { return ch == ' ' }, unicode.IsSpace} {
+		request, err := canonical(r, query, c, payload, space)
+		if err != nil {
+			return nil, err
+		}
+		if s.signer().request(request) {
+			return s, nil
+		}
 	}
-	if !s.signer().request(request) {
-		return nil, deny("SignatureDoesNotMatch", "the signature does not match the request: the secret key is wrong, or the request was changed in transit")
-	}
-	return s, nil
+	return nil, deny("SignatureDoesNotMatch", "the signature does not match the request: the secret key is wrong, or the request was changed in transit")
 }
 
 // key looks up a key, using constant-time comparison.
-func (v *Verifier) key(access string) (Key, error) {
+func (v *Verifier) key(ctx context.Context, access string) (Key, error) {
 	for _, k := range v.Keys {
 		if subtle.ConstantTimeCompare([]byte(k.Access), []byte(access)) == 1 {
+			return k, nil
+		}
+	}
+	if v.Lookup != nil {
+		if k, ok := v.Lookup(ctx, access); ok && k.Secret != "" {
 			return k, nil
 		}
 	}

@@ -1,0 +1,178 @@
+package gateway_test
+
+import (
+	"context"
+	"iter"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/guard"
+)
+
+func (o *owner) deleteAll(keys ...string) (*s3.DeleteObjectsOutput, error) {
+	in := &s3.DeleteObjectsInput{Bucket: o.bucket, Delete: &types.Delete{}}
+	for _, key := range keys {
+		in.Delete.Objects = append(in.Delete.Objects, types.ObjectIdentifier{Key: &key})
+	}
+	return o.DeleteObjects(o.t.Context(), in)
+}
+
+// plain writes an object without the guard.
+func (w *world) plain(t testing.TB, key, body string) {
+	t.Helper()
+	_, err := w.store.Put(t.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(body))})
+	must(t, err)
+}
+
+// TestDeleteOfDeleted: the older owner's write is on its way when the newer one deletes the key.
+func TestDeleteOfDeleted(t *testing.T) {
+	w := localWorld(t)
+	m := w.meddle()
+	old := w.owner(t)
+	must(t, old.writes("k", "-k"))
+	m.around(func(_ context.Context, put func() error) error {
+		if err := w.owner(t).writes("-k", "-never"); err != nil {
+			t.Error(err)
+		}
+		return put()
+	})
+	refused(t, old.writes("k"), "PreconditionFailed", "already written with 2")
+	_, err := old.get("k")
+	refused(t, err, "NoSuchKey", "")
+	if _, err := old.guard.Stat(t.Context(), "never"); err == nil {
+		t.Error("a key that never had an object has a tombstone")
+	}
+}
+
+// TestRefusedDeletes: s3fs deletes a folder's name along with its files, and ignores the errors of
+// single keys.
+func TestRefusedDeletes(t *testing.T) {
+	w := localWorld(t)
+	w.plain(t, "out/a", "a")
+	w.plain(t, "out/b", "b")
+	var log strings.Builder
+	o := w.owner(t, func(o *gateway.Options) {
+		o.Scopes[0].Prefix, o.Logger = "out/", slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	})
+	_, err := o.deleteAll("out", "out/", "out/a", "out/b")
+	refused(t, err, "ObjectNotFenced", "out/a")
+	must(t, o.writes("out/c"))
+	out, err := o.deleteAll("out/a", "out/c")
+	if err != nil || len(out.Deleted) != 1 || len(out.Errors) != 1 {
+		t.Errorf("%+v, %v", out, err)
+	}
+	refused(t, o.writes("elsewhere"), "AccessDenied", "no fencing token")
+	must(t, o.writes("out/d"))
+	_, err = o.put("out/d", "", func(in *s3.PutObjectInput) { in.IfNoneMatch = new("*") })
+	refused(t, err, "PreconditionFailed", "")
+	o.server.Close() // waits for the events
+
+	var named []string
+	writes, more := o.gateway.Refused()
+	for _, w := range writes {
+		named = append(named, w.Operation+" "+w.Key+" "+w.Code)
+	}
+	if want := []string{"DeleteObjects out/a ObjectNotFenced", "DeleteObjects out/b ObjectNotFenced", "PutObject elsewhere AccessDenied"}; !slices.Equal(named, want) || more != 0 {
+		t.Errorf("%q and %d more, want %q", named, more, want)
+	}
+	counted, tombstones := 0, 0
+	for _, e := range o.events {
+		counted += e.Refused
+		if e.Tombstone {
+			tombstones++
+		}
+	}
+	if logged := strings.Count(log.String(), "msg=refused"); counted != 4 || logged != 4 || tombstones != 1 {
+		t.Errorf("%d refusals counted and %d logged, want 4; %d requests left tombstones, want 1", counted, logged, tombstones)
+	}
+}
+
+// bareListing is a store whose listings have no metadata, as on AWS. It calls listed, if set,
+// between listing and answering.
+type bareListing struct {
+	guard.Store
+	listed func()
+}
+
+func (s *bareListing) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
+	return func(yield func(guard.Listed, error) bool) {
+		var all []guard.Listed
+		for l, err := range s.Store.List(ctx, o) {
+			if err != nil {
+				yield(l, err)
+				return
+			}
+			l.Metadata = nil
+			all = append(all, l)
+		}
+		if s.listed != nil {
+			s.listed()
+		}
+		for _, l := range all {
+			if !yield(l, nil) {
+				return
+			}
+		}
+	}
+}
+
+// TestFolderOfTombstones: Spark takes any folder under _temporary for a task's output.
+func TestFolderOfTombstones(t *testing.T) {
+	test := func(t *testing.T, w *world) {
+		o := w.owner(t)
+		must(t, o.writes("t/a/0/task/p", "t/a/1", "t/b/1", "t/b/2", "t/c/1", "t/d/", "t/e/1", "t/f", "t/g/1"))
+		must(t, o.writes("-t/a/0/task/p", "-t/a/1", "-t/b/1", "-t/c/1", "-t/e/1", "-t/g/1"))
+		for _, size := range []int32{1, 2, 1000} {
+			var got []string
+			pages := s3.NewListObjectsV2Paginator(o.Client, &s3.ListObjectsV2Input{Bucket: o.bucket, Prefix: new("t/"), Delimiter: new("/"), MaxKeys: &size})
+			for pages.HasMorePages() {
+				page, err := pages.NextPage(t.Context())
+				must(t, err)
+				if *page.KeyCount == 0 {
+					t.Error("an empty page")
+				}
+				for _, p := range page.CommonPrefixes {
+					got = append(got, *p.Prefix)
+				}
+				for _, c := range page.Contents {
+					got = append(got, *c.Key)
+				}
+			}
+			if want := []string{"t/b/", "t/d/", "t/f"}; !slices.Equal(got, want) {
+				t.Errorf("in pages of %d: %q, want %q", size, got, want)
+			}
+		}
+	}
+	worlds(t, test)
+	t.Run("without metadata", func(t *testing.T) {
+		w := localWorld(t)
+		w.store = &bareListing{Store: w.store}
+		test(t, w)
+	})
+}
+
+// TestWrittenWhileListed: the listing has the tombstone, and the key has an object again.
+func TestWrittenWhileListed(t *testing.T) {
+	w := localWorld(t)
+	s := &bareListing{Store: w.store}
+	w.store = s
+	o := w.owner(t)
+	must(t, o.writes("k", "-k"))
+	etag := make(chan string, 1)
+	s.listed = func() {
+		out, err := o.put("k", "again")
+		must(t, err)
+		etag <- *out.ETag
+	}
+	out, err := o.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: o.bucket})
+	must(t, err)
+	if len(out.Contents) != 1 || *out.Contents[0].Size != 5 || *out.Contents[0].ETag != <-etag {
+		t.Errorf("%+v", out.Contents)
+	}
+}

@@ -1,0 +1,88 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// looksAtOnce is how many entries of a listing are checked concurrently.
+const looksAtOnce = 16
+
+// live returns the entries under prefix that a program may see, in order: neither tombstones nor
+// common prefixes that hold only tombstones. It returns fewer than want only if there are no more.
+func (g *Gateway) live(ctx context.Context, q *request, prefix string, o guard.WalkOptions, want int) ([]guard.Info, error) {
+	var entries []guard.Info
+	var doubtful []int // indexes into entries
+	dead := 0
+	check := func() error {
+		looks, ctx := errgroup.WithContext(ctx)
+		for _, i := range doubtful {
+			looks.Go(func() (err error) {
+				entries[i], err = g.look(ctx, q, entries[i])
+				return err
+			})
+		}
+		err := looks.Wait()
+		n := len(entries)
+		entries = slices.DeleteFunc(entries, func(e guard.Info) bool { return e.Key == "" })
+		dead, doubtful = dead+n-len(entries), nil
+		return err
+	}
+	o.Listed = true
+	for info, err := range q.of.Guard.Walk(ctx, prefix, &o) {
+		if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
+			return nil, err
+		}
+		// If the listing has metadata, Walk has left the tombstones out.
+		if info.Prefix && !q.of.ReadOnly || !info.Prefix && info.Metadata == nil && guard.MayBeTombstone(info.Size) {
+			doubtful = append(doubtful, len(entries))
+		}
+		entries = append(entries, info)
+		// The more tombstones there were, the further it pays to look ahead.
+		if len(doubtful) == looksAtOnce || len(entries) >= want+min(dead, looksAtOnce) {
+			if err := check(); err != nil || len(entries) >= want {
+				return entries, err
+			}
+		}
+	}
+	err := check()
+	return entries, err
+}
+
+// look checks an entry of a listing. It returns the entry to show, or the zero Info for none.
+func (g *Gateway) look(ctx context.Context, q *request, listed guard.Info) (guard.Info, error) {
+	if listed.Prefix {
+		below, err := g.live(ctx, q, listed.Key, guard.WalkOptions{}, 1)
+		if len(below) > 0 && err == nil || errors.Is(err, guard.ErrDenied) {
+			return listed, nil
+		}
+		return guard.Info{}, err
+	}
+	name := q.bucket + "\x00" + listed.Key + "\x00" + listed.ETag + "\x00" + listed.LastModified.UTC().Format(time.RFC3339Nano)
+	dead, known := g.tombs.get(name)
+	if !known {
+		now, err := q.of.Guard.Stat(ctx, listed.Key)
+		if isGone(err) {
+			return guard.Info{}, nil
+		}
+		if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
+			return guard.Info{}, err
+		}
+		dead = now.Record != nil && now.Record.State == guard.Deleted
+		if sameETag(now.ETag, listed.ETag) {
+			g.tombs.put(name, dead)
+		} else {
+			listed = now // it was written again, and what was listed may be a tombstone
+		}
+	}
+	if dead {
+		return guard.Info{}, nil
+	}
+	return listed, nil
+}
