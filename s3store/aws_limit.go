@@ -46,7 +46,7 @@ func (c limitClient) Do(r *http.Request) (*http.Response, error) {
 		}
 		return nil, err
 	}
-	resp, err := c.next.Do(out)
+	resp, err := sendOrReset(out, c.next.Do)
 	return resp, withoutQueries(err)
 }
 

@@ -180,7 +180,8 @@ func (f *flight) watch(ctx context.Context) context.Context {
 	f.lost = f.host.lost.Load() > 0
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { f.asked.Store(true) },
-		GotConn: func(httptrace.GotConnInfo) {
+		GotConn: func(c httptrace.GotConnInfo) {
+			resetOnClose(c.Conn)
 			f.got.Store(true)
 			f.host.found()
 		},

@@ -222,7 +222,12 @@ func (t limitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		return nil, err
 	}
-	resp, err := t.base.RoundTrip(out)
+	var resp *http.Response
+	if p.limit.IsZero() {
+		resp, err = t.base.RoundTrip(out)
+	} else {
+		resp, err = sendOrReset(out, t.base.RoundTrip)
+	}
 	if err == nil {
 		p.date, p.hasCode = date(resp.Header), resp.Header.Get("x-minio-error-code") != ""
 	}

@@ -1,0 +1,63 @@
+package s3store
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"reflect"
+)
+
+// resetOnClose makes closing c discard what has not been sent yet, and returns its socket, or
+// nil if it has none. Otherwise the kernel goes on delivering a request that was cancelled, or
+// whose process has ended, for as long as the store keeps reading.
+func resetOnClose(c net.Conn) *net.TCPConn {
+	for c != nil {
+		if socket, ok := c.(*net.TCPConn); ok {
+			_ = socket.SetLinger(0) // fails only if it is closed
+			return socket
+		}
+		c = wrapped(c)
+	}
+	return nil
+}
+
+// wrapped returns the connection below c, or nil. TLS has a method for it; other wrappers,
+// the AWS SDK's among them, embed it.
+func wrapped(c net.Conn) net.Conn {
+	if w, ok := c.(interface{ NetConn() net.Conn }); ok {
+		return w.NetConn()
+	}
+	v := reflect.Indirect(reflect.ValueOf(c))
+	if v.Kind() != reflect.Struct {
+		return nil
+	}
+	for i := range v.NumField() {
+		if f := v.Type().Field(i); f.Anonymous && f.IsExported() {
+			if below, ok := v.Field(i).Interface().(net.Conn); ok {
+				return below
+			}
+		}
+	}
+	return nil
+}
+
+// sendOrReset sends a request with a limit, and resets its connection if it is cancelled
+// before its answer. net/http does not close an HTTP/2 connection then: it queues the end of
+// the stream behind the body. Other requests on that connection lose their answers.
+func sendOrReset(r *http.Request, send func(*http.Request) (*http.Response, error)) (*http.Response, error) {
+	ctx, stop := r.Context(), func() bool { return false }
+	resp, err := send(r.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(c httptrace.GotConnInfo) {
+			if socket := resetOnClose(c.Conn); socket != nil && r.ContentLength != 0 {
+				stop()
+				stop = context.AfterFunc(ctx, func() { _ = socket.Close() })
+			}
+		},
+	})))
+	if err == nil || ctx.Err() == nil {
+		stop()
+		return resp, err
+	}
+	return nil, ctx.Err()
+}

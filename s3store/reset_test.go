@@ -1,0 +1,109 @@
+package s3store_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httptrace"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+)
+
+// A stalledListener's connections stop reading after a few kilobytes, until resume is closed.
+type stalledListener struct {
+	net.Listener
+	resume chan struct{}
+}
+
+func (l stalledListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	return &stalledConn{Conn: c, resume: l.resume}, err
+}
+
+type stalledConn struct {
+	net.Conn
+	read   int
+	resume chan struct{}
+}
+
+func (c *stalledConn) Read(p []byte) (int, error) {
+	if c.read > 32<<10 {
+		<-c.resume
+	}
+	n, err := c.Conn.Read(p)
+	c.read += n
+	return n, err
+}
+
+// A watchedConn wraps a connection as the AWS SDK does.
+type watchedConn struct{ net.Conn }
+
+// The whole body of a write waits in the sender's socket when the write is cancelled. A store
+// that reads on afterwards must not get the rest.
+func TestCancelledRequestStopsSending(t *testing.T) {
+	const size = 400 << 10
+	for _, sdk := range sdks {
+		for _, protocol := range []string{"plain", "tls", "h2"} {
+			t.Run(sdk.name+"/"+protocol, func(t *testing.T) {
+				got := make(chan error, 1)
+				s := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+					n, err := io.Copy(io.Discard, r.Body)
+					if err != nil {
+						err = fmt.Errorf("after %d bytes: %w", n, err)
+					}
+					got <- err
+				}))
+				resume := make(chan struct{})
+				s.Listener, s.EnableHTTP2, s.Config.ErrorLog = stalledListener{s.Listener, resume}, protocol == "h2", log.New(io.Discard, "", 0)
+				if protocol == "plain" {
+					s.Start()
+				} else {
+					s.StartTLS()
+				}
+				defer s.Close()
+				readOn := sync.OnceFunc(func() { close(resume) })
+				defer readOn()
+				var socket atomic.Pointer[net.TCPConn]
+				transport := s.Client().Transport.(*http.Transport)
+				transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+					c, err := new(net.Dialer).DialContext(ctx, network, address)
+					if err != nil {
+						return nil, err
+					}
+					socket.Store(c.(*net.TCPConn))
+					return &watchedConn{c}, socket.Load().SetWriteBuffer(2 * size)
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second) // if the socket has no room for it
+				defer cancel()
+				ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) {
+					time.AfterFunc(50*time.Millisecond, cancel) // its last bytes are flushed after this call
+				}})
+				_, err := sdk.open(client{url: s.URL, transport: transport, retries: 1}, t).Put(ctx, "k", guard.PutRequest{
+					Condition: guard.IfMatch(`"e"`).Within(guard.Limit{From: time.Now().Truncate(time.Second), For: time.Minute}),
+					Body:      guard.Bytes(make([]byte, size)),
+				})
+				if !errors.Is(err, ctx.Err()) || errors.Is(err, guard.ErrNotSent) {
+					t.Fatalf("put: %v", err)
+				}
+				if protocol != "h2" {
+					serverstest.Until(t, "the socket is closed", func() bool { return socket.Load().SetNoDelay(true) != nil })
+				}
+				time.Sleep(50 * time.Millisecond)
+				readOn()
+				if err := <-got; err == nil {
+					t.Error("the store got the whole body after the write was cancelled")
+				}
+			})
+		}
+	}
+}
