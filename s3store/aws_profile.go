@@ -9,8 +9,8 @@ import (
 
 // AWSProfile is a [guard.ProfileSource] with what AWS documents about its own buckets, so
 // that they need no proof: conditional writes, the kinds of ETags by encryption, and that
-// a request is refused after the time in its signature. Never use it for another store
-// that speaks S3.
+// a request is refused after the time in its signature. It does not check that the
+// store is AWS: use [Store.Guard], which does.
 //
 // Directory buckets accept no requests with a limit. Their ETags are unique.
 func AWSProfile(bucket string) guard.ProfileSource {

@@ -1,6 +1,9 @@
 // Package s3store creates a [guard.Store] from a bucket that speaks S3, through the SDK
 // that the program already uses: [New] takes an aws-sdk-go-v2 client, and [NewMinIO] a
-// minio-go client.
+// minio-go client. [Store.Guard] returns a guard that writes only to a store that is known to
+// be safe:
+//
+//	g := s3store.New(client, "bucket", nil).Guard(nil)
 //
 // The caller creates and configures the client. The package reads neither the environment
 // nor files, and no constructor sends a request.
@@ -10,6 +13,9 @@
 // one attempt, whatever retries the client is configured with, and its error says what is
 // known about that attempt. The errors are those of package guard; the SDK's own error can
 // be found with errors.As, as smithy.APIError or minio.ErrorResponse.
+//
+// A request that is cancelled stops being sent: the connections that a store has used are
+// reset when they are closed.
 package s3store
 
 import (

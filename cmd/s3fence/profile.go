@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/url"
-	"regexp"
 	"strings"
 	"time"
 
@@ -150,54 +148,40 @@ func (a *app) openProfileRoot(ctx context.Context, bucket string) (s opened, pre
 
 const awsEndpoint, localEndpoint = "aws", "local"
 
-const awsRegion = `[a-z]{2}(-gov|-iso[a-z]?)?-[a-z]+-[0-9]+`
-
-// awsHost matches the hosts of S3 itself. Other hosts under amazonaws.com, such as
-// EC2's and load balancers', belong to customers, and s3express is another store.
-// The SDK can build these names but not recognise them.
-var awsHost = regexp.MustCompile(`^(.+\.)?(` +
-	`s3|s3-external-1|s3-accelerate(\.dualstack)?|` +
-	`s3(-fips)?[.-]` + awsRegion + `|s3(-fips)?\.dualstack\.` + awsRegion + `|` +
-	`[^.]+\.s3-accesspoint(-fips)?(\.dualstack)?\.` + awsRegion + `|` +
-	`vpce-[^.]+\.s3\.` + awsRegion + `\.vpce` +
-	`)\.amazonaws\.com(\.cn)?$`)
-
 // endpointHost names an endpoint in a profile: "aws" for S3's own hosts.
 func endpointHost(endpoint string) (string, error) {
-	u, err := url.Parse(endpoint)
-	if err != nil || u.Host == "" {
+	name, err := s3store.EndpointName(endpoint)
+	if err != nil {
 		return "", usagef("endpoint %q is not a URL such as http://127.0.0.1:9000", endpoint)
 	}
-	if awsHost.MatchString(strings.ToLower(u.Hostname())) {
-		return awsEndpoint, nil
-	}
-	return strings.ToLower(u.Host), nil
+	return name, nil
 }
 
 // profileSource returns the source of the bucket's profile, or nil if none is needed.
 func (a *app) profileSource(ctx context.Context, bucket string, s opened) (guard.ProfileSource, error) {
 	off, err := a.noProfile()
-	switch {
-	case err != nil || s.endpoint == localEndpoint:
+	if err != nil || s.endpoint == localEndpoint {
 		return nil, err
-	case s.endpoint == awsEndpoint:
-		return s3store.AWSProfile(bucket), nil
 	}
-	rootBucket, root, err := a.profileRoot(bucket)
+	rootBucket, root, err := a.root(bucket)
 	if err != nil {
 		return nil, err
 	}
-	store := s.store
+	r := s
 	if rootBucket != bucket {
-		r, err := a.openStore(ctx, rootBucket)
-		if err != nil {
+		if r, err = a.openStore(ctx, rootBucket); err != nil {
 			return nil, err
 		}
-		store = r.store
 	}
-	read := guard.StoredProfile(store, root, s.endpoint, bucket)
+	read := s.store.(*s3store.Store).Profile(r.store, root)
+	if s.endpoint == awsEndpoint {
+		return read, nil
+	}
 	if off {
-		read = guard.GlanceProfile(store, root, s.endpoint, bucket)
+		if _, root, err = a.profileRoot(bucket); err != nil {
+			return nil, err
+		}
+		read = guard.GlanceProfile(r.store, root, s.endpoint, bucket)
 	}
 	return func(ctx context.Context) (guard.Profile, error) {
 		if p, ok := a.profiles[bucket]; ok {

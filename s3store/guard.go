@@ -1,0 +1,133 @@
+package s3store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"reflect"
+	"regexp"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// Guard returns a guard over the bucket that writes only if the store is known to be safe, as
+// the command s3fence does: see [Store.Profile]. It sends nothing. opts may be nil; a Profile
+// in it takes precedence.
+func (s *Store) Guard(opts *guard.Options) *guard.Guard { return guarded(s, s.Profile, opts) }
+
+// Guard is [Store.Guard] for a minio-go client.
+func (s *MinIOStore) Guard(opts *guard.Options) *guard.Guard { return guarded(s, s.Profile, opts) }
+
+func guarded(s guard.Store, profile func(guard.Store, string) guard.ProfileSource, opts *guard.Options) *guard.Guard {
+	var o guard.Options
+	if opts != nil {
+		o = *opts
+	}
+	if o.Profile == nil {
+		o.Profile = profile(o.RootStore, o.Root)
+	}
+	return guard.New(s, &o)
+}
+
+// Profile returns what is known about the bucket at the client's endpoint. AWS needs no
+// proof. Any other store goes by the profile that s3fence init or s3fence doctor --save has
+// saved, and is refused with [guard.ErrStoreUnsafe] if there is none or if it failed.
+// rootStore and root are those of [guard.Options].
+func (s *Store) Profile(rootStore guard.Store, root string) guard.ProfileSource {
+	return s.profile(s, rootStore, root, s.endpoint)
+}
+
+// Profile is [Store.Profile] for a minio-go client.
+func (s *MinIOStore) Profile(rootStore guard.Store, root string) guard.ProfileSource {
+	return s.profile(s, rootStore, root, func(context.Context) (string, error) {
+		return EndpointName(s.client.EndpointURL().String())
+	})
+}
+
+func (b bucket) profile(s, rootStore guard.Store, root string, endpoint func(context.Context) (string, error)) guard.ProfileSource {
+	switch {
+	case rootStore == nil:
+		rootStore = s
+	case rootStore.URL("") != s.URL(""): // a root in another bucket has a folder for each that it serves
+		root = strings.TrimLeft(strings.TrimRight(root, "/")+"/"+b.name, "/")
+	}
+	return func(ctx context.Context) (guard.Profile, error) {
+		at, err := endpoint(ctx)
+		switch {
+		case err != nil:
+			return guard.Profile{}, err
+		case at == awsEndpoint:
+			return AWSProfile(b.name)(ctx)
+		}
+		return guard.StoredProfile(rootStore, root, at, b.name)(ctx)
+	}
+}
+
+// endpoint names the client's endpoint, from a request that is not sent.
+func (s *Store) endpoint(ctx context.Context) (string, error) {
+	var (
+		base     *string
+		standard bool // the SDK's own rules choose the endpoint
+		to       *url.URL
+	)
+	_, err := s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.name, Key: aws.String("k")}, func(o *s3.Options) {
+		base = o.BaseEndpoint
+		standard = o.EndpointResolver == nil && //nolint:staticcheck // deprecated, and still in use
+			reflect.TypeOf(o.EndpointResolverV2) == reflect.TypeOf(s3.NewDefaultEndpointResolverV2())
+		o.Retryer, o.Credentials = aws.NopRetryer{}, nil
+		o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
+			to = r.URL
+			return nil, errors.ErrUnsupported
+		})
+	})
+	switch {
+	case standard && base == nil:
+		return awsEndpoint, nil
+	case standard:
+		return EndpointName(*base)
+	case to == nil && ctx.Err() != nil:
+		return "", ctx.Err()
+	case to == nil:
+		return "", &guard.Refusal{
+			Reason: guard.ErrStoreUnsafe, URL: "s3://" + s.name, Err: err,
+			Detail: "the client's endpoint is unknown; use an *s3.Client or a wrapper that passes on the options of a call, or set Options.Profile",
+		}
+	case strings.HasSuffix(to.Path, "/"+s.name+"/k"):
+		return EndpointName("//" + to.Host)
+	}
+	return EndpointName("//" + strings.TrimPrefix(to.Host, s.name+"."))
+}
+
+const awsEndpoint = "aws"
+
+const awsRegion = `[a-z]{2}(-gov|-iso[a-z]?)?-[a-z]+-[0-9]+`
+
+// awsHost matches the hosts of S3 itself. Other hosts under amazonaws.com, such as
+// EC2's and load balancers', belong to customers, and s3express is another store.
+// The SDK can build these names but not recognise them.
+var awsHost = regexp.MustCompile(`^(.+\.)?(` +
+	`s3|s3-external-1|s3-accelerate(\.dualstack)?|` +
+	`s3(-fips)?[.-]` + awsRegion + `|s3(-fips)?\.dualstack\.` + awsRegion + `|` +
+	`[^.]+\.s3-accesspoint(-fips)?(\.dualstack)?\.` + awsRegion + `|` +
+	`vpce-[^.]+\.s3\.` + awsRegion + `\.vpce` +
+	`)\.amazonaws\.com(\.cn)?$`)
+
+// EndpointName returns the name by which a [guard.Profile] knows the endpoint at a URL: "aws"
+// for the hosts of S3 itself, which need no profile, and otherwise the host with its port.
+func EndpointName(endpoint string) (string, error) {
+	u, err := url.Parse(endpoint)
+	if err != nil || u.Host == "" {
+		return "", fmt.Errorf("%w: endpoint %q is not a URL such as http://127.0.0.1:9000", guard.ErrInvalid, endpoint)
+	}
+	if awsHost.MatchString(strings.ToLower(u.Hostname())) {
+		return awsEndpoint, nil
+	}
+	return strings.ToLower(u.Host), nil
+}
