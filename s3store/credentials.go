@@ -10,12 +10,14 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"regexp"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/smithy-go"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
 )
@@ -62,8 +64,9 @@ func check(source string) string {
 }
 
 // unsigned returns the error for a request that could not be prepared, and so was not
-// sent. A transient failure is [guard.ErrNotSent] and is retried; any other is
-// [guard.ErrDenied] as well.
+// sent. A transient failure is [guard.ErrNotSent] and is retried. Any other is
+// [guard.ErrUnreachable] as well if the source of the credentials was not reached, and
+// otherwise [guard.ErrDenied].
 func unsigned(err error) error {
 	if strings.Contains(err.Error(), "Path-style addressing cannot be used") {
 		return fmt.Errorf("%w: %w", guard.ErrInvalid, &Cause{
@@ -71,8 +74,11 @@ func unsigned(err error) error {
 		})
 	}
 	c := cmp.Or(credentialsCause(err), &Cause{What: "the request could not be signed; check the region, the credentials and the endpoint"})
-	if transient(err) {
+	switch {
+	case transient(err):
 		return fmt.Errorf("%w: %w", c, err)
+	case notReached(err):
+		return fmt.Errorf("%w: %w: %w", guard.ErrUnreachable, c, err)
 	}
 	return fmt.Errorf("%w: %w: %w", guard.ErrDenied, c, err)
 }
@@ -97,7 +103,14 @@ func credentialsCause(err error) *Cause {
 		{strings.Contains(text, "failed to load credentials"), "CredentialsEndpointProvider"},
 		{service == "ec2imds" && !noMetadata(err), "EC2RoleProvider"},
 	} {
-		if s.is {
+		switch {
+		case s.is && notReached(err):
+			c := &Cause{What: "the source of the credentials, " + sourceName(s.source) + ", can't be reached", Advice: []string{"check the network and the source's address"}}
+			if service == "STS" {
+				c.Advice = append(c.Advice, "if the store has an STS of its own, name it in AWS_ENDPOINT_URL_STS")
+			}
+			return c
+		case s.is:
 			return &Cause{What: "the credentials could not be fetched from their source, " + sourceName(s.source), Advice: []string{renew(s.source)}}
 		}
 	}
@@ -109,6 +122,11 @@ func credentialsCause(err error) *Cause {
 		Cures:  []guard.Cure{{Kind: guard.CureCredentials}},
 		Advice: []string{"if the profile uses IAM Identity Center, sign in: aws sso login"},
 	}
+}
+
+// notReached reports whether a source of credentials gave no answer.
+func notReached(err error) bool {
+	return !noMetadata(err) && (errors.As(err, new(*smithyhttp.RequestSendError)) || errors.As(err, new(*url.Error)))
 }
 
 // noMetadata reports whether a metadata service was asked and did not answer at all, as

@@ -183,7 +183,11 @@ func tune(t *http.Transport) {
 	t.ResponseHeaderTimeout = answerTimeout
 	t.MaxIdleConns, t.MaxIdleConnsPerHost = idleConns, idleConns
 	// HTTP/2 would send all of them over one connection with one window.
-	t.ForceAttemptHTTP2 = false
+	t.Protocols = new(http.Protocols)
+	t.Protocols.SetHTTP1(true)
+	if t.TLSClientConfig != nil { // the transport that this was cloned from has added h2
+		t.TLSClientConfig.NextProtos = nil
+	}
 	dial := t.DialContext
 	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		c, err := dial(ctx, network, address)
@@ -250,9 +254,9 @@ func (a *app) awsConfig(ctx context.Context) (aws.Config, error) {
 	if a.noSign {
 		opts = append(opts, config.WithCredentialsProvider(aws.AnonymousCredentials{}))
 	}
-	cfg, err := config.LoadDefaultConfig(ctx, opts...)
+	cfg, err := loadAWS(ctx, opts...)
 	if err != nil {
-		return cfg, fmt.Errorf("read the AWS configuration: %w", err)
+		return cfg, err
 	}
 	a.aws = &cfg
 	return cfg, nil

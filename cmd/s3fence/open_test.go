@@ -45,7 +45,7 @@ func TestConnectionsAreKept(t *testing.T) {
 				// On a busy machine, this many handshakes can outlast the timeouts.
 				tr.TLSHandshakeTimeout, tr.ResponseHeaderTimeout = 0, 0
 				if secure {
-					tr.TLSClientConfig = s.Client().Transport.(*http.Transport).TLSClientConfig
+					tr.TLSClientConfig.RootCAs = s.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs
 				}
 			})
 			for range 3 {

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"errors"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/s3store"
+)
+
+// A role is assumed at the configured endpoint, and an endpoint that can't be reached is not
+// a denial. The HTTP client has no dialer: it records each host and refuses.
+func TestRolesUseTheEndpoint(t *testing.T) {
+	const (
+		role  = "[default]\nrole_arn = arn:aws:iam::111122223333:role/job\n"
+		keys  = "source_profile = keys\n[profile keys]\naws_access_key_id = A\naws_secret_access_key = B\n"
+		store = "http://store.invalid:9000"
+	)
+	token := filepath.Join(folderOf(t, map[string][]byte{"token": []byte("jwt")}), "token")
+	for name, c := range map[string]struct {
+		config string
+		env    map[string]string
+		host   string
+	}{
+		"environment":  {role + keys, map[string]string{"AWS_ENDPOINT_URL": store}, "store.invalid:9000"},
+		"profile":      {role + "endpoint_url = " + store + "\n" + keys, nil, "store.invalid:9000"},
+		"web identity": {"", map[string]string{"AWS_ENDPOINT_URL": store, "AWS_ROLE_ARN": "arn:aws:iam::111122223333:role/job", "AWS_WEB_IDENTITY_TOKEN_FILE": token}, "store.invalid:9000"},
+		"own STS":      {role + keys, map[string]string{"AWS_ENDPOINT_URL": store, "AWS_ENDPOINT_URL_STS": "http://sts.invalid"}, "sts.invalid"},
+		"only S3":      {role + keys, map[string]string{"AWS_ENDPOINT_URL_S3": store}, "sts.eu-west-1.amazonaws.com"},
+		"S3 itself":    {role + keys, map[string]string{"AWS_ENDPOINT_URL": "https://s3.eu-west-1.amazonaws.com"}, "sts.eu-west-1.amazonaws.com"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, kv := range os.Environ() {
+				if k, _, _ := strings.Cut(kv, "="); strings.HasPrefix(k, "AWS_") {
+					t.Setenv(k, "")
+					os.Unsetenv(k)
+				}
+			}
+			file := filepath.Join(folderOf(t, map[string][]byte{"config": []byte(c.config)}), "config")
+			t.Setenv("AWS_CONFIG_FILE", file)
+			t.Setenv("AWS_SHARED_CREDENTIALS_FILE", file+".none")
+			t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+			t.Setenv("AWS_REGION", "eu-west-1")
+			for k, v := range c.env {
+				t.Setenv(k, v)
+			}
+			var hosts []string
+			cfg, err := loadAWS(t.Context(), config.WithHTTPClient(smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
+				hosts = append(hosts, r.URL.Host)
+				return nil, &net.DNSError{Err: "no such host", Name: r.URL.Hostname(), IsNotFound: true}
+			})))
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, err = s3store.New(s3.NewFromConfig(cfg), "bucket", nil).Head(t.Context(), "k", guard.HeadOptions{})
+			if !slices.Equal(slices.Compact(hosts), []string{c.host}) {
+				t.Errorf("asked %v, want %s", hosts, c.host)
+			}
+			if reason, _, _ := outcomeOf(err); reason != "not-sent" || errors.Is(err, guard.ErrDenied) || !strings.Contains(err.Error(), "can't be reached") {
+				t.Errorf("%s: %v", reason, err)
+			}
+		})
+	}
+}
