@@ -241,6 +241,9 @@ func (a *app) publishSources(ctx context.Context, dir string, p publishFlags) (f
 		if err == nil && len(files) == publish.MaxFiles {
 			err = usagef("%s has more than %d files, the limit of a set", dir, publish.MaxFiles)
 		}
+		if err == nil && f.Size > guard.MaxObject {
+			err = usagef("%s has %s; an object can have at most 5 TiB: split the file, or leave it out with --exclude", printable(f.Path), humanize.IBytes(uint64(f.Size)))
+		}
 		if err != nil {
 			return nil, 0, err
 		}

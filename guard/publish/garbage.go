@@ -73,7 +73,7 @@ func (p *Publisher) garbage(ctx context.Context, dataset string, keep time.Durat
 				return err
 			}
 			from = l.Key
-			number, _, ok := DataKey(l.Key[len(dataset):])
+			number, _, ok := inFolder(l.Key[len(dataPrefix(dataset)):]) // other folders may hold other datasets
 			if !ok || number >= m.Record.Number || used[l.Key] {
 				continue
 			}

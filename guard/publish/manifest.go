@@ -70,14 +70,22 @@ func parseFolder(s string) (number int64, id guard.WriteID, err error) {
 // for any other key.
 func DataKey(key string) (number int64, id guard.WriteID, ok bool) {
 	for rest := key; ; {
-		if _, rest, ok = strings.Cut(rest, "/data/"); !ok {
+		at := strings.Index(rest, "/data/")
+		if at < 0 {
 			return 0, guard.WriteID{}, false
 		}
-		folder, name, _ := strings.Cut(rest, "/")
-		if number, id, err := parseFolder(folder); err == nil && name != "" {
+		rest = rest[at+len("/data"):] // the slash may begin the next match
+		if number, id, ok := inFolder(rest[1:]); ok {
 			return number, id, true
 		}
 	}
+}
+
+// inFolder is DataKey for a path that begins with the folder of a publish.
+func inFolder(path string) (number int64, id guard.WriteID, ok bool) {
+	folder, name, _ := strings.Cut(path, "/")
+	number, id, err := parseFolder(folder)
+	return number, id, err == nil && name != ""
 }
 
 // checkDataset returns an error for an invalid dataset name.

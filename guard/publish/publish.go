@@ -131,6 +131,9 @@ func (p *publication) check(scope string, number int64) error {
 	if err := checkDataset(p.dataset); err != nil {
 		return err
 	}
+	if _, _, ok := DataKey(ManifestKey(p.dataset)); ok {
+		return invalid("dataset %q is inside the folder of a published set, and would be removed with that set: choose another prefix", p.dataset)
+	}
 	if err := guard.CheckPut(scope, ManifestKey(p.dataset), &guard.PutOptions{
 		SSE: p.o.SSE, SSEKMSKeyID: p.o.SSEKMSKeyID, Sequence: p.o.Sequence, PartSize: p.o.PartSize,
 	}); err != nil {
@@ -298,6 +301,9 @@ func (p *publication) open(ctx context.Context, i int) (body guard.Body, done fu
 	body, done, err = p.files[i].Open()
 	if err != nil {
 		return body, nil, fmt.Errorf("open %q: %w", f.Name, err)
+	}
+	if body.Size() > guard.MaxObject {
+		return body, nil, errors.Join(invalid("%q has %d bytes; an object can have at most %d", f.Name, body.Size(), int64(guard.MaxObject)), done())
 	}
 	sum, err := f.Checksum.Of(ctx, body)
 	if err != nil {
