@@ -222,7 +222,7 @@ const copiesAtOnce = 8
 // copy has the store copy the object into the parts of an upload.
 func (a *copying) copy(ctx context.Context, w *write, v verdict, seen sighting) error {
 	src := a.source
-	cuts, err := w.cuts(src.Size, v.partSize(src.Size, copyPart))
+	cuts, err := w.cuts(v, src.Size, copyPart)
 	if err != nil {
 		return err
 	}

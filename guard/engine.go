@@ -106,6 +106,9 @@ func (w *write) lookAgain(ctx context.Context, before sighting, cause error) (si
 	c := classify(cause)
 	switch c {
 	case final:
+		if w.dropLimit(before, cause) {
+			return w.observe(ctx)
+		}
 		if errors.Is(cause, ErrUnsupported) {
 			cause = w.refusal(ErrStoreUnsafe, nil, cause)
 		}
@@ -113,8 +116,10 @@ func (w *write) lookAgain(ctx context.Context, before sighting, cause error) (si
 	case unknown:
 		w.lost = cause
 		w.settled = time.Time{}
-		if t := w.terms(); t != nil && !before.uniqueETag && !before.date.IsZero() && before.exists {
+		if t := w.terms(); t != nil && !before.uniqueETag && !before.date.IsZero() && before.exists && before.etag != w.lostUnlimited {
 			w.settled = before.date.Add(t.q())
+		} else {
+			w.lostUnlimited = before.etag
 		}
 	}
 	if c != moved {

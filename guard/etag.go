@@ -56,11 +56,12 @@ func (e etags) asked(f form) form {
 	return f
 }
 
-// uniqueObject reports whether no other write of the key gets the object's ETag.
-func (e etags) uniqueObject(o Object) bool {
+// looksUnique reports whether the object's ETag is probably unique. An observation can't prove
+// it: an object may have been re-encrypted with KMS under its MD5 ETag, and its parts may have
+// been cut without salt.
+func (e etags) looksUnique(o Object) bool {
 	_, parts, many := strings.Cut(strings.Trim(o.ETag, `"`), "-")
-	cut := many && parts != "1" && o.Metadata[RecordKey] != "" // split at random by a guard
-	return e.all || e.kms(o.SSE) || cut
+	return e.kms(o.SSE) || many && parts != "1" && o.Metadata[RecordKey] != ""
 }
 
 // A judgement is what an ETag turned out to be.

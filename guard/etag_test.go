@@ -65,7 +65,7 @@ func TestETagForms(t *testing.T) {
 		looks          ETagKind
 	}{
 		{"one PUT", plain, Object{ETag: `"` + md5OfX + `"`, Headers: fenced}, false, true, ETagRepeatable},
-		{"a store of unique ETags", unique, Object{ETag: md5OfX}, true, false, ETagRepeatable},
+		{"a store of unique ETags", unique, Object{ETag: md5OfX}, false, false, ETagRepeatable},
 		{"KMS", plain, Object{ETag: md5OfX, SSE: "aws:kms"}, true, false, ETagRepeatable},
 		{"KMS that repeats", repeats, Object{ETag: md5OfX, SSE: "aws:kms:dsse"}, false, false, ETagRepeatable},
 		{"parts cut by a guard", plain, Object{ETag: `"` + md5OfX + `-2"`, Headers: fenced}, true, false, ""},
@@ -73,7 +73,7 @@ func TestETagForms(t *testing.T) {
 		{"parts cut by others", plain, Object{ETag: md5OfX + "-2"}, false, false, ""},
 		{"no hash", plain, Object{ETag: `"0x8DC"`}, false, false, ETagUnique},
 	} {
-		if got := tt.e.uniqueObject(tt.object); got != tt.unique {
+		if got := tt.e.looksUnique(tt.object); got != tt.unique {
 			t.Errorf("%s: unique %v", tt.name, got)
 		}
 		if got := tt.e.isDigest(tt.object.ETag, tt.object.SSE); got != tt.digest {

@@ -50,6 +50,10 @@ type write struct {
 	// settled is the store's date from which none of the write's lost requests can be applied.
 	// It is zero if that is never certain.
 	settled time.Time
+	// lostUnlimited is the ETag that a lost request without a limit can still replace.
+	lostUnlimited string
+	// sentLimit: the last committing request had a limit. limitRefused: one was not allowed.
+	sentLimit, limitRefused bool
 	// looked is the first observation of the object in its current state.
 	looked look
 	res    *Result

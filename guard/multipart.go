@@ -20,9 +20,10 @@ const (
 	MaxParts = 10_000
 	// MaxObject is the largest object, in bytes.
 	MaxObject = 5 << 40
-	// minSalted is the smallest body whose parts can be cut in enough ways (2^20) for the ETag
-	// to be unique.
-	minSalted = MinPart + 1<<20
+	// minCuts is how many part sizes a salted upload chooses from, at least.
+	minCuts = 1 << 20
+	// minSalted is the smallest body that can be cut in that many ways.
+	minSalted = MinPart + minCuts
 )
 
 // A multipart is a multipart upload in progress.
@@ -96,12 +97,12 @@ const (
 // time-limited. The store assembles that many quickly.
 const limitedParts = 255
 
-// partSize returns the part size for a body. The preferred size is least.
-func (v verdict) partSize(body, least int64) int64 {
+// mostParts returns how many parts a body of known size should have at most.
+func (v verdict) mostParts() int64 {
 	if v.limit.IsZero() {
-		return least
+		return MaxParts
 	}
-	return max(least, min(body/limitedParts, MaxSinglePart))
+	return limitedParts
 }
 
 // inOne sets the ledger of a single-part upload, which is completed immediately.
@@ -251,24 +252,33 @@ func (m *multipart) close(ctx context.Context, w *write) {
 	}
 }
 
-// cuts returns the sizes of the parts of a body, of about partSize each. A body that is large
-// enough has a first part of random size, and so a unique ETag: the ETag of an upload is a
-// hash of its parts' hashes.
-func (w *write) cuts(size, partSize int64) ([]int64, error) {
-	if size < minSalted {
-		return []int64{size}, nil
-	}
-	partSize = max(partSize, (size+MaxParts-2)/(MaxParts-1))
-	// All but the last are at least MinPart, and the last has a byte or more.
-	room := min(partSize, size-1) - MinPart
+// saltedPartSize draws the size of all parts but the last from at least minCuts values, which
+// makes the ETag unique: the ETag of an upload is a hash of its parts' hashes. The size is a
+// little under preferred, unless the body, of minSalted bytes or more, would then have more
+// than most parts. The parts are equal because R2 accepts no others.
+func (w *write) saltedPartSize(body, preferred, most int64) (int64, error) {
+	least := max(MinPart, (body+most-1)/most)
+	above := min(max(preferred, least+minCuts), body, MaxSinglePart)
+	from := min(max(least, above-above/4), above-minCuts)
 	var salt [8]byte
 	if _, err := io.ReadFull(w.g.rand, salt[:]); err != nil {
+		return 0, err
+	}
+	return from + int64(binary.BigEndian.Uint64(salt[:])%uint64(above-from)), nil
+}
+
+// cuts returns the sizes of the parts of a body: salted, if it is large enough.
+func (w *write) cuts(v verdict, body, preferred int64) ([]int64, error) {
+	if body < minSalted {
+		return []int64{body}, nil
+	}
+	size, err := w.saltedPartSize(body, preferred, v.mostParts())
+	if err != nil {
 		return nil, err
 	}
-	first := MinPart + int64(binary.BigEndian.Uint64(salt[:])%uint64(room+1))
-	cuts := []int64{first}
-	for left := size - first; left > 0; left -= cuts[len(cuts)-1] {
-		cuts = append(cuts, min(left, partSize))
+	var cuts []int64
+	for left := body; left > 0; left -= size {
+		cuts = append(cuts, min(left, size))
 	}
 	return cuts, nil
 }

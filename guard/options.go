@@ -36,7 +36,8 @@ type PutOptions struct {
 	// ExpectAbsent is a hint that does no harm if wrong: in a bucket without versions, the
 	// first request is the write itself, so that a new key takes one request.
 	ExpectAbsent bool
-	// PartSize is the approximate part size for a large body, in bytes. Default:
+	// PartSize is the approximate part size for a large body, in bytes: the salt makes the
+	// parts up to a quarter smaller, or up to 1 MiB larger than [MinPart]. Default:
 	// [DefaultPartSize], and twice that for a Body of 256 MiB or more. It grows if more than
 	// [MaxParts] parts would be needed.
 	PartSize int64

@@ -40,6 +40,7 @@ func (w *write) condition(v verdict) Condition {
 // timeout, because the rule bounds its lifetime, including inside the store.
 func (w *write) within(ctx context.Context, v verdict, do func(context.Context, Condition) (PutResult, error)) (PutResult, error) {
 	c := w.condition(v)
+	w.sentLimit = !c.Limit().IsZero()
 	if v.limit.IsZero() {
 		return do(ctx, c)
 	}

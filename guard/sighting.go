@@ -29,7 +29,7 @@ func (w *write) observe(ctx context.Context) (sighting, error) {
 	}
 	seen := sighting{
 		exists: true, etag: obj.ETag, record: obj.Metadata[RecordKey], object: obj,
-		date: obj.Date, recent: obj.Metadata[RecentKey], uniqueETag: w.g.etags().uniqueObject(obj),
+		date: obj.Date, recent: obj.Metadata[RecentKey], uniqueETag: w.uniqueETag(obj, before),
 	}
 	if l := (look{obj.ETag, obj.VersionID, seen.record, obj.Date}); w.looked.date.IsZero() || !w.looked.same(l) {
 		w.looked = l
@@ -60,6 +60,26 @@ func (w *write) observe(ctx context.Context) (sighting, error) {
 		}
 	}
 	return seen, err
+}
+
+// uniqueETag reports whether no other write gets the object's ETag: the store gives every write
+// its own, or the remembered write saw that it got one.
+func (w *write) uniqueETag(obj Object, last Remembered) bool {
+	e := w.g.etags()
+	written := last.ETag != "" && sameETag(last.ETag, obj.ETag) && last.Record.String() == obj.Metadata[RecordKey]
+	return e.all || written || w.limitRefused && e.looksUnique(obj)
+}
+
+// dropLimit reports whether a write that failed with cause should go on without a limit. Where a
+// policy or the client allows no limits, no guard replaces objects with ETags that can come back,
+// so an ETag that looks unique needs none.
+func (w *write) dropLimit(before sighting, cause error) bool {
+	refused := errors.Is(cause, ErrDenied) || errors.Is(cause, ErrUnsupported)
+	if !refused || !w.sentLimit || w.limitRefused || !w.g.etags().looksUnique(before.object) {
+		return false
+	}
+	w.limitRefused = true
+	return true
 }
 
 // differs reports whether obj, which carries our exact record, is known to hold different
@@ -103,6 +123,9 @@ func (w *write) recall(ctx context.Context) Remembered {
 	if err != nil {
 		w.g.log.WarnContext(ctx, "the last write can't be recalled; checking the object instead", "url", w.res.URL, "error", err)
 		return Remembered{}
+	}
+	if isMultipart(r.ETag) {
+		r.ETag = "" // a state file may hold that of an upload without salt
 	}
 	return r
 }

@@ -19,6 +19,13 @@ func (g *Guard) stagingKey(id WriteID) string {
 	return RootKey(root, stagingName+id.String())
 }
 
+// staged returns req for a staging key. The storage class applies only to the copy: an archived
+// object can't be copied, and the other cold classes bill for 30 days or more.
+func staged(req UploadRequest) UploadRequest {
+	req.Headers.StorageClass = ""
+	return req
+}
+
 // completesAfterChange reports whether the store completes an upload over an object that was
 // written since the upload began.
 func (w *write) completesAfterChange(ctx context.Context) (bool, error) {

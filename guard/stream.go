@@ -31,6 +31,18 @@ func shrink(ctx context.Context, buffers chan []byte, n int) chan []byte {
 	return fewer
 }
 
+// upTo reads n bytes, or fewer and returns io.EOF. It allocates as the bytes arrive.
+func (s *stream) upTo(ctx context.Context, n int64) (b []byte, err error) {
+	for err == nil && int64(len(b)) < n {
+		grown := make([]byte, min(n, max(DefaultPartSize, 4*int64(len(b)))))
+		had := copy(grown, b)
+		var read int
+		read, err = s.fill(ctx, grown[had:])
+		b = grown[:had+read]
+	}
+	return b, err
+}
+
 // fill reads until b is full or the stream ends, in which case it returns io.EOF. It abandons
 // a read in progress when the context ends.
 func (s *stream) fill(ctx context.Context, b []byte) (n int, err error) {

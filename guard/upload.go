@@ -27,6 +27,8 @@ type upload struct {
 	stream *stream
 	// copied builds the object from the staged bytes; nil if nothing was staged.
 	copied *copying
+	// assembled: there may be a staged object.
+	assembled bool
 }
 
 // form is salted if the body is large enough, unless the store can't be trusted with parts. A
@@ -111,7 +113,7 @@ func (u *upload) prepare(ctx context.Context, w *write, v verdict, seen sighting
 	if !inParts || err != nil {
 		return ready, err
 	}
-	cuts, err := w.cuts(w.body.Size(), v.partSize(w.body.Size(), w.opts.partSizeOf(w.body.Size())))
+	cuts, err := w.cuts(v, w.body.Size(), w.opts.partSizeOf(w.body.Size()))
 	if err != nil {
 		return ready, err
 	}
@@ -143,7 +145,11 @@ func (u *upload) onePart(ctx context.Context, w *write, v verdict) error {
 
 // sendAll sends the parts that next returns, up to io.EOF. There are enough of them to take a while.
 func (u *upload) sendAll(ctx context.Context, w *write, glance func(context.Context) error, next func(context.Context) (part Body, done func(), err error)) (prepared, error) {
-	if err := u.begin(ctx, w, w.upload()); err != nil {
+	req := w.upload()
+	if u.aside != "" {
+		req = staged(req)
+	}
+	if err := u.begin(ctx, w, req); err != nil {
 		return ready, err
 	}
 	u.salted = true
@@ -170,6 +176,7 @@ func (u *upload) sendAll(ctx context.Context, w *write, glance func(context.Cont
 		}, nil
 	})
 	if err == nil && u.aside != "" {
+		u.assembled = true
 		u.copied, err = u.assemble(ctx, w)
 	}
 	if err == nil {
@@ -238,11 +245,14 @@ func (u *upload) choose(ctx context.Context, w *write, seen sighting) error {
 // close discards what did not become the object, and what was staged for it.
 func (u *upload) close(ctx context.Context, w *write) {
 	u.multipart.close(ctx, w)
-	if u.copied == nil {
+	if u.copied != nil {
+		u.copied.close(ctx, w)
+	}
+	if !u.assembled {
 		return
 	}
-	u.copied.close(ctx, w)
-	at := u.copied.origin.Key
+	u.assembled = false
+	at := w.stagingKey()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 	defer cancel()
 	if err := w.g.Retry(ctx, func(ctx context.Context) error {
@@ -256,27 +266,26 @@ func (u *upload) close(ctx context.Context, w *write) {
 // prepareStream reads the stream and sends it in parts. A short stream becomes the body
 // instead, and the write must be decided again.
 func (u *upload) prepareStream(ctx context.Context, w *write, glance func(context.Context) error) (prepared, error) {
-	s, size := u.stream, w.opts.partSize()
+	s := u.stream
 	if s.spent {
 		return ready, fmt.Errorf("%w: %w", ErrRejected, errSpent)
 	}
 	s.spent = true
-	first := make([]byte, max(size, minSalted))
-	n, err := s.fill(ctx, first)
+	first, err := s.upTo(ctx, max(w.opts.partSize(), minSalted))
 	if err != nil && err != io.EOF {
 		return ready, err
 	}
 	if err == io.EOF {
 		// It fits into one part: a body like any other. Whether that may replace the
 		// object depends on its size.
-		w.body, u.stream = Bytes(first[:n]), nil
+		w.body, u.stream = Bytes(first), nil
 		w.res.Bytes = s.read
 		return decideAgain, nil
 	}
 	if err := w.multipartSafe(); err != nil {
 		return ready, err
 	}
-	cuts, err := w.cuts(int64(len(first))+1, int64(len(first))) // the first cut is salted
+	size, err := w.saltedPartSize(int64(len(first)), w.opts.partSize(), MaxParts)
 	if err != nil {
 		return ready, err
 	}
@@ -294,9 +303,9 @@ func (u *upload) prepareStream(ctx context.Context, w *write, glance func(contex
 			return Body{}, nil, fmt.Errorf("%w: the stream does not end within %d parts, of %d bytes in all", ErrRejected, MaxParts, s.read)
 		}
 		if parts == 0 {
-			rest = first[cuts[0]:]
+			rest = first[size:]
 			parts++
-			return Bytes(first[:cuts[0]]), func() {}, nil
+			return Bytes(first[:size]), func() {}, nil
 		}
 		if parts > 0 && parts%growEvery == 0 && size < MaxSinglePart/2 {
 			size *= 2

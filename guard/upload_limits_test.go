@@ -32,9 +32,9 @@ func (s *sizing) UploadPart(_ context.Context, _ guard.Upload, n int, b guard.Bo
 // ones would take GiBs of memory, so their sizes are calculated.
 func TestUploadOfAllThatFits(t *testing.T) {
 	const every, seen = 900, 2000
-	for _, partSize := range []int64{guard.MinPart, guard.DefaultPartSize + 1} {
+	for partSize, smallest := range map[int64]int64{guard.MinPart: guard.MinPart, guard.DefaultPartSize + 1: 6*mib + 1} {
 		grown := func(n int) int64 { // the size of the n-th part, from 0
-			size := partSize
+			size := smallest
 			for range n / every {
 				if size < guard.MaxSinglePart/2 {
 					size *= 2
@@ -47,15 +47,15 @@ func TestUploadOfAllThatFits(t *testing.T) {
 		for n := range seen {
 			size += grown(n)
 		}
-		res, err := newGuard(s).PutStream(t.Context(), token(t, 5), "k", io.LimitReader(zeros{}, size), &guard.PutOptions{PartSize: partSize, Concurrency: 1})
+		g := guard.New(s, &guard.Options{Rand: salts(0), RootStore: mems3.New()})
+		res, err := g.PutStream(t.Context(), token(t, 5), "k", io.LimitReader(zeros{}, size), &guard.PutOptions{PartSize: partSize, Concurrency: 1, WriteID: guard.WriteID{1}})
 		if err != nil || res.Bytes != size {
 			t.Fatalf("%d: %+v, %v", partSize, res, err)
 		}
 		var total int64
 		for n, p := range s.parts {
 			total += p
-			// The first is cut by the salt, and the last is what is left.
-			if want := grown(n); n > 0 && n < len(s.parts)-1 && p != want {
+			if want := grown(n); p != want {
 				t.Fatalf("%d: part %d has %d bytes, want %d", partSize, n+1, p, want)
 			}
 		}

@@ -1,0 +1,281 @@
+package guard_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/internal/noise"
+)
+
+// salts is a source of randomness that yields one big-endian number, again and again.
+type salts uint64
+
+func (s salts) Read(b []byte) (int, error) {
+	for i := range b {
+		b[i] = byte(s >> (8 * (7 - i%8)))
+	}
+	return len(b), nil
+}
+
+// Whatever the part size, 2^20 salts give 2^20 different cuts. All parts but the last are equal,
+// as R2 requires, and within S3's limits.
+func TestSaltWithEveryPartSize(t *testing.T) {
+	const ways = 1 << 20
+	for _, partSize := range []int64{0, guard.MinPart, guard.MinPart + 1, 6*mib - 1, 6 * mib, 64 * mib, guard.MaxSinglePart} {
+		for _, size := range []int64{6 * mib, 6*mib + 1, 11 * mib, 300 * mib, 50_000 * mib, guard.MaxObject} {
+			for _, stream := range []bool{false, true} {
+				if stream && size > 11*mib {
+					continue
+				}
+				cut := func(salt salts) int64 {
+					s := &sizing{counting{Store: mems3.New()}}
+					s.Overwrite("k", "old", nil)
+					g := guard.New(s, &guard.Options{Rand: salt, RootStore: mems3.New()})
+					o := &guard.PutOptions{PartSize: partSize, Adopt: true, WriteID: guard.WriteID{1}}
+					var err error
+					if stream {
+						_, err = g.PutStream(t.Context(), token(t, 5), "k", io.LimitReader(zeros{}, size), o)
+					} else {
+						_, err = g.Put(t.Context(), token(t, 5), "k", guard.ReaderAt(nothing{}, size), o)
+					}
+					n := len(s.parts)
+					if err != nil || n < 2 || n > guard.MaxParts {
+						t.Fatalf("%d by %d: %d parts, %v", size, partSize, n, err)
+					}
+					common, rest := s.parts[0], s.parts[n-1]
+					if len(slices.Compact(s.parts[:n-1])) != 1 || common < guard.MinPart || common > guard.MaxSinglePart || rest < 1 || rest > common || common*int64(n-1)+rest != size {
+						t.Fatalf("%d by %d, stream %v: %d parts, the first of %d, the last of %d", size, partSize, stream, n, common, rest)
+					}
+					return common
+				}
+				if spread := cut(ways-1) - cut(0); spread != ways-1 {
+					t.Errorf("%d by %d, stream %v: the cuts span %d bytes", size, partSize, stream, spread)
+				}
+			}
+		}
+	}
+}
+
+// An older owner completes, or remembers its ETag, while a newer one writes the same bytes with
+// the smallest part size.
+func TestSameBytesInSmallestParts(t *testing.T) {
+	b := noise.Bytes(2, 11*mib)
+	o := &guard.PutOptions{PartSize: guard.MinPart, StrictETag: true}
+	for _, f := range uploadForms(t) {
+		for _, remembered := range []bool{false, true} {
+			m := mems3.New()
+			older := newGuard(m)
+			if _, err := f.put(older, token(t, 2), "k", b, o); err != nil {
+				t.Fatal(err)
+			}
+			newer := func() {
+				if _, err := f.put(newGuard(m), token(t, 4), "k", b, o); err != nil {
+					t.Error(err)
+				}
+			}
+			var err error
+			if remembered {
+				newer()
+				_, err = older.Delete(t.Context(), token(t, 3), "k", nil)
+			} else {
+				m.Before = beforeFirst(m, "complete", newer)
+				_, err = f.put(newGuard(m), token(t, 3), "k", b, o)
+			}
+			wantRefusal(t, err, guard.ErrStale)
+		}
+	}
+}
+
+// beforeFirst returns a hook that runs meanwhile before the first request of kind op is decided.
+func beforeFirst(m *mems3.Store, op string, meanwhile func()) func(string, string) error {
+	return func(o, _ string) error {
+		if o == op {
+			m.Before = nil
+			meanwhile()
+		}
+		return nil
+	}
+}
+
+// putUnsalted writes b in parts of 5 MiB, as earlier releases did with that part size, and
+// returns what they remembered.
+func putUnsalted(t *testing.T, m *mems3.Store, n int64, b []byte) guard.Remembered {
+	t.Helper()
+	ctx, tok := t.Context(), token(t, n)
+	r := guard.Record{Issuer: tok.Issuer(), Scope: tok.Scope(), Number: n, Sequence: 1, WriteID: guard.WriteID{byte(n)}, State: guard.Live}
+	up, err := m.CreateUpload(ctx, "k", guard.UploadRequest{Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: r.String()}}})
+	req := guard.CompleteRequest{Condition: guard.IfAbsent()}
+	if old := m.Newest("k").ETag; old != "" {
+		req.Condition = guard.IfMatch(old)
+	}
+	for chunk := range slices.Chunk(b, guard.MinPart) {
+		p, perr := m.UploadPart(ctx, up, len(req.Parts)+1, guard.Bytes(chunk))
+		req.Parts, err = append(req.Parts, p), errors.Join(err, perr)
+	}
+	res, cerr := m.CompleteUpload(ctx, up, req)
+	if err = errors.Join(err, cerr); err != nil {
+		t.Fatal(err)
+	}
+	return guard.Remembered{Record: r, ETag: res.ETag}
+}
+
+func TestUnsaltedUploadsOfEarlierReleases(t *testing.T) {
+	b := noise.Bytes(2, 11*mib)
+	t.Run("in a state file", func(t *testing.T) {
+		m := mems3.New()
+		memory := &mapMemory{m: map[string]guard.Remembered{"k": putUnsalted(t, m, 2, b)}}
+		putUnsalted(t, m, 4, b)
+		_, err := guard.New(m, &guard.Options{Memory: memory}).Delete(t.Context(), token(t, 3), "k", nil)
+		wantRefusal(t, err, guard.ErrStale)
+	})
+	t.Run("observed", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			m := mems3.New()
+			putUnsalted(t, m, 2, b)
+			m.Before = beforeFirst(m, "put", func() {
+				time.Sleep(45 * time.Second)
+				putUnsalted(t, m, 4, b)
+			})
+			_, err := limitedGuard(m).Delete(t.Context(), token(t, 3), "k", nil)
+			wantRefusal(t, err, guard.ErrStale)
+		})
+	})
+}
+
+// reencrypted reports the write with number 2 as encrypted with KMS, under its MD5 ETag, as AWS
+// does after UpdateObjectEncryption.
+type reencrypted struct{ *mems3.Store }
+
+func (s reencrypted) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+	obj, err := s.Store.Head(ctx, key, o)
+	if r, perr := guard.ParseRecord(obj.Metadata[guard.RecordKey]); perr == nil && r.Number == 2 {
+		obj.SSE = "aws:kms"
+	}
+	return obj, err
+}
+
+func TestReencryptedObjectKeepsItsETag(t *testing.T) {
+	for _, later := range []time.Duration{0, 2 * guard.H} {
+		synctest.Test(t, func(t *testing.T) {
+			s := reencrypted{mems3.New()}
+			mustPut(t, limitedGuard(s), 2, "k", "same", nil)
+			s.Before = beforeFirst(s.Store, "put", func() {
+				mustPut(t, limitedGuard(s), 4, "k", "other", nil)
+				time.Sleep(later)
+				mustPut(t, limitedGuard(s), 5, "k", "same", nil)
+			})
+			if _, err := limitedGuard(s).Put(t.Context(), token(t, 3), "k", guard.Bytes([]byte("late")), nil); err == nil || s.Body("k") != "same" {
+				t.Errorf("after %s: %q, %v", later, s.Body("k"), err)
+			}
+		})
+	}
+}
+
+// unlimited refuses every request that has a limit.
+type unlimited struct {
+	*mems3.Store
+	err error
+}
+
+func (s unlimited) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+	if !req.Condition.Limit().IsZero() {
+		return guard.PutResult{}, fmt.Errorf("a signature in the query: %w", s.err)
+	}
+	return s.Store.Put(ctx, key, req)
+}
+
+// KMS is the cure for a policy or a client that allows no limits, so it works without them.
+func TestKMSWhereLimitsAreRefused(t *testing.T) {
+	for _, refusal := range []error{guard.ErrDenied, guard.ErrUnsupported} {
+		s := unlimited{mems3.New(), refusal}
+		mustPut(t, limitedGuard(s), 1, "k", "one", kms)
+		mustPut(t, limitedGuard(s), 2, "k", "two", kms)
+		mustPut(t, limitedGuard(s), 1, "plain", "one", nil)
+		if _, err := limitedGuard(s).Put(t.Context(), token(t, 2), "plain", guard.Bytes(nil), kms); !errors.Is(err, refusal) {
+			t.Errorf("an MD5 ETag was replaced without a limit: %v", err)
+		}
+		s.Before = always("put", refusal)
+		if _, err := limitedGuard(s).Put(t.Context(), token(t, 3), "k", guard.Bytes(nil), kms); !errors.Is(err, refusal) {
+			t.Errorf("every write is refused: %v", err)
+		}
+	}
+}
+
+// A request under a remembered ETag has no limit. If it is lost, the limits of later attempts
+// don't settle the outcome.
+func TestLostRequestWithoutLimitNeverSettles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := mems3.New()
+		g := limitedGuard(m)
+		mustPut(t, g, 1, "k", "one", kms)
+		m.Before = always("put", errLost)
+		_, err := g.Put(t.Context(), token(t, 2), "k", guard.Bytes(nil), kms)
+		if r := wantRefusal(t, err, guard.ErrOutcomeUnknown); !r.SettledFrom.IsZero() || !m.Conditions[1].Limit().IsZero() {
+			t.Errorf("settled from %v, after %v", r.SettledFrom, m.Conditions)
+		}
+	})
+}
+
+func TestShortStreamAllocatesNoWholePart(t *testing.T) {
+	for _, size := range []int{2, 20 * mib} {
+		b, s := noise.Bytes(1, size), mems3.New()
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := newGuard(s).PutStream(t.Context(), token(t, 5), "k", bytes.NewReader(b), &guard.PutOptions{PartSize: guard.MaxSinglePart})
+		runtime.ReadMemStats(&after)
+		if used := after.TotalAlloc - before.TotalAlloc; err != nil || used > 1<<30 || s.Body("k") != string(b) {
+			t.Errorf("%d bytes: allocated %d, %v", size, used, err)
+		}
+	}
+}
+
+// A staged object is read at once and lives for moments, so it is not in a cold class.
+func TestStagedAsStandard(t *testing.T) {
+	m := mems3.New()
+	o := &guard.PutOptions{Stage: true, Headers: guard.Headers{StorageClass: "DEEP_ARCHIVE"}}
+	staged := ""
+	m.After = func(op, key string) error {
+		if op == "complete" && guard.IsOwn(key) {
+			staged = key
+		}
+		return nil
+	}
+	mustPut(t, newGuard(m), 5, "k", strings.Repeat("x", 16*mib), o)
+	if w := m.Written(staged); len(w) != 1 || w[0].StorageClass != "" || m.Newest("k").StorageClass != "DEEP_ARCHIVE" {
+		t.Errorf("staged %d times at %q; the object is in class %q", len(w), staged, m.Newest("k").StorageClass)
+	}
+}
+
+// The staged object goes even if the write ends right after it was assembled.
+func TestStagedObjectIsRemovedAfterAFailure(t *testing.T) {
+	for _, op := range []string{"head", "copy-part", "cancel"} {
+		c := &contested{Store: mems3.New()}
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		c.After = func(o, key string) error {
+			if o != "complete" || !guard.IsOwn(key) {
+				return nil
+			}
+			if c.Before = always(op, guard.ErrDenied); op == "cancel" {
+				cancel()
+				return errLost
+			}
+			return nil
+		}
+		_, err := newGuard(c.Store).Put(ctx, token(t, 5), "k", guard.Bytes(make([]byte, 16*mib)), &guard.PutOptions{Stage: true})
+		if left := c.leftovers(t); err == nil || len(left) > 0 {
+			t.Errorf("%s: left %v, %v", op, left, err)
+		}
+	}
+}
