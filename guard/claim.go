@@ -25,10 +25,17 @@ type ClaimOptions struct {
 //
 // Workers that share a scope in parallel must not claim it: the newest would shut all the
 // others out. For them, only the objects' records decide.
+//
+// An exclusive scope has no such limitation. There Claim returns only when no request of a former
+// owner can be applied any more (see Options.Waiting), so call it before reading or listing. A
+// claim with the owner's number joins the owner: it is [AlreadyApplied].
 func (g *Guard) Claim(ctx context.Context, tok Token, opts *ClaimOptions) (Result, error) {
 	var o ClaimOptions
 	if opts != nil {
 		o = *opts
+	}
+	if tok.home != "" {
+		return g.claimExclusive(ctx, tok, o.DryRun)
 	}
 	begun := time.Now()
 	res, err := g.own.write(ctx, tok, ScopeFenceKey(g.root, tok.scope), claiming(g, tok.scope), Body{},
@@ -38,6 +45,28 @@ func (g *Guard) Claim(ctx context.Context, tok Token, opts *ClaimOptions) (Resul
 	}
 	if !o.DryRun {
 		g.fences.note(tok.scope, begun, &res.Record)
+	}
+	return res, nil
+}
+
+func (g *Guard) claimExclusive(ctx context.Context, tok Token, dryRun bool) (res Result, err error) {
+	res = Result{Record: tok.record()}
+	h, err := g.holderOf(tok.home, tok.scope)
+	if err != nil {
+		return res, err
+	}
+	res.Key, res.URL = h.key, h.url
+	if !dryRun {
+		var ended func(Completion)
+		ctx, ended = g.Observe(ctx, Operation{Op: OpClaim, Scope: tok.scope, URL: res.URL, Token: tok})
+		defer func() { ended(Completion{Outcome: res.Outcome, Result: res, Err: err}) }()
+	}
+	var claimed bool
+	if _, claimed, res.Waiting, err = g.enter(ctx, tok, "", dryRun); err != nil {
+		return res, err
+	}
+	if res.Outcome = AlreadyApplied; claimed {
+		res.Outcome = Claimed
 	}
 	return res, nil
 }

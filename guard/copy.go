@@ -31,6 +31,12 @@ func (g *Guard) Copy(ctx context.Context, tok Token, key string, from CopyFrom, 
 		return Result{Key: key, URL: g.store.URL(key)}, naming("copy", src.url(g), err)
 	}
 	err := CheckKey(from.Key)
+	if err == nil && tok.home != "" && !o.DryRun { // a former owner may still write the source
+		if err := CheckKey(key); err != nil {
+			return fail(err)
+		}
+		_, _, _, err = g.enter(ctx, tok, g.store.URL(key), false)
+	}
 	if err == nil {
 		err = src.look(ctx, g)
 	}

@@ -16,7 +16,8 @@ type Cure struct {
 	Kind CureKind
 	// URL is the object or the bucket.
 	URL string
-	// Root is the location of the guard's own objects, if it is not the top of the bucket.
+	// Root is the location of the guard's own objects, if it is not the top of the bucket,
+	// or the home of an exclusive scope.
 	Root string
 	// Region is the bucket's region.
 	Region string
@@ -146,6 +147,17 @@ const (
 	// CureDropLease: remove the damaged lease of Scope.
 	CureDropLease CureKind = "drop-lease"
 
+	// CureMakeExclusive: make Scope exclusive, or finish doing so.
+	CureMakeExclusive CureKind = "make-exclusive"
+	// CureOwnPrefix: add a prefix that holds URL to those that Scope owns.
+	CureOwnPrefix CureKind = "own-prefix"
+	// CureScopeRoot: use Root, where Scope keeps its fence.
+	CureScopeRoot CureKind = "scope-root"
+	// CureRebuildFence: rebuild the fence of Scope, at URL.
+	CureRebuildFence CureKind = "rebuild-fence"
+	// CureWaitQuiet: wait until Until, when no earlier request of Scope can be applied any more.
+	CureWaitQuiet CureKind = "wait-quiet"
+
 	// CureBucketRegion: send requests to Region.
 	CureBucketRegion CureKind = "bucket-region"
 	// CureVirtualHost: put the bucket's name into the host name, not into the path.
@@ -224,6 +236,12 @@ var cureWords = map[CureKind]string{
 	CureNewLease:   "start over with a new lease and its token",
 	CureDropLease:  "when nobody holds it, remove the fields whose names start with lease from the counter of scope {scope}",
 
+	CureMakeExclusive: "make scope {scope} exclusive; repeating that finishes an interrupted attempt",
+	CureOwnPrefix:     "write under a prefix that scope {scope} owns, or add one to it",
+	CureScopeRoot:     "use the scope's own root, {root}",
+	CureRebuildFence:  "rebuild the fence of scope {scope}; its next owner then waits for up to three minutes",
+	CureWaitQuiet:     "wait until {until}",
+
 	CureBucketRegion: "use the bucket's region, {region}",
 	CureVirtualHost:  "use virtual-hosted addressing",
 	CureTrust:        "if your own authority signed the certificate, trust that authority",
@@ -249,9 +267,35 @@ func (c Cure) String() string {
 	if c.Kind == CureStop && c.Fence != (Fence{}) {
 		words = "a newer owner has claimed the scope with {fence}: stop"
 	}
-	return strings.NewReplacer("{url}", c.URL, "{region}", c.Region, "{table}", c.Table, "{scope}", c.Scope, "{issuer}", c.Issuer.String(),
+	return strings.NewReplacer("{url}", c.URL, "{root}", c.Root, "{region}", c.Region, "{table}", c.Table, "{scope}", c.Scope, "{issuer}", c.Issuer.String(),
 		"{fence}", c.Fence.String(), "{ttl}", c.TTL.String(), "{until}", clock(c.Until)).Replace(words)
 }
 
 // Token returns the token that a [CureRunAgain] names.
-func (c Cure) Token() (Token, error) { return NewToken(c.Issuer, c.Scope, c.Fence.Number) }
+func (c Cure) Token() (Token, error) {
+	tok, err := NewToken(c.Issuer, c.Scope, c.Fence.Number)
+	if err != nil {
+		return tok, err
+	}
+	return tok.Exclusive(c.Root)
+}
+
+// overtaken returns the cures for when a newer owner has written, or has claimed the scope
+// with claim.
+func overtaken(scope string, claim Fence) []Cure {
+	return []Cure{{Kind: CureStop, Fence: claim}, {Kind: CureFreshToken, Scope: scope}}
+}
+
+// undo returns the cures for one of the guard's own objects that was changed without the
+// guard. A deleted object is recreated with a higher number.
+func undo(url string) []Cure { return []Cure{{Kind: CureUndo, URL: url}} }
+
+// otherCounter returns the cures for a scope claimed with another counter's number.
+func otherCounter(claim Record) []Cure {
+	return []Cure{counterOf(claim), {Kind: CureReconcileNew, Scope: claim.Scope, Issuer: claim.Issuer}}
+}
+
+// counterOf returns the cure of using the counter that issued r's number.
+func counterOf(r Record) Cure {
+	return Cure{Kind: CureOwnCounter, Scope: r.Scope, Issuer: r.Issuer, Fence: r.Fence()}
+}

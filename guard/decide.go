@@ -14,6 +14,8 @@ type offer struct {
 	createOnly bool
 	// evenAbsent lets a delete leave a tombstone where there is nothing to delete.
 	evenAbsent bool
+	// unordered lets the write replace any other write of its own number, whatever the sequence.
+	unordered bool
 	// repeatableETag is set if the same bytes would get the same ETag again.
 	repeatableETag bool
 	// accepted is set if the caller accepts a repeatable ETag.
@@ -105,9 +107,14 @@ type verdict struct {
 	form   int     // index of the offer's form to write the bytes in
 	writes string  // the resulting ETag, if the rule depends on it
 	ledger *ledger // the ledger that the write carries, or nil
+	// permitted: the request gets its limit from a permit, when it is sent.
+	permitted bool
 	// until is when the wait ends, by the store's clock.
 	until time.Time
 }
+
+// limited reports whether a rule relies on the request having a limit and a short life.
+func (v verdict) limited() bool { return v.permitted || !v.limit.IsZero() }
 
 // decide is the write rule: given what was observed, what to do. It is the
 // only place where fencing numbers are compared, for every kind of write.
@@ -187,6 +194,9 @@ func decideFenced(o offer, s sighting, held Record) verdict {
 		return verdict{action: applied, held: &held}
 	case o.aim == adopting && !foreign && s.lost == nil:
 		return verdict{action: fenced, held: &held}
+	case o.unordered && held.Number == o.record.Number && o.createOnly && held.State == Live:
+		return no(ErrExists)
+	case o.unordered && held.Number == o.record.Number:
 	case order < 0:
 		return no(ErrStale)
 	case order == 0:

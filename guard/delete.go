@@ -32,6 +32,9 @@ type DeleteOptions struct {
 // The tombstone is a small JSON object that carries the write id, so the ETag rule holds on
 // every store. A versioned bucket keeps the older versions.
 //
+// In an exclusive scope it really deletes, and leaves no tombstone. There, Absent makes a missing
+// object a success, and removes a tombstone from before the scope was converted.
+//
 // Errors are those of [Guard.Put], and ErrNotFound if there is nothing to delete. An object
 // that is not fenced is refused as [ErrUnfenced]: adopt it first.
 func (g *Guard) Delete(ctx context.Context, tok Token, key string, opts *DeleteOptions) (Result, error) {
@@ -39,7 +42,14 @@ func (g *Guard) Delete(ctx context.Context, tok Token, key string, opts *DeleteO
 	if opts != nil {
 		o = *opts
 	}
-	return g.write(ctx, tok, key, deletion(o), Body{}, PutOptions{
+	k := deletion(o)
+	if tok.home != "" {
+		k.bytes, k.sender = nil, &bodiless{remove}
+	}
+	if o.IfETag != "" {
+		k.sender = &over{sender: k.sender, etag: o.IfETag}
+	}
+	return g.write(ctx, tok, key, k, Body{}, PutOptions{
 		Headers: ownHeaders,
 		SSE:     o.SSE, SSEKMSKeyID: o.SSEKMSKeyID, Sequence: o.Sequence, WriteID: o.WriteID, DryRun: o.DryRun, IfETag: o.IfETag,
 	})
@@ -47,16 +57,12 @@ func (g *Guard) Delete(ctx context.Context, tok Token, key string, opts *DeleteO
 
 // deletion leaves a tombstone.
 func deletion(o DeleteOptions) kind {
-	k := kind{
+	return kind{
 		op: OpDelete, verb: "delete", outcome: Removed, state: Deleted,
 		wants: offer{aim: deleting, evenAbsent: o.Absent, adopts: o.Adopt},
 		bytes: func(r Record) ([]byte, error) { return ownBytes("s3fence_tombstone", r), nil },
-		own:   true,
+		own:   true, sender: &upload{},
 	}
-	if o.IfETag != "" {
-		k.sender = &over{sender: &upload{}, etag: o.IfETag}
-	}
-	return k
 }
 
 // tombstoneSizes are the minimum and maximum sizes of a tombstone.

@@ -93,6 +93,13 @@ func (*editor) sent(w *write) form { return form{sse: w.opts.SSE} }
 
 func (e *editor) prepare(ctx context.Context, w *write, v verdict, seen sighting, glance func(context.Context) error) (prepared, error) {
 	e.upload.close(ctx, w)
+	if v.permitted { // large bytes need parts
+		if err := e.rehearse(ctx, w, v, seen); err != nil {
+			return ready, err
+		}
+		_, err := e.upload.prepare(ctx, w, v, seen, glance)
+		return ready, err
+	}
 	if v.writes == "" || v.form != onePartForm {
 		return ready, nil
 	}
@@ -106,7 +113,7 @@ func (e *editor) rehearse(ctx context.Context, w *write, v verdict, seen sightin
 		return nil
 	}
 	over := Editing{Record: w.res.Record, w: w, etag: seen.etag}
-	if v.action == replace && v.held.State == Live {
+	if v.action == replace && v.held != nil && v.held.State == Live {
 		over.Replaces = v.held
 	}
 	b, err := e.edit(ctx, &over)

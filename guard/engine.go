@@ -14,6 +14,9 @@ func (w *write) run(ctx context.Context) error {
 	if err := w.proven(ctx); err != nil {
 		return err
 	}
+	if err := w.enter(ctx); err != nil {
+		return err
+	}
 	defer w.sender.close(ctx, w)
 	defer w.readClaimAhead(ctx)()
 	seen, err := w.firstSight(ctx)
@@ -21,6 +24,12 @@ func (w *write) run(ctx context.Context) error {
 		var v verdict
 		if v, err = w.decideUnderClaim(ctx, &seen); err != nil {
 			break
+		}
+		if waited, err1 := w.outlast(ctx, v, seen); waited {
+			if err = err1; err == nil {
+				seen, err = w.observe(ctx)
+			}
+			continue
 		}
 		switch v.action {
 		case create, replace:
@@ -73,6 +82,9 @@ func (w *write) firstSight(ctx context.Context) (sighting, error) {
 			}
 		}
 	}
+	if w.opts.ExpectAbsent && w.exclusive() {
+		return sighting{}, nil
+	}
 	if w.opts.ExpectAbsent {
 		// In a versioned bucket, a delete marker may hide a fenced version, which a create
 		// would bypass.
@@ -118,6 +130,8 @@ func (w *write) lookAgain(ctx context.Context, before sighting, cause error) (si
 		w.settled = time.Time{}
 		if t := w.terms(); t != nil && !before.uniqueETag && !before.date.IsZero() && before.exists && before.etag != w.lostUnlimited {
 			w.settled = before.date.Add(t.q())
+		} else if w.exclusive() {
+			w.settled = w.lostUntil()
 		} else {
 			w.lostUnlimited = before.etag
 		}

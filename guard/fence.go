@@ -9,12 +9,21 @@ import (
 
 // latestClaim reads the scope fence from the store, however recent the last reading is.
 func (g *Guard) latestClaim(ctx context.Context, scope string) (*Record, error) {
-	begun := time.Now()
-	claim, err := g.readFence(ctx, &call{g: g.own}, scope)
-	if err == nil {
-		g.fences.note(scope, begun, claim)
+	if !g.knownExclusive(scope) {
+		begun := time.Now()
+		claim, err := g.readFence(ctx, &call{g: g.own}, scope)
+		if err == nil {
+			g.fences.note(scope, begun, claim)
+		}
+		if !errors.Is(err, errExclusive) {
+			return claim, err
+		}
 	}
-	return claim, err
+	f, err := g.readExclusive(ctx, g.Home(), scope)
+	if err != nil {
+		return nil, err
+	}
+	return f.Claim(), nil
 }
 
 // claim returns the scope's fence, read now if the last reading is too old.
@@ -67,6 +76,8 @@ func (g *Guard) readFence(ctx context.Context, c *call, scope string) (*Record, 
 		return nil, nil
 	case err != nil:
 		return nil, fmt.Errorf("read the fence of scope %s: %w", scope, err)
+	case IsExclusiveFence(obj.Metadata):
+		return nil, sharedToken(scope, key, url)
 	}
 	text := obj.Metadata[RecordKey]
 	if text == "" {

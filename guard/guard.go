@@ -3,9 +3,11 @@ package guard
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"io"
 	"log/slog"
 	mathrand "math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -43,6 +45,16 @@ type Options struct {
 	// Memory remembers the last write to each key, across runs if it outlives the process. It
 	// must belong to the guarded bucket. Default: an in-process memory of about 65,000 keys.
 	Memory Memory
+	// Waiting is called when a claim or a write in an exclusive scope begins to wait for requests
+	// that may still be on their way, for up to 165 seconds as a rule. It should inform the user
+	// and return at once. If the context ends meanwhile, the error is a [*WaitError]. Default: none.
+	Waiting func(Waiting)
+	// NoWait refuses such a call as [ErrLeaseHeld], with the time in [Refusal.PossibleFrom]. The
+	// claim stands. Default: it waits.
+	NoWait bool
+	// Holder names this process to the next owner of an exclusive scope, if that one has to wait
+	// for it. Default: none.
+	Holder string
 }
 
 // A Guard makes fenced writes to one Store. It is safe for concurrent use and
@@ -61,6 +73,12 @@ type Guard struct {
 	own    *Guard
 	root   string
 	fences *readings
+
+	// holders has the holder of each exclusive scope that was used, by the key of its fence.
+	holders    sync.Map
+	waiting    func(Waiting)
+	noWait     bool
+	holderName string
 
 	// noUploadChecksum: the store accepts multipart uploads only without a checksum.
 	noUploadChecksum atomic.Bool
@@ -106,6 +124,9 @@ func New(store Store, opts *Options) *Guard {
 		profile:     newFact[Profile](),
 		terms:       standardTerms,
 		root:        o.Root,
+		waiting:     o.Waiting,
+		noWait:      o.NoWait,
+		holderName:  fmt.Sprintf("%.100s", o.Holder),
 		fences:      newReadings(o.FenceMaxAge),
 	}
 	g.own = g

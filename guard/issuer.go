@@ -69,17 +69,36 @@ func (g *Guard) issue(ctx context.Context, iss Issuer, scope string) (Token, err
 	if err != nil {
 		return Token{}, err
 	}
-	if claim == nil {
-		return iss.Issue(ctx, scope)
-	}
 	var tok Token
-	if c, ok := iss.(ClaimedIssuer); ok {
+	if c, ok := iss.(ClaimedIssuer); ok && claim != nil {
 		tok, err = c.IssueAfter(ctx, *claim)
 	} else {
 		tok, err = iss.Issue(ctx, scope)
 	}
 	if err != nil {
 		return Token{}, err
+	}
+	exclusiveHere := g.knownExclusive(scope)
+	switch {
+	case tok.home == "" && exclusiveHere:
+		return Token{}, &Refusal{
+			Reason: ErrIssuerRefuses, URL: g.own.store.URL(ScopeFenceKey(g.root, scope)),
+			Detail: "the fence of scope " + scope + " is exclusive, but its counter is not",
+			Cures:  []Cure{{Kind: CureMakeExclusive, Scope: scope, Root: g.Home()}, {Kind: CureReconcile, Scope: scope}},
+		}
+	case tok.home != "" && (tok.home != g.Home() || !exclusiveHere):
+		// The fence is elsewhere, or lost. Read now, it may hold a later number, which makes
+		// the token stale. It can't hold this one, unless the counter went back.
+		f, err := g.readExclusive(ctx, tok.home, scope)
+		if err != nil {
+			return Token{}, err
+		}
+		if claim = f.Claim(); f.Number > tok.number {
+			claim = nil
+		}
+	}
+	if claim == nil {
+		return tok, nil
 	}
 	key := ScopeFenceKey(g.root, scope)
 	r := &Refusal{

@@ -37,7 +37,10 @@ type kind struct {
 // A write is one logical write on its way through the engine.
 type write struct {
 	call
-	kind   kind
+	kind kind
+	tok  Token
+	// holder is set in an exclusive scope, once the token has entered it.
+	holder *holder
 	key    string
 	body   Body
 	opts   PutOptions
@@ -59,10 +62,13 @@ type write struct {
 	res    *Result
 }
 
+// exclusive reports whether the write is one of an exclusive scope.
+func (w *write) exclusive() bool { return w.tok.home != "" && !w.kind.internal }
+
 // terms returns the store's terms, or nil if its requests can't or need not be time-limited.
 func (w *write) terms() *terms {
 	p := w.g.profile.known.Load()
-	if w.kind.internal || p == nil || !p.TimeLimited || w.g.etags().all {
+	if w.kind.internal || w.exclusive() || p == nil || !p.TimeLimited || w.g.etags().all {
 		return nil
 	}
 	return &w.g.terms
@@ -72,7 +78,7 @@ func (w *write) terms() *terms {
 // enforce them, and they do no harm if it ignores them.
 func (w *write) unprovenTerms() *terms {
 	p := w.g.profile.known.Load()
-	if w.kind.internal || p != nil && (p.TimeLimited || len(p.TimeLimitedFailed) > 0) || w.g.etags().all {
+	if w.kind.internal || w.exclusive() || p != nil && (p.TimeLimited || len(p.TimeLimitedFailed) > 0) || w.g.etags().all {
 		return nil
 	}
 	return &w.g.terms

@@ -21,11 +21,13 @@ const MaxLimit = 7 * 24 * time.Hour
 // IsZero reports whether there is no limit.
 func (l Limit) IsZero() bool { return l == Limit{} }
 
+func (l Limit) end() time.Time { return l.From.Add(l.For) }
+
 // Check returns a store's answer to a request with this limit when the store's clock reads
 // now: [ErrNotYetValid], [ErrExpired], or nil within the limit. A non-S3 store, which checks
 // no signature, calls it when it evaluates the condition.
 func (l Limit) Check(now time.Time) error {
-	switch end := l.From.Add(l.For); {
+	switch end := l.end(); {
 	case l.IsZero():
 		return nil
 	case now.Before(l.From):

@@ -99,7 +99,7 @@ const limitedParts = 255
 
 // mostParts returns how many parts a body of known size should have at most.
 func (v verdict) mostParts() int64 {
-	if v.limit.IsZero() {
+	if !v.limited() {
 		return MaxParts
 	}
 	return limitedParts
@@ -204,7 +204,7 @@ func inParallel(ctx context.Context, atOnce int, next func(context.Context) (fun
 
 // complete commits the upload.
 func (m *multipart) complete(ctx context.Context, w *write, v verdict) (PutResult, error) {
-	res, err := w.within(ctx, v, func(ctx context.Context, c Condition) (PutResult, error) {
+	res, err := w.within(ctx, v, len(m.parts) > limitedParts+1, func(ctx context.Context, c Condition) (PutResult, error) {
 		w.requests++
 		res, err := w.g.store.CompleteUpload(ctx, *m.up, CompleteRequest{Condition: c, Parts: m.parts})
 		w.g.log.DebugContext(ctx, "complete upload", "url", w.res.URL, "fence", w.res.Record.Fence(), "parts", len(m.parts),

@@ -17,6 +17,8 @@ const (
 	OpPut    Op = "put"
 	OpDelete Op = "delete"
 	OpAdopt  Op = "adopt"
+	// OpChange changes the tags or the ACL of an object, in an exclusive scope.
+	OpChange Op = "change"
 	// OpPublish writes a manifest. Each file in its set is a preceding OpPut.
 	OpPublish Op = "publish"
 	// OpLeaseAcquire takes a lease, and the number that comes with it.

@@ -8,6 +8,9 @@ import (
 // decideUnderClaim decides with a fresh reading of the scope fence. See [Guard.Claim] for the
 // limitations.
 func (w *write) decideUnderClaim(ctx context.Context, seen *sighting) (verdict, error) {
+	if w.exclusive() {
+		return w.decideExclusive(*seen), nil
+	}
 	o, v, err := w.offer(ctx, *seen)
 	if err != nil || v.action != create && v.action != replace && v.action != wait || w.kind.internal {
 		return v, err
@@ -89,7 +92,7 @@ func (w *write) proven(ctx context.Context) error {
 // readClaimAhead reads the scope fence while the object is observed, if a reading is due, and
 // returns a function that stops the read.
 func (w *write) readClaimAhead(ctx context.Context) (stop func()) {
-	if w.kind.internal {
+	if w.kind.internal || w.exclusive() {
 		return func() {}
 	}
 	return w.g.claimAhead(ctx, w.res.Record.Scope)

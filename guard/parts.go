@@ -39,6 +39,7 @@ type partsState struct {
 	Key        string `json:"k"` // hash of the key
 	Upload     string `json:"u"`
 	Record     string `json:"r"`
+	Home       string `json:"h,omitempty"` // of an exclusive scope
 	Staged     string `json:"s,omitempty"` // the key that it is staged at
 	SSE        string `json:"e,omitempty"`
 	KMSKey     string `json:"m,omitempty"`
@@ -151,7 +152,11 @@ func (p *Parts) record() Record {
 
 func (p *Parts) token() (Token, error) {
 	r := p.record()
-	return NewToken(r.Issuer, r.Scope, r.Number)
+	tok, err := NewToken(r.Issuer, r.Scope, r.Number)
+	if err != nil {
+		return tok, err
+	}
+	return tok.Exclusive(p.Home)
 }
 
 // partBuffers hold parts while they are sent.
@@ -353,7 +358,7 @@ func (b *beginning) prepare(ctx context.Context, w *write, v verdict, _ sighting
 	}
 	p := b.p
 	p.partsState = partsState{
-		Key: hashKey(w.key), Record: w.res.Record.String(), SSE: w.opts.SSE, KMSKey: w.opts.SSEKMSKeyID, IfETag: w.opts.IfETag,
+		Key: hashKey(w.key), Record: w.res.Record.String(), Home: w.tok.home, SSE: w.opts.SSE, KMSKey: w.opts.SSEKMSKeyID, IfETag: w.opts.IfETag,
 		Tagged: len(w.opts.Tags) > 0, CreateOnly: w.opts.CreateOnly, Adopt: w.opts.Adopt, Accept: w.opts.AcceptRepeatableETag, Strict: w.opts.StrictETag,
 	}
 	req := w.upload()

@@ -45,6 +45,11 @@ type Profile struct {
 	// CompletesAfterChange: the store completes a multipart upload under a condition that
 	// holds, even if the object was written after the upload began. AWS does not.
 	CompletesAfterChange bool
+	// LimitedWrites: the store also refuses creates and deletes that arrive after their [Limit].
+	// Exclusive scopes need that.
+	LimitedWrites bool
+	// ConditionalDelete: the store honours If-Match on a delete.
+	ConditionalDelete bool
 	// Probe is the version of the probe, Quick whether it made a quick run.
 	Probe int
 	Quick bool

@@ -101,7 +101,7 @@ func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
 			r.Detail = "if it is not in the object at " + clock(w.settled) + ", by the store's clock, it never will be"
 		}
 		o := r.Offered
-		r.Cures = []Cure{{Kind: CureRunAgain, URL: w.res.URL, Issuer: o.Issuer, Scope: o.Scope, Fence: o.Fence(), WriteID: o.WriteID, ETag: w.opts.IfETag}}
+		r.Cures = []Cure{{Kind: CureRunAgain, URL: w.res.URL, Issuer: o.Issuer, Scope: o.Scope, Fence: o.Fence(), WriteID: o.WriteID, ETag: w.opts.IfETag, Root: w.tok.home}}
 	}
 	if !w.kind.internal {
 		return r
@@ -118,24 +118,4 @@ func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
 // takeOver returns the cure that adopts an object from another counter.
 func (w *write) takeOver(held Record) Cure {
 	return Cure{Kind: CureTakeOver, URL: w.res.URL, Issuer: held.Issuer, Scope: w.res.Record.Scope}
-}
-
-// overtaken returns the cures for when a newer owner has written, or has claimed the scope
-// with claim.
-func overtaken(scope string, claim Fence) []Cure {
-	return []Cure{{Kind: CureStop, Fence: claim}, {Kind: CureFreshToken, Scope: scope}}
-}
-
-// undo returns the cures for one of the guard's own objects that was changed without the
-// guard. A deleted object is recreated with a higher number.
-func undo(url string) []Cure { return []Cure{{Kind: CureUndo, URL: url}} }
-
-// otherCounter returns the cures for a scope claimed with another counter's number.
-func otherCounter(claim Record) []Cure {
-	return []Cure{counterOf(claim), {Kind: CureReconcileNew, Scope: claim.Scope, Issuer: claim.Issuer}}
-}
-
-// counterOf returns the cure of using the counter that issued r's number.
-func counterOf(r Record) Cure {
-	return Cure{Kind: CureOwnCounter, Scope: r.Scope, Issuer: r.Issuer, Fence: r.Fence()}
 }

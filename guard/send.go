@@ -37,9 +37,13 @@ func (w *write) condition(v verdict) Condition {
 }
 
 // within sends the committing request under v's condition. A time-limited request gets a short
-// timeout, because the rule bounds its lifetime, including inside the store.
-func (w *write) within(ctx context.Context, v verdict, do func(context.Context, Condition) (PutResult, error)) (PutResult, error) {
+// timeout, because the rule bounds its lifetime, including inside the store. long marks the
+// completion of many parts.
+func (w *write) within(ctx context.Context, v verdict, long bool, do func(context.Context, Condition) (PutResult, error)) (PutResult, error) {
 	c := w.condition(v)
+	if v.permitted {
+		return w.permitted(ctx, c, long, do)
+	}
 	w.sentLimit = !c.Limit().IsZero()
 	if v.limit.IsZero() {
 		return do(ctx, c)
@@ -118,25 +122,24 @@ func (w *write) putOnce(ctx context.Context, v verdict, req PutRequest) (PutResu
 	if req.Headers, err = w.fenced(req.Headers, v.ledger); err != nil {
 		return PutResult{}, err
 	}
-	res, err := w.within(ctx, v, func(ctx context.Context, c Condition) (PutResult, error) {
+	return w.within(ctx, v, false, func(ctx context.Context, c Condition) (PutResult, error) {
 		req.Condition = c
 		w.requests++
 		res, err := w.g.store.Put(ctx, w.key, req)
 		w.g.log.DebugContext(ctx, "put", "url", w.res.URL, "fence", w.res.Record.Fence(),
 			"if_absent", c.Absent(), "if_match", c.ETag(), "limited", !c.Limit().IsZero(), "error", err)
+		unread, bad := source.seal()
+		switch {
+		case err == nil || classify(err) != unknown:
+			return res, err
+		case bad != nil:
+			return res, bodyError{bad}
+		case unread:
+			// The store never got the whole body and never will, so it can't apply the write.
+			return res, fmt.Errorf("%w whole: %w", ErrNotSent, err)
+		}
 		return res, err
 	})
-	unread, bad := source.seal()
-	switch {
-	case err == nil || classify(err) != unknown:
-		return res, err
-	case bad != nil:
-		return res, bodyError{bad}
-	case unread:
-		// The store never got the whole body and never will, so it can't apply the write.
-		return res, fmt.Errorf("%w whole: %w", ErrNotSent, err)
-	}
-	return res, err
 }
 
 // A bodyError reports a body that can't be read. It matches ErrRejected because it is just as

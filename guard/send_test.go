@@ -130,7 +130,7 @@ func TestSendPatience(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limit := Limit{From: time.Now(), For: time.Second}
 		for ends, v := range map[bool]verdict{true: {action: replace, limit: limit}, false: {action: replace, ask: limit}} {
-			_, err := begun(&stubStore{}, nil).within(t.Context(), v, func(ctx context.Context, _ Condition) (PutResult, error) {
+			_, err := begun(&stubStore{}, nil).within(t.Context(), v, false, func(ctx context.Context, _ Condition) (PutResult, error) {
 				if time.Sleep(time.Hour); (ctx.Err() != nil) != ends {
 					t.Errorf("%+v: %v", v, ctx.Err())
 				}

@@ -10,7 +10,7 @@ import (
 // SessionOptions refine a Session. The zero value of each field means its default.
 type SessionOptions struct {
 	// NoClaim does not claim the scope: for workers that share a scope in parallel.
-	// Default: the session claims the scope.
+	// An exclusive scope is claimed regardless. Default: the session claims the scope.
 	NoClaim bool
 	// LastSequence is the sequence of the last earlier write under the token. Default: 0,
 	// there was none.
@@ -22,7 +22,8 @@ type SessionOptions struct {
 
 // A Session is one owner's work on a scope: one token, and a sequence that counts its
 // writes, so that it may write a key many times. It is safe for concurrent use: writes to
-// one key wait for each other, and the one that started later wins. It need not be closed.
+// one key wait for each other, and the one that started later wins. It need not be closed,
+// but in an exclusive scope [Guard.Release] should follow its last write.
 type Session struct {
 	g   *Guard
 	tok Token
@@ -60,7 +61,7 @@ func (g *Guard) ResumeSession(ctx context.Context, tok Token, opts *SessionOptio
 	case o.LastSequence < 0 || o.LastSequence >= MaxSequence:
 		return nil, invalid("the last sequence %d is not between 0 and %d", o.LastSequence, int64(MaxSequence-1))
 	}
-	if !o.NoClaim {
+	if !o.NoClaim || tok.home != "" {
 		if _, err := g.Claim(ctx, tok, nil); err != nil {
 			return nil, err
 		}

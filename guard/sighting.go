@@ -14,7 +14,7 @@ func (w *write) observe(ctx context.Context) (sighting, error) {
 		seen := sighting{date: obj.Date}
 		w.looked = look{}
 		switch {
-		case obj.DeleteMarker:
+		case obj.DeleteMarker && !w.exclusive():
 			seen.lost, seen.object, err = w.underMarker(ctx)
 		case before.known() && w.res.Record.sameCounter(before.Record) && w.res.Record.Fence().Compare(before.Record.Fence()) <= 0:
 			// The bucket forgot this number; we did not.
@@ -44,6 +44,9 @@ func (w *write) observe(ctx context.Context) (sighting, error) {
 		return seen, w.refusal(ErrStoreUnsafe, nil, errors.New("HEAD answered without an ETag"))
 	}
 	switch {
+	case w.kind.claimant != nil && IsExclusiveFence(obj.Metadata):
+		return seen, sharedToken(w.tok.scope, w.key, w.res.URL)
+	case w.exclusive(): // the fence is the high-water mark
 	case w.kind.wants.takesUnfenced() && !w.kind.wants.recover && seen.record == "" && obj.VersionID != "":
 		if seen.lost, _, err = w.highestVersion(ctx); err != nil {
 			return seen, err
@@ -119,6 +122,9 @@ func (w *write) differs(ctx context.Context, obj Object) (differs, moved bool, e
 
 // recall returns the key's remembered entry, or the zero value if the memory fails.
 func (w *write) recall(ctx context.Context) Remembered {
+	if w.exclusive() { // a key may lose its number there
+		return Remembered{}
+	}
 	r, err := w.g.memory.Recall(w.key)
 	if err != nil {
 		w.g.log.WarnContext(ctx, "the last write can't be recalled; checking the object instead", "url", w.res.URL, "error", err)
@@ -131,6 +137,9 @@ func (w *write) recall(ctx context.Context) Remembered {
 }
 
 func (w *write) remember(ctx context.Context, r Remembered) {
+	if w.exclusive() {
+		return
+	}
 	if err := w.g.memory.Remember(w.key, r); err != nil {
 		w.g.log.WarnContext(ctx, "the write could not be remembered", "url", w.res.URL, "error", err)
 	}

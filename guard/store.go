@@ -86,6 +86,22 @@ type VersionDeleter interface {
 	DeleteVersion(ctx context.Context, key, versionID string) error
 }
 
+// A LimitedDeleter is a [Store] whose deletes can be time-limited. Exclusive scopes need one.
+type LimitedDeleter interface {
+	// DeleteWithin is Delete in one request, which the store refuses outside req.Limit
+	// ([ErrExpired], [ErrNotYetValid]). Errors are those of Put. The result has the Date, and
+	// the VersionID of the delete marker, if any.
+	DeleteWithin(ctx context.Context, key string, req DeleteRequest) (PutResult, error)
+}
+
+// A DeleteRequest is one time-limited delete.
+type DeleteRequest struct {
+	// Limit is required.
+	Limit Limit
+	// ETag, if set, is sent as If-Match. Some stores ignore it.
+	ETag string
+}
+
 // ReadOptions refine a Get. The zero value reads the newest version whole.
 type ReadOptions struct {
 	// VersionID asks for this version instead of the newest.
@@ -143,6 +159,9 @@ type Headers struct {
 	// WebsiteRedirect is where S3's website hosting redirects readers.
 	WebsiteRedirect string
 	StorageClass    string
+	// ACL is a canned ACL, such as bucket-owner-full-control. It is sent with a write and never
+	// returned.
+	ACL string
 	// Metadata is the user metadata: keys in lower case, without x-amz-meta-.
 	Metadata map[string]string
 }

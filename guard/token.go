@@ -2,6 +2,7 @@ package guard
 
 import (
 	"cmp"
+	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
@@ -96,6 +97,7 @@ type Token struct {
 	issuer IssuerID
 	scope  string
 	number int64
+	home   string
 }
 
 // NewToken is for issuers: it creates the token for a number that they have durably taken from
@@ -111,7 +113,7 @@ func NewToken(issuer IssuerID, scope string, number int64) (Token, error) {
 	if number < 1 {
 		return Token{}, invalid("a token's number is 1 to %d, not %d", int64(math.MaxInt64), number)
 	}
-	return Token{issuer, scope, number}, nil
+	return Token{issuer: issuer, scope: scope, number: number}, nil
 }
 
 // ParseToken reads a token's text. An empty text is [ErrMissingToken]; any text that is not
@@ -129,7 +131,12 @@ func ParseToken(s string) (Token, error) {
 }
 
 func parseToken(s string) (Token, error) {
-	f, err := splitChecked(s, "f1", 5)
+	kind, fields := "f1", 5
+	exclusive := strings.HasPrefix(s, "x1:")
+	if exclusive {
+		kind, fields = "x1", 6
+	}
+	f, err := splitChecked(s, kind, fields)
 	if err != nil {
 		return Token{}, err
 	}
@@ -147,17 +154,57 @@ func parseToken(s string) (Token, error) {
 	if t.number, err = parseDigits(f[3], numberDigits); err != nil {
 		return Token{}, fmt.Errorf("number: %w", err)
 	}
+	if exclusive {
+		home, err := base64.RawURLEncoding.DecodeString(f[4])
+		if t.home = string(home); err != nil || !isHome(t.home) || t.String() != s {
+			return Token{}, errors.New("home: not the URL of a root")
+		}
+	}
 	return t, nil
+}
+
+// Exclusive is for issuers: it returns t as the token of an exclusive scope whose fence is under
+// home, a [Guard.Home]. An empty home leaves t as it is.
+func (t Token) Exclusive(home string) (Token, error) {
+	if home == "" {
+		return t, nil
+	}
+	if !isHome(home) {
+		return Token{}, invalid("the home of a scope is a URL that ends in a slash, such as s3://bucket/, not %q", home)
+	}
+	t.home = home
+	return t, nil
+}
+
+func isHome(url string) bool {
+	_, rest, _ := strings.Cut(url, "://")
+	return len(rest) > 1 && rest[0] != '/' && strings.HasSuffix(rest, "/") && len(url) <= 2048
+}
+
+// Home returns the URL of the root that holds the fence of t's scope, if the scope is exclusive.
+// It is "" for the token of a shared scope.
+func (t Token) Home() string { return t.home }
+
+// record returns t's number as a record without a write.
+func (t Token) record() Record {
+	return Record{Issuer: t.issuer, Scope: t.scope, Number: t.number, Sequence: 1, State: Live}
 }
 
 // String returns the token's text:
 //
 //	f1:<issuer id, 16 hex>:<scope>:<number, 20 digits>:<check, 8 hex>
 //
+// or, in an exclusive scope,
+//
+//	x1:<issuer id, 16 hex>:<scope>:<number, 20 digits>:<home, base64url>:<check, 8 hex>
+//
 // The check is the CRC-32C of everything before it, the last colon included.
 func (t Token) String() string {
 	if t.IsZero() {
 		return ""
+	}
+	if t.home != "" {
+		return withCheck(fmt.Sprintf("x1:%s:%s:%0*d:%s:", t.issuer, t.scope, numberDigits, t.number, base64.RawURLEncoding.EncodeToString([]byte(t.home))))
 	}
 	return withCheck(fmt.Sprintf("f1:%s:%s:%0*d:", t.issuer, t.scope, numberDigits, t.number))
 }

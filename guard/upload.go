@@ -71,7 +71,7 @@ func (u *upload) inParts(ctx context.Context, w *write, v verdict) (bool, error)
 		return false, nil
 	case size > MaxSinglePart, size >= 2*w.opts.partSize() && w.g.multipartLimit() == "":
 		return true, w.multipartSafe()
-	case !v.limit.IsZero():
+	case v.limited():
 		return true, w.multipartSafe() // one request of that size could live too long inside the store
 	case v.action != replace || w.accepts() || w.g.multipartLimit() != "":
 		return false, nil

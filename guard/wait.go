@@ -19,9 +19,6 @@ func (w *write) mayWait(ctx context.Context, v verdict, seen sighting) error {
 	return nil
 }
 
-// lookEvery is how often a waiting write checks whether a newer owner has written.
-const lookEvery = 30 * time.Second
-
 // wait waits until the ETag may come back, then observes the object again. It ends early if
 // the object changes, or if the write would now be refused.
 func (w *write) wait(ctx context.Context, v verdict, seen sighting) (sighting, error) {

@@ -39,6 +39,7 @@ func (w *write) begin(tok Token) error {
 		return &Refusal{Reason: ErrMissingToken, Key: w.key, URL: w.res.URL,
 			Cures: []Cure{{Kind: CureGiveToken}, {Kind: CureTakeToken}}}
 	}
+	w.tok = tok
 	if w.opts.Sequence == 0 {
 		w.opts.Sequence = 1
 	}

@@ -69,6 +69,7 @@ type storedHeaders struct {
 	Expires            string            `json:"expires,omitempty"`
 	WebsiteRedirect    string            `json:"website-redirect,omitempty"`
 	StorageClass       string            `json:"storage-class,omitempty"`
+	ACL                string            `json:"-"`
 	Metadata           map[string]string `json:"metadata,omitempty"`
 }
 

@@ -39,6 +39,8 @@ type Store struct {
 	ConflictsAfterChange bool
 	// MD5UnderKMS makes the ETag the MD5 of the bytes under SSE-KMS, too.
 	MD5UnderKMS bool
+	// ConditionalDeletes honours the ETag of DeleteWithin. Otherwise it is ignored, as on MinIO.
+	ConditionalDeletes bool
 	// ListsMetadata makes List return metadata on request.
 	ListsMetadata bool
 
@@ -345,17 +347,55 @@ func (s *Store) Delete(ctx context.Context, key string) error {
 	return s.after("delete", key)
 }
 
+// DeleteWithin implements [guard.LimitedDeleter].
+func (s *Store) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
+	if err := check(ctx, key); err != nil {
+		return guard.PutResult{}, err
+	}
+	if req.Limit.IsZero() {
+		return guard.PutResult{}, fmt.Errorf("%s: a delete without a limit: %w", key, guard.ErrRejected)
+	}
+	if err := s.before("delete", key); err != nil {
+		return guard.PutResult{}, err
+	}
+	var c guard.Condition
+	if s.ConditionalDeletes {
+		c = guard.IfMatch(req.ETag)
+	}
+	s.mu.Lock()
+	err := s.holds(key, c.Within(req.Limit))
+	res := guard.PutResult{Date: s.date()}
+	if err == nil {
+		res.VersionID = s.remove(key)
+	}
+	s.mu.Unlock()
+	if err == nil {
+		err = s.after("delete", key)
+	}
+	if err != nil {
+		return guard.PutResult{}, err
+	}
+	return res, nil
+}
+
 // Remove deletes without the guard.
 func (s *Store) Remove(key string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.remove(key)
+}
+
+// remove returns the id of the delete marker, if it leaves one.
+func (s *Store) remove(key string) (marker string) {
 	if s.Bucket.Versioning == guard.VersioningOn {
 		s.next++
-		v := version{id: strconv.Itoa(s.next), marker: true}
+		marker = strconv.Itoa(s.next)
+		v := version{id: marker, marker: true}
 		v.LastModified = s.now()
 		s.objects[key] = append(s.objects[key], v)
 	} else {
 		delete(s.objects, key)
 	}
 	s.changed(key)
+	return marker
 }

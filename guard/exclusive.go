@@ -1,0 +1,279 @@
+package guard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// ExclusiveOptions describe the scope that [Guard.MakeExclusive] makes.
+type ExclusiveOptions struct {
+	// Issuer is the id of the scope's counter, and Number the last number that it has issued.
+	Issuer IssuerID
+	Number int64
+	// Owns are the URLs of the prefixes that the scope's tokens may write. A slash is added
+	// where it is missing.
+	Owns []string
+	// DryRun checks, and does not write.
+	DryRun bool
+}
+
+// maxOwned is how many prefixes a scope may own.
+const maxOwned = 100
+
+// MakeExclusive writes the fence of an exclusive scope under the Guard's root. The scope's
+// counter must then record [Guard.Home], so that its tokens carry it. Repeating the call changes
+// nothing, except that it adds prefixes. It must not be used to replace the lost fence of a
+// scope that is exclusive already: see [Guard.RebuildFence].
+//
+// A scope that has issued tokens is converted. Its writers must have been stopped, because their
+// creates have no time limit. Its first owner waits 285 seconds for their other requests.
+//
+// A prefix that overlaps one of another exclusive scope under this root is [ErrScopeMismatch].
+// A store that is not proven to refuse expired creates and deletes is [ErrStoreUnsafe].
+func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOptions) (*ExclusiveScope, error) {
+	if _, err := NewToken(o.Issuer, scope, max(o.Number, 1)); err != nil {
+		return nil, err
+	}
+	h, owns, err := g.mayOwn(ctx, g.Home(), scope, o.Owns)
+	if err != nil {
+		return nil, err
+	}
+	if len(owns) == 0 {
+		return nil, invalid("an exclusive scope needs a prefix to own")
+	}
+	var made *ExclusiveScope
+	f, err := h.update(ctx, nil, func(ctx context.Context) (*ExclusiveScope, error) { return h.convertible(ctx, o) },
+		func(f *ExclusiveScope, _ int) (bool, error) {
+			if f.Issuer != o.Issuer {
+				return false, h.admit(f, Token{issuer: o.Issuer, scope: scope, number: o.Number})
+			}
+			before := len(f.Owns)
+			f.Owns = slices.Compact(slices.Sorted(slices.Values(append(f.Owns, owns...))))
+			if made = f; len(f.Owns) > maxOwned {
+				return false, invalid("a scope may own at most %d prefixes: name a folder that holds them", maxOwned)
+			}
+			return len(f.Owns) > before && !o.DryRun, nil
+		})
+	switch {
+	case err != nil:
+		return nil, err
+	case o.DryRun:
+		return made, nil
+	}
+	return f.clone(), nil
+}
+
+// convertible reads the fence for MakeExclusive. One that is missing or shared is returned as
+// the exclusive one that replaces it, without prefixes.
+func (h *holder) convertible(ctx context.Context, o ExclusiveOptions) (*ExclusiveScope, error) {
+	obj, body, err := h.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	f := &ExclusiveScope{Scope: h.scope, Issuer: o.Issuer, Number: o.Number, URL: h.url, Date: obj.Date, etag: obj.ETag}
+	if obj.ETag != "" {
+		claim, err := ParseRecord(obj.Metadata[RecordKey])
+		if err != nil || claim.Scope != h.scope || IsExclusiveFence(obj.Metadata) {
+			return h.accept(nil, obj, body)
+		}
+		f.Issuer, f.Number = claim.Issuer, max(claim.Number, o.Number)
+	}
+	if f.Number > 0 {
+		f.quietAfter(obj.Date.Add(h.terms.q()), "the writers of the shared scope")
+	}
+	return f, nil
+}
+
+// current fetches the fence's object, or only the date if there is none.
+func (h *holder) current(ctx context.Context) (Object, []byte, error) {
+	obj, body, err := h.get(ctx)
+	if errors.Is(err, ErrNotFound) {
+		c := call{g: h.at}
+		if obj, err = c.head(ctx, h.key, HeadOptions{}); err == nil { // it has just appeared
+			return h.current(ctx)
+		}
+	}
+	switch {
+	case err != nil && !errors.Is(err, ErrNotFound):
+		return obj, nil, err
+	case obj.Date.IsZero():
+		return obj, nil, h.undated()
+	}
+	h.note(obj.Date)
+	return obj, body, nil
+}
+
+// RebuildFence replaces the fence of tok's exclusive scope, whether it is missing, damaged,
+// restored or wrongly dated. tok must be freshly issued, from a counter that is above every
+// number in use. It becomes the owner, and every owner waits 165 seconds for the permits that the
+// lost fence may have held.
+//
+// owns are the scope's prefixes, as in [ExclusiveOptions]. They are added to those of a fence
+// that can still be read, and required otherwise ([ErrInvalid]). If such a fence has a number
+// that is not below tok's, the error is [ErrStale].
+func (g *Guard) RebuildFence(ctx context.Context, tok Token, owns []string) (*ExclusiveScope, error) {
+	if tok.home == "" {
+		return nil, invalid("only the token of an exclusive scope can rebuild its fence")
+	}
+	h, owns, err := g.mayOwn(ctx, tok.home, tok.scope, owns)
+	if err != nil {
+		return nil, err
+	}
+	read := func(ctx context.Context) (*ExclusiveScope, error) {
+		obj, body, err := h.current(ctx)
+		if err != nil {
+			return nil, err
+		}
+		f, err := parseExclusive(h.scope, obj, body, h.terms)
+		switch {
+		case errors.Is(err, errNewerFence):
+			return h.accept(nil, obj, body)
+		case f == nil:
+			f = &ExclusiveScope{Scope: h.scope, Date: obj.Date, etag: obj.ETag}
+		case err != nil: // its dates mean nothing
+			f.Quiet, f.Permits, f.SharedUntil = time.Time{}, nil, time.Time{}
+		}
+		return f, nil
+	}
+	swapped := false
+	f, err := h.update(ctx, nil, read, func(f *ExclusiveScope, _ int) (bool, error) {
+		if f.Issuer == tok.issuer && f.Number >= tok.number {
+			if swapped && f.Number == tok.number { // the answer was lost
+				return false, nil
+			}
+			return false, &Refusal{Reason: ErrStale, Key: h.key, URL: h.url, Claim: f.Claim(), Offered: tok.record(), Cures: []Cure{{Kind: CureReconcile, Scope: tok.scope}}}
+		}
+		if f.Owns = slices.Compact(slices.Sorted(slices.Values(append(f.Owns, owns...)))); len(f.Owns) == 0 {
+			return false, invalid("the fence of scope %s no longer says which prefixes the scope owns: name them", tok.scope)
+		}
+		f.Issuer, swapped = tok.issuer, true
+		f.passTo(tok.number, h.terms)
+		f.quietAfter(h.terms.dead(h.fresh().end()), "the owners before the fence was rebuilt")
+		return true, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return f.clone(), nil
+}
+
+// mayOwn checks the store and the prefixes for a scope under home, and returns them with their
+// slashes.
+func (g *Guard) mayOwn(ctx context.Context, home, scope string, urls []string) (h *holder, owns []string, err error) {
+	for _, url := range urls {
+		url = strings.TrimSuffix(url, "/") + "/"
+		_, rest, ok := strings.Cut(url, "://")
+		bucket, prefix, _ := strings.Cut(rest, "/")
+		switch {
+		case !ok || bucket == "":
+			return nil, nil, invalid("%q is not the URL of a prefix, such as s3://bucket/reports/", url)
+		case IsOwn(prefix):
+			return nil, nil, invalid("%s is under %s, which is reserved for s3fence: choose another prefix", url, OwnPrefix)
+		case prefix != "":
+			if err := CheckKey(prefix); err != nil {
+				return nil, nil, fmt.Errorf("%s: %w", url, err)
+			}
+		}
+		owns = append(owns, url)
+	}
+	if err = g.exclusiveProven(ctx); err == nil {
+		h, err = g.holderOf(home, scope)
+	}
+	if err != nil || len(owns) == 0 {
+		return h, nil, err
+	}
+	others, err := g.exclusiveScopes(ctx, home, scope)
+	for _, other := range others {
+		for _, theirs := range other.Owns {
+			i := slices.IndexFunc(owns, func(ours string) bool { return strings.HasPrefix(ours, theirs) || strings.HasPrefix(theirs, ours) })
+			if i >= 0 {
+				return nil, nil, &Refusal{
+					Reason: ErrScopeMismatch, URL: owns[i], Cures: []Cure{{Kind: CureOwnScope, Scope: other.Scope}},
+					Detail: "it overlaps " + theirs + ", which exclusive scope " + other.Scope + " owns; choose a prefix beside it",
+				}
+			}
+		}
+	}
+	return h, owns, err
+}
+
+// ExclusiveScopes reads the fences of all exclusive scopes under the Guard's root, with one
+// request per scope of any kind. A damaged fence is an error, unless it still names its prefixes.
+func (g *Guard) ExclusiveScopes(ctx context.Context) ([]*ExclusiveScope, error) {
+	return g.exclusiveScopes(ctx, g.Home(), "")
+}
+
+func (g *Guard) exclusiveScopes(ctx context.Context, home, except string) (scopes []*ExclusiveScope, err error) {
+	folder := RootKey(strings.TrimPrefix(home, g.own.store.URL("")), "scopes/")
+	unescape := strings.NewReplacer("%2E2E/", "../", "%2E/", "./", "%/", "/")
+	var names []string
+	err = g.Retry(ctx, func(ctx context.Context) error {
+		names = nil
+		for l, err := range g.own.store.List(ctx, ListOptions{Prefix: folder}) {
+			if err != nil {
+				return fmt.Errorf("list the scopes: %w", err)
+			}
+			name, ok := strings.CutSuffix(strings.TrimPrefix(l.Key, folder), ".json")
+			if name = unescape.Replace(name); ok && name != except && CheckScope(name) == nil {
+				names = append(names, name)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		h, err := g.holderOf(home, name)
+		if err != nil {
+			return nil, err
+		}
+		obj, body, err := h.get(ctx)
+		if errors.Is(err, ErrNotFound) || err == nil && !IsExclusiveFence(obj.Metadata) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		f, err := parseExclusive(name, obj, body, h.terms)
+		if f == nil {
+			return nil, h.broken(ErrCorruptRecord, err.Error())
+		}
+		f.URL = h.url
+		scopes = append(scopes, f)
+	}
+	return scopes, nil
+}
+
+// ExclusiveScope reads the fence of the exclusive scope whose tokens have this home. A fence that
+// is missing or damaged is refused. With an empty home it looks under the Guard's root, and
+// returns nil if the scope is not exclusive there. A claim that follows needs no reading of its own.
+func (g *Guard) ExclusiveScope(ctx context.Context, home, scope string) (*ExclusiveScope, error) {
+	if err := CheckScope(scope); err != nil {
+		return nil, err
+	}
+	f, err := g.readExclusive(ctx, home, scope)
+	if f == nil {
+		return nil, err
+	}
+	return f.clone(), nil
+}
+
+// Change makes a request that changes the tags or the ACL of the object at key, in an exclusive
+// scope. send must sign it with the limit and send it once, and returns errors as a [Store] does.
+// It is called again if that helps. Errors are those of [Guard.Delete].
+func (g *Guard) Change(ctx context.Context, tok Token, key string, send func(context.Context, Limit) error) error {
+	if !tok.IsZero() && tok.home == "" {
+		return invalid("scope %s is shared, so nothing fences a change of %s that stores no record", tok.scope, g.store.URL(key))
+	}
+	k := kind{op: OpChange, verb: "change", wants: offer{aim: deleting, unordered: true}}
+	k.sender = &bodiless{func(ctx context.Context, _ *write, c Condition) (PutResult, error) {
+		return PutResult{}, send(ctx, c.Limit())
+	}}
+	_, err := g.write(ctx, tok, key, k, Body{}, PutOptions{})
+	return err
+}

@@ -1,0 +1,187 @@
+package guard
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+)
+
+// An ExclusiveScope is one reading of the fence of a scope that has one owner at a time. All
+// times are the store's. The rule is in docs/protocol.md.
+type ExclusiveScope struct {
+	Scope  string
+	Issuer IssuerID
+	// Number is the owner's: the highest that has claimed the scope, 0 if none has.
+	Number int64
+	// URL is the fence's own.
+	URL string
+	// Owns are the URLs of the prefixes that the scope's tokens may write. Each ends in a slash.
+	Owns []string
+	// Quiet is when the last request of a former owner is dead, and WaitsFor names that owner.
+	// Both are zero if all former owners finished cleanly.
+	Quiet    time.Time
+	WaitsFor string
+	// Permits are those of the owner's processes. SharedUntil is the end of the permit that any
+	// of them may use, zero if none has.
+	Permits     []Permit
+	SharedUntil time.Time
+	// Date is the store's date at the reading.
+	Date time.Time
+
+	etag string
+}
+
+// A Permit says until when the requests of one process are valid.
+type Permit struct {
+	// Holder is a random id. Name is the process's Options.Holder.
+	Holder string    `json:"holder"`
+	Name   string    `json:"name,omitempty"`
+	Until  time.Time `json:"until"`
+}
+
+// Covers reports whether the scope owns the object at url. A prefix includes its own name
+// without the slash, which programs delete when they replace a folder.
+func (s *ExclusiveScope) Covers(url string) bool {
+	return slices.ContainsFunc(s.Owns, func(prefix string) bool { return strings.HasPrefix(url+"/", prefix) })
+}
+
+// Claim returns the owner's number as [Guard.Claimed] does, nil if the scope was never claimed.
+func (s *ExclusiveScope) Claim() *Record {
+	if s.Number == 0 {
+		return nil
+	}
+	return &Record{Issuer: s.Issuer, Scope: s.Scope, Number: s.Number, Sequence: 1, State: Live}
+}
+
+// dead returns the date after which no request that expires at until can be committed.
+func (t terms) dead(until time.Time) time.Time { return until.Add(t.B + t.S) }
+
+func (s *ExclusiveScope) clone() *ExclusiveScope {
+	c := *s
+	c.Owns, c.Permits = slices.Clone(s.Owns), slices.Clone(s.Permits)
+	return &c
+}
+
+// quietAfter moves Quiet to at, for the sake of who, unless it is later already.
+func (s *ExclusiveScope) quietAfter(at time.Time, who string) {
+	if at.After(s.Quiet) {
+		s.Quiet, s.WaitsFor = at, who
+	}
+}
+
+// passTo makes number the owner, which must wait for every permit to die.
+func (s *ExclusiveScope) passTo(number int64, t terms) {
+	owner := fmt.Sprintf("token %d", s.Number)
+	for _, p := range s.Permits {
+		who := owner
+		if p.Name != "" {
+			who += " (" + p.Name + ")"
+		}
+		s.quietAfter(t.dead(p.Until), who)
+	}
+	if !s.SharedUntil.IsZero() {
+		s.quietAfter(t.dead(s.SharedUntil), "the many processes of "+owner)
+	}
+	if s.Date.After(s.Quiet) && s.Date.Sub(s.Quiet) > t.S { // on every node of the store
+		s.Quiet, s.WaitsFor = time.Time{}, ""
+	}
+	s.Number, s.Permits, s.SharedUntil = number, nil, time.Time{}
+}
+
+// permit returns the place of a holder's permit, -1 if it has none.
+func (s *ExclusiveScope) permit(holder string) int {
+	return slices.IndexFunc(s.Permits, func(p Permit) bool { return p.Holder == holder })
+}
+
+// exclusiveKey is the user metadata key that marks an exclusive fence. Its value is the check of
+// the fence's bytes.
+const exclusiveKey = "fence-exclusive"
+
+// IsExclusiveFence reports whether an object with this user metadata is the fence of an
+// exclusive scope. The fence record of such an object holds the highest possible number, so
+// that versions without permits find every token stale. [Guard.ExclusiveScope] has the owner's.
+func IsExclusiveFence(metadata map[string]string) bool { return metadata[exclusiveKey] != "" }
+
+const (
+	exclusiveFormat = 2
+	// maxFence is the maximum number of bytes read from a fence.
+	maxFence = 1 << 20
+	// farAhead is more than any writer records beyond the store's date.
+	farAhead = time.Hour
+)
+
+// exclusiveJSON is the body of an exclusive fence.
+type exclusiveJSON struct {
+	Format   int       `json:"s3fence_scope"`
+	Scope    string    `json:"scope"`
+	Issuer   string    `json:"issuer"`
+	Token    int64     `json:"token"`
+	Owns     []string  `json:"owns"`
+	Quiet    time.Time `json:"quiet,omitzero"`
+	WaitsFor string    `json:"waits_for,omitempty"`
+	Permits  []Permit  `json:"permits,omitempty"`
+	Shared   time.Time `json:"shared_until,omitzero"`
+	// Expires is the limit of the request that wrote these bytes.
+	Expires time.Time `json:"expires"`
+	Nonce   string    `json:"nonce"`
+}
+
+// request returns the request that stores s if it arrives within l.
+func (s *ExclusiveScope) request(l Limit, nonce WriteID) PutRequest {
+	b, err := json.Marshal(exclusiveJSON{
+		Format: exclusiveFormat, Scope: s.Scope, Issuer: s.Issuer.String(), Token: s.Number, Owns: s.Owns,
+		Quiet: s.Quiet.UTC(), WaitsFor: s.WaitsFor, Permits: s.Permits, Shared: s.SharedUntil.UTC(),
+		Expires: l.end().UTC(), Nonce: nonce.String(),
+	})
+	if err != nil {
+		panic(err) // strings, numbers and the store's dates
+	}
+	b = append(b, '\n')
+	highest := Record{Issuer: s.Issuer, Scope: s.Scope, Number: math.MaxInt64, Sequence: 1, WriteID: nonce, State: Live}
+	c := IfMatch(s.etag)
+	if s.etag == "" {
+		c = IfAbsent()
+	}
+	return PutRequest{Condition: c.Within(l), Body: Bytes(b), Headers: Headers{
+		ContentType: ownHeaders.ContentType,
+		Metadata:    map[string]string{RecordKey: highest.String(), exclusiveKey: checkDigits(string(b))},
+	}}
+}
+
+var errNewerFence = errors.New("was written by a newer version of s3fence")
+
+// parseExclusive reads the fence of scope. Its errors continue the words "the fence". With an
+// error, the fence is returned too if only its dates are wrong.
+func parseExclusive(scope string, obj Object, body []byte, t terms) (*ExclusiveScope, error) {
+	var j exclusiveJSON
+	err := json.Unmarshal(body, &j)
+	switch intact := obj.Metadata[exclusiveKey] == checkDigits(string(body)); {
+	case intact && j.Format > exclusiveFormat:
+		return nil, errNewerFence
+	case err == nil && j.Format == 1:
+		return nil, errors.New("is that of a shared scope: an older one was restored")
+	case err != nil || !intact || j.Format != exclusiveFormat:
+		return nil, errors.New("was edited or overwritten without the guard")
+	case j.Scope != scope:
+		return nil, fmt.Errorf("was overwritten with that of scope %q", j.Scope)
+	}
+	s := &ExclusiveScope{
+		Scope: scope, Number: j.Token, Owns: j.Owns, Quiet: j.Quiet, WaitsFor: j.WaitsFor, Permits: j.Permits,
+		SharedUntil: j.Shared, Date: obj.Date, etag: obj.ETag,
+	}
+	if s.Issuer, err = ParseIssuerID(j.Issuer); err != nil {
+		return nil, fmt.Errorf("has a damaged issuer id: %w", err)
+	}
+	if obj.LastModified.After(t.dead(j.Expires)) {
+		return s, fmt.Errorf("was restored or copied: it was stored at %s, by a request that expired at %s", clock(obj.LastModified), clock(j.Expires))
+	}
+	next := s.clone()
+	if next.passTo(0, t); next.Quiet.Sub(s.Date) > farAhead {
+		return s, fmt.Errorf("is dated ahead: it has owners wait until %s, and the store's date is %s", clock(next.Quiet), clock(s.Date))
+	}
+	return s, nil
+}

@@ -1,0 +1,167 @@
+package guard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// exclusiveProven refuses a store that is not known to refuse late creates and deletes.
+func (g *Guard) exclusiveProven(ctx context.Context) error {
+	if err := g.proven(ctx, &call{g: g}); err != nil {
+		return err
+	}
+	url := strings.TrimSuffix(g.store.URL(""), "/")
+	r := &Refusal{Reason: ErrStoreUnsafe, URL: url}
+	if _, ok := g.store.(LimitedDeleter); !ok {
+		r.Detail = "an exclusive scope needs time-limited deletes, and this Store is no LimitedDeleter"
+		return r
+	}
+	if p := g.profile.known.Load(); p != nil && !p.LimitedWrites {
+		r.Detail = "an exclusive scope needs a store that refuses expired creates and deletes, and its profile does not show that"
+		r.Cures = []Cure{{Kind: CureProve, URL: url}, {Kind: CureVouch, URL: url}}
+		return r
+	}
+	return nil
+}
+
+// enter makes tok the owner of its exclusive scope, for a write to the object at url, or for a
+// claim if url is "". A dry run changes nothing, and returns the wait that would begin.
+func (g *Guard) enter(ctx context.Context, tok Token, url string, dryRun bool) (h *holder, claimed bool, wait *Waiting, err error) {
+	if err = g.exclusiveProven(ctx); err != nil {
+		return nil, false, nil, err
+	}
+	if h, err = g.holderOf(tok.home, tok.scope); err != nil {
+		return nil, false, nil, err
+	}
+	// A key outside the scope is refused before the claim, which would depose the owner.
+	f := h.last()
+	old := f != nil
+	if !old || url != "" && !f.Covers(url) || dryRun && h.age() > DefaultFenceMaxAge {
+		if f, err = h.read(ctx); err != nil {
+			return nil, false, nil, err
+		}
+		old = false
+	}
+	if url != "" && !f.Covers(url) {
+		return nil, false, nil, &Refusal{
+			Reason: ErrScopeMismatch, URL: url, Cures: []Cure{{Kind: CureOwnPrefix, Scope: tok.scope, URL: url, Root: tok.home}},
+			Detail: "exclusive scope " + tok.scope + " owns only " + strings.Join(f.Owns, ", "),
+		}
+	}
+	if !dryRun {
+		claimed, err = h.enter(ctx, tok, url == "" && old)
+		return h, claimed, nil, err
+	}
+	if err := h.admit(f, tok); err != nil {
+		return nil, false, nil, err
+	}
+	if claimed = f.Number < tok.number; claimed {
+		f = f.clone()
+		f.passTo(tok.number, h.terms)
+	}
+	return h, claimed, h.quietWait(f), nil
+}
+
+// enter precedes the first observation of a write in an exclusive scope.
+func (w *write) enter(ctx context.Context) (err error) {
+	if !w.exclusive() {
+		return nil
+	}
+	if w.opts.StrictETag {
+		return invalid("scope %s is exclusive, and relies on time limits instead of unique ETags: leave out the strict ETag rule, or use a shared scope", w.tok.scope)
+	}
+	w.opts.AcceptRepeatableETag = false
+	w.kind.wants.adopts = true // an unfenced object is older than every token
+	w.holder, _, w.res.Waiting, err = w.g.enter(ctx, w.tok, w.res.URL, w.opts.DryRun)
+	return w.about(err)
+}
+
+// decideExclusive applies the write rule without what permits make needless: the ETag rule, the
+// ledger and the reading of the scope fence.
+func (w *write) decideExclusive(seen sighting) verdict {
+	o := w.kind.wants
+	if o.record = w.res.Record; o.record.State == Deleted && w.lost != nil && !seen.exists {
+		return verdict{action: applied} // a delete leaves no write id to look for
+	}
+	v := decide(o, seen)
+	v.permitted = true
+	return v
+}
+
+// about makes a refusal of the token name the write. One that is about the fence or the root
+// keeps its URL.
+func (w *write) about(err error) error {
+	var r *Refusal
+	if !errors.As(err, &r) {
+		return err
+	}
+	about := *r
+	if about.Offered = w.res.Record; r.Claim != nil || r.Reason == ErrLeaseHeld || r.URL == w.res.URL {
+		about.Key, about.URL = w.key, w.res.URL
+	}
+	return &about
+}
+
+// cancelGrace is how long a committing request goes on after its context has ended. If its
+// answer arrives meanwhile, the next owner need not wait for it.
+const cancelGrace = 3 * time.Second
+
+// permitted sends the committing request under the holder's permit. long allows the store more
+// time than B.
+func (w *write) permitted(ctx context.Context, c Condition, long bool, do func(context.Context, Condition) (PutResult, error)) (PutResult, error) {
+	h := w.holder
+	limit, err := h.sign(ctx, w.tok, long)
+	if err != nil {
+		if err = w.about(err); classify(err) == unknown {
+			err = fmt.Errorf("%w: %w", ErrNotSent, err)
+		}
+		return PutResult{}, err
+	}
+	a := attempt{url: w.res.URL, write: w.res.Record.WriteID, effect: w.effect(c.Absent()), etag: c.ETag(), until: limit.end()}
+	patience := h.terms.B / 2
+	if long {
+		a.until, patience = a.until.Add(longCommit), patience+longCommit
+	}
+	sending, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() {
+		_ = sleep(sending, cancelGrace)
+		cancel()
+	})()
+	answered := false
+	defer func() { h.end(a, answered, h.releaseIdle) }()
+	res, err := do(sending, c.Within(limit))
+	answered = err == nil || classify(err) != unknown
+	h.note(res.Date)
+	switch {
+	case errors.Is(err, ErrExpired), errors.Is(err, ErrNotYetValid):
+		h.expired(limit)
+	case !answered && sending.Err() != nil && ctx.Err() == nil:
+		err = fmt.Errorf("no answer within %s: %w", patience, err)
+	}
+	return res, err
+}
+
+func (w *write) effect(absent bool) effect {
+	switch {
+	case w.kind.state == Deleted:
+		return removes
+	case w.kind.wants.aim == deleting:
+		return alters
+	case absent:
+		return creates
+	}
+	return replaces
+}
+
+// lostUntil returns the date after which none of the write's unanswered attempts can be applied.
+func (w *write) lostUntil() time.Time {
+	until := latestExpiry(w.holder.pending(func(a attempt) bool { return a.write == w.res.Record.WriteID }))
+	if until.IsZero() {
+		return until
+	}
+	return w.holder.terms.dead(until)
+}
