@@ -63,7 +63,7 @@ func (r Run) options() string {
 type Journal struct {
 	f     *File
 	lock  *flock.Flock
-	run   Run
+	run   storedRun
 	id    string
 	token guard.Token
 	again bool // the run was resumed
@@ -81,7 +81,7 @@ func (f *File) Begin(run Run, token guard.Token) (*Journal, error) {
 	}
 	var id [16]byte
 	rand.Read(id[:]) // never fails
-	j.run, j.id, j.token = run, string(id[:]), token
+	j.run, j.id, j.token = storedRun{run.Op, run.Source, run.Target, run.options()}, string(id[:]), token
 	err = f.Flush() // pending entries of the previous journal
 	if err == nil {
 		ctx := context.Background()
@@ -89,9 +89,9 @@ func (f *File) Begin(run Run, token guard.Token) (*Journal, error) {
 			if _, err := tx.ExecContext(ctx, "DELETE FROM files; DELETE FROM run"); err != nil {
 				return err
 			}
-			sum := run.sum(j.id, token.String(), 0)
+			sum := j.run.sum(j.id, token.String(), 0)
 			_, err := tx.ExecContext(ctx, "INSERT INTO run VALUES (1, ?, ?, ?, ?, ?, ?, 0, ?)",
-				id[:], run.Op, run.Source, run.Target, run.options(), token.String(), sum[:])
+				id[:], run.Op, run.Source, run.Target, j.run.options, token.String(), sum[:])
 			return err
 		}))
 	}
@@ -118,20 +118,17 @@ func (f *File) Resume(run Run) (*Journal, error) {
 }
 
 func (j *Journal) resume(run Run) error {
-	var was Run
+	var was storedRun
 	var id, sum []byte
-	var options, token string
+	var token string
 	var finished int64
 	err := j.f.r.QueryRow("SELECT id, op, source, target, options, token, finished, sum FROM run").
-		Scan(&id, &was.Op, &was.Source, &was.Target, &options, &token, &finished, &sum)
+		Scan(&id, &was.op, &was.source, &was.target, &was.options, &token, &finished, &sum)
 	if errors.Is(err, sql.ErrNoRows) {
 		return ErrNoRun
 	}
 	if err != nil {
 		return err
-	}
-	if err := json.Unmarshal([]byte(options), &was.Options); err != nil {
-		return fmt.Errorf("%w, or is from another version of this program: remove the file, and run it from the start", errDamaged)
 	}
 	if s := was.sum(string(id), token, finished); string(sum) != string(s[:]) {
 		return fmt.Errorf("%w: remove the file, and run it from the start", errDamaged)
@@ -146,27 +143,35 @@ func (j *Journal) resume(run Run) error {
 		return &OtherRunError{j.token, fmt.Sprintf(format, args...)}
 	}
 	for _, d := range []struct{ what, was, is string }{
-		{"the command", was.Op, run.Op},
-		{"the source", was.Source, run.Source},
-		{"the target", was.Target, run.Target},
+		{"the command", was.op, run.Op},
+		{"the source", was.source, run.Source},
+		{"the target", was.target, run.Target},
 	} {
 		if d.was != d.is {
 			return other("%s was %q in the unfinished run, and is %q now: repeat that run, or delete the file to start over", d.what, d.was, d.is)
 		}
 	}
-	names := maps.Clone(was.Options)
+	options, err := readOptions(was.options)
+	if err != nil {
+		return other("the options of the unfinished run can't be read (%v): delete the file to start over", err)
+	}
+	names := map[string]string{}
+	maps.Copy(names, options)
 	maps.Copy(names, run.Options)
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		if w, is := was.Options[name], run.Options[name]; w != is {
+		if w, is := options[name], run.Options[name]; w != is {
 			return other("%s was %q in the unfinished run, and is %q now: use the same options, or delete the file to start over", name, w, is)
 		}
 	}
-	j.run, j.id, j.again = run, string(id), true
+	j.run, j.id, j.again = was, string(id), true
 	return nil
 }
 
-func (r Run) sum(id, token string, finished int64) [16]byte {
-	return digest("run", id, r.Op, r.Source, r.Target, r.options(), token, finished)
+// A storedRun is a Run as the file has it. Its checksum covers the options' text, in any format.
+type storedRun struct{ op, source, target, options string }
+
+func (r storedRun) sum(id, token string, finished int64) [16]byte {
+	return digest("run", id, r.op, r.source, r.target, r.options, token, finished)
 }
 
 func (f *File) lockJournal() (*Journal, error) {
