@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"slices"
 	"strconv"
 	"strings"
-	"time"
+	"unicode/utf8"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/typed"
 )
 
 // A Table lists versions that a query engine has selected from S3's own tables of a
@@ -18,7 +20,8 @@ import (
 //
 // The columns are named as in those tables: key, and optionally version_id, is_delete_marker,
 // size, last_modified_date, e_tag and bucket. fence_token and fence_recent hold the user
-// metadata with these names. Others are ignored. The rows are in the byte order of the keys,
+// metadata with these names. Case and punctuation don't matter; other columns are
+// ignored. The delimiter may also be a semicolon, a tab or a bar. The rows are in the byte order of the keys,
 // and the versions of a key newest first.
 //
 // Without the column fence_token the audit asks the store for each version's metadata.
@@ -27,7 +30,8 @@ type Table struct {
 	in           *limitedReader
 	csv          *csv.Reader
 	columns      map[string]int
-	row          []string
+	names, row   []string
+	skipped      int    // the lines before the rows
 	line         int    // where the row begins
 	last         string // the key of the row before
 }
@@ -38,24 +42,9 @@ const maxRow = 64 << 10
 // NewTable reads the column names from r. Errors about the table's content give name and the
 // line number, and wrap [guard.ErrInvalid]. A row from another bucket is also an error.
 func NewTable(r io.Reader, name, bucket string) (*Table, error) {
-	in := &limitedReader{r: r, left: maxRow}
-	t := &Table{name: name, bucket: bucket, in: in, csv: csv.NewReader(in), columns: make(map[string]int)}
-	t.csv.ReuseRecord = true
-	err := t.read()
-	if err == io.EOF {
-		err = t.bad(errors.New("it is empty: the first line should name the columns"))
-	}
-	if err != nil {
+	t := &Table{name: name, bucket: bucket, in: &limitedReader{r: typed.Text(r), left: maxRow}, columns: make(map[string]int)}
+	if err := t.readHeader(); err != nil {
 		return nil, err
-	}
-	for i, column := range t.row {
-		if t.has(column) {
-			return nil, t.bad(fmt.Errorf("two columns are named %q", column))
-		}
-		t.columns[column] = i
-	}
-	if !t.has("key") {
-		return nil, t.bad(fmt.Errorf("no column is named key; found %q", t.row))
 	}
 	return t, nil
 }
@@ -65,10 +54,15 @@ func (t *Table) has(column string) bool {
 	return ok
 }
 
-// cell returns "" for a missing column and for NULL, which DuckDB's command line spells out.
+// cell returns a value without the space around it: "" for a missing column and for NULL, which
+// some programs spell out.
 func (t *Table) cell(column string) string {
-	if i, ok := t.columns[column]; ok && t.row[i] != "NULL" {
-		return t.row[i]
+	i, ok := t.columns[column]
+	if !ok {
+		return ""
+	}
+	if v := typed.Trim(t.row[i]); v != "NULL" && v != `\N` {
+		return v
 	}
 	return ""
 }
@@ -106,6 +100,10 @@ func (t *Table) next(first bool) (l guard.Listed, err error) {
 		return l, t.bad(errors.New("it has no key"))
 	case !first && l.Key < t.last:
 		return l, t.bad(fmt.Errorf("key %q comes after %q: order the rows by key, and the versions of each key newest first", l.Key, t.last))
+	case !utf8.ValidString(l.Key):
+		return l, t.bad(fmt.Errorf("key %q is not UTF-8: save the file as UTF-8", l.Key))
+	case !first && l.Key == t.last && t.versionsNamed() != nil:
+		return l, t.versionsNamed()
 	case t.has("bucket") && t.cell("bucket") != t.bucket:
 		return l, t.bad(fmt.Errorf("it belongs to bucket %q, not %q", t.cell("bucket"), t.bucket))
 	}
@@ -119,7 +117,7 @@ func (t *Table) next(first bool) (l guard.Listed, err error) {
 	if l.Size, err = parse(t.cell("size"), func(s string) (int64, error) { return strconv.ParseInt(s, 10, 64) }); err != nil {
 		return l, t.bad(fmt.Errorf("size: %w", err))
 	}
-	if l.LastModified, err = parse(t.cell("last_modified_date"), parseTime); err != nil {
+	if l.LastModified, err = parse(t.cell("last_modified_date"), typed.Time); err != nil {
 		return l, t.bad(fmt.Errorf("last_modified_date: %w", err))
 	}
 	if t.has("fence_token") && !l.DeleteMarker {
@@ -136,28 +134,31 @@ func parse[T any](cell string, as func(string) (T, error)) (v T, err error) {
 	return as(cell)
 }
 
-// parseTime parses a timestamp as query engines write it. Timestamps in S3's tables are in UTC
-// but carry no zone.
-func parseTime(s string) (t time.Time, err error) {
-	for _, layout := range []string{time.DateTime, time.RFC3339, "2006-01-02 15:04:05Z07"} {
-		if t, err = time.Parse(layout, s); err == nil {
-			return t.UTC(), nil
+// read reads the next row that is not blank.
+func (t *Table) read() (err error) {
+	for {
+		t.in.left = maxRow
+		if t.row, err = t.csv.Read(); err != nil {
+			return t.failed(err)
+		}
+		line, _ := t.csv.FieldPos(0)
+		t.line = t.skipped + line
+		switch {
+		case !slices.ContainsFunc(t.row, func(cell string) bool { return typed.Trim(cell) != "" }):
+		case len(t.row) != len(t.names):
+			return t.bad(fmt.Errorf("%w: %d, for %d columns", csv.ErrFieldCount, len(t.row), len(t.names)))
+		default:
+			return nil
 		}
 	}
-	return t, err
 }
 
-// read reads the next row.
-func (t *Table) read() (err error) {
-	t.in.left = maxRow
-	t.row, err = t.csv.Read()
+// failed explains an error of reading.
+func (t *Table) failed(err error) error {
 	var bad *csv.ParseError
 	switch {
-	case err == nil:
-		t.line, _ = t.csv.FieldPos(0)
-		return nil
 	case errors.As(err, &bad):
-		t.line = bad.StartLine
+		t.line = t.skipped + bad.StartLine
 		return t.bad(bad.Err)
 	case errors.Is(err, errLongRow):
 		t.line++
