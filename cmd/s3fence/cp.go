@@ -4,12 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/spf13/cobra"
 
 	"github.com/s3fence/s3fence/guard"
@@ -45,7 +42,8 @@ func (a *app) mvCommand() *cobra.Command {
 		Short: "Move an object to another key under a fencing token",
 		Long: `Mv is cp, followed by rm of SRC under the same token. SRC is deleted only if it is
 still the object that was copied, and gets a tombstone. If the token may not delete SRC,
-nothing is copied. If the deletion fails later, both objects remain, and mv reports it.`,
+nothing is copied. If the deletion fails later, both objects remain, and mv reports it.
+Within a bucket, DST keeps the KMS key of SRC unless --sse is given.`,
 		Example: `  # 1. to another key
   s3fence mv --scope nightly/report s3://bucket/reports/today.csv s3://bucket/reports/2026-12-10.csv`,
 	})
@@ -131,22 +129,22 @@ func (a *app) copy(ctx context.Context, src, dst string, o copyFlags) error {
 	if fromBucket != bucket {
 		source.Store = from.Store()
 	}
-	op := "cp"
+	op, copying := "cp", o.CopyOptions
+	info, statErr := from.Stat(ctx, fromKey)
 	if o.move {
-		op = "mv"
-		info, err := from.Stat(ctx, fromKey)
-		if err != nil {
-			return err
+		if statErr != nil {
+			return statErr
 		}
-		source.ETag = info.ETag
+		op, source.ETag = "mv", info.ETag
+		if o.SSE == "" && hasKMS(info) && fromBucket == bucket { // another bucket may be out of the key's reach
+			copying.SSE, copying.SSEKMSKeyID = info.SSE, info.SSEKMSKeyID
+		}
 	}
 	j := writeJSON{Op: op, URL: dst, Source: src, DryRun: o.DryRun}
 	tok, fresh, err := a.token(ctx, to, o.DryRun, func(scope string) error {
 		err := guard.CheckPut(scope, toKey, &o.PutOptions)
-		if _, given := a.givenToken(); err == nil && !given && !o.move && o.version == "" { // a mistyped source must not use up a number
-			if _, err := from.Stat(ctx, fromKey); errors.Is(err, guard.ErrNotFound) {
-				return err
-			}
+		if _, given := a.givenToken(); err == nil && !given && o.version == "" && errors.Is(statErr, guard.ErrNotFound) {
+			return statErr // a mistyped source must not use up a number
 		}
 		return err
 	})
@@ -157,11 +155,20 @@ func (a *app) copy(ctx context.Context, src, dst string, o copyFlags) error {
 		}
 	}
 	if err == nil {
-		res, err = to.Copy(ctx, tok, toKey, source, &o.CopyOptions)
+		res, err = to.Copy(ctx, tok, toKey, source, &copying)
 		err = a.interrupted(ctx, bucket, toKey, &res, err)
 		if r, ok := errors.AsType[*guard.Refusal](err); ok && o.move { // under the destination's scope, the source would be refused
 			r.Cures = slices.DeleteFunc(r.Cures, func(c guard.Cure) bool { return c.Kind == guard.CureOwnScope })
 		}
+	}
+	switch {
+	case err != nil:
+	case o.move && res.Outcome == guard.AlreadyApplied && !o.WriteID.IsZero():
+		if err = checkMoved(ctx, from, to, info, toKey); err != nil {
+			res.Outcome = ""
+		}
+	case copying.SSE == "" && !o.DryRun && o.version == "":
+		a.warnEncryption(ctx, to, toKey, info)
 	}
 	j.fill(res, err)
 	text := ""
@@ -176,97 +183,4 @@ func (a *app) copy(ctx context.Context, src, dst string, o copyFlags) error {
 		return err
 	}
 	return a.removeMoved(ctx, from, tok, src, fromBucket, fromKey, source.ETag, o)
-}
-
-// deletion returns the options for deleting the source of a move.
-func (o copyFlags) deletion(etag string, dryRun bool) *guard.DeleteOptions {
-	return &guard.DeleteOptions{Sequence: o.Sequence, IfETag: etag, DryRun: dryRun, SSE: o.SSE, SSEKMSKeyID: o.SSEKMSKeyID}
-}
-
-// removeMoved deletes the source if it has not changed since the copy.
-func (a *app) removeMoved(ctx context.Context, g *guard.Guard, tok guard.Token, url, bucket, key, etag string, o copyFlags) error {
-	res, err := g.Delete(ctx, tok, key, o.deletion(etag, o.DryRun))
-	err = a.interrupted(ctx, bucket, key, &res, err)
-	if err != nil {
-		err = fmt.Errorf("the copy was made, but deleting %s failed: %w", url, err)
-	}
-	j := writeJSON{Op: "rm", URL: url, DryRun: o.DryRun}
-	j.fill(res, err)
-	text := ""
-	if err == nil {
-		text = describe(res, o.DryRun)
-	}
-	return a.sayEnd(j, text, err)
-}
-
-// presignJSON is what presign prints.
-type presignJSON struct {
-	Op  string `json:"op"` // presign
-	URL string `json:"url"`
-	failure
-	fenceJSON
-	Presigned string     `json:"presigned,omitempty"`
-	Until     *time.Time `json:"until,omitempty"`
-}
-
-// maxPresign is the longest time that a signature is valid.
-const maxPresign = 7 * 24 * time.Hour
-
-func (a *app) presignCommand() *cobra.Command {
-	var expires time.Duration
-	c := &cobra.Command{
-		Use:   "presign URL",
-		Short: "Print an HTTPS URL for temporary read access to an object without credentials",
-		Long: `Presign prints a URL that lets anyone read the object until --expires has
-elapsed or the signing credentials expire, whichever is sooner. Presign checks the object
-first: a deleted object (a tombstone) is not found. The URL returns the object as it is at
-the time of the request: a newer version, or the tombstone if it has since been deleted.
-A presigned URL can't write, because that would bypass the guard.`,
-		Example: `  # 1. for an hour
-  s3fence presign --endpoint-url https://s3.example.com s3://bucket/reports/today.csv`,
-		Args:              nargs("URL"),
-		ValidArgsFunction: cobra.NoFileCompletions,
-	}
-	c.Flags().DurationVar(&expires, "expires", time.Hour, "how long the URL is valid, at most 168h")
-	c.RunE = func(c *cobra.Command, args []string) error { return a.presign(c.Context(), args[0], expires) }
-	return c
-}
-
-func (a *app) presign(ctx context.Context, url string, expires time.Duration) error {
-	if expires < time.Second || expires > maxPresign {
-		return usagef("--expires %v is not between 1s and %v", expires, maxPresign)
-	}
-	if err := notBucket(url); err != nil {
-		return err
-	}
-	g, key, err := a.openObject(ctx, url)
-	if err != nil {
-		return err
-	}
-	if a.local != nil {
-		return usagef("the embedded store has no URLs to read from")
-	}
-	info, err := g.Stat(ctx, key)
-	if err == nil && info.Record != nil && info.Record.State == guard.Deleted {
-		err = fmt.Errorf("presign %s: %w: deleted with token %s", info.URL, guard.ErrNotFound, info.Record.Fence())
-	}
-	if err != nil {
-		return err
-	}
-	a.warnUnfenced(ctx, info)
-	bucket, _, err := parseURL(url)
-	if err != nil {
-		return err
-	}
-	client, err := a.s3Client(ctx)
-	if err != nil {
-		return err
-	}
-	until := time.Now().UTC().Add(expires).Truncate(time.Second)
-	r, err := s3.NewPresignClient(client, s3.WithPresignExpires(expires)).PresignGetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: &key})
-	if err != nil {
-		return fmt.Errorf("presign %s: %w", url, errors.Join(guard.ErrNotSent, err))
-	}
-	j := presignJSON{Op: "presign", URL: url, failure: failure{Outcome: "presigned"}, fenceJSON: newFenceJSON(info.Record), Presigned: r.URL, Until: &until}
-	return a.answer(j, r.URL)
 }

@@ -1,0 +1,85 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/spf13/cobra"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// presignJSON is what presign prints.
+type presignJSON struct {
+	Op  string `json:"op"` // presign
+	URL string `json:"url"`
+	failure
+	fenceJSON
+	Presigned string     `json:"presigned,omitempty"`
+	Until     *time.Time `json:"until,omitempty"`
+}
+
+// maxPresign is the longest time that a signature is valid.
+const maxPresign = 7 * 24 * time.Hour
+
+func (a *app) presignCommand() *cobra.Command {
+	var expires time.Duration
+	c := &cobra.Command{
+		Use:   "presign URL",
+		Short: "Print an HTTPS URL for temporary read access to an object without credentials",
+		Long: `Presign prints a URL that lets anyone read the object until --expires has
+elapsed or the signing credentials expire, whichever is sooner. Presign checks the object
+first: a deleted object (a tombstone) is not found. The URL returns the object as it is at
+the time of the request: a newer version, or the tombstone if it has since been deleted.
+A presigned URL can't write, because that would bypass the guard.`,
+		Example: `  # 1. for an hour
+  s3fence presign --endpoint-url https://s3.example.com s3://bucket/reports/today.csv`,
+		Args:              nargs("URL"),
+		ValidArgsFunction: cobra.NoFileCompletions,
+	}
+	c.Flags().DurationVar(&expires, "expires", time.Hour, "how long the URL is valid, at most 168h")
+	c.RunE = func(c *cobra.Command, args []string) error { return a.presign(c.Context(), args[0], expires) }
+	return c
+}
+
+func (a *app) presign(ctx context.Context, url string, expires time.Duration) error {
+	if expires < time.Second || expires > maxPresign {
+		return usagef("--expires %v is not between 1s and %v", expires, maxPresign)
+	}
+	if err := notBucket(url); err != nil {
+		return err
+	}
+	g, key, err := a.openObject(ctx, url)
+	if err != nil {
+		return err
+	}
+	if a.local != nil {
+		return usagef("the embedded store has no URLs to read from")
+	}
+	info, err := g.Stat(ctx, key)
+	if err == nil && info.Record != nil && info.Record.State == guard.Deleted {
+		err = fmt.Errorf("presign %s: %w: deleted with token %s", info.URL, guard.ErrNotFound, info.Record.Fence())
+	}
+	if err != nil {
+		return err
+	}
+	a.warnUnfenced(ctx, info)
+	bucket, _, err := parseURL(url)
+	if err != nil {
+		return err
+	}
+	client, err := a.s3Client(ctx)
+	if err != nil {
+		return err
+	}
+	until := time.Now().UTC().Add(expires).Truncate(time.Second)
+	r, err := s3.NewPresignClient(client, s3.WithPresignExpires(expires)).PresignGetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: &key})
+	if err != nil {
+		return fmt.Errorf("presign %s: %w", url, errors.Join(guard.ErrNotSent, err))
+	}
+	j := presignJSON{Op: "presign", URL: url, failure: failure{Outcome: "presigned"}, fenceJSON: newFenceJSON(info.Record), Presigned: r.URL, Until: &until}
+	return a.answer(j, r.URL)
+}
