@@ -28,7 +28,7 @@ func limited(t *testing.T) (*localstack.Local, *guard.Guard) {
 	return l, guard.New(l.Store("bucket"), &guard.Options{Profile: func(context.Context) (guard.Profile, error) { return p, nil }})
 }
 
-// Changed files are written at once, although the 20 unchanged ones before them must wait.
+// Changed files are written at once, although the 20 repeated ones before them must wait.
 func TestHeldFilesComeLast(t *testing.T) {
 	for name, up := range map[string]func(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, o UploadOptions) iter.Seq2[Result, error]{
 		"upload": func(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, o UploadOptions) iter.Seq2[Result, error] {
@@ -46,13 +46,23 @@ func TestHeldFilesComeLast(t *testing.T) {
 			for i := range 4 {
 				files[fmt.Sprintf("b%d", i)] = "old"
 			}
-			dir := tree(t, files) // newer than the bubble's clock, so sync sends all
+			dir := tree(t, files)
 			synctest.Test(t, func(t *testing.T) {
 				l, g := limited(t)
 				var waits, read atomic.Int64
 				o := UploadOptions{Concurrency: 4, Progress: func(n int64) { read.Add(n) }}
 				o.Put.Wait = func(guard.Waiting) { waits.Add(1) }
+				runs := 0
 				run := func(ctx context.Context, each func(r Result, err error, at time.Duration)) {
+					// A sync sends only what differs. The wait of the third run has freed one form.
+					runs++
+					for _, text := range map[int][]string{2: {"x"}, 3: {"y"}, 4: {"the same", "z"}}[runs] {
+						for i := 0; name == "sync" && i < 20; i++ {
+							if _, err := g.Put(ctx, issue(t, l, "s"), fmt.Sprintf("in/a%02d", i), guard.Bytes([]byte(text)), nil); err != nil {
+								t.Fatal(err)
+							}
+						}
+					}
 					began := time.Now()
 					read.Store(0)
 					for r, err := range up(ctx, g, issue(t, l, "s"), Dir(dir), o) {

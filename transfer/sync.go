@@ -35,9 +35,9 @@ var (
 )
 
 // ErrOutdated means that a file changed, but not in size, just as its upload ended. Its object
-// has the earlier bytes and a later time, so only Checksum or Mirror detects the change in the
-// next run. It comes with [ErrChanged].
-var ErrOutdated = errors.New("has the earlier bytes, and a comparison by time won't notice")
+// has the earlier bytes. The next run sends the file, unless it has SizeOnly. It comes with
+// [ErrChanged].
+var ErrOutdated = errors.New("has the earlier bytes")
 
 // A DeletionsError is [ErrTooManyDeletions] with the numbers.
 type DeletionsError struct {
@@ -59,15 +59,15 @@ const NoDeletions = -1
 // SyncOptions say what counts as unchanged, and what to delete. The zero value of each
 // field means its default.
 type SyncOptions struct {
-	// Checksum compares the bytes of a file and an object of the same size. It reads the
-	// file and takes one request for the store's checksum, or none if the ETag is the MD5
-	// of the bytes. If the store keeps no checksum, the file counts as changed. Default:
-	// size and time are compared.
+	// Checksum compares the bytes of every file that has the size of its object, whatever Mirror
+	// remembers. It reads the file and takes one request for the store's checksum, or none if the
+	// ETag is the MD5 of the bytes. If the store keeps no checksum, a download fetches the
+	// object. Default: see [SyncUp] and [SyncDown].
 	Checksum bool
-	// SizeOnly compares only the sizes. Default: the time is compared too.
+	// SizeOnly compares only the sizes. Default: the bytes are compared too.
 	SizeOnly bool
-	// Mirror remembers what was sent, so that unchanged files are known and not guessed from
-	// their times. It must belong to this folder and bucket. Default: none.
+	// Mirror remembers which files and objects had the same bytes, so that unchanged files need
+	// not be read. It must belong to this folder and bucket. Default: none.
 	Mirror *state.Mirror
 	// Delete deletes what the source does not have, after everything was sent without an
 	// error: with a tombstone in the store, permanently in a folder. Files that Rules
@@ -103,18 +103,23 @@ func (o SyncOptions) tooMany(n int) error {
 	return nil
 }
 
+// compared precedes the ETag in a Mirror's entries. An entry without it, from an earlier release,
+// may rest on times alone, and is ignored.
+const compared = "="
+
 // recalled compares with what was remembered. known is false if nothing was.
 func (o SyncOptions) recalled(key string, size int64, mtime time.Time, etag string) (same, known bool) {
-	if o.Mirror == nil || o.Checksum {
+	if o.Mirror == nil || o.Checksum || mtime.IsZero() {
 		return false, false
 	}
-	m, known := o.Mirror.Recall(key)
-	return known && m.ETag == unquoted(etag) && m.Size == size && m.Time.Equal(mtime), known
+	m, _ := o.Mirror.Recall(key)
+	was, known := strings.CutPrefix(m.ETag, compared)
+	return known && was == unquoted(etag) && m.Size == size && m.Time.Equal(mtime), known
 }
 
 func (o SyncOptions) remember(key string, size int64, mtime time.Time, etag string) {
 	if o.Mirror != nil && etag != "" {
-		o.Mirror.Remember(key, state.Mirrored{Size: size, Time: mtime, ETag: unquoted(etag)})
+		o.Mirror.Remember(key, state.Mirrored{Size: size, Time: mtime, ETag: compared + unquoted(etag)})
 	}
 }
 

@@ -395,7 +395,7 @@ func TestSyncUpChecksum(t *testing.T) {
 	age(t, filepath.Join(dir, "older"), time.Hour)
 	age(t, filepath.Join(dir, "touched"), -time.Hour)
 	p.mirror(dir, SyncUpOptions{SyncOptions: SyncOptions{Checksum: true}}).want(t, nil, "older replaced", "same unchanged", "touched unchanged")
-	p.mirror(dir, SyncUpOptions{}).want(t, nil, "older unchanged", "same unchanged", "touched replaced")
+	p.mirror(dir, SyncUpOptions{}).want(t, nil, "older unchanged", "same unchanged", "touched unchanged")
 }
 
 // Remembering what was sent detects a file that was replaced by an older one, and an object
@@ -414,15 +414,18 @@ func TestSyncUpRemembers(t *testing.T) {
 	age(t, filepath.Join(dir, "older"), time.Hour)
 	age(t, filepath.Join(dir, "touched"), time.Hour)
 	p.put("s", "m/theirs", "2")
-	mirror().want(t, nil, "older replaced", "same unchanged", "theirs replaced", "touched replaced")
+	mirror().want(t, nil, "older replaced", "same unchanged", "theirs replaced", "touched unchanged")
 	if got := p.live("m/"); got["older"] != "2" || got["theirs"] != "1" {
 		t.Error(got)
 	}
 }
 
-// An unchanged tree needs no per-object request.
+// Where the ETags are MD5s, an unchanged tree needs no per-object request.
 func TestSyncUpRequests(t *testing.T) {
-	p := newPlace(t)
+	l, _ := limited(t)
+	defer l.Close()
+	store := &plain{Store: l.Store("bucket")}
+	p := &place{t, l, store, guard.New(store, nil)}
 	files := map[string]string{}
 	for i := range 300 {
 		files[fmt.Sprintf("d%d/%03d", i%3, i)] = strings.Repeat("x", i%80)

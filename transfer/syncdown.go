@@ -33,11 +33,9 @@ type SyncDownOptions struct {
 // empty and does not end in a slash gets one: the object with the prefix itself as its
 // key is not part of the mirror.
 //
-// A file gets the time at which its object was written. It is unchanged if it has the
-// object's size and, to the second, this time. So SyncDown does not detect an object that
-// was replaced within a second by one of the same size, or a changed file whose time was
-// set back. Mirror detects the first, for objects that it saw being fetched, and Checksum
-// detects both.
+// A file gets the time at which its object was written. It is unchanged if it has the object's
+// size, its bytes and, to the second, this time. If neither the ETag nor a checksum of the store
+// tells the bytes, size and time decide. With Mirror, files that have not changed are not read.
 //
 // Nothing outside dir is touched, and only regular files are deleted. A file replaces a link
 // of the same name. A key that leads through a link is an error, even if the link leads to a
@@ -52,8 +50,8 @@ type SyncDownOptions struct {
 // run.
 //
 // It takes one request per thousand listed objects, plus those for the downloads. If the
-// store's listing has no metadata (as in most stores), it takes one more for each tombstone,
-// and for each unchanged file of a few hundred bytes.
+// store's listing has no metadata (as in most stores), it takes one more for each tombstone.
+// Each compared file whose MD5 is not the ETag takes one, too.
 // Memory holds the names of all entries of each folder that is being read, and with Delete
 // eight bytes for each file and a few hundred for each file to delete.
 func SyncDown(ctx context.Context, g *guard.Guard, prefix, dir string, opts *SyncDownOptions) iter.Seq2[Result, error] {
@@ -265,10 +263,10 @@ func (s *syncDown) isGone(ctx context.Context, key string) bool {
 	return errors.Is(err, guard.ErrNotFound) || err == nil && isTombstone(info)
 }
 
-// compare reports whether an object of the file's size has its bytes, or, unless Checksum,
+// compare reports whether an object of the file's size has its bytes, or, with SizeOnly,
 // whether it is not a tombstone.
 func (s *syncDown) compare(ctx context.Context, p pair) (same bool, err error) {
-	if !s.Checksum {
+	if s.SizeOnly {
 		info, err := s.g.Stat(ctx, p.key)
 		return err == nil && !isTombstone(info), nil // the download reports any error
 	}
@@ -281,14 +279,14 @@ func (s *syncDown) compare(ctx context.Context, p pair) (same bool, err error) {
 	if err != nil || !fi.Mode().IsRegular() || fi.Size() != p.info.Size {
 		return false, nil
 	}
-	info, same, _, err := s.g.Compare(ctx, p.key, guard.ReaderAt(f, fi.Size()))
-	if err != nil || isTombstone(info) {
+	info, same, known, err := sameBytes(ctx, s.g, p.info, guard.ReaderAt(f, fi.Size()))
+	if err != nil {
 		return false, nil // the download reports it
 	}
 	if same {
 		s.remember(p.key, fi.Size(), fi.ModTime(), info.ETag)
 	}
-	return same, nil
+	return same || !known && !s.Checksum && sameSecond(fi.ModTime(), info.LastModified), nil
 }
 
 // note remembers a file that was downloaded.

@@ -200,7 +200,7 @@ func (s *syncDown) decide(p pair) action {
 		return skipping
 	case !s.SizeOnly && (known || !sameSecond(l.Time, p.info.LastModified)):
 		return sending
-	case mayBeTombstone(p.info):
+	case !s.SizeOnly || mayBeTombstone(p.info): // two owners may have written within that second
 		return comparing
 	}
 	return skipping

@@ -205,7 +205,7 @@ func TestSyncDownChecksum(t *testing.T) {
 			if err := os.Chtimes(filepath.Join(dst, "a"), info.LastModified, info.LastModified); err != nil {
 				t.Fatal(err)
 			}
-			p.down(dst, SyncDownOptions{}).want(t, nil, "a unchanged", "b unchanged")
+			p.down(dst, SyncDownOptions{DownloadOptions: DownloadOptions{DryRun: true}}).want(t, nil, "a fetched", "b unchanged")
 		}
 		down().want(t, nil, "a fetched", "b unchanged")
 		if b, err := os.ReadFile(filepath.Join(dst, "a")); err != nil || string(b) != "2" {

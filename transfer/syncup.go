@@ -3,14 +3,10 @@ package transfer
 import (
 	"cmp"
 	"context"
-	"crypto/md5"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"iter"
-	"strings"
 	"sync/atomic"
 
 	"github.com/s3fence/s3fence/guard"
@@ -31,13 +27,11 @@ type SyncUpOptions struct {
 // that are missing or different in the store. With Delete it then leaves tombstones for
 // the objects that have no file, after all uploads succeeded.
 //
-// A file is unchanged if its object has the same size and is not older. This is a guess,
-// as in aws-cli: SyncUp does not detect a file that was replaced by an older one of the
-// same size, or that was changed while this machine's clock was behind the store's. Mirror
-// detects both from the second run on, Checksum always. Files without a time, such as those of
-// an embed.FS, are compared as with Checksum. Adoption updates the time of an object, so use
-// Checksum for the first run after it. A file that changes while it is read is not written
-// ([ErrChanged]); see also [ErrOutdated].
+// A file is unchanged if its object has the same bytes, or if Mirror remembers that it had and
+// neither has changed since. Without Mirror, SyncUp reads every file that has the size of its
+// object, and compares it with the ETag or the store's checksum. If neither tells, the file is
+// sent; where that would be refused, the object is read instead. A file that changes while it is
+// read is not written ([ErrChanged]); see also [ErrOutdated].
 //
 // Only objects of tok's scope are deleted. Objects that are unfenced or belong to another
 // scope are [Kept], and so are objects that were written after they were listed: the tombstone
@@ -53,10 +47,10 @@ type SyncUpOptions struct {
 // [ErrTooManyDeletions] and [ErrNotDeleted], or [ErrChanged] if the folder src was replaced
 // meanwhile. With DryRun, the outcomes are those of a real run.
 //
-// It takes one request per thousand listed objects, plus those for the writes. If the store's
-// listing has no metadata (as in most stores), it takes one more for each object without a
-// file, with Delete, and for each unchanged file of a few hundred bytes, to distinguish an
-// object from a tombstone. Memory holds the names of all entries of each folder that is being
+// It takes one request per thousand listed objects, plus those for the writes, and one for each
+// compared file whose MD5 is not the ETag. If the store's listing has no metadata (as in most
+// stores), Delete takes one more for each object without a file.
+// Memory holds the names of all entries of each folder that is being
 // read, and with Delete about fifty bytes for each object to delete.
 func SyncUp(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, prefix string, opts *SyncUpOptions) iter.Seq2[Result, error] {
 	var o SyncUpOptions
@@ -191,8 +185,8 @@ func (s *syncUp) one(ctx context.Context, nth int, t task) planned {
 	return planned{done: s.upload(ctx, nth, t.Entry)}
 }
 
-// written remembers which file an object was made from, and checks that the next run will notice
-// if the name has other bytes by now.
+// written remembers which file an object was made from, and reports if the name has other bytes
+// by now.
 func (s *syncUp) written(f *File, res guard.Result, err error) error {
 	s.remember(res.Key, f.size, f.time, res.ETag)
 	if now, serr := fs.Stat(s.src.fsys, f.name); serr == nil && f.at != nil && now.Size() == f.size && !now.ModTime().Equal(f.time) {
@@ -202,19 +196,16 @@ func (s *syncUp) written(f *File, res guard.Result, err error) error {
 }
 
 func (s *syncUp) unchanged(nth int, t task) done {
-	if _, known := s.recalled(t.object.Key, t.Size, t.Time, t.object.ETag); !known && !t.byBytes && !s.SizeOnly && !s.o.Put.DryRun {
-		s.remember(t.object.Key, t.Size, t.Time, t.object.ETag)
-	}
 	if s.o.Progress != nil && s.o.Total != nil {
 		s.o.Progress(t.Size)
 	}
 	return done{Result: Result{Name: t.Name, File: t.Path, Key: t.object.Key, URL: t.object.URL, Outcome: Unchanged, Bytes: t.Size, Nth: nth}}
 }
 
-// compare reports whether an object of the file's size has its bytes, or, unless byBytes,
+// compare reports whether an object of the file's size has its bytes, or, with SizeOnly,
 // whether it is not a tombstone.
 func (s *syncUp) compare(ctx context.Context, t task) (same bool, err error) {
-	if !t.byBytes {
+	if s.SizeOnly {
 		info, err := s.g.Stat(ctx, t.object.Key)
 		s.saw(info)
 		if errors.Is(err, guard.ErrNotFound) || guard.ReasonOf(err) == guard.ErrCorruptRecord {
@@ -233,30 +224,28 @@ func (s *syncUp) compare(ctx context.Context, t task) (same bool, err error) {
 	if f.at == nil || f.size != t.object.Size {
 		return false, nil
 	}
-	r := watched{f}
-	etag := unquoted(t.object.ETag)
-	if len(etag) == 2*md5.Size {
-		sum := md5.New()
-		if _, err := io.Copy(sum, io.NewSectionReader(r, 0, f.size)); err != nil {
-			return false, unreadableError{fmt.Errorf("read the source: %w", err)}
-		}
-		same = strings.EqualFold(hex.EncodeToString(sum.Sum(nil)), etag)
+	body := guard.ReaderAt(watched{f}, f.size)
+	info, same, known, err := sameBytes(ctx, s.g, t.object, body)
+	s.saw(info)
+	if err == nil && !known && !s.mayReplace(info) { // sending it would be refused, even if it is unchanged
+		same, err = readsAs(ctx, s.g, info, body)
 	}
-	if !same {
-		info, equal, _, err := s.g.Compare(ctx, t.object.Key, guard.ReaderAt(r, f.size))
-		s.saw(info)
-		switch {
-		case f.failed.Load():
-			return false, f.unreadable(err)
-		case errors.Is(err, guard.ErrNotFound) || guard.ReasonOf(err) == guard.ErrCorruptRecord:
-			return false, nil
-		case err != nil:
-			return false, err
-		}
-		same, etag = equal && !isTombstone(info), info.ETag
+	switch {
+	case f.failed.Load():
+		return false, f.unreadable(err)
+	case errors.Is(err, guard.ErrNotFound) || guard.ReasonOf(err) == guard.ErrCorruptRecord:
+		return false, nil
+	case err != nil:
+		return false, err
 	}
 	if same {
-		s.remember(t.object.Key, f.size, f.time, etag)
+		s.remember(t.object.Key, f.size, f.time, info.ETag)
 	}
 	return same, nil
+}
+
+// mayReplace reports whether the object holds a lower number of the token's counter.
+func (s *syncUp) mayReplace(info guard.Info) bool {
+	r := info.Record
+	return r != nil && r.Issuer == s.tok.Issuer() && r.Scope == s.tok.Scope() && r.Number < s.tok.Number()
 }

@@ -5,7 +5,6 @@ import (
 	"iter"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/s3fence/s3fence/guard"
 )
@@ -16,8 +15,6 @@ type task struct {
 	// object is the object of the name; its key is empty if there is none.
 	object guard.Info
 	do     action
-	// byBytes: only the bytes can show that the file is unchanged.
-	byBytes bool
 }
 
 type action int
@@ -112,7 +109,7 @@ func (s *syncUp) tasks(ctx context.Context) iter.Seq2[task, error] {
 			}
 			s.taken++
 			s.noteCovering(s.prefix + e.Name)
-			t.do, t.byBytes = s.decide(t)
+			t.do = s.decide(t)
 			if !yield(t, nil) {
 				return
 			}
@@ -138,40 +135,17 @@ func (s *syncUp) noteCovering(key string) {
 	})
 }
 
-// decide decides what to do about a file from the listing.
-func (s *syncUp) decide(t task) (do action, byBytes bool) {
+// decide decides what to do about a file from the listing. The object's time says nothing about
+// its bytes: an older owner may have uploaded them after the file was written.
+func (s *syncUp) decide(t task) action {
 	o := t.object
-	switch {
-	case t.Err != nil || o.Key == "" || o.Size != t.Size || isTombstone(o):
-		return sending, false
-	case s.Checksum || t.Time.IsZero() && !s.SizeOnly:
-		return comparing, true
+	if t.Err != nil || o.Key == "" || o.Size != t.Size || isTombstone(o) {
+		return sending
 	}
-	same, known := s.recalled(o.Key, t.Size, t.Time, o.ETag)
-	switch {
-	case known && same:
-		return skipping, false
-	case s.SizeOnly:
-	case known || t.Time.After(o.LastModified):
-		return sending, false
-	case tooClose(t.Time, o.LastModified):
-		return comparing, true
+	if same, _ := s.recalled(o.Key, t.Size, t.Time, o.ETag); same || s.SizeOnly && !mayBeTombstone(o) {
+		return skipping
 	}
-	if mayBeTombstone(o) {
-		return comparing, false
-	}
-	return skipping, false
-}
-
-// tooClose reports whether a file that is not newer than its object may still have changed
-// after it. A file's time has the resolution of the system's tick or, without a fraction, of a
-// file system that rounds to a second or two. A downloaded file has such a time, too.
-func tooClose(file, object time.Time) bool {
-	tick := 20 * time.Millisecond
-	if file.Nanosecond() == 0 {
-		tick = 2 * time.Second
-	}
-	return file.Add(tick).After(object)
+	return comparing
 }
 
 // mayBeTombstone reports whether it takes a request to tell a listed object from a tombstone.

@@ -22,7 +22,7 @@ func (a *app) adoptCommand() *cobra.Command {
 		Short: "Put existing objects under the guard without changing bytes or headers",
 		Long: `Adopt adds a fence record to an object that was written without the guard.
 Bytes, content headers, metadata, tags and storage class stay the same; the ETag and the
-modification time change, so run the next sync with --checksum.
+modification time change.
 An object that the token's own counter already fences is left alone.
 ACLs, legal holds and retention are reset to those of a new object. Where replacement is
 time-limited, writes to a small object wait until about eight minutes after its adoption.

@@ -125,6 +125,7 @@ paused and wakes after a newer owner has written can't overwrite the newer data.
 		SilenceErrors:     true,
 		Args:              cobra.NoArgs,
 		PersistentPreRunE: func(c *cobra.Command, _ []string) error { return a.start(c) },
+		PersistentPostRun: a.warnUnmatched,
 		RunE:              func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	root.SetVersionTemplate("s3fence {{.Version}}\n")

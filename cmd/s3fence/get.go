@@ -88,7 +88,7 @@ get fails with not found.`,
 	dryRunFlag(f, &p.dryRun)
 	f.Lookup("dryrun").Usage = "with -r: show what would be downloaded, and write nothing"
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
-		if err := p.check(f, "include", "exclude", "dryrun", "fail-fast"); err != nil {
+		if err := p.check(f, "include", "exclude", "exclude-from", "dryrun", "fail-fast"); err != nil {
 			return err
 		}
 		if args[1] == "" {

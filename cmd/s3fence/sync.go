@@ -33,11 +33,10 @@ func (a *app) syncCommand() *cobra.Command {
 		Use:   "sync SRC DST",
 		Short: "Mirror a folder to a prefix under one token, or a prefix to a folder",
 		Long: `Sync makes DST equal to SRC. One of them is a folder, the other s3://BUCKET/PREFIX.
-Sync sends each file that is missing or different in DST, all under one token. A file
-with the same size that is not newer is unchanged, as in aws s3 sync; in downloads the
-times must be equal, since sync sets them. --checksum compares the bytes. --state
-remembers what was sent, so that unchanged files are known. See docs/sync.md for where
-times are unreliable, and for the cost in requests.
+Sync sends each file that is missing or different in DST, all under one token. It
+compares the bytes of files that have the size of their object, since an older owner's
+late upload has a newer time. --state remembers the result, so that unchanged files are
+not read again. See docs/sync.md for the cost in requests.
 
 With --delete, sync deletes from DST what SRC does not have: from the store by leaving
 a tombstone under the same token, from a folder permanently. Deletions start after
@@ -58,8 +57,8 @@ start it again.`,
   # 2. every night, but never more than 100 deletions
   s3fence sync --delete --max-delete 100 --state up.db --scope nightly/site out s3://bucket/site
 
-  # 3. compare the bytes, and skip temporary files
-  s3fence sync --checksum --exclude '*.tmp' --scope nightly/site out s3://bucket/site
+  # 3. skip temporary files
+  s3fence sync --exclude '*.tmp' --scope nightly/site out s3://bucket/site
 
   # 4. mirror the prefix to a folder
   s3fence sync --delete s3://bucket/site copy`,
@@ -69,7 +68,7 @@ start it again.`,
 	f.BoolVar(&p.Delete, "delete", false, "delete from DST what SRC does not have, after everything was sent")
 	f.IntVar(&p.maxDelete, "max-delete", 0, "delete nothing if there would be more than `N` deletions (default: any number)")
 	f.BoolVar(&p.AllowEmptySource, "allow-empty-source", false, "mirror SRC even if it is empty")
-	f.BoolVar(&p.Checksum, "checksum", false, "compare the bytes of files with the same size, not the times")
+	f.BoolVar(&p.Checksum, "checksum", false, "compare the bytes of all files with the same size, whatever their times and --state say")
 	f.BoolVar(&p.SizeOnly, "size-only", false, "compare only the sizes")
 	f.StringVar(&p.state, "state", "", "remember what was sent in `FILE`, so that the next run knows what changed and writes with one request each")
 	walkFlags(f, &p.Walk)
@@ -170,7 +169,7 @@ func (a *app) openMirror(ctx context.Context, bucket, dir string, p *syncFlags) 
 	p.Mirror = m
 	return func() {
 		if err := m.Close(); err != nil {
-			a.log.WarnContext(ctx, "the state file was not updated, so the next run compares sizes and times", "error", err)
+			a.log.WarnContext(ctx, "the state file was not updated, so the next run reads the files again", "error", err)
 		}
 	}, nil
 }

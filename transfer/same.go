@@ -1,0 +1,67 @@
+package transfer
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"crypto/sha256"
+	"encoding/hex"
+	"io"
+	"strings"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// sameBytes is [guard.Guard.Compare] for a listed object of body's size. It takes no request if
+// the ETag is made of the body's MD5: as it is, or hashed again for an upload in one part.
+func sameBytes(ctx context.Context, g *guard.Guard, listed guard.Info, body guard.Body) (info guard.Info, same, known bool, err error) {
+	if etag, onePart := strings.CutSuffix(unquoted(listed.ETag), "-1"); len(etag) == 2*md5.Size {
+		h := md5.New()
+		if _, err := io.Copy(h, cancellable{ctx, body.Reader()}); err != nil {
+			return listed, false, false, err
+		}
+		sum := [md5.Size]byte(h.Sum(nil))
+		if onePart {
+			sum = md5.Sum(sum[:])
+		}
+		if strings.EqualFold(hex.EncodeToString(sum[:]), etag) {
+			return listed, true, true, nil
+		}
+	}
+	info, same, known, err = g.Compare(ctx, listed.Key, body)
+	if isTombstone(info) {
+		return info, false, true, err
+	}
+	return info, same, known, err
+}
+
+// readsAs downloads an object, and reports whether it has body's bytes.
+func readsAs(ctx context.Context, g *guard.Guard, object guard.Info, body guard.Body) (bool, error) {
+	got, r, err := g.Get(ctx, object.Key, &guard.GetOptions{Resume: true})
+	if err != nil {
+		return false, err
+	}
+	defer r.Close()
+	if unquoted(got.ETag) != unquoted(object.ETag) {
+		return false, nil
+	}
+	theirs, ours := sha256.New(), sha256.New()
+	if _, err = io.Copy(theirs, r); err == nil {
+		_, err = io.Copy(ours, cancellable{ctx, body.Reader()})
+	}
+	return err == nil && bytes.Equal(theirs.Sum(nil), ours.Sum(nil)), err
+}
+
+// A cancellable ends when its context does.
+type cancellable struct {
+	ctx context.Context
+	r   io.Reader
+}
+
+// Read implements io.Reader.
+func (c cancellable) Read(p []byte) (int, error) {
+	if err := c.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return c.r.Read(p)
+}

@@ -1,0 +1,97 @@
+package transfer
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/state"
+)
+
+// Job 1 uploads after job 2 has built a file of the same size.
+func TestSyncUpAfterLateOwner(t *testing.T) {
+	for name, store := range map[string]func(guard.Store) guard.Store{
+		"metadata listed": func(s guard.Store) guard.Store { return s },
+		"plain":           func(s guard.Store) guard.Store { return &plain{Store: s} },
+		"no checksums":    func(s guard.Store) guard.Store { return unsummed{&plain{Store: s}} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPlace(t)
+			p.g = guard.New(store(p.l.Store("bucket")), nil)
+			first, second := issue(t, p.l, "s"), issue(t, p.l, "s")
+			sync := func(tok guard.Token, text string) summary {
+				return collect(SyncUp(t.Context(), p.g, tok, Dir(tree(t, map[string]string{"a": text})), "m", nil))
+			}
+			sync(first, "total=100").want(t, nil, "a created")
+			sync(second, "total=250").want(t, nil, "a replaced")
+			sync(second, "total=250").want(t, nil, "a unchanged") // and not a replay
+			if late := sync(first, "total=100"); late.count("stale") != 1 {
+				t.Errorf("the older owner: %q", late.lines)
+			}
+			if got := p.live("m/")["a"]; got != "total=250" {
+				t.Errorf("the object has %s", got)
+			}
+		})
+	}
+}
+
+// An unsummed store keeps no checksums.
+type unsummed struct{ guard.Store }
+
+func (u unsummed) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+	o.Checksum = false
+	return u.Store.Head(ctx, key, o)
+}
+
+// Earlier releases remembered what they had guessed from the times.
+func TestSyncUpForgetsGuesses(t *testing.T) {
+	p := newPlace(t)
+	dir, with := tree(t, map[string]string{"a": "total=250"}), remembering(t)
+	p.put("s", "m/a", "total=100")
+	info, err := p.g.Stat(t.Context(), "m/a")
+	if err != nil {
+		t.Fatal(err)
+	}
+	with(func(o SyncOptions) summary {
+		for e := range Dir(dir).Files(t.Context(), Walk{}) {
+			o.Mirror.Remember("m/a", state.Mirrored{Size: e.Size, Time: e.Time, ETag: unquoted(info.ETag)})
+		}
+		return summary{}
+	})
+	mirror := func(o SyncOptions) summary { return p.mirror(dir, SyncUpOptions{SyncOptions: o}) }
+	with(mirror).want(t, nil, "a replaced")
+	p.heads.Store(0)
+	if with(mirror).want(t, nil, "a unchanged"); p.heads.Load() != 0 {
+		t.Errorf("%d requests for a remembered file", p.heads.Load())
+	}
+}
+
+// Rebuilt files with the same bytes take no request and no wait, with either form of the ETag.
+func TestSyncUpEqualBytes(t *testing.T) {
+	dir := tree(t, map[string]string{"a": "equal", "b": "equal"}) // newer than the bubble's clock
+	synctest.Test(t, func(t *testing.T) {
+		l, g := limited(t)
+		for _, key := range []string{"m/a", "m/b", "m/b"} {
+			if _, err := g.Put(t.Context(), issue(t, l, "s"), key, guard.Bytes([]byte("equal")), nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if b, err := g.Stat(t.Context(), "m/b"); err != nil || !strings.HasSuffix(unquoted(b.ETag), "-1") {
+			t.Fatalf("the second form is %s, %v", b.ETag, err)
+		}
+		counted := &plain{Store: g.Store()}
+		for range 3 {
+			time.Sleep(time.Second)
+			collect(SyncUp(t.Context(), guard.New(counted, nil), issue(t, l, "s"), Dir(dir), "m", nil)).want(t, nil, "a unchanged", "b unchanged")
+		}
+		if n := counted.heads.Load() + counted.gets.Load(); n != 0 {
+			t.Errorf("%d requests besides the listings", n)
+		}
+		if err := l.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+}
