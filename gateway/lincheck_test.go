@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/smithy-go"
 
+	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/lincheck"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
@@ -36,6 +38,7 @@ type call struct {
 	effect  string
 	owner   int    // in the order of the tokens, from 1
 	content string // "" for no object
+	creates bool   // only if there is no object
 	text    string
 }
 
@@ -45,6 +48,7 @@ const (
 	mayWrite  = "may have written"
 	overtaken = "overtaken"
 	read      = "read"
+	exists    = "found an object"
 )
 
 // A register is an object: who wrote it last, and what.
@@ -58,11 +62,11 @@ var fenced = (&porcupine.NondeterministicModel{
 	Init: func() []any { return []any{register{}} },
 	Step: func(state, input, _ any) (next []any) {
 		s, c := state.(register), input.(call)
-		if (c.effect == wrote || c.effect == mayWrite) && c.owner >= s.owner {
+		if (c.effect == wrote || c.effect == mayWrite) && c.owner >= s.owner && (!c.creates || s.content == "") {
 			next = append(next, register{c.owner, c.content})
 		}
 		deletedNothing := c.effect == wrote && c.content == "" && s.content == ""
-		if deletedNothing || c.effect == mayWrite || c.effect == overtaken && c.owner < s.owner || c.effect == read && c.content == s.content {
+		if deletedNothing || c.effect == mayWrite || c.effect == exists && s.content != "" || c.effect == overtaken && c.owner < s.owner || c.effect == read && c.content == s.content {
 			next = append(next, s)
 		}
 		return next
@@ -74,6 +78,7 @@ func TestRegister(t *testing.T) {
 	for name, calls := range map[string][]call{
 		"a late write succeeds":      {{effect: wrote, owner: 2, content: "B"}, {effect: wrote, owner: 1, content: "A"}},
 		"a late write lands":         {{effect: wrote, owner: 2, content: "B"}, {effect: mayWrite, owner: 1, content: "A"}, {effect: read, content: "A"}},
+		"a create replaces":          {{effect: wrote, owner: 1, content: "A"}, {effect: wrote, owner: 2, content: "B", creates: true}},
 		"a write is lost":            {{effect: wrote, owner: 1, content: "A"}, {effect: read}},
 		"the newest owner is denied": {{effect: wrote, owner: 1, content: "A"}, {effect: overtaken, owner: 2}},
 	} {
@@ -88,7 +93,7 @@ func TestRegister(t *testing.T) {
 }
 
 // TestLinearizable: the programs of three owners put, upload, delete and read one key, each
-// through its own gateway. Requests to the store are lost, delayed and replayed; answers to
+// through its own gateways, with options that the seed draws. Requests to the store are lost, delayed and replayed; answers to
 // the programs are lost, and their SDKs retry. No owner claims the scope, so the object alone
 // refuses late writers.
 func TestLinearizable(t *testing.T) {
@@ -105,7 +110,13 @@ func TestLinearizable(t *testing.T) {
 		w.store, w.forward = s3store.New(client, w.bucket, nil), s3store.NewForwarder(client, w.bucket, nil)
 		w.guard = guard.Options{Root: "unclaimed", MaxAttempts: 2 + int(seed%3), Backoff: func(int) time.Duration { return time.Millisecond }}
 		w.session.NoClaim = true
-		h := &history{key: fmt.Sprint("lin/", seed)}
+		h := &history{key: fmt.Sprint("lin/", seed), drawn: draw(seed)}
+		w.profile = func(context.Context) (guard.Profile, error) {
+			return guard.Profile{Pass: true, TimeLimited: true, CompletesAfterChange: h.completesAfterChange}, nil
+		}
+		if h.forgets {
+			w.guard.Memory = noMemory{}
+		}
 		var programs sync.WaitGroup
 		for n := 1; n <= 3; n++ {
 			tok, err := guard.NewToken(guard.IssuerID{1}, "lin", int64(n))
@@ -113,15 +124,17 @@ func TestLinearizable(t *testing.T) {
 				t.Fatal(err)
 			}
 			w.token = tok
-			o := w.owner(t)
-			o.loseAnswers(t, seed+uint64(n)<<32)
-			programs.Go(func() {
-				r := lincheck.Rand(seed, n)
-				for range 4 {
-					time.Sleep(time.Duration(n) * lincheck.Pause(r) / 20) // the seed's own pause; no event to wait for
-					h.play(o, n, r)
-				}
-			})
+			for i := range h.gateways {
+				o := w.owner(t, func(o *gateway.Options) { o.Adopt = h.adopt })
+				o.loseAnswers(t, seed+uint64(n+3*i)<<32)
+				programs.Go(func() {
+					r := lincheck.Rand(seed, n+3*i)
+					for range 4 {
+						time.Sleep(time.Duration(n) * lincheck.Pause(r) / 20) // the seed's own pause; no event to wait for
+						h.play(o, n, r)
+					}
+				})
+			}
 		}
 		programs.Wait()
 		if _, err := network.SendDuplicates(t.Context()); err != nil {
@@ -145,6 +158,32 @@ func TestLinearizable(t *testing.T) {
 		t.Error("nobody wrote, or nobody was late: nothing was shown")
 	}
 }
+
+// drawn are the options of one history.
+type drawn struct {
+	// gateways is how many share each token.
+	gateways int
+	// kms is the chance that a write asks for KMS, in halves.
+	kms int
+	// size is that of the content "D". Each size but 1 is next to one at which the write changes its form.
+	size                                 int
+	completesAfterChange, forgets, adopt bool
+}
+
+func draw(seed uint64) drawn {
+	r := lincheck.Rand(seed, 0)
+	d := drawn{gateways: 1 + r.IntN(2), kms: r.IntN(3), size: 1, completesAfterChange: r.IntN(2) == 0, forgets: r.IntN(2) == 0, adopt: r.IntN(2) == 0}
+	if r.IntN(2) == 0 {
+		d.size = []int{256 << 10, 6<<20 - 1, 8 << 20}[r.IntN(3)] + r.IntN(2)
+	}
+	return d
+}
+
+type noMemory struct{}
+
+func (noMemory) Recall(string) (guard.Remembered, error) { return guard.Remembered{}, nil }
+
+func (noMemory) Remember(string, guard.Remembered) error { return nil }
 
 func proxyTo(t *testing.T, url string, faults *faultproxy.Chooser) *faultproxy.Proxy {
 	t.Helper()
@@ -173,6 +212,7 @@ func (o *owner) loseAnswers(t *testing.T, seed uint64) {
 
 // A history is the calls of all programs on one key.
 type history struct {
+	drawn
 	key   string
 	clock atomic.Int64
 	mu    sync.Mutex
@@ -187,6 +227,7 @@ func (h *history) add(c call, from, to int64) {
 
 func (h *history) String() string {
 	var b strings.Builder
+	fmt.Fprintf(&b, "%+v\n", h.drawn)
 	for _, op := range h.ops {
 		fmt.Fprintf(&b, "%d-%d %+v\n", op.Call, op.Return, op.Input)
 	}
@@ -199,6 +240,9 @@ func (h *history) read(o *owner, n int) error {
 	if _, absent := errors.AsType[*types.NoSuchKey](err); err != nil && !absent {
 		return err
 	}
+	if content == strings.Repeat("D", h.size) {
+		content = "D"
+	}
 	h.add(call{effect: read, owner: n, content: content}, from, h.clock.Add(1))
 	return nil
 }
@@ -206,6 +250,13 @@ func (h *history) read(o *owner, n int) error {
 // play makes the next call of the n-th owner. Contents repeat, so that ETags come back.
 func (h *history) play(o *owner, n int, r *rand.Rand) {
 	c := call{effect: wrote, owner: n, content: string(rune('A' + r.IntN(4)))}
+	body, sse := c.content, types.ServerSideEncryption("")
+	if body == "D" {
+		body = strings.Repeat(body, h.size)
+	}
+	if r.IntN(2) < h.kms {
+		sse = types.ServerSideEncryptionAwsKms
+	}
 	from := h.clock.Add(1)
 	var err error
 	switch kind := r.IntN(12); {
@@ -215,11 +266,15 @@ func (h *history) play(o *owner, n int, r *rand.Rand) {
 	case kind < 5:
 		c.text, c.content = "delete", ""
 		_, err = o.DeleteObject(o.t.Context(), &s3.DeleteObjectInput{Bucket: o.bucket, Key: &h.key})
-	case kind < 6:
-		c.text, err = "upload", o.inOnePart(h.key, c.content)
+	case kind < 7:
+		c.text, err = "upload", o.inOnePart(h.key, body, func(in *s3.CreateMultipartUploadInput) { in.ServerSideEncryption = sse })
 	default:
-		c.text = "put"
-		_, err = o.put(h.key, c.content)
+		c.text, c.creates = "put", kind == 7
+		_, err = o.put(h.key, body, func(in *s3.PutObjectInput) {
+			if in.ServerSideEncryption = sse; c.creates {
+				in.IfNoneMatch = new("*")
+			}
+		})
 	}
 	to := h.clock.Add(1)
 	if err == nil {
@@ -229,6 +284,9 @@ func (h *history) play(o *owner, n int, r *rand.Rand) {
 	c.text += ": " + err.Error()
 	if api, ok := errors.AsType[smithy.APIError](err); ok && api.ErrorCode() == "PreconditionFailed" {
 		c.effect = overtaken // no attempt of the call has landed, or ever will
+		if strings.Contains(api.ErrorMessage(), guard.ErrExists.Error()) {
+			c.effect = exists
+		}
 	} else {
 		c.effect, to = mayWrite, math.MaxInt64 // its request may still be on its way
 	}
@@ -236,9 +294,13 @@ func (h *history) play(o *owner, n int, r *rand.Rand) {
 }
 
 // inOnePart writes an object by a multipart upload.
-func (o *owner) inOnePart(key, body string) error {
+func (o *owner) inOnePart(key, body string, change ...func(*s3.CreateMultipartUploadInput)) error {
 	ctx, number := o.t.Context(), int32(1)
-	up, err := o.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: o.bucket, Key: &key})
+	in := &s3.CreateMultipartUploadInput{Bucket: o.bucket, Key: &key}
+	for _, f := range change {
+		f(in)
+	}
+	up, err := o.CreateMultipartUpload(ctx, in)
 	if err != nil {
 		return err
 	}
