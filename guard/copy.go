@@ -73,7 +73,7 @@ func (g *Guard) Copy(ctx context.Context, tok Token, key string, from CopyFrom, 
 	}
 	defer r.Close()
 	if src.object.Size >= minSalted {
-		return g.PutStream(ctx, tok, key, r, &o.PutOptions)
+		return g.PutStream(ctx, tok, key, sized{r, src.object.Size}, &o.PutOptions)
 	}
 	b, err := io.ReadAll(io.LimitReader(r, minSalted))
 	if err == nil && int64(len(b)) != src.object.Size {

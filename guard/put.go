@@ -49,7 +49,9 @@ func (g *Guard) Put(ctx context.Context, tok Token, key string, body Body, opts 
 // PartSize in memory. After every 900 parts (7 GiB at 8 MiB each), the part size doubles and
 // the concurrency halves, down to one part being sent while one is read. From 56 GiB on,
 // memory use grows with the stream, up to 5 GiB for a 5 TiB stream. A larger PartSize starts
-// further along this progression.
+// further along this progression. If r has a method Size() int64, as a [bytes.Reader] does, a
+// small object can replace this one as soon as after a Put of that size, and the stream may take
+// as long as that Put.
 //
 // Any read error other than io.EOF ends the call, and nothing is written. If the store drops
 // the parts, the stream can't be resent, and the error is ErrRejected. When the context ends,

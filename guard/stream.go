@@ -13,6 +13,22 @@ type stream struct {
 	read  int64
 }
 
+// size returns the stream's length, or -1 if it is unknown.
+func (s *stream) size() int64 {
+	if r, ok := s.r.(interface{ Size() int64 }); ok {
+		return r.Size()
+	}
+	return -1
+}
+
+// sized is a stream of known length.
+type sized struct {
+	io.Reader
+	size int64
+}
+
+func (s sized) Size() int64 { return s.size }
+
 var errSpent = errors.New("the store dropped the parts, and the stream can't be read again: run it again from the start")
 
 // shrink waits until all buffers are back, then returns a smaller pool of unallocated ones.

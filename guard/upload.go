@@ -103,7 +103,7 @@ func (u *upload) prepare(ctx context.Context, w *write, v verdict, seen sighting
 		return ready, err
 	}
 	if u.stream != nil {
-		u.inPartsOf(w, seen, -1)
+		u.inPartsOf(w, seen, u.stream.size())
 		return u.prepareStream(ctx, w, glance)
 	}
 	if v.writes != "" && v.form == onePartForm {
