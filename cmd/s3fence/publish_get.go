@@ -147,6 +147,9 @@ run get again. Other files in DIR stay. Nothing is written outside DIR.`,
 		if err != nil {
 			return err
 		}
+		if err := notURL(args[1]); err != nil {
+			return err
+		}
 		return a.publishGet(c.Context(), args[0], args[1], floor, o)
 	}
 	return c

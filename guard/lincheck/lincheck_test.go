@@ -69,10 +69,16 @@ func command(t *testing.T, seed uint64) string {
 // results of the calls.
 func holds(t *testing.T, seeds []uint64, sub subject) (met map[fault]int, told map[string]int) {
 	t.Helper()
+	return holdsFor(t, seeds, func(uint64) subject { return sub })
+}
+
+// holdsFor is holds with a subject for each seed.
+func holdsFor(t *testing.T, seeds []uint64, subjectOf func(seed uint64) subject) (met map[fault]int, told map[string]int) {
+	t.Helper()
 	met, told = make(map[fault]int), make(map[string]int)
 	calls := 0
 	for _, seed := range seeds {
-		res := simulate(t, seed, sub)
+		res := simulate(t, seed, subjectOf(seed))
 		if v := res.history.Check(res.written); v != nil {
 			v.Report(t, seed, command(t, seed))
 		}

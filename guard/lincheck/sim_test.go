@@ -299,6 +299,13 @@ type subject struct {
 	// refuse to complete an upload over an object that changed, as AWS does. sameSalt is
 	// the mistake of cutting each body in the same place.
 	large, sameSalt bool
+	// size replaces the 6 MiB of large. process changes the options of each Guard, and front puts
+	// a way to write before it.
+	size    int
+	process func(*guard.Options)
+	front   func(*guard.Guard) lincheck.Writer
+	// bucket makes the final changes to the store.
+	bucket func(*mems3.Store)
 }
 
 // source generates write ids. It is safe for concurrent use.
@@ -389,6 +396,9 @@ func simulate(t *testing.T, seed uint64, sub subject) *run {
 			mem.Bucket.DefaultSSE = ""
 			mem.ConflictsAfterChange, mem.ForgetRefused = r.IntN(2) == 0, r.IntN(4) == 0
 		}
+		if sub.bucket != nil {
+			sub.bucket(mem)
+		}
 		level := r.IntN(3)
 		with := func(a, b map[fault]int) map[fault]int {
 			a = maps.Clone(a)
@@ -428,7 +438,13 @@ func simulate(t *testing.T, seed uint64, sub subject) *run {
 					return guard.Profile{Pass: true, TimeLimited: true}, nil
 				}
 			}
-			writers[i] = guard.New(net, o)
+			if sub.process != nil {
+				sub.process(o)
+			}
+			g := guard.New(net, o)
+			if writers[i] = g; sub.front != nil {
+				writers[i] = sub.front(g)
+			}
 		}
 		sleep := time.Sleep
 		if sub.limited && r.IntN(2) == 0 { // so that earlier contents recur
@@ -441,6 +457,7 @@ func simulate(t *testing.T, seed uint64, sub subject) *run {
 			Sleep:   sleep,
 			Options: sub.options,
 			Large:   sub.large,
+			Size:    sub.size,
 		}
 		res.history = &lincheck.History{LosesRecords: sub.losesRecords, HidesAnswers: sub.hidesAnswers}
 		if err := w.Run(t.Context(), res.history); err != nil {

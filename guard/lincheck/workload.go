@@ -41,31 +41,40 @@ type Workload struct {
 	Options func(*rand.Rand, *guard.PutOptions)
 	// Large makes each body that is not empty 6 MiB long, the least that can be salted.
 	Large bool
+	// Size, if set, is the length of each body that is not empty, instead.
+	Size int
 }
 
-// large are the bodies of a Large workload, by their contents.
-var large = sync.OnceValue(func() map[string][]byte {
-	bodies := make(map[string][]byte)
-	for _, c := range contents {
-		bodies[c] = bytes.Repeat([]byte(c), 6<<20)
-	}
-	return bodies
-})
+// bodies holds the bytes of each content, by size.
+var bodies sync.Map
 
-func (w *Workload) body(content string) guard.Body {
-	if w.Large {
-		return guard.Bytes(large()[content])
+// bytes returns the bytes of a content.
+func (w *Workload) bytes(content string) []byte {
+	size := w.Size
+	if size == 0 && w.Large {
+		size = 6 << 20
 	}
-	return guard.Bytes([]byte(content))
+	if size <= 1 {
+		return []byte(content)
+	}
+	type sized struct {
+		content string
+		size    int
+	}
+	b, ok := bodies.Load(sized{content, size})
+	if !ok {
+		b, _ = bodies.LoadOrStore(sized{content, size}, bytes.Repeat([]byte(content), size))
+	}
+	return b.([]byte)
 }
 
 // Content is the name of an object's bytes in the history.
 func (w *Workload) Content(b []byte) string {
-	if !w.Large {
+	if !w.Large && w.Size == 0 {
 		return string(b)
 	}
-	for content, body := range large() {
-		if bytes.Equal(b, body) {
+	for _, content := range contents {
+		if bytes.Equal(b, w.bytes(content)) {
 			return content
 		}
 	}
@@ -78,6 +87,9 @@ type Request struct{ Client, Op, N int }
 
 type requestKey struct{}
 
+// counting guards the counts: an op sends its parts at the same time.
+var counting sync.Mutex
+
 // NextRequest identifies the request that ctx belongs to, for stores that inject faults. It
 // returns the zero Request if ctx is not from a Workload.
 func NextRequest(ctx context.Context) Request {
@@ -85,6 +97,8 @@ func NextRequest(ctx context.Context) Request {
 	if !ok {
 		return Request{}
 	}
+	counting.Lock()
+	defer counting.Unlock()
 	r.N++
 	return *r
 }
@@ -246,7 +260,7 @@ func (w *Workload) put(ctx context.Context, h *History, r *rand.Rand, client, op
 	opts := wr.opts
 	return h.record(client, "put", func(o *Op) {
 		o.Content = wr.content
-		res, err := writer.Put(ctx, wr.token, w.Key, w.body(wr.content), &opts)
+		res, err := writer.Put(ctx, wr.token, w.Key, guard.Bytes(w.bytes(wr.content)), &opts)
 		o.Offered, o.Outcome, o.Previous, o.Err = res.Record, res.Outcome, res.Previous, err
 	})
 }
