@@ -70,7 +70,7 @@ type SyncOptions struct {
 	// not be read. It must belong to this folder and bucket. Default: none.
 	Mirror *state.Mirror
 	// Delete deletes what the source does not have, after everything was sent without an
-	// error: with a tombstone in the store, permanently in a folder. Files that Rules
+	// error: with a tombstone in a shared scope, permanently elsewhere. Files that Rules
 	// exclude stay. Default: nothing is deleted.
 	Delete bool
 	// MaxDelete is how many deletions are allowed. If there would be more, nothing is

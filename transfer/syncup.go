@@ -24,7 +24,7 @@ type SyncUpOptions struct {
 }
 
 // SyncUp makes the keys under prefix a mirror of src, all under tok: it uploads the files
-// that are missing or different in the store. With Delete it then leaves tombstones for
+// that are missing or different in the store. With Delete it then deletes
 // the objects that have no file, after all uploads succeeded.
 //
 // A file is unchanged if its object has the same bytes, or if Mirror remembers that it had and
@@ -40,6 +40,9 @@ type SyncUpOptions struct {
 // whatever may be behind it, a socket, and files that the rules exclude. Objects whose keys
 // end in a slash have no file and stay. If SyncUp sees that a newer owner of the scope has
 // written under prefix, with Delete it yields [guard.ErrStale] and starts no more deletions.
+//
+// In an exclusive scope, SyncUp claims and waits as [Upload] does, before it lists. Deletions are
+// real, and include unfenced objects under the scope's prefixes.
 //
 // It yields the result of each file and each deletion, as Upload does, with its errors. An
 // error with the zero Result ends the sequence. It comes from the listing, or from
@@ -63,6 +66,9 @@ func SyncUp(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, pr
 		err := o.Check(ctx, tok.Scope(), src, prefix)
 		if err == nil && tok.IsZero() { // even if nothing has changed
 			err = guard.ErrMissingToken
+		}
+		if err == nil {
+			err = s.enter(ctx)
 		}
 		if err != nil {
 			yield(Result{}, err)
@@ -146,17 +152,28 @@ func (s *syncUp) run(ctx context.Context, yield func(Result, error) bool) {
 		yield(Result{}, err)
 		return
 	}
-	if !failed && !s.o.Put.DryRun {
-		for _, key := range s.covering {
-			if err := s.g.CheckListed(ctx, key); err != nil {
-				yield(Result{}, err)
-				return
-			}
+	// A real delete uncovers the folder of that name, a tombstone does not.
+	uncovers := s.Delete && s.exclusive != nil
+	if !uncovers && !failed && !s.checkCovered(ctx, yield) {
+		return
+	}
+	if s.Delete && s.deleteGone(ctx, failed, yield) && uncovers {
+		s.checkCovered(ctx, yield)
+	}
+}
+
+// checkCovered reports whether the store lists the folders that have the name of an object.
+func (s *syncUp) checkCovered(ctx context.Context, yield func(Result, error) bool) bool {
+	if s.o.Put.DryRun {
+		return true
+	}
+	for _, key := range s.covering {
+		if err := s.g.CheckListed(ctx, key); err != nil {
+			yield(Result{}, err)
+			return false
 		}
 	}
-	if s.Delete {
-		s.deleteGone(ctx, failed, yield)
-	}
+	return true
 }
 
 // planned is the result of a task.
@@ -244,8 +261,17 @@ func (s *syncUp) compare(ctx context.Context, t task) (same bool, err error) {
 	return same, nil
 }
 
-// mayReplace reports whether the object holds a lower number of the token's counter.
+// owns reports whether the object is in the token's exclusive scope, where one that is not fenced
+// is older than every token.
+func (s *syncUp) owns(info guard.Info) bool {
+	return s.exclusive != nil && s.exclusive.Covers(info.URL)
+}
+
+// mayReplace reports whether the object is older than the token.
 func (s *syncUp) mayReplace(info guard.Info) bool {
 	r := info.Record
-	return r != nil && r.Issuer == s.tok.Issuer() && r.Scope == s.tok.Scope() && r.Number < s.tok.Number()
+	if r == nil {
+		return s.owns(info)
+	}
+	return r.Issuer == s.tok.Issuer() && r.Scope == s.tok.Scope() && r.Number < s.tok.Number()
 }

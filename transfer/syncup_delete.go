@@ -10,8 +10,9 @@ import (
 	"github.com/s3fence/s3fence/internal/pool"
 )
 
-// deleteGone deletes the objects without a file, unless something forbids all deletions.
-func (s *syncUp) deleteGone(ctx context.Context, failed bool, yield func(Result, error) bool) {
+// deleteGone deletes the objects without a file, unless something forbids all deletions. It
+// reports whether the sequence goes on.
+func (s *syncUp) deleteGone(ctx context.Context, failed bool, yield func(Result, error) bool) bool {
 	// A name may have turned out to be present after its object became a candidate.
 	var left candidates
 	for l := range s.gone.all {
@@ -23,7 +24,7 @@ func (s *syncUp) deleteGone(ctx context.Context, failed bool, yield func(Result,
 		failed = true
 		// The guard's refusal explains why.
 		if d := s.remove(ctx, s.nth, *newer, true); d.err != nil && !yield(d.Result, d.err) {
-			return
+			return false
 		}
 	}
 	switch err := s.tooMany(left.n); {
@@ -31,13 +32,13 @@ func (s *syncUp) deleteGone(ctx context.Context, failed bool, yield func(Result,
 		if left.n > 0 {
 			yield(Result{}, fmt.Errorf("%w; deletions skipped: %d", ErrNotDeleted, left.n))
 		}
-		return
+		return false
 	case s.taken == 0 && !s.AllowEmptySource: // it became empty meanwhile
 		err = errEmptySource(s.src)
 		fallthrough
 	case err != nil:
 		yield(Result{}, err)
-		return
+		return false
 	}
 	remove := func(ctx context.Context, nth int, l listed) done { return s.remove(ctx, s.nth+nth, l, s.o.Put.DryRun) }
 	items := func(yield func(listed, error) bool) {
@@ -52,9 +53,10 @@ func (s *syncUp) deleteGone(ctx context.Context, failed bool, yield func(Result,
 			err = d.err
 		}
 		if !yield(d.Result, err) {
-			return
+			return false
 		}
 	}
+	return ctx.Err() == nil
 }
 
 // saw notes an object or a tombstone that a newer owner of the scope wrote. That owner left
@@ -83,9 +85,11 @@ func (s *syncUp) look(ctx context.Context, nth int, t task) planned {
 	case p.err != nil:
 	case isTombstone(info):
 		p.nothing = true
-	case info.Record == nil:
+	case s.exclusive != nil && !s.owns(info):
+		p.Outcome, p.Why = Kept, guard.ErrScopeMismatch
+	case info.Record == nil && s.exclusive == nil:
 		p.Outcome, p.Why = Kept, guard.ErrUnfenced
-	case info.Record.Scope != s.tok.Scope():
+	case info.Record != nil && info.Record.Scope != s.tok.Scope():
 		p.Outcome, p.Why = Kept, guard.ErrScopeMismatch
 	default:
 		p.candidate = &listed{t.object.Key, t.object.ETag}
@@ -93,7 +97,7 @@ func (s *syncUp) look(ctx context.Context, nth int, t task) planned {
 	return p
 }
 
-// remove leaves a tombstone.
+// remove deletes an object.
 func (s *syncUp) remove(ctx context.Context, nth int, l listed, dryRun bool) done {
 	d := done{Result: Result{Name: strings.TrimPrefix(l.key, s.prefix), Key: l.key, Nth: nth}}
 	put := s.o.Put

@@ -54,13 +54,21 @@ type UploadOptions struct {
 // If Put.Wait is set, files that must wait ([guard.Waiting]) are written after all others, at
 // the cost of one more observation each. Wait is called only then.
 //
+// In an exclusive scope, Upload first claims the scope and waits for the former owner, as
+// [guard.Guard.Claim] does; its errors and those of [Owned] end the sequence. Call
+// [guard.Guard.Release] when all writes are done.
+//
 // When the consumer leaves the loop, Upload starts no more files and waits for those in
 // progress; cancel ctx to stop them. Upload holds at most Concurrency files open, and keeps
 // nothing about finished files.
 func Upload(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, prefix string, opts *UploadOptions) iter.Seq2[Result, error] {
 	return func(yield func(Result, error) bool) {
 		u := newUploader(g, tok, src, prefix, opts)
-		if err := u.o.Check(tok.Scope(), prefix); err != nil {
+		err := u.o.Check(tok.Scope(), prefix)
+		if err == nil {
+			err = u.enter(ctx)
+		}
+		if err != nil {
 			yield(Result{}, err)
 			return
 		}
@@ -112,8 +120,10 @@ type uploader struct {
 	src    Source
 	prefix string
 	o      UploadOptions
-	guess  presence
-	over   atomic.Bool // no more files
+	// exclusive is the fence of tok's scope, nil if that is shared.
+	exclusive *guard.ExclusiveScope
+	guess     presence
+	over      atomic.Bool // no more files
 	// sent is set by a mirror. It is called after each file that was written, with the write's
 	// error, and returns the file's.
 	sent func(f *File, res guard.Result, err error) error

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -52,12 +53,15 @@ type app struct {
 	takenFrom peeker      // its counter
 	counterAt int64       // the counter's value when it was last read
 	wentBack  bool        // the counter is below a number that it issued
+	issuing   issuing
 
 	terminal io.Writer                // standard error, if it is a terminal
 	shown    atomic.Pointer[progress] // the progress shown on that terminal
 	waits    countdown                // tracks waiting writes
 
-	closers []func() error
+	closers   []func() error
+	holders   holders
+	suggested sync.Once // an exclusive scope
 
 	fenceMaxAge time.Duration            // --fence-max-age
 	skipProfile bool                     // --no-profile
@@ -87,6 +91,7 @@ func (a *app) main(ctx context.Context, args []string) int {
 	if !errors.As(err, new(reportedError)) {
 		a.report(err)
 	}
+	a.release(ctx)
 	for _, c := range a.closers {
 		if cerr := c(); cerr != nil {
 			a.report(cerr)

@@ -1,0 +1,42 @@
+package transfer
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// Owned reads the fence of the exclusive scope that has this home ([guard.Token.Home]), and
+// checks that the scope may write at url, which names an object or ends in a slash. It is enough
+// that the scope owns some of the keys under such a prefix. Call it before taking a token to
+// avoid wasting one.
+//
+// Errors are those of [guard.Guard.ExclusiveScope], and [guard.ErrScopeMismatch].
+func Owned(ctx context.Context, g *guard.Guard, home, scope, url string) (*guard.ExclusiveScope, error) {
+	f, err := g.ExclusiveScope(ctx, home, scope)
+	if err != nil || f == nil {
+		return nil, err
+	}
+	below := func(prefix string) bool { return strings.HasSuffix(url, "/") && strings.HasPrefix(prefix, url) }
+	if f.Covers(url) || slices.ContainsFunc(f.Owns, below) {
+		return f, nil
+	}
+	return nil, &guard.Refusal{
+		Reason: guard.ErrScopeMismatch, URL: url, Cures: []guard.Cure{{Kind: guard.CureOwnPrefix, Scope: scope, URL: url, Root: home}},
+		Detail: "exclusive scope " + scope + " owns only " + strings.Join(f.Owns, ", "),
+	}
+}
+
+// enter claims an exclusive scope and waits for its former owner, who could otherwise still
+// create what a listing has missed. A wrong prefix deposes nobody.
+func (u *uploader) enter(ctx context.Context) (err error) {
+	if u.tok.Home() == "" {
+		return nil
+	}
+	if u.exclusive, err = Owned(ctx, u.g, u.tok.Home(), u.tok.Scope(), u.g.Store().URL(u.prefix)); err == nil {
+		_, err = u.g.Claim(ctx, u.tok, &guard.ClaimOptions{DryRun: u.o.Put.DryRun})
+	}
+	return err
+}
