@@ -26,9 +26,9 @@ type policyJSON struct {
 
 // policyFlags are the flags of policy.
 type policyFlags struct {
-	roles, scopes, admins, writers, readers, keys []string
-	format, dialect, account, partition           string
-	lifecycle                                     bool
+	roles, scopes, admins, writers, readers, keys, exclusive []string
+	format, dialect, account, partition                      string
+	lifecycle                                                bool
 }
 
 func (a *app) policyCommand() *cobra.Command {
@@ -45,6 +45,9 @@ s3fence's own objects. It sends nothing and changes nothing.
     writer   may write under the guard and take tokens of --scope from --issuer
     reader   may read
     admin    may init, adopt, prove, audit and delete
+
+An exclusive scope deletes its objects: name each of its prefixes with --exclusive, as for
+init. Writers may then delete there, but never s3fence's own objects. URL may be left out.
 
 With --lifecycle it prints lifecycle rules instead, for buckets that keep versions. They
 remove the old versions of s3fence's own objects: with an issuer in S3, each token leaves
@@ -71,8 +74,16 @@ policy conditions on If-Match: there, policies can deny only deletes and setting
 
   # 4. remove the old versions of scope fences and counters
   s3fence policy s3://bucket/reports/ --lifecycle > lifecycle.json
-  aws s3api put-bucket-lifecycle-configuration --bucket bucket --lifecycle-configuration file://lifecycle.json`,
-		Args: nargs("URL"),
+  aws s3api put-bucket-lifecycle-configuration --bucket bucket --lifecycle-configuration file://lifecycle.json
+
+  # 5. the policy of a job in an exclusive scope
+  s3fence policy --exclusive s3://bucket/reports/ --role writer --scope nightly > writer.json`,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) == 0 && len(p.exclusive) > 0 {
+				return nil
+			}
+			return nargs("URL")(c, args)
+		},
 	}
 	f := c.Flags()
 	f.StringSliceVar(&p.roles, "role", []string{"all"}, "bucket, table, writer, reader, admin or all, or a comma-separated list")
@@ -81,6 +92,7 @@ policy conditions on If-Match: there, policies can deny only deletes and setting
 	f.StringVar(&p.dialect, "for", string(policy.AWS), "the server to print policies for: aws or minio")
 	// This replaces the persistent flag, which names the one scope to take a token for.
 	f.StringArrayVar(&p.scopes, "scope", nil, "a writer may take tokens of this `SCOPE`, or of all scopes with a prefix (SCOPE*); may be repeated [S3FENCE_SCOPE]")
+	f.StringArrayVar(&p.exclusive, "exclusive", nil, "an exclusive scope owns the folder at `URL`, so writers may delete there; may be repeated")
 	f.StringArrayVar(&p.admins, "admin-arn", nil, "`ARN` of a role or user who may delete and change settings; may be repeated")
 	f.StringArrayVar(&p.writers, "writer-arn", nil, "`ARN` of a writer in another account to allow in the bucket's policy; may be repeated")
 	f.StringArrayVar(&p.readers, "reader-arn", nil, "`ARN` of a reader in another account to allow in the bucket's policy; may be repeated")
@@ -91,7 +103,7 @@ policy conditions on If-Match: there, policies can deny only deletes and setting
 	fixed(c, "format", "json", "terraform")
 	fixed(c, "for", "aws", "minio")
 	fixed(c, "partition", "aws", "aws-cn", "aws-us-gov")
-	c.RunE = func(_ *cobra.Command, args []string) error { return a.policy(args[0], p) }
+	c.RunE = func(_ *cobra.Command, args []string) error { return a.policy(append(args, p.exclusive...)[0], p) }
 	return c
 }
 
@@ -151,6 +163,22 @@ func (a *app) policyConfig(url string, p policyFlags) (c policy.Config, roles []
 	}
 	if c.Bucket, c.Prefix, err = parseURL(url); err != nil {
 		return c, nil, err
+	}
+	for _, owned := range p.exclusive {
+		bucket, prefix, err := parseURL(owned)
+		if err != nil {
+			return c, nil, fmt.Errorf("--exclusive: %w", err)
+		}
+		if bucket != c.Bucket {
+			return c, nil, usagef("--exclusive %s is not in the bucket %s: print the policies of each bucket on its own", owned, c.Bucket)
+		}
+		if prefix != "" && !strings.HasSuffix(prefix, "/") {
+			prefix += "/"
+		}
+		if owned == url {
+			c.Prefix = prefix
+		}
+		c.Exclusive = append(c.Exclusive, prefix)
 	}
 	if c.RootBucket, c.Root, err = a.root(""); err != nil {
 		return c, nil, err

@@ -60,6 +60,10 @@ type Config struct {
 	// Bucket and Prefix are what is guarded: every key that begins with Prefix. Bucket is
 	// required; an empty Prefix means the whole bucket.
 	Bucket, Prefix string
+	// Exclusive are the prefixes in Bucket that exclusive scopes own. They are guarded too,
+	// and writers may delete under them, except s3fence's own objects. None may lie inside
+	// a Prefix other than the whole bucket.
+	Exclusive []string
 	// RootBucket and Root are where s3fence's own objects are: <Root>/.s3fence/, and in a
 	// bucket other than Bucket also <Root>/<Bucket>/.s3fence/. Default: the top of
 	// Bucket.
@@ -142,6 +146,9 @@ func Documents(c Config, roles ...Role) (docs []Document, notes []string, err er
 		notes = append(notes, fmt.Sprintf(
 			"%s holds the counters as well: a writer can roll back the counters of other scopes; guard a prefix, or keep the counters in another bucket, to prevent that", c.url()))
 	}
+	if len(c.Exclusive) > 0 {
+		notes = append(notes, "under the prefixes of exclusive scopes, no policy can tell a guarded delete from another: allow s3:DeleteObject there to their writers only")
+	}
 	var errs []error
 	for _, d := range docs {
 		errs = append(errs, d.checkSize())
@@ -187,7 +194,33 @@ func (c *Config) knowsTable() bool { return c.Region != "*" && c.Account != "*" 
 
 // covers reports whether a writer may write the keys in bucket that start with begin.
 func (c *Config) covers(bucket, begin string) bool {
-	return bucket == c.Bucket && strings.HasPrefix(begin, c.Prefix)
+	return bucket == c.Bucket && (strings.HasPrefix(begin, c.Prefix) || under(begin, c.Exclusive))
+}
+
+// under reports whether key begins with one of prefixes.
+func under(key string, prefixes []string) bool {
+	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(key, p) })
+}
+
+// outermost returns prefixes without those that an earlier one covers.
+func outermost(prefixes []string) (all []string) {
+	for _, p := range prefixes {
+		if !under(p, all) {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// data returns the prefixes of the guarded keys in Bucket, without s3fence's own.
+func (c *Config) data() []string { return outermost(append([]string{c.Prefix}, c.Exclusive...)) }
+
+// each returns the ARNs of all keys in bucket that begin with one of prefixes.
+func (c *Config) each(bucket string, prefixes []string) (arns []string) {
+	for _, p := range prefixes {
+		arns = append(arns, c.objects(bucket, p))
+	}
+	return arns
 }
 
 // counters is the key prefix of all counters.
@@ -229,16 +262,23 @@ func (c *Config) tableARN() string {
 	return fmt.Sprintf("arn:%s:dynamodb:%s:%s:table/%s", c.Partition, c.Region, c.Account, c.Table)
 }
 
-// begins returns the prefixes of all guarded keys in bucket: the configured prefix and
+// begins returns the prefixes of all guarded keys in bucket: the configured ones and
 // the locations of s3fence's own objects.
 func (c *Config) begins(bucket string) []string {
+	if bucket != c.Bucket {
+		return c.own(bucket)
+	}
+	return outermost(slices.Concat(c.data(), c.own(bucket)))
+}
+
+// own returns the prefixes of s3fence's own objects in bucket.
+func (c *Config) own(bucket string) []string {
 	var all []string
 	add := func(in, begin string) {
-		if in == bucket && !slices.ContainsFunc(all, func(b string) bool { return strings.HasPrefix(begin, b) }) {
+		if in == bucket {
 			all = append(all, begin)
 		}
 	}
-	add(c.Bucket, c.Prefix)
 	add(c.RootBucket, guard.RootKey(c.Root, ""))
 	for _, b := range c.proven() {
 		in, root := c.profileRoot(b)
@@ -248,7 +288,7 @@ func (c *Config) begins(bucket string) []string {
 	if c.IssuerBucket != "" {
 		add(c.IssuerBucket, c.counters())
 	}
-	return all
+	return outermost(all)
 }
 
 // proven returns the buckets that are written to. Each has a profile unless it is on AWS.
@@ -280,13 +320,7 @@ func (c *Config) probeRoot(bucket string) string {
 }
 
 // guarded returns the ARNs of all guarded objects in bucket.
-func (c *Config) guarded(bucket string) []string {
-	var arns []string
-	for _, b := range c.begins(bucket) {
-		arns = append(arns, c.objects(bucket, b))
-	}
-	return arns
-}
+func (c *Config) guarded(bucket string) []string { return c.each(bucket, c.begins(bucket)) }
 
 // staging is the prefix in Bucket where a writer stages data before copying it into
 // place. The writer removes these objects itself.
@@ -301,10 +335,18 @@ func (c *Config) staging() string {
 // exclude part of a prefix, so the prefix must not contain s3fence's own objects. An AWS
 // bucket policy can exclude part of a whole bucket, though.
 func (c *Config) removesStaged() bool {
+	if c.hasExclusive(c.Bucket, c.Prefix) {
+		return true
+	}
 	if c.Prefix == "" {
 		return c.Dialect == AWS
 	}
 	return !strings.HasPrefix(c.staging(), c.Prefix)
+}
+
+// hasExclusive reports whether an exclusive scope owns keys in bucket that start with begin.
+func (c *Config) hasExclusive(bucket, begin string) bool {
+	return bucket == c.Bucket && slices.ContainsFunc(c.Exclusive, func(p string) bool { return strings.HasPrefix(p, begin) })
 }
 
 // ownNames are the name prefixes of s3fence's own objects other than staging/: counters/,
@@ -315,8 +357,15 @@ var ownNames = []string{"c", "p", "sc"}
 // kept returns the ARNs of the objects in bucket that no writer may delete, as far as a
 // role's policy can name them.
 func (c *Config) kept(bucket string) []string {
-	var arns []string
+	var begins, arns []string
 	for _, b := range c.begins(bucket) {
+		if c.hasExclusive(bucket, b) {
+			begins = append(begins, slices.DeleteFunc(c.own(bucket), func(own string) bool { return !strings.HasPrefix(own, b) })...)
+		} else {
+			begins = append(begins, b)
+		}
+	}
+	for _, b := range begins {
 		if bucket != c.Bucket || !strings.HasPrefix(c.staging(), b) || !c.removesStaged() {
 			arns = append(arns, c.objects(bucket, b))
 			continue

@@ -51,7 +51,10 @@ func configs() map[string]policy.Config {
 	apart.Table, apart.IssuerBucket, apart.Prefix = "", "counters", "reports/"
 	minioCounters := minio
 	minioCounters.Table, minioCounters.IssuerBucket = "", "counters"
+	exclusive := whole
+	exclusive.Exclusive = []string{"reports/", "logs/"}
 	return map[string]policy.Config{
+		"exclusive": exclusive,
 		"plain": plain, "whole-bucket": whole, "other-root": other, "minio": minio,
 		"counters": counters, "counters-apart": apart, "counters-minio": minioCounters,
 	}

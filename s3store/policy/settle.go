@@ -56,7 +56,18 @@ func (c *Config) settle(roles []Role) error {
 			bad("bucket %q is a directory bucket: it uses session-based access, and no policy can require conditional writes", b)
 		}
 	}
-	for _, key := range []string{c.Prefix, c.Root, c.IssuerPrefix} {
+	c.Exclusive = outermost(slices.Sorted(slices.Values(c.Exclusive)))
+	for _, owned := range c.Exclusive {
+		switch {
+		case owned != "" && !strings.HasSuffix(owned, "/"):
+			bad("exclusive prefix %q does not end with a slash", owned)
+		case strings.HasPrefix(c.Prefix, owned):
+			c.Prefix = owned
+		case c.Prefix != "" && strings.HasPrefix(owned, c.Prefix):
+			bad("exclusive prefix %q is inside %q, and a policy can't exempt part of a prefix: guard the whole bucket, or only prefixes beside it", owned, c.Prefix)
+		}
+	}
+	for _, key := range append([]string{c.Prefix, c.Root, c.IssuerPrefix}, c.Exclusive...) {
 		if i := strings.IndexFunc(key, func(r rune) bool { return r < ' ' || r > 0xff || r == 0x7f }); i >= 0 {
 			bad("prefix %q: a policy can't contain control characters or characters beyond U+00FF: name the part before %q", key, key[i:])
 		}

@@ -20,7 +20,7 @@ const allow, deny = "Allow", "Deny"
 
 // The actions that a role needs, or that bypass the guard.
 var (
-	readObjects = []string{"s3:GetObject", "s3:GetObjectTagging", "s3:GetObjectVersion"}
+	readObjects = []string{"s3:GetObject", "s3:GetObjectTagging", "s3:GetObjectVersion", "s3:GetObjectVersionTagging"}
 	// HEAD of a missing key returns 403 to callers that may not list.
 	listBucket = []string{"s3:ListBucket", "s3:ListBucketVersions"}
 	// What the guard reads before it writes.
@@ -31,6 +31,10 @@ var (
 
 	deleteObject  = []string{"s3:DeleteObject"}
 	deleteObjects = []string{"s3:DeleteObject", "s3:DeleteObjectVersion"}
+	// What an exclusive scope adds to writeObjects.
+	changeOwned = []string{"s3:DeleteObject", "s3:DeleteObjectTagging"}
+	// It turns an object into one under KMS, and keeps an ETag that can come back.
+	changeEncryption = []string{"s3:UpdateObjectEncryption"}
 	// Replication into the bucket writes and deletes with no condition.
 	replicate = []string{"s3:ReplicateDelete", "s3:ReplicateObject"}
 	// What doctor reads.
@@ -109,7 +113,7 @@ func (c *Config) around(objects, buckets []string) []statement {
 		all = append(all, statement{
 			sid: "DenyCopies", effect: deny, actions: []string{"s3:PutObject"}, resources: objects,
 			condition: object{{"Null", object{{"s3:x-amz-copy-source", "false"}}}, creates()},
-		})
+		}, statement{sid: "DenyEncryptionChanges", effect: deny, actions: changeEncryption, resources: objects})
 	}
 	all = append(all,
 		statement{sid: "DenyVersions", effect: deny, actions: slices.Concat([]string{"s3:DeleteObjectVersion"}, replicate), resources: objects},
@@ -130,11 +134,18 @@ func (c *Config) around(objects, buckets []string) []statement {
 func (c *Config) bucketPolicy(bucket string) []statement {
 	objects, arn := c.guarded(bucket), []string{c.bucketARN(bucket)}
 	all := conditional(objects)
-	deletes := statement{sid: "DenyDeletes", effect: deny, actions: deleteObject, resources: c.kept(bucket)}
+	deletes := []statement{{sid: "DenyDeletes", effect: deny, actions: deleteObject, resources: c.kept(bucket)}}
 	if bucket == c.Bucket && c.Prefix == "" {
-		deletes.resources, deletes.allBut = nil, []string{c.objects(bucket, c.staging())}
+		others := statement{sid: "DenyDeletes", effect: deny, actions: deleteObject, allBut: c.each(bucket, append([]string{c.staging()}, c.Exclusive...))}
+		switch {
+		case len(c.Exclusive) == 0:
+			deletes[0] = others
+		case c.Exclusive[0] != "":
+			others.sid = "DenyOtherDeletes"
+			deletes = append(deletes, others)
+		}
 	}
-	for _, s := range append(c.around(objects, arn), deletes) {
+	for _, s := range append(c.around(objects, arn), deletes...) {
 		s.condition = append(slices.Clone(s.condition), c.everybodyElse())
 		all = append(all, s)
 	}
@@ -174,7 +185,10 @@ func (c *Config) use(bucket string, r Role) []statement {
 	if write {
 		var where []string
 		if bucket == c.Bucket {
-			where = append(where, c.objects(bucket, c.Prefix))
+			where = c.each(bucket, c.data())
+			if len(c.Exclusive) > 0 {
+				all = append(all, statement{sid: "Exclusive", effect: allow, actions: changeOwned, resources: c.each(bucket, c.Exclusive)})
+			}
 		}
 		if bucket == c.RootBucket && !c.covers(bucket, guard.RootKey(c.Root, "")) {
 			where = append(where, c.ofScopes(bucket, c.Root, "scopes")...)
@@ -255,9 +269,11 @@ func (c *Config) s3Statements(r Role) []statement {
 		all = append(all, c.around(objects, arns)...)
 		all = append(all, statement{sid: "DenyDeletes", effect: deny, actions: deleteObject, resources: kept})
 	case Reader:
-		all = append(all, statement{
-			sid: "DenyWrites", effect: deny, actions: slices.Concat(deleteObjects, replicate, []string{"s3:PutObject"}), resources: objects,
-		})
+		writes := slices.Concat(deleteObjects, replicate, []string{"s3:PutObject"})
+		if c.Dialect == AWS {
+			writes = append(writes, changeEncryption...)
+		}
+		all = append(all, statement{sid: "DenyWrites", effect: deny, actions: writes, resources: objects})
 	}
 	return all
 }

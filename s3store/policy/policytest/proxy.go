@@ -2,6 +2,7 @@ package policytest
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/xml"
 	"fmt"
 	"io"
@@ -131,40 +132,47 @@ func Requests(r *http.Request) []Request {
 			one.Context["s3:"+strings.ToLower(header)] = []string{v}
 		}
 	}
-	creates := "true"
+	creates, version := "true", ""
+	if q.Has("versionId") {
+		version = "Version"
+	}
 	switch has := q.Has; {
-	case r.Method == http.MethodPut && has("tagging"):
-		one.Action = "s3:PutObjectTagging"
-	case r.Method == http.MethodPut && has("acl"):
-		one.Action = "s3:PutObjectAcl"
+	case has("tagging"):
+		one.Action = "s3:" + verb(r) + "Object" + version + "Tagging"
+	case has("acl"):
+		one.Action = "s3:" + verb(r) + "Object" + version + "Acl"
+	case has("retention"):
+		one.Action = "s3:" + verb(r) + "ObjectRetention"
+	case has("legal-hold"):
+		one.Action = "s3:" + verb(r) + "ObjectLegalHold"
+	case has("encryption"):
+		one.Action = "s3:UpdateObjectEncryption"
 	case r.Method == http.MethodPut && has("uploadId"), r.Method == http.MethodPost && has("uploads"):
 		one.Action, creates = "s3:PutObject", "false"
 	case r.Method == http.MethodPut, r.Method == http.MethodPost && has("uploadId"):
 		one.Action = "s3:PutObject"
 	case r.Method == http.MethodDelete && has("uploadId"):
 		one.Action = "s3:AbortMultipartUpload"
-	case r.Method == http.MethodDelete && has("tagging"):
-		one.Action = "s3:DeleteObjectTagging"
-	case r.Method == http.MethodDelete && has("versionId"):
-		one.Action = "s3:DeleteObjectVersion"
-	case r.Method == http.MethodDelete:
-		one.Action = "s3:DeleteObject"
 	case has("uploadId"):
 		one.Action = "s3:ListMultipartUploadParts"
-	case has("tagging"):
-		one.Action = "s3:GetObjectTagging"
-	case has("versionId"):
-		one.Action = "s3:GetObjectVersion"
 	default:
-		one.Action = "s3:GetObject"
+		one.Action = "s3:" + verb(r) + "Object" + version
 	}
+	all := []Request{one}
 	if one.Action == "s3:PutObject" {
 		one.Context["s3:ObjectCreationOperation"] = []string{creates}
-		if r.Header.Get("x-amz-object-lock-mode") != "" {
-			return []Request{one, {Action: "s3:PutObjectRetention", Resource: resource}}
+		for _, h := range [][2]string{{"x-amz-object-lock-mode", "s3:PutObjectRetention"}, {"x-amz-tagging", "s3:PutObjectTagging"}, {"x-amz-acl", "s3:PutObjectAcl"}} {
+			if r.Header.Get(h[0]) != "" {
+				all = append(all, Request{Action: h[1], Resource: resource})
+			}
 		}
 	}
-	return []Request{one}
+	return all
+}
+
+// verb is how the actions for r's method begin.
+func verb(r *http.Request) string {
+	return cmp.Or(map[string]string{http.MethodPut: "Put", http.MethodDelete: "Delete"}[r.Method], "Get")
 }
 
 // settings maps the query name of each bucket setting to the suffix of its actions.
@@ -178,10 +186,7 @@ func bucketRequests(r *http.Request, resource string, q url.Values) []Request {
 	if r.Method == http.MethodPost && q.Has("delete") {
 		return deletes(r, resource)
 	}
-	verb := map[string]string{http.MethodPut: "Put", http.MethodDelete: "Delete"}[r.Method]
-	if verb == "" {
-		verb = "Get"
-	}
+	verb := verb(r)
 	for name, ends := range settings {
 		if !q.Has(name) {
 			continue

@@ -82,6 +82,24 @@ resource "aws_s3_bucket_policy" "s3fence_bucket" {
         }
       },
       {
+        Sid       = "DenyEncryptionChanges"
+        Effect    = "Deny"
+        Principal = "*"
+        Action    = ["s3:UpdateObjectEncryption"]
+        Resource = [
+          "arn:aws:s3:::bucket/reports/*",
+          "arn:aws:s3:::bucket/.s3fence/*",
+        ]
+        Condition = {
+          ArnNotLike = {
+            "aws:PrincipalArn" = [
+              "arn:aws:iam::111122223333:role/admin",
+              "arn:aws:iam::111122223333:role/aws-reserved/sso.amazonaws.com/*/AWSReservedSSO_Admin_*",
+            ]
+          }
+        }
+      },
+      {
         Sid       = "DenyVersions"
         Effect    = "Deny"
         Principal = "*"
@@ -156,6 +174,7 @@ resource "aws_s3_bucket_policy" "s3fence_bucket" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",
@@ -236,6 +255,7 @@ resource "aws_s3_bucket_policy" "s3fence_bucket" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",
@@ -372,6 +392,25 @@ resource "aws_s3_bucket_policy" "s3fence_bucket_root" {
         }
       },
       {
+        Sid       = "DenyEncryptionChanges"
+        Effect    = "Deny"
+        Principal = "*"
+        Action    = ["s3:UpdateObjectEncryption"]
+        Resource = [
+          "arn:aws:s3:::roots/s3fence/.s3fence/*",
+          "arn:aws:s3:::roots/s3fence/bucket/.s3fence/*",
+          "arn:aws:s3:::roots/s3fence/counters/.s3fence/*",
+        ]
+        Condition = {
+          ArnNotLike = {
+            "aws:PrincipalArn" = [
+              "arn:aws:iam::111122223333:role/admin",
+              "arn:aws:iam::111122223333:role/aws-reserved/sso.amazonaws.com/*/AWSReservedSSO_Admin_*",
+            ]
+          }
+        }
+      },
+      {
         Sid       = "DenyVersions"
         Effect    = "Deny"
         Principal = "*"
@@ -464,6 +503,7 @@ resource "aws_s3_bucket_policy" "s3fence_bucket_root" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::roots/s3fence/.s3fence/*",
@@ -537,6 +577,7 @@ resource "aws_s3_bucket_policy" "s3fence_bucket_root" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::roots/s3fence/.s3fence/*",
@@ -659,6 +700,21 @@ resource "aws_s3_bucket_policy" "s3fence_bucket_issuer" {
         }
       },
       {
+        Sid       = "DenyEncryptionChanges"
+        Effect    = "Deny"
+        Principal = "*"
+        Action    = ["s3:UpdateObjectEncryption"]
+        Resource  = ["arn:aws:s3:::counters/.s3fence/*"]
+        Condition = {
+          ArnNotLike = {
+            "aws:PrincipalArn" = [
+              "arn:aws:iam::111122223333:role/admin",
+              "arn:aws:iam::111122223333:role/aws-reserved/sso.amazonaws.com/*/AWSReservedSSO_Admin_*",
+            ]
+          }
+        }
+      },
+      {
         Sid       = "DenyVersions"
         Effect    = "Deny"
         Principal = "*"
@@ -760,6 +816,7 @@ resource "aws_iam_policy" "s3fence_writer" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",
@@ -822,6 +879,7 @@ resource "aws_iam_policy" "s3fence_writer" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::roots/s3fence/.s3fence/*",
@@ -979,6 +1037,19 @@ resource "aws_iam_policy" "s3fence_writer" {
         }
       },
       {
+        Sid    = "DenyEncryptionChanges"
+        Effect = "Deny"
+        Action = ["s3:UpdateObjectEncryption"]
+        Resource = [
+          "arn:aws:s3:::bucket/reports/*",
+          "arn:aws:s3:::bucket/.s3fence/*",
+          "arn:aws:s3:::roots/s3fence/.s3fence/*",
+          "arn:aws:s3:::roots/s3fence/bucket/.s3fence/*",
+          "arn:aws:s3:::roots/s3fence/counters/.s3fence/*",
+          "arn:aws:s3:::counters/.s3fence/*",
+        ]
+      },
+      {
         Sid    = "DenyVersions"
         Effect = "Deny"
         Action = [
@@ -1053,6 +1124,7 @@ resource "aws_iam_policy" "s3fence_reader" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",
@@ -1094,6 +1166,7 @@ resource "aws_iam_policy" "s3fence_reader" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::roots/s3fence/.s3fence/*",
@@ -1139,6 +1212,7 @@ resource "aws_iam_policy" "s3fence_reader" {
           "s3:ReplicateDelete",
           "s3:ReplicateObject",
           "s3:PutObject",
+          "s3:UpdateObjectEncryption",
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",
@@ -1165,6 +1239,7 @@ resource "aws_iam_policy" "s3fence_admin" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",
@@ -1206,6 +1281,7 @@ resource "aws_iam_policy" "s3fence_admin" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::roots/s3fence/.s3fence/*",
@@ -1249,6 +1325,7 @@ resource "aws_iam_policy" "s3fence_admin" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = ["arn:aws:s3:::counters/.s3fence/*"]
       },

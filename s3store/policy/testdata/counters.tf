@@ -83,6 +83,22 @@ resource "aws_s3_bucket_policy" "s3fence_bucket" {
         }
       },
       {
+        Sid       = "DenyEncryptionChanges"
+        Effect    = "Deny"
+        Principal = "*"
+        Action    = ["s3:UpdateObjectEncryption"]
+        Resource = [
+          "arn:aws:s3:::bucket/reports/*",
+          "arn:aws:s3:::bucket/.s3fence/*",
+          "arn:aws:s3:::bucket/team/.s3fence/counters/*",
+        ]
+        Condition = {
+          ArnNotLike = {
+            "aws:PrincipalArn" = ["arn:aws:iam::111122223333:role/admin"]
+          }
+        }
+      },
+      {
         Sid       = "DenyVersions"
         Effect    = "Deny"
         Principal = "*"
@@ -168,6 +184,7 @@ resource "aws_iam_policy" "s3fence_writer" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",
@@ -300,6 +317,16 @@ resource "aws_iam_policy" "s3fence_writer" {
         }
       },
       {
+        Sid    = "DenyEncryptionChanges"
+        Effect = "Deny"
+        Action = ["s3:UpdateObjectEncryption"]
+        Resource = [
+          "arn:aws:s3:::bucket/reports/*",
+          "arn:aws:s3:::bucket/.s3fence/*",
+          "arn:aws:s3:::bucket/team/.s3fence/counters/*",
+        ]
+      },
+      {
         Sid    = "DenyVersions"
         Effect = "Deny"
         Action = [
@@ -361,6 +388,7 @@ resource "aws_iam_policy" "s3fence_reader" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",
@@ -406,6 +434,7 @@ resource "aws_iam_policy" "s3fence_reader" {
           "s3:ReplicateDelete",
           "s3:ReplicateObject",
           "s3:PutObject",
+          "s3:UpdateObjectEncryption",
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",
@@ -429,6 +458,7 @@ resource "aws_iam_policy" "s3fence_admin" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",

@@ -82,6 +82,24 @@ resource "aws_s3_bucket_policy" "s3fence_bucket" {
         }
       },
       {
+        Sid       = "DenyEncryptionChanges"
+        Effect    = "Deny"
+        Principal = "*"
+        Action    = ["s3:UpdateObjectEncryption"]
+        Resource = [
+          "arn:aws:s3:::bucket/odd $${$}$${*}$${?} \\\"%%{x}$${$}{y}/*",
+          "arn:aws:s3:::bucket/.s3fence/*",
+        ]
+        Condition = {
+          ArnNotLike = {
+            "aws:PrincipalArn" = [
+              "arn:aws:iam::111122223333:role/admin",
+              "arn:aws:iam::111122223333:role/aws-reserved/sso.amazonaws.com/*/AWSReservedSSO_Admin_*",
+            ]
+          }
+        }
+      },
+      {
         Sid       = "DenyVersions"
         Effect    = "Deny"
         Principal = "*"
@@ -156,6 +174,7 @@ resource "aws_s3_bucket_policy" "s3fence_bucket" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/odd $${$}$${*}$${?} \\\"%%{x}$${$}{y}/*",
@@ -236,6 +255,7 @@ resource "aws_s3_bucket_policy" "s3fence_bucket" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/odd $${$}$${*}$${?} \\\"%%{x}$${$}{y}/*",
@@ -368,6 +388,24 @@ resource "aws_s3_bucket_policy" "s3fence_bucket_root" {
         }
       },
       {
+        Sid       = "DenyEncryptionChanges"
+        Effect    = "Deny"
+        Principal = "*"
+        Action    = ["s3:UpdateObjectEncryption"]
+        Resource = [
+          "arn:aws:s3:::roots/s3fence/.s3fence/*",
+          "arn:aws:s3:::roots/s3fence/bucket/.s3fence/*",
+        ]
+        Condition = {
+          ArnNotLike = {
+            "aws:PrincipalArn" = [
+              "arn:aws:iam::111122223333:role/admin",
+              "arn:aws:iam::111122223333:role/aws-reserved/sso.amazonaws.com/*/AWSReservedSSO_Admin_*",
+            ]
+          }
+        }
+      },
+      {
         Sid       = "DenyVersions"
         Effect    = "Deny"
         Principal = "*"
@@ -455,6 +493,7 @@ resource "aws_s3_bucket_policy" "s3fence_bucket_root" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::roots/s3fence/.s3fence/*",
@@ -526,6 +565,7 @@ resource "aws_s3_bucket_policy" "s3fence_bucket_root" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::roots/s3fence/.s3fence/*",
@@ -624,6 +664,7 @@ resource "aws_iam_policy" "s3fence_writer" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/odd $${$}$${*}$${?} \\\"%%{x}$${$}{y}/*",
@@ -686,6 +727,7 @@ resource "aws_iam_policy" "s3fence_writer" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::roots/s3fence/.s3fence/*",
@@ -808,6 +850,17 @@ resource "aws_iam_policy" "s3fence_writer" {
             "s3:ObjectCreationOperation" = "true"
           }
         }
+      },
+      {
+        Sid    = "DenyEncryptionChanges"
+        Effect = "Deny"
+        Action = ["s3:UpdateObjectEncryption"]
+        Resource = [
+          "arn:aws:s3:::bucket/odd $${$}$${*}$${?} \\\"%%{x}$${$}{y}/*",
+          "arn:aws:s3:::bucket/.s3fence/*",
+          "arn:aws:s3:::roots/s3fence/.s3fence/*",
+          "arn:aws:s3:::roots/s3fence/bucket/.s3fence/*",
+        ]
       },
       {
         Sid    = "DenyVersions"
@@ -939,6 +992,7 @@ resource "aws_iam_policy" "s3fence_reader" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/odd $${$}$${*}$${?} \\\"%%{x}$${$}{y}/*",
@@ -980,6 +1034,7 @@ resource "aws_iam_policy" "s3fence_reader" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::roots/s3fence/.s3fence/*",
@@ -1023,6 +1078,7 @@ resource "aws_iam_policy" "s3fence_reader" {
           "s3:ReplicateDelete",
           "s3:ReplicateObject",
           "s3:PutObject",
+          "s3:UpdateObjectEncryption",
         ]
         Resource = [
           "arn:aws:s3:::bucket/odd $${$}$${*}$${?} \\\"%%{x}$${$}{y}/*",
@@ -1047,6 +1103,7 @@ resource "aws_iam_policy" "s3fence_admin" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/odd $${$}$${*}$${?} \\\"%%{x}$${$}{y}/*",
@@ -1088,6 +1145,7 @@ resource "aws_iam_policy" "s3fence_admin" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::roots/s3fence/.s3fence/*",

@@ -79,6 +79,21 @@ resource "aws_s3_bucket_policy" "s3fence_bucket" {
         }
       },
       {
+        Sid       = "DenyEncryptionChanges"
+        Effect    = "Deny"
+        Principal = "*"
+        Action    = ["s3:UpdateObjectEncryption"]
+        Resource = [
+          "arn:aws:s3:::bucket/reports/*",
+          "arn:aws:s3:::bucket/.s3fence/*",
+        ]
+        Condition = {
+          ArnNotLike = {
+            "aws:PrincipalArn" = ["arn:aws:iam::111122223333:role/admin"]
+          }
+        }
+      },
+      {
         Sid       = "DenyVersions"
         Effect    = "Deny"
         Principal = "*"
@@ -195,6 +210,7 @@ resource "aws_iam_policy" "s3fence_writer" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",
@@ -319,6 +335,15 @@ resource "aws_iam_policy" "s3fence_writer" {
         }
       },
       {
+        Sid    = "DenyEncryptionChanges"
+        Effect = "Deny"
+        Action = ["s3:UpdateObjectEncryption"]
+        Resource = [
+          "arn:aws:s3:::bucket/reports/*",
+          "arn:aws:s3:::bucket/.s3fence/*",
+        ]
+      },
+      {
         Sid    = "DenyVersions"
         Effect = "Deny"
         Action = [
@@ -441,6 +466,7 @@ resource "aws_iam_policy" "s3fence_reader" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",
@@ -484,6 +510,7 @@ resource "aws_iam_policy" "s3fence_reader" {
           "s3:ReplicateDelete",
           "s3:ReplicateObject",
           "s3:PutObject",
+          "s3:UpdateObjectEncryption",
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",
@@ -506,6 +533,7 @@ resource "aws_iam_policy" "s3fence_admin" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",

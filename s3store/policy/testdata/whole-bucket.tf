@@ -69,6 +69,18 @@ resource "aws_s3_bucket_policy" "s3fence_bucket" {
         }
       },
       {
+        Sid       = "DenyEncryptionChanges"
+        Effect    = "Deny"
+        Principal = "*"
+        Action    = ["s3:UpdateObjectEncryption"]
+        Resource  = ["arn:aws:s3:::bucket/*"]
+        Condition = {
+          ArnNotLike = {
+            "aws:PrincipalArn" = ["arn:aws:iam::111122223333:role/admin"]
+          }
+        }
+      },
+      {
         Sid       = "DenyVersions"
         Effect    = "Deny"
         Principal = "*"
@@ -144,6 +156,7 @@ resource "aws_iam_policy" "s3fence_writer" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = ["arn:aws:s3:::bucket/*"]
       },
@@ -247,6 +260,12 @@ resource "aws_iam_policy" "s3fence_writer" {
             "s3:ObjectCreationOperation" = "true"
           }
         }
+      },
+      {
+        Sid      = "DenyEncryptionChanges"
+        Effect   = "Deny"
+        Action   = ["s3:UpdateObjectEncryption"]
+        Resource = ["arn:aws:s3:::bucket/*"]
       },
       {
         Sid    = "DenyVersions"
@@ -361,6 +380,7 @@ resource "aws_iam_policy" "s3fence_reader" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = ["arn:aws:s3:::bucket/*"]
       },
@@ -399,6 +419,7 @@ resource "aws_iam_policy" "s3fence_reader" {
           "s3:ReplicateDelete",
           "s3:ReplicateObject",
           "s3:PutObject",
+          "s3:UpdateObjectEncryption",
         ]
         Resource = ["arn:aws:s3:::bucket/*"]
       },
@@ -418,6 +439,7 @@ resource "aws_iam_policy" "s3fence_admin" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
+          "s3:GetObjectVersionTagging",
         ]
         Resource = ["arn:aws:s3:::bucket/*"]
       },

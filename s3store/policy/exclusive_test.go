@@ -1,0 +1,98 @@
+package policy_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/s3fence/s3fence/s3store/policy"
+	"github.com/s3fence/s3fence/s3store/policy/policytest"
+)
+
+// decide returns what the documents for these roles together say to a request of the writer.
+func decide(t *testing.T, c policy.Config, action, key string, roles ...policy.Role) policytest.Decision {
+	t.Helper()
+	docs, _ := documents(t, c, roles...)
+	var all []*policytest.Policy
+	for _, d := range docs {
+		p, err := policytest.Parse(d.JSON())
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, p)
+	}
+	d, _ := policytest.Decide(policytest.Request{Principal: writer, Action: action, Resource: "arn:aws:s3:::bucket/" + key}, all...)
+	return d
+}
+
+// A writer may delete what its exclusive scope owns. It may never delete a version, another
+// guarded key, or s3fence's own objects, wherever those are.
+func TestExclusivePrefixes(t *testing.T) {
+	for _, dialect := range []policy.Dialect{policy.AWS, policy.MinIO} {
+		for _, tt := range []struct {
+			prefix, root string
+			owned, kept  []string
+		}{
+			{"reports/", "", []string{"reports/"}, nil},
+			{"reports/", "", []string{"reports/", "logs/"}, nil},
+			{"reports/", "reports/own", []string{"reports/"}, nil},
+			{"reports/2026/", "", []string{"reports/"}, nil},
+			{"shared/", "", []string{"reports/"}, []string{"shared/a"}},
+			{"", "", []string{"reports/"}, []string{"shared/a", "reports"}},
+			{"", "reports/own", []string{"reports/"}, []string{"shared/a"}},
+			{"", "", []string{""}, nil},
+		} {
+			t.Run(fmt.Sprint(dialect, tt), func(t *testing.T) {
+				c := policy.Config{
+					Bucket: "bucket", Prefix: tt.prefix, Exclusive: tt.owned, RootBucket: "bucket", Root: tt.root, IssuerBucket: "bucket", IssuerPrefix: tt.root,
+					Scopes: []string{"nightly"}, Admins: []string{admin}, Dialect: dialect,
+				}
+				own := strings.TrimLeft(tt.root+"/.s3fence/", "/")
+				both := []policy.Role{policy.Bucket, policy.Writer}
+				for _, prefix := range append(tt.owned, own+"staging/") {
+					for _, action := range []string{"s3:DeleteObject", "s3:GetObject", "s3:PutObjectTagging"} {
+						if decide(t, c, action, prefix+"part-0", both...) != policytest.Allowed {
+							t.Errorf("%s is not allowed under %q", action, prefix)
+						}
+					}
+					if decide(t, c, "s3:DeleteObjectVersion", prefix+"part-0", both...) != policytest.Denied {
+						t.Errorf("versions can be deleted under %q", prefix)
+					}
+				}
+				for _, key := range tt.kept {
+					if d := decide(t, c, "s3:DeleteObject", key, both...); d == policytest.Allowed || dialect == policy.AWS && d != policytest.Denied {
+						t.Errorf("%s can be deleted", key)
+					}
+				}
+				for _, name := range []string{"scopes/nightly.json", "counters/nightly.json", "profile.json"} {
+					for _, role := range both {
+						if (role == policy.Writer || dialect == policy.AWS) && decide(t, c, "s3:DeleteObject", own+name, role) != policytest.Denied {
+							t.Errorf("the %s policy lets %s be deleted", role, own+name)
+						}
+					}
+				}
+			})
+		}
+	}
+	for owned, says := range map[string]string{"reports/daily/": "can't exempt part of a prefix", "logs": "does not end with a slash"} {
+		_, _, err := policy.Documents(policy.Config{Bucket: "bucket", Prefix: "reports/", Exclusive: []string{owned}}, policy.Writer)
+		if err == nil || !strings.Contains(err.Error(), says) {
+			t.Errorf("%s: %v", owned, err)
+		}
+	}
+}
+
+// Adoption reads the tags of one version, and a change of encryption keeps a repeatable ETag.
+func TestVersionTagsAndEncryption(t *testing.T) {
+	c := configs()["plain"]
+	for _, role := range []policy.Role{policy.Writer, policy.Reader, policy.Admin} {
+		if decide(t, c, "s3:GetObjectVersionTagging", "reports/a", role) != policytest.Allowed {
+			t.Errorf("%s can't read the tags of a version", role)
+		}
+	}
+	for _, role := range []policy.Role{policy.Bucket, policy.Writer, policy.Reader} {
+		if decide(t, c, "s3:UpdateObjectEncryption", "reports/a", role) != policytest.Denied {
+			t.Errorf("the %s policy lets the encryption be changed", role)
+		}
+	}
+}
