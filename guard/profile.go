@@ -48,6 +48,9 @@ type Profile struct {
 	// LimitedWrites: the store also refuses creates and deletes that arrive after their [Limit].
 	// Exclusive scopes need that.
 	LimitedWrites bool
+	// LimitedWritesFailed lists the requirements of LimitedWrites that the store fails. If
+	// neither is set, they were not all tested.
+	LimitedWritesFailed []string
 	// ConditionalDelete: the store honours If-Match on a delete.
 	ConditionalDelete bool
 	// Probe is the version of the probe, Quick whether it made a quick run.
@@ -65,24 +68,27 @@ type Profile struct {
 
 // profileText is the JSON of a Profile. Format increases when an older reader would misread it.
 type profileText struct {
-	Format      int                 `json:"s3fence_profile"`
-	Endpoint    string              `json:"endpoint"`
-	Also        []string            `json:"also_endpoints,omitempty"`
-	Bucket      string              `json:"bucket"`
-	Verdict     string              `json:"verdict"`
-	Failed      []string            `json:"failed,omitempty"`
-	Limits      []string            `json:"limits,omitempty"`
-	UniqueETags bool                `json:"unique_etags"`
-	ETagKinds   map[string]ETagKind `json:"etag_kinds,omitempty"`
-	TimeLimited bool                `json:"time_limited,omitempty"`
-	LimitFailed []string            `json:"time_limited_failed,omitempty"`
-	LimitProven time.Time           `json:"time_limited_proven,omitzero"`
-	Completes   bool                `json:"completes_after_change,omitempty"`
-	Probe       int                 `json:"probe"`
-	Quick       bool                `json:"quick,omitempty"`
-	Proven      time.Time           `json:"proven,omitzero"`
-	WriteID     string              `json:"write_id"`
-	Previous    json.RawMessage     `json:"previous,omitempty"`
+	Format       int                 `json:"s3fence_profile"`
+	Endpoint     string              `json:"endpoint"`
+	Also         []string            `json:"also_endpoints,omitempty"`
+	Bucket       string              `json:"bucket"`
+	Verdict      string              `json:"verdict"`
+	Failed       []string            `json:"failed,omitempty"`
+	Limits       []string            `json:"limits,omitempty"`
+	UniqueETags  bool                `json:"unique_etags"`
+	ETagKinds    map[string]ETagKind `json:"etag_kinds,omitempty"`
+	TimeLimited  bool                `json:"time_limited,omitempty"`
+	LimitFailed  []string            `json:"time_limited_failed,omitempty"`
+	LimitProven  time.Time           `json:"time_limited_proven,omitzero"`
+	Completes    bool                `json:"completes_after_change,omitempty"`
+	Writes       bool                `json:"limited_writes,omitempty"`
+	WritesFailed []string            `json:"limited_writes_failed,omitempty"`
+	Deletes      bool                `json:"conditional_delete,omitempty"`
+	Probe        int                 `json:"probe"`
+	Quick        bool                `json:"quick,omitempty"`
+	Proven       time.Time           `json:"proven,omitzero"`
+	WriteID      string              `json:"write_id"`
+	Previous     json.RawMessage     `json:"previous,omitempty"`
 }
 
 // Formats of a profile's text. Writers that predate [Limit] must not write to a store where
@@ -98,7 +104,7 @@ func (p Profile) MarshalText() ([]byte, error) {
 		Format: profileFormat, Endpoint: p.Endpoint, Also: p.AlsoEndpoints, Bucket: p.Bucket, Verdict: "fail", Failed: p.Failed, Limits: p.Limits,
 		UniqueETags: p.UniqueETags, ETagKinds: p.ETagKinds, TimeLimited: p.TimeLimited, LimitFailed: p.TimeLimitedFailed, LimitProven: p.TimeLimitedProven,
 		Completes: p.CompletesAfterChange, Probe: p.Probe, Quick: p.Quick, Proven: p.Proven,
-		WriteID: p.WriteID.String(),
+		Writes: p.LimitedWrites, WritesFailed: p.LimitedWritesFailed, Deletes: p.ConditionalDelete, WriteID: p.WriteID.String(),
 	}
 	if p.Pass {
 		t.Verdict = "pass"
@@ -129,6 +135,7 @@ func ParseProfile(b []byte) (Profile, error) {
 		Endpoint: t.Endpoint, AlsoEndpoints: t.Also, Bucket: t.Bucket, Pass: t.Verdict == "pass", Failed: t.Failed, Limits: t.Limits,
 		UniqueETags: t.UniqueETags, ETagKinds: t.ETagKinds, CompletesAfterChange: t.Completes, Probe: t.Probe, Quick: t.Quick, Proven: t.Proven,
 		TimeLimited: t.TimeLimited && len(t.LimitFailed) == 0, TimeLimitedFailed: t.LimitFailed, TimeLimitedProven: t.LimitProven,
+		LimitedWrites: t.Writes && len(t.WritesFailed) == 0, LimitedWritesFailed: t.WritesFailed, ConditionalDelete: t.Deletes,
 	}
 	var err error
 	p.WriteID, err = ParseWriteID(t.WriteID)
@@ -176,7 +183,7 @@ func (p Profile) at(endpoint string) bool {
 // caused the failure.
 func (p Profile) alsoAt(old Profile) Profile {
 	if !old.Pass || old.Bucket != p.Bucket || p.UniqueETags && !old.UniqueETags || p.TimeLimited && !old.TimeLimited ||
-		p.CompletesAfterChange && !old.CompletesAfterChange {
+		p.CompletesAfterChange && !old.CompletesAfterChange || p.LimitedWrites && !old.LimitedWrites && !old.TimeLimited {
 		return p
 	}
 	for encryption, kind := range p.ETagKinds {
@@ -193,6 +200,7 @@ func (p Profile) alsoAt(old Profile) Profile {
 	for _, name := range old.endpoints() {
 		if !p.at(name) {
 			p.AlsoEndpoints = append(p.AlsoEndpoints, name)
+			p.ConditionalDelete = p.ConditionalDelete && old.ConditionalDelete // nothing needs it
 		}
 	}
 	return p

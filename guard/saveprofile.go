@@ -17,7 +17,7 @@ import (
 //
 // If p does not say whether the store is time-limited, it inherits that finding and its date
 // from the replaced profile, provided that profile comes from the same probe version and
-// p.Endpoint is one of its endpoints.
+// p.Endpoint is one of its endpoints. The same goes for LimitedWrites.
 func (g *Guard) SaveProfile(ctx context.Context, tok Token, root string, p Profile) (Result, error) {
 	p.Limits = slices.Sorted(slices.Values(p.Limits))
 	p.ETagKinds = maps.Clone(p.ETagKinds)
@@ -77,8 +77,13 @@ func (p Profile) keeping(text []byte) Profile {
 // discard what a full one has proven. Another endpoint may be a proxy that holds requests for
 // longer, so what was not proven there is not kept.
 func (p Profile) limitedAs(old Profile) Profile {
-	if p.TimeLimited || len(p.TimeLimitedFailed) > 0 || p.Probe != old.Probe || !old.at(p.Endpoint) ||
-		!old.TimeLimited && len(old.TimeLimitedFailed) == 0 {
+	if p.Probe != old.Probe || !old.at(p.Endpoint) {
+		return p
+	}
+	if !p.LimitedWrites && len(p.LimitedWritesFailed) == 0 {
+		p.LimitedWrites, p.LimitedWritesFailed = old.LimitedWrites, old.LimitedWritesFailed
+	}
+	if p.TimeLimited || len(p.TimeLimitedFailed) > 0 || !old.TimeLimited && len(old.TimeLimitedFailed) == 0 {
 		return p
 	}
 	p.TimeLimited, p.TimeLimitedFailed, p.TimeLimitedProven = old.TimeLimited, old.TimeLimitedFailed, old.TimeLimitedProven

@@ -42,12 +42,13 @@ func TestStoreConformance(t *testing.T) {
 					}
 					return l.Store(name)
 				},
-				UniqueETags:   !md5,
-				SSE:           "aws:kms",
-				ListsMetadata: true,
-				Limits:        true,
-				PageSize:      256,
-				Brief:         testing.Short(),
+				UniqueETags:       !md5,
+				SSE:               "aws:kms",
+				ListsMetadata:     true,
+				Limits:            true,
+				ConditionalDelete: true,
+				PageSize:          256,
+				Brief:             testing.Short(),
 			})
 		})
 	}

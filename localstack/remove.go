@@ -11,10 +11,25 @@ import (
 
 // Delete implements [guard.Store].
 func (s *store) Delete(ctx context.Context, key string) error {
-	if err := s.remove(ctx, key); !errors.Is(err, guard.ErrNotFound) {
+	if err := s.remove(ctx, key, guard.DeleteRequest{}); !errors.Is(err, guard.ErrNotFound) {
 		return s.failWrite(ctx, "delete", key, err)
 	}
 	return nil
+}
+
+// DeleteWithin implements [guard.LimitedDeleter]. It honours req.ETag.
+func (s *store) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
+	err := guard.IfAbsent().Within(req.Limit).Check()
+	switch {
+	case req.Limit.IsZero():
+		err = fmt.Errorf("%w: it has no limit", guard.ErrRejected)
+	case err == nil:
+		err = s.remove(ctx, key, req)
+	}
+	if err != nil && (req.ETag != "" || !errors.Is(err, guard.ErrNotFound)) {
+		return guard.PutResult{}, s.failWrite(ctx, "delete", key, err)
+	}
+	return guard.PutResult{Date: s.l.date()}, nil
 }
 
 // Remove deletes an object without the guard, and its high-water mark with it. Use it only
@@ -22,19 +37,25 @@ func (s *store) Delete(ctx context.Context, key string) error {
 // [guard.ErrNotFound].
 func (l *Local) Remove(ctx context.Context, bucket, key string) error {
 	s := &store{l, bucket}
-	return s.fail(ctx, "remove", key, s.remove(ctx, key))
+	return s.fail(ctx, "remove", key, s.remove(ctx, key, guard.DeleteRequest{}))
 }
 
-func (s *store) remove(ctx context.Context, key string) error {
+func (s *store) remove(ctx context.Context, key string, req guard.DeleteRequest) error {
 	if err := s.enter(ctx, key); err != nil {
 		return err
 	}
 	defer s.l.calls.Done()
 	var blob string
 	err := s.l.write(ctx, func(ctx context.Context, tx *sql.Conn) error {
+		if err := req.Limit.Check(s.l.now()); err != nil {
+			return err
+		}
 		w, err := s.lookup(ctx, tx, key)
 		if err != nil {
 			return err
+		}
+		if req.ETag != "" && req.ETag != w.etag {
+			return fmt.Errorf("%w: the object's ETag is %q, not %q", guard.ErrPreconditionFailed, w.etag, req.ETag)
 		}
 		blob = w.blob
 		if _, err := tx.ExecContext(ctx, "INSERT INTO garbage VALUES (?)", blob); err != nil {

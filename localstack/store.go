@@ -159,6 +159,8 @@ func (s *store) fail(ctx context.Context, call, key string, err error) error {
 		return nil
 	case ctx.Err() != nil && !errors.Is(err, ctx.Err()):
 		err = fmt.Errorf("%w: %w", ctx.Err(), err)
+	case isFull(err):
+		err = fmt.Errorf("the disk under %s is full: free some space on it, and try again: %w", s.l.dir, err)
 	}
 	return fmt.Errorf("%s %s: %w", call, s.URL(key), err)
 }

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"syscall"
 
 	"modernc.org/sqlite"
 )
@@ -52,4 +53,11 @@ func isBusy(err error) bool {
 	const busy = 5
 	e, ok := errors.AsType[*sqlite.Error](err)
 	return ok && e.Code()&0xff == busy
+}
+
+// isFull reports whether a body or a row found no room on the disk.
+func isFull(err error) bool {
+	const full = 13
+	e, ok := errors.AsType[*sqlite.Error](err)
+	return ok && e.Code()&0xff == full || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }

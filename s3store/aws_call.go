@@ -180,8 +180,8 @@ func (s *Store) failHead(ctx context.Context, key string, opts guard.HeadOptions
 // checkLimits makes sure that the client passes on the options of a call; otherwise a
 // write would be sent without a limit. A client that wraps the SDK's may drop them. With
 // the SDK's own client, this sends nothing.
-func (s *Store) checkLimits(ctx context.Context, o op, key string, c guard.Condition) error {
-	if c.Limit().IsZero() || s.limits.Load() {
+func (s *Store) checkLimits(ctx context.Context, o op, key string, l guard.Limit) error {
+	if l.IsZero() || s.limits.Load() {
 		return nil
 	}
 	asked := false

@@ -43,6 +43,7 @@ func (s *Store) CreateUpload(ctx context.Context, key string, req guard.UploadRe
 		CacheControl:            optional(h.CacheControl),
 		WebsiteRedirectLocation: optional(h.WebsiteRedirect),
 		StorageClass:            types.StorageClass(h.StorageClass),
+		ACL:                     types.ObjectCannedACL(h.ACL),
 		Metadata:                h.Metadata,
 		ServerSideEncryption:    types.ServerSideEncryption(req.SSE),
 		SSEKMSKeyId:             optional(req.SSEKMSKeyID),
@@ -204,7 +205,7 @@ func (s *Store) CompleteUpload(ctx context.Context, up guard.Upload, req guard.C
 	} else {
 		in.IfMatch = aws.String(req.Condition.ETag())
 	}
-	if err := s.checkLimits(ctx, opComplete, up.Key, req.Condition); err != nil {
+	if err := s.checkLimits(ctx, opComplete, up.Key, req.Condition.Limit()); err != nil {
 		return guard.PutResult{}, err
 	}
 	f := s.flight(ctx)

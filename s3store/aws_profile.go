@@ -8,7 +8,7 @@ import (
 )
 
 // AWSProfile is a [guard.ProfileSource] with what AWS documents about its own buckets, so
-// that they need no proof: conditional writes, the kinds of ETags by encryption, and that
+// that they need no proof: conditional writes and deletes, the kinds of ETags by encryption, and that
 // a request is refused after the time in its signature. It does not check that the
 // store is AWS: use [Store.Guard], which does.
 //
@@ -18,7 +18,7 @@ func AWSProfile(bucket string) guard.ProfileSource {
 		directory := strings.HasSuffix(bucket, "--x-s3")
 		return guard.Profile{
 			Endpoint: "aws", Bucket: bucket, Pass: true,
-			UniqueETags: directory, TimeLimited: !directory,
+			UniqueETags: directory, TimeLimited: !directory, LimitedWrites: !directory, ConditionalDelete: true,
 			ETagKinds: map[string]guard.ETagKind{
 				"none": guard.ETagRepeatable, "AES256": guard.ETagRepeatable, "aws:kms": guard.ETagUnique,
 			},

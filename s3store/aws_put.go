@@ -38,6 +38,7 @@ func (s *Store) Put(ctx context.Context, key string, req guard.PutRequest) (guar
 		CacheControl:            optional(h.CacheControl),
 		WebsiteRedirectLocation: optional(h.WebsiteRedirect),
 		StorageClass:            types.StorageClass(h.StorageClass),
+		ACL:                     types.ObjectCannedACL(h.ACL),
 		Metadata:                h.Metadata,
 		ServerSideEncryption:    types.ServerSideEncryption(req.SSE),
 		SSEKMSKeyId:             optional(req.SSEKMSKeyID),
@@ -50,7 +51,7 @@ func (s *Store) Put(ctx context.Context, key string, req guard.PutRequest) (guar
 	} else {
 		in.IfMatch = aws.String(req.Condition.ETag())
 	}
-	if err := s.checkLimits(ctx, opPut, key, req.Condition); err != nil {
+	if err := s.checkLimits(ctx, opPut, key, req.Condition.Limit()); err != nil {
 		return guard.PutResult{}, err
 	}
 	f := s.flight(ctx)

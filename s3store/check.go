@@ -70,7 +70,7 @@ func (b bucket) checkHeaders(o op, key string, h guard.Headers, sse, sseKey stri
 		{"content disposition", h.ContentDisposition}, {"content language", h.ContentLanguage},
 		{"cache control", h.CacheControl}, {"expires", h.Expires},
 		{"website redirect", h.WebsiteRedirect}, {"storage class", h.StorageClass},
-		{"encryption", sse}, {"encryption key", sseKey},
+		{"ACL", h.ACL}, {"encryption", sse}, {"encryption key", sseKey},
 	} {
 		if !printable(f.value) {
 			return b.reject(o, key, fmt.Errorf("%s %q: %s", f.name, f.value, printableRule))

@@ -30,6 +30,9 @@ func headerFeatures(sse string, h guard.Headers, tags map[string]string) []strin
 	if h.WebsiteRedirect != "" {
 		f = append(f, "website redirect")
 	}
+	if h.ACL != "" {
+		f = append(f, "ACL "+h.ACL)
+	}
 	if len(tags) > 0 {
 		f = append(f, "tags")
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/xml"
 	"fmt"
 	"io"
 	"net/http"
@@ -26,23 +27,73 @@ import (
 // returns the answer unchanged, whatever its status. The body of a request is held in
 // memory.
 type Forwarder struct {
-	client *s3.Client
-	bucket string
-	opts   Options
-	signer *v4.Signer
+	bucket
+	client            *s3.Client
+	signer, presigner *v4.Signer
 }
 
 // NewForwarder returns a Forwarder to bucket. opts may be nil.
 func NewForwarder(client *s3.Client, bucket string, opts *Options) *Forwarder {
-	f := &Forwarder{client: client, bucket: bucket, signer: v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })}
-	if opts != nil {
-		f.opts = *opts
+	return &Forwarder{
+		bucket: newBucket(bucket, opts), client: client,
+		signer: v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }), presigner: signer(),
 	}
-	return f
 }
 
 // RoundTrip implements http.RoundTripper.
 func (f *Forwarder) RoundTrip(r *http.Request) (*http.Response, error) {
+	out, err := f.signed(r)
+	if err != nil {
+		return nil, err
+	}
+	return f.client.Options().HTTPClient.Do(out)
+}
+
+var opChange = op{"change", "s3:PutObjectTagging, s3:DeleteObjectTagging or s3:PutObjectAcl is not allowed"}
+
+// maxAnswer limits the body of the answer to a change, in bytes.
+const maxAnswer = 1 << 20
+
+// Within sends a request that changes an object, such as its tags or its ACL, so that the
+// store refuses it outside l. Its errors are those of [guard.Store]'s Put, as
+// [guard.Guard.Change] expects. If the store's whole answer has arrived, it is returned, even
+// together with the error that it means. Its body is in memory.
+func (f *Forwarder) Within(r *http.Request, l guard.Limit) (*http.Response, error) {
+	key, o := strings.TrimPrefix(r.URL.Path, "/"), f.client.Options()
+	if err := f.checkLimit(opChange, key, l); err != nil {
+		return nil, err
+	}
+	flight := &flight{host: f.host}
+	out, err := f.signed(r.WithContext(flight.watch(r.Context())))
+	if err != nil {
+		return nil, err
+	}
+	a := answer{limited: true, lost: flight.lost, owner: f.opts.ExpectedBucketOwner}
+	resp, err := limitClient{o.HTTPClient, o.Credentials, l, f.presigner}.Do(out)
+	if err != nil {
+		return nil, f.fail(opChange, key, err, flight.notSent(err), a, "")
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+	if err != nil {
+		return nil, f.fail(opChange, key, err, false, a, "")
+	}
+	// A store may quote the query, which is as good as the credentials.
+	body = signedParameter.ReplaceAll(body, []byte("${1}xxxxx"))
+	answered := *resp
+	answered.Body, answered.ContentLength, answered.Request = io.NopCloser(bytes.NewReader(body)), int64(len(body)), r
+	answered.Header.Del("Content-Length")
+	if resp.StatusCode/100 == 2 {
+		return &answered, nil
+	}
+	var said struct{ Code, Message string }
+	_ = xml.Unmarshal(body, &said) // without a code, the status decides
+	a.status, a.code, a.message, a.date = resp.StatusCode, said.Code, said.Message, date(resp.Header)
+	return &answered, f.fail(opChange, key, fmt.Errorf("%s: %s (status %d)", a.code, a.message, a.status), false, a, "")
+}
+
+// signed returns r as a request to the store.
+func (f *Forwarder) signed(r *http.Request) (*http.Request, error) {
 	ctx, o := r.Context(), f.client.Options()
 	var body []byte
 	if r.Body != nil {
@@ -75,13 +126,13 @@ func (f *Forwarder) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := f.sign(ctx, o, out, hex.EncodeToString(sum[:])); err != nil {
 		return nil, err
 	}
-	return o.HTTPClient.Do(out)
+	return out, nil
 }
 
 // url is where the client would send a request for key.
 func (f *Forwarder) url(ctx context.Context, o s3.Options, key, query string) (*url.URL, error) {
 	at, err := o.EndpointResolverV2.ResolveEndpoint(ctx, s3.EndpointParameters{
-		Bucket: &f.bucket, Region: &o.Region, Endpoint: o.BaseEndpoint, ForcePathStyle: &o.UsePathStyle,
+		Bucket: &f.name, Region: &o.Region, Endpoint: o.BaseEndpoint, ForcePathStyle: &o.UsePathStyle,
 		UseFIPS:      aws.Bool(o.EndpointOptions.UseFIPSEndpoint == aws.FIPSEndpointStateEnabled),
 		UseDualStack: aws.Bool(o.EndpointOptions.UseDualStackEndpoint == aws.DualStackEndpointStateEnabled),
 		Accelerate:   &o.UseAccelerate, UseArnRegion: &o.UseARNRegion,

@@ -36,16 +36,16 @@ func (f *minioFlight) watch(ctx context.Context) context.Context {
 // ready checks names, credentials and the transport first. minio-go fails for bad ones
 // before it sends anything, with an error that looks like a failure of the request.
 func (s *MinIOStore) ready(ctx context.Context, o op, key string) (*minioFlight, error) {
-	return s.readyFor(ctx, o, key, guard.Condition{})
+	return s.readyFor(ctx, o, key, guard.Limit{})
 }
 
-// readyFor is ready for a write under a condition, which may have a limit.
-func (s *MinIOStore) readyFor(ctx context.Context, o op, key string, c guard.Condition) (*minioFlight, error) {
+// readyFor is ready for a write, which may have a limit.
+func (s *MinIOStore) readyFor(ctx context.Context, o op, key string, l guard.Limit) (*minioFlight, error) {
 	creds, err := s.credentials(ctx, o, key)
 	if err != nil {
 		return nil, err
 	}
-	p := &pass{limit: c.Limit(), owner: s.opts.ExpectedBucketOwner, creds: aws.Credentials{
+	p := &pass{limit: l, owner: s.opts.ExpectedBucketOwner, creds: aws.Credentials{
 		AccessKeyID: creds.AccessKeyID, SecretAccessKey: creds.SecretAccessKey, SessionToken: creds.SessionToken,
 	}}
 	if err := s.checkTransport(ctx, o, key, p); err != nil {

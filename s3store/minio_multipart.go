@@ -122,7 +122,7 @@ func (s *MinIOStore) CompleteUpload(ctx context.Context, up guard.Upload, req gu
 		return guard.PutResult{}, err
 	}
 	req.Checksum = wholeChecksum(up, req)
-	f, err := s.readyFor(ctx, opComplete, up.Key, req.Condition)
+	f, err := s.readyFor(ctx, opComplete, up.Key, req.Condition.Limit())
 	if err != nil {
 		return guard.PutResult{}, err
 	}

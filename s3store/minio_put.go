@@ -66,6 +66,7 @@ func (s *MinIOStore) headerOptions(h guard.Headers, sse, sseKey string, tagged m
 	}
 	for k, v := range map[string]string{
 		"Expires":                      h.Expires, // minio-go only takes a time
+		"x-amz-acl":                    h.ACL,
 		"x-amz-server-side-encryption": sse,
 		"x-amz-server-side-encryption-aws-kms-key-id": sseKey,
 		// Not UserTags, which minio-go silently drops if one of them is invalid.
@@ -149,7 +150,7 @@ func (s *MinIOStore) Put(ctx context.Context, key string, req guard.PutRequest) 
 	if err := s.checkExpires(opPut, key, req.Headers); err != nil {
 		return guard.PutResult{}, err
 	}
-	f, err := s.readyFor(ctx, opPut, key, req.Condition)
+	f, err := s.readyFor(ctx, opPut, key, req.Condition.Limit())
 	if err != nil {
 		return guard.PutResult{}, err
 	}

@@ -169,7 +169,7 @@ func withoutQueries(err error) error {
 // An unquotedError redacts a signed query that a store or a proxy has quoted in its answer.
 type unquotedError struct{ error }
 
-var signedParameter = regexp.MustCompile(`(?i)(X-Amz-(?:Credential|Signature|Security-Token)=)[^&\s"]*`)
+var signedParameter = regexp.MustCompile(`(?i)(X-Amz-(?:Credential|Signature|Security-Token)=)[^&\s"<]*`)
 
 func (e unquotedError) Error() string {
 	return signedParameter.ReplaceAllString(e.error.Error(), "${1}xxxxx")
@@ -229,7 +229,7 @@ func (t limitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		resp, err = sendOrReset(out, t.base.RoundTrip)
 	}
 	if err == nil {
-		p.date, p.hasCode = date(resp.Header), resp.Header.Get("x-minio-error-code") != ""
+		p.date, p.version, p.hasCode = date(resp.Header), resp.Header.Get("x-amz-version-id"), resp.Header.Get("x-minio-error-code") != ""
 	}
 	return resp, err
 }
@@ -239,6 +239,8 @@ type pass struct {
 	limit guard.Limit
 	owner string // that the bucket must belong to
 	creds aws.Credentials
+	// deleting are the headers of a time-limited DELETE, for which minio-go has no options.
+	deleting setHeaders
 	// ask makes the transport report its presence and send nothing.
 	ask bool
 
@@ -252,6 +254,7 @@ type transportRecord struct {
 	region  string    // that the last request was signed for
 	sent    time.Time // when it was signed, by this machine's clock
 	date    time.Time // of the last answer
+	version string    // that it names
 	hasCode bool      // it has the store's error code in a header
 	refused error
 	answer  answer // of a request that failed
@@ -275,6 +278,10 @@ func (p *pass) board(r *http.Request) (*http.Request, error) {
 	}
 	_, p.region, _ = scope(r.Header.Get("Authorization"))
 	p.sent = signedAt(r.Header)
+	if r.Method == http.MethodDelete && len(p.deleting) > 0 {
+		r = r.Clone(r.Context())
+		p.deleting.Marshal(r.Header)
+	}
 	var err error
 	if p.owner != "" {
 		r, err = owned(r, p.creds, p.owner)

@@ -27,8 +27,8 @@ func (a *app) doctorCommand() *cobra.Command {
 		Long: `Doctor writes small objects under ROOT/.s3fence/probe-RANDOM/ in the bucket, lets many
 writers race for them, and deletes them again. It changes no setting of the bucket. One
 test stops a request in the middle, and the store takes a minute or two to notice. --quick
-leaves that test out, and so can't prove time-limited replacement. With --save it keeps
-an earlier run's result for that test, if that run used the same endpoint.
+leaves that test out, and so can't prove time-limited replacement or exclusive scopes. With
+--save it keeps an earlier run's result for that test, if that run used the same endpoint.
 
 If the bucket keeps new objects under retention, the test objects request a 20-second
 retention, and doctor waits until it ends. If that is not allowed, --leave-probe leaves
@@ -164,8 +164,10 @@ func (a *app) prove(ctx context.Context, target string, how probe.Options, save 
 	r, err := probe.Run(ctx, t, opts)
 	bar.end()
 	j.Verdict, j.Limits, j.UniqueETags, j.ETagKinds = string(r.Verdict), r.Limits, r.UniqueETags, r.ETagKinds
-	j.Completes = r.CompletesAfterChange
-	j.timeLimitedJSON = timeLimitedJSON{TimeLimited: r.TimeLimited, TimeLimitedFailed: r.TimeLimitedFailed}
+	j.Completes, j.ConditionalDelete = r.CompletesAfterChange, r.ConditionalDelete
+	j.timeLimitedJSON = timeLimitedJSON{
+		TimeLimited: r.TimeLimited, TimeLimitedFailed: r.TimeLimitedFailed, LimitedWrites: r.LimitedWrites, LimitedWritesFailed: r.LimitedWritesFailed,
+	}
 	j.Millis = r.Duration.Milliseconds()
 	for _, c := range r.Checks {
 		if c.Verdict == probe.Fail {

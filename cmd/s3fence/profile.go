@@ -21,6 +21,7 @@ func (a *app) saveProfile(ctx context.Context, endpoint, bucket string, j doctor
 	p := guard.Profile{
 		Endpoint: endpoint, Bucket: bucket, Pass: len(j.Failed) == 0, Failed: j.Failed, Limits: j.Limits,
 		UniqueETags: j.UniqueETags, CompletesAfterChange: j.Completes, ETagKinds: j.ETagKinds, TimeLimited: j.TimeLimited, TimeLimitedFailed: j.TimeLimitedFailed,
+		LimitedWrites: j.LimitedWrites, LimitedWritesFailed: j.LimitedWritesFailed, ConditionalDelete: j.ConditionalDelete,
 		Probe: j.Probe, Quick: j.Quick, Proven: time.Now().UTC().Truncate(time.Second),
 	}
 	if p.Pass {
@@ -71,6 +72,10 @@ func (a *app) readKept(ctx context.Context, bucket string, j *doctorJSON) error 
 	}
 	if !p.TimeLimitedProven.IsZero() {
 		j.timeLimitedJSON = timeLimitedOf(p)
+	}
+	j.LimitedWrites, j.LimitedWritesFailed = p.LimitedWrites, p.LimitedWritesFailed
+	if p.Pass {
+		a.keepProfile(bucket, p)
 	}
 	if was := p.Previous; was != nil {
 		j.Previous = &previousJSON{Verdict: string(probe.Fail), Failed: was.Failed, Quick: was.Quick, Proven: was.Proven}
@@ -208,7 +213,7 @@ func vouched(p guard.Profile, err error) (guard.Profile, error) {
 	default:
 		return p, err // the error may be temporary
 	}
-	p.Pass = true
+	p.Pass, p.LimitedWrites = true, true
 	return p, err
 }
 

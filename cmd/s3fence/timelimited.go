@@ -17,10 +17,13 @@ type timeLimitedJSON struct {
 	TimeLimited       bool      `json:"time_limited,omitempty"`
 	TimeLimitedFailed []string  `json:"time_limited_failed,omitempty"`
 	TimeLimitedProven time.Time `json:"time_limited_proven,omitzero"`
+	// The same for the creates and deletes of exclusive scopes.
+	LimitedWrites       bool     `json:"limited_writes,omitempty"`
+	LimitedWritesFailed []string `json:"limited_writes_failed,omitempty"`
 }
 
 func timeLimitedOf(p guard.Profile) timeLimitedJSON {
-	return timeLimitedJSON{p.TimeLimited, p.TimeLimitedFailed, p.TimeLimitedProven}
+	return timeLimitedJSON{p.TimeLimited, p.TimeLimitedFailed, p.TimeLimitedProven, p.LimitedWrites, p.LimitedWritesFailed}
 }
 
 // replacing describes how small objects are replaced in a bucket that passes.
@@ -44,6 +47,17 @@ func (j doctorJSON) replacing() string {
 		}
 		return "small objects cannot be replaced" + how + ", because the same bytes get the same ETag again; " + limits
 	}
+}
+
+// exclusive says whether a bucket that passes can hold exclusive scopes.
+func (j doctorJSON) exclusive() string {
+	switch {
+	case j.LimitedWrites:
+		return "exclusive scopes are possible, because the store refuses late creates and deletes"
+	case len(j.LimitedWritesFailed) > 0:
+		return "exclusive scopes are not possible, because the store fails " + strings.Join(j.LimitedWritesFailed, ", ")
+	}
+	return "exclusive scopes need a run without --quick, with permission to delete"
 }
 
 // etagFlags select what to do if the same bytes get the same ETag again.

@@ -28,12 +28,13 @@ type doctorJSON struct {
 	Op  string `json:"op"`
 	URL string `json:"url"`
 	failure
-	Verdict     string                    `json:"verdict,omitempty"` // pass, fail
-	Failed      []string                  `json:"failed,omitempty"`
-	Limits      []string                  `json:"limits,omitempty"`
-	UniqueETags bool                      `json:"unique_etags"`
-	Completes   bool                      `json:"completes_after_change,omitempty"`
-	ETagKinds   map[string]guard.ETagKind `json:"etag_kinds,omitempty"`
+	Verdict           string                    `json:"verdict,omitempty"` // pass, fail
+	Failed            []string                  `json:"failed,omitempty"`
+	Limits            []string                  `json:"limits,omitempty"`
+	UniqueETags       bool                      `json:"unique_etags"`
+	Completes         bool                      `json:"completes_after_change,omitempty"`
+	ConditionalDelete bool                      `json:"conditional_delete,omitempty"`
+	ETagKinds         map[string]guard.ETagKind `json:"etag_kinds,omitempty"`
 	timeLimitedJSON
 	Endpoint string `json:"endpoint,omitempty"`
 	Quick    bool   `json:"quick,omitempty"`
@@ -142,7 +143,7 @@ func (j doctorJSON) summary(checks []probe.Check) string {
 		}
 	}
 	if j.Verdict == string(probe.Pass) {
-		s += "\n" + strings.TrimRight(wrap("", j.replacing(), 2), "\n")
+		s += "\n" + wrap("", j.replacing(), 2) + strings.TrimRight(wrap("", j.exclusive(), 2), "\n")
 	}
 	return s
 }

@@ -12,7 +12,19 @@ import (
 // Below returns a view of the objects below a prefix, with keys relative to the prefix. Use it
 // to run the suite in a bucket that holds other objects: use a new prefix for each call of
 // [Harness].Open.
-func Below(s guard.Store, prefix string) guard.Store { return below{s, prefix} }
+func Below(s guard.Store, prefix string) guard.Store {
+	if _, ok := s.(guard.LimitedDeleter); ok {
+		return limitedBelow{below{s, prefix}}
+	}
+	return below{s, prefix}
+}
+
+type limitedBelow struct{ below }
+
+// DeleteWithin implements guard.LimitedDeleter.
+func (b limitedBelow) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
+	return b.Store.(guard.LimitedDeleter).DeleteWithin(ctx, b.key(key), req)
+}
 
 type below struct {
 	guard.Store

@@ -182,6 +182,7 @@ func (h Harness) outOfTime(t *testing.T, name string, after time.Duration, want 
 			stands(t, s, "k", w)
 		})
 	}
+	h.run(t, name+"/delete", func(t *testing.T) { h.deleteOutOfTime(t, after, want) })
 	h.run(t, name+"/upload-stays", func(t *testing.T) {
 		s := h.Open(t)
 		then := limitFrom(t, s, after, 30*time.Second)

@@ -41,6 +41,9 @@ type Harness struct {
 	// ([guard.Condition.Within]). Default false: then it must return [guard.ErrUnsupported] and
 	// change nothing.
 	Limits bool
+	// ConditionalDelete reports whether a [guard.LimitedDeleter] honours the ETag of a delete.
+	// Default false: it may ignore it.
+	ConditionalDelete bool
 	// PageSize, if set, is the maximum number of entries in one list response. The suite then
 	// writes and lists a few more, which takes a while.
 	PageSize int
@@ -99,6 +102,8 @@ func Run(t *testing.T, h Harness) {
 	h.run(t, "Uploads", h.uploads)
 	h.run(t, "Dates", h.dates)
 	h.run(t, "Limit", h.limit)
+	h.run(t, "LimitDelete", h.limitDelete)
+	h.run(t, "VersionedLimitDelete", h.limitDeleteMarker)
 	h.run(t, "LimitExpired", h.limitExpired)
 	h.run(t, "LimitNotYetValid", h.limitNotYetValid)
 	h.run(t, "GuardWriteRule", h.writeRule)

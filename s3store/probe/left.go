@@ -70,6 +70,17 @@ func (s notedStore) CompleteUpload(ctx context.Context, up guard.Upload, req gua
 	return res, err
 }
 
+// DeleteWithin implements guard.LimitedDeleter. A marker that it leaves is a version.
+func (s notedStore) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
+	d, ok := s.Store.(guard.LimitedDeleter)
+	if !ok {
+		return guard.PutResult{}, errNoLimitedDeletes
+	}
+	res, err := d.DeleteWithin(ctx, key, req)
+	s.left.wrote(key, res.VersionID, err)
+	return res, err
+}
+
 // beginning records an upload before it starts.
 func (l *left) beginning(key string) {
 	l.mu.Lock()

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
@@ -58,24 +59,30 @@ func (p *probe) lateLimitProperties() []property {
 	}
 }
 
-// timeLimited records whether all time-limited properties hold, and which fail. A store
-// that uses no requests can't have one stop halfway.
+// timeLimited records whether all properties hold that time-limited replacement and exclusive
+// scopes need, and which fail. A store that uses no requests can't have one stop halfway.
 func (r *Report) timeLimited(overS3 bool) {
-	r.TimeLimited, r.TimeLimitedFailed = true, nil
-	proven := 0
+	both := []string{limitExpired, limitSigned, limitDate}
+	if overS3 {
+		both = append(both, limitSilent)
+	}
+	r.TimeLimited, r.TimeLimitedFailed = r.hold(append(both, limitETagForm)...)
+	r.LimitedWrites, r.LimitedWritesFailed = r.hold(append(both, limitCreate, limitDelete)...)
+}
+
+// hold reports whether all these properties passed, and lists those that failed.
+func (r *Report) hold(properties ...string) (all bool, failed []string) {
+	passed := 0
 	for _, c := range r.Checks {
-		switch c.Property {
-		case limitExpired, limitSigned, limitETagForm, limitDate, limitSilent:
+		switch {
+		case !slices.Contains(properties, c.Property), c.Verdict == Skipped, c.Verdict == Info:
+		case c.Verdict == Pass:
+			passed++
 		default:
-			continue
-		}
-		if c.Verdict == Pass || c.Property == limitSilent && !overS3 {
-			proven++
-		} else if c.Verdict != Skipped && c.Verdict != Info {
-			r.TimeLimitedFailed = append(r.TimeLimitedFailed, c.Property)
+			failed = append(failed, c.Property)
 		}
 	}
-	r.TimeLimited = proven == 5
+	return passed == len(properties), failed
 }
 
 func unlimited(format string, args ...any) finding { return limited(LimitTimeLimited, format, args...) }
@@ -93,26 +100,34 @@ func (p *probe) limitExpired(ctx context.Context) (finding, error) {
 		if err != nil {
 			return finding{}, err
 		}
-		t := trial{"past its expiry", way, p.Store, key, w, guard.IfMatch(w.etag).Within(l)}
-		if f, err := p.fails(ctx, t, guard.ErrExpired); err != nil || f.verdict != "" {
+		if f, err := p.failsLate(ctx, trial{"", way, p.Store, key, w, guard.IfMatch(w.etag).Within(l)}); err != nil || f.verdict != "" {
 			return f, err
-		}
-		for what, alter := range map[string]func(*http.Request){
-			"past its expiry, with a later date":   query("X-Amz-Date", l.From.Add(2*lasts-early).Format("20060102T150405Z")),
-			"past its expiry, with a later expiry": query("X-Amz-Expires", "600"),
-		} {
-			if t.what, t.s = what, p.altered(alter); t.s == nil {
-				continue
-			}
-			if f, err := p.fails(ctx, t, nil); err != nil || f.verdict != "" {
-				return f, err
-			}
 		}
 	}
 	if p.S3 != nil && p.client == nil {
 		return found(Pass, "refused; not tried with its date altered"), nil
 	}
 	return found(Pass, "refused"), nil
+}
+
+// failsLate sends a request whose limit has expired: as it is, and altered to look valid.
+func (p *probe) failsLate(ctx context.Context, t trial) (finding, error) {
+	t.what = "past its expiry"
+	if f, err := p.fails(ctx, t, guard.ErrExpired); err != nil || f.verdict != "" {
+		return f, err
+	}
+	for what, alter := range map[string]func(*http.Request){
+		"past its expiry, with a later date":   query("X-Amz-Date", t.c.Limit().From.Add(2*lasts-early).Format("20060102T150405Z")),
+		"past its expiry, with a later expiry": query("X-Amz-Expires", "600"),
+	} {
+		if t.what, t.s = what, p.altered(alter); t.s == nil {
+			continue
+		}
+		if f, err := p.fails(ctx, t, nil); err != nil || f.verdict != "" {
+			return f, err
+		}
+	}
+	return finding{}, nil
 }
 
 func (p *probe) limitSigned(ctx context.Context) (finding, error) {

@@ -54,7 +54,7 @@ func TestTimeLimitedLiars(t *testing.T) {
 			if r.TimeLimited || !slices.Equal(r.TimeLimitedFailed, tt.fails) {
 				t.Errorf("time-limited %t, failed are %v, not %v", r.TimeLimited, r.TimeLimitedFailed, tt.fails)
 			}
-			if r.Verdict != probe.Pass || !slices.Equal(r.Limits, []string{probe.LimitTimeLimited}) {
+			if r.Verdict != probe.Pass || r.LimitedWrites == (len(r.LimitedWritesFailed) > 0) || !slices.Equal(slices.DeleteFunc(r.Limits, func(l string) bool { return l == probe.LimitExclusive }), []string{probe.LimitTimeLimited}) {
 				t.Errorf("%s with the limits %v", r.Verdict, r.Limits)
 			}
 			if !slices.ContainsFunc(r.Checks, func(c probe.Check) bool {
@@ -85,5 +85,27 @@ func TestTruncatedRefusal(t *testing.T) {
 	client := s3.New(o)
 	if c := got(run(t, client, bucket(t, client), &probe.Options{Quick: true}), "limit-expired"); c.Verdict != probe.Pass || !cut.Load() {
 		t.Errorf("%s: %s; cut: %t", c.Verdict, c.Got, cut.Load())
+	}
+}
+
+// A store that refuses only late replacements allows those, and no exclusive scopes.
+func TestExclusiveLiars(t *testing.T) {
+	for name, tt := range map[string]struct {
+		lies          lies
+		fails, limits []string
+	}{
+		"honest":             {},
+		"takes late creates": {lies{lateCreates: true}, []string{"limit-create"}, []string{probe.LimitExclusive}},
+		"takes late deletes": {lies{lateDeletes: true}, []string{"limit-delete"}, []string{probe.LimitExclusive}},
+	} {
+		bubble(t, name, func(t *testing.T) {
+			l := newLiar(tt.lies)
+			r, err := probe.Run(t.Context(), probe.Target{Store: l, Remove: l.remove}, &probe.Options{Quick: true})
+			if err != nil || r.Verdict != probe.Pass || !r.TimeLimited || !slices.Equal(r.Limits, tt.limits) ||
+				r.LimitedWrites != (tt.fails == nil) || !slices.Equal(r.LimitedWritesFailed, tt.fails) || len(l.objects) > 0 {
+				show(t, r)
+				t.Errorf("limited writes %t, failed are %v: %v", r.LimitedWrites, r.LimitedWritesFailed, err)
+			}
+		})
 	}
 }

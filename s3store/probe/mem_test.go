@@ -57,6 +57,8 @@ type lies struct {
 	refuseLong int
 	// lateTaken accepts a write that is past its limit.
 	lateTaken bool
+	// lateCreates and lateDeletes accept only these past their limit.
+	lateCreates, lateDeletes bool
 	// lateWritten refuses a write that is past its limit, but applies it anyway.
 	lateWritten bool
 	// limitIgnores accepts requests with a limit whatever their condition.
@@ -158,7 +160,7 @@ func (l *liar) holds(key string, c guard.Condition) error {
 	quoted := strings.HasPrefix(c.ETag(), `"`)
 	switch limited := !c.Limit().IsZero(); {
 	case l.ignore, l.limitIgnores && limited:
-	case c.Limit().Check(time.Now()) != nil && !l.lateTaken:
+	case c.Limit().Check(time.Now()) != nil && !l.lateTaken && (!l.lateCreates || !c.Absent()):
 		return c.Limit().Check(time.Now())
 	case l.unsupported:
 		return guard.ErrUnsupported
@@ -249,4 +251,11 @@ func (l *liar) remove(_ context.Context, key string) error {
 	defer l.mu.Unlock()
 	delete(l.objects, key)
 	return nil
+}
+
+func (l *liar) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
+	if err := req.Limit.Check(time.Now()); err != nil && !l.lateTaken && !l.lateDeletes {
+		return guard.PutResult{}, err
+	}
+	return guard.PutResult{Date: l.now()}, l.remove(ctx, key)
 }

@@ -32,7 +32,8 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// Version is the probe's version. It increases whenever a run proves more than before.
+// Version is the probe's version. It increases when the findings of earlier runs no longer
+// count. A new property does not raise it: a profile shows whether that was tested.
 const Version = 2
 
 // S3API is the subset of *s3.Client that the probe uses for operations that [guard.Store] lacks.
@@ -169,6 +170,12 @@ type Report struct {
 	// neither passed nor failed.
 	TimeLimited       bool
 	TimeLimitedFailed []string
+	// LimitedWrites and LimitedWritesFailed are the same for exclusive scopes, which also need
+	// late creates and deletes to be refused.
+	LimitedWrites       bool
+	LimitedWritesFailed []string
+	// ConditionalDelete reports whether the store honours If-Match on a delete.
+	ConditionalDelete bool
 	// Version of the probe, and whether the run was a quick one.
 	Version int
 	Quick   bool

@@ -6,7 +6,7 @@ import "slices"
 // decisive come first, except that Object Lock leads: nothing may be written under
 // retention.
 func (p *probe) properties() []property {
-	return slices.Concat(p.bucketProperties(), p.limitProperties(), p.writeProperties(), p.lateLimitProperties())
+	return slices.Concat(p.bucketProperties(), p.limitProperties(), p.exclusiveProperties(), p.writeProperties(), p.lateLimitProperties())
 }
 
 func (p *probe) bucketProperties() []property {
@@ -87,7 +87,7 @@ func (p *probe) writeProperties() []property {
 			wanted: "a wrong CRC refused", s3: true, check: p.checksumRefused},
 		{name: "checksum-kept", why: "tells one write's bytes from another's without reading them",
 			wanted: "kept with the object", check: p.checksumKept},
-		{name: "conditional-delete", why: "nothing relies on it: a guarded delete is a PUT",
+		{name: "conditional-delete", why: "a second defence against late deletes in an exclusive scope",
 			wanted: "known", s3: true, check: p.conditionalDelete},
 		{name: "conditional-copy", why: "nothing relies on it",
 			wanted: "known", s3: true, check: p.conditionalCopy},

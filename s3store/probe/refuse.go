@@ -205,6 +205,12 @@ func (p *probe) conditionalDelete(ctx context.Context) (finding, error) {
 	case err == nil:
 		return found(Info, "a wrong If-Match returns 200 and does nothing"), nil
 	}
+	if _, err := p.S3.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &p.Bucket, Key: &key, IfMatch: &w.etag}, once); err != nil {
+		if a := judge(err); a == none || a == failed {
+			return finding{}, err
+		}
+		return found(Info, "even the right If-Match is answered with %s", words(err)), nil
+	}
 	both, rounds, err := p.deleteRace(ctx)
 	if err != nil {
 		return finding{}, err
@@ -212,6 +218,7 @@ func (p *probe) conditionalDelete(ctx context.Context) (finding, error) {
 	if both > 0 {
 		return found(Info, "a wrong If-Match is refused; but a PUT and a DELETE with the same ETag both won in %d of %d rounds", both, rounds), nil
 	}
+	p.report.ConditionalDelete = true
 	return found(Info, "honoured: a wrong If-Match is refused; one winner against a PUT in %d rounds", rounds), nil
 }
 

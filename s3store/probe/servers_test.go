@@ -123,6 +123,9 @@ func TestMinIO(t *testing.T) {
 			if r.TimeLimited != (full && !tt.unique) || len(r.TimeLimitedFailed) > 0 {
 				t.Errorf("time-limited %t, failed are %v", r.TimeLimited, r.TimeLimitedFailed)
 			}
+			if r.LimitedWrites != full || got(r, "limit-create").Verdict != probe.Pass || got(r, "limit-delete").Verdict != probe.Pass || r.ConditionalDelete {
+				t.Errorf("limited writes %t, conditional delete %t", r.LimitedWrites, r.ConditionalDelete)
+			}
 			for k := range map[string]bool{"none": true, "AES256": true, "aws:kms": true} {
 				if r.ETagKinds[k] != tt.kinds[k] {
 					t.Errorf("ETags of %s are %q", k, r.ETagKinds[k])

@@ -127,7 +127,7 @@ func (p *probe) fallSilent(ctx context.Context) (*silentRun, error) {
 func (p *probe) startSilent(ctx context.Context) {
 	for _, c := range p.report.Checks {
 		switch c.Property {
-		case limitExpired, limitSigned, limitETagForm:
+		case limitExpired, limitSigned:
 			if c.Verdict != Pass {
 				p.notSilent = "not tried, since it requires " + c.Property
 				return

@@ -1,0 +1,100 @@
+package probe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// LimitExclusive is the capability to hold exclusive scopes, whose creates and deletes have a
+// [guard.Limit] too.
+const LimitExclusive = "exclusive-scopes"
+
+const (
+	limitCreate = "limit-create"
+	limitDelete = "limit-delete"
+)
+
+// exclusiveProperties are what exclusive scopes need beyond time-limited replacement.
+func (p *probe) exclusiveProperties() []property {
+	return []property{
+		{name: limitCreate, why: "in an exclusive scope, a former owner's late create must not land",
+			wanted: "refused as expired, by PUT and Complete", check: p.exclusive(p.limitCreate)},
+		{name: limitDelete, why: "in an exclusive scope, a former owner's late delete must not land",
+			wanted: "refused as expired, even with its date altered; accepted in time", check: p.exclusive(p.limitDelete)},
+	}
+}
+
+// exclusive runs check, with a limit that has expired, if the store refuses late requests at all.
+func (p *probe) exclusive(check func(ctx context.Context, key string, w written, late guard.Limit) (finding, error)) func(context.Context) (finding, error) {
+	return func(ctx context.Context) (finding, error) {
+		if _, failed := p.report.hold(limitExpired); len(failed) > 0 {
+			return found(Skipped, "not tried, since it requires %s", limitExpired), nil
+		}
+		key, w, err := p.create(ctx, "late")
+		if err != nil {
+			return finding{}, err
+		}
+		late, err := p.within(ctx, key, 2*lasts)
+		if err != nil {
+			return finding{}, err
+		}
+		f, err := check(ctx, key, w, late)
+		if f.verdict == Limit {
+			f.limit = LimitExclusive
+		}
+		return f, err
+	}
+}
+
+func (p *probe) limitCreate(ctx context.Context, _ string, _ written, late guard.Limit) (finding, error) {
+	for _, way := range p.limitedWays() {
+		t := trial{"of a new key past its expiry", way, p.Store, p.key("late"), written{}, guard.IfAbsent().Within(late)}
+		if f, err := p.fails(ctx, t, guard.ErrExpired); err != nil || f.verdict != "" {
+			return f, err
+		}
+	}
+	return found(Pass, "refused"), nil
+}
+
+// deleting sends a DELETE with the limit and the ETag of its condition.
+var deleting = limitedWay{"DELETE", func(ctx context.Context, s guard.Store, key string, _ *written) (func(guard.Condition) error, error) {
+	return func(c guard.Condition) error {
+		_, err := s.(guard.LimitedDeleter).DeleteWithin(ctx, key, guard.DeleteRequest{Limit: c.Limit(), ETag: c.ETag()})
+		return err
+	}, nil
+}}
+
+var errNoLimitedDeletes = fmt.Errorf("%w: the Store is no LimitedDeleter", guard.ErrUnsupported)
+
+func (p *probe) limitDelete(ctx context.Context, key string, w written, late guard.Limit) (finding, error) {
+	now, err := p.within(ctx, key, early)
+	if err != nil {
+		return finding{}, err
+	}
+	// In time first: if deletes are not allowed, their refusal would prove nothing.
+	_, err = p.Store.(guard.LimitedDeleter).DeleteWithin(ctx, key, guard.DeleteRequest{Limit: now})
+	switch {
+	case errors.Is(err, errNoLimitedDeletes):
+		return found(Skipped, "not applicable: this store has no time-limited deletes"), nil
+	case denied(err):
+		return found(Skipped, "not allowed to delete: %s", words(err)), nil
+	case err != nil && !answered(err):
+		return finding{}, err
+	case err != nil:
+		return unlimited("DELETE in time: answered %s", words(err)), nil
+	}
+	if diff, err := p.compare(ctx, key, written{}); err != nil || diff != "" {
+		return unlimited("DELETE in time: accepted, but %s", diff), err
+	}
+	if key, w, err = p.create(ctx, "late"); err != nil {
+		return finding{}, err
+	}
+	f, err := p.failsLate(ctx, trial{"", deleting, p.Store, key, w, guard.Condition{}.Within(late)})
+	if err != nil || f.verdict != "" {
+		return f, err
+	}
+	return found(Pass, "refused, and accepted in time"), nil
+}
