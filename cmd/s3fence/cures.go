@@ -37,6 +37,7 @@ const (
 	cureWriterScope      guard.CureKind = "writer-scope"
 	cureAdmin            guard.CureKind = "admin"
 	cureTableARN         guard.CureKind = "table-arn"
+	cureStartAnew        guard.CureKind = "start-anew"
 	cureHelp             guard.CureKind = "help"
 )
 
@@ -131,8 +132,13 @@ var remedies = map[guard.CureKind]remedy{
 		return h.other("lease show", "--scope", c.Scope, "--watch")
 	}},
 	guard.CureOwnerLives: {flags: advice},
-	guard.CureNewLease:   {command: func(h here, _ guard.Cure) []string { return h.again(nil) }},
-	guard.CureDropLease:  {flags: advice},
+	guard.CureNewLease: {command: func(h here, _ guard.Cure) []string {
+		if h.name() == "serve" { // its programs are still running, and would get the new token
+			return nil
+		}
+		return h.again(nil)
+	}},
+	guard.CureDropLease: {flags: advice},
 
 	guard.CureBucketRegion: {command: func(h here, c guard.Cure) []string {
 		return h.with([]string{"region"}, "--region", c.Region)
@@ -143,7 +149,7 @@ var remedies = map[guard.CureKind]remedy{
 	guard.CureTrust:       {flags: "--ca-bundle FILE or AWS_CA_BUNDLE"},
 	guard.CureCredentials: {flags: "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, --profile NAME or AWS_PROFILE"},
 
-	guard.CureServe:              {flags: "start s3fence run with --guard-bucket s3://BUCKET/PREFIX, or serve with that URL"},
+	guard.CureServe:              {flags: "give s3fence run a --guard-bucket s3://BUCKET/PREFIX for each place that it writes, or serve one more URL; to only read it, --read-bucket s3://BUCKET"},
 	guard.CureAdoptOnWrite:       {flags: "start s3fence run or serve with --adopt"},
 	guard.CureAllowBucketChanges: {flags: "start s3fence run or serve with --allow-bucket-changes"},
 
@@ -211,6 +217,7 @@ var remedies = map[guard.CureKind]remedy{
 	cureWriterScope: {words: "name the scopes that the writer takes tokens from", flags: "--scope SCOPE"},
 	cureAdmin:       {words: "name the administrator's role or user", flags: "--admin-arn arn:aws:iam::ACCOUNT:role/NAME"},
 	cureTableARN:    {words: "to include it, name both", flags: "--region REGION --account ACCOUNT"},
+	cureStartAnew:   {words: "to start anew, stop serve and every program that writes through it, and remove this folder", flags: "FILE.tokens"},
 	cureHelp: {words: "see the command's arguments and examples", command: func(h here, _ guard.Cure) []string {
 		return append([]string{"help"}, h.path()...)
 	}},
@@ -222,7 +229,7 @@ const reconcileFlagsText = "s3fence token reconcile --scope SCOPE --scan s3://BU
 var aboutToken = []string{"token", "scope", "sequence", "write-id"}
 
 // aboutWalk lists the flags that select the files of a folder.
-var aboutWalk = []string{"include", "exclude", "follow-symlinks", "no-follow-symlinks"}
+var aboutWalk = []string{"include", "exclude", "exclude-from", "follow-symlinks", "no-follow-symlinks"}
 
 // gatewayHint formats a cure for a gateway's client. It is never a command: the client must
 // not see the arguments of this process.
@@ -243,7 +250,10 @@ func (a *app) curesOf(err error) []guard.Cure {
 	var l *issuer.LeaseError
 	var d *transfer.DeletionsError
 	var c curable
+	var s spentError
 	switch {
+	case errors.As(err, &s):
+		return []guard.Cure{{Kind: cureStartAnew, URL: s.tokens}}
 	case errors.As(err, &r):
 		if (r.Reason == guard.ErrStale || r.Reason == guard.ErrReplayed) && a.counterBack(r.Held) {
 			return []guard.Cure{{Kind: cureCounterBack, Scope: r.Held.Scope}}

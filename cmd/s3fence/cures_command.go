@@ -39,6 +39,10 @@ func (h here) hint(c guard.Cure) (line, then string) {
 		words = adoptAll
 	}
 	switch {
+	case h.insideRun() && (c.Kind == guard.CureFreshToken || c.Kind == guard.CureTakeToken):
+		return "", "" // it would bypass the lease
+	case c.Kind == cureStartAnew:
+		return withFlags(words, quoted(c.URL)), ""
 	case args != nil:
 		return command(h.withNeeds(words, c, args), args), then
 	case strings.HasPrefix(r.flags, "s3fence ") && (c.Scope != "" || c.URL != ""):
@@ -97,13 +101,24 @@ func command(words string, args []string) string {
 	b := strings.Builder{}
 	b.WriteString(words + ": s3fence")
 	for _, arg := range args {
-		q, err := syntax.Quote(redacted(arg), syntax.LangBash)
-		if err != nil { // a NUL, which no argument can have
-			q = strconv.Quote(arg)
-		}
-		b.WriteString(" " + q)
+		b.WriteString(" " + quoted(redacted(arg)))
 	}
 	return b.String()
+}
+
+// quoted returns arg as one word of an interactive bash or zsh. syntax.Quote is for scripts,
+// where ! and ^ mean nothing.
+func quoted(arg string) string {
+	q, err := syntax.Quote(arg, syntax.LangBash)
+	switch {
+	case err != nil: // a NUL, which no argument can have
+		return strconv.Quote(arg)
+	case strings.HasPrefix(q, "$'"): // history expansion takes \' for the end of the quotes
+		return strings.ReplaceAll(q, "!", `\041`)
+	case strings.ContainsAny(arg, "!^"):
+		return "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
+	}
+	return q
 }
 
 // password matches a URL's password anywhere in an argument.
@@ -230,7 +245,7 @@ func (h here) shared(name string) []string {
 	names := []string{"json"}
 	c.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
 		switch f.Name {
-		case "sequence", "write-id", "recursive", "concurrency", "fail-fast", "resume", "include", "exclude", "follow-symlinks", "no-follow-symlinks":
+		case "sequence", "write-id", "recursive", "concurrency", "fail-fast", "resume", "include", "exclude", "exclude-from", "follow-symlinks", "no-follow-symlinks":
 		default:
 			names = append(names, f.Name)
 		}

@@ -33,6 +33,9 @@ func (h here) writer() writer {
 	return noToken
 }
 
+// insideRun reports whether s3fence run has started this command.
+func (h here) insideRun() bool { return h.a.getenv("S3FENCE_SEQUENCE") != "" }
+
 // sequence is the number of the write under its token.
 func (h here) sequence() int64 {
 	if f := h.flag("sequence"); f != nil {
@@ -47,10 +50,7 @@ func (h here) underFreshToken(c guard.Cure) []string {
 	if h.changed("delete") || h.name() == "rm" || h.name() == "mv" {
 		return nil // it would delete the newer owner's files
 	}
-	switch h.writer() {
-	case byRun:
-		return nil // a new run takes it
-	case byScope:
+	if h.writer() == byScope {
 		return h.again(nil)
 	}
 	return h.again(aboutToken, "--scope", c.Scope)
@@ -123,7 +123,7 @@ func (h here) retry(drop []string, add ...string) []string {
 // underOwnScope repeats the command under the scope of the object. A mirror deletes nothing
 // then: it would reach that scope's other objects, which the refused command had to keep.
 func (h here) underOwnScope(c guard.Cure) []string {
-	if h.writer() == byRun {
+	if h.insideRun() {
 		return nil // a fresh token would bypass the lease
 	}
 	return h.again(slices.Concat(aboutToken, []string{"delete", "max-delete", "allow-empty-source"}), "--scope", c.Scope)

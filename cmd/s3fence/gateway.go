@@ -25,13 +25,16 @@ import (
 
 // gatewayFlags are the flags of the commands that put a gateway in front of a program.
 type gatewayFlags struct {
-	adopt, bucketChanges bool
-	maxWait              time.Duration
+	adopt, bucketChanges, repeatable bool
+	maxWait                          time.Duration
+	reads                            []string
 }
 
 func (f *gatewayFlags) add(fs *pflag.FlagSet) {
 	fs.BoolVar(&f.adopt, "adopt", false, "also overwrite unfenced objects, which brings them under the guard")
 	fs.BoolVar(&f.bucketChanges, "allow-bucket-changes", false, "forward changes to a bucket and to tags, ACLs and retention, which no token covers")
+	fs.StringArrayVar(&f.reads, "read-bucket", nil, "another bucket that programs may read, s3://`BUCKET`; may be repeated")
+	fs.BoolVar(&f.repeatable, "accept-repeatable-etag", false, "replace objects even if a paused older writer could pass its If-Match on the same bytes")
 	fs.DurationVar(&f.maxWait, "max-wait", gateway.DefaultMaxWait, "maximum time that a write waits if the object recently had the same bytes")
 }
 
@@ -39,7 +42,7 @@ func (f *gatewayFlags) add(fs *pflag.FlagSet) {
 func (f *gatewayFlags) options(log *slog.Logger, observe func(gateway.Event)) gateway.Options {
 	return gateway.Options{
 		Buckets: make(map[string]gateway.Bucket), Adopt: f.adopt, AllowBucketChanges: f.bucketChanges, MaxWait: f.maxWait,
-		Logger: log, Observe: observe, Hint: gatewayHint,
+		AcceptRepeatableETag: f.repeatable, Logger: log, Observe: observe, Hint: gatewayHint,
 	}
 }
 
@@ -84,6 +87,41 @@ func (c *counts) observe(e gateway.Event) {
 	default:
 		c.reads.Add(1)
 	}
+}
+
+// openReads adds the buckets of --read-bucket to o, which has those that are written.
+func (a *app) openReads(ctx context.Context, f gatewayFlags, o *gateway.Options) error {
+	for _, url := range f.reads {
+		bucket, prefix, err := parseURL(url)
+		if err != nil {
+			return fmt.Errorf("--read-bucket: %w", err)
+		}
+		if prefix != "" {
+			return usagef("--read-bucket %s has a prefix, but programs could read the whole bucket: name s3://%s", url, bucket)
+		}
+		if _, ok := o.Buckets[bucket]; ok {
+			continue
+		}
+		b, err := a.gatewayBucket(ctx, bucket)
+		if err != nil {
+			return err
+		}
+		b.ReadOnly = true
+		o.Buckets[bucket] = b
+	}
+	return nil
+}
+
+// addBucket adds a bucket to o, once.
+func (a *app) addBucket(ctx context.Context, o *gateway.Options, name string) error {
+	if _, ok := o.Buckets[name]; ok {
+		return nil
+	}
+	b, err := a.gatewayBucket(ctx, name)
+	if err == nil {
+		o.Buckets[name] = b
+	}
+	return err
 }
 
 // gatewayBucket opens a bucket for a gateway.

@@ -1,21 +1,19 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"gopkg.in/ini.v1"
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
@@ -56,9 +54,13 @@ with the same credentials as serve, or with those in --credentials-file, which p
 find through AWS_SHARED_CREDENTIALS_FILE. Serve creates the file if it doesn't exist, and
 only its owner can read it.
 
+A credentials file belongs to one token, which is kept in the folder FILE.tokens. A
+restarted serve resumes that token. If a newer owner has claimed the scope since, it refuses
+every write. To start anew, stop the programs and remove that folder.
+
 With --lease, serve takes the lease of the scope and renews it, as run does. If the lease
 is lost, serve aborts writes in progress, refuses later ones and exits with 17. With
---token, --sequence-file keeps the sequence, so that a restarted serve continues it.
+--token, serve joins the owner of that token, as the gateways of a cluster do.
 
 /-/healthy answers 200 while serve runs, and /-/ready while it accepts writes, which ends
 when a newer owner claims the scope and serve notices it at a write. /-/metrics
@@ -84,7 +86,7 @@ has metrics for Prometheus. After TERM, requests in progress have --grace to fin
 	fs.StringVar(&f.cert, "tls-cert", "", "certificate `FILE`, for TLS")
 	fs.StringVar(&f.key, "tls-key", "", "key `FILE` of the certificate")
 	fs.StringVar(&f.credentials, "credentials-file", "", "`FILE` with the credentials that programs sign with, in the format of ~/.aws/credentials; created if it does not exist")
-	fs.StringVar(&f.sequences, "sequence-file", "", "`FILE` that keeps the sequence of --token")
+	fs.StringVar(&f.sequences, "sequence-file", "", "`FILE` that keeps the sequence of --token, so that it rises across restarts")
 	fs.BoolVar(&f.lease, "lease", false, "take the lease of --scope, and renew it")
 	fs.DurationVar(&f.ttl, "ttl", issuer.DefaultLeaseTTL, "with --lease: how long the lease outlives its last heartbeat")
 	fs.DurationVar(&f.wait, "wait", 0, "with --lease: how long to wait for a lease that another owner holds")
@@ -94,113 +96,87 @@ has metrics for Prometheus. After TERM, requests in progress have --grace to fin
 	return c
 }
 
-func (a *app) serve(ctx context.Context, urls []string, f serveFlags) (err error) {
-	if (f.cert == "") != (f.key == "") {
-		return usagef("--tls-cert and --tls-key must be used together")
+func (a *app) serve(ctx context.Context, urls []string, f serveFlags) error {
+	owns, err := a.ownerships(urls, f)
+	if err != nil {
+		return err
 	}
-	e := &endpoint{}
-	metrics := newMetrics()
-	log := a.accessLog()
-	ready := new(readiness)
-	o := f.options(log, func(ev gateway.Event) {
+	defer func() {
+		for _, own := range owns {
+			a.disown(ctx, own)
+		}
+	}()
+	config, err := f.tlsConfig()
+	if err != nil {
+		return err
+	}
+	e, metrics, ready := &endpoint{}, newMetrics(), new(readiness)
+	o := f.options(a.accessLog(), func(ev gateway.Event) {
 		e.counts.observe(ev)
 		metrics.observe(ev)
 		if ev.Superseded && ready.superseded.CompareAndSwap(false, true) {
-			a.log.Warn("a newer owner has claimed the scope, and every write is refused from now on; restart serve to take over again", "key", "s3://"+ev.Bucket+"/"+ev.Key)
+			a.log.Warn("a newer owner has claimed the scope, and every write is refused from now on: stop the programs that write here", "key", "s3://"+ev.Bucket+"/"+ev.Key)
 		}
 	})
 	if host, _, err := net.SplitHostPort(f.listen); err == nil && host != "" {
 		o.Hosts = []string{host}
 	}
-	var first *ownership
-	var leases []*issuer.Lease
-	defer func() {
-		rctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
-		defer cancel()
-		for _, l := range leases {
-			if rerr := l.Release(rctx); rerr != nil {
-				a.log.WarnContext(ctx, "the lease was not released; it will expire", "error", rerr)
-			}
-		}
-	}()
-	add := func(own *ownership, url string) error {
-		bucket, prefix, err := parseURL(url)
-		if err != nil {
-			return err
-		}
-		b, ok := o.Buckets[bucket]
-		if !ok {
-			if b, err = a.gatewayBucket(ctx, bucket); err != nil {
-				return err
-			}
-			o.Buckets[bucket] = b
-		}
-		if err := own.claim(ctx, b.Guard, bucket); err != nil {
-			return err
-		}
-		s, err := b.Guard.ResumeSession(ctx, own.tok, &guard.SessionOptions{NoClaim: true, Next: own.next})
-		if err != nil {
-			return err
-		}
-		o.Scopes = append(o.Scopes, gateway.Scope{Bucket: bucket, Prefix: prefix, Session: s})
-		return nil
-	}
 	if o.Keys, err = a.serveKeys(ctx, f); err != nil {
 		return err
 	}
-	also, err := parseAlso(f.also)
-	if err != nil {
-		return err
-	}
-	for _, url := range urls {
-		if _, _, err := parseURL(url); err != nil {
-			return err
+	for _, own := range owns {
+		for _, p := range own.places {
+			if err := a.addBucket(ctx, &o, p.bucket); err != nil {
+				return err
+			}
 		}
 	}
+	if err := a.openReads(ctx, f.gatewayFlags, &o); err != nil {
+		return err
+	}
+	first := owns[0]
 	var l net.Listener
-	if !f.lease { // with --lease, listen only after acquiring the lease
-		if l, e.url, err = f.open(ctx); err != nil {
+	if !first.leased { // a standby may want the port of the owner that it waits for
+		if l, e.url, err = f.open(ctx, config); err != nil {
 			return err
 		}
 		defer l.Close()
 	}
-	// From here on, the previous owner is refused.
-	if first, err = a.own(ctx, urls[0], f); err != nil {
+	if err := a.bind(ctx, owns, f.credentials, o.Keys[0]); err != nil {
 		return err
 	}
-	if first.lease != nil {
-		leases = append(leases, first.lease)
-	}
-	for _, url := range urls {
-		if err := add(first, url); err != nil {
+	var deposed error
+	for _, own := range owns {
+		if err := a.own(ctx, own, f, &o); err != nil {
 			return err
 		}
-	}
-	for _, s := range also {
-		own, err := a.ownScope(ctx, s.scope, s.url)
-		if err == nil {
-			err = add(own, s.url)
-		}
-		if err != nil {
-			return err
-		}
+		deposed = cmp.Or(deposed, own.deposed)
 	}
 	if e.gateway, err = gateway.New(o); err != nil {
 		return usageError{err}
 	}
+	j := serveJSON{Op: "serve", Scope: first.scope, Token: first.tok.Number(), failure: failure{Outcome: "ready"}}
+	state := ""
+	if deposed != nil {
+		if err := e.gateway.Stop(ctx, deposed); err != nil {
+			return err
+		}
+		a.report(deposed)
+		deposed = reportedError{deposed}
+		j.failure, state = newFailure(deposed), ", refusing every write"
+	}
 	if l == nil {
-		if l, e.url, err = f.open(ctx); err != nil {
+		if l, e.url, err = f.open(ctx, config); err != nil {
 			return err
 		}
 	}
+	ready.set(deposed == nil)
 	e.start(l, withAdmin(e.gateway, ready, metrics))
-	j := serveJSON{Op: "serve", Endpoint: e.url, Scope: first.tok.Scope(), Token: first.tok.Number()}
-	j.Outcome = "ready"
-	if err := a.say(j, fmt.Sprintf("serving %s with token %d (scope %s)", e.url, j.Token, j.Scope)); err != nil {
+	j.Endpoint = e.url
+	if err := a.say(j, fmt.Sprintf("serving %s with token %d (scope %s)%s", e.url, j.Token, j.Scope, state)); err != nil {
 		return errors.Join(err, e.close(ctx))
 	}
-	ready.set(true)
-	err = a.serving(ctx, e, first, ready, f)
+	err = cmp.Or(a.serving(ctx, e, first, ready, f), deposed)
 	j.Guarded = e.counts.json()
 	j.failure = failure{Outcome: "done"}
 	if err != nil {
@@ -209,20 +185,36 @@ func (a *app) serve(ctx context.Context, urls []string, f serveFlags) (err error
 	return a.sayEnd(j, "served "+j.Guarded.String(), err)
 }
 
-// open listens, with TLS if there is a certificate.
-func (f serveFlags) open(ctx context.Context) (net.Listener, string, error) {
-	if f.cert == "" {
-		return listen(ctx, f.listen, false)
+// own takes the token of a scope, claims the scope in each of its buckets, and adds its places
+// to the gateway's options. From here on, the previous owner is refused.
+func (a *app) own(ctx context.Context, own *ownership, f serveFlags, o *gateway.Options) error {
+	if err := a.take(ctx, own, o.Buckets[own.places[0].bucket].Guard, f); err != nil {
+		return err
 	}
-	pair, err := tls.LoadX509KeyPair(f.cert, f.key)
-	if err != nil {
-		return nil, "", fmt.Errorf("read --tls-cert: %w", err)
+	sessions := make(map[string]*guard.Session)
+	for _, p := range own.places {
+		if sessions[p.bucket] == nil {
+			s, err := own.session(ctx, o.Buckets[p.bucket].Guard)
+			if err != nil {
+				return err
+			}
+			sessions[p.bucket] = s
+		}
+		o.Scopes = append(o.Scopes, gateway.Scope{Bucket: p.bucket, Prefix: p.prefix, Session: sessions[p.bucket]})
 	}
-	l, url, err := listen(ctx, f.listen, true)
-	if err != nil {
-		return nil, "", err
+	if own.binding == nil {
+		return nil
 	}
-	return tls.NewListener(l, &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}), url, nil
+	return own.binding.write(own.tok)
+}
+
+// open listens, with TLS if config is not nil.
+func (f serveFlags) open(ctx context.Context, config *tls.Config) (net.Listener, string, error) {
+	l, url, err := listen(ctx, f.listen, config != nil)
+	if err == nil && config != nil {
+		l = tls.NewListener(l, config)
+	}
+	return l, url, err
 }
 
 // A scopeURL is one --also value.
@@ -255,7 +247,12 @@ func (a *app) serving(ctx context.Context, e *endpoint, own *ownership, ready *r
 	select {
 	case <-ctx.Done(): // TERM, INT: graceful shutdown
 	case <-lost:
-		err = context.Cause(own.lease.Context())
+		if ctx.Err() != nil { // the lease's context ends with ours; its heartbeats go on
+			break
+		}
+		if err = context.Cause(own.lease.Context()); own.binding != nil {
+			err = own.binding.startAnew(err)
+		}
 		sctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 		defer cancel()
 		ready.set(false)
@@ -276,64 +273,6 @@ func (a *app) serving(ctx context.Context, e *endpoint, own *ownership, ready *r
 	sctx, stop := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer stop()
 	return errors.Join(err, e.gateway.Stop(sctx, errors.New("s3fence serve has ended")))
-}
-
-// serveKeys returns the keys that programs sign with.
-func (a *app) serveKeys(ctx context.Context, f serveFlags) ([]gateway.Key, error) {
-	keys, err := a.ownKeys(ctx)
-	if err != nil && f.credentials == "" {
-		return nil, err
-	}
-	if f.credentials != "" {
-		k, err := credentialsFile(f.credentials)
-		if err != nil {
-			return nil, err
-		}
-		return append([]gateway.Key{k}, keys...), nil
-	}
-	if len(keys) == 0 {
-		return nil, usagef("serve has no credentials that programs could sign with: give --credentials-file")
-	}
-	return keys, nil
-}
-
-// credentialsFile reads the programs' credentials, and generates them if the file does not
-// exist.
-func credentialsFile(name string) (gateway.Key, error) {
-	const fail = "--credentials-file: %w"
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err == nil {
-		k := gateway.NewKey()
-		_, err = fmt.Fprintf(f, "[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n", k.Access, k.Secret)
-		if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-			return k, fmt.Errorf(fail, err)
-		}
-		return k, nil
-	}
-	if !errors.Is(err, fs.ErrExist) {
-		return gateway.Key{}, fmt.Errorf(fail, err)
-	}
-	r, err := os.Open(name)
-	if err != nil {
-		return gateway.Key{}, fmt.Errorf(fail, err)
-	}
-	defer r.Close()
-	b, err := io.ReadAll(io.LimitReader(r, 64<<10))
-	if err != nil {
-		return gateway.Key{}, fmt.Errorf(fail, err)
-	}
-	file, err := ini.Load(b)
-	if err != nil {
-		return gateway.Key{}, fmt.Errorf("--credentials-file: %s is not in the format of ~/.aws/credentials", name)
-	}
-	s := file.Section("default")
-	k := gateway.Key{
-		Access: s.Key("aws_access_key_id").String(), Secret: s.Key("aws_secret_access_key").String(), Session: s.Key("aws_session_token").String(),
-	}
-	if k.Access == "" || k.Secret == "" {
-		return k, fmt.Errorf("--credentials-file: %s has no aws_access_key_id or no aws_secret_access_key in its section [default]", name)
-	}
-	return k, nil
 }
 
 // accessLog logs each request as JSON or text, unless -q is given.

@@ -2,117 +2,202 @@ package main
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"sync"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// An ownership is a token that serve writes under.
+// An ownership is a scope that serve writes under, and what it writes there.
 type ownership struct {
-	tok   guard.Token
+	scope  string
+	places []place
+	leased bool // serve takes the scope's lease
+
+	tok   guard.Token // zero until it is taken, unless it was given
+	given bool
 	next  func(context.Context) (int64, error)
-	lease *issuer.Lease // nil without one
-	// claimed are the buckets in which the scope was claimed with the token.
-	claimed map[string]bool
+	lease *issuer.Lease
+	// binding is nil without a credentials file that can keep the token.
+	binding *binding
+	// deposed is why a restarted serve can't resume its token.
+	deposed error
 }
 
-// claim claims the scope at the root of a bucket, once. A serve that restarts with the same
-// token repeats the same claim.
-func (o *ownership) claim(ctx context.Context, g *guard.Guard, bucket string) error {
-	if o.lease != nil || o.claimed[bucket] {
+// A place is a bucket and a prefix.
+type place struct{ bucket, prefix string }
+
+// ownerships returns the scopes that the command line names, the main one first.
+func (a *app) ownerships(urls []string, f serveFlags) ([]*ownership, error) {
+	main, err := a.mainOwnership(f)
+	if err != nil {
+		return nil, err
+	}
+	also, err := parseAlso(f.also)
+	if err != nil {
+		return nil, err
+	}
+	var named []scopeURL
+	for _, url := range urls {
+		named = append(named, scopeURL{main.scope, url})
+	}
+	all, byScope := []*ownership{main}, map[string]*ownership{main.scope: main}
+	for _, s := range append(named, also...) {
+		bucket, prefix, err := parseURL(s.url)
+		if err != nil {
+			return nil, err
+		}
+		o := byScope[s.scope]
+		if o == nil {
+			o = a.scopeOwnership(s.scope)
+			all, byScope[s.scope] = append(all, o), o
+		}
+		o.places = append(o.places, place{bucket, prefix})
+	}
+	return all, nil
+}
+
+// mainOwnership returns the ownership of --scope or --token.
+func (a *app) mainOwnership(f serveFlags) (*ownership, error) {
+	text, given := a.givenToken()
+	scope, _ := a.setting("scope")
+	switch {
+	case !a.runToken.IsZero() && f.sequences == "":
+		// The run holds the lease.
+		return &ownership{scope: scope, tok: a.runToken, given: true, next: sequenceIn(a.getenv("S3FENCE_SEQUENCE"))}, nil
+	case given && f.lease:
+		return nil, usagef("--lease takes a token of its own: give --scope without --token")
+	case given:
+		tok, err := readToken(text)
+		o := &ownership{scope: tok.Scope(), tok: tok, given: true, next: new(sequenceCounter).next}
+		if err == nil && f.sequences != "" {
+			o.next, err = sequenceIn(f.sequences), makeSequence(f.sequences)
+		}
+		return o, err
+	case f.sequences != "":
+		return nil, usagef("--sequence-file requires --token: a fresh token begins a new sequence")
+	case scope == "" && f.lease:
+		return nil, usagef("--lease needs --scope")
+	case scope == "":
+		return nil, usagef("serve needs --scope or --token")
+	case f.lease && f.ttl == 0:
+		return nil, usagef("--ttl 0 is not between %v and %v", issuer.MinLeaseTTL, issuer.MaxLeaseTTL)
+	}
+	o := a.scopeOwnership(scope)
+	o.leased = f.lease && !o.given
+	return o, guard.CheckScope(scope)
+}
+
+// scopeOwnership returns the ownership of a scope. Inside a run of that scope it is the run's.
+func (a *app) scopeOwnership(scope string) *ownership {
+	for text, sequences := range a.runs() {
+		if tok, err := guard.ParseToken(text); err == nil && tok.Scope() == scope {
+			return &ownership{scope: scope, tok: tok, given: true, next: sequenceIn(sequences[0])}
+		}
+	}
+	return &ownership{scope: scope, next: new(sequenceCounter).next}
+}
+
+// take gives o its token: the one that it was given, the one that its credentials file belongs
+// to, or a fresh one. g guards its first bucket.
+func (a *app) take(ctx context.Context, o *ownership, g *guard.Guard, f serveFlags) error {
+	var bound guard.Token
+	if o.binding != nil {
+		bound = o.binding.tok
+	}
+	switch {
+	case o.given && !bound.IsZero() && bound != o.tok:
+		return o.binding.spent(usagef("the programs that hold these credentials must not write with token %d", o.tok.Number()))
+	case o.given:
 		return nil
+	case !bound.IsZero():
+		o.tok = bound
+		return a.resume(ctx, o, g, f)
 	}
-	var id guard.WriteID
-	sum := sha256.Sum256([]byte("serve " + o.tok.String()))
-	copy(id[:], sum[:])
-	if _, err := g.Claim(ctx, o.tok, &guard.ClaimOptions{WriteID: id}); err != nil {
+	var iss guard.Issuer = issueFunc(func(ctx context.Context, _ string) (guard.Token, error) {
+		if err := a.acquire(ctx, o, g, f); err != nil {
+			return guard.Token{}, err
+		}
+		return o.lease.Token(), nil
+	})
+	var err error
+	if !o.leased {
+		if iss, err = a.openIssuer(ctx); err != nil {
+			return err
+		}
+	}
+	o.tok, err = g.Issue(ctx, iss, o.scope)
+	return err
+}
+
+// resume continues with the token of an earlier process, or sets o.deposed.
+func (a *app) resume(ctx context.Context, o *ownership, g *guard.Guard, f serveFlags) error {
+	claim, err := g.Claimed(ctx, o.scope)
+	switch {
+	case err != nil:
 		return err
+	case claim == nil || claim.Issuer != o.tok.Issuer() || claim.Number < o.tok.Number():
+		return o.binding.spent(usagef("the scope was not claimed with it in s3://%s", o.places[0].bucket))
+	case claim.Number > o.tok.Number():
+		reason := guard.ErrStale
+		if o.leased {
+			reason = guard.ErrLeaseLost
+		}
+		err = fmt.Errorf("%w: a newer owner has claimed the scope with %d", reason, claim.Number)
+	case o.leased:
+		if err = a.acquire(ctx, o, g, f); !errors.Is(err, guard.ErrLeaseLost) {
+			return err
+		}
 	}
-	if o.claimed == nil {
-		o.claimed = make(map[string]bool)
+	if err != nil {
+		o.deposed = o.binding.spent(err)
 	}
-	o.claimed[bucket] = true
 	return nil
 }
 
-// own takes the token that serve writes under.
-func (a *app) own(ctx context.Context, url string, f serveFlags) (*ownership, error) {
-	text, _ := a.setting("token")
-	scope, scopeFlag := a.setting("scope")
-	if text != "" && !scopeFlag {
-		if f.lease {
-			return nil, usagef("--lease takes a token of its own: give --scope without --token")
-		}
-		if f.sequences == "" {
-			return nil, usagef("--token needs --sequence-file: serve must continue above the highest sequence of earlier writes")
-		}
-		tok, err := readToken(text)
-		if err != nil {
-			return nil, err
-		}
-		if err := makeSequence(f.sequences); err != nil {
-			return nil, err
-		}
-		return &ownership{tok: tok, next: func(ctx context.Context) (int64, error) { return nextSequence(ctx, f.sequences) }}, nil
-	}
-	if f.sequences != "" {
-		return nil, usagef("--sequence-file requires --token: a fresh token begins a new sequence")
-	}
-	if !f.lease {
-		if scope == "" {
-			return nil, usagef("serve needs --scope, or --token with --sequence-file")
-		}
-		return a.ownScope(ctx, scope, url)
-	}
-	if f.ttl == 0 {
-		return nil, usagef("--ttl 0 is not between %v and %v", issuer.MinLeaseTTL, issuer.MaxLeaseTTL)
-	}
-	if scope == "" {
-		return nil, usagef("--lease needs --scope")
-	}
-	if root, _ := a.setting("root"); root == "" {
-		bucket, _, err := parseURL(url)
-		if err != nil {
-			return nil, err
-		}
-		if err := a.flags.Set("root", "s3://"+bucket); err != nil {
-			return nil, err
-		}
-	}
-	lease, err := a.lease(ctx, scope, runFlags{ttl: f.ttl, wait: f.wait})
+// acquire takes the lease, with o's token if it has one.
+func (a *app) acquire(ctx context.Context, o *ownership, g *guard.Guard, f serveFlags) error {
+	leases, err := a.openLeases(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return &ownership{tok: lease.Token(), lease: lease, next: new(sequenceCounter).next}, nil
+	o.lease, err = issuer.Acquire(ctx, leases, o.scope, issuer.LeaseOptions{
+		Owner: owner(), TTL: f.ttl, Wait: f.wait, Logger: a.log, Claimed: g.Claimed, Resume: o.tok,
+	})
+	return err
 }
 
-// ownScope takes a fresh token of a scope.
-func (a *app) ownScope(ctx context.Context, scope, url string) (*ownership, error) {
-	if err := guard.CheckScope(scope); err != nil {
-		return nil, err
+// session claims the scope at g's root, unless it is already claimed with the token, and
+// returns the session for writes through g.
+func (o *ownership) session(ctx context.Context, g *guard.Guard) (*guard.Session, error) {
+	if o.deposed == nil {
+		_, err := g.Claim(ctx, o.tok, nil)
+		switch {
+		case errors.Is(err, guard.ErrStale) && !o.given && o.binding != nil && o.binding.tok == o.tok:
+			o.deposed = o.binding.spent(err)
+		case err != nil && !errors.Is(err, guard.ErrReplayed):
+			return nil, err
+		}
 	}
-	bucket, _, err := parseURL(url)
-	if err != nil {
-		return nil, err
+	return g.ResumeSession(ctx, o.tok, &guard.SessionOptions{NoClaim: true, Next: o.next})
+}
+
+// disown gives up what o holds.
+func (a *app) disown(ctx context.Context, o *ownership) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+	defer cancel()
+	if o.lease != nil {
+		if err := o.lease.Release(ctx); err != nil {
+			a.log.WarnContext(ctx, "the lease was not released; it will expire", "error", err)
+		}
 	}
-	g, err := a.openGuard(ctx, bucket)
-	if err != nil {
-		return nil, err
+	if o.binding != nil {
+		o.binding.close()
 	}
-	iss, err := a.openIssuer(ctx)
-	if err != nil {
-		return nil, err
-	}
-	tok, err := g.Issue(ctx, iss, scope)
-	if err != nil {
-		return nil, err
-	}
-	return &ownership{tok: tok, next: new(sequenceCounter).next}, nil
 }
 
 // makeSequence creates a sequence file if it does not exist.
@@ -126,4 +211,14 @@ func makeSequence(name string) error {
 	}
 	_, err = f.Write(sequenceText(0))
 	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// sequenceIn counts a sequence in a file.
+func sequenceIn(name string) func(context.Context) (int64, error) {
+	var mu sync.Mutex // the file's lock is polled, which is slow among goroutines
+	return func(ctx context.Context) (int64, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		return nextSequence(ctx, name)
+	}
 }

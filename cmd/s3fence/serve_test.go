@@ -109,8 +109,8 @@ func TestServe(t *testing.T) {
 		}
 	}
 	// A newer owner takes over, and writes through this serve are refused.
-	r2, url2 := serving(t, env, "--scope", "s", "--credentials-file", credentials, "s3://demo/mine")
-	if out, err := throughServe(t, url2, credentials, "put", "s3://demo/mine/k", "newer"); err != nil {
+	r2, url2 := serving(t, env, "--scope", "s", "--credentials-file", credentials+"2", "s3://demo/mine")
+	if out, err := throughServe(t, url2, credentials+"2", "put", "s3://demo/mine/k", "newer"); err != nil {
 		t.Errorf("%s, %v", out, err)
 	}
 	if out, err := throughServe(t, url, credentials, "put", "s3://demo/mine/k", "late"); err == nil || !strings.Contains(out, "PreconditionFailed: stale token") {
@@ -172,8 +172,8 @@ func TestServeLeaseLost(t *testing.T) {
 	if err := old.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	newer, url2 := serving(t, env, "--scope", "s", "--lease", "--ttl", "1s", "--wait", "1m", "--credentials-file", credentials, "s3://demo")
-	if out, err := throughServe(t, url2, credentials, "put", "s3://demo/k", "newer"); err != nil {
+	newer, url2 := serving(t, env, "--scope", "s", "--lease", "--wait", "1m", "--credentials-file", credentials+"2", "s3://demo")
+	if out, err := throughServe(t, url2, credentials+"2", "put", "s3://demo/k", "newer"); err != nil {
 		t.Errorf("%s, %v", out, err)
 	}
 	if err := old.Process.Signal(syscall.SIGCONT); err != nil {
@@ -185,7 +185,7 @@ func TestServeLeaseLost(t *testing.T) {
 	if code, _ := old.endsWith(); code != 17 {
 		t.Errorf("exit %d\n%s", code, old.logged())
 	}
-	if out, err := throughServe(t, url2, credentials, "get", "s3://demo/k"); err != nil || out != "newer\n" {
+	if out, err := throughServe(t, url2, credentials+"2", "get", "s3://demo/k"); err != nil || out != "newer\n" {
 		t.Errorf("%s, %v", out, err)
 	}
 	if err := newer.Process.Signal(syscall.SIGTERM); err != nil {

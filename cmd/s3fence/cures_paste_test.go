@@ -1,0 +1,28 @@
+//go:build unix
+
+package main
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+// A hint is pasted into a shell that has a history.
+func TestHintsSurvivePasting(t *testing.T) {
+	t.Parallel()
+	args := []string{"s3://b/a!e", "s3://b/!!", "it's!e", "a b!$", "\n'!e", "\u202e!e'!!", "^a^b", "~", "a{b,c}", "#", "", `a\!e`, `"!e"`, "é!1"}
+	for c := byte(1); c < 0x80; c++ {
+		args = append(args, "s3://b/x"+string(c)+"e")
+	}
+	script := "set -o history -H\ns3fence() { printf '%s\\0' \"$@\"; }\necho earlier >/dev/null\n"
+	for _, arg := range args {
+		script += strings.TrimPrefix(printable(oneLine(command("", []string{arg, "!e"}))), ": ") + "\n"
+	}
+	bash := exec.CommandContext(t.Context(), "bash", "--norc")
+	bash.Env, bash.Stdin = []string{"LC_ALL=C.UTF-8", "HISTFILE=/dev/null"}, strings.NewReader(script)
+	out, err := bash.CombinedOutput()
+	if want := strings.Join(args, "\x00!e\x00") + "\x00!e\x00"; err != nil || string(out) != want {
+		t.Errorf("%v\ngot  %q\nwant %q", err, out, want)
+	}
+}

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+
+	"gopkg.in/ini.v1"
+
+	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/internal/typed"
+)
+
+// serveKeys returns the keys that programs sign with. That of --credentials-file is the first.
+func (a *app) serveKeys(ctx context.Context, f serveFlags) ([]gateway.Key, error) {
+	keys, err := a.ownKeys(ctx)
+	if err != nil && f.credentials == "" {
+		return nil, err
+	}
+	if f.credentials != "" {
+		k, err := credentialsFile(f.credentials)
+		if err != nil {
+			return nil, fmt.Errorf("--credentials-file: %w", err)
+		}
+		return append([]gateway.Key{k}, keys...), nil
+	}
+	if len(keys) == 0 {
+		return nil, usagef("serve has no credentials that programs could sign with: give --credentials-file")
+	}
+	return keys, nil
+}
+
+// credentialsFile reads the programs' credentials, and generates them if the file does not
+// exist.
+func credentialsFile(name string) (gateway.Key, error) {
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err == nil {
+		k := gateway.NewKey()
+		_, err = fmt.Fprintf(f, "[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n", k.Access, k.Secret)
+		return k, errors.Join(err, f.Sync(), f.Close())
+	}
+	if !errors.Is(err, fs.ErrExist) {
+		return gateway.Key{}, err
+	}
+	b, err := readSmall(name)
+	if err != nil {
+		return gateway.Key{}, err
+	}
+	// As the SDKs read it: # and ; may be part of a secret.
+	file, err := ini.LoadSources(ini.LoadOptions{SpaceBeforeInlineComment: true}, b)
+	if err != nil {
+		return gateway.Key{}, fmt.Errorf("%s is not in the format of ~/.aws/credentials", name)
+	}
+	s := file.Section("default")
+	k := gateway.Key{
+		Access: s.Key("aws_access_key_id").String(), Secret: s.Key("aws_secret_access_key").String(), Session: s.Key("aws_session_token").String(),
+	}
+	if k.Access == "" || k.Secret == "" {
+		return k, fmt.Errorf("%s has no aws_access_key_id or no aws_secret_access_key in its section [default]", name)
+	}
+	return k, nil
+}
+
+// tlsConfig returns the configuration for --tls-cert, or nil without it.
+func (f serveFlags) tlsConfig() (*tls.Config, error) {
+	if (f.cert == "") != (f.key == "") {
+		return nil, usagef("--tls-cert and --tls-key must be used together")
+	}
+	if f.cert == "" {
+		return nil, nil
+	}
+	cert, err := readSmall(f.cert)
+	if err != nil {
+		return nil, fmt.Errorf("read --tls-cert: %w", err)
+	}
+	key, err := readSmall(f.key)
+	if err != nil {
+		return nil, fmt.Errorf("read --tls-key: %w", err)
+	}
+	pair, err := tls.X509KeyPair(cert, key)
+	if err != nil {
+		return nil, fmt.Errorf("read --tls-cert and --tls-key: %w", err)
+	}
+	return &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}, nil
+}
+
+// readSmall returns the text of a file of settings in UTF-8, without a byte order mark.
+func readSmall(name string) ([]byte, error) {
+	const limit = 1 << 20
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(typed.Text(f), limit+1))
+	if len(b) > limit {
+		return nil, fmt.Errorf("%s is larger than 1 MiB: is it the right file?", name)
+	}
+	return b, err
+}
