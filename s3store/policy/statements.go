@@ -20,7 +20,9 @@ const allow, deny = "Allow", "Deny"
 
 // The actions that a role needs, or that bypass the guard.
 var (
-	readObjects = []string{"s3:GetObject", "s3:GetObjectTagging", "s3:GetObjectVersion", "s3:GetObjectVersionTagging"}
+	readObjects = []string{"s3:GetObject", "s3:GetObjectTagging", "s3:GetObjectVersion"}
+	// MinIO asks for s3:GetObjectTagging instead.
+	readVersionTags = []string{"s3:GetObjectVersionTagging"}
 	// HEAD of a missing key returns 403 to callers that may not list.
 	listBucket = []string{"s3:ListBucket", "s3:ListBucketVersions"}
 	// What the guard reads before it writes.
@@ -178,6 +180,9 @@ func (c *Config) use(bucket string, r Role) []statement {
 		return c.count()
 	}
 	objects, settings, write := readObjects, readSettings, r == Writer
+	if c.Dialect == AWS {
+		objects = slices.Concat(objects, readVersionTags)
+	}
 	if write {
 		settings = slices.Concat(settings, listUploads)
 	}

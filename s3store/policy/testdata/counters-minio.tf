@@ -13,7 +13,6 @@ resource "aws_iam_policy" "s3fence_writer" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
-          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",
@@ -156,7 +155,6 @@ resource "aws_iam_policy" "s3fence_reader" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
-          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",
@@ -215,7 +213,6 @@ resource "aws_iam_policy" "s3fence_admin" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
-          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",
@@ -249,7 +246,6 @@ resource "aws_iam_policy" "s3fence_admin" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
-          "s3:GetObjectVersionTagging",
         ]
         Resource = ["arn:aws:s3:::counters/.s3fence/*"]
       },

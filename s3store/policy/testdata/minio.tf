@@ -47,7 +47,6 @@ resource "aws_iam_policy" "s3fence_writer" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
-          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",
@@ -230,7 +229,6 @@ resource "aws_iam_policy" "s3fence_reader" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
-          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",
@@ -288,7 +286,6 @@ resource "aws_iam_policy" "s3fence_admin" {
           "s3:GetObject",
           "s3:GetObjectTagging",
           "s3:GetObjectVersion",
-          "s3:GetObjectVersionTagging",
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",
