@@ -91,7 +91,7 @@ func (a *app) openGuard(ctx context.Context, bucket string) (*guard.Guard, error
 		}
 		o.RootStore = r.store
 	}
-	return guard.New(s.store, &o), nil
+	return a.newGuard(s.store, o), nil
 }
 
 // ownEndpoint is the value of S3FENCE_STORE_ENDPOINT that selects S3's own endpoint. run

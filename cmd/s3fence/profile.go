@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,11 +119,11 @@ func cureProfile(r *guard.Refusal, own string) {
 	}
 }
 
-// root returns where s3fence's own objects for bucket are: --root, or else the
-// top of the bucket.
+// root returns where s3fence's own objects for bucket are: --root, or the home of
+// the command's exclusive scope, or else the top of the bucket.
 func (a *app) root(bucket string) (rootBucket, prefix string, err error) {
 	text, _ := a.setting("root")
-	if text == "" {
+	if text = cmp.Or(text, a.issuing.home); text == "" {
 		return bucket, "", nil
 	}
 	if rootBucket, prefix, err = parseURL(text); err != nil {

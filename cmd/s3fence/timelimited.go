@@ -62,15 +62,14 @@ func (j doctorJSON) exclusive() string {
 
 // etagFlags select what to do if the same bytes get the same ETag again.
 type etagFlags struct {
-	strict, noWait bool
-	timeout        time.Duration
+	waitFlags
+	strict bool
 }
 
 func (e *etagFlags) add(f *pflag.FlagSet, accept *bool) {
 	f.BoolVar(accept, "accept-repeatable-etag", false, "only for stores that can't refuse late requests: replace anyway, although a paused older writer's If-Match could match the same bytes again")
 	f.BoolVar(&e.strict, "strict-etag", false, "replace only if the new ETag can't come back: no time-limited requests")
-	f.BoolVar(&e.noWait, "no-wait", false, "if the same bytes were, or may have been, there a few minutes ago, refuse and print when the write is possible instead of waiting")
-	f.DurationVar(&e.timeout, "timeout", 0, "stop after this long, waiting included, as Ctrl-C would (default: no limit)")
+	e.waitFlags.add(f)
 }
 
 // check validates the flags and sets the corresponding options.
@@ -78,20 +77,11 @@ func (e *etagFlags) check(a *app, accept, strict *bool, wait *func(guard.Waiting
 	if e.strict && *accept {
 		return usagef("--strict-etag and --accept-repeatable-etag are mutually exclusive")
 	}
-	if e.timeout < 0 {
-		return usagef("--timeout %s is negative", e.timeout)
-	}
-	if e.timeout > 0 {
-		time.AfterFunc(e.timeout, func() {
-			a.log.Warn("--timeout has expired", "timeout", e.timeout)
-			a.interrupt()
-		})
-	}
 	*strict = e.strict
 	if !e.noWait {
 		*wait = a.waiting
 	}
-	return nil
+	return e.start(a)
 }
 
 // waiting explains why a write takes minutes, and shows the remaining time on a terminal.
