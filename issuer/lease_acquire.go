@@ -134,7 +134,7 @@ func (a *acquisition) try(ctx context.Context) (LeaseRecord, time.Time, error) {
 			}
 		case ours && !a.seen.Released && time.Since(tried) < a.opts.TTL/3:
 			return a.seen, tried, nil
-		case ours, a.seen.Free(), last == resume, time.Since(a.still) >= a.seen.TTL:
+		case ours, a.seen.Free(), !resume.IsZero() && last == resume, time.Since(a.still) >= a.seen.TTL:
 		default:
 			a.opts.Logger.DebugContext(ctx, "lease is held", "scope", a.scope, "by", a.seen.String())
 			return LeaseRecord{}, time.Time{}, nil
