@@ -60,6 +60,9 @@ type DynamoDB struct {
 
 	mu    sync.Mutex
 	known map[string]counter
+
+	exclusive sync.Map // the scopes that were exclusive when last seen
+	replica   bool     // the table is one replica of a strongly consistent global table
 }
 
 // counter is what this process knows about a scope.
@@ -159,7 +162,7 @@ func (d *DynamoDB) check(t *types.TableDescription) error {
 		return d.refuse("", nil, fmt.Sprintf("its key is not %s and %s: this is another program's table", attrScope, attrItem),
 			guard.Cure{Kind: guard.CureOtherTable, Table: d.table})
 	}
-	d.id = aws.ToString(t.TableId)
+	d.id, d.replica = aws.ToString(t.TableId), len(t.Replicas) > 0
 	d.created = strconv.FormatInt(t.CreationDateTime.UnixMilli(), 10)
 	return nil
 }
@@ -211,7 +214,7 @@ func (d *DynamoDB) CreateScope(ctx context.Context, scope string) (id guard.Issu
 //
 // It refuses, with an [*Error], if the scope has no counter, if the counter was created
 // in another table (the table was restored or recreated), if it was replaced while this
-// process knew the old one, or if it went back.
+// process knew the old one, or if it went back. For an exclusive scope, see [ExclusiveIssuer].
 func (d *DynamoDB) Issue(ctx context.Context, scope string) (guard.Token, error) {
 	return d.issue(ctx, scope, guard.Record{})
 }
@@ -225,12 +228,27 @@ func (d *DynamoDB) issue(ctx context.Context, scope string, claim guard.Record) 
 	if err := guard.CheckScope(scope); err != nil {
 		return guard.Token{}, err
 	}
+	return unleased(ctx, d, scope, func() (guard.Token, error) {
+		tok, err := d.take(ctx, scope, claim, d.layout(scope))
+		if errors.Is(err, errOtherLayout) {
+			return d.take(ctx, scope, claim, d.layout(scope))
+		}
+		return tok, err
+	})
+}
+
+// take takes a number if the scope's item has layout l.
+func (d *DynamoDB) take(ctx context.Context, scope string, claim guard.Record, l layout) (guard.Token, error) {
 	// Read before the request: other callers' numbers may be recorded before ours
 	// arrives.
 	before := d.knows(scope)
 	names := make(map[string]string)
 	values := map[string]types.AttributeValue{":one": num("1")}
-	cond := "attribute_exists(#issuer)" + d.counting(before, claim, names, values)
+	cond := "attribute_exists(#issuer)" + d.counting(l, before, claim, names, values)
+	if l == exclusiveLayout {
+		names["#version"], names["#released"] = attrLeaseVersion, attrLeaseReleased
+		cond += " AND (attribute_not_exists(#version) OR #released = :one)"
+	}
 	out, err := d.client.UpdateItem(ctx, &dynamodb.UpdateItemInput{
 		TableName:                           &d.table,
 		Key:                                 d.key(scope),
@@ -242,19 +260,23 @@ func (d *DynamoDB) issue(ctx context.Context, scope string, claim guard.Record) 
 		ReturnValuesOnConditionCheckFailure: types.ReturnValuesOnConditionCheckFailureAllOld,
 	})
 	if err != nil {
-		return guard.Token{}, d.explain(ctx, scope, before, claim, err)
+		return guard.Token{}, d.explain(ctx, scope, l, before, claim, err)
 	}
-	id, err := guard.ParseIssuerID(text(out.Attributes[attrIssuer]))
+	item := d.saw(scope, out.Attributes)
+	id, err := guard.ParseIssuerID(text(item[attrIssuer]))
 	if err != nil {
 		return guard.Token{}, d.refuse(scope, err, "the counter's issuer id is damaged", takeID(scope))
 	}
-	n, err := strconv.ParseInt(text(out.Attributes[attrNumber]), 10, 64)
+	n, err := strconv.ParseInt(text(item[attrNumber]), 10, 64)
 	if err != nil {
 		return guard.Token{}, d.refuse(scope, err, "the counter is not a number from 1 to 2^63-1")
 	}
 	tok, err := guard.NewToken(id, scope, n)
 	if err != nil {
 		return guard.Token{}, d.refuse(scope, err, "the counter holds no valid number")
+	}
+	if tok, err = d.homed(tok, item); err != nil {
+		return guard.Token{}, err
 	}
 	if err := d.took(before, tok); err != nil {
 		return guard.Token{}, err
@@ -271,8 +293,8 @@ func (d *DynamoDB) knows(scope string) counter {
 
 // counting returns the conditions for taking a number: the counter belongs to this table, is
 // the known one, and is not lower than its last known number or than claim.
-func (d *DynamoDB) counting(before counter, claim guard.Record, names map[string]string, values map[string]types.AttributeValue) string {
-	names["#number"], names["#issuer"], names["#tid"], names["#created"] = attrNumber, attrIssuer, attrTableID, attrTableCreated
+func (d *DynamoDB) counting(l layout, before counter, claim guard.Record, names map[string]string, values map[string]types.AttributeValue) string {
+	names["#number"], names["#issuer"], names["#tid"], names["#created"] = l.number, l.issuer, attrTableID, attrTableCreated
 	values[":tid"], values[":created"] = str(d.id), num(d.created)
 	cond := " AND #tid = :tid AND #created = :created"
 	if before != (counter{}) {
@@ -336,7 +358,7 @@ func (d *DynamoDB) read(ctx context.Context, scope string) (map[string]types.Att
 	if err != nil {
 		return nil, fmt.Errorf("read the counter of scope %s in table %s: %w", scope, d.table, err)
 	}
-	return out.Item, nil
+	return d.saw(scope, out.Item), nil
 }
 
 func (d *DynamoDB) key(scope string) map[string]types.AttributeValue {

@@ -56,7 +56,7 @@ func otherServer(table string, err error) error {
 }
 
 // explain finds out why the update was refused.
-func (d *DynamoDB) explain(ctx context.Context, scope string, before counter, claim guard.Record, err error) error {
+func (d *DynamoDB) explain(ctx context.Context, scope string, l layout, before counter, claim guard.Record, err error) error {
 	var failed *types.ConditionalCheckFailedException
 	var missing *types.ResourceNotFoundException
 	switch {
@@ -73,13 +73,19 @@ func (d *DynamoDB) explain(ctx context.Context, scope string, before counter, cl
 	if err := d.against(scope, old, before, claim); err != nil {
 		return err
 	}
+	switch {
+	case layoutFor(text(old[attrHome])) != l:
+		return fmt.Errorf("take a number of scope %s from table %s: %w", scope, d.table, errOtherLayout)
+	case l == exclusiveLayout:
+		return errLeased
+	}
 	return fmt.Errorf("take a number of scope %s from table %s: the counter changed while it was read: %w", scope, d.table, err)
 }
 
 // failedOn returns the item for which a condition failed.
 func (d *DynamoDB) failedOn(ctx context.Context, scope string, failed *types.ConditionalCheckFailedException) (map[string]types.AttributeValue, error) {
 	if failed.Item != nil {
-		return failed.Item, nil
+		return d.saw(scope, failed.Item), nil
 	}
 	return d.read(ctx, scope) // not every server returns it
 }
@@ -106,6 +112,10 @@ func (d *DynamoDB) judge(scope string, item map[string]types.AttributeValue, bef
 	switch {
 	case len(item) == 0:
 		return d.refuse(scope, nil, "it has no counter", noCounter(scope)...)
+	case d.replica && id != d.id:
+		return d.refuse(scope, nil, fmt.Sprintf(
+			"the counter is bound to table %s, and this one is %s, a replica of a global table: a counter issues numbers in one Region only. Use that Region's endpoint, or move the counter here as if it had been restored",
+			orNone(id), d.id), guard.Cure{Kind: guard.CureEndpoint}, raise(scope))
 	case id != d.id || created != d.created:
 		return d.refuse(scope, nil, fmt.Sprintf(
 			"the counter was created in table %s (created %s), and this one is %s (created %s): the table was restored or copied, so the counter may have gone back",

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
@@ -67,7 +66,7 @@ func (d *DynamoDB) plan(scope string, item map[string]types.AttributeValue, o Re
 		if err != nil || n < 0 {
 			return Reconciled{}, d.refuse(scope, err, "the counter is not a number from 0 to 2^63-1", otherScope(scope))
 		}
-		before = &Counter{Number: n}
+		before = &Counter{Number: n, Home: text(item[attrHome])}
 		if id, err := guard.ParseIssuerID(text(item[attrIssuer])); err == nil {
 			before.Issuer = id
 		}
@@ -75,7 +74,7 @@ func (d *DynamoDB) plan(scope string, item map[string]types.AttributeValue, o Re
 	moved := before != nil && (text(item[attrTableID]) != d.id || text(item[attrTableCreated]) != d.created)
 	r, err := o.plan(before, moved, d.knows(scope))
 	if err != nil {
-		return r, d.refuse(scope, nil, err.Error(), unknownCounter(scope, before != nil)...)
+		return r, d.refuse(scope, nil, err.Error(), o.cures(scope, before, before != nil)...)
 	}
 	return r, nil
 }
@@ -83,28 +82,31 @@ func (d *DynamoDB) plan(scope string, item map[string]types.AttributeValue, o Re
 // raise sets the counter to r.After, if it is still r.Before or has advanced from there
 // to no more than r.After.
 func (d *DynamoDB) raise(ctx context.Context, scope string, item map[string]types.AttributeValue, r Reconciled) error {
-	cond := "attribute_not_exists(#issuer)"
+	from, to := layoutFor(text(item[attrHome])), layoutFor(r.After.Home)
+	names := map[string]string{"#number": from.number, "#issuer": from.issuer, "#tid": attrTableID, "#created": attrTableCreated}
 	values := map[string]types.AttributeValue{
 		":number": num(strconv.FormatInt(r.After.Number, 10)), ":id": str(r.After.Issuer.String()),
 		":tid": str(d.id), ":created": num(d.created),
 	}
-	if was, ok := item[attrIssuer]; ok {
-		cond = "#issuer = :was"
-		values[":was"] = was
-	}
-	if r.Before == nil {
+	cond := "attribute_not_exists(#issuer) AND #number <= :number"
+	switch was := item[attrIssuer]; {
+	case r.Before == nil:
 		cond = "attribute_not_exists(#number)"
-	} else {
-		cond += " AND #number <= :number"
+	case was != nil:
+		cond, values[":was"] = "#issuer = :was AND #number <= :number", was
+	}
+	set := "SET #number = :number, #issuer = :id, #tid = :tid, #created = :created"
+	if from != to {
+		set = "SET #xnumber = :number, #xissuer = :id, #tid = :tid, #created = :created, #home = :home, #number = :notice REMOVE #issuer"
+		names["#xnumber"], names["#xissuer"], names["#home"] = to.number, to.issuer, attrHome
+		values[":home"], values[":notice"] = str(r.After.Home), str(exclusiveNotice)
 	}
 	_, err := d.client.UpdateItem(ctx, &dynamodb.UpdateItemInput{
-		TableName:           &d.table,
-		Key:                 d.key(scope),
-		UpdateExpression:    aws.String("SET #number = :number, #issuer = :id, #tid = :tid, #created = :created"),
-		ConditionExpression: &cond,
-		ExpressionAttributeNames: map[string]string{
-			"#number": attrNumber, "#issuer": attrIssuer, "#tid": attrTableID, "#created": attrTableCreated,
-		},
+		TableName:                 &d.table,
+		Key:                       d.key(scope),
+		UpdateExpression:          &set,
+		ConditionExpression:       &cond,
+		ExpressionAttributeNames:  names,
 		ExpressionAttributeValues: values,
 	})
 	if err != nil {

@@ -39,8 +39,8 @@ var _ guard.EventIssuer = (*DynamoDB)(nil)
 // new event, and gets a fresh number.
 //
 // It returns an [*Error] in the same cases as [DynamoDB.Issue], and if the event's token is
-// damaged or came from a counter that has since been recreated. An empty event is
-// [guard.ErrInvalid].
+// damaged or came from a counter that has since been recreated, or if the scope is exclusive.
+// An empty event is [guard.ErrInvalid].
 func (d *DynamoDB) IssueFor(ctx context.Context, scope, event string) (guard.Token, error) {
 	return d.issueFor(ctx, scope, event, EventRetention)
 }
@@ -64,7 +64,10 @@ func (d *DynamoDB) issueFor(ctx context.Context, scope, event string, keep time.
 		return guard.Token{}, err
 	}
 	// Take the number first: otherwise other callers would have to wait for it.
-	fresh, err := d.Issue(ctx, scope)
+	fresh, err := d.take(ctx, scope, guard.Record{}, sharedLayout)
+	if errors.Is(err, errOtherLayout) {
+		err = NoEvents(d.source(), scope)
+	}
 	if err != nil {
 		return guard.Token{}, err
 	}
@@ -108,6 +111,15 @@ func CheckEvent(scope, event string) error {
 		return fmt.Errorf("%w: an event of scope %s has no id", guard.ErrInvalid, scope)
 	}
 	return nil
+}
+
+// NoEvents returns the refusal to issue an event's token in an exclusive scope. It is for
+// implementations of [guard.EventIssuer].
+func NoEvents(source, scope string) *Error {
+	return &Error{
+		Source: source, Scope: scope, Cures: []guard.Cure{otherScope(scope)},
+		Detail: "it is exclusive, so it has one owner at a time, but events are handled side by side: use a shared scope for them",
+	}
 }
 
 // CheckEventToken returns an error if an event's recorded token did not come from the scope's

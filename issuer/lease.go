@@ -244,6 +244,8 @@ func (l *Lease) lost(standing LeaseRecord, detail string, err error) error {
 	case detail != "":
 	case standing.Version.IsZero():
 		detail = "its record is gone: the counter was recreated"
+	case standing.Token == l.token && standing.Released:
+		detail = "it was not renewed in time, and another process ended it"
 	case standing.Token == l.token:
 		detail = "its record was changed by another program"
 	default:

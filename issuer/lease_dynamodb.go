@@ -48,9 +48,17 @@ func (d *DynamoDB) SwapLease(ctx context.Context, scope string, over guard.Write
 	if err := guard.CheckScope(scope); err != nil {
 		return LeaseRecord{}, err
 	}
-	before := d.knows(scope)
+	standing, err := d.swapLease(ctx, scope, over, next, claim)
+	if errors.Is(err, errOtherLayout) {
+		return d.swapLease(ctx, scope, over, next, claim)
+	}
+	return standing, err
+}
+
+func (d *DynamoDB) swapLease(ctx context.Context, scope string, over guard.WriteID, next LeaseRecord, claim guard.Record) (LeaseRecord, error) {
+	l, before := d.layout(scope), d.knows(scope)
 	names := map[string]string{
-		"#issuer": attrIssuer, "#owner": attrLeaseOwner, "#taken": attrLeaseNumber, "#version": attrLeaseVersion, "#ttl": attrLeaseTTL,
+		"#issuer": l.issuer, "#owner": attrLeaseOwner, "#taken": attrLeaseNumber, "#version": attrLeaseVersion, "#ttl": attrLeaseTTL,
 		"#since": attrLeaseSince, "#beat": attrLeaseBeat, "#released": attrLeaseReleased,
 	}
 	values := map[string]types.AttributeValue{
@@ -73,7 +81,7 @@ func (d *DynamoDB) SwapLease(ctx context.Context, scope string, over guard.Write
 		// An update expression reads all values as they were before the update.
 		set += "#number + :one, #number = #number + :one"
 		values[":one"] = num("1")
-		cond += d.counting(before, claim, names, values)
+		cond += d.counting(l, before, claim, names, values)
 	} else {
 		set += ":taken"
 		values[":taken"] = num(strconv.FormatInt(next.Token.Number(), 10))
@@ -92,12 +100,15 @@ func (d *DynamoDB) SwapLease(ctx context.Context, scope string, over guard.Write
 	var failed *types.ConditionalCheckFailedException
 	switch {
 	case err == nil:
-		item = out.Attributes
+		item = d.saw(scope, out.Attributes)
 	case !errors.As(err, &failed):
 		return LeaseRecord{}, fmt.Errorf("write the lease of scope %s in table %s: %w", scope, d.table, err)
 	default:
 		if item, err = d.failedOn(ctx, scope, failed); err == nil && take {
 			err = d.against(scope, item, before, claim)
+		}
+		if err == nil && layoutFor(text(item[attrHome])) != l {
+			err = fmt.Errorf("write the lease of scope %s in table %s: %w", scope, d.table, errOtherLayout)
 		}
 		if err != nil {
 			return LeaseRecord{}, err
@@ -134,7 +145,8 @@ func (d *DynamoDB) lease(scope string, item map[string]types.AttributeValue) (Le
 	if err = errors.Join(numberErr, err, versionErr, ttlErr, sinceErr, beatErr, r.check()); err != nil {
 		return LeaseRecord{}, d.refuse(scope, err, "its lease is damaged", dropLease(scope))
 	}
-	return r, nil
+	r.Token, err = d.homed(r.Token, item)
+	return r, err
 }
 
 // dropLease returns the cure for a damaged lease.

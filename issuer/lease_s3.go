@@ -104,11 +104,7 @@ func (s *S3) SwapLease(ctx context.Context, scope string, over guard.WriteID, ne
 				return s.refuse(scope, nil, "the counter has issued the last possible number", otherScope(scope))
 			}
 			st.Number++
-			id, err := guard.ParseIssuerID(st.Issuer)
-			if err != nil {
-				return err
-			}
-			if r.Token, err = guard.NewToken(id, scope, st.Number); err != nil {
+			if r.Token, err = st.token(st.Number); err != nil {
 				return err
 			}
 		}
@@ -116,16 +112,25 @@ func (s *S3) SwapLease(ctx context.Context, scope string, over guard.WriteID, ne
 		if err != nil {
 			return err
 		}
-		if st.rest == nil {
-			st.rest = make(map[string]json.RawMessage)
-		}
-		st.rest[leaseField] = b
+		st.set(leaseField, b)
 		return nil
 	})
 	if err != nil {
 		return LeaseRecord{}, fmt.Errorf("write the lease of scope %s: %w", scope, err)
 	}
 	return s.lease(st)
+}
+
+// leased returns errLeased if st is the counter of an exclusive scope whose lease is not free.
+func (s *S3) leased(st counterState) error {
+	if st.home() == "" {
+		return nil
+	}
+	r, err := s.lease(st)
+	if err == nil && !r.Free() {
+		return errLeased
+	}
+	return err
 }
 
 // lease reads the lease of a counter.

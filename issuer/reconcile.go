@@ -1,6 +1,7 @@
 package issuer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,6 +38,10 @@ type ReconcileOptions struct {
 	Issuer guard.IssuerID
 	// DryRun only returns what would be done.
 	DryRun bool
+	// Home makes the counter that of an exclusive scope, whose fence must already be there: see
+	// [InitExclusive]. A counter that has another home is refused. Default: the counter keeps its
+	// kind and its home.
+	Home string
 }
 
 // A Counter is the state of a scope's counter.
@@ -45,6 +50,8 @@ type Counter struct {
 	Issuer guard.IssuerID
 	// Number is the last number issued, 0 for none.
 	Number int64
+	// Home is where an exclusive scope has its fence, "" for a shared scope.
+	Home string
 }
 
 // Reconciled describes a counter before and after Reconcile.
@@ -67,7 +74,13 @@ func (o ReconcileOptions) Check(scope string) error {
 	if o.AtLeast < 0 || o.AtLeast == math.MaxInt64 {
 		return fmt.Errorf("%w: no counter can be raised above %d: numbers are 1 to %d", guard.ErrInvalid, o.AtLeast, int64(math.MaxInt64))
 	}
-	return nil
+	return checkHome(o.Home)
+}
+
+// checkHome refuses a home that no token can carry.
+func checkHome(home string) error {
+	_, err := guard.Token{}.Exclusive(home)
+	return err
 }
 
 // Plan returns the change to make to a counter. before is nil if the counter does not exist.
@@ -79,6 +92,10 @@ func (o ReconcileOptions) Plan(before *Counter, moved bool) (Reconciled, error) 
 	if o.Issuer != (guard.IssuerID{}) {
 		r.After.Issuer = o.Issuer
 	}
+	if o.otherHome(before) {
+		return r, fmt.Errorf("it is exclusive, and has its fence under %s, not under %s", before.Home, o.Home)
+	}
+	r.After.Home = cmp.Or(r.After.Home, o.Home)
 	r.After.Number = max(r.After.Number, o.AtLeast)
 	r.Changed = before == nil || moved || r.After != *before
 	switch {
@@ -100,9 +117,16 @@ func (o ReconcileOptions) plan(before *Counter, moved bool, known counter) (Reco
 	return r, err
 }
 
-// unknownCounter returns the cures for a counter whose issuer id is unknown. remains reports
-// whether part of the counter still exists.
-func unknownCounter(scope string, remains bool) []guard.Cure {
+func (o ReconcileOptions) otherHome(c *Counter) bool {
+	return c != nil && c.Home != "" && o.Home != "" && c.Home != o.Home
+}
+
+// cures returns the cures for a counter that Plan refuses. remains reports whether part of the
+// counter still exists.
+func (o ReconcileOptions) cures(scope string, before *Counter, remains bool) []guard.Cure {
+	if o.otherHome(before) {
+		return []guard.Cure{{Kind: guard.CureScopeRoot, Scope: scope, Root: before.Home}}
+	}
 	cures := []guard.Cure{takeID(scope)}
 	if remains {
 		cures = append(cures, guard.Cure{Kind: guard.CureRemoveCounter, Scope: scope})

@@ -55,7 +55,7 @@ type s3Scope struct {
 
 	// Protected by turn.
 	known counter
-	last  glance // what this process wrote last
+	last  glance // what this process wrote last, or Home read
 	kept  string // last's version at the previous call of tidy
 
 	mu      sync.Mutex
@@ -100,7 +100,7 @@ func (s *S3) of(scope string) *s3Scope {
 //
 // It refuses, with an [*Error], if the scope has no counter, if the counter was deleted
 // without the guard or copied from elsewhere, if it was replaced while this process knew
-// the old one, or if it went back.
+// the old one, or if it went back. For an exclusive scope, see [ExclusiveIssuer].
 func (s *S3) Issue(ctx context.Context, scope string) (guard.Token, error) {
 	return s.issue(ctx, scope, guard.Record{})
 }
@@ -114,6 +114,11 @@ func (s *S3) issue(ctx context.Context, scope string, claim guard.Record) (guard
 	if err := guard.CheckScope(scope); err != nil {
 		return guard.Token{}, err
 	}
+	return unleased(ctx, s, scope, func() (guard.Token, error) { return s.take(ctx, scope, claim) })
+}
+
+// take takes one number for each caller that is waiting.
+func (s *S3) take(ctx context.Context, scope string, claim guard.Record) (guard.Token, error) {
 	if err := ctx.Err(); err != nil {
 		return guard.Token{}, err
 	}
@@ -135,19 +140,19 @@ func (s *S3) issue(ctx context.Context, scope string, claim guard.Record) (guard
 	}
 
 	group := c.take()
-	behind := func(st counterState) error {
+	refused := func(st counterState) error {
 		for _, w := range group {
 			if err := s.behind(st, w.claim); err != nil {
 				return err
 			}
 		}
-		return nil
+		return s.leased(st)
 	}
-	if behind(c.last.state) != nil {
+	if refused(c.last.state) != nil {
 		c.last = glance{} // our last write may no longer be current
 	}
 	state, err := s.swap(ctx, scope, c, s.counting(scope, c, func(st *counterState) error {
-		if err := behind(*st); err != nil {
+		if err := refused(*st); err != nil {
 			return err
 		}
 		if st.Number > math.MaxInt64-int64(len(group)) {
@@ -162,16 +167,12 @@ func (s *S3) issue(ctx context.Context, scope string, claim guard.Record) (guard
 		c.wait(group...)
 		return guard.Token{}, err
 	}
-	var id guard.IssuerID
-	if err == nil {
-		id, err = guard.ParseIssuerID(state.Issuer)
-	}
 	for i, w := range group {
 		if err != nil {
 			w.done <- issued{err: err}
 			continue
 		}
-		tok, err := guard.NewToken(id, scope, state.Number-int64(len(group)-1-i))
+		tok, err := state.token(state.Number - int64(len(group)-1-i))
 		w.done <- issued{tok, err}
 	}
 	i := <-me.done
@@ -263,6 +264,27 @@ func (s *S3) Peek(ctx context.Context, scope string) (guard.IssuerID, int64, err
 	return id, at.state.Number, err
 }
 
+// Home implements [ExclusiveIssuer] with one read, which the next token then does not need.
+func (s *S3) Home(ctx context.Context, scope string) (string, error) {
+	if err := guard.CheckScope(scope); err != nil {
+		return "", err
+	}
+	c := s.of(scope)
+	if err := c.lock(ctx); err != nil {
+		return "", err
+	}
+	defer c.unlock()
+	failures := 0
+	at, err := s.look(ctx, scope, &failures)
+	if err != nil || !at.exists {
+		return "", err
+	}
+	if s.judge(scope, c, at) == nil && at.etag != "" {
+		c.last = at
+	}
+	return at.state.home(), s.whole(scope, at)
+}
+
 // Reconcile implements [Reconciler]. It also binds the counter to its current location.
 //
 // It refuses, with an [*Error], a damaged counter, and a missing one if o names no issuer
@@ -286,17 +308,18 @@ func (s *S3) Reconcile(ctx context.Context, scope string, o ReconcileOptions) (R
 				return st, err
 			}
 			st, moved = at.state, at.state.URL != s.store.URL(s.key(scope))
-			before = &Counter{Number: st.Number}
+			before = &Counter{Number: st.Number, Home: st.home()}
 			before.Issuer, _ = guard.ParseIssuerID(st.Issuer) // whole has checked it
 		}
 		if r, err = o.plan(before, moved, c.known); err != nil {
-			return st, s.refuse(scope, nil, err.Error(), unknownCounter(scope, at.marker)...)
+			return st, s.refuse(scope, nil, err.Error(), o.cures(scope, before, at.marker)...)
 		}
 		if !r.Changed || o.DryRun {
 			return st, errUnchanged
 		}
 		next := s.state(scope, r.After.Issuer, r.After.Number)
 		next.rest = st.rest
+		next.setHome(r.After.Home)
 		return next, nil
 	})
 	if err != nil {

@@ -221,7 +221,7 @@ func TestS3Refusals(t *testing.T) {
 		"below 0":             {edit(`"number":7`, `"number":-7`), "not a number from 0 to 2^63-1", true},
 		"at 2^63-1":           {edit(`"number":7`, `"number":9223372036854775807`), "the last number is 9223372036854775807", true},
 		"a damaged issuer id": {edit(`"issuer":"`, `"issuer":"x`), "issuer id is damaged", true},
-		"a newer format":      {edit(`"s3fence_counter":1`, `"s3fence_counter":2`), "has format 2", true},
+		"a newer format":      {edit(`"s3fence_counter":1`, `"s3fence_counter":3`), "has format 3", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFakeStore(t)

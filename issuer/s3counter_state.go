@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+
+	"github.com/s3fence/s3fence/guard"
 )
 
 // counterState is the JSON of a counter. Unknown fields are kept.
@@ -22,8 +24,54 @@ type counterState struct {
 	rest map[string]json.RawMessage
 }
 
-// counterFormat rises when a reader of the old format would misread the new one.
-const counterFormat = 1
+// The format rises when a reader of the old one would misread the new one.
+const (
+	counterFormat = 1
+	// exclusiveFormat adds homeField. Versions without permits refuse it.
+	exclusiveFormat = 2
+	homeField       = "home"
+)
+
+// home returns the home of an exclusive scope, "" for a shared one or if it is damaged.
+func (c counterState) home() (home string) {
+	if c.Format == exclusiveFormat {
+		_ = json.Unmarshal(c.rest[homeField], &home)
+	}
+	if checkHome(home) != nil {
+		return ""
+	}
+	return home
+}
+
+// setHome makes c the counter of an exclusive scope, unless home is empty.
+func (c *counterState) setHome(home string) {
+	if home != "" {
+		text, _ := json.Marshal(home) // a string
+		c.Format = exclusiveFormat
+		c.set(homeField, text)
+	}
+}
+
+// set sets one of the other fields.
+func (c *counterState) set(field string, value json.RawMessage) {
+	if c.rest == nil {
+		c.rest = make(map[string]json.RawMessage)
+	}
+	c.rest[field] = value
+}
+
+// token returns the counter's token with this number.
+func (c counterState) token(number int64) (guard.Token, error) {
+	id, err := guard.ParseIssuerID(c.Issuer)
+	if err != nil {
+		return guard.Token{}, err
+	}
+	tok, err := guard.NewToken(id, c.Scope, number)
+	if err != nil {
+		return guard.Token{}, err
+	}
+	return tok.Exclusive(c.home())
+}
 
 // maxCounterSize limits how many bytes are read from a counter's object.
 const maxCounterSize = 64 << 10

@@ -209,8 +209,10 @@ func (s *S3) whole(scope string, at glance) error {
 		return s.refuse(scope, nil, "it has no counter", noCounter(scope)...)
 	case at.err != nil:
 		return damaged(at.err, "the counter is damaged")
-	case st.Format != counterFormat:
-		return s.refuse(scope, nil, fmt.Sprintf("the counter has format %d, but this s3fence supports %d", st.Format, counterFormat), guard.Cure{Kind: guard.CureNewerVersion})
+	case st.Format != counterFormat && st.Format != exclusiveFormat:
+		return s.refuse(scope, nil, fmt.Sprintf("the counter has format %d, but this s3fence supports up to %d", st.Format, exclusiveFormat), guard.Cure{Kind: guard.CureNewerVersion})
+	case st.Format == exclusiveFormat && st.home() == "":
+		return damaged(nil, "the counter of an exclusive scope has no valid home")
 	case st.Scope != scope:
 		return damaged(nil, "it is the counter of scope "+st.Scope)
 	case st.Number < 0:

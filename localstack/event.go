@@ -29,8 +29,8 @@ var _ guard.EventIssuer = (*Local)(nil)
 // that is a new event.
 //
 // An event whose token came from a counter that has since been recreated or gone back is
-// [guard.ErrIssuerRefuses], and so is one whose token was tampered with. An empty event is
-// [guard.ErrInvalid]. Other errors are as for [Local.Issue].
+// [guard.ErrIssuerRefuses], and so is one whose token was tampered with, and any event of an
+// exclusive scope. An empty event is [guard.ErrInvalid]. Other errors are as for [Local.Issue].
 func (l *Local) IssueFor(ctx context.Context, scope, event string) (guard.Token, error) {
 	if err := issuer.CheckEvent(scope, event); err != nil {
 		return guard.Token{}, err
@@ -38,9 +38,16 @@ func (l *Local) IssueFor(ctx context.Context, scope, event string) (guard.Token,
 	var token guard.Token
 	now := time.Now()
 	err := l.count(ctx, scope, func(ctx context.Context, tx *sql.Conn, fresh guard.IssuerID) (err error) {
-		token, err = recordedToken(ctx, tx, scope, event)
+		c, err := l.counting(ctx, tx, scope, fresh, guard.Record{})
+		switch {
+		case err != nil:
+			return err
+		case c.Home != "":
+			return issuer.NoEvents("local:"+l.dir, scope)
+		}
+		token, err = recordedToken(ctx, tx, scope, event, c, c.Issuer == fresh)
 		if err == nil && token.IsZero() {
-			token, err = takeNumber(ctx, tx, scope, fresh)
+			token, err = takeNumber(ctx, tx, scope, c)
 		}
 		if err != nil {
 			return err
@@ -59,18 +66,16 @@ func (l *Local) IssueFor(ctx context.Context, scope, event string) (guard.Token,
 }
 
 // recordedToken returns the token of an event, or the zero token if none is recorded.
-func recordedToken(ctx context.Context, tx *sql.Conn, scope, event string) (guard.Token, error) {
+// gone reports whether the scope had no counter before c.
+func recordedToken(ctx context.Context, tx *sql.Conn, scope, event string, c issuer.Counter, gone bool) (guard.Token, error) {
 	var recorded string
-	var id sql.NullString
-	var number sql.NullInt64
-	err := tx.QueryRowContext(ctx, `SELECT token, issuer, number FROM events LEFT JOIN scopes USING (scope)
-		WHERE scope = ? AND event = ?`, scope, []byte(event)).Scan(&recorded, &id, &number)
+	err := tx.QueryRowContext(ctx, "SELECT token FROM events WHERE scope = ? AND event = ?", scope, []byte(event)).Scan(&recorded)
 	switch {
 	case errors.Is(err, sql.ErrNoRows):
 		return guard.Token{}, nil
 	case err != nil:
 		return guard.Token{}, err
-	case !id.Valid:
+	case gone:
 		return guard.Token{}, refuse(scope, nil, "the counter that issued the event's token is gone", guard.Cure{Kind: guard.CureReconcileGone})
 	}
 	unusable := func(err error, cures ...guard.Cure) (guard.Token, error) {
@@ -80,14 +85,10 @@ func recordedToken(ctx context.Context, tx *sql.Conn, scope, event string) (guar
 	if err != nil {
 		return unusable(err)
 	}
-	if number.Int64 >= 0 && number.Int64 < token.Number() && id.String == token.Issuer().String() {
-		return unusable(fmt.Errorf("the counter went back: it is at %d, but had issued %d", number.Int64, token.Number()), guard.Cure{Kind: guard.CureReconcile})
+	if c.Number < token.Number() && c.Issuer == token.Issuer() {
+		return unusable(fmt.Errorf("the counter went back: it is at %d, but had issued %d", c.Number, token.Number()), guard.Cure{Kind: guard.CureReconcile})
 	}
-	counter, err := newToken(id.String, scope, number.Int64)
-	if err != nil {
-		return guard.Token{}, err
-	}
-	if err := issuer.CheckEventToken(token, scope, counter.Issuer()); err != nil {
+	if err := issuer.CheckEventToken(token, scope, c.Issuer); err != nil {
 		return unusable(err, guard.Cure{Kind: guard.CureReconcileNew})
 	}
 	return token, nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"database/sql"
-	"errors"
 	"fmt"
 
 	"github.com/s3fence/s3fence/guard"
@@ -12,8 +11,8 @@ import (
 )
 
 var (
-	_ guard.ClaimedIssuer = (*Local)(nil)
-	_ issuer.Reconciler   = (*Local)(nil)
+	_ guard.ClaimedIssuer    = (*Local)(nil)
+	_ issuer.ExclusiveIssuer = (*Local)(nil)
 )
 
 // Issue implements [guard.Issuer]: it takes the next number of scope, durably.
@@ -21,7 +20,7 @@ var (
 //
 // A counter that has reached 2^63-1 or was tampered with is [guard.ErrIssuerRefuses]; an
 // invalid scope is [guard.ErrInvalid]. After any other error, including a cancelled context,
-// the numbers have a gap at worst.
+// the numbers have a gap at worst. For an exclusive scope, see [issuer.ExclusiveIssuer].
 func (l *Local) Issue(ctx context.Context, scope string) (guard.Token, error) {
 	return l.issue(ctx, scope, guard.Record{})
 }
@@ -31,48 +30,46 @@ func (l *Local) IssueAfter(ctx context.Context, claim guard.Record) (guard.Token
 	return l.issue(ctx, claim.Scope, claim)
 }
 
-func (l *Local) issue(ctx context.Context, scope string, claim guard.Record) (guard.Token, error) {
-	var token guard.Token
-	err := l.count(ctx, scope, func(ctx context.Context, tx *sql.Conn, fresh guard.IssuerID) (err error) {
-		if err := l.behind(ctx, tx, scope, claim); err != nil {
+func (l *Local) issue(ctx context.Context, scope string, claim guard.Record) (token guard.Token, err error) {
+	for {
+		err = l.count(ctx, scope, func(ctx context.Context, tx *sql.Conn, fresh guard.IssuerID) error {
+			c, err := l.counting(ctx, tx, scope, fresh, claim)
+			if err != nil {
+				return err
+			}
+			if c.Home != "" {
+				if r, err := readLease(ctx, tx, scope); err != nil || !r.Free() {
+					return err
+				}
+			}
+			token, err = takeNumber(ctx, tx, scope, c)
 			return err
+		})
+		if err != nil {
+			return guard.Token{}, fmt.Errorf("issue a token of scope %q: %w", scope, err)
 		}
-		token, err = takeNumber(ctx, tx, scope, fresh)
-		return err
-	})
-	if err != nil {
-		return guard.Token{}, fmt.Errorf("issue a token of scope %q: %w", scope, err)
+		if !token.IsZero() {
+			return token, nil
+		}
+		if err := issuer.ExpireLease(ctx, l, scope); err != nil {
+			return guard.Token{}, err
+		}
 	}
-	return token, nil
 }
 
-// behind refuses a counter that is below a claim with its own issuer id.
-func (l *Local) behind(ctx context.Context, tx *sql.Conn, scope string, claim guard.Record) error {
-	if claim.Number == 0 {
-		return nil
-	}
-	var number int64
-	err := tx.QueryRowContext(ctx, "SELECT number FROM scopes WHERE scope = ? AND issuer = ? AND number < ?",
-		scope, claim.Issuer.String(), claim.Number).Scan(&number)
+// counting returns the counter that issues scope's next number: a new one with the fresh id if
+// there is none. It refuses a counter that is below a claim with its own issuer id.
+func (l *Local) counting(ctx context.Context, tx *sql.Conn, scope string, fresh guard.IssuerID, claim guard.Record) (issuer.Counter, error) {
+	c, err := wholeCounter(ctx, tx, scope)
 	switch {
-	case errors.Is(err, sql.ErrNoRows):
-		return nil
 	case err != nil:
-		return err
+		return issuer.Counter{}, err
+	case c == nil:
+		return issuer.Counter{Issuer: fresh}, nil
+	case c.Issuer == claim.Issuer && c.Number < claim.Number:
+		return *c, issuer.Behind("local:"+l.dir, c.Number, claim)
 	}
-	return issuer.Behind("local:"+l.dir, number, claim)
-}
-
-func newToken(id, scope string, number int64) (guard.Token, error) {
-	iss, err := guard.ParseIssuerID(id)
-	if err != nil {
-		return guard.Token{}, damagedID(scope, err)
-	}
-	token, err := guard.NewToken(iss, scope, number)
-	if err != nil {
-		return guard.Token{}, damagedNumber(scope, number)
-	}
-	return token, nil
+	return *c, nil
 }
 
 // refuse returns the error for a counter that can't be trusted.
@@ -83,32 +80,17 @@ func refuse(scope string, err error, detail string, cures ...guard.Cure) error {
 	return &issuer.Error{Source: "local", Scope: scope, Detail: detail, Cures: cures, Err: err}
 }
 
-func damagedID(scope string, err error) error {
-	return refuse(scope, err, "the counter's issuer id is damaged", guard.Cure{Kind: guard.CureReconcileID})
-}
-
-func damagedNumber(scope string, number int64) error {
-	return refuse(scope, nil, fmt.Sprintf("the counter is damaged: its number is %d", number), guard.Cure{Kind: guard.CureOtherScope})
-}
-
 // CreateScope creates the scope's counter if it is absent. It never resets a counter. It
 // returns the counter's issuer id and whether this call created it. Errors are as for
 // [Local.Issue].
 func (l *Local) CreateScope(ctx context.Context, scope string) (id guard.IssuerID, created bool, err error) {
-	var text string
 	err = l.count(ctx, scope, func(ctx context.Context, tx *sql.Conn, fresh guard.IssuerID) error {
-		if _, err := tx.ExecContext(ctx, "INSERT OR IGNORE INTO scopes (scope, issuer, number) VALUES (?, ?, 0)", scope, fresh.String()); err != nil {
+		c, err := l.counting(ctx, tx, scope, fresh, guard.Record{})
+		if id, created = c.Issuer, c.Issuer == fresh; err != nil || !created {
 			return err
 		}
-		err := tx.QueryRowContext(ctx, "SELECT issuer FROM scopes WHERE scope = ?", scope).Scan(&text)
-		created = text == fresh.String()
-		return err
+		return writeCounter(ctx, tx, scope, c)
 	})
-	if err == nil {
-		if id, err = guard.ParseIssuerID(text); err != nil {
-			err = damagedID(scope, err)
-		}
-	}
 	if err != nil {
 		return guard.IssuerID{}, false, fmt.Errorf("create scope %q: %w", scope, err)
 	}
@@ -119,35 +101,37 @@ func (l *Local) CreateScope(ctx context.Context, scope string) (id guard.IssuerI
 // none. It takes no number and creates no counter: a scope that has none is
 // [guard.ErrIssuerRefuses]. Other errors are as for [Local.Issue].
 func (l *Local) Peek(ctx context.Context, scope string) (guard.IssuerID, int64, error) {
-	id, number, err := l.peek(ctx, scope)
+	c, err := l.peek(ctx, scope, wholeCounter)
+	if err == nil && c == nil {
+		err = refuse(scope, nil, "it has no counter")
+	}
 	if err != nil {
 		return guard.IssuerID{}, 0, fmt.Errorf("read the counter of scope %q: %w", scope, err)
 	}
-	return id, number, nil
+	return c.Issuer, c.Number, nil
 }
 
-func (l *Local) peek(ctx context.Context, scope string) (id guard.IssuerID, number int64, err error) {
+// Home implements [issuer.ExclusiveIssuer].
+func (l *Local) Home(ctx context.Context, scope string) (string, error) {
+	c, err := l.peek(ctx, scope, readCounter)
+	if err != nil {
+		return "", fmt.Errorf("read the counter of scope %q: %w", scope, err)
+	}
+	if c == nil {
+		return "", nil
+	}
+	return c.Home, nil
+}
+
+func (l *Local) peek(ctx context.Context, scope string, read func(context.Context, rowQuerier, string) (*issuer.Counter, error)) (*issuer.Counter, error) {
 	if err := guard.CheckScope(scope); err != nil {
-		return id, 0, err
+		return nil, err
 	}
 	if err := l.enter(); err != nil {
-		return id, 0, err
+		return nil, err
 	}
 	defer l.calls.Done()
-	var text string
-	err = l.r.QueryRowContext(ctx, "SELECT issuer, number FROM scopes WHERE scope = ?", scope).Scan(&text, &number)
-	switch {
-	case errors.Is(err, sql.ErrNoRows):
-		return id, 0, refuse(scope, nil, "it has no counter")
-	case err != nil:
-		return id, 0, err
-	case number < 0:
-		return id, 0, damagedNumber(scope, number)
-	}
-	if id, err = guard.ParseIssuerID(text); err != nil {
-		return id, 0, damagedID(scope, err)
-	}
-	return id, number, nil
+	return read(ctx, l.r, scope)
 }
 
 // Reconcile implements [issuer.Reconciler]. It can't distinguish a copied folder from the
@@ -161,22 +145,14 @@ func (l *Local) Reconcile(ctx context.Context, scope string, o issuer.ReconcileO
 		return r, err
 	}
 	err = l.count(ctx, scope, func(ctx context.Context, tx *sql.Conn, _ guard.IssuerID) error {
-		var text string
-		before := new(issuer.Counter)
-		err := tx.QueryRowContext(ctx, "SELECT issuer, number FROM scopes WHERE scope = ?", scope).Scan(&text, &before.Number)
-		switch {
-		case errors.Is(err, sql.ErrNoRows):
-			before = nil
-		case err != nil:
+		before, err := readCounter(ctx, tx, scope)
+		if err != nil {
 			return err
-		case before.Number < 0:
-			return damagedNumber(scope, before.Number)
-		default:
-			if id, err := guard.ParseIssuerID(text); err == nil {
-				before.Issuer = id
-			}
 		}
 		if r, err = o.Plan(before, false); err != nil {
+			if r.After.Issuer != (guard.IssuerID{}) { // so it has another home
+				return refuse(scope, nil, err.Error(), guard.Cure{Kind: guard.CureScopeRoot, Root: r.After.Home})
+			}
 			cures := []guard.Cure{{Kind: guard.CureReconcileID}}
 			if before != nil {
 				cures = append(cures, guard.Cure{Kind: guard.CureRemoveCounter})
@@ -186,9 +162,7 @@ func (l *Local) Reconcile(ctx context.Context, scope string, o issuer.ReconcileO
 		if !r.Changed || o.DryRun {
 			return nil
 		}
-		_, err = tx.ExecContext(ctx, `INSERT INTO scopes (scope, issuer, number) VALUES (?, ?, ?)
-			ON CONFLICT (scope) DO UPDATE SET issuer = excluded.issuer, number = excluded.number`, scope, r.After.Issuer.String(), r.After.Number)
-		return err
+		return writeCounter(ctx, tx, scope, r.After)
 	})
 	if err != nil {
 		return issuer.Reconciled{}, fmt.Errorf("reconcile the counter of scope %q: %w", scope, err)

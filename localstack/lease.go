@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer"
@@ -42,8 +41,9 @@ func (l *Local) SwapLease(ctx context.Context, scope string, over guard.WriteID,
 	var standing issuer.LeaseRecord
 	take := next.Token.IsZero()
 	err := l.count(ctx, scope, func(ctx context.Context, tx *sql.Conn, fresh guard.IssuerID) (err error) {
+		var c issuer.Counter
 		if take {
-			if err := l.behind(ctx, tx, scope, claim); err != nil {
+			if c, err = l.counting(ctx, tx, scope, fresh, claim); err != nil {
 				return err
 			}
 		}
@@ -51,7 +51,7 @@ func (l *Local) SwapLease(ctx context.Context, scope string, over guard.WriteID,
 			return err
 		}
 		if standing = next; take {
-			if standing.Token, err = takeNumber(ctx, tx, scope, fresh); err != nil {
+			if standing.Token, err = takeNumber(ctx, tx, scope, c); err != nil {
 				return err
 			}
 		}
@@ -68,9 +68,7 @@ func (l *Local) SwapLease(ctx context.Context, scope string, over guard.WriteID,
 	return standing, nil
 }
 
-func readLease(ctx context.Context, q interface {
-	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
-}, scope string) (r issuer.LeaseRecord, err error) {
+func readLease(ctx context.Context, q rowQuerier, scope string) (r issuer.LeaseRecord, err error) {
 	var record string
 	err = q.QueryRowContext(ctx, "SELECT record FROM leases WHERE scope = ?", scope).Scan(&record)
 	switch {
@@ -83,21 +81,4 @@ func readLease(ctx context.Context, q interface {
 		return r, refuse(scope, err, "its lease is damaged", guard.Cure{Kind: guard.CureDropLease})
 	}
 	return r, nil
-}
-
-// takeNumber takes the next number of scope. If the scope has no counter, it creates one with
-// the fresh issuer id.
-func takeNumber(ctx context.Context, tx *sql.Conn, scope string, fresh guard.IssuerID) (guard.Token, error) {
-	var id string
-	var number int64
-	err := tx.QueryRowContext(ctx, `INSERT INTO scopes (scope, issuer, number) VALUES (?, ?, 1)
-		ON CONFLICT (scope) DO UPDATE SET number = number + 1 WHERE number < ?
-		RETURNING issuer, number`, scope, fresh.String(), int64(math.MaxInt64)).Scan(&id, &number)
-	switch {
-	case errors.Is(err, sql.ErrNoRows):
-		return guard.Token{}, refuse(scope, nil, fmt.Sprintf("the counter has reached %d, the last number", int64(math.MaxInt64)), guard.Cure{Kind: guard.CureOtherScope})
-	case err != nil:
-		return guard.Token{}, err
-	}
-	return newToken(id, scope, number)
 }

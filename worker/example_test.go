@@ -28,7 +28,7 @@ func ExampleWorker_SQS() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	g := guard.New(s3store.New(s3.NewFromConfig(cfg), "reports", nil), nil)
+	g := s3store.New(s3.NewFromConfig(cfg), "reports", nil).Guard(nil)
 	w := worker.New(g, iss, "reports", nil)
 
 	lambda.Start(w.SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {

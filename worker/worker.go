@@ -13,7 +13,7 @@
 // of taking it from the event.
 //
 // Never claim the scope (see [guard.Guard.Claim]): events of one scope are handled in parallel,
-// and the newest would fence out all the others.
+// and the newest would fence out all the others. For the same reason an exclusive scope is refused.
 package worker
 
 import (
@@ -190,6 +190,9 @@ func (j *Job) Delete(ctx context.Context, key string, opts *guard.DeleteOptions)
 
 func (j *Job) write(ctx context.Context, key string, sequence *int64, id *guard.WriteID, dryRun bool, do func() (guard.Result, error)) (guard.Result, error) {
 	switch {
+	case j.tok.Home() != "":
+		return guard.Result{Key: key}, fmt.Errorf("%w: scope %s is exclusive, so it has one owner at a time, but events are handled side by side: use a shared scope for them",
+			guard.ErrInvalid, j.tok.Scope())
 	case j.sequence != 0 && *sequence != 0:
 		return guard.Result{Key: key}, fmt.Errorf("%w: the sequence of %q is taken from the event's place in its source: do not set it", guard.ErrInvalid, key)
 	case j.sequence != 0:

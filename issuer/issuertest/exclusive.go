@@ -1,0 +1,156 @@
+package issuertest
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/issuer"
+)
+
+// RunExclusive runs the suite for the counters of exclusive scopes. The harness opens
+// [issuer.ExclusiveIssuer]s.
+func RunExclusive(t *testing.T, h Harness) {
+	for name, test := range map[string]func(*testing.T){
+		"converted": h.exclusiveConverted, "restored": h.exclusiveRestored, "no events": h.exclusiveNoEvents,
+		"live holder": h.exclusiveLive, "dead holder": h.exclusiveDead,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel() // some wait for heartbeats
+			test(t)
+		})
+	}
+}
+
+const home = "s3://bucket/a b:c/"
+
+func (h Harness) exclusives(t *testing.T) issuer.ExclusiveIssuer {
+	t.Helper()
+	iss, ok := h.Open(t).(issuer.ExclusiveIssuer)
+	if !ok {
+		t.Fatal("the issuer has no exclusive scopes")
+	}
+	return iss
+}
+
+// exclusiveScope creates an exclusive counter.
+func (h Harness) exclusiveScope(t *testing.T) string {
+	t.Helper()
+	iss := h.exclusives(t)
+	scope := h.scope(t, iss)
+	if _, err := iss.Reconcile(t.Context(), scope, issuer.ReconcileOptions{Home: home}); err != nil {
+		t.Fatal(err)
+	}
+	return scope
+}
+
+func wantExclusive(t *testing.T, tok guard.Token, number int64) {
+	t.Helper()
+	if tok.Home() != home || tok.Number() != number {
+		t.Fatalf("got number %d and home %q, want %d and %q", tok.Number(), tok.Home(), number, home)
+	}
+}
+
+// exclusiveConverted: the counter keeps its id and number, and every client's tokens get the
+// home, whatever the client knew before.
+func (h Harness) exclusiveConverted(t *testing.T) {
+	ctx := t.Context()
+	a, b, c := h.exclusives(t), h.exclusives(t), h.exclusives(t)
+	scope := h.scope(t, a)
+	issue(t, b, scope)
+	shared := issue(t, c, scope)
+	for _, s := range []string{scope, scope + "/none"} {
+		if got, err := a.Home(ctx, s); got != "" || err != nil {
+			t.Errorf("the home of %s is %q, %v", s, got, err)
+		}
+	}
+	if _, err := a.Reconcile(ctx, scope, issuer.ReconcileOptions{Home: "bucket"}); !errors.Is(err, guard.ErrInvalid) {
+		t.Errorf("an invalid home: %v", err)
+	}
+	for _, changed := range []bool{true, false} {
+		r, err := a.Reconcile(ctx, scope, issuer.ReconcileOptions{Home: home})
+		if want := (issuer.Counter{Issuer: shared.Issuer(), Number: 2, Home: home}); err != nil || r.After != want || r.Changed != changed {
+			t.Fatalf("got %+v, %v; want %+v, changed %v", r, err, want, changed)
+		}
+	}
+	wantExclusive(t, issue(t, b, scope), 3)
+	held := swap(t, c, scope, 0, lease(1, guard.Token{}))
+	wantExclusive(t, held.Token, 4)
+	h.standing(t, scope, held)
+
+	fresh := h.exclusives(t)
+	if got, err := fresh.Home(ctx, scope); got != home || err != nil {
+		t.Errorf("the home is %q, %v", got, err)
+	}
+	if id, created, err := fresh.CreateScope(ctx, scope); id != shared.Issuer() || created || err != nil {
+		t.Errorf("create again: %s, %v, %v", id, created, err)
+	}
+	if _, err := fresh.Reconcile(ctx, scope, issuer.ReconcileOptions{Home: "s3://other/"}); !errors.Is(err, guard.ErrIssuerRefuses) {
+		t.Errorf("another home: %v", err)
+	}
+	if id, last, err := fresh.Peek(ctx, scope); id != shared.Issuer() || last != 4 || err != nil {
+		t.Errorf("peek: %s, %d, %v", id, last, err)
+	}
+}
+
+// exclusiveRestored: a lost counter comes back exclusive, stays so, and is checked against claims.
+func (h Harness) exclusiveRestored(t *testing.T) {
+	iss := h.exclusives(t)
+	scope := h.scope(t, iss) + "/lost"
+	claim := guard.Record{Issuer: guard.IssuerID{7}, Scope: scope, Number: 20, Sequence: 1}
+	if _, err := iss.Reconcile(t.Context(), scope, issuer.ReconcileOptions{AtLeast: 9, Issuer: claim.Issuer, Home: home}); err != nil {
+		t.Fatal(err)
+	}
+	wantExclusive(t, issue(t, h.Open(t), scope), 10)
+	if c, ok := h.Open(t).(guard.ClaimedIssuer); ok {
+		if tok, err := c.IssueAfter(t.Context(), claim); !errors.Is(err, guard.ErrIssuerRefuses) {
+			t.Errorf("below a claim: %s, %v", tok, err)
+		}
+	}
+	if _, err := h.exclusives(t).Reconcile(t.Context(), scope, issuer.ReconcileOptions{AtLeast: 20}); err != nil {
+		t.Fatal(err)
+	}
+	wantExclusive(t, issue(t, iss, scope), 21)
+}
+
+func (h Harness) exclusiveNoEvents(t *testing.T) {
+	scope := h.exclusiveScope(t)
+	iss := h.Open(t)
+	if events, ok := iss.(guard.EventIssuer); ok {
+		for range 2 {
+			if tok, err := events.IssueFor(t.Context(), scope, "event"); !errors.Is(err, guard.ErrIssuerRefuses) {
+				t.Errorf("got %s, %v", tok, err)
+			}
+		}
+	}
+	wantExclusive(t, issue(t, iss, scope), 1)
+}
+
+// exclusiveLive: no number is taken until the holder has released the lease.
+func (h Harness) exclusiveLive(t *testing.T) {
+	scope, other := h.exclusiveScope(t), h.exclusives(t)
+	wantExclusive(t, issue(t, other, scope), 1)
+	l, err := issuer.Acquire(t.Context(), h.exclusives(t), scope, issuer.LeaseOptions{Owner: "holder", TTL: 5 * issuer.MinLeaseTTL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	tok, err := other.Issue(t.Context(), scope)
+	if e, ok := errors.AsType[*issuer.LeaseError](err); !ok || !errors.Is(e, issuer.ErrLeaseHeld) || e.Holder.Token != l.Token() {
+		t.Errorf("got %s, %v", tok, err)
+	}
+	if err := errors.Join(l.Context().Err(), l.Release(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	wantExclusive(t, l.Token(), 2)
+	wantExclusive(t, issue(t, other, scope), 3)
+}
+
+// exclusiveDead: a lease that is not renewed is ended, so that only one caller waits for it.
+func (h Harness) exclusiveDead(t *testing.T) {
+	scope, dead := h.exclusiveScope(t), h.exclusives(t)
+	held := swap(t, dead, scope, 0, lease(1, guard.Token{}))
+	wantExclusive(t, issue(t, h.Open(t), scope), 2)
+	if got := swap(t, dead, scope, 1, lease(2, held.Token)); !got.Released || got.Token != held.Token {
+		t.Errorf("the former holder's heartbeat finds %+v", got)
+	}
+}

@@ -1,0 +1,53 @@
+package issuer
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// ExpireLease returns nil once nobody holds the lease of scope. It watches a lease that is held,
+// for at most its TTL. If the lease is renewed meanwhile, the error is [ErrLeaseHeld], in a
+// [*LeaseError]. If not, its owner is gone, and ExpireLease releases it.
+func ExpireLease(ctx context.Context, store LeaseStore, scope string) error {
+	r, moves, err := WatchLease(ctx, store, scope)
+	if err != nil {
+		return fmt.Errorf("watch the lease of scope %s: %w", scope, err)
+	}
+	if !moves && !r.Free() {
+		over := r.Version
+		r.Released = true
+		if r.Version, err = guard.NewWriteID(rand.Reader); err != nil {
+			return err
+		}
+		if r, err = store.SwapLease(ctx, scope, over, r, guard.Record{}); err != nil {
+			return err
+		}
+	}
+	if r.Free() {
+		return nil
+	}
+	return &LeaseError{
+		Reason: ErrLeaseHeld, Scope: scope, Holder: r, Detail: "held by " + r.String(),
+		Cures: []guard.Cure{{Kind: guard.CureOwnerLives, Scope: scope, TTL: r.TTL}},
+	}
+}
+
+// errLeased means that an exclusive scope issued no number, because its lease is not free.
+var errLeased = errors.New("the lease is not free")
+
+// unleased calls take until no lease is in its way.
+func unleased(ctx context.Context, store LeaseStore, scope string, take func() (guard.Token, error)) (guard.Token, error) {
+	for {
+		tok, err := take()
+		if !errors.Is(err, errLeased) {
+			return tok, err
+		}
+		if err := ExpireLease(ctx, store, scope); err != nil {
+			return guard.Token{}, err
+		}
+	}
+}

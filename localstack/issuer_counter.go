@@ -1,0 +1,79 @@
+package localstack
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/issuer"
+)
+
+// homeMark separates the issuer id from the home in the row of an exclusive scope. Such a row
+// also holds the complement of its number, which is negative. Versions without permits find both
+// damaged, so they can neither use nor repair it, and still use the folder's shared scopes.
+const homeMark = " exclusive "
+
+type rowQuerier interface {
+	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
+}
+
+// readCounter returns the counter of scope, nil if it has none. A damaged issuer id is zero.
+func readCounter(ctx context.Context, q rowQuerier, scope string) (*issuer.Counter, error) {
+	var text string
+	var c issuer.Counter
+	err := q.QueryRowContext(ctx, "SELECT issuer, number FROM scopes WHERE scope = ?", scope).Scan(&text, &c.Number)
+	switch {
+	case errors.Is(err, sql.ErrNoRows):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	}
+	if text, c.Home, _ = strings.Cut(text, homeMark); c.Home != "" {
+		c.Number = ^c.Number
+	}
+	if c.Number < 0 {
+		return nil, refuse(scope, nil, fmt.Sprintf("the counter is damaged: its number is %d", c.Number), guard.Cure{Kind: guard.CureOtherScope})
+	}
+	if id, err := guard.ParseIssuerID(text); err == nil {
+		c.Issuer = id
+	}
+	return &c, nil
+}
+
+// wholeCounter is readCounter, and refuses a damaged issuer id.
+func wholeCounter(ctx context.Context, q rowQuerier, scope string) (*issuer.Counter, error) {
+	c, err := readCounter(ctx, q, scope)
+	if c != nil && c.Issuer == (guard.IssuerID{}) {
+		return nil, refuse(scope, nil, "the counter's issuer id is damaged", guard.Cure{Kind: guard.CureReconcileID})
+	}
+	return c, err
+}
+
+func writeCounter(ctx context.Context, tx *sql.Conn, scope string, c issuer.Counter) error {
+	text, number := c.Issuer.String(), c.Number
+	if c.Home != "" {
+		text, number = text+homeMark+c.Home, ^number
+	}
+	_, err := tx.ExecContext(ctx, "INSERT OR REPLACE INTO scopes (scope, issuer, number) VALUES (?, ?, ?)", scope, text, number)
+	return err
+}
+
+// takeNumber takes the number after c's.
+func takeNumber(ctx context.Context, tx *sql.Conn, scope string, c issuer.Counter) (guard.Token, error) {
+	if c.Number == math.MaxInt64 {
+		return guard.Token{}, refuse(scope, nil, fmt.Sprintf("the counter has reached %d, the last number", c.Number), guard.Cure{Kind: guard.CureOtherScope})
+	}
+	c.Number++
+	token, err := guard.NewToken(c.Issuer, scope, c.Number)
+	if err == nil {
+		token, err = token.Exclusive(c.Home)
+	}
+	if err != nil {
+		return guard.Token{}, err
+	}
+	return token, writeCounter(ctx, tx, scope, c)
+}
