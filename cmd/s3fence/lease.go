@@ -62,20 +62,37 @@ alive, or until its whole TTL passes without a renewal. After that others may ta
 
 // openLeases opens the issuer, which keeps leases beside its counters.
 func (a *app) openLeases(ctx context.Context) (issuer.LeaseStore, error) {
-	iss, err := a.openIssuer(ctx)
-	if err != nil {
-		return nil, err
+	return a.openIssuer(ctx)
+}
+
+// noteLease precedes taking a number. If the lease of an exclusive scope is in the way, it says
+// what the issuer will wait for, or refuses under --no-wait.
+func (a *app) noteLease(ctx context.Context, iss scopeMaker, scope string) error {
+	if a.issuing.homes[scope] == "" {
+		return nil
 	}
-	leases, ok := iss.(issuer.LeaseStore)
-	if !ok {
-		return nil, usagef("this issuer keeps no leases")
+	r, err := iss.Lease(ctx, scope)
+	if err != nil || r.Free() {
+		return err
 	}
-	return leases, nil
+	if (here{a: a}).changed("no-wait") {
+		return &issuer.LeaseError{
+			Reason: issuer.ErrLeaseHeld, Scope: scope, Holder: r, Detail: "held by " + r.String(),
+			Cures: []guard.Cure{{Kind: guard.CureWatch, Scope: scope, TTL: r.TTL}},
+		}
+	}
+	if !a.quiet && !a.json {
+		fmt.Fprintf(a.stderr, "s3fence: exclusive scope %s is leased by %s: waiting up to %v to see whether it is alive\n", scope, printable(r.String()), r.TTL)
+	}
+	return nil
 }
 
 func (a *app) leaseShow(ctx context.Context, watch bool) error {
 	scope, err := a.needScope()
 	if err != nil {
+		return err
+	}
+	if err := a.followScope(ctx, scope); err != nil {
 		return err
 	}
 	leases, err := a.openLeases(ctx)

@@ -13,16 +13,13 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/typed"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// scopeMaker is an issuer that can create a scope's counter.
-type scopeMaker interface {
-	guard.Issuer
-	peeker
-	CreateScope(ctx context.Context, scope string) (id guard.IssuerID, created bool, err error)
-}
+// scopeMaker is what all issuers of the command can do.
+type scopeMaker = issuer.ExclusiveIssuer
 
 // tableName returns the DynamoDB table of --issuer.
 func (a *app) tableName() (string, error) {
@@ -59,23 +56,6 @@ func (a *app) issuerURL() (string, error) {
 	}
 	table, err := a.tableName()
 	return "dynamodb://" + table, err
-}
-
-// openS3Issuer opens a counter in S3. Its bucket must be proven, like every bucket
-// that is written to.
-func (a *app) openS3Issuer(ctx context.Context, bucket, prefix string) (*issuer.S3, error) {
-	s, err := a.openStore(ctx, bucket)
-	if err != nil {
-		return nil, err
-	}
-	source, err := a.profileSource(ctx, bucket, s)
-	if err != nil {
-		return nil, err
-	}
-	if err := hasProfile(ctx, s.store, source); err != nil {
-		return nil, fmt.Errorf("issuer s3://%s: %w", bucket, err)
-	}
-	return issuer.NewS3(s.store, prefix), nil
 }
 
 func (a *app) dynamoDB(ctx context.Context) (*dynamodb.Client, string, error) {
@@ -124,8 +104,45 @@ func noDynamoDB(err error) bool {
 		!errors.Is(err, context.Canceled) && s3store.CauseOf(err) == nil
 }
 
-// openIssuer opens the issuer, which must exist.
+// openIssuer opens the issuer, which must exist. The bucket of a counter in S3 must be proven,
+// like every bucket that is written to.
 func (a *app) openIssuer(ctx context.Context) (scopeMaker, error) {
+	iss, err := a.reachIssuer(ctx)
+	if _, inS3 := iss.(*issuer.S3); err != nil || !inS3 {
+		return iss, err
+	}
+	bucket, _, err := a.issuerBucket()
+	if err != nil {
+		return nil, err
+	}
+	s, err := a.openStore(ctx, bucket)
+	if err != nil {
+		return nil, err
+	}
+	source, err := a.profileSource(ctx, bucket, s)
+	if err != nil {
+		return nil, err
+	}
+	if err := hasProfile(ctx, s.store, source); err != nil {
+		return nil, fmt.Errorf("issuer s3://%s: %w", bucket, err)
+	}
+	return iss, nil
+}
+
+// reachIssuer opens the issuer for reading, once.
+func (a *app) reachIssuer(ctx context.Context) (scopeMaker, error) {
+	if a.issuing.opened != nil {
+		return a.issuing.opened, nil
+	}
+	iss, err := a.newIssuer(ctx)
+	if err != nil {
+		return nil, err
+	}
+	a.issuing.opened = iss
+	return iss, nil
+}
+
+func (a *app) newIssuer(ctx context.Context) (scopeMaker, error) {
 	l, err := a.openLocal()
 	if l != nil || err != nil {
 		return l, err
@@ -135,7 +152,8 @@ func (a *app) openIssuer(ctx context.Context) (scopeMaker, error) {
 		return nil, err
 	}
 	if bucket != "" {
-		return a.openS3Issuer(ctx, bucket, prefix)
+		s, err := a.openStore(ctx, bucket)
+		return issuer.NewS3(s.store, prefix), err
 	}
 	client, table, err := a.dynamoDB(ctx)
 	if err != nil {
@@ -156,7 +174,7 @@ func (a *app) token(ctx context.Context, g *guard.Guard, dryRun bool, check func
 	case textFlag && scopeFlag:
 		return tok, false, usagef("--token and --scope are mutually exclusive: a token already has a scope")
 	case text != "" && !scopeFlag, textFlag:
-		if tok, err = readToken(text); err == nil {
+		if tok, err = a.readGiven(text); err == nil {
 			err = wrongCall(check(tok.Scope()))
 		}
 		return tok, false, err
@@ -173,9 +191,12 @@ func (a *app) token(ctx context.Context, g *guard.Guard, dryRun bool, check func
 		}
 		var iss guard.Issuer = counter
 		if dryRun {
-			if iss, err = a.newDryRunIssuer(ctx, counter, scope); err != nil {
-				return tok, false, err
-			}
+			iss, err = a.newDryRunIssuer(ctx, counter, scope)
+		} else {
+			err = a.noteLease(ctx, counter, scope)
+		}
+		if err != nil {
+			return tok, false, err
 		}
 		tok, err = g.Issue(ctx, iss, scope)
 		if fresh = err == nil && !dryRun; fresh {
@@ -206,7 +227,10 @@ func writable(key string, o guard.PutOptions) func(scope string) error {
 }
 
 // A dryRunIssuer returns the token that the counter would issue next, and takes none.
-type dryRunIssuer struct{ peeker }
+type dryRunIssuer struct {
+	peeker
+	home string
+}
 
 // Issue implements guard.Issuer.
 func (f dryRunIssuer) Issue(ctx context.Context, scope string) (guard.Token, error) {
@@ -214,7 +238,11 @@ func (f dryRunIssuer) Issue(ctx context.Context, scope string) (guard.Token, err
 	if err != nil {
 		return guard.Token{}, err
 	}
-	return guard.NewToken(id, scope, last+1)
+	tok, err := guard.NewToken(id, scope, last+1)
+	if err != nil {
+		return guard.Token{}, err
+	}
+	return tok.Exclusive(f.home)
 }
 
 // newDryRunIssuer returns an issuer for a dry run.
@@ -224,7 +252,8 @@ func (a *app) newDryRunIssuer(ctx context.Context, iss scopeMaker, scope string)
 			return nil, err
 		}
 	}
-	return dryRunIssuer{iss}, nil
+	home, err := a.scopeHome(ctx, scope)
+	return dryRunIssuer{iss, home}, err
 }
 
 // readToken parses the text of a token, or of the file after an @.
@@ -237,20 +266,13 @@ func readToken(text string) (guard.Token, error) {
 		}
 		defer f.Close()
 		const more = 4096 // more than any token; do not read all of a wrong file
-		b, err := io.ReadAll(io.LimitReader(f, more))
+		b, err := io.ReadAll(io.LimitReader(typed.Text(f), more))
 		if err != nil {
 			return guard.Token{}, fmt.Errorf("read the token: %w", err)
 		}
-		if text = strings.TrimRight(string(b), "\r\n"); text == "" {
+		if text = typed.Trim(string(b)); text == "" {
 			return guard.Token{}, fmt.Errorf("%w: the file %s is empty", guard.ErrMissingToken, name)
 		}
 	}
-	return guard.ParseToken(text)
-}
-
-// issuing is what a command has learned about its issuer.
-type issuing struct {
-	opened scopeMaker        // nil until it is needed
-	homes  map[string]string // by scope, as its counter says
-	home   string            // of the scope that the command writes in
+	return guard.ParseToken(typed.Trim(text))
 }

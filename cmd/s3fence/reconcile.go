@@ -1,12 +1,10 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -30,11 +28,14 @@ type reconcileJSON struct {
 	ScopeFences []foundJSON `json:"scope_fences,omitempty"`
 	Objects     []foundJSON `json:"objects,omitempty"`
 	Corrupt     int64       `json:"corrupt_records,omitempty"`
+	// Rebuilt is set if the fence of an exclusive scope is rebuilt.
+	Rebuilt *rebuiltJSON `json:"rebuilt_fence,omitempty"`
 }
 
 type counterJSON struct {
 	Token  int64  `json:"token"`
 	Issuer string `json:"issuer,omitempty"`
+	Home   string `json:"home,omitempty"`
 }
 
 // foundJSON is the highest number that the objects of one issuer hold.
@@ -48,7 +49,7 @@ type foundJSON struct {
 
 // reconcileFlags are the flags of token reconcile.
 type reconcileFlags struct {
-	scan        []string
+	scan, owns  []string
 	yes, dryRun bool
 }
 
@@ -77,16 +78,25 @@ If it does, don't reconcile: point --issuer at it.
 Scan every place that the scope writes to: a number that was issued but not claimed
 is only in objects, and a number that was not written yet is nowhere, so stop every
 job that holds a token of the scope. Without --scan, numbers in use may be issued
-again. Objects of another issuer id are reported but not counted.`,
+again. Objects of another issuer id are reported but not counted.
+
+The counter of an exclusive scope is restored as exclusive, and the prefixes that the
+scope owns are always scanned. A fence that is lost, edited, restored or wrongly dated
+is rebuilt under a fresh token; the next owner then waits for up to three minutes. If the
+fence no longer says which prefixes the scope owns, name them with --exclusive.`,
 		Example: `  # 1. what would be done after the table was restored?
   s3fence token reconcile --dryrun --scope nightly/report --scan s3://bucket/reports/
 
   # 2. do it, from a script
-  s3fence token reconcile --yes --scope nightly/report --scan s3://bucket/reports/`,
+  s3fence token reconcile --yes --scope nightly/report --scan s3://bucket/reports/
+
+  # 3. the fence of an exclusive scope was deleted
+  s3fence token reconcile --scope nightly/report --exclusive s3://bucket/reports/`,
 		Args: cobra.NoArgs,
 	}
 	f := c.Flags()
 	f.StringArrayVar(&o.scan, "scan", nil, "read all objects whose keys begin with `URL`'s key; may be repeated")
+	f.StringArrayVar(&o.owns, "exclusive", nil, "a prefix that the exclusive scope owns, as `URL`, if its fence is rebuilt; may be repeated")
 	f.BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
 	dryRunFlag(f, &o.dryRun)
 	c.RunE = func(c *cobra.Command, _ []string) error { return a.reconcile(c.Context(), o) }
@@ -111,24 +121,25 @@ func (a *app) reconcileScope(ctx context.Context, o reconcileFlags, j *reconcile
 	if j.IssuerURL, err = a.issuerURL(); err != nil {
 		return "", err
 	}
-	seen, err := a.numbersOf(ctx, scope, o.scan)
+	if a.runToken.Scope() == scope {
+		return "", usagef("this is a run of scope %s, whose writers must be stopped first: reconcile it outside the run", scope)
+	}
+	seen, x, err := a.survey(ctx, scope, &o)
 	if err != nil {
 		return "", err
 	}
-	iss, err := a.openIssuer(ctx)
+	r, err := a.openIssuer(ctx)
 	if err != nil {
 		return "", err
-	}
-	r, ok := iss.(interface {
-		issuer.Reconciler
-		peeker
-	})
-	if !ok {
-		return "", fmt.Errorf("%s can't be reconciled", j.IssuerURL)
 	}
 	own, _, err := r.Peek(ctx, scope)
 	if err != nil && !errors.Is(err, guard.ErrIssuerRefuses) { // reconcile repairs a missing or damaged counter
 		return "", err
+	}
+	if x != nil {
+		if x.weigh(seen, own, a.issuing.homes[scope] != ""); x.problem != "" {
+			j.Rebuilt = &rebuiltJSON{Problem: x.problem, Owns: x.owns}
+		}
 	}
 	want, err := seen.issuer(own)
 	if err != nil {
@@ -137,7 +148,7 @@ func (a *app) reconcileScope(ctx context.Context, o reconcileFlags, j *reconcile
 			Cures: []guard.Cure{{Kind: cureNarrowScan}, {Kind: guard.CureOtherScope, Scope: scope}},
 		}
 	}
-	opts := issuer.ReconcileOptions{AtLeast: seen.highest(want), Issuer: want, DryRun: true}
+	opts := issuer.ReconcileOptions{AtLeast: seen.highest(want), Issuer: want, Home: a.home(), DryRun: true}
 	plan, err := r.Reconcile(ctx, scope, opts)
 	if err != nil {
 		return "", err
@@ -146,7 +157,7 @@ func (a *app) reconcileScope(ctx context.Context, o reconcileFlags, j *reconcile
 	j.plan(plan)
 	warnings := j.warnings(plan.Changed, len(o.scan) > 0)
 	switch {
-	case !plan.Changed:
+	case !plan.Changed && j.Rebuilt == nil:
 		j.Outcome = "nothing-to-do"
 		fmt.Fprintf(a.stderr, "%s", warnings)
 		return j.found() + "\n" + j.did(false), nil
@@ -163,7 +174,7 @@ func (a *app) reconcileScope(ctx context.Context, o reconcileFlags, j *reconcile
 		return text, nil
 	}
 	if !o.yes {
-		if err := a.confirm(ctx, text+"\n"+warnings); err != nil {
+		if err := a.confirm(ctx, text+"\n"+warnings, lookThenYes); err != nil {
 			return "", err
 		}
 		text = ""
@@ -176,49 +187,46 @@ func (a *app) reconcileScope(ctx context.Context, o reconcileFlags, j *reconcile
 		return "", err
 	}
 	j.plan(plan)
-	if !plan.Changed { // somebody else did it meanwhile
+	switch {
+	case j.Rebuilt != nil:
+		if j.Rebuilt.Quiet, err = a.rebuild(ctx, x, r, scope); err != nil {
+			return "", err
+		}
+		return text + j.did(false) + "\n" + nextOwnerWaits(j.Rebuilt.Quiet), nil
+	case !plan.Changed: // somebody else did it meanwhile
 		j.Outcome = "nothing-to-do"
 	}
 	return text + j.did(false), nil
 }
 
-const lookThenYes = "check with --dryrun, then run it with --yes"
-
-// confirm shows what would be done and asks for confirmation.
-func (a *app) confirm(ctx context.Context, text string) error {
-	in, ok := a.stdin.(*os.File)
-	if !ok || !isTerminal(in) {
-		return usagef("there is no terminal to ask on, so nothing was changed: %s", lookThenYes)
+// survey reads the scope's fences and objects. For an exclusive scope it returns the fence, makes
+// its home the command's, and adds its prefixes to those that are scanned.
+func (a *app) survey(ctx context.Context, scope string, o *reconcileFlags) (*numbers, *exclusiveFence, error) {
+	owns, err := ownedURLs(o.owns)
+	if err != nil {
+		return nil, nil, err
 	}
-	return ask(ctx, in, a.stderr, text)
-}
-
-// ask shows text and returns nil after a yes. It stops waiting when ctx ends.
-func ask(ctx context.Context, in io.Reader, out io.Writer, text string) error {
-	fmt.Fprintf(out, "%sDo it? [y/N] ", text)
-	type reading struct {
-		line string
-		err  error
+	if err := a.followScope(ctx, scope); err != nil {
+		return nil, nil, err
 	}
-	read := make(chan reading, 1)
-	go func() { // a read from a terminal can't be cancelled
-		line, err := bufio.NewReader(in).ReadString('\n')
-		read <- reading{line, err}
-	}()
-	var r reading
-	select {
-	case r = <-read:
-	case <-ctx.Done():
-		fmt.Fprintln(out) // end the line of the question
-		return fmt.Errorf("interrupted, so nothing was changed: %w", ctx.Err())
+	roots, err := a.fenceRoots(slices.Concat(o.scan, owns))
+	if err != nil {
+		return nil, nil, err
 	}
-	switch answer := strings.ToLower(strings.TrimSpace(r.line)); {
-	case answer == "y" || answer == "yes":
-		return nil
-	case r.err != nil:
-		return usagef("there was no answer, so nothing was changed: %s", lookThenYes)
+	x, err := a.findExclusive(ctx, scope, roots, owns)
+	if err != nil {
+		return nil, nil, err
 	}
-	return errors.New("not confirmed, so nothing was changed")
+	if x != nil {
+		a.issuing.home, roots = x.g.Home(), nil
+		for _, url := range x.owns {
+			if !slices.ContainsFunc(o.scan, func(scan string) bool { return strings.HasPrefix(url, scan) }) {
+				o.scan = append(o.scan, url)
+			}
+		}
+	}
+	seen, err := a.numbersOf(ctx, scope, roots, o.scan)
+	return seen, x, err
 }
 
 // plan puts the counter's old and new state into j.
@@ -231,7 +239,7 @@ func (j *reconcileJSON) plan(r issuer.Reconciled) {
 }
 
 func newCounterJSON(c issuer.Counter) *counterJSON {
-	j := &counterJSON{Token: c.Number}
+	j := &counterJSON{Token: c.Number, Home: c.Home}
 	if c.Issuer != (guard.IssuerID{}) {
 		j.Issuer = c.Issuer.String()
 	}
@@ -263,6 +271,9 @@ func (j *reconcileJSON) found() string {
 	}
 	list(j.ScopeFences, "scope fence")
 	list(j.Objects, "object")
+	if j.Rebuilt != nil {
+		b.WriteString("\n" + printable(j.Rebuilt.Problem))
+	}
 	if j.Corrupt > 0 {
 		fmt.Fprintf(&b, "\n%s with a corrupt record: not counted (see s3fence audit)", count(j.Corrupt, "object"))
 	}
@@ -312,7 +323,15 @@ func (j *reconcileJSON) did(would bool) string {
 			step("bind", "bound", "the counter to its current place")
 		}
 	}
-	text := fmt.Sprintf("%s; the next token is %d", strings.Join(steps, ", "), j.After.Token+1)
+	if j.After.Home != "" && (j.Before == nil || j.Before.Home == "") {
+		step("make", "made", "it exclusive, with its fence under %s", printable(j.After.Home))
+	}
+	next := j.After.Token + 1
+	if j.Rebuilt != nil {
+		step("rebuild", "rebuilt", "the fence with token %d, for %s", next, printable(strings.Join(j.Rebuilt.Owns, " and ")))
+		next++
+	}
+	text := fmt.Sprintf("%s; the next token is %d", strings.Join(steps, ", "), next)
 	if would {
 		return "would " + text
 	}

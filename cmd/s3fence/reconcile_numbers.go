@@ -18,7 +18,7 @@ type peak struct {
 
 func (f *peak) add(number int64, url string) {
 	f.objects++
-	if number > f.highest {
+	if number > f.highest || f.url == "" {
 		f.highest, f.url = number, url
 	}
 }
@@ -38,18 +38,16 @@ func note(in map[guard.IssuerID]*peak, r *guard.Record, url string) {
 	f.add(r.Number, url)
 }
 
-// numbersOf reads the scope's fences, and the objects under the URLs.
-func (a *app) numbersOf(ctx context.Context, scope string, scan []string) (*numbers, error) {
-	n := &numbers{fences: make(map[guard.IssuerID]*peak), objects: make(map[guard.IssuerID]*peak)}
+// fenceRoots returns the buckets whose roots may have the scope's fence.
+func (a *app) fenceRoots(urls []string) (roots []string, err error) {
 	root, _, err := a.root("")
 	if err != nil {
 		return nil, err
 	}
-	var roots []string // the buckets whose roots have the fences
 	if root != "" {
 		roots = append(roots, root)
 	}
-	for _, u := range scan {
+	for _, u := range urls {
 		bucket, _, err := parseURL(u)
 		if err != nil {
 			return nil, fmt.Errorf("--scan: %w", err)
@@ -61,6 +59,12 @@ func (a *app) numbersOf(ctx context.Context, scope string, scan []string) (*numb
 	if len(roots) == 0 {
 		return nil, usagef("where is the scope's fence? give --scan URL, --root or S3FENCE_ROOT")
 	}
+	return roots, nil
+}
+
+// numbersOf reads the scope's shared fences in roots, and the objects under the URLs.
+func (a *app) numbersOf(ctx context.Context, scope string, roots, scan []string) (*numbers, error) {
+	n := &numbers{fences: make(map[guard.IssuerID]*peak), objects: make(map[guard.IssuerID]*peak)}
 	for _, bucket := range roots {
 		if err := a.addFence(ctx, n, bucket, scope); err != nil {
 			return nil, err
@@ -84,7 +88,7 @@ func (a *app) numbersOf(ctx context.Context, scope string, scan []string) (*numb
 				n.corrupt++
 			case err != nil:
 				return nil, err
-			case info.Record != nil && info.Record.Scope == scope:
+			case info.Record != nil && info.Record.Scope == scope && !guard.IsExclusiveFence(info.Metadata):
 				note(n.objects, info.Record, info.URL)
 			}
 			count++

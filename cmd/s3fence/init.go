@@ -1,0 +1,285 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/issuer"
+	"github.com/s3fence/s3fence/s3store/probe"
+)
+
+type initJSON struct {
+	Op           string `json:"op"`
+	Issuer       string `json:"issuer_url"`
+	CreatedTable bool   `json:"created_table"`
+	Scope        string `json:"scope,omitempty"`
+	IssuerID     string `json:"issuer,omitempty"`
+	CreatedScope bool   `json:"created_scope"`
+	exclusiveJSON
+	// URL and the fields below are set if a store was proven.
+	URL     string   `json:"url,omitempty"`
+	Verdict string   `json:"verdict,omitempty"`
+	Limits  []string `json:"limits,omitempty"`
+	timeLimitedJSON
+	Saved string `json:"saved,omitempty"`
+	// Proven is the time of the earlier proof, if the store was not tested again.
+	Proven time.Time `json:"proven,omitzero"`
+	// Notes are about buckets that keep versions.
+	Notes []string `json:"notes,omitempty"`
+}
+
+// initFlags are the flags of init.
+type initFlags struct {
+	how  probe.Options
+	owns []string
+	yes  bool
+}
+
+func (a *app) initCommand() *cobra.Command {
+	var f initFlags
+	c := &cobra.Command{
+		Use:   "init [URL]",
+		Short: "Create the issuer's table and a scope's counter if absent; prove a store",
+		Long: `Init creates the DynamoDB table if there is none, and the counter of --scope, with a
+fresh issuer id, if the scope has none. It never resets a counter. The
+embedded store (--local) needs no init; there it creates the same things.
+
+The scope is shared, unless --exclusive names the prefixes that it owns. An exclusive
+scope has one owner at a time; its deletes are real, and existing objects need no
+adoption. Its fence is under --root, by default at the top of the first prefix's bucket,
+and later commands need no --root. Its buckets are proven where that is needed. Repeating
+the command adds prefixes, or finishes an interrupted attempt.
+
+--exclusive also converts a shared scope, and removes its tombstones under the prefixes.
+Stop all its writers first, and give the --root that they use. The conversion asks for
+confirmation, unless --yes is given. The first owner then waits for five minutes; if
+there are tombstones, that is init itself.
+
+With a URL it also proves the store, and saves the result for all writers. A store that
+is not AWS needs this once, before the first write. It takes a minute or two, most of it
+for time-limited replacement of small objects; --quick leaves that out and takes a few
+seconds. The races are the short ones of doctor --quick.
+
+A store that was proven at this endpoint by this version of the test is not tested again;
+doctor --save does that, for instance after an upgrade of the store. An identical result that
+was saved with another issuer is kept.`,
+		Example: `  # 1. once for each scope
+  s3fence init --scope nightly/report
+
+  # 2. the same, and prove a MinIO server before s3fence writes to it
+  s3fence init --scope nightly/report s3://bucket
+
+  # 3. an exclusive scope, for a job that rewrites a folder
+  s3fence init --scope nightly/report --exclusive s3://bucket/reports/
+
+  # 4. in a table with a different name
+  s3fence init --issuer dynamodb://fences --scope nightly/report`,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) > 1 {
+				return usagef("%s takes at most one URL, got %d arguments", c.CommandPath(), len(args))
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, args []string) error { return a.init(c.Context(), args, f) },
+	}
+	c.Flags().BoolVar(&f.how.Quick, "quick", false, "prove the store in a few seconds, without time-limited replacement")
+	c.Flags().StringArrayVar(&f.owns, "exclusive", nil, "make the scope exclusive, and let it own the prefix at `URL`; may be repeated")
+	c.Flags().BoolVar(&f.yes, "yes", false, "convert a shared scope without asking: all its writers are stopped")
+	leaveProbe(c, &f.how)
+	return c
+}
+
+func (a *app) init(ctx context.Context, urls []string, f initFlags) error {
+	for _, u := range slices.Concat(urls, f.owns) { // before anything is created
+		if _, _, err := parseURL(u); err != nil {
+			return err
+		}
+	}
+	if f.how.Quick && len(f.owns) > 0 {
+		return usagef("--quick and --exclusive are mutually exclusive: an exclusive scope needs the proof of time limits")
+	}
+	scope, _ := a.setting("scope")
+	if scope != "" || len(f.owns) > 0 {
+		if _, err := a.needScope(); err != nil {
+			return err
+		}
+	}
+	j := initJSON{Op: "init", Scope: scope}
+	head, err := a.initIssuer(ctx, &j)
+	if err != nil {
+		return err
+	}
+	counters, _, err := a.issuerBucket()
+	if err != nil {
+		return err
+	}
+	if scope != "" {
+		if err := a.followScope(ctx, scope); err != nil {
+			return err
+		}
+	}
+	if len(f.owns) > 0 {
+		if urls, err = a.exclusiveStores(ctx, urls, f.owns, counters); err != nil {
+			return err
+		}
+	}
+	var proofs string
+	var unsafe error // a verdict, which is reported with the rest
+	prove := func() error {
+		for ; len(urls) > 0 && unsafe == nil; urls = urls[1:] {
+			text, err := a.initStore(ctx, urls[0], f, &j)
+			if text == "" {
+				return err
+			}
+			proofs, unsafe = proofs+"\n"+text, err
+		}
+		return nil
+	}
+	if counters != "" || len(f.owns) > 0 { // the scope needs the store
+		if err := prove(); err != nil {
+			return err
+		}
+		head, proofs = head+proofs, ""
+		if unsafe != nil && len(f.owns) > 0 {
+			return errors.Join(a.say(j, head), unsafe)
+		}
+	}
+	iss, err := a.openIssuer(ctx)
+	if err != nil {
+		return cmp.Or(unsafe, err) // an unsafe store is the reason
+	}
+	if scope != "" {
+		text, err := a.initScope(ctx, iss, f, &j)
+		if err != nil {
+			return err
+		}
+		head += "\n" + text
+	}
+	if err := prove(); err != nil {
+		return err
+	}
+	if j.Notes, err = a.versionNotes(ctx, counters, j.URL); err != nil {
+		return errors.Join(err, unsafe)
+	}
+	if !a.quiet && !a.json {
+		for _, n := range j.Notes {
+			fmt.Fprintf(a.stderr, "s3fence: note: %s\n", n)
+		}
+	}
+	return errors.Join(a.say(j, head+proofs), unsafe)
+}
+
+// initIssuer creates the issuer's table or folder, if it needs one.
+func (a *app) initIssuer(ctx context.Context, j *initJSON) (text string, err error) {
+	l, err := a.openLocal()
+	if err != nil {
+		return "", err
+	}
+	if j.Issuer, err = a.issuerURL(); err != nil {
+		return "", err
+	}
+	switch {
+	case l != nil:
+		return "folder " + strings.TrimPrefix(j.Issuer, "local:") + ": ready", nil
+	case strings.HasPrefix(j.Issuer, "s3://"):
+		return "counters in " + j.Issuer, nil
+	}
+	client, table, err := a.dynamoDB(ctx)
+	if err != nil {
+		return "", err
+	}
+	d, created, err := issuer.InitDynamoDB(ctx, client, table)
+	if err != nil {
+		return "", err
+	}
+	a.issuing.opened, j.CreatedTable = d, created
+	return fmt.Sprintf("table %s: %s", table, createdOrExists(created)), nil
+}
+
+// initStore proves the store at url, unless that was done. If it reaches a verdict, it returns
+// a text, with or without an error.
+func (a *app) initStore(ctx context.Context, url string, f initFlags, j *initJSON) (text string, err error) {
+	how := f.how
+	how.Quick, how.TimeLimited = true, !how.Quick
+	if d, when, ok := a.proven(ctx, url, how.TimeLimited); ok && (len(f.owns) == 0 || d.LimitedWrites || len(d.LimitedWritesFailed) > 0) {
+		j.URL, j.Verdict, j.Limits, j.timeLimitedJSON, j.Proven = url, d.Verdict, d.Limits, d.timeLimitedJSON, when
+		return a.provenText(d, when), nil
+	}
+	d, err := a.prove(ctx, url, how, true, func(probe.Check) error { return nil })
+	if err != nil && d.Verdict == "" {
+		return "", err
+	}
+	text = "store " + strings.TrimSpace(d.text())
+	if len(d.Failed) == 0 && guard.ReasonOf(err) == guard.ErrIssuerMismatch { // the profile is another issuer's
+		proven, perr := a.isProven(ctx, d)
+		if perr != nil {
+			return "", errors.Join(perr, err)
+		}
+		if proven {
+			text, err = text+"\nalready proven by another issuer; its profile is kept", nil
+		}
+	}
+	j.URL, j.Verdict, j.Limits, j.timeLimitedJSON, j.Saved = d.URL, d.Verdict, d.Limits, d.timeLimitedJSON, d.Saved
+	return text, err
+}
+
+// initScope creates the scope, and says what kind it is.
+func (a *app) initScope(ctx context.Context, iss scopeMaker, f initFlags, j *initJSON) (string, error) {
+	if len(f.owns) > 0 {
+		return a.initExclusive(ctx, iss, f, j)
+	}
+	id, created, err := iss.CreateScope(ctx, j.Scope)
+	if err != nil {
+		return "", err
+	}
+	j.IssuerID, j.CreatedScope, j.Home = id.String(), created, a.home()
+	kind := "it is shared: many writers may work at once, and a delete leaves a tombstone; for a job that owns a folder, see --exclusive"
+	if j.Home != "" {
+		kind = exclusiveMeans
+	}
+	return fmt.Sprintf("scope %s: %s, issuer id %s\n%s", j.Scope, createdOrExists(created), id, kind), nil
+}
+
+// versionNotes returns a note for the issuer's bucket and for the proven bucket if they
+// keep versions. Such buckets retain every replaced version of s3fence's own objects.
+func (a *app) versionNotes(ctx context.Context, counters, url string) (notes []string, err error) {
+	var proven string
+	if url != "" {
+		if proven, _, err = parseURL(url); err != nil {
+			return nil, err
+		}
+	}
+	for _, bucket := range slices.Compact([]string{counters, proven}) {
+		if bucket == "" {
+			continue
+		}
+		s, err := a.openStore(ctx, bucket)
+		if err != nil {
+			return nil, err
+		}
+		if set, err := s.store.Settings(ctx); err != nil || set.Versioning != guard.VersioningOn {
+			continue // unreadable settings are not an error
+		}
+		what := "each claim of a scope"
+		if bucket == counters {
+			what = "each token, and each heartbeat of a lease whose holder may not delete versions,"
+		}
+		notes = append(notes, fmt.Sprintf("s3://%s keeps versions: %s leaves one; s3fence policy --lifecycle prints rules that remove the old ones", bucket, what))
+	}
+	return notes, nil
+}
+
+func createdOrExists(created bool) string {
+	if created {
+		return "created"
+	}
+	return "already exists"
+}

@@ -1,0 +1,131 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/issuer"
+)
+
+const exclusiveMeans = "it is exclusive: it has one owner at a time, its deletes are real, and it writes only under its own prefixes"
+
+// exclusiveJSON is what init prints about an exclusive scope.
+type exclusiveJSON struct {
+	Home       string   `json:"home,omitempty"`
+	Owns       []string `json:"owns,omitempty"`
+	Converted  bool     `json:"converted,omitempty"`
+	Tombstones int64    `json:"tombstones_removed,omitempty"`
+	// Quiet is when the next owner can begin, if it has to wait.
+	Quiet time.Time `json:"quiet,omitzero"`
+}
+
+// exclusiveStores gives a new exclusive scope its home, and adds the buckets that it needs proven
+// to urls. counters is the issuer's bucket, if it has one.
+func (a *app) exclusiveStores(ctx context.Context, urls, owns []string, counters string) ([]string, error) {
+	var buckets []string
+	for _, u := range slices.Concat(urls, owns) {
+		bucket, _, err := parseURL(u)
+		if err != nil {
+			return nil, err
+		}
+		buckets = append(buckets, bucket)
+	}
+	if a.home() == "" {
+		a.issuing.home = "s3://" + buckets[len(urls)] + "/" // --root takes precedence
+	}
+	root, _, err := a.root(buckets[len(urls)])
+	if err != nil {
+		return nil, err
+	}
+	if vouched, err := a.noProfile(); err != nil || vouched {
+		return urls, err
+	}
+	// The counter's bucket comes first, since saving any profile takes a token.
+	seen := slices.Clone(buckets[:len(urls)])
+	for _, bucket := range slices.Concat(buckets, []string{root, counters}) {
+		if bucket == "" || slices.Contains(seen, bucket) {
+			continue
+		}
+		s, err := a.openStore(ctx, bucket)
+		if err != nil {
+			return nil, err
+		}
+		if s.endpoint != localEndpoint && s.endpoint != awsEndpoint {
+			urls, seen = append(urls, "s3://"+bucket), append(seen, bucket)
+		}
+	}
+	if i := slices.Index(seen, counters); i > 0 {
+		urls[0], urls[i] = urls[i], urls[0]
+	}
+	return urls, nil
+}
+
+func (a *app) initExclusive(ctx context.Context, iss scopeMaker, f initFlags, j *initJSON) (string, error) {
+	o := issuer.ExclusiveOptions{
+		Owner: owner(),
+		Guard: func(ctx context.Context, url string) (*guard.Guard, error) {
+			bucket, _, err := parseURL(url)
+			if err != nil {
+				return nil, err
+			}
+			return a.openGuard(ctx, bucket)
+		},
+		Confirm: func(ctx context.Context) error {
+			if f.yes {
+				return nil
+			}
+			return a.confirm(ctx, "scope "+j.Scope+" is shared and in use. Converting it can't be undone, and is safe only if all its writers are stopped.\n",
+				"scope "+j.Scope+" is shared and in use; stop all its writers, then convert it with --yes")
+		},
+	}
+	var err error
+	if o.Owns, err = ownedURLs(f.owns); err != nil {
+		return "", err
+	}
+	g, err := o.Guard(ctx, o.Owns[0])
+	if err != nil {
+		return "", err
+	}
+	r, err := issuer.InitExclusive(ctx, g, iss, j.Scope, o)
+	if err != nil {
+		return "", err
+	}
+	j.IssuerID, j.CreatedScope = r.Fence.Issuer.String(), r.Created
+	j.exclusiveJSON = exclusiveJSON{Home: g.Home(), Owns: r.Fence.Owns, Converted: r.Converted, Tombstones: r.Tombstones}
+	state := createdOrExists(r.Created)
+	if r.Converted {
+		state = "converted"
+	}
+	text := fmt.Sprintf("scope %s: %s, issuer id %s\n%s\nit owns %s", j.Scope, state, j.IssuerID, exclusiveMeans, printable(strings.Join(j.Owns, ", ")))
+	switch {
+	case r.Tombstones > 0:
+		text += "\nremoved " + count(r.Tombstones, "tombstone")
+	case r.Fence.Quiet.After(r.Fence.Date):
+		j.Quiet = r.Fence.Quiet.UTC()
+		text += "\n" + nextOwnerWaits(j.Quiet)
+	}
+	return text, nil
+}
+
+func nextOwnerWaits(until time.Time) string {
+	return "its next owner waits until " + until.Format(time.RFC3339) + ", when no earlier request can be applied any more"
+}
+
+// ownedURLs returns the values of --exclusive as the store writes them.
+func ownedURLs(values []string) (urls []string, err error) {
+	for _, u := range values {
+		bucket, prefix, err := parseURL(u)
+		if err != nil {
+			return nil, err
+		}
+		if strings.Contains(prefix, "*") {
+			return nil, usagef("--exclusive %s: a prefix has no wildcards; name the folder", printable(u))
+		}
+		urls = append(urls, "s3://"+bucket+"/"+slashed(prefix))
+	}
+	return urls, nil
+}
