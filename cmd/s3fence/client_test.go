@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"strings"
 	"time"
@@ -17,10 +18,13 @@ import (
 // reads all settings from its environment.
 const clientVariable = "S3FENCE_TEST_CLIENT"
 
-// client runs PUT URL TEXT, GET URL, RM URL, UNTAG URL, LS URL or SLEEP, and prints the
-// result.
+// client runs PUT URL TEXT, GET URL, RM URL, UNTAG URL, LS URL, SLEEP or FETCH HTTP-URL, and
+// prints the result.
 func client(args []string) int {
 	ctx := context.Background()
+	if len(args) == 2 && args[0] == "fetch" {
+		return printPage(ctx, args[1])
+	}
 	cfg, err := config.LoadDefaultConfig(ctx, config.WithRetryMaxAttempts(1))
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -67,6 +71,23 @@ func client(args []string) int {
 			return 1
 		}
 		args = args[2:]
+	}
+	return 0
+}
+
+func printPage(ctx context.Context, url string) int {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return 2
+	}
+	resp, err := http.DefaultClient.Do(r)
+	if err == nil {
+		defer resp.Body.Close()
+		_, err = io.Copy(os.Stdout, resp.Body)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
 	}
 	return 0
 }

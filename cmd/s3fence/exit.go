@@ -61,7 +61,8 @@ const exitCodesHelp = `Exit codes:
      18  the issuer refuses to issue a token
      19  the object exists, and --if-absent was given
      20  some source files could not be read; everything else was done
-     21  the command wrote nothing through the guard, and --require-guarded was given
+     21  the command bypassed the guard, and --require-guarded or --check-bypass was given
+     22  the guard refused writes of the command, and --fail-on-refused was given
     130  interrupted
     141  broken pipe: the reader closed the output
 

@@ -8,14 +8,11 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -28,13 +25,14 @@ type runJSON struct {
 	Exit  *int   `json:"exit,omitempty"` // CMD's
 	// Guarded is set with --guard-s3.
 	Guarded *guardedJSON `json:"guarded,omitempty"`
+	findingsJSON
 }
 
 // releaseTimeout limits the release of the lease, which otherwise expires.
 const releaseTimeout = 5 * time.Second
 
 type runFlags struct {
-	ttl, wait, grace time.Duration
+	ttl, wait, grace, timeout time.Duration
 	guard            guardFlags
 }
 
@@ -52,23 +50,30 @@ this token, each with the run's next sequence (S3FENCE_SEQUENCE), so a key may b
 written many times. Concurrent writes to one key have no order: the one with the
 lower sequence may be refused as stale.
 
+With --token, or inside a run of the same scope, run joins that owner: CMD gets its
+token, and run takes no lease.
+
 If another owner holds the lease, run exits with 17 once --wait is over and a
 heartbeat has shown that the owner is alive, which takes at most half of the owner's
 --ttl. An owner without a heartbeat for the whole --ttl is gone, and run takes over,
 however short --wait is.
 
 If the lease is lost because it was not renewed in time, CMD and all processes that
-it started get TERM, and KILL after --grace; then run exits with 17. Without --root
-there is no fence to claim, and an older owner is refused only at keys that this one
-has written.
+it started get TERM, and KILL after --grace; then run exits with 17. In a shared scope
+without --root there is no fence to claim, and an older owner is refused only at keys
+that this one has written.
+
+An exclusive scope needs no --root, and --guard-s3 guards the prefixes that it owns. If
+the former owner died while it wrote, CMD starts only when that owner's requests have
+expired, which takes up to 165 seconds.
 
 With --guard-s3, programs that don't know s3fence write under the token, too. CMD gets
 the address of an S3 endpoint on this machine in AWS_ENDPOINT_URL_S3, which the AWS SDKs
 use by default, and in S3FENCE_ENDPOINT. The endpoint guards every write: an older owner's
 write is refused with 412, PreconditionFailed. If the lease is lost, run aborts writes in
 progress before it signals CMD. At the end, run prints how many writes went through the
-endpoint. A program that uses another endpoint bypasses the guard. --only-s3 prevents
-that, and --require-guarded makes it an error.
+endpoint, and names the refused ones. A program that uses another endpoint bypasses the
+guard. --only-s3 prevents that; --require-guarded and --check-bypass make it an error.
 
 CMD and the processes below it get the signals that run gets. If a signal ends CMD, the
 others keep the lease and the endpoint for --grace, and then get KILL. Run exits with
@@ -85,8 +90,9 @@ be executed. As the first process of a container, run also reaps orphaned proces
     echo begun | s3fence put - s3://demo/status
     echo done | s3fence put - s3://demo/status'
 
-  # 4. a program in any language, whose writes to the bucket are all guarded
-  s3fence run --scope nightly/report --root s3://bucket --guard-s3 -- python nightly.py`,
+  # 4. a program in any language, whose writes are all guarded
+  s3fence init --scope nightly/report --exclusive s3://bucket/reports/
+  s3fence run --scope nightly/report --guard-s3 -- python nightly.py`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return usagef("which command? s3fence run --scope SCOPE -- CMD ARG...")
@@ -99,9 +105,11 @@ be executed. As the first process of a container, run also reaps orphaned proces
 	f.DurationVar(&r.ttl, "ttl", issuer.DefaultLeaseTTL, "how long the lease outlives its last heartbeat")
 	f.DurationVar(&r.wait, "wait", 0, "how long to wait for a lease that another owner holds; if negative, check once, without waiting for an owner that is gone")
 	f.DurationVar(&r.grace, "grace", 10*time.Second, "time between TERM and KILL when the lease is lost, or for the processes that a signalled CMD leaves")
+	f.DurationVar(&r.timeout, "timeout", 0, "if CMD could not start within this time, stop as Ctrl-C would (default: no limit)")
+	f.Bool("no-wait", false, "in an exclusive scope: exit with 17 instead of waiting until a former owner's requests have expired")
 	r.guard.add(f)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if err := r.guard.check(c.Flags()); err != nil {
+		if err := r.guard.check(); err != nil {
 			return err
 		}
 		if os.Getpid() == 1 {
@@ -113,44 +121,38 @@ be executed. As the first process of a container, run also reaps orphaned proces
 }
 
 func (a *app) run(ctx context.Context, args []string, f runFlags) error {
-	scope, err := a.needScope()
-	if err != nil {
-		return err
-	}
-	if _, given := a.setting("token"); given {
-		return usagef("run takes its own token: --token is not allowed")
-	}
 	switch {
 	case f.grace < 0:
 		return usagef("--grace %v is negative", f.grace)
+	case f.timeout < 0:
+		return usagef("--timeout %v is negative", f.timeout)
 	case f.ttl == 0: // for the library this means the default
 		return usagef("--ttl 0 is not between %v and %v", issuer.MinLeaseTTL, issuer.MaxLeaseTTL)
 	}
+	own, err := a.newTenure()
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(own.dir)
 	// Before taking the lease, so that a wrong name doesn't use up a number.
 	path, err := exec.LookPath(args[0])
 	if err != nil {
 		return notRun(err)
 	}
-	sequence, remove, err := newSequence()
-	if err != nil {
+	cmd := exec.Command(path, args[1:]...)
+	cmd.Args[0] = args[0]
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+
+	if err := a.beginTenure(ctx, own, f); err != nil {
+		a.endTenure(ctx, own, f)
+		if errors.Is(err, context.Canceled) {
+			return fmt.Errorf("interrupted, %s was not started: %w", args[0], err)
+		}
 		return err
 	}
-	defer remove()
-	lease, err := a.lease(ctx, scope, f)
-	if errors.Is(err, context.Canceled) {
-		return fmt.Errorf("interrupted, %s was not started: %w", args[0], err)
-	}
-	if err != nil {
-		return err
-	}
-	j := runJSON{Op: "run", Scope: scope, Token: lease.Token().Number()}
-	code, err := a.runGuarded(ctx, lease, sequence, path, args, f, &j)
-	// ctx may have ended: Ctrl-C cancels it.
-	rctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
-	defer cancel()
-	if rerr := lease.Release(rctx); rerr != nil {
-		a.log.WarnContext(ctx, "the lease was not released; it will expire", "after", f.ttl, "error", rerr)
-	}
+	j := runJSON{Op: "run", Scope: own.scope, Token: own.token.Number()}
+	code, err := a.runGuarded(ctx, own, cmd, f, &j)
+	a.endTenure(ctx, own, f)
 	j.Outcome = "done"
 	if err != nil && j.Exit == nil {
 		j.failure = newFailure(err)
@@ -176,22 +178,26 @@ func notRun(err error) error {
 }
 
 // runGuarded is runHolding, with an endpoint for the command if requested.
-func (a *app) runGuarded(ctx context.Context, lease *issuer.Lease, sequence, path string, args []string, f runFlags, j *runJSON) (code int, err error) {
-	if !f.guard.on {
-		return a.runHolding(ctx, lease, sequence, path, args, f, nil, nil)
-	}
-	e, env, err := a.guarding(ctx, lease.Token(), sequence, f.guard)
+func (a *app) runGuarded(ctx context.Context, own *tenure, cmd *exec.Cmd, f runFlags, j *runJSON) (code int, err error) {
+	env, err := a.childEnv(own)
 	if err != nil {
 		return 0, err
 	}
-	code, err = a.runHolding(ctx, lease, sequence, path, args, f, e, env)
+	if cmd.Env = env; !f.guard.on {
+		return a.runHolding(ctx, own, cmd, f, nil)
+	}
+	e, err := a.guarding(ctx, own, &env, f.guard)
+	if err != nil {
+		return 0, err
+	}
+	cmd.Env = env
+	code, err = a.runHolding(ctx, own, cmd, f, e.gateway)
 	cctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
 	if cerr := e.close(cctx); cerr != nil {
 		a.log.WarnContext(ctx, "the S3 endpoint did not shut down cleanly", "error", cerr)
 	}
-	var gerr error
-	if j.Guarded, gerr = a.guarded(e, f.guard, code); err == nil && gerr != nil {
+	if gerr := a.reportGuarded(ctx, e, f.guard, err == nil && code == 0, j); gerr != nil {
 		j.Exit, err = &code, gerr
 		j.failure = newFailure(err)
 	}
@@ -199,29 +205,17 @@ func (a *app) runGuarded(ctx context.Context, lease *issuer.Lease, sequence, pat
 }
 
 // runHolding runs the command while the lease is held. It returns the command's
-// exit code, or an error if the lease was lost.
-func (a *app) runHolding(ctx context.Context, lease *issuer.Lease, sequence, path string, args []string, f runFlags, e *endpoint, more []string) (int, error) {
-	env, err := a.childEnv(lease.Token(), sequence)
-	if err != nil {
-		return 0, err
-	}
-	if e != nil {
-		env = withGuard(env, more, f.guard.only)
-	}
-	cmd := exec.Command(path, args[1:]...)
-	cmd.Args[0] = args[0]
-	cmd.Env = env
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-
+// exit code, or an error if the lease was lost. gw may be nil.
+func (a *app) runHolding(ctx context.Context, own *tenure, cmd *exec.Cmd, f runFlags, gw *gateway.Gateway) (int, error) {
 	signals := make(chan os.Signal, 64)
 	signal.Notify(signals, forwarded()...)
 	defer signal.Stop(signals)
-	p, err := start(cmd, "S3FENCE_SEQUENCE="+sequence)
+	p, err := start(cmd, runVariable+"="+own.dir)
 	if err != nil {
 		return 0, notRun(err)
 	}
 	defer p.close()
-	lost, ended := lease.Context().Done(), p.ended
+	lost, ended := own.held.Done(), p.ended
 	var loss error
 	var grace, look <-chan time.Time
 	code := 0
@@ -231,13 +225,13 @@ func (a *app) runHolding(ctx context.Context, lease *issuer.Lease, sequence, pat
 			p.signal(s)
 		case <-lost:
 			lost = nil
-			loss = context.Cause(lease.Context())
+			loss = context.Cause(own.held)
 			a.log.WarnContext(ctx, "lease lost: terminating the command", "grace", f.grace, "error", loss)
-			if e != nil {
+			if gw != nil {
 				// Stop the gateway before signalling the command, which could write once
 				// more.
 				sctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
-				if err := e.gateway.Stop(sctx, loss); err != nil {
+				if err := gw.Stop(sctx, loss); err != nil {
 					a.log.WarnContext(ctx, "writes in progress did not finish in time", "error", err)
 				}
 				cancel()
@@ -271,44 +265,6 @@ func (a *app) runHolding(ctx context.Context, lease *issuer.Lease, sequence, pat
 			look = time.After(50 * time.Millisecond)
 		}
 	}
-}
-
-// childEnv is the environment of the command: our own, and our flags as variables.
-func (a *app) childEnv(tok guard.Token, sequence string) ([]string, error) {
-	set := map[string]string{
-		"S3FENCE_TOKEN": tok.String(), "S3FENCE_SCOPE": tok.Scope(), "S3FENCE_SEQUENCE": sequence,
-	}
-	for flag, env := range map[string]string{
-		"issuer": "S3FENCE_ISSUER", "root": "S3FENCE_ROOT",
-		"endpoint-url": "AWS_ENDPOINT_URL_S3", "dynamodb-endpoint-url": "AWS_ENDPOINT_URL_DYNAMODB",
-		"region": "AWS_REGION", "profile": "AWS_PROFILE",
-	} {
-		if v, fromFlag := a.setting(flag); fromFlag {
-			set[env] = v
-		}
-	}
-	if a.skipProfile {
-		set["S3FENCE_NO_PROFILE"] = "1"
-	}
-	// Empty if a flag of ours overrides our variable. Absolute, since the command may
-	// change directory.
-	dir, err := a.localDir()
-	if err == nil && dir != "" {
-		dir, err = filepath.Abs(dir)
-	}
-	if err != nil {
-		return nil, err
-	}
-	set["S3FENCE_LOCAL"] = dir
-	env := slices.DeleteFunc(os.Environ(), func(kv string) bool {
-		name, _, _ := strings.Cut(kv, "=")
-		_, ours := set[name]
-		return ours
-	})
-	for k, v := range set {
-		env = append(env, k+"="+v)
-	}
-	return env, nil
 }
 
 // fromRun sets the sequence to the next one of the surrounding run, unless a flag

@@ -3,9 +3,12 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/user"
+	"path/filepath"
 	"strconv"
+	"time"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer"
@@ -18,51 +21,160 @@ func (f issueFunc) Issue(ctx context.Context, scope string) (guard.Token, error)
 	return f(ctx, scope)
 }
 
-// lease acquires the lease and claims the scope with its token.
-func (a *app) lease(ctx context.Context, scope string, f runFlags) (*issuer.Lease, error) {
-	leases, err := a.openLeases(ctx)
-	if err != nil {
-		return nil, err
-	}
-	// A signal ends the wait for the lease, but CMD keeps the lease while it shuts down.
-	lctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(ctx, cancel)
-	var lease *issuer.Lease
-	opts := issuer.LeaseOptions{Owner: owner(), TTL: f.ttl, Wait: f.wait, Logger: a.log}
-	acquire := issueFunc(func(ctx context.Context, scope string) (guard.Token, error) {
-		lease, err = issuer.Acquire(ctx, leases, scope, opts)
-		if err != nil {
-			return guard.Token{}, err
+// A tenure is what a run has of its scope: a token, and the lease unless it joins an owner.
+type tenure struct {
+	scope    string
+	token    guard.Token
+	dir      string // the run's private folder
+	sequence string // the file that counts the writes under the token
+
+	lease *issuer.Lease
+	held  context.Context // ends when the lease is lost
+
+	// With a root, the scope is claimed through this bucket, guard and session.
+	bucket  string
+	guard   *guard.Guard
+	session *guard.Session
+	owns    []string // the prefixes of an exclusive scope
+}
+
+// newTenure finds the scope, and the token if the run joins an owner: that of --token, or a
+// surrounding run of the scope. It sends no request.
+func (a *app) newTenure() (o *tenure, err error) {
+	o = &tenure{token: a.runToken, held: context.Background()}
+	if text, given := a.setting("token"); given {
+		if o.token, err = a.readGiven(text); err != nil {
+			return nil, err
 		}
-		return lease.Token(), nil
-	})
-	bucket, _, err := a.root("")
-	switch {
-	case err != nil:
-	case bucket == "":
-		if _, err = acquire(lctx, scope); err == nil {
-			a.log.WarnContext(ctx, "the scope is not claimed: an older owner can still write keys that this one does not write; give --root", "scope", scope)
-		}
-	default:
-		var g *guard.Guard
-		if g, err = a.openGuard(ctx, bucket); err == nil {
-			opts.Claimed = g.Claimed
-			_, err = g.OpenSession(lctx, acquire, scope, nil)
+		if scope, given := a.setting("scope"); given && scope != o.token.Scope() {
+			return nil, usagef("--token is of scope %s, but --scope is %s", o.token.Scope(), scope)
 		}
 	}
-	if !stop() && err == nil {
-		err = ctx.Err()
+	if o.scope = o.token.Scope(); o.token.IsZero() {
+		if o.scope, err = a.needScope(); err != nil {
+			return nil, err
+		}
 	}
+	// Absolute, since the command may change directory.
+	tmp, err := filepath.Abs(os.TempDir())
 	if err == nil {
-		return lease, nil
+		o.dir, err = os.MkdirTemp(tmp, "s3fence-run-") // 0700
 	}
-	cancel()
-	if lease != nil {
-		rctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
-		defer cancel()
-		err = errors.Join(err, lease.Release(rctx))
+	if err != nil {
+		return nil, fmt.Errorf("create the run's private folder, see TMPDIR: %w", err)
 	}
-	return nil, err
+	if o.sequence = a.runs().Get(o.token.String()); o.sequence == "" && !a.runToken.IsZero() {
+		o.sequence = a.getenv("S3FENCE_SEQUENCE")
+	}
+	if o.sequence == "" {
+		o.sequence = filepath.Join(o.dir, "sequence")
+		if err := os.WriteFile(o.sequence, sequenceText(0), 0o600); err != nil {
+			return nil, errors.Join(err, os.RemoveAll(o.dir))
+		}
+	}
+	return o, nil
+}
+
+// beginTenure acquires the lease, unless the run joins an owner, and claims the scope with the
+// token. In an exclusive scope it returns when no request of a former owner can land any more.
+func (a *app) beginTenure(ctx context.Context, o *tenure, f runFlags) (err error) {
+	// A signal or --timeout ends the waits, but CMD keeps the lease while it shuts down.
+	waiting, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stops := []func() bool{context.AfterFunc(ctx, cancel)}
+	if f.timeout > 0 {
+		stops = append(stops, time.AfterFunc(f.timeout, func() {
+			a.log.WarnContext(ctx, "--timeout has expired", "timeout", f.timeout)
+			cancel()
+		}).Stop)
+	}
+	err = a.claimScope(waiting, o, f)
+	for _, stop := range stops {
+		if !stop() && err == nil {
+			err = context.Canceled
+		}
+	}
+	if loss := context.Cause(o.held); errors.Is(loss, guard.ErrLeaseLost) {
+		return loss
+	}
+	return err
+}
+
+func (a *app) claimScope(ctx context.Context, o *tenure, f runFlags) (err error) {
+	if err := a.findHome(ctx); err != nil {
+		return err
+	}
+	if o.bucket, _, err = a.root(""); err != nil {
+		return err
+	}
+	if o.bucket == "" && f.guard.on && len(f.guard.buckets) == 0 {
+		return usagef("--guard-s3 needs --guard-bucket s3://BUCKET/PREFIX, or --root s3://BUCKET: what may the command write?")
+	}
+	var claimed func(context.Context, string) (*guard.Record, error)
+	if o.bucket != "" {
+		if o.guard, err = a.openGuard(ctx, o.bucket); err != nil {
+			return err
+		}
+		claimed = o.guard.Claimed
+	}
+	if a.home() != "" {
+		claimed = func(ctx context.Context, scope string) (*guard.Record, error) {
+			fence, err := o.guard.ExclusiveScope(ctx, a.home(), scope)
+			if err != nil {
+				return nil, err
+			}
+			o.owns = fence.Owns
+			return fence.Claim(), nil
+		}
+	}
+	acquire := issueFunc(func(ctx context.Context, scope string) (guard.Token, error) {
+		leases, err := a.openLeases(ctx)
+		if err == nil {
+			o.lease, err = issuer.Acquire(ctx, leases, scope, issuer.LeaseOptions{Owner: owner(), TTL: f.ttl, Wait: f.wait, Logger: a.log, Claimed: claimed})
+		}
+		if err == nil {
+			o.token, o.held = o.lease.Token(), o.lease.Context()
+		}
+		return o.token, err
+	})
+	switch {
+	case !o.token.IsZero():
+		if a.home() != "" && f.guard.on {
+			_, err = claimed(ctx, o.scope)
+		}
+	case o.guard == nil:
+		if _, err = acquire(ctx, o.scope); err == nil {
+			a.log.WarnContext(ctx, "the scope is not claimed: an older owner can still write keys that this one does not write; give --root", "scope", o.scope)
+		}
+	case a.home() != "": // one reading of the fence serves the lease and the claim
+		_, err = acquire(ctx, o.scope)
+	default:
+		_, err = o.guard.Issue(ctx, acquire, o.scope)
+	}
+	if err != nil || o.guard == nil {
+		return err
+	}
+	if o.lease != nil {
+		ctx = o.held
+	}
+	opts := guard.SessionOptions{Next: sequenceIn(o.sequence)}
+	if o.session, err = o.guard.ResumeSession(ctx, o.token, &opts); o.lease == nil && errors.Is(err, guard.ErrReplayed) {
+		opts.NoClaim = true // the owner that we join has claimed it
+		o.session, err = o.guard.ResumeSession(ctx, o.token, &opts)
+	}
+	return err
+}
+
+// endTenure releases what the run holds.
+func (a *app) endTenure(ctx context.Context, o *tenure, f runFlags) {
+	a.release(ctx) // before the lease, or a standby would find the permits, and wait
+	// ctx may have ended: Ctrl-C cancels it.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+	defer cancel()
+	if o.lease != nil {
+		if err := o.lease.Release(ctx); err != nil {
+			a.log.WarnContext(ctx, "the lease was not released; it will expire", "after", f.ttl, "error", err)
+		}
+	}
 }
 
 // owner names the holder of the lease in messages.

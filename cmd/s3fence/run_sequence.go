@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -38,24 +37,6 @@ func (a *app) sequence(ctx context.Context) (int64, error) {
 		err = fmt.Errorf("%w: the run has ended, or the file was removed", err)
 	}
 	return 0, fmt.Errorf("take the run's next sequence from %s: %w: start a new run, or give --sequence", name, err)
-}
-
-// newSequence creates a sequence file in a private folder. remove removes it.
-func newSequence() (name string, remove func(), err error) {
-	dir, err := os.MkdirTemp("", "s3fence-run-") // 0700
-	if err != nil {
-		return "", nil, fmt.Errorf("create the run's private folder, see TMPDIR: %w", err)
-	}
-	remove = func() { _ = os.RemoveAll(dir) }
-	// Absolute, since the command may change directory.
-	if dir, err = filepath.Abs(dir); err == nil {
-		name = filepath.Join(dir, "sequence")
-		err = os.WriteFile(name, sequenceText(0), 0o600)
-	}
-	if err != nil {
-		remove()
-	}
-	return name, remove, err
 }
 
 func nextSequence(ctx context.Context, name string) (n int64, err error) {

@@ -1,0 +1,42 @@
+package main
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/credentials"
+)
+
+// A bucket in another region is read with a signature for that region.
+func TestOtherBucketsRegion(t *testing.T) {
+	store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-Amz-Bucket-Region", "eu-west-1")
+		if !strings.Contains(r.Header.Get("Authorization"), "/eu-west-1/s3/") {
+			w.WriteHeader(http.StatusMovedPermanently)
+		}
+	}))
+	defer store.Close()
+	a := &app{getenv: func(string) string { return "" }, aws: &aws.Config{
+		Region: "us-east-1", BaseEndpoint: &store.URL, Credentials: credentials.NewStaticCredentialsProvider("key", "secret", ""),
+	}}
+	a.command()
+	open, err := a.otherBuckets(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, err := open(t.Context(), "far")
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp, err := b.Forward.RoundTrip(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/k", nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		t.Errorf("status %d", resp.StatusCode)
+	}
+}

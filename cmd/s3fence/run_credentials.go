@@ -1,0 +1,178 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/subtle"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/config"
+
+	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/guard"
+)
+
+// secretVariables are where SDKs find credentials, besides profiles.
+var secretVariables = []string{
+	"AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY", "AWS_SECRET_ACCESS_KEY", "AWS_SECRET_KEY", "AWS_SESSION_TOKEN", "AWS_SECURITY_TOKEN",
+	"AWS_CREDENTIAL_EXPIRATION", "AWS_ROLE_ARN", "AWS_WEB_IDENTITY_TOKEN_FILE",
+	"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI", "AWS_CONTAINER_AUTHORIZATION_TOKEN",
+	"AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
+}
+
+// giveCredentials sees to it that the command signs with credentials that the endpoint at url
+// knows: run, which only the endpoint accepts, or ours. It returns nil unless it lends ours.
+// dir is a private folder.
+func (a *app) giveCredentials(ctx context.Context, env *environ, url, dir string, run gateway.Key, only bool) (*lender, error) {
+	env.set(run.Access, "S3FENCE_ACCESS_KEY_ID")
+	env.set(run.Secret, "S3FENCE_SECRET_ACCESS_KEY")
+	if only {
+		env.unset("AWS_PROFILE", "AWS_DEFAULT_PROFILE")
+		env.set(os.DevNull, "AWS_SHARED_CREDENTIALS_FILE", "AWS_CONFIG_FILE")
+		env.set("true", "AWS_EC2_METADATA_DISABLED")
+	}
+	if only || a.local != nil || a.noSign {
+		env.unset(secretVariables...)
+		env.set(run.Access, "AWS_ACCESS_KEY_ID")
+		env.set(run.Secret, "AWS_SECRET_ACCESS_KEY")
+		return nil, nil
+	}
+	cfg, err := a.awsConfig(ctx)
+	if err != nil {
+		return nil, err
+	}
+	l := &lender{source: cfg.Credentials, password: rand.Text(), log: a.log}
+	creds, err := l.current(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("%w: read the credentials: %w", guard.ErrNotSent, err)
+	}
+	if creds.Source == config.CredentialsSourceName {
+		return l, nil // the command finds them in its environment
+	}
+	env.unset(secretVariables...)
+	if env.get("AWS_PROFILE") != "" {
+		env.unset("AWS_DEFAULT_PROFILE") // which boto3 would prefer
+	}
+	if strings.HasPrefix(creds.Source, "SharedConfigCredentials") {
+		return l, nil // or in its profile
+	}
+	// Any other source would give the command keys of its own.
+	file := filepath.Join(dir, "authorization")
+	env.set(url+credentialsPath, "AWS_CONTAINER_CREDENTIALS_FULL_URI")
+	env.set(l.password, "AWS_CONTAINER_AUTHORIZATION_TOKEN")
+	env.set(file, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE") // clients know one or the other
+	if err := os.WriteFile(file, []byte(l.password), 0o600); err != nil {
+		return nil, err
+	}
+	return l, hideProfileCredentials(env, dir)
+}
+
+// underOnlyS3 reports whether this process has only the credentials of a run's endpoint.
+func (a *app) underOnlyS3() bool {
+	key := a.getenv("S3FENCE_ACCESS_KEY_ID")
+	return key != "" && key == a.getenv("AWS_ACCESS_KEY_ID")
+}
+
+// credentialsPath is where the endpoint serves credentials. No bucket has this name.
+const credentialsPath = "/-/credentials"
+
+const (
+	// Credentials are renewed renewBefore they expire, so that a client does not begin a request
+	// with some that are about to, but at most once in renewEvery.
+	renewBefore, renewEvery = 5 * time.Minute, 30 * time.Second
+	// maxLent is how many generations of credentials the endpoint accepts.
+	maxLent = 256
+)
+
+// A lender serves our credentials to the command, by the protocol of ECS and EKS containers,
+// and remembers them for the endpoint.
+type lender struct {
+	source   aws.CredentialsProvider
+	password string
+	log      *slog.Logger
+
+	mu      sync.Mutex
+	lent    []aws.Credentials // the newest last
+	renewed time.Time
+}
+
+// current returns the newest credentials.
+func (l *lender) current(ctx context.Context) (aws.Credentials, error) {
+	l.mu.Lock()
+	var last aws.Credentials
+	if n := len(l.lent); n > 0 {
+		last = l.lent[n-1]
+	}
+	cache, ok := l.source.(*aws.CredentialsCache)
+	if ok && last.CanExpire && time.Until(last.Expires) < renewBefore && time.Since(l.renewed) > renewEvery {
+		l.renewed = time.Now()
+		cache.Invalidate()
+	}
+	l.mu.Unlock()
+	creds, err := l.source.Retrieve(ctx)
+	if err != nil {
+		if last.HasKeys() && !last.Expired() {
+			return last, nil
+		}
+		return creds, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lent = slices.DeleteFunc(l.lent, func(c aws.Credentials) bool { return c.AccessKeyID == creds.AccessKeyID })
+	l.lent = append(l.lent[max(0, len(l.lent)+1-maxLent):], creds)
+	return creds, nil
+}
+
+// lookup is gateway.Options.LookupKey. A client that asks the instance's metadata itself gets
+// the same credentials as we do, perhaps sooner.
+func (l *lender) lookup(ctx context.Context, access string) (gateway.Key, bool) {
+	l.mu.Lock()
+	i := slices.IndexFunc(l.lent, func(c aws.Credentials) bool { return c.AccessKeyID == access })
+	var c aws.Credentials
+	if i >= 0 {
+		c = l.lent[i]
+	}
+	l.mu.Unlock()
+	if i < 0 {
+		c, _ = l.current(ctx) // without any, the key is unknown
+	}
+	return gateway.Key{Access: c.AccessKeyID, Secret: c.SecretAccessKey, Session: c.SessionToken}, c.HasKeys() && c.AccessKeyID == access
+}
+
+// before serves the credentials, and leaves all other requests to next.
+func (l *lender) before(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != credentialsPath {
+			next.ServeHTTP(w, r)
+			return
+		}
+		if subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte(l.password)) != 1 {
+			http.Error(w, "s3fence gives credentials only for AWS_CONTAINER_AUTHORIZATION_TOKEN", http.StatusForbidden)
+			return
+		}
+		c, err := l.current(r.Context())
+		if err != nil {
+			l.log.WarnContext(r.Context(), "the credentials could not be renewed", "error", err)
+			http.Error(w, "s3fence could not renew its credentials; its log has the reason", http.StatusServiceUnavailable)
+			return
+		}
+		if !c.CanExpire {
+			c.Expires = time.Now().Add(time.Hour) // clients require a time
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(map[string]string{
+			"AccessKeyId": c.AccessKeyID, "SecretAccessKey": c.SecretAccessKey, "Token": c.SessionToken,
+			"Expiration": c.Expires.UTC().Format(time.RFC3339), "AccountId": c.AccountID,
+		})
+	})
+}

@@ -1,0 +1,108 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+)
+
+// guardedJSON is the summary of the requests to an endpoint.
+type guardedJSON struct {
+	Writes  int64 `json:"writes"`
+	Refused int64 `json:"refused"`
+	Failed  int64 `json:"failed,omitempty"`
+	Reads   int64 `json:"reads"`
+}
+
+// findingsJSON is what run found wrong with the writes of its command. The lists have at most
+// maxFindings entries.
+type findingsJSON struct {
+	RefusedWrites []refusedWriteJSON `json:"refused_writes,omitempty"`
+	Bypassed      int64              `json:"bypassed,omitempty"`
+	BypassedURLs  []string           `json:"bypassed_urls,omitempty"`
+}
+
+type refusedWriteJSON struct {
+	URL       string `json:"url"`
+	Operation string `json:"operation"`
+	Code      string `json:"code"`
+	Error     string `json:"error"`
+}
+
+const (
+	exitUnguarded = 21 // of --require-guarded and --check-bypass
+	exitRefused   = 22 // of --fail-on-refused
+
+	maxFindings   = 1000
+	shownFindings = 10 // in text
+)
+
+// reportGuarded reports at the end of a run what went through the endpoint, and what did not.
+// It returns an error if a flag makes that the exit code, which succeeded allows.
+func (a *app) reportGuarded(ctx context.Context, e *runEndpoint, f guardFlags, succeeded bool, j *runJSON) error {
+	j.Guarded = e.counts.json()
+	a.note("%s", j.Guarded)
+
+	writes, more := e.gateway.Refused()
+	refused := int64(len(writes) + more)
+	for i, w := range writes {
+		r := refusedWriteJSON{"s3://" + w.Bucket + "/" + w.Key, w.Operation, w.Code, w.Message}
+		if j.RefusedWrites = append(j.RefusedWrites, r); i < shownFindings {
+			a.note("refused: %s %s: %s", r.Operation, r.URL, r.Code)
+		}
+	}
+	a.noteMore(refused)
+
+	var err error
+	if f.checking {
+		err = e.findBypassed(ctx, &j.findingsJSON)
+		for _, url := range j.BypassedURLs[:min(len(j.BypassedURLs), shownFindings)] {
+			a.note("written around the guard: %s", url)
+		}
+		a.noteMore(j.Bypassed)
+	}
+	switch {
+	case !succeeded:
+		if err != nil && ctx.Err() == nil {
+			a.log.WarnContext(ctx, "the check is incomplete", "error", err)
+		}
+		return nil
+	case j.Bypassed > 0:
+		return &exitError{fmt.Errorf("%s written around the guard: %s", counted(j.Bypassed, "object"), whichEndpoint), exitUnguarded}
+	case refused > 0 && f.failRefused:
+		return &exitError{fmt.Errorf("the command succeeded, but the guard refused %s, first: %s", counted(refused, "write"), writes[0].Message), exitRefused}
+	case err != nil || j.Guarded.Writes > 0 || j.Guarded.Refused > 0:
+		return err
+	}
+	why := "the command wrote nothing through the guarded endpoint: " + whichEndpoint
+	if j.Guarded.Failed > 0 {
+		why = "none of the command's writes through the guarded endpoint succeeded"
+	}
+	if f.require {
+		return &exitError{errors.New(why), exitUnguarded}
+	}
+	a.log.WarnContext(ctx, why)
+	return nil
+}
+
+const whichEndpoint = "did it use another endpoint or another S3 client? See AWS_ENDPOINT_URL_S3 and S3FENCE_ENDPOINT in its environment"
+
+// note prints a line of the report. Standard output is the command's.
+func (a *app) note(format string, args ...any) {
+	if !a.quiet && !a.json {
+		fmt.Fprintf(a.stderr, "s3fence: %s\n", printable(fmt.Sprintf(format, args...)))
+	}
+}
+
+func (a *app) noteMore(findings int64) {
+	if findings > shownFindings {
+		a.note("and %d more; --json lists up to %d", findings-shownFindings, maxFindings)
+	}
+}
+
+func counted(n int64, what string) string {
+	if n == 1 {
+		return "1 " + what
+	}
+	return fmt.Sprintf("%d %ss", n, what)
+}
