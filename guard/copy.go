@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"context"
 	"io"
 )
@@ -44,11 +45,9 @@ func (g *Guard) Copy(ctx context.Context, tok Token, key string, from CopyFrom, 
 		return fail(err)
 	}
 	if !o.ReplaceHeaders {
-		class := o.StorageClass
+		class, acl := o.StorageClass, o.ACL
 		o.Headers = src.headers()
-		if class != "" {
-			o.StorageClass = class
-		}
+		o.StorageClass, o.ACL = cmp.Or(class, o.StorageClass), acl
 	}
 	if !o.ReplaceTags {
 		if o.Tags, err = src.tags(ctx, g); err != nil {
