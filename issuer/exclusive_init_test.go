@@ -23,7 +23,7 @@ func usedScope(t *testing.T) (*localstack.Local, issuer.ExclusiveOptions) {
 		deleted            bool
 	}{
 		{"job", "one", "out/live", false}, {"job", "one", "out/gone", true}, {"job", "one", "outside/gone", true},
-		{"other", "one", "out/foreign", true}, {"job", "two", "gone", true},
+		{"other", "one", "out/foreign", true}, {"job", "two", "gone", true}, {"job", "one", "out", true},
 	} {
 		g := guard.New(l.Store(o.bucket+"-bucket"), nil)
 		tok, err := l.Issue(t.Context(), o.scope)
@@ -87,7 +87,7 @@ func TestInitExclusiveConverts(t *testing.T) {
 		}
 		begun := time.Now()
 		r, err := initExclusive(t.Context(), l, l, o)
-		if err != nil || !r.Converted || r.Created || r.Tombstones != 2 || time.Since(begun) < 285*time.Second {
+		if err != nil || !r.Converted || r.Created || r.Tombstones != 3 || time.Since(begun) < 285*time.Second {
 			t.Fatalf("got %+v, %v after %v", r, err, time.Since(begun))
 		}
 		wantSwept(t, l)
@@ -129,7 +129,7 @@ func TestInitExclusiveResumes(t *testing.T) {
 		if _, err := initExclusive(ctx, l, l, o); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatal(err)
 		}
-		if r, err := initExclusive(t.Context(), l, l, o); err != nil || r.Tombstones != 2 {
+		if r, err := initExclusive(t.Context(), l, l, o); err != nil || r.Tombstones != 3 {
 			t.Fatalf("got %+v, %v", r, err)
 		}
 		wantSwept(t, l)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"strings"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
@@ -57,11 +58,15 @@ func (s sweep) asOwner(ctx context.Context, owner string) (removed int64, err er
 			_, err := p.g.Delete(ctx, lease.Token(), key, &guard.DeleteOptions{Absent: true})
 			return err
 		}
-		for failed, err := range pool.Run(ctx, sweepers, s.tombstones(ctx, p), func() bool { return true }, remove) {
-			if err := errors.Join(failed, err); err != nil {
-				return removed, err
+		// On MinIO a tombstone hides the folder of its name, so each pass may uncover more.
+		for before := int64(-1); before != removed; {
+			before = removed
+			for failed, err := range pool.Run(ctx, sweepers, s.tombstones(ctx, p), func() bool { return true }, remove) {
+				if err := errors.Join(failed, err); err != nil {
+					return removed, err
+				}
+				removed++
 			}
-			removed++
 		}
 	}
 	return removed, nil
@@ -71,6 +76,9 @@ func (s sweep) asOwner(ctx context.Context, owner string) (removed int64, err er
 func (s sweep) tombstones(ctx context.Context, p place) iter.Seq2[string, error] {
 	// Where the listing has no records, only objects of a tombstone's size are looked at.
 	listed := func(yield func(guard.Info, error) bool) {
+		if name := strings.TrimSuffix(p.prefix, "/"); name != "" && !yield(guard.Info{Key: name}, nil) {
+			return // the scope owns the folder's own name too
+		}
 		for info, err := range p.g.Walk(ctx, p.prefix, &guard.WalkOptions{Tombstones: true, Listed: true}) {
 			if guard.ReasonOf(err) != guard.ErrCorruptRecord && (err != nil || guard.MayBeTombstone(info.Size)) && !yield(info, err) {
 				return
