@@ -279,3 +279,21 @@ func TestStagedObjectIsRemovedAfterAFailure(t *testing.T) {
 		}
 	}
 }
+
+// Two uploads with one write id are staged at the same time, and each key gets its own bytes.
+func TestStagedUploadsWithOneWriteID(t *testing.T) {
+	m := mems3.New()
+	o := &guard.PutOptions{Stage: true, WriteID: guard.WriteID{1}}
+	a, b := strings.Repeat("a", 16*mib), strings.Repeat("b", 16*mib)
+	m.After = func(op, _ string) error {
+		if op == "complete" {
+			m.After = nil
+			mustPut(t, newGuard(m), 5, "b", b, o)
+		}
+		return nil
+	}
+	mustPut(t, newGuard(m), 5, "a", a, o)
+	if m.Body("a") != a || m.Body("b") != b {
+		t.Errorf("a holds %.1s, b holds %.1s", m.Body("a"), m.Body("b"))
+	}
+}

@@ -2,6 +2,7 @@ package guard
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"log/slog"
 )
@@ -10,6 +11,10 @@ const stagingName = "staging/"
 
 // stagingKey is where the bytes of the write are kept until they are copied to its key.
 func (w *write) stagingKey() string { return w.g.stagingKey(w.res.Record.WriteID) }
+
+// newStagingKey returns a staging key that no other upload has. The write id is not enough: the
+// files of a batch share one, and so do two runs of a write whose source has changed.
+func (w *write) newStagingKey() string { return w.stagingKey() + "-" + rand.Text() }
 
 func (g *Guard) stagingKey(id WriteID) string {
 	root := g.root

@@ -27,8 +27,8 @@ type upload struct {
 	stream *stream
 	// copied builds the object from the staged bytes; nil if nothing was staged.
 	copied *copying
-	// assembled: there may be a staged object.
-	assembled bool
+	// assembled is the key at which there may be a staged object, or "".
+	assembled string
 }
 
 // form is salted if the body is large enough, unless the store can't be trusted with parts. A
@@ -176,7 +176,7 @@ func (u *upload) sendAll(ctx context.Context, w *write, glance func(context.Cont
 		}, nil
 	})
 	if err == nil && u.aside != "" {
-		u.assembled = true
+		u.assembled = u.aside
 		u.copied, err = u.assemble(ctx, w)
 	}
 	if err == nil {
@@ -237,7 +237,7 @@ func (u *upload) choose(ctx context.Context, w *write, seen sighting) error {
 		}
 	}
 	if stage {
-		u.aside = w.stagingKey()
+		u.aside = w.newStagingKey()
 	}
 	return nil
 }
@@ -248,11 +248,10 @@ func (u *upload) close(ctx context.Context, w *write) {
 	if u.copied != nil {
 		u.copied.close(ctx, w)
 	}
-	if !u.assembled {
+	at := u.assembled
+	if u.assembled = ""; at == "" {
 		return
 	}
-	u.assembled = false
-	at := w.stagingKey()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 	defer cancel()
 	if err := w.g.Retry(ctx, func(ctx context.Context) error {
