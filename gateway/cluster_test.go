@@ -22,58 +22,58 @@ func (w *world) join(t testing.TB, o *owner, change ...func(*gateway.Options)) *
 }
 
 // TestGatewaysShareToken: the order of requests counts, and not how many each gateway has seen.
-func TestGatewaysShareToken(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
-		driver := w.owner(t)
-		executor, retried := w.join(t, driver), w.join(t, driver)
-		must(t, executor.writes("a", "b", "c", "part", "big", "uploaded"))
-		must(t, driver.writes("-c"))
-		_, err := executor.get("c")
-		refused(t, err, "NoSuchKey", "")
-		for i, o := range []*owner{retried, executor, driver, retried} {
-			_, err = o.put("part", fmt.Sprint(i))
-			must(t, err)
-			driver.holds("part", fmt.Sprint(i))
-		}
-		large := strings.Repeat("x", 9<<20)
-		_, err = w.join(t, driver).put("big", large)
+func TestGatewaysShareToken(t *testing.T) { worlds(t, sharesToken) }
+
+func sharesToken(t *testing.T, w *world) {
+	driver := w.owner(t)
+	executor, retried := w.join(t, driver), w.join(t, driver)
+	must(t, executor.writes("a", "b", "c", "part", "big", "uploaded"))
+	must(t, driver.writes("-c"))
+	_, err := executor.get("c")
+	refused(t, err, "NoSuchKey", "")
+	for i, o := range []*owner{retried, executor, driver, retried} {
+		_, err = o.put("part", fmt.Sprint(i))
 		must(t, err)
-		driver.holds("big", large)
-		_, err = w.join(t, driver).put("b", "mine", func(in *s3.PutObjectInput) { in.IfNoneMatch = new("*") })
-		refused(t, err, "PreconditionFailed", "exists")
+		driver.holds("part", fmt.Sprint(i))
+	}
+	large := strings.Repeat("x", 9<<20)
+	_, err = w.join(t, driver).put("big", large)
+	must(t, err)
+	driver.holds("big", large)
+	_, err = w.join(t, driver).put("b", "mine", func(in *s3.PutObjectInput) { in.IfNoneMatch = new("*") })
+	refused(t, err, "PreconditionFailed", "exists")
 
-		// As with Hadoop's magic committer: a task uploads, and the driver completes.
-		up := retried.begin("uploaded")
-		part := up.part(1, "by a task")
-		for _, up.o = range []*owner{driver, executor} {
-			_, err = up.complete(part)
-			must(t, err)
-			driver.holds("uploaded", "by a task")
-		}
+	// As with Hadoop's magic committer: a task uploads, and the driver completes.
+	up := retried.begin("uploaded")
+	part := up.part(1, "by a task")
+	for _, up.o = range []*owner{driver, executor} {
+		_, err = up.complete(part)
+		must(t, err)
+		driver.holds("uploaded", "by a task")
+	}
 
-		// A request that is delivered twice changes nothing.
-		remove := func() error {
-			_, err := executor.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: driver.bucket, Key: new("k")}, inCall("remove"))
+	// A request that is delivered twice changes nothing.
+	remove := func() error {
+		_, err := executor.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: driver.bucket, Key: new("k")}, inCall("remove"))
+		return err
+	}
+	must(t, remove())
+	must(t, executor.send("once", "first", s3.PutObjectInput{}))
+	must(t, driver.send("", "second", s3.PutObjectInput{}))
+	must(t, executor.send("once", "first", s3.PutObjectInput{}))
+	must(t, remove())
+	driver.holds("k", "second")
+
+	var all errgroup.Group
+	for i, o := range []*owner{driver, executor, retried} {
+		all.Go(func() (err error) {
+			for n := 0; n < 5 && err == nil; n++ {
+				_, err = o.put("contended", fmt.Sprint(i, n))
+			}
 			return err
-		}
-		must(t, remove())
-		must(t, executor.send("once", "first", s3.PutObjectInput{}))
-		must(t, driver.send("", "second", s3.PutObjectInput{}))
-		must(t, executor.send("once", "first", s3.PutObjectInput{}))
-		must(t, remove())
-		driver.holds("k", "second")
-
-		var all errgroup.Group
-		for i, o := range []*owner{driver, executor, retried} {
-			all.Go(func() (err error) {
-				for n := 0; n < 5 && err == nil; n++ {
-					_, err = o.put("contended", fmt.Sprint(i, n))
-				}
-				return err
-			})
-		}
-		must(t, all.Wait())
-	})
+		})
+	}
+	must(t, all.Wait())
 }
 
 // TestUploadAroundOtherWrites: an upload takes effect when it is completed.
@@ -92,18 +92,32 @@ func TestUploadAroundOtherWrites(t *testing.T) {
 	})
 }
 
-// TestUploadOfAnother: a successor can abort its predecessor's upload, but not complete it, and no
-// id makes a gateway adopt.
+// TestUploadOfAnother: a successor can abort its predecessor's upload, but not complete it. A
+// predecessor can't touch its successor's. No id makes a gateway adopt.
 func TestUploadOfAnother(t *testing.T) {
 	w := localWorld(t)
 	adopting := w.owner(t, func(o *gateway.Options) { o.Adopt = true })
 	up := adopting.begin("k")
 	part := up.part(1, "old")
-	for _, up.o = range []*owner{w.join(t, adopting), w.owner(t, func(o *gateway.Options) { o.Adopt = true })} {
+	joined, successor := w.join(t, adopting), w.owner(t, func(o *gateway.Options) { o.Adopt = true })
+	for _, up.o = range []*owner{joined, successor} {
 		_, err := up.complete(part)
 		refused(t, err, "NoSuchUpload", "another token")
 	}
 	must(t, up.abort())
+
+	up = successor.begin("k")
+	part = up.part(1, "newer")
+	up.o = adopting
+	_, late := up.o.UploadPart(t.Context(), &s3.UploadPartInput{Bucket: up.o.bucket, Key: &up.key, UploadId: &up.id, PartNumber: part.PartNumber})
+	_, completed := up.complete(part)
+	for _, err := range []error{late, completed, up.abort()} {
+		refused(t, err, "PreconditionFailed", "begun with 2")
+	}
+	up.o = successor
+	_, err := up.complete(part)
+	must(t, err)
+	successor.holds("k", "newer")
 }
 
 // TestStreamOvertaken: a body that was passed on can't be sent again, so the program must retry.

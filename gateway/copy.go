@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"encoding/xml"
+	"maps"
 	"net/http"
 	"net/url"
 	"strings"
@@ -39,6 +40,14 @@ func (g *Gateway) copyObject(w *writer, q *request) error {
 	}
 	if !c.ReplaceHeaders && src.name == q.bucket && src.key == q.key && src.version == "" && o.StorageClass == "" && o.SSE == "" {
 		return refused(http.StatusBadRequest, "InvalidRequest", "the object would be copied to itself, and nothing would change")
+	}
+	if !c.ReplaceHeaders {
+		// As on S3, a copy does not inherit its storage class, its redirect or its ACL.
+		h := src.object.Headers
+		h.StorageClass, h.WebsiteRedirect, h.ACL = o.StorageClass, o.WebsiteRedirect, o.ACL
+		h.Metadata = maps.Clone(h.Metadata)
+		maps.DeleteFunc(h.Metadata, func(name, _ string) bool { return hidden(metadataHeader + name) })
+		o.Headers, c.ReplaceHeaders = h, true
 	}
 	from := guard.CopyFrom{Key: src.key, VersionID: src.version, ETag: src.object.ETag}
 	if src.name != q.bucket {

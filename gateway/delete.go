@@ -31,13 +31,6 @@ func (g *Gateway) delete(q *request, key, etag string) (existed bool, err error)
 		return false, forbidden("keys under %s are reserved for s3fence", guard.OwnPrefix)
 	}
 	gd := q.of.Guard
-	if _, err := g.scope(q.bucket, key); err != nil {
-		// s3fs and Hadoop delete the name of a folder along with its files, whether it exists or not.
-		if _, there := gd.Stat(q.Context(), key); isGone(there) && etag == "" {
-			return false, nil
-		}
-		return false, err
-	}
 	existed = true
 	_, err = g.write(q, key, func(ctx context.Context, a attempt) (guard.Result, error) {
 		o := &guard.DeleteOptions{Sequence: a.sequence, WriteID: a.id, IfETag: etag, Adopt: g.o.Adopt}
@@ -45,7 +38,9 @@ func (g *Gateway) delete(q *request, key, etag string) (existed bool, err error)
 		if !isGone(err) || inDoubt(err) || etag != "" {
 			return res, err
 		}
-		existed = false
+		if existed = false; a.tok.Home() != "" {
+			return guard.Result{Outcome: guard.AlreadyApplied}, nil
+		}
 		// An older owner's tombstone would let that owner's delayed write bring the object back.
 		switch info, err := gd.Stat(ctx, key); {
 		case err == nil && info.Record != nil && info.Record.Number < a.tok.Number():
@@ -56,6 +51,12 @@ func (g *Gateway) delete(q *request, key, etag string) (existed bool, err error)
 		}
 		return guard.Result{Outcome: guard.AlreadyApplied}, nil
 	})
+	if _, covered := g.covering(q.bucket, key); (!covered || notOwned(err)) && etag == "" {
+		// s3fs and Hadoop delete the names of folders along with their files, whether they exist or not.
+		if _, there := gd.Stat(q.Context(), key); isGone(there) {
+			return false, nil
+		}
+	}
 	return existed && err == nil, err
 }
 

@@ -21,11 +21,12 @@ import (
 // A meddling store lets a test act around the next PUT of the key "k".
 type meddling struct {
 	guard.Store
+	guard.LimitedDeleter
 	next atomic.Pointer[func(ctx context.Context, put func() error) error]
 }
 
 func (w *world) meddle() *meddling {
-	m := &meddling{Store: w.store}
+	m := &meddling{Store: w.store, LimitedDeleter: w.store.(guard.LimitedDeleter)}
 	w.store = m
 	return m
 }

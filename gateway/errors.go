@@ -133,14 +133,25 @@ func (g *Gateway) explained(err error) *refusal {
 		if cure := g.cure(why); cure != "" {
 			r.message += ". " + cure
 		}
+		if notOwned(err) {
+			r.status, r.code = http.StatusForbidden, "AccessDenied"
+		}
 		if !why.PossibleFrom.IsZero() {
 			// The refusal is temporary, and SDKs back off on SlowDown.
 			r.status, r.code = http.StatusServiceUnavailable, "SlowDown"
 			r.after = time.Until(why.PossibleFrom)
-			r.message = fmt.Sprintf("%s can't be replaced yet: %s. No write waits in a bucket that encrypts with KMS by default", why.URL, why.Detail)
+			if why.Reason == guard.ErrRepeatableETag {
+				r.message = fmt.Sprintf("%s can't be replaced yet: %s. No write waits in an exclusive scope, or in a bucket that encrypts with KMS by default", why.URL, why.Detail)
+			}
 		}
 	}
 	return r
+}
+
+// notOwned reports whether a key was refused because its exclusive scope does not own it.
+func notOwned(err error) bool {
+	why, ok := errors.AsType[*guard.Refusal](err)
+	return ok && len(why.Cures) > 0 && why.Cures[0].Kind == guard.CureOwnPrefix
 }
 
 // cure describes the cure in one sentence.

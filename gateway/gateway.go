@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -37,7 +36,8 @@ type Bucket struct {
 	Guard *guard.Guard
 	// Forward re-signs forwarded requests and sends them to the store. The URL path of a
 	// request is the object's path in the bucket. s3store.NewForwarder creates one;
-	// [FromStore] answers from a guard.Store instead.
+	// [FromStore] answers from a guard.Store instead. Only the former can change the tags and
+	// ACLs of an exclusive scope's objects.
 	Forward http.RoundTripper
 	// ReadOnly refuses every request that would change the bucket or its objects.
 	ReadOnly bool
@@ -66,12 +66,13 @@ type Options struct {
 	// Scopes to write under. If several cover a key, the longest prefix wins. A key outside
 	// all scopes is read-only.
 	Scopes []Scope
-	// Adopt adopts unfenced objects on their first write. Default: such writes are refused.
+	// Adopt adopts unfenced objects on their first write. Default: such writes are refused,
+	// except in an exclusive scope.
 	Adopt bool
 	// AcceptRepeatableETag is [guard.PutOptions.AcceptRepeatableETag] for every write.
 	AcceptRepeatableETag bool
 	// AllowBucketChanges forwards bucket changes: policies, lifecycle rules, tags, versioning.
-	// Default: they are refused.
+	// Default: they are refused, except for the tags and ACLs of an exclusive scope's objects.
 	AllowBucketChanges bool
 	// MaxWait limits how long a write waits until the same bytes may be written again
 	// ([guard.Waiting]). Default: [DefaultMaxWait].
@@ -231,12 +232,21 @@ func (g *Gateway) bucket(ctx context.Context, name string) (b Bucket, ok bool, e
 	return b, err == nil, err
 }
 
-// scope returns the scope that covers a key.
-func (g *Gateway) scope(bucket, key string) (Scope, error) {
+// covering returns the scope that covers a key, if any.
+func (g *Gateway) covering(bucket, key string) (Scope, bool) {
 	for _, s := range g.o.Scopes {
-		if s.Bucket == bucket && strings.HasPrefix(key, s.Prefix) {
-			return s, nil
+		// A folder of an exclusive scope includes the file of its name: see [guard.ExclusiveScope.Covers].
+		if s.Bucket == bucket && (strings.HasPrefix(key, s.Prefix) || key+"/" == s.Prefix && s.exclusive()) {
+			return s, true
 		}
+	}
+	return Scope{}, false
+}
+
+// scope returns the scope to write a key under.
+func (g *Gateway) scope(bucket, key string) (Scope, error) {
+	if s, ok := g.covering(bucket, key); ok {
+		return s, nil
 	}
 	return Scope{}, g.unguarded(bucket, key)
 }
@@ -283,7 +293,7 @@ func (g *Gateway) serve(w *writer, q *request) error {
 	if err := g.CheckOrigin(q.Request); err != nil {
 		return err
 	}
-	if err := q.parse(g.o.Buckets); err != nil {
+	if err := q.parse(g.bucketOfHost(q.Host)); err != nil {
 		return err
 	}
 	signed, err := g.verify.Verify(q.Request)
@@ -310,53 +320,23 @@ func (g *Gateway) serve(w *writer, q *request) error {
 			"s3fence does not forward unknown requests: %s with the parameters %s", q.Method, q.parameters())
 	}
 	q.op = op
-	if q.of.ReadOnly && q.Method != http.MethodGet && q.Method != http.MethodHead {
+	if q.of.ReadOnly && q.changes() {
 		return g.unguarded(q.bucket, q.key)
-	}
-	if op.change && !g.o.AllowBucketChanges {
-		return refused(http.StatusForbidden, "AccessDenied",
-			"%s changes the bucket, or an object without writing it, which no fencing token covers. %s", op.name, g.hint(guard.Cure{Kind: guard.CureAllowBucketChanges}))
 	}
 	return op.serve(g, w, q)
 }
 
-// CheckOrigin refuses what a web page could send: cross-origin requests, and requests for
-// foreign names that resolve to this machine. Over TLS any name is served, since a browser
-// checks it against the certificate. ServeHTTP calls it; other handlers on the same port
-// should too.
-func (g *Gateway) CheckOrigin(r *http.Request) error {
-	host := r.Host
-	if h, _, err := net.SplitHostPort(host); err == nil {
-		host = h
-	}
-	host = strings.ToLower(strings.Trim(host, "[]"))
-	if r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "" {
-		return refused(http.StatusForbidden, "AccessDenied", "s3fence does not serve browser requests")
-	}
-	if r.TLS != nil {
-		return nil
-	}
-	for _, own := range append([]string{"127.0.0.1", "::1", "localhost"}, g.o.Hosts...) {
-		own = strings.ToLower(own)
-		bucket, below := strings.CutSuffix(host, "."+own)
-		if _, ours := g.o.Buckets[bucket]; host == own || below && ours {
-			return nil
-		}
-	}
-	return refused(http.StatusForbidden, "AccessDenied", "s3fence does not serve the host %q", r.Host)
-}
-
 func (g *Gateway) ended(ctx context.Context, q *request, w *writer, took time.Duration) {
-	if q.op != nil && q.op.write && w.refusal != nil && !q.reported {
-		g.report(q, q.key, w.refusal)
+	if q.op != nil {
+		q.note(func(e *Event) { e.Operation, e.Write = q.op.name, e.Write || q.op.write })
+		if w.refusal != nil && q.changes() && !q.reported {
+			g.report(q, q.key, w.refusal)
+		}
 	}
 	var e Event
 	q.note(func(noted *Event) { e = *noted })
 	e.Bucket, e.Key, e.Status, e.Code = q.bucket, q.key, w.status, w.code
 	e.Duration, e.Received, e.Sent = took, q.received.Load(), w.sent
-	if q.op != nil {
-		e.Operation, e.Write = q.op.name, q.op.write
-	}
 	g.log.LogAttrs(ctx, slog.LevelInfo, "request",
 		slog.String("request", w.id), slog.String("operation", e.Operation), slog.String("bucket", e.Bucket), slog.String("key", e.Key),
 		slog.Int("status", e.Status), slog.String("code", e.Code), slog.String("outcome", string(e.Outcome)),

@@ -42,6 +42,8 @@ type world struct {
 	guard   guard.Options
 	session guard.SessionOptions
 	token   guard.Token
+	// issue, if set, takes the place of the issuer.
+	issue func() (guard.Token, error)
 }
 
 var buckets atomic.Int64
@@ -143,11 +145,14 @@ func (w *world) unserved(t testing.TB, change ...func(*gateway.Options)) *owner 
 	options.Profile = w.profile
 	o.guard = guard.New(w.store, &options)
 	var err error
-	if o.token.IsZero() {
-		if o.token, err = o.guard.Issue(t.Context(), w.issuer, "scope"); err != nil {
-			t.Fatal(err)
-		}
+	switch {
+	case !o.token.IsZero():
+	case w.issue != nil:
+		o.token, err = w.issue()
+	default:
+		o.token, err = o.guard.Issue(t.Context(), w.issuer, "scope")
 	}
+	must(t, err)
 	s, err := o.guard.ResumeSession(t.Context(), o.token, &w.session)
 	if err != nil {
 		t.Fatal(err)

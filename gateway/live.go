@@ -39,8 +39,7 @@ func (g *Gateway) live(ctx context.Context, q *request, prefix string, o guard.W
 		if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
 			return nil, err
 		}
-		// If the listing has metadata, Walk has left the tombstones out.
-		if info.Prefix && !q.of.ReadOnly || !info.Prefix && info.Metadata == nil && guard.MayBeTombstone(info.Size) {
+		if g.doubtful(q, info) {
 			doubtful = append(doubtful, len(entries))
 		}
 		entries = append(entries, info)
@@ -53,6 +52,16 @@ func (g *Gateway) live(ctx context.Context, q *request, prefix string, o guard.W
 	}
 	err := check()
 	return entries, err
+}
+
+// doubtful reports whether an entry of a listing may stand for nothing but tombstones.
+func (g *Gateway) doubtful(q *request, listed guard.Info) bool {
+	if listed.Prefix {
+		s, _ := g.covering(q.bucket, listed.Key)
+		return !q.of.ReadOnly && !s.exclusive()
+	}
+	// If the listing has metadata, Walk has left the tombstones out.
+	return listed.Metadata == nil && guard.MayBeTombstone(listed.Size)
 }
 
 // look checks an entry of a listing. It returns the entry to show, or the zero Info for none.

@@ -3,9 +3,9 @@ package gateway
 import (
 	"context"
 	"encoding/xml"
+	"fmt"
 	"io"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
@@ -26,9 +26,11 @@ func (g *Gateway) parts(q *request) (*guard.Parts, error) {
 		return nil, err
 	}
 	// The program could have changed the id, so it must not allow more than this gateway does.
-	// Anybody may look at an upload or abort it.
 	allowed := guard.PutOptions{Adopt: g.o.Adopt, AcceptRepeatableETag: g.o.AcceptRepeatableETag}
-	if q.op.write && !p.BegunWith(s.Session.Token(), &allowed) {
+	switch tok := s.Session.Token(); {
+	case q.changes() && p.Number() > tok.Number():
+		return nil, fmt.Errorf("%w %d: the upload was begun with %d. A newer owner has taken over: end this program", guard.ErrStale, tok.Number(), p.Number())
+	case q.op.write && !p.BegunWith(tok, &allowed): // a successor may only abort it
 		return nil, refused(http.StatusNotFound, "NoSuchUpload", "the upload was begun under another token, or through a gateway with other options")
 	}
 	return p, nil
@@ -46,10 +48,10 @@ func (g *Gateway) createUpload(w *writer, q *request) error {
 		return err
 	}
 	var p *guard.Parts
-	// An upload that goes straight to its key keeps the sequence that it began with, and would
-	// lose to any write or delete in between. A staged one takes its sequence when it is completed.
-	o.Stage = true
 	_, err = g.write(q, q.key, func(ctx context.Context, a attempt) (_ guard.Result, err error) {
+		// An upload that goes straight to its key keeps the sequence that it began with. In a shared
+		// scope it would lose to any write or delete in between, which a staged one does not.
+		o.Stage = a.tok.Home() == ""
 		p, err = q.of.Guard.NewParts(ctx, a.tok, q.key, a.of(o))
 		return guard.Result{}, err
 	})
@@ -69,124 +71,6 @@ func (g *Gateway) createUpload(w *writer, q *request) error {
 	}
 	w.xml(http.StatusOK, xmlUpload{Bucket: q.bucket, Key: q.key, UploadID: id}, false)
 	return nil
-}
-
-func (q *request) partNumber() (int, error) {
-	n, err := strconv.Atoi(q.query.Get("partNumber"))
-	if err != nil || n < 1 || n > guard.MaxParts {
-		return 0, refused(http.StatusBadRequest, "InvalidArgument", "the part number must be from 1 to %d", guard.MaxParts)
-	}
-	return n, nil
-}
-
-func (g *Gateway) uploadPart(w *writer, q *request) error {
-	n, err := q.partNumber()
-	if err != nil {
-		return err
-	}
-	p, err := g.parts(q)
-	if err != nil {
-		return err
-	}
-	body, err := g.body(q)
-	if err != nil {
-		return err
-	}
-	if body.Size() > guard.MaxSinglePart {
-		return refused(http.StatusBadRequest, "EntityTooLarge", "the part is larger than %d bytes", int64(guard.MaxSinglePart))
-	}
-	// A part that is too large to hold in memory streams through a small buffer.
-	release, err := g.hold(q.Context(), min(max(body.Size(), 1), wholeBody))
-	if err != nil {
-		return err
-	}
-	defer release()
-	ctx, end, err := g.begin(q.Context())
-	if err != nil {
-		return err
-	}
-	defer end()
-	if body.SHA256() != nil && g.storeChecks(ctx, q.bucket) {
-		body.LeaveSHA256()
-	}
-	part, err := p.SendPart(ctx, n, body, body.Size())
-	if err != nil {
-		return g.withStopError(ctx, err)
-	}
-	g.received.put(q.partName(part), received(body))
-	w.Header().Set("ETag", quoted(part.ETag))
-	for algorithm, sum := range body.Checksums() {
-		w.Header().Set("x-amz-checksum-"+strings.ToLower(algorithm), sum)
-	}
-	w.WriteHeader(http.StatusOK)
-	return nil
-}
-
-type xmlCopiedPart struct {
-	XMLName      xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ CopyPartResult"`
-	LastModified string
-	ETag         string
-}
-
-func (g *Gateway) uploadPartCopy(w *writer, q *request) error {
-	n, err := q.partNumber()
-	if err != nil {
-		return err
-	}
-	p, err := g.parts(q)
-	if err != nil {
-		return err
-	}
-	src, err := g.source(q)
-	if err != nil {
-		return err
-	}
-	from := guard.CopySource{Key: src.key, VersionID: src.version, ETag: src.object.ETag}
-	size := src.object.Size
-	if text := q.Header.Get(copySource + "-Range"); text != "" {
-		first, last, ok := strings.Cut(strings.TrimPrefix(text, "bytes="), "-")
-		a, errA := strconv.ParseInt(first, 10, 64)
-		b, errB := strconv.ParseInt(last, 10, 64)
-		if !ok || errA != nil || errB != nil || a < 0 || b < a || b >= src.object.Size {
-			return refused(http.StatusBadRequest, "InvalidArgument", "x-amz-copy-source-range is not a valid range of the source, which has %d bytes", src.object.Size)
-		}
-		from.Offset, from.Size = a, b-a+1
-		size = from.Size
-	}
-	ctx, end, err := g.begin(q.Context())
-	if err != nil {
-		return err
-	}
-	return w.slowly(g, q, func() (any, error) {
-		defer end()
-		var part guard.Part
-		var err error
-		if src.name == q.bucket {
-			part, err = p.CopyPart(ctx, n, from)
-		} else {
-			part, err = g.partFrom(ctx, p, n, src, from, size)
-		}
-		if err != nil {
-			return nil, g.withStopError(ctx, err)
-		}
-		g.received.put(q.partName(part), receivedPart{size: size})
-		return xmlCopiedPart{LastModified: time.Now().UTC().Format(timeFormat), ETag: quoted(part.ETag)}, nil
-	})
-}
-
-// partFrom copies a part from another bucket.
-func (g *Gateway) partFrom(ctx context.Context, p *guard.Parts, n int, src *source, from guard.CopySource, size int64) (guard.Part, error) {
-	_, r, err := src.bucket.Guard.Store().Get(ctx, from.Key, guard.ReadOptions{VersionID: from.VersionID, ETag: from.ETag, Offset: from.Offset, Size: from.Size})
-	if err != nil {
-		return guard.Part{}, err
-	}
-	defer r.Close()
-	release, err := g.hold(ctx, min(max(size, 1), wholeBody))
-	if err != nil {
-		return guard.Part{}, err
-	}
-	defer release()
-	return p.SendPart(ctx, n, r, size)
 }
 
 type xmlComplete struct {

@@ -44,9 +44,9 @@ func init() {
 
 		{name: "PutObject", level: ofObject, method: put, serve: (*Gateway).putObject, write: true, does: "guarded write"},
 		{name: "CopyObject", level: ofObject, method: put, header: copySource, serve: (*Gateway).copyObject, write: true, does: "guarded write"},
-		{name: "DeleteObject", level: ofObject, method: del, serve: (*Gateway).deleteObject, write: true, does: "guarded delete: leaves a tombstone; 204 if there is no object"},
+		{name: "DeleteObject", level: ofObject, method: del, serve: (*Gateway).deleteObject, write: true, does: "guarded delete, which leaves a tombstone in a shared scope; 204 if there is no object"},
 		{name: "DeleteObject (versionId)", level: ofObject, method: del, sub: []string{"versionId"}, serve: refuseVersion, write: true, does: "refused, 403: it could remove the high-water mark"},
-		{name: "DeleteObjects", level: ofBucket, method: post, sub: []string{"delete"}, serve: (*Gateway).deleteObjects, write: true, does: "a guarded delete for each key, with a result for each"},
+		{name: "DeleteObjects", level: ofBucket, method: post, sub: []string{"delete"}, serve: (*Gateway).deleteObjects, write: true, does: "a guarded delete for each key, with a result for each; fails if keys were refused and none was deleted"},
 		{name: "CreateMultipartUpload", level: ofObject, method: post, sub: []string{"uploads"}, serve: (*Gateway).createUpload, write: true, does: "starts a guarded write; refused at once if it is already too late"},
 		{name: "UploadPart", level: ofObject, method: put, sub: []string{"partNumber", "uploadId"}, serve: (*Gateway).uploadPart, write: true, does: "a part of a guarded write"},
 		{name: "UploadPartCopy", level: ofObject, method: put, sub: []string{"partNumber", "uploadId"}, header: copySource, serve: (*Gateway).uploadPartCopy, write: true, does: "a part of a guarded write, copied inside the store"},
@@ -74,12 +74,17 @@ func init() {
 	const changes = "refused, 403, unless bucket changes are allowed"
 	change := func(name, method string, l level, sub ...string) {
 		operations = append(operations, operation{
-			name: name, level: l, method: method, sub: sub, with: []string{"versionId"}, serve: (*Gateway).pass, change: true, does: changes,
+			name: name, level: l, method: method, sub: sub, with: []string{"versionId"}, serve: (*Gateway).change, does: changes,
 		})
 	}
-	change("PutObjectTagging", put, ofObject, "tagging")
-	change("DeleteObjectTagging", del, ofObject, "tagging")
-	change("PutObjectAcl", put, ofObject, "acl")
+	for _, s := range []struct{ name, method, sub string }{
+		{"PutObjectTagging", put, "tagging"}, {"DeleteObjectTagging", del, "tagging"}, {"PutObjectAcl", put, "acl"},
+	} {
+		operations = append(operations, operation{
+			name: s.name, level: ofObject, method: s.method, sub: []string{s.sub}, with: []string{"versionId"}, serve: (*Gateway).change, routine: true,
+			does: "passed on under the permit of an exclusive scope; otherwise refused, 403, unless bucket changes are allowed",
+		})
+	}
 	change("PutObjectLegalHold", put, ofObject, "legal-hold")
 	change("PutObjectRetention", put, ofObject, "retention")
 	change("RestoreObject", post, ofObject, "restore")
@@ -114,5 +119,5 @@ func refuseOperation(_ *Gateway, _ *writer, q *request) error {
 }
 
 func refuseVersion(*Gateway, *writer, *request) error {
-	return forbidden("s3fence does not delete versions: the version may hold the object's highest fencing number. Without a version id, the delete leaves a tombstone")
+	return forbidden("s3fence does not delete versions: the version may hold the object's highest fencing number. Delete the object without a version id")
 }

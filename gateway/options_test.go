@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"context"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -28,6 +29,12 @@ func TestBucketsForReading(t *testing.T) {
 		(&world{store: w.issuer.Store(name)}).plain(t, "in/k", name)
 		reader := &owner{Client: o.Client, t: t, bucket: &name}
 		reader.holds("in/k", name)
+		// DuckDB names the bucket in the host.
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, o.url+"/in/k", nil)
+		must(t, err)
+		if r.Host = name + ".localhost"; o.do(t, r).ContentLength != int64(len(name)) {
+			t.Errorf("%s is not served", r.Host)
+		}
 		list, err := o.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: &name, Delimiter: new("/")})
 		if err != nil || len(list.CommonPrefixes) != 1 {
 			t.Errorf("%+v, %v", list, err)

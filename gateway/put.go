@@ -44,7 +44,7 @@ func (q *request) options(g *Gateway) (guard.PutOptions, error) {
 			ContentDisposition: h.Get("Content-Disposition"), ContentLanguage: h.Get("Content-Language"),
 			CacheControl: h.Get("Cache-Control"), Expires: h.Get("Expires"),
 			WebsiteRedirect: h.Get("X-Amz-Website-Redirect-Location"), StorageClass: h.Get("X-Amz-Storage-Class"),
-			Metadata: userMetadata(h),
+			ACL: h.Get("X-Amz-Acl"), Metadata: userMetadata(h),
 		},
 		SSE: h.Get("X-Amz-Server-Side-Encryption"), SSEKMSKeyID: h.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id"),
 		PartSize: streamPart, Concurrency: streamAtOnce, Adopt: g.o.Adopt, AcceptRepeatableETag: g.o.AcceptRepeatableETag,
@@ -57,10 +57,11 @@ func (q *request) options(g *Gateway) (guard.PutOptions, error) {
 			return o, refused(http.StatusNotImplemented, "NotImplemented", "s3fence does not write objects with the header %s", strings.ToLower(name))
 		}
 	}
-	switch acl := h.Get("X-Amz-Acl"); acl {
-	case "", "private", "bucket-owner-full-control":
-	default:
-		return o, refused(http.StatusNotImplemented, "NotImplemented", "s3fence does not write objects with the ACL %q", acl)
+	switch s, _ := g.covering(q.bucket, q.key); {
+	case o.ACL == "private": // the default, which some stores refuse to be told
+		o.ACL = ""
+	case o.ACL != "" && o.ACL != "bucket-owner-full-control" && !s.exclusive():
+		return o, refused(http.StatusNotImplemented, "NotImplemented", "s3fence writes objects with the ACL %q only in an exclusive scope", o.ACL)
 	}
 	if text := h.Get("X-Amz-Tagging"); text != "" {
 		tags, err := url.ParseQuery(text)
@@ -185,7 +186,7 @@ func (g *Gateway) putBody(q *request, body *Body, o guard.PutOptions) (guard.Res
 		o.AcceptRepeatableETag = o.AcceptRepeatableETag || size == 0 && strings.HasSuffix(q.key, "/")
 		return g.write(q, q.key, func(ctx context.Context, a attempt) (res guard.Result, err error) {
 			defer func() { g.created.Store(res.Outcome == guard.Created) }()
-			source := guard.ReaderAt(hashed{bytes.NewReader(b), body.SHA256()}, size)
+			source := guard.ReaderAt(hashed{io.NewSectionReader(bytes.NewReader(b), 0, size), body.SHA256()}, size)
 			return q.of.Guard.Put(ctx, a.tok, q.key, source, a.of(o))
 		})
 	}
@@ -204,7 +205,7 @@ func (g *Gateway) putBody(q *request, body *Body, o guard.PutOptions) (guard.Res
 
 // hashed is a body whose hash the client signed.
 type hashed struct {
-	io.ReaderAt
+	*io.SectionReader
 	sha256 []byte
 }
 

@@ -2,6 +2,9 @@ package gateway
 
 import (
 	"bytes"
+	"context"
+	"crypto/md5"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -44,8 +47,8 @@ var notForwarded = map[string]bool{
 	"X-Amz-Decoded-Content-Length": true, "X-Amz-Trailer": true, "X-Amz-Sdk-Checksum-Algorithm": true,
 }
 
-// forward re-signs the request and sends it to the store.
-func (g *Gateway) forward(q *request, method string, body []byte) (*http.Response, error) {
+// forwarded returns the request for the store, which Bucket.Forward signs.
+func (q *request) forwarded(ctx context.Context, method string, body []byte) (*http.Request, error) {
 	query := url.Values{}
 	for name, values := range q.query {
 		if lower := strings.ToLower(name); !strings.HasPrefix(lower, "x-amz-") && lower != "x-id" {
@@ -53,7 +56,7 @@ func (g *Gateway) forward(q *request, method string, body []byte) (*http.Respons
 		}
 	}
 	u := &url.URL{Path: "/" + q.key, RawQuery: query.Encode()}
-	r, err := http.NewRequestWithContext(q.Context(), method, u.String(), bytes.NewReader(body))
+	r, err := http.NewRequestWithContext(ctx, method, u.String(), bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -63,14 +66,24 @@ func (g *Gateway) forward(q *request, method string, body []byte) (*http.Respons
 			r.Header[name] = values
 		}
 	}
-	resp, err := q.of.Forward.RoundTrip(r)
-	if err != nil {
-		if q.Context().Err() != nil {
-			return nil, err
-		}
-		return nil, fmt.Errorf("%w: the store gave no answer: %w", guard.ErrNotSent, err)
+	if method == http.MethodPut { // AWS requires a digest of tags, ACLs and settings
+		sum := md5.Sum(body)
+		r.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
 	}
-	return resp, nil
+	return r, nil
+}
+
+// forward sends the request to the store.
+func (g *Gateway) forward(q *request, method string, body []byte) (*http.Response, error) {
+	r, err := q.forwarded(q.Context(), method, body)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := q.of.Forward.RoundTrip(r)
+	if err != nil && q.Context().Err() == nil {
+		err = fmt.Errorf("%w: the store gave no answer: %w", guard.ErrNotSent, err)
+	}
+	return resp, err
 }
 
 // read forwards an object read, hiding tombstones and the guard's own data.

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"cmp"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -43,6 +42,9 @@ func (q *request) note(change func(*Event)) {
 	change(&q.event)
 }
 
+// changes reports whether the request would change anything.
+func (q *request) changes() bool { return q.Method != http.MethodGet && q.Method != http.MethodHead }
+
 // level is the kind of resource that a request addresses.
 type level int
 
@@ -62,22 +64,16 @@ func (q *request) level() level {
 	return service
 }
 
-// parse extracts the bucket and key. The bucket is in the path, or is a subdomain of the host.
-func (q *request) parse(buckets map[string]Bucket) error {
+// parse extracts the bucket and key. The bucket is in the path, unless the host names one.
+func (q *request) parse(ofHost string) error {
 	var err error
 	if q.query, err = url.ParseQuery(q.URL.RawQuery); err != nil {
 		return refused(http.StatusBadRequest, "InvalidURI", "the query can't be read")
 	}
 	path := strings.TrimPrefix(q.URL.Path, "/")
-	host := q.Host
-	if h, _, err := net.SplitHostPort(host); err == nil {
-		host = h
-	}
-	for name := range buckets {
-		if rest, ok := strings.CutPrefix(host, name+"."); ok && net.ParseIP(host) == nil && rest != "" {
-			q.bucket, q.key = name, path
-			return nil
-		}
+	if ofHost != "" {
+		q.bucket, q.key = ofHost, path
+		return nil
 	}
 	q.bucket, q.key, _ = strings.Cut(path, "/")
 	if q.bucket == "" && q.key != "" {
@@ -103,9 +99,9 @@ type operation struct {
 	// header, if set, names a required header.
 	header string
 	serve  func(*Gateway, *writer, *request) error
-	// write means that it writes objects. change means that it changes the bucket, or changes
-	// an object without writing it.
-	write, change bool
+	// write means that it writes objects. routine marks a change that an exclusive scope allows
+	// although bucket changes are not.
+	write, routine bool
 	// does is its description in the documentation's table.
 	does string
 }

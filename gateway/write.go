@@ -88,12 +88,16 @@ func (g *Gateway) write(q *request, key string, do writeFunc) (guard.Result, err
 		}
 	case inDoubt(err):
 		c.doubt = true
-	case c.doubt && !c.guessed && errors.Is(err, guard.ErrExists):
+	case c.doubt && !c.guessed && !s.exclusive() && errors.Is(err, guard.ErrExists):
 		c.doubt = false // the object is an earlier write, which ours can't replace
 	case c.doubt:
 		err = fmt.Errorf("%w: an earlier attempt of this write may have been applied; this one was not: %w", guard.ErrOutcomeUnknown, err)
+	case s.exclusive() && q.Header.Get("If-Match") != "" && errors.Is(err, guard.ErrPreconditionFailed):
+		if _, there := q.of.Guard.Stat(ctx, key); isGone(there) {
+			err = there // S3 tells a missing object from another one
+		}
 	}
-	if err == nil {
+	if err == nil && !s.exclusive() {
 		err = g.checkFolders(ctx, q, res)
 	}
 	r, _ := errors.AsType[*guard.Refusal](err)
@@ -102,7 +106,7 @@ func (g *Gateway) write(q *request, key string, do writeFunc) (guard.Result, err
 	}
 	q.note(func(e *Event) {
 		e.Superseded = e.Superseded || r != nil && r.Reason == guard.ErrStale && r.Claim != nil
-		e.Tombstone = e.Tombstone || res.Outcome == guard.Removed && res.Record.State == guard.Deleted
+		e.Tombstone = e.Tombstone || res.Outcome == guard.Removed && !s.exclusive()
 		if err == nil {
 			e.Outcome = res.Outcome
 		}

@@ -49,7 +49,9 @@ type partsState struct {
 	Adopt      bool   `json:"a,omitempty"`
 	Accept     bool   `json:"p,omitempty"`
 	Strict     bool   `json:"x,omitempty"`
-	Class      string `json:"l,omitempty"` // the storage class, which the staged object does not have
+	// Class and ACL are for the copy. The staged object has neither.
+	Class string `json:"l,omitempty"`
+	ACL   string `json:"z,omitempty"`
 }
 
 // NewParts begins a multipart write of key. It observes the object and refuses whatever
@@ -95,10 +97,16 @@ func (g *Guard) OpenParts(key, id string) (*Parts, error) {
 	if subtle.ConstantTimeCompare(b[:partsCheck], checkOf(text)) != 1 || json.Unmarshal(text, &p.partsState) != nil || p.Key != hashKey(key) {
 		return nil, bad
 	}
-	if r, err := ParseRecord(p.Record); err != nil || p.Staged() && p.partsState.Staged != g.stagingKey(r.WriteID) {
+	if r, err := ParseRecord(p.Record); err != nil || p.Staged() && !stages(p.partsState.Staged, r.WriteID) {
 		return nil, bad
 	}
 	return p, nil
+}
+
+// stages reports whether key is a staging key of the write with this id, under any root.
+func stages(key string, id WriteID) bool {
+	_, rest, ok := strings.Cut(key, RootKey("", stagingName+id.String()))
+	return ok && IsOwn(key) && !strings.Contains(rest, "/")
 }
 
 // partsCheck is the length of an id's integrity check, in bytes.
@@ -132,6 +140,9 @@ func (p *Parts) BegunWith(tok Token, opts *PutOptions) bool {
 	return err == nil && own == tok && (!p.Adopt || opts.Adopt) && (!p.Accept || opts.AcceptRepeatableETag)
 }
 
+// Number returns the number of the token that the write was begun with.
+func (p *Parts) Number() int64 { return p.record().Number }
+
 // Staged reports whether the parts are staged.
 func (p *Parts) Staged() bool { return p.partsState.Staged != "" }
 
@@ -163,7 +174,8 @@ func (p *Parts) token() (Token, error) {
 var partBuffers = sync.Pool{New: func() any { return new([DefaultPartSize]byte) }}
 
 // A PartStreamer is a [Store] that sends a part from a reader in one pass, without buffering
-// it. r may be [Hashed].
+// it. r may be [Hashed]. If the bucket needs a part's digest first, StreamPart returns
+// [ErrUnsupported] and leaves r unread.
 type PartStreamer interface {
 	StreamPart(ctx context.Context, up Upload, number int, r io.Reader, size int64) (Part, error)
 }
@@ -171,15 +183,21 @@ type PartStreamer interface {
 // SendPart sends one part of size bytes, which r delivers. A part with the same number is
 // replaced. If r fails, the part is not stored. Parts up to [DefaultPartSize] are held in
 // memory and resent after transient errors; larger ones are sent once, if the store is a
-// [PartStreamer], and held in memory if not. r may be [Hashed].
+// [PartStreamer], and held in memory if not. r may be [Hashed]. If the error is [ErrUnsupported],
+// send the part again from a reader with ReadAt and Size, such as an [io.SectionReader].
 func (p *Parts) SendPart(ctx context.Context, number int, r io.Reader, size int64) (Part, error) {
 	if number < 1 || number > MaxParts || size < 0 || size > MaxSinglePart {
 		return Part{}, fmt.Errorf("%s: %w", p.g.store.URL(p.key), invalid("part %d of %d bytes: parts are numbered from 1 to %d, and have up to %d bytes", number, size, MaxParts, int64(MaxSinglePart)))
 	}
-	up := p.StoreUpload()
+	if section, ok := r.(interface {
+		io.ReaderAt
+		Size() int64
+	}); ok && section.Size() == size {
+		return p.sendHeld(ctx, number, section, size, HashOf(r))
+	}
 	streamer, ok := p.g.store.(PartStreamer)
 	if ok && size > DefaultPartSize {
-		part, err := streamer.StreamPart(ctx, up, number, r, size)
+		part, err := streamer.StreamPart(ctx, p.StoreUpload(), number, r, size)
 		return part, p.naming("send part", unsent(err))
 	}
 	var b []byte
@@ -200,11 +218,16 @@ func (p *Parts) SendPart(ctx context.Context, number int, r io.Reader, size int6
 		}
 		return Part{}, p.naming("send part", bodyError{err})
 	}
+	return p.sendHeld(ctx, number, bytes.NewReader(b), size, HashOf(r))
+}
+
+// sendHeld sends a part that can be read again.
+func (p *Parts) sendHeld(ctx context.Context, number int, held io.ReaderAt, size int64, hash []byte) (Part, error) {
 	var part Part
 	err := p.g.Retry(ctx, func(ctx context.Context) (err error) {
 		// An attempt may end before its request does. Nothing may read the buffer afterwards.
-		source := &watchedBody{r: bytes.NewReader(b), size: size, sha256: HashOf(r)}
-		part, err = p.g.store.UploadPart(ctx, up, number, ReaderAt(source, size))
+		source := &watchedBody{r: held, size: size, sha256: hash}
+		part, err = p.g.store.UploadPart(ctx, p.StoreUpload(), number, ReaderAt(source, size))
 		_, _ = source.seal()
 		return err
 	})
@@ -270,6 +293,7 @@ func (p *Parts) Complete(ctx context.Context, parts []Part, opts *PutOptions) (R
 		return p.completeStaged(ctx, tok, parts, o)
 	}
 	k := put(o)
+	k.wants.unordered = tok.home != "" // its sequence dates from its beginning
 	s := &given{}
 	s.up, s.parts = &Upload{Key: p.key, ID: p.Upload}, parts
 	k.sender = s
@@ -302,7 +326,7 @@ func (p *Parts) completeStaged(ctx context.Context, tok Token, parts []Part, o P
 		}
 	}
 	if res.Outcome == "" {
-		o.StorageClass = p.Class
+		o.StorageClass, o.ACL = p.Class, p.ACL
 		res, err = g.Copy(ctx, tok, p.key, CopyFrom{Key: at}, &CopyOptions{PutOptions: o, ReplaceTags: !p.Tagged})
 	}
 	if errors.Is(err, ErrNotFound) && !errors.Is(err, ErrOutcomeUnknown) {
@@ -376,7 +400,8 @@ func (b *beginning) prepare(ctx context.Context, w *write, v verdict, _ sighting
 	if !direct || w.opts.Stage {
 		b.aside = w.stagingKey()
 		// An object of a cold class can't be copied, or is billed for months.
-		p.partsState.Staged, p.Class, req.Headers.StorageClass = b.aside, req.Headers.StorageClass, ""
+		p.partsState.Staged, p.Class, p.ACL = b.aside, req.Headers.StorageClass, req.Headers.ACL
+		req.Headers.StorageClass, req.Headers.ACL = "", ""
 	}
 	if err := b.begin(ctx, w, req); err != nil {
 		return ready, err

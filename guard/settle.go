@@ -22,6 +22,8 @@ func (w *write) settle(err error) error {
 		case r.Reason == ErrStale:
 			r.MayHaveApplied = true
 			return r
+		case w.exclusive():
+			// A key can lose its sequence there, so the object may have come after our write.
 		case r.Reason == ErrReplayed || r.Reason == ErrExists || r.Reason == ErrRepeatableETag:
 			// These states could not have arisen on top of our write.
 			return r
@@ -74,9 +76,7 @@ func (w *write) done(ctx context.Context, v verdict, seen sighting, answer PutRe
 		w.g.uploads.learn(w.key, look{etag: answer.ETag, version: answer.VersionID, record: res.Record.String()}, *v.ledger)
 	}
 	now := Remembered{Record: res.Record}
-	// A delete that relied on a salted ETag would have no date, and so would drop the ledger.
-	// Every other write observes such an object anyway.
-	if j.lasting && (j.kind != ETagSalted || w.terms() == nil) {
+	if j.lasting {
 		now.ETag = answer.ETag
 	}
 	w.remember(ctx, now)

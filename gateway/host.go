@@ -1,0 +1,56 @@
+package gateway
+
+import (
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// CheckOrigin refuses what a web page could send: cross-origin requests, and requests for
+// foreign names that resolve to this machine. Over TLS any name is served, since a browser
+// checks it against the certificate. ServeHTTP calls it; other handlers on the same port
+// should too.
+func (g *Gateway) CheckOrigin(r *http.Request) error {
+	host := hostName(r.Host)
+	if r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "" {
+		return refused(http.StatusForbidden, "AccessDenied", "s3fence does not serve browser requests")
+	}
+	if r.TLS != nil {
+		return nil
+	}
+	for _, own := range append([]string{"127.0.0.1", "::1", "localhost"}, g.o.Hosts...) {
+		own = strings.ToLower(own)
+		bucket, below := strings.CutSuffix(host, "."+own)
+		if host == own || below && bucket != "" && bucket == g.bucketOfHost(host) {
+			return nil
+		}
+	}
+	return refused(http.StatusForbidden, "AccessDenied", "s3fence does not serve the host %q", r.Host)
+}
+
+// hostName returns a request's host in lower case, without its port.
+func hostName(host string) string {
+	if h, _, err := net.SplitHostPort(host); err == nil {
+		host = h
+	}
+	return strings.ToLower(strings.Trim(host, "[]"))
+}
+
+// bucketOfHost returns the bucket that a request's host names as a subdomain, or "".
+func (g *Gateway) bucketOfHost(host string) (bucket string) {
+	if host = hostName(host); net.ParseIP(host) != nil {
+		return ""
+	}
+	for name := range g.o.Buckets {
+		if rest, ok := strings.CutPrefix(host, name+"."); ok && rest != "" && len(name) > len(bucket) {
+			bucket = name
+		}
+	}
+	// No web page can make such a name resolve to another machine.
+	name, local := strings.CutSuffix(host, ".localhost")
+	if local && g.o.OtherBucket != nil && !slices.ContainsFunc(g.o.Hosts, func(h string) bool { return strings.HasSuffix("."+host, "."+hostName(h)) && hostName(h) != "localhost" }) {
+		return name
+	}
+	return bucket
+}
