@@ -23,6 +23,7 @@ func (a *app) adoptCommand() *cobra.Command {
 		Long: `Adopt adds a fence record to an object that was written without the guard.
 Bytes, content headers, metadata, tags and storage class stay the same; the ETag and the
 modification time change.
+In an exclusive scope, writes need no adoption.
 An object that the token's own counter already fences is left alone.
 ACLs, legal holds and retention are reset to those of a new object. Where replacement is
 time-limited, writes to a small object wait until about eight minutes after its adoption.
@@ -91,7 +92,7 @@ object is adopted, sync --delete may delete it.`,
 				w := guard.WalkOptions{Concurrency: m.concurrency, Tombstones: o.Recover || o.From != guard.IssuerID{}}
 				return atLeastOne("adopt", args[0], transfer.Keys(ctx, g, key, w, o.Recover))
 			},
-			outcomes: []string{string(guard.Adopted), string(guard.AlreadyFenced)}, gone: "not-found", needsKeys: true,
+			outcomes: []string{string(guard.Adopted), string(guard.AlreadyFenced)}, gone: "not-found", needsKeys: true, recovers: o.Recover,
 		}, args[0], m)
 	}
 	return c

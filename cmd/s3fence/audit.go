@@ -77,7 +77,8 @@ if the bucket keeps them. It finds objects that are not fenced, corrupt records,
 numbers that went down from one version to the next or occur twice, numbers of
 several issuers or scopes at one key, numbers above the issuer's counter, delete
 markers over fenced versions, tombstones, and abandoned multipart uploads. It
-exits with 1 if it finds a violation. It changes nothing without --abort-uploads.
+exits with 1 if it finds a violation. In an exclusive scope, delete markers are normal.
+It changes nothing without --abort-uploads.
 
 Audit makes one request per object unless the store's listing includes metadata,
 as only MinIO's does. Memory use does not depend on the number of objects.
@@ -168,8 +169,11 @@ func (a *app) audit(ctx context.Context, url string, o auditFlags) (err error) {
 	defer bar.end()
 	opts := &audit.Options{
 		Prefix: prefix, From: from, StartAfter: o.startAfter, NewestOnly: o.newest, Concurrency: o.concurrency,
-		Counter: counter, Fence: g.Claimed, OlderThan: o.olderThan, AbortUploads: o.abort, Logger: a.log,
+		Counter: counter, Fence: g.Claimed, ExclusiveScopes: g.ExclusiveScopes, OlderThan: o.olderThan, AbortUploads: o.abort, Logger: a.log,
 		Progress: func(n, _ int64) { bar.at(n) },
+	}
+	opts.Exclusive = func(ctx context.Context, scope string) (*guard.ExclusiveScope, error) {
+		return a.auditFence(ctx, g, scope, counter != nil)
 	}
 	if page != nil {
 		opts.History = page.Add
@@ -208,6 +212,27 @@ func (a *app) audit(ctx context.Context, url string, o auditFlags) (err error) {
 		}
 	}
 	return errors.Join(a.say(j, j.text()), err)
+}
+
+// auditFence reads the fence of a scope if it is exclusive: where its counter says, or without
+// one under the root.
+func (a *app) auditFence(ctx context.Context, g *guard.Guard, scope string, hasIssuer bool) (*guard.ExclusiveScope, error) {
+	if !hasIssuer {
+		return g.ExclusiveScope(ctx, "", scope)
+	}
+	home, err := a.scopeHome(ctx, scope)
+	if err != nil || home == "" {
+		return nil, ctx.Err() // the audit reports a counter that it can't read
+	}
+	bucket, _, err := parseURL(home)
+	if err != nil {
+		return nil, err
+	}
+	s, err := a.openStore(ctx, bucket)
+	if err != nil {
+		return nil, err
+	}
+	return guard.New(s.store, &guard.Options{Logger: a.log}).ExclusiveScope(ctx, home, scope)
 }
 
 // auditFrom opens the --from file.

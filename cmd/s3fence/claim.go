@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,11 +17,13 @@ type claimShowJSON struct {
 	URL string `json:"url"`
 	failure
 	fenceJSON
+	exclusiveFenceJSON
 }
 
 func (a *app) claimCommand() *cobra.Command {
 	var o guard.ClaimOptions
 	var show bool
+	var wait waitFlags
 	c := &cobra.Command{
 		Use:   "claim [URL]",
 		Short: "Raise a scope's fence, so that older owners are refused at every key",
@@ -31,6 +35,10 @@ scope in parallel must not claim it.
 The fence is under --root, by default at the top of URL's bucket; the rest of
 URL doesn't matter. All writers of a scope must use the same root. A writer may
 rely on a reading of the fence for --fence-max-age.
+
+An exclusive scope knows its root, and needs no URL. There claim returns only when no
+request of a former owner can arrive any more: at once after a clean end, otherwise within
+165 seconds.
 
 With --show it prints who holds --scope and changes nothing.`,
 		Example: `  # 1. take over with a fresh token, and work with it
@@ -54,7 +62,14 @@ With --show it prints who holds --scope and changes nothing.`,
 	f.BoolVar(&show, "show", false, "print who holds --scope")
 	writeIDFlag(f, &o.WriteID)
 	dryRunFlag(f, &o.DryRun)
+	wait.add(f)
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if err := wait.start(a); err != nil {
+			return err
+		}
+		if err := a.claimHome(c.Context(), show, args); err != nil {
+			return err
+		}
 		bucket, err := a.claimBucket(args)
 		if err != nil {
 			return err
@@ -65,6 +80,22 @@ With --show it prints who holds --scope and changes nothing.`,
 		return a.claim(c.Context(), bucket, &o)
 	}
 	return c
+}
+
+// claimHome finds the root of an exclusive scope.
+func (a *app) claimHome(ctx context.Context, show bool, urls []string) error {
+	if !show {
+		return a.findHome(ctx)
+	}
+	scope, err := a.needScope()
+	if err = cmp.Or(err, a.needLocalStore()); err != nil {
+		return err
+	}
+	// A reader may have no issuer, so ask it only if nothing else says where to look.
+	if root, _ := a.setting("root"); root != "" || len(urls) > 0 {
+		return nil
+	}
+	return a.followScope(ctx, scope)
 }
 
 // claimBucket returns the bucket whose root to use.
@@ -89,7 +120,12 @@ func (a *app) claim(ctx context.Context, bucket string, o *guard.ClaimOptions) e
 	if err != nil {
 		return err
 	}
-	tok, fresh, err := a.token(ctx, g, o.DryRun, guard.CheckScope)
+	tok, fresh, err := a.token(ctx, g, o.DryRun, func(scope string) (err error) {
+		if a.home() != "" { // a damaged fence would pass for that of a shared scope
+			_, err = g.ExclusiveScope(ctx, a.home(), scope)
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -108,6 +144,9 @@ func (a *app) claim(ctx context.Context, bucket string, o *guard.ClaimOptions) e
 		if o.DryRun {
 			text = fmt.Sprintf("would claim scope %s with token %d", tok.Scope(), tok.Number())
 		}
+		if w := res.Waiting; w != nil {
+			text += fmt.Sprintf(", then wait %s", w.For.Round(time.Second))
+		}
 		if res.Previous != nil {
 			text += fmt.Sprintf(", previously token %s", res.Previous.Fence())
 		}
@@ -124,9 +163,6 @@ func (a *app) claim(ctx context.Context, bucket string, o *guard.ClaimOptions) e
 
 func (a *app) showClaim(ctx context.Context, bucket string) error {
 	scope, err := a.needScope()
-	if err == nil {
-		err = a.needLocalStore()
-	}
 	if err != nil {
 		return err
 	}
@@ -138,15 +174,27 @@ func (a *app) showClaim(ctx context.Context, bucket string) error {
 	if err != nil {
 		return err
 	}
-	r, err := g.Claimed(ctx, scope)
-	j := claimShowJSON{Op: "claim-show", URL: "s3://" + rootBucket + "/" + guard.ScopeFenceKey(root, scope), fenceJSON: newFenceJSON(r)}
+	j := claimShowJSON{Op: "claim-show", URL: "s3://" + rootBucket + "/" + guard.ScopeFenceKey(root, scope)}
+	var r *guard.Record
+	f, err := g.ExclusiveScope(ctx, a.home(), scope)
+	switch {
+	case f != nil:
+		r, j.exclusiveFenceJSON = f.Claim(), newExclusiveFenceJSON(f)
+	case err == nil:
+		r, err = g.Claimed(ctx, scope)
+	}
 	if err == nil && r == nil {
 		err = fmt.Errorf("scope %s was never claimed: %s: %w", scope, j.URL, guard.ErrNotFound)
 	}
-	if err != nil {
+	if j.fenceJSON = newFenceJSON(r); err != nil {
 		j.failure = newFailure(err)
 		return a.sayEnd(j, "", err)
 	}
 	j.Outcome = string(guard.Claimed)
-	return a.answer(j, fmt.Sprintf("scope %s is claimed with token %s (issuer %s, write id %s)", r.Scope, r.Fence(), r.Issuer, r.WriteID))
+	text := fmt.Sprintf("scope %s is claimed with token %s (issuer %s, write id %s)", r.Scope, r.Fence(), r.Issuer, r.WriteID)
+	if f != nil {
+		text = fmt.Sprintf("exclusive scope %s is claimed with token %d (issuer %s)", scope, r.Number, r.Issuer)
+		j.rows(func(name, value string) { text += "\n" + name + " " + printable(value) })
+	}
+	return a.answer(j, text)
 }

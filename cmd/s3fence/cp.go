@@ -41,8 +41,8 @@ func (a *app) mvCommand() *cobra.Command {
 		Use:   "mv SRC DST",
 		Short: "Move an object to another key under a fencing token",
 		Long: `Mv is cp, followed by rm of SRC under the same token. SRC is deleted only if it is
-still the object that was copied, and gets a tombstone. If the token may not delete SRC,
-nothing is copied. If the deletion fails later, both objects remain, and mv reports it.
+still the object that was copied, and in a shared scope gets a tombstone. If the token
+may not delete SRC, nothing is copied. If the deletion fails later, both objects remain, and mv reports it.
 Within a bucket, DST keeps the KMS key of SRC unless --sse is given.`,
 		Example: `  # 1. to another key
   s3fence mv --scope nightly/report s3://bucket/reports/today.csv s3://bucket/reports/2026-12-10.csv`,
@@ -100,15 +100,8 @@ func (a *app) copy(ctx context.Context, src, dst string, o copyFlags) error {
 	if err := notFile(src, dst); err != nil {
 		return err
 	}
-	if err := cmp.Or(notBucket(src), a.needLocalStore()); err != nil {
-		return err
-	}
-	from, fromKey, err := a.openObject(ctx, src)
-	if err != nil {
-		return err
-	}
-	fromBucket, _, err := parseURL(src)
-	if err != nil {
+	fromBucket, fromKey, err := parseObject(src)
+	if err = cmp.Or(err, a.needLocalStore()); err != nil {
 		return err
 	}
 	if _, key, err := parseURL(dst); err == nil && (key == "" || strings.HasSuffix(dst, "/")) {
@@ -117,37 +110,50 @@ func (a *app) copy(ctx context.Context, src, dst string, o copyFlags) error {
 	if src == dst {
 		return usagef("%s and its copy are the same object", src)
 	}
-	to, toKey, err := a.openObject(ctx, dst)
+	bucket, toKey, err := parseObject(dst)
 	if err != nil {
 		return err
 	}
-	bucket, _, err := parseURL(dst)
+	to, err := a.openWriter(ctx, bucket)
 	if err != nil {
 		return err
 	}
-	source := guard.CopyFrom{Key: fromKey, VersionID: o.version}
+	from, source := to, guard.CopyFrom{Key: fromKey, VersionID: o.version}
 	if fromBucket != bucket {
+		if from, err = a.openGuard(ctx, fromBucket); err != nil {
+			return err
+		}
 		source.Store = from.Store()
 	}
-	op, copying := "cp", o.CopyOptions
+	j := writeJSON{Op: "cp", URL: dst, Source: src, DryRun: o.DryRun}
 	info, statErr := from.Stat(ctx, fromKey)
 	if o.move {
-		if statErr != nil {
+		if j.Op = "mv"; statErr != nil {
 			return statErr
 		}
-		op, source.ETag = "mv", info.ETag
-		if o.SSE == "" && hasKMS(info) && fromBucket == bucket { // another bucket may be out of the key's reach
+	}
+	tok, fresh, err := a.owner(ctx, to, to.Store().URL(toKey), o.DryRun, func(scope string) error {
+		err := guard.CheckPut(scope, toKey, &o.PutOptions)
+		switch _, given := a.givenToken(); {
+		case err != nil:
+			return err
+		case o.move:
+			return a.owned(ctx, to, scope, from.Store().URL(fromKey))
+		case !given && o.version == "" && errors.Is(statErr, guard.ErrNotFound):
+			return statErr // a mistyped source must not use up a number
+		}
+		return nil
+	})
+	copying := o.CopyOptions
+	if err == nil && o.move {
+		if tok.Home() != "" { // the former owner may have written it during the wait
+			info, err = from.Stat(ctx, fromKey)
+		}
+		source.ETag = info.ETag
+		if o.SSE == "" && hasKMS(info) && from == to { // another bucket may be out of the key's reach
 			copying.SSE, copying.SSEKMSKeyID = info.SSE, info.SSEKMSKeyID
 		}
 	}
-	j := writeJSON{Op: op, URL: dst, Source: src, DryRun: o.DryRun}
-	tok, fresh, err := a.token(ctx, to, o.DryRun, func(scope string) error {
-		err := guard.CheckPut(scope, toKey, &o.PutOptions)
-		if _, given := a.givenToken(); err == nil && !given && o.version == "" && errors.Is(statErr, guard.ErrNotFound) {
-			return statErr // a mistyped source must not use up a number
-		}
-		return err
-	})
 	var res guard.Result
 	if err == nil && o.move { // check before copying that the source can be deleted
 		if _, derr := from.Delete(ctx, tok, fromKey, o.deletion(source.ETag, true)); refused(derr) {

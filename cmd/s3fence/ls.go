@@ -68,6 +68,11 @@ func (a *app) ls(ctx context.Context, url string, recursive, all bool) error {
 			return err
 		}
 		found = true
+		if err == nil {
+			if _, err = showOwner(ctx, g, &info); err != nil && !refused(err) {
+				return err
+			}
+		}
 		j := newLsJSON(info, err)
 		if err := a.answer(j, lsText(j, info.Key[hide:])); err != nil {
 			return err

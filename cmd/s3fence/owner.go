@@ -46,6 +46,15 @@ func (a *app) release(ctx context.Context) {
 	}
 }
 
+// openWriter is [app.openGuard] for a command that writes: it first finds the root of an
+// exclusive scope.
+func (a *app) openWriter(ctx context.Context, bucket string) (*guard.Guard, error) {
+	if err := a.findHome(ctx); err != nil {
+		return nil, err
+	}
+	return a.openGuard(ctx, bucket)
+}
+
 // owner is [app.token] for a command that writes at url, an object or a prefix with its slash. In
 // an exclusive scope it also claims the scope and waits for the former owner: read or list only
 // after it. A url that the scope doesn't own takes no number and deposes nobody.

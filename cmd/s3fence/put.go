@@ -246,16 +246,16 @@ func (a *app) putObject(ctx context.Context, open func() (source, error), bucket
 		return res, fresh, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	g, err := a.openGuard(ctx, bucket)
+	g, err := a.openWriter(ctx, bucket)
 	if err != nil {
 		return res, fresh, err
 	}
-	tok, isFresh, err := a.token(ctx, g, p.DryRun, writable(key, p.PutOptions))
-	if err != nil {
-		return res, fresh, err
-	}
+	tok, isFresh, err := a.owner(ctx, g, g.Store().URL(key), p.DryRun, writable(key, p.PutOptions))
 	if isFresh {
 		fresh = tok
+	}
+	if err != nil {
+		return res, fresh, err
 	}
 	bar := a.progress("sending", s.size(), byteCount)
 	defer bar.end()

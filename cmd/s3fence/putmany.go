@@ -48,7 +48,7 @@ func (a *app) putMany(ctx context.Context, dir, dst string, p putFlags) error {
 	if err != nil {
 		return err
 	}
-	g, err := a.openGuard(ctx, bucket)
+	g, err := a.openWriter(ctx, bucket)
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func (a *app) putMany(ctx context.Context, dir, dst string, p putFlags) error {
 		return err
 	}
 	tok, fresh, j, err := a.begin(ctx, journal, p, run, func() (guard.Token, bool, error) {
-		return a.token(ctx, g, p.DryRun, func(scope string) error {
+		return a.owner(ctx, g, g.Store().URL(prefix), p.DryRun, func(scope string) error {
 			return (&transfer.UploadOptions{Put: p.PutOptions}).Check(scope, prefix)
 		})
 	})

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"iter"
 
@@ -13,14 +14,17 @@ import (
 func (a *app) rmCommand() *cobra.Command {
 	var o guard.DeleteOptions
 	var m manyFlags
+	var wait waitFlags
 	c := &cobra.Command{
 		Use:   "rm URL",
-		Short: "Delete under a fencing token, leaving a tombstone with the number",
+		Short: "Delete under a fencing token",
 		Long: `Rm replaces the object with a tombstone if the token is higher than the one that the
 object holds. Readers that use s3fence then find no object, and an older owner's
 writes are still refused: a plain delete would remove the number with the object.
 An object that is not fenced is refused; adopt it first. In a bucket that keeps
 versions, older versions stay.
+
+In an exclusive scope, rm really deletes, fenced or not, and leaves no tombstone.
 
 With -r it deletes the object at URL and all objects under URL/: for s3://b/dir these
 are dir and dir/x, but not dir2. A URL that ends in a slash means only the objects
@@ -42,14 +46,15 @@ shows what would be deleted.`,
 	}
 	f := c.Flags()
 	m.add(f)
-	f.BoolVar(&o.Absent, "absent", false, "leave a tombstone even if there is no object")
+	wait.add(f)
+	f.BoolVar(&o.Absent, "absent", false, "succeed even if there is no object; in a shared scope, leave a tombstone")
 	f.StringVar(&o.IfETag, "if-match", "", "delete only if the object still has this `ETAG`")
 	sseFlags(c, &o.SSE, &o.SSEKMSKeyID)
 	writeIDFlag(f, &o.WriteID)
 	sequenceFlag(f, &o.Sequence)
 	dryRunFlag(f, &o.DryRun)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if err := m.check(f); err != nil {
+		if err := cmp.Or(m.check(f), wait.start(a)); err != nil {
 			return err
 		}
 		if o.Absent && m.recursive {

@@ -30,6 +30,7 @@ type statJSON struct {
 	Modified  *time.Time        `json:"last_modified,omitempty"`
 	Bytes     *int64            `json:"bytes,omitempty"`
 	Requests  int               `json:"requests,omitempty"`
+	exclusiveFenceJSON
 }
 
 func (a *app) statCommand() *cobra.Command {
@@ -38,7 +39,8 @@ func (a *app) statCommand() *cobra.Command {
 		Short: "Show the fence state of one object",
 		Long: `Stat shows which token wrote the object, and what else the guard knows about it.
 It exits with 13 if the object is not fenced or its record is corrupt, and with 1
-if there is no object. A tombstone is shown as deleted.`,
+if there is no object. A tombstone is shown as deleted. For the fence of an exclusive
+scope it also shows the prefixes, the permits and any wait.`,
 		Example: `  # 1. who wrote it last?
   s3fence stat s3://bucket/reports/today.csv
 
@@ -58,7 +60,14 @@ func (a *app) stat(ctx context.Context, url string) error {
 	if err == nil && info.Record == nil {
 		err = &guard.Refusal{Reason: guard.ErrUnfenced, Key: key, URL: info.URL, Detail: "it carries no fence record"}
 	}
+	var f *guard.ExclusiveScope
+	if err == nil {
+		f, err = showOwner(ctx, g, &info)
+	}
 	j := newStatJSON(url, info)
+	if f != nil {
+		j.exclusiveFenceJSON = newExclusiveFenceJSON(f)
+	}
 	if err != nil {
 		j.failure = newFailure(err)
 		return a.sayEnd(j, "", err)
@@ -120,6 +129,7 @@ func (j statJSON) text() string {
 	if j.Modified != nil {
 		row("modified", j.Modified.Format(time.RFC3339))
 	}
+	j.rows(row)
 	_ = w.Flush() // a strings.Builder never fails
 	return strings.TrimRight(b.String(), "\n")
 }

@@ -38,14 +38,14 @@ compares the bytes of files that have the size of their object, since an older o
 late upload has a newer time. --state remembers the result, so that unchanged files are
 not read again. See docs/sync.md for the cost in requests.
 
-With --delete, sync deletes from DST what SRC does not have: from the store by leaving
-a tombstone under the same token, from a folder permanently. Deletions start after
+With --delete, sync deletes from DST what SRC does not have. In a shared scope that leaves
+a tombstone; in an exclusive scope and in a folder it leaves nothing. Deletions start after
 everything was sent without an error. If there would be more than --max-delete, nothing
 is deleted. An empty SRC is refused without --allow-empty-source, since the disk may
 not be mounted. Files that can't be read count as present. Files that --exclude skips
-stay. In the store, objects that have another scope, are not fenced, or were written
-after they were listed stay too; in a folder, so does anything that is not a regular
-file or that changed meanwhile. Nothing outside DST is touched.
+stay. In the store, objects of another scope and those that were written after they were
+listed stay too, and in a shared scope unfenced ones; in a folder, so does anything that
+is not a regular file or that changed meanwhile. Nothing outside DST is touched.
 
 --include and --exclude work as in put -r. Uploads follow links; downloads never write
 through a link. A file that can't be read does not stop the others: it is named at the
@@ -193,11 +193,11 @@ func (a *app) syncUp(ctx context.Context, dir, dst string, p syncFlags) error {
 		return err
 	}
 	defer done()
-	g, err := a.openGuard(ctx, bucket)
+	g, err := a.openWriter(ctx, bucket)
 	if err != nil {
 		return err
 	}
-	tok, fresh, err := a.token(ctx, g, p.DryRun, func(scope string) error {
+	tok, fresh, err := a.owner(ctx, g, g.Store().URL(slashed(prefix)), p.DryRun, func(scope string) error {
 		o := &transfer.SyncUpOptions{UploadOptions: transfer.UploadOptions{Walk: p.Walk, Put: p.PutOptions}, SyncOptions: p.SyncOptions}
 		return o.Check(ctx, scope, transfer.Dir(dir), prefix)
 	})
@@ -217,8 +217,18 @@ func (a *app) syncUp(ctx context.Context, dir, dst string, p syncFlags) error {
 	}
 	up := a.uploadOptions(ctx, p.putFlags, nil, bar)
 	up.Total = nil // how much has changed is unknown
+	shared := tok.Home() == "" && !p.DryRun
+	if shared && p.Wait != nil {
+		up.Put.Wait = func(w guard.Waiting) {
+			a.suggestExclusive(ctx, hadToWait)
+			p.Wait(w)
+		}
+	}
 	o := &transfer.SyncUpOptions{UploadOptions: *up, SyncOptions: p.SyncOptions}
 	for res, err := range transfer.SyncUp(ctx, g, tok, transfer.Dir(dir), prefix, o) {
+		if shared && res.Outcome == guard.Removed {
+			a.suggestExclusive(ctx, leftTombstone)
+		}
 		if !t.one(ctx, res, err, a.sentUp(bucket, res, err, p.DryRun)) {
 			break
 		}

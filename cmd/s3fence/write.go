@@ -93,10 +93,7 @@ func describe(res guard.Result, dry bool) string {
 		res.Record, res.Previous, outcome = *held, nil, outcomeText(string(res.Outcome), false)
 	}
 	if w := res.Waiting; w != nil {
-		then := "replace"
-		if res.Outcome == guard.Adopted {
-			then = "adopt"
-		}
+		then := cmp.Or(map[guard.Outcome]string{guard.Created: "create", guard.Removed: "delete", guard.Adopted: "adopt"}[res.Outcome], "replace")
 		outcome = fmt.Sprintf("would wait %s, then %s", w.For.Round(time.Second), then)
 	}
 	s := fmt.Sprintf("%s %s: token %s (scope %s)", outcome, printable(res.URL), res.Record.Fence(), res.Record.Scope)
@@ -135,6 +132,7 @@ type verb struct {
 	gone     string
 	// needsKeys: keys yields ErrNotFound if there are none.
 	needsKeys bool
+	recovers  bool // keys yields deleted objects
 }
 
 func (a *app) runVerb(ctx context.Context, v verb, url string, m manyFlags) error {
@@ -145,19 +143,16 @@ func (a *app) runVerb(ctx context.Context, v verb, url string, m manyFlags) erro
 }
 
 func (a *app) writeOne(ctx context.Context, v verb, url string) error {
-	if err := notBucket(url); err != nil {
-		return err
-	}
-	g, key, err := a.openObject(ctx, url)
+	bucket, key, err := parseObject(url)
 	if err != nil {
 		return err
 	}
-	bucket, _, err := parseURL(url)
+	g, err := a.openWriter(ctx, bucket)
 	if err != nil {
 		return err
 	}
 	j := writeJSON{Op: v.op, URL: url, DryRun: v.dryRun}
-	tok, fresh, err := a.token(ctx, g, v.dryRun, writable(key, v.opts))
+	tok, fresh, err := a.owner(ctx, g, g.Store().URL(key), v.dryRun, writable(key, v.opts))
 	var res guard.Result
 	if err == nil {
 		res, err = v.write(ctx, g, tok, key)
@@ -173,6 +168,18 @@ func (a *app) writeOne(ctx context.Context, v verb, url string) error {
 		text += "\ntoken " + tok.String()
 	}
 	return a.sayEnd(j, text, err)
+}
+
+// parseObject is parseURL for a URL that must name one object.
+func parseObject(url string) (bucket, key string, err error) {
+	if err := notBucket(url); err != nil {
+		return "", "", err
+	}
+	bucket, key, _ = parseURL(url)
+	if err := guard.CheckKey(key); err != nil {
+		return "", "", fmt.Errorf("%s: %w", url, err)
+	}
+	return bucket, key, nil
 }
 
 // notBucket refuses a URL without a key, which only -r allows.
@@ -241,11 +248,14 @@ func (a *app) writeMany(ctx context.Context, v verb, url string, m manyFlags) er
 			return fmt.Errorf("%s: %w", url, err)
 		}
 	}
-	g, err := a.openGuard(ctx, bucket)
+	g, err := a.openWriter(ctx, bucket)
 	if err != nil {
 		return err
 	}
-	tok, fresh, err := a.token(ctx, g, v.dryRun, func(scope string) error {
+	if v.recovers && a.home() != "" {
+		return usagef("in an exclusive scope, --recover can't tell the owner's deletes from others: leave out -r, and name each object")
+	}
+	tok, fresh, err := a.owner(ctx, g, g.Store().URL(slashed(key)), v.dryRun, func(scope string) error {
 		if err := guard.CheckPut(scope, "x", &v.opts); err != nil || !v.needsKeys { // the keys are not known yet
 			return err
 		}

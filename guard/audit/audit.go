@@ -127,6 +127,9 @@ func (f Finding) String() string {
 	return s + ": " + f.Detail
 }
 
+// maxConcurrency bounds the queue of pending versions, which is allocated at once.
+const maxConcurrency = 4096
+
 // nullVersion is the version id in an unversioned bucket.
 const nullVersion = "null"
 
@@ -142,7 +145,7 @@ type Options struct {
 	// NewestOnly skips older versions. Default: they are checked if the bucket keeps them.
 	NewestOnly bool
 	// Concurrency is how many versions are requested at once if the listing omits their fence
-	// records. Default: 32.
+	// records, at most 4,096. Default: 32.
 	Concurrency int
 	// Counter returns the issuer of a scope and the last number it issued. It is called once
 	// for each scope, and again before a number is reported as too high, because counters
@@ -151,6 +154,13 @@ type Options struct {
 	// Fence returns the record of a scope's fence, or nil if there is none, as
 	// [guard.Guard.Claimed] does. Default: scope fences are not checked.
 	Fence func(ctx context.Context, scope string) (*guard.Record, error)
+	// Exclusive returns the fence of a scope if it is exclusive, and nil if it is shared, as
+	// [guard.Guard.ExclusiveScope] does. Under its prefixes a delete marker is no fault, and the
+	// writes of one token may come in any order. Default: all scopes count as shared.
+	Exclusive func(ctx context.Context, scope string) (*guard.ExclusiveScope, error)
+	// ExclusiveScopes is called at the first object that was never fenced. Under the prefixes of
+	// these scopes such an object is a warning, since it needs no adoption. Default: none.
+	ExclusiveScopes func(context.Context) ([]*guard.ExclusiveScope, error)
 	// OlderThan is how old an upload must be to count as abandoned, by this machine's clock
 	// and the store's. Default: [DefaultOlderThan]. Negative: every upload counts.
 	OlderThan time.Duration
@@ -227,6 +237,9 @@ func Run(ctx context.Context, store guard.Store, opts *Options, visit func(Findi
 
 // An auditor holds the state of one Run.
 type auditor struct {
+	owners       []*guard.ExclusiveScope
+	listedOwners bool
+
 	store guard.Store
 	o     Options
 	visit func(Finding) error
@@ -252,6 +265,7 @@ func newAuditor(store guard.Store, opts *Options, visit func(Finding) error) *au
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	o.Concurrency = min(o.Concurrency, maxConcurrency)
 	if o.MaxAttempts <= 0 {
 		o.MaxAttempts = defaultAttempts
 	}

@@ -35,9 +35,10 @@ type keyState struct {
 
 // fenced is a version that has a record.
 type fenced struct {
-	record  guard.Record
-	version string
-	above   bool // already reported as above its counter
+	record    guard.Record
+	version   string
+	above     bool // already reported as above its counter
+	exclusive bool // its scope is, and owns the key
 }
 
 // A run is a series of similar versions.
@@ -104,7 +105,7 @@ func (a *auditor) version(ctx context.Context, e entry) error {
 	}
 	r, err := guard.ParseRecord(e.text)
 	if err != nil {
-		if err := a.closeRuns(&fenced{version: e.ID}); err != nil {
+		if err := a.closeRuns(ctx, &fenced{version: e.ID}); err != nil {
 			return err
 		}
 		k.shown.corrupt()
@@ -112,7 +113,10 @@ func (a *auditor) version(ctx context.Context, e entry) error {
 	}
 	k.shown.record(r)
 	f := &fenced{record: r, version: e.ID}
-	if err := a.closeRuns(f); err != nil {
+	if f.exclusive, err = a.inExclusive(ctx, r.Scope); err != nil {
+		return err
+	}
+	if err := a.closeRuns(ctx, f); err != nil {
 		return err
 	}
 	if newest {
@@ -191,6 +195,8 @@ func (a *auditor) order(newer, older *fenced) error {
 	switch order := n.Fence().Compare(o.Fence()); {
 	case order > 0:
 		return nil
+	case n.Number == o.Number && n != o && (newer.exclusive || a.key.isExclusiveFence(n)):
+		return nil // gateways don't order by sequence, and a real delete forgets it
 	case order < 0:
 		t = a.about(newer.version, WentDown, Violation, "the number went down: %s was written after %s (scope %s)", n.Fence(), o.Fence(), n.Scope)
 	case n == o:
@@ -211,7 +217,7 @@ func isData(key string, r *guard.Record) bool {
 
 // closeRuns ends the runs since the last version with a record: at the next such version,
 // or at the end of the key, where under is nil.
-func (a *auditor) closeRuns(under *fenced) error {
+func (a *auditor) closeRuns(ctx context.Context, under *fenced) error {
 	k := a.key
 	u, d := k.unfenced, k.deleted
 	k.unfenced, k.deleted = run{}, run{}
@@ -221,7 +227,7 @@ func (a *auditor) closeRuns(under *fenced) error {
 		other = &under.record
 		beneath = fmt.Sprintf("token %s (scope %s)", other.Fence(), other.Scope)
 	}
-	if d.n > 0 && under != nil {
+	if d.n > 0 && under != nil && !under.exclusive {
 		t := a.about(d.last, FenceLost, Violation, "it was deleted without the guard, and the number with it: %s", beneath)
 		if d.n > 1 {
 			t.Detail += fmt.Sprintf("; %d delete markers cover it", d.n)
@@ -248,6 +254,13 @@ func (a *auditor) closeRuns(under *fenced) error {
 	case u.newest && under != nil:
 		t.Detail = "it was overwritten without the guard, and the number is lost: " + beneath
 	case u.newest:
+		owner, err := a.ownerOf(ctx)
+		if err != nil {
+			return err
+		}
+		if owner != "" {
+			t.Severity, t.Detail = Warning, "it carries no fence record: it is older than exclusive scope "+owner+", or was written without the guard"
+		}
 	case under != nil:
 		t.Severity, t.Detail = Warning, "it was overwritten without the guard, and has been fenced again since; the overwrite replaced "+beneath
 	default:

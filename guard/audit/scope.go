@@ -21,6 +21,10 @@ type scopeState struct {
 	issuer guard.IssuerID
 	number int64
 
+	asked     bool                  // whether it is exclusive
+	exclusive *guard.ExclusiveScope // its fence, if it is
+	broken    bool                  // it is, and its fence was reported
+
 	highest    guard.Record // of all versions seen
 	key        string
 	highestVer string
@@ -44,6 +48,9 @@ func (a *auditor) scope(name string) *scopeState {
 // count compares a number with the scope's counter.
 func (a *auditor) count(ctx context.Context, f *fenced, newest bool) error {
 	r := f.record
+	if _, err := a.exclusive(ctx, r.Scope); err != nil || a.key.isExclusiveFence(r) {
+		return err
+	}
 	s := a.scope(r.Scope)
 	if r.Number > s.highest.Number && !guard.IsOwn(a.key.key) {
 		s.highest, s.key, s.highestVer = r, a.key.key, f.version
@@ -87,7 +94,7 @@ func (a *auditor) fences(ctx context.Context) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(a.scopes)) {
 		s := a.scopes[name]
-		if s.key == "" {
+		if s.key == "" || s.broken || s.exclusive != nil { // there every writer claims
 			continue
 		}
 		claim, err := a.o.Fence(ctx, name)
@@ -114,13 +121,15 @@ func (a *auditor) fences(ctx context.Context) error {
 	return nil
 }
 
+// fenceFaults are the findings for the refusals of a bad fence.
+var fenceFaults = map[guard.Reason]Kind{guard.ErrFenceLost: FenceLost, guard.ErrUnfenced: Unfenced, guard.ErrCorruptRecord: CorruptRecord}
+
 // badFence reports a bad scope fence, unless the walk has reported it.
 func (a *auditor) badFence(scope string, r *guard.Refusal) error {
 	if a.o.StartAfter == "" && strings.HasPrefix(r.URL, a.store.URL(a.o.Prefix)) {
 		return nil
 	}
-	kinds := map[guard.Reason]Kind{guard.ErrFenceLost: FenceLost, guard.ErrUnfenced: Unfenced, guard.ErrCorruptRecord: CorruptRecord}
-	kind, ok := kinds[r.Reason]
+	kind, ok := fenceFaults[r.Reason]
 	if !ok {
 		return r
 	}

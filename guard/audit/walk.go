@@ -60,7 +60,7 @@ func (a *auditor) walk(ctx context.Context) error {
 	if err := cmp.Or(listErr, ctx.Err()); err != nil {
 		return err
 	}
-	return a.endKey()
+	return a.endKey(ctx)
 }
 
 // take checks one version.
@@ -74,7 +74,7 @@ func (a *auditor) take(ctx context.Context, e entry) error {
 		return fmt.Errorf("look at %s: %w", a.store.URL(e.Key), e.err)
 	}
 	if a.key == nil || a.key.key != e.Key {
-		if err := a.endKey(); err != nil {
+		if err := a.endKey(ctx); err != nil {
 			return err
 		}
 		a.key = newKeyState(e.Key, a.store.URL(e.Key), a.o.History != nil)
@@ -87,12 +87,12 @@ func (a *auditor) take(ctx context.Context, e entry) error {
 }
 
 // endKey finishes the current key.
-func (a *auditor) endKey() error {
+func (a *auditor) endKey(ctx context.Context) error {
 	k := a.key
 	if k == nil {
 		return nil
 	}
-	if err := a.closeRuns(nil); err != nil {
+	if err := a.closeRuns(ctx, nil); err != nil {
 		return err
 	}
 	a.key = nil
