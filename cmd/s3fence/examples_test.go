@@ -174,6 +174,7 @@ for key in reports/today.csv reports/2024/old.csv site/index.html; do
 	s3fence put -q --scope nightly/report report.csv s3://bucket/$key
 done
 s3fence put -q --scope dump report.csv s3://bucket/db.dump
+s3fence init -q --scope nightly/sales --exclusive s3://bucket/sales/
 s3fence publish -q --scope nightly/report out s3://bucket/reports
 s3fence run --scope nightly/report --root s3://bucket -- true
 `

@@ -78,7 +78,7 @@ was saved with another issuer is kept.`,
   s3fence init --scope nightly/report s3://bucket
 
   # 3. an exclusive scope, for a job that rewrites a folder
-  s3fence init --scope nightly/report --exclusive s3://bucket/reports/
+  s3fence init --scope nightly/sales --exclusive s3://bucket/sales/
 
   # 4. in a table with a different name
   s3fence init --issuer dynamodb://fences --scope nightly/report`,

@@ -91,7 +91,7 @@ fence no longer says which prefixes the scope owns, name them with --exclusive.`
   s3fence token reconcile --yes --scope nightly/report --scan s3://bucket/reports/
 
   # 3. the fence of an exclusive scope was deleted
-  s3fence token reconcile --scope nightly/report --exclusive s3://bucket/reports/`,
+  s3fence token reconcile --yes --scope nightly/sales --exclusive s3://bucket/sales/`,
 		Args: cobra.NoArgs,
 	}
 	f := c.Flags()

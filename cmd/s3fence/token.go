@@ -93,6 +93,11 @@ func (a *app) tokenIssue(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if a.home() != "" { // Issue would take a damaged fence for a shared scope's
+			if _, err := g.ExclusiveScope(ctx, a.home(), scope); err != nil {
+				return err
+			}
+		}
 		issue = func(ctx context.Context, scope string) (guard.Token, error) { return g.Issue(ctx, iss, scope) }
 	}
 	if err := a.noteLease(ctx, iss, scope); err != nil {
