@@ -108,10 +108,7 @@ func nameRune(r rune) bool {
 }
 
 // A field is a header value with a human-readable name.
-type field struct {
-	name, value string
-	metadata    bool
-}
+type field struct{ name, value string }
 
 // fields returns all fields of h.
 func fields(h Headers) []field {
@@ -122,25 +119,19 @@ func fields(h Headers) []field {
 		{name: "website redirect", value: h.WebsiteRedirect}, {name: "storage class", value: h.StorageClass},
 	}
 	for _, k := range slices.Sorted(maps.Keys(h.Metadata)) {
-		all = append(all, field{fmt.Sprintf("metadata %q", k), h.Metadata[k], true})
+		all = append(all, field{fmt.Sprintf("metadata %q", k), h.Metadata[k]})
 	}
 	return all
 }
 
-// lost returns why the value would not survive a round trip, or "" if it would. Only printable
-// ASCII without leading or trailing spaces survives: stores encode, mangle or trim everything
-// else, each in its own way.
+// lost returns why no header can carry the value, or "" if one can. Text outside ASCII is passed
+// on as it is: whether to accept it, and whether to return it encoded, is up to the store.
 func (f field) lost() string {
-	for i, r := range f.value {
-		if r < ' ' || r > '~' {
-			return fmt.Sprintf("character %q at byte %d is not printable ASCII", r, i)
-		}
+	if i := strings.IndexFunc(f.value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }); i >= 0 {
+		return fmt.Sprintf("byte %d is the control character %q", i, f.value[i])
 	}
-	switch {
-	case f.value != strings.TrimSpace(f.value):
+	if f.value != strings.Trim(f.value, " \t") {
 		return "a leading or trailing space would be lost in transit"
-	case f.metadata && strings.HasPrefix(f.value, "=?"):
-		return "clients decode values that begin with =?"
 	}
 	return ""
 }
