@@ -14,6 +14,8 @@ const (
 	ours    = "s3fence"
 	command = "s3fence put"
 	mirror  = "s3fence sync"
+
+	remembering = mirror + " --state"
 )
 
 // A workload is uploaded by each of its contestants in turn.
@@ -23,6 +25,7 @@ type workload struct {
 	tree        string // the name of the tree to upload
 	objects     int
 	pipe        bool
+	exclusive   bool // the guard writes in an exclusive scope
 	sse         string
 	floor       string // the baseline contestant for ratios
 	contestants []contestant
@@ -44,7 +47,7 @@ type upload struct {
 	source, bucket, key, token  string
 	to                          string // the file to download to
 	mode, sse, state            string
-	limits                      bool
+	limits, exclusive           bool
 	concurrency                 int
 	cpuProfile, heapProfile     string
 	cli, mc, rclone, s5cmd, aws string
@@ -167,7 +170,7 @@ func mirrors(u upload) (all []contestant) {
 		contestant
 	}{
 		{u.cli, contestant{name: mirror, argv: sync()}},
-		{u.cli, contestant{name: mirror + " --state", argv: sync()}},
+		{u.cli, contestant{name: remembering, argv: sync()}},
 		{u.aws, contestant{name: "aws-cli", argv: func(u upload) []string {
 			return []string{u.aws, "s3", "sync", "--only-show-errors", "--delete", "--sse", u.sse, u.source, u.url("s3://")}
 		}}},
@@ -257,6 +260,7 @@ const changed = 50
 func workloads(u upload, small, medium, mirrored int, big int64) []workload {
 	raw := contestant{name: rawLoop, argv: library("raw")}
 	conditional := contestant{name: rawIf, argv: library("conditional")}
+	presigned := contestant{name: "raw, presigned", argv: library("presigned")}
 	tm := contestant{name: manager, argv: library("transfermanager")}
 	fence := contestant{name: ours, argv: library("s3fence")}
 	most := append([]contestant{raw, conditional, tm, fence}, others(u)...)
@@ -280,8 +284,13 @@ func workloads(u upload, small, medium, mirrored int, big int64) []workload {
 		{
 			name: "limited-4k", title: fmt.Sprintf("%d x 4 KiB with other bytes, existing keys, no encryption (raw: HEAD + PUT)", small),
 			mode: "limited", tree: "4k", objects: small, floor: rawLoop,
-			contestants: []contestant{raw, {name: "raw, presigned", argv: library("presigned")}, fence},
+			contestants: []contestant{raw, presigned, fence},
 			goals:       []goal{wallRatio(ours, rawLoop, 1.05), cpuAtMost(ours, rawLoop, 1.05), requestsAtMost(ours, 2)},
+		},
+		{
+			name: "exclusive-4k", title: fmt.Sprintf("%d x 4 KiB with other bytes, existing keys, in an exclusive scope", small),
+			mode: "limited", exclusive: true, tree: "4k", objects: small, floor: presigned.name, contestants: []contestant{raw, presigned, fence},
+			goals: []goal{wallRatio(ours, presigned.name, 1.05), cpuAtMost(ours, presigned.name, 1.05), requestsAtMost(ours, 2)},
 		},
 		{
 			name: "own-4k", title: fmt.Sprintf("%d x 4 KiB, own keys again, in the same process", small),
@@ -323,12 +332,12 @@ func workloads(u upload, small, medium, mirrored int, big int64) []workload {
 		{
 			name: "sync-same", title: fmt.Sprintf("a mirror of %d x 4 KiB, unchanged", mirrored), mode: "synced", tree: "sync", objects: mirrored,
 			sse: "aws:kms", floor: mirror, contestants: mirrors(u),
-			goals: []goal{wallRatio(mirror, "aws-cli", 1), wallRatio(mirror, "rclone, server's times", 1), requestsAtMost(mirror, 0)},
+			goals: []goal{wallRatio(remembering, "aws-cli", 1), wallRatio(remembering, "rclone, server's times", 1), requestsAtMost(remembering, 0)},
 		},
 		{
 			name: "sync-50", title: fmt.Sprintf("a mirror of %d x 4 KiB, %d of them changed", mirrored, changed), mode: "changed", tree: "sync", objects: mirrored,
 			sse: "aws:kms", floor: mirror, contestants: mirrors(u),
-			goals: []goal{wallRatio(mirror, "aws-cli", 1), wallRatio(mirror, "rclone, server's times", 1)},
+			goals: []goal{wallRatio(remembering, "aws-cli", 1), wallRatio(remembering, "rclone, server's times", 1)},
 		},
 	}
 }

@@ -33,6 +33,7 @@ type runner struct {
 	client    *s3.Client
 	issuer    guard.IssuerID
 	number    int64
+	home      string          // of the exclusive scope
 	populated map[string]bool // the prefixes that are filled for mode existing
 }
 
@@ -44,6 +45,11 @@ func (r *runner) run(ctx context.Context, chosen []workload) ([]*results, error)
 	r.client = newClient(r.server.URL, r.server.AccessKey, r.server.SecretKey, r.concurrency)
 	if _, err := r.client.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &r.base.bucket}); err != nil {
 		return nil, err
+	}
+	if slices.ContainsFunc(chosen, func(w workload) bool { return w.exclusive }) {
+		if err := r.makeExclusive(ctx); err != nil {
+			return nil, err
+		}
 	}
 	for _, t := range []struct {
 		name  string
@@ -203,8 +209,8 @@ func (r *runner) upload(w *workload, c contestant, place string) upload {
 	case w.mode == "get":
 		u.source, u.key, u.to = filepath.Join(u.source, bigFile), "get/"+bigFile, filepath.Join(r.dir, "got.bin")
 	case w.mode == "limited":
-		u.limits = true
-		u.key += "-limited"
+		u.limits, u.exclusive = true, w.exclusive
+		u.key += "-" + w.name
 	case w.mode == "own":
 		u.key += "-own"
 	case w.mode == "state":

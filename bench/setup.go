@@ -16,6 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/s3store"
 )
 
 // populate creates the objects to be replaced, unless the new-keys workload has done so in this
@@ -81,7 +82,22 @@ func (r *runner) fill(ctx context.Context, w *workload, c contestant, u upload, 
 func (r *runner) newToken(u *upload) error {
 	r.number++
 	tok, err := guard.NewToken(r.issuer, "bench", r.number)
+	if u.exclusive {
+		if tok, err = guard.NewToken(r.issuer, exclusiveScope, r.number); err == nil {
+			tok, err = tok.Exclusive(r.home)
+		}
+	}
 	u.token = tok.String()
+	return err
+}
+
+const exclusiveScope = "bench-exclusive"
+
+// makeExclusive makes the scope that owns the whole bucket. Each run claims it anew.
+func (r *runner) makeExclusive(ctx context.Context) error {
+	g := guard.New(s3store.New(r.client, r.base.bucket, nil), nil)
+	r.home = g.Home()
+	_, err := g.MakeExclusive(ctx, exclusiveScope, guard.ExclusiveOptions{Issuer: r.issuer, Owns: []string{r.home}})
 	return err
 }
 

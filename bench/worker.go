@@ -112,7 +112,7 @@ func workerMain(args []string) error {
 	return errors.Join(pprof.Lookup("allocs").WriteTo(out, 0), out.Close())
 }
 
-func (w *worker) run(ctx context.Context) error {
+func (w *worker) run(ctx context.Context) (failed error) {
 	w.client = newClient(os.Getenv("AWS_ENDPOINT_URL"), os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY"), w.concurrency)
 	if w.how == "presigned" {
 		w.client = presigning(w.client)
@@ -128,10 +128,11 @@ func (w *worker) run(ctx context.Context) error {
 		o := &guard.Options{}
 		if w.limits { // this MinIO was proven to refuse late requests
 			o.Profile = func(context.Context) (guard.Profile, error) {
-				return guard.Profile{Pass: true, TimeLimited: true}, nil
+				return guard.Profile{Pass: true, TimeLimited: true, LimitedWrites: true}, nil
 			}
 		}
 		w.guard = guard.New(s3store.New(w.client, w.bucket, nil), o)
+		defer func() { failed = errors.Join(failed, w.guard.Release(ctx)) }()
 		if w.session, err = w.guard.ResumeSession(ctx, tok, nil); err != nil {
 			return err
 		}

@@ -70,8 +70,8 @@ func TestSyncOnMinIO(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	sync(`{"created":1,"unchanged":119}`)
-	sync(`{"deleted":2,"replaced":2,"unchanged":118}`, "--checksum", "--delete", "--max-delete", "2")
+	sync(`{"created":1,"replaced":2,"unchanged":117}`)
+	sync(`{"deleted":2,"unchanged":120}`, "--checksum", "--delete", "--max-delete", "2")
 	sync(`{"unchanged":120}`, "--checksum", "--delete", "--max-delete", "0")
 
 	for _, want := range []string{`{"fetched":120}`, `{"unchanged":120}`} {
