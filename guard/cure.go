@@ -224,7 +224,7 @@ var cureWords = map[CureKind]string{
 	CureMakeScope:        "if scope {scope} is new, create its counter",
 	CureMakeTable:        "create the table {table}",
 	CureOtherTable:       "name another table",
-	CureOneRegion:        "use a single-Region table, or a global table with multi-Region strong consistency",
+	CureOneRegion:        "use a single-Region table",
 	CureOtherScope:       "use another scope, for new keys",
 	CureEndpoint:         "name DynamoDB's own endpoint; AWS_ENDPOINT_URL applies to every service",
 	CureCountInStore:     "keep the counter in the object store",

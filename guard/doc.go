@@ -11,16 +11,29 @@
 // was one. So bytes and number change together in one request, and the high-water mark can't
 // be lost without the data.
 //
-//	store := s3store.New(client, "bucket", nil)
-//	g := guard.New(store, nil)
-//	tok, err := issuer.Issue(ctx, "nightly/report")
+//	g := s3store.New(client, "bucket", nil).Guard(nil) // writes only to a store that is known to be safe
+//	defer g.Release(ctx)
+//	session, err := g.OpenSession(ctx, tokens, "nightly/report", nil)
 //	...
-//	res, err := g.Put(ctx, tok, "report.csv", guard.Bytes(data), nil)
+//	res, err := session.Put(ctx, "reports/today.csv", guard.Bytes(data), nil)
 //	switch {
-//	case err == nil:                         // res.Outcome: created, replaced, already applied
-//	case errors.Is(err, guard.ErrStale):     // a newer owner has written: stop
-//	case errors.Is(err, guard.ErrOutcomeUnknown): // it may have been applied: repeat it with the same write id
+//	case err == nil:                              // res.Outcome: created, replaced, already applied
+//	case errors.Is(err, guard.ErrStale):          // a newer owner has taken over: stop
+//	case errors.Is(err, guard.ErrOutcomeUnknown): // it may have been applied
+//	default:                                      // nothing changed
 //	}
+//
+// # Two kinds of scope
+//
+// An exclusive scope has one owner at a time, such as a batch job. An owner records in the scope
+// fence until when its requests are valid, the store enforces that time, and the next owner waits
+// for it unless the former one has called [Guard.Release]. Deletes are real, and a late writer is
+// harmless at every key. Package issuer's InitExclusive makes such a scope, and its tokens then
+// need no other calls.
+//
+// A shared scope, the default, has many writers with tokens of their own, such as queue workers.
+// Each key defends itself: a delete leaves a tombstone, which readers without the guard see as
+// data, and the ETag rule below applies.
 //
 // # Where to start
 //
@@ -31,6 +44,7 @@
 //   - Handle errors: errors.Is finds a [Reason], and errors.As a [Refusal] with its [Cure] values.
 //   - Read: [Guard.Get], [Guard.Download], [Guard.Stat], [Guard.Walk].
 //   - Write a key many times, or shut older owners out of every key: [Session], [Guard.Claim].
+//   - Own an exclusive scope: [Guard.OpenSession], [Guard.Release], [Guard.ExclusiveScope].
 //   - Write only to a proven store: [Profile], [StoredProfile].
 //   - Record metrics and traces: [Observer].
 //
@@ -50,7 +64,7 @@
 // The guard can't detect these in advance: writers and deletes that bypass it, a bucket that is
 // restored or copied and then written on both sides, and a store that ignores conditions.
 //
-// # The ETag rule
+// # The ETag rule of shared scopes
 //
 // On most stores the ETag of a plain object is the MD5 of its bytes, without the metadata.
 // If a writer is paused after it observed the object, and others write meanwhile so that the

@@ -7,11 +7,53 @@ import (
 	"os"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// The paused writer: it took its token first but writes last.
+// A nightly job in an exclusive scope. The owner of the first night wakes up after the second.
 func Example() {
+	check := func(err error) {
+		if err != nil {
+			panic(err)
+		}
+	}
+	dir, err := os.MkdirTemp("", "s3fence-example-*")
+	check(err)
+	defer os.RemoveAll(dir)
+	local, err := localstack.Open(dir, nil) // the embedded store, which is an issuer too
+	check(err)
+	defer local.Close()
+
+	ctx := context.Background()
+	g := guard.New(local.Store("bucket"), nil) // on S3: s3store.New(client, "bucket", nil).Guard(nil)
+	defer g.Release(ctx)                       // or the next owner waits
+
+	// Once, as s3fence init does.
+	_, err = issuer.InitExclusive(ctx, g, local, "nightly/report", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/reports/"}})
+	check(err)
+
+	monday, err := g.OpenSession(ctx, local, "nightly/report", nil)
+	check(err)
+	_, err = monday.Put(ctx, "reports/monday.csv", guard.Bytes([]byte("old")), nil)
+	check(err)
+
+	tuesday, err := g.OpenSession(ctx, local, "nightly/report", nil)
+	check(err)
+	_, err = tuesday.Delete(ctx, "reports/monday.csv", nil)
+	check(err)
+	_, err = local.Store("bucket").Head(ctx, "reports/monday.csv", guard.HeadOptions{})
+	fmt.Println("really deleted:", errors.Is(err, guard.ErrNotFound))
+
+	_, err = monday.Put(ctx, "reports/_SUCCESS", guard.Bytes(nil), nil)
+	fmt.Println(err)
+	// Output:
+	// really deleted: true
+	// stale token 1.2 for s3://bucket/reports/_SUCCESS: scope nightly/report is claimed with 2
+}
+
+// The paused writer in a shared scope: it took its token first but writes last.
+func Example_sharedScope() {
 	dir, err := os.MkdirTemp("", "s3fence-example-*")
 	if err != nil {
 		panic(err)

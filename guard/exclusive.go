@@ -38,7 +38,7 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 	if _, err := NewToken(o.Issuer, scope, max(o.Number, 1)); err != nil {
 		return nil, err
 	}
-	h, owns, err := g.mayOwn(ctx, g.Home(), scope, o.Owns)
+	h, owns, err := g.mayOwn(ctx, g.Home(), scope, o.Owns, false)
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func (g *Guard) RebuildFence(ctx context.Context, tok Token, owns []string) (*Ex
 	if tok.home == "" {
 		return nil, invalid("only the token of an exclusive scope can rebuild its fence")
 	}
-	h, owns, err := g.mayOwn(ctx, tok.home, tok.scope, owns)
+	h, owns, err := g.mayOwn(ctx, tok.home, tok.scope, owns, true)
 	if err != nil {
 		return nil, err
 	}
@@ -162,8 +162,8 @@ func (g *Guard) RebuildFence(ctx context.Context, tok Token, owns []string) (*Ex
 }
 
 // mayOwn checks the store and the prefixes for a scope under home, and returns them with their
-// slashes.
-func (g *Guard) mayOwn(ctx context.Context, home, scope string, urls []string) (h *holder, owns []string, err error) {
+// slashes. A rebuild ignores other damaged fences, or two of them would block each other.
+func (g *Guard) mayOwn(ctx context.Context, home, scope string, urls []string, rebuild bool) (h *holder, owns []string, err error) {
 	for _, url := range urls {
 		url = strings.TrimSuffix(url, "/") + "/"
 		_, rest, ok := strings.Cut(url, "://")
@@ -186,7 +186,7 @@ func (g *Guard) mayOwn(ctx context.Context, home, scope string, urls []string) (
 	if err != nil || len(owns) == 0 {
 		return h, nil, err
 	}
-	others, err := g.exclusiveScopes(ctx, home, scope)
+	others, err := g.exclusiveScopes(ctx, home, scope, rebuild)
 	for _, other := range others {
 		for _, theirs := range other.Owns {
 			i := slices.IndexFunc(owns, func(ours string) bool { return strings.HasPrefix(ours, theirs) || strings.HasPrefix(theirs, ours) })
@@ -204,10 +204,10 @@ func (g *Guard) mayOwn(ctx context.Context, home, scope string, urls []string) (
 // ExclusiveScopes reads the fences of all exclusive scopes under the Guard's root, with one
 // request per scope of any kind. A damaged fence is an error, unless it still names its prefixes.
 func (g *Guard) ExclusiveScopes(ctx context.Context) ([]*ExclusiveScope, error) {
-	return g.exclusiveScopes(ctx, g.Home(), "")
+	return g.exclusiveScopes(ctx, g.Home(), "", false)
 }
 
-func (g *Guard) exclusiveScopes(ctx context.Context, home, except string) (scopes []*ExclusiveScope, err error) {
+func (g *Guard) exclusiveScopes(ctx context.Context, home, except string, skipDamaged bool) (scopes []*ExclusiveScope, err error) {
 	folder := RootKey(strings.TrimPrefix(home, g.own.store.URL("")), "scopes/")
 	unescape := strings.NewReplacer("%2E2E/", "../", "%2E/", "./", "%/", "/")
 	var names []string
@@ -240,11 +240,13 @@ func (g *Guard) exclusiveScopes(ctx context.Context, home, except string) (scope
 			return nil, err
 		}
 		f, err := parseExclusive(name, obj, body, h.terms)
-		if f == nil {
+		switch {
+		case f != nil:
+			f.URL = h.url
+			scopes = append(scopes, f)
+		case !skipDamaged:
 			return nil, h.broken(ErrCorruptRecord, err.Error())
 		}
-		f.URL = h.url
-		scopes = append(scopes, f)
 	}
 	return scopes, nil
 }

@@ -547,6 +547,7 @@ func TestExclusiveFenceIsRebuilt(t *testing.T) {
 					e.Fatal(err)
 				}
 				e.holds("out/new", "absent")
+				e.overwrite(guard.ScopeFenceKey("", "neighbour"), "damaged too", obj.Metadata)
 				_, err = e.guard(nil).RebuildFence(e.Context(), e.token(4), []string{"s3://mem/out/"})
 				e.is(err, nil)
 				e.takes(165*time.Second, 167*time.Second, func() { e.is(e.put(e.session(e.guard(nil), 5), "out/k", "c"), nil) })
