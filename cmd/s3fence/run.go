@@ -33,7 +33,7 @@ const releaseTimeout = 5 * time.Second
 
 type runFlags struct {
 	ttl, wait, grace, timeout time.Duration
-	guard            guardFlags
+	guard                     guardFlags
 }
 
 func (a *app) runCommand() *cobra.Command {
@@ -91,8 +91,8 @@ be executed. As the first process of a container, run also reaps orphaned proces
     echo done | s3fence put - s3://demo/status'
 
   # 4. a program in any language, whose writes are all guarded
-  s3fence init --scope nightly/report --exclusive s3://bucket/reports/
-  s3fence run --scope nightly/report --guard-s3 -- python nightly.py`,
+  s3fence init --scope nightly/sales --exclusive s3://bucket/sales/
+  s3fence run --scope nightly/sales --guard-s3 -- python nightly.py`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return usagef("which command? s3fence run --scope SCOPE -- CMD ARG...")

@@ -91,6 +91,9 @@ func (a *app) pointAt(ctx context.Context, env *environ, url string) error {
 	// s3fence commands in CMD write to the store themselves, under the same token.
 	env.set(store, "S3FENCE_STORE_ENDPOINT")
 
+	if strings.EqualFold(env.get("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"), "true") { // they must not come into force
+		*env = slices.DeleteFunc(*env, func(kv string) bool { return strings.HasPrefix(kv, "AWS_ENDPOINT_URL") })
+	}
 	// s5cmd reads S3_ENDPOINT_URL, and Rust's object_store (polars, delta-rs) AWS_ENDPOINT.
 	env.set(url, "AWS_ENDPOINT_URL_S3", "S3FENCE_ENDPOINT", "S3_ENDPOINT_URL", "AWS_ENDPOINT")
 	env.set("true", "AWS_ALLOW_HTTP")

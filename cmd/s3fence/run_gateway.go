@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
@@ -171,11 +170,14 @@ func (a *app) guarding(ctx context.Context, own *tenure, env *environ, f guardFl
 	if e.gateway, err = gateway.New(o); err != nil {
 		return nil, err
 	}
-	var h http.Handler = e.gateway
+	e.url = url
+	h, err := a.relayOthers(ctx, e, env, e.gateway)
+	if err != nil {
+		return nil, err
+	}
 	if lender != nil {
 		h = lender.before(h)
 	}
-	e.url = url
 	e.start(l, h)
 	return e, nil
 }
