@@ -2,6 +2,7 @@ package faultproxy
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"encoding/xml"
 	"net/http"
@@ -21,7 +22,7 @@ var (
 const injectedMessage = "injected by faultproxy"
 
 // errorAnswer returns an error response in the format of the request's service.
-func errorAnswer(q *Request, status int) answer {
+func errorAnswer(q *Request, status int, says refusal) answer {
 	a := answer{status: status, header: http.Header{}, head: q.Method == http.MethodHead}
 	if q.Op != "" {
 		code := dynamoDBCodes[status]
@@ -35,17 +36,16 @@ func errorAnswer(q *Request, status int) answer {
 		})
 		return a
 	}
-	code := s3Codes[status]
-	if code == "" {
-		code = "InternalError"
-	}
+	code := cmp.Or(says.code, s3Codes[status], "InternalError")
 	a.header.Set("X-Amz-Request-Id", "faultproxy")
 	if status == http.StatusNoContent || status == http.StatusNotModified {
 		return a
 	}
 	a.header.Set("Content-Type", "application/xml")
 	var b bytes.Buffer
-	b.WriteString(`<?xml version="1.0" encoding="UTF-8"?>` + "\n<Error><Code>" + code + "</Code><Message>" + injectedMessage + "</Message><Resource>")
+	b.WriteString(`<?xml version="1.0" encoding="UTF-8"?>` + "\n<Error><Code>" + code + "</Code><Message>")
+	_ = xml.EscapeText(&b, []byte(cmp.Or(says.message, injectedMessage)))
+	b.WriteString("</Message><Resource>")
 	_ = xml.EscapeText(&b, []byte(q.Path))
 	b.WriteString("</Resource><RequestId>faultproxy</RequestId></Error>")
 	a.body = b.Bytes()

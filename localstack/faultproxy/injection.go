@@ -3,7 +3,6 @@ package faultproxy
 import (
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"sync"
 	"time"
@@ -106,7 +105,8 @@ func (in *Injection) Remove() {
 // A firedFault is a fault and the rule that triggered it. The rule is nil for a chooser's fault.
 type firedFault struct {
 	Fault
-	in *Injection
+	in   *Injection
+	says refusal // set by a service's rule
 }
 
 // takesEffect notifies callers that are waiting for the fault.
@@ -158,14 +158,13 @@ func (p *Proxy) ConflictAsAWS() {
 
 // overtaken reports whether q is such a completion. The mutex is held.
 func (p *Proxy) overtaken(q *Request) bool {
-	query := func(r *Request) url.Values { v, _ := url.ParseQuery(r.Query); return v }
-	id := query(q).Get("uploadId")
+	id := queryOf(q).Get("uploadId")
 	if q.Method != http.MethodPost || id == "" {
 		return false
 	}
 	begun, changed := false, false
 	for _, r := range p.log {
-		switch v := query(r); {
+		switch v := queryOf(r); {
 		case r.Path != q.Path || r.Upstream/100 != 2 && !v.Has("partNumber"):
 		case v.Get("uploadId") == id:
 			begun = true

@@ -47,6 +47,7 @@ type Proxy struct {
 	mu         sync.Mutex
 	closed     bool
 	asAWS      bool
+	services   []serviceRule
 	injections []*Injection
 	chooser    *Chooser
 	counts     map[string]int // requests per operation, for the chooser
@@ -182,19 +183,24 @@ func (p *Proxy) arrive(r *http.Request) (*Request, []firedFault) {
 			continue
 		}
 		in.fired++
-		faults = append(faults, firedFault{in.rule.Fault, in})
+		faults = append(faults, firedFault{Fault: in.rule.Fault, in: in})
 		if decided = in.rule.Fault.decides(); decided {
 			break
 		}
 	}
 	if p.asAWS && !decided && p.overtaken(q) {
-		faults, decided = append(faults, firedFault{Fault{Kind: Status, Status: http.StatusConflict}, nil}), true
+		faults, decided = append(faults, firedFault{Fault: Fault{Kind: Status, Status: http.StatusConflict}}), true
+	}
+	if !decided {
+		if r := p.refuses(q); r != nil {
+			faults, decided = append(faults, firedFault{Fault: Fault{Kind: Status, Status: r.status}, says: *r}), true
+		}
 	}
 	if p.chooser != nil && !decided {
 		op := operation(q)
 		p.counts[op]++
 		if f := p.chooser.Choose(op, p.counts[op]); f != (Fault{}) {
-			faults = append(faults, firedFault{f, nil})
+			faults = append(faults, firedFault{Fault: f})
 		}
 	}
 	for _, f := range faults {
@@ -304,7 +310,7 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 		if final.Kind == ErrorIn200 {
 			status = http.StatusOK
 		}
-		a := errorAnswer(q, status)
+		a := errorAnswer(q, status, final.says)
 		final.takesEffect()
 		if !p.waitAll(held) {
 			reset(w)
