@@ -25,7 +25,7 @@ func TestConformanceAccount(t *testing.T) {
 	unused := func() string { return fmt.Sprintf("%sstore-%d/", a.Prefix, n.Add(1)) }
 
 	plain := storetest.Below(s3store.New(admin, a.Bucket, nil), unused())
-	h := storetest.Harness{Limits: true, PageSize: 1000, UniqueETags: unique(t, plain, "")}
+	h := storetest.Harness{Limits: true, ConditionalDelete: a.S3.URL == "", PageSize: 1000, UniqueETags: unique(t, plain, "")}
 	if unique(t, plain, "aws:kms") {
 		h.SSE = "aws:kms"
 	}

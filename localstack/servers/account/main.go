@@ -39,6 +39,7 @@ us-east-1 prices. Ctrl-C stops it and removes both. If it is killed, remove them
 var steps = [][]string{
 	{"What the store honours", "go", "run", "./cmd/s3fence", "doctor", "--wide", "--save", "URL"},
 	{"The claims of docs/guarantees.md", "go", "run", "./cmd/s3fence", "prove", "URL"},
+	{"Presigned conditions, and ETags under KMS", "go", "test", "-count=1", "-v", "./s3store", "-run=^TestReliedOnAccount$"},
 	{"Conformance of the store", "go", "test", "-count=1", "-timeout=30m", "./s3store", "-run=^TestConformanceAccount$"},
 	{"Conformance of the issuer", "go", "test", "-count=1", "-timeout=30m", "./localstack/realservers", "-run=^TestIssuerAccount$"},
 	{"Processes that fight over one lease", "go", "test", "-count=1", "-timeout=30m", "-v", "./localstack/realservers/fight", "-run=^TestLeaseFightAccount$", "-lease.fight=20s"},
