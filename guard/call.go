@@ -8,6 +8,13 @@ import (
 	"time"
 )
 
+// ErrThrottled is part of a [Store]'s error if the store asks for fewer requests. It does not
+// say whether the request was applied. Such errors have a budget of their own: 60 attempts,
+// about two minutes with the default Backoff, unless Options.MaxAttempts is below its default.
+var ErrThrottled = errors.New("throttled by the store")
+
+const defaultAttempts, throttledAttempts = 10, 60
+
 // A class groups a store's errors by outcome. The classes define the retry policy.
 type class int
 
@@ -51,6 +58,8 @@ type call struct {
 	g        *Guard
 	requests int
 	failures int
+	// throttles are the failures with ErrThrottled, if they have their own budget.
+	throttles int
 }
 
 // pause waits before a retry after cause. It returns an error if there should be no retry:
@@ -62,12 +71,19 @@ func (c *call) pause(ctx context.Context, cause error) error {
 	if classify(cause) == final {
 		return cause
 	}
-	c.failures++
-	c.g.log.DebugContext(ctx, "request failed", "failures", c.failures, "error", cause)
-	if c.failures >= c.g.maxAttempts {
-		return &gaveUp{c.failures, cause}
+	n, most := &c.failures, c.g.maxAttempts
+	if errors.Is(cause, ErrThrottled) && most >= defaultAttempts {
+		n, most = &c.throttles, max(most, throttledAttempts)
 	}
-	t := time.NewTimer(c.g.backoff(c.failures))
+	*n++
+	c.g.log.DebugContext(ctx, "request failed", "failures", c.failures+c.throttles, "error", cause)
+	if *n >= most {
+		return &gaveUp{c.failures + c.throttles, cause}
+	}
+	if n == &c.throttles && *n == defaultAttempts {
+		c.g.log.WarnContext(ctx, "the store is throttling requests; still trying", "error", cause)
+	}
+	t := time.NewTimer(c.g.backoff(*n))
 	defer t.Stop()
 	select {
 	case <-t.C:

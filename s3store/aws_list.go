@@ -31,6 +31,10 @@ import (
 // Metadata is a MinIO extension, for objects and versions. Other stores leave it nil, and
 // so does MinIO if the caller may not read it.
 func (s *Store) List(ctx context.Context, opts guard.ListOptions) iter.Seq2[guard.Listed, error] {
+	return s.ordered(ctx, opts, s.list)
+}
+
+func (s *Store) list(ctx context.Context, opts guard.ListOptions) iter.Seq2[guard.Listed, error] {
 	return func(yield func(guard.Listed, error) bool) {
 		o := listing(opts)
 		if err := s.checkList(ctx, opts); err != nil {
@@ -58,7 +62,7 @@ func (s *Store) List(ctx context.Context, opts guard.ListOptions) iter.Seq2[guar
 					continue
 				}
 				err := s.checkContext(ctx, o, opts.Prefix)
-				if l.Key < last {
+				if l.Key < last && !isDirectory(s.name) {
 					err = fmt.Errorf("%s %s: the store lists keys out of order, %q after %q", o.verb, s.URL(opts.Prefix), l.Key, last)
 				}
 				if err != nil {

@@ -29,9 +29,14 @@ var errNoUploadID = errors.New("the store answered without an upload id")
 // required". Without one, requests carry no checksum, whatever the client's
 // configuration, since all requests of an upload must have one or none.
 func (s *Store) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
+	return learning(s.bucket, func() (guard.Upload, error) { return s.createUpload(ctx, key, req) })
+}
+
+func (s *Store) createUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
 	if err := s.checkUpload(ctx, key, req); err != nil {
 		return guard.Upload{}, err
 	}
+	req.Checksum = s.algorithm(req.Checksum, uploadsNeedCRC64)
 	h := req.Headers
 	in := &s3.CreateMultipartUploadInput{
 		Bucket:                  &s.name,
@@ -81,12 +86,20 @@ func noDefaultChecksum(o *s3.Options) {
 
 // UploadPart sends one part, as [guard.Store] says.
 func (s *Store) UploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
+	return learning(s.bucket, func() (guard.Part, error) { return s.uploadPart(ctx, up, number, body) })
+}
+
+func (s *Store) uploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
 	if err := s.checkPart(ctx, opPart, up, number); err != nil {
+		return guard.Part{}, err
+	}
+	digest, err := s.contentMD5(ctx, opPart, up.Key, body)
+	if err != nil {
 		return guard.Part{}, err
 	}
 	in := &s3.UploadPartInput{
 		Bucket: &s.name, Key: &up.Key, UploadId: &up.ID, PartNumber: aws.Int32(int32(number)),
-		Body: bodyReader{body.Reader()}, ContentLength: aws.Int64(body.Size()),
+		Body: bodyReader{body.Reader()}, ContentLength: aws.Int64(body.Size()), ContentMD5: optional(digest),
 		ChecksumAlgorithm: types.ChecksumAlgorithm(up.Checksum), RequestPayer: s.payer(),
 	}
 	f := s.flight(ctx)
@@ -124,9 +137,13 @@ func (s *Store) CopyPart(ctx context.Context, up guard.Upload, number int, src g
 	if err := s.checkCopy(ctx, up, number, src); err != nil {
 		return guard.Part{}, err
 	}
+	return s.copying(ctx, s, src, func(ifMatch string) (guard.Part, error) { return s.copyPart(ctx, up, number, src, ifMatch) })
+}
+
+func (s *Store) copyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource, ifMatch string) (guard.Part, error) {
 	in := &s3.UploadPartCopyInput{
 		Bucket: &s.name, Key: &up.Key, UploadId: &up.ID, PartNumber: aws.Int32(int32(number)),
-		CopySource: aws.String(copySource(s.name, src)), CopySourceIfMatch: &src.ETag, RequestPayer: s.payer(),
+		CopySource: aws.String(copySource(s.name, src)), CopySourceIfMatch: optional(ifMatch), RequestPayer: s.payer(),
 	}
 	if src.Size > 0 {
 		in.CopySourceRange = aws.String(fmt.Sprintf("bytes=%d-%d", src.Offset, src.Offset+src.Size-1))
@@ -296,15 +313,21 @@ func (s *Store) uploads(ctx context.Context, prefix string) iter.Seq2[guard.Uplo
 // says. Its payload is signed if the reader knows its hash. Otherwise it is unsigned,
 // since signing would read the bytes twice. Over TLS the connection protects them, and
 // the MD5 is compared with the ETag if the ETag is an MD5.
+//
+// In a bucket that needs Content-MD5, the first such refusal is [guard.ErrConflict], so that
+// the part is sent again. From then on it returns [guard.ErrUnsupported] without reading r.
 func (s *Store) StreamPart(ctx context.Context, up guard.Upload, number int, r io.Reader, size int64) (guard.Part, error) {
 	if err := s.checkPart(ctx, opPart, up, number); err != nil {
 		return guard.Part{}, err
+	}
+	if s.has(needsMD5) {
+		return guard.Part{}, fmt.Errorf("stream a part of %s: %w: the bucket needs its MD5 first", s.URL(up.Key), guard.ErrUnsupported)
 	}
 	body := &sentBody{r: io.LimitReader(r, size)}
 	hash := unsignedPayload
 	if known := guard.HashOf(r); known != nil {
 		hash = hex.EncodeToString(known)
-	} else {
+	} else if !isDirectory(s.name) { // its ETags are no MD5s
 		body.sum = md5.New()
 	}
 	f := s.flight(ctx)
@@ -320,6 +343,9 @@ func (s *Store) StreamPart(ctx context.Context, up guard.Upload, number int, r i
 	}
 	if err != nil {
 		_, err = s.fail(opPart, up.Key, err, f, "multipart upload")
+		if errors.As(err, new(quirkError)) {
+			err = fmt.Errorf("%w: %v", guard.ErrConflict, err)
+		}
 		return guard.Part{}, err
 	}
 	if got := strings.Trim(*out.ETag, `"`); body.sum != nil && out.SSEKMSKeyId == nil && len(got) == 2*md5.Size && got != hex.EncodeToString(body.sum.Sum(nil)) {

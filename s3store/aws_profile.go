@@ -2,7 +2,6 @@ package s3store
 
 import (
 	"context"
-	"strings"
 
 	"github.com/s3fence/s3fence/guard"
 )
@@ -15,7 +14,7 @@ import (
 // Directory buckets accept no requests with a limit. Their ETags are unique.
 func AWSProfile(bucket string) guard.ProfileSource {
 	return func(context.Context) (guard.Profile, error) {
-		directory := strings.HasSuffix(bucket, "--x-s3")
+		directory := isDirectory(bucket)
 		return guard.Profile{
 			Endpoint: "aws", Bucket: bucket, Pass: true,
 			UniqueETags: directory, TimeLimited: !directory, LimitedWrites: !directory, ConditionalDelete: true,

@@ -17,12 +17,20 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// Put writes an object, as [guard.Store] says, in one PUT with a CRC-32C that the store
+// Put writes an object, as [guard.Store] says, in one PUT with a CRC that the store
 // checks and keeps, unless the client's RequestChecksumCalculation is "when required".
 // Metadata must be printable ASCII under lower-case keys; anything that would not survive
 // a round trip in a header is [guard.ErrRejected] and not sent.
 func (s *Store) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+	return learning(s.bucket, func() (guard.PutResult, error) { return s.putObject(ctx, key, req) })
+}
+
+func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
 	if err := s.checkPut(ctx, key, req); err != nil {
+		return guard.PutResult{}, err
+	}
+	md5, err := s.contentMD5(ctx, opPut, key, req.Body)
+	if err != nil {
 		return guard.PutResult{}, err
 	}
 	h := req.Headers
@@ -43,7 +51,8 @@ func (s *Store) Put(ctx context.Context, key string, req guard.PutRequest) (guar
 		ServerSideEncryption:    types.ServerSideEncryption(req.SSE),
 		SSEKMSKeyId:             optional(req.SSEKMSKeyID),
 		Tagging:                 optional(tagging(req.Tags)),
-		ChecksumAlgorithm:       types.ChecksumAlgorithmCrc32c,
+		ChecksumAlgorithm:       types.ChecksumAlgorithm(s.algorithm("CRC32C", putsNeedCRC64)),
+		ContentMD5:              optional(md5),
 		RequestPayer:            s.payer(),
 	}
 	if req.Condition.Absent() {

@@ -117,6 +117,15 @@ var causes = []known{
 		advice: []string{"{check}", "each store has its own keys: check the endpoint and the profile"},
 	},
 	{
+		codes: []string{"SignatureDoesNotMatch"}, when: func(a answer) bool { return a.limited }, is: guard.ErrDenied,
+		what: "the signature of a time-limited request, which is in its query, does not match: the store reads it differently, or the request was changed in transit",
+		advice: []string{
+			"use https: over plain HTTP the body's hash is signed too, which some stores can't check",
+			"a proxy must leave Host, path, query and the headers x-amz-* and If-* as they are",
+			"{check}",
+		},
+	},
+	{
 		codes: []string{"SignatureDoesNotMatch"}, is: guard.ErrDenied,
 		what: "the signature does not match: the secret key does not belong to the access key{source}, or the request was changed in transit",
 		advice: []string{
@@ -125,7 +134,7 @@ var causes = []known{
 		},
 	},
 	{
-		codes: []string{"RequestTimeTooSkewed", "RequestInTheFuture", "RequestExpired"},
+		codes: []string{"RequestTimeTooSkewed", "RequestInTheFuture", "RequestExpired", "ExpiredRequest"},
 		// Refused before it was processed. The AWS SDK learns the offset from the answer,
 		// so the next request may succeed.
 		is:   guard.ErrNotSent,

@@ -149,7 +149,7 @@ func TestCauses(t *testing.T) {
 		{403, "AccessDenied", "Access Denied", guard.ErrDenied, "s3:PutObject is not allowed, or s3:GetObject", ""},
 		{403, "InvalidAccessKeyId", "x", guard.ErrDenied, "does not know the access key", "check"},
 		{403, "RequestTimeTooSkewed", "x", guard.ErrNotSent, "the clock of this machine is wrong", "NTP"},
-		{400, "ThrottlingException", "Rate exceeded", nil, "", ""},
+		{400, "ThrottlingException", "Rate exceeded", guard.ErrNotSent, "", ""},
 		{500, "InvalidAccessKeyId", "x", nil, "", ""}, // a code alone proves nothing
 	} {
 		for _, sdk := range sdks {

@@ -51,7 +51,7 @@ func (b bucket) checkCondition(o op, key string, c guard.Condition) error {
 	if err := c.Check(); err != nil {
 		return b.reject(o, key, err)
 	}
-	if !c.Limit().IsZero() && (strings.HasSuffix(b.name, "--x-s3") || strings.HasSuffix(b.name, ".mrap")) {
+	if !c.Limit().IsZero() && (isDirectory(b.name) || strings.HasSuffix(b.name, ".mrap")) {
 		return b.notSent(o, key, unlimited("directory buckets and multi-region access points use their own signature schemes"))
 	}
 	return b.checkETag(o, key, c.ETag())

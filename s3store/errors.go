@@ -35,6 +35,13 @@ func (b bucket) fail(o op, key string, err error, notSent bool, a answer, featur
 	if notSent {
 		return fmt.Errorf("%s: %w: %w", at, guard.ErrNotSent, b.host.judge(err, a.lost))
 	}
+	if q := a.quirk(o); q != 0 {
+		b.learn(q)
+		err = quirkError{err, q}
+	}
+	if a.throttled(o) {
+		return fmt.Errorf("%s: %w: %w", at, throttled(a.status), err)
+	}
 	sentinel, cause := classify(a), b.cause(key, a)
 	switch {
 	case sentinel == nil:
@@ -116,7 +123,7 @@ func classify(a answer) error {
 	switch code {
 	case "NoSuchUpload":
 		return guard.ErrNoUpload
-	case "RequestTimeout", "SlowDown", "Throttling", "ThrottlingException", "RequestLimitExceeded":
+	case "RequestTimeout":
 		// Not the request's fault, so it is repeated.
 		return nil
 	}
@@ -133,11 +140,32 @@ func classify(a answer) error {
 		return guard.ErrRejected // something else is missing, such as a KMS key
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return guard.ErrDenied
-	case http.StatusRequestTimeout, http.StatusTooManyRequests, 499:
+	case http.StatusRequestTimeout, 499:
 		// A proxy records 499 if its own client disconnected.
 		return nil
 	}
 	return guard.ErrRejected
+}
+
+// throttled reports whether the store asks for fewer requests. The answer to a HEAD has no code
+// that says so.
+func (a answer) throttled(o op) bool {
+	switch a.code {
+	case "SlowDown", "Throttling", "ThrottlingException", "KMS.ThrottlingException", "RequestLimitExceeded":
+		return true
+	}
+	return a.status == http.StatusTooManyRequests || a.status == http.StatusServiceUnavailable && o == opHead
+}
+
+// A throttled is [guard.ErrThrottled] with the status of its answer. A 4xx was refused before it
+// was processed. After any other, the outcome is unknown.
+type throttled int
+
+func (throttled) Error() string { return guard.ErrThrottled.Error() }
+
+// Is reports whether target is one of its sentinels.
+func (status throttled) Is(target error) bool {
+	return target == guard.ErrThrottled || target == guard.ErrNotSent && status/100 == 4
 }
 
 // outOfTime returns an error if a request was refused because of its limit. S3 and most
@@ -158,7 +186,7 @@ func (a answer) outOfTime() error {
 		}
 	case "RequestNotValidYet", "RequestInTheFuture":
 		return guard.ErrNotYetValid
-	case "RequestExpired", "RequestTimeTooSkewed":
+	case "RequestExpired", "ExpiredRequest", "RequestTimeTooSkewed":
 		// The date did not come from this machine's clock.
 		return guard.ErrExpired
 	}

@@ -94,6 +94,9 @@ func (f *Forwarder) Within(r *http.Request, l guard.Limit) (*http.Response, erro
 
 // signed returns r as a request to the store.
 func (f *Forwarder) signed(r *http.Request) (*http.Request, error) {
+	if isDirectory(f.name) {
+		return nil, fmt.Errorf("%w: requests to the directory bucket %s need a session, so they can't be forwarded; use a general purpose bucket", guard.ErrUnsupported, f.name)
+	}
 	ctx, o := r.Context(), f.client.Options()
 	var body []byte
 	if r.Body != nil {

@@ -1,6 +1,7 @@
 package s3store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"net/url"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -15,6 +17,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/gcs"
 )
 
 // Guard returns a guard over the bucket that writes only if the store is known to be safe, as
@@ -66,7 +69,14 @@ func (b bucket) profile(s, rootStore guard.Store, root string, endpoint func(con
 		case at == awsEndpoint:
 			return AWSProfile(b.name)(ctx)
 		}
-		return guard.StoredProfile(rootStore, root, at, b.name)(ctx)
+		p, err := guard.StoredProfile(rootStore, root, at, b.name)(ctx)
+		if slices.Contains(p.Limits, limitCopySource) {
+			b.learn(noSourceCondition)
+		}
+		if err != nil {
+			err = cmp.Or(gcs.Refusal(at, b.name), err)
+		}
+		return p, err
 	}
 }
 

@@ -27,6 +27,10 @@ import (
 // so does MinIO if the caller may not read it. If a page is unreadable because of
 // metadata, the listing continues without it.
 func (s *MinIOStore) List(ctx context.Context, opts guard.ListOptions) iter.Seq2[guard.Listed, error] {
+	return s.ordered(ctx, opts, s.list)
+}
+
+func (s *MinIOStore) list(ctx context.Context, opts guard.ListOptions) iter.Seq2[guard.Listed, error] {
 	return func(yield func(guard.Listed, error) bool) {
 		o := listing(opts)
 		err := s.checkList(ctx, opts)
@@ -52,7 +56,7 @@ func (s *MinIOStore) List(ctx context.Context, opts guard.ListOptions) iter.Seq2
 				if err == nil {
 					err = s.checkContext(ctx, o, opts.Prefix)
 				}
-				if err == nil && (l.Key < last || known) {
+				if err == nil && (l.Key < last && !isDirectory(s.name) || known) {
 					err = fmt.Errorf("%s %s: the store lists keys out of order, %q after %q", o.verb, s.URL(opts.Prefix), l.Key, last)
 				}
 				if err != nil {

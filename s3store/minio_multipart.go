@@ -13,9 +13,14 @@ import (
 // refuses, before it sends anything. With a Checksum, the object gets a full-object
 // checksum with that algorithm; without one, the parts have the SHA-256 of the signature.
 func (s *MinIOStore) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
+	return learning(s.bucket, func() (guard.Upload, error) { return s.createUpload(ctx, key, req) })
+}
+
+func (s *MinIOStore) createUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
 	if err := s.checkUpload(ctx, key, req); err != nil {
 		return guard.Upload{}, err
 	}
+	req.Checksum = s.algorithm(req.Checksum, uploadsNeedCRC64)
 	if err := s.checkExpires(opCreate, key, req.Headers); err != nil {
 		return guard.Upload{}, err
 	}
@@ -44,6 +49,10 @@ func (s *MinIOStore) CreateUpload(ctx context.Context, key string, req guard.Upl
 
 // UploadPart sends one part, as [guard.Store] says.
 func (s *MinIOStore) UploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
+	return learning(s.bucket, func() (guard.Part, error) { return s.uploadPart(ctx, up, number, body) })
+}
+
+func (s *MinIOStore) uploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
 	if err := s.checkPart(ctx, opPart, up, number); err != nil {
 		return guard.Part{}, err
 	}
@@ -55,6 +64,10 @@ func (s *MinIOStore) UploadPart(ctx context.Context, up guard.Upload, number int
 	if err != nil {
 		return guard.Part{}, s.notSent(opPart, up.Key, err)
 	}
+	digest, err := s.contentMD5(ctx, opPart, up.Key, body)
+	if err != nil {
+		return guard.Part{}, err
+	}
 	h := http.Header{}
 	if sum.Value != "" {
 		h.Set(checksumHeader(sum.Algorithm), sum.Value)
@@ -63,7 +76,7 @@ func (s *MinIOStore) UploadPart(ctx context.Context, up guard.Upload, number int
 		h.Set(requestPayer, "requester")
 	}
 	p, err := s.core.PutObjectPart(f.watch(ctx), s.name, up.Key, up.ID, number, unseekable(body), body.Size(),
-		minio.PutObjectPartOptions{Sha256Hex: payload, CustomHeader: h, DisableContentSha256: true})
+		minio.PutObjectPartOptions{Md5Base64: digest, Sha256Hex: payload, CustomHeader: h, DisableContentSha256: true})
 	if err == nil && p.ETag == "" {
 		err = errNoETag
 	}
@@ -81,13 +94,17 @@ func (s *MinIOStore) CopyPart(ctx context.Context, up guard.Upload, number int, 
 	if err := s.checkCopy(ctx, up, number, src); err != nil {
 		return guard.Part{}, err
 	}
+	return s.copying(ctx, s, src, func(ifMatch string) (guard.Part, error) { return s.copyPart(ctx, up, number, src, ifMatch) })
+}
+
+func (s *MinIOStore) copyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource, ifMatch string) (guard.Part, error) {
 	f, err := s.ready(ctx, opCopy, up.Key)
 	if err != nil {
 		return guard.Part{}, err
 	}
-	h := map[string]string{
-		"x-amz-copy-source":          copySource(s.name, src), // minio-go's own header omits the version
-		"x-amz-copy-source-if-match": src.ETag,
+	h := map[string]string{"x-amz-copy-source": copySource(s.name, src)} // minio-go's own header omits the version
+	if ifMatch != "" {
+		h["x-amz-copy-source-if-match"] = ifMatch
 	}
 	if s.opts.RequestPayer {
 		h[requestPayer] = "requester"

@@ -139,11 +139,15 @@ func unseekable(body guard.Body) io.Reader { return struct{ io.Reader }{body.Rea
 
 func checksumHeader(algorithm string) string { return "x-amz-checksum-" + strings.ToLower(algorithm) }
 
-// Put writes an object, as [guard.Store] says, in one PUT with a CRC-32C that the store
+// Put writes an object, as [guard.Store] says, in one PUT with a CRC that the store
 // checks and keeps. Metadata must be printable ASCII under lower-case keys; anything that
 // would not survive a round trip in a header is [guard.ErrRejected] and not sent. The
 // result's SSE stays empty: minio-go does not return it.
 func (s *MinIOStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+	return learning(s.bucket, func() (guard.PutResult, error) { return s.putObject(ctx, key, req) })
+}
+
+func (s *MinIOStore) putObject(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
 	if err := s.checkPut(ctx, key, req); err != nil {
 		return guard.PutResult{}, err
 	}
@@ -155,7 +159,7 @@ func (s *MinIOStore) Put(ctx context.Context, key string, req guard.PutRequest) 
 		return guard.PutResult{}, err
 	}
 	// Over TLS the CRC is enough.
-	crc, payload, err := sums(ctx, req.Body, "CRC32C", s.plain())
+	crc, payload, err := sums(ctx, req.Body, s.algorithm("CRC32C", putsNeedCRC64), s.plain())
 	if err != nil {
 		return guard.PutResult{}, s.notSent(opPut, key, err)
 	}

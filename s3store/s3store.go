@@ -24,6 +24,7 @@ import (
 	"iter"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/s3fence/s3fence/guard"
 )
@@ -50,10 +51,12 @@ type bucket struct {
 	name string
 	opts Options
 	host *host
+	// quirks are those learned so far.
+	quirks *atomic.Uint32
 }
 
 func newBucket(name string, opts *Options) bucket {
-	b := bucket{name: name, host: new(host)}
+	b := bucket{name: name, host: new(host), quirks: new(atomic.Uint32)}
 	if opts != nil {
 		b.opts = *opts
 	}

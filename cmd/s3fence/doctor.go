@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/gcs"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/s3store/probe"
@@ -29,6 +30,7 @@ writers race for them, and deletes them again. It changes no setting of the buck
 test stops a request in the middle, and the store takes a minute or two to notice. --quick
 leaves that test out, and so can't prove time-limited replacement or exclusive scopes. With
 --save it keeps an earlier run's result for that test, if that run used the same endpoint.
+On a slow store, each test that repeats starts no new round after 15 seconds.
 
 If the bucket keeps new objects under retention, the test objects request a 20-second
 retention, and doctor waits until it ends. If that is not allowed, --leave-probe leaves
@@ -76,6 +78,9 @@ func errFailedProof(url string, failed []string, more string) error {
 }
 
 func (a *app) doctor(ctx context.Context, target string, how probe.Options, save, wide bool) error {
+	if save { // where the writers of an exclusive --scope look for the profile
+		_ = a.findHome(ctx) // an issuer that fails here is reported when the number is taken
+	}
 	var checks []probe.Check
 	j, err := a.prove(ctx, target, how, save, func(c probe.Check) error {
 		if checks = append(checks, c); a.json {
@@ -100,6 +105,8 @@ func (a *app) doctor(ctx context.Context, target string, how probe.Options, save
 	}
 	return nil
 }
+
+const lineEvery = 15 * time.Second
 
 // prove tests the bucket of target and, with save, saves the profile. checked gets
 // each check when it is done. A store that fails is an error, after the profile was
@@ -128,9 +135,12 @@ func (a *app) prove(ctx context.Context, target string, how probe.Options, save 
 			return j, fmt.Errorf("--save takes a number from the issuer (s3fence init creates it, --issuer names another): %w", err)
 		}
 	}
-	if s.client != nil && (!how.Quick || how.TimeLimited) && a.terminal == nil && !a.quiet && !a.json {
+	// Without a terminal's progress bar, a long run says now and then where it is.
+	lines := s.client != nil && a.terminal == nil && !a.quiet && !a.json
+	if lines && (!how.Quick || how.TimeLimited) {
 		fmt.Fprintf(a.stderr, "s3fence: proving %s takes a minute or two\n", printable(target))
 	}
+	said := time.Now()
 	var shown error
 	var bar *progress
 	defer func() { bar.end() }()
@@ -141,6 +151,10 @@ func (a *app) prove(ctx context.Context, target string, how probe.Options, save 
 		}
 		bar.describe("proving " + property)
 		bar.at(int64(done))
+		if lines && property != "" && time.Since(said) > lineEvery {
+			fmt.Fprintf(a.stderr, "s3fence: proving %s: %d of %d done, now %s\n", printable(target), done, total, property)
+			said = time.Now()
+		}
 	}
 	opts.Checked = func(c probe.Check) { shown = errors.Join(shown, checked(c)) }
 	opts.Interrupted = func(where string) {
@@ -176,6 +190,11 @@ func (a *app) prove(ctx context.Context, target string, how probe.Options, save 
 	}
 	if err != nil && ctx.Err() != nil {
 		err = fmt.Errorf("interrupted, nothing was proven: %w", err)
+	}
+	if r.Verdict != probe.Pass && ctx.Err() == nil {
+		if why := gcs.Refusal(s.endpoint, bucket); why != nil {
+			return j, errors.Join(why, err)
+		}
 	}
 	if err = errors.Join(shown, err); err != nil {
 		return j, err

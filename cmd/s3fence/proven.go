@@ -38,6 +38,10 @@ func (a *app) proven(ctx context.Context, target string, full bool) (j doctorJSO
 
 // provenText returns init's output for a store that is already proven.
 func (a *app) provenText(j doctorJSON, when time.Time) string {
-	again := command("to test it again", here{a: a}.other("doctor", "--save", j.URL))
+	args := []string{"--save", j.URL}
+	if root, _ := a.setting("root"); root == "" && a.home() != "" {
+		args = append([]string{"--root", a.home()}, args...)
+	}
+	again := command("to test it again", here{a: a}.other("doctor", args...))
 	return fmt.Sprintf("store %s: already proven, %s\n%s\n%s", printable(j.URL), when.Format(time.RFC3339), j.replacing(), again)
 }

@@ -44,8 +44,8 @@ func run(ctx context.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, local.Close()) }()
 
-	// On AWS these are s3store.New and issuer.OpenDynamoDB, and the last line is
-	// lambda.Start(handler). See docs/workers.md.
+	// On AWS these are s3store.New(client, "reports", nil).Guard(nil) and
+	// issuer.OpenDynamoDB, and the last line is lambda.Start(handler). See docs/workers.md.
 	g := guard.New(local.Store("reports"), nil)
 	w := worker.New(g, local, "reports", &worker.Options{Logger: slog.New(slog.DiscardHandler)})
 	const key = "today.txt"

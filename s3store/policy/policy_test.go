@@ -55,7 +55,7 @@ func configs() map[string]policy.Config {
 	exclusive.Exclusive = []string{"reports/", "logs/"}
 	return map[string]policy.Config{
 		"exclusive": exclusive,
-		"plain": plain, "whole-bucket": whole, "other-root": other, "minio": minio,
+		"plain":     plain, "whole-bucket": whole, "other-root": other, "minio": minio,
 		"counters": counters, "counters-apart": apart, "counters-minio": minioCounters,
 	}
 }

@@ -2,6 +2,8 @@ package probe
 
 import (
 	"context"
+	"crypto/md5"
+	"encoding/base64"
 	"maps"
 	"strings"
 
@@ -65,7 +67,7 @@ func (p *probe) etagQuotes(ctx context.Context) (finding, error) {
 			match = `"` + match + `"`
 		}
 		next := p.content("quotes-%s", form)
-		out, err := p.S3.PutObject(ctx, next.input(p.Bucket, key, func(in *s3.PutObjectInput) { in.IfMatch = &match }), once)
+		out, err := p.S3.PutObject(ctx, next.input(p.Bucket, key, func(in *s3.PutObjectInput) { in.IfMatch = &match }), plain)
 		switch judge(err) {
 		case took:
 			taken[form], etag = true, aws.ToString(out.ETag)
@@ -86,8 +88,10 @@ func (p *probe) etagQuotes(ctx context.Context) (finding, error) {
 
 // input returns w as an SDK request.
 func (w written) input(bucket, key string, set func(*s3.PutObjectInput)) *s3.PutObjectInput {
+	sum := md5.Sum(w.body) // for a bucket with Object Lock
 	in := &s3.PutObjectInput{
-		Bucket: &bucket, Key: &key, Body: strings.NewReader(string(w.body)),
+		ContentMD5: aws.String(base64.StdEncoding.EncodeToString(sum[:])),
+		Bucket:     &bucket, Key: &key, Body: strings.NewReader(string(w.body)),
 		ContentLength: aws.Int64(int64(len(w.body))), Metadata: maps.Clone(w.meta),
 	}
 	if set != nil {

@@ -30,8 +30,8 @@ func (p *probe) exclusiveProperties() []property {
 // exclusive runs check, with a limit that has expired, if the store refuses late requests at all.
 func (p *probe) exclusive(check func(ctx context.Context, key string, w written, late guard.Limit) (finding, error)) func(context.Context) (finding, error) {
 	return func(ctx context.Context) (finding, error) {
-		if _, failed := p.report.hold(limitExpired); len(failed) > 0 {
-			return found(Skipped, "not tried, since it requires %s", limitExpired), nil
+		if _, failed := p.report.hold(limitExpired, limitSigned); len(failed) > 0 {
+			return found(Skipped, "not tried, since it requires %s", failed[0]), nil
 		}
 		key, w, err := p.create(ctx, "late")
 		if err != nil {

@@ -3,7 +3,9 @@ package probe
 import (
 	"context"
 	"errors"
+	"io"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -42,7 +44,7 @@ func (l *left) wrote(key, id string, err error) {
 	}
 }
 
-// A notedStore records what its writes leave behind.
+// A notedStore paces its writes, and records what they leave behind.
 type notedStore struct {
 	guard.Store
 	left *left
@@ -50,7 +52,7 @@ type notedStore struct {
 
 // Put implements guard.Store.
 func (s notedStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
-	res, err := s.Store.Put(ctx, key, req)
+	res, err := paced(ctx, func() (guard.PutResult, error) { return s.Store.Put(ctx, key, req) })
 	s.left.wrote(key, res.VersionID, err)
 	return res, err
 }
@@ -65,7 +67,7 @@ func (s notedStore) CreateUpload(ctx context.Context, key string, req guard.Uplo
 
 // CompleteUpload implements guard.Store.
 func (s notedStore) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
-	res, err := s.Store.CompleteUpload(ctx, up, req)
+	res, err := paced(ctx, func() (guard.PutResult, error) { return s.Store.CompleteUpload(ctx, up, req) })
 	s.left.wrote(up.Key, res.VersionID, err)
 	return res, err
 }
@@ -76,7 +78,7 @@ func (s notedStore) DeleteWithin(ctx context.Context, key string, req guard.Dele
 	if !ok {
 		return guard.PutResult{}, errNoLimitedDeletes
 	}
-	res, err := d.DeleteWithin(ctx, key, req)
+	res, err := paced(ctx, func() (guard.PutResult, error) { return d.DeleteWithin(ctx, key, req) })
 	s.left.wrote(key, res.VersionID, err)
 	return res, err
 }
@@ -111,7 +113,12 @@ type notedS3 struct {
 
 // PutObject implements S3API.
 func (s notedS3) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
-	out, err := s.S3API.PutObject(ctx, in, opts...)
+	out, err := paced(ctx, func() (*s3.PutObjectOutput, error) {
+		if body, ok := in.Body.(*strings.Reader); ok {
+			_, _ = body.Seek(0, io.SeekStart) // it can't fail
+		}
+		return s.S3API.PutObject(ctx, in, opts...)
+	})
 	var id *string
 	if err == nil {
 		id = out.VersionId
@@ -122,7 +129,7 @@ func (s notedS3) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...f
 
 // CopyObject implements S3API.
 func (s notedS3) CopyObject(ctx context.Context, in *s3.CopyObjectInput, opts ...func(*s3.Options)) (*s3.CopyObjectOutput, error) {
-	out, err := s.S3API.CopyObject(ctx, in, opts...)
+	out, err := paced(ctx, func() (*s3.CopyObjectOutput, error) { return s.S3API.CopyObject(ctx, in, opts...) })
 	var id *string
 	if err == nil {
 		id = out.VersionId
@@ -133,7 +140,7 @@ func (s notedS3) CopyObject(ctx context.Context, in *s3.CopyObjectInput, opts ..
 
 // DeleteObject implements S3API. A marker that it leaves is a version.
 func (s notedS3) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput, opts ...func(*s3.Options)) (*s3.DeleteObjectOutput, error) {
-	out, err := s.S3API.DeleteObject(ctx, in, opts...)
+	out, err := paced(ctx, func() (*s3.DeleteObjectOutput, error) { return s.S3API.DeleteObject(ctx, in, opts...) })
 	if err == nil && in.VersionId == nil {
 		s.left.wrote(*in.Key, aws.ToString(out.VersionId), err)
 	}
@@ -154,7 +161,9 @@ func (s notedS3) CreateMultipartUpload(ctx context.Context, in *s3.CreateMultipa
 
 // CompleteMultipartUpload implements S3API.
 func (s notedS3) CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMultipartUploadInput, opts ...func(*s3.Options)) (*s3.CompleteMultipartUploadOutput, error) {
-	out, err := s.S3API.CompleteMultipartUpload(ctx, in, opts...)
+	out, err := paced(ctx, func() (*s3.CompleteMultipartUploadOutput, error) {
+		return s.S3API.CompleteMultipartUpload(ctx, in, opts...)
+	})
 	var id *string
 	if err == nil {
 		id = out.VersionId

@@ -1,7 +1,6 @@
 package probe
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +22,8 @@ type session struct {
 	w     written
 }
 
-// begin sends an upload of one small part, or, with big, of two.
+// begin sends an upload of one small part, or, with big, of three as the guard cuts them: one odd
+// size, and a smaller last part.
 func (p *probe) begin(ctx context.Context, key, tag string, big bool) (*session, error) {
 	s := &session{w: p.content("%s", tag)}
 	out, err := p.S3.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{
@@ -36,20 +36,17 @@ func (p *probe) begin(ctx context.Context, key, tag string, big bool) (*session,
 	bodies := [][]byte{s.w.body}
 	if big {
 		if p.bigBuffer == nil {
-			p.bigBuffer = make([]byte, minPart)
+			p.bigBuffer = make([]byte, minPart+1)
 		}
-		bodies = [][]byte{p.bigBuffer, s.w.body}
+		bodies = [][]byte{p.bigBuffer, p.bigBuffer, s.w.body}
 	}
 	for i, b := range bodies {
 		n := int32(i + 1)
-		part, err := p.S3.UploadPart(ctx, &s3.UploadPartInput{
-			Bucket: &p.Bucket, Key: &key, UploadId: &s.id, PartNumber: &n,
-			Body: bytes.NewReader(b), ContentLength: aws.Int64(int64(len(b))),
-		}, plain)
+		part, err := p.Store.UploadPart(ctx, guard.Upload{Key: key, ID: s.id}, i+1, guard.Bytes(b))
 		if err != nil {
 			return nil, step("send a part", err)
 		}
-		s.parts = append(s.parts, types.CompletedPart{ETag: part.ETag, PartNumber: &n})
+		s.parts = append(s.parts, types.CompletedPart{ETag: &part.ETag, PartNumber: &n})
 	}
 	return s, nil
 }
@@ -95,7 +92,7 @@ func (p *probe) multipartIfNoneMatch(ctx context.Context) (finding, error) {
 	if err != nil {
 		return finding{}, err
 	}
-	s, err := p.begin(ctx, key, "multipart-late", !p.opts.Quick)
+	s, err := p.begin(ctx, key, "multipart-late", false)
 	if err != nil {
 		return p.noMultipart(err)
 	}
@@ -145,7 +142,7 @@ func (p *probe) multipartIfMatch(ctx context.Context) (finding, error) {
 			return finding{}, err
 		}
 	}
-	s, err := p.begin(ctx, key, "multipart-right", !p.opts.Quick)
+	s, err := p.begin(ctx, key, "multipart-right", false)
 	if err != nil {
 		return p.noMultipart(err)
 	}
@@ -157,6 +154,60 @@ func (p *probe) multipartIfMatch(ctx context.Context) (finding, error) {
 	default:
 		return limited(LimitMultipartIfMatch, "the right ETag: answered %s", words(err)), nil
 	}
+}
+
+// multipartParts completes an upload of three parts, both against its condition and under it.
+func (p *probe) multipartParts(ctx context.Context) (finding, error) {
+	if p.opts.Quick {
+		return found(Skipped, "sends 20 MiB: not tried in a quick run"), nil
+	}
+	key, w, err := p.create(ctx, "parts")
+	if err != nil {
+		return finding{}, err
+	}
+	s, err := p.begin(ctx, key, "parts-late", true)
+	if err != nil {
+		return p.noMultipart(err)
+	}
+	_, err = p.complete(ctx, s, guard.IfAbsent())
+	if f, err := p.refusedComplete(ctx, "If-None-Match:* over an object", LimitMultipartIfNoneMatch, err, key, w); err != nil || f.verdict != Pass {
+		return f, err
+	}
+	if s, err = p.begin(ctx, key, "parts", true); err != nil {
+		return p.noMultipart(err)
+	}
+	switch _, err := p.complete(ctx, s, guard.IfMatch(w.etag)); judge(err) {
+	case took:
+		return found(Pass, "completed"), nil
+	case none, failed:
+		return finding{}, err
+	default:
+		return limited(LimitMultipartParts, "answered %s", words(err)), nil
+	}
+}
+
+// copySource copies a part on condition of an ETag that its source does not have.
+func (p *probe) copySource(ctx context.Context) (finding, error) {
+	source, w, err := p.create(ctx, "part-source")
+	if err != nil {
+		return finding{}, err
+	}
+	up, err := p.Store.CreateUpload(ctx, p.key("part-copy"), guard.UploadRequest{})
+	if err != nil {
+		return finding{}, step("begin a multipart upload", err)
+	}
+	_, err = p.Store.CopyPart(ctx, up, 1, guard.CopySource{Key: source, ETag: neverETag(w.etag)})
+	switch a := judge(err); {
+	case a == took:
+		return limited(LimitCopySource, "ignored: 200; the source is observed after each part instead"), nil
+	case a == refused:
+		return found(Pass, "%s", words(err)), nil
+	case denied(err):
+		return found(Skipped, "not allowed to copy: %s", words(err)), nil
+	case a == none, a == failed:
+		return finding{}, err
+	}
+	return found(Warn, "answered %s: large objects can't be adopted or copied inside the store", words(err)), nil
 }
 
 func (p *probe) multipartMetadata(ctx context.Context) (finding, error) {
@@ -250,7 +301,7 @@ func (p *probe) multipartTwice(ctx context.Context) (finding, error) {
 func (p *probe) multipartPutRace(ctx context.Context) (finding, error) {
 	both, nobody, rounds := 0, 0, 0
 	var wrong string
-	for r := range size(p, 20, 2) {
+	for r := range p.rounds(20, 2) {
 		key, cond := p.key("multipart-race"), guard.IfAbsent()
 		if r%2 == 1 {
 			w := p.content("multipart-race-first")

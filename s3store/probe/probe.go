@@ -11,6 +11,8 @@
 // afterwards. It never changes a setting of the bucket. If the bucket keeps each new
 // object under retention, the probe's objects ask for a retention measured in seconds.
 //
+// Checks that repeat have a time budget, so a slow store gets fewer rounds.
+//
 // A run can find that a store lies. A clean run is strong evidence but not proof, since
 // races and torn reads happen by chance. The result applies to the store at the time of
 // the run: prove it again after an upgrade.
@@ -131,6 +133,8 @@ const (
 	LimitMultipartMetadata    = "multipart-metadata"
 	LimitMultipartRace        = "multipart-put-race"
 	LimitMultipart            = "multipart"
+	LimitMultipartParts       = "multipart-parts"
+	LimitCopySource           = "copy-source-if-match"
 	LimitMetadata2KB          = "metadata-2kb"
 	LimitCreateOverMarker     = "create-over-delete-marker"
 	LimitFenceLost            = "fence-lost-detection"
@@ -245,6 +249,8 @@ type probe struct {
 	changed   []string
 	refusals  int
 	bigBuffer []byte
+	// racers is how many writers race, once that is known.
+	racers int
 
 	// client is S3, if that is the SDK's own client.
 	client *s3.Client

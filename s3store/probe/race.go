@@ -113,16 +113,21 @@ func (c *contest) finding(writers int) (finding, error) {
 	return found(Pass, "one winner in each of %d rounds of %d writers%s", c.rounds, writers, note), nil
 }
 
+// creators lets n writers race to create key.
+func (p *probe) creators(ctx context.Context, key, name string, n int) []entry {
+	return race(n, func(i int) entry {
+		w := p.content("%s-%02d", name, i)
+		err := p.put(ctx, key, guard.IfAbsent(), &w)
+		return entry{w, err}
+	})
+}
+
 func (p *probe) createRace(ctx context.Context) (finding, error) {
 	var c contest
-	writers := size(p, 32, 16)
-	for r := range size(p, 20, 3) {
+	writers := p.writers(ctx)
+	for r := range p.rounds(20, 3) {
 		key := p.key("create")
-		entries := race(writers, func(i int) entry {
-			w := p.content("create-%02d-%02d", r, i)
-			err := p.put(ctx, key, guard.IfAbsent(), &w)
-			return entry{w, err}
-		})
+		entries := p.creators(ctx, key, fmt.Sprintf("create-%02d", r), writers)
 		if f, err := p.round(ctx, &c, key, entries); f != nil || err != nil {
 			return deref(f), err
 		}
@@ -143,8 +148,8 @@ func (p *probe) replaceRace(ctx context.Context) (finding, error) {
 		return finding{}, err
 	}
 	var c contest
-	writers := size(p, 32, 16)
-	for r := range size(p, 20, 3) {
+	writers := p.writers(ctx)
+	for r := range p.rounds(20, 3) {
 		seen, err := p.Store.Head(ctx, key, guard.HeadOptions{})
 		if err != nil {
 			return finding{}, step("observe the object", err)

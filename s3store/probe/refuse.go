@@ -165,7 +165,7 @@ func (p *probe) checksumRefused(ctx context.Context) (finding, error) {
 	_, err := p.S3.PutObject(ctx, w.input(p.Bucket, key, func(in *s3.PutObjectInput) {
 		in.ChecksumCRC32C = &wrong
 		in.IfNoneMatch = aws.String("*") // or a policy may refuse it for that
-	}), once)
+	}), plain)
 	switch judge(err) {
 	case took:
 		return found(Warn, "a wrong CRC-32C is accepted: corruption in transit goes undetected"), nil
@@ -223,7 +223,7 @@ func (p *probe) conditionalDelete(ctx context.Context) (finding, error) {
 }
 
 func (p *probe) deleteRace(ctx context.Context) (both, rounds int, err error) {
-	for range size(p, 20, 3) {
+	for range p.rounds(20, 3) {
 		key, w, err := p.create(ctx, "delete")
 		if err != nil {
 			return both, rounds, err

@@ -46,7 +46,7 @@ var errStopped = errors.New("the body was stopped")
 
 // stop replaces the body of r with a stopped body.
 func stop(r *http.Request, silent func()) {
-	s := &stopped{Reader: io.LimitReader(r.Body, r.ContentLength/2), silent: sync.OnceFunc(silent), closed: make(chan struct{})}
+	s := &stopped{Reader: io.LimitReader(r.Body, r.ContentLength/2), silent: silent, closed: make(chan struct{})}
 	s.ctx = httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{
 		GotConn: func(c httptrace.GotConnInfo) { s.conn.Store(&c.Conn) },
 	})
@@ -96,12 +96,11 @@ func (p *probe) fallSilent(ctx context.Context) (*silentRun, error) {
 	r := &silentRun{key: key, first: w, done: make(chan struct{})}
 	ctx, r.cancel = context.WithTimeout(ctx, p.silence+apart)
 	silent := make(chan struct{})
-	s := p.altered(func(req *http.Request) {
-		stop(req, func() {
-			r.began = time.Now()
-			close(silent)
-		})
+	fell := sync.OnceFunc(func() {
+		r.began = time.Now()
+		close(silent)
 	})
+	s := p.altered(func(req *http.Request) { stop(req, fell) })
 	// More than any buffer on the path can hold back.
 	late := p.content("silent-late")
 	late.body = append(late.body, make([]byte, 256<<10)...)

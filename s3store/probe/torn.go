@@ -26,8 +26,9 @@ func (p *probe) readAfterWrite(ctx context.Context) (finding, error) {
 	if err != nil {
 		return finding{}, err
 	}
-	n := size(p, 50, 10)
-	for i := range n {
+	n := 0
+	for i := range p.rounds(50, 10) {
+		n++
 		next := p.content("read-%03d", i)
 		switch err := p.put(ctx, key, guard.IfMatch(w.etag), &next); judge(err) {
 		case took:
@@ -42,7 +43,7 @@ func (p *probe) readAfterWrite(ctx context.Context) (finding, error) {
 			return finding{}, err
 		}
 		if diff != "" {
-			return found(Fail, "after write %d of %d: %s", i+1, n, diff), nil
+			return found(Fail, "after write %d: %s", n, diff), nil
 		}
 	}
 	return found(Pass, "the newest, in each of %d writes", n), nil
@@ -116,7 +117,7 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 	defer cancel()
 	// A slow store needs longer for the same number of chances, and a fast one
 	// gives enough of them sooner.
-	until := time.Now().Add(size(p, 4*time.Second, 300*time.Millisecond))
+	until, atLatest := time.Now().Add(size(p, 4*time.Second, 300*time.Millisecond)), time.Now().Add(p.budget())
 	least, most := size(p, 50, 5), size(p, math.MaxInt, cmp.Or(p.opts.Overwrites, 100))
 	var (
 		mu      sync.Mutex
@@ -149,6 +150,9 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 	var writeErr error
 	writes := 0
 	for hctx.Err() == nil && bad.verdict == "" && writeErr == nil && (writes < least || writes < most && time.Now().Before(until)) {
+		if writes >= 5 && time.Now().After(atLatest) {
+			break
+		}
 		next := p.huntBody(writes + 1)
 		switch err := p.put(ctx, key, guard.IfMatch(w.etag), &next); judge(err) {
 		case took:

@@ -124,7 +124,7 @@ func header(name, value string) func(*http.Request) {
 // failure in transit.
 func answered(err error) bool {
 	status, _ := statusOf(err)
-	return status >= 400 || slices.ContainsFunc([]error{
+	return status >= 400 && status != http.StatusTooManyRequests || slices.ContainsFunc([]error{
 		guard.ErrExpired, guard.ErrNotYetValid, guard.ErrPreconditionFailed, guard.ErrNotFound, guard.ErrConflict,
 		guard.ErrDenied, guard.ErrUnsupported, guard.ErrRejected,
 	}, func(e error) bool { return errors.Is(err, e) })
@@ -190,11 +190,13 @@ func (p *probe) holds(ctx context.Context, t trial) (written, finding, error) {
 	}
 	err = send(t.c)
 	what := t.way.name + " " + t.what
-	switch {
+	switch _, code := statusOf(err); {
 	case err != nil && !answered(err):
 		return w, finding{}, err
+	case code == "SignatureDoesNotMatch":
+		return w, unlimited("%s: %s; some stores accept such requests only over https, and a proxy must not change them", what, words(err)), nil
 	case errors.Is(err, guard.ErrDenied):
-		return w, unlimited("%s: %s; a policy may forbid signatures in the query (s3:authType, s3:signatureAge)", what, words(err)), nil
+		return w, unlimited("%s: %s; the store, or a policy (s3:authType, s3:signatureAge), refuses signatures in the query", what, words(err)), nil
 	case err != nil:
 		return w, unlimited("%s: answered %s", what, words(err)), nil
 	}

@@ -1,0 +1,57 @@
+package s3store
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// isDirectory reports whether name is that of a directory bucket (S3 Express One Zone), or of
+// an access point to one.
+func isDirectory(name string) bool {
+	return strings.HasSuffix(name, "--x-s3") || strings.HasSuffix(name, "--xa-s3")
+}
+
+// maxSorted is the most entries of a directory bucket that one listing holds in memory.
+const maxSorted = 250_000
+
+type lister func(context.Context, guard.ListOptions) iter.Seq2[guard.Listed, error]
+
+// ordered returns the listing in the order of its keys. A directory bucket lists in no order,
+// only whole folders, and from their beginning, so the folder is read first.
+func (b bucket) ordered(ctx context.Context, opts guard.ListOptions, list lister) iter.Seq2[guard.Listed, error] {
+	if !isDirectory(b.name) || opts.Versions {
+		return list(ctx, opts)
+	}
+	return func(yield func(guard.Listed, error) bool) {
+		folder := guard.ListOptions{Prefix: opts.Prefix[:strings.LastIndex(opts.Prefix, "/")+1], Delimiter: opts.Delimiter}
+		var all []guard.Listed
+		for l, err := range list(ctx, folder) {
+			if err == nil && len(all) == maxSorted {
+				err = fmt.Errorf("list %s: %w: a directory bucket lists in no order, and over %d keys are too many to sort: name a smaller folder",
+					b.URL(opts.Prefix), guard.ErrUnsupported, maxSorted)
+			}
+			if err != nil {
+				yield(guard.Listed{}, err)
+				return
+			}
+			if strings.HasPrefix(l.Key, opts.Prefix) && l.Key > opts.StartAfter {
+				all = append(all, l)
+			}
+		}
+		slices.SortFunc(all, func(a, b guard.Listed) int { return strings.Compare(a.Key, b.Key) })
+		for _, l := range all {
+			if err := b.checkContext(ctx, opList, opts.Prefix); err != nil {
+				yield(guard.Listed{}, err)
+				return
+			}
+			if !yield(l, nil) {
+				return
+			}
+		}
+	}
+}

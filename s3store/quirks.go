@@ -1,0 +1,113 @@
+package s3store
+
+import (
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// A quirk is a rule of some buckets that needs a costlier form of a request. It is learned
+// from the first refusal, so other buckets pay nothing for it.
+type quirk uint32
+
+const (
+	// needsMD5: a body without a checksum needs Content-MD5, as under AWS's Object Lock.
+	needsMD5 quirk = 1 << iota
+	// putsNeedCRC64 and uploadsNeedCRC64: the only full-object checksum is CRC64NVME, as on R2.
+	putsNeedCRC64
+	uploadsNeedCRC64
+	// noSourceCondition: x-amz-copy-source-if-match is refused, as on R2, or ignored.
+	noSourceCondition
+)
+
+// limitCopySource is the limit in the profile of a store that ignores that condition.
+const limitCopySource = "copy-source-if-match"
+
+func (b bucket) has(q quirk) bool { return quirk(b.quirks.Load())&q != 0 }
+
+func (b bucket) learn(q quirk) { b.quirks.Or(uint32(q)) }
+
+// quirk returns the quirk that explains why a request was refused, or 0.
+func (a answer) quirk(o op) quirk {
+	words := strings.ToLower(a.message)
+	lacks := a.status == http.StatusNotImplemented
+	switch {
+	case a.status == http.StatusBadRequest && strings.Contains(words, "content-md5") && strings.Contains(words, "required"):
+		return needsMD5
+	case lacks && o == opPut && strings.Contains(words, "x-amz-checksum-crc32c"):
+		return putsNeedCRC64
+	case lacks && o == opCreate && strings.Contains(words, "x-amz-checksum-"):
+		return uploadsNeedCRC64
+	case lacks && o == opCopy && strings.Contains(words, "x-amz-copy-source-if-match"):
+		return noSourceCondition
+	}
+	return 0
+}
+
+// A quirkError is a refusal that a quirk explains.
+type quirkError struct {
+	error
+	quirk quirk
+}
+
+func (e quirkError) Unwrap() error { return e.error }
+
+// learning sends a request, and sends it in its other form if its refusal shows a new quirk.
+// That refusal has changed nothing, so the outcome is that of the last request.
+func learning[T any](b bucket, send func() (T, error)) (T, error) {
+	for {
+		known := quirk(b.quirks.Load())
+		v, err := send()
+		if e, ok := errors.AsType[quirkError](err); !ok || known&e.quirk != 0 {
+			return v, err
+		}
+	}
+}
+
+// algorithm returns the checksum algorithm to use in place of wanted in a bucket that may have q.
+func (b bucket) algorithm(wanted string, q quirk) string {
+	if wanted != "" && b.has(q) {
+		return "CRC64NVME"
+	}
+	return wanted
+}
+
+// contentMD5 returns the Content-MD5 of body if the bucket needs one, and "" otherwise.
+func (b bucket) contentMD5(ctx context.Context, o op, key string, body guard.Body) (string, error) {
+	if !b.has(needsMD5) {
+		return "", nil
+	}
+	sum := md5.New()
+	if _, err := copyTo(sum, contextReader{ctx, body.Reader()}); err != nil {
+		return "", b.notSent(o, key, err)
+	}
+	return base64.StdEncoding.EncodeToString(sum.Sum(nil)), nil
+}
+
+// copying copies a part on condition that its source has the given ETag. If the store can't
+// check that, the source is observed after the copy.
+func (b bucket) copying(ctx context.Context, s guard.Store, src guard.CopySource, send func(ifMatch string) (guard.Part, error)) (guard.Part, error) {
+	return learning(b, func() (guard.Part, error) {
+		if !b.has(noSourceCondition) {
+			return send(src.ETag)
+		}
+		part, err := send("")
+		if err != nil {
+			return part, err
+		}
+		now, err := s.Head(ctx, src.Key, guard.HeadOptions{VersionID: src.VersionID})
+		switch {
+		case err != nil:
+			return guard.Part{}, err
+		case unquoted(now.ETag) != unquoted(src.ETag):
+			return guard.Part{}, fmt.Errorf("copy a part of %s: %w: its ETag is %s, not %s", b.URL(src.Key), guard.ErrPreconditionFailed, now.ETag, src.ETag)
+		}
+		return part, nil
+	})
+}

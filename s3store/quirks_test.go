@@ -1,0 +1,221 @@
+package s3store_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/noise"
+	"github.com/s3fence/s3fence/localstack/faultproxy"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/s3store"
+)
+
+// behindProxy runs f with each SDK, on a new bucket of MinIO behind a new proxy.
+func behindProxy(t *testing.T, f func(*testing.T, *faultproxy.Proxy, guard.Store)) {
+	m := serverstest.SharedMinIO(t)
+	for _, sdk := range sdks {
+		t.Run(sdk.name, func(t *testing.T) {
+			p, err := faultproxy.New(m.URL)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer p.Close()
+			f(t, p, bothSDKs(serverstest.At(m, p.URL()), nil)[sdk.name](t, newBucket(t, serverstest.S3Client(m), false)))
+		})
+	}
+}
+
+func holds(t *testing.T, s guard.Store, key string, want []byte) guard.Object {
+	t.Helper()
+	obj, r, err := s.Get(t.Context(), key, guard.ReadOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("%s holds %d other bytes: %v", key, len(got), err)
+	}
+	return obj
+}
+
+// Under R2's documented rules, a guard writes, replaces at once, uploads in parts and copies.
+func TestRulesOfR2(t *testing.T) {
+	big := noise.Bytes(1, 13<<20)
+	behindProxy(t, func(t *testing.T, p *faultproxy.Proxy, s guard.Store) {
+		p.AsR2(300 * time.Millisecond)
+		g := guard.New(s, &guard.Options{Profile: s3store.AWSProfile("")})
+		for n, body := range [][]byte{[]byte("one"), []byte("two"), big} {
+			tok, _ := guard.NewToken(guard.IssuerID{1}, "s", int64(n+1))
+			if _, err := g.Put(t.Context(), tok, "k", guard.Bytes(body), &guard.PutOptions{PartSize: guard.MinPart}); err != nil {
+				t.Fatal(err)
+			}
+			if sum := holds(t, s, "k", body).Checksum; sum.Algorithm != "CRC64NVME" {
+				t.Errorf("write %d has the checksum %+v", n, sum)
+			}
+		}
+		if _, err := g.Copy(t.Context(), testToken(t), "copy", guard.CopyFrom{Key: "k"}, nil); err != nil {
+			t.Fatal(err)
+		}
+		up, err := s.CreateUpload(t.Context(), "other", guard.UploadRequest{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = s.CopyPart(t.Context(), up, 1, guard.CopySource{Key: "k", ETag: `"changed"`, Size: 1})
+		only(t, "a copy of a source that has changed", err, guard.ErrPreconditionFailed)
+		now := holds(t, s, "copy", big).Date
+		_, err = s.Put(t.Context(), "late", guard.PutRequest{Condition: guard.IfAbsent().Within(guard.Limit{From: now.Add(-time.Hour), For: time.Minute})})
+		if !errors.Is(err, guard.ErrExpired) {
+			t.Errorf("a late write: %v", err)
+		}
+	})
+}
+
+// Parts get Content-MD5 once the bucket has asked for it, and no sooner.
+func TestObjectLockNeedsMD5(t *testing.T) {
+	behindProxy(t, func(t *testing.T, p *faultproxy.Proxy, s guard.Store) {
+		up, err := s.CreateUpload(t.Context(), "k", guard.UploadRequest{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := s.UploadPart(t.Context(), up, 1, guard.Bytes([]byte("x"))); err != nil || p.Requests()[1].Header.Get("Content-Md5") != "" {
+			t.Errorf("without Object Lock: %v, %v", p.Requests()[1].Header, err)
+		}
+		p.ObjectLockAsAWS()
+		if streamer, ok := s.(guard.PartStreamer); ok {
+			_, err := streamer.StreamPart(t.Context(), up, 1, strings.NewReader("y"), 1)
+			only(t, "the first stream", err, guard.ErrConflict)
+			r := strings.NewReader("y")
+			if _, err = streamer.StreamPart(t.Context(), up, 1, r, 1); !errors.Is(err, guard.ErrUnsupported) || r.Len() != 1 {
+				t.Errorf("the next stream: %v, %d bytes left", err, r.Len())
+			}
+		}
+		part, err := s.UploadPart(t.Context(), up, 1, guard.Bytes([]byte("z")))
+		if err == nil {
+			_, err = s.CompleteUpload(t.Context(), up, guard.CompleteRequest{Condition: guard.IfAbsent(), Parts: []guard.Part{part}})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		holds(t, s, "k", []byte("z"))
+	})
+}
+
+// A write outlasts throttling that goes on for more attempts than other failures get.
+func TestThrottling(t *testing.T) {
+	behindProxy(t, func(t *testing.T, p *faultproxy.Proxy, s guard.Store) {
+		g := guard.New(s, &guard.Options{Backoff: func(int) time.Duration { return 0 }})
+		for _, c := range []struct {
+			key, rule string
+			kms       int
+			reason    string
+		}{
+			{"put", "PUT times=25 status=503", 0, ""},
+			{"head", "HEAD key=head times=25 status=503", 0, ""},
+			{"kms", "", 25, ""},
+			{"slow", "PUT key=slow times=all status=503", 0, "outcome-unknown"},
+			{"many", "PUT key=many times=all status=429", 0, "not-sent"},
+			{"broken", "PUT times=10 status=500", 0, "outcome-unknown"},
+		} {
+			if _, err := p.AddText(c.rule); err != nil {
+				t.Fatal(err)
+			}
+			p.ThrottleKMS(c.kms)
+			_, err := g.Put(t.Context(), testToken(t), c.key, guard.Bytes(nil), nil)
+			if reason, _ := guard.Explain(err); err != nil && reason != c.reason || err == nil && c.reason != "" {
+				t.Errorf("%s: %s: %v", c.key, reason, err)
+			}
+		}
+	})
+}
+
+// A store whose profile says that it ignores the condition on a copy's source is checked by us.
+func TestIgnoredSourceCondition(t *testing.T) {
+	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		switch r.Method {
+		case http.MethodGet:
+			objectAnswer(strings.Replace(profileOf(t, r.Host, true), "{", `{"limits": ["copy-source-if-match"],`, 1), nil)(w, r)
+		case http.MethodHead:
+			w.Header().Set("ETag", `"new"`)
+		default:
+			io.WriteString(w, `<CopyPartResult><ETag>"p"</ETag></CopyPartResult>`)
+		}
+	})
+	s := client{url: server.URL}.aws(t).(*s3store.Store)
+	if _, err := s.Profile(nil, "")(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for etag, want := range map[string]error{`"new"`: nil, `"old"`: guard.ErrPreconditionFailed} {
+		if _, err := s.CopyPart(t.Context(), guard.Upload{Key: "k", ID: "u"}, 1, guard.CopySource{Key: "from", ETag: etag}); !errors.Is(err, want) {
+			t.Errorf("%s: %v", etag, err)
+		}
+	}
+}
+
+// answering returns a client without a dialer, whose requests get these statuses and bodies.
+func answering(endpoint *string, answer func(*http.Request) (int, string)) *s3.Client {
+	return s3.New(s3.Options{
+		Region: "us-east-1", BaseEndpoint: endpoint, DisableS3ExpressSessionAuth: aws.Bool(true),
+		HTTPClient: smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
+			status, body := answer(r)
+			return &http.Response{StatusCode: status, Header: http.Header{"Etag": {`"` + strings.Repeat("e", 32) + `"`}}, Body: io.NopCloser(strings.NewReader(body))}, nil
+		}),
+	})
+}
+
+// A directory bucket is listed in order and takes streamed parts; nothing is forwarded to it.
+func TestDirectoryBucket(t *testing.T) {
+	const bucket = "b--use1-az4--x-s3"
+	c := answering(nil, func(r *http.Request) (int, string) {
+		if q := r.URL.Query(); r.Method == http.MethodGet && (q.Get("prefix") != "d/" || q.Has("start-after")) {
+			return http.StatusBadRequest, "<Error><Code>InvalidRequest</Code></Error>"
+		} else if r.Method == http.MethodPut {
+			io.Copy(io.Discard, r.Body)
+			return http.StatusOK, ""
+		}
+		list := "<ListBucketResult><Name>" + bucket + "</Name><IsTruncated>false</IsTruncated>"
+		for _, key := range []string{"d/p3", "d/other", "d/p1", "d/p2"} {
+			list += fmt.Sprintf(`<Contents><Key>%s</Key><ETag>"e"</ETag><Size>1</Size></Contents>`, key)
+		}
+		return http.StatusOK, list + "</ListBucketResult>"
+	})
+	s := s3store.New(c, bucket, nil)
+	var keys []string
+	for l, err := range s.List(t.Context(), guard.ListOptions{Prefix: "d/p", StartAfter: "d/p1"}) {
+		if keys = append(keys, l.Key); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !slices.Equal(keys, []string{"d/p2", "d/p3"}) {
+		t.Errorf("listed %v", keys)
+	}
+	if _, err := s.StreamPart(t.Context(), guard.Upload{Key: "k", ID: "u"}, 1, strings.NewReader("x"), 1); err != nil {
+		t.Error(err)
+	}
+	r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "/k", nil)
+	_, err := s3store.NewForwarder(c, bucket, nil).RoundTrip(r)
+	only(t, "forward", err, guard.ErrUnsupported)
+}
+
+// Nobody is sent to prove Google Cloud Storage.
+func TestGoogleCloudStorage(t *testing.T) {
+	c := answering(aws.String("https://storage.googleapis.com"), func(*http.Request) (int, string) {
+		return http.StatusNotFound, "<Error><Code>NoSuchKey</Code></Error>"
+	})
+	_, err := s3store.New(c, "bucket", nil).Guard(nil).Put(t.Context(), testToken(t), "k", guard.Bytes(nil), nil)
+	if r, ok := errors.AsType[*guard.Refusal](err); !ok || r.Reason != guard.ErrStoreUnsafe || r.Cures[0].Kind != guard.CureOtherStore {
+		t.Fatal(err)
+	}
+	contains(t, err, "its S3 interface can't be guarded")
+}
