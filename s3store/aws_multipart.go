@@ -60,7 +60,7 @@ func (s *Store) createUpload(ctx context.Context, key string, req guard.UploadRe
 		in.ChecksumType = types.ChecksumTypeFullObject
 	}
 	f := s.flight(ctx)
-	out, err := s.client.CreateMultipartUpload(ctx, in, f.options, expires(h.Expires), func(o *s3.Options) {
+	out, err := s.client.CreateMultipartUpload(ctx, in, f.options, expires(h.Expires), signFolded, func(o *s3.Options) {
 		if o.RequestChecksumCalculation == aws.RequestChecksumCalculationWhenRequired {
 			req.Checksum, in.ChecksumAlgorithm, in.ChecksumType = "", "", ""
 		}

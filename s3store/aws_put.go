@@ -19,8 +19,8 @@ import (
 
 // Put writes an object, as [guard.Store] says, in one PUT with a CRC that the store
 // checks and keeps, unless the client's RequestChecksumCalculation is "when required".
-// Metadata must be printable ASCII under lower-case keys; anything that would not survive
-// a round trip in a header is [guard.ErrRejected] and not sent.
+// Metadata needs lower-case keys; a value that no header can carry is [guard.ErrRejected]
+// and not sent. A store may return metadata outside ASCII encoded, as RFC 2047 describes.
 func (s *Store) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
 	return learning(s.bucket, func() (guard.PutResult, error) { return s.putObject(ctx, key, req) })
 }
@@ -66,7 +66,7 @@ func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest)
 	f := s.flight(ctx)
 	f.limit = req.Condition.Limit()
 	sum := &summed{body: req.Body, algorithm: &in.ChecksumAlgorithm}
-	out, err := s.client.PutObject(ctx, in, f.options, s.put.serve, expires(h.Expires), func(o *s3.Options) {
+	out, err := s.client.PutObject(ctx, in, f.options, s.put.serve, expires(h.Expires), signFolded, func(o *s3.Options) {
 		if o.RequestChecksumCalculation == aws.RequestChecksumCalculationWhenRequired {
 			in.ChecksumAlgorithm = ""
 		}

@@ -72,7 +72,7 @@ func (b bucket) checkHeaders(o op, key string, h guard.Headers, sse, sseKey stri
 		{"website redirect", h.WebsiteRedirect}, {"storage class", h.StorageClass},
 		{"ACL", h.ACL}, {"encryption", sse}, {"encryption key", sseKey},
 	} {
-		if !printable(f.value) {
+		if !sendable(f.value) {
 			return b.reject(o, key, fmt.Errorf("%s %q: %s", f.name, f.value, printableRule))
 		}
 	}
@@ -83,10 +83,8 @@ func (b bucket) checkHeaders(o op, key string, h guard.Headers, sse, sseKey stri
 		switch {
 		case k == "" || strings.IndexFunc(k, notMetadataKey) >= 0:
 			return b.reject(o, key, fmt.Errorf("metadata key %q: only a-z 0-9 and !#$%%&'*+-.^_`|~ are returned unchanged", k))
-		case !printable(v):
+		case !sendable(v):
 			return b.reject(o, key, fmt.Errorf("metadata %s: %q: %s", k, v, printableRule))
-		case strings.HasPrefix(v, "=?"):
-			return b.reject(o, key, fmt.Errorf("metadata %s: %q: clients decode values that begin with =?, so it would not be returned unchanged", k, v))
 		}
 	}
 	return nil
@@ -190,7 +188,12 @@ func (b bucket) checkPrefix(ctx context.Context, o op, prefix string) error {
 	return b.checkKey(ctx, o, prefix)
 }
 
-const printableRule = "only printable ASCII without a space at either end is sent unchanged in a header"
+const printableRule = "a header can't carry a control character, or a space at either end"
+
+// sendable reports whether a header can carry s unchanged.
+func sendable(s string) bool {
+	return !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }) && strings.Trim(s, " \t") == s
+}
 
 func printable(s string) bool {
 	return strings.IndexFunc(s, func(r rune) bool { return r < ' ' || r > '~' }) < 0 && strings.Trim(s, " ") == s

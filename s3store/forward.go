@@ -117,6 +117,7 @@ func (f *Forwarder) signed(r *http.Request) (*http.Request, error) {
 	for name, values := range r.Header {
 		out.Header[name] = values
 	}
+	fold(out.Header)
 	// The answer is passed on unchanged, not decompressed.
 	out.Header.Set("Accept-Encoding", "identity")
 	if f.opts.ExpectedBucketOwner != "" {

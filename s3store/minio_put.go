@@ -140,8 +140,8 @@ func unseekable(body guard.Body) io.Reader { return struct{ io.Reader }{body.Rea
 func checksumHeader(algorithm string) string { return "x-amz-checksum-" + strings.ToLower(algorithm) }
 
 // Put writes an object, as [guard.Store] says, in one PUT with a CRC that the store
-// checks and keeps. Metadata must be printable ASCII under lower-case keys; anything that
-// would not survive a round trip in a header is [guard.ErrRejected] and not sent. The
+// checks and keeps. Metadata needs lower-case keys; a value that no header can carry
+// is [guard.ErrRejected] and not sent. The
 // result's SSE stays empty: minio-go does not return it.
 func (s *MinIOStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
 	return learning(s.bucket, func() (guard.PutResult, error) { return s.putObject(ctx, key, req) })

@@ -367,7 +367,7 @@ func TestUploadsRefusedLocally(t *testing.T) {
 			return err
 		},
 		"create, metadata": func(ctx context.Context, s guard.Store) error {
-			_, err := s.CreateUpload(ctx, "k", guard.UploadRequest{Headers: guard.Headers{Metadata: map[string]string{"a": "é"}}})
+			_, err := s.CreateUpload(ctx, "k", guard.UploadRequest{Headers: guard.Headers{Metadata: map[string]string{"a": "\x01"}}})
 			return err
 		},
 		"create, key without sse": func(ctx context.Context, s guard.Store) error {

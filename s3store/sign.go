@@ -112,6 +112,7 @@ func toSign(r *http.Request) *http.Request {
 			c.Header[h] = v
 		}
 	}
+	fold(c.Header)
 	return c
 }
 

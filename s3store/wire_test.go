@@ -419,8 +419,8 @@ func TestRefusedLocally(t *testing.T) {
 		"any object":       func(r *guard.PutRequest) { r.Condition = guard.IfMatch("*") },
 		"header injection": func(r *guard.PutRequest) { r.Headers.ContentType = "a\r\nx-amz-acl: public-read" },
 		"expires":          func(r *guard.PutRequest) { r.Headers.Expires = "soon\n" },
-		"website redirect": func(r *guard.PutRequest) { r.Headers.WebsiteRedirect = "/é" },
-		"metadata value":   func(r *guard.PutRequest) { r.Headers.Metadata = map[string]string{"a": "é"} },
+		"website redirect": func(r *guard.PutRequest) { r.Headers.WebsiteRedirect = "/\x7f" },
+		"metadata value":   func(r *guard.PutRequest) { r.Headers.Metadata = map[string]string{"a": "\x01"} },
 		"metadata key":     func(r *guard.PutRequest) { r.Headers.Metadata = map[string]string{"A": "e"} },
 		"key without sse":  func(r *guard.PutRequest) { r.SSEKMSKeyID = "key" },
 	} {

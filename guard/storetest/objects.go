@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"hash"
 	"hash/crc32"
+	"mime"
 	"slices"
 	"strings"
 	"testing"
@@ -20,7 +21,7 @@ func (h Harness) metadataReplaced(t *testing.T) {
 	stands(t, s, "k", w)
 }
 
-// metadata: an entry is returned unchanged or is refused.
+// metadata: an entry is refused, or returned unchanged but for the encoding of RFC 2047.
 func (h Harness) metadata(t *testing.T) {
 	for name, kv := range map[string][2]string{
 		"header-name":     {"content-type", "not the header of that name"},
@@ -50,6 +51,12 @@ func (h Harness) metadata(t *testing.T) {
 				t.Logf("metadata %q is refused: %v", kv, err)
 				absent(t, s, "k")
 				return
+			}
+			if o, err := s.Head(t.Context(), "k", guard.HeadOptions{}); err == nil {
+				got, gotErr := new(mime.WordDecoder).DecodeHeader(o.Metadata[kv[0]])
+				if want, err := new(mime.WordDecoder).DecodeHeader(kv[1]); err == nil && gotErr == nil && got == want {
+					ours = meta(kv[0], o.Metadata[kv[0]], "other", "1")
+				}
 			}
 			stands(t, s, "k", written{[]byte("x"), ours, res})
 		})

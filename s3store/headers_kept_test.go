@@ -1,0 +1,72 @@
+package s3store_test
+
+import (
+	"context"
+	"mime"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/s3store"
+)
+
+// Values that the store has accepted from another program survive an adoption and a copy, and
+// the guard can write them too, with and without a time limit.
+func TestHeadersAreKept(t *testing.T) {
+	t.Parallel()
+	m, bucket := serverstest.SharedMinIO(t), "headers-kept"
+	aws := serverstest.S3Client(m)
+	if _, err := aws.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
+		t.Fatal(err)
+	}
+	other, err := minio.New(strings.TrimPrefix(m.URL, "http://"), &minio.Options{Creds: credentials.NewStaticV4(m.AccessKey, m.SecretKey, ""), Region: m.Region})
+	if err != nil {
+		t.Fatal(err)
+	}
+	store := s3store.New(aws, bucket, nil)
+	g := guard.New(store, &guard.Options{Profile: func(context.Context) (guard.Profile, error) { return guard.Profile{Pass: true, TimeLimited: true}, nil }})
+	for key, value := range map[string]string{
+		"latin": `attachment; filename="résumé.pdf"`, "encoded": "=?utf-8?q?caf=C3=A9?=", "tab": "a\tb \t c", "wide": "a\u3000b\u00a0c",
+	} {
+		t.Run(key, func(t *testing.T) {
+			ctx, n := t.Context(), int64(0)
+			next := func() guard.Token {
+				n++
+				tok, err := guard.NewToken(guard.IssuerID{1}, "s", n)
+				if err != nil {
+					t.Fatal(err)
+				}
+				return tok
+			}
+			kept := func(res guard.Result, err error) {
+				t.Helper()
+				if err != nil {
+					t.Errorf("write %d: %v", n, err)
+				} else if o, err := store.Head(ctx, res.Key, guard.HeadOptions{}); err != nil || o.ContentDisposition != value || decoded(o.Metadata["k"]) != decoded(value) {
+					t.Errorf("write %d: %q and %q, %v", n, o.ContentDisposition, o.Metadata["k"], err)
+				}
+			}
+			h := guard.Headers{ContentDisposition: value, Metadata: map[string]string{"k": value}}
+			if _, err := other.PutObject(ctx, bucket, key, strings.NewReader("x"), 1, minio.PutObjectOptions{ContentDisposition: value, UserMetadata: h.Metadata}); err != nil {
+				t.Fatal(err)
+			}
+			kept(g.Adopt(ctx, next(), key, nil))
+			kept(g.Copy(ctx, next(), key+"-copy", guard.CopyFrom{Key: key}, nil))
+			kept(g.Put(ctx, next(), key+"-put", guard.Bytes([]byte("one")), &guard.PutOptions{Headers: h}))
+			kept(g.Put(ctx, next(), key+"-put", guard.Bytes([]byte("two")), &guard.PutOptions{Headers: h}))
+		})
+	}
+}
+
+// decoded undoes the encoding in which stores return metadata outside ASCII.
+func decoded(value string) string {
+	if text, err := new(mime.WordDecoder).DecodeHeader(value); err == nil {
+		return text
+	}
+	return value
+}
