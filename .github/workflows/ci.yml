@@ -20,7 +20,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # the version of a build comes from the tags
+          fetch-depth: 0 # for the tags, and for the last release, which the checks build
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
@@ -37,7 +37,7 @@ jobs:
       - uses: actions/cache@v4
         with:
           path: ${{ env.S3FENCE_CACHE }}
-          key: servers-${{ runner.os }}-${{ hashFiles('.ci/run', 'localstack/servers/**') }}
+          key: servers-${{ runner.os }}-${{ hashFiles('.ci/run', '.ci/release', '.ci/apidiff', 'localstack/servers/**') }}
           restore-keys: servers-${{ runner.os }}-
       - run: .ci/run
       - name: every test under the race detector, at full size

@@ -73,6 +73,7 @@ func (j *guardedJSON) String() string {
 }
 
 func (c *counts) observe(e gateway.Event) {
+	c.refused.Add(int64(e.Refused))
 	switch {
 	case e.Write && e.Status < http.StatusBadRequest:
 		switch e.Operation {
@@ -80,8 +81,7 @@ func (c *counts) observe(e gateway.Event) {
 		default:
 			c.writes.Add(1)
 		}
-	case e.Write && (e.Status == http.StatusPreconditionFailed || e.Status == http.StatusConflict):
-		c.refused.Add(1)
+	case e.Refused > 0:
 	case e.Write:
 		c.failed.Add(1)
 	default:
