@@ -140,6 +140,17 @@ var remedies = map[guard.CureKind]remedy{
 	}},
 	guard.CureDropLease: {flags: advice},
 
+	guard.CureMakeExclusive: {flags: initExclusiveText},
+	guard.CureOwnPrefix:     {flags: initExclusiveText, command: here.ownFolder},
+	guard.CureScopeRoot:     {command: func(h here, c guard.Cure) []string { return h.again([]string{"root"}, "--root", c.Root) }},
+	guard.CureRebuildFence: {flags: "s3fence token reconcile --scope SCOPE", command: func(h here, c guard.Cure) []string {
+		return h.other("token reconcile", "--scope", c.Scope)
+	}},
+	// Without the time, which the error names.
+	guard.CureWaitQuiet: {words: "wait until those requests have expired", command: func(h here, _ guard.Cure) []string {
+		return h.retry([]string{"no-wait"})
+	}},
+
 	guard.CureBucketRegion: {command: func(h here, c guard.Cure) []string {
 		return h.with([]string{"region"}, "--region", c.Region)
 	}},
@@ -223,7 +234,10 @@ var remedies = map[guard.CureKind]remedy{
 	}},
 }
 
-const reconcileFlagsText = "s3fence token reconcile --scope SCOPE --scan s3://BUCKET/PREFIX"
+const (
+	reconcileFlagsText = "s3fence token reconcile --scope SCOPE --scan s3://BUCKET/PREFIX"
+	initExclusiveText  = "s3fence init --scope SCOPE --exclusive s3://BUCKET/PREFIX"
+)
 
 // aboutToken lists the flags that select the token and identify the write under it.
 var aboutToken = []string{"token", "scope", "sequence", "write-id"}

@@ -41,6 +41,10 @@ func (h here) hint(c guard.Cure) (line, then string) {
 	switch {
 	case h.insideRun() && (c.Kind == guard.CureFreshToken || c.Kind == guard.CureTakeToken):
 		return "", "" // it would bypass the lease
+	case c.Kind == guard.CureFreshToken && (h.name() == "serve" || h.name() == "run" && h.writer() == byToken):
+		return "", "" // a deposed owner's programs would get it
+	case c.Kind == guard.CureOwnScope && h.name() == "init":
+		return "", "" // the error names the cure for an overlap
 	case c.Kind == cureStartAnew:
 		return withFlags(words, quoted(c.URL)), ""
 	case args != nil:
@@ -310,6 +314,17 @@ func (h here) reconcile(c guard.Cure) []string {
 		scan = "s3://" + b
 	}
 	return h.other("token reconcile", "--scope", c.Scope, "--scan", scan)
+}
+
+// ownFolder adds the folder of a refused write to its exclusive scope. A whole bucket is for the
+// user to name: the scope could replace and delete every unfenced object there.
+func (h here) ownFolder(c guard.Cure) []string {
+	bucket, key, err := parseURL(c.URL)
+	folder := key[:strings.LastIndex(key, "/")+1]
+	if err != nil || folder == "" {
+		return nil
+	}
+	return h.other("init", "--scope", c.Scope, "--exclusive", "s3://"+bucket+"/"+folder)
 }
 
 // makeTable creates the table alone: a new counter would split a scope that is in use.

@@ -6,11 +6,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
-	"net/http"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -31,23 +28,27 @@ type serveJSON struct {
 }
 
 type serveFlags struct {
-	listen, cert, key      string
-	credentials, sequences string
-	lease                  bool
-	ttl, wait, grace       time.Duration
-	also                   []string
+	listen, cert, key         string
+	credentials, sequences    string
+	lease                     bool
+	ttl, wait, grace, timeout time.Duration
+	also                      []string
 	gatewayFlags
 }
 
 func (a *app) serveCommand() *cobra.Command {
 	var f serveFlags
 	c := &cobra.Command{
-		Use:   "serve --scope S s3://BUCKET[/PREFIX]...",
+		Use:   "serve --scope S [s3://BUCKET[/PREFIX]...]",
 		Short: "Serve an S3 endpoint on this machine that guards what programs write",
 		Long: `Serve is an S3 endpoint on this machine that guards every write to the URLs given.
 Programs in any language write through it under a fencing token: serve takes a fresh one
 of --scope and claims the scope, so that older owners are refused. Everything else in the
 buckets is read-only.
+
+An exclusive scope needs no URL: serve guards what the scope owns, and never more. If the
+former owner died while it was writing, serve first waits for up to 165 seconds. It is not
+ready meanwhile, and holds all S3 requests.
 
 Programs need the endpoint in AWS_ENDPOINT_URL_S3 or in a setting of their own. They sign
 with the same credentials as serve, or with those in --credentials-file, which programs
@@ -71,14 +72,11 @@ has metrics for Prometheus. After TERM, requests in progress have --grace to fin
   # 2. two scopes in one bucket
   s3fence serve --scope nightly/report --credentials-file shared/credentials --also nightly/totals=s3://bucket/totals/ s3://bucket/report/
 
-  # 3. needs no server and no account
+  # 3. on each machine of a cluster, under the token of the run that started the job
+  s3fence serve --token @token.txt --credentials-file credentials s3://bucket
+
+  # 4. needs no server and no account
   s3fence serve --local ./demo --scope nightly --credentials-file ./demo-credentials s3://demo`,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return usagef("which bucket? s3fence serve --scope SCOPE s3://BUCKET/PREFIX")
-			}
-			return nil
-		},
 		RunE: func(c *cobra.Command, args []string) error { return a.serve(c.Context(), args, f) },
 	}
 	fs := c.Flags()
@@ -90,94 +88,55 @@ has metrics for Prometheus. After TERM, requests in progress have --grace to fin
 	fs.BoolVar(&f.lease, "lease", false, "take the lease of --scope, and renew it")
 	fs.DurationVar(&f.ttl, "ttl", issuer.DefaultLeaseTTL, "with --lease: how long the lease outlives its last heartbeat")
 	fs.DurationVar(&f.wait, "wait", 0, "with --lease: how long to wait for a lease that another owner holds")
+	fs.Bool("no-wait", false, "in an exclusive scope: exit with 17 instead of waiting for the requests of a former owner")
+	fs.DurationVar(&f.timeout, "timeout", 0, "give up if serve is not ready after this long (default: no limit)")
 	fs.DurationVar(&f.grace, "grace", 30*time.Second, "time for requests in progress to finish after TERM")
 	fs.StringArrayVar(&f.also, "also", nil, "`SCOPE=URL`: write keys under URL with a token of another scope; may be repeated")
 	f.add(fs)
 	return c
 }
 
+// A server is a running serve.
+type server struct {
+	endpoint
+	flags   serveFlags
+	tls     *tls.Config
+	owns    []*ownership // the first is that of --scope or --token
+	options gateway.Options
+	front   front
+}
+
 func (a *app) serve(ctx context.Context, urls []string, f serveFlags) error {
-	owns, err := a.ownerships(urls, f)
+	s, err := a.newServer(ctx, urls, f)
 	if err != nil {
 		return err
 	}
-	defer func() {
-		for _, own := range owns {
-			a.disown(ctx, own)
+	defer a.disown(ctx, s.owns)
+	if err := a.startServer(ctx, s); err != nil {
+		if s.server != nil {
+			_ = s.server.Close() // it has only held requests
 		}
-	}()
-	config, err := f.tlsConfig()
-	if err != nil {
 		return err
 	}
-	e, metrics, ready := &endpoint{}, newMetrics(), new(readiness)
-	o := f.options(a.accessLog(), func(ev gateway.Event) {
-		e.counts.observe(ev)
-		metrics.observe(ev)
-		if ev.Superseded && ready.superseded.CompareAndSwap(false, true) {
-			a.log.Warn("a newer owner has claimed the scope, and every write is refused from now on: stop the programs that write here", "key", "s3://"+ev.Bucket+"/"+ev.Key)
-		}
-	})
-	if host, _, err := net.SplitHostPort(f.listen); err == nil && host != "" {
-		o.Hosts = []string{host}
-	}
-	if o.Keys, err = a.serveKeys(ctx, f); err != nil {
-		return err
-	}
-	for _, own := range owns {
-		for _, p := range own.places {
-			if err := a.addBucket(ctx, &o, p.bucket); err != nil {
-				return err
-			}
-		}
-	}
-	if err := a.openReads(ctx, f.gatewayFlags, &o); err != nil {
-		return err
-	}
-	first := owns[0]
-	var l net.Listener
-	if !first.leased { // a standby may want the port of the owner that it waits for
-		if l, e.url, err = f.open(ctx, config); err != nil {
-			return err
-		}
-		defer l.Close()
-	}
-	if err := a.bind(ctx, owns, f.credentials, o.Keys[0]); err != nil {
-		return err
-	}
+	first := s.owns[0]
+	j := serveJSON{Op: "serve", Endpoint: s.url, Scope: first.scope, Token: first.tok.Number(), failure: failure{Outcome: "ready"}}
+	text := fmt.Sprintf("serving %s with token %d (scope %s)", j.Endpoint, j.Token, j.Scope)
 	var deposed error
-	for _, own := range owns {
-		if err := a.own(ctx, own, f, &o); err != nil {
-			return err
-		}
+	for _, own := range s.owns {
 		deposed = cmp.Or(deposed, own.deposed)
 	}
-	if e.gateway, err = gateway.New(o); err != nil {
-		return usageError{err}
-	}
-	j := serveJSON{Op: "serve", Scope: first.scope, Token: first.tok.Number(), failure: failure{Outcome: "ready"}}
-	state := ""
 	if deposed != nil {
-		if err := e.gateway.Stop(ctx, deposed); err != nil {
-			return err
-		}
+		_ = s.gateway.Stop(ctx, deposed) // no write is in progress
 		a.report(deposed)
 		deposed = reportedError{deposed}
-		j.failure, state = newFailure(deposed), ", refusing every write"
+		j.failure, text = newFailure(deposed), text+", refusing every write"
 	}
-	if l == nil {
-		if l, e.url, err = f.open(ctx, config); err != nil {
-			return err
-		}
+	s.front.open(s.gateway, deposed == nil)
+	if err := a.say(j, text); err != nil {
+		return errors.Join(err, s.close(ctx))
 	}
-	ready.set(deposed == nil)
-	e.start(l, withAdmin(e.gateway, ready, metrics))
-	j.Endpoint = e.url
-	if err := a.say(j, fmt.Sprintf("serving %s with token %d (scope %s)%s", e.url, j.Token, j.Scope, state)); err != nil {
-		return errors.Join(err, e.close(ctx))
-	}
-	err = cmp.Or(a.serving(ctx, e, first, ready, f), deposed)
-	j.Guarded = e.counts.json()
+	err = cmp.Or(a.serving(ctx, s), deposed)
+	j.Guarded = s.counts.json()
 	j.failure = failure{Outcome: "done"}
 	if err != nil {
 		j.failure = newFailure(err)
@@ -185,61 +144,105 @@ func (a *app) serve(ctx context.Context, urls []string, f serveFlags) error {
 	return a.sayEnd(j, "served "+j.Guarded.String(), err)
 }
 
-// own takes the token of a scope, claims the scope in each of its buckets, and adds its places
-// to the gateway's options. From here on, the previous owner is refused.
-func (a *app) own(ctx context.Context, own *ownership, f serveFlags, o *gateway.Options) error {
-	if err := a.take(ctx, own, o.Buckets[own.places[0].bucket].Guard, f); err != nil {
+// newServer checks the command line and opens the buckets. It takes no token.
+func (a *app) newServer(ctx context.Context, urls []string, f serveFlags) (_ *server, err error) {
+	if f.timeout < 0 {
+		return nil, usagef("--timeout %v is negative", f.timeout)
+	}
+	s := &server{flags: f, front: front{metrics: newMetrics(), opened: make(chan struct{})}}
+	if s.owns, err = a.ownerships(urls, f); err != nil {
+		return nil, err
+	}
+	if s.tls, err = f.tlsConfig(); err != nil {
+		return nil, err
+	}
+	s.options = f.options(a.accessLog(), func(e gateway.Event) {
+		s.counts.observe(e)
+		s.front.metrics.observe(e)
+		switch {
+		case e.Superseded && s.front.ready.CompareAndSwap(true, false):
+			a.log.WarnContext(ctx, "a newer owner has claimed the scope, and every write is refused from now on: stop the programs that write here", "key", "s3://"+e.Bucket+"/"+e.Key)
+		case e.Tombstone:
+			a.suggestExclusive(ctx, leftTombstone)
+		case e.Waited:
+			a.suggestExclusive(ctx, hadToWait)
+		}
+	})
+	s.options.Hint = s.owns[0].hint
+	if host, _, err := net.SplitHostPort(f.listen); err == nil && host != "" {
+		s.options.Hosts = []string{host}
+	}
+	if err := a.openPlaces(ctx, s.owns, f.gatewayFlags, &s.options); err != nil {
+		return nil, err
+	}
+	s.options.Keys, err = a.serveKeys(ctx, f)
+	return s, err
+}
+
+// startServer listens, takes the tokens, claims the scopes and creates the gateway. In an
+// exclusive scope it returns when no request of a former owner can land any more.
+func (a *app) startServer(ctx context.Context, s *server) (err error) {
+	if d := s.flags.timeout; d > 0 {
+		defer time.AfterFunc(d, func() {
+			a.log.WarnContext(ctx, "--timeout has expired", "timeout", d)
+			a.interrupt()
+		}).Stop()
+	}
+	first := s.owns[0]
+	if !first.leased { // a standby may want the port of the owner that it waits for
+		if err := s.listen(ctx); err != nil {
+			return err
+		}
+	}
+	if err := a.bind(ctx, s.owns, s.flags.credentials, s.options.Keys[0]); err != nil {
 		return err
 	}
-	sessions := make(map[string]*guard.Session)
-	for _, p := range own.places {
-		if sessions[p.bucket] == nil {
-			s, err := own.session(ctx, o.Buckets[p.bucket].Guard)
-			if err != nil {
+	for _, own := range s.owns {
+		if err := a.take(ctx, own, s.options.Buckets[own.places[0].bucket].Guard, s.flags); err != nil {
+			return err
+		}
+		if own.leased {
+			if err := s.listen(ctx); err != nil {
 				return err
 			}
-			sessions[p.bucket] = s
 		}
-		o.Scopes = append(o.Scopes, gateway.Scope{Bucket: p.bucket, Prefix: p.prefix, Session: sessions[p.bucket]})
+		if own.lease != nil {
+			ctx = own.lease.Context()
+		}
+		if err := own.claim(ctx, &s.options); err != nil {
+			if loss := context.Cause(ctx); errors.Is(loss, guard.ErrLeaseLost) {
+				return loss
+			}
+			return err
+		}
 	}
-	if own.binding == nil {
-		return nil
+	if s.gateway, err = gateway.New(s.options); err != nil {
+		return usageError{err}
 	}
-	return own.binding.write(own.tok)
+	return nil
 }
 
-// open listens, with TLS if config is not nil.
-func (f serveFlags) open(ctx context.Context, config *tls.Config) (net.Listener, string, error) {
-	l, url, err := listen(ctx, f.listen, config != nil)
-	if err == nil && config != nil {
-		l = tls.NewListener(l, config)
+// listen starts to answer on --listen. S3 requests are held until the front is opened.
+func (s *server) listen(ctx context.Context) error {
+	closed, err := gateway.New(s.options)
+	if err != nil {
+		return usageError{err}
 	}
-	return l, url, err
-}
-
-// A scopeURL is one --also value.
-type scopeURL struct{ scope, url string }
-
-func parseAlso(texts []string) ([]scopeURL, error) {
-	var all []scopeURL
-	for _, text := range texts {
-		scope, url, ok := strings.Cut(text, "=")
-		if !ok {
-			return nil, usagef("--also %q is not SCOPE=s3://BUCKET/PREFIX", text)
-		}
-		if _, _, err := parseURL(url); err != nil {
-			return nil, fmt.Errorf("--also: %w", err)
-		}
-		if err := guard.CheckScope(scope); err != nil {
-			return nil, fmt.Errorf("--also: %w", err)
-		}
-		all = append(all, scopeURL{scope, url})
+	l, url, err := listen(ctx, s.flags.listen, s.tls != nil)
+	if err != nil {
+		return err
 	}
-	return all, nil
+	if s.tls != nil {
+		l = tls.NewListener(l, s.tls)
+	}
+	s.url = url
+	s.start(l, s.front.handler(closed.CheckOrigin))
+	return nil
 }
 
 // serving blocks until serve must stop, and then shuts it down.
-func (a *app) serving(ctx context.Context, e *endpoint, own *ownership, ready *readiness, f serveFlags) (err error) {
+func (a *app) serving(ctx context.Context, s *server) (err error) {
+	e, own, f := &s.endpoint, s.owns[0], s.flags
 	var lost <-chan struct{}
 	if own.lease != nil {
 		lost = own.lease.Context().Done()
@@ -255,7 +258,7 @@ func (a *app) serving(ctx context.Context, e *endpoint, own *ownership, ready *r
 		}
 		sctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 		defer cancel()
-		ready.set(false)
+		s.front.ready.Store(false)
 		if serr := e.gateway.Stop(sctx, err); serr != nil {
 			a.log.WarnContext(ctx, "writes in progress did not finish in time", "error", serr)
 		}
@@ -264,7 +267,7 @@ func (a *app) serving(ctx context.Context, e *endpoint, own *ownership, ready *r
 		e.served <- nil
 		err = fmt.Errorf("serve: %w", serr)
 	}
-	ready.set(false)
+	s.front.ready.Store(false)
 	gctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.grace)
 	defer cancel()
 	if cerr := e.close(gctx); cerr != nil && err == nil && !errors.Is(cerr, context.DeadlineExceeded) {
@@ -285,25 +288,4 @@ func (a *app) accessLog() *slog.Logger {
 		return slog.New(slog.NewJSONHandler(a.stderr, opts))
 	}
 	return slog.New(slog.NewTextHandler(a.stderr, opts))
-}
-
-// withAdmin adds the health, readiness and metrics routes. No bucket can have the name "-".
-func withAdmin(s3 *gateway.Gateway, ready *readiness, m *metrics) http.Handler {
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /-/healthy", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "healthy\n") })
-	mux.HandleFunc("GET /-/ready", func(w http.ResponseWriter, _ *http.Request) {
-		if !ready.get() {
-			http.Error(w, "not ready: writes are refused", http.StatusServiceUnavailable)
-			return
-		}
-		_, _ = io.WriteString(w, "ready\n")
-	})
-	mux.Handle("GET /-/metrics", m.handler())
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasPrefix(r.URL.Path, "/-/") && s3.CheckOrigin(r) == nil {
-			mux.ServeHTTP(w, r)
-			return
-		}
-		s3.ServeHTTP(w, r)
-	})
 }

@@ -3,20 +3,12 @@ package main
 import (
 	"net/http"
 	"strconv"
-	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/s3fence/s3fence/gateway"
 )
-
-// readiness tracks whether writes are accepted.
-type readiness struct{ v, superseded atomic.Bool }
-
-func (r *readiness) set(v bool) { r.v.Store(v) }
-
-func (r *readiness) get() bool { return r.v.Load() && !r.superseded.Load() }
 
 // metrics holds serve's Prometheus metrics.
 type metrics struct {
@@ -52,11 +44,11 @@ func (m *metrics) observe(e gateway.Event) {
 	m.seconds.WithLabelValues(e.Operation).Observe(e.Duration.Seconds())
 	m.bytes.WithLabelValues("received").Add(float64(e.Received))
 	m.bytes.WithLabelValues("sent").Add(float64(e.Sent))
-	switch {
-	case e.Outcome != "":
+	if e.Outcome != "" {
 		m.writes.WithLabelValues(string(e.Outcome)).Inc()
-	case e.Write && (e.Status == http.StatusPreconditionFailed || e.Status == http.StatusConflict):
-		m.writes.WithLabelValues("refused").Inc()
+	}
+	if e.Refused > 0 {
+		m.writes.WithLabelValues("refused").Add(float64(e.Refused))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"sync"
 
+	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -17,6 +18,9 @@ type ownership struct {
 	scope  string
 	places []place
 	leased bool // serve takes the scope's lease
+	// An exclusive scope has a home, and a fence as it was read at the start.
+	home  string
+	fence *guard.ExclusiveScope
 
 	tok   guard.Token // zero until it is taken, unless it was given
 	given bool
@@ -26,80 +30,6 @@ type ownership struct {
 	binding *binding
 	// deposed is why a restarted serve can't resume its token.
 	deposed error
-}
-
-// A place is a bucket and a prefix.
-type place struct{ bucket, prefix string }
-
-// ownerships returns the scopes that the command line names, the main one first.
-func (a *app) ownerships(urls []string, f serveFlags) ([]*ownership, error) {
-	main, err := a.mainOwnership(f)
-	if err != nil {
-		return nil, err
-	}
-	also, err := parseAlso(f.also)
-	if err != nil {
-		return nil, err
-	}
-	var named []scopeURL
-	for _, url := range urls {
-		named = append(named, scopeURL{main.scope, url})
-	}
-	all, byScope := []*ownership{main}, map[string]*ownership{main.scope: main}
-	for _, s := range append(named, also...) {
-		bucket, prefix, err := parseURL(s.url)
-		if err != nil {
-			return nil, err
-		}
-		o := byScope[s.scope]
-		if o == nil {
-			o = a.scopeOwnership(s.scope)
-			all, byScope[s.scope] = append(all, o), o
-		}
-		o.places = append(o.places, place{bucket, prefix})
-	}
-	return all, nil
-}
-
-// mainOwnership returns the ownership of --scope or --token.
-func (a *app) mainOwnership(f serveFlags) (*ownership, error) {
-	text, given := a.givenToken()
-	scope, _ := a.setting("scope")
-	switch {
-	case !a.runToken.IsZero() && f.sequences == "":
-		// The run holds the lease.
-		return &ownership{scope: scope, tok: a.runToken, given: true, next: sequenceIn(a.getenv("S3FENCE_SEQUENCE"))}, nil
-	case given && f.lease:
-		return nil, usagef("--lease takes a token of its own: give --scope without --token")
-	case given:
-		tok, err := readToken(text)
-		o := &ownership{scope: tok.Scope(), tok: tok, given: true, next: new(sequenceCounter).next}
-		if err == nil && f.sequences != "" {
-			o.next, err = sequenceIn(f.sequences), makeSequence(f.sequences)
-		}
-		return o, err
-	case f.sequences != "":
-		return nil, usagef("--sequence-file requires --token: a fresh token begins a new sequence")
-	case scope == "" && f.lease:
-		return nil, usagef("--lease needs --scope")
-	case scope == "":
-		return nil, usagef("serve needs --scope or --token")
-	case f.lease && f.ttl == 0:
-		return nil, usagef("--ttl 0 is not between %v and %v", issuer.MinLeaseTTL, issuer.MaxLeaseTTL)
-	}
-	o := a.scopeOwnership(scope)
-	o.leased = f.lease && !o.given
-	return o, guard.CheckScope(scope)
-}
-
-// scopeOwnership returns the ownership of a scope. Inside a run of that scope it is the run's.
-func (a *app) scopeOwnership(scope string) *ownership {
-	for text, sequences := range a.runs() {
-		if tok, err := guard.ParseToken(text); err == nil && tok.Scope() == scope {
-			return &ownership{scope: scope, tok: tok, given: true, next: sequenceIn(sequences[0])}
-		}
-	}
-	return &ownership{scope: scope, next: new(sequenceCounter).next}
 }
 
 // take gives o its token: the one that it was given, the one that its credentials file belongs
@@ -136,10 +66,12 @@ func (a *app) take(ctx context.Context, o *ownership, g *guard.Guard, f serveFla
 
 // resume continues with the token of an earlier process, or sets o.deposed.
 func (a *app) resume(ctx context.Context, o *ownership, g *guard.Guard, f serveFlags) error {
-	claim, err := g.Claimed(ctx, o.scope)
+	claim, err := o.claimed(g)(ctx, o.scope)
 	switch {
 	case err != nil:
 		return err
+	case o.tok.Home() != o.home:
+		return o.binding.spent(usagef("the scope has been converted or moved since"))
 	case claim == nil || claim.Issuer != o.tok.Issuer() || claim.Number < o.tok.Number():
 		return o.binding.spent(usagef("the scope was not claimed with it in s3://%s", o.places[0].bucket))
 	case claim.Number > o.tok.Number():
@@ -166,37 +98,80 @@ func (a *app) acquire(ctx context.Context, o *ownership, g *guard.Guard, f serve
 		return err
 	}
 	o.lease, err = issuer.Acquire(ctx, leases, o.scope, issuer.LeaseOptions{
-		Owner: owner(), TTL: f.ttl, Wait: f.wait, Logger: a.log, Claimed: g.Claimed, Resume: o.tok,
+		Owner: owner(), TTL: f.ttl, Wait: f.wait, Logger: a.log, Claimed: o.claimed(g), Resume: o.tok,
 	})
 	return err
 }
 
-// session claims the scope at g's root, unless it is already claimed with the token, and
-// returns the session for writes through g.
-func (o *ownership) session(ctx context.Context, g *guard.Guard) (*guard.Session, error) {
-	if o.deposed == nil {
-		_, err := g.Claim(ctx, o.tok, nil)
-		switch {
-		case errors.Is(err, guard.ErrStale) && !o.given && o.binding != nil && o.binding.tok == o.tok:
-			o.deposed = o.binding.spent(err)
-		case err != nil && !errors.Is(err, guard.ErrReplayed):
+// claimed returns the function that reads the scope's fence.
+func (o *ownership) claimed(g *guard.Guard) func(context.Context, string) (*guard.Record, error) {
+	if o.home == "" {
+		return g.Claimed
+	}
+	return func(ctx context.Context, scope string) (*guard.Record, error) {
+		fence, err := g.ExclusiveScope(ctx, o.home, scope)
+		if err != nil {
 			return nil, err
 		}
+		return fence.Claim(), nil
 	}
-	return g.ResumeSession(ctx, o.tok, &guard.SessionOptions{NoClaim: true, Next: o.next})
 }
 
-// disown gives up what o holds.
-func (a *app) disown(ctx context.Context, o *ownership) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
-	defer cancel()
-	if o.lease != nil {
-		if err := o.lease.Release(ctx); err != nil {
-			a.log.WarnContext(ctx, "the lease was not released; it will expire", "error", err)
+// claim claims the scope in each of its buckets, and adds its places to the gateway's options.
+// From here on, the previous owner is refused.
+func (o *ownership) claim(ctx context.Context, opts *gateway.Options) (err error) {
+	sessions := make(map[string]*guard.Session)
+	for _, p := range o.places {
+		if sessions[p.bucket] == nil {
+			if sessions[p.bucket], err = o.session(ctx, opts.Buckets[p.bucket].Guard); err != nil {
+				return err
+			}
+		}
+		opts.Scopes = append(opts.Scopes, gateway.Scope{Bucket: p.bucket, Prefix: p.prefix, Session: sessions[p.bucket]})
+	}
+	if o.binding == nil {
+		return nil
+	}
+	return o.binding.write(o.tok)
+}
+
+// session claims the scope at g's root, or joins its claim, and returns the session for writes
+// through g.
+func (o *ownership) session(ctx context.Context, g *guard.Guard) (*guard.Session, error) {
+	opts := guard.SessionOptions{Next: o.next}
+	if o.deposed == nil {
+		s, err := g.ResumeSession(ctx, o.tok, &opts)
+		switch resumed := !o.given && o.binding != nil && o.binding.tok == o.tok; {
+		case resumed && errors.Is(err, guard.ErrStale):
+			o.deposed = o.binding.spent(err)
+		case !errors.Is(err, guard.ErrReplayed):
+			return s, err
 		}
 	}
-	if o.binding != nil {
-		o.binding.close()
+	// Either a shared scope is claimed with this token already, or the gateway will refuse every
+	// write. Only a token without a home gets a session without a claim.
+	tok, err := guard.NewToken(o.tok.Issuer(), o.scope, o.tok.Number())
+	if err != nil {
+		return nil, err
+	}
+	opts.NoClaim = true
+	return g.ResumeSession(ctx, tok, &opts)
+}
+
+// disown gives up what serve holds.
+func (a *app) disown(ctx context.Context, owns []*ownership) {
+	a.release(ctx) // before the lease, or a standby would find the permits, and wait
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+	defer cancel()
+	for _, o := range owns {
+		if o.lease != nil {
+			if err := o.lease.Release(ctx); err != nil {
+				a.log.WarnContext(ctx, "the lease was not released; it will expire", "error", err)
+			}
+		}
+		if o.binding != nil {
+			o.binding.close()
+		}
 	}
 }
 

@@ -1,0 +1,189 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/issuer"
+	"github.com/s3fence/s3fence/transfer"
+)
+
+// A place is a bucket and a prefix.
+type place struct{ bucket, prefix string }
+
+func (p place) url() string { return "s3://" + p.bucket + "/" + p.prefix }
+
+// ownerships returns the scopes that the command line names, the main one first.
+func (a *app) ownerships(urls []string, f serveFlags) ([]*ownership, error) {
+	main, err := a.mainOwnership(f)
+	if err != nil {
+		return nil, err
+	}
+	also, err := parseAlso(f.also)
+	if err != nil {
+		return nil, err
+	}
+	var named []scopeURL
+	for _, url := range urls {
+		named = append(named, scopeURL{main.scope, url})
+	}
+	all, byScope := []*ownership{main}, map[string]*ownership{main.scope: main}
+	for _, s := range append(named, also...) {
+		bucket, prefix, err := parseURL(s.url)
+		if err != nil {
+			return nil, err
+		}
+		o := byScope[s.scope]
+		if o == nil {
+			o = a.scopeOwnership(s.scope)
+			all, byScope[s.scope] = append(all, o), o
+		}
+		o.places = append(o.places, place{bucket, prefix})
+	}
+	return all, nil
+}
+
+// mainOwnership returns the ownership of --scope or --token.
+func (a *app) mainOwnership(f serveFlags) (*ownership, error) {
+	text, given := a.givenToken()
+	scope, _ := a.setting("scope")
+	switch {
+	case !a.runToken.IsZero() && f.sequences == "":
+		// The run holds the lease.
+		return &ownership{scope: scope, tok: a.runToken, given: true, next: sequenceIn(a.getenv("S3FENCE_SEQUENCE"))}, nil
+	case given && f.lease:
+		return nil, usagef("--lease takes a token of its own: give --scope without --token")
+	case given:
+		tok, err := a.readGiven(text)
+		o := &ownership{scope: tok.Scope(), tok: tok, given: true, next: new(sequenceCounter).next}
+		if err == nil && f.sequences != "" {
+			o.next, err = sequenceIn(f.sequences), makeSequence(f.sequences)
+		}
+		return o, err
+	case f.sequences != "":
+		return nil, usagef("--sequence-file requires --token: a fresh token begins a new sequence")
+	case scope == "" && f.lease:
+		return nil, usagef("--lease needs --scope")
+	case scope == "":
+		return nil, usagef("serve needs --scope or --token")
+	case f.lease && f.ttl == 0:
+		return nil, usagef("--ttl 0 is not between %v and %v", issuer.MinLeaseTTL, issuer.MaxLeaseTTL)
+	}
+	o := a.scopeOwnership(scope)
+	o.leased = f.lease && !o.given
+	return o, guard.CheckScope(scope)
+}
+
+// scopeOwnership returns the ownership of a scope. Inside a run of that scope it is the run's.
+func (a *app) scopeOwnership(scope string) *ownership {
+	for text, sequences := range a.runs() {
+		if tok, err := guard.ParseToken(text); err == nil && tok.Scope() == scope {
+			return &ownership{scope: scope, tok: tok, given: true, next: sequenceIn(sequences[0])}
+		}
+	}
+	return &ownership{scope: scope, next: new(sequenceCounter).next}
+}
+
+// A scopeURL is one --also value.
+type scopeURL struct{ scope, url string }
+
+func parseAlso(texts []string) ([]scopeURL, error) {
+	var all []scopeURL
+	for _, text := range texts {
+		scope, url, ok := strings.Cut(text, "=")
+		if !ok {
+			return nil, usagef("--also %q is not SCOPE=s3://BUCKET/PREFIX", text)
+		}
+		if _, _, err := parseURL(url); err != nil {
+			return nil, fmt.Errorf("--also: %w", err)
+		}
+		if err := guard.CheckScope(scope); err != nil {
+			return nil, fmt.Errorf("--also: %w", err)
+		}
+		all = append(all, scopeURL{scope, url})
+	}
+	return all, nil
+}
+
+// openPlaces adds the buckets of all scopes to o, and those that may only be read.
+func (a *app) openPlaces(ctx context.Context, owns []*ownership, f gatewayFlags, o *gateway.Options) (err error) {
+	for _, own := range owns {
+		if own.home = own.tok.Home(); !own.given {
+			if own.home, err = a.scopeHome(ctx, own.scope); err != nil {
+				return err
+			}
+		}
+	}
+	// A bucket has one guard, with one root. It must not move the fence of another scope.
+	if !slices.ContainsFunc(owns, func(own *ownership) bool { return own.home != owns[0].home }) {
+		a.issuing.home = owns[0].home
+	}
+	for _, own := range owns {
+		for _, p := range own.places {
+			f.reads = append(f.reads, "s3://"+p.bucket)
+		}
+		if own.home != "" {
+			if err := a.keepOwned(ctx, own); err != nil {
+				return err
+			}
+		}
+		if len(own.places) == 0 {
+			return usagef("which bucket? s3fence serve --scope SCOPE s3://BUCKET/PREFIX")
+		}
+		for _, p := range own.places {
+			if err := a.addBucket(ctx, o, p.bucket); err != nil {
+				return err
+			}
+		}
+	}
+	return a.openReads(ctx, f, o)
+}
+
+// keepOwned reduces the places of an exclusive scope to what it owns there. Without places, it
+// is all that the scope owns.
+func (a *app) keepOwned(ctx context.Context, o *ownership) error {
+	bucket, _, err := parseURL(o.home)
+	if err != nil {
+		return err
+	}
+	g, err := a.openGuard(ctx, bucket)
+	if err != nil {
+		return err
+	}
+	if o.fence, err = g.ExclusiveScope(ctx, o.home, o.scope); err != nil {
+		return err
+	}
+	var kept []place
+	for _, url := range o.fence.Owns {
+		var owned place
+		if owned.bucket, owned.prefix, err = parseURL(url); err != nil {
+			return err
+		}
+		if len(o.places) == 0 || slices.ContainsFunc(o.places, func(p place) bool { return strings.HasPrefix(url, p.url()) }) {
+			kept = append(kept, owned)
+			continue
+		}
+		for _, p := range o.places {
+			if strings.HasPrefix(p.url(), url) {
+				kept = append(kept, p)
+			}
+		}
+	}
+	if len(kept) == 0 {
+		_, err = transfer.Owned(ctx, g, o.home, o.scope, o.places[0].url()) // for its refusal
+	}
+	o.places = kept
+	return err
+}
+
+// hint words a cure for the programs. No further URL helps where an exclusive scope may not write.
+func (o *ownership) hint(c guard.Cure) string {
+	if c.Kind == guard.CureServe && o.fence != nil && !o.fence.Covers(c.URL) {
+		return gatewayHint(guard.Cure{Kind: guard.CureOwnPrefix, Scope: o.scope}) + ", then restart serve"
+	}
+	return gatewayHint(c)
+}
