@@ -39,7 +39,7 @@ func hintsOf(stderr, kind string) (found []string) {
 	if r, ok := remedies[guard.CureKind(kind)]; ok {
 		words = append(words, r.words)
 		if r.words == "" {
-			c := guard.Cure{Kind: guard.CureKind(kind), URL: any, Scope: any, Table: any, Region: any, TTL: time.Nanosecond}
+			c := guard.Cure{Kind: guard.CureKind(kind), URL: any, Root: any, Scope: any, Table: any, Region: any, TTL: time.Nanosecond}
 			words[len(words)-1] = c.String()
 			c.Fence = guard.Fence{Number: 1234567, Sequence: 1} // the text differs in one case
 			words = append(words, c.String())

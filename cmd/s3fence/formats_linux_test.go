@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	dynamotypes "github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/s3fence/s3fence/localstack/servers"
@@ -26,8 +27,9 @@ var makeSample = flag.String("formats.make", "", "write the samples of this `NAM
 // samples are what earlier builds have stored, each with the script that made it and the one that
 // opens it. They never change: a release with a new format adds its own.
 var samples = []struct{ name, scripts string }{
-	{"5aa2b2c", "shared"}, // f1, r1, tombstone, manifest, fence, counters, profile 1, state 1 with the first journal, sequence, folder 4
-	{"fc5c639", "shared"}, // l1, profile 2, the second journal
+	{"5aa2b2c", "shared"},      // f1, r1, tombstone, manifest, fence, counters, profile 1, state 1 with the first journal, sequence, folder 4
+	{"fc5c639", "shared"},      // l1, profile 2, the second journal
+	{"exclusive", "exclusive"}, // x1, the exclusive fence and counters, the profile with limited writes, binding b1
 }
 
 // TestFormats opens what earlier builds have stored, and goes on writing.
@@ -167,6 +169,12 @@ func (at sampleServers) restore(ts *testscript.TestScript, _ bool, _ []string) {
 	for _, o := range d.Objects {
 		_, err := serverstest.S3Client(at.s3).PutObject(at.t.Context(), &s3.PutObjectInput{
 			Bucket: &at.name, Key: &o.Key, ContentType: &o.ContentType, Body: strings.NewReader(o.Body), Metadata: o.Metadata,
+		}, func(opts *s3.Options) {
+			// An exclusive fence that was stored long after it expired is refused as a copy.
+			var fence struct{ Expires string }
+			if json.Unmarshal([]byte(o.Body), &fence) == nil && fence.Expires != "" {
+				opts.APIOptions = append(opts.APIOptions, smithyhttp.SetHeaderValue("X-Minio-Source-Mtime", fence.Expires))
+			}
 		})
 		ts.Check(err)
 	}
