@@ -174,7 +174,9 @@ if sys.argv[1] == "late":
     except ClientError as e:
         print("ClientError:", e)
     sys.exit()
-s3.put_object(Bucket=b, Key="py/k", Body=b"hello", Metadata={"a": "1"})
+s3.put_object(Bucket=b, Key="_SUCCESS", Body=b"")
+r = s3.put_object(Bucket=b, Key="py/k", Body=b"hello", Metadata={"a": "1"})
+assert r["ResponseMetadata"]["RetryAttempts"] == 0, "the PUT after an empty one stalled"
 assert s3.get_object(Bucket=b, Key="py/k")["Body"].read() == b"hello"
 h = s3.head_object(Bucket=b, Key="py/k")
 assert h["Metadata"] == {"a": "1"}, h

@@ -4,8 +4,11 @@
 //
 // Every write (PutObject, CopyObject, multipart uploads, DeleteObject and DeleteObjects)
 // becomes a guarded write. Reads go to the store unchanged, with no extra request, and come
-// back without the guard's metadata. A tombstone appears as a missing object. One table,
-// [Operations], decides whether any other request is refused or forwarded.
+// back without the guard's metadata. A delete is real in an exclusive scope; in a shared one it
+// leaves a tombstone, which appears as a missing object. One table, [Operations], decides
+// whether any other request is refused or forwarded.
+//
+// Several Gateways may share a token. Requests through them are ordered as on S3.
 //
 // Each request must be signed with one of the keys that the Gateway was given (AWS Signature
 // Version 4). These are not the store's keys: a Gateway signs its own requests.
@@ -13,7 +16,8 @@
 // # What a program sees
 //
 // A refusal caused by a newer owner or a lost lease is 412 PreconditionFailed, which no SDK
-// retries; such a write has not landed and never will. An object that is unfenced, or belongs to another counter or scope, gives 409. A
-// write whose outcome is unknown gives 500: SDKs retry it, and the gateway recognises the
-// retry as the same write by its amz-sdk-invocation-id. Transient errors give 503.
+// retries; such a write has not landed and never will. An object that is unfenced, or belongs
+// to another counter or scope, gives 409. A write that may have landed gives 500: SDKs retry it,
+// and the gateway recognises the retry as the same write by its amz-sdk-invocation-id. Transient
+// errors give 503.
 package gateway

@@ -3,6 +3,7 @@ package gateway_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
@@ -93,6 +95,32 @@ func TestExclusiveGateways(t *testing.T) {
 		t.Errorf("%+v, %v", out, err)
 	}
 	o.holds("k", "uploaded")
+}
+
+// TestSixteenGateways: they all start at once, and none waits or is refused.
+func TestSixteenGateways(t *testing.T) {
+	w := localWorld(t).exclusive(t, "")
+	owners := []*owner{w.owner(t)}
+	for range 15 {
+		owners = append(owners, w.join(t, owners[0]))
+	}
+	var all errgroup.Group
+	for i, o := range owners {
+		task := fmt.Sprint("task-", i)
+		all.Go(func() error {
+			return errors.Join(o.writes(task), o.writes("heartbeat"), o.inOnePart("out/"+task, task), o.writes("-"+task), o.guard.Release(t.Context()))
+		})
+	}
+	must(t, all.Wait())
+	var keys []string
+	for l, err := range w.store.List(t.Context(), guard.ListOptions{}) {
+		if must(t, err); !guard.IsOwn(l.Key) {
+			keys = append(keys, l.Key)
+		}
+	}
+	if len(keys) != 17 {
+		t.Errorf("%q, want the heartbeat and 16 results", keys)
+	}
 }
 
 // TestExclusiveCreateLost: the create was applied, and then replaced through another gateway.
