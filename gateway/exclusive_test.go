@@ -97,6 +97,26 @@ func TestExclusiveGateways(t *testing.T) {
 	o.holds("k", "uploaded")
 }
 
+// TestParentMarkers: Arrow marks each parent of its output, whatever the gateway was given.
+func TestParentMarkers(t *testing.T) {
+	w := localWorld(t).exclusive(t, "a/b/job/")
+	for _, given := range []string{"a/b/job/", ""} {
+		o := w.owner(t, func(o *gateway.Options) { o.Scopes[0].Prefix = given })
+		for _, key := range []string{"a/", "a/b/", "a/b/job/"} {
+			_, err := o.put(key, "")
+			must(t, err)
+			if _, err := o.guard.Stat(t.Context(), key); (err == nil) != (key == "a/b/job/") {
+				t.Errorf("%s: %v", key, err)
+			}
+		}
+		for key, body := range map[string]string{"a/": "data", "a/c/": "", "a": ""} {
+			_, err := o.put(key, body)
+			refused(t, err, "AccessDenied", "")
+		}
+		must(t, o.guard.Release(t.Context()))
+	}
+}
+
 // TestSixteenGateways: they all start at once, and none waits or is refused.
 func TestSixteenGateways(t *testing.T) {
 	w := localWorld(t).exclusive(t, "")

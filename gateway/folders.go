@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/s3fence/s3fence/guard"
 )
@@ -45,4 +47,27 @@ func (g *Gateway) checkFolder(ctx context.Context, bucket, name string) error {
 	}
 	g.folders.put(bucket+"/"+name, err == nil || errors.Is(err, guard.ErrNotFound) || errors.Is(err, guard.ErrDenied))
 	return nil
+}
+
+// emptyETag is the MD5 of no bytes.
+const emptyETag = `"d41d8cd98f00b204e9800998ecf8427e"`
+
+// marksParent reports whether a PUT outside what may be written is the empty marker of a folder
+// above the prefixes of an exclusive scope. Arrow and Hadoop write one for each parent of their
+// output. It is not needed: the folder exists as soon as there is an object below it.
+func (g *Gateway) marksParent(q *request) bool {
+	if !strings.HasSuffix(q.key, "/") || q.Header.Get("If-Match") != "" || g.stopped.Err() != nil ||
+		q.ContentLength != 0 && q.Header.Get("X-Amz-Decoded-Content-Length") != "0" {
+		return false
+	}
+	s, covered := g.covering(q.bucket, q.key)
+	if !covered {
+		return slices.ContainsFunc(g.o.Scopes, func(s Scope) bool {
+			return s.exclusive() && s.Bucket == q.bucket && strings.HasPrefix(s.Prefix, q.key)
+		})
+	}
+	// The Gateway may have been given more than the scope owns.
+	tok, url := s.Session.Token(), q.of.Guard.Store().URL(q.key)
+	owned, err := q.of.Guard.ExclusiveScope(q.Context(), tok.Home(), tok.Scope())
+	return err == nil && slices.ContainsFunc(owned.Owns, func(prefix string) bool { return strings.HasPrefix(prefix, url) })
 }

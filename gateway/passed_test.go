@@ -2,6 +2,8 @@ package gateway_test
 
 import (
 	"errors"
+	"mime"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +11,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
@@ -60,6 +64,67 @@ func TestACLAndClass(t *testing.T) {
 	refused(t, err, "PreconditionFailed", "")
 	for l, err := range w.store.List(t.Context(), guard.ListOptions{Prefix: guard.OwnPrefix + "staging/"}) {
 		t.Errorf("left behind: %+v, %v", l, err)
+	}
+}
+
+// TestObjectLock: AWS refuses a part without a digest there, whether it fits in memory or not.
+func TestObjectLock(t *testing.T) {
+	w := minioWorld(t, serverstest.SharedMinIO(t), openLocal(t), true)
+	for _, size := range []int{guard.MinPart, 9 << 20} {
+		w.proxied(t).ObjectLockAsAWS() // with a store that has yet to find out
+		o, body := w.owner(t), strings.Repeat("x", size)
+		o.Client = s3.New(o.Options(), func(c *s3.Options) { c.RetryMaxAttempts = 3 })
+		up := o.begin("k")
+		_, err := up.complete(up.part(1, body), up.part(2, body))
+		must(t, err)
+		o.holds("k", body+body)
+	}
+}
+
+// TestHeaderValues: they come back as they do from the store. The two clients sign tabs differently.
+func TestHeaderValues(t *testing.T) {
+	m := serverstest.SharedMinIO(t)
+	w := minioWorld(t, m, openLocal(t), true)
+	o := w.owner(t)
+	open := func(url, access, secret string) *minio.Client {
+		c, err := minio.New(strings.TrimPrefix(url, "http://"), &minio.Options{Creds: credentials.NewStaticV4(access, secret, ""), Region: "us-east-1"})
+		must(t, err)
+		return c
+	}
+	decoded := func(value string) string {
+		text, err := new(mime.WordDecoder).DecodeHeader(value)
+		must(t, err)
+		return text
+	}
+	direct, guarded := open(m.URL, m.AccessKey, m.SecretKey), open(o.url, o.key.Access, o.key.Secret)
+	for i, value := range []string{`attachment; filename="résumé.pdf"`, "=?UTF-8?B?csOpc3Vtw6k=?=", "a\tb"} {
+		key := string(rune('a' + i))
+		for name, c := range map[string]*minio.Client{"direct": direct, "put": guarded} {
+			_, err := c.PutObject(t.Context(), w.bucket, key+name, strings.NewReader("x"), 1, minio.PutObjectOptions{ContentDisposition: value, UserMetadata: map[string]string{"Name": value}})
+			must(t, err)
+		}
+		_, err := o.CopyObject(t.Context(), &s3.CopyObjectInput{Bucket: o.bucket, Key: new(key + "copied"), CopySource: new(w.bucket + "/" + key + "direct")})
+		must(t, err)
+		must(t, o.inOnePart(key+"uploaded", "x", func(in *s3.CreateMultipartUploadInput) {
+			in.ContentDisposition, in.Metadata = &value, map[string]string{"name": value}
+		}))
+		var want http.Header
+		for _, name := range []string{"direct", "put", "copied", "uploaded"} {
+			c := guarded
+			if name == "direct" {
+				c = direct
+			}
+			info, err := c.StatObject(t.Context(), w.bucket, key+name, minio.StatObjectOptions{})
+			must(t, err)
+			if want == nil {
+				want = info.Metadata
+			}
+			for _, h := range []string{"Content-Disposition", "X-Amz-Meta-Name"} {
+				if got := info.Metadata.Get(h); decoded(got) != decoded(want.Get(h)) || got == "" {
+					t.Errorf("%s: %s is %q, want %q", name, h, got, want.Get(h))
+				}
+			}
+		}
 	}
 }
 

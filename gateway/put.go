@@ -121,6 +121,17 @@ func withoutChunked(encoding string) string {
 }
 
 func (g *Gateway) putObject(w *writer, q *request) error {
+	err := g.put(w, q)
+	if _, covered := g.covering(q.bucket, q.key); (!covered || notOwned(err)) && g.marksParent(q) {
+		w.drain(q)
+		w.Header().Set("ETag", emptyETag)
+		w.WriteHeader(http.StatusOK)
+		return nil
+	}
+	return err
+}
+
+func (g *Gateway) put(w *writer, q *request) error {
 	o, err := q.options(g)
 	if err != nil {
 		return err

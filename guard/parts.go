@@ -398,7 +398,7 @@ func (b *beginning) prepare(ctx context.Context, w *write, v verdict, _ sighting
 		direct = usual == ETagUnique && (w.opts.SSE == "" || isKMS(w.opts.SSE))
 	}
 	if !direct || w.opts.Stage {
-		b.aside = w.stagingKey()
+		b.aside = w.newStagingKey()
 		// An object of a cold class can't be copied, or is billed for months.
 		p.partsState.Staged, p.Class, p.ACL = b.aside, req.Headers.StorageClass, req.Headers.ACL
 		req.Headers.StorageClass, req.Headers.ACL = "", ""
