@@ -77,7 +77,9 @@ type network struct {
 	// sends, or sends again.
 	limited  bool
 	onTheWay func(*lateRequest)
-	mu       sync.Mutex // guards met: two requests may be simultaneous
+	// process, if set, is the only client of this network, which then counts its requests itself.
+	process, sent int
+	mu            sync.Mutex // guards met and sent: two requests may be simultaneous
 }
 
 // A lateRequest is a committing request as it arrives.
@@ -100,12 +102,15 @@ func (n *network) held(r *rand.Rand) time.Duration {
 }
 
 func (n *network) draw(ctx context.Context, faults []fault) (string, fault, *rand.Rand) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	q := lincheck.NextRequest(ctx)
+	if n.sent++; n.process != 0 {
+		q = lincheck.Request{Client: n.process, N: n.sent}
+	}
 	r := lincheck.Rand(n.seed, q.Client, q.Op, q.N)
 	f := faults[r.IntN(len(faults))]
-	n.mu.Lock()
 	n.met[f]++
-	n.mu.Unlock()
 	return fmt.Sprintf("client %d op %d request %d", q.Client, q.Op, q.N), f, r
 }
 
@@ -263,6 +268,16 @@ func (n *network) CompleteUpload(ctx context.Context, up guard.Upload, req guard
 		req := req
 		n.arrives(&req.Condition, nil)
 		a.put, a.err = n.Store.CompleteUpload(context.Background(), up, req)
+		return a
+	})
+	return a.put, a.err
+}
+
+// DeleteWithin implements [guard.LimitedDeleter].
+func (n *network) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
+	what, f, r := n.draw(ctx, n.puts)
+	a := n.send(ctx, f, r, what+" DELETE "+key, func() (a answer) {
+		a.put, a.err = n.Store.(guard.LimitedDeleter).DeleteWithin(context.Background(), key, req)
 		return a
 	})
 	return a.put, a.err
