@@ -25,6 +25,7 @@ import (
 type publishFlags struct {
 	publish.Options
 	transfer.Walk
+	waitFlags
 }
 
 func (a *app) publishCommand() *cobra.Command {
@@ -75,12 +76,16 @@ it as ./get.`,
 	writeIDFlag(f, &p.WriteID)
 	sequenceFlag(f, &p.Sequence)
 	dryRunFlag(f, &p.DryRun)
+	p.add(f)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		m := manyFlags{recursive: true, concurrency: p.Concurrency}
 		if err := m.check(f); err != nil {
 			return err
 		}
 		if err := a.fromRun(c, &p.Sequence); err != nil {
+			return err
+		}
+		if err := p.start(a); err != nil {
 			return err
 		}
 		return a.publish(c.Context(), args[0], args[1], p)
@@ -123,11 +128,14 @@ func (a *app) publish(ctx context.Context, dir, url string, p publishFlags) erro
 		}}
 		paths[f.Name] = f.Path
 	}
+	if err := a.findHome(ctx); err != nil {
+		return err
+	}
 	g, err := a.openGuard(ctx, bucket)
 	if err != nil {
 		return err
 	}
-	tok, fresh, err := a.token(ctx, g, p.DryRun, func(scope string) error { return publish.Check(scope, dataset, files, &p.Options) })
+	tok, fresh, err := a.owner(ctx, g, g.Store().URL(dataset+"/"), p.DryRun, func(scope string) error { return publish.Check(scope, dataset, files, &p.Options) })
 	if err != nil && !errors.As(err, new(callError)) {
 		return err
 	}

@@ -38,6 +38,7 @@ type gcFlags struct {
 
 func (a *app) publishGCCommand() *cobra.Command {
 	p := gcFlags{manyFlags: manyFlags{recursive: true}}
+	var waits waitFlags
 	c := &cobra.Command{
 		Use:   "gc DATASET",
 		Short: "Remove files that no set refers to any more",
@@ -46,7 +47,8 @@ were sent with a lower number than the set's. They belong to replaced sets, or t
 publishes that failed or came too late. Gc does not touch files with the set's own
 number or a higher one: their publish may still be running, or may have committed
 although its answer was lost. Gc takes no token and can run at any time, even while
-others publish.
+others publish. In an exclusive scope it joins the current owner and deletes under a
+permit; if the scope's root is not the bucket, name it with --root or --scope.
 
 Files stay as long as they, or the current set, are younger than --keep, for readers
 that have resolved an older set. So --keep must be shorter than the time between two
@@ -54,9 +56,9 @@ publishes, or nothing is ever removed. If a set is published every day, run gc j
 before that.
 
 The files leave no tombstones, since no key is used twice. Gc needs s3:DeleteObject,
-which the policies of s3fence policy grant only to the administrator. If the bucket
-keeps versions, the bytes stay until a lifecycle rule for noncurrent versions
-removes them.`,
+which the policies of s3fence policy grant only to the administrator, unless the
+scope is exclusive. If the bucket keeps versions, the bytes stay until a lifecycle
+rule for noncurrent versions removes them.`,
 		Example: `  # 1. what would be removed?
   s3fence publish gc --dryrun s3://bucket/reports
 
@@ -70,12 +72,16 @@ removes them.`,
 	f.DurationVar(&p.keep, "keep", publish.DefaultKeep, "how long files stay for readers that have resolved an older set; 0 keeps none")
 	f.IntVar(&p.concurrency, "concurrency", defaultConcurrency, "how many files at once")
 	f.BoolVar(&p.dryRun, "dryrun", false, "show what would be removed, and remove nothing")
+	waits.add(f)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := p.check(f); err != nil {
 			return err
 		}
 		if p.keep < 0 {
 			return usagef("--keep %s is negative", p.keep)
+		}
+		if err := waits.start(a); err != nil {
+			return err
 		}
 		return a.publishGC(c.Context(), args[0], p)
 	}
@@ -85,6 +91,9 @@ removes them.`,
 func (a *app) publishGC(ctx context.Context, url string, p gcFlags) error {
 	bucket, dataset, err := parseDataset(url)
 	if err != nil {
+		return err
+	}
+	if err := a.findHome(ctx); err != nil {
 		return err
 	}
 	g, err := a.openGuard(ctx, bucket)

@@ -29,6 +29,9 @@ type Garbage struct {
 	LastModified time.Time
 	// Kept is how much longer it stays for readers; 0 if it may be removed.
 	Kept time.Duration
+
+	// owner is the current token of the dataset's scope, if that is exclusive.
+	owner guard.Token
 }
 
 // Garbage yields the unused files of a dataset: those that its manifest doesn't refer to
@@ -62,6 +65,10 @@ func (p *Publisher) garbage(ctx context.Context, dataset string, keep time.Durat
 	if err != nil && (m.Record == nil || m.Record.State != guard.Deleted) {
 		return err
 	}
+	owner, err := p.owner(ctx, m.Record.Scope, m.URL)
+	if err != nil {
+		return err
+	}
 	used := make(map[string]bool, len(m.Files))
 	for _, f := range m.Files {
 		used[f.Key(dataset)] = true
@@ -78,7 +85,7 @@ func (p *Publisher) garbage(ctx context.Context, dataset string, keep time.Durat
 				continue
 			}
 			age := min(time.Since(l.LastModified), time.Since(m.LastModified))
-			if !yield(Garbage{l.Key, p.url(l.Key), number, l.Size, l.LastModified, max(keep-age, 0)}, nil) {
+			if !yield(Garbage{l.Key, p.url(l.Key), number, l.Size, l.LastModified, max(keep-age, 0), owner}, nil) {
 				return nil
 			}
 		}
@@ -86,18 +93,56 @@ func (p *Publisher) garbage(ctx context.Context, dataset string, keep time.Durat
 	})
 }
 
+// owner returns the token that owns the object at url, if scope is an exclusive one under the
+// Guard's root, and otherwise the zero Token.
+func (p *Publisher) owner(ctx context.Context, scope, url string) (guard.Token, error) {
+	s, err := p.g.ExclusiveScope(ctx, "", scope)
+	if errors.Is(err, guard.ErrDenied) { // a shared scope's clean-up needs no access to its fence
+		return guard.Token{}, nil
+	}
+	if err != nil || s == nil || s.Number == 0 || !s.Covers(url) {
+		return guard.Token{}, err
+	}
+	tok, err := guard.NewToken(s.Issuer, scope, s.Number)
+	if err != nil {
+		return tok, err
+	}
+	return tok.Exclusive(p.g.Home())
+}
+
+// discardAsOwner removes a file under a permit. A newer owner makes it no less garbage.
+func (p *Publisher) discardAsOwner(ctx context.Context, f Garbage) (requests int, err error) {
+	for tok := f.owner; ; {
+		res, err := p.g.Delete(ctx, tok, f.Key, &guard.DeleteOptions{Absent: true})
+		if requests += res.Requests; guard.ReasonOf(err) != guard.ErrStale {
+			return requests, err
+		}
+		newer, rerr := p.owner(ctx, tok.Scope(), res.URL)
+		if rerr != nil || newer.Number() <= tok.Number() {
+			return requests, errors.Join(err, rerr)
+		}
+		tok = newer
+	}
+}
+
 // Discard removes a file that [Publisher.Garbage] has yielded, even one with Kept set, and
 // returns how many requests it took.
 //
-// It is a plain delete, the only one that the guard makes, and needs no token. No tombstone is
+// It is a plain delete, and needs no token. No tombstone is
 // needed: the key contains the number and the write id of its only publish, so no other
 // publish writes it. If a late owner writes it again, no manifest accepts its number any more,
 // and the file is garbage again. So removed files leave nothing behind. If the bucket keeps
 // versions, the bytes stay under a delete marker until a lifecycle rule removes them. Errors
 // come from the store or the context.
+//
+// In an exclusive scope under the Guard's root, it joins the current owner, whom it does not
+// depose, and deletes under a permit. Call [guard.Guard.Release] after the last file.
 func (p *Publisher) Discard(ctx context.Context, f Garbage) (requests int, err error) {
 	if number, _, ok := DataKey(f.Key); !ok || number != f.Number {
 		return 0, invalid("%q is not garbage", f.Key)
+	}
+	if !f.owner.IsZero() {
+		return p.discardAsOwner(ctx, f)
 	}
 	err = p.g.Retry(ctx, func(ctx context.Context) error {
 		requests++

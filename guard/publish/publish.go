@@ -92,6 +92,8 @@ type Published struct {
 // the same publish is repeated with its WriteID, or until they are [Publisher.Garbage]. An
 // append reads the manifest again if it changed since it was read.
 //
+// In an exclusive scope, call [guard.Guard.Release] after the last publish.
+//
 // A set has at most [MaxFiles] files and its manifest less than [MaxManifest]
 // bytes. Errors are those of [guard.Guard.Put]. [guard.ErrOutcomeUnknown] is about the
 // manifest, never about a file. The same WriteID with different files is [guard.ErrReplayed].
