@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -35,6 +36,7 @@ owners send real requests that would break it. Prove writes to a new folder with
 name below URL and deletes it at the end, even after Ctrl-C. A bucket with versioning keeps
 the old versions. It takes no number from a counter and touches no other object. It sends
 about 200 requests, two of them with 16 MiB. A store other than AWS needs s3fence init first.
+The claims of exclusive scopes are left out, with a warning, on a store that can't have them.
 
 With --plain, the requests are ordinary PUTs without the guard, and every claim except
 "together" fails. This shows that the checks can fail.
@@ -56,7 +58,7 @@ Exit code 0 means that all claims hold, 1 that one fails or could not be checked
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
 			var names []string
-			for _, c := range prove.Claims() {
+			for _, c := range slices.Concat(prove.Claims(), prove.ExclusiveClaims()) {
 				names = append(names, c.Name)
 			}
 			return names, cobra.ShellCompDirectiveNoFileComp
@@ -93,7 +95,7 @@ func (a *app) proveClaims(ctx context.Context, url string, names []string, plain
 	}
 	var saying error
 	results, err := prove.Run(ctx, prove.Target{
-		Store: s.store, Profile: source, Prefix: prefix, Logger: a.log, Plain: plain,
+		Store: s.store, Profile: source, Prefix: prefix, Logger: a.log, Plain: plain, Exclusive: true,
 		Done: func(r prove.Result) {
 			if r.Err != nil && ctx.Err() != nil {
 				return // interrupted: it says nothing about the claim

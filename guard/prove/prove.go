@@ -24,8 +24,11 @@ type Claim struct {
 	run         func(context.Context, *stage) error
 }
 
-// Claims returns all claims, in the order of the documentation.
+// Claims returns the claims of shared scopes, in the order of the documentation.
 func Claims() []Claim { return slices.Clone(claims) }
+
+// ExclusiveClaims returns the claims that exclusive scopes add.
+func ExclusiveClaims() []Claim { return slices.Clone(exclusiveClaims) }
 
 // A Result says whether a claim holds on a store.
 type Result struct {
@@ -51,6 +54,9 @@ type Target struct {
 	// Plain runs the scenarios without the guard, so writes overwrite whatever is there. The
 	// failures that the guard prevents then occur, and the claims break.
 	Plain bool
+	// Exclusive adds [ExclusiveClaims] to a run of all claims. If the store can't have exclusive
+	// scopes, they are left out with a warning.
+	Exclusive bool
 	// Done, if set, is called after each claim.
 	Done func(Result)
 }
@@ -64,6 +70,13 @@ func Run(ctx context.Context, t Target, names ...string) (results []Result, err 
 	}
 	if t.Logger == nil {
 		t.Logger = slog.New(slog.DiscardHandler)
+	}
+	switch {
+	case len(names) > 0 || !t.Exclusive:
+	case t.allowsExclusive(ctx):
+		chosen = slices.Concat(chosen, exclusiveClaims)
+	default:
+		t.Logger.WarnContext(ctx, "the claims of exclusive scopes are not checked: the store is not proven to refuse expired creates and deletes")
 	}
 	var random [8]byte
 	if _, err := rand.Read(random[:]); err != nil {
@@ -102,12 +115,13 @@ func choose(names []string) ([]Claim, error) {
 		return claims, nil
 	}
 	var chosen []Claim
+	all := slices.Concat(claims, exclusiveClaims)
 	for _, name := range names {
-		i := slices.IndexFunc(claims, func(c Claim) bool { return c.Name == name })
+		i := slices.IndexFunc(all, func(c Claim) bool { return c.Name == name })
 		if i < 0 {
 			return nil, fmt.Errorf("%w: unknown claim %q", guard.ErrInvalid, name)
 		}
-		chosen = append(chosen, claims[i])
+		chosen = append(chosen, all[i])
 	}
 	return chosen, nil
 }

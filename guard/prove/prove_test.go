@@ -199,7 +199,7 @@ var update = flag.Bool("update", false, "write into docs/guarantees.md what the 
 func TestClaimsDocumented(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("| claim | `s3fence prove` | how it is tried |\n|---|---|---|\n")
-	for _, c := range prove.Claims() {
+	for _, c := range slices.Concat(prove.Claims(), prove.ExclusiveClaims()) {
 		fmt.Fprintf(&b, "| %s | `%s` | %s |\n", c.Says, c.Name, c.Shown)
 	}
 	golden.Section(t, page, "claims", b.String(), *update)

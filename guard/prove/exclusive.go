@@ -1,0 +1,177 @@
+package prove
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+var exclusiveClaims = []Claim{
+	{"real-delete", "In an exclusive scope a delete leaves nothing behind, and still an older owner can't bring the object back.",
+		"the older owner writes and finishes, the newer one deletes without a wait, then the older one writes", realDelete},
+	{"takeover", "In an exclusive scope a newer owner waits until the store refuses every request of an older one that is still on its way.",
+		"a delete and a create are held back, the newer owner claims, then both are sent, signed as long ago as they would be after its wait", takeover},
+	{"owned-keys", "The tokens of an exclusive scope write only under its prefixes.",
+		"an owner writes beside the scope's prefix", ownedKeys},
+}
+
+// allowsExclusive reports whether the target can have exclusive scopes.
+func (t Target) allowsExclusive(ctx context.Context) bool {
+	if _, ok := t.Store.(guard.LimitedDeleter); !ok || t.Profile == nil || t.Plain {
+		return ok
+	}
+	p, err := t.Profile(ctx)
+	return err == nil && p.LimitedWrites
+}
+
+// A withholding store can keep requests from arriving, and send them later.
+type withholding struct {
+	guard.Store
+	guard.LimitedDeleter
+	// on keeps back every request that changes an object other than a fence.
+	on bool
+	// late send those requests, as if they had been signed that long ago.
+	late []func(ago time.Duration) error
+}
+
+func earlier(l guard.Limit, ago time.Duration) guard.Limit {
+	if !l.IsZero() {
+		l.From = l.From.Add(-ago)
+	}
+	return l
+}
+
+// Put implements [guard.Store].
+func (w *withholding) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+	if !w.on || guard.IsOwn(key) || req.Body.Size() > 0 { // a body does not outlive its request
+		return w.Store.Put(ctx, key, req)
+	}
+	w.late = append(w.late, func(ago time.Duration) error {
+		req.Body, req.Condition = guard.Bytes(nil), req.Condition.Within(earlier(req.Condition.Limit(), ago))
+		_, err := w.Store.Put(context.WithoutCancel(ctx), key, req)
+		return err
+	})
+	return guard.PutResult{}, errLost
+}
+
+// DeleteWithin implements [guard.LimitedDeleter].
+func (w *withholding) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
+	if !w.on {
+		return w.LimitedDeleter.DeleteWithin(ctx, key, req)
+	}
+	w.late = append(w.late, func(ago time.Duration) error {
+		req.Limit = earlier(req.Limit, ago)
+		_, err := w.LimitedDeleter.DeleteWithin(context.WithoutCancel(ctx), key, req)
+		return err
+	})
+	return guard.PutResult{}, errLost
+}
+
+// inExclusive runs a scenario with two owners of an exclusive scope that owns prefix, below the
+// stage's folder. Neither waits. The older one sends its requests through the withholding store.
+func inExclusive(ctx context.Context, s *stage, prefix string, scenario func(old, newer *owner, w *withholding) error) (err error) {
+	old, newer, err := s.owners()
+	if err != nil {
+		return err
+	}
+	deleter, ok := s.store.Store.(guard.LimitedDeleter)
+	w := &withholding{Store: s.store, LimitedDeleter: deleter}
+	switch {
+	case s.plain:
+		return scenario(old, newer, w)
+	case !ok:
+		return errors.New("an exclusive scope needs time-limited deletes, and this Store is no LimitedDeleter")
+	}
+	o := guard.Options{Profile: s.profile, Root: s.folder, Logger: s.log, NoWait: true}
+	old.guard, newer.guard = guard.New(w, &o), guard.New(s.store.Store, &o)
+	_, err = newer.guard.MakeExclusive(ctx, s.scope, guard.ExclusiveOptions{Issuer: s.issuer, Owns: []string{s.store.URL(s.folder + prefix)}})
+	for _, o := range []*owner{old, newer} {
+		if err == nil {
+			o.tok, err = o.tok.Exclusive(o.guard.Home())
+		}
+	}
+	if err == nil {
+		err = scenario(old, newer, w)
+	}
+	return errors.Join(err, old.guard.Release(ctx), newer.guard.Release(ctx))
+}
+
+// gone checks that a reader without s3fence finds nothing at key.
+func (s *stage) gone(ctx context.Context, key string) error {
+	_, err := s.store.Head(ctx, key, guard.HeadOptions{})
+	if err == nil {
+		return broken("there is an object at %s", s.store.URL(key))
+	}
+	if errors.Is(err, guard.ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+func realDelete(ctx context.Context, s *stage) error {
+	return inExclusive(ctx, s, "", func(old, newer *owner, _ *withholding) error {
+		err := errors.Join(old.put(ctx, "old", 1), old.guard.Release(ctx))
+		if err == nil {
+			err = newer.remove(ctx)
+		}
+		if errors.Is(err, guard.ErrLeaseHeld) {
+			return broken("the newer owner has to wait: %w", err)
+		}
+		if err == nil {
+			err = refused(old.put(ctx, "back", 2), guard.ErrStale)
+		}
+		if err == nil {
+			err = s.gone(ctx, old.key())
+		}
+		return err
+	})
+}
+
+func takeover(ctx context.Context, s *stage) error {
+	marker := s.folder + "_SUCCESS"
+	return inExclusive(ctx, s, "", func(old, newer *owner, w *withholding) error {
+		if err := old.put(ctx, "old", 1); err != nil {
+			return err
+		}
+		if s.plain {
+			return refused(newer.put(ctx, "newer", 1), guard.ErrLeaseHeld)
+		}
+		// Another process of the older owner, which makes one attempt at each write.
+		dying := guard.New(w, &guard.Options{Profile: s.profile, Root: s.folder, Logger: s.log, MaxAttempts: 1})
+		w.on = true
+		_, derr := dying.Delete(ctx, old.tok, old.key(), &guard.DeleteOptions{Sequence: 2})
+		_, perr := dying.Put(ctx, old.tok, marker, guard.Bytes(nil), nil)
+		if err := errors.Join(dying.Release(ctx), old.guard.Release(ctx)); err != nil || len(w.late) != 2 {
+			return errors.Join(errors.New("two requests could not be held back"), err, derr, perr)
+		}
+		err := newer.claim(ctx)
+		r, ok := errors.AsType[*guard.Refusal](err)
+		if !ok || r.Reason != guard.ErrLeaseHeld {
+			return refused(err, guard.ErrLeaseHeld)
+		}
+		scope, err := newer.guard.ExclusiveScope(ctx, newer.tok.Home(), s.scope)
+		if err != nil {
+			return err
+		}
+		for _, send := range w.late {
+			switch err := send(r.PossibleFrom.Sub(scope.Date)); {
+			case err == nil:
+				return broken("the store accepted a request of the older owner after the wait")
+			case !errors.Is(err, guard.ErrExpired):
+				return err
+			}
+		}
+		return errors.Join(newer.holds(ctx, "old", 1), s.gone(ctx, marker))
+	})
+}
+
+func ownedKeys(ctx context.Context, s *stage) error {
+	return inExclusive(ctx, s, "owned/", func(o, _ *owner, _ *withholding) error {
+		if err := refused(o.put(ctx, "beside", 1), guard.ErrScopeMismatch); err != nil {
+			return err
+		}
+		return s.gone(ctx, o.key())
+	})
+}
