@@ -23,6 +23,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
@@ -116,6 +117,7 @@ func leaseFight(t *testing.T, a *arena, d time.Duration, s *storm) history {
 		seed = rand.Uint64()
 	}
 	t.Logf("for %v, with -lease.seed %d", d, seed)
+	a.Usual = seed
 	makeScope(t, a)
 	dir := t.TempDir()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -152,7 +154,11 @@ func leaseFight(t *testing.T, a *arena, d time.Duration, s *storm) history {
 	made := slices.DeleteFunc(slices.Clone(reports), func(r report) bool { return r.Stale })
 	t.Logf("%d writes made and %d refused as stale, by %d processes; stopped %d times, killed %d times",
 		len(made), len(reports)-len(made), all.count(begun), all.count(stopped), all.count(killed))
-	check(t, a, made)
+	if a.Exclusive.IsZero() {
+		check(t, a, made)
+	} else {
+		checkExclusive(t, a, h, made)
+	}
 	return h
 }
 
@@ -184,7 +190,12 @@ func makeScope(t *testing.T, a *arena) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := iss.CreateScope(t.Context(), scope); err != nil {
+	counter, _, err := iss.CreateScope(t.Context(), scope)
+	if err == nil && !a.Exclusive.IsZero() {
+		g := guard.New(a.hurried(), a.options())
+		_, err = g.MakeExclusive(t.Context(), scope, guard.ExclusiveOptions{Issuer: counter, Owns: []string{g.Home()}})
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
 }

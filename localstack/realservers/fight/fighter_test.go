@@ -33,6 +33,10 @@ type arena struct {
 	// Storm: any request may fail permanently, and half of the writes go to keys with unique
 	// ETags.
 	Storm bool
+	// Usual is the seed of the options that most large writes have.
+	Usual uint64
+	// Exclusive is when the fight began, if the scope is exclusive.
+	Exclusive time.Time
 }
 
 // options returns the options for the fighters' Guards.
@@ -40,8 +44,8 @@ func (a *arena) options() *guard.Options {
 	if !a.Limited {
 		return nil
 	}
-	return &guard.Options{Profile: func(context.Context) (guard.Profile, error) {
-		return guard.Profile{Pass: true, TimeLimited: true}, nil
+	return &guard.Options{NoWait: true, Profile: func(context.Context) (guard.Profile, error) {
+		return guard.Profile{Pass: true, TimeLimited: true, LimitedWrites: true}, nil
 	}}
 }
 
@@ -59,9 +63,45 @@ func (a *arena) write(tok guard.Token, rng *rand.Rand) (key, body string, _ *gua
 	return key, tok.String(), &guard.PutOptions{SSE: "aws:kms"}
 }
 
+// largeKey takes bodies of several MiB, whose bytes are always the same.
+const largeKey = "k-large"
+
+// large makes a large write with random options. Most are the same in one fight, as in one job.
+func (a *arena) large(ctx context.Context, s *guard.Session, rng *rand.Rand) (guard.Result, error) {
+	if rng.IntN(8) > 0 {
+		rng = rand.New(rand.NewPCG(a.Usual, 0))
+	}
+	body := make([]byte, oneOf(rng, 6<<20, 6<<20+1, 8<<20+1, 10<<20))
+	o := &guard.PutOptions{
+		PartSize: oneOf[int64](rng, 0, guard.MinPart, guard.MinPart, 6<<20), Concurrency: rng.IntN(3),
+		StrictETag: rng.IntN(2) == 0, Stage: rng.IntN(6) == 0,
+	}
+	if !a.Limited {
+		o.SSE = oneOf(rng, "", "", "aws:kms")
+	}
+	return s.Put(ctx, largeKey, guard.Bytes(body), o)
+}
+
+func oneOf[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
+
+// next makes a fighter's next write.
+func (a *arena) next(ctx context.Context, s *guard.Session, rng *rand.Rand) (guard.Result, error) {
+	key, body, opts := a.write(s.Token(), rng)
+	switch {
+	case !a.Exclusive.IsZero() && rng.IntN(3) == 0:
+		return s.Delete(ctx, key, nil)
+	case a.Exclusive.IsZero() && !a.Storm && rng.IntN(12) == 0:
+		return a.large(ctx, s, rng)
+	}
+	return s.Put(ctx, key, guard.Bytes([]byte(body)), opts)
+}
+
 // survives reports whether a fighter continues after err. No storm excuses a refusal that says
 // that a fence record or the counter is damaged.
 func (a *arena) survives(err error) bool {
+	if !a.Exclusive.IsZero() && (errors.Is(err, guard.ErrExpired) || errors.Is(err, context.DeadlineExceeded)) {
+		return true // a permit lasts two seconds there
+	}
 	switch guard.ReasonOf(err) {
 	case guard.ErrStale:
 		return true
@@ -74,6 +114,9 @@ func (a *arena) survives(err error) bool {
 // open opens what the fighters share.
 func (a *arena) open(ctx context.Context) (guard.Store, *issuer.DynamoDB, error) {
 	d, err := issuer.OpenDynamoDB(ctx, serverstest.DynamoDBClient(a.DynamoDB), a.Table)
+	if !a.Exclusive.IsZero() {
+		return a.hurried(), d, err
+	}
 	return storetest.Below(s3store.New(serverstest.S3Client(a.S3), a.Bucket, nil), a.Prefix), d, err
 }
 
@@ -117,22 +160,44 @@ func (s stumbler) Head(ctx context.Context, key string, opts guard.HeadOptions) 
 
 // Put implements guard.Store.
 func (s stumbler) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
-	if s.rng.IntN(20) == 0 {
+	return s.send(20, event{Key: key, Text: request(req), ETag: req.Condition.ETag()}, func() (guard.PutResult, error) {
+		return s.Store.Put(ctx, key, req)
+	})
+}
+
+// CompleteUpload implements guard.Store.
+func (s stumbler) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
+	return s.send(3, event{Key: up.Key, Text: "the completion of an upload", ETag: req.Condition.ETag()}, func() (guard.PutResult, error) {
+		return s.Store.CompleteUpload(ctx, up, req)
+	})
+}
+
+// DeleteWithin implements guard.LimitedDeleter.
+func (s stumbler) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
+	return s.send(20, event{Key: key, Text: "a delete"}, func() (guard.PutResult, error) {
+		return s.Store.(guard.LimitedDeleter).DeleteWithin(ctx, key, req)
+	})
+}
+
+// send logs a request and its answer. It stumbles before one in n.
+func (s stumbler) send(n int, e event, do func() (guard.PutResult, error)) (guard.PutResult, error) {
+	if s.rng.IntN(n) == 0 {
 		fmt.Println(stopping)
 		if err := syscall.Kill(os.Getpid(), syscall.SIGSTOP); err != nil {
 			return guard.PutResult{}, fmt.Errorf("%w: %w", guard.ErrInvalid, err)
 		}
 		fmt.Println(awake)
 	}
-	if err := s.log.write(event{What: sent, Key: key, Text: request(req), ETag: req.Condition.ETag()}); err != nil {
+	e.What = sent
+	if err := s.log.write(e); err != nil {
 		return guard.PutResult{}, fmt.Errorf("%w: %w", guard.ErrInvalid, err)
 	}
-	res, err := s.Store.Put(ctx, key, req)
+	res, err := do()
 	text := "200"
 	if err != nil {
 		text = answer(err)
 	}
-	return res, errors.Join(err, s.log.write(event{What: answered, Key: key, Text: text, ETag: res.ETag}))
+	return res, errors.Join(err, s.log.write(event{What: answered, Key: e.Key, Text: text, ETag: res.ETag}))
 }
 
 // fight acquires the lease and writes, again and again, until it is killed. It keeps writing
@@ -173,6 +238,9 @@ func fight(text string) error {
 		if err := hold(ctx, g, &a, lease, rng, log); !a.survives(err) {
 			return fmt.Errorf("with %s: %w", lease.Token(), err)
 		}
+		if err := g.Release(ctx); !a.survives(err) {
+			return err
+		}
 		if err := lease.Release(ctx); !a.survives(err) {
 			return err
 		}
@@ -182,23 +250,34 @@ func fight(text string) error {
 	}
 }
 
+// session begins an owner's writes.
+func (a *arena) session(ctx context.Context, g *guard.Guard, tok guard.Token, rng *rand.Rand, log *diary) (*guard.Session, error) {
+	if !a.Exclusive.IsZero() {
+		return enter(ctx, g, tok, log)
+	}
+	// Most don't claim the scope: its fence refuses older owners as well, and would
+	// hide an object that lets them through.
+	return g.ResumeSession(ctx, tok, &guard.SessionOptions{NoClaim: rng.IntN(4) > 0})
+}
+
 // hold writes for a while and reports each write that was made before it does
 // anything else.
 func hold(ctx context.Context, g *guard.Guard, a *arena, lease *issuer.Lease, rng *rand.Rand, log *diary) error {
-	// Most don't claim the scope: its fence refuses older owners as well, and would
-	// hide an object that lets them through.
-	session, err := g.ResumeSession(ctx, lease.Token(), &guard.SessionOptions{NoClaim: rng.IntN(4) > 0})
+	session, err := a.session(ctx, g, lease.Token(), rng, log)
 	if err != nil {
 		return err
 	}
 	for range 1 + rng.IntN(40) {
-		key, body, opts := a.write(lease.Token(), rng)
-		res, err := session.Put(ctx, key, guard.Bytes([]byte(body)), opts)
+		res, err := a.next(ctx, session, rng)
+		key := res.Key
 		if errors.Is(err, guard.ErrOutcomeUnknown) {
 			return nil // it may have been applied, but was never reported
 		}
 		if errors.Is(err, guard.ErrRepeatableETag) {
 			continue // these bytes were there a short while ago
+		}
+		if !a.Exclusive.IsZero() && (errors.Is(err, guard.ErrNotFound) || errors.Is(err, guard.ErrLeaseHeld)) {
+			continue // nothing to delete, or an unanswered attempt could undo this write
 		}
 		stale := errors.Is(err, guard.ErrStale)
 		if err != nil && !stale {

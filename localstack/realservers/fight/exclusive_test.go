@@ -1,0 +1,146 @@
+//go:build unix
+
+package fight
+
+import (
+	"context"
+	"errors"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/s3store"
+)
+
+// The fight in an exclusive scope, where a third of the writes are real deletes, whose conditions
+// MinIO would ignore. Nothing that an owner sends is applied after a newer one has stopped waiting.
+func TestLeaseFightExclusive(t *testing.T) {
+	m, d := serverstest.SharedMinIONoKMS(t), serverstest.SharedDynalite(t)
+	a := arena{
+		S3: m, DynamoDB: serverstest.At(d, shielded(t, d).URL()), Bucket: serverstest.Name(t), Table: serverstest.Name(t),
+		Limited: true, Exclusive: time.Now(),
+	}
+	makeBucket(t, &a)
+	leaseFight(t, &a, *fightFor, nil)
+}
+
+// pace is how much faster time passes for the guard in an exclusive fight. A permit then lasts two
+// seconds, and the wait after an unclean takeover eleven.
+const pace = 15
+
+// A hurried store has a clock that runs faster than the server's, which is this machine's. The
+// server still enforces every limit.
+type hurried struct {
+	*s3store.Store
+	since time.Time
+}
+
+func (a *arena) hurried() hurried {
+	return hurried{s3store.New(serverstest.S3Client(a.S3), a.Bucket, nil), a.Exclusive}
+}
+
+func (h hurried) date(t time.Time) time.Time {
+	return h.since.Add(pace * t.Sub(h.since)).UTC().Truncate(time.Second)
+}
+
+// limit returns l by the server's clock, rounded down to the seconds of a signature.
+func (h hurried) limit(l guard.Limit) guard.Limit {
+	end := h.since.Add(l.From.Add(l.For).Sub(h.since) / pace).Truncate(time.Second)
+	return guard.Limit{From: end.Add(-time.Minute), For: time.Minute}
+}
+
+// Head implements guard.Store.
+func (h hurried) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
+	o, err := h.Store.Head(ctx, key, opts)
+	o.Date = h.date(time.Now())
+	return o, err
+}
+
+// Get implements guard.Store.
+func (h hurried) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+	asked := time.Now()
+	o, r, err := h.Store.Get(ctx, key, opts)
+	o.Date, o.LastModified = h.date(asked), h.date(o.LastModified)
+	return o, r, err
+}
+
+// Put implements guard.Store.
+func (h hurried) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+	req.Condition = req.Condition.Within(h.limit(req.Condition.Limit()))
+	res, err := h.Store.Put(ctx, key, req)
+	res.Date = h.date(time.Now())
+	return res, err
+}
+
+// DeleteWithin implements guard.LimitedDeleter.
+func (h hurried) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
+	req.Limit = h.limit(req.Limit)
+	res, err := h.Store.DeleteWithin(ctx, key, req)
+	res.Date = h.date(time.Now())
+	return res, err
+}
+
+// enter claims the scope, and asks again and again, since the guard's own wait has the normal pace.
+func enter(ctx context.Context, g *guard.Guard, tok guard.Token, log *diary) (*guard.Session, error) {
+	tok, err := tok.Exclusive(g.Home())
+	if err != nil {
+		return nil, err
+	}
+	for ; ; time.Sleep(200 * time.Millisecond) {
+		switch s, err := g.ResumeSession(ctx, tok, nil); {
+		case err == nil:
+			return s, log.write(event{What: entered})
+		case !errors.Is(err, guard.ErrLeaseHeld):
+			return nil, err
+		}
+	}
+}
+
+// checkExclusive dates every version and delete marker: none is younger than the entry of a newer
+// owner than its own, and every reported write exists.
+func checkExclusive(t *testing.T, a *arena, h history, made []report) {
+	t.Helper()
+	reported := make(map[string]report)
+	for _, r := range made {
+		if r.VersionID != "" { // a write that was found applied after a lost answer has none
+			reported[r.VersionID] = r
+		}
+	}
+	store, owners := a.hurried().Store, make(map[int64]bool)
+	versions, markers := 0, 0
+	for l, err := range store.List(t.Context(), guard.ListOptions{Prefix: "k", Versions: true}) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		number := reported[l.ID].Number
+		delete(reported, l.ID)
+		if !l.DeleteMarker {
+			obj, err := store.Head(t.Context(), l.Key, guard.HeadOptions{VersionID: l.ID})
+			rec, perr := guard.ParseRecord(obj.Metadata[guard.RecordKey])
+			if err = errors.Join(err, perr); err != nil || rec.State != guard.Live {
+				t.Fatalf("%s, version %s: %v, %v", l.Key, l.ID, rec, err)
+			}
+			number = rec.Number
+			versions++
+		} else if markers++; number == 0 {
+			continue // its process was killed before it could report it
+		}
+		owners[number] = true
+		for _, p := range h.Processes {
+			for _, e := range p.Events {
+				if e.What == entered && e.Owner > number && l.LastModified.After(e.At) {
+					t.Errorf("token %d changed %s at %s, and token %d had stopped waiting at %s", number, l.Key, l.LastModified, e.Owner, e.At)
+				}
+			}
+		}
+	}
+	for _, r := range reported {
+		t.Errorf("lost: %+v", r)
+	}
+	t.Logf("%d versions and %d delete markers by %d owners", versions, markers, len(owners))
+	if len(owners) < 2 {
+		t.Error("nobody took over from anybody: nothing was shown")
+	}
+}
