@@ -50,6 +50,8 @@ func (t *Table) readHeader() error {
 				t.skipped++
 				t.csv, t.line, t.names = csv.NewReader(in), t.skipped, names
 				t.csv.Comma, t.csv.FieldsPerRecord, t.csv.ReuseRecord = comma, -1, true
+				// Otherwise a space after a delimiter is part of the key.
+				t.csv.TrimLeadingSpace = comma != '\t' && len(names) > 1 && !slices.ContainsFunc(names[1:], func(name string) bool { return !strings.HasPrefix(name, " ") })
 				return t.nameColumns()
 			}
 		}

@@ -22,7 +22,7 @@ func TestTableAsSaved(t *testing.T) {
 		if err != nil {
 			return audit.Summary{}, err
 		}
-		return audit.Run(t.Context(), bucket(guard.VersioningOn), &audit.Options{From: from}, func(audit.Finding) error { return nil })
+		return audit.Run(t.Context(), bucket(guard.VersioningOn), &audit.Options{From: from, Prefix: "a"}, func(audit.Finding) error { return nil })
 	}
 	for name, text := range map[string]string{
 		"BOM":         "\ufeff" + clean,
@@ -32,6 +32,8 @@ func TestTableAsSaved(t *testing.T) {
 		"ISO":         with(" 10:00:00", "T10:00:00.123"),
 		"Athena":      with(" 10:00:00", " 10:00:00.000 UTC"),
 		"spreadsheet": "sep=;\nVersions;;;;\n\n" + with(",", ";", "false", "FALSE", "\n", ";;\r\n") + ";;;;;;\n",
+		"spaces":      with(",", ", "),
+		"data frame":  with("version_id,", "size,version_id,", "\nv", "\n12.0,v"),
 		"tabs":        with(",", "\t"),
 	} {
 		if sum, err := run(text); err != nil || sum.Versions != 2 || sum.Findings[audit.WentDown] != 1 {

@@ -114,7 +114,7 @@ func (t *Table) next(first bool) (l guard.Listed, err error) {
 	if l.DeleteMarker, err = parse(t.cell("is_delete_marker"), strconv.ParseBool); err != nil {
 		return l, t.bad(fmt.Errorf("is_delete_marker: %w", err))
 	}
-	if l.Size, err = parse(t.cell("size"), func(s string) (int64, error) { return strconv.ParseInt(s, 10, 64) }); err != nil {
+	if l.Size, err = parse(t.cell("size"), parseSize); err != nil {
 		return l, t.bad(fmt.Errorf("size: %w", err))
 	}
 	if l.LastModified, err = parse(t.cell("last_modified_date"), typed.Time); err != nil {
@@ -132,6 +132,15 @@ func parse[T any](cell string, as func(string) (T, error)) (v T, err error) {
 		return v, nil
 	}
 	return as(cell)
+}
+
+// parseSize parses a number of bytes. A data frame with empty cells writes 1234 as 1234.0.
+func parseSize(s string) (int64, error) {
+	n, err := strconv.ParseInt(strings.TrimSuffix(s, ".0"), 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("%q is not a whole number of bytes", s)
+	}
+	return n, nil
 }
 
 // read reads the next row that is not blank.

@@ -159,7 +159,7 @@ func TestTableMalformed(t *testing.T) {
 		"bucket,name\n":                       "line 1: no column is named key",
 		"key,size,key\n":                      `line 1: two columns are named "key"`,
 		head + "b,1\n":                        "line 3: wrong number of fields",
-		head + "b,1,many,,,,mem\n":            `line 3: size: strconv.ParseInt: parsing "many"`,
+		head + "b,1,many,,,,mem\n":            `line 3: size: "many" is not a whole number`,
 		head + "b,1,5,perhaps,,,mem\n":        "line 3: is_delete_marker: ",
 		head + "b,1,5,false,yesterday,,mem\n": "line 3: last_modified_date: ",
 		head + "\"b\nb\",1,5,,,,mem\na,,,,,,mem\n":                  `line 5: key "a" comes after "b\nb"`,
