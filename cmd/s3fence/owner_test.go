@@ -48,6 +48,16 @@ func TestOwnerScripts(t *testing.T) {
 	}
 }
 
+// TestUnlimitedScripts runs the commands in an exclusive scope of a store that is not proven for it.
+func TestUnlimitedScripts(t *testing.T) {
+	t.Parallel()
+	m := serverstest.SharedMinIO(t)
+	makeBuckets(t, m, "owner-unlimited")
+	env := serverEnv(m, serverstest.SharedDynalite(t))
+	env["B"], env["S3FENCE_ISSUER"] = "s3://owner-unlimited", "dynamodb://owner-unlimited"
+	runScripts(t, "testdata/unlimited", env)
+}
+
 // TestFenceScripts runs the scripts about bad fences of exclusive scopes.
 func TestFenceScripts(t *testing.T) {
 	t.Parallel()
