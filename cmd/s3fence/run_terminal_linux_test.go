@@ -44,7 +44,7 @@ func TestCtrlCStopsTheScript(t *testing.T) {
 func TestRunSharesTheTerminal(t *testing.T) {
 	t.Parallel()
 	t.Run("a pager", func(t *testing.T) {
-		s, dir := scripted(t, `s3fence run -- sh -c 'echo one; until [ -e $S3FENCE_LOCAL/end ]; do sleep 0.05; done' |
+		s, dir := scripted(t, `s3fence run -- sh -c 'sleep 0.3; echo one; until [ -e $S3FENCE_LOCAL/end ]; do sleep 0.05; done' |
 			{ read line; echo more; read key </dev/tty; echo pressed $key; touch $S3FENCE_LOCAL/end; }; echo over`)
 		s.waitFor("more")
 		s.enter("q")
