@@ -47,7 +47,7 @@ func (g *Gateway) change(w *writer, q *request) error {
 		return guard.Result{}, q.of.Guard.Change(ctx, a.tok, q.key, func(ctx context.Context, l guard.Limit) error {
 			r, err := q.forwarded(ctx, q.Method, body)
 			if err == nil {
-				answer, err = forwarder.Within(r, l)
+				answer, err = forwarder.Within(r, l) //nolint:bodyclose // it is closed below
 			}
 			if answer != nil {
 				_ = answer.Body.Close() // these requests succeed without one
