@@ -38,7 +38,8 @@ func (g *Gateway) copyObject(w *writer, q *request) error {
 	if c.ReplaceTags, err = q.directive("X-Amz-Tagging-Directive"); err != nil {
 		return err
 	}
-	if !c.ReplaceHeaders && src.name == q.bucket && src.key == q.key && src.version == "" && o.StorageClass == "" && o.SSE == "" {
+	changed := c.ReplaceHeaders || c.ReplaceTags || o.StorageClass != "" || o.SSE != "" || o.WebsiteRedirect != ""
+	if !changed && src.name == q.bucket && src.key == q.key && src.version == "" {
 		return refused(http.StatusBadRequest, "InvalidRequest", "the object would be copied to itself, and nothing would change")
 	}
 	if !c.ReplaceHeaders {

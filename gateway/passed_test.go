@@ -141,3 +141,19 @@ func TestSmallAfterLargePut(t *testing.T) {
 		t.Errorf("%v, want it possible an hour and 7.5 minutes after the upload began", err)
 	}
 }
+
+// TestCopyOntoItself: new tags are a change, as on MinIO.
+func TestCopyOntoItself(t *testing.T) {
+	w := localWorld(t)
+	o := w.owner(t)
+	must(t, o.writes("k"))
+	in := &s3.CopyObjectInput{Bucket: o.bucket, Key: new("k"), CopySource: new("bucket/k")}
+	_, err := o.CopyObject(t.Context(), in)
+	refused(t, err, "InvalidRequest", "nothing would change")
+	in.TaggingDirective, in.Tagging = types.TaggingDirectiveReplace, new("t=1")
+	_, err = o.CopyObject(t.Context(), in)
+	must(t, err)
+	if tags, err := w.store.Tags(t.Context(), "k", ""); err != nil || tags["t"] != "1" {
+		t.Errorf("%v, %v", tags, err)
+	}
+}
