@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -243,13 +244,13 @@ func (a *app) awsConfig(ctx context.Context) (aws.Config, error) {
 		// whether the request was applied.
 		config.WithHTTPClient(awshttp.NewBuildableClient().WithTransportOptions(tune, a.trust)),
 	}
-	if name, _ := a.setting("ca-bundle"); name != "" {
-		f, err := openFile(name, "read --ca-bundle")
+	bundle, _ := a.setting("ca-bundle")
+	if bundle = cmp.Or(bundle, a.getenv("AWS_CA_BUNDLE")); bundle != "" {
+		pem, err := readBundle(bundle)
 		if err != nil {
 			return aws.Config{}, err
 		}
-		defer f.Close()
-		opts = append(opts, config.WithCustomCABundle(f))
+		opts = append(opts, config.WithCustomCABundle(pem))
 	}
 	if a.noSign {
 		opts = append(opts, config.WithCredentialsProvider(aws.AnonymousCredentials{}))
