@@ -39,18 +39,20 @@ func (p *probe) rounds(full, quick int) iter.Seq[int] {
 	}
 }
 
-// fewWriters race on a store that makes the losers of a race wait.
-const fewWriters = 4
-
-// writers returns how many writers race. SeaweedFS and R2 let one through per second or so,
-// which takes minutes for many, so a few race first.
-func (p *probe) writers(ctx context.Context) int {
-	if p.racers == 0 {
-		key, begin := p.key("pace"), time.Now()
-		p.creators(ctx, key, "pace", fewWriters)
-		if p.racers = size(p, 32, 16); time.Since(begin) > 900*time.Millisecond {
-			p.racers = fewWriters
-		}
+// writers returns how many writers race next. SeaweedFS lets one through per second or so,
+// which takes a minute for many, so after a slow round only a few race.
+func (p *probe) writers() int {
+	if p.slowRaces {
+		return 4
 	}
-	return p.racers
+	return size(p, 32, 16)
+}
+
+// contend runs one round of c.
+func (p *probe) contend(c *contest, write func(i int) entry) []entry {
+	begin := time.Now()
+	c.writers = append(c.writers, p.writers())
+	entries := race(p.writers(), write)
+	p.slowRaces = p.slowRaces || time.Since(begin) > p.budget()/3
+	return entries
 }

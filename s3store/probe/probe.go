@@ -249,8 +249,8 @@ type probe struct {
 	changed   []string
 	refusals  int
 	bigBuffer []byte
-	// racers is how many writers race, once that is known.
-	racers int
+	// slowRaces reports whether racing writers have had to wait for each other.
+	slowRaces bool
 
 	// client is S3, if that is the SDK's own client.
 	client *s3.Client

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http/httptrace"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,6 +21,7 @@ type contest struct {
 	wrong                 string // what a reader saw after a round
 	empty                 int    // rounds without a winner
 	last                  error
+	writers               []int // of each round; never more than before
 }
 
 // entry is one racer.
@@ -91,11 +93,14 @@ func (p *probe) round(ctx context.Context, c *contest, key string, entries []ent
 	return nil, err
 }
 
-func (c *contest) finding(writers int) (finding, error) {
+func (c *contest) finding() (finding, error) {
 	if c.rounds == 0 && c.last != nil {
 		return finding{}, fmt.Errorf("no round could be judged: %w", c.last)
 	}
-	note := ""
+	writers, note := strconv.Itoa(c.writers[0]), ""
+	if least := c.writers[len(c.writers)-1]; least < c.writers[0] {
+		writers = fmt.Sprintf("%d to %s", least, writers)
+	}
 	if c.conflicts > 0 {
 		note += fmt.Sprintf("; %d answered 409", c.conflicts)
 	}
@@ -104,35 +109,29 @@ func (c *contest) finding(writers int) (finding, error) {
 	}
 	switch {
 	case c.several > 0:
-		return found(Fail, "several winners in %d of %d rounds, up to %d of %d writers%s", c.several, c.rounds, c.most, writers, note), nil
+		return found(Fail, "several winners in %d of %d rounds, up to %d of %s writers%s", c.several, c.rounds, c.most, writers, note), nil
 	case c.wrong != "":
 		return found(Fail, "%s", c.wrong), nil
 	case c.rounds == 0:
-		return found(Fail, "no winner in %d rounds of %d writers%s", c.empty, writers, note), nil
+		return found(Fail, "no winner in %d rounds of %s writers%s", c.empty, writers, note), nil
 	}
-	return found(Pass, "one winner in each of %d rounds of %d writers%s", c.rounds, writers, note), nil
-}
-
-// creators lets n writers race to create key.
-func (p *probe) creators(ctx context.Context, key, name string, n int) []entry {
-	return race(n, func(i int) entry {
-		w := p.content("%s-%02d", name, i)
-		err := p.put(ctx, key, guard.IfAbsent(), &w)
-		return entry{w, err}
-	})
+	return found(Pass, "one winner in each of %d rounds of %s writers%s", c.rounds, writers, note), nil
 }
 
 func (p *probe) createRace(ctx context.Context) (finding, error) {
 	var c contest
-	writers := p.writers(ctx)
 	for r := range p.rounds(20, 3) {
 		key := p.key("create")
-		entries := p.creators(ctx, key, fmt.Sprintf("create-%02d", r), writers)
+		entries := p.contend(&c, func(i int) entry {
+			w := p.content("create-%02d-%02d", r, i)
+			err := p.put(ctx, key, guard.IfAbsent(), &w)
+			return entry{w, err}
+		})
 		if f, err := p.round(ctx, &c, key, entries); f != nil || err != nil {
 			return deref(f), err
 		}
 	}
-	return c.finding(writers)
+	return c.finding()
 }
 
 func deref(f *finding) finding {
@@ -148,13 +147,12 @@ func (p *probe) replaceRace(ctx context.Context) (finding, error) {
 		return finding{}, err
 	}
 	var c contest
-	writers := p.writers(ctx)
 	for r := range p.rounds(20, 3) {
 		seen, err := p.Store.Head(ctx, key, guard.HeadOptions{})
 		if err != nil {
 			return finding{}, step("observe the object", err)
 		}
-		entries := race(writers, func(i int) entry {
+		entries := p.contend(&c, func(i int) entry {
 			w := p.content("replace-%02d-%02d", r, i)
 			err := p.put(ctx, key, guard.IfMatch(seen.ETag), &w)
 			return entry{w, err}
@@ -163,7 +161,7 @@ func (p *probe) replaceRace(ctx context.Context) (finding, error) {
 			return deref(f), err
 		}
 	}
-	return c.finding(writers)
+	return c.finding()
 }
 
 // overlappedUploads starts a slow upload and, while its body is in flight, sends a fast

@@ -76,7 +76,7 @@ func TestSlowStore(t *testing.T) {
 	bubble(t, "full", func(t *testing.T) {
 		l := newLiar(lies{})
 		r, err := probe.Run(t.Context(), probe.Target{Store: queueing{l, make(chan struct{}, 1)}, Remove: l.remove}, nil)
-		if err != nil || r.Verdict != probe.Pass || r.Duration > 3*time.Minute || !strings.Contains(got(r, "replace-race").Got, "4 rounds of 4 writers") {
+		if err != nil || r.Verdict != probe.Pass || r.Duration > 4*time.Minute || !strings.Contains(got(r, "replace-race").Got, "4 rounds of 4 writers") {
 			show(t, r)
 			t.Errorf("%s after %s: %v", r.Verdict, r.Duration, err)
 		}

@@ -172,7 +172,7 @@ func (p *probe) limitSilent(ctx context.Context) (finding, error) {
 			return finding{}, ctx.Err()
 		case <-deadline:
 			p.stopSilent()
-			return unlimited("the store was still waiting after %d s", int(p.silence.Seconds())), nil
+			return p.silentEnd(ctx)
 		case <-tick.C:
 			if p.opts.Progress != nil {
 				p.opts.Progress(p.done, p.total, fmt.Sprintf("%s: %d s of at most %d", limitSilent, int(time.Since(r.began).Seconds()), int(p.silence.Seconds())))
@@ -185,6 +185,10 @@ func (p *probe) silentEnd(ctx context.Context) (finding, error) {
 	r := p.silent
 	if r.err == nil {
 		return unlimited("half a body was accepted: 200"), nil
+	}
+	// The other checks may have taken so long that the probe itself has ended the request.
+	if r.took >= p.silence {
+		return unlimited("the store was still waiting after %d s", int(p.silence.Seconds())), nil
 	}
 	diff, err := p.compare(ctx, r.key, r.first)
 	if err != nil {

@@ -153,3 +153,25 @@ func TestSilentBodyInterrupted(t *testing.T) {
 	}
 	p.stopSilent()
 }
+
+// If the other checks outlast the silent request, the probe ends it. That is no pass.
+func TestSilentBodyOutlasted(t *testing.T) {
+	server := httptest.NewServer(&keeper{objects: map[string]kept{}, stop: func(_ *keeper, _ http.ResponseWriter, _ *http.Request, _ []byte, rest <-chan struct{}) { <-rest }})
+	defer server.Close()
+	client := s3.New(s3.Options{
+		Region: "us-east-1", BaseEndpoint: &server.URL, UsePathStyle: true,
+		Credentials: credentials.NewStaticCredentialsProvider("a", "b", ""),
+	})
+	p := &probe{
+		Target: Target{Store: s3store.New(client, "bucket", nil), S3: client, Bucket: "bucket"},
+		client: client, run: "run", silence: 50 * time.Millisecond,
+	}
+	p.startSilent(t.Context())
+	time.Sleep(p.silence)
+	p.stopSilent()
+	for range 20 { // both the end and the deadline are due
+		if f, err := p.limitSilent(t.Context()); err != nil || f.verdict != Limit {
+			t.Fatalf("%+v %v", f, err)
+		}
+	}
+}
