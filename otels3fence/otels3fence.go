@@ -3,7 +3,7 @@
 // OpenTelemetry into programs that don't use it.
 //
 //	o, err := otels3fence.New(nil)
-//	g := guard.New(store, &guard.Options{Observer: o})
+//	g := store.Guard(&guard.Options{Observer: o})
 //
 // Each operation is a span named "s3fence put", "s3fence issue" and so on, which encloses
 // the spans of the SDK's own instrumentation. Refusing a late writer is a normal outcome:
