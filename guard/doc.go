@@ -45,7 +45,7 @@
 //   - Read: [Guard.Get], [Guard.Download], [Guard.Stat], [Guard.Walk].
 //   - Write a key many times, or shut older owners out of every key: [Session], [Guard.Claim].
 //   - Own an exclusive scope: [Guard.OpenSession], [Guard.Release], [Guard.ExclusiveScope].
-//   - Write only to a proven store: [Profile], [StoredProfile].
+//   - Write only to a proven store: the method Guard of a store from package s3store, or [Options.Profile].
 //   - Record metrics and traces: [Observer].
 //
 // The rest is for extensions. [Store] and its request types are for a new kind of store, and

@@ -22,6 +22,10 @@ func (g *Guard) exclusiveProven(ctx context.Context) error {
 	if p := g.profile.known.Load(); p != nil && !p.LimitedWrites {
 		r.Detail = "an exclusive scope needs a store that refuses expired creates and deletes, and its profile does not show that"
 		r.Cures = []Cure{{Kind: CureProve, URL: url}, {Kind: CureVouch, URL: url}}
+		if len(p.LimitedWritesFailed) > 0 {
+			r.Detail += ": it fails " + strings.Join(p.LimitedWritesFailed, ", ") + "; a shared scope does not need that"
+			r.Cures = []Cure{{Kind: CureOtherStore, URL: url}}
+		}
 		return r
 	}
 	return nil
