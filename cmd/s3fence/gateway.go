@@ -126,6 +126,9 @@ func (a *app) addBucket(ctx context.Context, o *gateway.Options, name string) er
 
 // gatewayBucket opens a bucket for a gateway.
 func (a *app) gatewayBucket(ctx context.Context, name string) (gateway.Bucket, error) {
+	if strings.HasSuffix(name, "--x-s3") || strings.HasSuffix(name, "--xa-s3") {
+		return gateway.Bucket{}, usagef("the gateway can't serve the directory bucket %s: use a general purpose bucket", name)
+	}
 	g, err := a.openGuard(ctx, name)
 	if err != nil {
 		return gateway.Bucket{}, err
