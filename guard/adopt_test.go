@@ -416,12 +416,12 @@ func TestAdoptDryRun(t *testing.T) {
 			headers: guard.Headers{ContentDisposition: `attachment; filename="bücher.csv"`}, want: guard.ErrInvalid,
 			says: `the object's content disposition can't be kept: character 'ü' at byte 23 is not printable ASCII; copy the object onto itself with a different value, then adopt it`,
 		},
-		"expires":          {headers: guard.Headers{Expires: "nächstes Jahr"}, want: guard.ErrInvalid, says: "the object's expires can't be kept: "},
-		"space":            {headers: metadata("me "), want: guard.ErrInvalid, says: `the object's metadata "owner" can't be kept: a leading or trailing space`},
-		"encoded metadata": {headers: metadata("=?UTF-8?Q?b=C3=BCcher?="), want: guard.ErrInvalid, says: `the object's metadata "owner" can't be kept: `},
-		"much metadata":    {headers: metadata(strings.Repeat("x", 1990)), want: guard.ErrInvalid, says: "rewrite it with less metadata"},
-		"tags denied":      {before: always("tags", guard.ErrDenied), want: guard.ErrDenied, says: "read the tags"},
-		"no multipart":     {opts: limited, want: guard.ErrStoreUnsafe, says: "multipart-if-match"},
+		"expires":           {headers: guard.Headers{Expires: "next\nyear"}, want: guard.ErrInvalid, says: "the object's expires can't be kept: "},
+		"space":             {headers: metadata("me "), want: guard.ErrInvalid, says: `the object's metadata "owner" can't be kept: a leading or trailing space`},
+		"control character": {headers: metadata("a\x00"), want: guard.ErrInvalid, says: `the object's metadata "owner" can't be kept: `},
+		"much metadata":     {headers: metadata(strings.Repeat("x", 1990)), want: guard.ErrInvalid, says: "rewrite it with less metadata"},
+		"tags denied":       {before: always("tags", guard.ErrDenied), want: guard.ErrDenied, says: "read the tags"},
+		"no multipart":      {opts: limited, want: guard.ErrStoreUnsafe, says: "multipart-if-match"},
 	} {
 		m := mems3.New()
 		if _, err := m.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("x")), Headers: tt.headers}); err != nil {

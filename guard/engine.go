@@ -60,6 +60,8 @@ func (w *write) run(ctx context.Context) error {
 			seen, err = w.lookAgain(ctx, seen, sendErr)
 		case next == lookAgain:
 			seen, err = w.observe(ctx)
+		case next == decideAgain && seen.exists && seen.object.ETag == "": // is the memory still enough?
+			seen, err = w.firstSight(ctx)
 		case next == ready:
 			w.checkDates(ctx, seen.date, answer.Date)
 			w.done(ctx, v, seen, answer)

@@ -132,6 +132,7 @@ func (u *upload) prepare(ctx context.Context, w *write, v verdict, seen sighting
 
 // onePart sends the body as the one part of an upload.
 func (u *upload) onePart(ctx context.Context, w *write, v verdict) error {
+	u.aside = ""
 	u.inOne(v)
 	err := u.begin(ctx, w, w.upload())
 	if err == nil {
