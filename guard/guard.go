@@ -21,7 +21,7 @@ type Options struct {
 	// Observer is notified of each operation. Default: none.
 	Observer Observer
 	// MaxAttempts is the number of transient errors (no answer, 5xx, conflict) after which a
-	// call gives up. Default: 10.
+	// call gives up. Default: 10. [ErrThrottled] has a budget of its own.
 	MaxAttempts int
 	// Backoff returns how long to wait after the n-th such error, n from 1.
 	// Default: a random time up to 50 ms doubled each time, at most 5 s.
