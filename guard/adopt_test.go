@@ -413,8 +413,8 @@ func TestAdoptDryRun(t *testing.T) {
 		says    string
 	}{
 		"disposition": {
-			headers: guard.Headers{ContentDisposition: `attachment; filename="bücher.csv"`}, want: guard.ErrInvalid,
-			says: `the object's content disposition can't be kept: character 'ü' at byte 23 is not printable ASCII; copy the object onto itself with a different value, then adopt it`,
+			headers: guard.Headers{ContentDisposition: "attachment\x7f"}, want: guard.ErrInvalid,
+			says: `the object's content disposition can't be kept: byte 10 is the control character '\x7f'; copy the object onto itself with a different value, then adopt it`,
 		},
 		"expires":           {headers: guard.Headers{Expires: "next\nyear"}, want: guard.ErrInvalid, says: "the object's expires can't be kept: "},
 		"space":             {headers: metadata("me "), want: guard.ErrInvalid, says: `the object's metadata "owner" can't be kept: a leading or trailing space`},

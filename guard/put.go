@@ -53,6 +53,8 @@ func (g *Guard) Put(ctx context.Context, tok Token, key string, body Body, opts 
 // small object can replace this one as soon as after a Put of that size, and the stream may take
 // as long as that Put.
 //
+// R2 accepts only parts of one size, so there a stream must end within its first 900 parts.
+//
 // Any read error other than io.EOF ends the call, and nothing is written. If the store drops
 // the parts, the stream can't be resent, and the error is ErrRejected. When the context ends,
 // a read in progress is abandoned; the caller must unblock it.

@@ -663,7 +663,7 @@ func TestBadArguments(t *testing.T) {
 		"key id alone":   {key: "k", opts: guard.PutOptions{SSEKMSKeyID: "x"}, says: "KMS"},
 		"own metadata":   {key: "k", opts: guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: "x"}}}, says: "reserved for the guard"},
 		"metadata name":  {key: "k", opts: guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"A b": "x"}}}, says: "name"},
-		"metadata value": {key: "k", opts: guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"a": "é"}}}, says: "ASCII"},
+		"metadata value": {key: "k", opts: guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"a": "x\ny"}}}, says: "control character"},
 		"metadata space": {key: "k", opts: guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"a": "x "}}}, says: "space"},
 		"metadata size":  {key: "k", opts: guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"a": strings.Repeat("x", 2000)}}}, says: "leaves"},
 		"header newline": {key: "k", opts: guard.PutOptions{Headers: guard.Headers{CacheControl: "a\nb"}}, says: "cache control"},

@@ -134,11 +134,9 @@ func (b *blank) Read([]byte) (int, error) {
 // request to the store.
 func TestUploadMetadata(t *testing.T) {
 	for name, metadata := range map[string]map[string]string{
-		"value":   {"a": "é"},
-		"emoji":   {"a": "\U0001F600"},
+		"space":   {"a": " x"},
 		"name":    {"é": "a"},
 		"control": {"a": "x\ny"},
-		"cut":     {"a": "\xc3"},
 	} {
 		for form, put := range map[string]func(g *guard.Guard, o *guard.PutOptions) error{
 			"stream": func(g *guard.Guard, o *guard.PutOptions) error {
