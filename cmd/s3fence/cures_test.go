@@ -276,7 +276,7 @@ func TestLibraryNamesNoCommand(t *testing.T) {
 				return err
 			}
 			ast.Inspect(f, func(n ast.Node) bool {
-				if lit, ok := n.(*ast.BasicLit); ok && lit.Kind == token.STRING && ours.MatchString(lit.Value) && lit.Value != `"--x-s3"` { // the end of a bucket's name
+				if lit, ok := n.(*ast.BasicLit); ok && lit.Kind == token.STRING && ours.MatchString(lit.Value) && lit.Value != `"--x-s3"` && lit.Value != `"--xa-s3"` { // the end of a bucket's name
 					t.Errorf("%s: %s", name, lit.Value)
 				}
 				return true
