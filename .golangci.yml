@@ -60,6 +60,7 @@ linters:
             - github.com/s3fence/s3fence/guard
             - github.com/s3fence/s3fence/internal/fspath
             - github.com/s3fence/s3fence/internal/pool
+            - github.com/s3fence/s3fence/internal/typed
             - github.com/gobwas/glob
         # Sets of files, on top of the guard alone.
         publish:
