@@ -257,8 +257,9 @@ func TestLibraryNamesNoCommand(t *testing.T) {
 	}
 	ours := regexp.MustCompile(`(?:^|[\s("':])--[a-z]|\bs3fence (?:` + names + `)\b`)
 	except := map[string]string{
-		"transfer/rules.go":  "the text of a rule is in the files of --resume",
-		"localstack/servers": "other programs' flags",
+		"transfer/rules.go":      "the text of a rule is in the files of --resume",
+		"guard/state/options.go": "the names of options in the files of --resume",
+		"localstack/servers":     "other programs' flags",
 	}
 	for _, room := range []string{"gateway", "guard", "issuer", "s3store", "transfer", "worker", "localstack"} {
 		err := filepath.WalkDir(filepath.Join("..", "..", room), func(path string, _ fs.DirEntry, err error) error {
