@@ -27,7 +27,10 @@ type stalledListener struct {
 
 func (l stalledListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
-	return &stalledConn{Conn: c, resume: l.resume}, err
+	if err != nil {
+		return nil, err
+	}
+	return &stalledConn{Conn: c, resume: l.resume}, c.(*net.TCPConn).SetReadBuffer(64 << 10)
 }
 
 type stalledConn struct {
@@ -95,10 +98,7 @@ func TestCancelledRequestStopsSending(t *testing.T) {
 				if !errors.Is(err, ctx.Err()) || errors.Is(err, guard.ErrNotSent) {
 					t.Fatalf("put: %v", err)
 				}
-				if protocol != "h2" {
-					serverstest.Until(t, "the socket is closed", func() bool { return socket.Load().SetNoDelay(true) != nil })
-				}
-				time.Sleep(50 * time.Millisecond)
+				serverstest.Until(t, "the socket is closed", func() bool { return socket.Load().SetNoDelay(true) != nil })
 				readOn()
 				if err := <-got; err == nil {
 					t.Error("the store got the whole body after the write was cancelled")

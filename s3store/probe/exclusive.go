@@ -27,13 +27,14 @@ func (p *probe) exclusiveProperties() []property {
 	}
 }
 
-// exclusive runs check, with a limit that has expired, if the store refuses late requests at all.
-func (p *probe) exclusive(check func(ctx context.Context, key string, w written, late guard.Limit) (finding, error)) func(context.Context) (finding, error) {
+// exclusive runs check, with a new object and a limit that has expired, if the store refuses
+// late requests at all.
+func (p *probe) exclusive(check func(ctx context.Context, key string, late guard.Limit) (finding, error)) func(context.Context) (finding, error) {
 	return func(ctx context.Context) (finding, error) {
 		if _, failed := p.report.hold(limitExpired, limitSigned); len(failed) > 0 {
 			return found(Skipped, "not tried, since it requires %s", failed[0]), nil
 		}
-		key, w, err := p.create(ctx, "late")
+		key, _, err := p.create(ctx, "late")
 		if err != nil {
 			return finding{}, err
 		}
@@ -41,7 +42,7 @@ func (p *probe) exclusive(check func(ctx context.Context, key string, w written,
 		if err != nil {
 			return finding{}, err
 		}
-		f, err := check(ctx, key, w, late)
+		f, err := check(ctx, key, late)
 		if f.verdict == Limit {
 			f.limit = LimitExclusive
 		}
@@ -49,7 +50,7 @@ func (p *probe) exclusive(check func(ctx context.Context, key string, w written,
 	}
 }
 
-func (p *probe) limitCreate(ctx context.Context, _ string, _ written, late guard.Limit) (finding, error) {
+func (p *probe) limitCreate(ctx context.Context, _ string, late guard.Limit) (finding, error) {
 	for _, way := range p.limitedWays() {
 		t := trial{"of a new key past its expiry", way, p.Store, p.key("late"), written{}, guard.IfAbsent().Within(late)}
 		if f, err := p.fails(ctx, t, guard.ErrExpired); err != nil || f.verdict != "" {
@@ -69,7 +70,7 @@ var deleting = limitedWay{"DELETE", func(ctx context.Context, s guard.Store, key
 
 var errNoLimitedDeletes = fmt.Errorf("%w: the Store is no LimitedDeleter", guard.ErrUnsupported)
 
-func (p *probe) limitDelete(ctx context.Context, key string, w written, late guard.Limit) (finding, error) {
+func (p *probe) limitDelete(ctx context.Context, key string, late guard.Limit) (finding, error) {
 	now, err := p.within(ctx, key, early)
 	if err != nil {
 		return finding{}, err
@@ -89,7 +90,8 @@ func (p *probe) limitDelete(ctx context.Context, key string, w written, late gua
 	if diff, err := p.compare(ctx, key, written{}); err != nil || diff != "" {
 		return unlimited("DELETE in time: accepted, but %s", diff), err
 	}
-	if key, w, err = p.create(ctx, "late"); err != nil {
+	key, w, err := p.create(ctx, "late")
+	if err != nil {
 		return finding{}, err
 	}
 	f, err := p.failsLate(ctx, trial{"", deleting, p.Store, key, w, guard.Condition{}.Within(late)})
