@@ -27,6 +27,7 @@ type sized struct {
 	size int64
 }
 
+// Size returns the length.
 func (s sized) Size() int64 { return s.size }
 
 var errSpent = errors.New("the store dropped the parts, and the stream can't be read again: run it again from the start")

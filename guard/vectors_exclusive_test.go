@@ -26,7 +26,7 @@ type claimVector struct {
 
 func TestVectorsExclusive(t *testing.T) {
 	date := time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
-	at := func(seconds time.Duration) time.Time { return date.Add(seconds * time.Second) }
+	at := func(seconds int) time.Time { return date.Add(time.Duration(seconds) * time.Second) }
 	issuer := IssuerID{0x8c, 0x1d, 0x0f, 0x2a, 0xb6, 0x4e, 0x97, 0xd3}
 	stored := func(s *ExclusiveScope, nonce byte) fenceVector {
 		req := s.request(Limit{From: date, For: standardTerms.T}, WriteID{15: nonce})
@@ -51,13 +51,13 @@ func TestVectorsExclusive(t *testing.T) {
 		}
 		all.Tokens[home] = tok.String()
 	}
-	permit := func(holder byte, until time.Duration) Permit {
+	permit := func(holder byte, until int) Permit {
 		return Permit{Holder: WriteID{15: holder}.String(), Name: "host pid 12", Until: at(until)}
 	}
 	for _, tt := range []struct {
 		about string
 		fence ExclusiveScope
-		wait  time.Duration
+		wait  int
 	}{
 		{"the owner has released its permit", ExclusiveScope{}, 0},
 		{"the owner has just renewed its permit", ExclusiveScope{Permits: []Permit{permit(1, 30)}}, 166},

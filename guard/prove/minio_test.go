@@ -1,11 +1,13 @@
 package prove_test
 
 import (
+	"context"
 	"os"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/prove"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -28,10 +30,12 @@ func TestClaimsOnMinIO(t *testing.T) {
 				"aws":      {Store: s3store.New(c, bucket, nil)},
 				"minio-go": {Store: s3store.NewMinIO(serverstest.MinIOClient(t, m), bucket, nil)},
 			} {
-				target.Profile = limited
+				target.Exclusive, target.Profile = true, func(context.Context) (guard.Profile, error) {
+					return guard.Profile{Pass: true, TimeLimited: true, LimitedWrites: true}, nil
+				}
 				results, err := prove.Run(t.Context(), target)
-				if err != nil {
-					t.Error(err)
+				if err != nil || len(results) != len(prove.Claims())+len(prove.ExclusiveClaims()) {
+					t.Error(len(results), err)
 				}
 				for _, r := range results {
 					if r.Err != nil {
