@@ -64,6 +64,7 @@ func TestMultipartLedger(t *testing.T) {
 		t.Errorf("without time limits: %+v", m.ledger)
 	}
 	w.g.profile.known.Store(&Profile{TimeLimited: true})
+	m.inPartsOf(w, seen, 0)
 	if m.inPartsOf(w, sighting{}, 0); m.ledger != nil {
 		t.Errorf("without a date: %+v", m.ledger)
 	}

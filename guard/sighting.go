@@ -78,10 +78,10 @@ func (w *write) uniqueETag(obj Object, last Remembered) bool {
 // so an ETag that looks unique needs none.
 func (w *write) dropLimit(before sighting, cause error) bool {
 	refused := errors.Is(cause, ErrDenied) || errors.Is(cause, ErrUnsupported)
-	if !refused || !w.sentLimit || w.limitRefused || !w.g.etags().looksUnique(before.object) {
+	if !refused || !w.sentLimit || !w.g.etags().looksUnique(before.object) {
 		return false
 	}
-	w.limitRefused = true
+	w.sentLimit, w.limitRefused = false, true
 	return true
 }
 

@@ -33,7 +33,7 @@ var areas = []area{
 	{"guard", []string{"call.go", "settle.go"}, `^Test(Classify|Retries|Canceled|Naming|Proven|KnownETags|Absent|Settle|Done|NothingToDo)$`},
 	{"guard", []string{"write.go"}, `^Test([A-LN-SU-Z]|M[^o]|T[^i])`},
 	{"guard", []string{"engine.go", "offer.go", "wait.go", "send.go"}, `^Test(Engine|Send)`},
-	{"guard", []string{"sighting.go", "versions.go", "multipart.go"}, `^Test(Engine|Multipart|Unsalted|Reencrypted|KMSWhere|RunAgain|ReplacedWhile|BytesCannot|Memory|Remembered|FenceLost|Lost|SetBack|Adopt[A-Z]|Contested(For|Copy)|Limited(Soon)?AfterParts|Exclusive[^F]|Upload(Ab|Ch|Ca|Br|For|OfAllThatFitsI|Wh))`},
+	{"guard", []string{"sighting.go", "versions.go", "multipart.go"}, `^Test(Engine|Sighting|Versions|Multipart|Wait|Unsalted|Reencrypted|KMSWhere|RunAgain|ReplacedWhile|BytesCannot|Memory|Remembered|FenceLost|Lost|SetBack|Adopt[A-Z]|Contested(For|Copy)|Limited(Soon)?AfterParts|Exclusive[^F]|Upload(Ab|Ch|Ca|Br|For|OfAllThatFitsI|Wh))`},
 	{"gateway/internal/wire", []string{"wire.go", "signer.go", "chunks.go"}, `^Test`},
 	{"issuer", []string{"dynamodb.go", "dynamodb_error.go", "lease_dynamodb.go"}, `^Test(.*DynamoDB|OtherServer|OneRequest|Refusals|Peek|CounterChanges|Tables)`},
 	{"issuer", []string{"s3counter_swap.go", "s3counter_state.go"}, `^TestS3[^C]`},
