@@ -11,7 +11,6 @@ import (
 	"net/http/httptest"
 	"net/http/httptrace"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,7 +21,8 @@ import (
 // A stalledListener's connections stop reading after a few kilobytes, until resume is closed.
 type stalledListener struct {
 	net.Listener
-	resume chan struct{}
+	resume   chan struct{}
+	accepted chan net.Conn
 }
 
 func (l stalledListener) Accept() (net.Conn, error) {
@@ -30,6 +30,7 @@ func (l stalledListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	l.accepted <- c
 	return &stalledConn{Conn: c, resume: l.resume}, c.(*net.TCPConn).SetReadBuffer(64 << 10)
 }
 
@@ -66,8 +67,8 @@ func TestCancelledRequestStopsSending(t *testing.T) {
 					}
 					got <- err
 				}))
-				resume := make(chan struct{})
-				s.Listener, s.EnableHTTP2, s.Config.ErrorLog = stalledListener{s.Listener, resume}, protocol == "h2", log.New(io.Discard, "", 0)
+				resume, accepted := make(chan struct{}), make(chan net.Conn, 1)
+				s.Listener, s.EnableHTTP2, s.Config.ErrorLog = stalledListener{s.Listener, resume, accepted}, protocol == "h2", log.New(io.Discard, "", 0)
 				if protocol == "plain" {
 					s.Start()
 				} else {
@@ -76,15 +77,13 @@ func TestCancelledRequestStopsSending(t *testing.T) {
 				defer s.Close()
 				readOn := sync.OnceFunc(func() { close(resume) })
 				defer readOn()
-				var socket atomic.Pointer[net.TCPConn]
 				transport := s.Client().Transport.(*http.Transport)
 				transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 					c, err := new(net.Dialer).DialContext(ctx, network, address)
 					if err != nil {
 						return nil, err
 					}
-					socket.Store(c.(*net.TCPConn))
-					return &watchedConn{c}, socket.Load().SetWriteBuffer(2 * size)
+					return &watchedConn{c}, c.(*net.TCPConn).SetWriteBuffer(2 * size)
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second) // if the socket has no room for it
 				defer cancel()
@@ -98,7 +97,11 @@ func TestCancelledRequestStopsSending(t *testing.T) {
 				if !errors.Is(err, ctx.Err()) || errors.Is(err, guard.ErrNotSent) {
 					t.Fatalf("put: %v", err)
 				}
-				serverstest.Until(t, "the socket is closed", func() bool { return socket.Load().SetNoDelay(true) != nil })
+				c := <-accepted
+				serverstest.Until(t, "the store's end is reset", func() bool {
+					_, err := c.Write(nil)
+					return err != nil
+				})
 				readOn()
 				if err := <-got; err == nil {
 					t.Error("the store got the whole body after the write was cancelled")
