@@ -15,11 +15,13 @@ import (
 	"strings"
 )
 
-// A client is a third-party S3 program that the gateway tests run.
+// A client is a third-party S3 program that the tests run.
 type client struct {
 	name string
 	// anywhere reports whether any version on PATH is acceptable.
 	anywhere bool
+	// byName reports whether it is installed only if it is named: only ./test engines needs it.
+	byName bool
 	// ways to install it, the best first.
 	ways []way
 }
@@ -52,16 +54,28 @@ var clients = []client{
 	{name: "python", ways: []way{fromCondaForge("python", "python=3.13", "pandas=3.0.6", "pyarrow=25.0.0", "s3fs=2026.9.0")}},
 	{name: "s3cmd", anywhere: true, ways: []way{fromCondaForge("s3cmd", "python=3.13", "s3cmd=2.4.0")}},
 	{name: "duckdb", anywhere: true, ways: []way{fromCondaForge("duckdb", "duckdb-cli=1.5.1")}},
+	// DuckDB would download the extension at its first use of S3. This package has the file that
+	// DuckDB's makers have signed, which DuckDB checks. It refuses conda-forge's build.
+	{name: "duckdb-httpfs", ways: []way{fromPyPI("duckdb", "duckdb-cli==1.5.5", "duckdb-extension-httpfs==1.5.5")}},
 	{name: "tofu", ways: []way{fromCondaForge("tofu", "opentofu=1.11.5")}},
 	{name: "aws", ways: []way{fromCondaForge("aws", "awscli=2.36.47")}},
 	// Ignore the mc on PATH, which may be Midnight Commander.
 	{name: "mc", ways: []way{fromCondaForge("mc", "minio-client=2025.08.13.08.35.41"), built("mc", "github.com/minio/mc", "v0.0.0-20250313080218-cf909e1063a9")}},
 	{name: "rclone", anywhere: true, ways: []way{fromCondaForge("rclone", "rclone=1.73.3"), built("rclone", "github.com/rclone/rclone", "v1.76.0")}},
+	{name: "s5cmd", byName: true, ways: []way{fromCondaForge("s5cmd", "s5cmd=2.3.0")}},
+	{name: "dataframes", byName: true, ways: []way{fromPyPI("dataframes", "pandas==3.1.2", "pyarrow==27.0.0", "s3fs==2026.9.0",
+		"dask==2026.11.0", "distributed==2026.11.0", "polars==2.2.0", "deltalake==1.7.0")}},
+	{name: "spark", byName: true, ways: []way{fromCondaForge("python", "python=3.13", "pyspark=4.1.2", "openjdk=21.0.10")}},
+	// The Hadoop that this Spark comes with, the libraries that it was built for, and Spark's
+	// binding to the S3A committers.
+	{name: "s3a", byName: true, ways: []way{fromMavenCentral("s3a", "org.apache.hadoop:hadoop-aws:3.4.2", "software.amazon.awssdk:bundle:2.29.52",
+		"software.amazon.s3.analyticsaccelerator:analyticsaccelerator-s3:1.2.1", "org.apache.spark:spark-hadoop-cloud_2.13:4.1.2")}},
 }
 
 // ClientNames returns the names that [InstallClients] and [Client] know: js is a folder with
 // the AWS SDK for JavaScript, python has pandas, pyarrow and s3fs, aws is version 2, tofu is
-// OpenTofu.
+// OpenTofu, s3a is a folder of jars. These are pythons too: duckdb-httpfs has DuckDB's shell and
+// its extension for S3, dataframes adds dask, polars and delta-rs, spark has PySpark and Java.
 func ClientNames() []string {
 	names := make([]string, len(clients))
 	for i, c := range clients {
@@ -70,11 +84,15 @@ func ClientNames() []string {
 	return names
 }
 
-// InstallClients finds or installs the named clients, all of them if none is named. It tries
-// them all; the error holds each failure.
+// InstallClients finds or installs the named clients. If none is named, it takes all but s5cmd,
+// dataframes, spark and s3a. It tries them all; the error holds each failure.
 func InstallClients(ctx context.Context, progress io.Writer, names ...string) error {
 	if len(names) == 0 {
-		names = ClientNames()
+		for _, c := range clients {
+			if !c.byName {
+				names = append(names, c.name)
+			}
+		}
 	}
 	var errs []error
 	for _, name := range names {
@@ -173,6 +191,47 @@ func fromCondaForge(name string, packages ...string) way {
 			// Scripts embed their folder's path, so use the path that tmp will be renamed to.
 			args := []string{"create", "--yes", "--quiet", "--no-pyc", "--prefix", tmp, "--relocate-prefix", dir, "--override-channels", "--channel", "conda-forge"}
 			return run(exec.CommandContext(ctx, micromamba, append(args, packages...)...), tmp, progress)
+		},
+	}
+}
+
+// fromPyPI installs packages into a virtual environment. The client is its interpreter: the
+// scripts beside that embed the folder's path from before the rename.
+func fromPyPI(name string, packages ...string) way {
+	pinned := sha256.Sum256([]byte(strings.Join(packages, " ")))
+	python := filepath.Join("bin", "python")
+	return way{
+		folder: fmt.Sprintf("%s-pypi-%x", name, pinned[:4]), path: python,
+		install: func(ctx context.Context, progress io.Writer, tmp, _ string) error {
+			fmt.Fprintf(progress, "%s: installing %s\n", name, strings.Join(packages, ", "))
+			if err := run(exec.CommandContext(ctx, "python3", "-m", "venv", tmp), tmp, progress); err != nil {
+				return fmt.Errorf("installing it requires python3 with its venv module: %w", err)
+			}
+			args := []string{"-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-input", "--only-binary", ":all:"}
+			return run(exec.CommandContext(ctx, filepath.Join(tmp, python), append(args, packages...)...), tmp, progress)
+		},
+	}
+}
+
+// fromMavenCentral copies jars, without their dependencies, into a folder.
+func fromMavenCentral(name string, artifacts ...string) way {
+	pinned := sha256.Sum256([]byte(strings.Join(artifacts, " ")))
+	return way{
+		folder: fmt.Sprintf("%s-maven-%x", name, pinned[:4]),
+		install: func(ctx context.Context, progress io.Writer, tmp, _ string) error {
+			mvn, err := exec.LookPath("mvn")
+			if err != nil {
+				return errors.New("installing it requires Maven's mvn on PATH")
+			}
+			fmt.Fprintf(progress, "%s: installing %s\n", name, strings.Join(artifacts, ", "))
+			repository := filepath.Join(tmp, "repository") // the user's own would keep a second copy
+			for _, artifact := range artifacts {
+				if err := run(exec.CommandContext(ctx, mvn, "--batch-mode", "--quiet", "--strict-checksums", "-Dmaven.repo.local="+repository,
+					"org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy", "-Dartifact="+artifact, "-DoutputDirectory="+tmp), tmp, progress); err != nil {
+					return err
+				}
+			}
+			return os.RemoveAll(repository)
 		},
 	}
 }
