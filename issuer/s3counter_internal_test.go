@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/s3fence/s3fence/guard"
 )
@@ -375,5 +376,15 @@ func TestS3UnknownFields(t *testing.T) {
 		if !strings.Contains(body, `"colour":{"of":["the",1.50]}`) {
 			t.Errorf("lost: %s", body)
 		}
+	}
+}
+
+func TestCounterOutlastsThrottling(t *testing.T) {
+	s := &S3{backoff: func(int) time.Duration { return 0 }}
+	failures := 0
+	for s.pause(t.Context(), &failures, guard.ErrThrottled) == nil {
+	}
+	if failures != 60 {
+		t.Errorf("it gave up after %d attempts", failures)
 	}
 }

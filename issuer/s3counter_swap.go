@@ -166,6 +166,9 @@ func (s *S3) look(ctx context.Context, scope string, failures *int) (glance, err
 	}
 }
 
+// maxThrottled is the budget of [guard.ErrThrottled].
+const maxThrottled = 60
+
 // pause waits after a failed request. It returns the error if the request must not be
 // repeated.
 func (s *S3) pause(ctx context.Context, failures *int, err error) error {
@@ -177,7 +180,11 @@ func (s *S3) pause(ctx context.Context, failures *int, err error) error {
 			return err
 		}
 	}
-	if *failures++; *failures >= maxFailures {
+	most := maxFailures
+	if errors.Is(err, guard.ErrThrottled) {
+		most = maxThrottled
+	}
+	if *failures++; *failures >= most {
 		return fmt.Errorf("gave up after %d failed attempts: %w", *failures, err)
 	}
 	return s.sleep(ctx, *failures, err)

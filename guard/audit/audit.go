@@ -174,7 +174,8 @@ type Options struct {
 	Progress func(objects, versions int64)
 	// Logger gets the requests that failed, at debug level. Default: none.
 	Logger *slog.Logger
-	// MaxAttempts limits consecutive transient failures of a request. Default: 10.
+	// MaxAttempts limits consecutive transient failures of a request. Default: 10, and 60 if the
+	// store is throttling.
 	MaxAttempts int
 	// Backoff returns how long to wait after the n-th such error, n from 1.
 	// Default: a random time up to 50 ms doubled each time, at most 5 s.
@@ -186,6 +187,8 @@ const (
 	DefaultOlderThan   = 24 * time.Hour
 	defaultConcurrency = 32
 	defaultAttempts    = 10
+	// throttledAttempts is the budget of [guard.ErrThrottled].
+	throttledAttempts = 60
 )
 
 // A Summary is the overall result of an audit.

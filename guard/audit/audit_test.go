@@ -551,6 +551,23 @@ func TestErrorsThatPass(t *testing.T) {
 	}
 }
 
+func TestThrottled(t *testing.T) {
+	for failures, want := range map[int64]error{40: nil, 60: guard.ErrThrottled} {
+		m := bucket(guard.VersioningOff)
+		mustPut(t, m, "k", 1)
+		var requests atomic.Int64
+		m.Before = func(op, _ string) error {
+			if op == "list" && requests.Add(1) <= failures {
+				return guard.ErrThrottled
+			}
+			return nil
+		}
+		if _, err := audit.Run(t.Context(), m, &audit.Options{Backoff: func(int) time.Duration { return 0 }}, nil); !errors.Is(err, want) {
+			t.Errorf("throttled %d times: %v", failures, err)
+		}
+	}
+}
+
 var errFlaky = errors.New("503")
 
 // A flakyStore ends each listing with an error after a few entries.

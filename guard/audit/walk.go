@@ -223,6 +223,7 @@ func (a *auditor) pause(ctx context.Context, n int, cause error) error {
 		return ctx.Err()
 	case final(cause):
 		return cause
+	case errors.Is(cause, guard.ErrThrottled) && a.o.MaxAttempts >= defaultAttempts && n < throttledAttempts:
 	case n >= a.o.MaxAttempts:
 		return fmt.Errorf("gave up after %d failed attempts: %w", n, cause)
 	}
