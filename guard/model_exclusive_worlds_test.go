@@ -65,7 +65,7 @@ func TestPermitModel(t *testing.T) {
 		for i := range worlds {
 			worlds[i].slowSwaps, worlds[i].lost, worlds[i].shares = 1, 1, true
 		}
-		worlds[0].lost, worlds[0].end = 2, 5
+		worlds[0].lost, worlds[0].end, worlds[2].slowSwaps = 2, 5, 0
 	}
 	for _, object := range []byte{'A', pmAbsent} {
 		for n := range 27 {

@@ -190,3 +190,50 @@ func TestSightingStartsTheWaitAgain(t *testing.T) {
 		}
 	})
 }
+
+// An upload without a fence record may have replaced anything until it was first seen, or seen again.
+func TestSightingOfAnUnfencedUpload(t *testing.T) {
+	for _, vanishes := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			s, looks, began := &tampered{Store: mems3.New()}, 0, time.Now()
+			putUnsalted(t, s.Store, 1, []byte("x"))
+			s.SetMetadata("k", guard.RecordKey, "")
+			s.head = func(guard.HeadOptions, *guard.Object) error {
+				if looks++; vanishes && looks == 5 {
+					return guard.ErrNotFound
+				}
+				return nil
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), 2*guard.H)
+			defer cancel()
+			_, err := limitedGuard(s).Put(ctx, token(t, 2), "k", guard.Bytes(nil), &guard.PutOptions{Adopt: true, Wait: func(guard.Waiting) {}})
+			if waited := time.Since(began); err != nil || waited < guard.H || waited > guard.H+time.Minute != vanishes {
+				t.Errorf("vanishes %v: waited %s, %v", vanishes, waited, err)
+			}
+		})
+	}
+}
+
+// After the limit is dropped, a denial that has another cause ends the write.
+func TestSightingDropsItsLimitOnce(t *testing.T) {
+	s, edits := unlimited{mems3.New(), guard.ErrDenied}, 0
+	mustPut(t, limitedGuard(s), 1, "k", "one", kms)
+	_, err := limitedGuard(s).Edit(t.Context(), token(t, 3), "k", func(context.Context, *guard.Editing) ([]byte, error) {
+		if edits++; edits > 1 {
+			return nil, []error{guard.ErrDenied, guard.ErrRejected}[min(edits-2, 1)]
+		}
+		mustPut(t, limitedGuard(s), 2, "k", "two", kms)
+		return nil, nil
+	}, &guard.EditOptions{PutOptions: *kms})
+	if !errors.Is(err, guard.ErrDenied) {
+		t.Errorf("after %d edits: %v", edits, err)
+	}
+}
+
+func TestSightingForgetsOnlyWhatItRemembers(t *testing.T) {
+	m, memory := mems3.New(), &mapMemory{m: map[string]guard.Remembered{}}
+	m.Before = always("put", guard.ErrDenied)
+	if _, err := remembering(m, memory).Put(t.Context(), token(t, 1), "k", guard.Bytes(nil), nil); err == nil || len(memory.m) > 0 {
+		t.Errorf("remembered %v, %v", memory.m, err)
+	}
+}

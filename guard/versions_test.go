@@ -152,12 +152,12 @@ func TestVersionsOfATamperedKey(t *testing.T) {
 		} else {
 			res, err = g.Put(t.Context(), tok, "k", guard.Bytes(nil), &guard.PutOptions{SSE: "aws:kms", Adopt: tt.op == "overwrite"})
 		}
-		var held, want guard.Record
+		var held, want string
 		if r, ok := errors.AsType[*guard.Refusal](err); ok && r.Held != nil {
-			held = *r.Held
+			held = r.Held.String()
 		}
 		if tt.held != "" {
-			want = recordOf(t, tt.held)
+			want = recordOf(t, tt.held).String()
 		}
 		if told(res, err) != tt.want || held != want || tt.requests != 0 && res.Requests != tt.requests {
 			t.Errorf("%+v: %s in %d requests, %v", tt, told(res, err), res.Requests, err)
