@@ -83,7 +83,7 @@ func (h *holder) convertible(ctx context.Context, o ExclusiveOptions) (*Exclusiv
 		f.Issuer, f.Number = claim.Issuer, max(claim.Number, o.Number)
 	}
 	if f.Number > 0 {
-		f.quietAfter(obj.Date.Add(h.terms.q()), "the writers of the shared scope")
+		f.quietAfter(obj.Date.Add(h.terms.q()), "its shared writers")
 	}
 	return f, nil
 }
@@ -173,6 +173,8 @@ func (g *Guard) mayOwn(ctx context.Context, home, scope string, urls []string, r
 			return nil, nil, invalid("%q is not the URL of a prefix, such as s3://bucket/reports/", url)
 		case IsOwn(prefix):
 			return nil, nil, invalid("%s is under %s, which is reserved for s3fence: choose another prefix", url, OwnPrefix)
+		case strings.Contains("/"+prefix, "//") || strings.Contains("/"+prefix, "/./") || strings.Contains("/"+prefix, "/../"):
+			return nil, nil, invalid("%s has a part that is empty, . or .., so some stores take it for another prefix: leave that part out", url)
 		case prefix != "":
 			if err := CheckKey(prefix); err != nil {
 				return nil, nil, fmt.Errorf("%s: %w", url, err)
@@ -192,7 +194,7 @@ func (g *Guard) mayOwn(ctx context.Context, home, scope string, urls []string, r
 			i := slices.IndexFunc(owns, func(ours string) bool { return strings.HasPrefix(ours, theirs) || strings.HasPrefix(theirs, ours) })
 			if i >= 0 {
 				return nil, nil, &Refusal{
-					Reason: ErrScopeMismatch, URL: owns[i], Cures: []Cure{{Kind: CureOwnScope, Scope: other.Scope}},
+					Reason: ErrScopeMismatch, URL: owns[i],
 					Detail: "it overlaps " + theirs + ", which exclusive scope " + other.Scope + " owns; choose a prefix beside it",
 				}
 			}

@@ -505,6 +505,10 @@ func TestExclusiveRefusals(t *testing.T) {
 			_, err = e.guard(nil).MakeExclusive(ctx, "other", guard.ExclusiveOptions{Issuer: estateID, Owns: []string{owns}})
 			e.is(err, guard.ErrScopeMismatch)
 		}
+		for _, owns := range []string{"s3://mem//out/", "s3://mem/x/../out", "s3://mem/.s3fence/", "out"} {
+			_, err = e.guard(nil).MakeExclusive(ctx, "other", guard.ExclusiveOptions{Issuer: estateID, Owns: []string{owns}})
+			e.is(err, guard.ErrInvalid)
+		}
 		if e.store.Puts != puts {
 			e.Fatal("a refused write or a dry run has swapped the fence")
 		}

@@ -73,7 +73,7 @@ func (h *holder) quietWait(f *ExclusiveScope) *Waiting {
 	until := f.Quiet.Add(time.Second)
 	return &Waiting{
 		Key: h.key, URL: h.url, Until: until, For: until.Sub(f.Date),
-		Why: "requests of " + f.WaitsFor + " may still be on their way in scope " + h.scope,
+		Why: "in scope " + h.scope + ", requests of " + f.WaitsFor + " may still be on their way",
 	}
 }
 

@@ -73,6 +73,10 @@ func (r *Refusal) Error() string {
 			r.Reason.Error(), r.URL, r.Offered.Fence(), r.Offered.Scope, r.Held.Fence(), r.Held.Scope)
 	case r.Reason == ErrFenceLost && r.Held != nil:
 		fmt.Fprintf(&b, "%s for %s, which last held token %s (scope %s)", r.Reason.Error(), r.URL, r.Held.Fence(), r.Held.Scope)
+	case r.Reason == ErrLeaseHeld && !r.PossibleFrom.IsZero():
+		fmt.Fprintf(&b, "too early for %s", r.URL)
+	case r.Reason == ErrMalformedToken && r.Err != nil && r.Detail != "":
+		fmt.Fprintf(&b, "wrong kind of token for %s", r.URL)
 	case r.Reason == ErrUnfenced:
 		fmt.Fprintf(&b, "object %s is not fenced", r.URL)
 	default:

@@ -39,7 +39,8 @@ type ExclusiveOptions struct {
 	Owns []string
 	// Confirm is called before a shared scope that has issued tokens is converted. It returns nil
 	// if all writers of the scope have been stopped for good: their creates have no time limit,
-	// so nothing can fence them. Default: such a scope is refused as [guard.ErrInvalid].
+	// so nothing can fence them. They must also have used the Guard's root, or their tokens stay
+	// valid. Default: such a scope is refused as [guard.ErrInvalid].
 	Confirm func(context.Context) error
 	// Guard returns a Guard for an owned prefix in another bucket, with the same root. Default:
 	// such a prefix is [guard.ErrInvalid].
@@ -110,6 +111,12 @@ func InitExclusive(ctx context.Context, g *guard.Guard, iss ExclusiveIssuer, sco
 	if made.Number > 0 {
 		s := sweep{iss: iss, scope: scope, issuer: made.Issuer, places: places}
 		r.Tombstones, err = s.run(ctx, cmp.Or(o.Owner, "init"))
+		if w, ok := errors.AsType[*guard.WaitError](err); ok {
+			err = w.Err // its message says that nothing was written
+		}
+		if err != nil {
+			err = fmt.Errorf("scope %s is exclusive now, but tombstones may remain, which other readers see as data; repeat this to remove them: %w", scope, err)
+		}
 	}
 	return r, err
 }

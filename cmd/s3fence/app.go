@@ -226,6 +226,7 @@ func (a *app) start(c *cobra.Command) error {
 	if err := a.checkSettings(); err != nil {
 		return err
 	}
+	a.warnOfCarriageReturns(c)
 	a.joinRun()
 	a.ran = true
 	if readsOnly(c) {

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"strconv"
+	"strings"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer"
@@ -247,7 +249,9 @@ var aboutWalk = []string{"include", "exclude", "exclude-from", "follow-symlinks"
 
 // gatewayHint formats a cure for a gateway's client. It is never a command: the client must
 // not see the arguments of this process.
-func gatewayHint(c guard.Cure) string { return withFlags(c.String(), remedies[c.Kind].flags) }
+func gatewayHint(c guard.Cure) string {
+	return withFlags(c.String(), strings.Replace(remedies[c.Kind].flags, "--scope SCOPE", "--scope "+cmp.Or(c.Scope, "SCOPE"), 1))
+}
 
 // A curable error has a cure that only the command that encountered it knows.
 type curable struct {

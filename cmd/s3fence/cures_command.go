@@ -43,8 +43,8 @@ func (h here) hint(c guard.Cure) (line, then string) {
 		return "", "" // it would bypass the lease
 	case c.Kind == guard.CureFreshToken && (h.name() == "serve" || h.name() == "run" && h.writer() == byToken):
 		return "", "" // a deposed owner's programs would get it
-	case c.Kind == guard.CureOwnScope && h.name() == "init":
-		return "", "" // the error names the cure for an overlap
+	case c.Kind == guard.CureOwnPrefix && h.name() == "mv":
+		return withFlags(words, "to leave a source outside the scope where it is, use cp"), ""
 	case c.Kind == cureStartAnew:
 		return withFlags(words, quoted(c.URL)), ""
 	case args != nil:

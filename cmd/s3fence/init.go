@@ -103,6 +103,11 @@ func (a *app) init(ctx context.Context, urls []string, f initFlags) error {
 			return err
 		}
 	}
+	for _, u := range urls {
+		if _, prefix, _ := parseURL(u); prefix != "" && len(f.owns) > 0 && !slices.Contains(f.owns, u) {
+			a.log.WarnContext(ctx, "this URL is only proven; for the scope to own it, give it its own --exclusive", "url", u)
+		}
+	}
 	if f.how.Quick && len(f.owns) > 0 {
 		return usagef("--quick and --exclusive are mutually exclusive: an exclusive scope needs the proof of time limits")
 	}

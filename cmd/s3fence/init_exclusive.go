@@ -75,8 +75,8 @@ func (a *app) initExclusive(ctx context.Context, iss scopeMaker, f initFlags, j 
 			return a.openGuard(ctx, bucket)
 		},
 		Confirm: func(ctx context.Context) error {
-			if f.yes {
-				return nil
+			if err := a.sameRoot(ctx, f.owns[0], j.Scope); err != nil || f.yes {
+				return err
 			}
 			return a.confirm(ctx, "scope "+j.Scope+" is shared and in use. Converting it can't be undone, and is safe only if all its writers are stopped.\n",
 				"scope "+j.Scope+" is shared and in use; stop all its writers, then convert it with --yes")
@@ -109,6 +109,24 @@ func (a *app) initExclusive(ctx context.Context, iss scopeMaker, f initFlags, j 
 		text += "\n" + nextOwnerWaits(j.Quiet)
 	}
 	return text, nil
+}
+
+// sameRoot refuses to convert a scope under a default root that nothing shows to be its own. Its
+// old tokens are refused only at the fence that their writers read.
+func (a *app) sameRoot(ctx context.Context, owned, scope string) error {
+	bucket, _, err := parseURL(owned)
+	if root, _ := a.setting("root"); err != nil || root != "" {
+		return err
+	}
+	g, err := a.openGuard(ctx, bucket)
+	if err != nil {
+		return err
+	}
+	if claim, err := g.Claimed(ctx, scope); err != nil || claim != nil {
+		return err
+	}
+	return usagef("scope %s is shared and in use, but has no fence under %s, so nothing was changed: give the --root that its writers use, or their tokens stay valid; if they use none, that is --root s3://%s",
+		scope, g.Home(), bucket)
 }
 
 func nextOwnerWaits(until time.Time) string {

@@ -130,6 +130,9 @@ func (a *app) policy(url string, p policyFlags) error {
 		j.Documents[d.Name] = d
 	}
 	if !a.quiet && !a.json {
+		if len(p.exclusive) == 0 {
+			notes = append(notes, "these policies allow no deletes, which an exclusive scope needs: name its prefixes with --exclusive")
+		}
 		for _, n := range notes {
 			fmt.Fprintf(a.stderr, "s3fence: note: %s\n", n)
 			if n == policy.NoteNoTable {

@@ -107,7 +107,12 @@ func (a *app) claimScope(ctx context.Context, o *tenure, f runFlags) (err error)
 		return err
 	}
 	if o.bucket == "" && f.guard.on && len(f.guard.buckets) == 0 {
-		return usagef("--guard-s3 needs --guard-bucket s3://BUCKET/PREFIX, or --root s3://BUCKET: what may the command write?")
+		if o.token.IsZero() && a.local == nil { // a mistyped scope, or the wrong issuer, is the likelier cause
+			if _, _, err := a.issuing.opened.Peek(ctx, o.scope); err != nil {
+				return err
+			}
+		}
+		return usagef("scope %s is not exclusive, so --guard-s3 needs --guard-bucket s3://BUCKET/PREFIX, or --root s3://BUCKET: what may the command write?", o.scope)
 	}
 	var claimed func(context.Context, string) (*guard.Record, error)
 	if o.bucket != "" {
@@ -125,6 +130,10 @@ func (a *app) claimScope(ctx context.Context, o *tenure, f runFlags) (err error)
 			o.owns = fence.Owns
 			return fence.Claim(), nil
 		}
+	}
+	if a.home() != "" && a.home() != o.guard.Home() { // before the issuer looks for its profile under a wrong root
+		_, err := claimed(ctx, o.scope)
+		return err
 	}
 	acquire := issueFunc(func(ctx context.Context, scope string) (guard.Token, error) {
 		leases, err := a.openLeases(ctx)

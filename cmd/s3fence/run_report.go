@@ -85,7 +85,7 @@ func (a *app) reportGuarded(ctx context.Context, e *runEndpoint, f guardFlags, s
 	return nil
 }
 
-const whichEndpoint = "did it use another endpoint or another S3 client? See AWS_ENDPOINT_URL_S3 and S3FENCE_ENDPOINT in its environment"
+const whichEndpoint = "did the command use another endpoint or another S3 client? See AWS_ENDPOINT_URL_S3 and S3FENCE_ENDPOINT in its environment"
 
 // note prints a line of the report. Standard output is the command's.
 func (a *app) note(format string, args ...any) {

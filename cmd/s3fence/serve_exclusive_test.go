@@ -200,7 +200,7 @@ func TestOldBuildCannotWrite(t *testing.T) {
 		if code, out := oldSays("put", "--token", before, src, bucket+"/converted/k"); code != 0 {
 			t.Fatalf("it can't write in a shared scope either: %s", out)
 		}
-		s3fenceSays(t, env, "init", "--scope", "converted", "--yes", "--exclusive", bucket+"/converted/")
+		s3fenceSays(t, env, "init", "--scope", "converted", "--yes", "--root", bucket, "--exclusive", bucket+"/converted/")
 		s3fenceSays(t, env, "init", "--scope", "new", "--exclusive", bucket+"/new/")
 		s3fenceSays(t, env, "put", "--scope", "new", src, bucket+"/new/k")
 		listed := s3fenceSays(t, env, "ls", "-r", "--all", bucket)

@@ -114,6 +114,15 @@ func (a *app) checkSettings() error {
 	return nil
 }
 
+// warnOfCarriageReturns names the URLs that a script from Windows has changed. Keys stay exact.
+func (a *app) warnOfCarriageReturns(c *cobra.Command) {
+	for _, arg := range c.Flags().Args() {
+		if strings.HasPrefix(arg, "s3://") && strings.HasSuffix(arg, "\r") {
+			a.log.WarnContext(c.Context(), "the URL ends in a carriage return, which is part of its key; if that is not meant, save the script with Unix line ends", "url", arg)
+		}
+	}
+}
+
 // readsOnly reports whether a command works only on what the store already has.
 func readsOnly(c *cobra.Command) bool {
 	switch strings.TrimPrefix(c.CommandPath(), "s3fence ") {

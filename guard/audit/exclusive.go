@@ -3,6 +3,7 @@ package audit
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"strings"
 
@@ -64,4 +65,43 @@ func (a *auditor) ownerOf(ctx context.Context) (string, error) {
 		}
 	}
 	return "", nil
+}
+
+// wentBack reports an exclusive fence that is below a number in the objects. Every writer claims
+// there, so an older fence was restored.
+func (a *auditor) wentBack(ctx context.Context, name string, s *scopeState) error {
+	below := func(f *guard.ExclusiveScope) bool {
+		return f != nil && f.Issuer == s.highest.Issuer && f.Number < s.highest.Number
+	}
+	if !below(s.exclusive) {
+		return nil
+	}
+	s.asked = false // an owner may have begun since it was read
+	f, err := a.exclusive(ctx, name)
+	if err != nil || !below(f) {
+		return err
+	}
+	return a.found(Finding{
+		Kind: AboveFence, Severity: Violation, Key: s.key, VersionID: s.highestVer, Record: &s.highest, Other: f.Claim(),
+		Detail: fmt.Sprintf("token %s has written, but the fence of exclusive scope %s is at %d: an older one was restored; token reconcile --scan rebuilds it", s.highest.Fence(), name, f.Number),
+	})
+}
+
+// stray reports a current object that does not belong under the prefix of an exclusive scope.
+func (a *auditor) stray(ctx context.Context, f *fenced) (reported bool, err error) {
+	var t Finding
+	switch r := f.record; {
+	case f.exclusive && r.State == guard.Deleted:
+		t = a.about(f.version, Tombstone, Warning, "it is from before scope %s was converted, and other readers see it as data; repeat init --exclusive to remove it", r.Scope)
+	case f.exclusive:
+		return false, nil
+	default:
+		owner, err := a.ownerOf(ctx)
+		if err != nil || owner == "" || owner == r.Scope {
+			return false, err
+		}
+		t = a.about(f.version, MixedScope, Warning, "it belongs to scope %s, so exclusive scope %s, which owns the key, can neither replace nor delete it", r.Scope, owner)
+	}
+	t.Record = &f.record
+	return true, a.found(t)
 }

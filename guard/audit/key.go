@@ -120,7 +120,7 @@ func (a *auditor) version(ctx context.Context, e entry) error {
 		return err
 	}
 	if newest {
-		if err := a.newest(f); err != nil {
+		if err := a.newest(ctx, f); err != nil {
 			return err
 		}
 		if err := guard.CheckLedger(e.recent, r); err != nil {
@@ -136,15 +136,15 @@ func (a *auditor) version(ctx context.Context, e entry) error {
 }
 
 // newest reports the findings that only apply to the current object.
-func (a *auditor) newest(f *fenced) error {
+func (a *auditor) newest(ctx context.Context, f *fenced) error {
 	k, r := a.key, f.record
 	if name, ok := strings.CutPrefix(k.own, "scopes/"); ok && guard.ScopeFenceKey("", r.Scope) != guard.OwnPrefix+"scopes/"+name {
 		t := a.about(f.version, MixedScope, Violation, "it should be the fence of another scope, but belongs to scope %s", r.Scope)
 		t.Record = &r
 		return a.found(t)
 	}
-	if r.State != guard.Deleted {
-		return nil
+	if reported, err := a.stray(ctx, f); reported || err != nil || r.State != guard.Deleted {
+		return err
 	}
 	t := a.about(f.version, Tombstone, Info, "deleted with token %s (scope %s)", r.Fence(), r.Scope)
 	t.Record = &r

@@ -94,7 +94,13 @@ func (a *auditor) fences(ctx context.Context) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(a.scopes)) {
 		s := a.scopes[name]
-		if s.key == "" || s.broken || s.exclusive != nil { // there every writer claims
+		if s.key == "" || s.broken {
+			continue
+		}
+		if s.exclusive != nil {
+			if err := a.wentBack(ctx, name, s); err != nil {
+				return err
+			}
 			continue
 		}
 		claim, err := a.o.Fence(ctx, name)

@@ -88,7 +88,7 @@ func TestFaults(t *testing.T) {
 		{"case 11: 304 once", `PUT key=k status=304`, "written", nil, 2, 1},
 		{"case 9: 500 to every look", `HEAD key=k times=all status=500`, "", nil, 0, 0},
 		{"case 9: 403 to the look", `HEAD key=k times=all status=403`, "", guard.ErrDenied, 0, 0},
-		{"case 14: 501", `PUT key=k status=501`, "", guard.ErrStoreUnsafe, 1, 0},
+		{"case 14: 501", `PUT key=k times=all status=501`, "", guard.ErrStoreUnsafe, 1, 0},
 		{"500 for ever", `PUT key=k times=all status=500`, "", guard.ErrOutcomeUnknown, 10, 0},
 		{"case 6: 200 with an error", `PUT key=k times=all error-in-200`, "", guard.ErrOutcomeUnknown, 10, 0},
 	} {
@@ -117,8 +117,12 @@ func TestFaults(t *testing.T) {
 					case tt.outcome == guard.AlreadyApplied && (err != nil || res.Outcome != guard.AlreadyApplied):
 						t.Errorf("got %q, %v", res.Outcome, err)
 					}
-					if sent, applied := count(proxy, http.MethodPut); sent != tt.puts || applied != tt.applied {
-						t.Errorf("%d PUTs sent and %d applied, want %d and %d", sent, applied, tt.puts, tt.applied)
+					puts := tt.puts
+					if there && errors.Is(err, guard.ErrUnsupported) {
+						puts++ // once more without its time limit, which the store may lack, but with its condition
+					}
+					if sent, applied := count(proxy, http.MethodPut); sent != puts || applied != tt.applied {
+						t.Errorf("%d PUTs sent and %d applied, want %d and %d", sent, applied, puts, tt.applied)
 					}
 					asked, _ := count(proxy, http.MethodGet) // why the HEAD was refused
 					if got := about(proxy, "k"); got-asked != res.Requests || asked > 1 {

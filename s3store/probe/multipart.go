@@ -204,8 +204,10 @@ func (p *probe) copySource(ctx context.Context) (finding, error) {
 		return found(Pass, "%s", words(err)), nil
 	case denied(err):
 		return found(Skipped, "not allowed to copy: %s", words(err)), nil
-	case a == none, a == failed:
+	case ctx.Err() != nil:
 		return finding{}, err
+	case a == none, a == failed: // the limit is the safe guess, and must not cost the verdict
+		return limited(LimitCopySource, "no usable answer (%s); the source is observed after each part instead", words(err)), nil
 	}
 	return found(Warn, "answered %s: large objects can't be adopted or copied inside the store", words(err)), nil
 }

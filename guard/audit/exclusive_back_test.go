@@ -1,0 +1,31 @@
+package audit_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/audit"
+	"github.com/s3fence/s3fence/guard/internal/mems3"
+)
+
+// A fence below the objects was restored, unless an owner has begun during the audit.
+func TestExclusiveFenceWentBack(t *testing.T) {
+	for later, want := range map[int64]int64{1: 1, 2: 0} {
+		m := mems3.New()
+		r := guard.Record{Issuer: guard.IssuerID{1}, Scope: "s", Number: 2, Sequence: 1, State: guard.Live}
+		m.Overwrite("out/k", "x", map[string]string{guard.RecordKey: r.String()})
+		number := int64(1)
+		sum, err := audit.Run(t.Context(), m, &audit.Options{
+			Fence: func(context.Context, string) (*guard.Record, error) { return &r, nil },
+			Exclusive: func(context.Context, string) (*guard.ExclusiveScope, error) {
+				f := &guard.ExclusiveScope{Scope: "s", Issuer: r.Issuer, Number: number, Owns: []string{m.URL("out/")}}
+				number = later
+				return f, nil
+			},
+		}, nil)
+		if err != nil || int64(sum.Violations) != want {
+			t.Errorf("the fence is at %d in the end: %+v, %v", later, sum, err)
+		}
+	}
+}
