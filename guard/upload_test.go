@@ -326,7 +326,7 @@ func TestUploadGrows(t *testing.T) {
 		t.Skip("left out: moves 10 GB through memory")
 	}
 	s := &counting{Store: mems3.New()}
-	const size = 901*guard.MinPart + 20*mib
+	const size = 903 * 6 * mib // the salted parts have 5 to 6 MiB
 	res, err := newGuard(s).PutStream(t.Context(), token(t, 5), "k", io.LimitReader(zeros{}, size), &guard.PutOptions{PartSize: guard.MinPart})
 	if err != nil || res.Bytes != size {
 		t.Fatalf("%+v, %v", res, err)
@@ -334,11 +334,11 @@ func TestUploadGrows(t *testing.T) {
 	var total int64
 	for n, p := range s.parts {
 		total += p
-		if last := n == len(s.parts)-1; !last && p < guard.MinPart || n >= 900 && !last && p != 2*guard.MinPart {
+		if last := n == len(s.parts)-1; !last && p < guard.MinPart || n >= 900 && !last && p != 2*s.parts[0] {
 			t.Errorf("part %d has %d bytes", n+1, p)
 		}
 	}
-	if n := len(s.parts); total != size || n < 902 || n > 904 { // by the salt of the first
+	if n := len(s.parts); total != size || n < 902 {
 		t.Errorf("%d bytes in %d parts", total, len(s.parts))
 	}
 }

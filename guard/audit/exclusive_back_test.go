@@ -23,7 +23,7 @@ func TestExclusiveFenceWentBack(t *testing.T) {
 				number = later
 				return f, nil
 			},
-		}, nil)
+		}, func(audit.Finding) error { return nil })
 		if err != nil || int64(sum.Violations) != want {
 			t.Errorf("the fence is at %d in the end: %+v, %v", later, sum, err)
 		}
