@@ -133,7 +133,7 @@ func (a *app) run(ctx context.Context, args []string, f runFlags) error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(own.dir)
+	defer func() { _ = os.RemoveAll(own.dir) }()
 	// Before taking the lease, so that a wrong name doesn't use up a number.
 	path, err := exec.LookPath(args[0])
 	if err != nil {

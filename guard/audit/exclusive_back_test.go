@@ -24,7 +24,7 @@ func TestExclusiveFenceWentBack(t *testing.T) {
 				return f, nil
 			},
 		}, func(audit.Finding) error { return nil })
-		if err != nil || int64(sum.Violations) != want {
+		if err != nil || sum.Violations != want {
 			t.Errorf("the fence is at %d in the end: %+v, %v", later, sum, err)
 		}
 	}
