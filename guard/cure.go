@@ -237,7 +237,7 @@ var cureWords = map[CureKind]string{
 	CureDropLease:  "when nobody holds it, remove the fields whose names start with lease from the counter of scope {scope}",
 
 	CureMakeExclusive: "make scope {scope} exclusive; repeating that finishes an interrupted attempt",
-	CureOwnPrefix:     "check the key; only if scope {scope} should own its folder for good, add that",
+	CureOwnPrefix:     "write under a prefix that scope {scope} owns; only if it should own this folder too, for good, add it",
 	CureScopeRoot:     "use the scope's own root, {root}",
 	CureRebuildFence:  "rebuild the fence of scope {scope}; its next owner then waits for up to three minutes",
 	CureWaitQuiet:     "wait until {until}",

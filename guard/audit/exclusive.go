@@ -83,7 +83,7 @@ func (a *auditor) wentBack(ctx context.Context, name string, s *scopeState) erro
 	}
 	return a.found(Finding{
 		Kind: AboveFence, Severity: Violation, Key: s.key, VersionID: s.highestVer, Record: &s.highest, Other: f.Claim(),
-		Detail: fmt.Sprintf("token %s has written, but the fence of exclusive scope %s is at %d: an older one was restored; token reconcile --scan rebuilds it", s.highest.Fence(), name, f.Number),
+		Detail: fmt.Sprintf("token %s has written, but the fence of exclusive scope %s is at %d: an older one was restored; reconciling the scope with its objects rebuilds it", s.highest.Fence(), name, f.Number),
 	})
 }
 
@@ -92,7 +92,7 @@ func (a *auditor) stray(ctx context.Context, f *fenced) (reported bool, err erro
 	var t Finding
 	switch r := f.record; {
 	case f.exclusive && r.State == guard.Deleted:
-		t = a.about(f.version, Tombstone, Warning, "it is from before scope %s was converted, and other readers see it as data; repeat init --exclusive to remove it", r.Scope)
+		t = a.about(f.version, Tombstone, Warning, "it is from before scope %s was converted, and other readers see it as data; repeat the conversion to remove it", r.Scope)
 	case f.exclusive:
 		return false, nil
 	default:
