@@ -603,3 +603,32 @@ func TestExclusiveTokenText(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// After a wait for its own attempt, a write decides by what is there then.
+func TestExclusiveLooksAgainAfterItsWait(t *testing.T) {
+	for _, noWait := range []bool{false, true} {
+		inEstate(t, func(e *estate) {
+			slow := &delayer{Store: e.store, key: "out/k"}
+			s := e.session(guard.New(slow, &guard.Options{MaxAttempts: 1, NoWait: noWait}), 1)
+			if r := new(guard.Refusal); !errors.As(e.put(s, "out/k", "late"), &r) || time.Until(r.SettledFrom) != 165*time.Second {
+				e.Fatalf("%+v", r)
+			}
+			if noWait {
+				e.is(e.delete(s, "out/k"), guard.ErrLeaseHeld)
+				return
+			}
+			go func() { time.Sleep(time.Second); _ = slow.held[0]() }()
+			e.is(e.delete(s, "out/k"), nil)
+			e.holds("out/k", "absent")
+		})
+	}
+}
+
+func TestExclusiveExpectsAbsentInAVersionedBucket(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		e.store.Bucket.Versioning = guard.VersioningOn
+		if res, err := e.guard(nil).Put(e.Context(), e.token(1), "out/k", guard.Bytes(nil), &guard.PutOptions{ExpectAbsent: true}); err != nil || res.Requests != 1 {
+			e.Fatal(res, err)
+		}
+	})
+}
