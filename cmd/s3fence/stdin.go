@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -78,7 +80,9 @@ type commandSource struct {
 	cancel context.CancelFunc
 	out    io.ReadCloser
 	err    error
-	ended  bool
+	// wait may be called by Close and by an abandoned Read at once. A second cmd.Wait would hang.
+	wait    func() error
+	started atomic.Bool
 }
 
 // commandGrace is how long a command may take to end after it was signalled.
@@ -99,7 +103,7 @@ func (a *app) fromCommand(ctx context.Context, argv []string) (source, error) {
 		cancel()
 		return source{}, fmt.Errorf("run the command: %w", cmd.Err)
 	}
-	c := &commandSource{cmd: cmd, name: cmd.Path, done: ctx.Done(), cancel: cancel}
+	c := &commandSource{cmd: cmd, name: cmd.Path, done: ctx.Done(), cancel: cancel, wait: sync.OnceValue(cmd.Wait)}
 	viaShell(cmd)
 	cmd.Stdin, cmd.Stderr = a.stdin, a.stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
@@ -114,8 +118,9 @@ func (c *commandSource) Read(p []byte) (int, error) {
 			c.err = c.cmd.Start()
 		}
 		if c.err != nil {
-			c.ended, c.err = true, fmt.Errorf("run the command: %w", c.err)
+			c.err = fmt.Errorf("run the command: %w", c.err)
 		}
+		c.started.Store(c.err == nil)
 	}
 	if c.err != nil {
 		return 0, c.err
@@ -124,8 +129,8 @@ func (c *commandSource) Read(p []byte) (int, error) {
 	if err != io.EOF {
 		return n, err
 	}
-	c.ended, c.err = true, io.EOF
-	if err := c.cmd.Wait(); err != nil {
+	c.err = io.EOF
+	if err := c.wait(); err != nil {
 		c.err = fmt.Errorf("%s failed (%w), so its output is not written", c.name, err)
 		// Ctrl-C reaches the command too, which may end before we notice ours.
 		select {
@@ -140,8 +145,8 @@ func (c *commandSource) Read(p []byte) (int, error) {
 // Close ends the command if it is still running.
 func (c *commandSource) Close() error {
 	c.cancel()
-	if c.out != nil && !c.ended {
-		_ = c.cmd.Wait() // it fails because we ended it
+	if c.started.Load() {
+		_ = c.wait() // it fails if we ended it
 	}
 	return nil
 }
