@@ -195,7 +195,7 @@ func TestAdviceOnTables(t *testing.T) {
 	}
 	table = ours
 	a := &app{stderr: io.Discard, log: slog.New(slog.DiscardHandler), getenv: func(string) string { return "" }}
-	a.command()
+	newRootCommand(a)
 	if err := a.flags.Set("dynamodb-endpoint-url", s.URL); err != nil {
 		t.Fatal(err)
 	}

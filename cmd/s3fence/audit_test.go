@@ -161,7 +161,7 @@ type auditResult struct {
 }
 
 // runAudit runs the command in a separate process.
-func runAudit(t *testing.T, env map[string]string, args ...string) auditResult {
+func auditWith(t *testing.T, env map[string]string, args ...string) auditResult {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), exe, append([]string{"audit", "--json"}, args...)...)
 	cmd.Env = append(os.Environ(), "S3FENCE_LOCAL=")
@@ -262,7 +262,7 @@ func TestAuditMinIO(t *testing.T) {
 			if heads { // the last run aborts the uploads
 				args = append(args, "--abort-uploads", "--older-than", "0")
 			}
-			r := runAudit(t, env, args...)
+			r := auditWith(t, env, args...)
 			t.Logf("%d objects, %s: %.0f objects a second (%.1f s), at most %.1f MiB", n, how, r.Rate, r.Seconds, float64(r.rss)/1024)
 			if r.exit != 1 || r.Outcome != "violations" || !r.Complete || !r.All || r.Objects != int64(n) || r.Versions != int64(n+2) || (r.Heads > 0) != heads {
 				t.Errorf("exit %d: %+v", r.exit, r.auditJSON)

@@ -12,7 +12,7 @@ import (
 	"github.com/s3fence/s3fence/transfer"
 )
 
-func (a *app) adoptCommand() *cobra.Command {
+func newAdoptCommand(a *app) *cobra.Command {
 	var o guard.AdoptOptions
 	var m manyFlags
 	var source string
@@ -79,14 +79,14 @@ object is adopted, sync --delete may delete it.`,
 		if err := a.fromRun(c, &o.Sequence); err != nil {
 			return err
 		}
-		return a.runVerb(c.Context(), verb{
+		return runVerb(c.Context(), a, verb{
 			op: "adopt", doing: "adopting", dryRun: o.DryRun, opts: guard.PutOptions{SSE: o.SSE, SSEKMSKeyID: o.SSEKMSKeyID},
 			write: func(ctx context.Context, g *guard.Guard, tok guard.Token, key string) (guard.Result, error) {
 				return g.Adopt(ctx, tok, key, &o)
 			},
 			keys: func(ctx context.Context, g *guard.Guard, key string) iter.Seq2[string, error] {
 				if source != "" {
-					return atLeastOne("adopt --source", source, a.sourceKeys(ctx, source, walk, key))
+					return atLeastOne("adopt --source", source, sourceKeys(ctx, a, source, walk, key))
 				}
 				// Tombstones of another counter and reverted ones are adopted too.
 				w := guard.WalkOptions{Concurrency: m.concurrency, Tombstones: o.Recover || o.From != guard.IssuerID{}}
@@ -99,7 +99,7 @@ object is adopted, sync --delete may delete it.`,
 }
 
 // sourceKeys yields the keys that an upload of dir to prefix would write.
-func (a *app) sourceKeys(ctx context.Context, dir string, w transfer.Walk, prefix string) iter.Seq2[string, error] {
+func sourceKeys(ctx context.Context, a *app, dir string, w transfer.Walk, prefix string) iter.Seq2[string, error] {
 	prefix = slashed(prefix)
 	return func(yield func(string, error) bool) {
 		for e, err := range transfer.Dir(dir).Files(ctx, w) {

@@ -67,7 +67,7 @@ type auditFlags struct {
 	concurrency, maxKeys int
 }
 
-func (a *app) auditCommand() *cobra.Command {
+func newAuditCommand(a *app) *cobra.Command {
 	var o auditFlags
 	c := &cobra.Command{
 		Use:   "audit URL",
@@ -117,14 +117,14 @@ S3 does not say who started an upload: every upload under URL that is older than
 	f.IntVar(&o.concurrency, "concurrency", 32, "how many objects to request at once")
 	f.BoolVar(&o.newest, "no-versions", false, "check only the newest versions")
 	f.BoolVar(&o.all, "all", false, "also print notes: tombstones, older unfenced versions, writes without a claim")
-	c.RunE = func(c *cobra.Command, args []string) error { return a.audit(c.Context(), args[0], o) }
+	c.RunE = func(c *cobra.Command, args []string) error { return runAudit(c.Context(), a, args[0], o) }
 	return c
 }
 
 // errViolation ends an audit that found a violation.
 var errViolation = errors.New("violation")
 
-func (a *app) audit(ctx context.Context, url string, o auditFlags) (err error) {
+func runAudit(ctx context.Context, a *app, url string, o auditFlags) (err error) {
 	if err := cmp.Or(checkConcurrency(o.concurrency), notURL(o.html), notURL(o.from)); err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func (a *app) audit(ctx context.Context, url string, o auditFlags) (err error) {
 	if err != nil {
 		return err
 	}
-	from, closeFrom, err := a.auditFrom(o.from, bucket)
+	from, closeFrom, err := auditFrom(a, o.from, bucket)
 	if err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ func (a *app) audit(ctx context.Context, url string, o auditFlags) (err error) {
 		Progress: func(n, _ int64) { bar.at(n) },
 	}
 	opts.Exclusive = func(ctx context.Context, scope string) (*guard.ExclusiveScope, error) {
-		return a.auditFence(ctx, g, scope, counter != nil)
+		return auditFence(ctx, a, g, scope, counter != nil)
 	}
 	if page != nil {
 		opts.History = page.Add
@@ -216,7 +216,7 @@ func (a *app) audit(ctx context.Context, url string, o auditFlags) (err error) {
 
 // auditFence reads the fence of a scope if it is exclusive: where its counter says, or without
 // one under the root.
-func (a *app) auditFence(ctx context.Context, g *guard.Guard, scope string, hasIssuer bool) (*guard.ExclusiveScope, error) {
+func auditFence(ctx context.Context, a *app, g *guard.Guard, scope string, hasIssuer bool) (*guard.ExclusiveScope, error) {
 	if !hasIssuer {
 		return g.ExclusiveScope(ctx, "", scope)
 	}
@@ -236,7 +236,7 @@ func (a *app) auditFence(ctx context.Context, g *guard.Guard, scope string, hasI
 }
 
 // auditFrom opens the --from file.
-func (a *app) auditFrom(name, bucket string) (t *audit.Table, done func(), err error) {
+func auditFrom(a *app, name, bucket string) (t *audit.Table, done func(), err error) {
 	done = func() {}
 	in, what := a.stdin, "standard input"
 	switch name {

@@ -20,7 +20,7 @@ type claimShowJSON struct {
 	exclusiveFenceJSON
 }
 
-func (a *app) claimCommand() *cobra.Command {
+func newClaimCommand(a *app) *cobra.Command {
 	var o guard.ClaimOptions
 	var show bool
 	var wait waitFlags
@@ -67,23 +67,23 @@ With --show it prints who holds --scope and changes nothing.`,
 		if err := wait.start(a); err != nil {
 			return err
 		}
-		if err := a.claimHome(c.Context(), show, args); err != nil {
+		if err := claimHome(c.Context(), a, show, args); err != nil {
 			return err
 		}
-		bucket, err := a.claimBucket(args)
+		bucket, err := claimBucket(a, args)
 		if err != nil {
 			return err
 		}
 		if show {
-			return a.showClaim(c.Context(), bucket)
+			return showClaim(c.Context(), a, bucket)
 		}
-		return a.claim(c.Context(), bucket, &o)
+		return runClaim(c.Context(), a, bucket, &o)
 	}
 	return c
 }
 
 // claimHome finds the root of an exclusive scope.
-func (a *app) claimHome(ctx context.Context, show bool, urls []string) error {
+func claimHome(ctx context.Context, a *app, show bool, urls []string) error {
 	if !show {
 		return a.findHome(ctx)
 	}
@@ -99,7 +99,7 @@ func (a *app) claimHome(ctx context.Context, show bool, urls []string) error {
 }
 
 // claimBucket returns the bucket whose root to use.
-func (a *app) claimBucket(urls []string) (string, error) {
+func claimBucket(a *app, urls []string) (string, error) {
 	for _, u := range urls {
 		bucket, _, err := parseURL(u)
 		return bucket, err
@@ -111,7 +111,7 @@ func (a *app) claimBucket(urls []string) (string, error) {
 	return bucket, err
 }
 
-func (a *app) claim(ctx context.Context, bucket string, o *guard.ClaimOptions) error {
+func runClaim(ctx context.Context, a *app, bucket string, o *guard.ClaimOptions) error {
 	g, err := a.openGuard(ctx, bucket)
 	if err != nil {
 		return err
@@ -161,7 +161,7 @@ func (a *app) claim(ctx context.Context, bucket string, o *guard.ClaimOptions) e
 	return a.sayEnd(j, text, err)
 }
 
-func (a *app) showClaim(ctx context.Context, bucket string) error {
+func showClaim(ctx context.Context, a *app, bucket string) error {
 	scope, err := a.needScope()
 	if err != nil {
 		return err

@@ -19,8 +19,8 @@ type copyFlags struct {
 	move    bool
 }
 
-func (a *app) cpCommand() *cobra.Command {
-	return a.copyCommand(false, &cobra.Command{
+func newCpCommand(a *app) *cobra.Command {
+	return newCopyCommand(a, false, &cobra.Command{
 		Use:   "cp SRC DST",
 		Short: "Copy an object to another key under a fencing token, inside the store",
 		Long: `Cp writes the bytes, headers, metadata and tags of the object SRC to DST, as put
@@ -36,8 +36,8 @@ If DST ends in a slash or names only a bucket, the name of SRC is appended.`,
 	})
 }
 
-func (a *app) mvCommand() *cobra.Command {
-	return a.copyCommand(true, &cobra.Command{
+func newMvCommand(a *app) *cobra.Command {
+	return newCopyCommand(a, true, &cobra.Command{
 		Use:   "mv SRC DST",
 		Short: "Move an object to another key under a fencing token",
 		Long: `Mv is cp, followed by rm of SRC under the same token. SRC is deleted only if it is
@@ -49,7 +49,7 @@ Within a bucket, DST keeps the KMS key of SRC unless --sse is given.`,
 	})
 }
 
-func (a *app) copyCommand(move bool, c *cobra.Command) *cobra.Command {
+func newCopyCommand(a *app, move bool, c *cobra.Command) *cobra.Command {
 	o := copyFlags{move: move}
 	c.Args = nargs("SRC", "DST")
 	c.ValidArgsFunction = cobra.NoFileCompletions
@@ -75,7 +75,7 @@ func (a *app) copyCommand(move bool, c *cobra.Command) *cobra.Command {
 		if err := a.fromRun(c, &o.Sequence); err != nil {
 			return err
 		}
-		return a.copy(c.Context(), args[0], args[1], o)
+		return runCopy(c.Context(), a, args[0], args[1], o)
 	}
 	return c
 }
@@ -93,52 +93,55 @@ func notFile(src, dst string) error {
 	return usagef("neither %s nor %s is an object URL, s3://BUCKET/KEY", src, dst)
 }
 
-func (a *app) copy(ctx context.Context, src, dst string, o copyFlags) error {
+func runCopy(ctx context.Context, a *app, src, dst string, o copyFlags) error {
 	if o.version != "" && (!isURL(src) || !isURL(dst)) { // get would fetch the newest version
 		return usagef("--version-id needs two S3 URLs: copy the version to another key, and get that")
 	}
 	if err := notFile(src, dst); err != nil {
 		return err
 	}
-	fromBucket, fromKey, err := parseObject(src)
+	source, err := parseObject(src)
 	if err = cmp.Or(err, a.needLocalStore()); err != nil {
 		return err
 	}
-	if _, key, err := parseURL(dst); err == nil && (key == "" || strings.HasSuffix(dst, "/")) {
-		dst = strings.TrimSuffix(dst, "/") + "/" + fromKey[strings.LastIndexByte(fromKey, '/')+1:]
+	at, err := parseLocation(dst)
+	if err != nil {
+		return err
 	}
-	if src == dst {
+	if at.isFolder() {
+		at = at.withKey(at.key + source.key[strings.LastIndexByte(source.key, '/')+1:])
+	}
+	if src == at.url {
 		return usagef("%s and its copy are the same object", src)
 	}
-	bucket, toKey, err := parseObject(dst)
+	if err := at.checkObject(); err != nil {
+		return err
+	}
+	to, err := a.openWriter(ctx, at.bucket)
 	if err != nil {
 		return err
 	}
-	to, err := a.openWriter(ctx, bucket)
-	if err != nil {
-		return err
-	}
-	from, source := to, guard.CopyFrom{Key: fromKey, VersionID: o.version}
-	if fromBucket != bucket {
-		if from, err = a.openGuard(ctx, fromBucket); err != nil {
+	from, version := to, guard.CopyFrom{Key: source.key, VersionID: o.version}
+	if source.bucket != at.bucket {
+		if from, err = a.openGuard(ctx, source.bucket); err != nil {
 			return err
 		}
-		source.Store = from.Store()
+		version.Store = from.Store()
 	}
-	j := writeJSON{Op: "cp", URL: dst, Source: src, DryRun: o.DryRun}
-	info, statErr := from.Stat(ctx, fromKey)
+	j := writeJSON{Op: "cp", URL: at.url, Source: src, DryRun: o.DryRun}
+	info, statErr := from.Stat(ctx, source.key)
 	if o.move {
 		if j.Op = "mv"; statErr != nil {
 			return statErr
 		}
 	}
-	tok, fresh, err := a.owner(ctx, to, to.Store().URL(toKey), o.DryRun, func(scope string) error {
-		err := guard.CheckPut(scope, toKey, &o.PutOptions)
+	who, err := a.owner(ctx, to, at, o.DryRun, func(scope string) error {
+		err := guard.CheckPut(scope, at.key, &o.PutOptions)
 		switch _, given := a.givenToken(); {
 		case err != nil:
 			return err
 		case o.move:
-			return a.owned(ctx, to, scope, from.Store().URL(fromKey))
+			return a.owned(ctx, to, scope, from.Store().URL(source.key))
 		case !given && o.version == "" && errors.Is(statErr, guard.ErrNotFound):
 			return statErr // a mistyped source must not use up a number
 		}
@@ -146,23 +149,23 @@ func (a *app) copy(ctx context.Context, src, dst string, o copyFlags) error {
 	})
 	copying := o.CopyOptions
 	if err == nil && o.move {
-		if tok.Home() != "" { // the former owner may have written it during the wait
-			info, err = from.Stat(ctx, fromKey)
+		if who.tok.Home() != "" { // the former owner may have written it during the wait
+			info, err = from.Stat(ctx, source.key)
 		}
-		source.ETag = info.ETag
+		version.ETag = info.ETag
 		if o.SSE == "" && hasKMS(info) && from == to { // another bucket may be out of the key's reach
 			copying.SSE, copying.SSEKMSKeyID = info.SSE, info.SSEKMSKeyID
 		}
 	}
 	var res guard.Result
 	if err == nil && o.move { // check before copying that the source can be deleted
-		if _, derr := from.Delete(ctx, tok, fromKey, o.deletion(source.ETag, true)); refused(derr) {
+		if _, derr := from.Delete(ctx, who.tok, source.key, o.deletion(version.ETag, true)); refused(derr) {
 			err = derr
 		}
 	}
 	if err == nil {
-		res, err = to.Copy(ctx, tok, toKey, source, &copying)
-		err = a.interrupted(ctx, bucket, toKey, &res, err)
+		res, err = to.Copy(ctx, who.tok, at.key, version, &copying)
+		err = a.interrupted(ctx, at.bucket, at.key, &res, err)
 		if r, ok := errors.AsType[*guard.Refusal](err); ok && o.move { // under the destination's scope, the source would be refused
 			r.Cures = slices.DeleteFunc(r.Cures, func(c guard.Cure) bool { return c.Kind == guard.CureOwnScope })
 		}
@@ -170,23 +173,14 @@ func (a *app) copy(ctx context.Context, src, dst string, o copyFlags) error {
 	switch {
 	case err != nil:
 	case o.move && res.Outcome == guard.AlreadyApplied && !o.WriteID.IsZero():
-		if err = checkMoved(ctx, from, to, info, toKey); err != nil {
+		if err = checkMoved(ctx, from, to, info, at.key); err != nil {
 			res.Outcome = ""
 		}
 	case copying.SSE == "" && !o.DryRun && o.version == "":
-		a.warnEncryption(ctx, to, toKey, info)
+		warnEncryption(ctx, a, to, at.key, info)
 	}
-	j.fill(res, err)
-	text := ""
-	if err == nil {
-		text = describe(res, o.DryRun)
-	}
-	if fresh {
-		j.TokenText = tok.String()
-		text += "\ntoken " + tok.String()
-	}
-	if err = a.sayEnd(j, text, err); err != nil || !o.move {
+	if err = a.sayWrite(j, who, res, err); err != nil || !o.move {
 		return err
 	}
-	return a.removeMoved(ctx, from, tok, src, fromBucket, fromKey, source.ETag, o)
+	return removeMoved(ctx, a, from, who.tok, source, version.ETag, o)
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-func (a *app) demoCommand() *cobra.Command {
+func newDemoCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "demo [DST]",
 		Short: "Show what happens to a paused writer, with and without the guard",
@@ -41,7 +41,7 @@ counter in a temporary folder.`,
   # 3. on a server
   s3fence demo --endpoint-url http://127.0.0.1:9000 s3://bucket/demo`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(c *cobra.Command, args []string) error { return a.demo(c.Context(), args) },
+		RunE: func(c *cobra.Command, args []string) error { return runDemo(c.Context(), a, args) },
 	}
 }
 
@@ -90,7 +90,7 @@ func (s *demoStore) Head(ctx context.Context, key string, opts guard.HeadOptions
 }
 
 // removeDemo removes the demo's objects. If that is denied, it prints their location.
-func (a *app) removeDemo(ctx context.Context, s *demoStore, folder string) error {
+func removeDemo(ctx context.Context, a *app, s *demoStore, folder string) error {
 	err := prove.CleanUp(ctx, func(ctx context.Context) error {
 		var errs []error
 		for key := range s.written.Range {
@@ -109,7 +109,7 @@ func (a *app) removeDemo(ctx context.Context, s *demoStore, folder string) error
 	return nil
 }
 
-func (a *app) demo(ctx context.Context, args []string) (err error) {
+func runDemo(ctx context.Context, a *app, args []string) (err error) {
 	dir, err := os.MkdirTemp("", "s3fence-demo-*")
 	if err != nil {
 		return err
@@ -161,7 +161,7 @@ func (a *app) demo(ctx context.Context, args []string) (err error) {
 		if ctx.Err() != nil { // a write's outcome does not matter: the object is removed
 			err = ctx.Err()
 		}
-		err = errors.Join(err, a.removeDemo(ctx, now, folder))
+		err = errors.Join(err, removeDemo(ctx, a, now, folder))
 	}()
 	writing, stop := context.WithCancel(ctx)
 	late := make(chan error, 1)

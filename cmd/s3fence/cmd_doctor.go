@@ -19,7 +19,7 @@ import (
 	"github.com/s3fence/s3fence/s3store/probe"
 )
 
-func (a *app) doctorCommand() *cobra.Command {
+func newDoctorCommand(a *app) *cobra.Command {
 	var how probe.Options
 	var save, wide bool
 	c := &cobra.Command{
@@ -63,7 +63,9 @@ write only if the profile says that the store passed.`,
 	f.BoolVar(&wide, "wide", false, "print a table with the expected result of each property, and why it matters")
 	f.BoolVar(&save, "save", false, "keep the result as the store's profile")
 	leaveProbe(c, &how)
-	c.RunE = func(c *cobra.Command, args []string) error { return a.doctor(c.Context(), args[0], how, save, wide) }
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return runDoctor(c.Context(), a, args[0], how, save, wide)
+	}
 	return c
 }
 
@@ -77,12 +79,12 @@ func errFailedProof(url string, failed []string, more string) error {
 		Cures: []guard.Cure{{Kind: guard.CureOtherStore, URL: url}}}
 }
 
-func (a *app) doctor(ctx context.Context, target string, how probe.Options, save, wide bool) error {
+func runDoctor(ctx context.Context, a *app, target string, how probe.Options, save, wide bool) error {
 	if save { // where the writers of an exclusive --scope look for the profile
 		_ = a.findHome(ctx) // an issuer that fails here is reported when the number is taken
 	}
 	var checks []probe.Check
-	j, err := a.prove(ctx, target, how, save, func(c probe.Check) error {
+	j, err := proveStore(ctx, a, target, how, save, func(c probe.Check) error {
 		if checks = append(checks, c); a.json {
 			return a.answer(checkJSON{
 				"doctor-check", c.Property, c.Why, c.Wanted, c.Got, string(c.Verdict), c.Limit, c.Duration.Milliseconds(),
@@ -108,10 +110,10 @@ func (a *app) doctor(ctx context.Context, target string, how probe.Options, save
 
 const lineEvery = 15 * time.Second
 
-// prove tests the bucket of target and, with save, saves the profile. checked gets
+// proveStore tests the bucket of target and, with save, saves the profile. checked gets
 // each check when it is done. A store that fails is an error, after the profile was
 // saved.
-func (a *app) prove(ctx context.Context, target string, how probe.Options, save bool, checked func(probe.Check) error) (doctorJSON, error) {
+func proveStore(ctx context.Context, a *app, target string, how probe.Options, save bool, checked func(probe.Check) error) (doctorJSON, error) {
 	j := doctorJSON{Op: "doctor", URL: target, Quick: how.Quick, Probe: probe.Version}
 	bucket, prefix, err := parseURL(target)
 	if err != nil {

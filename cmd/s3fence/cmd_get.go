@@ -41,7 +41,7 @@ type getFlags struct {
 	dryRun bool
 }
 
-func (a *app) getCommand() *cobra.Command {
+func newGetCommand(a *app) *cobra.Command {
 	var p getFlags
 	var floor string
 	c := &cobra.Command{
@@ -101,12 +101,12 @@ get fails with not found.`,
 			return err
 		}
 		if p.recursive {
-			return a.getMany(c.Context(), args[0], args[1], p)
+			return getMany(c.Context(), a, args[0], args[1], p)
 		}
 		if f.Changed("concurrency") {
 			p.Concurrency = p.concurrency
 		}
-		return a.get(c.Context(), args[0], args[1], p.DownloadOptions)
+		return runGet(c.Context(), a, args[0], args[1], p.DownloadOptions)
 	}
 	return c
 }
@@ -165,17 +165,17 @@ func readRange(text string) (offset, size int64, last bool, err error) {
 }
 
 // catRange prints a byte range. Without a size, it reads to the end.
-func (a *app) catRange(ctx context.Context, url, text string, floor guard.Floor) error {
+func catRange(ctx context.Context, a *app, url, text string, floor guard.Floor) error {
 	offset, size, last, err := readRange(text)
 	if err != nil {
 		return err
 	}
-	g, key, err := a.openObject(ctx, url)
+	g, at, err := a.openObject(ctx, url)
 	if err != nil {
 		return err
 	}
 	if last { // a suffix range needs the object's size
-		info, err := g.Stat(ctx, key)
+		info, err := g.Stat(ctx, at.key)
 		if err != nil {
 			return err
 		}
@@ -184,9 +184,9 @@ func (a *app) catRange(ctx context.Context, url, text string, floor guard.Floor)
 		}
 	}
 	if offset == 0 && size == 0 {
-		return a.cat(ctx, url, floor)
+		return runCat(ctx, a, url, floor)
 	}
-	info, body, err := g.Get(ctx, key, &guard.GetOptions{Floor: floor, Offset: offset, Size: size})
+	info, body, err := g.Get(ctx, at.key, &guard.GetOptions{Floor: floor, Offset: offset, Size: size})
 	if err != nil {
 		return err
 	}
@@ -199,7 +199,7 @@ func (a *app) catRange(ctx context.Context, url, text string, floor guard.Floor)
 	return nil
 }
 
-func (a *app) catCommand() *cobra.Command {
+func newCatCommand(a *app) *cobra.Command {
 	var floor, part string
 	c := &cobra.Command{
 		Use:   "cat URL",
@@ -226,9 +226,9 @@ With --range it writes only a byte range, which has no checksum.`,
 			return err
 		}
 		if c.Flags().Changed("range") {
-			return a.catRange(c.Context(), args[0], part, floor)
+			return catRange(c.Context(), a, args[0], part, floor)
 		}
-		return a.cat(c.Context(), args[0], floor)
+		return runCat(c.Context(), a, args[0], floor)
 	}
 	return c
 }
@@ -238,13 +238,13 @@ type writerFunc func([]byte) (int, error)
 // Write implements io.Writer.
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
-// cat prints only the bytes: a line of JSON after them would corrupt them.
-func (a *app) cat(ctx context.Context, url string, floor guard.Floor) error {
-	g, key, err := a.openObject(ctx, url)
+// runCat prints only the bytes: a line of JSON after them would corrupt them.
+func runCat(ctx context.Context, a *app, url string, floor guard.Floor) error {
+	g, at, err := a.openObject(ctx, url)
 	if err != nil {
 		return err
 	}
-	info, body, err := g.Get(ctx, key, &guard.GetOptions{Floor: floor, Resume: true})
+	info, body, err := g.Get(ctx, at.key, &guard.GetOptions{Floor: floor, Resume: true})
 	if err != nil {
 		return err
 	}
@@ -266,11 +266,11 @@ func (a *app) warnUnfenced(ctx context.Context, info guard.Info) {
 	}
 }
 
-func (a *app) get(ctx context.Context, url, dst string, o guard.DownloadOptions) error {
+func runGet(ctx context.Context, a *app, url, dst string, o guard.DownloadOptions) error {
 	if dst == "-" {
-		return a.cat(ctx, url, o.Floor)
+		return runCat(ctx, a, url, o.Floor)
 	}
-	info, file, err := a.getFile(ctx, url, dst, o)
+	info, file, err := getFile(ctx, a, url, dst, o)
 	j, text := newGetJSON(url, file, false, info, err)
 	return a.sayEnd(j, text, err)
 }
@@ -294,15 +294,12 @@ func fenceText(r *guard.Record) string {
 	return fmt.Sprintf("token %s (scope %s)", r.Fence(), r.Scope)
 }
 
-func (a *app) getFile(ctx context.Context, url, dst string, o guard.DownloadOptions) (info guard.Info, name string, err error) {
-	if err := notBucket(url); err != nil {
-		return info, "", err
-	}
-	g, key, err := a.openObject(ctx, url)
+func getFile(ctx context.Context, a *app, url, dst string, o guard.DownloadOptions) (info guard.Info, name string, err error) {
+	g, at, err := a.openObject(ctx, url)
 	if err != nil {
 		return info, "", err
 	}
-	if name, err = target(fspath.Resolve(dst), key); err != nil {
+	if name, err = target(fspath.Resolve(dst), at.key); err != nil {
 		return info, "", err
 	}
 	dir, err := os.OpenRoot(filepath.Dir(name))
@@ -312,14 +309,14 @@ func (a *app) getFile(ctx context.Context, url, dst string, o guard.DownloadOpti
 	defer func() { err = errors.Join(err, dir.Close()) }()
 	size := int64(unknown)
 	if a.terminal != nil { // the progress shows the size
-		if info, err := g.Stat(ctx, key); err == nil {
+		if info, err := g.Stat(ctx, at.key); err == nil {
 			size = info.Size
 		}
 	}
 	bar := a.progress("fetching", size, byteCount)
 	defer bar.end()
 	o.Progress = bar.count()
-	if info, err = transfer.DownloadFile(ctx, g, key, dir, filepath.Base(name), &o); err == nil {
+	if info, err = transfer.DownloadFile(ctx, g, at.key, dir, filepath.Base(name), &o); err == nil {
 		a.warnUnfenced(ctx, info)
 	}
 	return info, name, err

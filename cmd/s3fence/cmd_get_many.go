@@ -12,15 +12,10 @@ import (
 )
 
 // getMany downloads all objects under url into the folder dst.
-func (a *app) getMany(ctx context.Context, url, dst string, p getFlags) error {
-	bucket, key, err := parseURL(url)
+func getMany(ctx context.Context, a *app, url, dst string, p getFlags) error {
+	at, err := parseTree(url)
 	if err != nil {
 		return err
-	}
-	if key != "" {
-		if err := guard.CheckKey(key); err != nil {
-			return fmt.Errorf("%s: %w", url, err)
-		}
 	}
 	if dst == "-" {
 		return usagef("-r needs a folder, not standard output")
@@ -28,7 +23,7 @@ func (a *app) getMany(ctx context.Context, url, dst string, p getFlags) error {
 	if _, err := os.Stat(dst); err == nil && !isDir(dst) {
 		return usagef("%s is not a folder; omit -r to download one object", dst)
 	}
-	g, err := a.openGuard(ctx, bucket)
+	g, err := a.openGuard(ctx, at.bucket)
 	if err != nil {
 		return err
 	}
@@ -37,11 +32,11 @@ func (a *app) getMany(ctx context.Context, url, dst string, p getFlags) error {
 	t.outcomes, t.always, t.dryRun, t.sizes = []string{string(transfer.Fetched), string(transfer.NotFound)}, 1, p.dryRun, true
 	p.Progress = bar.count()
 	o := &transfer.DownloadOptions{Rules: p.rules, Get: p.DownloadOptions, Concurrency: p.concurrency, FailFast: p.failFast, DryRun: p.dryRun}
-	for res, err := range transfer.Download(ctx, g, key, dst, o) {
+	for res, err := range transfer.Download(ctx, g, at.key, dst, o) {
 		if errors.Is(err, guard.ErrNotFound) && res.Key == "" {
 			err = fmt.Errorf("get %s: %w", url, err)
 		}
-		e := a.downloaded(ctx, bucket, res, err, p.dryRun)
+		e := downloadResult(ctx, a, at.bucket, res, err, p.dryRun)
 		if !t.one(ctx, res, e.err, e) {
 			break
 		}
@@ -49,8 +44,8 @@ func (a *app) getMany(ctx context.Context, url, dst string, p getFlags) error {
 	return t.end()
 }
 
-// downloaded returns the result of downloading one object.
-func (a *app) downloaded(ctx context.Context, bucket string, res transfer.Result, err error, dryRun bool) objectResult {
+// downloadResult returns the result of downloading one object.
+func downloadResult(ctx context.Context, a *app, bucket string, res transfer.Result, err error, dryRun bool) objectResult {
 	url := "s3://" + bucket + "/" + res.Key
 	if res.Outcome == transfer.NotFound {
 		j := getJSON{Op: "get", URL: url, DryRun: dryRun, Requests: res.Info.Requests}

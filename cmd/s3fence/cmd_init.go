@@ -43,7 +43,7 @@ type initFlags struct {
 	yes  bool
 }
 
-func (a *app) initCommand() *cobra.Command {
+func newInitCommand(a *app) *cobra.Command {
 	var f initFlags
 	c := &cobra.Command{
 		Use:   "init [URL]",
@@ -88,7 +88,7 @@ was saved with another issuer is kept.`,
 			}
 			return nil
 		},
-		RunE: func(c *cobra.Command, args []string) error { return a.init(c.Context(), args, f) },
+		RunE: func(c *cobra.Command, args []string) error { return runInit(c.Context(), a, args, f) },
 	}
 	c.Flags().BoolVar(&f.how.Quick, "quick", false, "prove the store in a few seconds, without time-limited replacement")
 	c.Flags().StringArrayVar(&f.owns, "exclusive", nil, "make the scope exclusive, and let it own the prefix at `URL`; may be repeated")
@@ -97,7 +97,7 @@ was saved with another issuer is kept.`,
 	return c
 }
 
-func (a *app) init(ctx context.Context, urls []string, f initFlags) error {
+func runInit(ctx context.Context, a *app, urls []string, f initFlags) error {
 	for _, u := range slices.Concat(urls, f.owns) { // before anything is created
 		if _, _, err := parseURL(u); err != nil {
 			return err
@@ -118,7 +118,7 @@ func (a *app) init(ctx context.Context, urls []string, f initFlags) error {
 		}
 	}
 	j := initJSON{Op: "init", Scope: scope}
-	head, err := a.initIssuer(ctx, &j)
+	head, err := initIssuer(ctx, a, &j)
 	if err != nil {
 		return err
 	}
@@ -132,7 +132,7 @@ func (a *app) init(ctx context.Context, urls []string, f initFlags) error {
 		}
 	}
 	if len(f.owns) > 0 {
-		if urls, err = a.exclusiveStores(ctx, urls, f.owns, counters); err != nil {
+		if urls, err = exclusiveStores(ctx, a, urls, f.owns, counters); err != nil {
 			return err
 		}
 	}
@@ -140,7 +140,7 @@ func (a *app) init(ctx context.Context, urls []string, f initFlags) error {
 	var unsafe error // a verdict, which is reported with the rest
 	prove := func() error {
 		for ; len(urls) > 0 && unsafe == nil; urls = urls[1:] {
-			text, err := a.initStore(ctx, urls[0], f, &j)
+			text, err := initStore(ctx, a, urls[0], f, &j)
 			if text == "" {
 				return err
 			}
@@ -162,7 +162,7 @@ func (a *app) init(ctx context.Context, urls []string, f initFlags) error {
 		return cmp.Or(unsafe, err) // an unsafe store is the reason
 	}
 	if scope != "" {
-		text, err := a.initScope(ctx, iss, f, &j)
+		text, err := initScope(ctx, a, iss, f, &j)
 		if err != nil {
 			return err
 		}
@@ -171,7 +171,7 @@ func (a *app) init(ctx context.Context, urls []string, f initFlags) error {
 	if err := prove(); err != nil {
 		return err
 	}
-	if j.Notes, err = a.versionNotes(ctx, counters, j.URL); err != nil {
+	if j.Notes, err = versionNotes(ctx, a, counters, j.URL); err != nil {
 		return errors.Join(err, unsafe)
 	}
 	if !a.quiet && !a.json {
@@ -183,7 +183,7 @@ func (a *app) init(ctx context.Context, urls []string, f initFlags) error {
 }
 
 // initIssuer creates the issuer's table or folder, if it needs one.
-func (a *app) initIssuer(ctx context.Context, j *initJSON) (text string, err error) {
+func initIssuer(ctx context.Context, a *app, j *initJSON) (text string, err error) {
 	l, err := a.openLocal()
 	if err != nil {
 		return "", err
@@ -211,14 +211,14 @@ func (a *app) initIssuer(ctx context.Context, j *initJSON) (text string, err err
 
 // initStore proves the store at url, unless that was done. If it reaches a verdict, it returns
 // a text, with or without an error.
-func (a *app) initStore(ctx context.Context, url string, f initFlags, j *initJSON) (text string, err error) {
+func initStore(ctx context.Context, a *app, url string, f initFlags, j *initJSON) (text string, err error) {
 	how := f.how
 	how.Quick, how.TimeLimited = true, !how.Quick
 	if d, when, ok := a.proven(ctx, url, how.TimeLimited); ok && (len(f.owns) == 0 || d.LimitedWrites || len(d.LimitedWritesFailed) > 0) {
 		j.URL, j.Verdict, j.Limits, j.timeLimitedJSON, j.Proven = url, d.Verdict, d.Limits, d.timeLimitedJSON, when
 		return a.provenText(d, when), nil
 	}
-	d, err := a.prove(ctx, url, how, true, func(probe.Check) error { return nil })
+	d, err := proveStore(ctx, a, url, how, true, func(probe.Check) error { return nil })
 	if err != nil && d.Verdict == "" {
 		return "", err
 	}
@@ -237,9 +237,9 @@ func (a *app) initStore(ctx context.Context, url string, f initFlags, j *initJSO
 }
 
 // initScope creates the scope, and says what kind it is.
-func (a *app) initScope(ctx context.Context, iss scopeMaker, f initFlags, j *initJSON) (string, error) {
+func initScope(ctx context.Context, a *app, iss scopeMaker, f initFlags, j *initJSON) (string, error) {
 	if len(f.owns) > 0 {
-		return a.initExclusive(ctx, iss, f, j)
+		return initExclusive(ctx, a, iss, f, j)
 	}
 	id, created, err := iss.CreateScope(ctx, j.Scope)
 	if err != nil {
@@ -255,7 +255,7 @@ func (a *app) initScope(ctx context.Context, iss scopeMaker, f initFlags, j *ini
 
 // versionNotes returns a note for the issuer's bucket and for the proven bucket if they
 // keep versions. Such buckets retain every replaced version of s3fence's own objects.
-func (a *app) versionNotes(ctx context.Context, counters, url string) (notes []string, err error) {
+func versionNotes(ctx context.Context, a *app, counters, url string) (notes []string, err error) {
 	var proven string
 	if url != "" {
 		if proven, _, err = parseURL(url); err != nil {

@@ -25,7 +25,7 @@ type exclusiveJSON struct {
 
 // exclusiveStores gives a new exclusive scope its home, and adds the buckets that it needs proven
 // to urls. counters is the issuer's bucket, if it has one.
-func (a *app) exclusiveStores(ctx context.Context, urls, owns []string, counters string) ([]string, error) {
+func exclusiveStores(ctx context.Context, a *app, urls, owns []string, counters string) ([]string, error) {
 	var buckets []string
 	for _, u := range slices.Concat(urls, owns) {
 		bucket, _, err := parseURL(u)
@@ -64,7 +64,7 @@ func (a *app) exclusiveStores(ctx context.Context, urls, owns []string, counters
 	return urls, nil
 }
 
-func (a *app) initExclusive(ctx context.Context, iss scopeMaker, f initFlags, j *initJSON) (string, error) {
+func initExclusive(ctx context.Context, a *app, iss scopeMaker, f initFlags, j *initJSON) (string, error) {
 	o := issuer.ExclusiveOptions{
 		Owner: owner(),
 		Guard: func(ctx context.Context, url string) (*guard.Guard, error) {
@@ -75,7 +75,7 @@ func (a *app) initExclusive(ctx context.Context, iss scopeMaker, f initFlags, j 
 			return a.openGuard(ctx, bucket)
 		},
 		Confirm: func(ctx context.Context) error {
-			if err := a.sameRoot(ctx, f.owns[0], j.Scope); err != nil || f.yes {
+			if err := sameRoot(ctx, a, f.owns[0], j.Scope); err != nil || f.yes {
 				return err
 			}
 			return a.confirm(ctx, "scope "+j.Scope+" is shared and in use. Converting it can't be undone, and is safe only if all its writers are stopped.\n",
@@ -113,7 +113,7 @@ func (a *app) initExclusive(ctx context.Context, iss scopeMaker, f initFlags, j 
 
 // sameRoot refuses to convert a scope under a default root that nothing shows to be its own. Its
 // old tokens are refused only at the fence that their writers read.
-func (a *app) sameRoot(ctx context.Context, owned, scope string) error {
+func sameRoot(ctx context.Context, a *app, owned, scope string) error {
 	bucket, _, err := parseURL(owned)
 	if root, _ := a.setting("root"); err != nil || root != "" {
 		return err

@@ -26,7 +26,7 @@ type leaseJSON struct {
 	Moves *bool `json:"moves,omitempty"`
 }
 
-func (a *app) leaseCommand() *cobra.Command {
+func newLeaseCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "lease",
 		Short: "See who holds a scope's lease",
@@ -53,7 +53,7 @@ alive, or until its whole TTL passes without a renewal. After that others may ta
   # 2. is it alive?
   s3fence lease show --scope nightly/report --watch --json | jq .moves`,
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return a.leaseShow(c.Context(), watch) },
+		RunE: func(c *cobra.Command, _ []string) error { return leaseShow(c.Context(), a, watch) },
 	}
 	show.Flags().BoolVar(&watch, "watch", false, "wait until it is renewed, at most for its TTL")
 	c.AddCommand(show)
@@ -61,13 +61,13 @@ alive, or until its whole TTL passes without a renewal. After that others may ta
 }
 
 // openLeases opens the issuer, which keeps leases beside its counters.
-func (a *app) openLeases(ctx context.Context) (issuer.LeaseStore, error) {
+func openLeases(ctx context.Context, a *app) (issuer.LeaseStore, error) {
 	return a.openIssuer(ctx)
 }
 
 // noteLease precedes taking a number. If the lease of an exclusive scope is in the way, it says
 // what the issuer will wait for, or refuses under --no-wait.
-func (a *app) noteLease(ctx context.Context, iss scopeMaker, scope string) error {
+func noteLease(ctx context.Context, a *app, iss scopeMaker, scope string) error {
 	if a.issuing.homes[scope] == "" {
 		return nil
 	}
@@ -87,7 +87,7 @@ func (a *app) noteLease(ctx context.Context, iss scopeMaker, scope string) error
 	return nil
 }
 
-func (a *app) leaseShow(ctx context.Context, watch bool) error {
+func leaseShow(ctx context.Context, a *app, watch bool) error {
 	scope, err := a.needScope()
 	if err != nil {
 		return err
@@ -95,7 +95,7 @@ func (a *app) leaseShow(ctx context.Context, watch bool) error {
 	if err := a.followScope(ctx, scope); err != nil {
 		return err
 	}
-	leases, err := a.openLeases(ctx)
+	leases, err := openLeases(ctx, a)
 	if err != nil {
 		return err
 	}

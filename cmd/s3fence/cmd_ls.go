@@ -12,7 +12,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-func (a *app) lsCommand() *cobra.Command {
+func newLsCommand(a *app) *cobra.Command {
 	var recursive, all bool
 	c := &cobra.Command{
 		Use:   "ls URL",
@@ -44,11 +44,11 @@ per object.`,
 	f := c.Flags()
 	f.BoolVarP(&recursive, "recursive", "r", false, "list all levels")
 	f.BoolVar(&all, "all", false, "include tombstones")
-	c.RunE = func(c *cobra.Command, args []string) error { return a.ls(c.Context(), args[0], recursive, all) }
+	c.RunE = func(c *cobra.Command, args []string) error { return runLs(c.Context(), a, args[0], recursive, all) }
 	return c
 }
 
-func (a *app) ls(ctx context.Context, url string, recursive, all bool) error {
+func runLs(ctx context.Context, a *app, url string, recursive, all bool) error {
 	bucket, prefix, err := parseURL(url)
 	if err != nil {
 		return err

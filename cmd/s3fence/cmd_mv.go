@@ -19,7 +19,7 @@ func (o copyFlags) deletion(etag string, dryRun bool) *guard.DeleteOptions {
 func hasKMS(o guard.Info) bool { return strings.HasPrefix(o.SSE, "aws:kms") }
 
 // warnEncryption warns if a copy has lost the KMS key of its source.
-func (a *app) warnEncryption(ctx context.Context, to *guard.Guard, key string, source guard.Info) {
+func warnEncryption(ctx context.Context, a *app, to *guard.Guard, key string, source guard.Info) {
 	if !hasKMS(source) {
 		return
 	}
@@ -65,17 +65,11 @@ func digest(ctx context.Context, g *guard.Guard, o guard.Info) (string, error) {
 }
 
 // removeMoved deletes the source if it has not changed since the copy.
-func (a *app) removeMoved(ctx context.Context, g *guard.Guard, tok guard.Token, url, bucket, key, etag string, o copyFlags) error {
-	res, err := g.Delete(ctx, tok, key, o.deletion(etag, o.DryRun))
-	err = a.interrupted(ctx, bucket, key, &res, err)
+func removeMoved(ctx context.Context, a *app, g *guard.Guard, tok guard.Token, at location, etag string, o copyFlags) error {
+	res, err := g.Delete(ctx, tok, at.key, o.deletion(etag, o.DryRun))
+	err = a.interrupted(ctx, at.bucket, at.key, &res, err)
 	if err != nil {
-		err = fmt.Errorf("the copy was made, but deleting %s failed: %w", url, err)
+		err = fmt.Errorf("the copy was made, but deleting %s failed: %w", at.url, err)
 	}
-	j := writeJSON{Op: "rm", URL: url, DryRun: o.DryRun}
-	j.fill(res, err)
-	text := ""
-	if err == nil {
-		text = describe(res, o.DryRun)
-	}
-	return a.sayEnd(j, text, err)
+	return a.sayWrite(writeJSON{Op: "rm", URL: at.url, DryRun: o.DryRun}, heldToken{}, res, err)
 }

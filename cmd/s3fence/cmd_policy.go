@@ -31,7 +31,7 @@ type policyFlags struct {
 	lifecycle                                                bool
 }
 
-func (a *app) policyCommand() *cobra.Command {
+func newPolicyCommand(a *app) *cobra.Command {
 	var p policyFlags
 	c := &cobra.Command{
 		Use:   "policy URL",
@@ -103,17 +103,17 @@ policy conditions on If-Match: there, policies can deny only deletes and setting
 	fixed(c, "format", "json", "terraform")
 	fixed(c, "for", "aws", "minio")
 	fixed(c, "partition", "aws", "aws-cn", "aws-us-gov")
-	c.RunE = func(_ *cobra.Command, args []string) error { return a.policy(append(args, p.exclusive...)[0], p) }
+	c.RunE = func(_ *cobra.Command, args []string) error { return runPolicy(a, append(args, p.exclusive...)[0], p) }
 	return c
 }
 
-func (a *app) policy(url string, p policyFlags) error {
-	c, roles, err := a.policyConfig(url, p)
+func runPolicy(a *app, url string, p policyFlags) error {
+	c, roles, err := policyConfig(a, url, p)
 	if err != nil {
 		return err
 	}
 	if p.lifecycle {
-		return a.lifecycle(url, c)
+		return printLifecycle(a, url, c)
 	}
 	docs, notes, err := policy.Documents(c, roles...)
 	if err != nil {
@@ -143,8 +143,8 @@ func (a *app) policy(url string, p policyFlags) error {
 	return a.answer(j, strings.TrimSuffix(string(policy.JSON(docs)), "\n"))
 }
 
-// lifecycle prints the rules of one bucket alone, and those of several by name.
-func (a *app) lifecycle(url string, c policy.Config) error {
+// printLifecycle prints the rules of one bucket alone, and those of several by name.
+func printLifecycle(a *app, url string, c policy.Config) error {
 	all := policy.Lifecycles(c)
 	var v any = all
 	if len(all) == 1 {
@@ -160,7 +160,7 @@ func (a *app) lifecycle(url string, c policy.Config) error {
 }
 
 // policyConfig reads the flags and the environment.
-func (a *app) policyConfig(url string, p policyFlags) (c policy.Config, roles []policy.Role, err error) {
+func policyConfig(a *app, url string, p policyFlags) (c policy.Config, roles []policy.Role, err error) {
 	if dir, fromFlag := a.setting("local"); dir != "" && fromFlag {
 		return c, nil, usagef("--local has no policies: whoever can write to its folder can bypass the guard")
 	}

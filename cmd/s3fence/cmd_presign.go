@@ -25,7 +25,7 @@ type presignJSON struct {
 // maxPresign is the longest time that a signature is valid.
 const maxPresign = 7 * 24 * time.Hour
 
-func (a *app) presignCommand() *cobra.Command {
+func newPresignCommand(a *app) *cobra.Command {
 	var expires time.Duration
 	c := &cobra.Command{
 		Use:   "presign URL",
@@ -41,25 +41,22 @@ A presigned URL can't write, because that would bypass the guard.`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	c.Flags().DurationVar(&expires, "expires", time.Hour, "how long the URL is valid, at most 168h")
-	c.RunE = func(c *cobra.Command, args []string) error { return a.presign(c.Context(), args[0], expires) }
+	c.RunE = func(c *cobra.Command, args []string) error { return runPresign(c.Context(), a, args[0], expires) }
 	return c
 }
 
-func (a *app) presign(ctx context.Context, url string, expires time.Duration) error {
+func runPresign(ctx context.Context, a *app, url string, expires time.Duration) error {
 	if expires < time.Second || expires > maxPresign {
 		return usagef("--expires %v is not between 1s and %v", expires, maxPresign)
 	}
-	if err := notBucket(url); err != nil {
-		return err
-	}
-	g, key, err := a.openObject(ctx, url)
+	g, at, err := a.openObject(ctx, url)
 	if err != nil {
 		return err
 	}
 	if a.local != nil {
 		return usagef("the embedded store has no URLs to read from")
 	}
-	info, err := g.Stat(ctx, key)
+	info, err := g.Stat(ctx, at.key)
 	if err == nil && info.Record != nil && info.Record.State == guard.Deleted {
 		err = fmt.Errorf("presign %s: %w: deleted with token %s", info.URL, guard.ErrNotFound, info.Record.Fence())
 	}
@@ -67,16 +64,12 @@ func (a *app) presign(ctx context.Context, url string, expires time.Duration) er
 		return err
 	}
 	a.warnUnfenced(ctx, info)
-	bucket, _, err := parseURL(url)
-	if err != nil {
-		return err
-	}
 	client, err := a.s3Client(ctx)
 	if err != nil {
 		return err
 	}
 	until := time.Now().UTC().Add(expires).Truncate(time.Second)
-	r, err := s3.NewPresignClient(client, s3.WithPresignExpires(expires)).PresignGetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: &key})
+	r, err := s3.NewPresignClient(client, s3.WithPresignExpires(expires)).PresignGetObject(ctx, &s3.GetObjectInput{Bucket: &at.bucket, Key: &at.key})
 	if err != nil {
 		return fmt.Errorf("presign %s: %w", url, errors.Join(guard.ErrNotSent, err))
 	}

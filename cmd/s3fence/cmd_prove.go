@@ -26,7 +26,7 @@ type proveJSON struct {
 // errNotProven is the error of prove if a claim does not hold, or could not be checked.
 var errNotProven = errors.New("not proven")
 
-func (a *app) proveCommand() *cobra.Command {
+func newProveCommand(a *app) *cobra.Command {
 	var plain, all bool
 	c := &cobra.Command{
 		Use:   "prove URL [CLAIM...]",
@@ -67,7 +67,7 @@ Exit code 0 means that all claims hold, 1 that one fails or could not be checked
 			if all && len(args) > 1 {
 				return usagef("--all and claim names are mutually exclusive")
 			}
-			return a.proveClaims(c.Context(), args[0], args[1:], plain)
+			return proveClaims(c.Context(), a, args[0], args[1:], plain)
 		},
 	}
 	c.Flags().BoolVar(&plain, "plain", false, "run the scenarios with plain PUTs, without the guard, to see the claims break")
@@ -75,7 +75,7 @@ Exit code 0 means that all claims hold, 1 that one fails or could not be checked
 	return c
 }
 
-func (a *app) proveClaims(ctx context.Context, url string, names []string, plain bool) error {
+func proveClaims(ctx context.Context, a *app, url string, names []string, plain bool) error {
 	bucket, prefix, err := parseURL(url)
 	if err != nil {
 		return err

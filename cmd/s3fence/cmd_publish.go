@@ -28,7 +28,7 @@ type publishFlags struct {
 	waitFlags
 }
 
-func (a *app) publishCommand() *cobra.Command {
+func newPublishCommand(a *app) *cobra.Command {
 	var p publishFlags
 	c := &cobra.Command{
 		Use:   "publish DIR DATASET",
@@ -88,9 +88,9 @@ it as ./get.`,
 		if err := p.start(a); err != nil {
 			return err
 		}
-		return a.publish(c.Context(), args[0], args[1], p)
+		return runPublish(c.Context(), a, args[0], args[1], p)
 	}
-	c.AddCommand(a.publishResolveCommand(), a.publishGetCommand(), a.publishGCCommand())
+	c.AddCommand(newPublishResolveCommand(a), newPublishGetCommand(a), newPublishGCCommand(a))
 	return c
 }
 
@@ -101,22 +101,22 @@ type publishJSON struct {
 	Files   *int   `json:"files,omitempty"` // in the set
 }
 
-// parseDataset splits s3://BUCKET/PREFIX.
-func parseDataset(url string) (bucket, dataset string, err error) {
-	bucket, dataset, err = parseURL(url)
-	dataset = strings.TrimSuffix(dataset, "/")
-	if err == nil && dataset == "" {
-		err = usagef("%s names no dataset: a dataset needs a prefix of its own, s3://%s/PREFIX", url, bucket)
+// parseDataset parses s3://BUCKET/PREFIX. The key is the name of the dataset.
+func parseDataset(url string) (location, error) {
+	at, err := parseLocation(url)
+	at.key = strings.TrimSuffix(at.key, "/")
+	if err == nil && at.key == "" {
+		err = usagef("%s names no dataset: a dataset needs a prefix of its own, s3://%s/PREFIX", url, at.bucket)
 	}
-	return bucket, dataset, err
+	return at, err
 }
 
-func (a *app) publish(ctx context.Context, dir, url string, p publishFlags) error {
-	bucket, dataset, err := parseDataset(url)
+func runPublish(ctx context.Context, a *app, dir, url string, p publishFlags) error {
+	at, err := parseDataset(url)
 	if err != nil {
 		return err
 	}
-	sources, size, err := a.publishSources(ctx, dir, p)
+	sources, size, err := publishSources(ctx, a, dir, p)
 	if err != nil {
 		return err
 	}
@@ -128,14 +128,11 @@ func (a *app) publish(ctx context.Context, dir, url string, p publishFlags) erro
 		}}
 		paths[f.Name] = f.Path
 	}
-	if err := a.findHome(ctx); err != nil {
-		return err
-	}
-	g, err := a.openGuard(ctx, bucket)
+	g, err := a.openWriter(ctx, at.bucket)
 	if err != nil {
 		return err
 	}
-	tok, fresh, err := a.owner(ctx, g, g.Store().URL(dataset+"/"), p.DryRun, func(scope string) error { return publish.Check(scope, dataset, files, &p.Options) })
+	who, err := a.owner(ctx, g, at.withKey(at.key+"/"), p.DryRun, func(scope string) error { return publish.Check(scope, at.key, files, &p.Options) })
 	if err != nil && !errors.As(err, new(callError)) {
 		return err
 	}
@@ -145,14 +142,14 @@ func (a *app) publish(ctx context.Context, dir, url string, p publishFlags) erro
 	t.outcomes, t.always = []string{string(guard.Created), string(guard.AlreadyApplied)}, 2
 	t.dryRun, t.sizes = p.DryRun, true
 	if err != nil {
-		return a.published(t, publish.Published{}, err, url, p)
+		return sayPublished(a, t, publish.Published{}, err, url, p)
 	}
-	if fresh {
-		t.token = tok
+	if who.fresh {
+		t.token = who.tok
 	}
 	p.Sent = func(f publish.SetFile, res guard.Result, err error) {
 		if res.URL == "" {
-			res.URL = "s3://" + bucket + "/" + f.Key(dataset)
+			res.URL = at.withKey(f.Key(at.key)).url
 		}
 		j := putFileJSON{writeJSON: writeJSON{Op: "publish-file", URL: res.URL, DryRun: p.DryRun}, File: paths[f.Name]}
 		j.fill(res, err)
@@ -162,18 +159,18 @@ func (a *app) publish(ctx context.Context, dir, url string, p publishFlags) erro
 		}
 		t.add(0, objectResult{json: j, outcome: j.Outcome, text: describe(res, p.DryRun), bytes: res.Bytes})
 	}
-	set, err := publish.New(g).Publish(ctx, tok, dataset, files, &p.Options)
+	set, err := publish.New(g).Publish(ctx, who.tok, at.key, files, &p.Options)
 	switch {
 	case err != nil && ctx.Err() != nil && guard.ReasonOf(err) != guard.ErrOutcomeUnknown && errors.Is(err, ctx.Err()):
 		err = fmt.Errorf("interrupted, nothing was committed to %s: %w", url, ctx.Err())
 	default:
-		err = a.interrupted(ctx, bucket, publish.ManifestKey(dataset), &set.Result, err)
+		err = a.interrupted(ctx, at.bucket, publish.ManifestKey(at.key), &set.Result, err)
 	}
-	return a.published(t, set, err, url, p)
+	return sayPublished(a, t, set, err, url, p)
 }
 
-// published prints the result of a publish.
-func (a *app) published(t *tally, set publish.Published, err error, url string, p publishFlags) error {
+// sayPublished prints the result of a publish.
+func sayPublished(a *app, t *tally, set publish.Published, err error, url string, p publishFlags) error {
 	j := publishJSON{writeJSON: writeJSON{Op: "publish", URL: set.URL, DryRun: p.DryRun}, Dataset: url}
 	if j.URL == "" {
 		j.URL = url
@@ -229,7 +226,7 @@ func (t *tally) sent() bool {
 }
 
 // publishSources returns the files to publish, sorted by name, and their total size.
-func (a *app) publishSources(ctx context.Context, dir string, p publishFlags) (files []transfer.Entry, size int64, err error) {
+func publishSources(ctx context.Context, a *app, dir string, p publishFlags) (files []transfer.Entry, size int64, err error) {
 	switch fi, err := os.Stat(dir); {
 	case err != nil:
 		return nil, 0, fmt.Errorf("read the source: %w", err)

@@ -36,7 +36,7 @@ type gcFlags struct {
 	dryRun bool
 }
 
-func (a *app) publishGCCommand() *cobra.Command {
+func newPublishGCCommand(a *app) *cobra.Command {
 	p := gcFlags{manyFlags: manyFlags{recursive: true}}
 	var waits waitFlags
 	c := &cobra.Command{
@@ -83,27 +83,24 @@ rule for noncurrent versions removes them.`,
 		if err := waits.start(a); err != nil {
 			return err
 		}
-		return a.publishGC(c.Context(), args[0], p)
+		return publishGC(c.Context(), a, args[0], p)
 	}
 	return c
 }
 
-func (a *app) publishGC(ctx context.Context, url string, p gcFlags) error {
-	bucket, dataset, err := parseDataset(url)
+func publishGC(ctx context.Context, a *app, url string, p gcFlags) error {
+	at, err := parseDataset(url)
 	if err != nil {
 		return err
 	}
-	if err := a.findHome(ctx); err != nil {
-		return err
-	}
-	g, err := a.openGuard(ctx, bucket)
+	g, err := a.openWriter(ctx, at.bucket)
 	if err != nil {
 		return err
 	}
 	t := newTally(a, "publish-gc", url, a.progress("removing", unknown, objects))
 	t.outcomes, t.always, t.dryRun, t.sizes = []string{garbageRemoved, garbageKept}, 2, p.dryRun, true
 	var until time.Duration
-	overMany(ctx, t, p.manyFlags, t.garbage(ctx, g, dataset, p.keep, &until), func(ctx context.Context, f publish.Garbage) objectResult {
+	overMany(ctx, t, p.manyFlags, t.garbage(ctx, g, at.key, p.keep, &until), func(ctx context.Context, f publish.Garbage) objectResult {
 		j := garbageJSON{Op: "publish-gc", URL: f.URL, DryRun: p.dryRun, Token: f.Number, Bytes: f.Size}
 		j.Outcome = garbageRemoved
 		if !f.LastModified.IsZero() {

@@ -53,7 +53,7 @@ func setSize(files []publish.SetFile) (size int64) {
 	return size
 }
 
-func (a *app) publishResolveCommand() *cobra.Command {
+func newPublishResolveCommand(a *app) *cobra.Command {
 	var floor string
 	c := &cobra.Command{
 		Use:   "resolve DATASET",
@@ -76,36 +76,32 @@ set. A dataset that was never published or was deleted is not found. With
 		if err != nil {
 			return err
 		}
-		return a.publishResolve(c.Context(), args[0], floor)
+		return publishResolve(c.Context(), a, args[0], floor)
 	}
 	return c
 }
 
-// resolve resolves the set that url names.
-func (a *app) resolve(ctx context.Context, url string, floor guard.Floor) (*guard.Guard, publish.Manifest, error) {
-	bucket, dataset, err := parseDataset(url)
+// resolveSet resolves the set that url names.
+func resolveSet(ctx context.Context, a *app, url string, floor guard.Floor) (*guard.Guard, publish.Manifest, error) {
+	at, err := parseDataset(url)
 	if err != nil {
 		return nil, publish.Manifest{}, err
 	}
-	g, err := a.openGuard(ctx, bucket)
+	g, err := a.openGuard(ctx, at.bucket)
 	if err != nil {
 		return nil, publish.Manifest{}, err
 	}
-	m, err := publish.New(g).Resolve(ctx, dataset, &guard.GetOptions{Floor: floor})
+	m, err := publish.New(g).Resolve(ctx, at.key, &guard.GetOptions{Floor: floor})
 	return g, m, err
 }
 
-func (a *app) publishResolve(ctx context.Context, url string, floor guard.Floor) error {
-	_, m, err := a.resolve(ctx, url, floor)
-	if err != nil {
-		return err
-	}
-	bucket, _, err := parseURL(url)
+func publishResolve(ctx context.Context, a *app, url string, floor guard.Floor) error {
+	g, m, err := resolveSet(ctx, a, url, floor)
 	if err != nil {
 		return err
 	}
 	for _, f := range m.Files {
-		j := setFileJSON{"publish-resolve", "s3://" + bucket + "/" + f.Key(m.Dataset), f.Name, f.Size, f.Checksum.Value, f.ContentType}
+		j := setFileJSON{"publish-resolve", g.Store().URL(f.Key(m.Dataset)), f.Name, f.Size, f.Checksum.Value, f.ContentType}
 		if err := a.answer(j, fmt.Sprintf("%11d %s", f.Size, printable(f.Name))); err != nil {
 			return err
 		}
@@ -116,7 +112,7 @@ func (a *app) publishResolve(ctx context.Context, url string, floor guard.Floor)
 	return a.answer(newSetJSON("publish-resolve-summary", "resolved", m, nil), "")
 }
 
-func (a *app) publishGetCommand() *cobra.Command {
+func newPublishGetCommand(a *app) *cobra.Command {
 	var floor string
 	o := publish.DownloadOptions{Concurrency: defaultConcurrency}
 	c := &cobra.Command{
@@ -150,17 +146,17 @@ run get again. Other files in DIR stay. Nothing is written outside DIR.`,
 		if err := notURL(args[1]); err != nil {
 			return err
 		}
-		return a.publishGet(c.Context(), args[0], args[1], floor, o)
+		return publishGet(c.Context(), a, args[0], args[1], floor, o)
 	}
 	return c
 }
 
-func (a *app) publishGet(ctx context.Context, url, dir string, floor guard.Floor, o publish.DownloadOptions) error {
+func publishGet(ctx context.Context, a *app, url, dir string, floor guard.Floor, o publish.DownloadOptions) error {
 	if dir == "" {
 		return usagef("DIR is empty")
 	}
 	begun := time.Now()
-	g, m, err := a.resolve(ctx, url, floor)
+	g, m, err := resolveSet(ctx, a, url, floor)
 	if err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ type putFlags struct {
 	command     []string
 }
 
-func (a *app) putCommand() *cobra.Command {
+func newPutCommand(a *app) *cobra.Command {
 	var p putFlags
 	var metadata, tags pairs
 	c := &cobra.Command{
@@ -137,12 +137,12 @@ files again. With --token, it always uses that token.`,
 			}
 			dash := c.ArgsLenAtDash()
 			p.command = args[dash:]
-			return a.put(c.Context(), "-", args[dash-1], p)
+			return runPut(c.Context(), a, "-", args[dash-1], p)
 		}
 		if p.recursive {
-			return a.putMany(c.Context(), args[0], args[1], p)
+			return putMany(c.Context(), a, args[0], args[1], p)
 		}
-		return a.put(c.Context(), args[0], args[1], p)
+		return runPut(c.Context(), a, args[0], args[1], p)
 	}
 	return c
 }
@@ -198,69 +198,58 @@ func (p *putFlags) addPairs(metadata, tags pairs) error {
 	return nil
 }
 
-func (a *app) put(ctx context.Context, src, dst string, p putFlags) error {
-	bucket, key, err := parseURL(dst)
+func runPut(ctx context.Context, a *app, src, dst string, p putFlags) error {
+	at, err := parseLocation(dst)
 	if err != nil {
 		return err
 	}
-	if key == "" || strings.HasSuffix(key, "/") {
+	if at.isFolder() {
 		if src == "-" {
 			return usagef("%s names no object: standard input has no name to append", dst)
 		}
-		key += filepath.Base(src)
+		at = at.withKey(at.key + filepath.Base(src))
 	}
 	if _, err := a.openState(p.stateFlags); err != nil {
 		return err
 	}
-	j := writeJSON{Op: "put", URL: "s3://" + bucket + "/" + key, DryRun: p.DryRun}
-	res, fresh, err := a.putObject(ctx, func() (source, error) {
-		switch {
-		case p.fromCommand:
-			return a.fromCommand(ctx, p.command)
-		case src == "-":
-			return a.standardInput(p.allowEmpty)
-		}
-		return openNamed(src)
-	}, bucket, key, p)
-	err = a.interrupted(ctx, bucket, key, &res, err)
-	j.fill(res, err)
-	text := ""
-	if err == nil {
-		text = describe(res, p.DryRun)
-	}
-	if !fresh.IsZero() {
-		j.TokenText = fresh.String()
-		text += "\ntoken " + fresh.String()
-	}
-	return a.sayEnd(j, text, err)
+	o, res, err := putObject(ctx, a, src, at, p)
+	return a.sayWrite(writeJSON{Op: "put", URL: at.url, DryRun: p.DryRun}, o, res, err)
 }
 
-// putObject checks the source before it takes a token, so that a wrong file
-// name doesn't use up a number. fresh is the token that it took, if any.
-func (a *app) putObject(ctx context.Context, open func() (source, error), bucket, key string, p putFlags) (res guard.Result, fresh guard.Token, err error) {
-	if err := guard.CheckKey(key); err != nil {
-		return res, fresh, err
+// putObject opens the source before it takes a token, so that a wrong file name doesn't use
+// up a number.
+func putObject(ctx context.Context, a *app, src string, at location, p putFlags) (o heldToken, res guard.Result, err error) {
+	if err := guard.CheckKey(at.key); err != nil {
+		return o, res, err
 	}
-	s, err := open()
+	var s source
+	switch {
+	case p.fromCommand:
+		s, err = a.fromCommand(ctx, p.command)
+	case src == "-":
+		s, err = a.standardInput(p.allowEmpty)
+	default:
+		s, err = openNamed(src)
+	}
 	if err != nil {
-		return res, fresh, err
+		return o, res, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	g, err := a.openWriter(ctx, bucket)
+	g, err := a.openWriter(ctx, at.bucket)
 	if err != nil {
-		return res, fresh, err
+		return o, res, err
 	}
-	tok, isFresh, err := a.owner(ctx, g, g.Store().URL(key), p.DryRun, writable(key, p.PutOptions))
-	if isFresh {
-		fresh = tok
-	}
-	if err != nil {
-		return res, fresh, err
-	}
+	return a.writeOne(ctx, g, at, p.DryRun, p.PutOptions, func(tok guard.Token) (guard.Result, error) {
+		return putSource(ctx, a, g, tok, s, at.key, p)
+	})
+}
+
+// putSource uploads s and shows the progress.
+func putSource(ctx context.Context, a *app, g *guard.Guard, tok guard.Token, s source, key string, p putFlags) (guard.Result, error) {
 	bar := a.progress("sending", s.size(), byteCount)
 	defer bar.end()
 	s.allowEmpty = p.allowEmpty
-	res, err = s.put(ctx, g, tok, key, bar, p.PutOptions)
+	res, err := s.put(ctx, g, tok, key, bar, p.PutOptions)
 	switch {
 	case s.File != nil:
 	case errors.Is(err, guard.ErrConflict) && !p.Stage:
@@ -271,7 +260,7 @@ func (a *app) putObject(ctx context.Context, open func() (source, error), bucket
 			res.Bytes = info.Size
 		}
 	}
-	return res, fresh, err
+	return res, err
 }
 
 // A source is what is uploaded: a file, or a stream.

@@ -24,12 +24,12 @@ type putFileJSON struct {
 
 // putMany uploads all files under dir with one token and one sequence, since each write is
 // compared only with its own object's record.
-func (a *app) putMany(ctx context.Context, dir, dst string, p putFlags) error {
-	bucket, prefix, err := parseURL(dst)
+func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
+	at, err := parseLocation(dst)
 	if err != nil {
 		return err
 	}
-	prefix = slashed(prefix)
+	at = at.folder()
 	if !p.WriteID.IsZero() {
 		return usagef("--write-id names one write; with -r there are many")
 	}
@@ -48,35 +48,31 @@ func (a *app) putMany(ctx context.Context, dir, dst string, p putFlags) error {
 	if err != nil {
 		return err
 	}
-	g, err := a.openWriter(ctx, bucket)
+	g, err := a.openWriter(ctx, at.bucket)
 	if err != nil {
 		return err
 	}
-	run, err := p.run(dir, "s3://"+bucket+"/"+prefix)
+	run, err := p.run(dir, at.url)
 	if err != nil {
 		return err
 	}
-	tok, fresh, j, err := a.begin(ctx, journal, p, run, func() (guard.Token, bool, error) {
-		return a.owner(ctx, g, g.Store().URL(prefix), p.DryRun, func(scope string) error {
-			return (&transfer.UploadOptions{Put: p.PutOptions}).Check(scope, prefix)
+	who, j, err := a.begin(ctx, journal, p, run, func() (heldToken, error) {
+		return a.owner(ctx, g, at, p.DryRun, func(scope string) error {
+			return (&transfer.UploadOptions{Put: p.PutOptions}).Check(scope, at.key)
 		})
 	})
 	if err != nil && !errors.As(err, new(callError)) {
 		return err
 	}
 	bar := a.progress("sending", unknown, byteCount)
-	t := newTally(a, "put", "s3://"+bucket+"/"+prefix, bar)
+	t := newTally(a, "put", at.url, bar)
 	t.outcomes, t.always = []string{string(guard.Created), string(guard.Replaced), string(guard.AlreadyApplied), string(transfer.Vanished)}, 3
 	t.dryRun, t.sizes = p.DryRun, true
-	if err != nil {
-		t.fail(0, err)
+	if !t.begin(who, err) {
 		return t.end()
 	}
-	if fresh {
-		t.token = tok
-	}
-	for res, err := range transfer.Upload(ctx, g, tok, transfer.Dir(dir), prefix, a.uploadOptions(ctx, p, j, bar)) {
-		if !t.one(ctx, res, err, a.uploaded(bucket, res, err, p.DryRun)) {
+	for res, err := range transfer.Upload(ctx, g, who.tok, transfer.Dir(dir), at.key, uploadOptions(ctx, a, p, j, bar)) {
+		if !t.one(ctx, res, err, uploadResult(a, at.bucket, res, err, p.DryRun)) {
 			break
 		}
 	}
@@ -87,7 +83,7 @@ func (a *app) putMany(ctx context.Context, dir, dst string, p putFlags) error {
 }
 
 // uploadOptions builds the upload options from the flags.
-func (a *app) uploadOptions(ctx context.Context, p putFlags, j *state.Journal, bar *progress) *transfer.UploadOptions {
+func uploadOptions(ctx context.Context, a *app, p putFlags, j *state.Journal, bar *progress) *transfer.UploadOptions {
 	o := &transfer.UploadOptions{Walk: p.Walk, Put: p.PutOptions, Concurrency: p.concurrency, FailFast: p.failFast, Journal: j}
 	o.LeftOut = func(path string, mode fs.FileMode) {
 		a.log.WarnContext(ctx, "skipped, since it is neither a file nor a folder", "file", path, "mode", mode.String())
@@ -98,8 +94,8 @@ func (a *app) uploadOptions(ctx context.Context, p putFlags, j *state.Journal, b
 	return o
 }
 
-// uploaded returns the result of uploading one file.
-func (a *app) uploaded(bucket string, res transfer.Result, err error, dryRun bool) objectResult {
+// uploadResult returns the result of uploading one file.
+func uploadResult(a *app, bucket string, res transfer.Result, err error, dryRun bool) objectResult {
 	w := res.Write
 	if w.URL == "" {
 		w.URL = "s3://" + bucket + "/" + res.Key

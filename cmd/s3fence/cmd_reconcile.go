@@ -53,7 +53,7 @@ type reconcileFlags struct {
 	yes, dryRun bool
 }
 
-func (a *app) reconcileCommand() *cobra.Command {
+func newReconcileCommand(a *app) *cobra.Command {
 	var o reconcileFlags
 	c := &cobra.Command{
 		Use:   "reconcile",
@@ -99,20 +99,20 @@ fence no longer says which prefixes the scope owns, name them with --exclusive.`
 	f.StringArrayVar(&o.owns, "exclusive", nil, "a prefix that the exclusive scope owns, as `URL`, if its fence is rebuilt; may be repeated")
 	f.BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
 	dryRunFlag(f, &o.dryRun)
-	c.RunE = func(c *cobra.Command, _ []string) error { return a.reconcile(c.Context(), o) }
+	c.RunE = func(c *cobra.Command, _ []string) error { return runReconcile(c.Context(), a, o) }
 	return c
 }
 
-func (a *app) reconcile(ctx context.Context, o reconcileFlags) error {
+func runReconcile(ctx context.Context, a *app, o reconcileFlags) error {
 	j := reconcileJSON{Op: "token-reconcile", DryRun: o.dryRun}
-	text, err := a.reconcileScope(ctx, o, &j)
+	text, err := reconcileScope(ctx, a, o, &j)
 	if err != nil {
 		j.failure = newFailure(err)
 	}
 	return a.sayEnd(j, text, err)
 }
 
-func (a *app) reconcileScope(ctx context.Context, o reconcileFlags, j *reconcileJSON) (string, error) {
+func reconcileScope(ctx context.Context, a *app, o reconcileFlags, j *reconcileJSON) (string, error) {
 	scope, err := a.needScope()
 	if err != nil {
 		return "", err
@@ -124,7 +124,7 @@ func (a *app) reconcileScope(ctx context.Context, o reconcileFlags, j *reconcile
 	if a.runToken.Scope() == scope {
 		return "", usagef("this is a run of scope %s, whose writers must be stopped first: reconcile it outside the run", scope)
 	}
-	seen, x, err := a.survey(ctx, scope, &o)
+	seen, x, err := surveyScope(ctx, a, scope, &o)
 	if err != nil {
 		return "", err
 	}
@@ -189,7 +189,7 @@ func (a *app) reconcileScope(ctx context.Context, o reconcileFlags, j *reconcile
 	j.plan(plan)
 	switch {
 	case j.Rebuilt != nil:
-		if j.Rebuilt.Quiet, err = a.rebuild(ctx, x, r, scope); err != nil {
+		if j.Rebuilt.Quiet, err = rebuildFence(ctx, a, x, r, scope); err != nil {
 			return "", err
 		}
 		return text + j.did(false) + "\n" + nextOwnerWaits(j.Rebuilt.Quiet), nil
@@ -199,9 +199,9 @@ func (a *app) reconcileScope(ctx context.Context, o reconcileFlags, j *reconcile
 	return text + j.did(false), nil
 }
 
-// survey reads the scope's fences and objects. For an exclusive scope it returns the fence, makes
+// surveyScope reads the scope's fences and objects. For an exclusive scope it returns the fence, makes
 // its home the command's, and adds its prefixes to those that are scanned.
-func (a *app) survey(ctx context.Context, scope string, o *reconcileFlags) (*numbers, *exclusiveFence, error) {
+func surveyScope(ctx context.Context, a *app, scope string, o *reconcileFlags) (*numbers, *exclusiveFence, error) {
 	owns, err := ownedURLs(o.owns)
 	if err != nil {
 		return nil, nil, err
@@ -209,11 +209,11 @@ func (a *app) survey(ctx context.Context, scope string, o *reconcileFlags) (*num
 	if err := a.followScope(ctx, scope); err != nil {
 		return nil, nil, err
 	}
-	roots, err := a.fenceRoots(slices.Concat(o.scan, owns))
+	roots, err := fenceRoots(a, slices.Concat(o.scan, owns))
 	if err != nil {
 		return nil, nil, err
 	}
-	x, err := a.findExclusive(ctx, scope, roots, owns)
+	x, err := findExclusive(ctx, a, scope, roots, owns)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -225,7 +225,7 @@ func (a *app) survey(ctx context.Context, scope string, o *reconcileFlags) (*num
 			}
 		}
 	}
-	seen, err := a.numbersOf(ctx, scope, roots, o.scan)
+	seen, err := numbersOf(ctx, a, scope, roots, o.scan)
 	return seen, x, err
 }
 

@@ -30,7 +30,7 @@ type rebuiltJSON struct {
 
 // findExclusive returns the fence of scope, or nil if neither the counter nor a fence in one of
 // the buckets shows that the scope is exclusive.
-func (a *app) findExclusive(ctx context.Context, scope string, roots, owns []string) (*exclusiveFence, error) {
+func findExclusive(ctx context.Context, a *app, scope string, roots, owns []string) (*exclusiveFence, error) {
 	for _, bucket := range roots {
 		g, err := a.openGuard(ctx, bucket)
 		if err != nil {
@@ -83,9 +83,9 @@ func (x *exclusiveFence) weigh(n *numbers, counter guard.IssuerID, homed bool) {
 	note(n.fences, &guard.Record{Issuer: f.Issuer, Number: f.Number}, f.URL)
 }
 
-// rebuild replaces the fence under a fresh token, and returns when the next owner can begin.
-func (a *app) rebuild(ctx context.Context, x *exclusiveFence, iss scopeMaker, scope string) (quiet time.Time, err error) {
-	if err := a.noteLease(ctx, iss, scope); err != nil {
+// rebuildFence replaces the fence under a fresh token, and returns when the next owner can begin.
+func rebuildFence(ctx context.Context, a *app, x *exclusiveFence, iss scopeMaker, scope string) (quiet time.Time, err error) {
+	if err := noteLease(ctx, a, iss, scope); err != nil {
 		return quiet, err
 	}
 	tok, err := iss.Issue(ctx, scope)

@@ -39,7 +39,7 @@ func note(in map[guard.IssuerID]*peak, r *guard.Record, url string) {
 }
 
 // fenceRoots returns the buckets whose roots may have the scope's fence.
-func (a *app) fenceRoots(urls []string) (roots []string, err error) {
+func fenceRoots(a *app, urls []string) (roots []string, err error) {
 	root, _, err := a.root("")
 	if err != nil {
 		return nil, err
@@ -63,10 +63,10 @@ func (a *app) fenceRoots(urls []string) (roots []string, err error) {
 }
 
 // numbersOf reads the scope's shared fences in roots, and the objects under the URLs.
-func (a *app) numbersOf(ctx context.Context, scope string, roots, scan []string) (*numbers, error) {
+func numbersOf(ctx context.Context, a *app, scope string, roots, scan []string) (*numbers, error) {
 	n := &numbers{fences: make(map[guard.IssuerID]*peak), objects: make(map[guard.IssuerID]*peak)}
 	for _, bucket := range roots {
-		if err := a.addFence(ctx, n, bucket, scope); err != nil {
+		if err := addFence(ctx, a, n, bucket, scope); err != nil {
 			return nil, err
 		}
 	}
@@ -98,7 +98,7 @@ func (a *app) numbersOf(ctx context.Context, scope string, roots, scan []string)
 	return n, nil
 }
 
-func (a *app) addFence(ctx context.Context, n *numbers, bucket, scope string) error {
+func addFence(ctx context.Context, a *app, n *numbers, bucket, scope string) error {
 	g, err := a.openGuard(ctx, bucket)
 	if err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 	"github.com/s3fence/s3fence/transfer"
 )
 
-func (a *app) rmCommand() *cobra.Command {
+func newRmCommand(a *app) *cobra.Command {
 	var o guard.DeleteOptions
 	var m manyFlags
 	var wait waitFlags
@@ -71,7 +71,7 @@ shows what would be deleted.`,
 		if err := a.fromRun(c, &o.Sequence); err != nil {
 			return err
 		}
-		return a.runVerb(c.Context(), verb{
+		return runVerb(c.Context(), a, verb{
 			op: "rm", doing: "deleting", dryRun: o.DryRun, opts: guard.PutOptions{SSE: o.SSE, SSEKMSKeyID: o.SSEKMSKeyID},
 			write: func(ctx context.Context, g *guard.Guard, tok guard.Token, key string) (guard.Result, error) {
 				return g.Delete(ctx, tok, key, &o)

@@ -36,7 +36,7 @@ type runFlags struct {
 	guard                     guardFlags
 }
 
-func (a *app) runCommand() *cobra.Command {
+func newRunCommand(a *app) *cobra.Command {
 	var r runFlags
 	c := &cobra.Command{
 		Use:   "run --scope S -- CMD ARG...",
@@ -115,12 +115,12 @@ be executed. As the first process of a container, run also reaps orphaned proces
 		if os.Getpid() == 1 {
 			return reap(os.Args[1:])
 		}
-		return a.run(c.Context(), args, r)
+		return runJob(c.Context(), a, args, r)
 	}
 	return c
 }
 
-func (a *app) run(ctx context.Context, args []string, f runFlags) error {
+func runJob(ctx context.Context, a *app, args []string, f runFlags) error {
 	switch {
 	case f.grace < 0:
 		return usagef("--grace %v is negative", f.grace)
@@ -129,7 +129,7 @@ func (a *app) run(ctx context.Context, args []string, f runFlags) error {
 	case f.ttl == 0: // for the library this means the default
 		return usagef("--ttl 0 is not between %v and %v", issuer.MinLeaseTTL, issuer.MaxLeaseTTL)
 	}
-	own, err := a.newTenure()
+	own, err := newTenure(a)
 	if err != nil {
 		return err
 	}
@@ -143,16 +143,16 @@ func (a *app) run(ctx context.Context, args []string, f runFlags) error {
 	cmd.Args[0] = args[0]
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 
-	if err := a.beginTenure(ctx, own, f); err != nil {
-		a.endTenure(ctx, own, f)
+	if err := beginTenure(ctx, a, own, f); err != nil {
+		endTenure(ctx, a, own, f)
 		if errors.Is(err, context.Canceled) {
 			return fmt.Errorf("interrupted, %s was not started: %w", args[0], err)
 		}
 		return err
 	}
 	j := runJSON{Op: "run", Scope: own.scope, Token: own.token.Number()}
-	code, err := a.runGuarded(ctx, own, cmd, f, &j)
-	a.endTenure(ctx, own, f)
+	code, err := runGuarded(ctx, a, own, cmd, f, &j)
+	endTenure(ctx, a, own, f)
 	j.Outcome = "done"
 	if err != nil && j.Exit == nil {
 		j.failure = newFailure(err)
@@ -178,26 +178,26 @@ func notRun(err error) error {
 }
 
 // runGuarded is runHolding, with an endpoint for the command if requested.
-func (a *app) runGuarded(ctx context.Context, own *tenure, cmd *exec.Cmd, f runFlags, j *runJSON) (code int, err error) {
-	env, err := a.childEnv(own)
+func runGuarded(ctx context.Context, a *app, own *tenure, cmd *exec.Cmd, f runFlags, j *runJSON) (code int, err error) {
+	env, err := childEnv(a, own)
 	if err != nil {
 		return 0, err
 	}
 	if cmd.Env = env; !f.guard.on {
-		return a.runHolding(ctx, own, cmd, f, nil)
+		return runHolding(ctx, a, own, cmd, f, nil)
 	}
-	e, err := a.guarding(ctx, own, &env, f.guard)
+	e, err := sayGuarding(ctx, a, own, &env, f.guard)
 	if err != nil {
 		return 0, err
 	}
 	cmd.Env = env
-	code, err = a.runHolding(ctx, own, cmd, f, e.gateway)
+	code, err = runHolding(ctx, a, own, cmd, f, e.gateway)
 	cctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
 	if cerr := e.close(cctx); cerr != nil {
 		a.log.WarnContext(ctx, "the S3 endpoint did not shut down cleanly", "error", cerr)
 	}
-	if gerr := a.reportGuarded(ctx, e, f.guard, err == nil && code == 0, j); gerr != nil {
+	if gerr := reportGuarded(ctx, a, e, f.guard, err == nil && code == 0, j); gerr != nil {
 		j.Exit, err = &code, gerr
 		j.failure = newFailure(err)
 	}
@@ -206,7 +206,7 @@ func (a *app) runGuarded(ctx context.Context, own *tenure, cmd *exec.Cmd, f runF
 
 // runHolding runs the command while the lease is held. It returns the command's
 // exit code, or an error if the lease was lost. gw may be nil.
-func (a *app) runHolding(ctx context.Context, own *tenure, cmd *exec.Cmd, f runFlags, gw *gateway.Gateway) (int, error) {
+func runHolding(ctx context.Context, a *app, own *tenure, cmd *exec.Cmd, f runFlags, gw *gateway.Gateway) (int, error) {
 	signals := make(chan os.Signal, 64)
 	signal.Notify(signals, forwarded()...)
 	defer signal.Stop(signals)
@@ -271,7 +271,7 @@ func (a *app) runHolding(ctx context.Context, own *tenure, cmd *exec.Cmd, f runF
 // sets it.
 func (a *app) fromRun(c *cobra.Command, sequence *int64) (err error) {
 	if !c.Flags().Changed("sequence") {
-		*sequence, err = a.sequence(c.Context())
+		*sequence, err = openSequence(c.Context(), a)
 	}
 	return err
 }

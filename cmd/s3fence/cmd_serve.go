@@ -36,7 +36,7 @@ type serveFlags struct {
 	gatewayFlags
 }
 
-func (a *app) serveCommand() *cobra.Command {
+func newServeCommand(a *app) *cobra.Command {
 	var f serveFlags
 	c := &cobra.Command{
 		Use:   "serve --scope S [s3://BUCKET[/PREFIX]...]",
@@ -77,7 +77,7 @@ has metrics for Prometheus. After TERM, requests in progress have --grace to fin
 
   # 4. needs no server and no account
   s3fence serve --local ./demo --scope nightly --credentials-file ./demo-credentials s3://demo`,
-		RunE: func(c *cobra.Command, args []string) error { return a.serve(c.Context(), args, f) },
+		RunE: func(c *cobra.Command, args []string) error { return runServe(c.Context(), a, args, f) },
 	}
 	fs := c.Flags()
 	fs.StringVar(&f.listen, "listen", "127.0.0.1:9443", "`HOST:PORT` on loopback, or unix:PATH; other interfaces require TLS")
@@ -106,13 +106,13 @@ type server struct {
 	front   front
 }
 
-func (a *app) serve(ctx context.Context, urls []string, f serveFlags) error {
-	s, err := a.newServer(ctx, urls, f)
+func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
+	s, err := newServer(ctx, a, urls, f)
 	if err != nil {
 		return err
 	}
-	defer a.disown(ctx, s.owns)
-	if err := a.startServer(ctx, s); err != nil {
+	defer disown(ctx, a, s.owns)
+	if err := startServer(ctx, a, s); err != nil {
 		if s.server != nil {
 			_ = s.server.Close() // it has only held requests
 		}
@@ -135,7 +135,7 @@ func (a *app) serve(ctx context.Context, urls []string, f serveFlags) error {
 	if err := a.say(j, text); err != nil {
 		return errors.Join(err, s.close(ctx))
 	}
-	err = cmp.Or(a.serving(ctx, s), deposed)
+	err = cmp.Or(sayServing(ctx, a, s), deposed)
 	j.Guarded = s.counts.json()
 	j.failure = failure{Outcome: "done"}
 	if err != nil {
@@ -145,18 +145,18 @@ func (a *app) serve(ctx context.Context, urls []string, f serveFlags) error {
 }
 
 // newServer checks the command line and opens the buckets. It takes no token.
-func (a *app) newServer(ctx context.Context, urls []string, f serveFlags) (_ *server, err error) {
+func newServer(ctx context.Context, a *app, urls []string, f serveFlags) (_ *server, err error) {
 	if f.timeout < 0 {
 		return nil, usagef("--timeout %v is negative", f.timeout)
 	}
 	s := &server{flags: f, front: front{metrics: newMetrics(), opened: make(chan struct{})}}
-	if s.owns, err = a.ownerships(urls, f); err != nil {
+	if s.owns, err = ownerships(a, urls, f); err != nil {
 		return nil, err
 	}
 	if s.tls, err = f.tlsConfig(); err != nil {
 		return nil, err
 	}
-	s.options = f.options(a.accessLog(), func(e gateway.Event) {
+	s.options = f.options(accessLog(a), func(e gateway.Event) {
 		s.counts.observe(e)
 		s.front.metrics.observe(e)
 		switch {
@@ -172,16 +172,16 @@ func (a *app) newServer(ctx context.Context, urls []string, f serveFlags) (_ *se
 	if host, _, err := net.SplitHostPort(f.listen); err == nil && host != "" {
 		s.options.Hosts = []string{host}
 	}
-	if err := a.openPlaces(ctx, s.owns, f.gatewayFlags, &s.options); err != nil {
+	if err := openPlaces(ctx, a, s.owns, f.gatewayFlags, &s.options); err != nil {
 		return nil, err
 	}
-	s.options.Keys, err = a.serveKeys(ctx, f)
+	s.options.Keys, err = serveKeys(ctx, a, f)
 	return s, err
 }
 
 // startServer listens, takes the tokens, claims the scopes and creates the gateway. In an
 // exclusive scope it returns when no request of a former owner can land any more.
-func (a *app) startServer(ctx context.Context, s *server) (err error) {
+func startServer(ctx context.Context, a *app, s *server) (err error) {
 	if d := s.flags.timeout; d > 0 {
 		defer time.AfterFunc(d, func() {
 			a.log.WarnContext(ctx, "--timeout has expired", "timeout", d)
@@ -194,11 +194,11 @@ func (a *app) startServer(ctx context.Context, s *server) (err error) {
 			return err
 		}
 	}
-	if err := a.bind(ctx, s.owns, s.flags.credentials, s.options.Keys[0]); err != nil {
+	if err := bindSequence(ctx, a, s.owns, s.flags.credentials, s.options.Keys[0]); err != nil {
 		return err
 	}
 	for _, own := range s.owns {
-		if err := a.take(ctx, own, s.options.Buckets[own.places[0].bucket].Guard, s.flags); err != nil {
+		if err := takeOwnership(ctx, a, own, s.options.Buckets[own.places[0].bucket].Guard, s.flags); err != nil {
 			return err
 		}
 		if own.leased {
@@ -240,8 +240,8 @@ func (s *server) listen(ctx context.Context) error {
 	return nil
 }
 
-// serving blocks until serve must stop, and then shuts it down.
-func (a *app) serving(ctx context.Context, s *server) (err error) {
+// sayServing blocks until serve must stop, and then shuts it down.
+func sayServing(ctx context.Context, a *app, s *server) (err error) {
 	e, own, f := &s.endpoint, s.owns[0], s.flags
 	var lost <-chan struct{}
 	if own.lease != nil {
@@ -279,7 +279,7 @@ func (a *app) serving(ctx context.Context, s *server) (err error) {
 }
 
 // accessLog logs each request as JSON or text, unless -q is given.
-func (a *app) accessLog() *slog.Logger {
+func accessLog(a *app) *slog.Logger {
 	if a.quiet {
 		return slog.New(slog.DiscardHandler)
 	}

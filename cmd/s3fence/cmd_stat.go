@@ -33,7 +33,7 @@ type statJSON struct {
 	exclusiveFenceJSON
 }
 
-func (a *app) statCommand() *cobra.Command {
+func newStatCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "stat URL",
 		Short: "Show the fence state of one object",
@@ -47,18 +47,18 @@ scope it also shows the prefixes, the permits and any wait.`,
   # 2. only the number
   s3fence stat --json s3://bucket/reports/today.csv | jq .token`,
 		Args: nargs("URL"),
-		RunE: func(c *cobra.Command, args []string) error { return a.stat(c.Context(), args[0]) },
+		RunE: func(c *cobra.Command, args []string) error { return runStat(c.Context(), a, args[0]) },
 	}
 }
 
-func (a *app) stat(ctx context.Context, url string) error {
-	g, key, err := a.openObject(ctx, url)
+func runStat(ctx context.Context, a *app, url string) error {
+	g, at, err := a.openObject(ctx, url)
 	if err != nil {
 		return err
 	}
-	info, err := g.Stat(ctx, key)
+	info, err := g.Stat(ctx, at.key)
 	if err == nil && info.Record == nil {
-		err = &guard.Refusal{Reason: guard.ErrUnfenced, Key: key, URL: info.URL, Detail: "it carries no fence record"}
+		err = &guard.Refusal{Reason: guard.ErrUnfenced, Key: at.key, URL: info.URL, Detail: "it carries no fence record"}
 	}
 	var f *guard.ExclusiveScope
 	if err == nil {

@@ -26,7 +26,7 @@ type syncFlags struct {
 	maxDelete int
 }
 
-func (a *app) syncCommand() *cobra.Command {
+func newSyncCommand(a *app) *cobra.Command {
 	p := syncFlags{putFlags: putFlags{manyFlags: manyFlags{recursive: true}}}
 	var metadata, tags pairs
 	c := &cobra.Command{
@@ -111,14 +111,14 @@ start it again.`,
 			if err := a.fromRun(c, &p.Sequence); err != nil {
 				return err
 			}
-			return a.syncUp(c.Context(), args[0], args[1], p)
+			return syncUp(c.Context(), a, args[0], args[1], p)
 		case down:
 			for _, name := range uploadOnly {
 				if f.Changed(name) {
 					return usagef("--%s needs an s3:// DST", name)
 				}
 			}
-			return a.syncDown(c.Context(), args[0], args[1], p)
+			return syncDown(c.Context(), a, args[0], args[1], p)
 		}
 		return usagef("SRC or DST must be s3://BUCKET/PREFIX")
 	}
@@ -139,11 +139,9 @@ func isEmptySource(err error) bool {
 	return errors.Is(err, transfer.ErrEmptySource) || errors.As(err, new(emptyPrefixError))
 }
 
-func isURL(s string) bool { return strings.HasPrefix(s, "s3://") }
-
 // openMirror opens --state and its memory of a folder and a bucket. The caller must
 // call done before the command ends.
-func (a *app) openMirror(ctx context.Context, bucket, dir string, p *syncFlags) (done func(), err error) {
+func openMirror(ctx context.Context, a *app, bucket, dir string, p *syncFlags) (done func(), err error) {
 	done = func() {}
 	if p.state == "" {
 		return done, nil
@@ -174,8 +172,8 @@ func (a *app) openMirror(ctx context.Context, bucket, dir string, p *syncFlags) 
 	}, nil
 }
 
-func (a *app) syncUp(ctx context.Context, dir, dst string, p syncFlags) error {
-	bucket, prefix, err := parseURL(dst)
+func syncUp(ctx context.Context, a *app, dir, dst string, p syncFlags) error {
+	at, err := parseLocation(dst)
 	if err != nil {
 		return err
 	}
@@ -188,36 +186,32 @@ func (a *app) syncUp(ctx context.Context, dir, dst string, p syncFlags) error {
 	if p.Leave, err = a.ownPaths(p.stateFlags); err != nil {
 		return err
 	}
-	done, err := a.openMirror(ctx, bucket, dir, &p)
+	done, err := openMirror(ctx, a, at.bucket, dir, &p)
 	if err != nil {
 		return err
 	}
 	defer done()
-	g, err := a.openWriter(ctx, bucket)
+	g, err := a.openWriter(ctx, at.bucket)
 	if err != nil {
 		return err
 	}
-	tok, fresh, err := a.owner(ctx, g, g.Store().URL(slashed(prefix)), p.DryRun, func(scope string) error {
+	who, err := a.owner(ctx, g, at.folder(), p.DryRun, func(scope string) error {
 		o := &transfer.SyncUpOptions{UploadOptions: transfer.UploadOptions{Walk: p.Walk, Put: p.PutOptions}, SyncOptions: p.SyncOptions}
-		return o.Check(ctx, scope, transfer.Dir(dir), prefix)
+		return o.Check(ctx, scope, transfer.Dir(dir), at.key)
 	})
 	if err != nil && !errors.As(err, new(callError)) {
 		return err
 	}
 	bar := a.progress("sending", unknown, byteCount)
-	t := a.syncTally(dst, bar, p)
+	t := syncTally(a, dst, bar, p)
 	t.outcomes = []string{string(guard.Created), string(guard.Replaced), string(transfer.Unchanged), string(guard.Removed),
 		string(transfer.Kept), string(guard.AlreadyApplied), string(transfer.Vanished), string(transfer.NotFound)}
-	if err != nil {
-		t.fail(0, err)
+	if !t.begin(who, err) {
 		return t.end()
 	}
-	if fresh {
-		t.token = tok
-	}
-	up := a.uploadOptions(ctx, p.putFlags, nil, bar)
+	up := uploadOptions(ctx, a, p.putFlags, nil, bar)
 	up.Total = nil // how much has changed is unknown
-	shared := tok.Home() == "" && !p.DryRun
+	shared := who.tok.Home() == "" && !p.DryRun
 	if shared && p.Wait != nil {
 		up.Put.Wait = func(w guard.Waiting) {
 			a.suggestExclusive(ctx, hadToWait)
@@ -225,19 +219,19 @@ func (a *app) syncUp(ctx context.Context, dir, dst string, p syncFlags) error {
 		}
 	}
 	o := &transfer.SyncUpOptions{UploadOptions: *up, SyncOptions: p.SyncOptions}
-	for res, err := range transfer.SyncUp(ctx, g, tok, transfer.Dir(dir), prefix, o) {
+	for res, err := range transfer.SyncUp(ctx, g, who.tok, transfer.Dir(dir), at.key, o) {
 		if shared && res.Outcome == guard.Removed {
 			a.suggestExclusive(ctx, leftTombstone)
 		}
-		if !t.one(ctx, res, err, a.sentUp(bucket, res, err, p.DryRun)) {
+		if !t.one(ctx, res, err, sentUp(a, at.bucket, res, err, p.DryRun)) {
 			break
 		}
 	}
 	return t.end()
 }
 
-func (a *app) syncDown(ctx context.Context, src, dir string, p syncFlags) error {
-	bucket, prefix, err := parseURL(src)
+func syncDown(ctx context.Context, a *app, src, dir string, p syncFlags) error {
+	at, err := parseLocation(src)
 	if err != nil {
 		return err
 	}
@@ -254,29 +248,29 @@ func (a *app) syncDown(ctx context.Context, src, dir string, p syncFlags) error 
 	if err != nil {
 		return err
 	}
-	done, err := a.openMirror(ctx, bucket, dir, &p)
+	done, err := openMirror(ctx, a, at.bucket, dir, &p)
 	if err != nil {
 		return err
 	}
 	defer done()
-	g, err := a.openGuard(ctx, bucket)
+	g, err := a.openGuard(ctx, at.bucket)
 	if err != nil {
 		return err
 	}
 	bar := a.progress("fetching", unknown, byteCount)
-	t := a.syncTally(src, bar, p)
+	t := syncTally(a, src, bar, p)
 	t.outcomes = []string{fetched, string(transfer.Unchanged), string(guard.Removed), string(transfer.Kept)}
 	o := &transfer.SyncDownOptions{SyncOptions: p.SyncOptions, Leave: own}
 	o.Rules, o.Concurrency, o.FailFast, o.DryRun = p.Rules, p.concurrency, p.failFast, p.DryRun
 	o.Get = guard.DownloadOptions{PartSize: p.PartSize, Progress: bar.count()}
-	for res, err := range transfer.SyncDown(ctx, g, prefix, dir, o) {
+	for res, err := range transfer.SyncDown(ctx, g, at.key, dir, o) {
 		if errors.Is(err, guard.ErrNotFound) && res.Key == "" && res.File == "" {
 			err = fmt.Errorf("sync %s: %w", src, emptyPrefixError{err})
 		}
-		if isEmptySource(err) && strings.Contains(prefix, "*") { // as for s5cmd; allowing it would empty the folder
+		if isEmptySource(err) && strings.Contains(at.key, "*") { // as for s5cmd; allowing it would empty the folder
 			err = curable{err, cureNoWildcard}
 		}
-		e := a.sentDown(ctx, bucket, res, err, p.DryRun)
+		e := sentDown(ctx, a, at.bucket, res, err, p.DryRun)
 		if !t.one(ctx, res, e.err, e) {
 			break
 		}
@@ -285,7 +279,7 @@ func (a *app) syncDown(ctx context.Context, src, dir string, p syncFlags) error 
 }
 
 // syncTally starts the tally for a sync.
-func (a *app) syncTally(url string, bar *progress, p syncFlags) *tally {
+func syncTally(a *app, url string, bar *progress, p syncFlags) *tally {
 	t := newTally(a, "sync", url, bar)
 	t.always, t.dryRun, t.sizes = 4, p.DryRun, true
 	t.facts = []string{string(transfer.Unchanged), string(transfer.Kept), string(transfer.Vanished), string(transfer.NotFound)}
@@ -307,7 +301,7 @@ type syncJSON struct {
 }
 
 // sentUp returns the result of uploading a file or deleting an object.
-func (a *app) sentUp(bucket string, res transfer.Result, err error, dryRun bool) objectResult {
+func sentUp(a *app, bucket string, res transfer.Result, err error, dryRun bool) objectResult {
 	switch res.Outcome {
 	case transfer.Unchanged:
 		return objectResult{outcome: string(res.Outcome)}
@@ -315,7 +309,7 @@ func (a *app) sentUp(bucket string, res transfer.Result, err error, dryRun bool)
 		url := "s3://" + bucket + "/" + res.Key
 		return stays(syncJSON{Op: "sync", URL: url, DryRun: dryRun}, res, url)
 	}
-	e := a.uploaded(bucket, res, err, dryRun)
+	e := uploadResult(a, bucket, res, err, dryRun)
 	j := e.json.(putFileJSON)
 	if j.Op = "sync"; res.File == "" {
 		e.json, e.bytes = j.writeJSON, 0 // a tombstone
@@ -326,7 +320,7 @@ func (a *app) sentUp(bucket string, res transfer.Result, err error, dryRun bool)
 }
 
 // sentDown returns the result of downloading an object or deleting a file.
-func (a *app) sentDown(ctx context.Context, bucket string, res transfer.Result, err error, dryRun bool) objectResult {
+func sentDown(ctx context.Context, a *app, bucket string, res transfer.Result, err error, dryRun bool) objectResult {
 	j := syncJSON{Op: "sync", DryRun: dryRun, File: res.File}
 	switch {
 	case res.Outcome == transfer.Unchanged:
@@ -340,7 +334,7 @@ func (a *app) sentDown(ctx context.Context, bucket string, res transfer.Result, 
 		j.Outcome = string(res.Outcome)
 		return objectResult{json: j, outcome: j.Outcome, text: outcomeText(j.Outcome, dryRun) + " " + printable(res.File)}
 	}
-	e := a.downloaded(ctx, bucket, res, err, dryRun)
+	e := downloadResult(ctx, a, bucket, res, err, dryRun)
 	get := e.json.(getJSON)
 	get.Op = "sync"
 	e.json = get

@@ -22,7 +22,7 @@ func newTokenJSON(op string, t guard.Token) tokenJSON {
 	return tokenJSON{Op: op, Token: t.Number(), Scope: t.Scope(), Issuer: t.Issuer().String(), Text: t.String(), Home: t.Home()}
 }
 
-func (a *app) tokenCommand() *cobra.Command {
+func newTokenCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "token",
 		Short: "Take a fencing token, show one, or repair a counter",
@@ -45,7 +45,7 @@ Inside s3fence run, the run's own scope means the run's token, and no number is 
 		Example: `  # 1. keep it in a file that other commands read with --token @token.txt
   s3fence token issue --scope nightly/report > token.txt`,
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return a.tokenIssue(c.Context()) },
+		RunE: func(c *cobra.Command, _ []string) error { return tokenIssue(c.Context(), a) },
 	}, &cobra.Command{
 		Use:   "show TOKEN",
 		Short: "Print the number, scope and issuer of a token",
@@ -64,11 +64,11 @@ Inside s3fence run, the run's own scope means the run's token, and no number is 
 			}
 			return a.answer(newTokenJSON("token-show", t), text)
 		},
-	}, a.reconcileCommand())
+	}, newReconcileCommand(a))
 	return c
 }
 
-func (a *app) tokenIssue(ctx context.Context) error {
+func tokenIssue(ctx context.Context, a *app) error {
 	scope, err := a.needScope()
 	if err != nil {
 		return err
@@ -100,7 +100,7 @@ func (a *app) tokenIssue(ctx context.Context) error {
 		}
 		issue = func(ctx context.Context, scope string) (guard.Token, error) { return g.Issue(ctx, iss, scope) }
 	}
-	if err := a.noteLease(ctx, iss, scope); err != nil {
+	if err := noteLease(ctx, a, iss, scope); err != nil {
 		return err
 	}
 	t, err := issue(ctx, scope)

@@ -68,7 +68,7 @@ func (v versionJSON) text() string {
 	return s + fmt.Sprintf("\n%s %s", v.Go, v.Platform)
 }
 
-func (a *app) versionCommand() *cobra.Command {
+func newVersionCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Print the version, the revision it was built from, and the platform",

@@ -196,7 +196,7 @@ func TestAgain(t *testing.T) {
 		{[]string{"put", "x", "s3://b/a!b"}, nil, `s: s3fence put --add x 's3://b/a!b'`},
 	} {
 		a := &app{args: tt.args, getenv: func(string) string { return "" }}
-		root := a.command()
+		root := newRootCommand(a)
 		c, rest, err := root.Find(tt.args)
 		if err != nil {
 			t.Fatal(err)
@@ -210,7 +210,7 @@ func TestAgain(t *testing.T) {
 		}
 	}
 	// arguments relies on this: a short flag with a value would need another case.
-	root := (&app{}).command()
+	root := newRootCommand(&app{})
 	for _, c := range append(root.Commands(), root) {
 		c.Flags().VisitAll(func(f *pflag.Flag) {
 			if f.Shorthand != "" && f.NoOptDefVal == "" {
@@ -252,7 +252,7 @@ func followAdvice(t *testing.T, kind, stderr string) {
 // programs use the library too.
 func TestLibraryNamesNoCommand(t *testing.T) {
 	names := "help|completion"
-	for _, c := range (&app{}).command().Commands() {
+	for _, c := range newRootCommand(&app{}).Commands() {
 		names += "|" + c.Name()
 	}
 	ours := regexp.MustCompile(`(?:^|[\s("':])--[a-z]|\bs3fence (?:` + names + `)\b`)

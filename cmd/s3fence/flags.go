@@ -160,12 +160,6 @@ func sequenceFlag(f *pflag.FlagSet, n *int64) {
 
 func dryRunFlag(f *pflag.FlagSet, dry *bool) {
 	f.BoolVar(dry, "dryrun", false, "show what would be done; write nothing and take no number")
-	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		if name == "dry-run" { // as in rclone and s5cmd; aws-cli has --dryrun
-			name = "dryrun"
-		}
-		return pflag.NormalizedName(name)
-	})
 }
 
 func sseFlags(c *cobra.Command, sse, key *string) {

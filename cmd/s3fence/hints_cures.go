@@ -109,7 +109,7 @@ var remedies = map[guard.CureKind]remedy{
 		return h.other("init", append(h.given("scope"), c.URL)...)
 	}},
 	guard.CureOtherStore: {flags: advice},
-	guard.CureVouch:      {command: func(h here, _ guard.Cure) []string { return h.with(nil, "--no-profile") }},
+	guard.CureVouch:      {command: func(h here, _ guard.Cure) []string { return h.with(nil, "--no-proof") }},
 
 	guard.CureReconcile:        {command: here.reconcile, flags: reconcileFlagsText},
 	guard.CureReconcileGone:    {command: here.reconcile, flags: reconcileFlagsText},
@@ -295,7 +295,7 @@ func (a *app) curesOf(err error) []guard.Cure {
 		return []guard.Cure{{Kind: cureLeaveProbe}}
 	case errors.Is(err, transfer.ErrBadLink):
 		return []guard.Cure{{Kind: cureSkipLinks}}
-	case errors.Is(err, guard.ErrDenied) && a.underOnlyS3():
+	case errors.Is(err, guard.ErrDenied) && underOnlyS3(a):
 		return []guard.Cure{{Kind: cureRealCredentials}}
 	case noDynamoDB(err) && (here{a: a}).name() == "init":
 		return []guard.Cure{{Kind: cureCountInBucket}}

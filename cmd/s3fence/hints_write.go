@@ -184,7 +184,7 @@ func (h here) asDownload(guard.Cure) []string {
 	}
 	args := h.a.cmd.Flags().Args()
 	flags := h.shared("get")
-	if _, key, _ := parseURL(args[0]); key == "" || strings.HasSuffix(key, "/") {
+	if at, _ := parseLocation(args[0]); at.isFolder() {
 		flags = append(flags, "-r")
 	}
 	return h.other("get", append(flags, args...)...)

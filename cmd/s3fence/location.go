@@ -1,11 +1,67 @@
 package main
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws/arn"
+
+	"github.com/s3fence/s3fence/guard"
 )
+
+// A location is a parsed s3:// URL. Its key may be an object's, a prefix, or empty.
+type location struct {
+	url         string // as the user gave it
+	bucket, key string
+}
+
+// parseLocation parses the URL of an object, a prefix or a bucket.
+func parseLocation(url string) (location, error) {
+	bucket, key, err := parseURL(url)
+	return location{url, bucket, key}, err
+}
+
+// parseTree is parseLocation for -r, which takes an object and everything under it.
+func parseTree(url string) (location, error) {
+	at, err := parseLocation(url)
+	if err != nil || at.key == "" {
+		return at, err
+	}
+	return at, at.checkObject()
+}
+
+// parseObject is parseLocation for a URL that must name one object.
+func parseObject(url string) (location, error) {
+	at, err := parseLocation(url)
+	if err != nil {
+		return at, err
+	}
+	return at, at.checkObject()
+}
+
+func (l location) checkObject() error {
+	if l.key == "" {
+		return usagef("%s names no object; -r takes all objects of the bucket", l.url)
+	}
+	if err := guard.CheckKey(l.key); err != nil {
+		return fmt.Errorf("%s: %w", l.url, err)
+	}
+	return nil
+}
+
+// withKey returns the location of another key in the same bucket.
+func (l location) withKey(key string) location {
+	return location{"s3://" + l.bucket + "/" + key, l.bucket, key}
+}
+
+// isFolder reports whether l names a bucket or ends in a slash.
+func (l location) isFolder() bool { return l.key == slashed(l.key) }
+
+// folder returns l as a prefix that ends in a slash.
+func (l location) folder() location { return l.withKey(slashed(l.key)) }
+
+func isURL(s string) bool { return strings.HasPrefix(s, "s3://") }
 
 // parseURL splits s3://BUCKET/KEY. The bucket may be the ARN of an access point.
 // Nothing is decoded or cleaned.

@@ -264,16 +264,13 @@ func (a *app) awsConfig(ctx context.Context) (aws.Config, error) {
 }
 
 // openObject parses a URL, which must name an object, and opens its bucket.
-func (a *app) openObject(ctx context.Context, url string) (*guard.Guard, string, error) {
-	bucket, key, err := parseURL(url)
+func (a *app) openObject(ctx context.Context, url string) (*guard.Guard, location, error) {
+	at, err := parseObject(url)
 	if err != nil {
-		return nil, "", err
+		return nil, at, err
 	}
-	if err := guard.CheckKey(key); err != nil {
-		return nil, "", fmt.Errorf("%s: %w", url, err)
-	}
-	g, err := a.openGuard(ctx, bucket)
-	return g, key, err
+	g, err := a.openGuard(ctx, at.bucket)
+	return g, at, err
 }
 
 // isDir reports whether name is a folder that exists.

@@ -193,7 +193,7 @@ func (a *app) token(ctx context.Context, g *guard.Guard, dryRun bool, check func
 		if dryRun {
 			iss, err = a.newDryRunIssuer(ctx, counter, scope)
 		} else {
-			err = a.noteLease(ctx, counter, scope)
+			err = noteLease(ctx, a, counter, scope)
 		}
 		if err != nil {
 			return tok, false, err
@@ -219,11 +219,6 @@ func wrongCall(err error) error {
 		return nil
 	}
 	return callError{err}
-}
-
-// writable returns a check for token: whether key can be written with these options.
-func writable(key string, o guard.PutOptions) func(scope string) error {
-	return func(scope string) error { return guard.CheckPut(scope, key, &o) }
 }
 
 // A dryRunIssuer returns the token that the counter would issue next, and takes none.

@@ -227,17 +227,22 @@ func (a *app) keepProfile(bucket string, p guard.Profile) {
 }
 
 func (a *app) noProfile() (bool, error) {
-	if a.flags.Changed("no-profile") {
-		return a.skipProfile, nil
+	if a.flags.Changed("no-proof") {
+		return a.noProof, nil
 	}
-	switch v := a.getenv("S3FENCE_NO_PROFILE"); strings.ToLower(v) {
-	case "", "0", "false":
-		return false, nil
-	case "1", "true":
-		return true, nil
-	default:
-		return false, usagef("S3FENCE_NO_PROFILE is %q; it must be 1 or 0", v)
+	vouched := false
+	for _, name := range []string{"S3FENCE_NO_PROOF", "S3FENCE_NO_PROFILE"} { // a 0 in either wins
+		switch v := a.getenv(name); strings.ToLower(v) {
+		case "":
+		case "0", "false":
+			return false, nil
+		case "1", "true":
+			vouched = true
+		default:
+			return false, usagef("%s is %q; it must be 1 or 0", name, v)
+		}
 	}
+	return vouched, nil
 }
 
 // hasProfile returns the refusal of a store that source does not vouch for.

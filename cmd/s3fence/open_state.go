@@ -122,32 +122,33 @@ func (a *app) memoryEndpoint(endpoint string) (string, error) {
 // begin opens the journal of a run in file (--resume), and returns the token to write
 // with: the unfinished run's token, or the one that take returns. Without a file there is
 // no journal.
-func (a *app) begin(ctx context.Context, file *state.File, p putFlags, run state.Run, take func() (guard.Token, bool, error)) (tok guard.Token, fresh bool, j *state.Journal, err error) {
+func (a *app) begin(ctx context.Context, file *state.File, p putFlags, run state.Run, take func() (heldToken, error)) (who heldToken, j *state.Journal, err error) {
 	if file == nil {
-		tok, fresh, err = take()
-		return tok, fresh, nil, err
+		who, err = take()
+		return who, nil, err
 	}
 	b := transfer.BeginOptions{
 		File: file, Run: run, DryRun: p.DryRun,
 		Counter: func(ctx context.Context) (transfer.Counter, error) { return a.openIssuer(ctx) },
-		Take: func(context.Context) (tok guard.Token, err error) {
-			tok, fresh, err = take()
-			return tok, err
+		Take: func(context.Context) (_ guard.Token, err error) {
+			who, err = take()
+			return who.tok, err
 		},
 	}
 	text, insists := a.givenToken()
 	if insists {
 		if b.Token, err = readToken(text); err != nil {
-			return tok, false, nil, err
+			return who, nil, err
 		}
 	} else {
 		b.Scope, _ = a.setting("scope")
 	}
 	tok, j, why, err := transfer.Begin(ctx, b)
+	who.tok = tok
 	if why != "" {
 		a.log.WarnContext(ctx, why+", so all files are written again", "file", p.resume)
 	}
-	return tok, fresh, j, err
+	return who, j, err
 }
 
 // givenToken returns the token that the user gave, if it takes precedence over the

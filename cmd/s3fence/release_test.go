@@ -17,7 +17,7 @@ import (
 // newRoot returns the command tree that a run uses.
 func newRoot() *cobra.Command {
 	a := &app{stdout: io.Discard, stderr: io.Discard, getenv: func(string) string { return "" }}
-	return a.command()
+	return newRootCommand(a)
 }
 
 // allCommands returns c and its subcommands, without cobra's help.

@@ -18,7 +18,7 @@ import (
 const maxOtherBuckets = 1024
 
 // otherBuckets returns gateway.Options.OtherBucket: it opens the buckets that a command only reads.
-func (a *app) otherBuckets(ctx context.Context) (func(context.Context, string) (gateway.Bucket, error), error) {
+func otherBuckets(ctx context.Context, a *app) (func(context.Context, string) (gateway.Bucket, error), error) {
 	if a.local != nil {
 		return func(_ context.Context, name string) (gateway.Bucket, error) {
 			s := a.local.Store(name)

@@ -22,8 +22,8 @@ func TestOtherBucketsRegion(t *testing.T) {
 	a := &app{getenv: func(string) string { return "" }, aws: &aws.Config{
 		Region: "us-east-1", BaseEndpoint: &store.URL, Credentials: credentials.NewStaticCredentialsProvider("key", "secret", ""),
 	}}
-	a.command()
-	open, err := a.otherBuckets(t.Context())
+	newRootCommand(a)
+	open, err := otherBuckets(t.Context(), a)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -33,7 +33,7 @@ var secretVariables = []string{
 // giveCredentials sees to it that the command signs with credentials that the endpoint at url
 // knows: run, which only the endpoint accepts, or ours. It returns nil unless it lends ours.
 // dir is a private folder.
-func (a *app) giveCredentials(ctx context.Context, env *environ, url, dir string, run gateway.Key, only bool) (*lender, error) {
+func giveCredentials(ctx context.Context, a *app, env *environ, url, dir string, run gateway.Key, only bool) (*lender, error) {
 	env.set(run.Access, "S3FENCE_ACCESS_KEY_ID")
 	env.set(run.Secret, "S3FENCE_SECRET_ACCESS_KEY")
 	if only {
@@ -78,7 +78,7 @@ func (a *app) giveCredentials(ctx context.Context, env *environ, url, dir string
 }
 
 // underOnlyS3 reports whether this process has only the credentials of a run's endpoint.
-func (a *app) underOnlyS3() bool {
+func underOnlyS3(a *app) bool {
 	key := a.getenv("S3FENCE_ACCESS_KEY_ID")
 	return key != "" && key == a.getenv("AWS_ACCESS_KEY_ID")
 }

@@ -42,7 +42,7 @@ func (e *environ) set(value string, names ...string) {
 const runVariable = "S3FENCE_RUN"
 
 // childEnv is the environment of the command: our own, and our flags as variables.
-func (a *app) childEnv(o *tenure) (environ, error) {
+func childEnv(a *app, o *tenure) (environ, error) {
 	env := environ(os.Environ())
 	env.set(o.token.String(), "S3FENCE_TOKEN")
 	env.set(o.token.Scope(), "S3FENCE_SCOPE")
@@ -61,8 +61,8 @@ func (a *app) childEnv(o *tenure) (environ, error) {
 	if a.flags.Changed("endpoint-url") {
 		env.unset("S3FENCE_STORE_ENDPOINT") // a surrounding run's
 	}
-	if a.skipProfile {
-		env.set("1", "S3FENCE_NO_PROFILE")
+	if a.noProof {
+		env.set("1", "S3FENCE_NO_PROOF", "S3FENCE_NO_PROFILE") // the command may use an older s3fence
 	}
 	// Empty if a flag of ours overrides our variable. Absolute, since the command may
 	// change directory.
@@ -79,7 +79,7 @@ var endpointOverrides = []string{"FSSPEC_S3_ENDPOINT_URL", "MLFLOW_S3_ENDPOINT_U
 
 // pointAt makes the S3 clients of the command use the endpoint at url. It sets no variable that
 // the SDKs apply to other services.
-func (a *app) pointAt(ctx context.Context, env *environ, url string) error {
+func pointAt(ctx context.Context, a *app, env *environ, url string) error {
 	store, region := ownEndpoint, ""
 	if a.local == nil {
 		c, err := a.s3Client(ctx)

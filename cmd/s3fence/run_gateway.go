@@ -88,7 +88,7 @@ func (o *tenure) hint(f guardFlags, c guard.Cure) string {
 }
 
 // openBuckets gives o the buckets and the scopes. Their writes have the run's token and sequence.
-func (a *app) openBuckets(ctx context.Context, own *tenure, f guardFlags, o *gateway.Options) (prefixes []guardedPrefix, err error) {
+func openBuckets(ctx context.Context, a *app, own *tenure, f guardFlags, o *gateway.Options) (prefixes []guardedPrefix, err error) {
 	sessions := make(map[string]*guard.Session)
 	for _, url := range own.guardedURLs(f) {
 		bucket, prefix, err := parseURL(url)
@@ -96,7 +96,7 @@ func (a *app) openBuckets(ctx context.Context, own *tenure, f guardFlags, o *gat
 			return nil, err
 		}
 		if sessions[bucket] == nil {
-			b, err := a.gatewayBucket(ctx, bucket)
+			b, err := gatewayBucket(ctx, a, bucket)
 			if err != nil {
 				return nil, err
 			}
@@ -117,11 +117,11 @@ func (a *app) openBuckets(ctx context.Context, own *tenure, f guardFlags, o *gat
 		}
 		f.reads = append(f.reads, "s3://"+bucket)
 	}
-	return prefixes, a.openReads(ctx, f.gatewayFlags, o)
+	return prefixes, openReads(ctx, a, f.gatewayFlags, o)
 }
 
-// guarding opens the endpoint of a run, and points env at it.
-func (a *app) guarding(ctx context.Context, own *tenure, env *environ, f guardFlags) (_ *runEndpoint, err error) {
+// sayGuarding opens the endpoint of a run, and points env at it.
+func sayGuarding(ctx context.Context, a *app, own *tenure, env *environ, f guardFlags) (_ *runEndpoint, err error) {
 	e := &runEndpoint{}
 	o := f.options(a.log, func(event gateway.Event) {
 		switch e.counts.observe(event); {
@@ -133,11 +133,11 @@ func (a *app) guarding(ctx context.Context, own *tenure, env *environ, f guardFl
 		}
 	})
 	o.Hint = func(c guard.Cure) string { return own.hint(f, c) }
-	if e.prefixes, err = a.openBuckets(ctx, own, f, &o); err != nil {
+	if e.prefixes, err = openBuckets(ctx, a, own, f, &o); err != nil {
 		return nil, err
 	}
 	if !f.only {
-		if o.OtherBucket, err = a.otherBuckets(ctx); err != nil {
+		if o.OtherBucket, err = otherBuckets(ctx, a); err != nil {
 			return nil, err
 		}
 	}
@@ -157,11 +157,11 @@ func (a *app) guarding(ctx context.Context, own *tenure, env *environ, f guardFl
 		}
 	}()
 	o.Keys = []gateway.Key{gateway.NewKey()}
-	lender, err := a.giveCredentials(ctx, env, url, own.dir, o.Keys[0], f.only)
+	lender, err := giveCredentials(ctx, a, env, url, own.dir, o.Keys[0], f.only)
 	if err != nil {
 		return nil, err
 	}
-	if err := a.pointAt(ctx, env, url); err != nil {
+	if err := pointAt(ctx, a, env, url); err != nil {
 		return nil, err
 	}
 	if lender != nil {
@@ -171,7 +171,7 @@ func (a *app) guarding(ctx context.Context, own *tenure, env *environ, f guardFl
 		return nil, err
 	}
 	e.url = url
-	h, err := a.relayOthers(ctx, e, env, e.gateway)
+	h, err := relayOthers(ctx, a, e, env, e.gateway)
 	if err != nil {
 		return nil, err
 	}

@@ -40,7 +40,7 @@ type tenure struct {
 
 // newTenure finds the scope, and the token if the run joins an owner: that of --token, or a
 // surrounding run of the scope. It sends no request.
-func (a *app) newTenure() (o *tenure, err error) {
+func newTenure(a *app) (o *tenure, err error) {
 	o = &tenure{token: a.runToken, held: context.Background()}
 	if text, given := a.setting("token"); given {
 		if o.token, err = a.readGiven(text); err != nil {
@@ -77,7 +77,7 @@ func (a *app) newTenure() (o *tenure, err error) {
 
 // beginTenure acquires the lease, unless the run joins an owner, and claims the scope with the
 // token. In an exclusive scope it returns when no request of a former owner can land any more.
-func (a *app) beginTenure(ctx context.Context, o *tenure, f runFlags) (err error) {
+func beginTenure(ctx context.Context, a *app, o *tenure, f runFlags) (err error) {
 	// A signal or --timeout ends the waits, but CMD keeps the lease while it shuts down.
 	waiting, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stops := []func() bool{context.AfterFunc(ctx, cancel)}
@@ -87,7 +87,7 @@ func (a *app) beginTenure(ctx context.Context, o *tenure, f runFlags) (err error
 			cancel()
 		}).Stop)
 	}
-	err = a.claimScope(waiting, o, f)
+	err = claimScope(waiting, a, o, f)
 	for _, stop := range stops {
 		if !stop() && err == nil {
 			err = context.Canceled
@@ -99,7 +99,7 @@ func (a *app) beginTenure(ctx context.Context, o *tenure, f runFlags) (err error
 	return err
 }
 
-func (a *app) claimScope(ctx context.Context, o *tenure, f runFlags) (err error) {
+func claimScope(ctx context.Context, a *app, o *tenure, f runFlags) (err error) {
 	if err := a.findHome(ctx); err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (a *app) claimScope(ctx context.Context, o *tenure, f runFlags) (err error)
 		return err
 	}
 	acquire := issueFunc(func(ctx context.Context, scope string) (guard.Token, error) {
-		leases, err := a.openLeases(ctx)
+		leases, err := openLeases(ctx, a)
 		if err == nil {
 			o.lease, err = issuer.Acquire(ctx, leases, scope, issuer.LeaseOptions{Owner: owner(), TTL: f.ttl, Wait: f.wait, Logger: a.log, Claimed: claimed})
 		}
@@ -174,7 +174,7 @@ func (a *app) claimScope(ctx context.Context, o *tenure, f runFlags) (err error)
 }
 
 // endTenure releases what the run holds.
-func (a *app) endTenure(ctx context.Context, o *tenure, f runFlags) {
+func endTenure(ctx context.Context, a *app, o *tenure, f runFlags) {
 	a.release(ctx) // before the lease, or a standby would find the permits, and wait
 	// ctx may have ended: Ctrl-C cancels it.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)

@@ -16,7 +16,7 @@ var signedService = regexp.MustCompile(`/([^/]+)/aws4_request\b`)
 // relayOthers deals with AWS_ENDPOINT_URL, the endpoint of all services. Some S3 clients, such
 // as delta-rs 1.4, prefer it to S3's own variable, so if it is set it must name e too. The returned
 // handler passes the requests for other services on, and leaves the rest to next.
-func (a *app) relayOthers(ctx context.Context, e *runEndpoint, env *environ, next http.Handler) (http.Handler, error) {
+func relayOthers(ctx context.Context, a *app, e *runEndpoint, env *environ, next http.Handler) (http.Handler, error) {
 	all := env.get("AWS_ENDPOINT_URL")
 	if all == "" {
 		return next, nil

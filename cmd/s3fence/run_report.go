@@ -39,27 +39,27 @@ const (
 
 // reportGuarded reports at the end of a run what went through the endpoint, and what did not.
 // It returns an error if a flag makes that the exit code, which succeeded allows.
-func (a *app) reportGuarded(ctx context.Context, e *runEndpoint, f guardFlags, succeeded bool, j *runJSON) error {
+func reportGuarded(ctx context.Context, a *app, e *runEndpoint, f guardFlags, succeeded bool, j *runJSON) error {
 	j.Guarded = e.counts.json()
-	a.note("%s", j.Guarded)
+	noteFinding(a, "%s", j.Guarded)
 
 	writes, more := e.gateway.Refused()
 	refused := int64(len(writes) + more)
 	for i, w := range writes {
 		r := refusedWriteJSON{"s3://" + w.Bucket + "/" + w.Key, w.Operation, w.Code, w.Message}
 		if j.RefusedWrites = append(j.RefusedWrites, r); i < shownFindings {
-			a.note("refused: %s %s: %s", r.Operation, r.URL, r.Code)
+			noteFinding(a, "refused: %s %s: %s", r.Operation, r.URL, r.Code)
 		}
 	}
-	a.noteMore(refused)
+	noteMoreFindings(a, refused)
 
 	var err error
 	if f.checking {
 		err = e.findBypassed(ctx, &j.findingsJSON)
 		for _, url := range j.BypassedURLs[:min(len(j.BypassedURLs), shownFindings)] {
-			a.note("written around the guard: %s", url)
+			noteFinding(a, "written around the guard: %s", url)
 		}
-		a.noteMore(j.Bypassed)
+		noteMoreFindings(a, j.Bypassed)
 	}
 	switch {
 	case !succeeded:
@@ -87,16 +87,16 @@ func (a *app) reportGuarded(ctx context.Context, e *runEndpoint, f guardFlags, s
 
 const whichEndpoint = "did the command use another endpoint or another S3 client? See AWS_ENDPOINT_URL_S3 and S3FENCE_ENDPOINT in its environment"
 
-// note prints a line of the report. Standard output is the command's.
-func (a *app) note(format string, args ...any) {
+// noteFinding prints a line of the report. Standard output is the command's.
+func noteFinding(a *app, format string, args ...any) {
 	if !a.quiet && !a.json {
 		fmt.Fprintf(a.stderr, "s3fence: %s\n", printable(fmt.Sprintf(format, args...)))
 	}
 }
 
-func (a *app) noteMore(findings int64) {
+func noteMoreFindings(a *app, findings int64) {
 	if findings > shownFindings {
-		a.note("and %d more; --json lists up to %d", findings-shownFindings, maxFindings)
+		noteFinding(a, "and %d more; --json lists up to %d", findings-shownFindings, maxFindings)
 	}
 }
 

@@ -16,9 +16,9 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// sequence takes the next sequence of the surrounding run, for a write under the run's
+// openSequence takes the next sequence of the surrounding run, for a write under the run's
 // token. It is 0, the default, outside of a run and with a token from a flag.
-func (a *app) sequence(ctx context.Context) (int64, error) {
+func openSequence(ctx context.Context, a *app) (int64, error) {
 	name := a.getenv("S3FENCE_SEQUENCE")
 	tok, tokFlag := a.setting("token")
 	_, scopeFlag := a.setting("scope")

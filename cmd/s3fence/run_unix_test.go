@@ -424,14 +424,14 @@ func TestRunSequence(t *testing.T) {
 		a := &app{getenv: func(k string) string {
 			return map[string]string{"S3FENCE_SEQUENCE": name, "S3FENCE_TOKEN": token, "S3FENCE_SCOPE": "nightly/report"}[k]
 		}}
-		a.command()
+		newRootCommand(a)
 		if err := a.flags.Parse(args); err != nil {
 			t.Fatal(err)
 		}
 		return a
 	}
 	for _, args := range [][]string{{"--token", token}, {"--scope", "other"}} {
-		if n, err := newApp(args...).sequence(t.Context()); n != 0 || err != nil {
+		if n, err := openSequence(t.Context(), newApp(args...)); n != 0 || err != nil {
 			t.Errorf("%v: %d, %v", args, n, err)
 		}
 	}
@@ -444,7 +444,7 @@ func TestRunSequence(t *testing.T) {
 			a := newApp()
 			last := int64(0)
 			for range each {
-				n, err := a.sequence(t.Context())
+				n, err := openSequence(t.Context(), a)
 				if err != nil || n <= last {
 					t.Errorf("%d after %d, %v", n, last, err)
 				}
@@ -456,14 +456,14 @@ func TestRunSequence(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if n, err := newApp().sequence(t.Context()); len(seen) != callers*each || n != callers*each+1 || err != nil {
+	if n, err := openSequence(t.Context(), newApp()); len(seen) != callers*each || n != callers*each+1 || err != nil {
 		t.Errorf("%d sequences, then %d, %v", len(seen), n, err)
 	}
 	for _, bad := range []string{"", "x\n", "0000000001", "-000000001\n", "9999999999\n", "0000000001\n2"} {
 		if err := os.WriteFile(name, []byte(bad), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if n, err := newApp().sequence(t.Context()); err == nil || n != 0 {
+		if n, err := openSequence(t.Context(), newApp()); err == nil || n != 0 {
 			t.Errorf("%q: %d", bad, n)
 		}
 	}

@@ -33,8 +33,8 @@ const bindingVersion = "b1"
 
 func shortHash(s string) string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(s))) }
 
-// bind reads the binding of each scope, and warns if a restart would take a fresh token.
-func (a *app) bind(ctx context.Context, owns []*ownership, credentials string, key gateway.Key) error {
+// bindSequence reads the binding of each scope, and warns if a restart would take a fresh token.
+func bindSequence(ctx context.Context, a *app, owns []*ownership, credentials string, key gateway.Key) error {
 	const risk = "if serve is restarted, it takes a fresh token, and the programs that are still running can overwrite a newer owner's work"
 	for _, o := range owns {
 		if credentials == "" {

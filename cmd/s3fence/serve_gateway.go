@@ -90,7 +90,7 @@ func (c *counts) observe(e gateway.Event) {
 }
 
 // openReads adds the buckets of --read-bucket to o, which has those that are written.
-func (a *app) openReads(ctx context.Context, f gatewayFlags, o *gateway.Options) error {
+func openReads(ctx context.Context, a *app, f gatewayFlags, o *gateway.Options) error {
 	for _, url := range f.reads {
 		bucket, prefix, err := parseURL(url)
 		if err != nil {
@@ -102,7 +102,7 @@ func (a *app) openReads(ctx context.Context, f gatewayFlags, o *gateway.Options)
 		if _, ok := o.Buckets[bucket]; ok {
 			continue
 		}
-		b, err := a.gatewayBucket(ctx, bucket)
+		b, err := gatewayBucket(ctx, a, bucket)
 		if err != nil {
 			return err
 		}
@@ -113,11 +113,11 @@ func (a *app) openReads(ctx context.Context, f gatewayFlags, o *gateway.Options)
 }
 
 // addBucket adds a bucket to o, once.
-func (a *app) addBucket(ctx context.Context, o *gateway.Options, name string) error {
+func addBucket(ctx context.Context, a *app, o *gateway.Options, name string) error {
 	if _, ok := o.Buckets[name]; ok {
 		return nil
 	}
-	b, err := a.gatewayBucket(ctx, name)
+	b, err := gatewayBucket(ctx, a, name)
 	if err == nil {
 		o.Buckets[name] = b
 	}
@@ -125,7 +125,7 @@ func (a *app) addBucket(ctx context.Context, o *gateway.Options, name string) er
 }
 
 // gatewayBucket opens a bucket for a gateway.
-func (a *app) gatewayBucket(ctx context.Context, name string) (gateway.Bucket, error) {
+func gatewayBucket(ctx context.Context, a *app, name string) (gateway.Bucket, error) {
 	if strings.HasSuffix(name, "--x-s3") || strings.HasSuffix(name, "--xa-s3") {
 		return gateway.Bucket{}, usagef("the gateway can't serve the directory bucket %s: use a general purpose bucket", name)
 	}
@@ -148,7 +148,7 @@ func (a *app) gatewayBucket(ctx context.Context, name string) (gateway.Bucket, e
 
 // ownKeys returns this command's own credentials, if any. The program has the same
 // credentials and signs with them.
-func (a *app) ownKeys(ctx context.Context) ([]gateway.Key, error) {
+func ownKeys(ctx context.Context, a *app) ([]gateway.Key, error) {
 	if l, err := a.openLocal(); l != nil || err != nil {
 		return nil, err
 	}

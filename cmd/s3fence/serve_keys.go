@@ -16,8 +16,8 @@ import (
 )
 
 // serveKeys returns the keys that programs sign with. That of --credentials-file is the first.
-func (a *app) serveKeys(ctx context.Context, f serveFlags) ([]gateway.Key, error) {
-	keys, err := a.ownKeys(ctx)
+func serveKeys(ctx context.Context, a *app, f serveFlags) ([]gateway.Key, error) {
+	keys, err := ownKeys(ctx, a)
 	if err != nil && f.credentials == "" {
 		return nil, err
 	}

@@ -32,9 +32,9 @@ type ownership struct {
 	deposed error
 }
 
-// take gives o its token: the one that it was given, the one that its credentials file belongs
+// takeOwnership gives o its token: the one that it was given, the one that its credentials file belongs
 // to, or a fresh one. g guards its first bucket.
-func (a *app) take(ctx context.Context, o *ownership, g *guard.Guard, f serveFlags) error {
+func takeOwnership(ctx context.Context, a *app, o *ownership, g *guard.Guard, f serveFlags) error {
 	var bound guard.Token
 	if o.binding != nil {
 		bound = o.binding.tok
@@ -46,10 +46,10 @@ func (a *app) take(ctx context.Context, o *ownership, g *guard.Guard, f serveFla
 		return nil
 	case !bound.IsZero():
 		o.tok = bound
-		return a.resume(ctx, o, g, f)
+		return resumeOwnership(ctx, a, o, g, f)
 	}
 	var iss guard.Issuer = issueFunc(func(ctx context.Context, _ string) (guard.Token, error) {
-		if err := a.acquire(ctx, o, g, f); err != nil {
+		if err := acquireOwnership(ctx, a, o, g, f); err != nil {
 			return guard.Token{}, err
 		}
 		return o.lease.Token(), nil
@@ -64,8 +64,8 @@ func (a *app) take(ctx context.Context, o *ownership, g *guard.Guard, f serveFla
 	return err
 }
 
-// resume continues with the token of an earlier process, or sets o.deposed.
-func (a *app) resume(ctx context.Context, o *ownership, g *guard.Guard, f serveFlags) error {
+// resumeOwnership continues with the token of an earlier process, or sets o.deposed.
+func resumeOwnership(ctx context.Context, a *app, o *ownership, g *guard.Guard, f serveFlags) error {
 	claim, err := o.claimed(g)(ctx, o.scope)
 	switch {
 	case err != nil:
@@ -81,7 +81,7 @@ func (a *app) resume(ctx context.Context, o *ownership, g *guard.Guard, f serveF
 		}
 		err = fmt.Errorf("%w: a newer owner has claimed the scope with %d", reason, claim.Number)
 	case o.leased:
-		if err = a.acquire(ctx, o, g, f); !errors.Is(err, guard.ErrLeaseLost) {
+		if err = acquireOwnership(ctx, a, o, g, f); !errors.Is(err, guard.ErrLeaseLost) {
 			return err
 		}
 	}
@@ -91,9 +91,9 @@ func (a *app) resume(ctx context.Context, o *ownership, g *guard.Guard, f serveF
 	return nil
 }
 
-// acquire takes the lease, with o's token if it has one.
-func (a *app) acquire(ctx context.Context, o *ownership, g *guard.Guard, f serveFlags) error {
-	leases, err := a.openLeases(ctx)
+// acquireOwnership takes the lease, with o's token if it has one.
+func acquireOwnership(ctx context.Context, a *app, o *ownership, g *guard.Guard, f serveFlags) error {
+	leases, err := openLeases(ctx, a)
 	if err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func (o *ownership) session(ctx context.Context, g *guard.Guard) (*guard.Session
 }
 
 // disown gives up what serve holds.
-func (a *app) disown(ctx context.Context, owns []*ownership) {
+func disown(ctx context.Context, a *app, owns []*ownership) {
 	a.release(ctx) // before the lease, or a standby would find the permits, and wait
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()

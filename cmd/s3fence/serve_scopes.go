@@ -18,8 +18,8 @@ type place struct{ bucket, prefix string }
 func (p place) url() string { return "s3://" + p.bucket + "/" + p.prefix }
 
 // ownerships returns the scopes that the command line names, the main one first.
-func (a *app) ownerships(urls []string, f serveFlags) ([]*ownership, error) {
-	main, err := a.mainOwnership(f)
+func ownerships(a *app, urls []string, f serveFlags) ([]*ownership, error) {
+	main, err := mainOwnership(a, f)
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +39,7 @@ func (a *app) ownerships(urls []string, f serveFlags) ([]*ownership, error) {
 		}
 		o := byScope[s.scope]
 		if o == nil {
-			o = a.scopeOwnership(s.scope)
+			o = scopeOwnership(a, s.scope)
 			all, byScope[s.scope] = append(all, o), o
 		}
 		o.places = append(o.places, place{bucket, prefix})
@@ -48,7 +48,7 @@ func (a *app) ownerships(urls []string, f serveFlags) ([]*ownership, error) {
 }
 
 // mainOwnership returns the ownership of --scope or --token.
-func (a *app) mainOwnership(f serveFlags) (*ownership, error) {
+func mainOwnership(a *app, f serveFlags) (*ownership, error) {
 	text, given := a.givenToken()
 	scope, _ := a.setting("scope")
 	switch {
@@ -73,13 +73,13 @@ func (a *app) mainOwnership(f serveFlags) (*ownership, error) {
 	case f.lease && f.ttl == 0:
 		return nil, usagef("--ttl 0 is not between %v and %v", issuer.MinLeaseTTL, issuer.MaxLeaseTTL)
 	}
-	o := a.scopeOwnership(scope)
+	o := scopeOwnership(a, scope)
 	o.leased = f.lease && !o.given
 	return o, guard.CheckScope(scope)
 }
 
 // scopeOwnership returns the ownership of a scope. Inside a run of that scope it is the run's.
-func (a *app) scopeOwnership(scope string) *ownership {
+func scopeOwnership(a *app, scope string) *ownership {
 	for text, sequences := range a.runs() {
 		if tok, err := guard.ParseToken(text); err == nil && tok.Scope() == scope {
 			return &ownership{scope: scope, tok: tok, given: true, next: sequenceIn(sequences[0])}
@@ -110,7 +110,7 @@ func parseAlso(texts []string) ([]scopeURL, error) {
 }
 
 // openPlaces adds the buckets of all scopes to o, and those that may only be read.
-func (a *app) openPlaces(ctx context.Context, owns []*ownership, f gatewayFlags, o *gateway.Options) (err error) {
+func openPlaces(ctx context.Context, a *app, owns []*ownership, f gatewayFlags, o *gateway.Options) (err error) {
 	for _, own := range owns {
 		if own.home = own.tok.Home(); !own.given {
 			if own.home, err = a.scopeHome(ctx, own.scope); err != nil {
@@ -127,7 +127,7 @@ func (a *app) openPlaces(ctx context.Context, owns []*ownership, f gatewayFlags,
 			f.reads = append(f.reads, "s3://"+p.bucket)
 		}
 		if own.home != "" {
-			if err := a.keepOwned(ctx, own); err != nil {
+			if err := keepOwned(ctx, a, own); err != nil {
 				return err
 			}
 		}
@@ -135,17 +135,17 @@ func (a *app) openPlaces(ctx context.Context, owns []*ownership, f gatewayFlags,
 			return usagef("which bucket? s3fence serve --scope SCOPE s3://BUCKET/PREFIX")
 		}
 		for _, p := range own.places {
-			if err := a.addBucket(ctx, o, p.bucket); err != nil {
+			if err := addBucket(ctx, a, o, p.bucket); err != nil {
 				return err
 			}
 		}
 	}
-	return a.openReads(ctx, f, o)
+	return openReads(ctx, a, f, o)
 }
 
 // keepOwned reduces the places of an exclusive scope to what it owns there. Without places, it
 // is all that the scope owns.
-func (a *app) keepOwned(ctx context.Context, o *ownership) error {
+func keepOwned(ctx context.Context, a *app, o *ownership) error {
 	bucket, _, err := parseURL(o.home)
 	if err != nil {
 		return err

@@ -135,60 +135,46 @@ type verb struct {
 	recovers  bool // keys yields deleted objects
 }
 
-func (a *app) runVerb(ctx context.Context, v verb, url string, m manyFlags) error {
+func runVerb(ctx context.Context, a *app, v verb, url string, m manyFlags) error {
 	if m.recursive {
-		return a.writeMany(ctx, v, url, m)
+		return writeMany(ctx, a, v, url, m)
 	}
-	return a.writeOne(ctx, v, url)
+	at, err := parseObject(url)
+	if err != nil {
+		return err
+	}
+	g, err := a.openWriter(ctx, at.bucket)
+	if err != nil {
+		return err
+	}
+	o, res, err := a.writeOne(ctx, g, at, v.dryRun, v.opts, func(tok guard.Token) (guard.Result, error) { return v.write(ctx, g, tok, at.key) })
+	return a.sayWrite(writeJSON{Op: v.op, URL: url, DryRun: v.dryRun}, o, res, err)
 }
 
-func (a *app) writeOne(ctx context.Context, v verb, url string) error {
-	bucket, key, err := parseObject(url)
+// writeOne takes a token, unless the write could not be made with these options, and writes
+// one object with it.
+func (a *app) writeOne(ctx context.Context, g *guard.Guard, at location, dryRun bool, opts guard.PutOptions, write func(guard.Token) (guard.Result, error)) (heldToken, guard.Result, error) {
+	o, err := a.owner(ctx, g, at, dryRun, func(scope string) error { return guard.CheckPut(scope, at.key, &opts) })
 	if err != nil {
-		return err
+		return o, guard.Result{}, err
 	}
-	g, err := a.openWriter(ctx, bucket)
-	if err != nil {
-		return err
-	}
-	j := writeJSON{Op: v.op, URL: url, DryRun: v.dryRun}
-	tok, fresh, err := a.owner(ctx, g, g.Store().URL(key), v.dryRun, writable(key, v.opts))
-	var res guard.Result
-	if err == nil {
-		res, err = v.write(ctx, g, tok, key)
-		err = a.interrupted(ctx, bucket, key, &res, err)
-	}
+	res, err := write(o.tok)
+	err = a.interrupted(ctx, at.bucket, at.key, &res, err)
+	return o, res, err
+}
+
+// sayWrite prints how one write ended, and the token if the command took it. It returns err.
+func (a *app) sayWrite(j writeJSON, o heldToken, res guard.Result, err error) error {
 	j.fill(res, err)
 	text := ""
 	if err == nil {
-		text = describe(res, v.dryRun)
+		text = describe(res, j.DryRun)
 	}
-	if fresh {
-		j.TokenText = tok.String()
-		text += "\ntoken " + tok.String()
+	if o.fresh {
+		j.TokenText = o.tok.String()
+		text += "\ntoken " + j.TokenText
 	}
 	return a.sayEnd(j, text, err)
-}
-
-// parseObject is parseURL for a URL that must name one object.
-func parseObject(url string) (bucket, key string, err error) {
-	if err := notBucket(url); err != nil {
-		return "", "", err
-	}
-	bucket, key, _ = parseURL(url)
-	if err := guard.CheckKey(key); err != nil {
-		return "", "", fmt.Errorf("%s: %w", url, err)
-	}
-	return bucket, key, nil
-}
-
-// notBucket refuses a URL without a key, which only -r allows.
-func notBucket(url string) error {
-	_, key, err := parseURL(url)
-	if err == nil && key == "" {
-		err = usagef("%s names no object; -r takes all objects of the bucket", url)
-	}
-	return err
 }
 
 // interrupted settles the outcome of a write that Ctrl-C interrupted. It briefly checks
@@ -236,30 +222,25 @@ type summaryJSON struct {
 	Millis    int64          `json:"ms"`
 }
 
-// writeMany does for all objects under url what writeOne does for one, with one token
+// writeMany does for all objects under url what runVerb does for one, with one token
 // and one sequence, since each write is compared only with its own object's record.
-func (a *app) writeMany(ctx context.Context, v verb, url string, m manyFlags) error {
-	bucket, key, err := parseURL(url)
+func writeMany(ctx context.Context, a *app, v verb, url string, m manyFlags) error {
+	at, err := parseTree(url)
 	if err != nil {
 		return err
 	}
-	if key != "" {
-		if err := guard.CheckKey(key); err != nil {
-			return fmt.Errorf("%s: %w", url, err)
-		}
-	}
-	g, err := a.openWriter(ctx, bucket)
+	g, err := a.openWriter(ctx, at.bucket)
 	if err != nil {
 		return err
 	}
 	if v.recovers && a.home() != "" {
 		return usagef("in an exclusive scope, --recover can't tell the owner's deletes from others: leave out -r, and name each object")
 	}
-	tok, fresh, err := a.owner(ctx, g, g.Store().URL(slashed(key)), v.dryRun, func(scope string) error {
+	o, err := a.owner(ctx, g, at.folder(), v.dryRun, func(scope string) error {
 		if err := guard.CheckPut(scope, "x", &v.opts); err != nil || !v.needsKeys { // the keys are not known yet
 			return err
 		}
-		for _, err := range v.keys(ctx, g, key) { // a mistyped prefix must not use up a number
+		for _, err := range v.keys(ctx, g, at.key) { // a mistyped prefix must not use up a number
 			if errors.Is(err, guard.ErrNotFound) {
 				return err
 			}
@@ -275,16 +256,12 @@ func (a *app) writeMany(ctx context.Context, v verb, url string, m manyFlags) er
 	if !slices.Contains(v.outcomes, v.gone) {
 		t.outcomes = append(t.outcomes, v.gone)
 	}
-	if err != nil {
-		t.fail(0, err)
+	if !t.begin(o, err) {
 		return t.end()
 	}
-	if fresh {
-		t.token = tok
-	}
-	overMany(ctx, t, m, v.keys(ctx, g, key), func(ctx context.Context, key string) objectResult {
-		res, err := v.write(ctx, g, tok, key)
-		err = a.interrupted(ctx, bucket, key, &res, err)
+	overMany(ctx, t, m, v.keys(ctx, g, at.key), func(ctx context.Context, key string) objectResult {
+		res, err := v.write(ctx, g, o.tok, key)
+		err = a.interrupted(ctx, at.bucket, key, &res, err)
 		return v.objectResult(res, err)
 	})
 	return t.end()

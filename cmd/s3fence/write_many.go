@@ -87,6 +87,16 @@ func newTally(a *app, op, url string, bar *progress) *tally {
 	return &tally{a: a, op: op, url: url, bar: bar, begun: time.Now(), counts: map[string]int{}, reasons: map[string]bool{}}
 }
 
+// begin records how taking a token ended, and reports whether to go on.
+func (t *tally) begin(o heldToken, err error) bool {
+	if err != nil {
+		t.fail(0, err)
+	} else if o.fresh {
+		t.token = o.tok
+	}
+	return err == nil
+}
+
 // add counts the n-th object and prints its result.
 func (t *tally) add(n int, e objectResult) {
 	t.mu.Lock()

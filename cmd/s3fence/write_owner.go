@@ -55,20 +55,26 @@ func (a *app) openWriter(ctx context.Context, bucket string) (*guard.Guard, erro
 	return a.openGuard(ctx, bucket)
 }
 
-// owner is [app.token] for a command that writes at url, an object or a prefix with its slash. In
+// A heldToken is the token that a command writes with.
+type heldToken struct {
+	tok   guard.Token
+	fresh bool // the command took it itself
+}
+
+// owner is [app.token] for a command that writes at an object, or under a prefix with its slash. In
 // an exclusive scope it also claims the scope and waits for the former owner: read or list only
-// after it. A url that the scope doesn't own takes no number and deposes nobody.
-func (a *app) owner(ctx context.Context, g *guard.Guard, url string, dryRun bool, check func(scope string) error) (tok guard.Token, fresh bool, err error) {
-	tok, fresh, err = a.token(ctx, g, dryRun, func(scope string) error {
+// after it. A location that the scope doesn't own takes no number and deposes nobody.
+func (a *app) owner(ctx context.Context, g *guard.Guard, at location, dryRun bool, check func(scope string) error) (heldToken, error) {
+	tok, fresh, err := a.token(ctx, g, dryRun, func(scope string) error {
 		if err := check(scope); err != nil {
 			return err
 		}
-		return a.owned(ctx, g, scope, url)
+		return a.owned(ctx, g, scope, g.Store().URL(at.key))
 	})
 	if err == nil && tok.Home() != "" {
 		_, err = g.Claim(ctx, tok, &guard.ClaimOptions{DryRun: dryRun})
 	}
-	return tok, fresh, err
+	return heldToken{tok, fresh}, err
 }
 
 // owned refuses a url outside of the command's exclusive scope.

@@ -1,0 +1,133 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"unicode/utf8"
+)
+
+// say prints what a command did, as JSON (v) or as text. -q suppresses the text.
+func (a *app) say(v any, text string) error {
+	if a.quiet && !a.json {
+		return nil
+	}
+	return a.answer(v, text)
+}
+
+// answer prints what the user asked for, so -q does not suppress it.
+func (a *app) answer(v any, text string) error {
+	if a.json {
+		b, err := json.Marshal(v)
+		if err != nil {
+			return err
+		}
+		text = string(b)
+	}
+	_, err := a.print([]byte(text + "\n"))
+	return err
+}
+
+// errOutputClosed means that the reader closed standard output. It is not reported, since
+// whoever closed the pipe knows.
+var errOutputClosed = errors.New("standard output is closed")
+
+// exitPipe is the exit code that shells report for a program killed by SIGPIPE.
+const exitPipe = 128 + 13
+
+// print writes to standard output.
+func (a *app) print(b []byte) (int, error) {
+	a.said = true // so that a later failure adds nothing to a partial answer
+	n, err := a.stdout.Write(b)
+	if err == nil {
+		return n, nil
+	}
+	for p := new(fs.PathError); errors.As(err, &p); {
+		err = p.Err // the file's name adds nothing
+	}
+	if errors.Is(err, syscall.EPIPE) {
+		return n, &exitError{fmt.Errorf("%w: %w", errOutputClosed, err), exitPipe}
+	}
+	return n, fmt.Errorf("write to standard output: %w", err)
+}
+
+// onlyClosed reports whether err consists of errOutputClosed alone.
+func onlyClosed(err error) bool {
+	switch e := any(err).(type) {
+	case interface{ Unwrap() error }:
+		return onlyClosed(e.Unwrap())
+	case interface{ Unwrap() []error }:
+		return !slices.ContainsFunc(e.Unwrap(), func(err error) bool { return !onlyClosed(err) })
+	}
+	return err == errOutputClosed || err == syscall.EPIPE
+}
+
+// sayEnd prints a command's result for one object, and returns err. In text mode it prints
+// no error: main reports it at the very end.
+func (a *app) sayEnd(v any, text string, err error) error {
+	if err != nil && !a.json {
+		return err
+	}
+	switch serr := a.say(v, text); {
+	case serr == nil:
+		return err
+	case err == nil:
+		return fmt.Errorf("%s\nthis was done, but could not be printed: %w", text, serr)
+	default:
+		a.report(serr)
+		return err
+	}
+}
+
+// report prints an error and its hints to standard error.
+func (a *app) report(err error) {
+	if err != nil {
+		a.reportLine(err)
+		a.hint(err)
+	}
+}
+
+func (a *app) reportLine(err error) {
+	if onlyClosed(err) {
+		return
+	}
+	prefix := "s3fence: "
+	if refused(err) {
+		prefix += "refused: "
+	}
+	fmt.Fprintf(a.stderr, "%s%s\n", prefix, printable(oneLine(err.Error())))
+}
+
+// oneLine joins the lines of a message, so that a log has one line per message.
+func oneLine(s string) string { return strings.Join(strings.FieldsFunc(s, isNewline), "; ") }
+
+func isNewline(r rune) bool { return r == '\n' || r == '\r' }
+
+// printable escapes control sequences and invisible characters: keys may
+// contain anything.
+func printable(s string) string {
+	if !strings.ContainsFunc(s, unprintable) && utf8.ValidString(s) {
+		return s
+	}
+	var b strings.Builder
+	for len(s) > 0 {
+		r, n := utf8.DecodeRuneInString(s)
+		switch {
+		case r == utf8.RuneError && n == 1:
+			fmt.Fprintf(&b, `\x%02x`, s[0])
+		case unprintable(r):
+			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		default:
+			b.WriteRune(r)
+		}
+		s = s[n:]
+	}
+	return b.String()
+}
+
+func unprintable(r rune) bool { return !strconv.IsPrint(r) }

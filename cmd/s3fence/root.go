@@ -1,0 +1,124 @@
+package main
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// newRootCommand returns all commands, and the flags that they share.
+func newRootCommand(a *app) *cobra.Command {
+	root := &cobra.Command{
+		Use:   "s3fence",
+		Short: "Write to object storage under fencing tokens, so that late writers do no harm",
+		Long: `s3fence writes to S3 (or MinIO, R2, any store that speaks S3) under fencing
+tokens: numbers that only rise. Each object holds the number it was last written
+with, and a write with a number that is not higher is refused. A writer that was
+paused and wakes after a newer owner has written can't overwrite the newer data.`,
+		Example: `  # 1. upload under a fresh token; needs no server and no account
+  s3fence put --local ./demo --scope nightly/report report.csv s3://demo/report.csv
+
+  # 2. the same on S3, with a token taken before the work begins
+  s3fence init --scope nightly/report
+  export S3FENCE_TOKEN=$(s3fence token issue --scope nightly/report)
+  s3fence put report.csv s3://bucket/report.csv`,
+		Version:           buildVersion().Version,
+		SilenceUsage:      true,
+		SilenceErrors:     true,
+		Args:              cobra.NoArgs,
+		PersistentPreRunE: func(c *cobra.Command, _ []string) error { return a.start(c) },
+		PersistentPostRun: a.warnUnmatched,
+		RunE:              func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	root.SetVersionTemplate("s3fence {{.Version}}\n")
+	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
+	a.flags = root.PersistentFlags()
+	for _, s := range settings {
+		a.flags.String(s.flag, "", s.usage)
+	}
+	a.flags.BoolVar(&a.noProof, "no-proof", false, "write to a store that is not AWS without a proof that it is safe; also --no-profile [S3FENCE_NO_PROOF]")
+	a.flags.BoolVar(&a.noVerify, "no-verify-ssl", false, "trust any certificate: anyone on the network path can read and change all traffic")
+	a.flags.BoolVar(&a.noSign, "no-sign-request", false, "use no credentials, for reading public objects")
+	a.flags.DurationVar(&a.fenceMaxAge, "fence-max-age", guard.DefaultFenceMaxAge, "how long a writer may rely on its last reading of the scope fence; 0 reads it at every write")
+	a.flags.BoolVar(&a.json, "json", false, "print one JSON object per line")
+	a.flags.BoolVarP(&a.quiet, "quiet", "q", false, "print only errors")
+	a.flags.BoolVarP(&a.verbose, "verbose", "v", false, "log each request to standard error")
+	a.flags.StringVar(&a.logFmt, "log-format", "", "text or json [S3FENCE_LOG]")
+	fixed(root, "addressing", "auto", "path", "virtual")
+	fixed(root, "log-format", "text", "json")
+	fixed(root, "request-payer", "requester")
+	addGroup(root, "Guard a job", newInitCommand(a), newRunCommand(a), newServeCommand(a), newTokenCommand(a), newClaimCommand(a))
+	addGroup(root, "Write", newPutCommand(a), newSyncCommand(a), newRmCommand(a), newCpCommand(a), newMvCommand(a), newPublishCommand(a), newAdoptCommand(a))
+	addGroup(root, "Read", newGetCommand(a), newCatCommand(a), newLsCommand(a), newStatCommand(a), newPresignCommand(a))
+	addGroup(root, "Operate", newLeaseCommand(a), newAuditCommand(a), newPolicyCommand(a))
+	addGroup(root, "Test a store", newDoctorCommand(a), newProveCommand(a), newDemoCommand(a))
+	root.AddCommand(newManCommand(a), newVersionCommand(a), &cobra.Command{Use: "exit-codes", Short: "What each exit code means", Long: exitCodesHelp})
+	root.SetOut(a.stdout) // cobra's completion captures the writer at creation
+	root.SetGlobalNormalizationFunc(flagAlias)
+	completionExamples(root)
+	knownTopics(root)
+	typedDurations(root)
+	return root
+}
+
+// addGroup adds commands that the help lists together.
+func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+	for _, c := range commands {
+		c.GroupID = title
+	}
+	root.AddCommand(commands...)
+}
+
+// flagAlias maps the other names of flags to the documented ones.
+func flagAlias(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+	switch name {
+	case "dry-run": // as in rclone and s5cmd; aws-cli has --dryrun
+		return "dryrun"
+	case "no-profile":
+		return "no-proof"
+	}
+	return pflag.NormalizedName(name)
+}
+
+// knownTopics makes help for a command that does not exist a usage error.
+func knownTopics(root *cobra.Command) {
+	root.InitDefaultHelpCmd()
+	help, _, _ := root.Find([]string{"help"})
+	help.Args = func(_ *cobra.Command, args []string) error {
+		// What follows a command without subcommands may be its arguments.
+		if c, rest, err := root.Find(args); err != nil || len(rest) > 0 && c.HasSubCommands() {
+			return usagef("there is no command %q; s3fence help lists them", strings.Join(args, " "))
+		}
+		return nil
+	}
+}
+
+// completionExamples adds examples to the help of cobra's completion command.
+func completionExamples(root *cobra.Command) {
+	root.InitDefaultCompletionCmd()
+	for _, c := range root.Commands() {
+		if c.Name() != "completion" {
+			continue
+		}
+		c.RunE = func(c *cobra.Command, _ []string) error { return c.Help() } // so that cobra refuses an unknown shell
+		c.Example = `  # 1. for this shell only
+  source <(s3fence completion bash)
+
+  # 2. for every new zsh shell
+  s3fence completion zsh > "${fpath[1]}/_s3fence"`
+		for _, shell := range c.Commands() {
+			switch shell.Name() {
+			case "fish":
+				shell.Example = "  # 1. for this shell only\n  s3fence completion fish | source"
+			case "powershell":
+				shell.Example = "  # 1. for this shell only\n  s3fence completion powershell | Out-String | Invoke-Expression"
+			default:
+				shell.Example = "  # 1. for this shell only\n  source <(s3fence completion " + shell.Name() + ")"
+			}
+		}
+	}
+}
