@@ -44,17 +44,17 @@ func (g *Guard) Adopt(ctx context.Context, tok Token, key string, opts *AdoptOpt
 	if opts != nil {
 		o = *opts
 	}
-	return g.write(ctx, tok, key, adoption(o), Body{}, PutOptions{
+	return g.write(ctx, tok, key, adoptSpec(o), Body{}, PutOptions{
 		Sequence: o.Sequence, WriteID: o.WriteID, SSE: o.SSE, SSEKMSKeyID: o.SSEKMSKeyID,
 		AcceptRepeatableETag: o.AcceptRepeatableETag, StrictETag: o.StrictETag, Wait: o.Wait, DryRun: o.DryRun,
 	})
 }
 
-// adoption writes the object's own bytes again.
-func adoption(o AdoptOptions) kind {
-	return kind{
+// adoptSpec writes the object's own bytes again.
+func adoptSpec(o AdoptOptions) writeSpec {
+	return writeSpec{
 		op: OpAdopt, verb: "adopt", outcome: Adopted,
-		wants:  offer{aim: adopting, from: o.From, recover: o.Recover},
-		sender: &copying{},
+		wants:  proposal{intent: adopting, from: o.From, recover: o.Recover},
+		sender: &copySender{},
 	}
 }

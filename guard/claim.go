@@ -38,13 +38,13 @@ func (g *Guard) Claim(ctx context.Context, tok Token, opts *ClaimOptions) (Resul
 		return g.claimExclusive(ctx, tok, o.DryRun)
 	}
 	begun := time.Now()
-	res, err := g.own.write(ctx, tok, ScopeFenceKey(g.root, tok.scope), claiming(g, tok.scope), Body{},
-		PutOptions{Headers: ownHeaders, WriteID: o.WriteID, DryRun: o.DryRun})
+	res, err := g.rootGuard.write(ctx, tok, ScopeFenceKey(g.root, tok.scope), claimSpec(g, tok.scope), Body{},
+		PutOptions{Headers: reservedHeaders, WriteID: o.WriteID, DryRun: o.DryRun})
 	if err != nil {
 		return res, err
 	}
 	if !o.DryRun {
-		g.fences.note(tok.scope, begun, &res.Record)
+		g.scopeFences.note(tok.scope, begun, &res.Record)
 	}
 	return res, nil
 }
@@ -71,12 +71,12 @@ func (g *Guard) claimExclusive(ctx context.Context, tok Token, dryRun bool) (res
 	return res, nil
 }
 
-// claiming writes a scope fence, for g.
-func claiming(g *Guard, scope string) kind {
-	return kind{
+// claimSpec writes a scope fence, for g.
+func claimSpec(g *Guard, scope string) writeSpec {
+	return writeSpec{
 		op: OpClaim, verb: "claim scope " + scope + " at", outcome: Claimed,
-		bytes: func(r Record) ([]byte, error) { return ownBytes("s3fence_scope", r), nil },
-		own:   true, internal: true, claimant: g,
+		bytes:       func(r Record) ([]byte, error) { return reservedBytes("s3fence_scope", r), nil },
+		uniqueBytes: true, reserved: true, claimant: g,
 	}
 }
 
@@ -86,5 +86,5 @@ func (g *Guard) Claimed(ctx context.Context, scope string) (*Record, error) {
 	if err := CheckScope(scope); err != nil {
 		return nil, err
 	}
-	return g.latestClaim(ctx, scope)
+	return g.latestScopeFence(ctx, scope)
 }

@@ -27,7 +27,7 @@ func (g *Guard) Copy(ctx context.Context, tok Token, key string, from CopyFrom, 
 	if opts != nil {
 		o = *opts
 	}
-	src := origin{CopyFrom: from}
+	src := copyOrigin{CopyFrom: from}
 	fail := func(err error) (Result, error) {
 		return Result{Key: key, URL: g.store.URL(key)}, naming("copy", src.url(g), err)
 	}
@@ -39,7 +39,7 @@ func (g *Guard) Copy(ctx context.Context, tok Token, key string, from CopyFrom, 
 		_, _, _, err = g.enter(ctx, tok, g.store.URL(key), false)
 	}
 	if err == nil {
-		err = src.look(ctx, g)
+		err = src.observe(ctx, g)
 	}
 	if err != nil {
 		return fail(err)
@@ -55,10 +55,10 @@ func (g *Guard) Copy(ctx context.Context, tok Token, key string, from CopyFrom, 
 		}
 	}
 	if from.Store == nil && src.object.Size >= minSalted {
-		k := put(o.PutOptions)
-		k.sender = &copying{origin: &src}
+		k := putSpec(o.PutOptions)
+		k.sender = &copySender{origin: &src}
 		if o.IfETag != "" {
-			k.sender = &over{sender: k.sender, etag: o.IfETag}
+			k.sender = &ifETagSender{sender: k.sender, etag: o.IfETag}
 		}
 		return g.write(ctx, tok, key, k, Body{}, o.PutOptions)
 	}

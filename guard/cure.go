@@ -268,7 +268,7 @@ func (c Cure) String() string {
 		words = "a newer owner has claimed the scope with {fence}: stop"
 	}
 	return strings.NewReplacer("{url}", c.URL, "{root}", c.Root, "{region}", c.Region, "{table}", c.Table, "{scope}", c.Scope, "{issuer}", c.Issuer.String(),
-		"{fence}", c.Fence.String(), "{ttl}", c.TTL.String(), "{until}", clock(c.Until)).Replace(words)
+		"{fence}", c.Fence.String(), "{ttl}", c.TTL.String(), "{until}", formatDate(c.Until)).Replace(words)
 }
 
 // Token returns the token that a [CureRunAgain] names.

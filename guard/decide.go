@@ -4,10 +4,10 @@ import (
 	"time"
 )
 
-// An offer is a proposed write.
-type offer struct {
+// A proposal is a write as the write rule sees it.
+type proposal struct {
 	record Record
-	aim    aim
+	intent intent
 	// adopts lets a put or a delete replace an object that is not fenced.
 	adopts bool
 	// createOnly refuses to replace a live object, whatever its number.
@@ -20,10 +20,10 @@ type offer struct {
 	repeatableETag bool
 	// accepted is set if the caller accepts a repeatable ETag.
 	accepted bool
-	// terms is set if the store refuses requests that arrive after their limit.
-	terms *terms
-	// unproven is set if that has not been tested.
-	unproven *terms
+	// bounds is set if the store refuses requests that arrive after their limit.
+	bounds *timeBounds
+	// unprovenBounds is set if that has not been tested.
+	unprovenBounds *timeBounds
 	// forms are the ETags that the bytes can get, the preferred one first. Without
 	// any, an ETag must be unique.
 	forms []string
@@ -34,49 +34,49 @@ type offer struct {
 }
 
 // takesUnfenced reports whether an object that is not fenced may be replaced.
-func (o offer) takesUnfenced() bool { return o.aim == adopting || o.adopts }
+func (o proposal) takesUnfenced() bool { return o.intent == adopting || o.adopts }
 
 // mayRepeat reports whether the ETag could come back with no known protection.
-func (o offer) mayRepeat() bool {
-	return o.repeatableETag && !o.accepted && (o.terms == nil || len(o.forms) == 0)
+func (o proposal) mayRepeat() bool {
+	return o.repeatableETag && !o.accepted && (o.bounds == nil || len(o.forms) == 0)
 }
 
-// An aim determines what a write expects at the key. All aims follow the same rule.
-type aim int
+// An intent determines what a write expects at the key. All intents follow the same rule.
+type intent int
 
 const (
 	// putting expects no object, or an older fenced one.
-	putting aim = iota
+	putting intent = iota
 	// deleting expects an older, live, fenced object.
 	deleting
 	// adopting expects an unfenced object, or one written under another counter.
 	adopting
 )
 
-// A sighting is what was observed at the key.
-type sighting struct {
+// An observation is what was seen at the key.
+type observation struct {
 	exists bool
 	etag   string
 	// record is the text of the fence record, "" when there is none.
 	record string
-	// lost is set if the object was deleted or rolled back without the guard. It is the
+	// lostRecord is set if the object was deleted or rolled back without the guard. It is the
 	// highest record that the key is known to have had.
-	lost *Record
-	// differs is set if the object's bytes are known to differ from the offer's.
+	lostRecord *Record
+	// differs is set if the object's bytes are known to differ from the proposal's.
 	differs bool
-	// claim is the scope fence's record, if the scope is claimed.
-	claim *Record
+	// scopeFence is the scope fence's record, if the scope is claimed.
+	scopeFence *Record
 	// object is the store's full answer, for a write that preserves the object.
 	object Object
 	// uniqueETag is set if no other write gets the ETag.
 	uniqueETag bool
-	// date is the store's date for this observation. first is the date when the call first saw
-	// the object in its current state. Both are zero if there was no observation.
-	date, first time.Time
-	// recent is the text of the ledger, "" when there is none.
-	recent string
-	// uploaded overrides recent if the Guard knows more than that text records.
-	uploaded *ledger
+	// date is the store's date for this observation. firstSeenAt is the date when the call first
+	// saw the object in its current state. Both are zero if there was no observation.
+	date, firstSeenAt time.Time
+	// ledgerText is the text of the ledger, "" when there is none.
+	ledgerText string
+	// cachedLedger overrides ledgerText if the Guard knows more than that text records.
+	cachedLedger *ledger
 }
 
 type action int
@@ -85,11 +85,11 @@ const (
 	refuse action = iota
 	create
 	replace
-	applied
+	alreadyApplied
 	// missing: there is no object to act on.
 	missing
-	// fenced: the object to adopt is under the guard already.
-	fenced
+	// alreadyFenced: the object to adopt is under the guard already.
+	alreadyFenced
 	// wait: the ETag must not come back yet.
 	wait
 )
@@ -97,16 +97,16 @@ const (
 // A verdict is what to do: refuse for a reason, write under a condition, or
 // nothing, because there is nothing left to do.
 type verdict struct {
-	action action
-	reason Reason  // for refuse
-	etag   string  // the ETag that replace must match
-	held   *Record // the object's record, if any
-	claim  *Record // the scope fence, if it caused the refusal
-	limit  Limit   // when the store must accept the request; zero for no limit
-	ask    Limit   // a limit that the store may not enforce; no rule relies on it
-	form   int     // index of the offer's form to write the bytes in
-	writes string  // the resulting ETag, if the rule depends on it
-	ledger *ledger // the ledger that the write carries, or nil
+	action        action
+	reason        Reason  // for refuse
+	etag          string  // the ETag that replace must match
+	held          *Record // the object's record, if any
+	scopeFence    *Record // the scope fence, if it caused the refusal
+	timeLimit     Limit   // when the store must accept the request; zero for no limit
+	optionalLimit Limit   // a limit that the store may not enforce; no rule relies on it
+	form          int     // index of the proposal's form to write the bytes in
+	writes        string  // the resulting ETag, if the rule depends on it
+	ledger        *ledger // the ledger that the write carries, or nil
 	// permitted: the request gets its limit from a permit, when it is sent.
 	permitted bool
 	// until is when the wait ends, by the store's clock.
@@ -114,38 +114,38 @@ type verdict struct {
 }
 
 // limited reports whether a rule relies on the request having a limit and a short life.
-func (v verdict) limited() bool { return v.permitted || !v.limit.IsZero() }
+func (v verdict) limited() bool { return v.permitted || !v.timeLimit.IsZero() }
 
 // decide is the write rule: given what was observed, what to do. It is the
 // only place where fencing numbers are compared, for every kind of write.
-func decide(o offer, s sighting) verdict {
+func decide(o proposal, s observation) verdict {
 	v := decideInTime(o, s, decideObject(o, s))
-	if v.action != create && v.action != replace && v.action != wait || s.claim == nil {
+	if v.action != create && v.action != replace && v.action != wait || s.scopeFence == nil {
 		return v
 	}
 	// The scope fence refuses only writes that the object would accept. A write that was
 	// applied before the scope was claimed stays applied.
-	switch c := s.claim; {
+	switch c := s.scopeFence; {
 	case c.Issuer != o.record.Issuer:
-		return verdict{action: refuse, reason: ErrIssuerMismatch, held: v.held, claim: c}
+		return verdict{action: refuse, reason: ErrIssuerMismatch, held: v.held, scopeFence: c}
 	case c.Number > o.record.Number:
-		return verdict{action: refuse, reason: ErrStale, held: v.held, claim: c}
+		return verdict{action: refuse, reason: ErrStale, held: v.held, scopeFence: c}
 	}
 	return v
 }
 
-func decideObject(o offer, s sighting) verdict {
+func decideObject(o proposal, s observation) verdict {
 	no := func(r Reason, held *Record) verdict { return verdict{action: refuse, reason: r, held: held} }
 	// An unfenced object on top of a fenced version was written without the guard. Adopting it
 	// always requires a number above that version's.
 	rescue := o.takesUnfenced() && (o.recover || s.exists && s.record == "")
 	switch {
-	case s.lost != nil && !rescue:
-		return no(ErrFenceLost, s.lost)
-	case s.lost != nil:
+	case s.lostRecord != nil && !rescue:
+		return no(ErrFenceLost, s.lostRecord)
+	case s.lostRecord != nil:
 		// If there is no object, this write creates one.
 		o.repeatableETag = o.repeatableETag && s.exists
-		held := *s.lost
+		held := *s.lostRecord
 		if s.exists && o.adopts {
 			held.State = Live // the current object is live, even if the lost one was a tombstone
 		}
@@ -153,10 +153,10 @@ func decideObject(o offer, s sighting) verdict {
 			return v
 		}
 		if !s.exists {
-			return verdict{action: create, held: s.lost}
+			return verdict{action: create, held: s.lostRecord}
 		}
-		return verdict{action: replace, etag: s.etag, held: s.lost}
-	case !s.exists && (o.aim == adopting || o.aim == deleting && !o.evenAbsent):
+		return verdict{action: replace, etag: s.etag, held: s.lostRecord}
+	case !s.exists && (o.intent == adopting || o.intent == deleting && !o.evenAbsent):
 		return verdict{action: missing}
 	case !s.exists:
 		return verdict{action: create}
@@ -176,13 +176,13 @@ func decideObject(o offer, s sighting) verdict {
 	return decideFenced(o, s, held)
 }
 
-// decideFenced compares the offer with a record of the key.
-func decideFenced(o offer, s sighting, held Record) verdict {
+// decideFenced compares the proposal with a record of the key.
+func decideFenced(o proposal, s observation, held Record) verdict {
 	no := func(r Reason) verdict { return verdict{action: refuse, reason: r, held: &held} }
 	order := o.record.Fence().Compare(held.Fence())
 	foreign := held.Scope != o.record.Scope || held.Issuer != o.record.Issuer
 	switch {
-	case foreign && o.aim == adopting && held.Issuer == o.from:
+	case foreign && o.intent == adopting && held.Issuer == o.from:
 		order = +1 // numbers from two counters can't be compared; the caller vouches for the order
 	case held.Scope != o.record.Scope:
 		return no(ErrScopeMismatch)
@@ -191,9 +191,9 @@ func decideFenced(o offer, s sighting, held Record) verdict {
 	}
 	switch {
 	case order == 0 && held.WriteID == o.record.WriteID && held.State == o.record.State && !s.differs:
-		return verdict{action: applied, held: &held}
-	case o.aim == adopting && !foreign && s.lost == nil:
-		return verdict{action: fenced, held: &held}
+		return verdict{action: alreadyApplied, held: &held}
+	case o.intent == adopting && !foreign && s.lostRecord == nil:
+		return verdict{action: alreadyFenced, held: &held}
 	case o.unordered && held.Number == o.record.Number && o.createOnly && held.State == Live:
 		return no(ErrExists)
 	case o.unordered && held.Number == o.record.Number:
@@ -201,7 +201,7 @@ func decideFenced(o offer, s sighting, held Record) verdict {
 		return no(ErrStale)
 	case order == 0:
 		return no(ErrReplayed)
-	case o.aim == deleting && held.State == Deleted && !o.evenAbsent:
+	case o.intent == deleting && held.State == Deleted && !o.evenAbsent:
 		return verdict{action: missing, held: &held}
 	case o.createOnly && held.State == Live:
 		return no(ErrExists)
@@ -213,17 +213,17 @@ func decideFenced(o offer, s sighting, held Record) verdict {
 
 // decideInTime adds the time-dependent parts to a verdict: the limit within which the store
 // must accept the request, the form of the bytes, and the key's new ledger.
-func decideInTime(o offer, s sighting, v verdict) verdict {
-	if o.terms == nil {
+func decideInTime(o proposal, s observation, v verdict) verdict {
+	if o.bounds == nil {
 		// The store may be proven while this write is delayed, and other writers then rely on
 		// limits. So this write carries a limit already.
-		if o.unproven != nil && v.action == replace && !s.date.IsZero() && !s.uniqueETag {
-			v.ask = s.limit(*o.unproven)
+		if o.unprovenBounds != nil && v.action == replace && !s.date.IsZero() && !s.uniqueETag {
+			v.optionalLimit = s.timeLimit(*o.unprovenBounds)
 		}
 		return v
 	}
 	switch {
-	case v.action == create && s.lost == nil:
+	case v.action == create && s.lostRecord == nil:
 		v.ledger = &ledger{}
 		return v
 	case v.action == create && !s.date.IsZero():
@@ -242,16 +242,16 @@ func decideInTime(o offer, s sighting, v verdict) verdict {
 	replaced := ""
 	if !s.uniqueETag {
 		replaced = s.etag
-		v.limit = s.limit(*o.terms)
+		v.timeLimit = s.timeLimit(*o.bounds)
 	}
-	after := s.ledger(o.adopts).next(replaced, s.date, *o.terms)
+	after := s.ledger(o.adopts).next(replaced, s.date, *o.bounds)
 	v.ledger = &after
-	if !o.repeatableETag || o.aim == adopting && v.held == nil { // an adoption keeps the bytes, and gets another ETag
+	if !o.repeatableETag || o.intent == adopting && v.held == nil { // an adoption keeps the bytes, and gets another ETag
 		return v
 	}
 	// The current ETag already counts as replaced, so the same bytes take the other form.
 	for i, etag := range o.forms {
-		from := after.possible(etag, *o.terms)
+		from := after.possible(etag, *o.bounds)
 		if !s.date.Before(from) {
 			v.form, v.writes = i, etag
 			return v
@@ -268,36 +268,38 @@ func decideInTime(o offer, s sighting, v verdict) verdict {
 	return v
 }
 
-// early is how long before the store's date a limit begins: the clocks of its nodes
+// limitLeadTime is how long before the store's date a limit begins: the clocks of its nodes
 // do not agree to the second.
-const early = 5 * time.Second
+const limitLeadTime = 5 * time.Second
 
-// limit returns the limit for a request that replaces the observed object.
-func (s sighting) limit(t terms) Limit { return Limit{From: s.date.Add(-early), For: early + t.T} }
+// timeLimit returns the limit for a request that replaces the observed object.
+func (s observation) timeLimit(t timeBounds) Limit {
+	return Limit{From: s.date.Add(-limitLeadTime), For: limitLeadTime + t.T}
+}
 
 // ledger returns the object's ledger. If that is missing, damaged, from another write or
 // restored without the guard, the result says only that any ETag may have been replaced until
 // the object appeared. quiet means that no writer bypasses the guard while the object is
 // replaced, so its date can be trusted.
-func (s sighting) ledger(quiet bool) ledger {
-	if r, err := ParseRecord(s.record); err == nil && s.lost == nil {
-		if s.uploaded != nil {
-			return *s.uploaded
+func (s observation) ledger(quiet bool) ledger {
+	if r, err := ParseRecord(s.record); err == nil && s.lostRecord == nil {
+		if s.cachedLedger != nil {
+			return *s.cachedLedger
 		}
-		if l, err := parseLedger(s.recent, r); err == nil {
-			return l.notAfter(s.first)
+		if l, err := parseLedger(s.ledgerText, r); err == nil {
+			return l.notAfter(s.firstSeenAt)
 		}
 	}
-	base := s.first
+	base := s.firstSeenAt
 	// An upload's LastModified may be its start time, and an object written without the guard
 	// may have been replaced under the same ETag since.
-	if m := s.object.LastModified; !m.IsZero() && m.Before(base) && !isMultipart(s.etag) && s.lost == nil && (s.record != "" || quiet) {
+	if m := s.object.LastModified; !m.IsZero() && m.Before(base) && !isMultipart(s.etag) && s.lostRecord == nil && (s.record != "" || quiet) {
 		base = m
 	}
 	return ledger{base: base}
 }
 
-// outcome returns the outcome of the write that v asks for, unless its kind has its own.
+// outcome returns the outcome of the write that v asks for, unless its spec has its own.
 func (v verdict) outcome(own Outcome) Outcome {
 	switch {
 	case own != "":

@@ -42,33 +42,33 @@ func (g *Guard) Delete(ctx context.Context, tok Token, key string, opts *DeleteO
 	if opts != nil {
 		o = *opts
 	}
-	k := deletion(o)
+	k := deleteSpec(o)
 	if tok.home != "" {
-		k.bytes, k.sender = nil, &bodiless{remove}
+		k.bytes, k.sender = nil, &bodilessSender{sendDelete}
 	}
 	if o.IfETag != "" {
-		k.sender = &over{sender: k.sender, etag: o.IfETag}
+		k.sender = &ifETagSender{sender: k.sender, etag: o.IfETag}
 	}
 	return g.write(ctx, tok, key, k, Body{}, PutOptions{
-		Headers: ownHeaders,
+		Headers: reservedHeaders,
 		SSE:     o.SSE, SSEKMSKeyID: o.SSEKMSKeyID, Sequence: o.Sequence, WriteID: o.WriteID, DryRun: o.DryRun, IfETag: o.IfETag,
 	})
 }
 
-// deletion leaves a tombstone.
-func deletion(o DeleteOptions) kind {
-	return kind{
+// deleteSpec leaves a tombstone.
+func deleteSpec(o DeleteOptions) writeSpec {
+	return writeSpec{
 		op: OpDelete, verb: "delete", outcome: Removed, state: Deleted,
-		wants: offer{aim: deleting, evenAbsent: o.Absent, adopts: o.Adopt},
-		bytes: func(r Record) ([]byte, error) { return ownBytes("s3fence_tombstone", r), nil },
-		own:   true, sender: &upload{},
+		wants:       proposal{intent: deleting, evenAbsent: o.Absent, adopts: o.Adopt},
+		bytes:       func(r Record) ([]byte, error) { return reservedBytes("s3fence_tombstone", r), nil },
+		uniqueBytes: true, sender: &bodySender{},
 	}
 }
 
 // tombstoneSizes are the minimum and maximum sizes of a tombstone.
 var tombstoneSizes = [2]int64{
-	int64(len(ownBytes("s3fence_tombstone", Record{Scope: "s", Number: 1, Sequence: 1}))),
-	int64(len(ownBytes("s3fence_tombstone", Record{Scope: strings.Repeat("s", MaxScope), Number: math.MaxInt64, Sequence: MaxSequence}))),
+	int64(len(reservedBytes("s3fence_tombstone", Record{Scope: "s", Number: 1, Sequence: 1}))),
+	int64(len(reservedBytes("s3fence_tombstone", Record{Scope: strings.Repeat("s", MaxScope), Number: math.MaxInt64, Sequence: MaxSequence}))),
 }
 
 // MayBeTombstone reports whether an object of this size may be a tombstone. A listing without

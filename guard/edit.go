@@ -41,7 +41,7 @@ func (e *Editing) Open(ctx context.Context) (Object, io.ReadCloser, error) {
 		_ = body.Close()
 	}
 	if err != nil {
-		return obj, nil, notYet("read the object", err)
+		return obj, nil, notSentYet("read the object", err)
 	}
 	return obj, body, nil
 }
@@ -58,57 +58,57 @@ func (g *Guard) Edit(ctx context.Context, tok Token, key string, edit func(conte
 	if opts != nil {
 		o = *opts
 	}
-	k := put(o.PutOptions)
-	k.own, k.sender = o.UniqueBytes, &editor{edit: edit}
+	k := putSpec(o.PutOptions)
+	k.uniqueBytes, k.sender = o.UniqueBytes, &editSender{edit: edit}
 	if o.Op != "" {
 		k.op, k.verb = o.Op, string(o.Op)
 	}
 	return g.write(ctx, tok, key, k, Body{}, o.PutOptions)
 }
 
-// An editor sends bytes computed from the object that they replace.
-type editor struct {
+// An editSender sends bytes computed from the object that they replace.
+type editSender struct {
 	edit func(context.Context, *Editing) ([]byte, error)
 	// made is set if the write's body was computed for over.
 	made bool
-	over sighting
+	over observation
 	// upload sends the bytes if they need the ETag of a single-part upload.
-	upload upload
+	upload bodySender
 }
 
-func (*editor) form(w *write, _ sighting) form { return form{sse: w.opts.SSE} }
+func (*editSender) form(w *write, _ observation) etagForm { return etagForm{sse: w.opts.SSE} }
 
-func (e *editor) etags(ctx context.Context, w *write, seen sighting) ([]string, error) {
+func (e *editSender) candidateETags(ctx context.Context, w *write, seen observation) ([]string, error) {
 	held, err := ParseRecord(seen.record)
 	if err == nil {
-		err = e.rehearse(ctx, w, verdict{action: replace, held: &held}, seen)
+		err = e.dryRun(ctx, w, verdict{action: replace, held: &held}, seen)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return e.upload.etags(ctx, w, seen)
+	return e.upload.candidateETags(ctx, w, seen)
 }
 
-func (*editor) sent(w *write) form { return form{sse: w.opts.SSE} }
+func (*editSender) sentForm(w *write) etagForm { return etagForm{sse: w.opts.SSE} }
 
-func (e *editor) prepare(ctx context.Context, w *write, v verdict, seen sighting, glance func(context.Context) error) (prepared, error) {
+func (e *editSender) prepare(ctx context.Context, w *write, v verdict, seen observation, recheck func(context.Context) error) (prepared, error) {
 	e.upload.close(ctx, w)
 	if v.permitted { // large bytes need parts
-		if err := e.rehearse(ctx, w, v, seen); err != nil {
+		if err := e.dryRun(ctx, w, v, seen); err != nil {
 			return ready, err
 		}
-		_, err := e.upload.prepare(ctx, w, v, seen, glance)
+		_, err := e.upload.prepare(ctx, w, v, seen, recheck)
 		return ready, err
 	}
 	if v.writes == "" || v.form != onePartForm {
 		return ready, nil
 	}
-	return e.upload.prepare(ctx, w, v, seen, glance)
+	return e.upload.prepare(ctx, w, v, seen, recheck)
 }
 
-func (e *editor) close(ctx context.Context, w *write) { e.upload.close(ctx, w) }
+func (e *editSender) close(ctx context.Context, w *write) { e.upload.close(ctx, w) }
 
-func (e *editor) rehearse(ctx context.Context, w *write, v verdict, seen sighting) error {
+func (e *editSender) dryRun(ctx context.Context, w *write, v verdict, seen observation) error {
 	if e.made && e.over.exists == seen.exists && e.over.etag == seen.etag && e.over.record == seen.record {
 		return nil
 	}
@@ -120,7 +120,7 @@ func (e *editor) rehearse(ctx context.Context, w *write, v verdict, seen sightin
 	if err != nil {
 		return unsent(err)
 	}
-	if w.kind.own && !bytes.Contains(b, []byte(w.res.Record.WriteID.String())) {
+	if w.spec.uniqueBytes && !bytes.Contains(b, []byte(w.res.Record.WriteID.String())) {
 		return invalid("bytes that should carry the write id %s do not", w.res.Record.WriteID)
 	}
 	e.made, e.over = true, seen
@@ -128,12 +128,12 @@ func (e *editor) rehearse(ctx context.Context, w *write, v verdict, seen sightin
 	return nil
 }
 
-func (e *editor) send(ctx context.Context, w *write, v verdict, seen sighting) (PutResult, error) {
-	if err := e.rehearse(ctx, w, v, seen); err != nil {
+func (e *editSender) send(ctx context.Context, w *write, v verdict, seen observation) (PutResult, error) {
+	if err := e.dryRun(ctx, w, v, seen); err != nil {
 		return PutResult{}, err
 	}
 	if e.upload.up != nil {
 		return e.upload.complete(ctx, w, v)
 	}
-	return w.putOnce(ctx, v, w.whole())
+	return w.putOnce(ctx, v, w.putRequest())
 }

@@ -7,20 +7,20 @@ import (
 	"strings"
 )
 
-// etags holds what is known about a bucket's ETags.
-type etags struct {
-	// all: every write gets an ETag of its own, whatever its bytes.
-	all bool
+// etagFacts holds what is known about a bucket's ETags.
+type etagFacts struct {
+	// allUnique: every write gets an ETag of its own, whatever its bytes.
+	allUnique bool
 	// kmsRepeats: the store accepted KMS encryption, yet gave the same bytes the same ETag.
 	kmsRepeats bool
 	// sse is the bucket's default encryption.
 	sse string
 }
 
-// A form holds the factors besides the bytes that determine a write's ETag.
-type form struct {
-	// own: the bytes carry the write id.
-	own bool
+// An etagForm holds the factors besides the bytes that determine a write's ETag.
+type etagForm struct {
+	// uniqueBytes: the bytes carry the write id.
+	uniqueBytes bool
 	// sse is the encryption.
 	sse string
 	// salted: the body is cut into parts at random boundaries.
@@ -28,11 +28,11 @@ type form struct {
 }
 
 // kind is the only mapping from forms to ETag kinds. The first matching case wins.
-func (e etags) kind(f form) ETagKind {
+func (e etagFacts) kind(f etagForm) ETagKind {
 	switch {
-	case f.own:
+	case f.uniqueBytes:
 		return ETagUnique // no other write has these bytes
-	case e.all:
+	case e.allUnique:
 		return ETagUnique
 	case e.kms(f.sse):
 		return ETagUnique // not a hash of the bytes
@@ -46,10 +46,10 @@ func (e etags) kind(f form) ETagKind {
 func isKMS(sse string) bool { return sse == "aws:kms" || sse == "aws:kms:dsse" }
 
 // kms reports whether objects with this encryption get an ETag that is not a content hash.
-func (e etags) kms(sse string) bool { return isKMS(sse) && !e.kmsRepeats }
+func (e etagFacts) kms(sse string) bool { return isKMS(sse) && !e.kmsRepeats }
 
-// asked returns f with its effective encryption: the bucket's default if f names none.
-func (e etags) asked(f form) form {
+// withDefaultSSE returns f with its effective encryption: the bucket's default if f names none.
+func (e etagFacts) withDefaultSSE(f etagForm) etagForm {
 	if f.sse == "" {
 		f.sse = e.sse
 	}
@@ -59,7 +59,7 @@ func (e etags) asked(f form) form {
 // looksUnique reports whether the object's ETag is probably unique. An observation can't prove
 // it: an object may have been re-encrypted with KMS under its MD5 ETag, and its parts may have
 // been cut without salt.
-func (e etags) looksUnique(o Object) bool {
+func (e etagFacts) looksUnique(o Object) bool {
 	_, parts, many := strings.Cut(strings.Trim(o.ETag, `"`), "-")
 	return e.kms(o.SSE) || many && parts != "1" && o.Metadata[RecordKey] != ""
 }
@@ -76,10 +76,10 @@ type judgement struct {
 
 // judge classifies the ETag that a write of body received. forms are the forms that the write
 // is believed to have had; a form with a unique ETag takes precedence.
-func (e etags) judge(ctx context.Context, etag string, body Body, forms ...form) judgement {
+func (e etagFacts) judge(ctx context.Context, etag string, body Body, forms ...etagForm) judgement {
 	kind := ETagRepeatable
 	for _, f := range forms {
-		if f.own {
+		if f.uniqueBytes {
 			return judgement{kind: ETagUnique}
 		}
 		if k := e.kind(f); k == ETagUnique || kind == ETagRepeatable {
@@ -88,7 +88,7 @@ func (e etags) judge(ctx context.Context, etag string, body Body, forms ...form)
 	}
 	switch {
 	case kind == ETagRepeatable:
-		return judgement{kind: looks(etag)}
+		return judgement{kind: guessETagKind(etag)}
 	case kind == ETagUnique && isMD5(ctx, etag, body):
 		return judgement{kind: ETagRepeatable, notUnique: true}
 	}
@@ -96,12 +96,12 @@ func (e etags) judge(ctx context.Context, etag string, body Body, forms ...form)
 }
 
 // isDigest reports whether an ETag can be treated as the MD5 of the object's bytes.
-func (e etags) isDigest(etag, sse string) bool {
-	return looks(etag) == ETagRepeatable && !isKMS(sse) && !e.all
+func (e etagFacts) isDigest(etag, sse string) bool {
+	return guessETagKind(etag) == ETagRepeatable && !isKMS(sse) && !e.allUnique
 }
 
-// looks guesses an ETag's kind from its format. The guess is for display and decides nothing.
-func looks(etag string) ETagKind {
+// guessETagKind goes by the ETag's format. The guess is for display and decides nothing.
+func guessETagKind(etag string) ETagKind {
 	etag = strings.Trim(etag, `"`)
 	switch {
 	case isMultipart(etag):

@@ -9,29 +9,29 @@ import (
 // Checks the table of ETag kinds, and that the MD5 of the bytes is never judged unique.
 func TestETagKinds(t *testing.T) {
 	const md5OfX = `"9dd4e461268c8034f5c8564e155c67a6"`
-	var plain, unique, repeats, byDefault = etags{}, etags{all: true}, etags{kmsRepeats: true}, etags{sse: "aws:kms"}
+	var plain, unique, repeats, byDefault = etagFacts{}, etagFacts{allUnique: true}, etagFacts{kmsRepeats: true}, etagFacts{sse: "aws:kms"}
 	for _, tt := range []struct {
 		name    string
-		e       etags
-		f       form
+		e       etagFacts
+		f       etagForm
 		want    ETagKind
 		lasting bool // with an ETag that is not the MD5
 	}{
-		{"plain", plain, form{}, ETagRepeatable, false},
-		{"AES256", plain, form{sse: "AES256"}, ETagRepeatable, false},
-		{"own bytes", plain, form{own: true}, ETagUnique, false},
-		{"KMS", plain, form{sse: "aws:kms"}, ETagUnique, true},
-		{"KMS, two layers", plain, form{sse: "aws:kms:dsse"}, ETagUnique, true},
-		{"KMS that repeats", repeats, form{sse: "aws:kms"}, ETagRepeatable, false},
-		{"KMS that repeats, salted", repeats, form{sse: "aws:kms", salted: true}, ETagSalted, true},
-		{"salted", plain, form{salted: true}, ETagSalted, true},
-		{"salted with KMS", plain, form{sse: "aws:kms", salted: true}, ETagUnique, true},
-		{"a store of unique ETags", unique, form{}, ETagUnique, true},
-		{"KMS by default", byDefault, form{}, ETagUnique, true},
-		{"AES256 where KMS is the default", byDefault, form{sse: "AES256"}, ETagRepeatable, false},
+		{"plain", plain, etagForm{}, ETagRepeatable, false},
+		{"AES256", plain, etagForm{sse: "AES256"}, ETagRepeatable, false},
+		{"own bytes", plain, etagForm{uniqueBytes: true}, ETagUnique, false},
+		{"KMS", plain, etagForm{sse: "aws:kms"}, ETagUnique, true},
+		{"KMS, two layers", plain, etagForm{sse: "aws:kms:dsse"}, ETagUnique, true},
+		{"KMS that repeats", repeats, etagForm{sse: "aws:kms"}, ETagRepeatable, false},
+		{"KMS that repeats, salted", repeats, etagForm{sse: "aws:kms", salted: true}, ETagSalted, true},
+		{"salted", plain, etagForm{salted: true}, ETagSalted, true},
+		{"salted with KMS", plain, etagForm{sse: "aws:kms", salted: true}, ETagUnique, true},
+		{"a store of unique ETags", unique, etagForm{}, ETagUnique, true},
+		{"KMS by default", byDefault, etagForm{}, ETagUnique, true},
+		{"AES256 where KMS is the default", byDefault, etagForm{sse: "AES256"}, ETagRepeatable, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			f := tt.e.asked(tt.f)
+			f := tt.e.withDefaultSSE(tt.f)
 			if got := tt.e.kind(f); got != tt.want {
 				t.Errorf("%s, want %s", got, tt.want)
 			}
@@ -40,13 +40,13 @@ func TestETagKinds(t *testing.T) {
 				t.Errorf("judged %+v", j)
 			}
 			j = tt.e.judge(t.Context(), md5OfX, Bytes([]byte("x")), f)
-			if notUnique := tt.want == ETagUnique && !tt.f.own; j.notUnique != notUnique || notUnique && (j.kind != ETagRepeatable || j.lasting) {
+			if notUnique := tt.want == ETagUnique && !tt.f.uniqueBytes; j.notUnique != notUnique || notUnique && (j.kind != ETagRepeatable || j.lasting) {
 				t.Errorf("the MD5 judged %+v", j)
 			}
 		})
 	}
 	// The store may use a different encryption from the requested one.
-	for _, forms := range [][]form{{{}, {sse: "aws:kms"}}, {{sse: "aws:kms"}, {}}, {{salted: true}, {salted: true, sse: "aws:kms"}}} {
+	for _, forms := range [][]etagForm{{{}, {sse: "aws:kms"}}, {{sse: "aws:kms"}, {}}, {{salted: true}, {salted: true, sse: "aws:kms"}}} {
 		if j := plain.judge(t.Context(), `"e-2"`, Bytes(nil), forms...); j.kind != ETagUnique || !j.lasting {
 			t.Errorf("%+v: %+v", forms, j)
 		}
@@ -55,11 +55,11 @@ func TestETagKinds(t *testing.T) {
 
 func TestETagForms(t *testing.T) {
 	const md5OfX = "9dd4e461268c8034f5c8564e155c67a6"
-	plain, unique, repeats := etags{}, etags{all: true}, etags{kmsRepeats: true}
+	plain, unique, repeats := etagFacts{}, etagFacts{allUnique: true}, etagFacts{kmsRepeats: true}
 	fenced := Headers{Metadata: map[string]string{RecordKey: "r1:"}}
 	for _, tt := range []struct {
 		name           string
-		e              etags
+		e              etagFacts
 		object         Object
 		unique, digest bool
 		looks          ETagKind
@@ -79,7 +79,7 @@ func TestETagForms(t *testing.T) {
 		if got := tt.e.isDigest(tt.object.ETag, tt.object.SSE); got != tt.digest {
 			t.Errorf("%s: a digest %v", tt.name, got)
 		}
-		if got := looks(tt.object.ETag); got != tt.looks {
+		if got := guessETagKind(tt.object.ETag); got != tt.looks {
 			t.Errorf("%s: looks %q", tt.name, got)
 		}
 	}
@@ -100,7 +100,7 @@ func TestETagForms(t *testing.T) {
 		t.Error("ETags are compared with their quotes, or not at all")
 	}
 	// Bytes that carry the write id make an ETag unique, whatever the other forms say.
-	if j := plain.judge(t.Context(), md5OfX, Bytes([]byte("x")), form{salted: true}, form{own: true}); j != (judgement{kind: ETagUnique}) {
+	if j := plain.judge(t.Context(), md5OfX, Bytes([]byte("x")), etagForm{salted: true}, etagForm{uniqueBytes: true}); j != (judgement{kind: ETagUnique}) {
 		t.Errorf("own bytes: %+v", j)
 	}
 }

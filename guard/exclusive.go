@@ -83,7 +83,7 @@ func (h *holder) convertible(ctx context.Context, o ExclusiveOptions) (*Exclusiv
 		f.Issuer, f.Number = claim.Issuer, max(claim.Number, o.Number)
 	}
 	if f.Number > 0 {
-		f.quietAfter(obj.Date.Add(h.terms.q()), "its shared writers")
+		f.quietAfter(obj.Date.Add(h.bounds.requestLifetime()), "its shared writers")
 	}
 	return f, nil
 }
@@ -128,7 +128,7 @@ func (g *Guard) RebuildFence(ctx context.Context, tok Token, owns []string) (*Ex
 		if err != nil {
 			return nil, err
 		}
-		f, err := parseExclusive(h.scope, obj, body, h.terms)
+		f, err := parseExclusive(h.scope, obj, body, h.bounds)
 		switch {
 		case errors.Is(err, errNewerFence):
 			return h.accept(nil, obj, body)
@@ -151,8 +151,8 @@ func (g *Guard) RebuildFence(ctx context.Context, tok Token, owns []string) (*Ex
 			return false, invalid("the fence of scope %s no longer says which prefixes the scope owns: name them", tok.scope)
 		}
 		f.Issuer, swapped = tok.issuer, true
-		f.passTo(tok.number, h.terms)
-		f.quietAfter(h.terms.dead(h.fresh().end()), "the owners before the fence was rebuilt")
+		f.passTo(tok.number, h.bounds)
+		f.quietAfter(h.bounds.deadAfter(h.fresh().end()), "the owners before the fence was rebuilt")
 		return true, nil
 	})
 	if err != nil {
@@ -182,7 +182,7 @@ func (g *Guard) mayOwn(ctx context.Context, home, scope string, urls []string, r
 		}
 		owns = append(owns, url)
 	}
-	if err = g.exclusiveProven(ctx); err == nil {
+	if err = g.requireExclusiveProven(ctx); err == nil {
 		h, err = g.holderOf(home, scope)
 	}
 	if err != nil || len(owns) == 0 {
@@ -210,12 +210,12 @@ func (g *Guard) ExclusiveScopes(ctx context.Context) ([]*ExclusiveScope, error) 
 }
 
 func (g *Guard) exclusiveScopes(ctx context.Context, home, except string, skipDamaged bool) (scopes []*ExclusiveScope, err error) {
-	folder := RootKey(strings.TrimPrefix(home, g.own.store.URL("")), "scopes/")
+	folder := RootKey(strings.TrimPrefix(home, g.rootGuard.store.URL("")), "scopes/")
 	unescape := strings.NewReplacer("%2E2E/", "../", "%2E/", "./", "%/", "/")
 	var names []string
 	err = g.Retry(ctx, func(ctx context.Context) error {
 		names = nil
-		for l, err := range g.own.store.List(ctx, ListOptions{Prefix: folder}) {
+		for l, err := range g.rootGuard.store.List(ctx, ListOptions{Prefix: folder}) {
 			if err != nil {
 				return fmt.Errorf("list the scopes: %w", err)
 			}
@@ -241,7 +241,7 @@ func (g *Guard) exclusiveScopes(ctx context.Context, home, except string, skipDa
 		if err != nil {
 			return nil, err
 		}
-		f, err := parseExclusive(name, obj, body, h.terms)
+		f, err := parseExclusive(name, obj, body, h.bounds)
 		switch {
 		case f != nil:
 			f.URL = h.url
@@ -274,8 +274,8 @@ func (g *Guard) Change(ctx context.Context, tok Token, key string, send func(con
 	if !tok.IsZero() && tok.home == "" {
 		return invalid("scope %s is shared, so nothing fences a change of %s that stores no record", tok.scope, g.store.URL(key))
 	}
-	k := kind{op: OpChange, verb: "change", wants: offer{aim: deleting, unordered: true}}
-	k.sender = &bodiless{func(ctx context.Context, _ *write, c Condition) (PutResult, error) {
+	k := writeSpec{op: OpChange, verb: "change", wants: proposal{intent: deleting, unordered: true}}
+	k.sender = &bodilessSender{func(ctx context.Context, _ *write, c Condition) (PutResult, error) {
 		return PutResult{}, send(ctx, c.Limit())
 	}}
 	_, err := g.write(ctx, tok, key, k, Body{}, PutOptions{})

@@ -22,14 +22,14 @@ type holder struct {
 // Home returns the URL of the Guard's root. It is the home of the exclusive scopes that the
 // Guard makes: see [Token.Home].
 func (g *Guard) Home() string {
-	return strings.TrimSuffix(g.own.store.URL(RootKey(g.root, "")), OwnPrefix)
+	return strings.TrimSuffix(g.rootGuard.store.URL(RootKey(g.root, "")), OwnPrefix)
 }
 
 // holderOf returns the holder for the scope whose fence is under home. A Guard without a root
 // of its own follows home within its bucket.
 func (g *Guard) holderOf(home, scope string) (*holder, error) {
-	root, reached := strings.CutPrefix(home, g.own.store.URL(""))
-	if rooted := g.root != "" || g.own != g; !reached || rooted && home != g.Home() {
+	root, reached := strings.CutPrefix(home, g.rootGuard.store.URL(""))
+	if rooted := g.root != "" || g.rootGuard != g; !reached || rooted && home != g.Home() {
 		return nil, &Refusal{
 			Reason: ErrScopeMismatch, URL: g.Home(), Cures: []Cure{{Kind: CureScopeRoot, Scope: scope, Root: home}},
 			Detail: fmt.Sprintf("that is not the root of scope %s, which keeps its fence under %s", scope, home),
@@ -44,8 +44,8 @@ func (g *Guard) holderOf(home, scope string) (*holder, error) {
 		return nil, err
 	}
 	h, _ := g.holders.LoadOrStore(key, &holder{
-		permit: &permit{id: id.String(), terms: g.terms, busy: make(chan struct{}, 1)},
-		g:      g, at: g.own, scope: scope, key: key, url: g.own.store.URL(key),
+		permit: &permit{id: id.String(), bounds: g.bounds, busy: make(chan struct{}, 1)},
+		g:      g, at: g.rootGuard, scope: scope, key: key, url: g.rootGuard.store.URL(key),
 	})
 	return h.(*holder), nil
 }
@@ -73,7 +73,7 @@ func (h *holder) get(ctx context.Context) (obj Object, body []byte, err error) {
 func (h *holder) read(ctx context.Context) (*ExclusiveScope, error) {
 	before := h.last()
 	obj, body, err := h.get(ctx)
-	err = seekAgain(ctx, err, func() error {
+	err = retryNotFound(ctx, err, func() error {
 		obj, body, err = h.get(ctx)
 		return err
 	})
@@ -91,7 +91,7 @@ func (h *holder) accept(before *ExclusiveScope, obj Object, body []byte) (*Exclu
 	if obj.Date.IsZero() || obj.ETag == "" {
 		return nil, h.undated()
 	}
-	f, err := parseExclusive(h.scope, obj, body, h.terms)
+	f, err := parseExclusive(h.scope, obj, body, h.bounds)
 	switch {
 	case errors.Is(err, errNewerFence):
 		r := h.broken(ErrCorruptRecord, err.Error())
@@ -185,7 +185,7 @@ func (h *holder) swap(ctx context.Context, f *ExclusiveScope) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrRejected, err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, h.terms.T)
+	ctx, cancel := context.WithTimeout(ctx, h.bounds.T)
 	defer cancel()
 	res, err := h.at.store.Put(ctx, h.key, f.request(h.fresh(), nonce))
 	h.g.log.DebugContext(ctx, "swap the fence", "url", h.url, "token", f.Number, "permits", len(f.Permits), "error", err)

@@ -57,8 +57,8 @@ func (s *ExclusiveScope) Claim() *Record {
 	return &Record{Issuer: s.Issuer, Scope: s.Scope, Number: s.Number, Sequence: 1, State: Live}
 }
 
-// dead returns the date after which no request that expires at until can be committed.
-func (t terms) dead(until time.Time) time.Time { return until.Add(t.B + t.S) }
+// deadAfter returns the date after which no request that expires at until can be committed.
+func (t timeBounds) deadAfter(until time.Time) time.Time { return until.Add(t.B + t.S) }
 
 func (s *ExclusiveScope) clone() *ExclusiveScope {
 	c := *s
@@ -74,17 +74,17 @@ func (s *ExclusiveScope) quietAfter(at time.Time, who string) {
 }
 
 // passTo makes number the owner, which must wait for every permit to die.
-func (s *ExclusiveScope) passTo(number int64, t terms) {
+func (s *ExclusiveScope) passTo(number int64, t timeBounds) {
 	owner := fmt.Sprintf("token %d", s.Number)
 	for _, p := range s.Permits {
 		who := owner
 		if p.Name != "" {
 			who += " (" + p.Name + ")"
 		}
-		s.quietAfter(t.dead(p.Until), who)
+		s.quietAfter(t.deadAfter(p.Until), who)
 	}
 	if !s.SharedUntil.IsZero() {
-		s.quietAfter(t.dead(s.SharedUntil), "the many processes of "+owner)
+		s.quietAfter(t.deadAfter(s.SharedUntil), "the many processes of "+owner)
 	}
 	if s.Date.After(s.Quiet) && s.Date.Sub(s.Quiet) > t.S { // on every node of the store
 		s.Quiet, s.WaitsFor = time.Time{}, ""
@@ -147,7 +147,7 @@ func (s *ExclusiveScope) request(l Limit, nonce WriteID) PutRequest {
 		c = IfAbsent()
 	}
 	return PutRequest{Condition: c.Within(l), Body: Bytes(b), Headers: Headers{
-		ContentType: ownHeaders.ContentType,
+		ContentType: reservedHeaders.ContentType,
 		Metadata:    map[string]string{RecordKey: highest.String(), exclusiveKey: checkDigits(string(b))},
 	}}
 }
@@ -156,7 +156,7 @@ var errNewerFence = errors.New("was written by a newer version of s3fence")
 
 // parseExclusive reads the fence of scope. Its errors continue the words "the fence". With an
 // error, the fence is returned too if only its dates are wrong.
-func parseExclusive(scope string, obj Object, body []byte, t terms) (*ExclusiveScope, error) {
+func parseExclusive(scope string, obj Object, body []byte, t timeBounds) (*ExclusiveScope, error) {
 	var j exclusiveJSON
 	err := json.Unmarshal(body, &j)
 	switch intact := obj.Metadata[exclusiveKey] == checkDigits(string(body)); {
@@ -176,12 +176,12 @@ func parseExclusive(scope string, obj Object, body []byte, t terms) (*ExclusiveS
 	if s.Issuer, err = ParseIssuerID(j.Issuer); err != nil {
 		return nil, fmt.Errorf("has a damaged issuer id: %w", err)
 	}
-	if obj.LastModified.After(t.dead(j.Expires)) {
-		return s, fmt.Errorf("was restored or copied: it was stored at %s, by a request that expired at %s", clock(obj.LastModified), clock(j.Expires))
+	if obj.LastModified.After(t.deadAfter(j.Expires)) {
+		return s, fmt.Errorf("was restored or copied: it was stored at %s, by a request that expired at %s", formatDate(obj.LastModified), formatDate(j.Expires))
 	}
 	next := s.clone()
 	if next.passTo(0, t); next.Quiet.Sub(s.Date) > farAhead {
-		return s, fmt.Errorf("is dated ahead: it has owners wait until %s, and the store's date is %s", clock(next.Quiet), clock(s.Date))
+		return s, fmt.Errorf("is dated ahead: it has owners wait until %s, and the store's date is %s", formatDate(next.Quiet), formatDate(s.Date))
 	}
 	return s, nil
 }

@@ -12,21 +12,21 @@ import (
 
 // An unordered write replaces any sequence of its own number, and is otherwise like any other.
 func TestDecideUnordered(t *testing.T) {
-	at := func(number, sequence int64, state State) sighting {
+	at := func(number, sequence int64, state State) observation {
 		r := Record{Issuer: IssuerID{1}, Scope: "s", Number: number, Sequence: sequence, WriteID: WriteID{1}, State: state}
-		return sighting{exists: true, etag: "e", record: r.String()}
+		return observation{exists: true, etag: "e", record: r.String()}
 	}
 	for i, tt := range []struct {
-		offer offer
-		seen  sighting
+		offer proposal
+		seen  observation
 		want  Reason
 	}{
-		{offer{unordered: true}, at(5, 9, Live), ""},
-		{offer{unordered: true}, at(6, 1, Live), ErrStale},
-		{offer{unordered: true, createOnly: true}, at(5, 9, Live), ErrExists},
-		{offer{unordered: true, createOnly: true}, at(5, 9, Deleted), ""},
-		{offer{unordered: true, createOnly: true}, at(6, 1, Live), ErrStale},
-		{offer{createOnly: true}, at(5, 9, Live), ErrStale},
+		{proposal{unordered: true}, at(5, 9, Live), ""},
+		{proposal{unordered: true}, at(6, 1, Live), ErrStale},
+		{proposal{unordered: true, createOnly: true}, at(5, 9, Live), ErrExists},
+		{proposal{unordered: true, createOnly: true}, at(5, 9, Deleted), ""},
+		{proposal{unordered: true, createOnly: true}, at(6, 1, Live), ErrStale},
+		{proposal{createOnly: true}, at(5, 9, Live), ErrStale},
 	} {
 		tt.offer.record = Record{Issuer: IssuerID{1}, Scope: "s", Number: 5, Sequence: 2, WriteID: WriteID{2}, State: Live}
 		if v := decide(tt.offer, tt.seen); v.reason != tt.want || tt.want == "" && v.action != replace {
@@ -36,7 +36,7 @@ func TestDecideUnordered(t *testing.T) {
 }
 
 func TestVerdictLimited(t *testing.T) {
-	if (verdict{}).limited() || !(verdict{permitted: true}).limited() || !(verdict{limit: Limit{For: time.Second}}).limited() {
+	if (verdict{}).limited() || !(verdict{permitted: true}).limited() || !(verdict{timeLimit: Limit{For: time.Second}}).limited() {
 		t.Error("a verdict is limited by a permit or by its own limit, and not otherwise")
 	}
 }
@@ -89,7 +89,7 @@ func TestThrottledBudget(t *testing.T) {
 // In an exclusive scope a key can lose its sequence, so an object does not show that a lost
 // write was never applied.
 func TestSettleExclusive(t *testing.T) {
-	w := &write{tok: Token{home: "s3://b/"}, lost: errDown, res: &Result{}}
+	w := &write{tok: Token{home: "s3://b/"}, unanswered: errDown, res: &Result{}}
 	if err := w.settle(&Refusal{Reason: ErrExists}); ReasonOf(err) != ErrOutcomeUnknown {
 		t.Error(err)
 	}

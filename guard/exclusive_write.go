@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// exclusiveProven refuses a store that is not known to refuse late creates and deletes.
-func (g *Guard) exclusiveProven(ctx context.Context) error {
-	if err := g.proven(ctx, &call{g: g}); err != nil {
+// requireExclusiveProven refuses a store that is not known to refuse late creates and deletes.
+func (g *Guard) requireExclusiveProven(ctx context.Context) error {
+	if err := g.requireProven(ctx, &call{g: g}); err != nil {
 		return err
 	}
 	url := strings.TrimSuffix(g.store.URL(""), "/")
@@ -34,7 +34,7 @@ func (g *Guard) exclusiveProven(ctx context.Context) error {
 // enter makes tok the owner of its exclusive scope, for a write to the object at url, or for a
 // claim if url is "". A dry run changes nothing, and returns the wait that would begin.
 func (g *Guard) enter(ctx context.Context, tok Token, url string, dryRun bool) (h *holder, claimed bool, wait *Waiting, err error) {
-	if err = g.exclusiveProven(ctx); err != nil {
+	if err = g.requireExclusiveProven(ctx); err != nil {
 		return nil, false, nil, err
 	}
 	if h, err = g.holderOf(tok.home, tok.scope); err != nil {
@@ -64,7 +64,7 @@ func (g *Guard) enter(ctx context.Context, tok Token, url string, dryRun bool) (
 	}
 	if claimed = f.Number < tok.number; claimed {
 		f = f.clone()
-		f.passTo(tok.number, h.terms)
+		f.passTo(tok.number, h.bounds)
 	}
 	return h, claimed, h.quietWait(f), nil
 }
@@ -78,26 +78,26 @@ func (w *write) enter(ctx context.Context) (err error) {
 		return invalid("scope %s is exclusive, and relies on time limits instead of unique ETags: leave out the strict ETag rule, or use a shared scope", w.tok.scope)
 	}
 	w.opts.AcceptRepeatableETag = false
-	w.kind.wants.adopts = true // an unfenced object is older than every token
+	w.spec.wants.adopts = true // an unfenced object is older than every token
 	w.holder, _, w.res.Waiting, err = w.g.enter(ctx, w.tok, w.res.URL, w.opts.DryRun)
-	return w.about(err)
+	return w.nameInRefusal(err)
 }
 
 // decideExclusive applies the write rule without what permits make needless: the ETag rule, the
 // ledger and the reading of the scope fence.
-func (w *write) decideExclusive(seen sighting) verdict {
-	o := w.kind.wants
-	if o.record = w.res.Record; o.record.State == Deleted && w.lost != nil && !seen.exists {
-		return verdict{action: applied} // a delete leaves no write id to look for
+func (w *write) decideExclusive(seen observation) verdict {
+	o := w.spec.wants
+	if o.record = w.res.Record; o.record.State == Deleted && w.unanswered != nil && !seen.exists {
+		return verdict{action: alreadyApplied} // a delete leaves no write id to look for
 	}
 	v := decide(o, seen)
 	v.permitted = true
 	return v
 }
 
-// about makes a refusal of the token name the write. One that is about the fence or the root
+// nameInRefusal makes a refusal of the token name the write. One that is about the fence or the root
 // keeps its URL.
-func (w *write) about(err error) error {
+func (w *write) nameInRefusal(err error) error {
 	var r *Refusal
 	if !errors.As(err, &r) {
 		return err
@@ -113,19 +113,19 @@ func (w *write) about(err error) error {
 // answer arrives meanwhile, the next owner need not wait for it.
 const cancelGrace = 3 * time.Second
 
-// permitted sends the committing request under the holder's permit. long allows the store more
+// commitUnderPermit sends the committing request under the holder's permit. long allows the store more
 // time than B.
-func (w *write) permitted(ctx context.Context, c Condition, long bool, do func(context.Context, Condition) (PutResult, error)) (PutResult, error) {
+func (w *write) commitUnderPermit(ctx context.Context, c Condition, long bool, do func(context.Context, Condition) (PutResult, error)) (PutResult, error) {
 	h := w.holder
 	limit, err := h.sign(ctx, w.tok, long)
 	if err != nil {
-		if err = w.about(err); classify(err) == unknown {
+		if err = w.nameInRefusal(err); classify(err) == unknown {
 			err = fmt.Errorf("%w: %w", ErrNotSent, err)
 		}
 		return PutResult{}, err
 	}
 	a := attempt{url: w.res.URL, write: w.res.Record.WriteID, effect: w.effect(c.Absent()), etag: c.ETag(), until: limit.end()}
-	patience := h.terms.B / 2
+	patience := h.bounds.B / 2
 	if long {
 		a.until, patience = a.until.Add(longCommit), patience+longCommit
 	}
@@ -151,9 +151,9 @@ func (w *write) permitted(ctx context.Context, c Condition, long bool, do func(c
 
 func (w *write) effect(absent bool) effect {
 	switch {
-	case w.kind.state == Deleted:
+	case w.spec.state == Deleted:
 		return removes
-	case w.kind.wants.aim == deleting:
+	case w.spec.wants.intent == deleting:
 		return alters
 	case absent:
 		return creates
@@ -161,11 +161,11 @@ func (w *write) effect(absent bool) effect {
 	return replaces
 }
 
-// lostUntil returns the date after which none of the write's unanswered attempts can be applied.
-func (w *write) lostUntil() time.Time {
+// lastAttemptDeadAt returns the date after which none of the write's unanswered attempts can be applied.
+func (w *write) lastAttemptDeadAt() time.Time {
 	until := latestExpiry(w.holder.pending(func(a attempt) bool { return a.write == w.res.Record.WriteID }))
 	if until.IsZero() {
 		return until
 	}
-	return w.holder.terms.dead(until)
+	return w.holder.bounds.deadAfter(until)
 }

@@ -2,6 +2,6 @@ package guard
 
 // The rule's time bounds, for external tests.
 var (
-	H = standardTerms.h()
-	Q = standardTerms.q()
+	H = standardBounds.quarantine()
+	Q = standardBounds.requestLifetime()
 )

@@ -67,12 +67,12 @@ type Guard struct {
 	backoff     func(int) time.Duration
 	rand        io.Reader
 	memory      Memory
-	uploads     uploads
+	ledgers     ledgerCache
 
-	// own is this Guard, or one over the bucket that root is in.
-	own    *Guard
-	root   string
-	fences *readings
+	// rootGuard is this Guard, or one over the bucket that root is in.
+	rootGuard   *Guard
+	root        string
+	scopeFences *scopeFenceCache
 
 	// holders has the holder of each exclusive scope that was used, by the key of its fence.
 	holders    sync.Map
@@ -83,8 +83,8 @@ type Guard struct {
 	// noUploadChecksum: the store accepts multipart uploads only without a checksum.
 	noUploadChecksum atomic.Bool
 
-	// terms are the time bounds for time-limited replacement.
-	terms    terms
+	// bounds are the time bounds for time-limited replacement.
+	bounds   timeBounds
 	settings fact[Settings]
 	source   ProfileSource
 	profile  fact[Profile]
@@ -122,16 +122,16 @@ func New(store Store, opts *Options) *Guard {
 		source:      o.Profile,
 		settings:    newFact[Settings](),
 		profile:     newFact[Profile](),
-		terms:       standardTerms,
+		bounds:      standardBounds,
 		root:        o.Root,
 		waiting:     o.Waiting,
 		noWait:      o.NoWait,
 		holderName:  fmt.Sprintf("%.100s", o.Holder),
-		fences:      newReadings(o.FenceMaxAge),
+		scopeFences: newScopeFenceCache(o.FenceMaxAge),
 	}
-	g.own = g
+	g.rootGuard = g
 	if o.RootStore != nil {
-		g.own = New(o.RootStore, &Options{
+		g.rootGuard = New(o.RootStore, &Options{
 			Logger: g.log, Observer: g.observer, MaxAttempts: g.maxAttempts, Backoff: g.backoff, Rand: g.rand,
 		})
 	}

@@ -65,7 +65,7 @@ func (g *Guard) issue(ctx context.Context, iss Issuer, scope string) (Token, err
 		return Token{}, err
 	}
 	// Read the fence before taking the token: a later claim may legitimately be higher.
-	claim, err := g.latestClaim(ctx, scope)
+	claim, err := g.latestScopeFence(ctx, scope)
 	if err != nil {
 		return Token{}, err
 	}
@@ -82,7 +82,7 @@ func (g *Guard) issue(ctx context.Context, iss Issuer, scope string) (Token, err
 	switch {
 	case tok.home == "" && exclusiveHere:
 		return Token{}, &Refusal{
-			Reason: ErrIssuerRefuses, URL: g.own.store.URL(ScopeFenceKey(g.root, scope)),
+			Reason: ErrIssuerRefuses, URL: g.rootGuard.store.URL(ScopeFenceKey(g.root, scope)),
 			Detail: "the fence of scope " + scope + " is exclusive, but its counter is not",
 			Cures:  []Cure{{Kind: CureMakeExclusive, Scope: scope, Root: g.Home()}, {Kind: CureReconcile, Scope: scope}},
 		}
@@ -102,7 +102,7 @@ func (g *Guard) issue(ctx context.Context, iss Issuer, scope string) (Token, err
 	}
 	key := ScopeFenceKey(g.root, scope)
 	r := &Refusal{
-		Key: key, URL: g.own.store.URL(key), Claim: claim,
+		Key: key, URL: g.rootGuard.store.URL(key), Claim: claim,
 		Offered: Record{Issuer: tok.issuer, Scope: scope, Number: tok.number, Sequence: 1},
 	}
 	switch {

@@ -38,9 +38,9 @@ func (r Remembered) OlderThan(o Remembered) bool {
 // known reports whether anything is remembered at all.
 func (r Remembered) known() bool { return r.Record.Number > 0 }
 
-// sighting returns the starting point for a write that relies on the ETag.
-func (r Remembered) sighting() sighting {
-	return sighting{exists: true, etag: r.ETag, record: r.Record.String(), uniqueETag: true}
+// observation returns the starting point for a write that relies on the ETag.
+func (r Remembered) observation() observation {
+	return observation{exists: true, etag: r.ETag, record: r.Record.String(), uniqueETag: true}
 }
 
 // processMemory is the Memory of one Guard, for its lifetime.

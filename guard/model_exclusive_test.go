@@ -14,7 +14,7 @@ import (
 // each. The store's clocks read now or now+1. A claim, a release, the end of a wait and which
 // attempts can undo a write are decided by the guard's own code.
 
-var pmTerms = terms{T: time.Second, B: time.Second, S: time.Second}
+var pmTerms = timeBounds{T: time.Second, B: time.Second, S: time.Second}
 
 // A pmTick is a time. Zero is none; the model begins at 1.
 type pmTick int8
@@ -33,7 +33,7 @@ func pmTickOf(t time.Time) pmTick {
 	return pmTick(t.Unix())
 }
 
-func (t pmTick) dead() pmTick { return pmTickOf(pmTerms.dead(t.date())) }
+func (t pmTick) dead() pmTick { return pmTickOf(pmTerms.deadAfter(t.date())) }
 
 // A pmFence has a permit for each process, and the shared one. It needs no version: a swap that is
 // on its way is dropped when another is applied.
@@ -135,9 +135,9 @@ type pmPair struct {
 var pmUndoes = sync.OnceValue(func() map[pmPair]bool {
 	undoes := map[pmPair]bool{}
 	for _, bytes := range []byte{'A', 'B', pmAbsent} {
-		w := &write{call: call{g: New(nil, nil)}, kind: kind{compares: true}, body: Bytes([]byte{bytes})}
+		w := &write{call: call{g: New(nil, nil)}, spec: writeSpec{comparesBytes: true}, body: Bytes([]byte{bytes})}
 		if bytes == pmAbsent {
-			w.kind = deletion(DeleteOptions{})
+			w.spec = deleteSpec(DeleteOptions{})
 		}
 		for _, p := range []pmPair{{int8(creates), pmAbsent, bytes}, {int8(removes), 0, bytes}, {int8(replaces), 'A', bytes}, {int8(replaces), 'B', bytes}} {
 			undoes[p] = w.undoneBy(context.Background(), attempt{effect: effect(p.effect), etag: fmt.Sprintf("%x", md5.Sum([]byte{p.etag}))})

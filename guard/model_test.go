@@ -1,6 +1,6 @@
 package guard
 
-// An exhaustive model of the protocol. Writers run the real engine of put.go
+// An exhaustive model of the protocol. Writers run the real engine of write_engine.go
 // (and so the real decide and settle) against a store and a network that do
 // everything that they may do, in every order. docs/model.md says what is
 // modelled and what is not.
@@ -205,7 +205,7 @@ func (p *modelProcess) run(answers []modelAnswer) (modelNode, string) {
 			if n.op.kind == opFence {
 				looked = store.looked
 			}
-			return n, fmt.Sprint(looked, n.op, n.first, n.told, w.lost != nil, w.failures, store.sent, store.answered, w.g.memory.(*processMemory).m)
+			return n, fmt.Sprint(looked, n.op, n.first, n.told, w.unanswered != nil, w.failures, store.sent, store.answered, w.g.memory.(*processMemory).m)
 		}
 		n.told = append(n.told, told)
 	}
@@ -246,13 +246,13 @@ func (s *modelStore) play(call int, skip bool) (told modelTold, ended bool) {
 	}
 	res := Result{Record: s.cfg.record(call, 0)}
 	s.w = &write{
-		call: callOf(s.g), key: modelKey(c.key), body: Bytes([]byte{c.content}), opts: o, res: &res, sender: &upload{},
-		kind: put(o),
+		call: callOf(s.g), key: modelKey(c.key), body: Bytes([]byte{c.content}), opts: o, res: &res, sender: &bodySender{},
+		spec: putSpec(o),
 	}
 	if c.deletes {
-		s.w.kind = deletion(DeleteOptions{Absent: true})
+		s.w.spec = deleteSpec(DeleteOptions{Absent: true})
 	}
-	s.w.kind.own, s.w.kind.internal = c.content == 0, !c.readsFence // the bytes of content 0 carry the write id
+	s.w.spec.uniqueBytes, s.w.spec.reserved = c.content == 0, !c.readsFence // the bytes of content 0 carry the write id
 	defer func() {
 		switch r := recover().(type) {
 		case nil:

@@ -64,14 +64,14 @@ func (g *Guard) NewParts(ctx context.Context, tok Token, key string, opts *PutOp
 	}
 	o.PartSize, o.Concurrency, o.ExpectAbsent = 0, 0, false
 	p := &Parts{g: g, key: key}
-	b := &beginning{p: p}
-	k := put(o)
+	b := &beginUploadSender{p: p}
+	k := putSpec(o)
 	k.sender = b
 	if o.IfETag != "" {
-		k.sender = &over{sender: b, etag: o.IfETag}
+		k.sender = &ifETagSender{sender: b, etag: o.IfETag}
 	}
 	w := &write{
-		call: call{g: g}, kind: k, key: key, opts: o, sender: k.sender,
+		call: call{g: g}, spec: k, key: key, opts: o, sender: k.sender,
 		res: &Result{Key: key, URL: g.store.URL(key)},
 	}
 	_, err := w.do(ctx, tok)
@@ -292,13 +292,13 @@ func (p *Parts) Complete(ctx context.Context, parts []Part, opts *PutOptions) (R
 	if p.Staged() {
 		return p.completeStaged(ctx, tok, parts, o)
 	}
-	k := put(o)
+	k := putSpec(o)
 	k.wants.unordered = tok.home != "" // its sequence dates from its beginning
-	s := &given{}
+	s := &partsSender{}
 	s.up, s.parts = &Upload{Key: p.key, ID: p.Upload}, parts
 	k.sender = s
 	if o.IfETag != "" {
-		k.sender = &over{sender: s, etag: o.IfETag}
+		k.sender = &ifETagSender{sender: s, etag: o.IfETag}
 	}
 	return p.g.write(ctx, tok, p.key, k, Body{}, o)
 }
@@ -348,7 +348,7 @@ func mayComplete(err error) bool {
 	case err == nil:
 		return false
 	case !refused:
-		return !settled(err) && !errors.Is(err, ErrPreconditionFailed)
+		return !isFinalAnswer(err) && !errors.Is(err, ErrPreconditionFailed)
 	case r.Reason == ErrStale, r.Reason == ErrReplayed:
 		return r.Claim == nil && r.Held != nil && r.Held.Number == r.Offered.Number && !r.MayHaveApplied
 	}
@@ -358,21 +358,25 @@ func mayComplete(err error) bool {
 // errBegun stops the engine once a multipart write has begun.
 var errBegun = &gaveUp{1, errors.New("begun")}
 
-// A beginning is a sender that only starts an upload.
-type beginning struct {
+// A beginUploadSender only starts an upload.
+type beginUploadSender struct {
 	p *Parts
 	multipart
 }
 
-func (b *beginning) form(w *write, _ sighting) form { return form{sse: w.opts.SSE, salted: true} }
+func (b *beginUploadSender) form(w *write, _ observation) etagForm {
+	return etagForm{sse: w.opts.SSE, salted: true}
+}
 
-func (b *beginning) etags(context.Context, *write, sighting) ([]string, error) { return nil, nil }
+func (b *beginUploadSender) candidateETags(context.Context, *write, observation) ([]string, error) {
+	return nil, nil
+}
 
-func (b *beginning) sent(w *write) form { return b.form(w, sighting{}) }
+func (b *beginUploadSender) sentForm(w *write) etagForm { return b.form(w, observation{}) }
 
-func (b *beginning) rehearse(context.Context, *write, verdict, sighting) error { return nil }
+func (b *beginUploadSender) dryRun(context.Context, *write, verdict, observation) error { return nil }
 
-func (b *beginning) prepare(ctx context.Context, w *write, v verdict, _ sighting, _ func(context.Context) error) (prepared, error) {
+func (b *beginUploadSender) prepare(ctx context.Context, w *write, v verdict, _ observation, _ func(context.Context) error) (prepared, error) {
 	if err := w.multipartSafe(); err != nil {
 		return ready, err
 	}
@@ -385,13 +389,13 @@ func (b *beginning) prepare(ctx context.Context, w *write, v verdict, _ sighting
 		Key: hashKey(w.key), Record: w.res.Record.String(), Home: w.tok.home, SSE: w.opts.SSE, KMSKey: w.opts.SSEKMSKeyID, IfETag: w.opts.IfETag,
 		Tagged: len(w.opts.Tags) > 0, CreateOnly: w.opts.CreateOnly, Adopt: w.opts.Adopt, Accept: w.opts.AcceptRepeatableETag, Strict: w.opts.StrictETag,
 	}
-	req := w.upload()
+	req := w.uploadRequest()
 	req.Checksum = ""
 	// The ledger is sent at the start, before it is known what the completion replaces. It
 	// would have to forbid every ETag, which would make the next job wait. No write waits in a
 	// bucket that encrypts with KMS.
 	if direct && v.ledger != nil {
-		usual, err := w.etagKind(ctx, form{})
+		usual, err := w.etagKind(ctx, etagForm{})
 		if err != nil {
 			return ready, err
 		}
@@ -410,21 +414,21 @@ func (b *beginning) prepare(ctx context.Context, w *write, v verdict, _ sighting
 	return ready, errBegun
 }
 
-func (b *beginning) send(context.Context, *write, verdict, sighting) (PutResult, error) {
+func (b *beginUploadSender) send(context.Context, *write, verdict, observation) (PutResult, error) {
 	return PutResult{}, errBegun
 }
 
-func (b *beginning) close(context.Context, *write) {}
+func (b *beginUploadSender) close(context.Context, *write) {}
 
-// A given is the sender for parts that are already uploaded.
-type given struct{ multipart }
+// A partsSender completes an upload whose parts another program has sent.
+type partsSender struct{ multipart }
 
-func (s *given) form(w *write, _ sighting) form { return form{sse: w.opts.SSE} }
+func (s *partsSender) form(w *write, _ observation) etagForm { return etagForm{sse: w.opts.SSE} }
 
-func (s *given) sent(w *write) form { return s.form(w, sighting{}) }
+func (s *partsSender) sentForm(w *write) etagForm { return s.form(w, observation{}) }
 
-// etags returns the upload's ETag: the MD5 of its parts' MD5s, plus the part count.
-func (s *given) etags(context.Context, *write, sighting) ([]string, error) {
+// candidateETags returns the upload's ETag: the MD5 of its parts' MD5s, plus the part count.
+func (s *partsSender) candidateETags(context.Context, *write, observation) ([]string, error) {
 	var sums bytes.Buffer
 	for _, p := range s.parts {
 		sum, err := hex.DecodeString(strings.Trim(p.ETag, `"`))
@@ -437,18 +441,18 @@ func (s *given) etags(context.Context, *write, sighting) ([]string, error) {
 	return []string{fmt.Sprintf("%s-%d", hex.EncodeToString(of[:]), len(s.parts))}, nil
 }
 
-func (s *given) rehearse(context.Context, *write, verdict, sighting) error { return nil }
+func (s *partsSender) dryRun(context.Context, *write, verdict, observation) error { return nil }
 
-func (s *given) prepare(context.Context, *write, verdict, sighting, func(context.Context) error) (prepared, error) {
+func (s *partsSender) prepare(context.Context, *write, verdict, observation, func(context.Context) error) (prepared, error) {
 	if s.up == nil {
 		return ready, &gaveUp{1, fmt.Errorf("%w: it was completed or aborted", ErrNoUpload)}
 	}
 	return ready, nil
 }
 
-func (s *given) send(ctx context.Context, w *write, v verdict, _ sighting) (PutResult, error) {
+func (s *partsSender) send(ctx context.Context, w *write, v verdict, _ observation) (PutResult, error) {
 	return s.complete(ctx, w, v)
 }
 
 // close keeps the upload, which belongs to the program.
-func (s *given) close(context.Context, *write) {}
+func (s *partsSender) close(context.Context, *write) {}

@@ -261,7 +261,7 @@ func storedProfile(store Store, root, endpoint, bucket string, again bool) Profi
 	return func(ctx context.Context) (Profile, error) {
 		p, err := readProfile(ctx, store, root, bucket)
 		if again {
-			err = seekAgain(ctx, err, func() error {
+			err = retryNotFound(ctx, err, func() error {
 				p, err = readProfile(ctx, store, root, bucket)
 				return err
 			})
@@ -282,13 +282,13 @@ func storedProfile(store Store, root, endpoint, bucket string, again bool) Profi
 	}
 }
 
-// seekWaits are the delays between retries when an object that must exist is not found. A
+// notFoundWaits are the delays between retries when an object that must exist is not found. A
 // MinIO that has lost its quorum answers 404 for half a second for keys that exist.
-var seekWaits = []time.Duration{200 * time.Millisecond, 400 * time.Millisecond, 600 * time.Millisecond}
+var notFoundWaits = []time.Duration{200 * time.Millisecond, 400 * time.Millisecond, 600 * time.Millisecond}
 
-// seekAgain calls look while err, the previous result, is ErrNotFound.
-func seekAgain(ctx context.Context, err error, look func() error) error {
-	for _, wait := range seekWaits {
+// retryNotFound calls look while err, the previous result, is ErrNotFound.
+func retryNotFound(ctx context.Context, err error, look func() error) error {
+	for _, wait := range notFoundWaits {
 		if !errors.Is(err, ErrNotFound) {
 			break
 		}

@@ -36,10 +36,10 @@ func (g *Guard) Put(ctx context.Context, tok Token, key string, body Body, opts 
 	if opts != nil {
 		o = *opts
 	}
-	k := put(o)
-	k.compares = true
+	k := putSpec(o)
+	k.comparesBytes = true
 	if o.IfETag != "" {
-		k.sender = &over{sender: &upload{}, etag: o.IfETag}
+		k.sender = &ifETagSender{sender: &bodySender{}, etag: o.IfETag}
 	}
 	return g.write(ctx, tok, key, k, body, o)
 }
@@ -63,15 +63,15 @@ func (g *Guard) PutStream(ctx context.Context, tok Token, key string, r io.Reade
 	if opts != nil {
 		o = *opts
 	}
-	k := put(o)
-	k.sender = &upload{stream: &stream{r: r}}
+	k := putSpec(o)
+	k.sender = &bodySender{stream: &stream{r: r}}
 	if o.IfETag != "" {
-		k.sender = &over{sender: k.sender, etag: o.IfETag}
+		k.sender = &ifETagSender{sender: k.sender, etag: o.IfETag}
 	}
 	return g.write(ctx, tok, key, k, Body{}, o)
 }
 
-// put writes the caller's bytes.
-func put(o PutOptions) kind {
-	return kind{op: OpPut, verb: "put", wants: offer{createOnly: o.CreateOnly, adopts: o.Adopt}}
+// putSpec writes the caller's bytes.
+func putSpec(o PutOptions) writeSpec {
+	return writeSpec{op: OpPut, verb: "put", wants: proposal{createOnly: o.CreateOnly, adopts: o.Adopt}}
 }

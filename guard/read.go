@@ -248,7 +248,7 @@ func (c *call) get(ctx context.Context, key string, floor Floor, part ReadOption
 
 // fill sets the record and the kind of the ETag from the store's answer.
 func (i *Info) fill() error {
-	if i.ETagKind = looks(i.ETag); isKMS(i.SSE) {
+	if i.ETagKind = guessETagKind(i.ETag); isKMS(i.SSE) {
 		i.ETagKind = ETagUnique
 	}
 	text := i.Metadata[RecordKey]

@@ -12,43 +12,43 @@ import (
 
 // etagKind is the kind of ETag that the write gets if it is sent in form f. It reads the
 // bucket's settings if they could show that the ETag can't come back.
-func (w *write) etagKind(ctx context.Context, f form) (ETagKind, error) {
-	f.own = w.kind.own
-	if k := w.g.etags().kind(f); k != ETagRepeatable {
+func (w *write) etagKind(ctx context.Context, f etagForm) (ETagKind, error) {
+	f.uniqueBytes = w.spec.uniqueBytes
+	if k := w.g.etagFacts().kind(f); k != ETagRepeatable {
 		return k, nil
 	}
 	if _, err := w.g.bucketSettings(ctx, &w.call); err != nil {
 		return "", err
 	}
-	e := w.g.etags()
-	return e.kind(e.asked(f)), nil
+	e := w.g.etagFacts()
+	return e.kind(e.withDefaultSSE(f)), nil
 }
 
 // condition returns the condition for the store to check. Every committing request uses it.
 func (w *write) condition(v verdict) Condition {
 	if v.action == replace {
-		limit := v.limit
+		limit := v.timeLimit
 		if limit.IsZero() {
-			limit = v.ask
+			limit = v.optionalLimit
 		}
 		return IfMatch(v.etag).Within(limit)
 	}
 	return IfAbsent()
 }
 
-// within sends the committing request under v's condition. A time-limited request gets a short
+// commit sends the committing request under v's condition. A time-limited request gets a short
 // timeout, because the rule bounds its lifetime, including inside the store. long marks the
 // completion of many parts.
-func (w *write) within(ctx context.Context, v verdict, long bool, do func(context.Context, Condition) (PutResult, error)) (PutResult, error) {
+func (w *write) commit(ctx context.Context, v verdict, long bool, do func(context.Context, Condition) (PutResult, error)) (PutResult, error) {
 	c := w.condition(v)
 	if v.permitted {
-		return w.permitted(ctx, c, long, do)
+		return w.commitUnderPermit(ctx, c, long, do)
 	}
 	w.sentLimit = !c.Limit().IsZero()
-	if v.limit.IsZero() {
+	if v.timeLimit.IsZero() {
 		return do(ctx, c)
 	}
-	patience := w.g.terms.B / 2
+	patience := w.g.bounds.B / 2
 	limited, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	res, err := do(limited, c)
@@ -58,8 +58,8 @@ func (w *write) within(ctx context.Context, v verdict, long bool, do func(contex
 	return res, err
 }
 
-// fenced returns h with the fence record and the ledger, if any. Every object gets them here.
-func (w *write) fenced(h Headers, l *ledger) (Headers, error) {
+// withFenceRecord returns h with the fence record and the ledger, if any. Every object gets them here.
+func (w *write) withFenceRecord(h Headers, l *ledger) (Headers, error) {
 	size, left := metadataSize(h.Metadata, w.res.Record)
 	h.Metadata = maps.Clone(h.Metadata)
 	if h.Metadata == nil {
@@ -79,9 +79,9 @@ func (w *write) fenced(h Headers, l *ledger) (Headers, error) {
 	return h, nil
 }
 
-// notYet marks err as occurring before the committing request. It adds what as a prefix,
+// notSentYet marks err as occurring before the committing request. It adds what as a prefix,
 // unless the store's message already contains it.
-func notYet(what string, err error) error {
+func notSentYet(what string, err error) error {
 	if !strings.Contains(err.Error(), what) {
 		err = fmt.Errorf("%s: %w", what, err)
 	}
@@ -99,15 +99,15 @@ func unsent(err error) error {
 	return err
 }
 
-// whole returns the request that sends the write's body in one PUT.
-func (w *write) whole() PutRequest {
+// putRequest returns the request that sends the write's body in one PUT.
+func (w *write) putRequest() PutRequest {
 	return PutRequest{
 		Body: w.body, Headers: w.opts.Headers, Tags: w.opts.Tags, SSE: w.opts.SSE, SSEKMSKeyID: w.opts.SSEKMSKeyID,
 	}
 }
 
-// upload returns the request that starts a multipart upload of the write's body.
-func (w *write) upload() UploadRequest {
+// uploadRequest returns the request that starts a multipart upload of the write's body.
+func (w *write) uploadRequest() UploadRequest {
 	return UploadRequest{
 		Headers: w.opts.Headers, SSE: w.opts.SSE, SSEKMSKeyID: w.opts.SSEKMSKeyID, Tags: w.opts.Tags,
 		Checksum: uploadChecksum,
@@ -119,10 +119,10 @@ func (w *write) putOnce(ctx context.Context, v verdict, req PutRequest) (PutResu
 	source := &watchedBody{r: req.Body.Reader(), size: req.Body.Size(), sha256: req.Body.SHA256()}
 	req.Body = ReaderAt(source, req.Body.Size())
 	var err error
-	if req.Headers, err = w.fenced(req.Headers, v.ledger); err != nil {
+	if req.Headers, err = w.withFenceRecord(req.Headers, v.ledger); err != nil {
 		return PutResult{}, err
 	}
-	return w.within(ctx, v, false, func(ctx context.Context, c Condition) (PutResult, error) {
+	return w.commit(ctx, v, false, func(ctx context.Context, c Condition) (PutResult, error) {
 		req.Condition = c
 		w.requests++
 		res, err := w.g.store.Put(ctx, w.key, req)

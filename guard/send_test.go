@@ -31,7 +31,7 @@ func (s *stubStore) Head(_ context.Context, key string, _ HeadOptions) (Object, 
 // begun is a write of "k" under the number 5.
 func begun(s Store, o *Options) *write {
 	return &write{
-		call: call{g: New(s, o)}, key: "k", sender: &upload{},
+		call: call{g: New(s, o)}, key: "k", sender: &bodySender{},
 		res: &Result{Record: Record{Issuer: IssuerID{1}, Scope: "s", Number: 5, Sequence: 1, State: Live}},
 	}
 }
@@ -40,10 +40,10 @@ func begun(s Store, o *Options) *write {
 func TestSendOptions(t *testing.T) {
 	h, tags := Headers{ContentType: "t"}, map[string]string{"a": "b"}
 	w := &write{body: Bytes([]byte("x")), opts: PutOptions{Headers: h, Tags: tags, SSE: "aws:kms", SSEKMSKeyID: "id"}}
-	if got := w.whole(); !reflect.DeepEqual(got, PutRequest{Body: w.body, Headers: h, Tags: tags, SSE: "aws:kms", SSEKMSKeyID: "id"}) {
+	if got := w.putRequest(); !reflect.DeepEqual(got, PutRequest{Body: w.body, Headers: h, Tags: tags, SSE: "aws:kms", SSEKMSKeyID: "id"}) {
 		t.Errorf("%+v", got)
 	}
-	if got := w.upload(); !reflect.DeepEqual(got, UploadRequest{Headers: h, Tags: tags, SSE: "aws:kms", SSEKMSKeyID: "id", Checksum: "CRC32C"}) {
+	if got := w.uploadRequest(); !reflect.DeepEqual(got, UploadRequest{Headers: h, Tags: tags, SSE: "aws:kms", SSEKMSKeyID: "id", Checksum: "CRC32C"}) {
 		t.Errorf("%+v", got)
 	}
 }
@@ -68,10 +68,10 @@ func TestSendRoom(t *testing.T) {
 }
 
 // An eager source returns io.EOF together with its last bytes, as io.ReaderAt allows.
-type eager struct{ claimed }
+type eager struct{ fixedHashSource }
 
 func (e eager) ReadAt(p []byte, off int64) (int, error) {
-	return copy(p, e.claimed[off:]), io.EOF
+	return copy(p, e.fixedHashSource[off:]), io.EOF
 }
 
 // What is known about a failed PUT depends on how far its body was read.
@@ -80,14 +80,14 @@ func TestSendFailure(t *testing.T) {
 		source io.ReaderAt
 		reads  int // of 3 bytes
 		answer error
-		class  class
+		class  errorClass
 		says   string
 	}{
-		"taken":         {claimed("abc"), 1, nil, unknown, "<nil>"},
-		"refused early": {claimed("abc"), 1, ErrDenied, final, ErrDenied.Error()},
-		"cut":           {claimed("abc"), 2, errDown, again, ErrNotSent.Error() + " whole: down"},
-		"sent whole":    {claimed("abc"), 3, errDown, unknown, "down"},
-		"body shrank":   {claimed("ab"), 3, errDown, final, "read the body: unexpected EOF: it became shorter while it was read"},
+		"taken":         {fixedHashSource("abc"), 1, nil, unknown, "<nil>"},
+		"refused early": {fixedHashSource("abc"), 1, ErrDenied, final, ErrDenied.Error()},
+		"cut":           {fixedHashSource("abc"), 2, errDown, again, ErrNotSent.Error() + " whole: down"},
+		"sent whole":    {fixedHashSource("abc"), 3, errDown, unknown, "down"},
+		"body shrank":   {fixedHashSource("ab"), 3, errDown, final, "read the body: unexpected EOF: it became shorter while it was read"},
 	} {
 		var body Body
 		var log strings.Builder
@@ -115,7 +115,7 @@ func TestSendFailure(t *testing.T) {
 	if unread, err := b.seal(); unread || err != nil {
 		t.Errorf("EOF with the last bytes: %v, %v", unread, err)
 	}
-	b = &watchedBody{r: claimed("ab"), size: 3}
+	b = &watchedBody{r: fixedHashSource("ab"), size: 3}
 	if n, err := b.ReadAt(make([]byte, 3), 0); n != 2 || !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("a short body: %d, %v", n, err)
 	}
@@ -129,8 +129,8 @@ func TestSendFailure(t *testing.T) {
 func TestSendPatience(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limit := Limit{From: time.Now(), For: time.Second}
-		for ends, v := range map[bool]verdict{true: {action: replace, limit: limit}, false: {action: replace, ask: limit}} {
-			_, err := begun(&stubStore{}, nil).within(t.Context(), v, false, func(ctx context.Context, _ Condition) (PutResult, error) {
+		for ends, v := range map[bool]verdict{true: {action: replace, timeLimit: limit}, false: {action: replace, optionalLimit: limit}} {
+			_, err := begun(&stubStore{}, nil).commit(t.Context(), v, false, func(ctx context.Context, _ Condition) (PutResult, error) {
 				if time.Sleep(time.Hour); (ctx.Err() != nil) != ends {
 					t.Errorf("%+v: %v", v, ctx.Err())
 				}
@@ -147,9 +147,9 @@ func TestSendPatience(t *testing.T) {
 func TestSendNotYet(t *testing.T) {
 	for want, err := range map[string]error{
 		"<nil>":                             unsent(nil),
-		ErrNotSent.Error() + ": part: down": notYet("part", errDown),
-		ErrNotSent.Error() + ": down":       notYet("down", errDown),
-		"part: " + ErrDenied.Error():        notYet("part", ErrDenied),
+		ErrNotSent.Error() + ": part: down": notSentYet("part", errDown),
+		ErrNotSent.Error() + ": down":       notSentYet("down", errDown),
+		"part: " + ErrDenied.Error():        notSentYet("part", ErrDenied),
 	} {
 		if fmt.Sprint(err) != want {
 			t.Errorf("%v, want %s", err, want)
@@ -161,13 +161,13 @@ func TestSendNotYet(t *testing.T) {
 func TestSendOwnBytes(t *testing.T) {
 	s := &stubStore{}
 	w := begun(s, nil)
-	w.kind.own = true
-	if kind, err := w.etagKind(t.Context(), form{}); kind != ETagUnique || err != nil || s.asked != 0 {
+	w.spec.uniqueBytes = true
+	if kind, err := w.etagKind(t.Context(), etagForm{}); kind != ETagUnique || err != nil || s.asked != 0 {
 		t.Errorf("%s, %v after %d requests", kind, err, s.asked)
 	}
 }
 
-// A glance between the parts of an upload ends it if it is too late, or if the check fails.
+// A recheck between the parts of an upload ends it if it is too late, or if the check fails.
 func TestEngineGlance(t *testing.T) {
 	for name, tt := range map[string]struct {
 		held                int64
@@ -188,7 +188,7 @@ func TestEngineGlance(t *testing.T) {
 			}
 			return Object{ETag: "e", Headers: Headers{Metadata: map[string]string{RecordKey: held.String()}}}, tt.object
 		}
-		if err := w.glance(t.Context()); !errors.Is(err, tt.want) {
+		if err := w.recheck(t.Context()); !errors.Is(err, tt.want) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -29,7 +29,7 @@ func TestVectorsExclusive(t *testing.T) {
 	at := func(seconds int) time.Time { return date.Add(time.Duration(seconds) * time.Second) }
 	issuer := IssuerID{0x8c, 0x1d, 0x0f, 0x2a, 0xb6, 0x4e, 0x97, 0xd3}
 	stored := func(s *ExclusiveScope, nonce byte) fenceVector {
-		req := s.request(Limit{From: date, For: standardTerms.T}, WriteID{15: nonce})
+		req := s.request(Limit{From: date, For: standardBounds.T}, WriteID{15: nonce})
 		b, err := io.ReadAll(req.Body.Reader())
 		if err != nil {
 			t.Fatal(err)
@@ -70,11 +70,11 @@ func TestVectorsExclusive(t *testing.T) {
 		f := tt.fence
 		f.Scope, f.Issuer, f.Number, f.Owns = "nightly/report", issuer, 48, []string{"s3://bucket/reports/"}
 		v := claimVector{About: tt.about, Date: date, Fence: stored(&f, 7), From: date}
-		read, err := parseExclusive(f.Scope, Object{Date: date, Headers: Headers{Metadata: v.Fence.Metadata}}, []byte(v.Fence.Body), standardTerms)
+		read, err := parseExclusive(f.Scope, Object{Date: date, Headers: Headers{Metadata: v.Fence.Metadata}}, []byte(v.Fence.Body), standardBounds)
 		if err != nil {
 			t.Fatal(err)
 		}
-		read.passTo(49, standardTerms)
+		read.passTo(49, standardBounds)
 		if w := new(holder).quietWait(read); w != nil {
 			v.From = w.Until
 		}

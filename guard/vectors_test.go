@@ -70,11 +70,11 @@ func (v ledgerVector) made(t *testing.T) ledgerVector {
 		}
 		return d
 	}
-	s := sighting{exists: true, etag: v.ETag, record: v.Record, recent: v.Text, first: date(v.First), object: Object{LastModified: date(v.LastModified)}}
+	s := observation{exists: true, etag: v.ETag, record: v.Record, ledgerText: v.Text, firstSeenAt: date(v.First), object: Object{LastModified: date(v.LastModified)}}
 	l := s.ledger(false)
 	possible := make(map[string]string)
 	for etag := range v.Possible {
-		if d := l.possible(etag, standardTerms); d.IsZero() {
+		if d := l.possible(etag, standardBounds); d.IsZero() {
 			possible[etag] = "any time"
 		} else {
 			possible[etag] = d.Format(time.RFC3339)
@@ -85,7 +85,7 @@ func (v ledgerVector) made(t *testing.T) ledgerVector {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v.Next, _ = l.next(v.ETag, date(v.NextDate), standardTerms).text(r, maxLedger)
+	v.Next, _ = l.next(v.ETag, date(v.NextDate), standardBounds).text(r, maxLedger)
 	return v
 }
 

@@ -5,16 +5,16 @@ import (
 	"errors"
 )
 
-// write makes a write of kind k: every guarded write goes through here.
-func (g *Guard) write(ctx context.Context, tok Token, key string, k kind, body Body, opts PutOptions) (Result, error) {
+// write makes the write that spec describes: every guarded write goes through here.
+func (g *Guard) write(ctx context.Context, tok Token, key string, spec writeSpec, body Body, opts PutOptions) (Result, error) {
 	w := &write{
-		call: call{g: g}, kind: k, key: key, body: body, opts: opts, sender: k.sender,
+		call: call{g: g}, spec: spec, key: key, body: body, opts: opts, sender: spec.sender,
 		res: &Result{Key: key, URL: g.store.URL(key), Bytes: body.Size()},
 	}
 	if opts.DryRun {
 		return w.do(ctx, tok)
 	}
-	ctx, ended := g.Observe(ctx, Operation{Op: k.op, Scope: tok.scope, URL: w.res.URL, Token: tok})
+	ctx, ended := g.Observe(ctx, Operation{Op: spec.op, Scope: tok.scope, URL: w.res.URL, Token: tok})
 	res, err := w.do(ctx, tok)
 	ended(Completion{Outcome: res.Outcome, Result: res, Requests: res.Requests, Err: err})
 	return res, err
@@ -28,7 +28,7 @@ func (w *write) do(ctx context.Context, tok Token) (Result, error) {
 	}
 	var refusal *Refusal
 	if err != nil && !errors.As(err, &refusal) {
-		err = naming(w.kind.verb, w.res.URL, err)
+		err = naming(w.spec.verb, w.res.URL, err)
 	}
 	return *w.res, err
 }
@@ -43,7 +43,7 @@ func (w *write) begin(tok Token) error {
 	if w.opts.Sequence == 0 {
 		w.opts.Sequence = 1
 	}
-	w.compares = w.kind.compares && !w.opts.WriteID.IsZero()
+	w.comparesBytes = w.spec.comparesBytes && !w.opts.WriteID.IsZero()
 	if w.opts.WriteID.IsZero() {
 		id, err := w.g.NewWriteID()
 		if err != nil {
@@ -55,18 +55,18 @@ func (w *write) begin(tok Token) error {
 		Issuer: tok.issuer, Scope: tok.scope, Number: tok.number,
 		Sequence: w.opts.Sequence, WriteID: w.opts.WriteID, State: Live,
 	}
-	if w.kind.state != 0 {
-		w.res.Record.State = w.kind.state
+	if w.spec.state != 0 {
+		w.res.Record.State = w.spec.state
 	}
-	if w.kind.bytes != nil {
-		b, err := w.kind.bytes(w.res.Record)
+	if w.spec.bytes != nil {
+		b, err := w.spec.bytes(w.res.Record)
 		if err != nil {
 			return err
 		}
 		w.body, w.res.Bytes = Bytes(b), int64(len(b))
 	}
 	if w.sender == nil {
-		w.sender = &upload{}
+		w.sender = &bodySender{}
 	}
 	return w.check()
 }
@@ -90,7 +90,7 @@ func (w *write) check() error {
 	if err := CheckKey(w.key); err != nil {
 		return err
 	}
-	if !w.kind.internal && IsOwn(w.key) {
+	if !w.spec.reserved && IsOwn(w.key) {
 		return invalid("the key %q is under %s, which is reserved for s3fence: choose another", w.key, OwnPrefix)
 	}
 	if s := w.opts.Sequence; s < 1 || s > MaxSequence {

@@ -29,11 +29,11 @@ type area struct {
 }
 
 var areas = []area{
-	{"guard", []string{"decide.go", "ledger.go", "etag.go", "token.go"}, `^Test(Decide|Verdict|Ledger|ParseLedger|ETag[KF]|Token|Record|Text|Vectors|Scopes|IDs|FenceText|NewToken|EveryEdit|Fields|SameCounter|Outcome)`},
-	{"guard", []string{"call.go", "settle.go"}, `^Test(Classify|Retries|Canceled|Naming|Proven|KnownETags|Absent|Settle|SettleExclusive|ThrottledBudget|Done|NothingToDo)$`},
+	{"guard", []string{"decide.go", "etag_ledger.go", "etag.go", "token.go"}, `^Test(Decide|Verdict|Ledger|ParseLedger|ETag[KF]|Token|Record|Text|Vectors|Scopes|IDs|FenceText|NewToken|EveryEdit|Fields|SameCounter|Outcome)`},
+	{"guard", []string{"retry.go", "store_facts.go", "write_settle.go"}, `^Test(Classify|Retries|Canceled|Naming|Proven|KnownETags|Absent|Settle|SettleExclusive|ThrottledBudget|Done|NothingToDo)$`},
 	{"guard", []string{"write.go"}, `^Test([A-LN-SU-Z]|M[^o]|T[^i])`},
-	{"guard", []string{"engine.go", "offer.go", "wait.go", "send.go"}, `^Test(Engine|Send|Sighting|ShortStreamAfter|LostRequestWithout|KMSWhere|Exclusive[^F])`},
-	{"guard", []string{"sighting.go", "versions.go", "multipart.go"}, `^Test(Engine|Sighting|Versions|Multipart|Wait|Unsalted|Reencrypted|KMSWhere|RunAgain|ReplacedWhile|BytesCannot|Memory|Remembered|FenceLost|Lost|SetBack|Adopt[A-Z]|Contested(For|Copy)|Limited(Soon)?AfterParts|Exclusive[^F]|Upload(Ab|Ch|Ca|Br|For|OfAllThatFitsI|Wh))`},
+	{"guard", []string{"write_engine.go", "write_propose.go", "write_wait.go", "send.go"}, `^Test(Engine|Send|Observation|ShortStreamAfter|LostRequestWithout|KMSWhere|Exclusive[^F])`},
+	{"guard", []string{"write_observe.go", "write_versions.go", "send_multipart.go"}, `^Test(Engine|Observation|Versions|Multipart|Wait|Unsalted|Reencrypted|KMSWhere|RunAgain|ReplacedWhile|BytesCannot|Memory|Remembered|FenceLost|Lost|SetBack|Adopt[A-Z]|Contested(For|Copy)|Limited(Soon)?AfterParts|Exclusive[^F]|Upload(Ab|Ch|Ca|Br|For|OfAllThatFitsI|Wh))`},
 	{"gateway/internal/wire", []string{"wire.go", "signer.go", "chunks.go"}, `^Test`},
 	{"issuer", []string{"dynamodb.go", "dynamodb_error.go", "lease_dynamodb.go"}, `^Test(.*DynamoDB|OtherServer|OneRequest|Refusals|Peek|CounterChanges|CounterOfAnother|Tables)`},
 	{"issuer", []string{"s3counter_swap.go", "s3counter_state.go"}, `^Test(S3[^C]|CounterOutlasts|Exclusive)`},

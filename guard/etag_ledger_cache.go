@@ -1,0 +1,53 @@
+package guard
+
+import (
+	"sync"
+	"time"
+)
+
+// A firstSeen records when an object was first seen in its current state.
+type firstSeen struct {
+	etag, version, record string
+	date                  time.Time
+}
+
+// same reports whether both saw the same object.
+func (l firstSeen) same(o firstSeen) bool {
+	return sameETag(l.etag, o.etag) && l.version == o.version && l.record == o.record
+}
+
+// ledgerCache keeps the ledgers of objects that were uploaded in parts. Their own ledger was
+// written before it was known what they replace, so it forbids every ETag up to each writer's
+// first observation of the object. A Guard that completed the upload knows the true ledger,
+// and a Guard that observed the object earlier knows that date. Without this, a small write
+// that is refused and retried later would restart its wait each time.
+type ledgerCache struct {
+	mu sync.Mutex
+	m  map[string]ledgerCacheEntry
+}
+
+type ledgerCacheEntry struct {
+	object firstSeen // identifies one write; its date is ignored
+	ledger ledger
+}
+
+// learn stores the ledger of the object that o saw at key.
+func (u *ledgerCache) learn(key string, o firstSeen, l ledger) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.m == nil {
+		u.m = make(map[string]ledgerCacheEntry)
+	}
+	makeRoom(u.m, key)
+	u.m[key] = ledgerCacheEntry{o, l}
+}
+
+// ledger returns the ledger of the object that o saw at key, or nil if it is unknown.
+func (u *ledgerCache) ledger(key string, o firstSeen) *ledger {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if known, ok := u.m[key]; ok && known.object.same(o) {
+		return &known.ledger
+	}
+	return nil
+}

@@ -1,0 +1,279 @@
+package guard
+
+// An exhaustive model of time-limited replacement of one key. The decisions are those of
+// the real decide and the real ledger, text and all; around them is a store that does, in
+// every order and at every time, what the time bounds allow. docs/model.md says more.
+
+import (
+	"crypto/md5"
+	"fmt"
+	"testing"
+	"time"
+)
+
+// A timeUnit is the model's step. It equals the ledger's unit, so that rounding changes
+// nothing here.
+const timeUnit = ledgerUnit * time.Second
+
+// timeTerms are one unit each.
+var timeTerms = timeBounds{T: timeUnit, B: timeUnit, S: timeUnit}
+
+type timeBug int
+
+const (
+	noTimeBug         timeBug = iota
+	bugDropsLedger            // a write carries only what it replaces itself
+	bugTombstoneDrops         // a tombstone carries no ledger
+	bugMissingIsEmpty         // a ledger that is not there is read as an empty one
+	bugClientClock            // the limit begins when the request is made
+	bugNoLimit                // a request is taken at any time: unlimited, or signed again
+)
+
+// A timeObject is what a write left. Equal ones are one object.
+type timeObject struct {
+	number int
+	etag   string
+	recent string
+}
+
+type timePhase uint16
+
+const (
+	timeIdle timePhase = iota
+	timeRead           // the store read the object, and has not stamped the answer yet
+	timeSeen           // the writer has the answer, with its date
+	timeIn             // the request was accepted, and is not committed yet
+	timeDone
+)
+
+// A timeWriter makes one write.
+type timeWriter struct {
+	phase timePhase
+	saw   int16 // the object
+	at    int8  // when it was read, or the request accepted
+	date  int8
+	makes int16 // the object that the request would make
+}
+
+type timeState struct {
+	// No padding between the fields, here and in timeWriter, so that a map hashes them in one go.
+	writers [4]timeWriter
+	object  int16
+	now     int8
+}
+
+// A timeModel explores one choice of bodies.
+type timeModel struct {
+	bodies  string     // one for each writer; T is a tombstone
+	terms   timeBounds // used by decide; the store follows timeTerms
+	bug     timeBug
+	horizon int8
+	objects []timeObject
+	known   map[timeObject]int16
+	decided map[[4]int16]timeVerdict
+	queue   []timeState
+	seen    map[timeState]bool
+}
+
+type timeVerdict struct {
+	writes bool
+	makes  int16
+	limit  Limit
+}
+
+func timeAt(unit int8) time.Time {
+	return time.Unix(1_800_000_000, 0).UTC().Add(time.Duration(unit) * timeUnit)
+}
+
+func (m *timeModel) intern(o timeObject) int16 {
+	i, ok := m.known[o]
+	if !ok {
+		i = int16(len(m.objects))
+		m.known[o], m.objects = i, append(m.objects, o)
+	}
+	return i
+}
+
+func timeRecord(number int) Record {
+	return Record{Issuer: IssuerID{1}, Scope: "s", Number: int64(number), Sequence: 1, WriteID: WriteID{byte(number)}, State: Live}
+}
+
+// decide is writer i's decision, given the object and date that it saw and the time it sends.
+func (m *timeModel) decide(i int, saw int16, date, now int8) timeVerdict {
+	if m.bug != bugClientClock {
+		now = 0
+	}
+	at := [4]int16{int16(i), saw, int16(date), int16(now)}
+	if v, ok := m.decided[at]; ok {
+		return v
+	}
+	o := m.objects[saw]
+	r := timeRecord(i + 2)
+	body := m.bodies[i : i+1]
+	want := proposal{record: r, repeatableETag: body != "T", bounds: &m.terms, forms: repeatableETags(md5.Sum([]byte(body)))}
+	s := observation{exists: true, etag: o.etag, record: timeRecord(o.number).String(), date: timeAt(date), ledgerText: o.recent}
+	s.firstSeenAt = s.date
+	if m.bug == bugMissingIsEmpty && s.ledgerText == "" {
+		s.ledgerText, _ = ledger{}.text(timeRecord(o.number), MaxMetadata)
+	}
+	d := decide(want, s)
+	var v timeVerdict
+	if d.action == replace {
+		v.writes, v.limit = true, d.timeLimit
+		if m.bug == bugClientClock {
+			v.limit.From = timeAt(now).Add(-limitLeadTime)
+		}
+		if m.bug == bugDropsLedger || m.bug == bugTombstoneDrops && body == "T" {
+			d.ledger.entries = d.ledger.entries[len(d.ledger.entries)-1:]
+			if body == "T" {
+				d.ledger.entries = nil
+			}
+		}
+		text, _ := d.ledger.text(r, MaxMetadata)
+		if m.bug == bugMissingIsEmpty {
+			text = ""
+		}
+		etag := d.writes
+		if body == "T" {
+			etag = fmt.Sprintf("unique-%d", i)
+		}
+		v.makes = m.intern(timeObject{i + 2, etag, text})
+	}
+	m.decided[at] = v
+	return v
+}
+
+// run returns a state in which an older write has overwritten a newer one, nil if there is none.
+func (m *timeModel) run() *timeState {
+	m.known, m.decided, m.seen = make(map[timeObject]int16), make(map[[4]int16]timeVerdict), make(map[timeState]bool)
+	empty, _ := ledger{}.text(timeRecord(1), MaxMetadata)
+	first := timeState{object: m.intern(timeObject{1, repeatableETags(md5.Sum([]byte("a")))[plainForm], empty})}
+	for i := len(m.bodies); i < len(first.writers); i++ {
+		first.writers[i].phase = timeDone
+	}
+	m.add(first)
+	for len(m.queue) > 0 {
+		s := m.queue[len(m.queue)-1]
+		m.queue = m.queue[:len(m.queue)-1]
+		if m.step(s) {
+			return &s
+		}
+	}
+	return nil
+}
+
+func (m *timeModel) add(s timeState) {
+	if !m.seen[s] {
+		m.seen[s] = true
+		m.queue = append(m.queue, s)
+	}
+}
+
+// step adds all that can follow s, and reports whether that breaks the promise.
+func (m *timeModel) step(s timeState) bool {
+	units := func(d time.Duration) int8 { return int8(d / timeUnit) }
+	passes := s.now < m.horizon
+	for _, w := range s.writers {
+		// Time does not advance past a deadline that the store has yet to meet.
+		if (w.phase == timeRead || w.phase == timeIn) && s.now >= w.at+units(timeTerms.B) {
+			passes = false
+		}
+	}
+	if passes {
+		next := s
+		next.now++
+		m.add(next)
+	}
+	for i, w := range s.writers {
+		with := func(w timeWriter) timeState {
+			next := s
+			next.writers[i] = w
+			return next
+		}
+		switch w.phase {
+		case timeIdle:
+			if m.objects[s.object].number < i+2 {
+				m.add(with(timeWriter{phase: timeRead, saw: s.object, at: s.now}))
+			}
+		case timeRead:
+			for skew := int8(0); skew <= units(timeTerms.S); skew++ {
+				m.add(with(timeWriter{phase: timeSeen, saw: w.saw, date: s.now + skew}))
+			}
+		case timeSeen:
+			v := m.decide(i, w.saw, w.date, s.now)
+			late := v.limit.Check(timeAt(s.now)) != nil && m.bug != bugNoLimit
+			if !v.writes || late {
+				m.add(with(timeWriter{phase: timeDone}))
+				continue
+			}
+			m.add(with(timeWriter{phase: timeIn, saw: w.saw, at: s.now, makes: v.makes}))
+		case timeIn:
+			next := with(timeWriter{phase: timeDone})
+			if m.objects[s.object].etag == m.objects[w.saw].etag {
+				if m.objects[s.object].number > i+2 {
+					return true
+				}
+				next.object = w.makes
+			}
+			m.add(next)
+			m.add(with(timeWriter{phase: timeDone}))
+		}
+	}
+	return false
+}
+
+// TestTimeModel: with the time bounds of the protocol, in units of one, nothing is broken by any
+// choice of three bodies of two; with a mistake in each part of the rule, something is.
+func TestTimeModel(t *testing.T) {
+	all := []string{"baa", "aba"} // shortening H by one unit breaks one but not the other
+	short := int8(2)
+	switch modelLevel() {
+	case 0:
+		all, short = all[:1], 1
+	case 2:
+		all, short = append(all, "aab", "bab", "aaa", "abb", "bba", "bbb"), 4
+	}
+	std := timeTerms
+	units := func(d time.Duration) int8 { return int8(d / timeUnit) }
+	long := units(std.quarantine()+std.requestLifetime()) + 2
+	for _, tt := range []struct {
+		name    string
+		bodies  []string
+		bug     timeBug
+		shorter time.Duration // than H
+		horizon int8
+		broken  bool
+	}{
+		{name: "the rule", bodies: all, horizon: long},
+		{name: "the rule, four writers, a tombstone among them", bodies: []string{"cbTa", "cTba"}, horizon: short},
+		{name: "H less by a unit", bodies: all, shorter: timeUnit, horizon: long, broken: true},
+		{name: "the ledger is not carried", bodies: []string{"cbda"}, bug: bugDropsLedger, horizon: 2, broken: true},
+		{name: "a tombstone drops the ledger", bodies: []string{"cbTa"}, bug: bugTombstoneDrops, horizon: 2, broken: true},
+		{name: "a missing ledger is an empty one", bodies: []string{"cbda"}, bug: bugMissingIsEmpty, horizon: 2, broken: true},
+		{name: "limits from the client's clock", bodies: all, bug: bugClientClock, horizon: long, broken: true},
+		{name: "requests without a limit, or signed again", bodies: all, bug: bugNoLimit, horizon: long, broken: true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			states, broken := 0, 0
+			for _, bodies := range tt.bodies {
+				m := &timeModel{bodies: bodies, terms: std, bug: tt.bug, horizon: tt.horizon}
+				m.terms.S -= tt.shorter / 2 // which decide knows only as 2S in H
+				if s := m.run(); s != nil {
+					if broken++; !tt.broken {
+						t.Errorf("%s: %+v over %+v", bodies, *s, m.objects)
+					}
+					t.Logf("%s breaks it", bodies)
+				}
+				states += len(m.seen)
+				if broken > 0 && !*modelLong {
+					break
+				}
+			}
+			t.Logf("%d states; %d of %d choices of bodies break it", states, broken, len(tt.bodies))
+			if tt.broken && broken == 0 {
+				t.Error("the mistake was not found")
+			}
+		})
+	}
+}

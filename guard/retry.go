@@ -1,0 +1,159 @@
+package guard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// ErrThrottled is part of a [Store]'s error if the store asks for fewer requests. It does not
+// say whether the request was applied. Such errors have a budget of their own: 60 attempts,
+// about two minutes with the default Backoff, unless Options.MaxAttempts is below its default.
+var ErrThrottled = errors.New("throttled by the store")
+
+const defaultAttempts, throttledAttempts = 10, 60
+
+// An errorClass groups a store's errors by outcome. The classes define the retry policy.
+type errorClass int
+
+const (
+	// final: nothing changed, and a retry won't help.
+	final errorClass = iota
+	// moved: the request had no effect, but the object changed; observe and decide again.
+	moved
+	// again: nothing changed; retry after a delay.
+	again
+	// unknown: the store may or may not have done it.
+	unknown
+)
+
+func classify(err error) errorClass {
+	var refusal *Refusal
+	var over *gaveUp
+	switch {
+	case errors.As(err, &refusal), errors.As(err, &over):
+		return final
+	case errors.Is(err, ErrNoBucket), errors.Is(err, ErrDenied),
+		errors.Is(err, ErrUnsupported), errors.Is(err, ErrRejected), errors.Is(err, ErrInvalid), errors.Is(err, ErrUnreachable):
+		return final
+	case errors.Is(err, ErrPreconditionFailed), errors.Is(err, ErrNotFound), errors.Is(err, ErrNoUpload),
+		errors.Is(err, ErrExpired):
+		return moved
+	case errors.Is(err, ErrConflict), errors.Is(err, ErrNotSent), errors.Is(err, ErrNotYetValid):
+		return again
+	}
+	return unknown
+}
+
+// isFinalAnswer reports whether err is a final answer from the store, as opposed to exhausted retries.
+func isFinalAnswer(err error) bool {
+	var over *gaveUp
+	return classify(err) == final && !errors.As(err, &over)
+}
+
+// A call is the state that one call of the Guard carries through its requests.
+type call struct {
+	g        *Guard
+	requests int
+	failures int
+	// throttles are the failures with ErrThrottled, if they have their own budget.
+	throttles int
+}
+
+// pause waits before a retry after cause. It returns an error if there should be no retry:
+// cause itself if it is permanent or has occurred too often, or the context's error.
+func (c *call) pause(ctx context.Context, cause error) error {
+	if err := ctx.Err(); err != nil {
+		return canceled(err, cause)
+	}
+	if classify(cause) == final {
+		return cause
+	}
+	n, most := &c.failures, c.g.maxAttempts
+	if errors.Is(cause, ErrThrottled) && most >= defaultAttempts {
+		n, most = &c.throttles, max(most, throttledAttempts)
+	}
+	*n++
+	c.g.log.DebugContext(ctx, "request failed", "failures", c.failures+c.throttles, "error", cause)
+	if *n >= most {
+		return &gaveUp{c.failures + c.throttles, cause}
+	}
+	if n == &c.throttles && *n == defaultAttempts {
+		c.g.log.WarnContext(ctx, "the store is throttling requests; still trying", "error", cause)
+	}
+	t := time.NewTimer(c.g.backoff(*n))
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return nil
+	case <-ctx.Done():
+		return canceled(ctx.Err(), cause)
+	}
+}
+
+// Retry calls do until it succeeds, returns a permanent error, or has failed
+// Options.MaxAttempts times. It waits for Options.Backoff between attempts. It offers the
+// Guard's retry policy to packages that make their own Store requests.
+func (g *Guard) Retry(ctx context.Context, do func(context.Context) error) error {
+	c := &call{g: g}
+	for {
+		err := do(ctx)
+		if err == nil {
+			return nil
+		}
+		if err := c.pause(ctx, err); err != nil {
+			return err
+		}
+	}
+}
+
+// gaveUp stops the retries of a request and of every enclosing operation.
+type gaveUp struct {
+	attempts int
+	err      error
+}
+
+func (g *gaveUp) Error() string {
+	if g.attempts == 1 {
+		return g.err.Error()
+	}
+	return fmt.Sprintf("gave up after %d failed attempts: %v", g.attempts, g.err)
+}
+
+func (g *gaveUp) Unwrap() error { return g.err }
+
+// canceled adds the store's last error to the context's error, unless it is the same error.
+func canceled(err, cause error) error {
+	if errors.Is(cause, err) {
+		return cause
+	}
+	return fmt.Errorf("%w (before that: %w)", err, cause)
+}
+
+// head observes an object and retries transient errors. A missing object is ErrNotFound.
+func (c *call) head(ctx context.Context, key string, opts HeadOptions) (Object, error) {
+	for {
+		if err := ctx.Err(); err != nil {
+			return Object{}, err
+		}
+		c.requests++
+		obj, err := c.g.store.Head(ctx, key, opts)
+		c.g.log.DebugContext(ctx, "head", "url", c.g.store.URL(key), "version", opts.VersionID, "etag", obj.ETag, "error", err)
+		if err == nil || errors.Is(err, ErrNotFound) {
+			return obj, err
+		}
+		if err := c.pause(ctx, err); err != nil {
+			return Object{}, err
+		}
+	}
+}
+
+// naming ensures that an error names the object. A store's own errors already do.
+func naming(verb, url string, err error) error {
+	if strings.Contains(err.Error(), url) {
+		return err
+	}
+	return fmt.Errorf("%s %s: %w", verb, url, err)
+}

@@ -1,0 +1,94 @@
+package guard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// latestScopeFence reads the scope fence from the store, however recent the last reading is.
+func (g *Guard) latestScopeFence(ctx context.Context, scope string) (*Record, error) {
+	if !g.knownExclusive(scope) {
+		begun := time.Now()
+		claim, err := g.readScopeFence(ctx, &call{g: g.rootGuard}, scope)
+		if err == nil {
+			g.scopeFences.note(scope, begun, claim)
+		}
+		if !errors.Is(err, errExclusive) {
+			return claim, err
+		}
+	}
+	f, err := g.readExclusive(ctx, g.Home(), scope)
+	if err != nil {
+		return nil, err
+	}
+	return f.Claim(), nil
+}
+
+// cachedScopeFence returns the scope's fence, read now if the last reading is too old.
+func (g *Guard) cachedScopeFence(ctx context.Context, c *call, scope string) (*Record, error) {
+	return g.scopeFences.get(ctx, scope, func() (*Record, error) { return g.readScopeFence(ctx, c, scope) })
+}
+
+// prefetchScopeFence begins a reading that claim will wait for. The returned function ends
+// it, and returns when it has ended.
+func (g *Guard) prefetchScopeFence(ctx context.Context, scope string) (stop func()) {
+	if g.scopeFences.maxAge < 0 {
+		return func() {} // it has to be read just before the write
+	}
+	if _, ok := g.scopeFences.known(scope); ok {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		_, _ = g.cachedScopeFence(ctx, &call{g: g.rootGuard}, scope) // the write itself will hit any error again
+	}()
+	return func() {
+		cancel()
+		<-done
+	}
+}
+
+// readScopeFence asks the store for the scope's fence. c bounds its attempts.
+func (g *Guard) readScopeFence(ctx context.Context, c *call, scope string) (*Record, error) {
+	key := ScopeFenceKey(g.root, scope)
+	url := g.rootGuard.store.URL(key)
+	refuse := func(reason Reason, err error, detail string) error {
+		return &Refusal{Reason: reason, Key: key, URL: url, Err: err, Detail: detail, Cures: undo(url)}
+	}
+	reader := call{g: g.rootGuard, failures: c.failures}
+	obj, err := reader.head(ctx, key, HeadOptions{})
+	known := g.scopeFences.claimed(scope)
+	if known && !obj.DeleteMarker {
+		err = retryNotFound(ctx, err, func() error {
+			obj, err = reader.head(ctx, key, HeadOptions{})
+			return err
+		})
+	}
+	c.failures = reader.failures
+	switch {
+	case errors.Is(err, ErrNotFound) && (obj.DeleteMarker || known):
+		return nil, refuse(ErrFenceLost, nil, "the fence of scope "+scope+" was deleted without the guard")
+	case errors.Is(err, ErrNotFound):
+		return nil, nil
+	case err != nil:
+		return nil, fmt.Errorf("read the fence of scope %s: %w", scope, err)
+	case IsExclusiveFence(obj.Metadata):
+		return nil, sharedToken(scope, key, url)
+	}
+	text := obj.Metadata[RecordKey]
+	if text == "" {
+		return nil, refuse(ErrUnfenced, nil, "the fence of scope "+scope+" was overwritten without the guard")
+	}
+	r, err := ParseRecord(text)
+	switch {
+	case err != nil:
+		return nil, refuse(ErrCorruptRecord, err, "the fence of scope "+scope+" was edited without the guard")
+	case r.Scope != scope:
+		return nil, refuse(ErrCorruptRecord, nil, "it should be the fence of scope "+scope+" but belongs to scope "+r.Scope)
+	}
+	return &r, nil
+}

@@ -1,0 +1,117 @@
+package guard
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+const (
+	// DefaultFenceMaxAge is how old a reading of the scope fence may be.
+	DefaultFenceMaxAge = time.Second
+	// EveryWrite is an Options.FenceMaxAge that reads the scope fence before each write.
+	EveryWrite time.Duration = -1
+)
+
+// scopeFenceCache caches the scope fences that cover a Guard's writes. Each scope is read at most
+// once per interval.
+type scopeFenceCache struct {
+	maxAge time.Duration
+
+	mu sync.Mutex
+	m  map[string]*scopeFenceReading
+}
+
+// maxScopes bounds the readings that are kept; a worker may see many scopes.
+const maxScopes = 1 << 12
+
+// A scopeFenceReading is the last value read from one scope's fence.
+type scopeFenceReading struct {
+	busy  chan struct{} // a lock with a cancellable wait
+	mu    sync.Mutex
+	at    time.Time // when that reading began
+	claim *Record
+}
+
+func newScopeFenceCache(maxAge time.Duration) *scopeFenceCache {
+	if maxAge == 0 {
+		maxAge = DefaultFenceMaxAge
+	}
+	return &scopeFenceCache{maxAge: maxAge, m: make(map[string]*scopeFenceReading)}
+}
+
+func (f *scopeFenceCache) of(scope string) *scopeFenceReading {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	r := f.m[scope]
+	if r == nil {
+		if len(f.m) >= maxScopes {
+			for k := range f.m { // evict any entry; it will be read again
+				delete(f.m, k)
+				break
+			}
+		}
+		r = &scopeFenceReading{busy: make(chan struct{}, 1)}
+		f.m[scope] = r
+	}
+	return r
+}
+
+// claimed reports whether the scope was claimed when it was last read.
+func (f *scopeFenceCache) claimed(scope string) bool {
+	r := f.of(scope)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.claim != nil
+}
+
+// known returns the last reading, if a write may rely on it.
+func (f *scopeFenceCache) known(scope string) (*Record, bool) { return f.of(scope).fresh(f.maxAge) }
+
+// note records the result of a read or claim that started at begun.
+func (f *scopeFenceCache) note(scope string, begun time.Time, claim *Record) {
+	f.of(scope).note(begun, claim)
+}
+
+// get returns the last reading, or makes one if that is too old.
+func (f *scopeFenceCache) get(ctx context.Context, scope string, read func() (*Record, error)) (*Record, error) {
+	if f.maxAge < 0 {
+		return read()
+	}
+	r := f.of(scope)
+	for {
+		if claim, ok := r.fresh(f.maxAge); ok {
+			return claim, nil
+		}
+		select {
+		case r.busy <- struct{}{}:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+		if _, ok := r.fresh(f.maxAge); ok {
+			<-r.busy
+			continue
+		}
+		begun := time.Now()
+		claim, err := read()
+		if err == nil {
+			r.note(begun, claim)
+		}
+		<-r.busy
+		return claim, err
+	}
+}
+
+func (r *scopeFenceReading) fresh(maxAge time.Duration) (*Record, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.claim, !r.at.IsZero() && time.Since(r.at) <= maxAge
+}
+
+func (r *scopeFenceReading) note(begun time.Time, claim *Record) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if begun.After(r.at) {
+		r.at, r.claim = begun, claim
+	}
+}

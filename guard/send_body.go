@@ -1,0 +1,344 @@
+package guard
+
+import (
+	"context"
+	"crypto/md5"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// recheckEvery is the number of parts between checks of the object, which end a late upload
+	// early.
+	recheckEvery = 32
+	// growEvery is the number of parts after which a stream's part size doubles, so that
+	// MaxObject fits into MaxParts whatever the initial size.
+	growEvery = 900
+)
+
+// A bodySender sends the body: in one PUT if it is small, in parts if it is not.
+type bodySender struct {
+	multipart
+	// stream is where the bytes come from; nil when they are the write's body.
+	stream *stream
+	// copied builds the object from the staged bytes; nil if nothing was staged.
+	copied *copySender
+	// assembled is the key at which there may be a staged object, or "".
+	assembled string
+}
+
+// form is salted if the body is large enough, unless the store can't be trusted with parts. A
+// stream's size is unknown until it is read.
+func (u *bodySender) form(w *write, seen observation) etagForm {
+	if u.copied != nil {
+		return u.copied.form(w, seen)
+	}
+	large := u.stream != nil || w.body.Size() >= minSalted
+	return etagForm{sse: w.opts.SSE, salted: large && w.g.multipartDefect() == ""}
+}
+
+func (u *bodySender) candidateETags(ctx context.Context, w *write, _ observation) ([]string, error) {
+	if u.stream != nil || w.body.Size() >= minSalted {
+		return nil, nil // such a request could live too long inside the store
+	}
+	sum := md5.New()
+	if err := hashBody(ctx, sum, w.body); err != nil {
+		return nil, bodyError{err}
+	}
+	forms := repeatableETags([md5.Size]byte(sum.Sum(nil)))
+	if w.g.multipartDefect() != "" || strings.HasSuffix(w.key, "/") { // MinIO accepts no uploads at such a key
+		forms = forms[:onePartForm]
+	}
+	return forms, nil
+}
+
+func (u *bodySender) sentForm(w *write) etagForm {
+	if u.copied != nil {
+		return u.copied.sentForm(w)
+	}
+	return etagForm{sse: w.opts.SSE, salted: u.salted}
+}
+
+// inParts reports whether the body is to be sent in parts.
+func (u *bodySender) inParts(ctx context.Context, w *write, v verdict) (bool, error) {
+	size := w.body.Size()
+	switch {
+	case size < minSalted:
+		return false, nil
+	case size > MaxSinglePart, size >= 2*w.opts.partSize() && w.g.multipartDefect() == "":
+		return true, w.multipartSafe()
+	case v.limited():
+		return true, w.multipartSafe() // one request of that size could live too long inside the store
+	case v.action != replace || w.acceptsRepeatableETag() || w.g.multipartDefect() != "":
+		return false, nil
+	}
+	kind, err := w.etagKind(ctx, etagForm{sse: w.opts.SSE})
+	return kind == ETagRepeatable, err
+}
+
+// dryRun leaves a stream unread.
+func (u *bodySender) dryRun(ctx context.Context, w *write, v verdict, _ observation) error {
+	if u.stream != nil {
+		return nil
+	}
+	_, err := u.inParts(ctx, w, v)
+	return err
+}
+
+func (u *bodySender) prepare(ctx context.Context, w *write, v verdict, seen observation, recheck func(context.Context) error) (prepared, error) {
+	switch {
+	case u.copied != nil:
+		return u.copied.prepare(ctx, w, v, seen, recheck)
+	case u.up == nil:
+	case u.outdated(v, seen):
+		u.close(ctx, w)
+	default:
+		return ready, nil
+	}
+	if err := u.choose(ctx, w, seen); err != nil {
+		return ready, err
+	}
+	if u.stream != nil {
+		u.inPartsOf(w, seen, u.stream.size())
+		return u.prepareStream(ctx, w, recheck)
+	}
+	if v.writes != "" && v.form == onePartForm {
+		return ready, u.onePart(ctx, w, v)
+	}
+	inParts, err := u.inParts(ctx, w, v)
+	if !inParts || err != nil {
+		return ready, err
+	}
+	cuts, err := w.cuts(v, w.body.Size(), w.opts.partSizeOf(w.body.Size()))
+	if err != nil {
+		return ready, err
+	}
+	u.inPartsOf(w, seen, w.body.Size())
+	next, offset := 0, int64(0)
+	return u.sendAll(ctx, w, recheck, func(context.Context) (Body, func(), error) {
+		if next == len(cuts) {
+			return Body{}, nil, io.EOF
+		}
+		part := ReaderAt(io.NewSectionReader(w.body.r, offset, cuts[next]), cuts[next])
+		offset += cuts[next]
+		next++
+		return part, func() {}, nil
+	})
+}
+
+// onePart sends the body as the one part of an upload.
+func (u *bodySender) onePart(ctx context.Context, w *write, v verdict) error {
+	u.aside = ""
+	u.inOne(v)
+	err := u.begin(ctx, w, w.uploadRequest())
+	if err == nil {
+		err = u.part(ctx, w, 1, "send", func(up Upload) (Part, error) { return w.sendPart(ctx, up, 1, w.body) })
+	}
+	if err != nil {
+		u.close(ctx, w)
+	}
+	return unsent(err)
+}
+
+// sendAll sends the parts that next returns, up to io.EOF. There are enough of them to take a while.
+func (u *bodySender) sendAll(ctx context.Context, w *write, recheck func(context.Context) error, next func(context.Context) (part Body, done func(), err error)) (prepared, error) {
+	req := w.uploadRequest()
+	if u.aside != "" {
+		req = staged(req)
+	}
+	if err := u.begin(ctx, w, req); err != nil {
+		return ready, err
+	}
+	u.salted = true
+	n, rechecked := 0, 0
+	var glancing sync.Mutex
+	err := inParallel(ctx, w.opts.concurrency(), func(ctx context.Context) (func(context.Context) error, error) {
+		if n%recheckEvery == 0 && n > rechecked {
+			rechecked = n
+			return func(ctx context.Context) error { // runs alongside the parts without blocking them
+				glancing.Lock()
+				defer glancing.Unlock()
+				return recheck(ctx)
+			}, nil
+		}
+		body, done, err := next(ctx)
+		if err != nil {
+			return nil, err
+		}
+		n++
+		n := n
+		return func(ctx context.Context) error {
+			defer done()
+			return u.part(ctx, w, n, "send", func(up Upload) (Part, error) { return w.sendPart(ctx, up, n, body) })
+		}, nil
+	})
+	if err == nil && u.aside != "" {
+		u.assembled = u.aside
+		u.copied, err = u.assemble(ctx, w)
+	}
+	if err == nil {
+		return observeAgain, nil
+	}
+	u.close(ctx, w)
+	var r *Refusal
+	if errors.As(err, &r) {
+		return ready, r // from recheck
+	}
+	return ready, unsent(err)
+}
+
+// sendPart sends one part. A body that can't be read is not sent again.
+func (w *write) sendPart(ctx context.Context, up Upload, n int, body Body) (Part, error) {
+	source := &watchedBody{r: body.Reader(), size: body.Size(), sha256: body.SHA256()}
+	p, err := w.g.store.UploadPart(ctx, up, n, ReaderAt(source, body.Size()))
+	if _, bad := source.seal(); err != nil && bad != nil {
+		err = bodyError{bad}
+	}
+	return p, err
+}
+
+func (u *bodySender) send(ctx context.Context, w *write, v verdict, seen observation) (PutResult, error) {
+	if u.copied != nil {
+		return u.copied.send(ctx, w, v, seen)
+	}
+	if u.up == nil {
+		return w.putOnce(ctx, v, w.putRequest())
+	}
+	res, err := u.complete(ctx, w, v)
+	if err == nil || !u.stuck() {
+		return res, err
+	}
+	if u.stream != nil {
+		return res, &gaveUp{1, fmt.Errorf("%w: the object was written after the upload began, so the store will not complete it, and a stream can't be sent again; have it staged (PutOptions.Stage): %w", ErrConflict, err)}
+	}
+	w.g.log.WarnContext(ctx, "the object was written after the upload began, so the store will not complete it; the parts are sent again, to be copied inside the store", "url", w.res.URL)
+	u.close(ctx, w)
+	return res, err
+}
+
+// contested is how recently another owner must have written the object for a stream to be
+// staged.
+const contested = time.Minute
+
+// choose decides whether the parts are staged.
+func (u *bodySender) choose(ctx context.Context, w *write, seen observation) error {
+	u.aside = ""
+	stage := w.opts.Stage || u.conflicts > 1
+	if u.stream != nil && !stage && seen.exists && !seen.date.IsZero() && seen.date.Sub(seen.object.LastModified) < contested {
+		if r, err := ParseRecord(seen.record); err == nil && r.Number != w.res.Record.Number {
+			complete, err := w.completesAfterChange(ctx)
+			if err != nil {
+				return err
+			}
+			stage = !complete
+		}
+	}
+	if stage {
+		u.aside = w.newStagingKey()
+	}
+	return nil
+}
+
+// close discards what did not become the object, and what was staged for it.
+func (u *bodySender) close(ctx context.Context, w *write) {
+	u.multipart.close(ctx, w)
+	if u.copied != nil {
+		u.copied.close(ctx, w)
+	}
+	at := u.assembled
+	if u.assembled = ""; at == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
+	defer cancel()
+	if err := w.g.Retry(ctx, func(ctx context.Context) error {
+		w.requests++
+		return w.g.store.Delete(ctx, at)
+	}); err != nil {
+		w.g.leftStaged(ctx, at, err)
+	}
+}
+
+// prepareStream reads the stream and sends it in parts. A short stream becomes the body
+// instead, and the write must be decided again.
+func (u *bodySender) prepareStream(ctx context.Context, w *write, recheck func(context.Context) error) (prepared, error) {
+	s := u.stream
+	if s.spent {
+		return ready, fmt.Errorf("%w: %w", ErrRejected, errSpent)
+	}
+	s.spent = true
+	first, err := s.upTo(ctx, max(w.opts.partSize(), minSalted))
+	if err != nil && err != io.EOF {
+		return ready, err
+	}
+	if err == io.EOF {
+		// It fits into one part: a body like any other. Whether that may replace the
+		// object depends on its size.
+		w.body, u.stream = Bytes(first), nil
+		w.res.Bytes = s.read
+		return decideAgain, nil
+	}
+	if err := w.multipartSafe(); err != nil {
+		return ready, err
+	}
+	size, err := w.saltedPartSize(int64(len(first)), w.opts.partSize(), MaxParts)
+	if err != nil {
+		return ready, err
+	}
+	buffers := make(chan []byte, w.opts.concurrency()+1)
+	for range cap(buffers) {
+		buffers <- nil
+	}
+	var rest []byte // read and not sent
+	parts, ended := 0, false
+	next, err := u.sendAll(ctx, w, recheck, func(ctx context.Context) (Body, func(), error) {
+		if ended {
+			return Body{}, nil, io.EOF
+		}
+		if parts == MaxParts {
+			return Body{}, nil, fmt.Errorf("%w: the stream does not end within %d parts, of %d bytes in all", ErrRejected, MaxParts, s.read)
+		}
+		if parts == 0 {
+			rest = first[size:]
+			parts++
+			return Bytes(first[:size]), func() {}, nil
+		}
+		if parts > 0 && parts%growEvery == 0 && size < MaxSinglePart/2 {
+			size *= 2
+			if cap(buffers) > 2 { // keep memory use about constant
+				buffers = shrink(ctx, buffers, max(2, cap(buffers)/2))
+			}
+		}
+		var b []byte
+		select {
+		case b = <-buffers:
+		case <-ctx.Done():
+			return Body{}, nil, context.Cause(ctx)
+		}
+		back := buffers
+		if int64(cap(b)) < size {
+			b = make([]byte, size)
+		}
+		b = b[:size]
+		n := copy(b, rest)
+		rest = rest[n:]
+		m, err := s.fill(ctx, b[n:])
+		if err != nil && err != io.EOF {
+			return Body{}, nil, err
+		}
+		if ended = err == io.EOF; n+m == 0 {
+			return Body{}, nil, io.EOF
+		}
+		if s.read > MaxObject {
+			return Body{}, nil, fmt.Errorf("%w: the stream is longer than the %d bytes that an object can hold", ErrRejected, int64(MaxObject))
+		}
+		parts++
+		return Bytes(b[:n+m]), func() { back <- b }, nil
+	})
+	w.res.Bytes = s.read
+	return next, err
+}

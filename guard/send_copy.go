@@ -1,0 +1,327 @@
+package guard
+
+import (
+	"context"
+	"crypto/md5"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"strings"
+)
+
+// A copySender builds the object from bytes already in the store: its own, or origin's.
+type copySender struct {
+	// origin is another object to copy, of at least minSalted bytes; nil for the object's
+	// own bytes.
+	origin  *copyOrigin
+	source  Object // the object being copied
+	request UploadRequest
+	planned bool // request was planned for source
+	multipart
+	// rewritten is the request, with its headers, if the bytes go through this process instead.
+	rewritten *PutRequest
+}
+
+// form is salted if the copy is large enough.
+func (a *copySender) form(w *write, seen observation) etagForm {
+	if a.origin != nil {
+		return etagForm{sse: w.opts.SSE, salted: true}
+	}
+	sse, _ := a.encryption(w, seen.object)
+	return etagForm{sse: sse, salted: seen.object.Size >= minSalted}
+}
+
+// from is the object to copy.
+func (a *copySender) from(seen observation) Object {
+	if a.origin != nil {
+		return a.origin.object
+	}
+	return seen.object
+}
+
+func (a *copySender) candidateETags(ctx context.Context, w *write, seen observation) ([]string, error) {
+	src := a.from(seen)
+	if src.Size >= minSalted {
+		return nil, nil
+	}
+	if sum, err := hex.DecodeString(strings.Trim(src.ETag, `"`)); err == nil && len(sum) == md5.Size {
+		return repeatableETags([md5.Size]byte(sum))[onePartForm:], nil
+	}
+	if err := a.take(ctx, w, src); err != nil || a.rewritten == nil {
+		return nil, err
+	}
+	sum := md5.New()
+	if err := hashBody(ctx, sum, a.rewritten.Body); err != nil {
+		return nil, err
+	}
+	return repeatableETags([md5.Size]byte(sum.Sum(nil)))[:onePartForm], nil
+}
+
+func (a *copySender) sentForm(*write) etagForm { return etagForm{sse: a.request.SSE, salted: a.salted} }
+
+func (a *copySender) dryRun(ctx context.Context, w *write, _ verdict, seen observation) error {
+	_, _, err := a.plan(ctx, w, a.from(seen))
+	return err
+}
+
+// plan returns the upload request, and whether the bytes must go through this process.
+func (a *copySender) plan(ctx context.Context, w *write, src Object) (req UploadRequest, rewrite bool, err error) {
+	w.res.Bytes = src.Size
+	if src.ETag == "" || src.Size < 0 {
+		return req, false, fmt.Errorf("%w: the store reports no ETag or size for the object to adopt", ErrRejected)
+	}
+	if a.origin != nil {
+		req = w.uploadRequest()
+		req.Checksum = ""
+		return req, false, w.multipartSafe()
+	}
+	if req, err = a.keep(ctx, w, src); err != nil {
+		return req, false, err
+	}
+	if src.Size < minSalted && !w.g.etagFacts().kms(req.SSE) && isMultipart(src.ETag) {
+		// Another single-part upload would get the same ETag.
+		return req, true, nil
+	}
+	return req, false, w.multipartSafe()
+}
+
+// take plans the copy of src, unless it is already planned, and reads any bytes that must go
+// through this process.
+func (a *copySender) take(ctx context.Context, w *write, src Object) error {
+	if a.source.ETag == src.ETag && a.source.VersionID == src.VersionID && (a.planned || a.rewritten != nil) {
+		return nil
+	}
+	a.close(ctx, w)
+	a.source, a.planned, a.rewritten = src, false, nil
+	req, rewrite, err := a.plan(ctx, w, src)
+	if err != nil {
+		return err
+	}
+	if rewrite {
+		a.rewritten, err = a.read(ctx, w, src, req)
+	}
+	a.request, a.planned = req, err == nil
+	return err
+}
+
+func (a *copySender) prepare(ctx context.Context, w *write, v verdict, seen observation, _ func(context.Context) error) (prepared, error) {
+	if err := a.take(ctx, w, a.from(seen)); err != nil || a.rewritten != nil {
+		return ready, err
+	}
+	switch {
+	case a.up == nil:
+	case a.outdated(v, seen):
+		a.close(ctx, w)
+	default:
+		return ready, nil
+	}
+	if err := a.copy(ctx, w, v, seen); err != nil {
+		a.close(ctx, w)
+		if a.origin != nil && (errors.Is(err, ErrPreconditionFailed) || errors.Is(err, ErrNotFound)) {
+			err = &gaveUp{1, fmt.Errorf("%s changed while it was copied: %w", a.origin.url(w.g), err)}
+		}
+		return ready, unsent(err)
+	}
+	if len(a.parts) > 1 {
+		return observeAgain, nil
+	}
+	return ready, nil
+}
+
+func (a *copySender) send(ctx context.Context, w *write, v verdict, _ observation) (PutResult, error) {
+	if r := a.rewritten; r != nil {
+		w.body = r.Body
+		return w.putOnce(ctx, v, *r)
+	}
+	res, err := a.complete(ctx, w, v)
+	if err != nil && a.stuck() {
+		a.close(ctx, w) // copy again, which is quick
+	}
+	return res, err
+}
+
+// encryption returns the requested encryption, or else the object's.
+func (a *copySender) encryption(w *write, src Object) (sse, key string) {
+	if w.opts.SSE != "" {
+		return w.opts.SSE, w.opts.SSEKMSKeyID
+	}
+	return src.SSE, src.SSEKMSKeyID
+}
+
+// userMetadata returns m without the guard's entries.
+func userMetadata(m map[string]string) map[string]string {
+	m = maps.Clone(m)
+	delete(m, RecordKey)
+	delete(m, RecentKey)
+	return m
+}
+
+// keep returns an upload request that preserves the object's attributes.
+func (a *copySender) keep(ctx context.Context, w *write, src Object) (UploadRequest, error) {
+	req := UploadRequest{Headers: src.Headers}
+	req.SSE, req.SSEKMSKeyID = a.encryption(w, src)
+	req.Headers.Metadata = userMetadata(src.Metadata)
+	if r, err := ParseRecord(src.Metadata[RecordKey]); err == nil {
+		w.res.Record.State = r.State // a tombstone stays a tombstone
+	}
+	if size, left := metadataSize(req.Headers.Metadata, w.res.Record); size > MaxMetadata {
+		return req, invalid("the object's metadata takes %d bytes and the fence record leaves %d of %d: rewrite it with less metadata", size-(MaxMetadata-left), left, MaxMetadata)
+	}
+	for _, f := range fields(req.Headers) {
+		if why := f.whyUnsendable(); why != "" {
+			return req, invalid("the object's %s can't be kept: %s; copy the object onto itself with a different value, then adopt it", f.name, why)
+		}
+	}
+	for {
+		w.requests++
+		tags, err := w.g.store.Tags(ctx, w.key, src.VersionID)
+		switch {
+		case err == nil:
+			req.Tags = tags
+			return req, nil
+		case errors.Is(err, ErrUnsupported):
+			return req, nil
+		case classify(err) == moved:
+			return req, err
+		}
+		if err := w.pause(ctx, err); err != nil {
+			return req, notSentYet("read the tags", err)
+		}
+	}
+}
+
+// read downloads the bytes for a plain PUT, which gets a single-part ETag.
+func (a *copySender) read(ctx context.Context, w *write, src Object, req UploadRequest) (*PutRequest, error) {
+	w.requests++
+	got, r, err := w.g.store.Get(ctx, w.key, ReadOptions{VersionID: src.VersionID, ETag: src.ETag})
+	if err != nil {
+		return nil, notSentYet("read the object", err)
+	}
+	defer r.Close()
+	if got.ETag != src.ETag {
+		return nil, fmt.Errorf("%w: the object changed while it was adopted", ErrPreconditionFailed)
+	}
+	b, err := io.ReadAll(io.LimitReader(r, minSalted))
+	if err == nil && int64(len(b)) != src.Size {
+		err = io.ErrUnexpectedEOF
+	}
+	if err != nil {
+		return nil, notSentYet("read the object", err)
+	}
+	return &PutRequest{Body: Bytes(b), Headers: req.Headers, Tags: req.Tags, SSE: req.SSE, SSEKMSKeyID: req.SSEKMSKeyID}, nil
+}
+
+// copyPart is the size of a copied part, in bytes. It is far below S3's 5 GiB limit, so
+// several parts are in flight at once and each finishes quickly.
+const copyPart = 128 << 20
+
+const copiesAtOnce = 8
+
+// copy has the store copy the object into the parts of an upload.
+func (a *copySender) copy(ctx context.Context, w *write, v verdict, seen observation) error {
+	src := a.source
+	cuts, err := w.cuts(v, src.Size, copyPart)
+	if err != nil {
+		return err
+	}
+	if len(cuts) > 1 {
+		a.inPartsOf(w, seen, src.Size)
+	} else {
+		a.inOne(v)
+	}
+	if err := a.begin(ctx, w, a.request); err != nil {
+		return err
+	}
+	if src.Size == 0 {
+		// Not every store can copy an empty object.
+		return a.part(ctx, w, 1, "send", func(up Upload) (Part, error) { return w.g.store.UploadPart(ctx, up, 1, Bytes(nil)) })
+	}
+	a.salted = len(cuts) > 1
+	key := w.key
+	if a.origin != nil {
+		key = a.origin.Key
+	}
+	var offset int64
+	next := 0
+	return inParallel(ctx, copiesAtOnce, func(context.Context) (func(context.Context) error, error) {
+		if next == len(cuts) {
+			return nil, io.EOF
+		}
+		from := CopySource{Key: key, VersionID: src.VersionID, ETag: src.ETag, Offset: offset, Size: cuts[next]}
+		if len(cuts) == 1 {
+			from.Offset, from.Size = 0, 0
+		}
+		offset += cuts[next]
+		next++
+		n := next
+		return func(ctx context.Context) error {
+			return a.part(ctx, w, n, "copy", func(up Upload) (Part, error) { return w.g.store.CopyPart(ctx, up, n, from) })
+		}, nil
+	})
+}
+
+// A copyOrigin is the source object of a copy.
+type copyOrigin struct {
+	CopyFrom
+	object Object
+}
+
+func (s *copyOrigin) url(g *Guard) string {
+	if s.Store != nil {
+		return s.Store.URL(s.Key)
+	}
+	return g.store.URL(s.Key)
+}
+
+// observe observes the origin.
+func (s *copyOrigin) observe(ctx context.Context, g *Guard) error {
+	from := g
+	if s.Store != nil {
+		from = New(s.Store, &Options{Logger: g.log, MaxAttempts: g.maxAttempts, Backoff: g.backoff})
+	}
+	c := call{g: from}
+	obj, err := c.head(ctx, s.Key, HeadOptions{VersionID: s.VersionID})
+	switch {
+	case err != nil:
+		return err
+	case s.ETag != "" && !sameETag(s.ETag, obj.ETag):
+		return fmt.Errorf("%w: its ETag is not %s", ErrPreconditionFailed, s.ETag)
+	case obj.ETag == "" || obj.Size < 0:
+		return fmt.Errorf("%w: the store reports no ETag or size for the object to copy", ErrRejected)
+	}
+	if r, err := ParseRecord(obj.Metadata[RecordKey]); err == nil && r.State == Deleted {
+		return fmt.Errorf("%w: deleted with token %s (scope %s)", ErrNotFound, r.Fence(), r.Scope)
+	}
+	s.object = obj
+	return nil
+}
+
+// headers returns the origin's headers without the guard's metadata.
+func (s *copyOrigin) headers() Headers {
+	h := s.object.Headers
+	h.Metadata = userMetadata(h.Metadata)
+	return h
+}
+
+// tags returns the origin's tags, or none if the store does not support tags.
+func (s *copyOrigin) tags(ctx context.Context, g *Guard) (map[string]string, error) {
+	store := s.Store
+	if store == nil {
+		store = g.store
+	}
+	c := call{g: g}
+	for {
+		tags, err := store.Tags(ctx, s.Key, s.VersionID)
+		if err == nil || errors.Is(err, ErrUnsupported) {
+			return tags, nil
+		}
+		if classify(err) == moved {
+			return nil, err
+		}
+		if err := c.pause(ctx, err); err != nil {
+			return nil, notSentYet("read the tags", err)
+		}
+	}
+}

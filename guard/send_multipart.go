@@ -1,0 +1,308 @@
+package guard
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// S3's limits on multipart uploads.
+const (
+	// MinPart is the minimum size of every part but the last, in bytes.
+	MinPart = 5 << 20
+	// MaxParts is how many parts an upload may have.
+	MaxParts = 10_000
+	// MaxObject is the largest object, in bytes.
+	MaxObject = 5 << 40
+	// minCuts is how many part sizes a salted upload chooses from, at least.
+	minCuts = 1 << 20
+	// minSalted is the smallest body that can be cut in that many ways.
+	minSalted = MinPart + minCuts
+)
+
+// A multipart is a multipart upload in progress.
+type multipart struct {
+	up *Upload
+	// aside is the staging key, from which the bytes are copied to the write's key. It is ""
+	// for a direct upload. A staged object has no fence record.
+	aside string
+	mu    sync.Mutex
+	parts []Part
+	// salted: its boundaries are random.
+	salted bool
+	// ledger is the ledger that the object will carry, set when the upload begins. A
+	// single-part upload uses the verdict's. Several parts take longer, so their ledger gives
+	// a date up to which the object may have replaced any ETag. until is that date, or zero if
+	// there is no ledger.
+	ledger *ledger
+	until  time.Time
+	// conflicts is how often the store has refused to complete this upload or an earlier one,
+	// because of another write to the object.
+	conflicts int
+	// partRequests are not counted in the write yet.
+	partRequests atomic.Int64
+}
+
+// begin starts the upload that req describes, without a checksum if the store rejects one. If
+// the answer is lost, the upload is left to the bucket's lifecycle rules and the audit.
+func (m *multipart) begin(ctx context.Context, w *write, req UploadRequest) (err error) {
+	refused := error(nil) // with a checksum
+	if w.g.noUploadChecksum.Load() {
+		req.Checksum = ""
+	}
+	key := m.aside
+	if key == "" {
+		key = w.key
+		if req.Headers, err = w.withFenceRecord(req.Headers, m.ledger); err != nil {
+			return err
+		}
+	}
+	for {
+		w.requests++
+		up, err := w.g.store.CreateUpload(ctx, key, req)
+		w.g.log.DebugContext(ctx, "create upload", "url", w.g.store.URL(key), "fence", w.res.Record.Fence(), "error", err)
+		if err == nil {
+			m.up, m.parts = &up, nil
+			if refused != nil {
+				w.g.noUploadChecksum.Store(true)
+				w.g.log.WarnContext(ctx, "the store does not accept a checksum for a multipart upload", "url", w.res.URL, "error", refused)
+			}
+			return nil
+		}
+		if req.Checksum != "" && (errors.Is(err, ErrUnsupported) || errors.Is(err, ErrRejected)) {
+			refused, req.Checksum = err, ""
+			continue
+		}
+		if err := w.pause(ctx, err); err != nil {
+			return notSentYet("begin a multipart upload", err)
+		}
+	}
+}
+
+// These set how long a multipart upload may take before its ledger is out of date: by a
+// minimum speed, or a fixed time for a stream of unknown length.
+const (
+	slowest      = 64 << 10 // bytes per second
+	shortestTime = time.Hour
+	streamTime   = 20 * time.Hour // under a day, so the next night's small write need not wait
+)
+
+// limitedParts is about how many parts an upload of known size may have if its completion is
+// time-limited. The store assembles that many quickly.
+const limitedParts = 255
+
+// mostParts returns how many parts a body of known size should have at most.
+func (v verdict) mostParts() int64 {
+	if !v.limited() {
+		return MaxParts
+	}
+	return limitedParts
+}
+
+// inOne sets the ledger of a single-part upload, which is completed immediately.
+func (m *multipart) inOne(v verdict) { m.ledger, m.until = v.ledger, time.Time{} }
+
+// inPartsOf sets the ledger of a multipart upload of size bytes (-1 if unknown). The object is
+// observed again before completion, so what the upload replaces is not known yet.
+func (m *multipart) inPartsOf(w *write, seen observation, size int64) {
+	m.ledger, m.until = nil, time.Time{}
+	if w.bounds() == nil || seen.date.IsZero() {
+		return
+	}
+	d := streamTime
+	if size >= 0 {
+		d = max(shortestTime, time.Duration(size/slowest)*time.Second)
+	}
+	m.until = seen.date.Add(d)
+	m.ledger = &ledger{base: m.until}
+}
+
+// outdated reports whether the object would carry an incorrect ledger: it comes from another
+// observation, or expired before this one.
+func (m *multipart) outdated(v verdict, seen observation) bool {
+	switch {
+	case m.ledger == nil:
+		return false
+	case m.until.IsZero():
+		return v.ledger != m.ledger
+	}
+	return seen.date.After(m.until)
+}
+
+// part creates the n-th part and retries transient errors; creating a part twice is harmless.
+// It is safe for concurrent use.
+func (m *multipart) part(ctx context.Context, w *write, n int, how string, do func(Upload) (Part, error)) error {
+	c := call{g: w.g}
+	for {
+		m.partRequests.Add(1)
+		p, err := do(*m.up)
+		w.g.log.DebugContext(ctx, how+" part", "url", w.res.URL, "part", n, "error", err)
+		switch {
+		case err == nil:
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			for len(m.parts) < n {
+				m.parts = append(m.parts, Part{})
+			}
+			m.parts[n-1] = p
+			return nil
+		case classify(err) == moved:
+			return err
+		}
+		if err := c.pause(ctx, err); err != nil {
+			return notSentYet(fmt.Sprintf("%s part %d", how, n), err)
+		}
+	}
+}
+
+// inParallel runs the jobs from next until io.EOF, atOnce at a time, and stops at the first
+// error. next is called by one goroutine, and only when there is room for one more.
+func inParallel(ctx context.Context, atOnce int, next func(context.Context) (func(context.Context) error, error)) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	room := make(chan struct{}, atOnce)
+	jobs := make(chan func(context.Context) error, atOnce)
+	workers := 0 // at most one per job; each reuses the stack that its first job grew
+	var wg sync.WaitGroup
+	for ctx.Err() == nil {
+		select {
+		case room <- struct{}{}:
+		case <-ctx.Done():
+			continue
+		}
+		do, err := next(ctx)
+		if err == io.EOF {
+			break
+		}
+		if err != nil {
+			cancel(err)
+			break
+		}
+		if workers < atOnce {
+			workers++
+			wg.Go(func() {
+				for do := range jobs {
+					if err := do(ctx); err != nil {
+						cancel(err)
+					}
+					<-room
+				}
+			})
+		}
+		jobs <- do
+	}
+	close(jobs)
+	wg.Wait()
+	return context.Cause(ctx)
+}
+
+// complete commits the upload.
+func (m *multipart) complete(ctx context.Context, w *write, v verdict) (PutResult, error) {
+	res, err := w.commit(ctx, v, len(m.parts) > limitedParts+1, func(ctx context.Context, c Condition) (PutResult, error) {
+		w.requests++
+		res, err := w.g.store.CompleteUpload(ctx, *m.up, CompleteRequest{Condition: c, Parts: m.parts})
+		w.g.log.DebugContext(ctx, "complete upload", "url", w.res.URL, "fence", w.res.Record.Fence(), "parts", len(m.parts),
+			"if_absent", c.Absent(), "if_match", c.ETag(), "limited", !c.Limit().IsZero(), "error", err)
+		return res, err
+	})
+	if err == nil || errors.Is(err, ErrNoUpload) {
+		m.up = nil // committed, or must be recreated if still needed
+	}
+	if errors.Is(err, ErrConflict) {
+		m.conflicts++
+	}
+	return res, err
+}
+
+// stuck reports whether the store will never complete the upload. AWS does not, once the
+// object was written or deleted since the upload began. A single conflict may be transient.
+func (m *multipart) stuck() bool { return m.up != nil && m.conflicts > 1 }
+
+// abortTimeout bounds the cleanup after a write whose context is done.
+const abortTimeout = 10 * time.Second
+
+// close aborts the upload, even if the context is done.
+func (m *multipart) close(ctx context.Context, w *write) {
+	w.requests += int(m.partRequests.Swap(0))
+	if m.up == nil {
+		return
+	}
+	up := *m.up
+	m.up, m.parts = nil, nil
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
+	defer cancel()
+	c := call{g: w.g}
+	for {
+		w.requests++
+		err := w.g.store.AbortUpload(ctx, up)
+		w.g.log.DebugContext(ctx, "abort upload", "url", w.res.URL, "error", err)
+		if err == nil || errors.Is(err, ErrNoUpload) {
+			return
+		}
+		if err := c.pause(ctx, err); err != nil {
+			w.g.log.WarnContext(ctx, "a multipart upload was left behind, for an audit or the bucket's lifecycle rule", "url", w.res.URL, "upload", up.ID, "error", err)
+			return
+		}
+	}
+}
+
+// saltedPartSize draws the size of all parts but the last from at least minCuts values, which
+// makes the ETag unique: the ETag of an upload is a hash of its parts' hashes. The size is a
+// little under preferred, unless the body, of minSalted bytes or more, would then have more
+// than most parts. The parts are equal because R2 accepts no others.
+func (w *write) saltedPartSize(body, preferred, most int64) (int64, error) {
+	least := max(MinPart, (body+most-1)/most)
+	above := min(max(preferred, least+minCuts), body, MaxSinglePart)
+	from := min(max(least, above-above/4), above-minCuts)
+	var salt [8]byte
+	if _, err := io.ReadFull(w.g.rand, salt[:]); err != nil {
+		return 0, err
+	}
+	return from + int64(binary.BigEndian.Uint64(salt[:])%uint64(above-from)), nil
+}
+
+// cuts returns the sizes of the parts of a body: salted, if it is large enough.
+func (w *write) cuts(v verdict, body, preferred int64) ([]int64, error) {
+	if body < minSalted {
+		return []int64{body}, nil
+	}
+	size, err := w.saltedPartSize(body, preferred, v.mostParts())
+	if err != nil {
+		return nil, err
+	}
+	var cuts []int64
+	for left := body; left > 0; left -= size {
+		cuts = append(cuts, min(left, size))
+	}
+	return cuts, nil
+}
+
+// multipartSafe refuses multipart uploads to a store whose profile says that it
+// does not honour their conditions.
+func (w *write) multipartSafe() error {
+	if l := w.g.multipartDefect(); l != "" {
+		r := w.refusal(ErrStoreUnsafe, nil, nil)
+		r.Detail = "its profile has the limit " + l + ", so nothing is written in parts"
+		r.Cures = []Cure{{Kind: CureOnePart}}
+		return r
+	}
+	return nil
+}
+
+// multipartDefect returns the first of the profile's limits that rules out multipart uploads.
+func (g *Guard) multipartDefect() string {
+	if p := g.profile.known.Load(); p != nil {
+		for _, l := range p.Limits {
+			if strings.HasPrefix(l, "multipart-") {
+				return l
+			}
+		}
+	}
+	return ""
+}

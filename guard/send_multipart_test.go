@@ -1,0 +1,113 @@
+package guard
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func salting(salt ...uint64) *write {
+	var b []byte
+	for _, s := range salt {
+		b = binary.BigEndian.AppendUint64(b, s)
+	}
+	return &write{call: call{g: New(nil, &Options{Rand: bytes.NewReader(b)})}}
+}
+
+func TestMultipartSizes(t *testing.T) {
+	const mib = 1 << 20
+	for _, tt := range []struct{ body, preferred, most, from, above int64 }{
+		{6 * mib, MinPart, MaxParts, 5 * mib, 6 * mib},
+		{100 * mib, MinPart, MaxParts, 5 * mib, 6 * mib},
+		{100 * mib, 8 * mib, MaxParts, 6 * mib, 8 * mib},
+		{7 * mib, 8 * mib, MaxParts, 7 * mib * 3 / 4, 7 * mib},
+		{2550 * mib, 8 * mib, limitedParts, 10 * mib, 11 * mib},
+		{2550*mib + 1, 8 * mib, limitedParts, 10*mib + 1, 11*mib + 1},
+		{MaxObject, 8 * mib, limitedParts, MaxSinglePart - mib, MaxSinglePart},
+	} {
+		ways := uint64(tt.above - tt.from)
+		for salt, want := range map[uint64]int64{0: tt.from, ways - 1: tt.above - 1, ways: tt.from} {
+			if got, err := salting(salt).saltedPartSize(tt.body, tt.preferred, tt.most); got != want || err != nil {
+				t.Errorf("%+v, salt %d: %d, %v", tt, salt, got, err)
+			}
+		}
+	}
+	for body, want := range map[int64][]int64{
+		0: {0}, 6*mib - 1: {6*mib - 1}, 6 * mib: {5 * mib, mib}, 10 * mib: {5 * mib, 5 * mib}, 10*mib + 1: {5 * mib, 5 * mib, 1},
+	} {
+		if got, err := salting(0).cuts(verdict{}, body, MinPart); !slices.Equal(got, want) || err != nil {
+			t.Errorf("%d: %v, %v", body, got, err)
+		}
+	}
+	for v, want := range map[verdict]int{{}: 510, {permitted: true}: limitedParts} {
+		if got, err := salting(0).cuts(v, 2550*mib, MinPart); len(got) != want || err != nil {
+			t.Errorf("%+v: %d parts, %v", v, len(got), err)
+		}
+	}
+	if _, err := salting().cuts(verdict{}, 6*mib, MinPart); err == nil {
+		t.Error("parts were cut without a salt")
+	}
+}
+
+func TestMultipartLedger(t *testing.T) {
+	seen := observation{date: time.Unix(1e9, 0)}
+	w := salting()
+	var m multipart
+	if m.inPartsOf(w, seen, 0); m.ledger != nil || m.outdated(verdict{ledger: &ledger{}}, seen) {
+		t.Errorf("without time limits: %+v", m.ledger)
+	}
+	w.g.profile.known.Store(&Profile{TimeLimited: true})
+	m.inPartsOf(w, seen, 0)
+	if m.inPartsOf(w, observation{}, 0); m.ledger != nil {
+		t.Errorf("without a date: %+v", m.ledger)
+	}
+	for size, d := range map[int64]time.Duration{-1: 20 * time.Hour, 0: time.Hour, 1 << 30: 16384 * time.Second} {
+		m.inPartsOf(w, seen, size)
+		end := seen.date.Add(d)
+		if !m.ledger.base.Equal(end) || m.outdated(verdict{}, observation{date: end}) || !m.outdated(verdict{}, observation{date: end.Add(time.Second)}) {
+			t.Errorf("%d bytes: until %s", size, m.until)
+		}
+	}
+	v := verdict{ledger: &ledger{}}
+	if m.inOne(v); m.outdated(v, seen) || !m.outdated(verdict{ledger: &ledger{}}, seen) {
+		t.Error("a single part has the ledger of its verdict")
+	}
+}
+
+func TestMultipartInParallel(t *testing.T) {
+	broken := errors.New("broken")
+	for _, tt := range []struct {
+		failsAt, endsAt int64
+		end, want       error
+		takes           time.Duration
+	}{
+		{0, 7, io.EOF, nil, 2 * time.Second},
+		{0, 8, io.EOF, nil, 3 * time.Second},
+		{0, 2, broken, broken, time.Second},
+		{1, 100, io.EOF, broken, time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var done atomic.Int64
+			n, began := int64(0), time.Now()
+			err := inParallel(t.Context(), 3, func(context.Context) (func(context.Context) error, error) {
+				if n++; n == tt.endsAt {
+					return nil, tt.end
+				}
+				if n == tt.failsAt {
+					return func(context.Context) error { time.Sleep(time.Millisecond); return broken }, nil
+				}
+				return func(context.Context) error { time.Sleep(time.Second); done.Add(1); return nil }, nil
+			})
+			if !errors.Is(err, tt.want) || time.Since(began) != tt.takes || err == nil && done.Load() != tt.endsAt-1 {
+				t.Errorf("%+v: %d jobs in %s, %v", tt, done.Load(), time.Since(began), err)
+			}
+		})
+	}
+}

@@ -1,0 +1,74 @@
+package guard
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"log/slog"
+)
+
+const stagingName = "staging/"
+
+// stagingKey is where the bytes of the write are kept until they are copied to its key.
+func (w *write) stagingKey() string { return w.g.stagingKey(w.res.Record.WriteID) }
+
+// newStagingKey returns a staging key that no other upload has. The write id is not enough: the
+// files of a batch share one, and so do two runs of a write whose source has changed.
+func (w *write) newStagingKey() string { return w.stagingKey() + "-" + rand.Text() }
+
+func (g *Guard) stagingKey(id WriteID) string {
+	root := g.root
+	if g.rootGuard != g { // it is in another bucket
+		root = ""
+	}
+	return RootKey(root, stagingName+id.String())
+}
+
+// staged returns req for a staging key. The storage class applies only to the copy: an archived
+// object can't be copied, and the other cold classes bill for 30 days or more.
+func staged(req UploadRequest) UploadRequest {
+	req.Headers.StorageClass = ""
+	return req
+}
+
+// completesAfterChange reports whether the store completes an upload over an object that was
+// written since the upload began.
+func (w *write) completesAfterChange(ctx context.Context) (bool, error) {
+	if p := w.g.profile.known.Load(); p != nil && p.CompletesAfterChange {
+		return true, nil
+	}
+	s, err := w.g.bucketSettings(ctx, &w.call)
+	return s.CompletesAfterChange, err
+}
+
+// assemble assembles the staged parts into an object and returns the sender that copies it.
+func (m *multipart) assemble(ctx context.Context, w *write) (*copySender, error) {
+	src := &copyOrigin{CopyFrom: CopyFrom{Key: m.aside}}
+	for {
+		w.requests++
+		_, err := w.g.store.CompleteUpload(ctx, *m.up, CompleteRequest{Condition: IfAbsent(), Parts: m.parts})
+		w.g.log.DebugContext(ctx, "complete staged upload", "url", w.g.store.URL(m.aside), "error", err)
+		if err == nil || errors.Is(err, ErrPreconditionFailed) || errors.Is(err, ErrNoUpload) {
+			break // completed, possibly by an attempt whose answer was lost
+		}
+		if err := w.pause(ctx, err); err != nil {
+			return nil, notSentYet("put the staged parts together", err)
+		}
+	}
+	m.up = nil
+	var err error
+	if src.object, err = w.head(ctx, m.aside, HeadOptions{}); err != nil {
+		return nil, notSentYet("read what was staged", err)
+	}
+	return &copySender{origin: src}, nil
+}
+
+// leftStaged logs that a staged object was not removed. A writer without delete permission
+// leaves every staged object to the bucket's lifecycle rule.
+func (g *Guard) leftStaged(ctx context.Context, key string, err error) {
+	level := slog.LevelWarn
+	if errors.Is(err, ErrDenied) {
+		level = slog.LevelInfo
+	}
+	g.log.Log(ctx, level, "a staged object was left behind, for the bucket's lifecycle rule", "url", g.store.URL(key), "error", err)
+}

@@ -1,0 +1,93 @@
+package guard
+
+import (
+	"context"
+	"errors"
+	"io"
+)
+
+// A stream is read once.
+type stream struct {
+	r     io.Reader
+	spent bool
+	read  int64
+}
+
+// size returns the stream's length, or -1 if it is unknown.
+func (s *stream) size() int64 {
+	if r, ok := s.r.(interface{ Size() int64 }); ok {
+		return r.Size()
+	}
+	return -1
+}
+
+// sized is a stream of known length.
+type sized struct {
+	io.Reader
+	size int64
+}
+
+// Size returns the length.
+func (s sized) Size() int64 { return s.size }
+
+var errSpent = errors.New("the store dropped the parts, and the stream can't be read again: run it again from the start")
+
+// shrink waits until all buffers are back, then returns a smaller pool of unallocated ones.
+func shrink(ctx context.Context, buffers chan []byte, n int) chan []byte {
+	for range cap(buffers) {
+		select {
+		case <-buffers:
+		case <-ctx.Done():
+			return buffers
+		}
+	}
+	fewer := make(chan []byte, n)
+	for range n {
+		fewer <- nil
+	}
+	return fewer
+}
+
+// upTo reads n bytes, or fewer and returns io.EOF. It allocates as the bytes arrive.
+func (s *stream) upTo(ctx context.Context, n int64) (b []byte, err error) {
+	for err == nil && int64(len(b)) < n {
+		grown := make([]byte, min(n, max(DefaultPartSize, 4*int64(len(b)))))
+		had := copy(grown, b)
+		var read int
+		read, err = s.fill(ctx, grown[had:])
+		b = grown[:had+read]
+	}
+	return b, err
+}
+
+// fill reads until b is full or the stream ends, in which case it returns io.EOF. It abandons
+// a read in progress when the context ends.
+func (s *stream) fill(ctx context.Context, b []byte) (n int, err error) {
+	if len(b) == 0 {
+		return 0, nil
+	}
+	type end struct {
+		n   int
+		err error
+	}
+	done := make(chan end, 1)
+	go func() {
+		var e end
+		for e.n < len(b) && e.err == nil {
+			var n int
+			n, e.err = s.r.Read(b[e.n:])
+			e.n += n
+		}
+		done <- e
+	}()
+	select {
+	case e := <-done:
+		s.read += int64(e.n)
+		if e.err == nil || e.err == io.EOF {
+			return e.n, e.err
+		}
+		return e.n, bodyError{e.err}
+	case <-ctx.Done():
+		return 0, notSentYet("read the body", context.Cause(ctx))
+	}
+}

@@ -1,0 +1,239 @@
+package guard_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/internal/mems3"
+)
+
+// A write is run again with its write id. The object has the bytes "same", or none.
+func TestObservationComparesBytes(t *testing.T) {
+	type hook = func(*tampered, *guard.Object) error
+	fails := func(err error) hook { return func(*tampered, *guard.Object) error { return err } }
+	unsummed := func(_ *tampered, o *guard.Object) error { o.Checksum = guard.Checksum{}; return nil }
+	overwritten := func(body, record string) hook {
+		return func(s *tampered, o *guard.Object) error {
+			s.head = nil
+			s.Overwrite("k", body, map[string]string{guard.RecordKey: recordOf(t, record).String()})
+			*o = s.Newest("k").Object
+			return nil
+		}
+	}
+	same := guard.Bytes([]byte("same"))
+	for name, tt := range map[string]struct {
+		first, sse string
+		again      guard.Body
+		// summed changes the answer to the request for the checksum.
+		summed            hook
+		settings          error
+		sizeless, unique  bool
+		cancels, recalled bool
+		want              string
+		requests          int
+	}{
+		"another size":         {first: "longer", again: same, summed: fails(guard.ErrDenied), want: "replayed"},
+		"no bytes":             {again: same, summed: fails(guard.ErrDenied), want: "replayed"},
+		"no size":              {first: "same", again: same, sizeless: true, want: "already-applied"},
+		"by the same process":  {first: "else", again: same, recalled: true, want: "replayed"},
+		"gone":                 {first: "same", again: same, summed: func(s *tampered, _ *guard.Object) error { s.Remove("k"); return guard.ErrNotFound }, want: "created"},
+		"no answer":            {first: "same", again: same, summed: fails(errLost), want: "failed", requests: 11},
+		"other bytes since":    {first: "same", again: same, summed: overwritten("else", "5"), want: "replayed", requests: 4},
+		"another record since": {first: "same", again: same, summed: overwritten("same", "7"), want: "stale"},
+		"an unreadable body":   {first: "same", again: guard.ReaderAt(nothing{}, 4), want: "failed"},
+		"no digest under KMS":  {first: "same", sse: "aws:kms", again: same, summed: unsummed, settings: errLost, want: "already-applied"},
+		"no digest at all":     {first: "same", again: same, summed: unsummed, unique: true, want: "already-applied"},
+		"no settings":          {first: "same", again: same, summed: unsummed, settings: errLost, want: "failed"},
+		"interrupted":          {first: "same", again: same, summed: unsummed, cancels: true, want: "interrupted"},
+	} {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		s := &tampered{Store: mems3.New()}
+		s.Bucket.UniqueETags = tt.unique
+		o := &guard.PutOptions{WriteID: recordOf(t, "5").WriteID, SSE: tt.sse}
+		g := newGuard(s)
+		if mustPut(t, g, 5, "k", tt.first, o); !tt.recalled {
+			g = newGuard(s)
+		}
+		s.settings = func() error {
+			if tt.cancels {
+				cancel()
+			}
+			return tt.settings
+		}
+		s.head = func(o guard.HeadOptions, obj *guard.Object) error {
+			if tt.sizeless {
+				obj.Size = -1
+			}
+			if o.Checksum && tt.summed != nil {
+				return tt.summed(s, obj)
+			}
+			return nil
+		}
+		if res, err := g.Put(ctx, token(t, 5), "k", tt.again, o); told(res, err) != tt.want || tt.requests != 0 && res.Requests != tt.requests {
+			t.Errorf("%s: %s in %d requests, %v", name, told(res, err), res.Requests, err)
+		}
+	}
+	m := mems3.New()
+	mustPut(t, newGuard(m), 4, "k", "same", kms)
+	if res := mustPut(t, newGuard(m), 5, "k", "same", &guard.PutOptions{WriteID: guard.WriteID{1}, SSE: "aws:kms"}); res.Requests != 2 {
+		t.Errorf("the bytes of another write were compared: %+v", res)
+	}
+}
+
+// Only the very write that was seen to get a unique ETag is replaced without a limit.
+func TestObservationKnowsItsOwnETag(t *testing.T) {
+	for name, change := range map[string]func(*mems3.Store){
+		"unchanged":      func(*mems3.Store) {},
+		"another ETag":   func(m *mems3.Store) { m.Overwrite("k", "x", m.Newest("k").Metadata) },
+		"another record": func(m *mems3.Store) { m.SetMetadata("k", guard.RecordKey, recordOf(t, "2").String()) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := mems3.New()
+			g := limitedGuard(m)
+			mustPut(t, g, 1, "k", "one", kms)
+			change(m)
+			time.Sleep(2 * guard.H)
+			if mustPut(t, g, 3, "k", "three", nil); last(m).Limit().IsZero() != (name == "unchanged") {
+				t.Errorf("%s: %+v", name, last(m))
+			}
+		})
+	}
+}
+
+// A limit is dropped only if it may be why a write was refused, and only over an ETag that looks unique.
+func TestObservationKeepsItsLimit(t *testing.T) {
+	for cause, guardOf := range map[error]func(guard.Store) *guard.Guard{
+		guard.ErrRejected: limitedGuard,
+		guard.ErrDenied: func(s guard.Store) *guard.Guard { // it sends no limits
+			p := guard.Profile{Pass: true, TimeLimitedFailed: []string{"expiry"}}
+			return guard.New(s, &guard.Options{Profile: func(context.Context) (guard.Profile, error) { return p, nil }, RootStore: mems3.New()})
+		},
+	} {
+		m := mems3.New()
+		g := guardOf(m)
+		mustPut(t, guardOf(m), 1, "k", "one", kms)
+		m.Before = always("put", cause)
+		if res, err := g.Put(t.Context(), token(t, 2), "k", guard.Bytes(nil), kms); !errors.Is(err, cause) || res.Requests != 2 {
+			t.Errorf("%+v, %v", res, err)
+		}
+	}
+	s := unlimited{mems3.New(), guard.ErrDenied}
+	mustPut(t, limitedGuard(s), 1, "k", "one", kms)
+	heads := 0
+	s.Before = func(op, _ string) error {
+		if heads++; op == "head" && heads == 2 {
+			s.Overwrite("k", "plain", s.Newest("k").Metadata)
+		}
+		return nil
+	}
+	if _, err := limitedGuard(s).Put(t.Context(), token(t, 2), "k", guard.Bytes(nil), kms); !errors.Is(err, guard.ErrDenied) {
+		t.Errorf("over an MD5: %v", err)
+	}
+}
+
+func TestObservationNeedsAnETag(t *testing.T) {
+	s := &tampered{Store: mems3.New(), head: func(_ guard.HeadOptions, o *guard.Object) error { o.ETag = ""; return nil }}
+	mustPut(t, newGuard(s), 1, "k", "one", kms)
+	_, err := newGuard(s).Put(t.Context(), token(t, 2), "k", guard.Bytes(nil), kms)
+	wantRefusal(t, err, guard.ErrStoreUnsafe)
+}
+
+// Only a claim takes an object for an exclusive fence.
+func TestObservationOfACopiedFence(t *testing.T) {
+	m := mems3.New()
+	mustPut(t, newGuard(m), 1, "k", "one", &guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"fence-exclusive": "1"}}})
+	mustPut(t, newGuard(m), 2, "k", "two", kms)
+	for n := range int64(2) {
+		if _, err := guard.New(m, nil).Claim(t.Context(), token(t, n+1), nil); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// In an exclusive scope neither versions nor a memory say anything about a key.
+func TestObservationInAnExclusiveScope(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		e.store.Bucket.Versioning = guard.VersioningOn
+		old := guard.Remembered{Record: guard.Record{Issuer: estateID, Scope: "job", Number: 9, Sequence: 1}}
+		memory := &mapMemory{m: map[string]guard.Remembered{"out/k": old}}
+		s := e.session(e.guard(&guard.Options{Memory: memory}), 1)
+		e.store.Before = always("list", guard.ErrDenied)
+		e.is(e.put(s, "out/k", "one"), nil)
+		e.is(e.delete(s, "out/k"), nil)
+		e.is(e.put(s, "out/k", "two"), nil)
+		e.store.Overwrite("out/k", "plain", nil)
+		e.is(e.put(s, "out/k", "three"), nil)
+		e.is(e.put(s, "out/other", "one"), nil)
+		if len(memory.m) != 1 {
+			e.Errorf("remembered: %v", memory.m)
+		}
+	})
+}
+
+// The wait after an upload counts from the first look at the object as it is.
+func TestObservationStartsTheWaitAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, large := mems3.New(), strings.Repeat("x", 6*mib)
+		mustPut(t, limitedGuard(m), 1, "k", "a", nil)
+		mustPut(t, limitedGuard(m), 2, "k", large, nil)
+		began := time.Now()
+		time.AfterFunc(guard.H/2, func() { mustPut(t, limitedGuard(m), 3, "k", large, nil) })
+		mustPut(t, limitedGuard(m), 4, "k", "b", &guard.PutOptions{Wait: func(guard.Waiting) {}})
+		if waited := time.Since(began); waited < guard.H*3/2 || waited > 2*guard.H {
+			t.Errorf("waited %s", waited)
+		}
+	})
+}
+
+// An upload without a fence record may have replaced anything until it was first seen, or seen again.
+func TestObservationOfAnUnfencedUpload(t *testing.T) {
+	for _, vanishes := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			s, looks, began := &tampered{Store: mems3.New()}, 0, time.Now()
+			putUnsalted(t, s.Store, 1, []byte("x"))
+			s.SetMetadata("k", guard.RecordKey, "")
+			s.head = func(guard.HeadOptions, *guard.Object) error {
+				if looks++; vanishes && looks == 5 {
+					return guard.ErrNotFound
+				}
+				return nil
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), 2*guard.H)
+			defer cancel()
+			_, err := limitedGuard(s).Put(ctx, token(t, 2), "k", guard.Bytes(nil), &guard.PutOptions{Adopt: true, Wait: func(guard.Waiting) {}})
+			if waited := time.Since(began); err != nil || waited < guard.H || waited > guard.H+time.Minute != vanishes {
+				t.Errorf("vanishes %v: waited %s, %v", vanishes, waited, err)
+			}
+		})
+	}
+}
+
+// After the limit is dropped, a denial that has another cause ends the write.
+func TestObservationDropsItsLimitOnce(t *testing.T) {
+	s, edits := unlimited{mems3.New(), guard.ErrDenied}, 0
+	mustPut(t, limitedGuard(s), 1, "k", "one", kms)
+	_, err := limitedGuard(s).Edit(t.Context(), token(t, 3), "k", func(context.Context, *guard.Editing) ([]byte, error) {
+		if edits++; edits > 1 {
+			return nil, []error{guard.ErrDenied, guard.ErrRejected}[min(edits-2, 1)]
+		}
+		mustPut(t, limitedGuard(s), 2, "k", "two", kms)
+		return nil, nil
+	}, &guard.EditOptions{PutOptions: *kms})
+	if !errors.Is(err, guard.ErrDenied) {
+		t.Errorf("after %d edits: %v", edits, err)
+	}
+}
+
+func TestObservationForgetsOnlyWhatItRemembers(t *testing.T) {
+	m, memory := mems3.New(), &mapMemory{m: map[string]guard.Remembered{}}
+	m.Before = always("put", guard.ErrDenied)
+	if _, err := remembering(m, memory).Put(t.Context(), token(t, 1), "k", guard.Bytes(nil), nil); err == nil || len(memory.m) > 0 {
+		t.Errorf("remembered %v, %v", memory.m, err)
+	}
+}

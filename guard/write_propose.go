@@ -1,0 +1,99 @@
+package guard
+
+import (
+	"context"
+	"errors"
+)
+
+// decideWithScopeFence decides with a fresh reading of the scope fence. See [Guard.Claim] for the
+// limitations.
+func (w *write) decideWithScopeFence(ctx context.Context, seen *observation) (verdict, error) {
+	if w.exclusive() {
+		return w.decideExclusive(*seen), nil
+	}
+	o, v, err := w.propose(ctx, *seen)
+	if err != nil || v.action != create && v.action != replace && v.action != wait || w.spec.reserved {
+		return v, err
+	}
+	if seen.scopeFence, err = w.g.cachedScopeFence(ctx, &w.call, w.res.Record.Scope); err != nil {
+		return v, err
+	}
+	return decide(o, *seen), nil
+}
+
+// propose returns the input to the write rule and its verdict. Whether the ETag could come back
+// matters only to a replacement. The bucket's settings may say that it can't; they are read
+// only if the write would otherwise need a second form, wait, or be refused.
+func (w *write) propose(ctx context.Context, seen observation) (proposal, verdict, error) {
+	unique := w.spec.wants
+	unique.record, unique.accepted, unique.bounds = w.res.Record, w.acceptsRepeatableETag(), w.bounds()
+	unique.unprovenBounds = w.unprovenBounds()
+	ifUnique := decide(unique, seen)
+	if ifUnique.action != replace {
+		return unique, ifUnique, nil
+	}
+	f := w.sender.form(w, seen)
+	f.uniqueBytes = w.spec.uniqueBytes
+	if w.g.etagFacts().kind(f) != ETagRepeatable {
+		return unique, ifUnique, nil
+	}
+	o := unique
+	o.repeatableETag = true
+	if o.bounds != nil && !w.opts.StrictETag && !isKMS(w.g.etagFacts().withDefaultSSE(f).sse) {
+		var err error
+		if o.forms, err = w.sender.candidateETags(ctx, w, seen); err != nil {
+			return unique, ifUnique, err
+		}
+	}
+	v := decide(o, seen)
+	if v.action == replace && v.form == 0 {
+		return o, v, nil
+	}
+	kind, err := w.etagKind(ctx, f)
+	if err != nil || kind != ETagRepeatable {
+		return unique, ifUnique, err
+	}
+	return o, v, nil
+}
+
+// recheck checks whether the write should continue. It returns the refusal if not, or an error
+// if the check fails.
+func (w *write) recheck(ctx context.Context) error {
+	seen, err := w.observe(ctx)
+	if err != nil {
+		return err
+	}
+	v, err := w.decideWithScopeFence(ctx, &seen)
+	if err == nil && v.action == refuse {
+		err = w.refused(v)
+	}
+	return err
+}
+
+// requireProven refuses to write to a store that the profile source does not vouch for.
+func (w *write) requireProven(ctx context.Context) error {
+	g := w.g
+	if w.spec.reserved {
+		g = w.spec.claimant
+	}
+	if g == nil {
+		return nil
+	}
+	err := g.requireProven(ctx, &w.call)
+	var r *Refusal
+	if errors.As(err, &r) {
+		about := *r
+		about.Key, about.URL, about.Offered = w.key, w.res.URL, w.res.Record
+		return &about
+	}
+	return err
+}
+
+// prefetchScopeFence reads the scope fence while the object is observed, if a reading is due, and
+// returns a function that stops the read.
+func (w *write) prefetchScopeFence(ctx context.Context) (stop func()) {
+	if w.spec.reserved || w.exclusive() {
+		return func() {}
+	}
+	return w.g.prefetchScopeFence(ctx, w.res.Record.Scope)
+}

@@ -1,0 +1,121 @@
+package guard
+
+import (
+	"fmt"
+	"strings"
+)
+
+// refused is the error of a verdict that refuses.
+func (w *write) refused(v verdict) *Refusal {
+	r := w.refusal(v.reason, v.held, nil)
+	r.Claim = v.scopeFence
+	switch {
+	case v.reason == ErrStoreUnsafe:
+		r.Detail = "its answers have no Date, which limits are counted from"
+	case v.scopeFence != nil && v.reason == ErrIssuerMismatch:
+		r.Cures = otherCounter(*v.scopeFence)
+	case v.reason == ErrReplayed:
+		if c := w.knownScopeFence(); c != nil && decide(proposal{record: w.res.Record}, observation{scopeFence: c}).reason == ErrStale {
+			r.Cures = overtaken(r.Offered.Scope, c.Fence())
+		}
+	}
+	return r
+}
+
+// knownScopeFence returns the scope fence as last read, if any.
+func (w *write) knownScopeFence() *Record {
+	if w.spec.reserved {
+		return nil
+	}
+	c, _ := w.g.scopeFences.known(w.res.Record.Scope)
+	return c
+}
+
+// missing returns the error for a write that has no object to act on.
+func (w *write) missing(v verdict) error {
+	if v.held != nil {
+		return fmt.Errorf("%w: already deleted with token %s (scope %s)", ErrNotFound, v.held.Fence(), v.held.Scope)
+	}
+	return ErrNotFound
+}
+
+// refusal is the error for reason, with its cures.
+func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
+	r := &Refusal{Reason: reason, Key: w.key, URL: w.res.URL, Offered: w.res.Record, Held: held, Err: err}
+	switch reason {
+	case ErrStale:
+		r.Cures = overtaken(r.Offered.Scope, Fence{})
+		if held != nil && held.Number == r.Offered.Number && held.Scope == r.Offered.Scope && held.Issuer == r.Offered.Issuer {
+			r.Cures = []Cure{{Kind: CureWritten}, {Kind: CureSequence, Fence: held.Fence()}}
+		}
+	case ErrReplayed: // held is what was written
+		r.Cures = []Cure{{Kind: CureSequence, Fence: held.Fence()}}
+		if held.State == r.Offered.State { // a delete can't repeat a put
+			r.Cures = append(r.Cures, Cure{Kind: CureSameWriteID, WriteID: held.WriteID})
+		}
+	case ErrUnfenced:
+		r.Detail = "it was written without the guard, or before there was one"
+		r.Cures = []Cure{{Kind: CureAdopt, URL: w.res.URL}}
+	case ErrCorruptRecord:
+		r.Detail = "metadata " + RecordKey + " was edited or truncated"
+		r.Cures = []Cure{{Kind: CureAudit, URL: w.res.URL}, {Kind: CureStripRecord, URL: w.res.URL}, {Kind: CureAdopt, URL: w.res.URL}}
+	case ErrScopeMismatch:
+		r.Cures = []Cure{{Kind: CureOwnScope, Scope: held.Scope}, w.takeOver(*held)}
+	case ErrIssuerMismatch:
+		if held != nil { // otherwise the scope fence caused the refusal
+			r.Cures = []Cure{counterOf(*held), w.takeOver(*held)}
+		}
+	case ErrFenceLost:
+		r.Detail = "it was deleted or reverted without the guard"
+		r.Cures = []Cure{{Kind: CureRecover, URL: w.res.URL}}
+	case ErrRepeatableETag:
+		r.Detail = "the same bytes would get the same ETag again, and a paused older writer could pass its If-Match"
+		kms, p := CureEncrypt, w.g.profile.known.Load()
+		if p != nil && !p.UniqueETags && !p.TimeLimited {
+			r.Detail += "; time-limited replacement is unavailable: " + p.WhyUnlimited()
+		}
+		switch {
+		case p == nil, p.ETagKinds["aws:kms"] == ETagUnique:
+		case p.ETagKinds["aws:kms"] == ETagRepeatable:
+			r.Detail = "according to its profile, the store repeats ETags under SSE-KMS, too; " + r.Detail
+			kms = CureUniqueETags
+		default:
+			kms = CureGiveKMS
+		}
+		r.Cures = []Cure{{Kind: kms}, {Kind: CureNewKey}}
+		switch {
+		case w.bounds() == nil:
+			r.Cures = append(r.Cures, Cure{Kind: CureAcceptRepeatable})
+		case w.opts.StrictETag:
+			r.Cures = append(r.Cures, Cure{Kind: CureNotStrict})
+		}
+		if p != nil && !p.TimeLimited && len(p.TimeLimitedFailed) == 0 && !w.opts.StrictETag {
+			// Where the caller vouches for the store, p names no bucket.
+			r.Cures = append([]Cure{{Kind: CureProve, URL: strings.TrimSuffix(w.g.store.URL(""), "/")}}, r.Cures...)
+		}
+	case ErrStoreUnsafe:
+		r.Detail = "nothing was written, because it lacks a feature that this write needs"
+	case ErrOutcomeUnknown:
+		r.SettledFrom = w.unansweredDeadAt
+		if !w.unansweredDeadAt.IsZero() {
+			r.Detail = "if it is not in the object at " + formatDate(w.unansweredDeadAt) + ", by the store's clock, it never will be"
+		}
+		o := r.Offered
+		r.Cures = []Cure{{Kind: CureRunAgain, URL: w.res.URL, Issuer: o.Issuer, Scope: o.Scope, Fence: o.Fence(), WriteID: o.WriteID, ETag: w.opts.IfETag, Root: w.tok.home}}
+	}
+	if !w.spec.reserved {
+		return r
+	}
+	switch reason { // Internal objects can't be adopted.
+	case ErrUnfenced, ErrCorruptRecord, ErrFenceLost, ErrScopeMismatch:
+		r.Cures = undo(r.URL)
+	case ErrIssuerMismatch:
+		r.Cures = otherCounter(*held)
+	}
+	return r
+}
+
+// takeOver returns the cure that adopts an object from another counter.
+func (w *write) takeOver(held Record) Cure {
+	return Cure{Kind: CureTakeOver, URL: w.res.URL, Issuer: held.Issuer, Scope: w.res.Record.Scope}
+}

@@ -1,0 +1,61 @@
+package guard
+
+import (
+	"context"
+	"time"
+)
+
+// mayWait returns the write's error if waiting would not help, or if the caller does not allow it.
+func (w *write) mayWait(ctx context.Context, v verdict, seen observation) error {
+	if o, ok := w.sender.(*ifETagSender); ok && !sameETag(o.etag, seen.etag) {
+		return o.mismatch()
+	}
+	if w.waitIsFutile(ctx, seen) {
+		return w.refusal(ErrRepeatableETag, v.held, nil)
+	}
+	if w.opts.Wait == nil {
+		return w.tooEarly(v, seen)
+	}
+	return nil
+}
+
+// wait waits until the ETag may come back, then observes the object again. It ends early if
+// the object changes, or if the write would now be refused.
+func (w *write) wait(ctx context.Context, v verdict, seen observation) (observation, error) {
+	over := make(chan struct{})
+	defer close(over)
+	waiting := w.waiting(v, seen)
+	waiting.Over = over
+	w.opts.Wait(waiting)
+	end, look := time.NewTimer(waiting.For), time.NewTicker(pollInterval)
+	defer end.Stop()
+	defer look.Stop()
+	for {
+		select {
+		case <-end.C:
+			return w.observe(ctx)
+		case <-look.C:
+			if now, ok := w.observeWhileWaiting(ctx, seen); ok {
+				return now, nil
+			}
+		case <-ctx.Done():
+			if w.unanswered != nil { // this write may have been applied
+				return seen, canceled(ctx.Err(), w.unanswered)
+			}
+			return seen, &WaitError{PossibleFrom: v.until, Err: ctx.Err()}
+		}
+	}
+}
+
+// observeWhileWaiting observes the object during a wait. decide reports whether a new decision is due.
+// Failures are ignored, because a final observation follows the wait.
+func (w *write) observeWhileWaiting(ctx context.Context, before observation) (now observation, decide bool) {
+	failures := w.failures
+	defer func() { w.failures = failures }()
+	now, err := w.observe(ctx)
+	if err != nil {
+		return now, false
+	}
+	v, err := w.decideWithScopeFence(ctx, &now)
+	return now, err == nil && (v.action != wait || now.etag != before.etag)
+}

@@ -1,0 +1,109 @@
+package guard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// waiting describes the wait that v asks for.
+func (w *write) waiting(v verdict, seen observation) Waiting {
+	return Waiting{Key: w.key, URL: w.res.URL, For: v.until.Sub(seen.date), Until: v.until, Why: w.whyWait(v, seen)}
+}
+
+// waitIsFutile reports whether the object has the only ETag that the write can get. That ETag
+// always counts as just replaced, however long the write waits.
+func (w *write) waitIsFutile(ctx context.Context, seen observation) bool {
+	if seen.uniqueETag {
+		return false
+	}
+	forms, err := w.sender.candidateETags(ctx, w, seen)
+	return err == nil && len(forms) == 1 && sameETag(forms[0], seen.etag)
+}
+
+// tooEarly is the error of a write that would have to wait.
+func (w *write) tooEarly(v verdict, seen observation) *Refusal {
+	r := w.refusal(ErrRepeatableETag, v.held, nil)
+	r.PossibleFrom = v.until
+	r.Detail = w.whyWait(v, seen) + ", and an older writer's request may still be on its way; possible from " + formatDate(v.until) + " on, by the store's clock"
+	r.Cures = []Cure{{Kind: CureWriteLater, Until: v.until}}
+	// A wait that counts from this process's first observation restarts in the next process.
+	never := seen.date.AddDate(1, 0, 0)
+	seen.cachedLedger, seen.firstSeenAt = nil, never
+	switch base := seen.ledger(w.spec.wants.adopts).base; {
+	case base.Equal(never):
+		r.Detail += ", but only for a write that waits"
+	case base.After(seen.date.Add(w.g.bounds.S)):
+		r.NewProcessFrom = ledger{base: base}.possible("", w.g.bounds)
+		r.Detail += ", for a write that waits, and from " + formatDate(r.NewProcessFrom) + " on for a new process"
+	}
+	return r
+}
+
+// blameDate names the store's Date if a write gave up because its limits, which are counted
+// from that Date, were refused.
+func (w *write) blameDate(err error) error {
+	if !errors.As(err, new(*gaveUp)) || !errors.Is(err, ErrExpired) && !errors.Is(err, ErrNotYetValid) {
+		return err
+	}
+	r := w.refusal(ErrStoreUnsafe, nil, err)
+	r.Detail = "its Date header disagrees with the clock that it checks time limits by; check the clocks of its servers and of any proxy"
+	return r
+}
+
+// checkDates warns if the answer to a write is dated before the observation that it relies on.
+func (w *write) checkDates(ctx context.Context, observed, answered time.Time) {
+	if t := w.bounds(); t != nil && !answered.IsZero() && observed.Sub(answered) > t.S {
+		w.g.log.WarnContext(ctx, "the store's Date jumped back during this write; time-limited replacement is unsafe until its clocks agree",
+			"url", w.res.URL, "observed", formatDate(observed), "answered", formatDate(answered))
+	}
+}
+
+// whyWait explains why the write must wait: either the key is known to have had the ETag, or
+// the ledger does not list all recent ETags.
+func (w *write) whyWait(v verdict, seen observation) string {
+	t := w.bounds()
+	if t == nil || v.ledger == nil || v.ledger.base.IsZero() || !v.until.Equal((ledger{base: v.ledger.base}).possible("", *t)) {
+		return "the object had the same bytes a few minutes ago"
+	}
+	unknown := func(since string) string {
+		return "s3fence doesn't know what this object contained in the last few minutes (" + since + ")"
+	}
+	r, err := ParseRecord(seen.record)
+	switch {
+	case seen.lostRecord != nil:
+		return unknown("it was deleted or set back without the guard")
+	case err != nil:
+		return unknown("it was written without the guard")
+	case isMultipart(seen.etag) && !strings.HasSuffix(strings.Trim(seen.etag, `"`), "-1"):
+		return unknown("it was uploaded in parts")
+	case seen.ledgerText == "":
+		return unknown("its metadata " + RecentKey + " is missing")
+	}
+	l, err := parseLedger(seen.ledgerText, r)
+	if err != nil {
+		return unknown("its metadata " + RecentKey + " is damaged")
+	}
+	if n := len(l.entries); n > 0 && ledgerRoom(seen.object.Metadata)-len(seen.ledgerText) < fullLedger {
+		return fmt.Sprintf("the object was written more than %d times in %s minutes", n, minutes(t.quarantine()))
+	}
+	return unknown("it was adopted, restored or written very often")
+}
+
+// fullLedger is the most bytes that a ledger leaves free after it has dropped entries.
+const fullLedger = 8
+
+// ledgerRoom is how long the ledger in an object's metadata could be.
+func ledgerRoom(m map[string]string) int {
+	others := len(metadataPrefix) + len(RecentKey)
+	for k, v := range m {
+		if k != RecentKey {
+			others += len(metadataPrefix) + len(k) + len(v)
+		}
+	}
+	return min(maxLedger, MaxMetadata-others)
+}
+
+func minutes(d time.Duration) string { return fmt.Sprintf("%g", d.Minutes()) }
