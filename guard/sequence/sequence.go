@@ -1,0 +1,78 @@
+// Package sequence counts the writes under one token in a file, for the processes of one
+// machine that share the token. s3fence run names such a file in S3FENCE_SEQUENCE.
+//
+// The file holds the last sequence as ten decimal digits and a line feed. It is changed in
+// place, under a lock on a second file whose name ends in ".lock".
+package sequence
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gofrs/flock"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// Create creates a private file with a count of 0. A file that exists keeps its count.
+func Create(name string) error {
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text(0))
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// InFile returns a function for [guard.SessionOptions.Next] that counts in the named file. It
+// is safe for concurrent use. A file that is missing or damaged is an error, since a count that
+// began again would repeat sequences. After [guard.MaxSequence] the error is [guard.ErrInvalid].
+func InFile(name string) func(context.Context) (int64, error) {
+	var mu sync.Mutex // the file's lock is polled, which is slow among goroutines
+	return func(ctx context.Context) (int64, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		return next(ctx, name)
+	}
+}
+
+func next(ctx context.Context, name string) (n int64, err error) {
+	lock := flock.New(name+".lock", flock.SetPermissions(0o600))
+	if _, err := lock.TryLockContext(ctx, 2*time.Millisecond); err != nil {
+		return 0, err
+	}
+	defer lock.Close()
+	f, err := os.OpenFile(name, os.O_RDWR, 0)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	b, err := io.ReadAll(io.LimitReader(f, 64))
+	if err != nil {
+		return 0, err
+	}
+	n, err = strconv.ParseInt(strings.TrimSuffix(string(b), "\n"), 10, 64)
+	switch {
+	case err != nil || n < 0 || string(text(n)) != string(b):
+		return 0, errors.New("the file is damaged")
+	case n >= guard.MaxSequence:
+		return 0, fmt.Errorf("%w: the token's last sequence is used up: start a new run", guard.ErrInvalid)
+	}
+	n++
+	_, err = f.WriteAt(text(n), 0)
+	return n, err
+}
+
+// text has a fixed width, so that it overwrites the previous one completely.
+func text(n int64) []byte { return fmt.Appendf(nil, "%010d\n", n) }
