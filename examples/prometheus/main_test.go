@@ -54,7 +54,8 @@ func TestOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := regexp.MustCompile(`\bs3fence_\w+`).FindAllString(string(doc), -1)
+	_, inGo, _ := strings.Cut(string(doc), "\n## In Go\n") // serve's metrics come before it
+	names := regexp.MustCompile(`\bs3fence_\w+`).FindAllString(inGo, -1)
 	if len(names) == 0 {
 		t.Error("the text names no metric")
 	}
