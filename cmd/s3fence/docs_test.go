@@ -156,7 +156,7 @@ func TestPackagesInREADME(t *testing.T) {
 	}
 	for _, p := range packages {
 		name := strings.TrimPrefix(p, "github.com/s3fence/s3fence/")
-		if !strings.Contains(readme, "`"+name+"`") {
+		if name != "e2e" && !strings.Contains(readme, "`"+name+"`") {
 			t.Errorf("the README's table of packages leaves out %s", name)
 		}
 	}

@@ -6,12 +6,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
-	"go.yaml.in/yaml/v3"
 )
 
 // newRoot returns the command tree that a run uses.
@@ -134,59 +132,6 @@ func TestCompletes(t *testing.T) {
 		a := &app{stdout: &out, stderr: io.Discard, getenv: func(string) string { return "" }}
 		if code := a.main(t.Context(), append([]string{"__complete"}, tt.line...)); code != 0 || !strings.Contains("\n"+out.String(), "\n"+tt.want) {
 			t.Errorf("%q: exit code %d, %s", tt.line, code, out.String())
-		}
-	}
-}
-
-// The release covers all systems, and each archive contains the pages that .ci/pages
-// generates.
-func TestReleaseConfiguration(t *testing.T) {
-	b, err := os.ReadFile("../../.goreleaser.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var c struct {
-		Version int
-		Before  struct{ Hooks []string }
-		Builds  []struct {
-			Main                              string
-			Env, Goos, Goarch, Flags, Ldflags []string
-		}
-		Archives []struct{ Files []any }
-		Checksum struct{ Algorithm string }
-		Sboms    []struct{ Artifacts string }
-	}
-	if err := yaml.Unmarshal(b, &c); err != nil {
-		t.Fatal(err)
-	}
-	if c.Version != 2 || len(c.Builds) != 1 || len(c.Archives) != 1 || len(c.Sboms) != 1 || c.Sboms[0].Artifacts != "archive" || c.Checksum.Algorithm != "sha256" {
-		t.Fatalf("%+v", c)
-	}
-	build := c.Builds[0]
-	if build.Main != "./cmd/s3fence" || !slices.Equal(build.Goos, []string{"linux", "darwin", "windows"}) || !slices.Equal(build.Goarch, []string{"amd64", "arm64"}) ||
-		!slices.Equal(build.Flags, []string{"-trimpath"}) || !slices.Equal(build.Env, []string{"CGO_ENABLED=0"}) ||
-		!slices.Equal(build.Ldflags, []string{"-s -w -X main.release=v{{ .Version }}"}) {
-		t.Errorf("%+v", build)
-	}
-	if last := c.Before.Hooks[len(c.Before.Hooks)-1]; last != ".ci/pages dist.pages/s3fence dist.pages" {
-		t.Fatalf("the pages are made by %q", last)
-	}
-	if _, err := exec.LookPath("bash"); err != nil {
-		t.Skip("there is no bash to run .ci/pages")
-	}
-	pages := t.TempDir()
-	if out, err := exec.Command("bash", "../../.ci/pages", exe, pages).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	for _, f := range c.Archives[0].Files {
-		name, fixed := f.(string)
-		at, least := filepath.Join("..", "..", name), 1
-		if !fixed {
-			src := f.(map[string]any)["src"].(string)
-			at, least = filepath.Join(pages, strings.TrimPrefix(src, "dist.pages/")), 4
-		}
-		if found, err := filepath.Glob(at); err != nil || len(found) < least {
-			t.Errorf("%v of the archive matches %d files: %v", f, len(found), err)
 		}
 	}
 }

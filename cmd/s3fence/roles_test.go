@@ -26,7 +26,7 @@ func TestRolesUseTheEndpoint(t *testing.T) {
 		keys  = "source_profile = keys\n[profile keys]\naws_access_key_id = A\naws_secret_access_key = B\n"
 		store = "http://store.invalid:9000"
 	)
-	token := filepath.Join(folderOf(t, map[string][]byte{"token": []byte("jwt")}), "token")
+	token := fileOf(t, "jwt")
 	for name, c := range map[string]struct {
 		config string
 		env    map[string]string
@@ -46,7 +46,7 @@ func TestRolesUseTheEndpoint(t *testing.T) {
 					os.Unsetenv(k)
 				}
 			}
-			file := filepath.Join(folderOf(t, map[string][]byte{"config": []byte(c.config)}), "config")
+			file := fileOf(t, c.config)
 			t.Setenv("AWS_CONFIG_FILE", file)
 			t.Setenv("AWS_SHARED_CREDENTIALS_FILE", file+".none")
 			t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
@@ -71,4 +71,13 @@ func TestRolesUseTheEndpoint(t *testing.T) {
 			}
 		})
 	}
+}
+
+func fileOf(t *testing.T, content string) string {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return name
 }

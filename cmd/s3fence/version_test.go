@@ -1,11 +1,8 @@
 package main
 
 import (
-	"os/exec"
-	"regexp"
 	"runtime"
 	"runtime/debug"
-	"strings"
 	"testing"
 )
 
@@ -23,21 +20,6 @@ func TestVersion(t *testing.T) {
 	} {
 		if got := newVersion(tt.info).text(); got != tt.want {
 			t.Errorf("got %q, want %q", got, tt.want)
-		}
-	}
-}
-
-// A release build has the version that the linker was given.
-func TestReleaseVersion(t *testing.T) {
-	t.Parallel()
-	for _, args := range [][]string{{"version"}, {"--version"}, {"version", "--json"}} {
-		b, err := exec.CommandContext(t.Context(), exe, args...).Output()
-		want := regexp.MustCompile(`^s3fence v1\.2\.3\n`)
-		if len(args) == 2 {
-			want = regexp.MustCompile(`^\{"op":"version","outcome":"done","version":"v1\.2\.3",.*"go":"go[^"]+","platform":"[a-z]+/[a-z0-9]+"\}\n$`)
-		}
-		if err != nil || !want.Match(b) {
-			t.Errorf("%s: %q, %v", strings.Join(args, " "), b, err)
 		}
 	}
 }

@@ -1,0 +1,141 @@
+package main
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/localstack"
+	"github.com/s3fence/s3fence/s3store/probe"
+)
+
+// Only S3's own hosts are recognised, because anyone can rent a host under amazonaws.com.
+func TestEndpointHost(t *testing.T) {
+	for endpoint, own := range map[string]bool{
+		"https://s3.amazonaws.com":                                                           true,
+		"https://bucket.s3.amazonaws.com":                                                    true,
+		"https://S3.EU-central-1.amazonaws.com:443":                                          true,
+		"https://my.bucket.s3.us-gov-west-1.amazonaws.com":                                   true,
+		"https://s3-eu-west-1.amazonaws.com":                                                 true,
+		"https://s3-external-1.amazonaws.com":                                                true,
+		"https://s3-fips.us-east-1.amazonaws.com":                                            true,
+		"https://s3-fips-us-gov-west-1.amazonaws.com":                                        true,
+		"https://s3.dualstack.ap-southeast-2.amazonaws.com":                                  true,
+		"https://s3-fips.dualstack.us-east-2.amazonaws.com":                                  true,
+		"https://s3-accelerate.amazonaws.com":                                                true,
+		"https://bucket.s3-accelerate.dualstack.amazonaws.com":                               true,
+		"https://reports-111122223333.s3-accesspoint.us-east-1.amazonaws.com":                true,
+		"https://reports-111122223333.s3-accesspoint-fips.dualstack.us-east-1.amazonaws.com": true,
+		"https://vpce-1a2b3c4d-5e6f.s3.us-east-1.vpce.amazonaws.com":                         true,
+		"https://bucket.vpce-1a2b3c4d-5e6f.s3.us-east-1.vpce.amazonaws.com":                  true,
+		"https://accesspoint.vpce-1a2b3c4d-5e6f-us-east-1a.s3.us-east-1.vpce.amazonaws.com":  true,
+		"https://s3.cn-north-1.amazonaws.com.cn":                                             true,
+		"https://bucket.s3.cn-northwest-1.amazonaws.com.cn":                                  true,
+
+		"http://ec2-54-1-2-3.compute-1.amazonaws.com:9000":                     false,
+		"http://ec2-54-1-2-3.eu-west-1.compute.amazonaws.com:9000":             false,
+		"http://my-minio-123.us-east-1.elb.amazonaws.com":                      false,
+		"http://s3-minio-123.us-east-1.elb.amazonaws.com":                      false,
+		"http://s3-us-east-1.us-east-1.elb.amazonaws.com":                      false,
+		"http://s3-123.elb.us-east-1.amazonaws.com":                            false,
+		"http://minio-123.cn-north-1.elb.amazonaws.com.cn":                     false,
+		"https://abc.execute-api.us-east-1.amazonaws.com":                      false,
+		"http://bucket.s3-website-us-east-1.amazonaws.com":                     false,
+		"https://s3express-use1-az4.us-east-1.amazonaws.com":                   false,
+		"https://b--use1-az4--x-s3.s3express-use1-az4.us-east-1.amazonaws.com": false,
+		"https://vpce-1a2b.vpce-svc-3c4d.us-east-1.vpce.amazonaws.com":         false,
+		"https://s3.us-east-1.amazonaws.com.example.org":                       false,
+		"https://s3.us-east-1xamazonaws.com":                                   false,
+		"https://mys3.us-east-1.amazonaws.com":                                 false,
+		"http://127.0.0.1:9000":                                                false,
+	} {
+		got, err := endpointHost(endpoint)
+		if err != nil || (got == awsEndpoint) != own {
+			t.Errorf("%s: %q, %v", endpoint, got, err)
+		}
+	}
+}
+
+// The table is at most 100 columns wide regardless of content, and --wide prints each
+// property in full on one line. Unexpected results have their details below.
+func TestDoctorTable(t *testing.T) {
+	long := strings.Repeat("several winners in 3 of 20 rounds, ", 9) + "the end"
+	checks := []probe.Check{
+		{Property: "create-race", Why: "why-1 " + long, Wanted: "wanted-1 " + long, Got: "got-1 " + long, Verdict: probe.Fail},
+		{Property: "replace-race", Why: "why-2", Wanted: "wanted-2", Got: "got-2 \u00fc " + long, Verdict: probe.Pass},
+		{Property: "multipart-if-match", Why: "why-3", Wanted: "wanted-3", Got: "got-3", Verdict: probe.Limit, Limit: "x"},
+		{Property: "empty", Verdict: probe.Info},
+		{Property: "odd", Got: "the store's \x1b[31mown\nwords", Verdict: probe.Info},
+	}
+	j := doctorJSON{URL: "s3://bucket", Verdict: "fail", Failed: []string{"create-race"}, Limits: strings.Fields(strings.Repeat("limit ", 30))}
+	out := j.summary(checks) + "\n" + table(checks, false)
+	for line := range strings.SplitSeq(out, "\n") {
+		if n := utf8.RuneCountInString(line); n > 100 || strings.TrimRight(line, " ") != line {
+			t.Errorf("%d columns: %q", n, line)
+		}
+	}
+	for _, want := range []string{
+		"s3://bucket: fail: create-race; limits: ", "\n5 properties: 1 fail, 1 limit, 1 pass, 2 info\n",
+		"\nFAIL     create-race         got-1 ", "\n         wanted: wanted-1 ", "\n         why:    why-1 ",
+		"\nlimit    multipart-if-match  got-3\n         wanted: wanted-3\n         why:    why-3\ninfo     empty",
+		"\ninfo     odd                 the store's \\x1b[31mown; words",
+	} {
+		if !strings.Contains(out, want) {
+			t.Errorf("it lacks %q:\n%s", want, out)
+		}
+	}
+	if strings.Contains(out, "wanted-2") || strings.Count(strings.Join(strings.Fields(out), " "), "the end") != 4 {
+		t.Errorf("too much, or something is lost:\n%s", out)
+	}
+	wide := strings.Split(table(checks, true), "\n")
+	if len(wide) != 6 || !strings.Contains(wide[5], `\x1b[31mown; words`) || !strings.Contains(wide[2], "why-2") || !strings.Contains(wide[2], "wanted-2") || !strings.HasSuffix(wide[1], long) {
+		t.Errorf("wide:\n%s", strings.Join(wide, "\n"))
+	}
+}
+
+// Doctor reports which verdict the new one replaces.
+func TestDoctorPrevious(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "store")
+	doctor := func(args ...string) string {
+		t.Helper()
+		var stdout, stderr strings.Builder
+		a := &app{stdout: &stdout, stderr: &stderr, getenv: func(string) string { return "" }}
+		if code := a.main(t.Context(), append([]string{"doctor", "--local", dir, "--quick", "--save", "s3://demo"}, args...)); code != 0 {
+			t.Fatalf("exit code %d: %s", code, &stderr)
+		}
+		return stdout.String()
+	}
+	const saved = "\nsaved as s3://demo/.s3fence/profile.json"
+	if out := doctor(); !strings.HasSuffix(out, saved+"\n") {
+		t.Errorf("the first: %s", out)
+	}
+	l, err := localstack.Open(dir, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	tok, err := l.Issue(t.Context(), guard.ProfileScope)
+	if err != nil {
+		t.Fatal(err)
+	}
+	failed := guard.Profile{
+		Endpoint: localEndpoint, Bucket: "demo", Failed: []string{"create-race"}, Probe: probe.Version, Quick: true,
+		Proven: time.Date(2026, 12, 2, 3, 4, 5, 0, time.UTC),
+	}
+	if _, err := guard.New(l.Store("demo"), nil).SaveProfile(t.Context(), tok, "", failed); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if out := doctor(); !strings.HasSuffix(out, saved+"; this verdict applies from now on, and the previous one is kept there: fail, proven 2026-12-02T03:04:05Z\n") {
+		t.Errorf("after one that failed: %s", out)
+	}
+	want := `"saved":"s3://demo/.s3fence/profile.json","previous":{"verdict":"fail","failed":["create-race"],"quick":true,"proven":"2026-12-02T03:04:05Z"},"ms":`
+	if out := doctor("--json"); !strings.Contains(out, want) {
+		t.Errorf("and once more: %s", out)
+	}
+}

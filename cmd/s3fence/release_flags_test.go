@@ -1,0 +1,75 @@
+package main
+
+import (
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+)
+
+// The commands, flags and variables of the last release still exist.
+func TestReleaseFlags(t *testing.T) {
+	t.Parallel()
+	serverstest.Require(t, "minio") // like a server, the release is built only on request
+	readDocs(t, ".ci/release")      // so that a cached result depends on it
+	release := exec.CommandContext(t.Context(), "../../.ci/release")
+	release.Stderr = t.Output()
+	dir, err := release.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	old := filepath.Join(strings.TrimSpace(string(dir)), "s3fence")
+	var (
+		subcommand = regexp.MustCompile(`(?m)^  (\S+) `)
+		flag       = regexp.MustCompile(`(?m)^ {2,6}(?:-(\w), )?--([\w-]+)( \S+)?  +(.*)$`)
+		variable   = regexp.MustCompile(`\b(?:S3FENCE|AWS)_\w+`)
+		byDefault  = regexp.MustCompile(`\(default (\d\S*|"\S+")\)$`)
+	)
+	flags := 0
+	var compare func(c *cobra.Command, path []string)
+	compare = func(c *cobra.Command, path []string) {
+		out, err := exec.CommandContext(t.Context(), old, append(path, "--help")...).Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		help, options, _ := strings.Cut(string(out), "\nFlags:\n")
+		c.InitDefaultHelpFlag()
+		c.InitDefaultVersionFlag()
+		for _, m := range flag.FindAllStringSubmatch(options, -1) {
+			flags++
+			f := c.Flag(m[2])
+			if f == nil || m[1] != "" && f.Shorthand != m[1] || (f.NoOptDefVal == "") != (m[3] != "") {
+				t.Errorf("%s lacks %s", c.CommandPath(), strings.TrimSpace(m[0]))
+				continue
+			}
+			if d := byDefault.FindStringSubmatch(m[4]); d != nil && strings.Trim(d[1], `"`) != f.DefValue && !strings.Contains(f.Usage, d[0]) {
+				t.Errorf("%s --%s: the default is %s, and was %s", c.CommandPath(), f.Name, f.DefValue, d[1])
+			}
+			for _, name := range variable.FindAllString(m[4], -1) {
+				if !strings.Contains(f.Usage, name) {
+					t.Errorf("%s --%s lacks the variable %s", c.CommandPath(), f.Name, name)
+				}
+			}
+		}
+		_, commands, _ := strings.Cut(help, "\nAvailable Commands:\n")
+		for _, m := range subcommand.FindAllStringSubmatch(commands, -1) {
+			if sub, _, err := c.Find(m[1:]); err != nil || sub == c {
+				t.Errorf("%s lacks the command %s", c.CommandPath(), m[1])
+			} else {
+				compare(sub, slices.Concat(path, m[1:]))
+			}
+		}
+	}
+	root := newRoot()
+	root.InitDefaultHelpCmd()
+	compare(root, nil)
+	if flags < 800 {
+		t.Errorf("only %d flags were found", flags)
+	}
+}

@@ -1,0 +1,82 @@
+//go:build unix
+
+package main
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awscredentials "github.com/aws/aws-sdk-go-v2/credentials"
+)
+
+// Over a day, the command never gets credentials that are about to expire, and the endpoint
+// accepts those that it still holds. A source that fails does not take valid ones away.
+func TestLenderRotates(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		issued, down := 0, false
+		l := &lender{source: aws.NewCredentialsCache(aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
+			if down {
+				return aws.Credentials{}, errors.New("down")
+			}
+			issued++
+			return aws.Credentials{AccessKeyID: strconv.Itoa(issued), SecretAccessKey: "s", CanExpire: true, Expires: time.Now().Add(time.Hour)}, nil
+		}))}
+		var held aws.Credentials
+		for minute := range 24 * 60 {
+			c, err := l.current(t.Context())
+			if err != nil || time.Until(c.Expires) < renewBefore-time.Minute {
+				t.Fatalf("minute %d: valid until %v, %v", minute, c.Expires, err)
+			}
+			if _, known := l.lookup(t.Context(), held.AccessKeyID); known != held.HasKeys() {
+				t.Fatalf("minute %d: key %q is known: %t", minute, held.AccessKeyID, known)
+			}
+			held = c
+			time.Sleep(time.Minute)
+		}
+		if issued < 24 || issued > 32 {
+			t.Errorf("%d credentials in a day", issued)
+		}
+		down = true
+		time.Sleep(time.Until(held.Expires) - time.Minute)
+		if c, err := l.current(t.Context()); err != nil || c.AccessKeyID != held.AccessKeyID {
+			t.Errorf("key %q, %v", c.AccessKeyID, err)
+		}
+	})
+}
+
+// Only the command gets the credentials.
+func TestLenderNeedsPassword(t *testing.T) {
+	l := &lender{password: "word", source: awscredentials.NewStaticCredentialsProvider("key", "secret", "")}
+	for password, want := range map[string]int{"": http.StatusForbidden, "other": http.StatusForbidden, "word": http.StatusOK} {
+		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, credentialsPath, nil)
+		r.Header.Set("Authorization", password)
+		l.before(nil).ServeHTTP(w, r)
+		if w.Code != want || strings.Contains(w.Body.String(), "secret") != (want == http.StatusOK) {
+			t.Errorf("%q: %d %s", password, w.Code, w.Body)
+		}
+	}
+	if _, known := l.lookup(t.Context(), "other"); known {
+		t.Error("an unknown key is accepted")
+	}
+}
+
+// A profile keeps its other settings, and stays the source of other profiles.
+func TestWithoutCredentials(t *testing.T) {
+	const before = "[profile a]\nregion = eu-west-1\nSSO_SESSION=x\ns3 =\n  use_accelerate_endpoint = false\n[profile b]\nrole_arn = r\nsource_profile = a"
+	const after = "[profile a]\nregion = eu-west-1\ns3 =\n  use_accelerate_endpoint = false\n[profile b]\nrole_arn = r\nsource_profile = a-s3fence\n" +
+		"\n[profile a-s3fence]\nregion = eu-west-1\nSSO_SESSION=x\ns3 =\n  use_accelerate_endpoint = false\n"
+	if got := withoutCredentials(before, "a", "profile "); got != after {
+		t.Errorf("got\n%s", got)
+	}
+	if got := withoutCredentials(before, "default", "profile "); got != before {
+		t.Errorf("got\n%s", got)
+	}
+}

@@ -1,0 +1,93 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+)
+
+// clientVariable turns the test binary into an S3 client that is unaware of s3fence and
+// reads all settings from its environment.
+const clientVariable = "S3FENCE_TEST_CLIENT"
+
+// client runs PUT URL TEXT, GET URL, RM URL, UNTAG URL, LS URL, SLEEP or FETCH HTTP-URL, and
+// prints the result.
+func client(args []string) int {
+	ctx := context.Background()
+	if len(args) == 2 && args[0] == "fetch" {
+		return printPage(ctx, args[1])
+	}
+	cfg, err := config.LoadDefaultConfig(ctx, config.WithRetryMaxAttempts(1))
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	c := s3.NewFromConfig(cfg, func(o *s3.Options) { o.DisableLogOutputChecksumValidationSkipped = true })
+	for len(args) > 0 {
+		op := args[0]
+		if op == "sleep" {
+			d, _ := time.ParseDuration(args[1])
+			time.Sleep(d)
+			args = args[2:]
+			continue
+		}
+		bucket, key, err := parseURL(args[1])
+		if err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			return 2
+		}
+		switch op {
+		case "put":
+			_, err = c.PutObject(ctx, &s3.PutObjectInput{Bucket: &bucket, Key: &key, Body: strings.NewReader(args[2])})
+			args = args[1:]
+		case "get":
+			var out *s3.GetObjectOutput
+			if out, err = c.GetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: &key}); err == nil {
+				_, err = io.Copy(os.Stdout, out.Body)
+				fmt.Println()
+			}
+		case "rm":
+			_, err = c.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &bucket, Key: &key})
+		case "untag":
+			_, err = c.DeleteObjectTagging(ctx, &s3.DeleteObjectTaggingInput{Bucket: &bucket, Key: &key})
+		case "ls":
+			var out *s3.ListObjectsV2Output
+			if out, err = c.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &bucket, Prefix: aws.String(key)}); err == nil {
+				for _, o := range out.Contents {
+					fmt.Println(*o.Key, *o.Size)
+				}
+			}
+		}
+		if err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			return 1
+		}
+		args = args[2:]
+	}
+	return 0
+}
+
+func printPage(ctx context.Context, url string) int {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return 2
+	}
+	resp, err := http.DefaultClient.Do(r)
+	if err == nil {
+		defer resp.Body.Close()
+		_, err = io.Copy(os.Stdout, resp.Body)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	return 0
+}

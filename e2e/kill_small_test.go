@@ -1,0 +1,174 @@
+package e2e
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/localstack/faultproxy"
+	"github.com/s3fence/s3fence/localstack/servers"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/s3store"
+)
+
+// killAtOneOf runs s3fence and kills it while one of the requests, or its response, is in
+// flight. That request arrives when arrive is called.
+func killAtOneOf(t *testing.T, s *servers.Server, rng *rand.Rand, requests []faultproxy.Rule, args []string) (arrive func()) {
+	t.Helper()
+	p, err := faultproxy.New(s.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { p.Close() })
+	at := requests[rng.IntN(len(requests))]
+	at.Fault.Kind = []faultproxy.Kind{faultproxy.Hold, faultproxy.HoldAnswer}[rng.IntN(2)]
+	return killAt(t, s, p, p.Hold(at), rng, args)
+}
+
+// succeeds runs s3fence and returns its standard output.
+func succeeds(t *testing.T, s *servers.Server, args ...string) string {
+	t.Helper()
+	cmd := program(t, s, args...)
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%q: %v: %s", args, err, &stderr)
+	}
+	return string(out)
+}
+
+// A fencedBody is an object: its fencing number, 0 for none, and its bytes.
+type fencedBody struct {
+	number int64
+	body   string
+}
+
+// kill -9 in the middle of a small put, and of the adoption of a small or a large object.
+// Number and bytes are both old or both new at any time, and the same command completes the
+// write. A request that arrives after a newer owner has written changes nothing, even if
+// that owner wrote the old bytes again.
+func TestKillOneObject(t *testing.T) {
+	t.Parallel()
+	m := serverstest.SharedMinIO(t)
+	const bucket = "kill-one"
+	makeBuckets(t, m, bucket)
+	store := s3store.New(serverstest.S3Client(m), bucket, nil)
+	g := guard.New(store, nil)
+	rng := rand.New(rand.NewPCG(*killSeed, 3))
+	file := filepath.Join(folderOf(t, map[string][]byte{"file": []byte("new")}), "file")
+	write := func(key string, o fencedBody) {
+		t.Helper()
+		var err error
+		if body := guard.Bytes([]byte(o.body)); o.number == 0 {
+			_, err = store.Put(t.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: body})
+		} else {
+			_, err = g.Put(t.Context(), nthToken(t, o.number), key, body, &guard.PutOptions{SSE: "aws:kms", Adopt: true})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	is := func(key string, allowed ...fencedBody) fencedBody {
+		t.Helper()
+		info, r, err := g.Get(t.Context(), key, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Close()
+		b, err := io.ReadAll(r)
+		got := fencedBody{body: string(b)}
+		if info.Record != nil {
+			got.number = info.Record.Number
+		}
+		if err != nil || !slices.Contains(allowed, got) {
+			t.Errorf("%s holds number %d with %d bytes %.10q, %v", key, got.number, len(b), b, err)
+		}
+		return got
+	}
+
+	landed := map[string]int{}
+	for round := range 2 * *killRounds {
+		key := fmt.Sprint("k", round)
+		args := []string{"put", "--sse", "aws:kms", file}
+		before, after := fencedBody{47, "old"}, fencedBody{48, "new"}
+		requests := []faultproxy.Rule{{Method: "HEAD", Key: key}, {Method: "PUT"}, {Method: "PUT"}}
+		if round%2 == 1 {
+			body := strings.Repeat("x", []int{10, 7 << 20}[rng.IntN(2)])
+			args, before, after = []string{"adopt"}, fencedBody{0, body}, fencedBody{48, body}
+			complete := faultproxy.Rule{Method: "POST", Query: "uploadId"}
+			requests = append(requests, faultproxy.Rule{Method: "POST", Query: "uploads"}, complete, complete)
+		}
+		args = append(args, "s3://"+bucket+"/"+key, "--token", nthToken(t, 48).String(), "--write-id", fmt.Sprintf("%032x", round+1))
+		write(key, before)
+		arrive := killAtOneOf(t, m, rng, requests, args)
+		if is(key, before, after) == after {
+			landed[args[0]]++
+		}
+		if rng.IntN(3) == 0 {
+			arrive()
+			is(key, before, after)
+		}
+		if rng.IntN(3) > 0 {
+			succeeds(t, m, args...)
+			is(key, after)
+		}
+		newest := fencedBody{49, before.body}
+		write(key, newest)
+		arrive()
+		is(key, newest)
+	}
+	t.Logf("seed %d: %d puts and as many adoptions killed; applied by then: %v", *killSeed, *killRounds, landed)
+	succeeds(t, m, "audit", "--abort-uploads", "--older-than", "0", "s3://"+bucket+"/k")
+	nothingLeft(t, m, bucket)
+}
+
+// kill -9 while a token is taken. A number may go unused, but none is issued twice and the
+// counter never goes back, even if the dead process's request arrives after later ones.
+func TestKillIssue(t *testing.T) {
+	t.Parallel()
+	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
+	makeBuckets(t, m, "kill-issue")
+	for name, tt := range map[string]struct {
+		server   *servers.Server
+		flags    []string
+		requests []faultproxy.Rule
+	}{
+		"dynamodb": {d, []string{"--issuer", "dynamodb://kill-issue"}, []faultproxy.Rule{{Nth: 1}, {Op: "UpdateItem"}, {Op: "UpdateItem"}}},
+		"s3":       {m, []string{"--issuer", "s3://kill-issue"}, []faultproxy.Rule{{Nth: 1}, {Method: "PUT"}, {Method: "PUT"}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			rng := rand.New(rand.NewPCG(*killSeed, 4))
+			succeeds(t, tt.server, append([]string{"init", "--quick", "--scope", "s"}, tt.flags...)...)
+			args := append([]string{"token", "issue", "--scope", "s"}, tt.flags...)
+			var last, issued int64
+			issue := func() {
+				t.Helper()
+				tok, err := guard.ParseToken(strings.TrimSpace(succeeds(t, tt.server, args...)))
+				if err != nil || tok.Number() <= last {
+					t.Fatalf("number %d after %d, %v", tok.Number(), last, err)
+				}
+				last = tok.Number()
+				issued++
+			}
+			for range *killRounds {
+				arrive := killAtOneOf(t, tt.server, rng, tt.requests, args)
+				for range rng.IntN(3) {
+					issue()
+				}
+				arrive()
+				issue()
+			}
+			t.Logf("seed %d: %d killed; %d numbers issued, %d unused", *killSeed, *killRounds, issued, last-issued)
+			if last == issued {
+				t.Error("no process was killed after it took a number")
+			}
+		})
+	}
+}

@@ -1,0 +1,356 @@
+//go:build unix
+
+package e2e
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/s3fence/s3fence/localstack/servers"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+)
+
+// recipe returns the first code block of a language under a heading of the recipes.
+func recipe(t *testing.T, heading, language string) string {
+	t.Helper()
+	_, section, _ := strings.Cut("\n"+readDocs(t, "docs/recipes/README.md"), "\n"+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	return submatch(t, "(?s)```"+language+"\n(.*?)```", section)
+}
+
+func submatch(t *testing.T, pattern, text string) string {
+	t.Helper()
+	m := regexp.MustCompile(pattern).FindStringSubmatch(text)
+	if m == nil {
+		t.Fatalf("no %s in %q", pattern, text)
+	}
+	return m[1]
+}
+
+// A story is a bucket, and the machines that run a recipe on it.
+type story struct {
+	t     *testing.T
+	env   []string
+	input string // the file that the job reports on
+}
+
+// newStory runs the commands that prepare the scope.
+func newStory(t *testing.T, prepare string) *story {
+	t.Helper()
+	s := &story{t: t, input: filepath.Join(t.TempDir(), "input")}
+	s.env = append(embedded(t), "INPUT="+s.input, "CLIENT="+testClient(t), "AWS_EC2_METADATA_DISABLED=true", "AWS_CONFIG_FILE="+os.DevNull)
+	s.write(s.input, "monday")
+	s.machine(false).start("sh", "-ec", prepare).end(0)
+	return s
+}
+
+func (s *story) write(name, text string) {
+	s.t.Helper()
+	// A child that another test forks meanwhile would keep a script open, and so not executable.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	if err := os.WriteFile(name, []byte(text), 0o700); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// storyJob stands in for python nightly.py. It outlives TERM, as a job in a long call does.
+const storyJob = `#!/bin/sh
+trap '' TERM
+day=$(cat "$INPUT")
+[ ! -p pause ] || { echo begun; read go <pause; }
+out=s3://bucket/reports
+while :; do
+	` + clientVariable + `=1 "$CLIENT" rm $out/_SUCCESS put $out/part-$day $day put $out/result $day put $out/_SUCCESS ""
+	code=$?
+	[ $code -gt 128 ] || exit $code
+done
+`
+
+// A machine has a folder, with s3fence and the job in it.
+type machine struct {
+	*story
+	dir string
+}
+
+// machine returns a new machine. On one that will freeze, the job pauses before it writes, and
+// leases are short.
+func (s *story) machine(freezes bool) machine {
+	s.t.Helper()
+	m := machine{s, s.t.TempDir()}
+	ttl := ""
+	if freezes {
+		ttl = "--ttl 3s"
+		if err := syscall.Mkfifo(filepath.Join(m.dir, "pause"), 0o600); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	s.write(filepath.Join(m.dir, "s3fence"), fmt.Sprintf("#!/bin/sh\necho $$ >pid\ncommand=$1\nshift\nexec '%s' $command %s \"$@\"\n", exe(), ttl))
+	s.write(filepath.Join(m.dir, "python"), storyJob)
+	s.write(filepath.Join(m.dir, "job.py"), "import os\nos.execv('/bin/sh', ['sh', 'python'])\n")
+	return m
+}
+
+func (m machine) start(args ...string) *running { return m.startWith(nil, args...) }
+
+func (m machine) startWith(env []string, args ...string) *running {
+	t := m.t
+	t.Helper()
+	r := &running{t: t, Cmd: exec.CommandContext(t.Context(), "env", args...), log: filepath.Join(t.TempDir(), "log")}
+	r.Dir, r.Env = m.dir, environment(t, slices.Concat(m.env, env, []string{"PATH=" + m.dir + ":" + os.Getenv("PATH")})...)
+	log, err := os.Create(r.log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	r.Stderr, r.SysProcAttr = log, &syscall.SysProcAttr{Setpgid: true}
+	r.Cancel = func() error { return syscall.Kill(-r.Process.Pid, syscall.SIGKILL) }
+	out, err := r.StdoutPipe()
+	if err == nil {
+		err = r.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.out = bufio.NewReader(out)
+	return r
+}
+
+// signal sends a signal to the machine's s3fence.
+func (m machine) signal(signal syscall.Signal) {
+	m.t.Helper()
+	b, _ := os.ReadFile(filepath.Join(m.dir, "pid"))
+	pid, err := strconv.Atoi(strings.TrimSpace(string(b)))
+	if err == nil {
+		err = syscall.Kill(pid, signal)
+	}
+	if err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// resume lets the paused job write.
+func (m machine) resume() {
+	m.t.Helper()
+	if err := os.WriteFile(filepath.Join(m.dir, "pause"), []byte("go\n"), 0o600); err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// wantTuesday checks that the bucket has the newer owner's report, and nothing else.
+func (s *story) wantTuesday() {
+	s.t.Helper()
+	listing := s3fenceSays(s.t, s.env, "ls", "--all", "s3://bucket/reports/")
+	names := strings.Join(regexp.MustCompile(`_SUCCESS|part-\w+|result`).FindAllString(listing, -1), " ")
+	if result := s3fenceSays(s.t, s.env, "cat", "s3://bucket/reports/result"); result != "tuesday" || names != "_SUCCESS part-tuesday result" {
+		s.t.Errorf("the result is %q, in\n%s", result, listing)
+	}
+}
+
+// The recipes that start the job with run.
+func TestRecipesWithRun(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		command func(t *testing.T) []string
+		deposed int // its exit code
+	}{
+		"cron": {func(t *testing.T) []string {
+			return []string{"sh", "-c", submatch(t, `^(?:\S+ +){5}(.*)`, recipe(t, "## cron", "cron"))}
+		}, 17},
+		"airflow": {func(t *testing.T) []string {
+			return []string{"bash", "-c", submatch(t, `bash_command="(.*)"`, recipe(t, "## Airflow", "python"))}
+		}, 17},
+		"ecs": {func(t *testing.T) (args []string) {
+			file := recipe(t, "## AWS Batch and ECS", "dockerfile")
+			if err := json.Unmarshal([]byte(submatch(t, `ENTRYPOINT (.*)\]`, file)+","+submatch(t, `CMD \[(.*)`, file)), &args); err != nil {
+				t.Fatal(err)
+			}
+			return args
+		}, 17},
+		"lambda": {func(t *testing.T) []string {
+			return []string{needProgram(t, "python3"), "-c", strings.ReplaceAll(recipe(t, "## AWS Lambda", "python"), "/opt/bin/", "./") + "handler({}, None)"}
+		}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			command := tt.command(t)
+			s := newStory(t, recipe(t, "# Recipes", "sh"))
+			zombie, other := s.machine(true), s.machine(false)
+			first := zombie.start(command...)
+			first.line("begun")
+			zombie.signal(syscall.SIGSTOP)
+			s.write(s.input, "tuesday")
+			other.start(command...).end(0)
+			zombie.resume()
+			zombie.signal(syscall.SIGCONT)
+			if first.end(tt.deposed); !strings.Contains(first.stderr(), "PreconditionFailed") {
+				t.Errorf("the zombie's write was not refused:\n%s", first.stderr())
+			}
+			s.wantTuesday()
+			other.start(command...).end(0) // the platform retries what has failed
+			s.wantTuesday()
+		})
+	}
+}
+
+func needProgram(t *testing.T, name string) string {
+	t.Helper()
+	path, err := exec.LookPath(name)
+	if err != nil {
+		serverstest.LeaveOut(t, name)
+	}
+	return path
+}
+
+// A podSpec is what the story needs of the recipe's pod.
+type podSpec struct {
+	RestartPolicy   string `yaml:"restartPolicy"`
+	SecurityContext struct {
+		RunAsUser string `yaml:"runAsUser"`
+	} `yaml:"securityContext"`
+	Sidecars []struct {
+		RestartPolicy string `yaml:"restartPolicy"`
+		Args          []string
+	} `yaml:"initContainers"`
+	Containers []struct {
+		Command []string
+		Env     []struct{ Name, Value string }
+	}
+}
+
+// A pod is a machine with a sidecar. Its volume is the machine's folder, and its address is a
+// port of its own.
+type pod struct {
+	machine
+	spec    podSpec
+	address string
+	sidecar *running
+}
+
+func (p *pod) local(texts ...string) (all []string) {
+	for _, text := range texts {
+		all = append(all, strings.NewReplacer("/shared", p.dir, "127.0.0.1:9443", p.address).Replace(text))
+	}
+	return all
+}
+
+func (p *pod) startSidecar() {
+	p.t.Helper()
+	p.sidecar = p.start(slices.Concat([]string{"s3fence"}, p.local(p.spec.Sidecars[0].Args...), []string{"--listen", p.address})...)
+	p.address = submatch(p.t, `^http://(\S+)`, p.sidecar.line("serving"))
+}
+
+func (p *pod) startJob(injected []string) *running {
+	p.t.Helper()
+	job := p.spec.Containers[0]
+	for _, v := range job.Env {
+		injected = append(injected, p.local(v.Name+"="+v.Value)...)
+	}
+	return p.startWith(append(injected, "no_proxy=127.0.0.1"), p.local(job.Command...)...)
+}
+
+// A pod freezes, and the Job starts another one. The kubelet of the first restarts its sidecar.
+func TestRecipeKubernetes(t *testing.T) {
+	t.Parallel()
+	needProgram(t, "curl")
+	var cronJob struct {
+		Spec struct {
+			JobTemplate struct {
+				Spec struct{ Template struct{ Spec podSpec } }
+			} `yaml:"jobTemplate"`
+		}
+	}
+	if err := yaml.Unmarshal([]byte(recipe(t, "## Kubernetes", "yaml")), &cronJob); err != nil {
+		t.Fatal(err)
+	}
+	spec := cronJob.Spec.JobTemplate.Spec.Template.Spec
+	if user := submatch(t, `\nUSER (\d+)`, readDocs(t, "Dockerfile")); spec.SecurityContext.RunAsUser != user || spec.RestartPolicy != "Never" || spec.Sidecars[0].RestartPolicy != "Always" {
+		t.Fatalf("the story assumes the image's user %s, and that only the sidecar is restarted: %+v", user, spec)
+	}
+	s := newStory(t, recipe(t, "# Recipes", "sh"))
+	sts := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		t.Error("the job asked for keys that the sidecar doesn't know")
+		w.WriteHeader(http.StatusForbidden)
+	}))
+	defer sts.Close()
+	eks := []string{"AWS_ROLE_ARN=arn:aws:iam::123456789012:role/nightly", "AWS_WEB_IDENTITY_TOKEN_FILE=" + s.input, "AWS_ENDPOINT_URL_STS=" + sts.URL, "AWS_ENDPOINT_URL=" + sts.URL}
+	newPod := func(freezes bool) *pod {
+		p := &pod{machine: s.machine(freezes), spec: spec, address: "127.0.0.1:0"}
+		p.startSidecar()
+		return p
+	}
+	completes := func() {
+		p := newPod(false)
+		p.startJob(eks).end(0)
+		p.signal(syscall.SIGTERM)
+		p.sidecar.end(0)
+	}
+
+	frozen := newPod(true)
+	job := frozen.startJob(eks)
+	job.line("begun")
+	frozen.signal(syscall.SIGSTOP)
+	s.write(s.input, "tuesday")
+	completes()
+	frozen.signal(syscall.SIGCONT)
+	frozen.sidecar.end(17)
+	frozen.startSidecar()
+	frozen.resume()
+	if job.end(1); !strings.Contains(job.stderr(), "PreconditionFailed") {
+		t.Errorf("the old job's write was not refused:\n%s", job.stderr())
+	}
+	frozen.signal(syscall.SIGTERM)
+	frozen.sidecar.end(17)
+	s.wantTuesday()
+	completes() // the Job replaces the failed pod
+	s.wantTuesday()
+}
+
+// An apply freezes in a provisioner, and saves its state after a later apply.
+func TestRecipeTerraform(t *testing.T) {
+	t.Parallel()
+	serverstest.Require(t, "minio") // the clients come with the servers
+	tofu, err := servers.Client("tofu")
+	if err != nil {
+		serverstest.LeaveOut(t, "tofu")
+	}
+	prepare, apply, _ := strings.Cut(recipe(t, "## Terraform", "sh"), "\n")
+	s := newStory(t, prepare)
+	begins := func(m machine, day string) *running {
+		s.write(filepath.Join(m.dir, "tofu"), fmt.Sprintf("#!/bin/sh\nexec '%s' \"$@\" -no-color -input=false\n", tofu))
+		s.write(filepath.Join(m.dir, "main.tf"), recipe(t, "## Terraform", "hcl")+fmt.Sprintf(`
+resource "terraform_data" %q {
+  provisioner "local-exec" { command = "[ ! -p pause ] || { touch begun; read go <pause; }" }
+}`, day))
+		return m.startWith([]string{"CHECKPOINT_DISABLE=1", "HOME=" + m.dir}, "sh", "-c", apply)
+	}
+	zombie := s.machine(true)
+	first := begins(zombie, "monday")
+	serverstest.Until(t, "the first apply is under way", func() bool {
+		_, err := os.Stat(filepath.Join(zombie.dir, "begun"))
+		return err == nil
+	})
+	zombie.signal(syscall.SIGSTOP)
+	begins(s.machine(false), "tuesday").end(0)
+	zombie.signal(syscall.SIGCONT)
+	if first.end(17); !strings.Contains(first.stderr(), "PreconditionFailed") {
+		t.Errorf("the first apply's state was not refused:\n%s", first.stderr())
+	}
+	if state := s3fenceSays(t, s.env, "cat", "s3://bucket/state/terraform.tfstate"); !strings.Contains(state, "tuesday") || strings.Contains(state, "monday") {
+		t.Errorf("%s", state)
+	}
+}

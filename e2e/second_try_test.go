@@ -1,0 +1,135 @@
+package e2e
+
+import (
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/localstack/faultproxy"
+	"github.com/s3fence/s3fence/localstack/servers"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+)
+
+// answering returns MinIO behind a proxy that answers some requests with a status.
+func answering(t *testing.T, bucket string, status int, at faultproxy.Rule) *servers.Server {
+	t.Helper()
+	m := serverstest.SharedMinIO(t)
+	makeBuckets(t, m, bucket)
+	p, err := faultproxy.New(m.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	at.Fault = faultproxy.Fault{Kind: faultproxy.Status, Status: status}
+	met := p.Add(at)
+	t.Cleanup(func() {
+		if p.Close(); met.Fired() == 0 {
+			t.Error("no request met the fault")
+		}
+	})
+	return serverstest.At(m, p.URL())
+}
+
+// One 503 for the profile of the issuer's bucket does not end the command.
+func TestIssuerProfileIsRetried(t *testing.T) {
+	t.Parallel()
+	s := answering(t, "slow-profile", http.StatusServiceUnavailable, faultproxy.Rule{Key: ".s3fence/profile.json"})
+	saveProfile(t, "slow-profile", 1, guard.Profile{Pass: true, AlsoEndpoints: []string{strings.TrimPrefix(s.URL, "http://")}})
+	succeeds(t, serverstest.SharedMinIO(t), "init", "--quick", "--issuer", "s3://slow-profile", "--scope", "s")
+	succeeds(t, s, "token", "issue", "--no-profile=false", "--issuer", "s3://slow-profile", "--scope", "s")
+}
+
+func TestStreamHintsAtStage(t *testing.T) {
+	t.Parallel()
+	s := answering(t, "stage", http.StatusConflict, faultproxy.Rule{Method: http.MethodPost, Query: "uploadId", Times: 2})
+	body := strings.Repeat("x", 9<<20)
+	cmd := program(t, s, "put", "--token", tokenOf48, "-", "s3://stage/k")
+	cmd.Stdin = strings.NewReader(body)
+	said, _ := cmd.CombinedOutput()
+	if exit, out, _ := runHint(t, "stage", string(said), body, cmd.Env...); exit != 0 || !strings.Contains(out, "9437184 bytes") {
+		t.Errorf("exit code %d: %s", exit, out)
+	}
+}
+
+// A permanent error ends the command immediately, and the message names the flag that
+// helps.
+func TestFinalErrors(t *testing.T) {
+	t.Parallel()
+	var connections atomic.Int32
+	srv := httptest.NewUnstartedServer(nil)
+	srv.Config.ErrorLog = log.New(io.Discard, "", 0)
+	srv.Config.ConnState = func(_ net.Conn, s http.ConnState) {
+		if s == http.StateNew {
+			connections.Add(1)
+		}
+	}
+	srv.StartTLS()
+	defer srv.Close()
+	s := &servers.Server{URL: srv.URL, AccessKey: "a", SecretKey: "s", Region: "eu-west-1"}
+	for flag, args := range map[string][]string{
+		"--ca-bundle":          {"token", "issue", "--scope", "s"},
+		"--addressing virtual": {"stat", "s3://arn:aws:s3:eu-west-1:123456789012:accesspoint/name/k"},
+	} {
+		if said, err := program(t, s, args...).CombinedOutput(); err == nil || !strings.Contains(string(said), flag) || strings.Contains(string(said), "denied") {
+			t.Errorf("%q: %v: %s", args, err, said)
+		}
+	}
+	if n := connections.Load(); n != 1 {
+		t.Errorf("%d connections", n)
+	}
+}
+
+// An older owner writes while a newer one uploads. AWS never completes that upload, but the
+// newer owner still wins.
+func TestUploadOvertakenAsOnAWS(t *testing.T) {
+	t.Parallel()
+	m := serverstest.SharedMinIO(t)
+	makeBuckets(t, m, "as-aws")
+	p, err := faultproxy.New(m.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	p.ConflictAsAWS()
+	held := p.Hold(faultproxy.Rule{Query: "partNumber=1", Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
+	s, dir := serverstest.At(m, p.URL()), folderOf(t, map[string][]byte{"large": make([]byte, 17<<20), "small": {1}})
+	newer := program(t, s, "put", "--token", tokenOf48, filepath.Join(dir, "large"), "s3://as-aws/k")
+	var said strings.Builder
+	newer.Stdout, newer.Stderr = &said, &said
+	if err := newer.Start(); err != nil {
+		t.Fatal(err)
+	}
+	<-held.Reached()
+	succeeds(t, s, "put", "--token", nthToken(t, 47).String(), filepath.Join(dir, "small"), "s3://as-aws/k")
+	held.Release()
+	if err := newer.Wait(); err != nil || !strings.Contains(said.String(), "the parts are sent again") || !strings.Contains(said.String(), "previously token 47") {
+		t.Errorf("%v: %s", err, &said)
+	}
+	nothingLeft(t, m, "as-aws")
+}
+
+// prove on a store without a profile says so once; --timeout ends a write that waits.
+func TestUnprovenThenWaiting(t *testing.T) {
+	t.Parallel()
+	m := serverstest.SharedMinIO(t)
+	makeBuckets(t, m, "waiting")
+	ends := func(exit int, says string, args ...string) {
+		t.Helper()
+		cmd := program(t, m, append(args, "--no-profile=false")...)
+		if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != exit || strings.Count(string(out), says) != 1 {
+			t.Errorf("%q: exit code %d: %s", args, cmd.ProcessState.ExitCode(), out)
+		}
+	}
+	ends(15, "s3fence init", "prove", "--all", "s3://waiting")
+	saveProfile(t, "waiting", 1, guard.Profile{Pass: true, TimeLimited: true})
+	file := filepath.Join(folderOf(t, map[string][]byte{"f": {1}}), "f")
+	ends(0, "created", "put", "--token", nthToken(t, 1).String(), file, "s3://waiting/k")
+	ends(0, "replaced", "put", "--token", nthToken(t, 2).String(), file, "s3://waiting/k")
+	ends(130, "nothing was written", "put", "--timeout", "2s", "--token", nthToken(t, 3).String(), file, "s3://waiting/k")
+}

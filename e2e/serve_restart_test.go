@@ -1,0 +1,277 @@
+//go:build unix
+
+package e2e
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+)
+
+// A sidecar is a serve with a credentials file of its own, which a supervisor restarts.
+type sidecar struct {
+	*running
+	env, args        []string
+	url, credentials string
+}
+
+func newSidecar(t *testing.T, env []string, args ...string) *sidecar {
+	t.Helper()
+	s := &sidecar{env: env, credentials: filepath.Join(t.TempDir(), "credentials")}
+	s.args = slices.Concat([]string{"--fence-max-age", "0", "--credentials-file", s.credentials}, args)
+	s.running, s.url = serving(t, s.env, s.args...)
+	return s
+}
+
+// stop sends a signal and checks the exit code.
+func (s *sidecar) stop(signal syscall.Signal, want int) {
+	s.t.Helper()
+	if err := s.Process.Signal(signal); err != nil {
+		s.t.Fatal(err)
+	}
+	s.end(want)
+}
+
+func (s *sidecar) restart() {
+	s.t.Helper()
+	s.running, s.url = serving(s.t, s.env, s.args...)
+}
+
+// does runs a client, which must succeed and print want.
+func (s *sidecar) does(want string, args ...string) {
+	s.t.Helper()
+	if out, err := throughServe(s.t, s.url, s.credentials, args...); err != nil || out != want {
+		s.t.Fatalf("%q: %q, %v, want %q\n%s", args, out, err, want, s.logged())
+	}
+}
+
+// refuses runs a client, which must fail with a message that contains why.
+func (s *sidecar) refuses(why string, args ...string) {
+	s.t.Helper()
+	if out, err := throughServe(s.t, s.url, s.credentials, args...); err == nil || !strings.Contains(out, why) {
+		s.t.Fatalf("%q: %q, %v, want %q\n%s", args, out, err, why, s.logged())
+	}
+}
+
+// s3fenceSays runs s3fence and returns its output.
+func s3fenceSays(t *testing.T, env []string, args ...string) string {
+	t.Helper()
+	out := begin(t, nil, env, args...).end(0)
+	if t.Failed() {
+		t.FailNow()
+	}
+	return strings.TrimSpace(out)
+}
+
+func embedded(t *testing.T) []string {
+	t.Helper()
+	return []string{"S3FENCE_LOCAL=" + filepath.Join(t.TempDir(), "store")}
+}
+
+// onEachIssuer runs a test with the environment of each issuer, and a bucket that is ready to
+// be written.
+func onEachIssuer(t *testing.T, name string, test func(t *testing.T, env []string, bucket string)) {
+	t.Helper()
+	for _, kind := range []string{"embedded", "dynamodb", "s3"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			bucket := name + "-" + kind
+			if kind == "embedded" {
+				test(t, embedded(t), "s3://"+bucket)
+				return
+			}
+			m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
+			makeBuckets(t, m, bucket)
+			env := []string{"S3FENCE_NO_PROFILE=1", "S3FENCE_ISSUER=" + kind + "://" + bucket, "AWS_EC2_METADATA_DISABLED=true"}
+			for k, v := range serverEnv(m, d) {
+				env = append(env, k+"="+v)
+			}
+			test(t, env, "s3://"+bucket)
+		})
+	}
+}
+
+// A restarted serve resumes its token. Once a newer owner has claimed the scope, no restart
+// lets the old programs write.
+func TestServeRestarts(t *testing.T) {
+	t.Parallel()
+	onEachIssuer(t, "restarts", func(t *testing.T, env []string, bucket string) {
+		for scope, tt := range map[string]struct {
+			flags   []string
+			deposed int
+		}{"plain": {nil, 10}, "leased": {[]string{"--lease", "--ttl", "1h"}, 17}} {
+			s3fenceSays(t, env, "init", "--scope", scope)
+			args := append(tt.flags, "--accept-repeatable-etag", "--scope", scope, bucket) // the store is not proven
+			key := bucket + "/" + scope
+			old := newSidecar(t, env, args...)
+			old.does("", "put", key, "first")
+			second := begin(t, nil, env, append([]string{"serve", "--listen", "127.0.0.1:0"}, old.args...)...)
+			if second.end(17); !strings.Contains(second.logged(), "another serve of scope "+scope+" is using") {
+				t.Errorf("a second serve with the same file: %s", second.logged())
+			}
+			old.stop(syscall.SIGKILL, -1)
+			old.restart()
+			old.does("", "put", key, "after a crash")
+			old.stop(syscall.SIGTERM, 0)
+			old.restart()
+			old.does("after an exit\n", "put", key, "after an exit", "get", key)
+			old.stop(syscall.SIGTERM, 0)
+			if out := s3fenceSays(t, env, "stat", "--json", key); !strings.Contains(out, `"token":1,`) {
+				t.Errorf("%s: a restart took a token: %s", scope, out)
+			}
+
+			newer := newSidecar(t, env, args...)
+			newer.does("", "put", key, "newer")
+			newer.stop(syscall.SIGTERM, 0)
+			for range 2 {
+				old.restart()
+				old.refuses("belongs to token 1 of scope "+scope, "put", key, "late")
+				old.refuses("PreconditionFailed", "put", key+"-new", "late")
+				old.refuses("PreconditionFailed", "rm", key)
+				if status, _ := admin(t, old.url+"/-/ready"); status != http.StatusServiceUnavailable {
+					t.Errorf("%s: ready: %d", scope, status)
+				}
+				old.stop(syscall.SIGTERM, tt.deposed)
+			}
+			if out := s3fenceSays(t, env, "cat", key); out != "newer" {
+				t.Errorf("%s: %q", scope, out)
+			}
+
+			followAdvice(t, "start-anew", old.logged())
+			if err := os.RemoveAll(hintsOf(old.logged(), "start-anew")[0]); err != nil {
+				t.Fatal(err)
+			}
+			old.restart()
+			old.does("anew\n", "put", key, "anew", "get", key)
+			old.stop(syscall.SIGTERM, 0)
+		}
+	})
+}
+
+// An owner that took the lease has deposed a serve, even if it has not claimed the scope.
+func TestServeRestartsAfterLease(t *testing.T) {
+	t.Parallel()
+	env := embedded(t)
+	s := newSidecar(t, env, "--scope", "s", "--lease", "s3://demo")
+	s.stop(syscall.SIGTERM, 0)
+	s3fenceSays(t, env, "run", "--scope", "s", "true")
+	s.restart()
+	s.refuses("taken over by", "put", "s3://demo/k", "late")
+	s.stop(syscall.SIGTERM, 17)
+}
+
+// Credentials get no other token from a flag, a damaged file or another store. New credentials
+// get a fresh one.
+func TestServeBinding(t *testing.T) {
+	t.Parallel()
+	env := embedded(t)
+	s := newSidecar(t, env, "--scope", "s", "--also", "t=s3://demo/t/", "s3://demo")
+	s.stop(syscall.SIGTERM, 0)
+	fails := func(env []string, code int, why string, args ...string) {
+		t.Helper()
+		r := begin(t, nil, env, append([]string{"serve", "--listen", "127.0.0.1:0"}, args...)...)
+		if r.end(code); !strings.Contains(r.logged(), why) {
+			t.Errorf("want %q in %s", why, r.logged())
+		}
+		followAdvice(t, "start-anew", r.logged())
+	}
+	tok := s3fenceSays(t, env, "token", "issue", "--scope", "s")
+	fails(env, 2, "must not write with token 2", "--token", tok, "--sequence-file", s.credentials+".seq", "--credentials-file", s.credentials, "s3://demo")
+	fails(embedded(t), 2, "was not claimed with it", s.args...)
+
+	s3fenceSays(t, env, "claim", "--scope", "t", "s3://demo")
+	s.restart()
+	s.refuses("belongs to token 1 of scope t", "put", "s3://demo/t/k", "late")
+	s.stop(syscall.SIGTERM, 10)
+
+	if err := os.Remove(s.credentials); err != nil {
+		t.Fatal(err)
+	}
+	s.restart()
+	s.does("", "put", "s3://demo/t/k", "anew")
+	s.stop(syscall.SIGTERM, 0)
+
+	if err := os.Truncate(filepath.Join(s.credentials+".tokens", fmt.Sprintf("%.8x", sha256.Sum256([]byte("s")))), 9); err != nil {
+		t.Fatal(err)
+	}
+	fails(env, 1, "is damaged", s.args...)
+}
+
+// Without a place for its token, serve warns.
+func TestServeWarnsOfRestarts(t *testing.T) {
+	t.Parallel()
+	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
+	makeBuckets(t, m, "unbound")
+	env := []string{"S3FENCE_NO_PROFILE=1", "S3FENCE_ISSUER=s3://unbound"}
+	for k, v := range serverEnv(m, d) {
+		env = append(env, k+"="+v)
+	}
+	s3fenceSays(t, env, "init", "--scope", "s")
+	credentials := filepath.Join(t.TempDir(), "credentials")
+	if err := os.WriteFile(credentials+".tokens", nil, 0o600); err != nil { // so no folder can be made
+		t.Fatal(err)
+	}
+	for want, flags := range map[string][]string{"give --credentials-file": nil, "can write to": {"--credentials-file", credentials}} {
+		r, _ := serving(t, env, append(flags, "--scope", "s", "s3://unbound")...)
+		(&sidecar{running: r}).stop(syscall.SIGTERM, 0)
+		if log := r.logged(); !strings.Contains(log, "if serve is restarted") || !strings.Contains(log, want) {
+			t.Errorf("want %q in %s", want, log)
+		}
+	}
+}
+
+// Owners meet in each bucket that they share, whatever their order and with or without --lease.
+func TestServeSeveralBuckets(t *testing.T) {
+	t.Parallel()
+	for _, tt := range [][2]string{
+		{"--lease s3://one s3://two", "s3://two"},
+		{"s3://one s3://two", "--lease s3://one s3://two"},
+		{"s3://two", "--lease s3://one s3://two"},
+	} {
+		env := append(embedded(t), "S3FENCE_SCOPE=s")
+		old := newSidecar(t, env, strings.Fields(tt[0])...)
+		newer := newSidecar(t, env, strings.Fields(tt[1])...)
+		old.refuses("PreconditionFailed", "put", "s3://two/k", "late")
+		newer.does("", "put", "s3://two/k", "newer")
+		old.stop(syscall.SIGTERM, 0)
+		newer.stop(syscall.SIGTERM, 0)
+	}
+}
+
+// Inside a run, serve writes with the run's token.
+func TestServeInsideRun(t *testing.T) {
+	t.Parallel()
+	for _, flags := range []string{"", "--scope s", "--scope s --lease"} {
+		args := fmt.Sprintf("run --scope s --root s3://demo -- s3fence serve --listen 127.0.0.1:0 --credentials-file %s %s s3://demo", filepath.Join(t.TempDir(), "keys"), flags)
+		r := begin(t, nil, embedded(t), strings.Fields(args)...)
+		if line := r.line("serving"); !strings.Contains(line, "with token 1 ") {
+			t.Errorf("%s: %s", flags, line)
+		}
+		if err := r.Process.Signal(syscall.SIGTERM); err != nil {
+			t.Fatal(err)
+		}
+		r.endsWith()
+	}
+}
+
+func TestServeReadBucket(t *testing.T) {
+	t.Parallel()
+	env := embedded(t)
+	input := newSidecar(t, env, "--scope", "in", "s3://input")
+	input.does("", "put", "s3://input/k", "data")
+	input.refuses("--read-bucket", "get", "s3://output/k")
+	input.stop(syscall.SIGTERM, 0)
+	s := newSidecar(t, env, "--scope", "s", "--read-bucket", "s3://input", "--read-bucket", "s3://output/", "s3://output")
+	s.does("data\nk 4\n", "get", "s3://input/k", "ls", "s3://input", "put", "s3://output/k", "result")
+	s.refuses("AccessDenied", "put", "s3://input/k", "x")
+	s.refuses("AccessDenied", "rm", "s3://input/k")
+	s.stop(syscall.SIGTERM, 0)
+}
