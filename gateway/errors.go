@@ -22,6 +22,8 @@ type refusal struct {
 	after time.Duration
 	// guarded means that the guard refused a write that the store might have accepted.
 	guarded bool
+	// reason is set if the writer is late: see [lateness].
+	reason guard.Reason
 }
 
 func (r *refusal) Error() string { return r.code + ": " + r.message }
@@ -91,13 +93,14 @@ func (q *request) skips() bool {
 
 // explain converts err into the response to q.
 func (g *Gateway) explain(q *request, err error) *refusal {
-	r := g.explained(err)
+	r := *g.explained(err)
 	if r.code == "PreconditionFailed" && q.skips() && !errors.Is(err, guard.ErrExists) {
-		changed := *r
-		changed.code = writeRefused
-		return &changed
+		r.code = writeRefused
 	}
-	return r
+	if r.reason = lateness(err); r.reason == guard.ErrStale {
+		q.note(func(e *Event) { e.Stale = err })
+	}
+	return &r
 }
 
 func (g *Gateway) explained(err error) *refusal {
@@ -186,6 +189,7 @@ type xmlError struct {
 	XMLName   xml.Name `xml:"Error"`
 	Code      string
 	Message   string
+	Reason    guard.Reason `xml:",omitempty"`
 	Resource  string
 	RequestID string `xml:"RequestId"`
 }

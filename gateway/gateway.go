@@ -114,7 +114,10 @@ type Event struct {
 	// Superseded reports whether the write was refused because a newer owner has claimed the
 	// scope. All later writes will then be refused too.
 	Superseded bool
-	Duration   time.Duration
+	// Stale is the error of a write that was refused because a newer owner has claimed the scope
+	// or written the key.
+	Stale    error
+	Duration time.Duration
 	// Received and Sent count body bytes.
 	Received, Sent int64
 	// Refused is the number of keys that the guard refused to write or delete, which

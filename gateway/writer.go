@@ -51,7 +51,7 @@ func (w *writer) fail(q *request, r *refusal) {
 	if r.after > 0 {
 		w.Header().Set("Retry-After", strconv.Itoa(int(r.after/time.Second)+1))
 	}
-	w.xml(r.status, xmlError{Code: r.code, Message: r.message, Resource: q.URL.Path, RequestID: w.id}, q.Method == http.MethodHead)
+	w.xml(r.status, xmlError{Code: r.code, Message: r.message, Reason: r.reason, Resource: q.URL.Path, RequestID: w.id}, q.Method == http.MethodHead)
 }
 
 const (
@@ -143,7 +143,7 @@ func (w *writer) slowly(g *Gateway, q *request, do func() (any, error)) error {
 			if r.err != nil {
 				e := g.explain(q, r.err)
 				w.status, w.code, w.refusal = e.status, e.code, e
-				r.doc = xmlError{Code: e.code, Message: e.message, Resource: q.URL.Path, RequestID: w.id}
+				r.doc = xmlError{Code: e.code, Message: e.message, Reason: e.reason, Resource: q.URL.Path, RequestID: w.id}
 			}
 			_ = xml.NewEncoder(w).Encode(r.doc)
 			return nil
