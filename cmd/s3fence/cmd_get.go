@@ -297,7 +297,7 @@ func fenceText(r *guard.Record) string {
 func getFile(ctx context.Context, a *app, url, dst string, o guard.DownloadOptions) (info guard.Info, name string, err error) {
 	g, at, err := a.openObject(ctx, url)
 	if err != nil {
-		return info, "", err
+		return info, "", orRecursive(err)
 	}
 	if name, err = target(fspath.Resolve(dst), at.key); err != nil {
 		return info, "", err

@@ -32,6 +32,7 @@ func writeManPages(root *cobra.Command, dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
+	root.Long += "\n\n" + exitCodesHelp // a help topic gets no page
 	root.DisableAutoGenTag = true // it would print the date twice
 	return doc.GenManTree(root, h, dir)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -40,9 +41,19 @@ func parseObject(url string) (location, error) {
 	return at, at.checkObject()
 }
 
+var errNoKey = errors.New("the key is empty")
+
+// orRecursive adds the cure that a command with -r has for a URL without a key.
+func orRecursive(err error) error {
+	if errors.Is(err, errNoKey) {
+		return fmt.Errorf("%w; -r takes all objects of the bucket", err)
+	}
+	return err
+}
+
 func (l location) checkObject() error {
 	if l.key == "" {
-		return usagef("%s names no object; -r takes all objects of the bucket", l.url)
+		return usagef("%s names no object: %w", l.url, errNoKey)
 	}
 	if err := guard.CheckKey(l.key); err != nil {
 		return fmt.Errorf("%s: %w", l.url, err)

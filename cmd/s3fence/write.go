@@ -141,7 +141,7 @@ func runVerb(ctx context.Context, a *app, v verb, url string, m manyFlags) error
 	}
 	at, err := parseObject(url)
 	if err != nil {
-		return err
+		return orRecursive(err)
 	}
 	g, err := a.openWriter(ctx, at.bucket)
 	if err != nil {
