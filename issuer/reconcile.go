@@ -138,8 +138,12 @@ func wentBack(n, last int64) string {
 	return fmt.Sprintf("the counter went back: it is at %d, but had issued %d", n, last)
 }
 
-// Behind returns the refusal for a counter that is at number, below a claim.
+// Behind returns the refusal for a counter that is at number, below a claim. Every counter is below
+// that of a scope that was left, and the refusal then says that.
 func Behind(source string, number int64, claim guard.Record) *Error {
+	if r, left := errors.AsType[*guard.Refusal](guard.CheckLeft(&claim)); left {
+		return &Error{Source: source, Scope: claim.Scope, Detail: r.Detail}
+	}
 	return &Error{
 		Source: source, Scope: claim.Scope, Cures: []guard.Cure{raise(claim.Scope)},
 		Detail: fmt.Sprintf("the counter went back: it is at %d, but %s was issued and claimed before", number, claim.Fence()),

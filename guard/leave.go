@@ -1,0 +1,104 @@
+package guard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+)
+
+// Leave ends a scope for good: it claims the scope with the highest possible number, so that every
+// token is stale, and returns when the requests of its owners are dead. id is the issuer id of its
+// tokens, and home is as for [Guard.ScopeState]. It can be repeated, and then waits only for what
+// is left of the time. Package admin has the whole procedure, which first checks for running jobs.
+//
+// An exclusive scope waits as any new owner does. A shared scope waits 287 seconds, and has the
+// limitation of [Guard.Claim]: a writer that was paused after it read the fence can still send one
+// request that has no time limit, such as a create. Errors are those of Claim.
+func (g *Guard) Leave(ctx context.Context, home, scope string, id IssuerID) (*LeftScope, error) {
+	last, err := NewToken(id, scope, leftNumber)
+	if err != nil {
+		return nil, err
+	}
+	s, err := g.ScopeState(ctx, home, scope)
+	if err != nil {
+		return nil, err
+	}
+	if home = cmp.Or(home, g.Home()); s.Exclusive != nil {
+		last.home = home
+	}
+	if _, err := g.Claim(ctx, last, nil); err != nil && !errors.Is(err, ErrReplayed) {
+		return nil, err
+	}
+	if s.Exclusive == nil {
+		h, err := g.holderOf(home, scope)
+		if err != nil {
+			return nil, err
+		}
+		look := func() (*Waiting, error) { return h.sharedWait(ctx) }
+		w, err := look()
+		if err == nil {
+			err = h.wait(ctx, w, look)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return &LeftScope{g, last}, nil
+}
+
+// A LeftScope is a scope whose owners are gone, so that its tombstones keep nobody out any more.
+type LeftScope struct {
+	g    *Guard
+	last Token
+}
+
+// Remove really deletes the object at key if it is a tombstone or a staged object of the scope,
+// and reports whether it was. A versioned bucket gets a delete marker.
+//
+// The request names the ETag that was observed, and expires after 30 seconds. A store that ignores
+// both, or lacks them, also deletes what a client without the guard writes there at that moment.
+func (l *LeftScope) Remove(ctx context.Context, key string) (removed bool, err error) {
+	c := call{g: l.g}
+	for sent := false; ; {
+		obj, err := c.head(ctx, key, HeadOptions{})
+		switch {
+		case errors.Is(err, ErrNotFound):
+			return sent, nil
+		case err != nil || !l.leftover(key, obj):
+			return false, err
+		}
+		if err = l.g.deleteObserved(ctx, key, obj); err == nil {
+			return true, nil
+		}
+		sent = sent || classify(err) == unknown
+		if err := c.pause(ctx, err); err != nil {
+			return false, naming("remove", l.g.store.URL(key), err)
+		}
+	}
+}
+
+func (l *LeftScope) leftover(key string, obj Object) bool {
+	r, err := ParseRecord(obj.Metadata[RecordKey])
+	if err != nil || r.Scope != l.last.scope || r.Issuer != l.last.issuer {
+		return false
+	}
+	if IsOwn(key) {
+		return strings.Contains(key, OwnPrefix+stagingName)
+	}
+	// A client that keeps the metadata may have put other bytes there.
+	return r.State == Deleted && obj.Size == int64(len(reservedBytes("s3fence_tombstone", r)))
+}
+
+// deleteObserved deletes obj under as many conditions as the store accepts.
+func (g *Guard) deleteObserved(ctx context.Context, key string, obj Object) error {
+	if d, ok := g.store.(LimitedDeleter); ok && !obj.Date.IsZero() {
+		for _, etag := range []string{obj.ETag, ""} {
+			_, err := d.DeleteWithin(ctx, key, DeleteRequest{Limit: observation{date: obj.Date}.timeLimit(g.bounds), ETag: etag})
+			if !errors.Is(err, ErrUnsupported) {
+				return err
+			}
+		}
+	}
+	return g.store.Delete(ctx, key)
+}
