@@ -3,12 +3,10 @@ package issuer
 import (
 	"context"
 	"errors"
-	"iter"
-	"strings"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/pool"
+	"github.com/s3fence/s3fence/internal/tombstone"
 )
 
 // A sweep removes the tombstones that a scope left while it was shared.
@@ -19,15 +17,12 @@ type sweep struct {
 	places []place
 }
 
-const (
-	sweepers       = 16
-	releaseTimeout = 10 * time.Second
-)
+const releaseTimeout = 10 * time.Second
 
 // run returns how many tombstones it removed. If it finds none, it takes no token.
 func (s sweep) run(ctx context.Context, owner string) (removed int64, err error) {
 	for _, p := range s.places {
-		for _, err := range s.tombstones(ctx, p) {
+		for _, err := range tombstone.Keys(ctx, p.g, p.prefix, s.scope, s.issuer) {
 			if err != nil {
 				return 0, err
 			}
@@ -54,58 +49,13 @@ func (s sweep) asOwner(ctx context.Context, owner string) (removed int64, err er
 		if _, err := p.g.Claim(ctx, lease.Token(), nil); err != nil {
 			return removed, err
 		}
-		remove := func(ctx context.Context, _ int, key string) error {
+		n, err := tombstone.Sweep(ctx, p.g, p.prefix, s.scope, s.issuer, func(ctx context.Context, key string) (bool, error) {
 			_, err := p.g.Delete(ctx, lease.Token(), key, &guard.DeleteOptions{Absent: true})
-			return err
-		}
-		// On MinIO a tombstone hides the folder of its name, so each pass may uncover more.
-		for before := int64(-1); before != removed; {
-			before = removed
-			for failed, err := range pool.Run(ctx, sweepers, s.tombstones(ctx, p), func() bool { return true }, remove) {
-				if err := errors.Join(failed, err); err != nil {
-					return removed, err
-				}
-				removed++
-			}
+			return err == nil, err
+		})
+		if removed += n; err != nil {
+			return removed, err
 		}
 	}
 	return removed, nil
-}
-
-// tombstones yields the keys of the scope's tombstones at p.
-func (s sweep) tombstones(ctx context.Context, p place) iter.Seq2[string, error] {
-	// Where the listing has no records, only objects of a tombstone's size are looked at.
-	listed := func(yield func(guard.Info, error) bool) {
-		if name := strings.TrimSuffix(p.prefix, "/"); name != "" && !yield(guard.Info{Key: name}, nil) {
-			return // the scope owns the folder's own name too
-		}
-		for info, err := range p.g.Walk(ctx, p.prefix, &guard.WalkOptions{Tombstones: true, Listed: true}) {
-			if guard.ReasonOf(err) != guard.ErrCorruptRecord && (err != nil || guard.MayBeTombstone(info.Size)) && !yield(info, err) {
-				return
-			}
-		}
-	}
-	type seen struct {
-		guard.Info
-		err error
-	}
-	look := func(ctx context.Context, _ int, info guard.Info) seen {
-		var err error
-		if info.Metadata == nil {
-			info, err = p.g.Stat(ctx, info.Key)
-		}
-		if errors.Is(err, guard.ErrNotFound) || guard.ReasonOf(err) == guard.ErrCorruptRecord {
-			err = nil
-		}
-		return seen{info, err}
-	}
-	return func(yield func(string, error) bool) {
-		for o, err := range pool.Run(ctx, sweepers, listed, func() bool { return true }, look) {
-			r := o.Record
-			ours := r != nil && r.State == guard.Deleted && r.Scope == s.scope && r.Issuer == s.issuer
-			if err = errors.Join(err, o.err); (err != nil || ours) && !yield(o.Key, err) {
-				return
-			}
-		}
-	}
 }

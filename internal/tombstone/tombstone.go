@@ -1,0 +1,79 @@
+// Package tombstone finds the tombstones of a scope, for its conversion and for leaving it.
+package tombstone
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"strings"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/pool"
+)
+
+const atOnce = 16
+
+func always() bool { return true }
+
+// Sweep calls remove for each of [Keys], and returns how often it reported a removal.
+func Sweep(ctx context.Context, g *guard.Guard, prefix, scope string, id guard.IssuerID, remove func(context.Context, string) (bool, error)) (removed int64, err error) {
+	type result struct {
+		removed bool
+		err     error
+	}
+	do := func(ctx context.Context, _ int, key string) (r result) {
+		r.removed, r.err = remove(ctx, key)
+		return r
+	}
+	// On MinIO a tombstone hides the folder of its name, so each pass may uncover more.
+	for before := int64(-1); before != removed; {
+		before = removed
+		for r, err := range pool.Run(ctx, atOnce, Keys(ctx, g, prefix, scope, id), always, do) {
+			if err := errors.Join(r.err, err); err != nil {
+				return removed, err
+			}
+			if r.removed {
+				removed++
+			}
+		}
+	}
+	return removed, nil
+}
+
+// Keys yields the keys of the tombstones in the folder prefix that the counter id of scope wrote.
+func Keys(ctx context.Context, g *guard.Guard, prefix, scope string, id guard.IssuerID) iter.Seq2[string, error] {
+	// Where the listing has no records, only objects of a tombstone's size are looked at.
+	listed := func(yield func(guard.Info, error) bool) {
+		if name := strings.TrimSuffix(prefix, "/"); name != "" && !yield(guard.Info{Key: name}, nil) {
+			return // a folder includes its own name
+		}
+		for info, err := range g.Walk(ctx, prefix, &guard.WalkOptions{Tombstones: true, Listed: true}) {
+			if guard.ReasonOf(err) != guard.ErrCorruptRecord && (err != nil || guard.MayBeTombstone(info.Size)) && !yield(info, err) {
+				return
+			}
+		}
+	}
+	type seen struct {
+		guard.Info
+		err error
+	}
+	look := func(ctx context.Context, _ int, info guard.Info) seen {
+		var err error
+		if info.Metadata == nil {
+			info, err = g.Stat(ctx, info.Key)
+		}
+		if errors.Is(err, guard.ErrNotFound) || guard.ReasonOf(err) == guard.ErrCorruptRecord {
+			err = nil
+		}
+		return seen{info, err}
+	}
+	return func(yield func(string, error) bool) {
+		for o, err := range pool.Run(ctx, atOnce, listed, always, look) {
+			r := o.Record
+			ours := r != nil && r.State == guard.Deleted && r.Scope == scope && r.Issuer == id
+			if err = errors.Join(err, o.err); (err != nil || ours) && !yield(o.Key, err) {
+				return
+			}
+		}
+	}
+}
