@@ -38,7 +38,14 @@ func (o proposal) takesUnfenced() bool { return o.intent == adopting || o.adopts
 
 // mayRepeat reports whether the ETag could come back with no known protection.
 func (o proposal) mayRepeat() bool {
-	return o.repeatableETag && !o.accepted && (o.bounds == nil || len(o.forms) == 0)
+	timeLimited := o.bounds != nil && len(o.forms) > 0
+	return o.repeatableETag && !o.accepted && !timeLimited
+}
+
+// needsObject reports whether the write has nothing to do where there is no object.
+func (o proposal) needsObject() bool {
+	leavesAbsent := o.intent == deleting && !o.evenAbsent
+	return o.intent == adopting || leavesAbsent
 }
 
 // An intent determines what a write expects at the key. All intents follow the same rule.
@@ -113,32 +120,48 @@ type verdict struct {
 	until time.Time
 }
 
+// wouldWrite reports whether the object accepts the write, now or after a wait.
+func (v verdict) wouldWrite() bool {
+	return v.action == create || v.action == replace || v.action == wait
+}
+
 // limited reports whether a rule relies on the request having a limit and a short life.
 func (v verdict) limited() bool { return v.permitted || !v.timeLimit.IsZero() }
 
-// decide is the write rule: given what was observed, what to do. It is the
-// only place where fencing numbers are compared, for every kind of write.
+// decide is the write rule: given what was observed, what to do. No write of any kind is sent
+// without its verdict.
 func decide(o proposal, s observation) verdict {
 	v := decideInTime(o, s, decideObject(o, s))
-	if v.action != create && v.action != replace && v.action != wait || s.scopeFence == nil {
+	if !v.wouldWrite() || s.scopeFence == nil {
 		return v
 	}
 	// The scope fence refuses only writes that the object would accept. A write that was
 	// applied before the scope was claimed stays applied.
-	switch c := s.scopeFence; {
-	case c.Issuer != o.record.Issuer:
-		return verdict{action: refuse, reason: ErrIssuerMismatch, held: v.held, scopeFence: c}
-	case c.Number > o.record.Number:
-		return verdict{action: refuse, reason: ErrStale, held: v.held, scopeFence: c}
+	if reason := shutsOut(*s.scopeFence, o.record); reason != "" {
+		return verdict{action: refuse, reason: reason, held: v.held, scopeFence: s.scopeFence}
 	}
 	return v
+}
+
+// shutsOut is the rule of the scope fence, in shared and exclusive scopes. It returns why the
+// fence refuses a writer, or "" if the writer's number is that of the fence or a newer one.
+func shutsOut(scopeFence, writer Record) Reason {
+	switch {
+	case scopeFence.Issuer != writer.Issuer:
+		return ErrIssuerMismatch
+	case scopeFence.Number > writer.Number:
+		return ErrStale
+	}
+	return ""
 }
 
 func decideObject(o proposal, s observation) verdict {
 	no := func(r Reason, held *Record) verdict { return verdict{action: refuse, reason: r, held: held} }
 	// An unfenced object on top of a fenced version was written without the guard. Adopting it
 	// always requires a number above that version's.
-	rescue := o.takesUnfenced() && (o.recover || s.exists && s.record == "")
+	unfenced := s.exists && s.record == ""
+	repairs := o.recover || unfenced
+	rescue := o.takesUnfenced() && repairs
 	switch {
 	case s.lostRecord != nil && !rescue:
 		return no(ErrFenceLost, s.lostRecord)
@@ -156,7 +179,7 @@ func decideObject(o proposal, s observation) verdict {
 			return verdict{action: create, held: s.lostRecord}
 		}
 		return verdict{action: replace, etag: s.etag, held: s.lostRecord}
-	case !s.exists && (o.intent == adopting || o.intent == deleting && !o.evenAbsent):
+	case !s.exists && o.needsObject():
 		return verdict{action: missing}
 	case !s.exists:
 		return verdict{action: create}
@@ -246,7 +269,8 @@ func decideInTime(o proposal, s observation, v verdict) verdict {
 	}
 	after := s.ledger(o.adopts).next(replaced, s.date, *o.bounds)
 	v.ledger = &after
-	if !o.repeatableETag || o.intent == adopting && v.held == nil { // an adoption keeps the bytes, and gets another ETag
+	firstAdoption := o.intent == adopting && v.held == nil // it keeps the bytes, and gets another ETag
+	if !o.repeatableETag || firstAdoption {
 		return v
 	}
 	// The current ETag already counts as replaced, so the same bytes take the other form.
@@ -293,7 +317,9 @@ func (s observation) ledger(quiet bool) ledger {
 	base := s.firstSeenAt
 	// An upload's LastModified may be its start time, and an object written without the guard
 	// may have been replaced under the same ETag since.
-	if m := s.object.LastModified; !m.IsZero() && m.Before(base) && !isMultipart(s.etag) && s.lostRecord == nil && (s.record != "" || quiet) {
+	undisturbed := s.record != "" || quiet
+	trusted := undisturbed && s.lostRecord == nil && !isMultipart(s.etag)
+	if m := s.object.LastModified; trusted && !m.IsZero() && m.Before(base) {
 		base = m
 	}
 	return ledger{base: base}

@@ -42,6 +42,11 @@ func (e etagFacts) kind(f etagForm) ETagKind {
 	return ETagRepeatable // most likely the MD5 of the bytes
 }
 
+// IsFolderMarker reports whether an object is an empty one whose key ends in a slash. Programs
+// write such markers again and again, and a late write has no bytes to change. So they are the
+// one case where [PutOptions.AcceptRepeatableETag] applies even on a store with time limits.
+func IsFolderMarker(key string, size int64) bool { return size == 0 && strings.HasSuffix(key, "/") }
+
 // isKMS reports whether an encryption uses KMS.
 func isKMS(sse string) bool { return sse == "aws:kms" || sse == "aws:kms:dsse" }
 
@@ -61,7 +66,8 @@ func (e etagFacts) withDefaultSSE(f etagForm) etagForm {
 // been cut without salt.
 func (e etagFacts) looksUnique(o Object) bool {
 	_, parts, many := strings.Cut(strings.Trim(o.ETag, `"`), "-")
-	return e.kms(o.SSE) || many && parts != "1" && o.Metadata[RecordKey] != ""
+	probablySalted := many && parts != "1" && o.Metadata[RecordKey] != ""
+	return e.kms(o.SSE) || probablySalted
 }
 
 // A judgement is what an ETag turned out to be.

@@ -29,7 +29,8 @@ func (g *Guard) Home() string {
 // of its own follows home within its bucket.
 func (g *Guard) holderOf(home, scope string) (*holder, error) {
 	root, reached := strings.CutPrefix(home, g.rootGuard.store.URL(""))
-	if rooted := g.root != "" || g.rootGuard != g; !reached || rooted && home != g.Home() {
+	rooted := g.root != "" || g.rootGuard != g
+	if otherRoot := rooted && home != g.Home(); !reached || otherRoot {
 		return nil, &Refusal{
 			Reason: ErrScopeMismatch, URL: g.Home(), Cures: []Cure{{Kind: CureScopeRoot, Scope: scope, Root: home}},
 			Detail: fmt.Sprintf("that is not the root of scope %s, which keeps its fence under %s", scope, home),
@@ -123,9 +124,9 @@ func (h *holder) undated() *Refusal {
 // maxRaces bounds how often one change of the fence may lose to others.
 const maxRaces = 50
 
-// A change edits a copy of the fence, and reports whether to swap it in. lost counts the swaps
+// A change edits a copy of the fence, and reports whether to swap it in. lostRaces counts the swaps
 // that others have won so far.
-type change func(f *ExclusiveScope, lost int) (swap bool, err error)
+type change func(f *ExclusiveScope, lostRaces int) (swap bool, err error)
 
 // update applies a change by compare-and-swap, and returns the fence as it then is. It starts
 // from f, or from what read returns if f is nil. A swap without an answer is never taken for
@@ -145,7 +146,7 @@ func (h *holder) update(ctx context.Context, f *ExclusiveScope, read func(contex
 		if err = h.swap(ctx, next); err == nil {
 			return next, nil
 		}
-		if classify(err) == moved && !errors.Is(err, ErrExpired) || errors.Is(err, ErrConflict) {
+		if changed := classify(err) == moved && !errors.Is(err, ErrExpired); changed || errors.Is(err, ErrConflict) {
 			if lost++; lost < maxRaces {
 				if err = h.yield(ctx, lost); err == nil {
 					continue

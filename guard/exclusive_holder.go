@@ -12,14 +12,14 @@ import (
 // admit refuses a token that is not the fence's owner or a newer one.
 func (h *holder) admit(f *ExclusiveScope, tok Token) error {
 	r := &Refusal{Key: h.key, URL: h.url, Claim: f.Claim(), Offered: tok.record()}
-	switch {
-	case f.Issuer != tok.issuer:
-		r.Reason, r.Claim = ErrIssuerMismatch, &Record{Issuer: f.Issuer, Scope: f.Scope, Number: f.Number, Sequence: 1}
-		r.Cures = otherCounter(*r.Claim)
-	case f.Number > tok.number:
-		r.Reason, r.Cures = ErrStale, overtaken(tok.scope, r.Claim.Fence())
-	default:
+	owner := Record{Issuer: f.Issuer, Scope: f.Scope, Number: f.Number, Sequence: 1}
+	switch r.Reason = shutsOut(owner, r.Offered); r.Reason {
+	case "":
 		return nil
+	case ErrIssuerMismatch:
+		r.Claim, r.Cures = &owner, otherCounter(owner)
+	default:
+		r.Cures = overtaken(tok.scope, r.Claim.Fence())
 	}
 	return r
 }
@@ -43,8 +43,11 @@ func (h *holder) enter(ctx context.Context, tok Token, recheck bool) (claimed bo
 	}
 	defer unlock()
 	f := h.last()
-	if f != nil && (f.Issuer != tok.issuer || recheck && f.Number == tok.number) {
-		f = nil
+	if f != nil {
+		needsConfirming := recheck && f.Number == tok.number
+		if f.Issuer != tok.issuer || needsConfirming {
+			f = nil
+		}
 	}
 	f, err = h.update(ctx, f, h.read, func(f *ExclusiveScope, _ int) (bool, error) {
 		if err := h.admit(f, tok); err != nil || f.Number == tok.number {
@@ -166,7 +169,7 @@ func (h *holder) renew(ctx context.Context, tok Token, long bool) error {
 	var until, recorded time.Time
 	var spare time.Duration
 	third := h.bounds.T / 3
-	_, err := h.update(ctx, f, h.read, func(f *ExclusiveScope, lost int) (bool, error) {
+	_, err := h.update(ctx, f, h.read, func(f *ExclusiveScope, lostRaces int) (bool, error) {
 		if err := h.admit(f, tok); err != nil {
 			return false, err
 		}
@@ -176,7 +179,8 @@ func (h *holder) renew(ctx context.Context, tok Token, long bool) error {
 		f.Permits = slices.DeleteFunc(f.Permits, func(p Permit) bool { return f.Date.After(h.bounds.deadAfter(p.Until)) })
 		until, spare = h.fresh().end(), third
 		own := f.permit(h.id)
-		if crowded := lost >= crowdedAfter || own < 0 && len(f.Permits) >= maxHolders; !long && (crowded || f.SharedUntil.After(f.Date)) {
+		noRoom := own < 0 && len(f.Permits) >= maxHolders
+		if shared := noRoom || lostRaces >= crowdedAfter || f.SharedUntil.After(f.Date); shared && !long {
 			// Holders come back at different times, so that one extends it and the others only read.
 			spare = third/2 + mathrand.N(third)
 			extend := until.Sub(f.SharedUntil) > h.bounds.T/2

@@ -43,13 +43,14 @@ func (g *Guard) enter(ctx context.Context, tok Token, url string, dryRun bool) (
 	// A key outside the scope is refused before the claim, which would depose the owner.
 	f := h.last()
 	old := f != nil
-	if !old || url != "" && !f.Covers(url) || dryRun && h.age() > DefaultFenceMaxAge {
+	outside := func() bool { return url != "" && !f.Covers(url) }
+	if tooOld := dryRun && h.age() > DefaultFenceMaxAge; !old || outside() || tooOld {
 		if f, err = h.read(ctx); err != nil {
 			return nil, false, nil, err
 		}
 		old = false
 	}
-	if url != "" && !f.Covers(url) {
+	if outside() {
 		return nil, false, nil, &Refusal{
 			Reason: ErrScopeMismatch, URL: url, Cures: []Cure{{Kind: CureOwnPrefix, Scope: tok.scope, URL: url, Root: tok.home}},
 			Detail: "exclusive scope " + tok.scope + " owns only " + strings.Join(f.Owns, ", "),

@@ -90,6 +90,8 @@ type Guard struct {
 	profile  fact[Profile]
 }
 
+const defaultAttempts = 10
+
 // New returns a Guard over store. opts may be nil.
 func New(store Store, opts *Options) *Guard {
 	var o Options
@@ -100,7 +102,7 @@ func New(store Store, opts *Options) *Guard {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	if o.MaxAttempts <= 0 {
-		o.MaxAttempts = 10
+		o.MaxAttempts = defaultAttempts
 	}
 	if o.Backoff == nil {
 		o.Backoff = jitter

@@ -31,9 +31,7 @@ type Remembered struct {
 
 // OlderThan reports whether r describes an older write than o. It is false for writes under
 // different counters.
-func (r Remembered) OlderThan(o Remembered) bool {
-	return r.Record.sameCounter(o.Record) && r.Record.Fence().Compare(o.Record.Fence()) < 0
-}
+func (r Remembered) OlderThan(o Remembered) bool { return r.Record.olderThan(o.Record) }
 
 // known reports whether anything is remembered at all.
 func (r Remembered) known() bool { return r.Record.Number > 0 }

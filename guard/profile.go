@@ -182,8 +182,10 @@ func (p Profile) at(endpoint string) bool {
 // than was found there. A failed endpoint is left out, because a proxy in front of it may have
 // caused the failure.
 func (p Profile) alsoAt(old Profile) Profile {
-	if !old.Pass || old.Bucket != p.Bucket || p.UniqueETags && !old.UniqueETags || p.TimeLimited && !old.TimeLimited ||
-		p.CompletesAfterChange && !old.CompletesAfterChange || p.LimitedWrites && !old.LimitedWrites && !old.TimeLimited {
+	gained := func(is, was bool) bool { return is && !was }
+	claimsMore := gained(p.UniqueETags, old.UniqueETags) || gained(p.TimeLimited, old.TimeLimited) ||
+		gained(p.CompletesAfterChange, old.CompletesAfterChange) || gained(p.LimitedWrites, old.LimitedWrites || old.TimeLimited)
+	if !old.Pass || old.Bucket != p.Bucket || claimsMore {
 		return p
 	}
 	for encryption, kind := range p.ETagKinds {
@@ -215,6 +217,9 @@ func (p Profile) passed() error {
 	return r
 }
 
+// limitsTested reports whether the profile says anything about time-limited replacement.
+func (p Profile) limitsTested() bool { return p.TimeLimited || len(p.TimeLimitedFailed) > 0 }
+
 // WhyUnlimited returns why requests with a [Limit] can't be relied on, or "" if they can.
 func (p Profile) WhyUnlimited() string {
 	switch {
@@ -236,6 +241,15 @@ const ProfileScope = "s3fence/profile"
 
 const profileName = "profile.json"
 
+// ProfileRoot returns the prefix in rootBucket under which the profile of bucket is saved, given
+// [Options.Root]. A root in another bucket serves several buckets, so it has a folder for each.
+func ProfileRoot(bucket, rootBucket, root string) string {
+	if rootBucket == bucket {
+		return root
+	}
+	return strings.TrimLeft(strings.TrimRight(root, "/")+"/"+bucket, "/")
+}
+
 // maxProfile is the maximum number of bytes read from a profile object.
 const maxProfile = 64 << 10
 
@@ -255,6 +269,20 @@ func StoredProfile(store Store, root, endpoint, bucket string) ProfileSource {
 // without a profile.
 func GlanceProfile(store Store, root, endpoint, bucket string) ProfileSource {
 	return storedProfile(store, root, endpoint, bucket, false)
+}
+
+// VouchedProfile is the source for a caller that vouches for the store: it refuses no store. It
+// keeps the findings of saved, usually a [GlanceProfile], so that this writer uses the same
+// time limits as those that require the proof.
+func VouchedProfile(saved ProfileSource) ProfileSource {
+	return func(ctx context.Context) (Profile, error) {
+		p, err := saved(ctx)
+		if err != nil && ReasonOf(err) == "" && !errors.Is(err, ErrDenied) {
+			return p, err // it may be temporary
+		}
+		p.Pass, p.LimitedWrites = true, true
+		return p, nil
+	}
 }
 
 func storedProfile(store Store, root, endpoint, bucket string, again bool) ProfileSource {

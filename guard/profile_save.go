@@ -83,7 +83,7 @@ func (p Profile) limitedAs(old Profile) Profile {
 	if !p.LimitedWrites && len(p.LimitedWritesFailed) == 0 {
 		p.LimitedWrites, p.LimitedWritesFailed = old.LimitedWrites, old.LimitedWritesFailed
 	}
-	if p.TimeLimited || len(p.TimeLimitedFailed) > 0 || !old.TimeLimited && len(old.TimeLimitedFailed) == 0 {
+	if p.limitsTested() || !old.limitsTested() {
 		return p
 	}
 	p.TimeLimited, p.TimeLimitedFailed, p.TimeLimitedProven = old.TimeLimited, old.TimeLimitedFailed, old.TimeLimitedProven

@@ -13,7 +13,7 @@ import (
 // about two minutes with the default Backoff, unless Options.MaxAttempts is below its default.
 var ErrThrottled = errors.New("throttled by the store")
 
-const defaultAttempts, throttledAttempts = 10, 60
+const throttledAttempts = 60
 
 // An errorClass groups a store's errors by outcome. The classes define the retry policy.
 type errorClass int
@@ -71,10 +71,7 @@ func (c *call) pause(ctx context.Context, cause error) error {
 	if classify(cause) == final {
 		return cause
 	}
-	n, most := &c.failures, c.g.maxAttempts
-	if errors.Is(cause, ErrThrottled) && most >= defaultAttempts {
-		n, most = &c.throttles, max(most, throttledAttempts)
-	}
+	n, most := c.budget(cause)
 	*n++
 	c.g.log.DebugContext(ctx, "request failed", "failures", c.failures+c.throttles, "error", cause)
 	if *n >= most {
@@ -91,6 +88,24 @@ func (c *call) pause(ctx context.Context, cause error) error {
 	case <-ctx.Done():
 		return canceled(ctx.Err(), cause)
 	}
+}
+
+// budget returns the counter of failures like cause, and how many are allowed.
+func (c *call) budget(cause error) (n *int, most int) {
+	if errors.Is(cause, ErrThrottled) && c.g.maxAttempts >= defaultAttempts {
+		return &c.throttles, max(c.g.maxAttempts, throttledAttempts)
+	}
+	return &c.failures, c.g.maxAttempts
+}
+
+// Pause is one step of [Guard.Retry], for a loop that counts its own failures, such as a
+// listing that goes on where it broke off. It waits after the n-th failure, n from 1, and returns
+// nil if the request should be repeated. Otherwise its error wraps cause.
+func (g *Guard) Pause(ctx context.Context, n int, cause error) error {
+	c := &call{g: g}
+	before, _ := c.budget(cause)
+	*before = n - 1
+	return c.pause(ctx, cause)
 }
 
 // Retry calls do until it succeeds, returns a permanent error, or has failed

@@ -230,3 +230,22 @@ func TestAbsent(t *testing.T) {
 		t.Errorf("%+v, %v after %d requests", obj, err, store.asked)
 	}
 }
+
+// TestPause: a loop that counts its own failures gets the budgets and the waits of Retry.
+func TestPause(t *testing.T) {
+	for cause, want := range map[error]int{errDown: 10, ErrThrottled: 60, ErrDenied: 1} {
+		n := 1
+		g := New(nil, &Options{Backoff: func(got int) time.Duration {
+			if got != n {
+				t.Errorf("%v: wait %d after failure %d", cause, got, n)
+			}
+			return 0
+		}})
+		for g.Pause(t.Context(), n, cause) == nil {
+			n++
+		}
+		if err := g.Pause(t.Context(), n, cause); n != want || !errors.Is(err, cause) {
+			t.Errorf("%v after %d failures, want %d", err, n, want)
+		}
+	}
+}

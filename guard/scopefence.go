@@ -69,8 +69,9 @@ func (g *Guard) readScopeFence(ctx context.Context, c *call, scope string) (*Rec
 		})
 	}
 	c.failures = reader.failures
+	existed := obj.DeleteMarker || known
 	switch {
-	case errors.Is(err, ErrNotFound) && (obj.DeleteMarker || known):
+	case errors.Is(err, ErrNotFound) && existed:
 		return nil, refuse(ErrFenceLost, nil, "the fence of scope "+scope+" was deleted without the guard")
 	case errors.Is(err, ErrNotFound):
 		return nil, nil

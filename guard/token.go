@@ -339,6 +339,9 @@ func (r Record) Fence() Fence { return Fence{r.Number, r.Sequence} }
 // sameCounter reports whether the numbers of r and o can be compared.
 func (r Record) sameCounter(o Record) bool { return r.Issuer == o.Issuer && r.Scope == o.Scope }
 
+// olderThan reports whether both records are from one counter, and r comes first.
+func (r Record) olderThan(o Record) bool { return r.sameCounter(o) && r.Fence().Compare(o.Fence()) < 0 }
+
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func withCheck(s string) string {

@@ -16,7 +16,7 @@ func (w *write) observe(ctx context.Context) (observation, error) {
 		switch {
 		case obj.DeleteMarker && !w.exclusive():
 			seen.lostRecord, seen.object, err = w.underMarker(ctx)
-		case before.known() && w.res.Record.sameCounter(before.Record) && w.res.Record.Fence().Compare(before.Record.Fence()) <= 0:
+		case w.res.Record.sameCounter(before.Record) && !before.Record.olderThan(w.res.Record):
 			// The bucket forgot this number; we did not.
 			seen.lostRecord, err = &before.Record, nil
 		default:
@@ -70,7 +70,8 @@ func (w *write) observe(ctx context.Context) (observation, error) {
 func (w *write) uniqueETag(obj Object, last Remembered) bool {
 	e := w.g.etagFacts()
 	written := last.ETag != "" && sameETag(last.ETag, obj.ETag) && last.Record.String() == obj.Metadata[RecordKey]
-	return e.allUnique || written || w.limitRefused && e.looksUnique(obj)
+	trusted := w.limitRefused && e.looksUnique(obj) // see dropLimit
+	return e.allUnique || written || trusted
 }
 
 // dropLimit reports whether a write that failed with cause should go on without a limit. Where a

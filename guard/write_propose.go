@@ -12,7 +12,7 @@ func (w *write) decideWithScopeFence(ctx context.Context, seen *observation) (ve
 		return w.decideExclusive(*seen), nil
 	}
 	o, v, err := w.propose(ctx, *seen)
-	if err != nil || v.action != create && v.action != replace && v.action != wait || w.spec.reserved {
+	if err != nil || !v.wouldWrite() || w.spec.reserved {
 		return v, err
 	}
 	if seen.scopeFence, err = w.g.cachedScopeFence(ctx, &w.call, w.res.Record.Scope); err != nil {

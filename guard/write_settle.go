@@ -68,7 +68,7 @@ func (w *write) done(ctx context.Context, v verdict, seen observation, answer Pu
 	case j.notUnique:
 		w.g.log.WarnContext(ctx, "the store was believed to give unique ETags, but this one is the MD5 of the bytes",
 			"url", res.URL, "etag", res.ETag, "sse_asked", w.opts.SSE, "sse_answered", answer.SSE)
-	case strings.HasSuffix(w.key, "/") && w.body.Size() == 0: // a folder's marker has nothing to lose
+	case IsFolderMarker(w.key, w.body.Size()): // it has nothing to lose
 	case w.acceptsRepeatableETag() && v.action == replace && res.ETagKind == ETagRepeatable:
 		w.g.log.WarnContext(ctx, "the new ETag can recur; the caller accepted this risk", "url", res.URL, "etag", res.ETag)
 	}

@@ -2,7 +2,6 @@ package guard
 
 import (
 	"context"
-	"strings"
 	"time"
 )
 
@@ -77,18 +76,18 @@ func (w *write) bounds() *timeBounds {
 // enforce them, and they do no harm if it ignores them.
 func (w *write) unprovenBounds() *timeBounds {
 	p := w.g.profile.known.Load()
-	if w.spec.reserved || w.exclusive() || p != nil && (p.TimeLimited || len(p.TimeLimitedFailed) > 0) || w.g.etagFacts().allUnique {
+	tested := p != nil && p.limitsTested()
+	if w.spec.reserved || w.exclusive() || tested || w.g.etagFacts().allUnique {
 		return nil
 	}
 	return &w.g.bounds
 }
 
 // acceptsRepeatableETag reports whether the ETag may come back. If the store refuses late requests, that
-// would endanger other writes, which rely on the rule. The only exception is an empty folder
-// marker, which programs write repeatedly.
+// would endanger other writes, which rely on the rule. The only exception is a folder marker.
 func (w *write) acceptsRepeatableETag() bool {
-	marker := strings.HasSuffix(w.key, "/") && w.body.Size() == 0
-	return w.opts.AcceptRepeatableETag && (marker || w.bounds() == nil)
+	harmless := IsFolderMarker(w.key, w.body.Size()) || w.bounds() == nil
+	return w.opts.AcceptRepeatableETag && harmless
 }
 
 // A sender makes a write's requests. The last request commits the write if the verdict's

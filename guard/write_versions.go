@@ -12,7 +12,7 @@ import (
 // record. The versions are searched only for a recovery.
 func (w *write) rolledBackFrom(ctx context.Context, seen observation, known Record) (*Record, error) {
 	var highest *Record
-	if known.Number > 0 && known.sameCounter(w.res.Record) {
+	if known.sameCounter(w.res.Record) {
 		highest = &known
 	}
 	held, err := ParseRecord(seen.record)
@@ -24,14 +24,19 @@ func (w *write) rolledBackFrom(ctx context.Context, seen observation, known Reco
 		if err != nil {
 			return nil, err
 		}
-		if found != nil && (highest == nil || found.sameCounter(*highest) && found.Fence().Compare(highest.Fence()) > 0) {
+		if highest == nil {
+			highest = found
+		} else if found != nil && highest.olderThan(*found) {
 			highest = found
 		}
 	}
-	if highest == nil || held.Number > 0 && (!held.sameCounter(*highest) || held.Fence().Compare(highest.Fence()) >= 0) {
+	if highest == nil {
 		return nil, nil
 	}
-	if w.spec.wants.recover || w.res.Record.Fence().Compare(highest.Fence()) <= 0 {
+	if intact := held.Number > 0 && !held.olderThan(*highest); intact {
+		return nil, nil
+	}
+	if w.spec.wants.recover || !highest.olderThan(w.res.Record) {
 		return highest, nil
 	}
 	// A write with a number above everything that was lost repairs the damage. Only a
@@ -97,7 +102,7 @@ func (w *write) highestVersion(ctx context.Context) (highest *Record, newest Obj
 		switch {
 		case highest == nil:
 			highest = &r
-		case highest.sameCounter(r) && r.Fence().Compare(highest.Fence()) > 0:
+		case highest.olderThan(r):
 			highest = &r
 		case !highest.sameCounter(r) && r.sameCounter(w.res.Record):
 			highest = &r // prefer a number that is comparable with the offered one

@@ -57,5 +57,6 @@ func (w *write) observeWhileWaiting(ctx context.Context, before observation) (no
 		return now, false
 	}
 	v, err := w.decideWithScopeFence(ctx, &now)
-	return now, err == nil && (v.action != wait || now.etag != before.etag)
+	unchanged := v.action == wait && now.etag == before.etag
+	return now, err == nil && !unchanged
 }

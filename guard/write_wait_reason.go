@@ -45,7 +45,8 @@ func (w *write) tooEarly(v verdict, seen observation) *Refusal {
 // blameDate names the store's Date if a write gave up because its limits, which are counted
 // from that Date, were refused.
 func (w *write) blameDate(err error) error {
-	if !errors.As(err, new(*gaveUp)) || !errors.Is(err, ErrExpired) && !errors.Is(err, ErrNotYetValid) {
+	outsideLimit := errors.Is(err, ErrExpired) || errors.Is(err, ErrNotYetValid)
+	if !outsideLimit || !errors.As(err, new(*gaveUp)) {
 		return err
 	}
 	r := w.refusal(ErrStoreUnsafe, nil, err)

@@ -30,7 +30,7 @@ type area struct {
 
 var areas = []area{
 	{"guard", []string{"decide.go", "etag_ledger.go", "etag.go", "token.go"}, `^Test(Decide|Verdict|Ledger|ParseLedger|ETag[KF]|Token|Record|Text|Vectors|Scopes|IDs|FenceText|NewToken|EveryEdit|Fields|SameCounter|Outcome)`},
-	{"guard", []string{"retry.go", "store_facts.go", "write_settle.go"}, `^Test(Classify|Retries|Canceled|Naming|Proven|KnownETags|Absent|Settle|SettleExclusive|ThrottledBudget|Done|NothingToDo)$`},
+	{"guard", []string{"retry.go", "store_facts.go", "write_settle.go"}, `^Test(Classify|Retries|Pause|Canceled|Naming|Proven|KnownETags|Absent|Settle|SettleExclusive|ThrottledBudget|Done|NothingToDo)$`},
 	{"guard", []string{"write.go"}, `^Test([A-LN-SU-Z]|M[^o]|T[^i])`},
 	{"guard", []string{"write_engine.go", "write_propose.go", "write_wait.go", "send.go"}, `^Test(Engine|Send|Observation|ShortStreamAfter|LostRequestWithout|KMSWhere|Exclusive[^F])`},
 	{"guard", []string{"write_observe.go", "write_versions.go", "send_multipart.go"}, `^Test(Engine|Observation|Versions|Multipart|Wait|Unsalted|Reencrypted|KMSWhere|RunAgain|ReplacedWhile|BytesCannot|Memory|Remembered|FenceLost|Lost|SetBack|Adopt[A-Z]|Contested(For|Copy)|Limited(Soon)?AfterParts|Exclusive[^F]|Upload(Ab|Ch|Ca|Br|For|OfAllThatFitsI|Wh))`},
