@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// The states and steps of the model of exclusive scopes; see docs/model.md. T, B and S are one tick
+// The states and steps of the model of exclusive scopes; see model_doc_test.go. T, B and S are one tick
 // each. The store's clocks read now or now+1. A claim, a release, the end of a wait and which
 // attempts can undo a write are decided by the guard's own code.
 

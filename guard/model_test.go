@@ -2,7 +2,7 @@ package guard
 
 // An exhaustive model of the protocol. Writers run the real engine of write_engine.go
 // (and so the real decide and settle) against a store and a network that do
-// everything that they may do, in every order. docs/model.md says what is
+// everything that they may do, in every order. model_doc_test.go says what is
 // modelled and what is not.
 
 import (
@@ -1154,7 +1154,7 @@ func TestModelETagRuleOff(t *testing.T) {
 			if network.lost == 0 && contentsText(c) == "AAAA" {
 				t.Logf("the shortest way:\n%s", x.found[badOrder])
 				if x.depth[badOrder] != 6 {
-					t.Errorf("it takes %d steps, want the 6 of docs/model.md", x.depth[badOrder])
+					t.Errorf("it takes %d steps, want 6", x.depth[badOrder])
 				}
 			}
 		}
@@ -1268,7 +1268,7 @@ func TestModelRepeatingProxy(t *testing.T) {
 		}
 		t.Logf("%s:\n%s", m, m.found[badRefused])
 		if m.found[badRefused] == "" {
-			t.Error("docs/model.md says that a caller can be told wrong; that was not found")
+			t.Error("docs/protocol.md says that a caller can be told wrong; that was not found")
 		}
 		for v, story := range m.found {
 			if v != badRefused {

@@ -2,7 +2,7 @@ package guard
 
 // An exhaustive model of time-limited replacement of one key. The decisions are those of
 // the real decide and the real ledger, text and all; around them is a store that does, in
-// every order and at every time, what the time bounds allow. docs/model.md says more.
+// every order and at every time, what the time bounds allow. model_doc_test.go says more.
 
 import (
 	"crypto/md5"

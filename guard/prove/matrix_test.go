@@ -363,7 +363,7 @@ func matrix(t *testing.T, exists bool, cell func(t *testing.T, play func(t *test
 	return all
 }
 
-// failures formats the matrix for docs/failures.md: a row for each result, with the places
+// failures formats the matrix for testdata/failures.md: a row for each result, with the places
 // that have it. A result that differs where ETags can come back says so.
 func failures(unique, repeatable map[place][]string) string {
 	var b strings.Builder
@@ -409,7 +409,7 @@ func inMemory(t *testing.T, exists, unique bool) map[place][]string {
 }
 
 // The matrix of failures: wherever a writer stops, and whatever others do meanwhile, the newer
-// write stays, and the writer gets an accurate result. This test generates docs/failures.md.
+// write stays, and the writer gets an accurate result. This test generates testdata/failures.md.
 func TestFailures(t *testing.T) {
 	for variant, exists := range variants {
 		if testing.Short() && !exists {
@@ -418,7 +418,7 @@ func TestFailures(t *testing.T) {
 		t.Run(variant, func(t *testing.T) {
 			table := failures(inMemory(t, exists, true), inMemory(t, exists, false))
 			if !t.Failed() {
-				golden.Section(t, "../../docs/failures.md", variant, table, *update)
+				golden.Section(t, "testdata/failures.md", variant, table, *update)
 			}
 		})
 	}
