@@ -45,6 +45,7 @@ func (g *Guard) Claim(ctx context.Context, tok Token, opts *ClaimOptions) (Resul
 	}
 	if !o.DryRun {
 		g.scopeFences.note(tok.scope, begun, &res.Record)
+		g.recordOwner(ctx, tok)
 	}
 	return res, nil
 }
@@ -63,6 +64,7 @@ func (g *Guard) claimExclusive(ctx context.Context, tok Token, dryRun bool) (res
 	}
 	var claimed bool
 	if _, claimed, res.Waiting, err = g.enter(ctx, tok, "", dryRun); err != nil {
+		g.nameOwner(ctx, tok, err)
 		return res, err
 	}
 	if res.Outcome = AlreadyApplied; claimed {

@@ -60,6 +60,9 @@ func (h *holder) enter(ctx context.Context, tok Token, recheck bool) (claimed bo
 		claimed = true
 		return true, err
 	})
+	if err == nil && claimed { // before the wait, during which the former owner is refused
+		h.g.recordOwner(ctx, tok)
+	}
 	if err == nil && !h.entered(tok) {
 		if err = h.awaitQuiet(ctx, f, tok); err == nil {
 			h.locked(func() { h.owner, h.until = tok, time.Time{} })

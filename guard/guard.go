@@ -55,6 +55,10 @@ type Options struct {
 	// Holder names this process to the next owner of an exclusive scope, if that one has to wait
 	// for it. Default: none.
 	Holder string
+	// Owner says who uses the Guard; its User, Host and Label count. Each claim then adds it to
+	// the scope's list of [Guard.Owners], for two more requests, and a stale [Refusal] names the
+	// newer owner. No claim or write depends on that list. Default: it is not used.
+	Owner Owner
 }
 
 // A Guard makes fenced writes to one Store. It is safe for concurrent use and
@@ -79,6 +83,9 @@ type Guard struct {
 	waiting    func(Waiting)
 	noWait     bool
 	holderName string
+
+	owner       Owner
+	knownOwners knownOwners
 
 	// noUploadChecksum: the store accepts multipart uploads only without a checksum.
 	noUploadChecksum atomic.Bool
@@ -129,6 +136,7 @@ func New(store Store, opts *Options) *Guard {
 		waiting:     o.Waiting,
 		noWait:      o.NoWait,
 		holderName:  fmt.Sprintf("%.100s", o.Holder),
+		owner:       o.Owner.bounded(),
 		scopeFences: newScopeFenceCache(o.FenceMaxAge),
 	}
 	g.rootGuard = g

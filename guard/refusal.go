@@ -21,6 +21,8 @@ type Refusal struct {
 	Held *Record
 	// Claim is the scope fence's record, when that is what refused the write.
 	Claim *Record
+	// Owner is the newer owner that made the token stale, if it is known: see Options.Owner.
+	Owner *Owner
 	// Below reports, for a read, whether the object holds a lower number than Offered, which
 	// the reader has seen.
 	Below bool
@@ -84,6 +86,9 @@ func (r *Refusal) Error() string {
 		if h := held(); h != "" {
 			fmt.Fprintf(&b, ": %s", h)
 		}
+	}
+	if r.Owner != nil {
+		fmt.Fprintf(&b, " by %s", r.Owner)
 	}
 	if r.Detail != "" {
 		fmt.Fprintf(&b, ": %s", r.Detail)

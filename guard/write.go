@@ -26,6 +26,7 @@ func (w *write) do(ctx context.Context, tok Token) (Result, error) {
 	if err == nil {
 		err = w.run(ctx)
 	}
+	w.g.nameOwner(ctx, tok, err)
 	var refusal *Refusal
 	if err != nil && !errors.As(err, &refusal) {
 		err = naming(w.spec.verb, w.res.URL, err)

@@ -1,0 +1,56 @@
+package guard
+
+import (
+	"strings"
+	"sync"
+	"time"
+)
+
+// An Owner says who claimed a scope with a number. It is for people: no write depends on it.
+// Its texts are whatever the claimant stored, so escape them for display.
+type Owner struct {
+	Issuer IssuerID
+	Number int64
+	// User and Host name the claimant's account and machine.
+	User, Host string
+	// Label is any text that identifies the work, such as a CI job's URL.
+	Label string
+	// Start is when the claim was recorded, by the store's clock.
+	Start time.Time
+}
+
+// MaxOwnerLabel is the number of bytes that are kept of an Owner's Label.
+const MaxOwnerLabel = 512
+
+// maxOwnerName is the number of bytes that are kept of a user or a host.
+const maxOwnerName = 255
+
+// String returns user@host, the start and the label, as far as they are known.
+func (o Owner) String() string {
+	s := strings.Trim(o.User+"@"+o.Host, "@")
+	if !o.Start.IsZero() {
+		s += " since " + o.Start.UTC().Format(time.RFC3339)
+	}
+	if o.Label != "" {
+		s += " (" + o.Label + ")"
+	}
+	return strings.TrimSpace(s)
+}
+
+// bounded cuts o's texts to their limits.
+func (o Owner) bounded() Owner {
+	cut := func(s string, n int) string { return strings.ToValidUTF8(s[:min(len(s), n)], "") }
+	o.User, o.Host, o.Label = cut(o.User, maxOwnerName), cut(o.Host, maxOwnerName), cut(o.Label, MaxOwnerLabel)
+	return o
+}
+
+// knownOwners are a Guard's last readings of lists of owners, by home and scope.
+type knownOwners struct {
+	mu    sync.Mutex // held during a reading, which all refusals then share
+	lists map[[2]string]ownersReading
+}
+
+type ownersReading struct {
+	owners []Owner
+	at     time.Time
+}

@@ -1,0 +1,203 @@
+package guard
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	maxOwners = 100
+	// maxOwnersBytes is more than maxOwners take, even if JSON escapes every byte.
+	maxOwnersBytes = 1 << 20
+	ownersFormat   = 1
+	// ownersTimeout limits how long the list of owners may delay a claim or a refusal.
+	ownersTimeout = 5 * time.Second
+)
+
+// ownersJSON is the body of a scope's list of owners, newest first.
+type ownersJSON struct {
+	Format int         `json:"s3fence_claims"`
+	Scope  string      `json:"scope"`
+	Owners []ownerJSON `json:"owners"`
+}
+
+type ownerJSON struct {
+	Issuer string    `json:"issuer"`
+	Token  int64     `json:"token"`
+	User   string    `json:"user,omitempty"`
+	Host   string    `json:"host,omitempty"`
+	Label  string    `json:"label,omitempty"`
+	Start  time.Time `json:"start,omitzero"`
+}
+
+var errDamagedOwners = errors.New("it is damaged; the next claim replaces it")
+
+// ownersKey returns the key of a scope's list of owners, beside its fence.
+func (g *Guard) ownersKey(home, scope string) (string, error) {
+	root := g.root
+	if home != "" {
+		if _, err := g.holderOf(home, scope); err != nil {
+			return "", err
+		}
+		root = strings.TrimPrefix(home, g.rootGuard.store.URL(""))
+	}
+	return ScopeKey(root, "claims", scope), CheckScope(scope)
+}
+
+// readOwners fetches the list at key. A missing one is empty, and has no ETag.
+func (g *Guard) readOwners(ctx context.Context, key string) (list ownersJSON, obj Object, err error) {
+	obj, r, err := g.rootGuard.store.Get(ctx, key, ReadOptions{})
+	if errors.Is(err, ErrNotFound) {
+		return list, Object{Date: obj.Date}, nil
+	}
+	if err != nil {
+		return list, obj, err
+	}
+	defer r.Close()
+	body, err := io.ReadAll(io.LimitReader(r, maxOwnersBytes))
+	if err != nil {
+		return list, obj, err
+	}
+	switch err := json.Unmarshal(body, &list); {
+	case list.Format > ownersFormat:
+		return ownersJSON{}, obj, fmt.Errorf("%w: %s %w", ErrUnsupported, g.rootGuard.store.URL(key), errNewerFence)
+	case err != nil || list.Format != ownersFormat:
+		return ownersJSON{}, obj, fmt.Errorf("%w: %s: %w", ErrRejected, g.rootGuard.store.URL(key), errDamagedOwners)
+	}
+	return list, obj, nil
+}
+
+// Owners returns the last 100 owners that claimed scope through a Guard with Options.Owner,
+// newest first. home is that of the scope's tokens, or "" for the Guard's root.
+func (g *Guard) Owners(ctx context.Context, home, scope string) ([]Owner, error) {
+	key, err := g.ownersKey(home, scope)
+	if err != nil {
+		return nil, err
+	}
+	var list ownersJSON
+	err = g.Retry(ctx, func(ctx context.Context) (err error) {
+		list, _, err = g.readOwners(ctx, key)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the owners of scope %s: %w", scope, err)
+	}
+	var owners []Owner
+	for _, o := range list.Owners[:min(len(list.Owners), maxOwners)] {
+		if id, err := ParseIssuerID(o.Issuer); err == nil {
+			owners = append(owners, Owner{id, o.Token, o.User, o.Host, o.Label, o.Start}.bounded())
+		}
+	}
+	return owners, nil
+}
+
+// recordOwner adds the Guard's owner to the list, after tok has claimed its scope. The claim
+// stands whether or not that works.
+func (g *Guard) recordOwner(ctx context.Context, tok Token) {
+	if g.owner == (Owner{}) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, ownersTimeout)
+	defer cancel()
+	key, err := g.ownersKey(tok.home, tok.scope)
+	if err == nil {
+		err = g.Retry(ctx, func(ctx context.Context) error { return g.addOwner(ctx, key, tok) })
+	}
+	if err == nil {
+		return
+	}
+	level := slog.LevelInfo // a role that may only write the fence would warn at every claim
+	if g.owner.Label != "" {
+		level = slog.LevelWarn
+	}
+	g.log.Log(ctx, level, "the scope is claimed, but its owner was not recorded", "url", g.rootGuard.store.URL(key), "error", err)
+}
+
+// addOwner makes one attempt to add the owner of tok, by compare-and-swap.
+func (g *Guard) addOwner(ctx context.Context, key string, tok Token) error {
+	list, obj, err := g.readOwners(ctx, key)
+	if err != nil && !errors.Is(err, errDamagedOwners) {
+		return err
+	}
+	if obj.Date.IsZero() { // a store need not date the error of a Get
+		head, _ := g.rootGuard.store.Head(ctx, key, HeadOptions{})
+		obj.Date = head.Date
+	}
+	me := ownerJSON{tok.issuer.String(), tok.number, g.owner.User, g.owner.Host, g.owner.Label, obj.Date.UTC()}
+	if slices.ContainsFunc(list.Owners, func(o ownerJSON) bool { return o.Issuer == me.Issuer && o.Token == me.Token }) {
+		return nil
+	}
+	// A later claim may have been recorded first.
+	at := 0
+	for at < len(list.Owners) && list.Owners[at].Issuer == me.Issuer && list.Owners[at].Token > me.Token {
+		at++
+	}
+	owners := slices.Insert(list.Owners, at, me)
+	body, err := json.Marshal(ownersJSON{ownersFormat, tok.scope, owners[:min(len(owners), maxOwners)]})
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrRejected, err)
+	}
+	req := PutRequest{Condition: IfMatch(obj.ETag), Body: Bytes(append(body, '\n')), Headers: reservedHeaders}
+	if obj.ETag == "" {
+		req.Condition = IfAbsent()
+	}
+	_, err = g.rootGuard.store.Put(ctx, key, req)
+	return err
+}
+
+// maxKnownOwners bounds the lists that are kept.
+const maxKnownOwners = 64
+
+// OwnerOf returns the owner of r's number, or nil if none is recorded or the list can't be read.
+// home is as for [Guard.Owners]. However many records it is asked about, it reads a scope's list
+// at most once a second.
+func (g *Guard) OwnerOf(ctx context.Context, home string, r Record) *Owner {
+	k, name := &g.knownOwners, [2]string{home, r.Scope}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	find := func() *Owner {
+		for _, o := range k.lists[name].owners {
+			if o.Issuer == r.Issuer && o.Number == r.Number {
+				return &o
+			}
+		}
+		return nil
+	}
+	if o := find(); o != nil || time.Since(k.lists[name].at) < time.Second {
+		return o
+	}
+	ctx, cancel := context.WithTimeout(ctx, ownersTimeout)
+	defer cancel()
+	owners, err := g.Owners(ctx, home, r.Scope)
+	if err != nil {
+		g.log.DebugContext(ctx, "the owner is unknown", "scope", r.Scope, "error", err)
+	}
+	if k.lists == nil || len(k.lists) >= maxKnownOwners {
+		k.lists = make(map[[2]string]ownersReading)
+	}
+	k.lists[name] = ownersReading{owners, time.Now()}
+	return find()
+}
+
+// nameOwner adds the newer owner to err, if that refuses tok as stale.
+func (g *Guard) nameOwner(ctx context.Context, tok Token, err error) {
+	r, ok := errors.AsType[*Refusal](err)
+	if !ok || r.Reason != ErrStale || g.owner == (Owner{}) {
+		return
+	}
+	newer := r.Claim
+	if newer == nil {
+		newer = r.Held
+	}
+	// A write that lost to a later one of its own token has no newer owner.
+	if newer != nil && newer.Number != tok.number {
+		r.Owner = g.OwnerOf(ctx, tok.home, *newer)
+	}
+}

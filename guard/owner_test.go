@@ -1,0 +1,204 @@
+package guard_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+const estateOwners = ".s3fence/claims/job.json"
+
+// as returns a Guard of user.
+func (e *estate) as(user string) *guard.Guard {
+	return e.guard(&guard.Options{Owner: guard.Owner{User: user, Host: "web1", Label: "job of " + user}})
+}
+
+func (e *estate) owners(scope string) []guard.Owner {
+	e.Helper()
+	owners, err := e.guard(nil).Owners(e.Context(), "", scope)
+	e.is(err, nil)
+	return owners
+}
+
+// inBothKinds runs f with the tokens of the exclusive scope, and with those of a shared one.
+func inBothKinds(t *testing.T, f func(e *estate, token func(int64) guard.Token)) {
+	t.Run("exclusive", func(t *testing.T) { inEstate(t, func(e *estate) { f(e, e.token) }) })
+	t.Run("shared", func(t *testing.T) {
+		inEstate(t, func(e *estate) {
+			f(e, func(n int64) guard.Token {
+				tok, err := guard.NewToken(estateID, "shared", n)
+				e.is(err, nil)
+				return tok
+			})
+		})
+	})
+}
+
+func (e *estate) claimAs(user string, tok guard.Token) {
+	e.Helper()
+	_, err := e.as(user).Claim(e.Context(), tok, nil)
+	e.is(err, nil)
+}
+
+func TestOwnersKeepsTheLast100(t *testing.T) {
+	inBothKinds(t, func(e *estate, token func(int64) guard.Token) {
+		for n := range int64(105) {
+			time.Sleep(time.Minute)
+			e.claimAs(fmt.Sprint("u", n+1), token(n+1))
+		}
+		owners := e.owners(token(1).Scope())
+		want := guard.Owner{Issuer: estateID, Number: 105, User: "u105", Host: "web1", Label: "job of u105", Start: time.Now().UTC()}
+		if len(owners) != 100 || owners[0] != want || owners[99].User != "u6" {
+			e.Fatalf("%d owners, from %v to %v", len(owners), owners[0], owners[len(owners)-1])
+		}
+	})
+}
+
+func TestOwnersOfRacingClaims(t *testing.T) {
+	inBothKinds(t, func(e *estate, token func(int64) guard.Token) {
+		// The second owner claims and is recorded between the first one's read and write.
+		var first sync.Once
+		e.store.Before = func(op, key string) error {
+			if race := false; op == "put" && strings.Contains(key, "/claims/") {
+				if first.Do(func() { race = true }); race {
+					e.claimAs("bob", token(2))
+				}
+			}
+			return nil
+		}
+		e.claimAs("ann", token(1))
+		if o := e.owners(token(1).Scope()); len(o) != 2 || o[0].User != "bob" || o[1].User != "ann" {
+			e.Fatalf("owners: %v", o)
+		}
+	})
+}
+
+func TestJoiningAndDryRunsRecordNoOwner(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		e.claimAs("ann", e.token(1))
+		e.claimAs("worker", e.token(1))
+		_, err := e.as("bob").Claim(e.Context(), e.token(2), &guard.ClaimOptions{DryRun: true})
+		e.is(err, nil)
+		if o := e.owners("job"); len(o) != 1 || o[0].User != "ann" {
+			e.Fatalf("owners: %v", o)
+		}
+	})
+}
+
+func TestStaleRefusalsNameTheOwner(t *testing.T) {
+	inBothKinds(t, func(e *estate, token func(int64) guard.Token) {
+		e.claimAs("bob", token(2))
+		_, err := e.guard(nil).Claim(e.Context(), token(3), nil) // which records nobody
+		e.is(err, nil)
+		reads := 0
+		e.store.Before = func(_, key string) error {
+			if strings.Contains(key, "/claims/") {
+				reads++
+			}
+			return nil
+		}
+		refused := func(g *guard.Guard, user string) {
+			e.Helper()
+			reads = 0
+			_, claimErr := g.Claim(e.Context(), token(1), nil)
+			errs := []error{claimErr}
+			for i := range 20 {
+				_, err := g.Put(e.Context(), token(1), fmt.Sprint("out/", i), guard.Bytes(nil), nil)
+				errs = append(errs, err)
+			}
+			for _, err := range errs {
+				e.is(err, guard.ErrStale)
+				r, _ := errors.AsType[*guard.Refusal](err)
+				if named := r.Owner != nil && strings.Contains(err.Error(), " by "+user+"@web1 since 2000-"); named != (user != "") {
+					e.Fatalf("want owner %q: %v", user, err)
+				}
+			}
+			if reads > 2 { // with and without the token's home
+				e.Fatalf("%d reads of the owners", reads)
+			}
+		}
+		refused(e.as("ann"), "")
+		e.claimAs("cy", token(4))
+		refused(e.as("ann"), "cy")
+	})
+}
+
+func TestOwnersAreAdvisory(t *testing.T) {
+	for name, fault := range map[string]error{"denied": guard.ErrDenied, "no answer": errNoAnswer} {
+		t.Run(name, func(t *testing.T) {
+			inBothKinds(t, func(e *estate, token func(int64) guard.Token) {
+				e.store.Before = func(_, key string) error {
+					if strings.Contains(key, "/claims/") {
+						return fault
+					}
+					return nil
+				}
+				begun := time.Now()
+				e.claimAs("bob", token(2))
+				_, err := e.as("ann").Claim(e.Context(), token(1), nil)
+				if e.is(err, guard.ErrStale); errors.Is(err, fault) || time.Since(begun) > 10*time.Second {
+					e.Fatalf("after %v: %v", time.Since(begun), err)
+				}
+			})
+		})
+	}
+}
+
+func TestDamagedOwners(t *testing.T) {
+	for text, replaced := range map[string]bool{"": true, "{": true, `{"owners":[]}`: true, `{"s3fence_claims":2}`: false} {
+		inEstate(t, func(e *estate) {
+			_, err := e.store.Put(e.Context(), estateOwners, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(text))})
+			e.is(err, nil)
+			if _, err := e.guard(nil).Owners(e.Context(), "", "job"); err == nil {
+				e.Errorf("%q was read", text)
+			}
+			e.claimAs("ann", e.token(1))
+			if _, now := e.plain(estateOwners); strings.Contains(now, "ann") != replaced {
+				e.Errorf("%q became %q", text, now)
+			}
+		})
+	}
+}
+
+func TestOwnersTextsAreBounded(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		_, err := e.guard(&guard.Options{Owner: guard.Owner{Label: "\xff" + strings.Repeat("é", 1000)}}).Claim(e.Context(), e.token(1), nil)
+		e.is(err, nil)
+		if _, text := e.plain(estateOwners); len(text) > 2*guard.MaxOwnerLabel {
+			e.Errorf("%d bytes are stored", len(text))
+		}
+		if label := e.owners("job")[0].Label; len(label) != guard.MaxOwnerLabel-2 || !utf8.ValidString(label) {
+			e.Errorf("label %q", label)
+		}
+	})
+}
+
+func TestWatchClaim(t *testing.T) {
+	inBothKinds(t, func(e *estate, token func(int64) guard.Token) {
+		e.claimAs("ann", token(1))
+		ctx, cancel := context.WithTimeout(e.Context(), time.Hour)
+		defer cancel()
+		e.is(e.as("ann").WatchClaim(ctx, token(1), time.Minute), context.DeadlineExceeded)
+		e.is(e.as("ann").WatchClaim(ctx, token(1), 0), guard.ErrInvalid)
+
+		e.claimAs("bob", token(2))
+		begun := time.Now()
+		e.store.Before = func(_, _ string) error {
+			if time.Since(begun) < 2*time.Minute {
+				return guard.ErrDenied
+			}
+			return nil
+		}
+		err := e.as("ann").WatchClaim(e.Context(), token(1), time.Minute)
+		if e.is(err, guard.ErrStale); time.Since(begun) != 2*time.Minute || !strings.Contains(err.Error(), "claimed with 2 by bob@web1") {
+			e.Fatalf("after %v: %v", time.Since(begun), err)
+		}
+	})
+}

@@ -1,0 +1,50 @@
+package guard
+
+import (
+	"context"
+	"time"
+)
+
+// WatchClaim reads the fence of tok's scope once per interval, and returns when a higher number
+// has claimed the scope. The error is then a [*Refusal] of [ErrStale], and otherwise ctx's. A
+// reading that fails is left to the next one.
+//
+// It lets an owner that is idle, or hangs, stop its work. Writes don't need it: they are refused
+// in any case.
+func (g *Guard) WatchClaim(ctx context.Context, tok Token, interval time.Duration) error {
+	if tok.IsZero() || interval <= 0 {
+		return invalid("watching a claim needs a token and a positive interval")
+	}
+	for {
+		if err := sleep(ctx, interval); err != nil {
+			return err
+		}
+		claim, url, err := g.claimFor(ctx, tok, max(interval, minWatchTimeout))
+		if err != nil {
+			g.log.DebugContext(ctx, "the fence could not be read", "scope", tok.scope, "error", err)
+		}
+		if claim != nil && shutsOut(*claim, tok.record()) == ErrStale {
+			r := &Refusal{Reason: ErrStale, URL: url, Claim: claim, Offered: tok.record()}
+			g.nameOwner(ctx, tok, r)
+			return r
+		}
+	}
+}
+
+// minWatchTimeout is the least time that a reading gets before it is given up.
+const minWatchTimeout = 5 * time.Second
+
+// claimFor reads the claim in the fence that applies to tok, and returns it with the fence's URL.
+func (g *Guard) claimFor(ctx context.Context, tok Token, timeout time.Duration) (claim *Record, url string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if tok.home == "" {
+		claim, err = g.latestScopeFence(ctx, tok.scope)
+		return claim, g.rootGuard.store.URL(ScopeFenceKey(g.root, tok.scope)), err
+	}
+	f, err := g.readExclusive(ctx, tok.home, tok.scope)
+	if err != nil {
+		return nil, "", err
+	}
+	return f.Claim(), f.URL, nil
+}
