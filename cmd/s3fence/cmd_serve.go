@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,12 +27,13 @@ type serveJSON struct {
 	Scope    string       `json:"scope,omitempty"`
 	Token    int64        `json:"token,omitempty"`
 	Guarded  *guardedJSON `json:"guarded,omitempty"`
+	*attachedJSON
 }
 
 type serveFlags struct {
 	listen, cert, key         string
 	credentials, sequences    string
-	lease                     bool
+	lease, attached           bool
 	ttl, wait, grace, timeout time.Duration
 	also                      []string
 	gatewayFlags
@@ -63,6 +66,10 @@ With --lease, serve takes the lease of the scope and renews it, as run does. If 
 is lost, serve aborts writes in progress, refuses later ones and exits with 17. With
 --token, serve joins the owner of that token, as the gateways of a cluster do.
 
+--attached is for a program that starts serve for itself, as the Python package does. The
+first line of JSON has the token and new credentials, and serve runs until its standard
+input closes, even if the lease is lost. If a write was stale, it exits with 10.
+
 /-/healthy answers 200 while serve runs, and /-/ready while it accepts writes, which ends
 when a newer owner claims the scope and serve notices it at a write. /-/metrics
 has metrics for Prometheus. After TERM, requests in progress have --grace to finish.`,
@@ -86,6 +93,7 @@ has metrics for Prometheus. After TERM, requests in progress have --grace to fin
 	fs.StringVar(&f.credentials, "credentials-file", "", "`FILE` with the credentials that programs sign with, in the format of ~/.aws/credentials; created if it does not exist")
 	fs.StringVar(&f.sequences, "sequence-file", "", "`FILE` that keeps the sequence of --token, so that it rises across restarts")
 	fs.BoolVar(&f.lease, "lease", false, "take the lease of --scope, and renew it")
+	fs.BoolVar(&f.attached, "attached", false, "with --json: print new credentials, and run until standard input closes")
 	fs.DurationVar(&f.ttl, "ttl", issuer.DefaultLeaseTTL, "with --lease: how long the lease outlives its last heartbeat")
 	fs.DurationVar(&f.wait, "wait", 0, "with --lease: how long to wait for a lease that another owner holds")
 	fs.Bool("no-wait", false, "in an exclusive scope: exit with 17 instead of waiting for the requests of a former owner")
@@ -104,6 +112,7 @@ type server struct {
 	owns    []*ownership // the first is that of --scope or --token
 	options gateway.Options
 	front   front
+	stale   atomic.Pointer[error] // of the first write that was too late
 }
 
 func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
@@ -131,12 +140,20 @@ func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
 		deposed = reportedError{deposed}
 		j.failure, text = newFailure(deposed), text+", refusing every write"
 	}
-	s.front.open(s.gateway, deposed == nil)
+	var s3 http.Handler = s.gateway
+	if f.attached {
+		s3 = cutDownloads(ctx, s3)
+	}
+	s.front.open(s3, deposed == nil)
+	j.attachedJSON = s.attachedJSON()
 	if err := a.say(j, text); err != nil {
 		return errors.Join(err, s.close(ctx))
 	}
-	err = cmp.Or(sayServing(ctx, a, s), deposed)
-	j.Guarded = s.counts.json()
+	err = cmp.Or(serveUntilDone(ctx, a, s), deposed)
+	if stale := s.stale.Load(); stale != nil && f.attached {
+		err = *stale
+	}
+	j.Guarded, j.attachedJSON = s.counts.json(), nil
 	j.failure = failure{Outcome: "done"}
 	if err != nil {
 		j.failure = newFailure(err)
@@ -153,12 +170,20 @@ func newServer(ctx context.Context, a *app, urls []string, f serveFlags) (_ *ser
 	if s.owns, err = ownerships(a, urls, f); err != nil {
 		return nil, err
 	}
+	if f.attached {
+		if err := attach(a, f, s.owns[0]); err != nil {
+			return nil, err
+		}
+	}
 	if s.tls, err = f.tlsConfig(); err != nil {
 		return nil, err
 	}
-	s.options = f.options(accessLog(a), func(e gateway.Event) {
+	s.options = f.options(accessLog(a, f), func(e gateway.Event) {
 		s.counts.observe(e)
 		s.front.metrics.observe(e)
+		if e.Stale != nil {
+			s.stale.CompareAndSwap(nil, new(e.Stale))
+		}
 		switch {
 		case e.Superseded && s.front.ready.CompareAndSwap(true, false):
 			a.log.WarnContext(ctx, "a newer owner has claimed the scope, and every write is refused from now on: stop the programs that write here", "key", "s3://"+e.Bucket+"/"+e.Key)
@@ -194,7 +219,7 @@ func startServer(ctx context.Context, a *app, s *server) (err error) {
 			return err
 		}
 	}
-	if err := bindSequence(ctx, a, s.owns, s.flags.credentials, s.options.Keys[0]); err != nil {
+	if err := bindCredentials(ctx, a, s.owns, s.flags, s.options.Keys[0]); err != nil {
 		return err
 	}
 	for _, own := range s.owns {
@@ -240,8 +265,8 @@ func (s *server) listen(ctx context.Context) error {
 	return nil
 }
 
-// sayServing blocks until serve must stop, and then shuts it down.
-func sayServing(ctx context.Context, a *app, s *server) (err error) {
+// serveUntilDone blocks until serve must stop, and then shuts it down.
+func serveUntilDone(ctx context.Context, a *app, s *server) (err error) {
 	e, own, f := &s.endpoint, s.owns[0], s.flags
 	var lost <-chan struct{}
 	if own.lease != nil {
@@ -262,6 +287,10 @@ func sayServing(ctx context.Context, a *app, s *server) (err error) {
 		if serr := e.gateway.Stop(sctx, err); serr != nil {
 			a.log.WarnContext(ctx, "writes in progress did not finish in time", "error", serr)
 		}
+		if f.attached { // the program learns of the loss from its next write
+			disown(ctx, a, s.owns)
+			<-ctx.Done()
+		}
 		f.grace = min(f.grace, stopTimeout)
 	case serr := <-e.served:
 		e.served <- nil
@@ -278,10 +307,14 @@ func sayServing(ctx context.Context, a *app, s *server) (err error) {
 	return errors.Join(err, e.gateway.Stop(sctx, errors.New("s3fence serve has ended")))
 }
 
-// accessLog logs each request as JSON or text, unless -q is given.
-func accessLog(a *app) *slog.Logger {
-	if a.quiet {
+// accessLog logs each request as JSON or text, unless -q is given. An attached serve shares
+// the log of its program, so it does that only with -v.
+func accessLog(a *app, f serveFlags) *slog.Logger {
+	switch {
+	case a.quiet:
 		return slog.New(slog.DiscardHandler)
+	case f.attached:
+		return a.log
 	}
 	opts := &slog.HandlerOptions{Level: slog.LevelInfo}
 	if a.logFmt == "json" {

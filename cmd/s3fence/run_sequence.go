@@ -4,16 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
-	"strconv"
-	"strings"
-	"time"
-
-	"github.com/gofrs/flock"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/sequence"
 )
 
 // openSequence takes the next sequence of the surrounding run, for a write under the run's
@@ -25,7 +19,7 @@ func openSequence(ctx context.Context, a *app) (int64, error) {
 	if name == "" || tok == "" || tokFlag || scopeFlag {
 		return 0, nil
 	}
-	n, err := nextSequence(ctx, name)
+	n, err := sequence.InFile(name)(ctx)
 	switch {
 	case err == nil:
 		return n, nil
@@ -39,32 +33,7 @@ func openSequence(ctx context.Context, a *app) (int64, error) {
 	return 0, fmt.Errorf("take the run's next sequence from %s: %w: start a new run, or give --sequence", name, err)
 }
 
-func nextSequence(ctx context.Context, name string) (n int64, err error) {
-	lock := flock.New(name+".lock", flock.SetPermissions(0o600))
-	if _, err := lock.TryLockContext(ctx, 2*time.Millisecond); err != nil {
-		return 0, err
-	}
-	defer lock.Close()
-	f, err := os.OpenFile(name, os.O_RDWR, 0)
-	if err != nil {
-		return 0, err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	b, err := io.ReadAll(io.LimitReader(f, 64))
-	if err != nil {
-		return 0, err
-	}
-	n, err = strconv.ParseInt(strings.TrimSuffix(string(b), "\n"), 10, 64)
-	switch {
-	case err != nil || n < 0 || string(sequenceText(n)) != string(b):
-		return 0, errors.New("the file is damaged")
-	case n >= guard.MaxSequence:
-		return 0, fmt.Errorf("%w: the token's last sequence is used up: start a new run", guard.ErrInvalid)
-	}
-	n++
-	_, err = f.WriteAt(sequenceText(n), 0)
-	return n, err
-}
+// sequenceIn and sequenceText remain until run uses package sequence.
+var sequenceIn = sequence.InFile
 
-// sequenceText has a fixed width, so that it overwrites the previous one completely.
 func sequenceText(n int64) []byte { return fmt.Appendf(nil, "%010d\n", n) }

@@ -33,24 +33,27 @@ const bindingVersion = "b1"
 
 func shortHash(s string) string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(s))) }
 
-// bindSequence reads the binding of each scope, and warns if a restart would take a fresh token.
-func bindSequence(ctx context.Context, a *app, owns []*ownership, credentials string, key gateway.Key) error {
+// bindCredentials reads the binding of each scope, and warns if a restart would take a fresh token.
+func bindCredentials(ctx context.Context, a *app, owns []*ownership, f serveFlags, key gateway.Key) error {
+	if f.attached { // its credentials end with it
+		return nil
+	}
 	const risk = "if serve is restarted, it takes a fresh token, and the programs that are still running can overwrite a newer owner's work"
 	for _, o := range owns {
-		if credentials == "" {
+		if f.credentials == "" {
 			if !o.given {
 				a.log.WarnContext(ctx, risk+": give --credentials-file", "scope", o.scope)
 			}
 			continue
 		}
-		dir := credentials + ".tokens"
+		dir := f.credentials + ".tokens"
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			if !o.given {
 				a.log.WarnContext(ctx, risk+": keep --credentials-file in a folder that serve can write to", "scope", o.scope, "error", err)
 			}
 			continue
 		}
-		o.binding = &binding{credentials: credentials, name: filepath.Join(dir, shortHash(o.scope)), key: shortHash(key.Access)}
+		o.binding = &binding{credentials: f.credentials, name: filepath.Join(dir, shortHash(o.scope)), key: shortHash(key.Access)}
 		if !o.given { // any number of gateways may share a given token
 			if err := o.binding.hold(o.scope); err != nil {
 				return err

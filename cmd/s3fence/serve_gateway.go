@@ -11,7 +11,6 @@ import (
 	"os"
 	"runtime/debug"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -259,20 +258,4 @@ func listen(ctx context.Context, at string, withTLS bool) (net.Listener, string,
 		scheme = "https://"
 	}
 	return l, scheme + l.Addr().String(), nil
-}
-
-// A sequenceCounter counts the sequence of one token within this process.
-type sequenceCounter struct {
-	mu sync.Mutex
-	n  int64
-}
-
-func (c *sequenceCounter) next(context.Context) (int64, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.n >= guard.MaxSequence {
-		return 0, fmt.Errorf("%w: the token's last sequence is used up: start again, with a fresh token", guard.ErrInvalid)
-	}
-	c.n++
-	return c.n, nil
 }

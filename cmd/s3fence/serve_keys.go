@@ -17,6 +17,9 @@ import (
 
 // serveKeys returns the keys that programs sign with. That of --credentials-file is the first.
 func serveKeys(ctx context.Context, a *app, f serveFlags) ([]gateway.Key, error) {
+	if f.attached {
+		return []gateway.Key{gateway.NewKey()}, nil
+	}
 	keys, err := ownKeys(ctx, a)
 	if err != nil && f.credentials == "" {
 		return nil, err

@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"sync"
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
@@ -24,7 +21,7 @@ type ownership struct {
 
 	tok   guard.Token // zero until it is taken, unless it was given
 	given bool
-	next  func(context.Context) (int64, error)
+	next  func(context.Context) (int64, error) // nil unless a file counts the sequence
 	lease *issuer.Lease
 	// binding is nil without a credentials file that can keep the token.
 	binding *binding
@@ -32,8 +29,8 @@ type ownership struct {
 	deposed error
 }
 
-// takeOwnership gives o its token: the one that it was given, the one that its credentials file belongs
-// to, or a fresh one. g guards its first bucket.
+// takeOwnership gives o its token: the one that it was given, the one that its credentials file
+// belongs to, or a fresh one. g guards its first bucket.
 func takeOwnership(ctx context.Context, a *app, o *ownership, g *guard.Guard, f serveFlags) error {
 	var bound guard.Token
 	if o.binding != nil {
@@ -46,10 +43,10 @@ func takeOwnership(ctx context.Context, a *app, o *ownership, g *guard.Guard, f 
 		return nil
 	case !bound.IsZero():
 		o.tok = bound
-		return resumeOwnership(ctx, a, o, g, f)
+		return resumeToken(ctx, a, o, g, f)
 	}
 	var iss guard.Issuer = issueFunc(func(ctx context.Context, _ string) (guard.Token, error) {
-		if err := acquireOwnership(ctx, a, o, g, f); err != nil {
+		if err := acquireLease(ctx, a, o, g, f); err != nil {
 			return guard.Token{}, err
 		}
 		return o.lease.Token(), nil
@@ -64,8 +61,8 @@ func takeOwnership(ctx context.Context, a *app, o *ownership, g *guard.Guard, f 
 	return err
 }
 
-// resumeOwnership continues with the token of an earlier process, or sets o.deposed.
-func resumeOwnership(ctx context.Context, a *app, o *ownership, g *guard.Guard, f serveFlags) error {
+// resumeToken continues with the token of an earlier process, or sets o.deposed.
+func resumeToken(ctx context.Context, a *app, o *ownership, g *guard.Guard, f serveFlags) error {
 	claim, err := o.claimed(g)(ctx, o.scope)
 	switch {
 	case err != nil:
@@ -81,7 +78,7 @@ func resumeOwnership(ctx context.Context, a *app, o *ownership, g *guard.Guard, 
 		}
 		err = fmt.Errorf("%w: a newer owner has claimed the scope with %d", reason, claim.Number)
 	case o.leased:
-		if err = acquireOwnership(ctx, a, o, g, f); !errors.Is(err, guard.ErrLeaseLost) {
+		if err = acquireLease(ctx, a, o, g, f); !errors.Is(err, guard.ErrLeaseLost) {
 			return err
 		}
 	}
@@ -91,8 +88,8 @@ func resumeOwnership(ctx context.Context, a *app, o *ownership, g *guard.Guard, 
 	return nil
 }
 
-// acquireOwnership takes the lease, with o's token if it has one.
-func acquireOwnership(ctx context.Context, a *app, o *ownership, g *guard.Guard, f serveFlags) error {
+// acquireLease takes the lease, with o's token if it has one.
+func acquireLease(ctx context.Context, a *app, o *ownership, g *guard.Guard, f serveFlags) error {
 	leases, err := openLeases(ctx, a)
 	if err != nil {
 		return err
@@ -172,28 +169,5 @@ func disown(ctx context.Context, a *app, owns []*ownership) {
 		if o.binding != nil {
 			o.binding.close()
 		}
-	}
-}
-
-// makeSequence creates a sequence file if it does not exist.
-func makeSequence(name string) error {
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if errors.Is(err, fs.ErrExist) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("create --sequence-file: %w", err)
-	}
-	_, err = f.Write(sequenceText(0))
-	return errors.Join(err, f.Sync(), f.Close())
-}
-
-// sequenceIn counts a sequence in a file.
-func sequenceIn(name string) func(context.Context) (int64, error) {
-	var mu sync.Mutex // the file's lock is polled, which is slow among goroutines
-	return func(ctx context.Context) (int64, error) {
-		mu.Lock()
-		defer mu.Unlock()
-		return nextSequence(ctx, name)
 	}
 }

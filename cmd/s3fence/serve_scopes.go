@@ -8,6 +8,7 @@ import (
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/sequence"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/transfer"
 )
@@ -54,14 +55,17 @@ func mainOwnership(a *app, f serveFlags) (*ownership, error) {
 	switch {
 	case !a.runToken.IsZero() && f.sequences == "":
 		// The run holds the lease.
-		return &ownership{scope: scope, tok: a.runToken, given: true, next: sequenceIn(a.getenv("S3FENCE_SEQUENCE"))}, nil
+		return &ownership{scope: scope, tok: a.runToken, given: true, next: sequence.InFile(a.getenv("S3FENCE_SEQUENCE"))}, nil
 	case given && f.lease:
 		return nil, usagef("--lease takes a token of its own: give --scope without --token")
 	case given:
 		tok, err := a.readGiven(text)
-		o := &ownership{scope: tok.Scope(), tok: tok, given: true, next: new(sequenceCounter).next}
+		o := &ownership{scope: tok.Scope(), tok: tok, given: true}
 		if err == nil && f.sequences != "" {
-			o.next, err = sequenceIn(f.sequences), makeSequence(f.sequences)
+			if err := sequence.Create(f.sequences); err != nil {
+				return nil, fmt.Errorf("create --sequence-file: %w", err)
+			}
+			o.next = sequence.InFile(f.sequences)
 		}
 		return o, err
 	case f.sequences != "":
@@ -82,10 +86,10 @@ func mainOwnership(a *app, f serveFlags) (*ownership, error) {
 func scopeOwnership(a *app, scope string) *ownership {
 	for text, sequences := range a.runs() {
 		if tok, err := guard.ParseToken(text); err == nil && tok.Scope() == scope {
-			return &ownership{scope: scope, tok: tok, given: true, next: sequenceIn(sequences[0])}
+			return &ownership{scope: scope, tok: tok, given: true, next: sequence.InFile(sequences[0])}
 		}
 	}
-	return &ownership{scope: scope, next: new(sequenceCounter).next}
+	return &ownership{scope: scope}
 }
 
 // A scopeURL is one --also value.
