@@ -135,7 +135,7 @@ func TestCompatibility(t *testing.T) {
 		}
 	}
 	slices.Sort(same)
-	documented(t, "../docs/compatibility.md", "cases", fmt.Sprintf("%s\nThese %d cases give the same result: %s.\n\n", table, len(same), strings.Join(same, ", ")))
+	documented(t, "testdata/compatibility.md", "cases", fmt.Sprintf("%s\nThese %d cases give the same result: %s.\n\n", table, len(same), strings.Join(same, ", ")))
 }
 
 // documented makes sure that a file has this text between <!-- name --> and <!-- end -->.

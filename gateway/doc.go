@@ -3,10 +3,10 @@
 // writes from an older owner's program are refused.
 //
 // Every write (PutObject, CopyObject, multipart uploads, DeleteObject and DeleteObjects)
-// becomes a guarded write. Reads go to the store unchanged, with no extra request, and come
-// back without the guard's metadata. A delete is real in an exclusive scope; in a shared one it
-// leaves a tombstone, which appears as a missing object. One table, [Operations], decides
-// whether any other request is refused or forwarded.
+// becomes a guarded write. Reads go to the store unchanged, and come back without the guard's
+// metadata; one whose response has no metadata also takes a HEAD. A delete is real in an exclusive
+// scope; in a shared one it leaves a tombstone, which appears as a missing object. One table,
+// [Operations], decides whether any other request is refused or forwarded.
 //
 // Several Gateways may share a token. Requests through them are ordered as on S3.
 //
@@ -20,4 +20,10 @@
 // to another counter or scope, gives 409. A write that may have landed gives 500: SDKs retry it,
 // and the gateway recognises the retry as the same write by its amz-sdk-invocation-id. Transient
 // errors give 503.
+//
+// # Why it is not built on an S3 server
+//
+// The guard needs what the backend interface of a server such as versitygw hides: the invocation
+// id, the headers as they were sent, and a body that is not committed before its signature is
+// verified. Such a server would also add about 30 modules, and its own users and ACLs.
 package gateway
