@@ -61,7 +61,11 @@ func TestReleaseNames(t *testing.T) {
 				t.Fatalf("%s/%s: only %d names were found", root, pattern, len(all)-before)
 			}
 		}
-		each("README.md", code, func(m []string) { all["exit code "+m[1]] = true })
+		codes := "docs/errors.md"
+		if _, err := os.Stat(filepath.Join(root, "docs", "concepts.md")); err != nil { // up to b701c06
+			codes = "README.md"
+		}
+		each(codes, code, func(m []string) { all["exit code "+m[1]] = true })
 		each("cmd/s3fence/*.go", field, func(m []string) { all["JSON field "+m[1]] = true })
 		each("docs/json.md", reason, func(m []string) {
 			for _, w := range word.FindAllString(m[1], -1) {

@@ -121,14 +121,14 @@ func TestDocumentedReasons(t *testing.T) {
 			exits[word[1]] = exit
 		}
 	}
-	readme := readDocs(t, "README.md")
+	codes := readDocs(t, "docs/errors.md")
 	for _, e := range exitCodes {
 		word, exit, _ := outcomeOf(e.err)
 		if got, ok := exits[word]; !ok || got != exit {
 			t.Errorf("%s exits with %d; docs/json.md says %d (%t)", word, exit, got, ok)
 		}
-		if !strings.Contains(readme, "| "+strconv.Itoa(exit)+" |") {
-			t.Errorf("README.md has no exit code %d", exit)
+		if !strings.Contains(codes, "| "+strconv.Itoa(exit)+" |") {
+			t.Errorf("docs/errors.md has no exit code %d", exit)
 		}
 	}
 	for _, err := range []error{
@@ -141,9 +141,10 @@ func TestDocumentedReasons(t *testing.T) {
 	}
 }
 
-// The README's table names every package that others may import, and the command.
-func TestPackagesInREADME(t *testing.T) {
-	readme := readDocs(t, "README.md")
+// The architecture names every package that others may import, and the command.
+func TestDocumentedPackages(t *testing.T) {
+	page := readDocs(t, "docs/architecture.md")
+	unlisted := regexp.MustCompile(`(^|/)internal/|^examples/|^localstack/(real)?servers/`)
 	cmd := exec.Command("go", "list", "./...")
 	cmd.Dir = "../.."
 	out, err := cmd.Output()
@@ -156,22 +157,18 @@ func TestPackagesInREADME(t *testing.T) {
 	}
 	for _, p := range packages {
 		name := strings.TrimPrefix(p, "github.com/s3fence/s3fence/")
-		if name != "e2e" && !strings.Contains(readme, "`"+name+"`") {
-			t.Errorf("the README's table of packages leaves out %s", name)
+		if !unlisted.MatchString(name) && !strings.Contains(page, "`"+name+"`") {
+			t.Errorf("docs/architecture.md leaves out %s", name)
 		}
 	}
 }
 
-// The help and the README have the same table of exit codes.
+// The help and the manual have the same table of exit codes.
 func TestExitCodesInHelp(t *testing.T) {
-	readme, err := os.ReadFile("../../README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	inREADME := regexp.MustCompile(`(?m)^\| (\d+) \| (.*) \|$`).FindAllStringSubmatch(strings.ReplaceAll(string(readme), "`", ""), -1)
+	inManual := regexp.MustCompile(`(?m)^\| (\d+) \| (.*) \|$`).FindAllStringSubmatch(strings.ReplaceAll(readDocs(t, "docs/errors.md"), "`", ""), -1)
 	inHelp := regexp.MustCompile(`(?m)^ +(\d+)  (.*)$`).FindAllStringSubmatch(exitCodesHelp, -1)
 	same := func(r, h []string) bool { return r[1] == h[1] && strings.HasPrefix(r[2], h[2]) }
-	if len(inHelp) == 0 || !slices.EqualFunc(inREADME, inHelp, same) {
-		t.Errorf("README.md has %q,\nthe help has %q", inREADME, inHelp)
+	if len(inHelp) == 0 || !slices.EqualFunc(inManual, inHelp, same) {
+		t.Errorf("docs/errors.md has %q,\nthe help has %q", inManual, inHelp)
 	}
 }
