@@ -1,0 +1,142 @@
+package guard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+)
+
+// unclaimed is the number in the fence of a new shared scope that is numbered. A record can't
+// hold 0, and this is below every [Number].
+const unclaimed = 1
+
+// MakeNumbered writes the fence of a numbered scope under the Guard's root, and reports whether
+// the scope is new. The fence is all of the scope's state: it has no counter and no lease. With
+// owns, which are as in [ExclusiveOptions], the scope is exclusive. Repeating the call changes
+// nothing, except that it adds prefixes. It must not be used to replace a lost exclusive fence: see
+// [Guard.RebuildFence] and [Number.Token].
+//
+// A scope that a counter has claimed is [ErrIssuerMismatch]. A shared one can't be given prefixes
+// ([ErrInvalid]). Other errors are those of [Guard.MakeExclusive] and [Guard.Claim].
+func (g *Guard) MakeNumbered(ctx context.Context, scope string, owns ...string) (created bool, err error) {
+	s, err := g.numberedState(ctx, scope)
+	if err != nil {
+		return false, err
+	}
+	created = !s.Issuer.Numbered()
+	switch {
+	case len(owns) > 0 && !created && s.Exclusive == nil:
+		err = invalid("numbered scope %s is shared, and can't become exclusive: make a scope with another name", scope)
+	case len(owns) > 0:
+		_, err = g.MakeExclusive(ctx, scope, ExclusiveOptions{Issuer: NumberedIssuer(), Owns: owns})
+	case created:
+		_, err = g.rootGuard.write(ctx, Token{issuer: NumberedIssuer(), scope: scope, number: unclaimed},
+			ScopeFenceKey(g.root, scope), claimSpec(g, scope), Body{}, PutOptions{Headers: reservedHeaders})
+		if errors.Is(err, ErrReplayed) || errors.Is(err, ErrStale) { // another call was first
+			return false, nil
+		}
+	}
+	return created && err == nil, err
+}
+
+// Token returns the token that [Guard.ClaimNumber] returns for n, without claiming anything. home
+// is that of an exclusive scope, or "". A Number out of range is [ErrMalformedToken].
+func (n Number) Token(scope, home string) (Token, error) {
+	stored, err := n.stored()
+	if err != nil {
+		return Token{}, fmt.Errorf("%w: number %s: %w", ErrMalformedToken, n, err)
+	}
+	tok, err := NewToken(NumberedIssuer(), scope, stored)
+	if err != nil {
+		return Token{}, err
+	}
+	return tok.Exclusive(home)
+}
+
+// ClaimNumber makes the caller the owner of a numbered scope, whose fence is under the Guard's
+// root, and returns the token to write with. A number below the owner's is [ErrStale], and changes
+// nothing. The owner's own is [ErrReplayed]: each number is claimed once, and further processes
+// of that owner use its token. Start a [Session] with SessionOptions.NoClaim.
+//
+// A scope without a fence, or one that was left, is [ErrIssuerRefuses]. A counter's scope is
+// [ErrIssuerMismatch]. Other errors are those of [Guard.Claim]. If only the wait for a former
+// owner was refused or interrupted, n has been claimed, and the token comes with the error.
+func (g *Guard) ClaimNumber(ctx context.Context, scope string, n Number, opts *ClaimOptions) (tok Token, res Result, err error) {
+	if tok, err = n.Token(scope, ""); err != nil {
+		return Token{}, res, err
+	}
+	s, err := g.numberedState(ctx, scope)
+	res = Result{Key: ScopeFenceKey(g.root, scope), URL: s.URL, Record: tok.record()}
+	if s.Exclusive != nil {
+		tok.home = g.Home()
+	}
+	switch {
+	case err != nil:
+	case !s.Issuer.Numbered():
+		err = &Refusal{Reason: ErrIssuerRefuses, Key: res.Key, URL: s.URL, Detail: "there is no numbered scope " + scope + " under this root"}
+	case s.Exclusive != nil && s.Exclusive.Number == tok.number: // Claim would join the owner
+		err = ErrReplayed
+	default:
+		res, err = g.Claim(ctx, tok, opts)
+	}
+	switch {
+	case errors.Is(err, ErrReplayed), err == nil && s.Exclusive != nil && res.Outcome == AlreadyApplied:
+		claim := tok.record()
+		res.Outcome = ""
+		return Token{}, res, &Refusal{
+			Reason: ErrReplayed, Key: res.Key, URL: res.URL, Offered: res.Record, Held: &claim,
+			Detail: "a number is used once: a retry needs a higher attempt, and a second process needs the first one's token",
+		}
+	case err == nil, errors.Is(err, ErrLeaseHeld), errors.As(err, new(*WaitError)):
+		return tok, res, err
+	}
+	return Token{}, res, err
+}
+
+// numberedState reads the fence of a scope, and refuses it unless it is numbered or missing.
+func (g *Guard) numberedState(ctx context.Context, scope string) (ScopeState, error) {
+	s, err := g.ScopeState(ctx, "", scope)
+	if err == nil {
+		err = CheckLeft(s.Claim)
+	}
+	if err == nil && s.Issuer != (IssuerID{}) && !s.Issuer.Numbered() {
+		err = &Refusal{
+			Reason: ErrIssuerMismatch, Key: ScopeFenceKey(g.root, scope), URL: s.URL,
+			Detail: "scope " + scope + " takes its numbers from a counter, so it can't be given any",
+		}
+	}
+	return s, err
+}
+
+// refuseNumbered refuses to ask a counter for a numbered scope. claim is from the reading of its
+// fence that has just been made.
+func (g *Guard) refuseNumbered(scope string, claim *Record) error {
+	key := ScopeFenceKey(g.root, scope)
+	if g.knownExclusive(scope) { // it may never have been claimed
+		h, _ := g.holders.Load(key)
+		claim = &Record{Issuer: h.(*holder).last().Issuer}
+	}
+	if claim == nil || !claim.Issuer.Numbered() {
+		return nil
+	}
+	return &Refusal{
+		Reason: ErrMissingToken, Key: key, URL: g.rootGuard.store.URL(key),
+		Detail: "scope " + scope + " is numbered: it has no counter, and each owner must give its own number",
+	}
+}
+
+// ProfileToken returns a token for [Guard.SaveProfile] that needs no counter: the one after that of
+// the profile under root. saved reports whether there is a profile. If a counter's token saved it,
+// only that counter can replace it, and the token is zero.
+func (g *Guard) ProfileToken(ctx context.Context, root string) (tok Token, saved bool, err error) {
+	obj, err := (&call{g: g}).head(ctx, RootKey(root, profileName), HeadOptions{})
+	if saved = err == nil; !saved && !errors.Is(err, ErrNotFound) {
+		return Token{}, false, fmt.Errorf("read the existing profile: %w", err)
+	}
+	held, err := ParseRecord(obj.Metadata[RecordKey])
+	if err == nil && !held.Issuer.Numbered() {
+		return Token{}, true, nil
+	}
+	tok, err = Number{Run: numberOf(held.Number).Run + 1}.Token(ProfileScope, "") // the write refuses a damaged record
+	return tok, saved, err
+}
