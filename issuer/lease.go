@@ -50,8 +50,15 @@ type LeaseOptions struct {
 	// Claimed returns the record of the scope's fence, nil if it was never claimed, like
 	// [guard.Guard.Claimed]. It is called right before each attempt to take the lease. A
 	// counter that is lower than the record has gone back and issues no number, however
-	// often it is asked. Default: the fence is not read.
+	// often it is asked. Default: Guard's, or the fence is not read.
 	Claimed func(ctx context.Context, scope string) (*guard.Record, error)
+	// Guard is the one that claims the scope. Its root is recorded with the lease, and the fence
+	// there is read once per heartbeat: a higher claim ends the lease. Default: none.
+	Guard *guard.Guard
+	// TakeOver, if set, is the token of a holder to displace at once, although it is alive. Any
+	// other holder is waited for as usual. The displaced one goes on working until its next
+	// heartbeat, so claim the scope before anything else.
+	TakeOver guard.Token
 	// Resume, if set, is the token of an owner that has restarted. The lease is taken with this
 	// token and no new number, at once if the owner's earlier process still holds it. If
 	// another owner has taken the lease since, the error is [ErrLeaseLost].
@@ -75,6 +82,9 @@ func (o *LeaseOptions) check() error {
 	if o.Rand == nil {
 		o.Rand = rand.Reader
 	}
+	if o.Claimed == nil && o.Guard != nil {
+		o.Claimed = o.Guard.Claimed
+	}
 	switch {
 	case o.Owner == "" || len(o.Owner) > MaxLeaseOwner:
 		return fmt.Errorf("%w: a lease's owner must be 1 to %d bytes long, not %d", guard.ErrInvalid, MaxLeaseOwner, len(o.Owner))
@@ -96,7 +106,8 @@ type Lease struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	stop   context.CancelFunc // ends the heartbeats
-	ended  chan struct{}      // closed when they have ended
+	ended  sync.WaitGroup     // waits until they, and the watch of the fence, have ended
+	loss   sync.Once
 
 	mu       sync.Mutex // for Release
 	released bool
@@ -117,8 +128,8 @@ func (l *Lease) Token() guard.Token { return l.token }
 // Context is cancelled when the lease is lost, with a [*LeaseError] of [ErrLeaseLost] as its
 // cause. The lease is lost if another owner's record is found, or if no heartbeat is accepted
 // for nine tenths of the TTL, counted from the start of the last accepted one. This way we stop
-// before others may take over. Release also cancels the context, and so does the end of the
-// context given to [Acquire].
+// before others may take over. With [LeaseOptions].Guard it is also lost to a higher claim.
+// Release also cancels the context, and so does the end of the context given to [Acquire].
 //
 // The clock is the machine's monotonic clock, which may stop while the machine sleeps.
 // Then the loss is noticed at the next heartbeat.
@@ -158,7 +169,6 @@ func (l *Lease) tidy(ctx context.Context) {
 
 // keep renews the lease. since is the start of its current validity.
 func (l *Lease) keep(ctx context.Context, since time.Time) {
-	defer close(l.ended)
 	// Use a separate timer, so that the loss is noticed even if the store does not return from
 	// a heartbeat.
 	var mu sync.Mutex
@@ -230,13 +240,28 @@ func (l *Lease) beat(ctx context.Context, expiry *time.Timer) (standing LeaseRec
 	return standing, l.next.Beat, err
 }
 
+// watch gives up the lease when a higher number has claimed the scope.
+func (l *Lease) watch(ctx context.Context) {
+	r, ok := errors.AsType[*guard.Refusal](l.opts.Guard.WatchClaim(ctx, l.token, l.beatEvery()))
+	if !ok || ctx.Err() != nil {
+		return
+	}
+	detail := fmt.Sprintf("the scope is claimed with %s", r.Claim.Label())
+	if r.Owner != nil {
+		detail += " by " + r.Owner.String()
+	}
+	l.lose(LeaseRecord{}, detail, nil)
+}
+
 // lose cancels the holder's context.
 func (l *Lease) lose(standing LeaseRecord, detail string, err error) {
-	lost := l.lost(standing, detail, err)
-	l.cancel(lost)
-	l.stop()
-	_, ended := l.opts.observe(l.ctx, guard.OpLeaseLost, l.scope, l.token)
-	ended(guard.Completion{Err: lost})
+	l.loss.Do(func() {
+		lost := l.lost(standing, detail, err)
+		l.cancel(lost)
+		l.stop()
+		_, ended := l.opts.observe(l.ctx, guard.OpLeaseLost, l.scope, l.token)
+		ended(guard.Completion{Err: lost})
+	})
 }
 
 func (l *Lease) lost(standing LeaseRecord, detail string, err error) error {
@@ -265,7 +290,7 @@ var errReleased = errors.New("lease released")
 // lease expires, or another call may release it.
 func (l *Lease) Release(ctx context.Context) error {
 	l.stop()
-	<-l.ended
+	l.ended.Wait()
 	l.cancel(errReleased)
 	l.mu.Lock()
 	defer l.mu.Unlock()

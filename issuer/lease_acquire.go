@@ -37,11 +37,14 @@ func Acquire(ctx context.Context, store LeaseStore, scope string, opts LeaseOpti
 	if err != nil {
 		return nil, err
 	}
-	l := &Lease{store: store, scope: scope, token: rec.Token, opts: opts, rec: rec, ended: make(chan struct{})}
+	l := &Lease{store: store, scope: scope, token: rec.Token, opts: opts, rec: rec}
 	l.ctx, l.cancel = context.WithCancelCause(ctx)
 	beats, stop := context.WithCancel(context.WithoutCancel(ctx))
 	l.stop = stop
-	go l.keep(beats, since)
+	l.ended.Go(func() { l.keep(beats, since) })
+	if opts.Guard != nil {
+		l.ended.Go(func() { l.watch(beats) })
+	}
 	return l, nil
 }
 
@@ -127,6 +130,7 @@ func (a *acquisition) try(ctx context.Context) (LeaseRecord, time.Time, error) {
 		a.note(standing)
 		tried, ours := a.tried[a.seen.Version]
 		resume, last := a.opts.Resume, a.seen.Token
+		mayDisplace := !last.IsZero() && (last == resume || last == a.opts.TakeOver)
 		switch {
 		case !resume.IsZero() && !last.IsZero() && (last.Issuer() != resume.Issuer() || last.Number() > resume.Number()):
 			return LeaseRecord{}, time.Time{}, &LeaseError{
@@ -134,7 +138,7 @@ func (a *acquisition) try(ctx context.Context) (LeaseRecord, time.Time, error) {
 			}
 		case ours && !a.seen.Released && time.Since(tried) < a.opts.TTL/3:
 			return a.seen, tried, nil
-		case ours, a.seen.Free(), !resume.IsZero() && last == resume, time.Since(a.still) >= a.seen.TTL:
+		case ours, a.seen.Free(), mayDisplace, time.Since(a.still) >= a.seen.TTL:
 		default:
 			a.opts.Logger.DebugContext(ctx, "lease is held", "scope", a.scope, "by", a.seen.String())
 			return LeaseRecord{}, time.Time{}, nil
@@ -149,9 +153,11 @@ func (a *acquisition) try(ctx context.Context) (LeaseRecord, time.Time, error) {
 		}
 		now := time.Now()
 		a.tried[version] = now
-		standing, err = a.store.SwapLease(ctx, a.scope, a.seen.Version, LeaseRecord{
-			Owner: a.opts.Owner, Token: resume, Version: version, TTL: a.opts.TTL, Since: now, Beat: now,
-		}, claim)
+		next := LeaseRecord{Owner: a.opts.Owner, Token: resume, Version: version, TTL: a.opts.TTL, Since: now, Beat: now}
+		if g := a.opts.Guard; g != nil {
+			next.Root = g.Home()
+		}
+		standing, err = a.store.SwapLease(ctx, a.scope, a.seen.Version, next, claim)
 		if err != nil {
 			return LeaseRecord{}, time.Time{}, err
 		}
@@ -246,13 +252,16 @@ func (a *acquisition) held() error {
 	}
 }
 
+// cleanupTimeout limits the release of a lease after the caller's context may have ended.
+const cleanupTimeout = 5 * time.Second
+
 // abandon releases a lease that a request may have taken although its answer was lost. It
 // tries once, since the lease expires anyway.
 func (a *acquisition) abandon(ctx context.Context) {
 	if len(a.tried) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
 	rec, err := a.store.Lease(ctx, a.scope)
 	if _, ours := a.tried[rec.Version]; err == nil && ours && !rec.Released {

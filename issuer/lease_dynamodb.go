@@ -23,6 +23,7 @@ const (
 	attrLeaseSince    = "lease_since" // RFC 3339, by the owner's clock
 	attrLeaseBeat     = "lease_beat"
 	attrLeaseReleased = "lease_released" // 1 or 0
+	attrLeaseRoot     = "lease_root"
 )
 
 var _ LeaseStore = (*DynamoDB)(nil)
@@ -59,7 +60,7 @@ func (d *DynamoDB) swapLease(ctx context.Context, scope string, over guard.Write
 	l, before := d.layout(scope), d.knows(scope)
 	names := map[string]string{
 		"#issuer": l.issuer, "#owner": attrLeaseOwner, "#taken": attrLeaseNumber, "#version": attrLeaseVersion, "#ttl": attrLeaseTTL,
-		"#since": attrLeaseSince, "#beat": attrLeaseBeat, "#released": attrLeaseReleased,
+		"#since": attrLeaseSince, "#beat": attrLeaseBeat, "#released": attrLeaseReleased, "#root": attrLeaseRoot,
 	}
 	values := map[string]types.AttributeValue{
 		":owner": str(next.Owner), ":version": str(next.Version.String()),
@@ -85,6 +86,12 @@ func (d *DynamoDB) swapLease(ctx context.Context, scope string, over guard.Write
 	} else {
 		set += ":taken"
 		values[":taken"] = num(strconv.FormatInt(next.Token.Number(), 10))
+	}
+	if next.Root == "" {
+		set += " REMOVE #root"
+	} else {
+		set += ", #root = :root"
+		values[":root"] = str(next.Root)
 	}
 	out, err := d.client.UpdateItem(ctx, &dynamodb.UpdateItemInput{
 		TableName:                           &d.table,
@@ -129,7 +136,7 @@ func (d *DynamoDB) lease(scope string, item map[string]types.AttributeValue) (Le
 	if item[attrLeaseVersion] == nil {
 		return LeaseRecord{}, nil
 	}
-	r := LeaseRecord{Owner: text(item[attrLeaseOwner]), Released: text(item[attrLeaseReleased]) == "1"}
+	r := LeaseRecord{Owner: text(item[attrLeaseOwner]), Released: text(item[attrLeaseReleased]) == "1", Root: text(item[attrLeaseRoot])}
 	id, err := guard.ParseIssuerID(text(item[attrIssuer]))
 	if err != nil {
 		return LeaseRecord{}, d.refuse(scope, err, "the counter's issuer id is damaged", takeID(scope))

@@ -46,6 +46,8 @@ type LeaseRecord struct {
 	Beat time.Time
 	// Released reports whether the owner released the lease.
 	Released bool
+	// Root is the URL of the root where the owner claims the scope, "" if it did not say.
+	Root string
 }
 
 // leaseJSON is the JSON of a LeaseRecord.
@@ -57,11 +59,12 @@ type leaseJSON struct {
 	Since    time.Time   `json:"since"`
 	Beat     time.Time   `json:"last_heartbeat"`
 	Released bool        `json:"released,omitempty"`
+	Root     string      `json:"root,omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler.
 func (r LeaseRecord) MarshalJSON() ([]byte, error) {
-	return json.Marshal(leaseJSON{r.Owner, r.Token, r.Version.String(), int32(r.TTL.Milliseconds()), r.Since.UTC(), r.Beat.UTC(), r.Released})
+	return json.Marshal(leaseJSON{r.Owner, r.Token, r.Version.String(), int32(r.TTL.Milliseconds()), r.Since.UTC(), r.Beat.UTC(), r.Released, r.Root})
 }
 
 // UnmarshalJSON implements json.Unmarshaler. A lease without a token, a version
@@ -71,7 +74,7 @@ func (r *LeaseRecord) UnmarshalJSON(b []byte) error {
 	if err := json.Unmarshal(b, &j); err != nil {
 		return err
 	}
-	*r = LeaseRecord{Owner: j.Owner, Token: j.Token, TTL: time.Duration(j.TTL) * time.Millisecond, Since: j.Since, Beat: j.Beat, Released: j.Released}
+	*r = LeaseRecord{Owner: j.Owner, Token: j.Token, TTL: time.Duration(j.TTL) * time.Millisecond, Since: j.Since, Beat: j.Beat, Released: j.Released, Root: j.Root}
 	var err error
 	if r.Version, err = guard.ParseWriteID(j.Version); err != nil {
 		return fmt.Errorf("version: %w", err)

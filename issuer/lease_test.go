@@ -493,7 +493,7 @@ func TestLeaseStoreHangs(t *testing.T) {
 			l := mustAcquire(t, m, LeaseOptions{})
 			wantLost(t, l, time.Now(), 27*time.Second, "no heartbeat was accepted for 27s")
 			close(back)
-			<-l.ended
+			l.ended.Wait()
 			if obeys && m.n < 3 {
 				t.Errorf("%d requests: one that hung left no time for another", m.n)
 			}

@@ -1,0 +1,57 @@
+package issuer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// A BrokenLease is what [BreakLease] did.
+type BrokenLease struct {
+	// Token displaced the holder. It is zero if the lease was free already.
+	Token guard.Token
+	// Quiet is set if the Guard has NoWait, and requests of the holder of an exclusive scope may
+	// arrive until then, by the store's clock. The next owner waits for that.
+	Quiet time.Time
+}
+
+// BreakLease ends the lease that is held with the token holder, although it is being renewed. It
+// takes the lease over with the scope's next number, claims the scope with that number through
+// opts.Guard, and releases the lease. So the holder is fenced before anybody else can start, and
+// finds out at its next heartbeat. Without opts.Guard nothing is claimed.
+//
+// If another token holds the lease by now, the error is [ErrLeaseHeld], and nothing changes.
+// If the claim fails, the lease is released all the same, and the result has the token. Other
+// errors are those of [Acquire]. The options Wait, Resume and TakeOver are ignored.
+func BreakLease(ctx context.Context, store LeaseStore, holder guard.Token, opts LeaseOptions) (b BrokenLease, err error) {
+	if holder.IsZero() {
+		return b, fmt.Errorf("%w: breaking a lease needs its holder's token", guard.ErrInvalid)
+	}
+	if r, err := store.Lease(ctx, holder.Scope()); err != nil || r.Free() {
+		return b, err
+	}
+	opts.Wait, opts.Resume, opts.TakeOver = -1, guard.Token{}, holder
+	lease, err := Acquire(ctx, store, holder.Scope(), opts)
+	if err != nil {
+		return b, err
+	}
+	if b.Token = lease.Token(); opts.Guard != nil {
+		_, err = opts.Guard.Claim(ctx, b.Token, nil)
+	}
+	switch r, refused := errors.AsType[*guard.Refusal](err); {
+	case refused && r.Reason == guard.ErrStale: // a still higher claim has fenced the holder
+		err = nil
+	case refused && r.Reason == guard.ErrLeaseHeld: // the claim stands
+		b.Quiet, err = r.PossibleFrom, nil
+	case errors.As(err, new(*guard.WaitError)):
+		err = fmt.Errorf("the lease is broken and the scope is claimed, but the wait for the holder's requests was cut short: %w", err)
+	case err != nil:
+		err = fmt.Errorf("the lease is broken, but the scope is not claimed, so its holder can write until it notices: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+	defer cancel()
+	return b, errors.Join(err, lease.Release(ctx))
+}
