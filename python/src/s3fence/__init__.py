@@ -1,0 +1,10 @@
+"""Write to S3 under a fencing token, so that a late writer can't overwrite a newer owner's work.
+
+with s3fence.guard("nightly/report") as owner:
+    owner.client().put_object(Bucket="bucket", Key="reports/today.csv", Body=b"...")
+"""
+
+from s3fence._errors import Error, LeaseHeld, Stale
+from s3fence._owner import Owner, guard
+
+__all__ = ["Error", "LeaseHeld", "Owner", "Stale", "guard"]

@@ -1,0 +1,148 @@
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Any, cast
+
+from s3fence._errors import Error, Stale, error_for
+from s3fence._serve import Serve
+
+if TYPE_CHECKING:
+    from botocore.config import Config
+    from types_boto3_s3 import S3Client
+
+_REGION = "us-east-1"  # a client needs a region to sign, and the endpoint accepts any
+
+
+class _Secrets(dict[str, Any]):
+    """A dict that keeps its values out of logs and tracebacks."""
+
+    def __repr__(self) -> str:
+        return "{" + ", ".join(f"{name!r}: ..." for name in self) + "}"
+
+
+class Owner:
+    """The owner of a scope, for the length of a `guard` block."""
+
+    scope: str
+    number: str
+    """The token's number as messages show it: "48", or "41.2" in a numbered scope."""
+    token: str
+    """The token, with which other processes join this owner: `guard(scope, token=...)`."""
+    endpoint_url: str
+
+    def __init__(self, serve: Serve, ready: dict[str, Any]) -> None:
+        self.scope, self.token, self.endpoint_url = ready["scope"], ready["text"], ready["endpoint"]
+        self.number = ready.get("number", str(ready["token"]))
+        self._serve = serve
+        self._key = _Secrets(ready["credentials"])
+
+    def __repr__(self) -> str:
+        return f"<s3fence.Owner of {self.scope} with token {self.number} at {self.endpoint_url}>"
+
+    @property
+    def storage_options(self) -> dict[str, Any]:
+        """The options for s3fs, and so for pandas and dask. They hold the endpoint's credentials."""
+        return _Secrets(
+            endpoint_url=self.endpoint_url,
+            key=self._key["access_key_id"],
+            secret=self._key["secret_access_key"],
+            client_kwargs={"region_name": _REGION},
+            config_kwargs=_config(),
+            skip_instance_cache=True,  # or fsspec would keep a file system for every block
+        )
+
+    def client(self, config: Config | None = None) -> S3Client:
+        """Return a new boto3 client for the endpoint. A write that is too late raises `Stale`."""
+        try:
+            import boto3
+            from botocore.config import Config
+        except ImportError as e:
+            raise ImportError("Owner.client needs boto3: pip install boto3") from e
+        client = boto3.Session().client(  # the default session is global, and not safe for threads
+            "s3",
+            endpoint_url=self.endpoint_url,
+            aws_access_key_id=self._key["access_key_id"],
+            aws_secret_access_key=self._key["secret_access_key"],
+            region_name=_REGION,
+            config=(config or Config()).merge(Config(**_config())),
+        )
+        client.meta.events.register("before-send.s3", lambda **_: self._serve.check())
+        client.meta.events.register("after-call.s3", _raise_if_late)
+        return cast("S3Client", client)
+
+
+def _config() -> dict[str, Any]:
+    """Return botocore's settings for the endpoint. They override HTTP_PROXY and ~/.aws/config."""
+    return {
+        "proxies": {},
+        "signature_version": "s3v4",
+        "s3": {"addressing_style": "path", "use_accelerate_endpoint": False},
+        "use_dualstack_endpoint": False,
+        "use_fips_endpoint": False,
+    }
+
+
+def _raise_if_late(parsed: dict[str, Any], **_: object) -> None:
+    error = parsed.get("Error", {})
+    if error.get("Reason") in ("stale", "lease-lost"):
+        raise error_for(error["Reason"], error["Message"])
+
+
+@contextlib.contextmanager
+def guard(
+    scope: str,
+    *urls: str,
+    number: int | str | None = None,
+    token: str | None = None,
+    local: str | os.PathLike[str] | None = None,
+    label: str | None = None,
+    lease: bool = True,
+    wait: float = 0,
+    options: Sequence[str] = (),
+) -> Iterator[Owner]:
+    """Own a scope for the length of a `with` block, and guard the writes made through its `Owner`.
+
+    Args:
+        scope: The scope to take a token of and to claim.
+        urls: What the block may write, as s3://BUCKET/PREFIX. An exclusive scope needs none.
+        number: The caller's number in a numbered scope: 41, or "41.2" with an attempt.
+        token: Join the owner of this token instead of taking a token and the lease.
+        local: The folder of the embedded store, in place of S3.
+        label: Names this owner to the writers that it makes stale, such as a task's URL.
+        lease: Whether to hold the scope's lease. Without it, the block deposes a running owner.
+        wait: How many seconds to wait for a lease that another owner holds.
+        options: More flags of `s3fence serve`, such as ["--ttl=10s"].
+
+    Raises:
+        LeaseHeld: On entering, if another owner holds the scope.
+        Stale: On entering, or on leaving if a write was too late or the lease was lost.
+        Error: If s3fence refuses or fails otherwise, or the endpoint dies.
+    """
+    if isinstance(number, float):
+        raise TypeError(f'number={number} is a float, in which 41.1 equals 41.10: give an int, or a str such as "41.1"')
+    if isinstance(options, str):
+        raise TypeError(f"options is a str: give a list, such as {options.split()}")
+    flags = {"scope": scope, "number": number, "token": token, "owner": label}
+    args = [f"--{name}={value}" for name, value in flags.items() if value is not None]
+    if local is not None:
+        args.append(f"--local={os.fspath(local)}")
+    if lease and token is None and number is None:
+        args += ["--lease", f"--wait={wait:f}s"]
+
+    serve = Serve([*args, "--log-format=text", *options, "--", *urls])
+    try:
+        if ready := serve.ready():
+            yield Owner(serve, ready)
+    except BaseException as raised:
+        error = serve.close()
+        # A library's error is often only the symptom. Ctrl-C and the like pass, and so does sys.exit(1).
+        succeeded = isinstance(raised, SystemExit) and not raised.code
+        explained = isinstance(raised, Stale if isinstance(error, Stale) else Error)
+        symptom = isinstance(raised, Exception) and not explained
+        if error and (succeeded or symptom):
+            raise error from raised
+        raise
+    if error := serve.close():
+        raise error

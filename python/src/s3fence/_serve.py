@@ -1,0 +1,134 @@
+"""The process behind a block: s3fence serve --attached."""
+
+import atexit
+import collections
+import json
+import logging
+import os
+import shutil
+import subprocess
+import sys
+import threading
+from collections.abc import Sequence
+from pathlib import Path
+from typing import IO, Any, cast
+
+from s3fence._errors import Error, error_for
+
+log = logging.getLogger("s3fence")
+
+# serve ends when its standard input closes, so a forked child must not keep that open.
+_inputs: set[IO[bytes]] = set()
+_inputs_lock = threading.RLock()
+
+
+def _after_fork_in_child() -> None:
+    while _inputs:
+        _inputs.pop().close()
+    _inputs_lock.release()
+
+
+if sys.platform != "win32":
+    os.register_at_fork(
+        before=_inputs_lock.acquire, after_in_parent=_inputs_lock.release, after_in_child=_after_fork_in_child
+    )
+
+
+def find_binary() -> str:
+    """Return the command that was installed with this package, or else the one on PATH."""
+    # Every scheme of installation puts it beside one of these folders: --target, --user, a prefix.
+    for folder in Path(__file__).parents[1:5]:
+        for path in (folder / "bin/s3fence", folder / "Scripts/s3fence.exe", folder / "bin/s3fence.exe"):
+            if path.is_file():
+                return str(path)
+    if found := shutil.which("s3fence"):
+        return found
+    raise Error("the s3fence command is neither beside its package nor on PATH: install the wheel again")
+
+
+class Serve:
+    """A running serve. Only the process that started it can watch it or end it."""
+
+    def __init__(self, args: Sequence[str]) -> None:
+        self._parent = os.getpid()
+        self._closed = False
+        self._log_tail: collections.deque[str] = collections.deque(maxlen=5)
+        binary = find_binary()
+        with _inputs_lock:
+            try:
+                self._process = subprocess.Popen(
+                    [binary, "serve", "--attached", "--json", "--listen=127.0.0.1:0", *args],
+                    stdin=subprocess.PIPE,
+                    stdout=subprocess.PIPE,
+                    stderr=subprocess.PIPE,
+                    # Ctrl-C is for the program, which may still write while it unwinds.
+                    start_new_session=True,
+                    creationflags=getattr(subprocess, "CREATE_NEW_PROCESS_GROUP", 0),
+                )
+            except OSError as e:
+                raise Error(f"start {binary}: {e.strerror}") from e
+            self._stdin = cast(IO[bytes], self._process.stdin)
+            _inputs.add(self._stdin)
+        self._stdout = cast(IO[bytes], self._process.stdout)
+        self._last: dict[str, Any] = {}
+        self._logger = threading.Thread(target=self._forward_log, name="s3fence log", daemon=True)
+        self._logger.start()
+        atexit.register(self.close)  # a container may end with the interpreter, before serve has released the scope
+
+    def _forward_log(self) -> None:
+        with cast(IO[bytes], self._process.stderr) as stderr:
+            for raw in stderr:
+                line = raw.decode(errors="replace").rstrip()
+                self._log_tail.append(line)
+                # The final error and its hints are raised, so they need no warning too.
+                log.log(logging.WARNING if "level=WARN" in line or "level=ERROR" in line else logging.INFO, "%s", line)
+
+    def _read(self) -> bool:
+        """Read serve's next line of JSON, if there is one."""
+        line = self._stdout.readline()
+        try:
+            self._last = json.loads(line)
+        except ValueError:
+            return False
+        return True
+
+    def ready(self) -> dict[str, Any] | None:
+        """Wait until serve owns the scope and return what it says, or None if it has failed."""
+        return self._last if self._read() and self._last["outcome"] == "ready" else None
+
+    def check(self) -> None:
+        """Raise an error if the endpoint is gone."""
+        if self._closed:
+            raise Error("the block has ended, and its endpoint with it: use its clients only inside the block")
+        if os.getpid() == self._parent and self._process.poll() is not None:
+            raise self._died()
+
+    def close(self) -> Error | None:
+        """End serve, wait until it has released the scope, and return its error."""
+        if self._closed or os.getpid() != self._parent:
+            return None
+        atexit.unregister(self.close)
+        self._closed = True
+        with _inputs_lock:
+            _inputs.discard(self._stdin)
+            self._stdin.close()
+        with self._stdout:
+            while self._read():
+                pass
+            self._process.wait()
+        self._logger.join(timeout=5)
+        if "error" in self._last:
+            # A hint that repeats this command line is of no use to the caller.
+            hints = [line for line in self._log_tail if line.startswith("s3fence: hint: ") and "--attached" not in line]
+            lines = [self._last["error"], *(hint.removeprefix("s3fence: ") for hint in hints)]
+            return error_for(self._last["reason"], "\n".join(lines))
+        return None if self._last.get("outcome") == "done" else self._died()
+
+    def _died(self) -> Error:
+        code = self._process.returncode
+        how = f"was killed by signal {-code}" if code < 0 else f"exited with {code}"
+        message = (
+            f"the endpoint (s3fence serve, pid {self._process.pid}) {how} before the block ended. "
+            "Writes that succeeded are stored, one in progress may be, and no later one is: run the block again"
+        )
+        return Error("\n".join([message, *self._log_tail.copy()]), "endpoint-died")

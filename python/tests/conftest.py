@@ -1,0 +1,103 @@
+"""The tests run on the embedded store, and on MinIO if S3FENCE_TEST_MINIO is its URL."""
+
+import os
+import subprocess
+import sys
+import time
+import uuid
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import s3fence
+from s3fence._serve import find_binary
+
+MINIO = os.environ.get("S3FENCE_TEST_MINIO")
+
+
+def command(*args: str) -> str:
+    return subprocess.check_output([find_binary(), *args], text=True)
+
+
+def until(done: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + 120
+    while not done():
+        assert time.monotonic() < deadline
+        time.sleep(0.02)
+
+
+class Site:
+    """A scope, and the prefix of a bucket that it writes."""
+
+    bucket = "bucket"
+
+    def __init__(self, exclusive: bool) -> None:
+        self.scope = uuid.uuid4().hex
+        self.url = f"s3://{self.bucket}/{self.scope}/"
+        self.urls = [] if exclusive else [self.url]
+        command("init", "--scope", self.scope, *(["--exclusive", self.url] if exclusive else []))
+
+    def guard(self, **options: Any) -> AbstractContextManager[s3fence.Owner]:  # noqa: ANN401
+        return s3fence.guard(self.scope, *self.urls, **options)
+
+    def at(self, name: str) -> dict[str, str]:
+        return {"Bucket": self.bucket, "Key": f"{self.scope}/{name}"}
+
+    def read(self, name: str) -> str:
+        return command("cat", self.url + name)
+
+    def take_over(self) -> None:
+        """Let a newer owner write the key "k"."""
+        with self.guard(lease=False, label="the newer owner") as owner:
+            owner.client().put_object(**self.at("k"), Body=b"newer")
+
+    def is_free(self) -> bool:
+        """Report whether the next owner would start without waiting for a lease or a permit."""
+        try:
+            with self.guard(wait=-1, options=["--no-wait"]):
+                return True
+        except s3fence.LeaseHeld:
+            return False
+
+
+@pytest.fixture(autouse=True)
+def embedded(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    monkeypatch.setenv("S3FENCE_LOCAL", str(tmp_path / "store"))
+    monkeypatch.setenv("AWS_EC2_METADATA_DISABLED", "true")
+    monkeypatch.setenv("AWS_CONFIG_FILE", os.devnull)
+
+
+@pytest.fixture
+def site() -> Site:
+    """An exclusive scope on the embedded store."""
+    return Site(exclusive=True)
+
+
+@pytest.fixture(params=["exclusive", "shared", *(["minio-exclusive", "minio-shared"] if MINIO else [])])
+def any_site(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Site:
+    if MINIO and request.param.startswith("minio"):
+        monkeypatch.delenv("S3FENCE_LOCAL")
+        monkeypatch.setenv("AWS_ENDPOINT_URL_S3", MINIO)
+        if request.param.endswith("shared"):  # the other keeps its counter in DynamoDB
+            monkeypatch.setenv("S3FENCE_ISSUER", "s3://bucket")
+    return Site(exclusive=request.param.endswith("exclusive"))
+
+
+@pytest.fixture
+def program() -> Iterator[Callable[..., subprocess.Popen[str]]]:
+    """Starts Python programs, each in a process group of its own."""
+    started = []
+
+    def start(source: str, *args: str) -> subprocess.Popen[str]:
+        pipe = subprocess.PIPE
+        args = (sys.executable, "-u", "-c", source, *args)
+        started.append(subprocess.Popen(args, stdin=pipe, stdout=pipe, stderr=pipe, text=True, start_new_session=True))
+        return started[-1]
+
+    yield start
+    for process in started:
+        with process:
+            process.kill()

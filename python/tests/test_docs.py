@@ -1,0 +1,98 @@
+"""Runs the Python code of the manual. S3FENCE_TEST_AIRFLOW is the interpreter of an Airflow."""
+
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from conftest import command, until
+
+DOCS = Path(__file__).parents[2] / "docs"
+AIRFLOW = os.environ.get("S3FENCE_TEST_AIRFLOW")
+
+
+def block(page: str, heading: str, language: str) -> str:
+    section = ("\n" + (DOCS / page).read_text()).split(f"\n{heading}\n")[1]
+    return re.findall(f"(?s)```{language}\n(.*?)```", section)[0]
+
+
+def test_first_example() -> None:
+    command(*block("python.md", "# Python", "sh").splitlines()[1].split()[1:])
+    subprocess.check_call([sys.executable, "-c", block("python.md", "# Python", "python")])
+    listing = command("ls", "s3://bucket/reports/")
+    assert re.findall(r"_SUCCESS|today\.parquet", listing) == ["_SUCCESS", "today.parquet"]
+
+
+# The user's own module. On Monday its machine freezes while it builds the report.
+NIGHTLY = """
+import functools, os, pathlib, s3fence
+
+day, folder = os.environ["DAY"], pathlib.Path(__file__).parent
+if day == "monday":
+    s3fence.guard = functools.partial(s3fence.guard, options=["--ttl=2s"])
+
+def build_report():
+    if day == "monday":
+        (folder / "begun").write_text("")
+        (folder / "pause").read_text()
+    return day.encode()
+"""
+
+
+def prepare_lambda(folder: Path) -> tuple[list[str], dict[str, str]]:
+    (folder / "function.py").write_text(block("recipes/README.md", "## AWS Lambda", "python"))
+    invoke = "import function, types; function.handler({}, types.SimpleNamespace(aws_request_id='request-1'))"
+    return [sys.executable, "-c", invoke], {"HOME": os.devnull, "TMPDIR": os.devnull}  # nothing can be written there
+
+
+def prepare_airflow(folder: Path) -> tuple[list[str], dict[str, str]]:
+    (folder / "dags").mkdir()
+    (folder / "dags/report.py").write_text(block("recipes/README.md", "## Airflow", "python"))
+    env = {"AIRFLOW_HOME": str(folder), "AIRFLOW__CORE__LOAD_EXAMPLES": "false", "SCARF_ANALYTICS": "false"}
+    airflow = [str(AIRFLOW), "-m", "airflow"]
+    subprocess.check_call([*airflow, "db", "migrate"], env=os.environ | env)
+    return [*airflow, "dags", "test", "nightly_report"], env
+
+
+@pytest.mark.parametrize("platform", ["lambda", *(["airflow"] if AIRFLOW else [])])
+def test_recipe(platform: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    command(*block("recipes/README.md", "# Recipes", "sh").split()[1:])
+    (tmp_path / "nightly.py").write_text(NIGHTLY)
+    os.mkfifo(tmp_path / "pause")
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=os.pathsep)
+    args, env = {"lambda": prepare_lambda, "airflow": prepare_airflow}[platform](tmp_path)
+
+    def start(day: str) -> subprocess.Popen[bytes]:
+        with open(tmp_path / f"{day}.log", "w") as log:
+            return subprocess.Popen(args, env=os.environ | env | {"DAY": day}, stdout=log, stderr=log)
+
+    def ends(process: subprocess.Popen[bytes], day: str, code: int) -> str:
+        process.wait()
+        log = (tmp_path / f"{day}.log").read_text()
+        assert process.returncode == code, log
+        return log
+
+    zombie = start("monday")
+    try:
+        until(lambda: (tmp_path / "begun").exists() or zombie.poll() is not None)
+        assert zombie.poll() is None, ends(zombie, "monday", 1)
+        lease = json.loads(command("lease", "show", "--json", "--scope", "nightly/report"))
+        endpoint = int(re.findall(r":(\d+)", lease["owner"])[0])
+        os.kill(endpoint, signal.SIGSTOP)
+        try:
+            ends(start("tuesday"), "tuesday", 0)
+        finally:
+            os.kill(endpoint, signal.SIGCONT)
+        (tmp_path / "pause").write_text("")
+        assert "Stale: " in ends(zombie, "monday", 1)
+    finally:
+        zombie.kill()
+    assert command("cat", "s3://bucket/reports/result") == "tuesday"
+    ends(start("wednesday"), "wednesday", 0)
+    stat = command("stat", "s3://bucket/reports/result")
+    assert {"lambda": "request-1", "airflow": "/dags/nightly_report/runs/"}[platform] in stat
+    assert command("cat", "s3://bucket/reports/result") == "wednesday"

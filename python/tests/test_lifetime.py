@@ -1,0 +1,146 @@
+"""The endpoint lives exactly as long as its block, whatever happens to either process."""
+
+import os
+import signal
+import subprocess
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+from botocore.config import Config
+from botocore.exceptions import BotoCoreError
+from conftest import Site, command, until
+
+import s3fence
+
+Program = Callable[..., subprocess.Popen[str]]
+
+
+@pytest.mark.parametrize("then", ["nothing", "client", "another library"])
+def test_endpoint_dies(site: Site, then: str) -> None:
+    with pytest.raises(s3fence.Error, match="killed by signal 9 .* run the block again") as died, site.guard() as owner:
+        client = owner.client()
+        client.put_object(**site.at("k"), Body=b"stored")
+        owner._serve._process.kill()
+        if then == "client":
+            client.put_object(**site.at("k"), Body=b"lost")
+        elif then == "another library":
+            raise ConnectionRefusedError
+    assert died.value.reason == "endpoint-died"
+    assert site.read("k") == "stored"
+
+
+def test_client_after_the_block(site: Site) -> None:
+    with site.guard() as owner:
+        client = owner.client()
+    with pytest.raises(s3fence.Error, match="the block has ended"):
+        client.put_object(**site.at("k"), Body=b"")
+
+
+def test_lease_lost(site: Site) -> None:
+    with pytest.raises(s3fence.Stale) as left, site.guard(options=["--ttl=2s"]) as owner:
+        owner._serve._process.send_signal(signal.SIGSTOP)
+        try:
+            with site.guard(wait=120) as newer:
+                newer.client().put_object(**site.at("k"), Body=b"newer")
+        finally:
+            owner._serve._process.send_signal(signal.SIGCONT)
+        with pytest.raises(s3fence.Stale):
+            owner.client().put_object(**site.at("k"), Body=b"late")
+        assert owner.client().get_object(**site.at("k"))["Body"].read() == b"newer"
+    assert left.value.__cause__ is None
+    assert site.read("k") == "newer"
+
+
+def test_unread_download(site: Site, tmp_path: Path) -> None:
+    (tmp_path / "large").write_bytes(bytes(32 << 20))
+    command("put", "--scope", site.scope, str(tmp_path / "large"), site.url + "large")
+    with site.guard(options=["--grace=1h"]) as owner:
+        body = owner.client().get_object(**site.at("large"))["Body"]
+    with pytest.raises(BotoCoreError):
+        body.read()
+
+
+def test_long_log(site: Site, caplog: pytest.LogCaptureFixture) -> None:
+    with site.guard() as owner:
+        client = owner.client(Config(read_timeout=120))
+        for _ in range(60):
+            with pytest.raises(client.exceptions.ClientError):
+                client.put_object(Bucket=site.bucket, Key="x" * 1000, Body=b"")
+    assert sum(len(r.message) for r in caplog.records if r.levelname == "WARNING") > 2 * 65536  # pipes hold that
+
+
+ENTER = """
+import os, sys, s3fence
+block = s3fence.guard(sys.argv[1])
+owner = block.__enter__()
+"""
+
+
+def test_interpreter_exits(site: Site, program: Program) -> None:
+    p = program(ENTER + "assert 'boto3' not in sys.modules", site.scope)
+    assert (p.communicate(), p.returncode) == (("", ""), 0)
+    assert site.is_free()
+
+
+def test_killed_with_a_forked_child(site: Site, program: Program) -> None:
+    source = """
+owner.client().put_object(Bucket="bucket", Key=sys.argv[1] + "/k", Body=b"")
+if os.fork():
+    os.kill(os.getpid(), 9)
+print(input())
+"""
+    p = program(ENTER + source, site.scope)
+    assert p.wait() == -signal.SIGKILL
+    until(lambda: "is free" in command("lease", "show", "--scope", site.scope))
+    assert site.is_free()
+    assert p.communicate("the child has lived all along\n")[0] == "the child has lived all along\n"
+
+
+def test_forked_child_writes_and_leaves(site: Site, program: Program) -> None:
+    source = """
+import os, sys, s3fence
+with s3fence.guard(sys.argv[1]) as owner:
+    if child := os.fork():
+        assert os.waitpid(child, 0)[1] == 0
+    owner.client().put_object(Bucket="bucket", Key=f"{sys.argv[1]}/{'parent' if child else 'child'}", Body=b"written")
+"""
+    p = program(source, site.scope)
+    assert p.wait() == 0, p.communicate()
+    assert site.read("child") == site.read("parent") == "written"
+
+
+def test_ctrl_c(site: Site, program: Program) -> None:
+    source = """
+import signal, sys, s3fence
+signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's background job ignores it
+with s3fence.guard(sys.argv[1]) as owner:
+    try:
+        print("begun")
+        input()
+    finally:
+        owner.client().put_object(Bucket="bucket", Key=sys.argv[1] + "/k", Body=b"unwound")
+"""
+    p = program(source, site.scope)
+    assert p.stdout and p.stdout.readline() == "begun\n"
+    os.killpg(p.pid, signal.SIGINT)
+    assert p.wait() == -signal.SIGINT
+    assert site.read("k") == "unwound"
+    assert site.is_free()
+
+
+def test_ctrl_c_while_waiting(site: Site, program: Program) -> None:
+    source = """
+import logging, signal, sys, s3fence
+signal.signal(signal.SIGINT, signal.default_int_handler)
+logging.basicConfig(level="INFO")
+with s3fence.guard(sys.argv[1], wait=3600, options=["-v"]):
+    pass
+"""
+    with site.guard():
+        p = program(source, site.scope)
+        assert p.stderr and any("lease" in line for line in p.stderr)
+        os.killpg(p.pid, signal.SIGINT)
+        assert "KeyboardInterrupt" in p.communicate()[1]
+    with site.guard() as owner:
+        assert owner.number == "2"

@@ -1,0 +1,165 @@
+"""What a block writes with boto3, pandas and s3fs, and how it learns that it is late."""
+
+import contextlib
+import io
+import os
+import pickle
+import socket
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pandas as pd
+import pytest
+import s3fs
+from botocore.exceptions import ClientError
+from conftest import Site, command
+
+import s3fence
+
+
+def test_two_nights(any_site: Site) -> None:
+    site, environ = any_site, dict(os.environ)
+    for night in (1, 2):
+        frame = pd.DataFrame({"night": [night]})
+        with site.guard(wait=-1, options=["--no-wait"]) as owner:
+            assert (owner.scope, owner.number) == (site.scope, str(night))
+            owner.client().put_object(**site.at("k"), Body=f"night {night}".encode())
+            frame.to_parquet(site.url + "t.parquet", storage_options=owner.storage_options)
+            assert pd.read_parquet(site.url + "t.parquet", storage_options=owner.storage_options).equals(frame)
+            files = s3fs.S3FileSystem(**pickle.loads(pickle.dumps(owner.storage_options)))
+            files.pipe(f"{site.url}part-{night}", b"rows")
+            if night == 2:
+                files.rm(site.url + "part-1")
+            assert [Path(name).name for name in files.ls(site.url)] == ["k", f"part-{night}", "t.parquet"]
+            assert dict(os.environ) == environ
+        assert site.read("k") == f"night {night}"
+    assert '"token":2,' in command("stat", "--json", site.url + "t.parquet")
+
+
+def test_late_writes(any_site: Site) -> None:
+    site = any_site
+    with pytest.raises(s3fence.Stale, match="stale token 1") as left, site.guard(lease=False) as owner:
+        client = owner.client()
+        site.take_over()
+        with pytest.raises(s3fence.Stale, match="stale token 1"):
+            client.put_object(**site.at("k"), Body=b"late")
+        with pytest.raises(s3fence.Stale):
+            client.upload_fileobj(io.BytesIO(bytes(9 << 20)), **site.at("k"))  # in parts
+        with pytest.raises(s3fence.Stale):
+            client.delete_object(**site.at("k"))
+        pd.DataFrame({"a": [1]}).to_csv(site.url + "k", storage_options=owner.storage_options)
+    assert isinstance(left.value.__cause__, OSError)  # what s3fs made of it
+    assert pickle.loads(pickle.dumps(left.value)).reason == "stale"
+    assert "the newer owner" in str(left.value)
+    assert owner._serve._process.returncode == 10
+    assert site.read("k") == "newer"
+
+
+@pytest.mark.parametrize("then_exit", [False, True])
+def test_swallowed_refusal(site: Site, then_exit: bool) -> None:
+    with pytest.raises(s3fence.Stale), site.guard(lease=False) as owner:
+        site.take_over()
+        with contextlib.suppress(OSError):
+            s3fs.S3FileSystem(**owner.storage_options).pipe(site.url + "k", b"late")
+        if then_exit:
+            sys.exit(0)
+    assert site.read("k") == "newer"
+
+
+def test_newer_write_without_a_claim(tmp_path: Path) -> None:
+    site = Site(exclusive=False)
+    (tmp_path / "f").write_text("newer")
+    with pytest.raises(s3fence.Stale, match="already written with 2"), site.guard() as owner:
+        command("put", "--scope", site.scope, str(tmp_path / "f"), site.url + "k")
+        with contextlib.suppress(s3fence.Stale):
+            owner.client().put_object(**site.at("k"), Body=b"late")
+    assert site.read("k") == "newer"
+
+
+def test_other_errors_stay_as_they_are(site: Site) -> None:
+    with site.guard() as owner:
+        client = owner.client()
+        client.put_object(**site.at("k"), Body=b"first")
+        with pytest.raises(ClientError, match="PreconditionFailed"):
+            client.put_object(**site.at("k"), Body=b"second", IfNoneMatch="*")
+        with pytest.raises(ClientError, match="AccessDenied"):
+            client.put_object(Bucket=site.bucket, Key="outside", Body=b"")
+    with pytest.raises(KeyError), site.guard():
+        raise KeyError
+    assert site.is_free()
+
+
+def test_blocks_side_by_side(any_site: Site) -> None:
+    def job(site: Site) -> None:
+        with site.guard() as owner:
+            owner.client().put_object(**site.at("k"), Body=site.scope.encode())
+
+    sites = [Site(exclusive=True), Site(exclusive=False)]
+    with any_site.guard() as outer, ThreadPoolExecutor() as pool:
+        list(pool.map(job, sites))
+        outer.client().put_object(**any_site.at("k"), Body=any_site.scope.encode())
+    assert all(site.read("k") == site.scope for site in [any_site, *sites])
+
+
+def test_lease_held(any_site: Site) -> None:
+    with any_site.guard(), pytest.raises(s3fence.LeaseHeld, match=any_site.scope) as held, any_site.guard(wait=-1):
+        pytest.fail("the second block has begun")
+    assert held.value.reason == "lease-held"
+    assert "--attached" not in str(held.value)
+
+
+def test_joining(site: Site) -> None:
+    with site.guard() as owner, site.guard(token=f" {owner.token}\r\n") as joined:
+        assert joined.number == owner.number
+        owner.client().put_object(**site.at("k"), Body=b"first")
+        joined.client().put_object(**site.at("k"), Body=b"second")
+    assert site.read("k") == "second"
+    with pytest.raises(s3fence.Error, match="not other"), s3fence.guard("other", token=owner.token):
+        pytest.fail("a token of another scope was accepted")
+    site.take_over()
+    with pytest.raises(s3fence.Stale), site.guard(token=owner.token):
+        pytest.fail("a stale token was accepted")
+
+
+def test_settings_for_other_endpoints(site: Site, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    config = tmp_path / "config"
+    config.write_text("[default]\nuse_fips_endpoint = true\ns3 =\n  addressing_style = virtual\n")
+    monkeypatch.setenv("AWS_CONFIG_FILE", str(config))
+    monkeypatch.setenv("AWS_SESSION_TOKEN", "of a role")
+    with socket.socket() as proxy:
+        proxy.bind(("127.0.0.1", 0))  # it refuses connections
+        for name in ("HTTP_PROXY", "http_proxy", "AWS_ENDPOINT_URL_S3"):
+            monkeypatch.setenv(name, f"http://127.0.0.1:{proxy.getsockname()[1]}")
+        for name in ("NO_PROXY", "no_proxy", "S3FENCE_LOCAL"):
+            monkeypatch.delenv(name, raising=False)
+        with site.guard(local=tmp_path / "store") as owner:
+            owner.client().put_object(**site.at("k"), Body=b"direct")
+            assert s3fs.S3FileSystem(**owner.storage_options).cat(site.url + "k") == b"direct"
+
+
+def test_credentials_stay_private(site: Site, caplog: pytest.LogCaptureFixture) -> None:
+    caplog.set_level("INFO", "s3fence")
+    with site.guard(options=["-v"]) as owner:
+        owner.client().put_object(**site.at("k"), Body=b"")
+    shown = f"{owner} {vars(owner)} {owner.storage_options} {owner._serve._process.args} {caplog.text}"
+    assert "PutObject" in shown
+    assert owner.storage_options["secret"] not in shown
+
+
+@pytest.mark.parametrize(
+    ("scope", "urls", "options", "kind", "message"),
+    [
+        ("", [], {}, s3fence.Error, "scope is empty"),
+        ("shared", [], {}, s3fence.Error, "which bucket"),
+        ("s", ["--help"], {}, s3fence.Error, "--help"),
+        ("s", [], {"token": "nonsense"}, s3fence.Error, "malformed"),
+        ("s", [], {"token": ""}, s3fence.Error, "token"),
+        ("s", [], {"options": ["--nonsense"]}, s3fence.Error, "unknown flag"),
+        ("s", [], {"options": "--adopt"}, TypeError, "give a list"),
+        ("s", [], {"number": 41.10}, TypeError, "float"),
+    ],
+)
+def test_bad_input(scope: str, urls: list[str], options: dict, kind: type[Exception], message: str) -> None:
+    with pytest.raises(kind, match=message), s3fence.guard(scope, *urls, **options):
+        pytest.fail("the block has begun")

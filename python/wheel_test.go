@@ -1,0 +1,118 @@
+//go:build unix
+
+// Package python tests the Python package as its users get it: built into a wheel, and installed
+// outside the checkout.
+package python
+
+import (
+	"flag"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/s3fence/s3fence/localstack/servers"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+)
+
+var withAirflow = flag.Bool("python.airflow", false, "also run the Airflow recipe, on a real Airflow")
+
+func TestMain(m *testing.M) { os.Exit(serverstest.Main(m)) }
+
+// A shell runs commands in a folder, with only these variables.
+type shell struct {
+	dir string
+	env []string
+}
+
+func (s shell) run(t *testing.T, args ...string) string {
+	t.Helper()
+	c := exec.CommandContext(t.Context(), "env", args...) // it searches the shell's PATH
+	c.Dir, c.Env = s.dir, s.env
+	out, err := c.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", strings.Join(args, " "), err, out)
+	}
+	return string(out)
+}
+
+// tools returns a Python with pytest, mypy, the build backend and the libraries that the tests use.
+func tools(t *testing.T) string {
+	serverstest.Require(t, "minio") // the clients come with the servers
+	python, err := servers.Client("pytest")
+	if err != nil {
+		serverstest.LeaveOut(t, "pytest")
+	}
+	// go test reuses a result until something changes in a folder that the test has read.
+	filepath.WalkDir("..", func(_ string, d fs.DirEntry, err error) error {
+		if err == nil && d.IsDir() && d.Name() == ".git" {
+			return filepath.SkipDir
+		}
+		return err
+	})
+	return python
+}
+
+var checkout = shell{".", append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1", "PIP_NO_INDEX=1", "PIP_DISABLE_PIP_VERSION_CHECK=1")}
+
+func TestTypes(t *testing.T) {
+	t.Parallel()
+	checkout.run(t, tools(t), "-m", "mypy", "--cache-dir", os.DevNull)
+}
+
+func TestWheel(t *testing.T) {
+	t.Parallel()
+	python, dir := tools(t), t.TempDir()
+	checkout.run(t, python, "-m", "pip", "wheel", "--no-build-isolation", "--no-deps", "--wheel-dir", dir, ".")
+	wheels, _ := filepath.Glob(filepath.Join(dir, "s3fence-*.whl"))
+	if len(wheels) != 1 || strings.HasSuffix(wheels[0], "-any.whl") {
+		t.Fatalf("want one wheel for this platform: %v", wheels)
+	}
+	home := shell{dir, []string{"HOME=" + dir, "TMPDIR=" + dir, "PATH=/usr/bin:/bin", "AWS_EC2_METADATA_DISABLED=true"}}
+	install := []string{"install", "--no-index", "--no-compile", "--disable-pip-version-check", wheels[0]}
+
+	t.Run("the command, in a new environment", func(t *testing.T) {
+		home.run(t, python, "-m", "venv", "--without-pip", "venv")
+		home.run(t, slices.Concat([]string{python, "-m", "pip", "--python", "venv"}, install)...)
+		// Without activation, the package finds its command all the same.
+		home.run(t, "venv/bin/python", "-c", "import s3fence\nwith s3fence.guard('s', 's3://demo', local='store'): pass")
+		out := home.run(t, "sh", "-ec", `. venv/bin/activate
+			export S3FENCE_LOCAL=store
+			s3fence init --scope nightly/report --exclusive s3://demo/reports/
+			for night in monday tuesday; do
+				echo $night >report
+				s3fence run --scope nightly/report -- s3fence put report s3://demo/reports/report
+			done
+			s3fence cat s3://demo/reports/report`)
+		if !strings.HasSuffix(out, "\ntuesday\n") {
+			t.Error(out)
+		}
+	})
+
+	t.Run("pytest, in a folder like a Lambda layer", func(t *testing.T) {
+		minio, table := serverstest.SharedMinIONoKMS(t), serverstest.SharedDynalite(t)
+		if _, err := serverstest.S3Client(minio).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: new("bucket")}); err != nil {
+			t.Fatal(err)
+		}
+		tests, err := filepath.Abs("tests")
+		if err != nil {
+			t.Fatal(err)
+		}
+		home.run(t, slices.Concat([]string{python, "-m", "pip"}, install, []string{"--target", "layer"})...)
+		airflow := ""
+		if *withAirflow {
+			if airflow, err = servers.Client("airflow"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		t.Log(home.run(t, "S3FENCE_TEST_AIRFLOW="+airflow, "PYTHONPATH="+filepath.Join(dir, "layer"), "PYTHONDONTWRITEBYTECODE=1",
+			"S3FENCE_TEST_MINIO="+minio.URL, "AWS_ENDPOINT_URL_DYNAMODB="+table.URL, "S3FENCE_NO_PROOF=1",
+			"AWS_ACCESS_KEY_ID="+minio.AccessKey, "AWS_SECRET_ACCESS_KEY="+minio.SecretKey, "AWS_REGION="+minio.Region,
+			python, "-m", "pytest", "-q", "-p", "no:cacheprovider", "-o", "faulthandler_timeout=300", tests))
+	})
+}
