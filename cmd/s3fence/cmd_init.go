@@ -23,6 +23,7 @@ type initJSON struct {
 	Scope        string `json:"scope,omitempty"`
 	IssuerID     string `json:"issuer,omitempty"`
 	CreatedScope bool   `json:"created_scope"`
+	Numbered     bool   `json:"numbered,omitempty"`
 	exclusiveJSON
 	// URL and the fields below are set if a store was proven.
 	URL     string   `json:"url,omitempty"`
@@ -36,11 +37,14 @@ type initJSON struct {
 	Notes []string `json:"notes,omitempty"`
 }
 
+const sharedMeans = "it is shared: many writers may work at once, and a delete leaves a tombstone; for a job that owns a folder, see --exclusive"
+
 // initFlags are the flags of init.
 type initFlags struct {
-	how  probe.Options
-	owns []string
-	yes  bool
+	how      probe.Options
+	owns     []string
+	yes      bool
+	numbered bool
 }
 
 func newInitCommand(a *app) *cobra.Command {
@@ -63,6 +67,11 @@ Stop all its writers first, and give the --root that they use. The conversion as
 confirmation, unless --yes is given. The first owner then waits for five minutes; if
 there are tombstones, that is init itself.
 
+With --numbered the scope has no counter, and no table is created: each owner gives its own
+--number, such as a build's. Its fence is under --root, by default at the top of the
+bucket. Giving init a --number refuses all builds up to that one. With --exclusive, that also
+rebuilds a fence that was lost or damaged, and the next owner waits for up to three minutes.
+
 With a URL it also proves the store, and saves the result for all writers. A store that
 is not AWS needs this once, before the first write. It takes a minute or two, most of it
 for time-limited replacement of small objects; --quick leaves that out and takes a few
@@ -80,7 +89,10 @@ was saved with another issuer is kept.`,
   # 3. an exclusive scope, for a job that rewrites a folder
   s3fence init --scope nightly/sales --exclusive s3://bucket/sales/
 
-  # 4. in a table with a different name
+  # 4. for a pipeline, whose builds bring their own numbers
+  s3fence init --scope site --numbered --exclusive s3://www/
+
+  # 5. in a table with a different name
   s3fence init --issuer dynamodb://fences --scope nightly/report`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 1 {
@@ -93,6 +105,7 @@ was saved with another issuer is kept.`,
 	c.Flags().BoolVar(&f.how.Quick, "quick", false, "prove the store in a few seconds, without time-limited replacement")
 	c.Flags().StringArrayVar(&f.owns, "exclusive", nil, "make the scope exclusive, and let it own the prefix at `URL`; may be repeated")
 	c.Flags().BoolVar(&f.yes, "yes", false, "convert a shared scope without asking: all its writers are stopped")
+	c.Flags().BoolVar(&f.numbered, "numbered", false, "make a scope without a counter, whose owners give --number")
 	leaveProbe(c, &f.how)
 	return c
 }
@@ -112,12 +125,21 @@ func runInit(ctx context.Context, a *app, urls []string, f initFlags) error {
 		return usagef("--quick and --exclusive are mutually exclusive: an exclusive scope needs the proof of time limits")
 	}
 	scope, _ := a.setting("scope")
-	if scope != "" || len(f.owns) > 0 {
+	if scope != "" || len(f.owns) > 0 || a.bringsNumber(scope) {
 		if _, err := a.needScope(); err != nil {
 			return err
 		}
 	}
+	if err := checkBuckets(ctx, a, slices.Concat(f.owns, urls)); err != nil {
+		return err
+	}
 	j := initJSON{Op: "init", Scope: scope}
+	switch {
+	case f.numbered || isNumbered(ctx, a, scope, slices.Concat(f.owns, urls)):
+		return initNumbered(ctx, a, urls, f, j)
+	case a.bringsNumber(scope):
+		return usagef("--number needs --numbered: a counter takes no numbers")
+	}
 	head, err := initIssuer(ctx, a, &j)
 	if err != nil {
 		return err
@@ -171,15 +193,52 @@ func runInit(ctx context.Context, a *app, urls []string, f initFlags) error {
 	if err := prove(); err != nil {
 		return err
 	}
+	return errors.Join(sayInit(ctx, a, j, counters, head+proofs), unsafe)
+}
+
+// checkBuckets refuses a bucket that does not exist, before another one is proven or anything is
+// created. Other errors are left for the steps that need the bucket.
+func checkBuckets(ctx context.Context, a *app, urls []string) error {
+	if root, _ := a.setting("root"); isURL(root) && len(urls) > 0 {
+		urls = append(urls, root)
+	}
+	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
+	defer cancel()
+	for _, bucket := range bucketsOf(urls) {
+		s, err := a.openStore(ctx, bucket)
+		if err != nil {
+			return nil
+		}
+		for _, err := range s.store.List(ctx, guard.ListOptions{Prefix: guard.OwnPrefix}) {
+			if errors.Is(err, guard.ErrNoBucket) {
+				return fmt.Errorf("s3://%s: %w", bucket, err)
+			}
+			break
+		}
+	}
+	return nil
+}
+
+// bucketsOf returns the bucket of each URL, "" for one that is invalid.
+func bucketsOf(urls []string) (buckets []string) {
+	for _, url := range urls {
+		at, _ := parseLocation(url)
+		buckets = append(buckets, at.bucket)
+	}
+	return buckets
+}
+
+// sayInit prints the result, and notes about the buckets.
+func sayInit(ctx context.Context, a *app, j initJSON, counters, text string) (err error) {
 	if j.Notes, err = versionNotes(ctx, a, counters, j.URL); err != nil {
-		return errors.Join(err, unsafe)
+		return err
 	}
 	if !a.quiet && !a.json {
 		for _, n := range j.Notes {
 			fmt.Fprintf(a.stderr, "s3fence: note: %s\n", n)
 		}
 	}
-	return errors.Join(a.say(j, head+proofs), unsafe)
+	return a.say(j, text)
 }
 
 // initIssuer creates the issuer's table or folder, if it needs one.
@@ -246,7 +305,7 @@ func initScope(ctx context.Context, a *app, iss scopeMaker, f initFlags, j *init
 		return "", err
 	}
 	j.IssuerID, j.CreatedScope, j.Home = id.String(), created, a.home()
-	kind := "it is shared: many writers may work at once, and a delete leaves a tombstone; for a job that owns a folder, see --exclusive"
+	kind := sharedMeans
 	if j.Home != "" {
 		kind = exclusiveMeans
 	}

@@ -26,27 +26,24 @@ type exclusiveJSON struct {
 // exclusiveStores gives a new exclusive scope its home, and adds the buckets that it needs proven
 // to urls. counters is the issuer's bucket, if it has one.
 func exclusiveStores(ctx context.Context, a *app, urls, owns []string, counters string) ([]string, error) {
-	var buckets []string
-	for _, u := range slices.Concat(urls, owns) {
-		bucket, _, err := parseURL(u)
-		if err != nil {
-			return nil, err
-		}
-		buckets = append(buckets, bucket)
-	}
+	first := bucketsOf(owns)[0]
 	if a.home() == "" {
-		a.issuing.home = "s3://" + buckets[len(urls)] + "/" // --root takes precedence
+		a.issuing.home = "s3://" + first + "/" // --root takes precedence
 	}
-	root, _, err := a.root(buckets[len(urls)])
+	root, _, err := a.root(first)
 	if err != nil {
 		return nil, err
 	}
+	return storesToProve(ctx, a, urls, append(slices.Clone(owns), "s3://"+root), counters)
+}
+
+// storesToProve adds to urls the buckets of used, and counters, where they need a proof.
+func storesToProve(ctx context.Context, a *app, urls, used []string, counters string) ([]string, error) {
 	if vouched, err := a.noProfile(); err != nil || vouched {
 		return urls, err
 	}
-	// The counter's bucket comes first, since saving any profile takes a token.
-	seen := slices.Clone(buckets[:len(urls)])
-	for _, bucket := range slices.Concat(buckets, []string{root, counters}) {
+	seen := bucketsOf(urls)
+	for _, bucket := range append(bucketsOf(used), counters) {
 		if bucket == "" || slices.Contains(seen, bucket) {
 			continue
 		}
@@ -58,6 +55,7 @@ func exclusiveStores(ctx context.Context, a *app, urls, owns []string, counters 
 			urls, seen = append(urls, "s3://"+bucket), append(seen, bucket)
 		}
 	}
+	// The counter's bucket comes first, since saving any profile takes a token.
 	if i := slices.Index(seen, counters); i > 0 {
 		urls[0], urls[i] = urls[i], urls[0]
 	}

@@ -33,6 +33,6 @@ func writeManPages(root *cobra.Command, dir string) error {
 		return err
 	}
 	root.Long += "\n\n" + exitCodesHelp // a help topic gets no page
-	root.DisableAutoGenTag = true // it would print the date twice
+	root.DisableAutoGenTag = true       // it would print the date twice
 	return doc.GenManTree(root, h, dir)
 }

@@ -12,6 +12,7 @@ import (
 type tokenJSON struct {
 	Op     string `json:"op"`
 	Token  int64  `json:"token"`
+	Number string `json:"number,omitempty"`
 	Scope  string `json:"scope"`
 	Issuer string `json:"issuer"`
 	Text   string `json:"text"`
@@ -19,7 +20,10 @@ type tokenJSON struct {
 }
 
 func newTokenJSON(op string, t guard.Token) tokenJSON {
-	return tokenJSON{Op: op, Token: t.Number(), Scope: t.Scope(), Issuer: t.Issuer().String(), Text: t.String(), Home: t.Home()}
+	return tokenJSON{
+		Op: op, Token: t.Number(), Number: numberJSON(t.Issuer(), t.Number()),
+		Scope: t.Scope(), Issuer: t.Issuer().String(), Text: t.String(), Home: t.Home(),
+	}
 }
 
 func newTokenCommand(a *app) *cobra.Command {
@@ -41,9 +45,15 @@ owners can be refused.`,
 number with the scope's fence there, and refuses a counter that went back.
 
 An exclusive scope knows its own root, and issues no number while its lease is held.
-Inside s3fence run, the run's own scope means the run's token, and no number is taken.`,
+Inside s3fence run, the run's own scope means the run's token, and no number is taken.
+
+In a numbered scope it claims the scope with --number, and needs --root.`,
 		Example: `  # 1. keep it in a file that other commands read with --token @token.txt
-  s3fence token issue --scope nightly/report > token.txt`,
+  s3fence token issue --scope nightly/report > token.txt
+
+  # 2. one token for all steps of build 41
+  s3fence init --scope site --numbered --exclusive s3://www/
+  s3fence token issue --scope site --number 41 --root s3://www > token.txt`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return tokenIssue(c.Context(), a) },
 	}, &cobra.Command{
@@ -58,7 +68,7 @@ Inside s3fence run, the run's own scope means the run's token, and no number is 
 			if err != nil {
 				return err
 			}
-			text := fmt.Sprintf("token   %d\nscope   %s\nissuer  %s", t.Number(), t.Scope(), t.Issuer())
+			text := fmt.Sprintf("token   %s\nscope   %s\nissuer  %s", t.Label(), t.Scope(), t.Issuer())
 			if t.Home() != "" {
 				text += "\nhome    " + printable(t.Home()) + " (exclusive)"
 			}
@@ -79,35 +89,44 @@ func tokenIssue(ctx context.Context, a *app) error {
 	if err := a.followScope(ctx, scope); err != nil {
 		return err
 	}
-	iss, err := a.openIssuer(ctx)
-	if err != nil {
-		return err
+	issue := issueCounted
+	if a.bringsNumber(scope) {
+		issue = issueNumbered
 	}
-	issue := iss.Issue
-	bucket, _, err := a.root("")
-	if err != nil {
-		return err
-	}
-	if bucket != "" { // there may be a scope fence to compare the number with
-		g, err := a.openGuard(ctx, bucket)
-		if err != nil {
-			return err
-		}
-		if a.home() != "" { // Issue would take a damaged fence for a shared scope's
-			if _, err := g.ExclusiveScope(ctx, a.home(), scope); err != nil {
-				return err
-			}
-		}
-		issue = func(ctx context.Context, scope string) (guard.Token, error) { return g.Issue(ctx, iss, scope) }
-	}
-	if err := noteLease(ctx, a, iss, scope); err != nil {
-		return err
-	}
-	t, err := issue(ctx, scope)
+	t, err := issue(ctx, a, scope)
 	if err != nil {
 		return err
 	}
 	return a.answer(newTokenJSON("token-issue", t), t.String())
+}
+
+func issueNumbered(ctx context.Context, a *app, scope string) (t guard.Token, err error) {
+	g, err := rootGuard(ctx, a, nil) // followScope has asked for a root
+	if err == nil {
+		t, _, err = a.claimNumber(ctx, g, scope, nil)
+	}
+	return t, err
+}
+
+func issueCounted(ctx context.Context, a *app, scope string) (t guard.Token, err error) {
+	iss, err := a.openIssuer(ctx)
+	if err != nil {
+		return t, err
+	}
+	g, err := rootGuard(ctx, a, nil)  // there may be a scope fence to compare the number with
+	if err == nil && a.home() != "" { // Issue would take a damaged fence for a shared scope's
+		_, err = g.ExclusiveScope(ctx, a.home(), scope)
+	}
+	if err == nil {
+		err = noteLease(ctx, a, iss, scope)
+	}
+	switch {
+	case err != nil:
+		return t, err
+	case g == nil:
+		return iss.Issue(ctx, scope)
+	}
+	return g.Issue(ctx, iss, scope)
 }
 
 func (a *app) needScope() (string, error) {

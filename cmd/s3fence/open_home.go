@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -14,6 +15,10 @@ type issuing struct {
 	homes  map[string]string // by scope, as its counter says
 	home   string            // of the scope that the command works in
 	given  func() (guard.Token, error)
+
+	number   guard.Number // from --number, if the command is to claim it
+	claimed  guard.Token  // its token, once it is used up
+	numbered bool         // init makes a scope without an issuer
 }
 
 // home returns the home of the exclusive scope that findHome or followScope found, "" for none.
@@ -28,13 +33,16 @@ func (a *app) scopeHome(ctx context.Context, scope string) (string, error) {
 	if err := guard.CheckScope(scope); err != nil {
 		return "", err
 	}
+	if a.bringsNumber(scope) {
+		return a.numberedHome(ctx, scope)
+	}
 	iss, err := a.reachIssuer(ctx)
 	if err != nil {
-		return "", err
+		return "", a.unlessNumbered(ctx, scope, err)
 	}
 	home, err := iss.Home(ctx, scope)
 	if err != nil && !errors.Is(err, guard.ErrIssuerRefuses) {
-		return "", err
+		return "", a.unlessNumbered(ctx, scope, err)
 	}
 	if a.issuing.homes == nil {
 		a.issuing.homes = make(map[string]string)
@@ -65,6 +73,15 @@ func (a *app) findHome(ctx context.Context) error {
 		return a.followScope(ctx, scope)
 	}
 	return nil
+}
+
+// rootGuard opens the bucket of the root or the home, or else of the first URL. With neither it returns nil.
+func rootGuard(ctx context.Context, a *app, urls []string) (*guard.Guard, error) {
+	bucket, _, err := a.root(cmp.Or(bucketsOf(urls)...))
+	if err != nil || bucket == "" {
+		return nil, err
+	}
+	return a.openGuard(ctx, bucket)
 }
 
 // readGiven is readToken, once: the file may be a pipe.

@@ -163,8 +163,8 @@ func (a *app) newIssuer(ctx context.Context) (scopeMaker, error) {
 }
 
 // token returns the token to write with through g: the given one, or a fresh one of
-// the given scope, which is compared with the scope fence. A flag takes precedence
-// over the environment; in the environment, a token takes precedence over a scope. A
+// the given scope, which is compared with the scope fence, or claims it with --number. A flag
+// takes precedence over the environment; in the environment, a token does over a scope. A
 // dry run uses the number that would be next without taking it. check is called with the
 // token's scope before anything is taken; its error is returned as a [callError].
 func (a *app) token(ctx context.Context, g *guard.Guard, dryRun bool, check func(scope string) error) (tok guard.Token, fresh bool, err error) {
@@ -185,6 +185,10 @@ func (a *app) token(ctx context.Context, g *guard.Guard, dryRun bool, check func
 		if err := wrongCall(check(scope)); err != nil {
 			return tok, false, err
 		}
+		if a.bringsNumber(scope) {
+			tok, _, err = a.claimNumber(ctx, g, scope, &guard.ClaimOptions{DryRun: dryRun})
+			return tok, err == nil && !dryRun, err
+		}
 		counter, err := a.openIssuer(ctx)
 		if err != nil {
 			return tok, false, err
@@ -203,6 +207,8 @@ func (a *app) token(ctx context.Context, g *guard.Guard, dryRun bool, check func
 			a.taken, a.takenFrom = tok, counter
 		}
 		return tok, fresh, err
+	case a.bringsNumber(""):
+		return tok, false, usagef("--number needs --scope or S3FENCE_SCOPE")
 	}
 	return tok, false, &guard.Refusal{Reason: guard.ErrMissingToken, URL: "this write", Cures: []guard.Cure{
 		{Kind: guard.CureGiveToken}, {Kind: guard.CureTakeToken},

@@ -1,0 +1,131 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// readNumber reads --number. A command that has a token, as inside a run, claims nothing: the
+// number must then be that token's.
+func (a *app) readNumber() error {
+	text, given := a.setting("number")
+	if !given {
+		return nil
+	}
+	n, err := guard.ParseNumber(text, time.Now())
+	if err != nil {
+		return err
+	}
+	text, given = a.givenToken()
+	if !given {
+		a.issuing.number = n
+		return nil
+	}
+	tok, err := a.readGiven(text)
+	if err == nil && (!tok.Issuer().Numbered() || tok.Label() != n.String()) {
+		err = usagef("--number is %s, but this command has token %s of scope %s already: leave one of them out", n, tok.Label(), tok.Scope())
+	}
+	return err
+}
+
+// bringsNumber reports whether the command has a number for scope, so that no counter is asked.
+func (a *app) bringsNumber(scope string) bool {
+	own, _ := a.setting("scope")
+	return a.issuing.number != guard.Number{} && scope == own
+}
+
+// claimNumber claims scope with --number.
+func (a *app) claimNumber(ctx context.Context, g *guard.Guard, scope string, o *guard.ClaimOptions) (guard.Token, guard.Result, error) {
+	tok, res, err := g.ClaimNumber(ctx, scope, a.issuing.number, o)
+	if o == nil || !o.DryRun {
+		a.issuing.claimed = tok
+	}
+	if r, ok := errors.AsType[*guard.Refusal](err); ok && r.Reason == guard.ErrIssuerRefuses && r.Claim == nil {
+		r.Detail += "; check --scope and --root, or make it with s3fence init --numbered"
+	}
+	return tok, res, err
+}
+
+// numberedHome is [app.scopeHome] for a scope without a counter.
+func (a *app) numberedHome(ctx context.Context, scope string) (string, error) {
+	g, s, err := a.nearbyFence(ctx, scope)
+	if r, ok := errors.AsType[*guard.Refusal](err); ok && slices.ContainsFunc(r.Cures, isRebuild) {
+		r.Cures = nil // they need a counter
+		r.Detail += "; rebuild it with s3fence init --numbered --exclusive URL --number N, where N is above every number used so far"
+	}
+	switch {
+	case err != nil:
+		return "", err
+	case g == nil:
+		return "", usagef("where is the fence of scope %s? With --number there is no counter to ask: give --root s3://BUCKET or S3FENCE_ROOT", scope)
+	case s.Exclusive == nil:
+		return "", nil
+	}
+	return g.Home(), nil
+}
+
+func isRebuild(c guard.Cure) bool { return c.Kind == guard.CureRebuildFence }
+
+// unlessNumbered returns the error of an issuer that can't be reached, unless scope needs none.
+func (a *app) unlessNumbered(ctx context.Context, scope string, issuerErr error) error {
+	if errors.As(issuerErr, new(usageError)) {
+		return issuerErr
+	}
+	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
+	defer cancel()
+	if g, s, err := a.nearbyFence(ctx, scope); err == nil && s.Issuer.Numbered() {
+		_, err = g.Issue(ctx, issueFunc(func(context.Context, string) (guard.Token, error) { return guard.Token{}, issuerErr }), scope)
+		return err
+	}
+	return issuerErr
+}
+
+// nearbyFence reads the fence of scope without asking an issuer where it is: under --root, or at
+// the top of the bucket of the command's last URL. With neither, the Guard is nil.
+func (a *app) nearbyFence(ctx context.Context, scope string) (g *guard.Guard, s guard.ScopeState, err error) {
+	var args []string
+	if a.cmd != nil && a.cmd.Name() != "run" { // whose arguments are another program's
+		args = slices.Clone(a.cmd.Flags().Args())
+		slices.Reverse(args)
+	}
+	if g, err = rootGuard(ctx, a, args); g != nil {
+		s, err = g.ScopeState(ctx, "", scope)
+	}
+	return g, s, err
+}
+
+// profileIssuer returns where the token to save the profile of bucket comes from. A profile stays
+// with whatever saved it first, and init --numbered saves it without a counter.
+func (a *app) profileIssuer(ctx context.Context, bucket string) (guard.Issuer, error) {
+	s, root, err := a.openProfileRoot(ctx, bucket)
+	if err != nil {
+		return nil, err
+	}
+	tok, saved, err := guard.New(s.store, &guard.Options{Logger: a.log}).ProfileToken(ctx, root)
+	if !tok.IsZero() && saved || !saved && a.issuing.numbered {
+		return issueFunc(func(context.Context, string) (guard.Token, error) { return tok, nil }), err
+	}
+	iss, err := a.openIssuer(ctx)
+	if err != nil && a.issuing.numbered {
+		err = fmt.Errorf("the profile of s3://%s was saved with a counter's token, and only that counter can replace it: %w", bucket, err)
+	}
+	return issueFunc(func(ctx context.Context, scope string) (guard.Token, error) {
+		if _, _, err := iss.CreateScope(ctx, scope); err != nil {
+			return guard.Token{}, err
+		}
+		return iss.Issue(ctx, scope)
+	}), err
+}
+
+// numberJSON is the field "number" of a token or a record, which only numbered scopes have.
+func numberJSON(id guard.IssuerID, number int64) string {
+	if !id.Numbered() {
+		return ""
+	}
+	return id.Label(number)
+}
