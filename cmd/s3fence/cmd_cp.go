@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -33,19 +32,6 @@ If DST ends in a slash or names only a bucket, the name of SRC is appended.`,
 
   # 2. only if the destination does not exist
   s3fence cp --if-absent --scope nightly/report s3://bucket/reports/today.csv s3://bucket/archive/`,
-	})
-}
-
-func newMvCommand(a *app) *cobra.Command {
-	return newCopyCommand(a, true, &cobra.Command{
-		Use:   "mv SRC DST",
-		Short: "Move an object to another key under a fencing token",
-		Long: `Mv is cp, followed by rm of SRC under the same token. SRC is deleted only if it is
-still the object that was copied, and in a shared scope gets a tombstone. If the token
-may not delete SRC, nothing is copied. If the deletion fails later, both objects remain, and mv reports it.
-Within a bucket, DST keeps the KMS key of SRC unless --sse is given.`,
-		Example: `  # 1. to another key
-  s3fence mv --scope nightly/report s3://bucket/reports/today.csv s3://bucket/reports/2026-12-10.csv`,
 	})
 }
 
@@ -147,40 +133,28 @@ func runCopy(ctx context.Context, a *app, src, dst string, o copyFlags) error {
 		}
 		return nil
 	})
-	copying := o.CopyOptions
-	if err == nil && o.move {
-		if who.tok.Home() != "" { // the former owner may have written it during the wait
-			info, err = from.Stat(ctx, source.key)
-		}
-		version.ETag = info.ETag
-		if o.SSE == "" && hasKMS(info) && from == to { // another bucket may be out of the key's reach
-			copying.SSE, copying.SSEKMSKeyID = info.SSE, info.SSEKMSKeyID
-		}
-	}
 	var res guard.Result
-	if err == nil && o.move { // check before copying that the source can be deleted
-		if _, derr := from.Delete(ctx, who.tok, source.key, o.deletion(version.ETag, true)); refused(derr) {
-			err = derr
-		}
-	}
-	if err == nil {
-		res, err = to.Copy(ctx, who.tok, at.key, version, &copying)
-		err = a.interrupted(ctx, at.bucket, at.key, &res, err)
-		if r, ok := errors.AsType[*guard.Refusal](err); ok && o.move { // under the destination's scope, the source would be refused
-			r.Cures = slices.DeleteFunc(r.Cures, func(c guard.Cure) bool { return c.Kind == guard.CureOwnScope })
-		}
-	}
 	switch {
 	case err != nil:
-	case o.move && res.Outcome == guard.AlreadyApplied && !o.WriteID.IsZero():
-		if err = checkMoved(ctx, from, to, info, at.key); err != nil {
-			res.Outcome = ""
-		}
-	case copying.SSE == "" && !o.DryRun && o.version == "":
-		warnEncryption(ctx, a, to, at.key, info)
+	case o.move:
+		return runMove(ctx, a, j, who, movedObject{from, source}, movedObject{to, at}, info, o.CopyOptions)
+	default:
+		res, err = to.Copy(ctx, who.tok, at.key, version, &o.CopyOptions)
+		err = a.interrupted(ctx, at.bucket, at.key, &res, err)
 	}
-	if err = a.sayWrite(j, who, res, err); err != nil || !o.move {
-		return err
+	if err == nil && o.version == "" {
+		warnEncryption(ctx, a, to, at.key, info, o.CopyOptions)
 	}
-	return removeMoved(ctx, a, from, who.tok, source, version.ETag, o)
+	return a.sayWrite(j, who, res, err)
+}
+
+// warnEncryption warns if a copy has lost the KMS key of its source.
+func warnEncryption(ctx context.Context, a *app, to *guard.Guard, key string, source guard.Info, o guard.CopyOptions) {
+	if o.SSE != "" || o.DryRun || !strings.HasPrefix(source.SSE, "aws:kms") {
+		return
+	}
+	if c, err := to.Stat(ctx, key); err == nil && (c.SSE != source.SSE || c.SSEKMSKeyID != source.SSEKMSKeyID) {
+		a.log.WarnContext(ctx, "the copy has its bucket's encryption, not its source's; --sse and --sse-kms-key-id choose it",
+			"url", c.URL, "source_sse", source.SSE, "source_key", source.SSEKMSKeyID)
+	}
 }

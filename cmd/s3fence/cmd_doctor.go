@@ -185,11 +185,8 @@ func proveStore(ctx context.Context, a *app, target string, how probe.Options, s
 		TimeLimited: r.TimeLimited, TimeLimitedFailed: r.TimeLimitedFailed, LimitedWrites: r.LimitedWrites, LimitedWritesFailed: r.LimitedWritesFailed,
 	}
 	j.Millis = r.Duration.Milliseconds()
-	for _, c := range r.Checks {
-		if c.Verdict == probe.Fail {
-			j.Failed = append(j.Failed, c.Property)
-		}
-	}
+	found := r.Profile(s.endpoint, bucket)
+	j.Failed = found.Failed
 	if err != nil && ctx.Err() != nil {
 		err = fmt.Errorf("interrupted, nothing was proven: %w", err)
 	}
@@ -208,7 +205,7 @@ func proveStore(ctx context.Context, a *app, target string, how probe.Options, s
 	}
 	if save {
 		hadLimits := a.hasTimeLimits(ctx, j.Endpoint, bucket)
-		saved, err := a.saveProfile(ctx, s.endpoint, bucket, j)
+		saved, err := a.saveProfile(ctx, found)
 		switch {
 		case failed != nil && counter == bucket && errors.Is(err, guard.ErrStoreUnsafe):
 			return j, errFailedProof(target, j.Failed, "; the result is not saved, since the issuer's counter is in this bucket and can't be relied on")

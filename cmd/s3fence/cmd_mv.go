@@ -2,74 +2,55 @@ package main
 
 import (
 	"context"
-	"crypto/sha256"
+	"errors"
 	"fmt"
-	"io"
-	"strings"
+	"slices"
+
+	"github.com/spf13/cobra"
 
 	"github.com/s3fence/s3fence/guard"
 )
 
-// deletion returns the options for deleting the source of a move.
-func (o copyFlags) deletion(etag string, dryRun bool) *guard.DeleteOptions {
-	return &guard.DeleteOptions{Sequence: o.Sequence, IfETag: etag, DryRun: dryRun, SSE: o.SSE, SSEKMSKeyID: o.SSEKMSKeyID}
+func newMvCommand(a *app) *cobra.Command {
+	return newCopyCommand(a, true, &cobra.Command{
+		Use:   "mv SRC DST",
+		Short: "Move an object to another key under a fencing token",
+		Long: `Mv is cp, followed by rm of SRC under the same token. SRC is deleted only if it is
+still the object that was copied, and in a shared scope gets a tombstone. If the token
+may not delete SRC, nothing is copied. If the deletion fails later, both objects remain, and mv reports it.
+Within a bucket, DST keeps the KMS key of SRC unless --sse is given.`,
+		Example: `  # 1. to another key
+  s3fence mv --scope nightly/report s3://bucket/reports/today.csv s3://bucket/reports/2026-12-10.csv`,
+	})
 }
 
-// hasKMS reports whether an object is encrypted with a KMS key.
-func hasKMS(o guard.Info) bool { return strings.HasPrefix(o.SSE, "aws:kms") }
-
-// warnEncryption warns if a copy has lost the KMS key of its source.
-func warnEncryption(ctx context.Context, a *app, to *guard.Guard, key string, source guard.Info) {
-	if !hasKMS(source) {
-		return
-	}
-	if c, err := to.Stat(ctx, key); err == nil && (c.SSE != source.SSE || c.SSEKMSKeyID != source.SSEKMSKeyID) {
-		a.log.WarnContext(ctx, "the copy has its bucket's encryption, not its source's; --sse and --sse-kms-key-id choose it",
-			"url", c.URL, "source_sse", source.SSE, "source_key", source.SSEKMSKeyID)
-	}
+// A movedObject is the source or the destination of a move.
+type movedObject struct {
+	guard *guard.Guard
+	location
 }
 
-// checkMoved refuses to finish a repeated move unless the copy has the bytes of the source. A
-// write id proves that a copy was made, but the source may have been rewritten since.
-func checkMoved(ctx context.Context, from, to *guard.Guard, source guard.Info, key string) error {
-	c, err := to.Stat(ctx, key)
-	if err != nil || c.ETag == source.ETag {
+// runMove moves the object that source describes, and reports the copy as j, then the delete.
+func runMove(ctx context.Context, a *app, j writeJSON, who heldToken, from, to movedObject, source guard.Info, o guard.CopyOptions) error {
+	copied, deleted, err := to.guard.Move(ctx, who.tok, to.key, from.key, &guard.MoveOptions{CopyOptions: o, From: from.guard})
+	if copied.Outcome == "" {
+		switch r, ok := errors.AsType[*guard.Refusal](err); {
+		case ok && r.URL != source.URL: // under the destination's scope, the source would be refused
+			r.Cures = slices.DeleteFunc(r.Cures, func(c guard.Cure) bool { return c.Kind == guard.CureOwnScope })
+		case !ok && errors.Is(err, guard.ErrReplayed):
+			err = fmt.Errorf("%w: to move these bytes, leave out --write-id", err)
+		}
+		err = a.interrupted(ctx, to.bucket, to.key, &copied, err)
+		return a.sayWrite(j, who, copied, err)
+	}
+	if from.guard != to.guard {
+		warnEncryption(ctx, a, to.guard, to.key, source, o)
+	}
+	if err := a.sayWrite(j, who, copied, nil); err != nil {
 		return err
 	}
-	if c.Size == source.Size {
-		theirs, err := digest(ctx, from, source)
-		if err != nil {
-			return err
-		}
-		if ours, err := digest(ctx, to, c); err != nil || ours == theirs {
-			return err
-		}
+	if err = a.interrupted(ctx, from.bucket, from.key, &deleted, err); err != nil {
+		err = fmt.Errorf("the copy was made, but deleting %s failed: %w", from.url, err)
 	}
-	return fmt.Errorf("%w write id for %s: it holds that write, and %s has other bytes by now; both were kept: to move these bytes, leave out --write-id",
-		guard.ErrReplayed, c.URL, source.URL)
-}
-
-// digest reads an object, which must not have changed, and returns its hash.
-func digest(ctx context.Context, g *guard.Guard, o guard.Info) (string, error) {
-	got, r, err := g.Get(ctx, o.Key, &guard.GetOptions{Resume: true})
-	if err != nil {
-		return "", err
-	}
-	defer r.Close()
-	if got.ETag != o.ETag {
-		return "", fmt.Errorf("%s changed while it was compared: %w", o.URL, guard.ErrPreconditionFailed)
-	}
-	h := sha256.New()
-	_, err = io.Copy(h, r)
-	return string(h.Sum(nil)), err
-}
-
-// removeMoved deletes the source if it has not changed since the copy.
-func removeMoved(ctx context.Context, a *app, g *guard.Guard, tok guard.Token, at location, etag string, o copyFlags) error {
-	res, err := g.Delete(ctx, tok, at.key, o.deletion(etag, o.DryRun))
-	err = a.interrupted(ctx, at.bucket, at.key, &res, err)
-	if err != nil {
-		err = fmt.Errorf("the copy was made, but deleting %s failed: %w", at.url, err)
-	}
-	return a.sayWrite(writeJSON{Op: "rm", URL: at.url, DryRun: o.DryRun}, heldToken{}, res, err)
+	return a.sayWrite(writeJSON{Op: "rm", URL: from.url, DryRun: o.DryRun}, heldToken{}, deleted, err)
 }

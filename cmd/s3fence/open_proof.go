@@ -7,23 +7,18 @@ import (
 	"fmt"
 	"maps"
 	"strings"
-	"time"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/s3store/probe"
 )
 
-func (a *app) saveProfile(ctx context.Context, endpoint, bucket string, j doctorJSON) (string, error) {
+// saveProfile saves p with a fresh token, and returns its URL.
+func (a *app) saveProfile(ctx context.Context, p guard.Profile) (string, error) {
+	bucket := p.Bucket
 	rootBucket, root, err := a.profileRoot(bucket)
 	if err != nil {
 		return "", err
-	}
-	p := guard.Profile{
-		Endpoint: endpoint, Bucket: bucket, Pass: len(j.Failed) == 0, Failed: j.Failed, Limits: j.Limits,
-		UniqueETags: j.UniqueETags, CompletesAfterChange: j.Completes, ETagKinds: j.ETagKinds, TimeLimited: j.TimeLimited, TimeLimitedFailed: j.TimeLimitedFailed,
-		LimitedWrites: j.LimitedWrites, LimitedWritesFailed: j.LimitedWritesFailed, ConditionalDelete: j.ConditionalDelete,
-		Probe: j.Probe, Quick: j.Quick, Proven: time.Now().UTC().Truncate(time.Second),
 	}
 	if p.Pass {
 		a.keepProfile(bucket, p) // before it is saved: the issuer may keep its counter in this bucket
@@ -132,14 +127,10 @@ func (a *app) root(bucket string) (rootBucket, prefix string, err error) {
 	return rootBucket, strings.TrimRight(prefix, "/"), nil
 }
 
-// profileRoot returns where the profile of bucket is: under the root. A root in
-// another bucket serves several buckets, so it has a folder for each.
+// profileRoot returns where the profile of bucket is.
 func (a *app) profileRoot(bucket string) (rootBucket, prefix string, err error) {
 	rootBucket, prefix, err = a.root(bucket)
-	if rootBucket != bucket {
-		prefix = strings.TrimLeft(prefix+"/"+bucket, "/")
-	}
-	return rootBucket, prefix, err
+	return rootBucket, guard.ProfileRoot(bucket, rootBucket, prefix), err
 }
 
 // openProfileRoot opens the bucket that holds the profile of bucket.
@@ -184,38 +175,18 @@ func (a *app) profileSource(ctx context.Context, bucket string, s opened) (guard
 		return read, nil
 	}
 	if off {
-		if _, root, err = a.profileRoot(bucket); err != nil {
-			return nil, err
-		}
-		read = guard.GlanceProfile(r.store, root, s.endpoint, bucket)
+		read = guard.VouchedProfile(guard.GlanceProfile(r.store, guard.ProfileRoot(bucket, rootBucket, root), s.endpoint, bucket))
 	}
 	return func(ctx context.Context) (guard.Profile, error) {
 		if p, ok := a.profiles[bucket]; ok {
 			return p, nil
 		}
 		p, err := read(ctx)
-		if off {
-			p, err = vouched(p, err)
-		}
 		if err == nil {
 			a.keepProfile(bucket, p)
 		}
 		return p, err
 	}, nil
-}
-
-// vouched returns the profile that applies if the user vouches for the store. It is then
-// needed only for all writers to use the same request limits.
-func vouched(p guard.Profile, err error) (guard.Profile, error) {
-	switch {
-	case err == nil:
-	case guard.ReasonOf(err) != "", errors.Is(err, guard.ErrDenied):
-		err = nil
-	default:
-		return p, err // the error may be temporary
-	}
-	p.Pass, p.LimitedWrites = true, true
-	return p, err
 }
 
 // keepProfile keeps a profile that allows writes to bucket, for this run.

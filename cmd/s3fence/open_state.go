@@ -86,8 +86,8 @@ func (a *app) ownPaths(l stateFlags) (all []string, err error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, objectResult := range []string{"", "-wal", "-shm", "-journal", ".lock"} {
-			all = append(all, abs+objectResult)
+		for _, suffix := range []string{"", "-wal", "-shm", "-journal", ".lock"} {
+			all = append(all, abs+suffix)
 		}
 	}
 	return all, nil
@@ -159,20 +159,19 @@ func (a *app) givenToken() (text string, given bool) {
 	return text, text != "" && !scopeFlag || textFlag
 }
 
-// endJournal closes the journal of a run. A run that succeeded is finished. So is one
-// whose token was refused, since it would be refused again: the next run takes another
-// token, unless the user gave this one.
+// endJournal closes the journal of a run, if there is one.
 func (a *app) endJournal(ctx context.Context, j *state.Journal, t *tally, file string) error {
-	if j == nil {
-		return nil
+	e := transfer.EndOptions{Err: ctx.Err(), DryRun: t.dryRun}
+	_, e.TokenGiven = a.givenToken()
+	if !t.succeeded() {
+		e.Err = errors.New("some files were not written")
+		for reason := range t.reasons {
+			e.Err = errors.Join(e.Err, guard.Reason(reason))
+		}
 	}
-	_, insists := a.givenToken()
-	over := !insists && (t.reasons[string(guard.ErrStale)] || t.reasons[string(guard.ErrReplayed)])
-	switch succeeded := t.succeeded() && ctx.Err() == nil; {
-	case t.dryRun || !succeeded && !over:
-		return j.Close()
-	case over:
+	abandoned, err := transfer.End(j, e)
+	if abandoned {
 		a.log.WarnContext(ctx, "the token was refused, so the next run takes a fresh one and writes all files again", "file", file, "token", j.Token().Number())
 	}
-	return j.Finish()
+	return err
 }

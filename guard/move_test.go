@@ -1,0 +1,74 @@
+package guard_test
+
+import (
+	"testing"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/internal/mems3"
+)
+
+func TestMoveKeepsTheKMSKeyWithinABucket(t *testing.T) {
+	g, other := newGuard(mems3.New()), newGuard(elsewhere{mems3.New()})
+	mustPut(t, g, 1, "a", "text", &guard.PutOptions{SSE: "aws:kms", SSEKMSKeyID: "key"})
+	if _, _, err := g.Move(t.Context(), token(t, 2), "b", "a", nil); err != nil {
+		t.Fatal(err)
+	}
+	if info, err := g.Stat(t.Context(), "b"); err != nil || info.SSEKMSKeyID != "key" {
+		t.Fatalf("within the bucket: %+v, %v", info, err)
+	}
+	if _, _, err := other.Move(t.Context(), token(t, 3), "b", "b", &guard.MoveOptions{From: g}); err != nil {
+		t.Fatal(err)
+	}
+	if info, err := other.Stat(t.Context(), "b"); err != nil || info.SSE != "" {
+		t.Fatalf("in another bucket: %+v, %v", info, err)
+	}
+}
+
+// elsewhere is a store with another bucket's URLs.
+type elsewhere struct{ guard.Store }
+
+func (elsewhere) URL(key string) string { return "s3://elsewhere/" + key }
+
+func TestMoveLosesNoBytes(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		g := e.guard(nil)
+		s := e.session(g, 1)
+		e.is(e.put(s, "out/a", "one"), nil)
+		_, _, err := g.Move(e.Context(), e.token(1), "out/a", "out/a", nil)
+		e.is(err, guard.ErrInvalid)
+
+		// A source outside the scope does not depose the owner.
+		_, _, err = e.guard(nil).Move(e.Context(), e.token(2), "out/b", "in/a", nil)
+		e.is(err, guard.ErrScopeMismatch)
+		if f, err := g.ExclusiveScope(e.Context(), "", "job"); err != nil || f.Number != 1 {
+			e.Fatalf("fence: %+v, %v", f, err)
+		}
+
+		// The delete fails, and the source is written again before the move is repeated.
+		opts := &guard.MoveOptions{}
+		opts.WriteID, opts.Sequence = guard.WriteID{1}, 10
+		e.store.Before = always("delete", guard.ErrDenied)
+		copied, _, err := g.Move(e.Context(), e.token(1), "out/b", "out/a", opts)
+		if e.is(err, guard.ErrDenied); copied.Outcome != guard.Created {
+			e.Fatalf("copied: %+v", copied)
+		}
+		e.store.Before = nil
+		e.is(e.put(s, "out/a", "two"), nil)
+		copied, _, err = g.Move(e.Context(), e.token(1), "out/b", "out/a", opts)
+		if e.is(err, guard.ErrReplayed); copied.Outcome != "" {
+			e.Fatalf("copied: %+v", copied)
+		}
+		e.holds("out/a", "two")
+		e.holds("out/b", "one")
+	})
+}
+
+func TestMoveCopiesNothingThatItCannotDelete(t *testing.T) {
+	g := newGuard(mems3.New())
+	mustPut(t, g, 2, "a", "newer", nil)
+	_, _, err := g.Move(t.Context(), token(t, 1), "b", "a", nil)
+	wantRefusal(t, err, guard.ErrStale)
+	if _, err := g.Stat(t.Context(), "b"); err == nil {
+		t.Error("the copy was made")
+	}
+}

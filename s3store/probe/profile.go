@@ -1,0 +1,26 @@
+package probe
+
+import (
+	"time"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// Profile returns the findings as the profile of bucket, for [guard.Guard.SaveProfile]. endpoint
+// is the name that [s3store.EndpointName] gives the store. A run without a verdict does not pass.
+func (r Report) Profile(endpoint, bucket string) guard.Profile {
+	p := guard.Profile{
+		Endpoint: endpoint, Bucket: bucket, Pass: r.Verdict == Pass, Limits: r.Limits,
+		UniqueETags: r.UniqueETags, ETagKinds: r.ETagKinds,
+		CompletesAfterChange: r.CompletesAfterChange, ConditionalDelete: r.ConditionalDelete,
+		TimeLimited: r.TimeLimited, TimeLimitedFailed: r.TimeLimitedFailed,
+		LimitedWrites: r.LimitedWrites, LimitedWritesFailed: r.LimitedWritesFailed,
+		Probe: r.Version, Quick: r.Quick, Proven: time.Now().UTC().Truncate(time.Second),
+	}
+	for _, c := range r.Checks {
+		if c.Verdict == Fail {
+			p.Failed = append(p.Failed, c.Property)
+		}
+	}
+	return p
+}
