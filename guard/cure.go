@@ -268,7 +268,7 @@ func (c Cure) String() string {
 		words = "a newer owner has claimed the scope with {fence}: stop"
 	}
 	return strings.NewReplacer("{url}", c.URL, "{root}", c.Root, "{region}", c.Region, "{table}", c.Table, "{scope}", c.Scope, "{issuer}", c.Issuer.String(),
-		"{fence}", c.Fence.String(), "{ttl}", c.TTL.String(), "{until}", formatDate(c.Until)).Replace(words)
+		"{fence}", Record{Issuer: c.Issuer, Number: c.Fence.Number, Sequence: c.Fence.Sequence}.Label(), "{ttl}", c.TTL.String(), "{until}", formatDate(c.Until)).Replace(words)
 }
 
 // Token returns the token that a [CureRunAgain] names.
@@ -281,9 +281,12 @@ func (c Cure) Token() (Token, error) {
 }
 
 // overtaken returns the cures for when a newer owner has written, or has claimed the scope
-// with claim.
-func overtaken(scope string, claim Fence) []Cure {
-	return []Cure{{Kind: CureStop, Fence: claim}, {Kind: CureFreshToken, Scope: scope}}
+// with claim. In a numbered scope the newer owner's data is newer too, so nothing starts over.
+func overtaken(offered Record, claim Fence) []Cure {
+	if offered.Issuer.Numbered() {
+		return []Cure{{Kind: CureStop, Issuer: offered.Issuer, Fence: claim}}
+	}
+	return []Cure{{Kind: CureStop, Fence: claim}, {Kind: CureFreshToken, Scope: offered.Scope}}
 }
 
 // undo returns the cures for one of the guard's own objects that was changed without the
@@ -292,6 +295,9 @@ func undo(url string) []Cure { return []Cure{{Kind: CureUndo, URL: url}} }
 
 // otherCounter returns the cures for a scope claimed with another counter's number.
 func otherCounter(claim Record) []Cure {
+	if claim.Issuer.Numbered() {
+		return nil // there is no counter to use or restore
+	}
 	return []Cure{counterOf(claim), {Kind: CureReconcileNew, Scope: claim.Scope, Issuer: claim.Issuer}}
 }
 

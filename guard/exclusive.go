@@ -48,6 +48,9 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 	var made *ExclusiveScope
 	f, err := h.update(ctx, nil, func(ctx context.Context) (*ExclusiveScope, error) { return h.convertible(ctx, o) },
 		func(f *ExclusiveScope, _ int) (bool, error) {
+			if err := CheckLeft(f.Claim()); err != nil {
+				return false, err
+			}
 			if f.Issuer != o.Issuer {
 				return false, h.admit(f, Token{issuer: o.Issuer, scope: scope, number: o.Number})
 			}
@@ -190,6 +193,9 @@ func (g *Guard) mayOwn(ctx context.Context, home, scope string, urls []string, r
 	}
 	others, err := g.exclusiveScopes(ctx, home, scope, rebuild)
 	for _, other := range others {
+		if IsLeft(other.Claim()) && other.Date.After(other.Quiet) {
+			continue // it has given its prefixes back
+		}
 		for _, theirs := range other.Owns {
 			i := slices.IndexFunc(owns, func(ours string) bool { return strings.HasPrefix(ours, theirs) || strings.HasPrefix(theirs, ours) })
 			if i >= 0 {
@@ -210,26 +216,13 @@ func (g *Guard) ExclusiveScopes(ctx context.Context) ([]*ExclusiveScope, error) 
 }
 
 func (g *Guard) exclusiveScopes(ctx context.Context, home, except string, skipDamaged bool) (scopes []*ExclusiveScope, err error) {
-	folder := RootKey(strings.TrimPrefix(home, g.rootGuard.store.URL("")), "scopes/")
-	unescape := strings.NewReplacer("%2E2E/", "../", "%2E/", "./", "%/", "/")
-	var names []string
-	err = g.Retry(ctx, func(ctx context.Context) error {
-		names = nil
-		for l, err := range g.rootGuard.store.List(ctx, ListOptions{Prefix: folder}) {
-			if err != nil {
-				return fmt.Errorf("list the scopes: %w", err)
-			}
-			name, ok := strings.CutSuffix(strings.TrimPrefix(l.Key, folder), ".json")
-			if name = unescape.Replace(name); ok && name != except && CheckScope(name) == nil {
-				names = append(names, name)
-			}
+	for name, err := range g.scopesUnder(ctx, strings.TrimPrefix(home, g.rootGuard.store.URL("")), "scopes") {
+		if err != nil {
+			return nil, err
 		}
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range names {
+		if name == except {
+			continue
+		}
 		h, err := g.holderOf(home, name)
 		if err != nil {
 			return nil, err

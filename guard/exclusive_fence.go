@@ -101,7 +101,7 @@ func (h *holder) accept(before *ExclusiveScope, obj Object, body []byte) (*Exclu
 	case err != nil:
 		return nil, h.broken(ErrCorruptRecord, err.Error())
 	case before != nil && before.Issuer == f.Issuer && before.Number > f.Number:
-		return nil, h.broken(ErrFenceLost, fmt.Sprintf("went back from %d to %d: an older one was restored", before.Number, f.Number))
+		return nil, h.broken(ErrFenceLost, fmt.Sprintf("went back from %s to %s: an older one was restored", f.Issuer.Label(before.Number), f.Issuer.Label(f.Number)))
 	}
 	f.URL = h.url
 	h.saw(f)

@@ -33,6 +33,9 @@ type ExclusiveScope struct {
 	Date time.Time
 
 	etag string
+	// claimant is the holder that claimed Number, in a numbered scope. Two processes may bring
+	// the same number there, and it tells a lost race from a lost answer.
+	claimant string
 }
 
 // A Permit says until when the requests of one process are valid.
@@ -75,7 +78,7 @@ func (s *ExclusiveScope) quietAfter(at time.Time, who string) {
 
 // passTo makes number the owner, which must wait for every permit to die.
 func (s *ExclusiveScope) passTo(number int64, t timeBounds) {
-	owner := fmt.Sprintf("token %d", s.Number)
+	owner := "token " + s.Issuer.Label(s.Number)
 	for _, p := range s.Permits {
 		who := owner
 		if p.Name != "" {
@@ -89,7 +92,7 @@ func (s *ExclusiveScope) passTo(number int64, t timeBounds) {
 	if s.Date.After(s.Quiet) && s.Date.Sub(s.Quiet) > t.S { // on every node of the store
 		s.Quiet, s.WaitsFor = time.Time{}, ""
 	}
-	s.Number, s.Permits, s.SharedUntil = number, nil, time.Time{}
+	s.Number, s.Permits, s.SharedUntil, s.claimant = number, nil, time.Time{}, ""
 }
 
 // permit returns the place of a holder's permit, -1 if it has none.
@@ -120,6 +123,7 @@ type exclusiveJSON struct {
 	Scope    string    `json:"scope"`
 	Issuer   string    `json:"issuer"`
 	Token    int64     `json:"token"`
+	Claimant string    `json:"claimant,omitempty"`
 	Owns     []string  `json:"owns"`
 	Quiet    time.Time `json:"quiet,omitzero"`
 	WaitsFor string    `json:"waits_for,omitempty"`
@@ -133,7 +137,7 @@ type exclusiveJSON struct {
 // request returns the request that stores s if it arrives within l.
 func (s *ExclusiveScope) request(l Limit, nonce WriteID) PutRequest {
 	b, err := json.Marshal(exclusiveJSON{
-		Format: exclusiveFormat, Scope: s.Scope, Issuer: s.Issuer.String(), Token: s.Number, Owns: s.Owns,
+		Format: exclusiveFormat, Scope: s.Scope, Issuer: s.Issuer.String(), Token: s.Number, Claimant: s.claimant, Owns: s.Owns,
 		Quiet: s.Quiet.UTC(), WaitsFor: s.WaitsFor, Permits: s.Permits, Shared: s.SharedUntil.UTC(),
 		Expires: l.end().UTC(), Nonce: nonce.String(),
 	})
@@ -171,7 +175,7 @@ func parseExclusive(scope string, obj Object, body []byte, t timeBounds) (*Exclu
 	}
 	s := &ExclusiveScope{
 		Scope: scope, Number: j.Token, Owns: j.Owns, Quiet: j.Quiet, WaitsFor: j.WaitsFor, Permits: j.Permits,
-		SharedUntil: j.Shared, Date: obj.Date, etag: obj.ETag,
+		SharedUntil: j.Shared, Date: obj.Date, etag: obj.ETag, claimant: j.Claimant,
 	}
 	if s.Issuer, err = ParseIssuerID(j.Issuer); err != nil {
 		return nil, fmt.Errorf("has a damaged issuer id: %w", err)

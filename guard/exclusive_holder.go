@@ -19,7 +19,9 @@ func (h *holder) admit(f *ExclusiveScope, tok Token) error {
 	case ErrIssuerMismatch:
 		r.Claim, r.Cures = &owner, otherCounter(owner)
 	default:
-		r.Cures = overtaken(tok.scope, r.Claim.Fence())
+		if !r.byLeaving() {
+			r.Cures = overtaken(r.Offered, r.Claim.Fence())
+		}
 	}
 	return r
 }
@@ -50,13 +52,18 @@ func (h *holder) enter(ctx context.Context, tok Token, recheck bool) (claimed bo
 		}
 	}
 	f, err = h.update(ctx, f, h.read, func(f *ExclusiveScope, _ int) (bool, error) {
+		if rival := f.claimant != "" && f.claimant != h.id; claimed && f.Number == tok.number && rival {
+			return false, &Refusal{Reason: ErrReplayed, Key: h.key, URL: h.url, Offered: tok.record(), Held: f.Claim()}
+		}
 		if err := h.admit(f, tok); err != nil || f.Number == tok.number {
 			return false, err
 		}
 		// The former owner may be this Guard, which need not wait for itself.
 		unanswered, err := h.stop(ctx)
 		h.withdraw(f, unanswered)
-		f.passTo(tok.number, h.bounds)
+		if f.passTo(tok.number, h.bounds); tok.issuer.Numbered() && tok.number != leftNumber {
+			f.claimant = h.id
+		}
 		claimed = true
 		return true, err
 	})

@@ -40,8 +40,8 @@ type ClaimedIssuer interface {
 
 // Issue takes a token for scope from iss and checks it against the scope fence, which holds a
 // number that the counter issued earlier. A token at or below that number is
-// [ErrIssuerRefuses], and a token from another counter is [ErrIssuerMismatch]. Other errors
-// come from the issuer or from reading the scope fence.
+// [ErrIssuerRefuses], and a token from another counter is [ErrIssuerMismatch]. A numbered
+// scope is [ErrMissingToken]. Other errors come from the issuer or from reading the scope fence.
 func (g *Guard) Issue(ctx context.Context, iss Issuer, scope string) (Token, error) {
 	return g.issuing(ctx, scope, func(ctx context.Context) (Token, error) { return g.issue(ctx, iss, scope) })
 }
@@ -66,7 +66,13 @@ func (g *Guard) issue(ctx context.Context, iss Issuer, scope string) (Token, err
 	}
 	// Read the fence before taking the token: a later claim may legitimately be higher.
 	claim, err := g.latestScopeFence(ctx, scope)
+	if err == nil {
+		err = CheckLeft(claim)
+	}
 	if err != nil {
+		return Token{}, err
+	}
+	if err := g.refuseNumbered(scope, claim); err != nil {
 		return Token{}, err
 	}
 	var tok Token
@@ -90,6 +96,9 @@ func (g *Guard) issue(ctx context.Context, iss Issuer, scope string) (Token, err
 		// The fence is elsewhere, or lost. Read now, it may hold a later number, which makes
 		// the token stale. It can't hold this one, unless the counter went back.
 		f, err := g.readExclusive(ctx, tok.home, scope)
+		if err == nil {
+			err = CheckLeft(f.Claim())
+		}
 		if err != nil {
 			return Token{}, err
 		}

@@ -225,7 +225,7 @@ func (c *call) get(ctx context.Context, key string, floor Floor, part ReadOption
 				err = floor.check(*info)
 			}
 			if err == nil && info.Record != nil && info.Record.State == Deleted {
-				err = fmt.Errorf("%w: deleted with token %s (scope %s)", ErrNotFound, info.Record.Fence(), info.Record.Scope)
+				err = fmt.Errorf("%w: deleted with token %s (scope %s)", ErrNotFound, info.Record.Label(), info.Record.Scope)
 			}
 			if err != nil {
 				return nil, errors.Join(err, body.Close())

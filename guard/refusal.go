@@ -50,31 +50,34 @@ type Refusal struct {
 
 // Error names the reason, the key, and both fencing numbers.
 func (r *Refusal) Error() string {
+	if r.byLeaving() {
+		return fmt.Sprintf("%s for %s: scope %s %s", r.Reason.Error(), r.URL, r.Offered.Scope, wasLeft)
+	}
 	var b strings.Builder
 	held := func() string {
 		if r.Held == nil {
 			return ""
 		}
-		return fmt.Sprintf("already written with %s (scope %s)", r.Held.Fence(), r.Held.Scope)
+		return fmt.Sprintf("already written with %s (scope %s)", r.Held.Label(), r.Held.Scope)
 	}
 	switch {
 	case r.Below && r.Held != nil:
-		fmt.Fprintf(&b, "stale object %s: it holds %s (scope %s), and the reader has seen %s", r.URL, r.Held.Fence(), r.Held.Scope, r.Offered.Fence())
+		fmt.Fprintf(&b, "stale object %s: it holds %s (scope %s), and the reader has seen %s", r.URL, r.Held.Label(), r.Held.Scope, r.Offered.Label())
 	case r.Claim != nil && r.Reason == ErrStale:
-		fmt.Fprintf(&b, "%s %s for %s: scope %s is claimed with %s", r.Reason.Error(), r.Offered.Fence(), r.URL, r.Claim.Scope, r.Claim.Fence())
+		fmt.Fprintf(&b, "%s %s for %s: scope %s is claimed with %s", r.Reason.Error(), r.Offered.Label(), r.URL, r.Claim.Scope, r.Claim.Label())
 	case r.Claim != nil && r.Reason == ErrIssuerMismatch:
 		fmt.Fprintf(&b, "%s for %s: token %s comes from issuer %s, scope %s is claimed with %s from issuer %s; numbers of two counters can't be compared",
-			r.Reason.Error(), r.URL, r.Offered.Fence(), r.Offered.Issuer, r.Claim.Scope, r.Claim.Fence(), r.Claim.Issuer)
+			r.Reason.Error(), r.URL, r.Offered.Label(), r.Offered.Issuer, r.Claim.Scope, r.Claim.Label(), r.Claim.Issuer)
 	case r.Reason == ErrStale || r.Reason == ErrReplayed:
-		fmt.Fprintf(&b, "%s %s for %s: %s", r.Reason.Error(), r.Offered.Fence(), r.URL, held())
+		fmt.Fprintf(&b, "%s %s for %s: %s", r.Reason.Error(), r.Offered.Label(), r.URL, held())
 	case r.Reason == ErrIssuerMismatch && r.Held != nil:
 		fmt.Fprintf(&b, "%s for %s: token %s comes from issuer %s, the object holds %s from issuer %s; numbers of two counters can't be compared",
-			r.Reason.Error(), r.URL, r.Offered.Fence(), r.Offered.Issuer, r.Held.Fence(), r.Held.Issuer)
+			r.Reason.Error(), r.URL, r.Offered.Label(), r.Offered.Issuer, r.Held.Label(), r.Held.Issuer)
 	case r.Reason == ErrScopeMismatch && r.Held != nil:
 		fmt.Fprintf(&b, "%s for %s: token %s belongs to scope %s, but the object holds %s from scope %s; numbers of two scopes can't be compared",
-			r.Reason.Error(), r.URL, r.Offered.Fence(), r.Offered.Scope, r.Held.Fence(), r.Held.Scope)
+			r.Reason.Error(), r.URL, r.Offered.Label(), r.Offered.Scope, r.Held.Label(), r.Held.Scope)
 	case r.Reason == ErrFenceLost && r.Held != nil:
-		fmt.Fprintf(&b, "%s for %s, which last held token %s (scope %s)", r.Reason.Error(), r.URL, r.Held.Fence(), r.Held.Scope)
+		fmt.Fprintf(&b, "%s for %s, which last held token %s (scope %s)", r.Reason.Error(), r.URL, r.Held.Label(), r.Held.Scope)
 	case r.Reason == ErrLeaseHeld && !r.PossibleFrom.IsZero():
 		fmt.Fprintf(&b, "too early for %s", r.URL)
 	case r.Reason == ErrMalformedToken && r.Err != nil && r.Detail != "":
@@ -100,6 +103,11 @@ func (r *Refusal) Error() string {
 		fmt.Fprintf(&b, ": %v", r.Err)
 	}
 	return b.String()
+}
+
+// byLeaving reports whether r refuses a token because its scope was left. No other token helps then.
+func (r *Refusal) byLeaving() bool {
+	return r.Reason == ErrStale && (IsLeft(r.Claim) || IsLeft(r.Held) && IsOwn(r.Key))
 }
 
 // Unwrap gives errors.Is and errors.As the reason and the error behind it.

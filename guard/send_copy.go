@@ -292,7 +292,7 @@ func (s *copyOrigin) observe(ctx context.Context, g *Guard) error {
 		return fmt.Errorf("%w: the store reports no ETag or size for the object to copy", ErrRejected)
 	}
 	if r, err := ParseRecord(obj.Metadata[RecordKey]); err == nil && r.State == Deleted {
-		return fmt.Errorf("%w: deleted with token %s (scope %s)", ErrNotFound, r.Fence(), r.Scope)
+		return fmt.Errorf("%w: deleted with token %s (scope %s)", ErrNotFound, r.Label(), r.Scope)
 	}
 	s.object = obj
 	return nil

@@ -10,13 +10,15 @@ func (w *write) refused(v verdict) *Refusal {
 	r := w.refusal(v.reason, v.held, nil)
 	r.Claim = v.scopeFence
 	switch {
+	case r.byLeaving():
+		r.Cures = nil
 	case v.reason == ErrStoreUnsafe:
 		r.Detail = "its answers have no Date, which limits are counted from"
 	case v.scopeFence != nil && v.reason == ErrIssuerMismatch:
 		r.Cures = otherCounter(*v.scopeFence)
 	case v.reason == ErrReplayed:
 		if c := w.knownScopeFence(); c != nil && decide(proposal{record: w.res.Record}, observation{scopeFence: c}).reason == ErrStale {
-			r.Cures = overtaken(r.Offered.Scope, c.Fence())
+			r.Cures = overtaken(r.Offered, c.Fence())
 		}
 	}
 	return r
@@ -34,7 +36,7 @@ func (w *write) knownScopeFence() *Record {
 // missing returns the error for a write that has no object to act on.
 func (w *write) missing(v verdict) error {
 	if v.held != nil {
-		return fmt.Errorf("%w: already deleted with token %s (scope %s)", ErrNotFound, v.held.Fence(), v.held.Scope)
+		return fmt.Errorf("%w: already deleted with token %s (scope %s)", ErrNotFound, v.held.Label(), v.held.Scope)
 	}
 	return ErrNotFound
 }
@@ -44,7 +46,7 @@ func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
 	r := &Refusal{Reason: reason, Key: w.key, URL: w.res.URL, Offered: w.res.Record, Held: held, Err: err}
 	switch reason {
 	case ErrStale:
-		r.Cures = overtaken(r.Offered.Scope, Fence{})
+		r.Cures = overtaken(r.Offered, Fence{})
 		if held != nil && held.Number == r.Offered.Number && held.Scope == r.Offered.Scope && held.Issuer == r.Offered.Issuer {
 			r.Cures = []Cure{{Kind: CureWritten}, {Kind: CureSequence, Fence: held.Fence()}}
 		}
