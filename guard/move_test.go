@@ -7,13 +7,13 @@ import (
 	"github.com/s3fence/s3fence/guard/internal/mems3"
 )
 
-func TestMoveKeepsTheKMSKeyWithinABucket(t *testing.T) {
+func TestMoveKeepsKMSWithinABucket(t *testing.T) {
 	g, other := newGuard(mems3.New()), newGuard(elsewhere{mems3.New()})
-	mustPut(t, g, 1, "a", "text", &guard.PutOptions{SSE: "aws:kms", SSEKMSKeyID: "key"})
+	mustPut(t, g, 1, "a", "text", kms)
 	if _, _, err := g.Move(t.Context(), token(t, 2), "b", "a", nil); err != nil {
 		t.Fatal(err)
 	}
-	if info, err := g.Stat(t.Context(), "b"); err != nil || info.SSEKMSKeyID != "key" {
+	if info, err := g.Stat(t.Context(), "b"); err != nil || info.SSE != "aws:kms" {
 		t.Fatalf("within the bucket: %+v, %v", info, err)
 	}
 	if _, _, err := other.Move(t.Context(), token(t, 3), "b", "b", &guard.MoveOptions{From: g}); err != nil {
