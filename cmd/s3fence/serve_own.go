@@ -95,7 +95,7 @@ func acquireLease(ctx context.Context, a *app, o *ownership, g *guard.Guard, f s
 		return err
 	}
 	o.lease, err = issuer.Acquire(ctx, leases, o.scope, issuer.LeaseOptions{
-		Owner: owner(), TTL: f.ttl, Wait: f.wait, Logger: a.log, Claimed: o.claimed(g), Resume: o.tok,
+		Owner: owner(), TTL: f.ttl, Wait: f.wait, Logger: a.log, Claimed: o.claimed(g), Guard: g, Resume: o.tok,
 	})
 	return err
 }

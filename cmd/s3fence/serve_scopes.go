@@ -136,7 +136,7 @@ func openPlaces(ctx context.Context, a *app, owns []*ownership, f gatewayFlags, 
 			}
 		}
 		if len(own.places) == 0 {
-			return usagef("which bucket? s3fence serve --scope SCOPE s3://BUCKET/PREFIX")
+			return usagef("which bucket? Scope %s is not exclusive, so give the s3://BUCKET/PREFIX that it may write", own.scope)
 		}
 		for _, p := range own.places {
 			if err := addBucket(ctx, a, o, p.bucket); err != nil {
