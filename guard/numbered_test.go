@@ -1,0 +1,197 @@
+package guard_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/internal/mems3"
+)
+
+// A site is a bucket with the numbered scope "site".
+type site struct {
+	*estate
+	owns []string
+}
+
+var siteFence = guard.ScopeFenceKey("", "site")
+
+// onSite runs f in fake time, for a shared and an exclusive scope.
+func onSite(t *testing.T, f func(s site)) {
+	for name, owns := range map[string][]string{"shared": nil, "exclusive": {"s3://mem/www/"}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := site{&estate{T: t, store: mems3.New()}, owns}
+				if created, err := s.guard(nil).MakeNumbered(t.Context(), "site", owns...); !created || err != nil {
+					t.Fatal(created, err)
+				}
+				f(s)
+			})
+		})
+	}
+}
+
+// deploy claims a number in a process of its own, and writes it to a key.
+func (s site) deploy(run, attempt int64) (guard.Token, error) {
+	g, n := s.guard(nil), guard.Number{Run: run, Attempt: attempt}
+	defer g.Release(s.Context())
+	tok, _, err := g.ClaimNumber(s.Context(), "site", n, nil)
+	if err == nil {
+		_, err = g.Put(s.Context(), tok, "www/index", guard.Bytes([]byte(n.String())), &guard.PutOptions{AcceptRepeatableETag: true})
+	}
+	return tok, err
+}
+
+func (s site) deploys(run, attempt int64, want error) guard.Token {
+	s.Helper()
+	tok, err := s.deploy(run, attempt)
+	if s.is(err, want); tok.IsZero() != (want != nil) {
+		s.Fatalf("got the token %q with %v", tok, err)
+	}
+	return tok
+}
+
+func TestNumbersAreOrderedAsPairs(t *testing.T) {
+	onSite(t, func(s site) {
+		s.deploys(41, 9, nil)
+		old := s.deploys(41, 10, nil)
+		s.deploys(100, 0, nil)
+		before := len(s.store.Written(siteFence))
+		s.deploys(41, 11, guard.ErrStale)
+		s.deploys(100, 0, guard.ErrReplayed)
+		s.deploys(0, 1, guard.ErrMalformedToken)
+		if created, err := s.guard(nil).MakeNumbered(s.Context(), "site", s.owns...); created || err != nil {
+			s.Error(created, err)
+		}
+		if s.holds("www/index", "100"); len(s.store.Written(siteFence)) != before {
+			s.Error("the fence was written")
+		}
+
+		_, err := s.guard(nil).Put(s.Context(), old, "www/new", guard.Bytes(nil), nil)
+		r, ok := errors.AsType[*guard.Refusal](err)
+		if !ok || !strings.Contains(r.Error(), "stale token 41.10 ") || !strings.HasSuffix(r.Error(), "claimed with 100") {
+			s.Fatal(err)
+		}
+		if len(r.Cures) != 1 || strings.Contains(r.Cures[0].String(), "000") || r.Cures[0].Kind != guard.CureStop {
+			s.Error(r.Cures)
+		}
+	})
+}
+
+// A rival claims the same number between our reading of the fence and our request.
+func TestNumberRace(t *testing.T) {
+	for name, answer := range map[string]error{"answered": nil, "unanswered": errNoAnswer} {
+		t.Run(name, func(t *testing.T) {
+			onSite(t, func(s site) {
+				s.store.Before = func(op, key string) error {
+					if op != "put" || key != siteFence {
+						return nil
+					}
+					s.store.Before = nil
+					s.deploys(7, 1, nil)
+					return answer
+				}
+				s.deploys(7, 1, guard.ErrReplayed)
+			})
+		})
+	}
+}
+
+func TestNumberWithLostAnswer(t *testing.T) {
+	onSite(t, func(s site) {
+		s.store.After = func(op, key string) error {
+			if op != "put" || key != siteFence {
+				return nil
+			}
+			s.store.After = nil
+			return errNoAnswer
+		}
+		if s.deploys(7, 1, nil); s.store.After != nil {
+			s.Error("no answer was lost")
+		}
+	})
+}
+
+func TestNumberDryRun(t *testing.T) {
+	onSite(t, func(s site) {
+		dry := func(run int64, want error) {
+			_, _, err := s.guard(nil).ClaimNumber(s.Context(), "site", guard.Number{Run: run}, &guard.ClaimOptions{DryRun: true})
+			s.is(err, want)
+		}
+		dry(7, nil)
+		s.deploys(7, 0, nil)
+		dry(7, guard.ErrReplayed)
+		dry(6, guard.ErrStale)
+	})
+}
+
+func TestNumberWaitsForFormerOwner(t *testing.T) {
+	onSite(t, func(s site) {
+		dead := s.guard(nil)
+		tok, _, err := dead.ClaimNumber(s.Context(), "site", guard.Number{Run: 41, Attempt: 2}, nil)
+		s.is(err, nil)
+		_, err = dead.Put(s.Context(), tok, "www/index", guard.Bytes(nil), nil)
+		s.is(err, nil)
+		tok, _, err = s.guard(&guard.Options{NoWait: true}).ClaimNumber(s.Context(), "site", guard.Number{Run: 42}, nil)
+		if s.owns == nil {
+			s.is(err, nil)
+			return
+		}
+		if s.is(err, guard.ErrLeaseHeld); tok.Label() != "42" || !strings.Contains(err.Error(), "token 41.2 ") {
+			s.Fatal(tok, err)
+		}
+		s.takes(0, 0, func() { s.deploys(42, 0, guard.ErrReplayed) })
+		s.takes(time.Second, 3*time.Minute, func() { _, err = s.guard(nil).Claim(s.Context(), tok, nil) })
+		s.is(err, nil)
+	})
+}
+
+func TestOneSourceOfNumbers(t *testing.T) {
+	onSite(t, func(s site) {
+		g, ctx := s.guard(nil), s.Context()
+		_, err := g.Issue(ctx, nil, "site") // the counter is not asked
+		s.is(err, guard.ErrMissingToken)
+		_, err = g.MakeExclusive(ctx, "site", guard.ExclusiveOptions{Issuer: estateID, Owns: []string{"s3://mem/www/"}})
+		s.is(err, guard.ErrIssuerMismatch)
+		if s.owns == nil {
+			_, err = g.MakeNumbered(ctx, "site", "s3://mem/www/")
+			s.is(err, guard.ErrInvalid)
+		}
+
+		_, _, err = g.ClaimNumber(ctx, "job", guard.Number{Run: 1}, nil)
+		s.is(err, guard.ErrIssuerRefuses)
+		if s.owns == nil {
+			tok, _ := guard.NewToken(estateID, "job", 1)
+			_, err = g.Claim(ctx, tok, nil)
+		} else {
+			_, err = g.MakeExclusive(ctx, "job", guard.ExclusiveOptions{Issuer: estateID, Owns: []string{"s3://mem/out/"}})
+		}
+		s.is(err, nil)
+		_, _, err = g.ClaimNumber(ctx, "job", guard.Number{Run: 1}, nil)
+		s.is(err, guard.ErrIssuerMismatch)
+		_, err = g.MakeNumbered(ctx, "job")
+		s.is(err, guard.ErrIssuerMismatch)
+	})
+}
+
+func TestProfileToken(t *testing.T) {
+	e := &estate{T: t, store: mems3.New()}
+	g, p := e.guard(nil), guard.Profile{Endpoint: "mem", Bucket: "mem", Pass: true, Probe: 1}
+	for _, want := range []bool{false, true, true} {
+		tok, saved, err := g.ProfileToken(t.Context(), "")
+		if saved != want || err != nil {
+			t.Fatal(saved, err)
+		}
+		_, err = g.SaveProfile(t.Context(), tok, "", p)
+		e.is(err, nil)
+	}
+	counted, _ := guard.NewToken(estateID, guard.ProfileScope, 1)
+	_, err := g.SaveProfile(t.Context(), counted, "team", p)
+	e.is(err, nil)
+	if tok, saved, err := g.ProfileToken(t.Context(), "team"); !tok.IsZero() || !saved || err != nil {
+		t.Error(tok, saved, err)
+	}
+}
