@@ -58,7 +58,7 @@ func runPresign(ctx context.Context, a *app, url string, expires time.Duration) 
 	}
 	info, err := g.Stat(ctx, at.key)
 	if err == nil && info.Record != nil && info.Record.State == guard.Deleted {
-		err = fmt.Errorf("presign %s: %w: deleted with token %s", info.URL, guard.ErrNotFound, info.Record.Fence())
+		err = fmt.Errorf("presign %s: %w: deleted with token %s", info.URL, guard.ErrNotFound, info.Record.Label())
 	}
 	if err != nil {
 		return err

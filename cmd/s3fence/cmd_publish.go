@@ -176,7 +176,7 @@ func sayPublished(a *app, t *tally, set publish.Published, err error, url string
 		j.URL = url
 	}
 	j.fill(set.Result, err)
-	text := "published " + printable(url) + fmt.Sprintf(": token %s (scope %s)", set.Record.Fence(), set.Record.Scope)
+	text := "published " + printable(url) + fmt.Sprintf(": token %s (scope %s)", set.Record.Label(), set.Record.Scope)
 	switch {
 	case p.DryRun:
 		text = "would be " + text
@@ -189,7 +189,7 @@ func sayPublished(a *app, t *tally, set publish.Published, err error, url string
 		text += fmt.Sprintf(", %s, %s in the set", count(int64(n), "file"), humanize.IBytes(uint64(setSize(set.Files))))
 	}
 	if set.Previous != nil {
-		text += ", previously token " + set.Previous.Fence().String()
+		text += ", previously token " + set.Previous.Label()
 	}
 	if err != nil {
 		t.fail(0, err)
