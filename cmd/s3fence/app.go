@@ -135,6 +135,9 @@ func (a *app) start(c *cobra.Command) error {
 	a.warnOfCarriageReturns(c)
 	a.joinRun()
 	a.ran = true
+	if err := a.readNumber(); err != nil {
+		return err
+	}
 	if readsOnly(c) {
 		return a.needLocalStore()
 	}

@@ -169,6 +169,7 @@ type failureJSON struct {
 // fenceJSON is the part of a command's JSON that shows a fence record.
 type fenceJSON struct {
 	Token    int64  `json:"token,omitempty"`
+	Number   string `json:"number,omitempty"`
 	Sequence int64  `json:"sequence,omitempty"`
 	Scope    string `json:"scope,omitempty"`
 	Issuer   string `json:"issuer,omitempty"`
@@ -179,5 +180,5 @@ func newFenceJSON(r *guard.Record) fenceJSON {
 	if r == nil || r.Number == 0 {
 		return fenceJSON{}
 	}
-	return fenceJSON{r.Number, r.Sequence, r.Scope, r.Issuer.String(), r.WriteID.String()}
+	return fenceJSON{r.Number, numberJSON(r.Issuer, r.Number), r.Sequence, r.Scope, r.Issuer.String(), r.WriteID.String()}
 }

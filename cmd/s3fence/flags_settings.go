@@ -34,6 +34,7 @@ var settings = []struct{ flag, env, usage string }{
 	{"expected-bucket-owner", "", "`ACCOUNT` that must own every bucket in use, 12 digits; AWS refuses requests for other owners' buckets, and stores without accounts ignore it"},
 	{"token", "S3FENCE_TOKEN", "fencing token, or @FILE that contains it [S3FENCE_TOKEN]"},
 	{"scope", "S3FENCE_SCOPE", "take a fresh token of this scope for this command; inside a run of this scope, use the run's [S3FENCE_SCOPE]"},
+	{"number", "", "claim a numbered --scope with `N[.A]`, such as a build's number and attempt; a lower or equal one is refused"},
 }
 
 // setting returns the flag's value, falling back to its environment variable. The scope of a
@@ -89,7 +90,7 @@ func trimFlags(flags *pflag.FlagSet) (err error) {
 // checkSettings refuses settings that no command can use.
 func (a *app) checkSettings() error {
 	for _, s := range settings {
-		if f := a.flags.Lookup(s.flag); f.Changed && f.Value.String() == "" && s.flag != "token" {
+		if f := a.flags.Lookup(s.flag); f.Changed && f.Value.String() == "" && s.flag != "token" && s.flag != "number" {
 			return usagef("--%s is empty", s.flag)
 		}
 	}

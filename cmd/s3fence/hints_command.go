@@ -194,7 +194,12 @@ func (h here) arguments() (all []argument) {
 		case h.name() == "run":
 			return append(all, argument{texts: args, rest: true})
 		}
-		all = append(all, argument{texts: args[:n], flag: name})
+		switch tok := h.a.issuing.claimed; { // a number is used once, so a later command needs its token
+		case tok.IsZero() || name != "number" && name != "scope":
+			all = append(all, argument{texts: args[:n], flag: name})
+		case name == "number":
+			all = append(all, argument{texts: []string{"--token", tok.String()}, flag: "token"})
+		}
 		args = args[n:]
 	}
 	return all
@@ -263,7 +268,7 @@ func (h here) common() []string {
 	var names []string
 	h.a.flags.VisitAll(func(f *pflag.Flag) {
 		switch f.Name {
-		case "token", "scope", "json", "quiet", "verbose", "log-format", "fence-max-age":
+		case "token", "scope", "number", "json", "quiet", "verbose", "log-format", "fence-max-age":
 		default:
 			names = append(names, f.Name)
 		}

@@ -242,7 +242,7 @@ const (
 )
 
 // aboutToken lists the flags that select the token and identify the write under it.
-var aboutToken = []string{"token", "scope", "sequence", "write-id"}
+var aboutToken = []string{"token", "scope", "number", "sequence", "write-id"}
 
 // aboutWalk lists the flags that select the files of a folder.
 var aboutWalk = []string{"include", "exclude", "exclude-from", "follow-symlinks", "no-follow-symlinks"}

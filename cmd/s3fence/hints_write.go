@@ -25,7 +25,7 @@ func (h here) writer() writer {
 	switch {
 	case tok != "" && !tokFlag && !scopeFlag && h.a.getenv("S3FENCE_SEQUENCE") != "" && !h.changed("sequence"):
 		return byRun
-	case tok != "" && !scopeFlag:
+	case tok != "" && !scopeFlag, !h.a.issuing.claimed.IsZero():
 		return byToken
 	case scope != "":
 		return byScope
@@ -147,7 +147,7 @@ func (h here) adopt(c guard.Cure, flags ...string) []string {
 	case byToken:
 		flags = append(flags, h.given("token", "sequence")...)
 	case byScope:
-		flags = append(flags, h.given("scope")...)
+		flags = append(flags, h.given("scope", "number")...)
 	}
 	flags = append(flags, h.given("sse", "sse-kms-key-id", "accept-repeatable-etag", "dryrun")...)
 	return h.other("adopt", append(flags, target...)...)
@@ -172,7 +172,7 @@ func (h here) asUpload(guard.Cure) []string {
 	args := h.a.cmd.Flags().Args()
 	flags := slices.Concat(h.given(aboutToken...), h.shared("put"))
 	if isDir(args[0]) {
-		flags = slices.Concat([]string{"-r"}, h.given("token", "scope", "sequence"), h.shared("put"))
+		flags = slices.Concat([]string{"-r"}, h.given("token", "scope", "number", "sequence"), h.shared("put"))
 	}
 	return h.other("put", append(flags, args...)...)
 }

@@ -96,12 +96,12 @@ func describe(res guard.Result, dry bool) string {
 		then := cmp.Or(map[guard.Outcome]string{guard.Created: "create", guard.Removed: "delete", guard.Adopted: "adopt"}[res.Outcome], "replace")
 		outcome = fmt.Sprintf("would wait %s, then %s", w.For.Round(time.Second), then)
 	}
-	s := fmt.Sprintf("%s %s: token %s (scope %s)", outcome, printable(res.URL), res.Record.Fence(), res.Record.Scope)
+	s := fmt.Sprintf("%s %s: token %s (scope %s)", outcome, printable(res.URL), res.Record.Label(), res.Record.Scope)
 	if res.Record.State == guard.Live { // a tombstone's size means nothing to users
 		s += ", " + count(res.Bytes, "byte")
 	}
 	if res.Previous != nil {
-		s += fmt.Sprintf(", previously token %s", res.Previous.Fence())
+		s += fmt.Sprintf(", previously token %s", res.Previous.Label())
 	}
 	if res.SSESimulated {
 		s += ", encryption only simulated"
