@@ -26,6 +26,7 @@ type serveJSON struct {
 	Endpoint string       `json:"endpoint,omitempty"`
 	Scope    string       `json:"scope,omitempty"`
 	Token    int64        `json:"token,omitempty"`
+	Number   string       `json:"number,omitempty"`
 	Guarded  *guardedJSON `json:"guarded,omitempty"`
 	*attachedJSON
 }
@@ -129,7 +130,8 @@ func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
 	}
 	first := s.owns[0]
 	j := serveJSON{Op: "serve", Endpoint: s.url, Scope: first.scope, Token: first.tok.Number(), failure: failure{Outcome: "ready"}}
-	text := fmt.Sprintf("serving %s with token %d (scope %s)", j.Endpoint, j.Token, j.Scope)
+	j.Number = numberJSON(first.tok.Issuer(), j.Token)
+	text := fmt.Sprintf("serving %s with token %s (scope %s)", j.Endpoint, first.tok.Label(), j.Scope)
 	var deposed error
 	for _, own := range s.owns {
 		deposed = cmp.Or(deposed, own.deposed)

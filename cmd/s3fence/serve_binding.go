@@ -117,7 +117,7 @@ func (b *binding) write(tok guard.Token) error {
 
 // spent returns the error for credentials whose token can't be used.
 func (b *binding) spent(why error) error {
-	return b.startAnew(fmt.Errorf("%s belongs to token %d of scope %s: %w", b.credentials, b.tok.Number(), b.tok.Scope(), why))
+	return b.startAnew(fmt.Errorf("%s belongs to token %s of scope %s: %w", b.credentials, b.tok.Label(), b.tok.Scope(), why))
 }
 
 func (b *binding) startAnew(err error) error { return spentError{err, filepath.Dir(b.name)} }

@@ -38,9 +38,15 @@ func takeOwnership(ctx context.Context, a *app, o *ownership, g *guard.Guard, f 
 	}
 	switch {
 	case o.given && !bound.IsZero() && bound != o.tok:
-		return o.binding.spent(usagef("the programs that hold these credentials must not write with token %d", o.tok.Number()))
+		return o.binding.spent(usagef("the programs that hold these credentials must not write with token %s", o.tok.Label()))
 	case o.given:
 		return nil
+	case a.bringsNumber(o.scope) && bound.IsZero():
+		var err error
+		o.tok, _, err = a.claimNumber(ctx, g, o.scope, nil)
+		return err
+	case a.bringsNumber(o.scope) && bound.Label() != a.issuing.number.String():
+		return o.binding.spent(usagef("the programs that hold these credentials must not write with number %s", a.issuing.number))
 	case !bound.IsZero():
 		o.tok = bound
 		return resumeToken(ctx, a, o, g, f)
@@ -76,7 +82,7 @@ func resumeToken(ctx context.Context, a *app, o *ownership, g *guard.Guard, f se
 		if o.leased {
 			reason = guard.ErrLeaseLost
 		}
-		err = fmt.Errorf("%w: a newer owner has claimed the scope with %d", reason, claim.Number)
+		err = fmt.Errorf("%w: a newer owner has claimed the scope with %s", reason, claim.Label())
 	case o.leased:
 		if err = acquireLease(ctx, a, o, g, f); !errors.Is(err, guard.ErrLeaseLost) {
 			return err

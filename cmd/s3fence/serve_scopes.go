@@ -74,6 +74,8 @@ func mainOwnership(a *app, f serveFlags) (*ownership, error) {
 		return nil, usagef("--lease needs --scope")
 	case scope == "":
 		return nil, usagef("serve needs --scope or --token")
+	case f.lease && a.bringsNumber(scope):
+		return nil, usagef("a numbered scope has no lease: leave out --lease")
 	case f.lease && f.ttl == 0:
 		return nil, usagef("--ttl 0 is not between %v and %v", issuer.MinLeaseTTL, issuer.MaxLeaseTTL)
 	}
