@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strconv"
 
 	"github.com/aws/aws-sdk-go-v2/feature/s3/transfermanager"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -24,7 +23,7 @@ func getters(u upload) []contestant {
 			return []string{u.rclone, "--quiet", "--s3-no-check-bucket", "copyto", u.url("bench:"), u.to}
 		}},
 		{u.s5cmd, "s5cmd", func(u upload) []string {
-			return []string{u.s5cmd, "--log", "error", "--numworkers", strconv.Itoa(u.concurrency), "cp", u.url("s3://"), u.to}
+			return []string{u.s5cmd, "--log", "error", "cp", u.url("s3://"), u.to}
 		}},
 		{u.aws, "aws-cli", func(u upload) []string {
 			return []string{u.aws, "s3", "cp", "--only-show-errors", u.url("s3://"), u.to}

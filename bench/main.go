@@ -1,6 +1,6 @@
 // Bench measures s3fence beside the raw SDK, transfermanager, mc, rclone, s5cmd and aws-cli on
 // one MinIO that it starts, and prints tables of each one's cost and its ratio to the floor.
-// The script run builds and starts it; docs/benchmarks/README.md says what it measures and how.
+// The script run builds and starts it; docs/performance.md says what it measures and how.
 //
 // Every contestant runs as a process of its own, in turn with the others. Its cost is the
 // resource usage that the system reports when the process exits. Requests are counted
@@ -14,11 +14,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/localstack/servers"
@@ -50,7 +50,9 @@ type settings struct {
 	small, medium, mirrored  int
 	big                      int64
 	only, without            string
-	tls                      bool
+	tls, uncounted           bool
+	delay                    time.Duration
+	keys                     [2]int // of the two listings
 	out, dir, profile, label string
 }
 
@@ -60,11 +62,13 @@ func benchMain(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.BoolVar(&quick, "quick", false, "small sizes and 2 runs, to see that it works; the ratios mean little")
 	f.IntVar(&s.runs, "runs", 0, "how many times each contestant runs (default 5)")
-	f.IntVar(&s.concurrency, "concurrency", 32, "how many files are sent at once")
+	f.IntVar(&s.concurrency, "concurrency", 0, "how many files are sent at once (default: each program's own choice; the libraries send 16)")
+	f.DurationVar(&s.delay, "delay", 0, "the round trip to the store, such as 25ms")
 	f.StringVar(&s.only, "only", "", "the workloads to run, by name, comma-separated (default all)")
 	f.StringVar(&s.without, "without", "", "the contestants to leave out, by name, comma-separated")
-	f.IntVar(&s.small, "files", 0, "how many files of 4 KiB (default 10000)")
+	f.IntVar(&s.small, "files", 0, "how many files of 4 KiB (default 2000)")
 	f.BoolVar(&s.tls, "tls", false, "over HTTPS, with a certificate made for the run; requests are not counted")
+	f.BoolVar(&s.uncounted, "no-count", false, "skip the run that counts requests")
 	f.StringVar(&s.out, "out", "", "a `file` for the tables and every single measurement")
 	f.StringVar(&s.dir, "dir", "", "a `folder` for the server's data and the files that are sent (default: the system's temporary folder)")
 	f.StringVar(&s.profile, "profile", "", "a `folder` for CPU and allocation profiles of one more run of each library")
@@ -75,10 +79,12 @@ func benchMain(ctx context.Context, args []string) error {
 	if f.NArg() > 0 {
 		return fmt.Errorf("unexpected argument %q; only flags are accepted: see -h", f.Arg(0))
 	}
-	runs, small := 5, 10_000
+	runs, small := 5, 2_000
+	s.keys = [2]int{50_000, 500_000}
 	s.medium, s.mirrored, s.big = 2_000, 5_000, 1<<30
 	if quick {
-		runs, small = 2, 1_000
+		runs, small = 2, 500
+		s.keys = [2]int{2_000, 20_000}
 		s.medium, s.mirrored, s.big = 100, 500, 64<<20
 	}
 	if s.small == 0 {
@@ -87,8 +93,8 @@ func benchMain(ctx context.Context, args []string) error {
 	if s.runs == 0 {
 		s.runs = runs
 	}
-	if s.runs < 1 || s.concurrency < 1 || s.small < 1 {
-		return errors.New("-runs, -concurrency and -files must be at least 1")
+	if s.runs < 1 || s.concurrency < 0 || s.small < 1 || s.delay < 0 {
+		return errors.New("-runs, -concurrency, -files and -delay must not be negative")
 	}
 	return bench(ctx, s)
 }
@@ -111,14 +117,14 @@ func bench(ctx context.Context, s settings) (err error) {
 	if r.issuer, err = guard.ParseIssuerID("8c1d0f2ab64e97d3"); err != nil {
 		return err
 	}
-	chosen, err := choose(workloads(r.base, s.small, s.medium, s.mirrored, s.big), s)
+	chosen, err := choose(workloads(r.base, s), s)
 	if err != nil {
 		return err
 	}
 	if err := servers.Install(ctx, os.Stderr, "minio"); err != nil {
 		return err
 	}
-	if r.server, err = servers.StartMinIO(ctx, &servers.MinIOOptions{Dir: filepath.Join(dir, "minio"), TLS: s.tls}); err != nil {
+	if r.server, err = servers.StartMinIO(ctx, &servers.MinIOOptions{Dir: filepath.Join(dir, "minio"), TLS: s.tls, NoScanner: true}); err != nil {
 		return err
 	}
 	if s.tls { // set the trusted roots of every Go program, including this one
@@ -127,6 +133,13 @@ func bench(ctx context.Context, s settings) (err error) {
 		}
 	}
 	defer func() { err = errors.Join(err, r.server.Stop()) }()
+	if r.endpoint = r.server.URL; s.delay > 0 {
+		var stop func() error
+		if r.endpoint, stop, err = delayed(r.server.URL, s.delay); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, stop()) }()
+	}
 
 	out := io.Writer(os.Stdout)
 	if s.out != "" {
@@ -152,8 +165,7 @@ func bench(ctx context.Context, s settings) (err error) {
 	return nil
 }
 
-// findTools fills in the paths of the programs to compare with. The s3fence command is next to
-// this program, if it could be built, and takes part once it can upload a folder.
+// findTools fills in the paths of the programs. The s3fence command is next to this one.
 func findTools(ctx context.Context, u *upload, self string, without []string, progress io.Writer) ([]*tool, error) {
 	tools := pinnedTools()
 	for _, t := range tools {
@@ -165,16 +177,7 @@ func findTools(ctx context.Context, u *upload, self string, without []string, pr
 		}
 	}
 	u.mc, u.rclone, u.s5cmd, u.aws = tools[0].path, tools[1].path, tools[2].path, tools[3].path
-	cli := filepath.Join(filepath.Dir(self), "s3fence")
-	help, err := exec.CommandContext(ctx, cli, "put", "--help").CombinedOutput()
-	switch {
-	case err != nil:
-		fmt.Fprintln(progress, "s3fence put is left out: there is none beside this program:", err)
-	case !strings.Contains(string(help), "-r, --recursive"):
-		fmt.Fprintln(progress, "s3fence put is left out: it can't upload a folder yet")
-	default:
-		u.cli = cli
-	}
+	u.cli = filepath.Join(filepath.Dir(self), "s3fence")
 	return tools, nil
 }
 

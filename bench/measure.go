@@ -38,10 +38,16 @@ func measureMain(argv []string) error {
 	// The command also gets the interrupt, and exits first. Don't ignore the signal, since the
 	// command would inherit that.
 	signal.Notify(make(chan os.Signal, 1), os.Interrupt)
+	terminated := make(chan os.Signal, 1)
+	signal.Notify(terminated, syscall.SIGTERM)
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	begun := time.Now()
-	err := cmd.Run()
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	go func() { _ = cmd.Process.Signal(<-terminated) }()
+	err := cmd.Wait()
 	m := measurement{Wall: time.Since(begun).Seconds()}
 	if err != nil {
 		return err

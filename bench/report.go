@@ -165,7 +165,10 @@ func writeHeader(out io.Writer, r *runner) {
 		}
 		fmt.Fprintf(out, "%s: %s\n", t.name, says)
 	}
-	fmt.Fprintf(out, "%d runs, %d files at once. Medians; the peak is the highest.\n", r.runs, r.concurrency)
+	fmt.Fprintf(out, "%d runs, a round trip of %s. Medians; the peak is the highest.\n", r.runs, r.delay)
+	if r.concurrency > 0 {
+		fmt.Fprintf(out, "%d files at once.\n", r.concurrency)
+	}
 	fmt.Fprintf(out, "Load average at the start: %s\n", loadAverage())
 	if r.tls {
 		fmt.Fprintln(out, "Over HTTPS.")

@@ -30,6 +30,7 @@ type runner struct {
 	base      upload
 	tools     []*tool
 	server    *servers.Server
+	endpoint  string // the server, behind the delay
 	client    *s3.Client
 	issuer    guard.IssuerID
 	number    int64
@@ -40,16 +41,17 @@ type runner struct {
 // countTrees marks the keys of a pass that only counts requests.
 const countTrees = "count-"
 
+// earlier marks a tree with the same names and other bytes.
+const earlier = "-earlier"
+
 // run creates the files and the bucket, counts requests, and measures.
 func (r *runner) run(ctx context.Context, chosen []workload) ([]*results, error) {
-	r.client = newClient(r.server.URL, r.server.AccessKey, r.server.SecretKey, r.concurrency)
+	r.client = newClient(r.server.URL, r.server.AccessKey, r.server.SecretKey, loopConcurrency)
 	if _, err := r.client.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &r.base.bucket}); err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(chosen, func(w workload) bool { return w.exclusive }) {
-		if err := r.makeExclusive(ctx); err != nil {
-			return nil, err
-		}
+	if err := errors.Join(r.prove(ctx, r.endpoint), r.makeExclusive(ctx)); err != nil {
+		return nil, err
 	}
 	for _, t := range []struct {
 		name  string
@@ -63,21 +65,31 @@ func (r *runner) run(ctx context.Context, chosen []workload) ([]*results, error)
 		{"sync", r.mirrored, 4 << 10},
 		{countTrees + "sync", min(r.mirrored, 1000), 4 << 10},
 		{"big", 1, r.big},
+		{"large", largeFiles, r.big / largeFiles},
 	} {
 		if !slices.ContainsFunc(chosen, func(w workload) bool { return w.tree == strings.TrimPrefix(t.name, countTrees) }) {
 			continue
 		}
-		if err := makeTree(filepath.Join(r.dir, t.name), t.files, t.size); err != nil {
+		err := makeTree(filepath.Join(r.dir, t.name), t.files, t.size, 1)
+		if err == nil && strings.HasSuffix(t.name, "4k") {
+			err = makeTree(filepath.Join(r.dir, t.name+earlier), t.files, t.size, 2)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
 	var all []*results
-	for i := range chosen {
+	for i, w := range chosen {
 		all = append(all, newResults(&chosen[i]))
+		if w.mode == "list" {
+			if err := makeListedTree(filepath.Join(r.dir, w.tree), w.objects); err != nil {
+				return nil, err
+			}
+		}
 	}
 	for _, res := range all {
-		if r.tls {
-			break // the proxy does not support TLS
+		if r.tls || r.uncounted || res.workload.mode == "list" {
+			continue // the proxy does not support TLS
 		}
 		if err := r.count(ctx, res); err != nil {
 			return nil, err
@@ -89,6 +101,9 @@ func (r *runner) run(ctx context.Context, chosen []workload) ([]*results, error)
 				return nil, err
 			}
 		}
+	}
+	if err := r.prove(ctx, r.endpoint); err != nil { // the profile keeps only the latest endpoints
+		return nil, err
 	}
 	for round := range r.runs {
 		for _, res := range all {
@@ -111,8 +126,11 @@ func (r *runner) round(ctx context.Context, res *results, round int) error {
 			continue
 		}
 		place := fmt.Sprintf("round%d", round+1)
-		m, err := r.once(ctx, w, c, place, r.server.URL, nil, nil)
-		if err == nil {
+		var m *measurement
+		var err error
+		if w.mode == "list" {
+			m, err = r.overListing(ctx, w, c)
+		} else if m, err = r.once(ctx, w, c, place, r.endpoint, nil, nil); err == nil {
 			err = r.stored(ctx, w, r.upload(w, c, place).key, w.objects, round > 0)
 		}
 		if err := res.note(ctx, c, m, err, r.progress); err != nil {
@@ -133,8 +151,8 @@ func (r *runner) round(ctx context.Context, res *results, round int) error {
 // count lets each contestant upload once through a counting proxy.
 func (r *runner) count(ctx context.Context, res *results) error {
 	w := *res.workload
-	if w.tree != "big" {
-		w.objects = min(w.objects, map[string]int{"4k": 1000, "256k": 200, "sync": 1000}[w.tree])
+	if most, ok := map[string]int{"4k": 1000, "256k": 200, "sync": 1000}[w.tree]; ok {
+		w.objects = min(w.objects, most)
 		w.tree = countTrees + w.tree
 	}
 	for _, c := range w.contestants {
@@ -145,7 +163,9 @@ func (r *runner) count(ctx context.Context, res *results) error {
 		if err != nil {
 			return err
 		}
-		_, err = r.once(ctx, &w, c, "count", proxy.URL(), proxy.ClearRequests, func(*upload) { proxy.ClearRequests() })
+		if err = r.prove(ctx, proxy.URL()); err == nil {
+			_, err = r.once(ctx, &w, c, "count", proxy.URL(), proxy.ClearRequests, func(*upload) { proxy.ClearRequests() })
+		}
 		seen := proxy.Requests()
 		if err = errors.Join(err, proxy.Close()); err == nil {
 			err = r.stored(ctx, &w, r.upload(&w, c, "count").key, w.objects, false)
@@ -170,11 +190,11 @@ func (r *runner) profiles(ctx context.Context, res *results) error {
 		return err
 	}
 	for _, c := range w.contestants {
-		if !slices.Contains([]string{rawLoop, manager, ours, rawIf}, c.name) {
+		if w.mode == "list" || !slices.Contains([]string{rawLoop, manager, ours, rawIf}, c.name) {
 			continue
 		}
 		name := filepath.Join(r.profile, w.name+"-"+strings.NewReplacer(" ", "-", ",", "").Replace(c.name))
-		_, err := r.once(ctx, w, c, "profile", r.server.URL, nil, func(u *upload) {
+		_, err := r.once(ctx, w, c, "profile", r.endpoint, nil, func(u *upload) {
 			u.cpuProfile, u.heapProfile = name+".cpu.prof", name+".allocs.prof"
 		})
 		if err := res.note(ctx, c, nil, err, r.progress); err != nil {
@@ -193,23 +213,27 @@ func (r *runner) profiles(ctx context.Context, res *results) error {
 func (r *runner) upload(w *workload, c contestant, place string) upload {
 	u := r.base
 	u.mode, u.sse, u.pipe, u.folder = w.mode, w.sse, w.pipe, !strings.HasSuffix(w.tree, "big")
-	u.source = filepath.Join(r.dir, w.tree)
+	u.source, u.exclusive = filepath.Join(r.dir, w.tree), c.exclusive
 	u.key = place + "/" + w.tree + "/" + strings.NewReplacer(" ", "-", ",", "").Replace(c.name)
 	switch {
+	case w.mode == "list":
+		u.key = listedPrefix
 	case w.isMirror(): // filled only once, and once for each counting proxy
 		if place != "count" {
 			place = "mirror"
 		} else {
 			place += "-" + w.mode
 		}
-		u.key = place + "/" + w.tree + "/" + strings.NewReplacer(" ", "-", ",", "", "'", "").Replace(c.name)
+		u.key = place + strings.TrimPrefix(w.sse, "aws:") + "/" + w.tree + "/" + strings.NewReplacer(" ", "-", ",", "", "'", "").Replace(c.name)
 		if strings.HasSuffix(c.name, "--state") {
 			u.state = filepath.Join(r.dir, strings.ReplaceAll(u.key, "/", "-")+".db")
 		}
 	case w.mode == "get":
 		u.source, u.key, u.to = filepath.Join(u.source, bigFile), "get/"+bigFile, filepath.Join(r.dir, "got.bin")
 	case w.mode == "limited":
-		u.limits, u.exclusive = true, w.exclusive
+		u.limits = true
+		u.key += "-" + w.name
+	case w.mode == "replace", w.mode == "new" && u.folder && w.name != "new-4k": // existing-4k replaces the objects of new-4k
 		u.key += "-" + w.name
 	case w.mode == "own":
 		u.key += "-own"
@@ -232,7 +256,7 @@ func (r *runner) once(
 	ctx context.Context, w *workload, c contestant, place, endpoint string, again func(), change func(*upload),
 ) (*measurement, error) {
 	u := r.upload(w, c, place)
-	if w.mode == "existing" || w.mode == "limited" || w.mode == "state" || w.mode == "get" {
+	if slices.Contains([]string{"existing", "limited", "replace", "state", "get"}, w.mode) {
 		if err := r.populate(ctx, w, c, u, endpoint); err != nil {
 			return nil, err
 		}
@@ -252,6 +276,9 @@ func (r *runner) once(
 		return nil, err
 	}
 	syscall.Sync() // don't charge this run for the previous one's pending writes
+	if c.gateway {
+		return r.throughGateway(ctx, u, c.argv(u), endpoint)
+	}
 	var stdin io.Reader
 	if w.pipe {
 		source, err := os.Open(filepath.Join(r.dir, w.tree, bigFile))
@@ -264,6 +291,14 @@ func (r *runner) once(
 	return r.process(ctx, c.argv(u), endpoint, stdin, w.mode == "own", again)
 }
 
+// measured returns a command that runs argv, and writes its measurement to numbers.
+func (r *runner) measured(ctx context.Context, argv []string, endpoint string, numbers *os.File) (cmd *exec.Cmd, stderr *bytes.Buffer) {
+	cmd, stderr = exec.CommandContext(ctx, r.base.bench, append([]string{"measure", "--"}, argv...)...), new(bytes.Buffer)
+	cmd.Env, cmd.Stderr, cmd.ExtraFiles = r.environment(endpoint), stderr, []*os.File{numbers}
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	return cmd, stderr
+}
+
 // process runs argv under measure. A source goes to it through a pipe.
 func (r *runner) process(ctx context.Context, argv []string, endpoint string, source io.Reader, twice bool, again func()) (*measurement, error) {
 	numbers, numbersEnd, err := os.Pipe()
@@ -271,10 +306,7 @@ func (r *runner) process(ctx context.Context, argv []string, endpoint string, so
 		return nil, err
 	}
 	defer numbers.Close()
-	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, r.base.bench, append([]string{"measure", "--"}, argv...)...)
-	cmd.Env, cmd.Stderr, cmd.ExtraFiles = r.environment(endpoint), &stderr, []*os.File{numbersEnd}
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	cmd, stderr := r.measured(ctx, argv, endpoint, numbersEnd)
 	var in io.WriteCloser
 	var out io.Reader = strings.NewReader("")
 	if source != nil {

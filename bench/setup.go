@@ -34,6 +34,12 @@ func (r *runner) populate(ctx context.Context, w *workload, c contestant, u uplo
 	}
 	how := library("raw")
 	switch {
+	case w.mode == "replace":
+		if u.source += earlier; strings.HasPrefix(c.name, command) {
+			how = c.argv
+		} else {
+			u.concurrency = 128 // to save time
+		}
 	case u.state != "":
 		how = c.argv
 	case c.name == ours || c.name == command || w.mode == "get":
@@ -67,7 +73,7 @@ func (r *runner) fill(ctx context.Context, w *workload, c contestant, u upload, 
 	every := w.objects / changed
 	for i := range changed {
 		n := i * every
-		path := filepath.Join(u.source, fmt.Sprintf("d%03d", n/100), fmt.Sprintf("f%05d.bin", n))
+		path := filepath.Join(u.source, fileName(n))
 		b := make([]byte, 4<<10)
 		for i := range b {
 			b[i] = byte(rand.Uint32())
@@ -81,7 +87,7 @@ func (r *runner) fill(ctx context.Context, w *workload, c contestant, u upload, 
 
 func (r *runner) newToken(u *upload) error {
 	r.number++
-	tok, err := guard.NewToken(r.issuer, "bench", r.number)
+	tok, err := guard.NewToken(r.issuer, sharedScope, r.number)
 	if u.exclusive {
 		if tok, err = guard.NewToken(r.issuer, exclusiveScope, r.number); err == nil {
 			tok, err = tok.Exclusive(r.home)
@@ -91,7 +97,24 @@ func (r *runner) newToken(u *upload) error {
 	return err
 }
 
-const exclusiveScope = "bench-exclusive"
+const sharedScope, exclusiveScope = "bench", "bench-exclusive"
+
+// prove saves what s3fence init finds out about this MinIO, for the endpoint.
+func (r *runner) prove(ctx context.Context, endpoint string) error {
+	name, err := s3store.EndpointName(endpoint)
+	if err != nil {
+		return err
+	}
+	r.number++
+	tok, err := guard.NewToken(r.issuer, guard.ProfileScope, r.number)
+	if err != nil {
+		return err
+	}
+	_, err = guard.New(s3store.New(r.client, r.base.bucket, nil), nil).SaveProfile(ctx, tok, "", guard.Profile{
+		Endpoint: name, Bucket: r.base.bucket, Probe: 1, Pass: true, TimeLimited: true, LimitedWrites: true, CompletesAfterChange: true,
+	})
+	return err
+}
 
 // makeExclusive makes the scope that owns the whole bucket. Each run claims it anew.
 func (r *runner) makeExclusive(ctx context.Context) error {
@@ -104,17 +127,20 @@ func (r *runner) makeExclusive(ctx context.Context) error {
 // environment returns the caller's environment, with every program pointed at the server.
 func (r *runner) environment(endpoint string) []string {
 	env := slices.DeleteFunc(os.Environ(), func(kv string) bool {
-		return slices.ContainsFunc([]string{"AWS_", "MC_", "RCLONE_", "S3FENCE_", "S3_"}, func(p string) bool { return strings.HasPrefix(kv, p) })
+		return slices.ContainsFunc([]string{"AWS_", "MC_", "RCLONE_", "S3FENCE_", "S3_", "GOGC="}, func(p string) bool { return strings.HasPrefix(kv, p) })
 	})
 	s := r.server
 	awsConfig := filepath.Join(r.dir, "aws-config")
-	text := fmt.Sprintf("[default]\nregion = %s\ns3 =\n  max_concurrent_requests = %d\n", s.Region, r.concurrency)
+	text := "[default]\n"
+	if r.concurrency > 0 {
+		text += fmt.Sprintf("s3 =\n  max_concurrent_requests = %d\n", r.concurrency)
+	}
 	_ = os.WriteFile(awsConfig, []byte(text), 0o600) // without it the program uses its defaults
 	if s.Roots != "" {
 		env = append(env, "AWS_CA_BUNDLE="+s.Roots)
 	}
 	return append(env,
-		"AWS_ENDPOINT_URL="+endpoint, "AWS_ACCESS_KEY_ID="+s.AccessKey, "AWS_SECRET_ACCESS_KEY="+s.SecretKey,
+		"AWS_EC2_METADATA_DISABLED=true", "AWS_ENDPOINT_URL="+endpoint, "AWS_ACCESS_KEY_ID="+s.AccessKey, "AWS_SECRET_ACCESS_KEY="+s.SecretKey,
 		"AWS_REGION="+s.Region, "AWS_DEFAULT_REGION="+s.Region, "AWS_CONFIG_FILE="+awsConfig, "S3_ENDPOINT_URL="+endpoint,
 		"MC_HOST_bench="+strings.Replace(endpoint, "://", "://"+s.AccessKey+":"+s.SecretKey+"@", 1),
 		"MC_CONFIG_DIR="+filepath.Join(r.dir, "mc"),
@@ -183,11 +209,16 @@ func (r *runner) remove(ctx context.Context, prefix string) error {
 
 const bigFile = "big.bin"
 
-// makeTree creates the given number of files of random bytes, 100 per folder.
-func makeTree(dir string, files int, size int64) error {
-	random := rand.NewChaCha8([32]byte{1})
+const perFolder = 100
+
+// fileName returns the name of a tree's i-th file. The names are in order.
+func fileName(i int) string { return fmt.Sprintf("d%04d/f%06d.bin", i/perFolder, i) }
+
+// makeTree creates the given number of files of random bytes.
+func makeTree(dir string, files int, size int64, seed byte) error {
+	random := rand.NewChaCha8([32]byte{seed})
 	for i := range files {
-		path := filepath.Join(dir, fmt.Sprintf("d%03d", i/100), fmt.Sprintf("f%05d.bin", i))
+		path := filepath.Join(dir, fileName(i))
 		if files == 1 {
 			path = filepath.Join(dir, bigFile)
 		}

@@ -45,7 +45,7 @@ const maxChunk = 16 << 20
 // A worker uploads with one library, in a process of its own.
 type worker struct {
 	how         string // raw, conditional, presigned, transfermanager or s3fence
-	mode        string // new, existing, limited, own, state or get
+	mode        string // new, existing, limited, own, state, get or list
 	source      string // a folder, a file, or - for standard input
 	to          string // the file to download to
 	bucket, key string // key is a prefix if the source is a folder
@@ -70,7 +70,7 @@ func workerMain(args []string) error {
 	var w worker
 	f := flag.NewFlagSet("bench worker", flag.ContinueOnError)
 	f.StringVar(&w.how, "how", "raw", "raw, conditional, presigned, transfermanager or s3fence")
-	f.StringVar(&w.mode, "mode", "new", "new, existing, limited, own, state or get")
+	f.StringVar(&w.mode, "mode", "new", "new, existing, limited, own, state, get or list")
 	f.StringVar(&w.source, "source", "", "a folder, a file, or - for standard input")
 	f.StringVar(&w.to, "to", "", "the file to download to")
 	f.StringVar(&w.bucket, "bucket", "", "the bucket")
@@ -140,6 +140,8 @@ func (w *worker) run(ctx context.Context) (failed error) {
 	switch {
 	case w.mode == "get":
 		return w.get(ctx)
+	case w.mode == "list":
+		return w.list(ctx)
 	case w.source == "-":
 		return w.stream(ctx)
 	}

@@ -1,0 +1,42 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+// throughGateway runs argv with s3fence serve between it and the endpoint. The wall time is the
+// program's. CPU time and peak memory are those of serve.
+func (r *runner) throughGateway(ctx context.Context, u upload, argv []string, endpoint string) (*measurement, error) {
+	serve := append([]string{u.cli, "serve", "--listen", "127.0.0.1:0", "--token", u.token,
+		"--sequence-file", filepath.Join(r.dir, fmt.Sprint("sequence-", r.number))}, u.unproven()...)
+	numbers, numbersEnd, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer numbers.Close()
+	cmd, stderr := r.measured(ctx, append(serve, "s3://"+u.bucket), endpoint, numbersEnd)
+	out, err := cmd.StdoutPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err = errors.Join(err, numbersEnd.Close()); err != nil {
+		return nil, err
+	}
+	var gateway string
+	var client *measurement
+	if _, err = fmt.Fscanf(out, "serving %s", &gateway); err == nil {
+		client, err = r.process(ctx, argv, gateway, nil, false, nil)
+	}
+	var m measurement
+	if err = errors.Join(err, cmd.Process.Signal(syscall.SIGTERM), json.NewDecoder(numbers).Decode(&m), cmd.Wait()); err != nil {
+		return nil, fmt.Errorf("%w: %s", err, stderr)
+	}
+	m.Wall = client.Wall
+	return &m, nil
+}
