@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"sync"
 	"sync/atomic"
@@ -65,6 +66,7 @@ type download struct {
 	to    ReadWriterAt
 	o     DownloadOptions
 	aside atomic.Int64 // requests for parts
+	sum   *partsCRC    // of the parts stored so far; nil unless the store's checksum is a CRC
 }
 
 func (d *download) run(ctx context.Context, info *Info) error {
@@ -98,7 +100,7 @@ func (d *download) run(ctx context.Context, info *Info) error {
 
 // whole stores a body that comes in one answer.
 func (d *download) whole(ctx context.Context, info *Info, body io.ReadCloser) error {
-	n, err := d.store(0, info.Size, body)
+	n, err := d.store(0, info.Size, body, nil)
 	switch {
 	case err == nil:
 		if info.Size < 0 { // the store did not say
@@ -123,6 +125,7 @@ var errAgain = fmt.Errorf("%w: read again", ErrPreconditionFailed)
 func (d *download) rest(ctx context.Context, info Info, first io.ReadCloser) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	d.sum = newPartsCRC(info.Checksum.Algorithm, info.Size)
 	var wg sync.WaitGroup
 	room := make(chan struct{}, d.o.Concurrency)
 	part := func(do func() error) {
@@ -139,7 +142,7 @@ func (d *download) rest(ctx context.Context, info Info, first io.ReadCloser) err
 		})
 	}
 	part(func() error {
-		if _, err := d.store(0, d.o.PartSize, first); err == nil || classify(err) == final || ctx.Err() != nil {
+		if err := d.storePart(0, d.o.PartSize, first); err == nil || classify(err) == final || ctx.Err() != nil {
 			return err
 		}
 		return d.part(ctx, info, 0)
@@ -161,7 +164,7 @@ func (d *download) part(ctx context.Context, info Info, at int64) error {
 		d.aside.Add(1)
 		_, body, err := d.g.store.Get(ctx, d.key, ReadOptions{ETag: info.ETag, Offset: at, Size: d.o.PartSize})
 		if err == nil {
-			_, err = d.store(at, min(info.Size-at, d.o.PartSize), body)
+			err = d.storePart(at, min(info.Size-at, d.o.PartSize), body)
 		}
 		if err == nil || classify(err) == moved {
 			return err
@@ -172,9 +175,23 @@ func (d *download) part(ctx context.Context, info Info, at int64) error {
 	}
 }
 
-// store stores size bytes of body, or all that it has if size is negative. It ignores any
-// further bytes.
-func (d *download) store(at, size int64, body io.ReadCloser) (done int64, err error) {
+// storePart stores one of several parts, and adds it to the CRC if it is complete.
+func (d *download) storePart(at, size int64, body io.ReadCloser) error {
+	if d.sum == nil {
+		_, err := d.store(at, size, body, nil)
+		return err
+	}
+	h := d.sum.newHash()
+	_, err := d.store(at, size, body, h)
+	if err == nil {
+		d.sum.add(h, at+size)
+	}
+	return err
+}
+
+// store stores size bytes of body, or all that it has if size is negative, and writes them to h
+// too, unless that is nil. It ignores any further bytes.
+func (d *download) store(at, size int64, body io.ReadCloser, h hash.Hash) (done int64, err error) {
 	defer body.Close()
 	b := copyBuffers.Get().(*[256 << 10]byte)
 	defer copyBuffers.Put(b)
@@ -196,6 +213,9 @@ func (d *download) store(at, size int64, body io.ReadCloser) (done int64, err er
 			if _, werr := d.to.WriteAt(b[:n], at+done); werr != nil {
 				return done, &gaveUp{1, fmt.Errorf("write: %w", werr)}
 			}
+			if h != nil {
+				h.Write(b[:n])
+			}
 			done += int64(n)
 			if d.o.Progress != nil {
 				d.o.Progress(int64(n))
@@ -212,9 +232,15 @@ func (d *download) store(at, size int64, body io.ReadCloser) (done int64, err er
 	}
 }
 
-// compare verifies the downloaded bytes against the checksum from the first answer.
-func (d *download) compare(ctx context.Context, info Info) error {
-	same, known, err := info.Checksum.matches(ctx, ReaderAt(d.to, info.Size))
+// compare verifies the downloaded bytes against the checksum from the first answer. A SHA
+// can't be computed in parts, so the bytes are read back for it.
+func (d *download) compare(ctx context.Context, info Info) (err error) {
+	var same, known bool
+	if d.sum != nil {
+		same, known = d.sum.checksum() == info.Checksum, info.Checksum.Value != ""
+	} else {
+		same, known, err = info.Checksum.matches(ctx, ReaderAt(d.to, info.Size))
+	}
 	if known && !same {
 		err = &gaveUp{1, fmt.Errorf("the bytes are not what was stored: their %s is not %s", info.Checksum.Algorithm, info.Checksum.Value)}
 	}
