@@ -128,6 +128,7 @@ func (s *Store) fail(o op, key string, err error, f *awsFlight, features string)
 		a.source = f.source()
 	}
 	f.answer = a
+	f.answered(o, a)
 	return header, s.bucket.fail(o, key, err, f.notSent(err), a, features)
 }
 

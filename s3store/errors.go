@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/pool"
 )
 
 // notSent is fail for a request that did not leave this machine.
@@ -199,10 +200,12 @@ type flight struct {
 	host       *host
 	lost       bool // a host lookup had failed before it began
 	asked, got atomic.Bool
+	slowDown   func() // tells the transfer that the request belongs to
 }
 
 // watch returns a context for the request itself.
 func (f *flight) watch(ctx context.Context) context.Context {
+	f.slowDown = func() { pool.SlowDown(ctx) }
 	f.asked.Store(false)
 	f.got.Store(false)
 	f.lost = f.host.lost.Load() > 0
@@ -214,6 +217,13 @@ func (f *flight) watch(ctx context.Context) context.Context {
 			f.host.found()
 		},
 	})
+}
+
+// answered notes the answer to a request that failed.
+func (f *flight) answered(o op, a answer) {
+	if a.throttled(o) && f.slowDown != nil {
+		f.slowDown()
+	}
 }
 
 // notSent reports whether err occurred before there was a connection. If the transport

@@ -117,6 +117,7 @@ func (s *MinIOStore) fail(o op, key string, err error, f *minioFlight, features 
 		region: cmp.Or(resp.Region, submatch(expecting, resp.Message)), signed: f.region, date: f.date, sent: f.sent, owner: f.owner,
 	}
 	f.answer.infer(o)
+	f.answered(o, f.answer)
 	return s.bucket.fail(o, key, err, f.notSent(err), f.answer, features)
 }
 

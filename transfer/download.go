@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +24,7 @@ type DownloadOptions struct {
 	Rules Rules
 	// Get says how to read each object.
 	Get guard.DownloadOptions
-	// Concurrency is how many objects to download at once. Default: [DefaultConcurrency].
+	// Concurrency is how many objects to download at once. Default: see [DefaultConcurrency].
 	Concurrency int
 	// FailFast starts no more objects after the first that is refused or fails.
 	// Default: the others continue.
@@ -54,7 +55,8 @@ func Download(ctx context.Context, g *guard.Guard, key, dir string, opts *Downlo
 	return func(yield func(Result, error) bool) {
 		d := newDownloader(g, key, dir, opts)
 		left := false
-		for r, err := range pool.Run(ctx, d.o.Concurrency, d.objects(ctx, key), d.more, d.download) {
+		size := func(o object) int64 { return o.bytes }
+		for r, err := range pool.RunSized(ctx, d.o.Concurrency, d.objects(ctx, key), size, d.more, d.download) {
 			if err == nil {
 				err = r.err
 			}
@@ -88,19 +90,19 @@ func newDownloader(g *guard.Guard, key, dir string, opts *DownloadOptions) *down
 	if opts != nil {
 		d.o = *opts
 	}
-	if d.o.Concurrency <= 0 {
-		d.o.Concurrency = DefaultConcurrency
-	}
 	return d
 }
 
 func (d *downloader) more() bool { return !d.over.Load() }
 
+// walkers is how many objects are checked for tombstones at once, if the listing does not tell.
+const walkers = 64
+
 // objects yields the objects to download.
 func (d *downloader) objects(ctx context.Context, key string) iter.Seq2[object, error] {
 	return func(yield func(object, error) bool) {
 		none := true
-		for key, err := range Keys(ctx, d.g, key, guard.WalkOptions{Concurrency: d.o.Concurrency}, false) {
+		for l, err := range sizedKeys(ctx, d.g, key, guard.WalkOptions{Concurrency: cmp.Or(d.o.Concurrency, walkers)}, false) {
 			none = false
 			if err == nil && d.dir == nil && !d.o.DryRun {
 				err = d.open()
@@ -109,10 +111,11 @@ func (d *downloader) objects(ctx context.Context, key string) iter.Seq2[object, 
 				yield(object{}, err)
 				return
 			}
-			if name, _ := d.names.below(key); !d.o.Rules.Take(name) {
+			if name, _ := d.names.below(l.key); !d.o.Rules.Take(name) {
 				continue
 			}
-			if !yield(d.names.object(key), nil) {
+			o := d.names.object(l.key)
+			if o.bytes = l.size; !yield(o, nil) {
 				return
 			}
 		}

@@ -44,7 +44,7 @@ func (u *uploader) writeHeld(ctx context.Context, yield func(Result, error) bool
 		}
 	}
 	ended := make(map[int]bool, len(held))
-	for d, err := range pool.Run(ctx, u.o.Concurrency, items, u.more, func(ctx context.Context, _ int, f heldFile) done {
+	for d, err := range pool.RunSized(ctx, u.o.Concurrency, items, heldFile.size, u.more, func(ctx context.Context, _ int, f heldFile) done {
 		return u.uploadFile(ctx, f.Nth, f.Entry, f.read)
 	}) {
 		if err != nil { // ctx's error

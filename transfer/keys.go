@@ -15,11 +15,28 @@ import (
 // key reports it. Other errors are those of [guard.Guard.Walk], and end the sequence.
 func Keys(ctx context.Context, g *guard.Guard, key string, o guard.WalkOptions, lost bool) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
+		for k, err := range sizedKeys(ctx, g, key, o, lost) {
+			if !yield(k.key, err) {
+				return
+			}
+		}
+	}
+}
+
+// A sizedKey is a key with the size of its object, or -1.
+type sizedKey struct {
+	key  string
+	size int64
+}
+
+// sizedKeys is [Keys] with sizes.
+func sizedKeys(ctx context.Context, g *guard.Guard, key string, o guard.WalkOptions, lost bool) iter.Seq2[sizedKey, error] {
+	return func(yield func(sizedKey, error) bool) {
 		prefix := key
 		if key != "" && !strings.HasSuffix(key, "/") {
 			prefix += "/"
 			own, err := hasObject(ctx, g, key, o, lost)
-			if (own || err != nil) && (!yield(key, err) || err != nil) {
+			if (own || err != nil) && (!yield(sizedKey{key, -1}, err) || err != nil) {
 				return
 			}
 		}
@@ -27,7 +44,7 @@ func Keys(ctx context.Context, g *guard.Guard, key string, o guard.WalkOptions, 
 			if guard.ReasonOf(err) == guard.ErrCorruptRecord {
 				err = nil
 			}
-			if !yield(info.Key, err) || err != nil {
+			if !yield(sizedKey{info.Key, info.Size}, err) || err != nil {
 				return
 			}
 		}
@@ -35,7 +52,7 @@ func Keys(ctx context.Context, g *guard.Guard, key string, o guard.WalkOptions, 
 			return
 		}
 		for key, err := range g.Lost(ctx, prefix) {
-			if !yield(key, err) || err != nil {
+			if !yield(sizedKey{key, -1}, err) || err != nil {
 				return
 			}
 		}

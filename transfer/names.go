@@ -11,6 +11,7 @@ import (
 // An object is an object to download.
 type object struct {
 	key    string
+	bytes  int64  // as listed by Download; negative if unknown
 	name   string // below the folder, with slashes
 	local  string // the same in the system's syntax
 	folder bool   // the object represents a folder

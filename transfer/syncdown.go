@@ -151,7 +151,7 @@ func (s *syncDown) run(ctx context.Context, yield func(Result, error) bool) erro
 		return err
 	}
 	failed := false
-	for d, err := range pool.Run(ctx, s.o.Concurrency, s.tasks(ctx), s.more, s.one) {
+	for d, err := range pool.RunSized(ctx, s.o.Concurrency, s.tasks(ctx), pair.size, s.more, s.one) {
 		s.nth++
 		if err != nil {
 			return err

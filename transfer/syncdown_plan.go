@@ -23,6 +23,8 @@ type pair struct {
 	under string // a folder of the file that has the name of a tombstone
 }
 
+func (p pair) size() int64 { return p.info.Size }
+
 // tasks merges the objects and the files, which both come in the order of their names.
 func (s *syncDown) tasks(ctx context.Context) iter.Seq2[pair, error] {
 	return func(yield func(pair, error) bool) {
@@ -70,7 +72,7 @@ func (s *syncDown) tasks(ctx context.Context) iter.Seq2[pair, error] {
 			yield(pair{}, err)
 			return
 		}
-		for info, err := range s.g.Walk(ctx, s.names.prefix, &guard.WalkOptions{Listed: true, Tombstones: true}) {
+		for info, err := range s.g.Walk(ctx, s.names.prefix, &guard.WalkOptions{Listed: true, Tombstones: true, Concurrency: listAhead}) {
 			corrupt := guard.ReasonOf(err) == guard.ErrCorruptRecord
 			if err != nil && !corrupt {
 				yield(pair{}, err)

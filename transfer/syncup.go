@@ -122,7 +122,7 @@ func errEmptySource(src Source) error {
 
 func (s *syncUp) run(ctx context.Context, yield func(Result, error) bool) {
 	failed, unchanged := false, s.src.watch()
-	for d, err := range pool.Run(ctx, s.o.Concurrency, s.tasks(ctx), s.more, s.one) {
+	for d, err := range pool.RunSized(ctx, s.o.Concurrency, s.tasks(ctx), task.size, s.more, s.one) {
 		s.nth++
 		if err == nil && d.held {
 			continue

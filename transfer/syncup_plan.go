@@ -47,7 +47,7 @@ func (s *syncUp) isPresent(name string) bool {
 // tasks merges the files and the objects, which both come in the order of their names.
 func (s *syncUp) tasks(ctx context.Context) iter.Seq2[task, error] {
 	return func(yield func(task, error) bool) {
-		objects, stop := iter.Pull2(s.g.Walk(ctx, s.prefix, &guard.WalkOptions{Listed: true, Tombstones: true}))
+		objects, stop := iter.Pull2(s.g.Walk(ctx, s.prefix, &guard.WalkOptions{Listed: true, Tombstones: true, Concurrency: listAhead}))
 		defer stop()
 		var object guard.Info
 		more := true

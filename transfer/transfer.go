@@ -7,10 +7,17 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/pool"
 )
 
-// DefaultConcurrency is the default number of files or objects transferred at once.
-const DefaultConcurrency = 16
+// DefaultConcurrency is how many files or objects are transferred at once at first, unless the
+// options give a number. Files of less than 1 MiB are then sent up to 256 at once, as long as each
+// takes less than two seconds. If a store of package s3store throttles, the number is halved.
+const DefaultConcurrency = pool.Start
+
+// listAhead is how many listed objects may wait to be handled, so that the next page is fetched
+// meanwhile.
+const listAhead = 1000
 
 // Outcomes besides those of writes, which are in package guard.
 const (

@@ -24,7 +24,7 @@ type UploadOptions struct {
 	// Upload guesses from the previous keys. With DryRun nothing is written, and nothing is
 	// recorded in the Journal.
 	Put guard.PutOptions
-	// Concurrency is how many files to upload at once. Default: [DefaultConcurrency].
+	// Concurrency is how many files to upload at once. Default: see [DefaultConcurrency].
 	Concurrency int
 	// FailFast starts no more files after the first that is refused or fails.
 	// Default: the others continue.
@@ -59,7 +59,7 @@ type UploadOptions struct {
 // [guard.Guard.Release] when all writes are done.
 //
 // When the consumer leaves the loop, Upload starts no more files and waits for those in
-// progress; cancel ctx to stop them. Upload holds at most Concurrency files open, and keeps
+// progress; cancel ctx to stop them. Upload holds only those files open, and keeps
 // nothing about finished files.
 func Upload(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, prefix string, opts *UploadOptions) iter.Seq2[Result, error] {
 	return func(yield func(Result, error) bool) {
@@ -74,7 +74,7 @@ func Upload(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, pr
 		}
 		defer u.count(ctx)()
 		var end error
-		for d, err := range pool.Run(ctx, u.o.Concurrency, src.Files(ctx, u.o.Walk), u.more, u.upload) {
+		for d, err := range pool.RunSized(ctx, u.o.Concurrency, src.Files(ctx, u.o.Walk), Entry.size, u.more, u.upload) {
 			switch {
 			case err != nil:
 				end = err
@@ -139,9 +139,6 @@ func newUploader(g *guard.Guard, tok guard.Token, src Source, prefix string, opt
 	u := &uploader{g: g, tok: tok, src: src, prefix: slashed(prefix)}
 	if opts != nil {
 		u.o = *opts
-	}
-	if u.o.Concurrency <= 0 {
-		u.o.Concurrency = DefaultConcurrency
 	}
 	if !u.o.Put.DryRun { // which does not wait
 		u.wait, u.o.Put.Wait = u.o.Put.Wait, nil

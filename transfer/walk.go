@@ -47,6 +47,8 @@ type Entry struct {
 	listed expectation
 }
 
+func (e Entry) size() int64 { return e.Size }
+
 // An expectation is what is known about an object before it is written.
 type expectation int
 

@@ -82,7 +82,7 @@ get fails with not found.`,
 	f := c.Flags()
 	floorFlag(c, &floor)
 	p.add(f)
-	f.Lookup("concurrency").Usage = fmt.Sprintf("without -r, how many parts of the object at once, %d if not given; with -r, how many objects", guard.DefaultConcurrency)
+	adaptiveConcurrency(f, fmt.Sprintf("without -r, how many parts of the object at once, %d if not given; with -r, how many objects", guard.DefaultConcurrency))
 	globFlags(f, &p.rules)
 	partSizeFlag(f, &p.PartSize, minDownloadPart, "size of the parts in which large objects are read", "16MiB")
 	dryRunFlag(f, &p.dryRun)
@@ -100,12 +100,10 @@ get fails with not found.`,
 		if p.Floor, err = readFloor(c, floor); err != nil {
 			return err
 		}
-		if p.recursive {
+		if p.concurrency = p.givenConcurrency(f); p.recursive {
 			return getMany(c.Context(), a, args[0], args[1], p)
 		}
-		if f.Changed("concurrency") {
-			p.Concurrency = p.concurrency
-		}
+		p.Concurrency = p.concurrency
 		return runGet(c.Context(), a, args[0], args[1], p.DownloadOptions)
 	}
 	return c

@@ -72,7 +72,8 @@ start it again.`,
 	f.BoolVar(&p.SizeOnly, "size-only", false, "compare only the sizes")
 	f.StringVar(&p.state, "state", "", "remember what was sent in `FILE`, so that the next run knows what changed and writes with one request each")
 	walkFlags(f, &p.Walk)
-	f.IntVar(&p.concurrency, "concurrency", defaultConcurrency, "how many files at once")
+	f.IntVar(&p.concurrency, "concurrency", defaultConcurrency, "")
+	adaptiveConcurrency(f, "how many files at once")
 	f.BoolVar(&p.failFast, "fail-fast", false, "start no more files after the first one that is refused or fails")
 	dryRunFlag(f, &p.DryRun)
 	f.Lookup("dryrun").Usage = "show what would be sent and deleted; change nothing and take no number; also --dry-run"
@@ -90,6 +91,7 @@ start it again.`,
 		if err := p.check(f); err != nil {
 			return err
 		}
+		p.concurrency = p.givenConcurrency(f)
 		switch p.MaxDelete = p.maxDelete; {
 		case p.maxDelete < 0:
 			return usagef("--max-delete %d is negative", p.maxDelete)

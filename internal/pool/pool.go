@@ -5,6 +5,7 @@ import (
 	"context"
 	"iter"
 	"sync"
+	"time"
 )
 
 // Run calls do for each item, up to n at once, and yields the results in order of
@@ -16,12 +17,21 @@ import (
 // starts no more items and waits for those in progress. An error from items, or the end
 // of ctx, is yielded with a zero result, and ends the sequence in the same way.
 func Run[T, R any](ctx context.Context, n int, items iter.Seq2[T, error], more func() bool, do func(ctx context.Context, nth int, item T) R) iter.Seq2[R, error] {
+	return RunSized(ctx, n, items, func(T) int64 { return 0 }, more, do)
+}
+
+// RunSized is [Run] for items that transfer size bytes, or an unknown number if that is negative.
+// If n is 0, it chooses how many run at once: from [Start] up to [Most] while they are small and
+// quick, and fewer after [SlowDown].
+func RunSized[T, R any](
+	ctx context.Context, n int, items iter.Seq2[T, error], size func(T) int64, more func() bool, do func(ctx context.Context, nth int, item T) R,
+) iter.Seq2[R, error] {
 	return func(yield func(R, error) bool) {
 		r := run[T, R]{
-			slots: make(chan struct{}, n), jobs: make(chan job[T]), results: make(chan result[R]), left: make(chan struct{}),
+			window: newWindow(n), size: size, jobs: make(chan job[T]), results: make(chan result[R]), left: make(chan struct{}),
 			more: more, do: do,
 		}
-		r.wg.Go(func() { r.feed(ctx, items) })
+		r.wg.Go(func() { r.feed(context.WithValue(ctx, windowKey{}, r.window), items) })
 		go func() {
 			r.wg.Wait()
 			close(r.results)
@@ -38,24 +48,28 @@ func Run[T, R any](ctx context.Context, n int, items iter.Seq2[T, error], more f
 				return
 			}
 			if res.err == nil {
-				<-r.slots
+				r.window.leave(res.weight, res.took)
 			}
 		}
 	}
 }
 
 type job[T any] struct {
-	nth  int
-	item T
+	nth    int
+	item   T
+	weight int64
 }
 
 type result[R any] struct {
-	value R
-	err   error
+	value  R
+	err    error
+	weight int64
+	took   time.Duration
 }
 
 type run[T, R any] struct {
-	slots   chan struct{} // held by the items in progress
+	window  *window
+	size    func(T) int64
 	jobs    chan job[T]
 	results chan result[R]
 	left    chan struct{} // closed when the consumer has stopped
@@ -69,12 +83,13 @@ type run[T, R any] struct {
 // an eighth of the CPU time of a small object.
 func (r *run[T, R]) feed(ctx context.Context, items iter.Seq2[T, error]) {
 	defer close(r.jobs)
-	nth := 0
+	nth, workers := 0, 0
 	for item, err := range items {
+		var weight int64
+		var atOnce int
 		if err == nil {
-			select {
-			case r.slots <- struct{}{}:
-			case <-r.left:
+			weight = r.window.weight(r.size(item))
+			if atOnce = r.window.enter(weight, r.left); atOnce == 0 {
 				return
 			}
 			err = ctx.Err()
@@ -91,14 +106,17 @@ func (r *run[T, R]) feed(ctx context.Context, items iter.Seq2[T, error]) {
 		if !r.more() {
 			return
 		}
-		if nth < cap(r.slots) {
+		if workers < atOnce {
+			workers++
 			r.wg.Go(func() {
 				for j := range r.jobs {
-					r.results <- result[R]{value: r.do(ctx, j.nth, j.item)}
+					begun := time.Now()
+					value := r.do(ctx, j.nth, j.item)
+					r.results <- result[R]{value: value, weight: j.weight, took: time.Since(begun)}
 				}
 			})
 		}
-		r.jobs <- job[T]{nth, item}
+		r.jobs <- job[T]{nth, item, weight}
 		nth++
 	}
 }

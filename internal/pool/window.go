@@ -1,0 +1,118 @@
+package pool
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// The rules of an adaptive window. Small objects take a round trip each whatever their size, so
+// only many at once fill the time. Large ones fill it with their parts.
+const (
+	// Start is how many items run at first. Only a throttling store makes it fewer.
+	Start = 16
+	// Most is how many items run at most.
+	Most = 256
+	// fewest is how many items run however much the store throttles.
+	fewest = 4
+	// An item of large bytes or more counts as large bytes, and those in progress may have room
+	// bytes together. That bounds memory, and the time that a request spends on a slow link.
+	large = 1 << 20
+	room  = Start * large
+	// An item that takes longer than slow shrinks the window: requests are queueing somewhere, and
+	// time-limited ones must not expire there.
+	slow = 2 * time.Second
+	// calm is how long the window stays as it is after a cut. Throttling in that time is about
+	// earlier requests.
+	calm = time.Second
+)
+
+// A window admits items. One goroutine enters, and any may leave.
+type window struct {
+	adapts bool
+	left   chan struct{} // signals that an item has left
+
+	mu      sync.Mutex
+	limit   float64 // of items
+	items   int
+	bytes   int64
+	lastCut time.Time
+}
+
+// newWindow returns a window of n items, or an adaptive one if n is not positive.
+func newWindow(n int) *window {
+	w := &window{adapts: n <= 0, limit: float64(n), left: make(chan struct{}, 1)}
+	if w.adapts {
+		w.limit = Start
+	}
+	return w
+}
+
+// weight is what an item of size bytes counts as. A negative size is unknown.
+func (w *window) weight(size int64) int64 {
+	switch {
+	case !w.adapts:
+		return 0
+	case size < 0:
+		return large
+	}
+	return min(size, large)
+}
+
+// enter waits until an item fits, and returns how many are then in the window, or 0 if stop was
+// closed first.
+func (w *window) enter(weight int64, stop <-chan struct{}) int {
+	for {
+		w.mu.Lock()
+		if w.items < int(w.limit) && w.bytes+weight <= room {
+			defer w.mu.Unlock()
+			w.items++
+			w.bytes += weight
+			return w.items
+		}
+		w.mu.Unlock()
+		select {
+		case <-w.left:
+		case <-stop:
+			return 0
+		}
+	}
+}
+
+// leave ends an item that took this long. As in TCP, the window grows by a factor in each round
+// trip until the store first throttles, and by one item from then on.
+func (w *window) leave(weight int64, took time.Duration) {
+	w.mu.Lock()
+	w.items--
+	w.bytes -= weight
+	switch {
+	case !w.adapts:
+	case took > slow && w.limit >= Start:
+		w.limit = max(w.limit-1, Start)
+	case w.lastCut.IsZero():
+		w.limit = min(w.limit+3, Most)
+	case time.Since(w.lastCut) >= calm:
+		w.limit = min(w.limit+1/w.limit, Most)
+	}
+	w.mu.Unlock()
+	select {
+	case w.left <- struct{}{}:
+	default:
+	}
+}
+
+type windowKey struct{}
+
+// SlowDown halves the adaptive window in which the item of ctx runs, if there is one. A store's
+// adapter calls it when a request is throttled: the item's own error comes only after all retries.
+func SlowDown(ctx context.Context) {
+	w, ok := ctx.Value(windowKey{}).(*window)
+	if !ok || !w.adapts {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if time.Since(w.lastCut) >= calm {
+		w.limit, w.lastCut = max(min(w.limit, float64(w.items))/2, fewest), time.Now()
+	}
+}
