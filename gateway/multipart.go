@@ -29,7 +29,7 @@ func (g *Gateway) parts(q *request) (*guard.Parts, error) {
 	allowed := guard.PutOptions{Adopt: g.o.Adopt, AcceptRepeatableETag: g.o.AcceptRepeatableETag}
 	switch tok := s.Session.Token(); {
 	case q.changes() && p.Number() > tok.Number():
-		return nil, fmt.Errorf("%w %d: the upload was begun with %d. A newer owner has taken over: end this program", guard.ErrStale, tok.Number(), p.Number())
+		return nil, fmt.Errorf("%w %s: the upload was begun with %s. A newer owner has taken over: end this program", guard.ErrStale, tok.Label(), tok.Issuer().Label(p.Number()))
 	case q.op.write && !p.BegunWith(tok, &allowed): // a successor may only abort it
 		return nil, refused(http.StatusNotFound, "NoSuchUpload", "the upload was begun under another token, or through a gateway with other options")
 	}

@@ -86,7 +86,7 @@ func Begin(ctx context.Context, b BeginOptions) (tok guard.Token, j *state.Journ
 }
 
 func abandoned(tok guard.Token, why string) string {
-	return fmt.Sprintf("the unfinished run with token %d of scope %s %s", tok.Number(), tok.Scope(), why)
+	return fmt.Sprintf("the unfinished run with token %s of scope %s %s", tok.Label(), tok.Scope(), why)
 }
 
 // scope returns the scope of the token to write with.

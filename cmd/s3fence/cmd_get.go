@@ -289,7 +289,7 @@ func fenceText(r *guard.Record) string {
 	if r == nil {
 		return "not fenced"
 	}
-	return fmt.Sprintf("token %s (scope %s)", r.Fence(), r.Scope)
+	return fmt.Sprintf("token %s (scope %s)", r.Label(), r.Scope)
 }
 
 func getFile(ctx context.Context, a *app, url, dst string, o guard.DownloadOptions) (info guard.Info, name string, err error) {

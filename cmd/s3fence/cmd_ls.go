@@ -119,7 +119,8 @@ func lsText(j statJSON, name string) string {
 	case lsUnfenced, lsCorrupt:
 		state = j.Outcome
 	default:
-		token = guard.Fence{Number: j.Token, Sequence: j.Sequence}.String()
+		id, _ := guard.ParseIssuerID(j.Issuer) // it is a record's
+		token = guard.Record{Issuer: id, Number: j.Token, Sequence: j.Sequence}.Label()
 		if j.State != guard.Live.String() {
 			state = j.State
 		}
