@@ -192,9 +192,7 @@ func (g *Gateway) putBody(q *request, body *Body, o guard.PutOptions) (guard.Res
 		}
 		// If the last key was new, this one may be too. The write then takes one request.
 		o.ExpectAbsent = size <= guessedBody && o.IfETag == "" && g.created.Load()
-		// An empty object at such a key marks a folder. Programs rewrite it often, and a late
-		// write to it is harmless.
-		o.AcceptRepeatableETag = o.AcceptRepeatableETag || size == 0 && strings.HasSuffix(q.key, "/")
+		o.AcceptRepeatableETag = o.AcceptRepeatableETag || guard.IsFolderMarker(q.key, size)
 		return g.write(q, q.key, func(ctx context.Context, a attempt) (res guard.Result, err error) {
 			defer func() { g.created.Store(res.Outcome == guard.Created) }()
 			source := guard.ReaderAt(hashed{io.NewSectionReader(bytes.NewReader(b), 0, size), body.SHA256()}, size)

@@ -28,8 +28,17 @@ const maxUploads = 10_000
 func (u *uploads) add(b begunUpload) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.begun == nil || len(u.begun) >= maxUploads {
+	if u.begun == nil {
 		u.begun = make(map[string]begunUpload)
+	}
+	if len(u.begun) >= maxUploads {
+		var oldest begunUpload
+		for _, other := range u.begun {
+			if oldest.id == "" || other.at.Before(oldest.at) {
+				oldest = other
+			}
+		}
+		delete(u.begun, oldest.id)
 	}
 	u.begun[b.id] = b
 }

@@ -55,12 +55,11 @@ func (s *MinIOStore) Profile(rootStore guard.Store, root string) guard.ProfileSo
 }
 
 func (b bucket) profile(s, rootStore guard.Store, root string, endpoint func(context.Context) (string, error)) guard.ProfileSource {
-	switch {
-	case rootStore == nil:
+	if rootStore == nil {
 		rootStore = s
-	case rootStore.URL("") != s.URL(""): // a root in another bucket has a folder for each that it serves
-		root = strings.TrimLeft(strings.TrimRight(root, "/")+"/"+b.name, "/")
 	}
+	rootBucket := strings.TrimSuffix(strings.TrimPrefix(rootStore.URL(""), "s3://"), "/")
+	root = guard.ProfileRoot(b.name, rootBucket, root)
 	return func(ctx context.Context) (guard.Profile, error) {
 		at, err := endpoint(ctx)
 		switch {
