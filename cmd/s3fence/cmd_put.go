@@ -103,7 +103,7 @@ files again. With --token, it always uses that token.`,
 	p.manyFlags.add(f)
 	p.stateFlags.add(f)
 	f.Lookup("recursive").Usage = "SRC is a folder: all files in it"
-	f.Lookup("concurrency").Usage = fmt.Sprintf("without -r, how many parts of the file at once, %d if not given; with -r, how many files", guard.DefaultConcurrency)
+	adaptiveConcurrency(f, fmt.Sprintf("without -r, how many parts of the file at once, %d if not given; with -r, how many files", guard.DefaultConcurrency))
 	walkFlags(f, &p.Walk)
 	p.writeFlags(c, &metadata, &tags)
 	writeIDFlag(f, &p.WriteID)
@@ -125,9 +125,8 @@ files again. With --token, it always uses that token.`,
 		if err := p.check(f, append([]string{"fail-fast", "resume"}, aboutWalk...)...); err != nil {
 			return err
 		}
-		if f.Changed("concurrency") {
-			p.Concurrency = p.concurrency
-		}
+		p.concurrency = p.givenConcurrency(f)
+		p.Concurrency = p.concurrency
 		if err := a.fromRun(c, &p.Sequence); err != nil {
 			return err
 		}
