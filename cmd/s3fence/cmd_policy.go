@@ -28,7 +28,7 @@ type policyJSON struct {
 type policyFlags struct {
 	roles, scopes, admins, writers, readers, keys, exclusive []string
 	format, dialect, account, partition                      string
-	lifecycle                                                bool
+	lifecycle, numbered                                      bool
 }
 
 func newPolicyCommand(a *app) *cobra.Command {
@@ -88,6 +88,7 @@ policy conditions on If-Match: there, policies can deny only deletes and setting
 	f := c.Flags()
 	f.StringSliceVar(&p.roles, "role", []string{"all"}, "bucket, table, writer, reader, admin or all, or a comma-separated list")
 	f.BoolVar(&p.lifecycle, "lifecycle", false, "print lifecycle rules for old versions of s3fence's own objects, and no policies")
+	f.BoolVar(&p.numbered, "numbered", false, "for numbered scopes, which need no issuer")
 	f.StringVar(&p.format, "format", "json", "json or terraform")
 	f.StringVar(&p.dialect, "for", string(policy.AWS), "the server to print policies for: aws or minio")
 	// This replaces the persistent flag, which names the one scope to take a token for.
@@ -186,13 +187,13 @@ func policyConfig(a *app, url string, p policyFlags) (c policy.Config, roles []p
 	if c.RootBucket, c.Root, err = a.root(""); err != nil {
 		return c, nil, err
 	}
-	if c.IssuerBucket, c.IssuerPrefix, err = a.issuerBucket(); err != nil {
-		return c, nil, err
-	}
-	if c.IssuerBucket == "" {
-		if c.Table, err = a.tableName(); err != nil {
-			return c, nil, err
+	if !p.numbered {
+		if c.IssuerBucket, c.IssuerPrefix, err = a.issuerBucket(); err == nil && c.IssuerBucket == "" {
+			c.Table, err = a.tableName()
 		}
+	}
+	if err != nil {
+		return c, nil, err
 	}
 	c.Dialect = policy.Dialect(p.dialect)
 	switch {
@@ -209,6 +210,8 @@ func policyConfig(a *app, url string, p policyFlags) (c policy.Config, roles []p
 			roles = append(roles, policy.Roles()...)
 		case !slices.Contains(policy.Roles(), role):
 			return c, nil, usagef("--role %q is not one of bucket, table, writer, reader, admin, all", r)
+		case role == policy.Table && p.numbered:
+			return c, nil, usagef("--numbered scopes have no table: leave out --role table")
 		case role == policy.Table && c.IssuerBucket != "":
 			return c, nil, usagef("--issuer s3://%s has no table: the policies of --role bucket,writer,admin cover its counters", c.IssuerBucket)
 		case role == policy.Bucket && c.Dialect == policy.MinIO:

@@ -115,6 +115,9 @@ func TestMinIO(t *testing.T) {
 	if _, err := put(clients["writer"], fence, absent); err != nil {
 		t.Fatalf("a claim: %v", err)
 	}
+	if _, err := put(clients["writer"], ".s3fence/claims/nightly.json", absent); err != nil {
+		t.Fatalf("the record of its owner: %v", err)
+	}
 	for _, tt := range []struct {
 		name                  string
 		try                   func(*s3.Client) error

@@ -299,16 +299,12 @@ func (c *Config) proven() []string {
 	return []string{c.Bucket, c.IssuerBucket}
 }
 
-// profileRoot is the root of the profile of bucket, and the bucket that it is in. A root
-// in another bucket serves several buckets, so it has a folder for each.
+// profileRoot is the root of the profile of bucket, and the bucket that it is in.
 func (c *Config) profileRoot(bucket string) (in, root string) {
-	switch {
-	case c.noRoot:
+	if c.noRoot {
 		return bucket, ""
-	case c.RootBucket == bucket:
-		return bucket, c.Root
 	}
-	return c.RootBucket, strings.TrimLeft(strings.TrimRight(c.Root, "/")+"/"+bucket, "/")
+	return c.RootBucket, guard.ProfileRoot(bucket, c.RootBucket, c.Root)
 }
 
 // probeRoot is the root of what doctor writes into bucket itself.
@@ -349,9 +345,9 @@ func (c *Config) hasExclusive(bucket, begin string) bool {
 	return bucket == c.Bucket && slices.ContainsFunc(c.Exclusive, func(p string) bool { return strings.HasPrefix(p, begin) })
 }
 
-// ownNames are the name prefixes of s3fence's own objects other than staging/: counters/,
-// probe-, profile.json and scopes/. They are as short as possible, since MinIO limits a
-// session policy to 2,048 characters.
+// ownNames are the name prefixes of s3fence's own objects other than staging/: claims/,
+// counters/, probe-, profile.json and scopes/. They are as short as possible, since MinIO limits
+// a session policy to 2,048 characters.
 var ownNames = []string{"c", "p", "sc"}
 
 // kept returns the ARNs of the objects in bucket that no writer may delete, as far as a
@@ -415,17 +411,21 @@ func (c *Config) bucketARNs() []string {
 	return arns
 }
 
-// ofScopes returns the ARNs of the objects for the writer's scopes in a folder under a root.
+// scopesOrClaims matches the folders of a scope's fence and of its list of owners, and no other
+// of s3fence's. An ARN for each would not fit into the policy of a writer with many scopes.
+const scopesOrClaims = "?????s"
+
+// ofScopes returns the ARNs of the objects for the writer's scopes in a folder under a root. The
+// folder may have wildcards.
 func (c *Config) ofScopes(bucket, root, folder string) []string {
 	var arns []string
 	for _, s := range c.Scopes {
 		begin, any := strings.CutSuffix(s, "*")
-		key := guard.ScopeKey(root, folder, begin)
+		name := strings.TrimPrefix(guard.ScopeKey("", folder, begin), guard.OwnPrefix) // a scope has no wildcards
 		if any {
-			arns = append(arns, c.objects(bucket, strings.TrimSuffix(key, ".json")))
-		} else {
-			arns = append(arns, c.object(bucket, key))
+			name = strings.TrimSuffix(name, ".json") + "*"
 		}
+		arns = append(arns, c.object(bucket, guard.RootKey(root, ""))+name)
 	}
 	return arns
 }

@@ -196,7 +196,7 @@ func (c *Config) use(bucket string, r Role) []statement {
 			}
 		}
 		if bucket == c.RootBucket && !c.covers(bucket, guard.RootKey(c.Root, "")) {
-			where = append(where, c.ofScopes(bucket, c.Root, "scopes")...)
+			where = append(where, c.ofScopes(bucket, c.Root, scopesOrClaims)...)
 		}
 		if bucket == c.IssuerBucket && !c.covers(bucket, c.counters()) {
 			where = append(where, c.ofScopes(bucket, c.IssuerPrefix, "counters")...)
@@ -304,7 +304,7 @@ func (c *Config) tableStatements(r Role) []statement {
 	if r == Admin {
 		return []statement{{
 			sid: "AdminTable", effect: allow, resources: table,
-			actions: slices.Concat([]string{"dynamodb:CreateTable", "dynamodb:DescribeTable"}, useScope, []string{"dynamodb:PutItem"}, expireEvents),
+			actions: slices.Concat([]string{"dynamodb:CreateTable", "dynamodb:DescribeTable"}, useScope, []string{"dynamodb:PutItem", "dynamodb:Scan"}, expireEvents),
 		}}
 	}
 	op, not := "StringEquals", "StringNotEquals"

@@ -577,6 +577,7 @@ resource "aws_iam_policy" "s3fence_admin" {
           "dynamodb:GetItem",
           "dynamodb:UpdateItem",
           "dynamodb:PutItem",
+          "dynamodb:Scan",
           "dynamodb:DescribeTimeToLive",
           "dynamodb:UpdateTimeToLive",
         ]

@@ -70,8 +70,8 @@ resource "aws_iam_policy" "s3fence_writer" {
         ]
         Resource = [
           "arn:aws:s3:::bucket/reports/*",
-          "arn:aws:s3:::bucket/.s3fence/scopes/nightly.json",
-          "arn:aws:s3:::bucket/.s3fence/scopes/nightly/report.json",
+          "arn:aws:s3:::bucket/.s3fence/?????s/nightly.json",
+          "arn:aws:s3:::bucket/.s3fence/?????s/nightly/report.json",
           "arn:aws:s3:::bucket/.s3fence/staging/*",
         ]
       },
@@ -356,6 +356,7 @@ resource "aws_iam_policy" "s3fence_admin_table" {
           "dynamodb:GetItem",
           "dynamodb:UpdateItem",
           "dynamodb:PutItem",
+          "dynamodb:Scan",
           "dynamodb:DescribeTimeToLive",
           "dynamodb:UpdateTimeToLive",
         ]

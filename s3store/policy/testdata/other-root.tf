@@ -513,8 +513,8 @@ resource "aws_s3_bucket_policy" "s3fence_bucket_root" {
           "s3:PutObjectTagging",
         ]
         Resource = [
-          "arn:aws:s3:::roots/s3fence/.s3fence/scopes/nightly.json",
-          "arn:aws:s3:::roots/s3fence/.s3fence/scopes/nightly/report.json",
+          "arn:aws:s3:::roots/s3fence/.s3fence/?????s/nightly.json",
+          "arn:aws:s3:::roots/s3fence/.s3fence/?????s/nightly/report.json",
         ]
       },
       {
@@ -744,8 +744,8 @@ resource "aws_iam_policy" "s3fence_writer" {
           "s3:PutObjectTagging",
         ]
         Resource = [
-          "arn:aws:s3:::roots/s3fence/.s3fence/scopes/nightly.json",
-          "arn:aws:s3:::roots/s3fence/.s3fence/scopes/nightly/report.json",
+          "arn:aws:s3:::roots/s3fence/.s3fence/?????s/nightly.json",
+          "arn:aws:s3:::roots/s3fence/.s3fence/?????s/nightly/report.json",
         ]
       },
       {
@@ -1275,6 +1275,7 @@ resource "aws_iam_policy" "s3fence_admin" {
           "dynamodb:GetItem",
           "dynamodb:UpdateItem",
           "dynamodb:PutItem",
+          "dynamodb:Scan",
           "dynamodb:DescribeTimeToLive",
           "dynamodb:UpdateTimeToLive",
         ]
