@@ -17,6 +17,7 @@ type claimShowJSON struct {
 	URL string `json:"url"`
 	failure
 	fenceJSON
+	Owner *ownerJSON `json:"owner,omitempty"`
 	exclusiveFenceJSON
 }
 
@@ -111,6 +112,23 @@ func claimBucket(a *app, urls []string) (string, error) {
 	return bucket, err
 }
 
+// tokenToClaim returns the given token, or takes one. The token of a surrounding run gets the write
+// id of the run's claim, so that claiming again is no replay.
+func tokenToClaim(ctx context.Context, a *app, g *guard.Guard, o *guard.ClaimOptions) (heldToken, error) {
+	tok, fresh, err := a.token(ctx, g, o.DryRun, func(scope string) (err error) {
+		if a.home() != "" { // a damaged fence would pass for that of a shared scope
+			_, err = g.ExclusiveScope(ctx, a.home(), scope)
+		}
+		return err
+	})
+	if err == nil && tok == a.runToken && o.WriteID.IsZero() {
+		if r, err := g.Claimed(ctx, tok.Scope()); err == nil && r != nil && r.Number == tok.Number() {
+			o.WriteID = r.WriteID
+		}
+	}
+	return heldToken{tok, fresh}, err
+}
+
 func runClaim(ctx context.Context, a *app, bucket string, o *guard.ClaimOptions) error {
 	g, err := a.openGuard(ctx, bucket)
 	if err != nil {
@@ -120,39 +138,36 @@ func runClaim(ctx context.Context, a *app, bucket string, o *guard.ClaimOptions)
 	if err != nil {
 		return err
 	}
-	tok, fresh, err := a.token(ctx, g, o.DryRun, func(scope string) (err error) {
-		if a.home() != "" { // a damaged fence would pass for that of a shared scope
-			_, err = g.ExclusiveScope(ctx, a.home(), scope)
+	var held heldToken
+	var res guard.Result
+	if scope, _ := a.setting("scope"); a.bringsNumber(scope) {
+		held.tok, res, err = a.claimNumber(ctx, g, scope, o)
+		held.fresh = err == nil && !o.DryRun
+	} else {
+		if held, err = tokenToClaim(ctx, a, g, o); err != nil {
+			return err
 		}
-		return err
-	})
-	if err != nil {
-		return err
+		res, err = g.Claim(ctx, held.tok, o)
 	}
-	if tok == a.runToken && o.WriteID.IsZero() { // the run may have claimed: repeat that
-		if r, err := g.Claimed(ctx, tok.Scope()); err == nil && r != nil && r.Number == tok.Number() {
-			o.WriteID = r.WriteID
-		}
-	}
-	res, err := g.Claim(ctx, tok, o)
+	tok, fresh := held.tok, held.fresh
 	err = a.interrupted(ctx, rootBucket, res.Key, &res, err)
 	j := writeJSON{Op: "claim", URL: res.URL, DryRun: o.DryRun}
 	j.fill(res, err)
 	text := ""
 	if err == nil {
-		text = fmt.Sprintf("%s scope %s with token %d", outcomeText(string(res.Outcome), false), tok.Scope(), tok.Number())
+		text = fmt.Sprintf("%s scope %s with token %s", outcomeText(string(res.Outcome), false), tok.Scope(), tok.Label())
 		if o.DryRun {
-			text = fmt.Sprintf("would claim scope %s with token %d", tok.Scope(), tok.Number())
+			text = fmt.Sprintf("would claim scope %s with token %s", tok.Scope(), tok.Label())
 		}
 		if w := res.Waiting; w != nil {
 			text += fmt.Sprintf(", then wait %s", w.For.Round(time.Second))
 		}
 		if res.Previous != nil {
-			text += fmt.Sprintf(", previously token %s", res.Previous.Fence())
+			text += fmt.Sprintf(", previously token %s", res.Previous.Label())
 		}
 		text += ": " + printable(res.URL)
 	}
-	if fresh || tok == a.runToken {
+	if fresh || tok == a.runToken && !tok.IsZero() {
 		j.TokenText = tok.String()
 	}
 	if fresh {
@@ -191,10 +206,16 @@ func showClaim(ctx context.Context, a *app, bucket string) error {
 		return a.sayEnd(j, "", err)
 	}
 	j.Outcome = string(guard.Claimed)
-	text := fmt.Sprintf("scope %s is claimed with token %s (issuer %s, write id %s)", r.Scope, r.Fence(), r.Issuer, r.WriteID)
+	text := fmt.Sprintf("scope %s is claimed with token %s (issuer %s, write id %s)", r.Scope, r.Label(), r.Issuer, r.WriteID)
 	if f != nil {
-		text = fmt.Sprintf("exclusive scope %s is claimed with token %d (issuer %s)", scope, r.Number, r.Issuer)
+		text = fmt.Sprintf("exclusive scope %s is claimed with token %s (issuer %s)", scope, r.Label(), r.Issuer)
 		j.rows(func(name, value string) { text += "\n" + name + " " + printable(value) })
+	}
+	if guard.IsLeft(r) {
+		j.Outcome, text = "left", "scope "+scope+" was left, and takes no more writes"
+	}
+	if by := g.OwnerOf(ctx, a.home(), *r); by != nil {
+		j.Owner, text = newOwnerJSON(by), text+"\nowner "+printable(by.String())
 	}
 	return a.answer(j, text)
 }

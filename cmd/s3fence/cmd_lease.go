@@ -11,9 +11,9 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// leaseJSON is what lease show prints.
+// leaseJSON is what lease show prints, and a part of what lease break does.
 type leaseJSON struct {
-	Op string `json:"op"` // lease-show
+	Op string `json:"op"` // lease-show or lease-break
 	failure
 	Scope  string    `json:"scope"`
 	Owner  string    `json:"owner"`
@@ -22,19 +22,34 @@ type leaseJSON struct {
 	Since  time.Time `json:"since"`
 	Beat   time.Time `json:"last_heartbeat"`
 	TTL    int64     `json:"ttl_ms"`
+	Root   string    `json:"root,omitempty"`
 	// Moves is set with --watch.
 	Moves *bool `json:"moves,omitempty"`
+}
+
+func newLeaseJSON(op string, r issuer.LeaseRecord) leaseJSON {
+	return leaseJSON{
+		Op: op, Scope: r.Token.Scope(), Owner: r.Owner, Token: r.Token.Number(), Issuer: r.Token.Issuer().String(),
+		Since: r.Since.UTC(), Beat: r.Beat.UTC(), TTL: r.TTL.Milliseconds(), Root: r.Root,
+	}
+}
+
+func neverLeased(scope string) error {
+	return fmt.Errorf("scope %s was never leased: %w", scope, guard.ErrNotFound)
 }
 
 func newLeaseCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "lease",
-		Short: "See who holds a scope's lease",
+		Short: "See who holds a scope's lease, or break it",
 		Long: `A scope's lease selects one owner at a time, for as long as heartbeats renew it.
 s3fence run takes it. The lease only coordinates work: a former owner's writes are
 refused because of the token that each write carries.`,
 		Example: `  # 1. who is running?
-  s3fence lease show --scope nightly/report`,
+  s3fence lease show --scope nightly/report
+
+  # 2. it hangs: fence it, and let the next run start
+  s3fence lease break --scope nightly/report`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
@@ -56,7 +71,7 @@ alive, or until its whole TTL passes without a renewal. After that others may ta
 		RunE: func(c *cobra.Command, _ []string) error { return leaseShow(c.Context(), a, watch) },
 	}
 	show.Flags().BoolVar(&watch, "watch", false, "wait until it is renewed, at most for its TTL")
-	c.AddCommand(show)
+	c.AddCommand(show, newLeaseBreakCommand(a))
 	return c
 }
 
@@ -66,12 +81,15 @@ func openLeases(ctx context.Context, a *app) (issuer.LeaseStore, error) {
 }
 
 // noteLease precedes taking a number. If the lease of an exclusive scope is in the way, it says
-// what the issuer will wait for, or refuses under --no-wait.
+// what the issuer will wait for, or refuses under --no-wait. In a shared scope it only warns.
 func noteLease(ctx context.Context, a *app, iss scopeMaker, scope string) error {
+	r, err := iss.Lease(ctx, scope)
 	if a.issuing.homes[scope] == "" {
+		if err == nil && !r.Free() { // taking the number reports any error that matters
+			a.log.WarnContext(ctx, "the scope's lease is held, and this command takes a newer token, which can make the holder's writes stale", "scope", scope, "holder", r.String())
+		}
 		return nil
 	}
-	r, err := iss.Lease(ctx, scope)
 	if err != nil || r.Free() {
 		return err
 	}
@@ -110,12 +128,9 @@ func leaseShow(ctx context.Context, a *app, watch bool) error {
 	case err != nil:
 		return err
 	case r.Version.IsZero():
-		return fmt.Errorf("scope %s was never leased: %w", scope, guard.ErrNotFound)
+		return neverLeased(scope)
 	}
-	j := leaseJSON{
-		Op: "lease-show", Scope: scope, Owner: r.Owner, Token: r.Token.Number(), Issuer: r.Token.Issuer().String(),
-		Since: r.Since.UTC(), Beat: r.Beat.UTC(), TTL: r.TTL.Milliseconds(),
-	}
+	j := newLeaseJSON("lease-show", r)
 	j.Outcome = "held"
 	text := "held by"
 	if r.Released {

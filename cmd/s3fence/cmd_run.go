@@ -7,12 +7,10 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
-	"os/signal"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -20,9 +18,10 @@ import (
 type runJSON struct {
 	Op string `json:"op"` // run
 	failure
-	Scope string `json:"scope"`
-	Token int64  `json:"token,omitempty"`
-	Exit  *int   `json:"exit,omitempty"` // CMD's
+	Scope  string `json:"scope"`
+	Token  int64  `json:"token,omitempty"`
+	Number string `json:"number,omitempty"`
+	Exit   *int   `json:"exit,omitempty"` // CMD's
 	// Guarded is set with --guard-s3.
 	Guarded *guardedJSON `json:"guarded,omitempty"`
 	findingsJSON
@@ -32,8 +31,9 @@ type runJSON struct {
 const releaseTimeout = 5 * time.Second
 
 type runFlags struct {
-	ttl, wait, grace, timeout time.Duration
-	guard                     guardFlags
+	ttl, wait, grace, timeout, maxRuntime time.Duration
+	takeOver                              bool
+	guard                                 guardFlags
 }
 
 func newRunCommand(a *app) *cobra.Command {
@@ -51,17 +51,18 @@ written many times. Concurrent writes to one key have no order: the one with the
 lower sequence may be refused as stale.
 
 With --token, or inside a run of the same scope, run joins that owner: CMD gets its
-token, and run takes no lease.
+token, and run takes no lease. With --number, run claims a numbered scope and takes no
+lease either; when a higher number claims the scope, it stops CMD and exits with 10.
 
 If another owner holds the lease, run exits with 17 once --wait is over and a
 heartbeat has shown that the owner is alive, which takes at most half of the owner's
 --ttl. An owner without a heartbeat for the whole --ttl is gone, and run takes over,
-however short --wait is.
+however short --wait is. --take-over displaces an owner that is alive, such as one that hangs.
 
-If the lease is lost because it was not renewed in time, CMD and all processes that
-it started get TERM, and KILL after --grace; then run exits with 17. In a shared scope
-without --root there is no fence to claim, and an older owner is refused only at keys
-that this one has written.
+If the lease is lost, or a higher number claims the scope, CMD and all processes that
+it started get TERM, and KILL after --grace; then run exits with 17. --max-runtime stops
+them in the same way, and run exits with 124. In a shared scope without --root there is
+no fence to claim, and an older owner is refused only at keys that this one has written.
 
 An exclusive scope needs no --root, and --guard-s3 guards the prefixes that it owns. If
 the former owner died while it wrote, CMD starts only when that owner's requests have
@@ -92,7 +93,10 @@ be executed. As the first process of a container, run also reaps orphaned proces
 
   # 4. a program in any language, whose writes are all guarded
   s3fence init --scope nightly/sales --exclusive s3://bucket/sales/
-  s3fence run --scope nightly/sales --guard-s3 -- python nightly.py`,
+  s3fence run --scope nightly/sales --guard-s3 -- python nightly.py
+
+  # 5. replace last night's job if it still hangs, and do not hang for ever
+  s3fence run --scope nightly/sales --take-over --max-runtime 6h --guard-s3 -- python nightly.py`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return usagef("which command? s3fence run --scope SCOPE -- CMD ARG...")
@@ -104,8 +108,10 @@ be executed. As the first process of a container, run also reaps orphaned proces
 	f.SetInterspersed(false) // what follows CMD is CMD's
 	f.DurationVar(&r.ttl, "ttl", issuer.DefaultLeaseTTL, "how long the lease outlives its last heartbeat")
 	f.DurationVar(&r.wait, "wait", 0, "how long to wait for a lease that another owner holds; if negative, check once, without waiting for an owner that is gone")
-	f.DurationVar(&r.grace, "grace", 10*time.Second, "time between TERM and KILL when the lease is lost, or for the processes that a signalled CMD leaves")
-	f.DurationVar(&r.timeout, "timeout", 0, "if CMD could not start within this time, stop as Ctrl-C would (default: no limit)")
+	f.DurationVar(&r.grace, "grace", 10*time.Second, "time between TERM and KILL when run stops CMD, or for the processes that a signalled CMD leaves")
+	f.DurationVar(&r.timeout, "timeout", 0, "if CMD could not start within this time, stop as Ctrl-C would; --max-runtime limits CMD itself (default: no limit)")
+	f.DurationVar(&r.maxRuntime, "max-runtime", 0, "stop CMD when it has run this long, and exit with 124; --timeout limits the time before it starts (default: no limit)")
+	f.BoolVar(&r.takeOver, "take-over", false, "take the lease from its holder at once: it is fenced, and stops its command")
 	f.Bool("no-wait", false, "in an exclusive scope: exit with 17 instead of waiting until a former owner's requests have expired")
 	r.guard.add(f)
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -126,6 +132,10 @@ func runJob(ctx context.Context, a *app, args []string, f runFlags) error {
 		return usagef("--grace %v is negative", f.grace)
 	case f.timeout < 0:
 		return usagef("--timeout %v is negative", f.timeout)
+	case f.maxRuntime < 0:
+		return usagef("--max-runtime %v is negative", f.maxRuntime)
+	case f.takeOver && a.flags.Changed("token"):
+		return usagef("--take-over and --token are mutually exclusive: a run that joins an owner takes no lease")
 	case f.ttl == 0: // for the library this means the default
 		return usagef("--ttl 0 is not between %v and %v", issuer.MinLeaseTTL, issuer.MaxLeaseTTL)
 	}
@@ -146,11 +156,11 @@ func runJob(ctx context.Context, a *app, args []string, f runFlags) error {
 	if err := beginTenure(ctx, a, own, f); err != nil {
 		endTenure(ctx, a, own, f)
 		if errors.Is(err, context.Canceled) {
-			return fmt.Errorf("interrupted, %s was not started: %w", args[0], err)
+			return fmt.Errorf("interrupted before the command %q started: %w", args[0], err)
 		}
 		return err
 	}
-	j := runJSON{Op: "run", Scope: own.scope, Token: own.token.Number()}
+	j := runJSON{Op: "run", Scope: own.scope, Token: own.token.Number(), Number: numberJSON(own.token.Issuer(), own.token.Number())}
 	code, err := runGuarded(ctx, a, own, cmd, f, &j)
 	endTenure(ctx, a, own, f)
 	j.Outcome = "done"
@@ -197,74 +207,11 @@ func runGuarded(ctx context.Context, a *app, own *tenure, cmd *exec.Cmd, f runFl
 	if cerr := e.close(cctx); cerr != nil {
 		a.log.WarnContext(ctx, "the S3 endpoint did not shut down cleanly", "error", cerr)
 	}
-	if gerr := reportGuarded(ctx, a, e, f.guard, err == nil && code == 0, j); gerr != nil {
+	if gerr := reportGuarded(ctx, a, own, e, f.guard, err == nil && code == 0, j); gerr != nil {
 		j.Exit, err = &code, gerr
 		j.failure = newFailure(err)
 	}
 	return code, err
-}
-
-// runHolding runs the command while the lease is held. It returns the command's
-// exit code, or an error if the lease was lost. gw may be nil.
-func runHolding(ctx context.Context, a *app, own *tenure, cmd *exec.Cmd, f runFlags, gw *gateway.Gateway) (int, error) {
-	signals := make(chan os.Signal, 64)
-	signal.Notify(signals, forwarded()...)
-	defer signal.Stop(signals)
-	p, err := start(cmd, runVariable+"="+own.dir)
-	if err != nil {
-		return 0, notRun(err)
-	}
-	defer p.close()
-	lost, ended := own.held.Done(), p.ended
-	var loss error
-	var grace, look <-chan time.Time
-	code := 0
-	for {
-		select {
-		case s := <-signals:
-			p.signal(s)
-		case <-lost:
-			lost = nil
-			loss = context.Cause(own.held)
-			a.log.WarnContext(ctx, "lease lost: terminating the command", "grace", f.grace, "error", loss)
-			if gw != nil {
-				// Stop the gateway before signalling the command, which could write once
-				// more.
-				sctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
-				if err := gw.Stop(sctx, loss); err != nil {
-					a.log.WarnContext(ctx, "writes in progress did not finish in time", "error", err)
-				}
-				cancel()
-			}
-			p.terminate()
-			if grace == nil {
-				grace = time.After(f.grace)
-			}
-		case <-grace:
-			if ended == nil {
-				a.log.WarnContext(ctx, "killing the processes that the command left", "grace", f.grace)
-			}
-			p.kill()
-			grace = nil
-		case code = <-ended:
-			ended = nil
-			for len(signals) > 0 {
-				p.signal(<-signals)
-			}
-			if loss == nil && p.cutShort(code) {
-				grace = time.After(f.grace)
-			}
-		case <-look:
-		}
-		// The processes below a command that was told to end keep the lease and the endpoint
-		// while they finish.
-		if ended == nil && (grace == nil || !p.alive()) {
-			return code, loss
-		}
-		if ended == nil {
-			look = time.After(50 * time.Millisecond)
-		}
-	}
 }
 
 // fromRun sets the sequence to the next one of the surrounding run, unless a flag

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"strings"
@@ -19,6 +21,7 @@ type statJSON struct {
 	failure
 	State string `json:"state,omitempty"` // live, deleted
 	fenceJSON
+	Owner     *ownerJSON        `json:"owner,omitempty"`
 	ETag      string            `json:"etag,omitempty"`
 	ETagKind  string            `json:"etag_kind,omitempty"`
 	VersionID string            `json:"version_id,omitempty"`
@@ -38,6 +41,9 @@ func newStatCommand(a *app) *cobra.Command {
 		Use:   "stat URL",
 		Short: "Show the fence state of one object",
 		Long: `Stat shows which token wrote the object, and what else the guard knows about it.
+If that token was one of the last 100 to claim its scope, stat names its owner: the user,
+the host, the start and the label from --owner. They are kept under the scope's --root.
+
 It exits with 13 if the object is not fenced or its record is corrupt, and with 1
 if there is no object. A tombstone is shown as deleted. For the fence of an exclusive
 scope it also shows the prefixes, the permits and any wait.`,
@@ -57,7 +63,10 @@ func runStat(ctx context.Context, a *app, url string) error {
 		return err
 	}
 	info, err := g.Stat(ctx, at.key)
-	if err == nil && info.Record == nil {
+	switch {
+	case errors.Is(err, guard.ErrNotFound) && !errors.Is(err, guard.ErrNoBucket):
+		err = fmt.Errorf("stat %s: %w: there is no such object", info.URL, guard.ErrNotFound)
+	case err == nil && info.Record == nil:
 		err = &guard.Refusal{Reason: guard.ErrUnfenced, Key: at.key, URL: info.URL, Detail: "it carries no fence record"}
 	}
 	var f *guard.ExclusiveScope
@@ -72,7 +81,9 @@ func runStat(ctx context.Context, a *app, url string) error {
 		j.failure = newFailure(err)
 		return a.sayEnd(j, "", err)
 	}
-	return a.answer(j, j.text())
+	by := findOwner(ctx, a, g, at.bucket, *info.Record)
+	j.Owner = newOwnerJSON(by)
+	return a.answer(j, j.text(by))
 }
 
 func newStatJSON(url string, info guard.Info) statJSON {
@@ -100,7 +111,7 @@ func newStatJSON(url string, info guard.Info) statJSON {
 	return j
 }
 
-func (j statJSON) text() string {
+func (j statJSON) text(by *guard.Owner) string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	row := func(name, value string) {
@@ -110,8 +121,15 @@ func (j statJSON) text() string {
 	}
 	row("url", j.URL)
 	row("state", j.State)
-	row("token", fmt.Sprint(j.Token))
+	if guard.IsLeft(&guard.Record{Number: j.Token}) {
+		row("token", "none: the scope was left")
+	} else {
+		row("token", cmp.Or(j.Number, fmt.Sprint(j.Token)))
+	}
 	row("sequence", fmt.Sprint(j.Sequence))
+	if by != nil {
+		row("owner", by.String())
+	}
 	row("scope", j.Scope)
 	row("issuer", j.Issuer)
 	row("write id", j.WriteID)

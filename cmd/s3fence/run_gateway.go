@@ -10,6 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/sequence"
 )
 
 // guardFlags are the flags of run for programs that are unaware of s3fence.
@@ -102,7 +103,7 @@ func openBuckets(ctx context.Context, a *app, own *tenure, f guardFlags, o *gate
 			}
 			if bucket == own.bucket { // that guard knows the fence already
 				b.Guard, sessions[bucket] = own.guard, own.session
-			} else if sessions[bucket], err = b.Guard.ResumeSession(ctx, own.token, &guard.SessionOptions{NoClaim: true, Next: sequenceIn(own.sequence)}); err != nil {
+			} else if sessions[bucket], err = b.Guard.ResumeSession(ctx, own.token, &guard.SessionOptions{NoClaim: true, Next: sequence.InFile(own.sequence)}); err != nil {
 				return nil, err
 			}
 			o.Buckets[bucket] = b

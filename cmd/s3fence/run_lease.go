@@ -5,12 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/user"
 	"path/filepath"
-	"strconv"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/sequence"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -21,15 +20,17 @@ func (f issueFunc) Issue(ctx context.Context, scope string) (guard.Token, error)
 	return f(ctx, scope)
 }
 
-// A tenure is what a run has of its scope: a token, and the lease unless it joins an owner.
+// A tenure is what a run has of its scope: a token, and the lease unless it joins an owner or
+// the scope is numbered.
 type tenure struct {
 	scope    string
 	token    guard.Token
 	dir      string // the run's private folder
 	sequence string // the file that counts the writes under the token
 
-	lease *issuer.Lease
-	held  context.Context // ends when the lease is lost
+	lease     *issuer.Lease
+	held      context.Context         // ends when the lease is lost, or a higher number claims the scope
+	stopWatch context.CancelCauseFunc // set by watchClaim
 
 	// With a root, the scope is claimed through this bucket, guard and session.
 	bucket  string
@@ -68,7 +69,7 @@ func newTenure(a *app) (o *tenure, err error) {
 	}
 	if o.sequence == "" {
 		o.sequence = filepath.Join(o.dir, "sequence")
-		if err := os.WriteFile(o.sequence, sequenceText(0), 0o600); err != nil {
+		if err := sequence.Create(o.sequence); err != nil {
 			return nil, errors.Join(err, os.RemoveAll(o.dir))
 		}
 	}
@@ -103,6 +104,15 @@ func claimScope(ctx context.Context, a *app, o *tenure, f runFlags) (err error) 
 	if err := a.findHome(ctx); err != nil {
 		return err
 	}
+	opts := issuer.LeaseOptions{Owner: owner(), TTL: f.ttl, Wait: f.wait, Logger: a.log}
+	if f.takeOver && a.bringsNumber(o.scope) {
+		return usagef("--take-over needs a lease, and a numbered scope has none: a higher --number takes over")
+	}
+	if f.takeOver && o.token.IsZero() {
+		if opts.TakeOver, err = toDisplace(ctx, a, o.scope); err != nil {
+			return err
+		}
+	}
 	if o.bucket, _, err = a.root(""); err != nil {
 		return err
 	}
@@ -114,15 +124,14 @@ func claimScope(ctx context.Context, a *app, o *tenure, f runFlags) (err error) 
 		}
 		return usagef("scope %s is not exclusive, so --guard-s3 needs --guard-bucket s3://BUCKET/PREFIX, or --root s3://BUCKET: what may the command write?", o.scope)
 	}
-	var claimed func(context.Context, string) (*guard.Record, error)
 	if o.bucket != "" {
 		if o.guard, err = a.openGuard(ctx, o.bucket); err != nil {
 			return err
 		}
-		claimed = o.guard.Claimed
+		opts.Guard = o.guard
 	}
 	if a.home() != "" {
-		claimed = func(ctx context.Context, scope string) (*guard.Record, error) {
+		opts.Claimed = func(ctx context.Context, scope string) (*guard.Record, error) {
 			fence, err := o.guard.ExclusiveScope(ctx, a.home(), scope)
 			if err != nil {
 				return nil, err
@@ -132,23 +141,29 @@ func claimScope(ctx context.Context, a *app, o *tenure, f runFlags) (err error) 
 		}
 	}
 	if a.home() != "" && a.home() != o.guard.Home() { // before the issuer looks for its profile under a wrong root
-		_, err := claimed(ctx, o.scope)
+		_, err := opts.Claimed(ctx, o.scope)
 		return err
 	}
 	acquire := issueFunc(func(ctx context.Context, scope string) (guard.Token, error) {
 		leases, err := openLeases(ctx, a)
 		if err == nil {
-			o.lease, err = issuer.Acquire(ctx, leases, scope, issuer.LeaseOptions{Owner: owner(), TTL: f.ttl, Wait: f.wait, Logger: a.log, Claimed: claimed})
+			o.lease, err = issuer.Acquire(ctx, leases, scope, opts)
 		}
 		if err == nil {
 			o.token, o.held = o.lease.Token(), o.lease.Context()
 		}
 		return o.token, err
 	})
+	if a.bringsNumber(o.scope) { // there is no lease: the run joins the owner that it has just become
+		if o.token, _, err = a.claimNumber(ctx, o.guard, o.scope, nil); err != nil {
+			return err
+		}
+		o.watchClaim(ctx, max(f.ttl, issuer.MinLeaseTTL)/3)
+	}
 	switch {
 	case !o.token.IsZero():
 		if a.home() != "" && f.guard.on {
-			_, err = claimed(ctx, o.scope)
+			_, err = opts.Claimed(ctx, o.scope)
 		}
 	case o.guard == nil:
 		if _, err = acquire(ctx, o.scope); err == nil {
@@ -165,7 +180,28 @@ func claimScope(ctx context.Context, a *app, o *tenure, f runFlags) (err error) 
 	if o.lease != nil {
 		ctx = o.held
 	}
-	opts := guard.SessionOptions{Next: sequenceIn(o.sequence)}
+	return o.openSession(ctx)
+}
+
+// toDisplace returns the token of the lease's holder, zero if there is none.
+func toDisplace(ctx context.Context, a *app, scope string) (guard.Token, error) {
+	held, err := findHolder(ctx, a, scope)
+	if err != nil || held.Free() {
+		return guard.Token{}, err
+	}
+	a.log.WarnContext(ctx, "taking the lease over", "scope", scope, "from", held.String())
+	return held.Token, nil
+}
+
+// watchClaim ends a tenure without a lease when a higher number claims the scope.
+func (o *tenure) watchClaim(ctx context.Context, interval time.Duration) {
+	o.held, o.stopWatch = context.WithCancelCause(ctx)
+	go func() { o.stopWatch(o.guard.WatchClaim(o.held, o.token, interval)) }()
+}
+
+// openSession claims the scope, or joins the owner that has.
+func (o *tenure) openSession(ctx context.Context) (err error) {
+	opts := guard.SessionOptions{Next: sequence.InFile(o.sequence)}
 	if o.session, err = o.guard.ResumeSession(ctx, o.token, &opts); o.lease == nil && errors.Is(err, guard.ErrReplayed) {
 		opts.NoClaim = true // the owner that we join has claimed it
 		o.session, err = o.guard.ResumeSession(ctx, o.token, &opts)
@@ -175,6 +211,9 @@ func claimScope(ctx context.Context, a *app, o *tenure, f runFlags) (err error) 
 
 // endTenure releases what the run holds.
 func endTenure(ctx context.Context, a *app, o *tenure, f runFlags) {
+	if o.stopWatch != nil {
+		o.stopWatch(nil)
+	}
 	a.release(ctx) // before the lease, or a standby would find the permits, and wait
 	// ctx may have ended: Ctrl-C cancels it.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
@@ -184,17 +223,4 @@ func endTenure(ctx context.Context, a *app, o *tenure, f runFlags) {
 			a.log.WarnContext(ctx, "the lease was not released; it will expire", "after", f.ttl, "error", err)
 		}
 	}
-}
-
-// owner names the holder of the lease in messages.
-func owner() string {
-	host, err := os.Hostname()
-	if err != nil {
-		host = "unknown-host"
-	}
-	who := host + ":" + strconv.Itoa(os.Getpid())
-	if u, err := user.Current(); err == nil {
-		who = u.Username + "@" + who
-	}
-	return who[max(0, len(who)-issuer.MaxLeaseOwner):]
 }

@@ -39,7 +39,7 @@ const (
 
 // reportGuarded reports at the end of a run what went through the endpoint, and what did not.
 // It returns an error if a flag makes that the exit code, which succeeded allows.
-func reportGuarded(ctx context.Context, a *app, e *runEndpoint, f guardFlags, succeeded bool, j *runJSON) error {
+func reportGuarded(ctx context.Context, a *app, own *tenure, e *runEndpoint, f guardFlags, succeeded bool, j *runJSON) error {
 	j.Guarded = e.counts.json()
 	noteFinding(a, "%s", j.Guarded)
 
@@ -71,7 +71,7 @@ func reportGuarded(ctx context.Context, a *app, e *runEndpoint, f guardFlags, su
 		return &exitError{fmt.Errorf("%s written around the guard: %s", counted(j.Bypassed, "object"), whichEndpoint), exitUnguarded}
 	case refused > 0 && f.failRefused:
 		return &exitError{fmt.Errorf("the command succeeded, but the guard refused %s, first: %s", counted(refused, "write"), writes[0].Message), exitRefused}
-	case err != nil || j.Guarded.Writes > 0 || j.Guarded.Refused > 0:
+	case err != nil || j.Guarded.Writes > 0 || j.Guarded.Refused > 0 || own.nestedWrote():
 		return err
 	}
 	why := "the command wrote nothing through the guarded endpoint: " + whichEndpoint

@@ -1,0 +1,142 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/s3fence/s3fence/issuer"
+)
+
+// leaseBreakJSON is what lease break prints. The lease is the one that it found.
+type leaseBreakJSON struct {
+	leaseJSON
+	// Claimed is the number that fenced the holder.
+	Claimed  int64      `json:"claimed,omitempty"`
+	Possible *time.Time `json:"possible_from,omitempty"`
+}
+
+func newLeaseBreakCommand(a *app) *cobra.Command {
+	var yes bool
+	var wait waitFlags
+	c := &cobra.Command{
+		Use:   "break",
+		Short: "Fence the holder of the lease of --scope, and free the lease",
+		Long: `Break displaces a job that hangs but still renews its lease. It shows the holder and asks.
+Then it claims the scope with a higher token, so that the holder's writes are refused, and
+frees the lease. The holder finds out at its next heartbeat, and stops its command. If
+another owner has taken the lease meanwhile, break changes nothing and exits with 17.
+
+The lease says under which root its holder claimed the scope. If the holder of a shared
+scope runs without --root, give --root s3://BUCKET for the bucket that it writes.
+
+In an exclusive scope, break waits until no request of the holder can arrive any more, for
+up to 165 seconds. --no-wait leaves that wait to the next owner.
+
+A numbered scope has no lease: a command with a higher --number displaces its owner.`,
+		Example: `  # 1. from any machine; the next run can then start
+  s3fence lease break --scope nightly/report
+
+  # 2. in a script, which says why
+  s3fence lease break --scope nightly/report --yes --owner 'incident 4711'`,
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if err := wait.start(a); err != nil {
+				return err
+			}
+			return leaseBreak(c.Context(), a, yes)
+		},
+	}
+	c.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	wait.add(c.Flags())
+	c.Flags().Lookup("no-wait").Usage = "in an exclusive scope: do not wait until the holder's requests have expired"
+	return c
+}
+
+func leaseBreak(ctx context.Context, a *app, yes bool) error {
+	scope, err := a.needScope()
+	if err = cmp.Or(err, a.needLocalStore()); err != nil {
+		return err
+	}
+	held, err := findHolder(ctx, a, scope)
+	switch {
+	case err != nil:
+		return err
+	case held.Version.IsZero():
+		return neverLeased(scope)
+	}
+	j := leaseBreakJSON{leaseJSON: newLeaseJSON("lease-break", held)}
+	var broken issuer.BrokenLease
+	if !held.Free() {
+		if broken, j.Claimed, err = breakHeld(ctx, a, held, yes); err != nil {
+			return err
+		}
+	}
+	if broken.Token.IsZero() {
+		j.Outcome = "released"
+		return a.say(j, "the lease of scope "+scope+" is free already")
+	}
+	j.Outcome, j.Possible = "broken", when(broken.Quiet)
+	text := fmt.Sprintf("broke the lease of scope %s, which was held by %s", scope, printable(held.String()))
+	if j.Claimed > 0 {
+		text += fmt.Sprintf("\nthe scope is claimed with token %d", j.Claimed)
+	}
+	if j.Possible != nil {
+		text += "\nrequests of the holder may arrive until " + j.Possible.Format(time.RFC3339) + "; the next owner waits for that"
+	}
+	return a.say(j, text)
+}
+
+// breakHeld asks, unless yes is set, and breaks the lease. claimed is 0 if no root is known.
+func breakHeld(ctx context.Context, a *app, held issuer.LeaseRecord, yes bool) (b issuer.BrokenLease, claimed int64, err error) {
+	opts := issuer.LeaseOptions{Owner: leaseHolder(" (lease break)"), Logger: a.log}
+	bucket, _, err := a.root("")
+	if err == nil && bucket != "" {
+		opts.Guard, err = a.openGuard(ctx, bucket)
+	}
+	if err != nil {
+		return b, 0, err
+	}
+	leases, err := openLeases(ctx, a)
+	if err != nil {
+		return b, 0, err
+	}
+	if opts.Guard == nil {
+		a.log.WarnContext(ctx, "the holder names no root, so it is not fenced and can write until it notices; give --root", "scope", held.Token.Scope())
+	}
+	if !yes {
+		who := fmt.Sprintf("scope %s is held by %s", held.Token.Scope(), printable(held.String()))
+		if err := a.confirm(ctx, who+"\nBreaking its lease stops its command.\n", who+"; give --yes to break its lease"); err != nil {
+			return b, 0, err
+		}
+	}
+	if b, err = issuer.BreakLease(ctx, leases, held.Token, opts); opts.Guard != nil {
+		claimed = b.Token.Number()
+	}
+	return b, claimed, err
+}
+
+// findHolder reads the lease of scope in order to displace its holder. A claim under another root
+// would not fence the holder, so its root becomes the command's.
+func findHolder(ctx context.Context, a *app, scope string) (issuer.LeaseRecord, error) {
+	iss, err := a.reachIssuer(ctx)
+	if err != nil {
+		return issuer.LeaseRecord{}, err
+	}
+	r, err := iss.Lease(ctx, scope)
+	theirs := strings.TrimRight(cmp.Or(r.Token.Home(), r.Root), "/")
+	if err != nil || r.Free() || theirs == "" {
+		return r, err
+	}
+	switch ours, _ := a.setting("root"); {
+	case ours == "":
+		err = a.flags.Set("root", theirs)
+	case strings.TrimRight(ours, "/") != theirs:
+		err = usagef("the holder of scope %s has its fence under %s, not %s: leave out --root and S3FENCE_ROOT", scope, theirs, ours)
+	}
+	return r, err
+}
