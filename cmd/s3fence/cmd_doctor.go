@@ -133,7 +133,7 @@ func proveStore(ctx context.Context, a *app, target string, how probe.Options, s
 		return j, err
 	}
 	if save && counter != bucket { // a bucket with the counter must be proven first
-		if _, err := a.openIssuer(ctx); err != nil {
+		if _, err := a.profileIssuer(ctx, bucket); err != nil {
 			return j, fmt.Errorf("--save takes a number from the issuer (s3fence init creates it, --issuer names another): %w", err)
 		}
 	}

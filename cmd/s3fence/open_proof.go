@@ -23,11 +23,8 @@ func (a *app) saveProfile(ctx context.Context, p guard.Profile) (string, error) 
 	if p.Pass {
 		a.keepProfile(bucket, p) // before it is saved: the issuer may keep its counter in this bucket
 	}
-	iss, err := a.openIssuer(ctx)
+	iss, err := a.profileIssuer(ctx, bucket)
 	if err != nil {
-		return "", err
-	}
-	if _, _, err := iss.CreateScope(ctx, guard.ProfileScope); err != nil {
 		return "", err
 	}
 	tok, err := iss.Issue(ctx, guard.ProfileScope)

@@ -135,13 +135,17 @@ func (a *app) begin(ctx context.Context, file *state.File, p putFlags, run state
 			return who.tok, err
 		},
 	}
-	text, insists := a.givenToken()
-	if insists {
-		if b.Token, err = readToken(text); err != nil {
-			return who, nil, err
-		}
-	} else {
-		b.Scope, _ = a.setting("scope")
+	scope, _ := a.setting("scope")
+	switch text, insists := a.givenToken(); {
+	case insists:
+		b.Token, err = readToken(text)
+	case scope != "" && a.bringsNumber(scope): // only the run of this number continues
+		b.Token, err = a.issuing.number.Token(scope, a.home())
+	default:
+		b.Scope = scope
+	}
+	if err != nil {
+		return who, nil, err
 	}
 	tok, j, why, err := transfer.Begin(ctx, b)
 	who.tok = tok
