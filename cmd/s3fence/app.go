@@ -111,6 +111,9 @@ func (a *app) start(c *cobra.Command) error {
 	if a.logFmt == "" {
 		a.logFmt = a.getenv("S3FENCE_LOG")
 	}
+	if !a.flags.Changed("no-verify-ssl") {
+		a.noVerify = a.getenv("S3FENCE_NO_VERIFY_SSL") == "1"
+	}
 	a.watch()
 	opts := &slog.HandlerOptions{Level: slog.LevelWarn}
 	switch {

@@ -63,6 +63,7 @@ const exitCodesHelp = `Exit codes:
      20  some source files could not be read; everything else was done
      21  the command bypassed the guard, and --require-guarded or --check-bypass was given
      22  the guard refused writes of the command, and --fail-on-refused was given
+    124  the command ran for longer than --max-runtime
     130  interrupted
     141  broken pipe: the reader closed the output
 
@@ -146,11 +147,13 @@ type failure struct {
 	Outcome string `json:"outcome"` // refused, failed or interrupted; each command has its own words for success
 	Reason  string `json:"reason,omitempty"`
 	Error   string `json:"error,omitempty"`
+	// Owner is the newer owner that made the token stale.
+	Owner *ownerJSON `json:"owner,omitempty"`
 }
 
 func newFailure(err error) failure {
 	reason, _, isRefusal := outcomeOf(err)
-	f := failure{Outcome: "failed", Reason: reason, Error: oneLine(err.Error())}
+	f := failure{Outcome: "failed", Reason: reason, Error: oneLine(err.Error()), Owner: newerOwner(err)}
 	switch {
 	case isRefusal:
 		f.Outcome = "refused"

@@ -25,8 +25,8 @@ var settings = []struct{ flag, env, usage string }{
 	{"dynamodb-endpoint-url", "", "DynamoDB endpoint `URL` [AWS_ENDPOINT_URL_DYNAMODB, AWS_ENDPOINT_URL]"},
 	{"region", "", "AWS region [AWS_REGION]"},
 	{"profile", "", "profile in the AWS configuration files [AWS_PROFILE]"},
-	{"ca-bundle", "", "`FILE` with the certificates to trust, instead of the system's [AWS_CA_BUNDLE]"},
-	{"addressing", "", "where the bucket name goes: auto, path, virtual (auto: in the path if an endpoint is set)"},
+	{"ca-bundle", "S3FENCE_CA_BUNDLE", "`FILE` with the certificates to trust, instead of the system's [S3FENCE_CA_BUNDLE, AWS_CA_BUNDLE]"},
+	{"addressing", "S3FENCE_ADDRESSING", "where the bucket name goes: auto, path, virtual (auto: in the path if an endpoint is set) [S3FENCE_ADDRESSING]"},
 	{"issuer", "S3FENCE_ISSUER", "where tokens come from: dynamodb://TABLE (default dynamodb://s3fence), or s3://BUCKET/PREFIX [S3FENCE_ISSUER]"},
 	{"local", "S3FENCE_LOCAL", "embedded store and issuer kept in `DIR`: no account, no server [S3FENCE_LOCAL]"},
 	{"root", "S3FENCE_ROOT", "where scope fences and the store's profile are kept, s3://`BUCKET/PREFIX` (default: the top of the bucket) [S3FENCE_ROOT]"},
@@ -35,6 +35,7 @@ var settings = []struct{ flag, env, usage string }{
 	{"token", "S3FENCE_TOKEN", "fencing token, or @FILE that contains it [S3FENCE_TOKEN]"},
 	{"scope", "S3FENCE_SCOPE", "take a fresh token of this scope for this command; inside a run of this scope, use the run's [S3FENCE_SCOPE]"},
 	{"number", "", "claim a numbered --scope with `N[.A]`, such as a build's number and attempt; a lower or equal one is refused"},
+	{"owner", "S3FENCE_OWNER", "`LABEL` to record when this command claims a scope, such as a CI job's URL; stat and refusals show it [S3FENCE_OWNER]"},
 }
 
 // setting returns the flag's value, falling back to its environment variable. The scope of a
@@ -99,6 +100,9 @@ func (a *app) checkSettings() error {
 	}
 	if owner, _ := a.setting("expected-bucket-owner"); owner != "" && !account.MatchString(owner) {
 		return usagef("--expected-bucket-owner %q is not a 12-digit account ID", owner)
+	}
+	if label, _ := a.setting("owner"); len(label) > guard.MaxOwnerLabel {
+		return usagef("the label of --owner or S3FENCE_OWNER has %d bytes: shorten it to %d", len(label), guard.MaxOwnerLabel)
 	}
 	if dir, _ := a.setting("local"); notURL(dir) != nil {
 		return usagef("the folder of the embedded store is a URL, %s; --endpoint-url names a server", dir)

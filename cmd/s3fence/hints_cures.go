@@ -133,7 +133,7 @@ var remedies = map[guard.CureKind]remedy{
 	guard.CureWatch: {command: func(h here, c guard.Cure) []string {
 		return h.other("lease show", "--scope", c.Scope, "--watch")
 	}},
-	guard.CureOwnerLives: {flags: advice},
+	guard.CureOwnerLives: {flags: "if it hangs, s3fence lease break or run --take-over displaces it"},
 	guard.CureNewLease: {command: func(h here, _ guard.Cure) []string {
 		if h.name() == "serve" { // its programs are still running, and would get the new token
 			return nil

@@ -40,7 +40,7 @@ paused and wakes after a newer owner has written can't overwrite the newer data.
 		a.flags.String(s.flag, "", s.usage)
 	}
 	a.flags.BoolVar(&a.noProof, "no-proof", false, "write to a store that is not AWS without a proof that it is safe; also --no-profile [S3FENCE_NO_PROOF]")
-	a.flags.BoolVar(&a.noVerify, "no-verify-ssl", false, "trust any certificate: anyone on the network path can read and change all traffic")
+	a.flags.BoolVar(&a.noVerify, "no-verify-ssl", false, "trust any certificate: anyone on the network path can read and change all traffic [S3FENCE_NO_VERIFY_SSL]")
 	a.flags.BoolVar(&a.noSign, "no-sign-request", false, "use no credentials, for reading public objects")
 	a.flags.DurationVar(&a.fenceMaxAge, "fence-max-age", guard.DefaultFenceMaxAge, "how long a writer may rely on its last reading of the scope fence; 0 reads it at every write")
 	a.flags.BoolVar(&a.json, "json", false, "print one JSON object per line")

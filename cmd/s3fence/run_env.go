@@ -52,6 +52,7 @@ func childEnv(a *app, o *tenure) (environ, error) {
 	for flag, names := range map[string][]string{
 		"issuer": {"S3FENCE_ISSUER"}, "root": {"S3FENCE_ROOT"}, "profile": {"AWS_PROFILE"},
 		"endpoint-url": {"AWS_ENDPOINT_URL_S3"}, "dynamodb-endpoint-url": {"AWS_ENDPOINT_URL_DYNAMODB"},
+		"owner": {"S3FENCE_OWNER"}, "addressing": {"S3FENCE_ADDRESSING"},
 		"region": {"AWS_REGION", "AWS_DEFAULT_REGION"}, // boto3 reads only the second
 	} {
 		if v, fromFlag := a.setting(flag); fromFlag {
@@ -63,6 +64,17 @@ func childEnv(a *app, o *tenure) (environ, error) {
 	}
 	if a.noProof {
 		env.set("1", "S3FENCE_NO_PROOF", "S3FENCE_NO_PROFILE") // the command may use an older s3fence
+	}
+	if a.noVerify {
+		env.set("1", "S3FENCE_NO_VERIFY_SSL")
+	}
+	// Not AWS_CA_BUNDLE, which would replace the command's certificates for all other services.
+	if bundle, _ := a.setting("ca-bundle"); bundle != "" {
+		bundle, err := filepath.Abs(bundle)
+		if err != nil {
+			return nil, err
+		}
+		env.set(bundle, "S3FENCE_CA_BUNDLE")
 	}
 	// Empty if a flag of ours overrides our variable. Absolute, since the command may
 	// change directory.

@@ -24,6 +24,7 @@ type holders struct {
 func (a *app) newGuard(store guard.Store, o guard.Options) *guard.Guard {
 	host, _ := os.Hostname() // it is only for messages
 	o.Holder, o.Waiting = fmt.Sprintf("%s pid %d", host, os.Getpid()), a.waiting
+	o.Owner, o.Observer = thisOwner(a), reportWrites(a.getenv(runVariable))
 	if a.cmd != nil {
 		o.NoWait, _ = a.cmd.Flags().GetBool("no-wait") // false without the flag
 	}

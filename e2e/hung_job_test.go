@@ -1,0 +1,68 @@
+//go:build unix
+
+package e2e
+
+import (
+	"strings"
+	"testing"
+)
+
+// A job that hangs, and still renews its lease, is displaced by one command of a process that
+// shares only the issuer and the store with it.
+func TestHungJob(t *testing.T) {
+	t.Parallel()
+	onEachIssuer(t, "hung", func(t *testing.T, env []string, bucket string) {
+		for _, tt := range []struct {
+			scope string // and the kind
+			cure  []string
+		}{
+			{"shared-break", []string{"lease", "break", "--yes"}},
+			{"shared-take-over", []string{"run", "--take-over"}},
+			{"shared-claim", []string{"claim", "--root", bucket + "/root"}},
+			{"exclusive-break", []string{"lease", "break", "--yes"}},
+			{"exclusive-take-over", []string{"run", "--take-over"}},
+		} {
+			scope, key, root := tt.scope, bucket+"/"+tt.scope+"/k", bucket+"/root"
+			setUp := []string{"init", "--scope", scope, "--root", root}
+			if strings.HasPrefix(scope, "exclusive") {
+				setUp = append(setUp, "--exclusive", bucket+"/"+scope+"/")
+			}
+			s3fenceSays(t, env, setUp...)
+			// The job's last words are a write, when it is told to stop.
+			job := begin(t, nil, env, "run", "--scope", scope, "--root", root, "--ttl", "9s", "--grace", "1m", "--owner", "monday", "--", "sh", "-c", `
+				trap 'echo late | s3fence put - $0.late; echo late write $?; exit' TERM
+				echo monday | s3fence put -q - $0
+				sleep 1000 & echo hangs; wait`, key)
+			job.line("hangs")
+
+			cure := append(tt.cure, "--scope", scope, "--owner", "operator")
+			if cure[0] == "run" {
+				cure = append(cure, "--", "true")
+			}
+			s3fenceSays(t, env, cure...)
+
+			if said := job.end(17); said != "late write 10\n" || !strings.Contains(job.stderr(), "(operator)") {
+				t.Errorf("%s: the job said %q and\n%s", scope, said, job.stderr())
+			}
+			if said := s3fenceSays(t, env, "stat", "--root", root, key); !strings.Contains(said, "(monday)") {
+				t.Errorf("%s: %s", scope, said)
+			}
+			s3fenceSays(t, env, "run", "--scope", scope, "--root", root, "--wait", "-1s", "--no-wait", "--", "true")
+		}
+	})
+}
+
+// A numbered scope has no lease. The next build displaces one that hangs.
+func TestHungBuild(t *testing.T) {
+	t.Parallel()
+	env := append(embedded(t), "S3FENCE_ROOT=s3://www")
+	for scope, kind := range map[string]string{"shared": "s3://www/", "exclusive": "--exclusive=s3://www/site/"} {
+		s3fenceSays(t, env, "init", "--numbered", "--scope", scope, kind)
+		job := begin(t, nil, env, "run", "--scope", scope, "--number", "41", "--ttl", "1s", "--", "sh", "-c", "echo hangs; sleep 1000")
+		job.line("hangs")
+		s3fenceSays(t, env, "run", "--scope", scope, "--number", "42.2", "--owner", "build 42", "--", "true")
+		if job.end(10); !strings.Contains(job.stderr(), "claimed with 42.2 by ") || !strings.Contains(job.stderr(), "(build 42)") {
+			t.Errorf("%s: %s", scope, job.stderr())
+		}
+	}
+}
