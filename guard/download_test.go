@@ -119,8 +119,7 @@ func TestDownloadErrors(t *testing.T) {
 func TestDownloadDamaged(t *testing.T) {
 	m := mems3.New()
 	mustPut(t, newGuard(m), 5, "k", string(noise.Bytes(3, 10000)), nil)
-	f := flipping{target(t)}
-	_, err := newGuard(m).Download(t.Context(), "k", f, &guard.DownloadOptions{PartSize: 1000})
+	_, err := newGuard(flipping{m}).Download(t.Context(), "k", target(t), &guard.DownloadOptions{PartSize: 1000})
 	if err == nil || !strings.Contains(err.Error(), "are not what was stored") {
 		t.Errorf("%v", err)
 	}
@@ -131,13 +130,32 @@ type fullDisk struct{ err error }
 func (f fullDisk) WriteAt([]byte, int64) (int, error) { return 0, f.err }
 func (f fullDisk) ReadAt([]byte, int64) (int, error)  { return 0, io.EOF }
 
-type flipping struct{ *os.File }
+// flipping is a store that changes a bit in the part at offset 5000.
+type flipping struct{ guard.Store }
 
-func (f flipping) WriteAt(p []byte, at int64) (int, error) {
-	q := bytes.Clone(p)
-	q[0] ^= 1
-	return f.File.WriteAt(q, at)
+func (f flipping) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+	obj, body, err := f.Store.Get(ctx, key, o)
+	if err != nil || o.Offset != 5000 {
+		return obj, body, err
+	}
+	defer body.Close()
+	b, err := io.ReadAll(body)
+	b[0] ^= 1
+	return obj, io.NopCloser(bytes.NewReader(b)), err
 }
+
+// A CRC is verified as the parts arrive, without reading the file again.
+func TestDownloadReadsNothingBack(t *testing.T) {
+	m := mems3.New()
+	mustPut(t, newGuard(m), 5, "k", string(noise.Bytes(3, 10000)), nil)
+	if _, err := newGuard(m).Download(t.Context(), "k", writeOnly{target(t)}, &guard.DownloadOptions{PartSize: 1000}); err != nil {
+		t.Error(err)
+	}
+}
+
+type writeOnly struct{ *os.File }
+
+func (writeOnly) ReadAt([]byte, int64) (int, error) { return 0, os.ErrPermission }
 
 // Any part size works.
 func TestDownloadInOnePart(t *testing.T) {
