@@ -101,7 +101,6 @@ func (s *story) machine(freezes bool) machine {
 	}
 	s.write(filepath.Join(m.dir, "s3fence"), fmt.Sprintf("#!/bin/sh\necho $$ >pid\ncommand=$1\nshift\nexec '%s' $command %s \"$@\"\n", exe(), ttl))
 	s.write(filepath.Join(m.dir, "python"), storyJob)
-	s.write(filepath.Join(m.dir, "job.py"), "import os\nos.execv('/bin/sh', ['sh', 'python'])\n")
 	return m
 }
 
@@ -171,9 +170,6 @@ func TestRecipesWithRun(t *testing.T) {
 		"cron": {func(t *testing.T) []string {
 			return []string{"sh", "-c", submatch(t, `^(?:\S+ +){5}(.*)`, recipe(t, "## cron", "cron"))}
 		}, 17},
-		"airflow": {func(t *testing.T) []string {
-			return []string{"bash", "-c", submatch(t, `bash_command="(.*)"`, recipe(t, "## Airflow", "python"))}
-		}, 17},
 		"ecs": {func(t *testing.T) (args []string) {
 			file := recipe(t, "## AWS Batch and ECS", "dockerfile")
 			if err := json.Unmarshal([]byte(submatch(t, `ENTRYPOINT (.*)\]`, file)+","+submatch(t, `CMD \[(.*)`, file)), &args); err != nil {
@@ -181,9 +177,6 @@ func TestRecipesWithRun(t *testing.T) {
 			}
 			return args
 		}, 17},
-		"lambda": {func(t *testing.T) []string {
-			return []string{needProgram(t, "python3"), "-c", strings.ReplaceAll(recipe(t, "## AWS Lambda", "python"), "/opt/bin/", "./") + "handler({}, None)"}
-		}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -52,6 +52,8 @@ var clients = []client{
 		},
 	}}},
 	{name: "python", ways: []way{fromCondaForge("python", "python=3.13", "pandas=3.0.6", "pyarrow=25.0.0", "s3fs=2026.9.0")}},
+	{name: "pytest", ways: []way{fromPyPI("pytest", "pytest==9.2.0", "mypy==2.5.0", "hatchling==1.33.0", "boto3==1.43.117", "types-boto3-s3==1.43.106",
+		"pandas==3.1.2", "pyarrow==27.0.0", "s3fs==2026.9.0")}},
 	{name: "s3cmd", anywhere: true, ways: []way{fromCondaForge("s3cmd", "python=3.13", "s3cmd=2.4.0")}},
 	{name: "duckdb", anywhere: true, ways: []way{fromCondaForge("duckdb", "duckdb-cli=1.5.1")}},
 	// DuckDB would download the extension at its first use of S3. This package has the file that
@@ -65,6 +67,7 @@ var clients = []client{
 	{name: "s5cmd", byName: true, ways: []way{fromCondaForge("s5cmd", "s5cmd=2.3.0")}},
 	{name: "dataframes", byName: true, ways: []way{fromPyPI("dataframes", "pandas==3.1.2", "pyarrow==27.0.0", "s3fs==2026.9.0",
 		"dask==2026.11.0", "distributed==2026.11.0", "polars==2.2.0", "deltalake==1.7.0")}},
+	{name: "airflow", byName: true, ways: []way{fromPyPI("airflow", "apache-airflow==3.3.2", "boto3==1.43.117")}},
 	{name: "spark", byName: true, ways: []way{fromCondaForge("python", "python=3.13", "pyspark=4.1.2", "openjdk=21.0.10")}},
 	// The Hadoop that this Spark comes with, the libraries that it was built for, and Spark's
 	// binding to the S3A committers.
@@ -75,7 +78,8 @@ var clients = []client{
 // ClientNames returns the names that [InstallClients] and [Client] know: js is a folder with
 // the AWS SDK for JavaScript, python has pandas, pyarrow and s3fs, aws is version 2, tofu is
 // OpenTofu, s3a is a folder of jars. These are pythons too: duckdb-httpfs has DuckDB's shell and
-// its extension for S3, dataframes adds dask, polars and delta-rs, spark has PySpark and Java.
+// its extension for S3, dataframes adds dask, polars and delta-rs, spark has PySpark and Java,
+// pytest has the tools and libraries for the Python package, and airflow has Airflow and boto3.
 func ClientNames() []string {
 	names := make([]string, len(clients))
 	for i, c := range clients {
@@ -85,7 +89,7 @@ func ClientNames() []string {
 }
 
 // InstallClients finds or installs the named clients. If none is named, it takes all but s5cmd,
-// dataframes, spark and s3a. It tries them all; the error holds each failure.
+// dataframes, airflow, spark and s3a. It tries them all; the error holds each failure.
 func InstallClients(ctx context.Context, progress io.Writer, names ...string) error {
 	if len(names) == 0 {
 		for _, c := range clients {
@@ -199,18 +203,22 @@ func fromCondaForge(name string, packages ...string) way {
 // scripts beside that embed the folder's path from before the rename.
 func fromPyPI(name string, packages ...string) way {
 	pinned := sha256.Sum256([]byte(strings.Join(packages, " ")))
-	python := filepath.Join("bin", "python")
 	return way{
-		folder: fmt.Sprintf("%s-pypi-%x", name, pinned[:4]), path: python,
+		folder: fmt.Sprintf("%s-pypi-%x", name, pinned[:4]), path: filepath.Join("bin", "python"),
 		install: func(ctx context.Context, progress io.Writer, tmp, _ string) error {
-			fmt.Fprintf(progress, "%s: installing %s\n", name, strings.Join(packages, ", "))
 			if err := run(exec.CommandContext(ctx, "python3", "-m", "venv", tmp), tmp, progress); err != nil {
 				return fmt.Errorf("installing it requires python3 with its venv module: %w", err)
 			}
-			args := []string{"-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-input", "--only-binary", ":all:"}
-			return run(exec.CommandContext(ctx, filepath.Join(tmp, python), append(args, packages...)...), tmp, progress)
+			return pipInstall(ctx, progress, tmp, name, packages)
 		},
 	}
+}
+
+// pipInstall installs packages for the interpreter in dir.
+func pipInstall(ctx context.Context, progress io.Writer, dir, name string, packages []string) error {
+	fmt.Fprintf(progress, "%s: installing %s\n", name, strings.Join(packages, ", "))
+	args := []string{"-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-input", "--only-binary", ":all:"}
+	return run(exec.CommandContext(ctx, filepath.Join(dir, "bin", "python"), append(args, packages...)...), dir, progress)
 }
 
 // fromMavenCentral copies jars, without their dependencies, into a folder.
