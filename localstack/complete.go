@@ -1,6 +1,7 @@
 package localstack
 
 import (
+	"cmp"
 	"context"
 	"crypto/md5"
 	"database/sql"
@@ -36,10 +37,11 @@ func (s *store) completeUpload(ctx context.Context, up guard.Upload, req guard.C
 
 	// A completion that will be refused anyway need not copy its bytes.
 	u, parts, err := s.completionNow(ctx, up, req.Parts)
-	if err != nil {
-		return res, err
+	if err == nil || errors.Is(err, guard.ErrConflict) { // a failed condition comes before a conflict
+		_, failed := s.decide(ctx, s.l.r, up.Key, req.Condition)
+		err = cmp.Or(failed, err)
 	}
-	if _, err := s.decide(ctx, s.l.r, up.Key, req.Condition); err != nil {
+	if err != nil {
 		return res, err
 	}
 	whole, err := compare(req.Checksum)

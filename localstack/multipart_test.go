@@ -530,6 +530,9 @@ func TestConflictAsAWS(t *testing.T) {
 		if err := s.Delete(t.Context(), "deleted"); err != nil {
 			t.Fatal(err)
 		}
+		if err := written(guard.IfAbsent()); !errors.Is(err, guard.ErrPreconditionFailed) {
+			t.Errorf("as AWS %v, a condition that fails: %v", asAWS, err)
+		}
 		for key, err := range map[string]error{"written": written(guard.IfMatch(etag)), "deleted": deleted(guard.IfAbsent())} {
 			if !errors.Is(err, want) {
 				t.Errorf("as AWS %v, %s: %v, want %v", asAWS, key, err, want)

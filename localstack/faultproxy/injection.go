@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -148,6 +149,7 @@ func (p *Proxy) waitAll(held []firedFault) bool {
 
 // ConflictAsAWS makes the proxy answer 409 to every completion of an upload whose key was
 // written or deleted through the proxy since the upload began, as AWS does and MinIO does not.
+// A completion whose condition fails goes to the server instead, since 412 and 404 come first.
 // It relies on the log, and assumes that an upload is the last one created at its key before
 // its first part.
 func (p *Proxy) ConflictAsAWS() {
@@ -162,17 +164,29 @@ func (p *Proxy) overtaken(q *Request) bool {
 	if q.Method != http.MethodPost || id == "" {
 		return false
 	}
-	begun, changed := false, false
+	begun := false
+	var change *Request // the last one
 	for _, r := range p.log {
 		switch v := queryOf(r); {
 		case r.Path != q.Path || r.Upstream/100 != 2 && !v.Has("partNumber"):
 		case v.Get("uploadId") == id:
 			begun = true
 		case v.Has("uploads"):
-			changed = changed && begun
+			if !begun {
+				change = nil
+			}
 		case r.Method == http.MethodPost, !v.Has("uploadId") && (r.Method == http.MethodPut || r.Method == http.MethodDelete):
-			changed = true
+			change = r
 		}
 	}
-	return changed
+	switch want := strings.Trim(q.Header.Get("If-Match"), `"`); {
+	case change == nil:
+		return false
+	case change.Method == http.MethodDelete:
+		return want == ""
+	case q.Header.Get("If-None-Match") != "":
+		return false
+	default:
+		return want == "" || change.etag == "" || want == strings.Trim(change.etag, `"`)
+	}
 }

@@ -1,6 +1,7 @@
 // Package faultproxy is a reverse proxy between an SDK and a server that injects faults:
 // answers are lost after the server applied the request, and requests are delayed,
-// duplicated, or answered by the proxy.
+// duplicated, or answered by the proxy. It exists for this project's own tests; other programs
+// should not build on it.
 //
 // Faults are data with a text form. Each counts how often it occurred, so that a test can
 // assert that all of them did.
@@ -72,6 +73,8 @@ type Request struct {
 	Status    int
 	Duplicate bool  // sent by SendDuplicates
 	Err       error // why the server gave no answer
+
+	etag string // in the server's answer
 }
 
 // New starts a proxy on a free port of 127.0.0.1. The target is a server's
@@ -328,7 +331,7 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer resp.Body.Close()
-	p.note(func() { q.Upstream = resp.StatusCode })
+	p.note(func() { q.Upstream, q.etag = resp.StatusCode, resp.Header.Get("Etag") })
 	if len(held) == 0 && final.Kind == "" {
 		p.note(func() { q.Status = resp.StatusCode })
 		stream(w, resp)
