@@ -4,6 +4,7 @@ package engines
 
 import (
 	"context"
+	"crypto/rand"
 	"flag"
 	"fmt"
 	"io/fs"
@@ -27,6 +28,8 @@ import (
 )
 
 var all = flag.Bool("engines.all", false, "run every engine, and fail if one is not installed")
+
+var onLocalStack = flag.Bool("engines.localstack", false, "keep the objects and the counters in LocalStack")
 
 // bin is the folder of the built command.
 var bin string
@@ -54,7 +57,7 @@ var build = sync.OnceValues(func() ([]byte, error) {
 })
 
 // All tests share a bucket, since proving one takes a minute or two.
-const bucket = "bucket"
+var bucket = "engines-" + strings.ToLower(rand.Text()[:8])
 
 var createBucket sync.Once
 
@@ -68,8 +71,17 @@ type site struct {
 
 // newSite returns a site that has the named clients of package servers.
 func newSite(t *testing.T, clients ...string) *site {
-	minio, table := serverstest.SharedMinIONoKMS(t), serverstest.SharedDynalite(t)
-	s := &site{T: t, s3: serverstest.S3Client(minio), dir: t.TempDir()}
+	s := &site{T: t, dir: t.TempDir()}
+	var store *servers.Server
+	buckets := []string{bucket}
+	if *onLocalStack {
+		store, buckets = serverstest.SharedLocalStack(t), append(buckets, bucket+"-counters")
+		s.env = append(s.env, "S3FENCE_ISSUER=s3://"+buckets[1])
+	} else {
+		store = serverstest.SharedMinIONoKMS(t)
+		s.env = append(s.env, "AWS_ENDPOINT_URL_DYNAMODB="+serverstest.SharedDynalite(t).URL)
+	}
+	s.s3 = serverstest.S3Client(store)
 	path := []string{bin}
 	for _, name := range append([]string{"duckdb-httpfs"}, clients...) { // DuckDB reads the results
 		where, err := servers.Client(name)
@@ -85,8 +97,10 @@ func newSite(t *testing.T, clients ...string) *site {
 		t.Fatalf("build the command: %v\n%s", err, out)
 	}
 	createBucket.Do(func() {
-		_, err := s.s3.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: new(bucket)})
-		s.check(err)
+		for _, name := range buckets {
+			_, err := s.s3.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &name})
+			s.check(err)
+		}
 	})
 	s.check(os.CopyFS(s.dir, os.DirFS("testdata")))
 
@@ -99,10 +113,10 @@ func newSite(t *testing.T, clients ...string) *site {
 	s.env = append(s.env,
 		"PATH="+strings.Join(append(path, os.Getenv("PATH")), string(os.PathListSeparator)), "HOME="+s.dir, "PYTHONPATH="+s.dir, "TMPDIR="+s.dir,
 		"https_proxy="+outside.URL, "no_proxy=127.0.0.1,localhost", "AWS_EC2_METADATA_DISABLED=true",
-		"AWS_ACCESS_KEY_ID="+minio.AccessKey, "AWS_SECRET_ACCESS_KEY="+minio.SecretKey, "AWS_REGION="+minio.Region,
-		"AWS_ENDPOINT_URL="+minio.URL, "S3_ENDPOINT_URL="+minio.URL, "AWS_ALLOW_HTTP=true", "AWS_ENDPOINT_URL_DYNAMODB="+table.URL,
+		"AWS_ACCESS_KEY_ID="+store.AccessKey, "AWS_SECRET_ACCESS_KEY="+store.SecretKey, "AWS_REGION="+store.Region,
+		"AWS_ENDPOINT_URL="+store.URL, "S3_ENDPOINT_URL="+store.URL, "AWS_ALLOW_HTTP=true",
 		// What the jobs' own lines name. They are the store's unless run replaces them.
-		"S3FENCE_ENDPOINT="+minio.URL, "S3FENCE_ACCESS_KEY_ID="+minio.AccessKey, "S3FENCE_SECRET_ACCESS_KEY="+minio.SecretKey,
+		"S3FENCE_ENDPOINT="+store.URL, "S3FENCE_ACCESS_KEY_ID="+store.AccessKey, "S3FENCE_SECRET_ACCESS_KEY="+store.SecretKey,
 	)
 	return s
 }

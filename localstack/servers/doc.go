@@ -1,5 +1,7 @@
 // Package servers starts the real servers that s3fence is tested against: MinIO, dynalite
-// (DynamoDB's protocol, kept on disk) and moto.
+// (DynamoDB's protocol, kept on disk), moto and LocalStack.
+//
+// It exists for this project's own tests; other programs should not build on it.
 //
 // A server's program is taken from PATH, or else from the cache folder ($S3FENCE_CACHE, or
 // s3fence in the user's cache folder), or else built there from its pinned version. If that

@@ -259,7 +259,7 @@ func (s *Server) Output() string {
 	return out.String()
 }
 
-// Name is minio, dynalite or moto.
+// Name is minio, dynalite, moto or localstack.
 func (s *Server) Name() string { return s.spec.name }
 
 // String names the server, without its secrets, however it is printed.

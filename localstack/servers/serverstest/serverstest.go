@@ -1,7 +1,9 @@
-// Package serverstest gives tests the real servers of package servers.
+// Package serverstest gives tests the real servers of package servers. It exists for this
+// project's own tests; other programs should not build on it.
 //
 // Tests that need a server run only if the environment variable S3FENCE_SERVERS names it:
 // "all", or a comma-separated list of minio, dynalite and moto. The script ./test sets it.
+// LocalStack is not among "all": the list must name localstack.
 // Otherwise the tests are skipped with a message. If a requested server is unavailable, the
 // test fails.
 //
@@ -101,10 +103,13 @@ func Require(t testing.TB, names ...string) {
 		asked = nil
 	}
 	for _, name := range names {
-		if !slices.Contains(servers.Names(), name) {
+		if !known(name) {
 			t.Fatalf("unknown server %q", name)
 		}
 		if !slices.Contains(asked, name) {
+			if name == "localstack" {
+				t.Skip("left out: needs localstack; run ./test localstack")
+			}
 			mu.Lock()
 			leftOut[name] = true
 			mu.Unlock()
@@ -122,6 +127,8 @@ func LeaveOut(t testing.TB, name string) {
 	t.Skipf("left out: needs %s", name)
 }
 
+func known(name string) bool { return name == "localstack" || slices.Contains(servers.Names(), name) }
+
 // askedFor parses the variable's value.
 func askedFor(text string) ([]string, error) {
 	if text == "all" {
@@ -132,7 +139,7 @@ func askedFor(text string) ([]string, error) {
 		if name = strings.TrimSpace(name); name == "" {
 			continue
 		}
-		if !slices.Contains(servers.Names(), name) {
+		if !known(name) {
 			return nil, fmt.Errorf("%s: unknown server %q; choose from %s, or all",
 				Variable, name, strings.Join(servers.Names(), ", "))
 		}
@@ -196,6 +203,17 @@ func SharedDynalite(t testing.TB) *servers.Server {
 func SharedMoto(t testing.TB) *servers.Server {
 	t.Helper()
 	return share(t, "moto", "moto", func(ctx context.Context) (*servers.Server, error) { return servers.StartMoto(ctx, nil) })
+}
+
+// SharedLocalStack returns the LocalStack that runs at LOCALSTACK_ENDPOINT, or else the test
+// binary's, started on first use. Its tests take their buckets' names from [Name].
+func SharedLocalStack(t testing.TB) *servers.Server {
+	t.Helper()
+	if url := strings.TrimRight(strings.TrimSpace(os.Getenv("LOCALSTACK_ENDPOINT")), "/"); url != "" {
+		Require(t, "localstack")
+		return &servers.Server{URL: url, AccessKey: "test", SecretKey: "test", Region: "us-east-1"}
+	}
+	return share(t, "localstack", "localstack", servers.StartLocalStack)
 }
 
 // Name derives a valid bucket or table name from the test's name. Each call returns a new name,
