@@ -6,10 +6,10 @@
 // number from an [Issuer]. Every write carries the number, and is refused if the object
 // already holds the same number or a higher one.
 //
-// The guard keeps the number in the object's metadata, as a fence [Record], and writes with
-// conditional requests: If-None-Match if there was no object, If-Match on the ETag if there
-// was one. So bytes and number change together in one request, and the high-water mark can't
-// be lost without the data.
+// The guard keeps the number in the object's metadata, as a fence [Record], and writes by
+// compare-and-swap: If-None-Match if there was no object, If-Match on the ETag if there was one.
+// So bytes and number change together in one request, and the high-water mark can't be lost
+// without the data.
 //
 //	g := s3store.New(client, "bucket", nil).Guard(nil) // writes only to a store that is known to be safe
 //	defer g.Release(ctx)
@@ -23,7 +23,11 @@
 //	default:                                      // nothing changed
 //	}
 //
+// The examples run on the embedded store of package localstack, so they need no account.
+//
 // # Two kinds of scope
+//
+// A scope is the name of a resource, such as a job's output. Only numbers of one scope are compared.
 //
 // An exclusive scope has one owner at a time, such as a batch job. An owner records in the scope
 // fence until when its requests are valid, the store enforces that time, and the next owner waits
@@ -37,15 +41,17 @@
 //
 // # Where to start
 //
-// Most programs need only the first three lines:
+// Most programs need only the first four lines:
 //
-//   - Set up: [New], [Options], [Guard.Issue], [Token].
-//   - Write: [Guard.Put], [Guard.PutStream], [Guard.Delete], [Guard.Copy], [Guard.Adopt].
+//   - Set up: the method Guard of a store from package s3store, or [New].
+//   - Become the owner: [Guard.OpenSession], and [Guard.Release] at the end.
+//   - Write: [Session.Put], [Session.Delete]. A [Session] may write a key many times.
 //   - Handle errors: errors.Is finds a [Reason], and errors.As a [Refusal] with its [Cure] values.
+//   - Write with a bare [Token] from [Guard.Issue]: [Guard.Put], [Guard.PutStream], [Guard.Delete],
+//     [Guard.Copy], [Guard.Move], [Guard.Adopt]. A [WriteID] is the idempotency key of one write.
+//   - Bring your own numbers, such as a CI run's, instead of a counter's: [Guard.ClaimNumber].
 //   - Read: [Guard.Get], [Guard.Download], [Guard.Stat], [Guard.Walk].
-//   - Write a key many times, or shut older owners out of every key: [Session], [Guard.Claim].
-//   - Own an exclusive scope: [Guard.OpenSession], [Guard.Release], [Guard.ExclusiveScope].
-//   - Write only to a proven store: the method Guard of a store from package s3store, or [Options.Profile].
+//   - Inspect a scope: [Guard.ScopeState], [Guard.Owners].
 //   - Record metrics and traces: [Observer].
 //
 // The rest is for extensions. [Store] and its request types are for a new kind of store, and
@@ -54,23 +60,27 @@
 //
 // # What is promised
 //
-// For one key: once a write with number N is in the object, no write with a
-// number of N or less ever becomes the object, whatever pauses, retries,
-// restarts, duplicated requests or lost answers happen, as long as every
-// writer goes through the guard and the store honours conditional writes.
+// For one key: once a write with number N is in the object, no write with a lower number ever
+// becomes the object, whatever pauses, retries, restarts, duplicated requests or lost answers
+// happen, as long as every writer goes through the guard and the store honours conditional writes.
+// In a shared scope, the writes of one number are ordered in the same way by their sequence. In an
+// exclusive scope, no write of a former owner lands on any key once the new owner's wait is over.
 //
 // # What is not promised
 //
 // The guard can't detect these in advance: writers and deletes that bypass it, a bucket that is
 // restored or copied and then written on both sides, and a store that ignores conditions.
 //
+// A Guard from package s3store writes only to AWS, or to a store that has passed a proof. A Guard
+// from [New] writes to any store, unless it is given [Options.Profile].
+//
 // # The ETag rule of shared scopes
 //
 // On most stores the ETag of a plain object is the MD5 of its bytes, without the metadata.
 // If a writer is paused after it observed the object, and others write meanwhile so that the
 // bytes are the same again (an empty marker file, an unchanged report), its If-Match would
-// still match. So a write that replaces an object must do one of two things, or it is refused
-// with [ErrRepeatableETag]:
+// still match: the ABA problem. So a write that replaces an object must do one of two things, or
+// it is refused with [ErrRepeatableETag]:
 //
 //   - It gets an ETag that can't come back: from SSE-KMS, from random part boundaries (6 MiB or
 //     more), or from a store whose ETags are unique.

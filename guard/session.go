@@ -49,7 +49,8 @@ func (g *Guard) OpenSession(ctx context.Context, iss Issuer, scope string, opts 
 	return g.ResumeSession(ctx, tok, opts)
 }
 
-// ResumeSession is OpenSession with a token that the caller already holds.
+// ResumeSession is OpenSession with a token that the caller already holds. If that token has
+// claimed a shared scope before, set NoClaim: a second claim is [ErrReplayed].
 func (g *Guard) ResumeSession(ctx context.Context, tok Token, opts *SessionOptions) (*Session, error) {
 	var o SessionOptions
 	if opts != nil {

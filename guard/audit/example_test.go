@@ -1,0 +1,87 @@
+package audit_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/audit"
+	"github.com/s3fence/s3fence/localstack"
+)
+
+// An audit finds an object that was written without the guard.
+func ExampleRun() {
+	local, remove := embedded()
+	defer remove()
+	ctx := context.Background()
+	g := guard.New(local.Store("bucket"), nil)
+	tok, _ := g.Issue(ctx, local, "report")
+	_, _ = g.Put(ctx, tok, "guarded.csv", guard.Bytes(nil), nil)
+	_, _ = g.Store().Put(ctx, "plain.csv", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil)})
+
+	sum, err := audit.Run(ctx, g.Store(), nil, func(f audit.Finding) error {
+		fmt.Println(f.Kind, f.Key)
+		return nil
+	})
+	fmt.Println(sum.Objects, "objects,", err)
+	// Output:
+	// unfenced plain.csv
+	// 2 objects, <nil>
+}
+
+// The keys' histories and the findings as one HTML page.
+func ExampleNewPage() {
+	local, remove := embedded()
+	defer remove()
+	ctx := context.Background()
+	g := guard.New(local.Store("bucket"), nil)
+	tok, _ := g.Issue(ctx, local, "report")
+	_, _ = g.Put(ctx, tok, "today.csv", guard.Bytes(nil), nil)
+
+	page := audit.NewPage("s3://bucket/", nil)
+	sum, _ := audit.Run(ctx, g.Store(), &audit.Options{History: page.Add}, func(f audit.Finding) error {
+		page.Found(f)
+		return nil
+	})
+	var html strings.Builder
+	err := page.Write(&html, sum)
+	fmt.Println(strings.Contains(html.String(), "today.csv"), err)
+	// Output: true <nil>
+}
+
+// The audit reads an exported table, such as an inventory, instead of listing the bucket.
+func ExampleNewTable() {
+	local, remove := embedded()
+	defer remove()
+	ctx := context.Background()
+	table, err := audit.NewTable(strings.NewReader("key,fence_token\nplain.csv,\n"), "inventory.csv", "bucket")
+	if err != nil {
+		panic(err)
+	}
+	_, err = audit.Run(ctx, local.Store("bucket"), &audit.Options{From: table}, func(f audit.Finding) error {
+		fmt.Println(f.Kind, f.Key)
+		return nil
+	})
+	fmt.Println(err)
+	// Output:
+	// unfenced plain.csv
+	// <nil>
+}
+
+// embedded opens the embedded store, which is an issuer too, in a temporary folder. The examples
+// leave out the errors of their preparation.
+func embedded() (local *localstack.Local, remove func()) {
+	dir, err := os.MkdirTemp("", "s3fence-example-*")
+	if err == nil {
+		local, err = localstack.Open(dir, nil)
+	}
+	if err != nil {
+		panic(err)
+	}
+	return local, func() {
+		local.Close()
+		os.RemoveAll(dir)
+	}
+}

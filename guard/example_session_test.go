@@ -1,0 +1,206 @@
+package guard_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/issuer"
+)
+
+// A Session numbers the writes of one token, so that it can write a key many times.
+func ExampleGuard_OpenSession() {
+	local, remove := embedded()
+	defer remove()
+	ctx := context.Background()
+	g := guard.New(local.Store("bucket"), nil)
+	s, err := g.OpenSession(ctx, local, "report", nil)
+	if err != nil {
+		panic(err)
+	}
+	for _, status := range []string{"running", "done"} {
+		res, err := s.Put(ctx, "status", guard.Bytes([]byte(status)), nil)
+		fmt.Println(res.Outcome, res.Record.Fence(), err)
+	}
+	// Output:
+	// created 1 <nil>
+	// replaced 1.2 <nil>
+}
+
+// A token is text, so that an owner can hand it to another process.
+func ExampleGuard_ResumeSession() {
+	local, remove := embedded()
+	defer remove()
+	ctx := context.Background()
+	g := guard.New(local.Store("bucket"), nil)
+	owner, _ := g.OpenSession(ctx, local, "report", nil)
+	text := owner.Token().String()
+
+	tok, err := guard.ParseToken(text)
+	if err != nil {
+		panic(err)
+	}
+	other := guard.New(local.Store("bucket"), nil)
+	helper, _ := other.ResumeSession(ctx, tok, &guard.SessionOptions{NoClaim: true}) // the owner has claimed the scope
+	res, err := helper.Put(ctx, "part-7.csv", guard.Bytes([]byte("berlin,3")), nil)
+	fmt.Println(res.Outcome, res.Record.Number, err)
+	// Output: created 1 <nil>
+}
+
+// A claim shuts older owners out of keys that the new one has not written.
+func ExampleGuard_Claim() {
+	local, remove := embedded()
+	defer remove()
+	ctx := context.Background()
+	g := guard.New(local.Store("bucket"), nil)
+	older, _ := g.Issue(ctx, local, "report")
+	newer, _ := g.Issue(ctx, local, "report")
+
+	if _, err := g.Claim(ctx, newer, nil); err != nil {
+		panic(err)
+	}
+	_, err := g.Put(ctx, older, "any.csv", guard.Bytes(nil), nil)
+	fmt.Println(err)
+	// Output: stale token 1 for s3://bucket/any.csv: scope report is claimed with 2
+}
+
+// An owner of an exclusive scope releases its permit, so that the next one need not wait.
+func ExampleGuard_Release() {
+	local, remove := embedded()
+	defer remove()
+	ctx := context.Background()
+	g := guard.New(local.Store("bucket"), nil)
+	_, _ = issuer.InitExclusive(ctx, g, local, "report", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/out/"}})
+	s, _ := g.OpenSession(ctx, local, "report", nil)
+	_, _ = s.Put(ctx, "out/today.csv", guard.Bytes([]byte("berlin,3")), nil)
+
+	scope, _ := g.ExclusiveScope(ctx, "", "report")
+	fmt.Println("permits:", len(scope.Permits))
+	err := g.Release(ctx)
+	scope, _ = g.ExclusiveScope(ctx, "", "report")
+	fmt.Println("permits:", len(scope.Permits), err)
+	// Output:
+	// permits: 1
+	// permits: 0 <nil>
+}
+
+// A refusal has the facts, and the cures in the order to try them.
+func ExampleRefusal() {
+	local, remove := embedded()
+	defer remove()
+	ctx := context.Background()
+	g := guard.New(local.Store("bucket"), nil)
+	older, _ := g.Issue(ctx, local, "report")
+	newer, _ := g.Issue(ctx, local, "report")
+	_, _ = g.Put(ctx, newer, "today.csv", guard.Bytes([]byte("new")), nil)
+
+	_, err := g.Put(ctx, older, "today.csv", guard.Bytes([]byte("old")), nil)
+	if r, ok := errors.AsType[*guard.Refusal](err); ok {
+		fmt.Println(r.Key, "holds", r.Held.Number, "and was offered", r.Offered.Number)
+		fmt.Println(r.Cures[0].Kind == guard.CureStop)
+	}
+	fmt.Println(guard.Explain(err))
+	// Output:
+	// today.csv holds 2 and was offered 1
+	// true
+	// stale true
+}
+
+// printer is an Observer that prints each operation.
+type printer struct{}
+
+func (printer) Begin(ctx context.Context, op guard.Operation) (context.Context, func(guard.Completion)) {
+	return ctx, func(c guard.Completion) { fmt.Println(op.Op, op.URL, c.Outcome, c.Err) }
+}
+
+func ExampleObserver() {
+	local, remove := embedded()
+	defer remove()
+	ctx := context.Background()
+	tok, _ := local.Issue(ctx, "report")
+
+	g := guard.New(local.Store("bucket"), &guard.Options{Observer: printer{}})
+	_, _ = g.Put(ctx, tok, "today.csv", guard.Bytes([]byte("berlin,3")), nil)
+	// Output: put s3://bucket/today.csv created <nil>
+}
+
+// A Guard with a profile source writes only to a store that has passed its proof.
+func ExampleStoredProfile() {
+	local, remove := embedded()
+	defer remove()
+	ctx := context.Background()
+	store := local.Store("bucket")
+	g := guard.New(store, &guard.Options{Profile: guard.StoredProfile(store, "", "minio:9000", "bucket")})
+	tok, _ := local.Issue(ctx, "report")
+
+	for _, proof := range []guard.Profile{ // from probe.Report.Profile
+		{Endpoint: "minio:9000", Bucket: "bucket", Probe: 2, Failed: []string{"create-race"}},
+		{Endpoint: "minio:9000", Bucket: "bucket", Probe: 2, Pass: true},
+	} {
+		saver, _ := local.Issue(ctx, guard.ProfileScope)
+		_, _ = g.SaveProfile(ctx, saver, "", proof)
+		_, err := g.Put(ctx, tok, "today.csv", guard.Bytes([]byte("berlin,3")), nil)
+		fmt.Println(err)
+	}
+	// Output:
+	// store not safe for s3://bucket/today.csv: its profile says that it fails: create-race
+	// <nil>
+}
+
+// The caller vouches for a store that nobody has proven.
+func ExampleVouchedProfile() {
+	local, remove := embedded()
+	defer remove()
+	ctx := context.Background()
+	store := local.Store("bucket")
+	saved := guard.GlanceProfile(store, "", "minio:9000", "bucket")
+	tok, _ := local.Issue(ctx, "report")
+
+	for _, source := range []guard.ProfileSource{saved, guard.VouchedProfile(saved)} {
+		_, err := guard.New(store, &guard.Options{Profile: source}).Put(ctx, tok, "today.csv", guard.Bytes(nil), nil)
+		fmt.Println("refused:", errors.Is(err, guard.ErrStoreUnsafe))
+	}
+	// Output:
+	// refused: true
+	// refused: false
+}
+
+func ExampleProfileRoot() {
+	fmt.Println(guard.ProfileRoot("data", "data", "team"))
+	fmt.Println(guard.ProfileRoot("data", "admin", "team"))
+	// Output:
+	// team
+	// team/data
+}
+
+// Requests of your own get the Guard's retry policy.
+func ExampleGuard_Retry() {
+	local, remove := embedded()
+	defer remove()
+	ctx := context.Background()
+	g := guard.New(local.Store("bucket"), nil)
+	answers := []error{guard.ErrThrottled, guard.ErrConflict, guard.ErrDenied, nil}
+
+	attempts := 0
+	err := g.Retry(ctx, func(context.Context) error {
+		attempts++
+		return answers[attempts-1]
+	})
+	fmt.Println(attempts, err)
+	// Output: 3 access denied
+}
+
+func ExampleGuard_Pause() {
+	local, remove := embedded()
+	defer remove()
+	g := guard.New(local.Store("bucket"), &guard.Options{MaxAttempts: 2})
+
+	for failures := 1; failures <= 2; failures++ {
+		fmt.Println(g.Pause(context.Background(), failures, io.ErrUnexpectedEOF))
+	}
+	// Output:
+	// <nil>
+	// gave up after 2 failed attempts: unexpected EOF
+}
