@@ -3,7 +3,7 @@ module github.com/s3fence/s3fence/otels3fence
 go 1.26.0
 
 require (
-	github.com/s3fence/s3fence v0.0.0-00010101000000-000000000000
+	github.com/s3fence/s3fence v0.0.0-20261226055024-b701c0656bca
 	go.opentelemetry.io/otel v1.47.0
 	go.opentelemetry.io/otel/metric v1.47.0
 	go.opentelemetry.io/otel/sdk v1.47.0
@@ -37,4 +37,5 @@ require (
 	modernc.org/sqlite v1.62.0 // indirect
 )
 
+// Users get the version above, which must be a commit or a tag that has all that this module uses.
 replace github.com/s3fence/s3fence => ../

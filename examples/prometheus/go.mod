@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/prometheus/client_golang v1.25.0
-	github.com/s3fence/s3fence v0.0.0-00010101000000-000000000000
+	github.com/s3fence/s3fence v0.0.0-20261226055024-b701c0656bca
 	github.com/s3fence/s3fence/otels3fence v0.0.0-00010101000000-000000000000
 	go.opentelemetry.io/otel/exporters/prometheus v0.69.0
 	go.opentelemetry.io/otel/sdk/metric v1.47.0
