@@ -38,9 +38,38 @@ archives:
         dst: completions
         strip_parent: true
 
+nfpms:
+  - id: s3fence
+    formats: [deb, rpm]
+    file_name_template: "{{ .ConventionalFileName }}"
+    description: Write guard for object storage that makes late writers harmless
+    homepage: https://github.com/s3fence/s3fence
+    maintainer: The s3fence authors
+    license: Apache-2.0
+    section: utils
+    recommends: [ca-certificates]
+    mtime: "{{ .CommitDate }}"
+    contents:
+      - src: LICENSE
+        dst: /usr/share/doc/s3fence/copyright
+      - src: dist.pages/man/*.1
+        dst: /usr/share/man/man1/
+      - src: dist.pages/completions/s3fence.bash
+        dst: /usr/share/bash-completion/completions/s3fence
+      - src: dist.pages/completions/s3fence.fish
+        dst: /usr/share/fish/vendor_completions.d/s3fence.fish
+      - src: dist.pages/completions/s3fence.zsh
+        dst: /usr/share/zsh/vendor-completions/_s3fence
+        packager: deb
+      - src: dist.pages/completions/s3fence.zsh
+        dst: /usr/share/zsh/site-functions/_s3fence
+        packager: rpm
+
 checksum:
   name_template: SHA256SUMS
   algorithm: sha256
+  extra_files: &wheels # the workflow builds them first
+    - glob: dist.*/*.whl
 
 # One SPDX document per archive, made by syft, which must be on PATH.
 sboms:
@@ -52,6 +81,7 @@ changelog:
 
 release:
   draft: true
+  extra_files: *wheels
   github:
     owner: s3fence
     name: s3fence
