@@ -10,7 +10,7 @@ import (
 // The processes of a run share its sequence.
 func TestRunSequence(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "sequence")
-	if err := os.WriteFile(name, sequenceText(0), 0o600); err != nil {
+	if err := os.WriteFile(name, []byte("0000000000\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	const token = "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde"
