@@ -149,7 +149,8 @@ type Options struct {
 	Concurrency int
 	// Counter returns the issuer of a scope and the last number it issued. It is called once
 	// for each scope, and again before a number is reported as too high, because counters
-	// advance during the audit. Default: numbers are not checked against a counter.
+	// advance during the audit. [errors.ErrUnsupported] skips the scope without a finding.
+	// Default: numbers are not checked against a counter.
 	Counter func(ctx context.Context, scope string) (guard.IssuerID, int64, error)
 	// Fence returns the record of a scope's fence, or nil if there is none, as
 	// [guard.Guard.Claimed] does. Default: scope fences are not checked.
@@ -161,6 +162,10 @@ type Options struct {
 	// ExclusiveScopes is called at the first object that was never fenced. Under the prefixes of
 	// these scopes such an object is a warning, since it needs no adoption. Default: none.
 	ExclusiveScopes func(context.Context) ([]*guard.ExclusiveScope, error)
+	// Since is when all writers began to use the guard. An object that was never fenced is info if
+	// the store dates it earlier, and otherwise a violation, even in an exclusive scope. Default: its
+	// age does not matter.
+	Since time.Time
 	// OlderThan is how old an upload must be to count as abandoned, by this machine's clock
 	// and the store's. Default: [DefaultOlderThan]. Negative: every upload counts.
 	OlderThan time.Duration

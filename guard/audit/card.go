@@ -174,7 +174,7 @@ func (c *card) draw(versions []Version) {
 	for _, v := range versions {
 		if v.Record != nil {
 			fences = append(fences, v.Record.Fence())
-			c.Width = max(c.Width, 9*len(v.Record.Fence().String())+14)
+			c.Width = max(c.Width, 9*len(v.Record.Label())+14)
 		}
 		for _, m := range v.Found {
 			c.Width = max(c.Width, 7*utf8.RuneCountInString(tags[m.Kind])+18)
@@ -220,7 +220,7 @@ func (c *card) draw(versions []Version) {
 		case v.Corrupt:
 			d.Kind, d.Label = "corrupt", "corrupt"
 		case r != nil:
-			d.Kind, d.Label, d.Y, d.Owner = "number", r.Fence().String(), height(r.Fence()), colour(r)
+			d.Kind, d.Label, d.Y, d.Owner = "number", r.Label(), height(r.Fence()), colour(r)
 			if r.State == guard.Deleted {
 				d.Kind = "tombstone"
 			}
@@ -285,9 +285,9 @@ func (d cell) what(v Version) string {
 	var s string
 	switch r := v.Record; {
 	case d.Kind == "tombstone":
-		s = fmt.Sprintf("deleted with token %s (scope %s)", r.Fence(), r.Scope)
+		s = fmt.Sprintf("deleted with token %s (scope %s)", r.Label(), r.Scope)
 	case r != nil:
-		s = fmt.Sprintf("token %s (scope %s)", r.Fence(), r.Scope)
+		s = fmt.Sprintf("token %s (scope %s)", r.Label(), r.Scope)
 	case d.Kind == "deleted":
 		s = "delete marker"
 	case d.Kind == "corrupt":

@@ -10,8 +10,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// isExclusiveFence reports whether r is the record of an exclusive scope's fence. Its number
-// only shuts out older releases. A table has no other metadata to tell by.
+// isExclusiveFence reports whether r is the record of the fence of an exclusive scope, or of one that
+// was left. No counter issued its number. A table has no other metadata to tell by.
 func (k *keyState) isExclusiveFence(r guard.Record) bool {
 	return r.Number == math.MaxInt64 && strings.HasPrefix(k.own, "scopes/")
 }
@@ -60,7 +60,7 @@ func (a *auditor) ownerOf(ctx context.Context) (string, error) {
 		}
 	}
 	for _, f := range a.owners {
-		if f.Covers(a.key.url) {
+		if f.Covers(a.key.url) && !guard.IsLeft(f.Claim()) {
 			return f.Scope, nil
 		}
 	}
@@ -83,14 +83,17 @@ func (a *auditor) wentBack(ctx context.Context, name string, s *scopeState) erro
 	}
 	return a.found(Finding{
 		Kind: AboveFence, Severity: Violation, Key: s.key, VersionID: s.highestVer, Record: &s.highest, Other: f.Claim(),
-		Detail: fmt.Sprintf("token %s has written, but the fence of exclusive scope %s is at %d: an older one was restored; reconciling the scope with its objects rebuilds it", s.highest.Fence(), name, f.Number),
+		Detail: fmt.Sprintf("token %s has written, but the fence of exclusive scope %s is at %s: an older one was restored; reconciling the scope with its objects rebuilds it", s.highest.Label(), name, f.Issuer.Label(f.Number)),
 	})
 }
 
-// stray reports a current object that does not belong under the prefix of an exclusive scope.
+// stray reports a current object that does not belong under the prefix of an exclusive scope, and
+// a tombstone of a scope that was left.
 func (a *auditor) stray(ctx context.Context, f *fenced) (reported bool, err error) {
 	var t Finding
 	switch r := f.record; {
+	case r.State == guard.Deleted && a.wasLeft(ctx, r.Scope):
+		t = a.about(f.version, Tombstone, Warning, "scope %s was left, and other readers see this as data; repeat leaving for this folder to remove it", r.Scope)
 	case f.exclusive && r.State == guard.Deleted:
 		t = a.about(f.version, Tombstone, Warning, "it is from before scope %s was converted, and other readers see it as data; repeat the conversion to remove it", r.Scope)
 	case f.exclusive:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
@@ -47,14 +48,15 @@ type run struct {
 	newest bool   // the key's newest version is among them
 	first  string // the first version seen: the newest of the run
 	last   string
+	at     time.Time // when the first was written, if that is known
 }
 
-func (r *run) add(id string, newest bool) {
+func (r *run) add(v guard.Version, newest bool) {
 	if r.n == 0 {
-		r.first = id
+		r.first, r.at = v.ID, v.LastModified
 	}
 	r.n++
-	r.last = id
+	r.last = v.ID
 	r.newest = r.newest || newest
 }
 
@@ -90,7 +92,7 @@ func (a *auditor) version(ctx context.Context, e entry) error {
 	k.shown.add(e)
 	switch {
 	case e.DeleteMarker:
-		k.deleted.add(e.ID, newest)
+		k.deleted.add(e.Version, newest)
 		return nil
 	case e.err != nil:
 		return a.found(a.about(e.ID, Unreadable, Warning, "the store does not show it: %v", e.err))
@@ -100,7 +102,7 @@ func (a *auditor) version(ctx context.Context, e entry) error {
 		}
 		return a.found(a.about(e.ID, Unfenced, Info, "it was left behind by doctor: remove it"))
 	case e.text == "":
-		k.unfenced.add(e.ID, newest)
+		k.unfenced.add(e.Version, newest)
 		return nil
 	}
 	r, err := guard.ParseRecord(e.text)
@@ -146,7 +148,7 @@ func (a *auditor) newest(ctx context.Context, f *fenced) error {
 	if reported, err := a.stray(ctx, f); reported || err != nil || r.State != guard.Deleted {
 		return err
 	}
-	t := a.about(f.version, Tombstone, Info, "deleted with token %s (scope %s)", r.Fence(), r.Scope)
+	t := a.about(f.version, Tombstone, Info, "deleted with token %s (scope %s)", r.Label(), r.Scope)
 	t.Record = &r
 	return a.found(t)
 }
@@ -158,10 +160,10 @@ func (a *auditor) compare(f *fenced) error {
 	same := k.counters[of]
 	if n := k.newer; n != nil && (n.record.Scope != r.Scope || n.record.Issuer != r.Issuer) {
 		t := a.about(n.version, MixedIssuer, Warning, "token %s of issuer %s was written over token %s of issuer %s (scope %s)",
-			n.record.Fence(), n.record.Issuer, r.Fence(), r.Issuer, r.Scope)
+			n.record.Label(), n.record.Issuer, r.Label(), r.Issuer, r.Scope)
 		if n.record.Scope != r.Scope {
 			t = a.about(n.version, MixedScope, Warning, "token %s of scope %s was written over token %s of scope %s",
-				n.record.Fence(), n.record.Scope, r.Fence(), r.Scope)
+				n.record.Label(), n.record.Scope, r.Label(), r.Scope)
 		}
 		t.Record, t.Other = &n.record, &r
 		if same != nil {
@@ -198,11 +200,11 @@ func (a *auditor) order(newer, older *fenced) error {
 	case n.Number == o.Number && n != o && (newer.exclusive || a.key.isExclusiveFence(n)):
 		return nil // gateways don't order by sequence, and a real delete forgets it
 	case order < 0:
-		t = a.about(newer.version, WentDown, Violation, "the number went down: %s was written after %s (scope %s)", n.Fence(), o.Fence(), n.Scope)
+		t = a.about(newer.version, WentDown, Violation, "the number went down: %s was written after %s (scope %s)", n.Label(), o.Label(), n.Scope)
 	case n == o:
-		t = a.about(newer.version, SameNumber, Warning, "the write with token %s (scope %s) appears twice: it was copied without the guard", n.Fence(), n.Scope)
+		t = a.about(newer.version, SameNumber, Warning, "the write with token %s (scope %s) appears twice: it was copied without the guard", n.Label(), n.Scope)
 	default:
-		t = a.about(newer.version, SameNumber, Violation, "two writes have token %s (scope %s): %s and %s", n.Fence(), n.Scope, o.WriteID, n.WriteID)
+		t = a.about(newer.version, SameNumber, Violation, "two writes have token %s (scope %s): %s and %s", n.Label(), n.Scope, o.WriteID, n.WriteID)
 	}
 	t.Record, t.Other = &n, &o
 	return a.found(t)
@@ -225,9 +227,11 @@ func (a *auditor) closeRuns(ctx context.Context, under *fenced) error {
 	beneath := "one whose record is corrupt"
 	if under != nil && under.record.Number > 0 {
 		other = &under.record
-		beneath = fmt.Sprintf("token %s (scope %s)", other.Fence(), other.Scope)
+		beneath = fmt.Sprintf("token %s (scope %s)", other.Label(), other.Scope)
 	}
-	if d.n > 0 && under != nil && !under.exclusive {
+	// Whoever has left a scope deletes and writes its keys without the guard.
+	left := other != nil && u.n+d.n > 0 && k.own == "" && a.wasLeft(ctx, other.Scope)
+	if d.n > 0 && under != nil && !under.exclusive && !left {
 		t := a.about(d.last, FenceLost, Violation, "it was deleted without the guard, and the number with it: %s", beneath)
 		if d.n > 1 {
 			t.Detail += fmt.Sprintf("; %d delete markers cover it", d.n)
@@ -244,15 +248,22 @@ func (a *auditor) closeRuns(ctx context.Context, under *fenced) error {
 			return err
 		}
 	}
-	if u.n == 0 {
+	if u.n == 0 || strings.HasPrefix(k.own, "claims/") { // each claimed scope has a list of owners
 		return nil
 	}
 	t := a.about(u.first, Unfenced, Violation, "it carries no fence record: any write may replace it")
 	switch {
 	case needsNone(k.own):
 		t.Severity, t.Detail = Info, "it carries no fence record, and needs none"
+	case left:
+		t.Severity, t.Detail = Info, "it was written without the guard over "+beneath+", and that scope was left"
 	case u.newest && under != nil:
 		t.Detail = "it was overwritten without the guard, and the number is lost: " + beneath
+	case u.newest && k.own == "" && !a.o.Since.IsZero() && !u.at.IsZero():
+		t.Detail = "it carries no fence record, and was written at " + u.at.UTC().Format(time.RFC3339) + ", when all writers should use the guard"
+		if u.at.Before(a.o.Since) {
+			t.Severity, t.Detail = Info, "it carries no fence record, and is from before the guard: "+u.at.UTC().Format(time.RFC3339)
+		}
 	case u.newest:
 		owner, err := a.ownerOf(ctx)
 		if err != nil {

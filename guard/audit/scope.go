@@ -25,6 +25,8 @@ type scopeState struct {
 	exclusive *guard.ExclusiveScope // its fence, if it is
 	broken    bool                  // it is, and its fence was reported
 
+	askedLeft, left bool
+
 	highest    guard.Record // of all versions seen
 	key        string
 	highestVer string
@@ -45,6 +47,19 @@ func (a *auditor) scope(name string) *scopeState {
 	return s
 }
 
+// wasLeft reports whether a scope was left. A fence that can't be read is reported at the end.
+func (a *auditor) wasLeft(ctx context.Context, name string) bool {
+	s := a.scope(name)
+	switch {
+	case s.exclusive != nil:
+		return guard.IsLeft(s.exclusive.Claim())
+	case !s.askedLeft && !s.broken && a.o.Fence != nil:
+		claim, _ := a.o.Fence(ctx, name)
+		s.askedLeft, s.left = true, guard.IsLeft(claim)
+	}
+	return s.left
+}
+
 // count compares a number with the scope's counter.
 func (a *auditor) count(ctx context.Context, f *fenced, newest bool) error {
 	r := f.record
@@ -55,7 +70,7 @@ func (a *auditor) count(ctx context.Context, f *fenced, newest bool) error {
 	if r.Number > s.highest.Number && !guard.IsOwn(a.key.key) {
 		s.highest, s.key, s.highestVer = r, a.key.key, f.version
 	}
-	if a.o.Counter == nil || s.failed {
+	if a.o.Counter == nil || s.failed || r.Issuer.Numbered() {
 		return nil
 	}
 	// The counter keeps advancing. A number is too high only if it exceeds a counter value
@@ -66,7 +81,9 @@ func (a *auditor) count(ctx context.Context, f *fenced, newest bool) error {
 			if ctx.Err() != nil {
 				return fmt.Errorf("read the counter of scope %s: %w", r.Scope, ctx.Err())
 			}
-			s.failed = true
+			if s.failed = true; errors.Is(err, errors.ErrUnsupported) || a.wasLeft(ctx, r.Scope) {
+				return nil
+			}
 			t := a.about(f.version, NoCounter, Warning, "the numbers of scope %s can't be checked against its counter: %v", r.Scope, err)
 			t.Record = &r
 			return a.found(t)
@@ -76,10 +93,10 @@ func (a *auditor) count(ctx context.Context, f *fenced, newest bool) error {
 	var t Finding
 	switch {
 	case r.Issuer != s.issuer && newest:
-		t = a.about(f.version, MixedIssuer, Warning, "token %s is from issuer %s, but the counter of scope %s is issuer %s", r.Fence(), r.Issuer, r.Scope, s.issuer)
+		t = a.about(f.version, MixedIssuer, Warning, "token %s is from issuer %s, but the counter of scope %s is issuer %s", r.Label(), r.Issuer, r.Scope, s.issuer)
 	case r.Issuer == s.issuer && r.Number > s.number && !f.above:
 		f.above = true
-		t = a.about(f.version, AboveCounter, Violation, "token %s is higher than the counter of scope %s ever issued: it is at %d", r.Fence(), r.Scope, s.number)
+		t = a.about(f.version, AboveCounter, Violation, "token %s is higher than the counter of scope %s ever issued: it is at %d", r.Label(), r.Scope, s.number)
 	default:
 		return nil
 	}
@@ -118,7 +135,7 @@ func (a *auditor) fences(ctx context.Context) error {
 		}
 		err = a.found(Finding{
 			Kind: AboveFence, Severity: Info, Key: s.key, VersionID: s.highestVer, Record: &s.highest, Other: claim,
-			Detail: fmt.Sprintf("token %s was written without a claim: scope %s is claimed with %s", s.highest.Fence(), name, claim.Fence()),
+			Detail: fmt.Sprintf("token %s was written without a claim: scope %s is claimed with %s", s.highest.Label(), name, claim.Label()),
 		})
 		if err != nil {
 			return err
