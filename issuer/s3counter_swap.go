@@ -166,28 +166,14 @@ func (s *S3) look(ctx context.Context, scope string, failures *int) (glance, err
 	}
 }
 
-// maxThrottled is the budget of [guard.ErrThrottled].
-const maxThrottled = 60
-
 // pause waits after a failed request. It returns the error if the request must not be
 // repeated.
 func (s *S3) pause(ctx context.Context, failures *int, err error) error {
 	if errors.Is(err, guard.ErrUnsupported) {
 		return fmt.Errorf("%w: it has no conditional writes: %w", guard.ErrStoreUnsafe, err)
 	}
-	for _, final := range []error{guard.ErrNoBucket, guard.ErrDenied, guard.ErrRejected, guard.ErrUnreachable} {
-		if errors.Is(err, final) {
-			return err
-		}
-	}
-	most := maxFailures
-	if errors.Is(err, guard.ErrThrottled) {
-		most = maxThrottled
-	}
-	if *failures++; *failures >= most {
-		return fmt.Errorf("gave up after %d failed attempts: %w", *failures, err)
-	}
-	return s.sleep(ctx, *failures, err)
+	*failures++
+	return guard.New(s.store, &guard.Options{Backoff: s.backoff}).Pause(ctx, *failures, err)
 }
 
 func (s *S3) sleep(ctx context.Context, n int, cause error) error {

@@ -191,9 +191,6 @@ const (
 	// DefaultOlderThan is how old an upload must be to count as abandoned.
 	DefaultOlderThan   = 24 * time.Hour
 	defaultConcurrency = 32
-	defaultAttempts    = 10
-	// throttledAttempts is the budget of [guard.ErrThrottled].
-	throttledAttempts = 60
 )
 
 // A Summary is the overall result of an audit.
@@ -253,6 +250,8 @@ type auditor struct {
 	visit func(Finding) error
 	begun time.Time
 	sum   Summary
+	// retries applies the guard's retry policy. It writes nothing.
+	retries *guard.Guard
 
 	keepsVersions guard.Versioning
 	scopes        map[string]*scopeState
@@ -274,16 +273,11 @@ func newAuditor(store guard.Store, opts *Options, visit func(Finding) error) *au
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	o.Concurrency = min(o.Concurrency, maxConcurrency)
-	if o.MaxAttempts <= 0 {
-		o.MaxAttempts = defaultAttempts
-	}
-	if o.Backoff == nil {
-		o.Backoff = jitter
-	}
 	return &auditor{
 		store: store, o: o, visit: visit, begun: time.Now(),
-		sum:    Summary{LastKey: o.StartAfter, Findings: make(map[Kind]int64)},
-		scopes: make(map[string]*scopeState),
+		retries: guard.New(store, &guard.Options{MaxAttempts: o.MaxAttempts, Backoff: o.Backoff, Logger: o.Logger}),
+		sum:     Summary{LastKey: o.StartAfter, Findings: make(map[Kind]int64)},
+		scopes:  make(map[string]*scopeState),
 	}
 }
 
@@ -313,7 +307,7 @@ func (a *auditor) settings(ctx context.Context) error {
 		return nil
 	}
 	var s guard.Settings
-	err := a.retry(ctx, func() (err error) {
+	err := a.retries.Retry(ctx, func(ctx context.Context) (err error) {
 		s, err = a.store.Settings(ctx)
 		return err
 	})

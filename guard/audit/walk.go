@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	mathrand "math/rand/v2"
 	"sync"
 	"time"
 
@@ -156,14 +155,14 @@ func (a *auditor) list(ctx context.Context, yield func(guard.Listed) bool) error
 		if err == nil {
 			return nil
 		}
-		if at == nil && a.sum.WithVersions && a.keepsVersions == guard.VersioningUnknown && (errors.Is(err, guard.ErrDenied) || final(err) && !errors.Is(err, guard.ErrNoBucket)) {
+		if at == nil && a.sum.WithVersions && a.keepsVersions == guard.VersioningUnknown && cannotList(err) {
 			// We can neither read the versioning status nor list versions.
 			a.sum.WithVersions = false
 			a.sum.Note = fmt.Sprintf("older versions, if any, were not checked: %v", err)
 			continue
 		}
 		failures++
-		if err := a.pause(ctx, failures, err); err != nil {
+		if err := a.retries.Pause(ctx, failures, err); err != nil {
 			return err
 		}
 	}
@@ -177,7 +176,7 @@ func (a *auditor) head(ctx context.Context, l guard.Listed) entry {
 		id = "" // some stores reject this id in unversioned buckets
 	}
 	var obj guard.Object
-	e.err = a.retry(ctx, func() (err error) {
+	e.err = a.retries.Retry(ctx, func(ctx context.Context) (err error) {
 		obj, err = a.store.Head(ctx, l.Key, guard.HeadOptions{VersionID: id})
 		if errors.Is(err, guard.ErrNotFound) {
 			e.gone, err = true, nil
@@ -193,53 +192,14 @@ func (a *auditor) head(ctx context.Context, l guard.Listed) entry {
 	return e
 }
 
-// final reports whether a retry can't help.
-func final(err error) bool {
-	for _, e := range []error{guard.ErrNoBucket, guard.ErrDenied, guard.ErrUnsupported, guard.ErrRejected, guard.ErrUnreachable} {
+// cannotList reports whether err rules out a listing of a bucket that may exist.
+func cannotList(err error) bool {
+	for _, e := range []error{guard.ErrDenied, guard.ErrUnsupported, guard.ErrRejected, guard.ErrUnreachable} {
 		if errors.Is(err, e) {
 			return true
 		}
 	}
 	return false
-}
-
-// retry retries ask after transient errors.
-func (a *auditor) retry(ctx context.Context, ask func() error) error {
-	for n := 1; ; n++ {
-		err := ask()
-		if err == nil {
-			return nil
-		}
-		if err := a.pause(ctx, n, err); err != nil {
-			return err
-		}
-	}
-}
-
-// pause waits after the n-th consecutive error, or returns the reason to stop retrying.
-func (a *auditor) pause(ctx context.Context, n int, cause error) error {
-	switch {
-	case ctx.Err() != nil:
-		return ctx.Err()
-	case final(cause):
-		return cause
-	case errors.Is(cause, guard.ErrThrottled) && a.o.MaxAttempts >= defaultAttempts && n < throttledAttempts:
-	case n >= a.o.MaxAttempts:
-		return fmt.Errorf("gave up after %d failed attempts: %w", n, cause)
-	}
-	a.o.Logger.DebugContext(ctx, "request failed", "failures", n, "error", cause)
-	t := time.NewTimer(a.o.Backoff(n))
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-func jitter(n int) time.Duration {
-	return mathrand.N(min(50*time.Millisecond<<min(n-1, 10), 5*time.Second))
 }
 
 // uploads looks for abandoned uploads, after all keys, whatever StartAfter says.
@@ -269,7 +229,7 @@ func (a *auditor) uploads(ctx context.Context) error {
 		case !seen:
 			// Retry only before the first upload: a later restart would report uploads twice.
 			failures++
-			if err = a.pause(ctx, failures, err); err == nil {
+			if err = a.retries.Pause(ctx, failures, err); err == nil {
 				continue
 			}
 		}
@@ -296,7 +256,7 @@ func (a *auditor) upload(ctx context.Context, up guard.Upload) error {
 		f.Detail = "a multipart upload was started " + up.Initiated.UTC().Format(time.RFC3339) + " and not completed"
 	}
 	if a.o.AbortUploads && (known || a.o.OlderThan < 0) {
-		err := a.retry(ctx, func() error {
+		err := a.retries.Retry(ctx, func(ctx context.Context) error {
 			err := a.store.AbortUpload(ctx, up)
 			if errors.Is(err, guard.ErrNoUpload) {
 				return nil
