@@ -1,0 +1,287 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/tombstone"
+	"github.com/s3fence/s3fence/issuer"
+)
+
+// LeaveOptions refine [Site.Leave].
+type LeaveOptions struct {
+	// DryRun checks and counts, and changes nothing.
+	DryRun bool
+	// Confirm is called with what would be done, before a scope is ended. An error stops Leave. It
+	// is not called for a scope that was left already. Default: Leave goes on.
+	Confirm func(context.Context, Departure) error
+}
+
+// A Departure says what [Site.Leave] did, or would do.
+type Departure struct {
+	// Folder is the URL that is cleared, with its slash.
+	Folder string
+	// Fence is the scope's fence as it was before.
+	Fence guard.ScopeState
+	// Counter reports whether the issuer has a counter of the scope. It stays.
+	Counter bool
+	// Tombstones and Staged count the objects that are removed.
+	Tombstones, Staged int64
+	// Uploads counts the unfinished uploads in the folder and for staging. They stay, since nothing
+	// shows whose they are. It is 0 if they can't be listed.
+	Uploads int64
+	// Versioned reports whether the bucket is known to keep versions, which stay.
+	Versioned bool
+}
+
+// Leave ends scope for good with [guard.Guard.Leave], which takes minutes, and then removes its
+// tombstones in the folder at url, and its staged objects in that bucket. It never touches a live
+// object. Repeat it after an interruption, and for each further folder of the scope.
+//
+// It changes nothing if a job is running ([guard.ErrLeaseHeld]), if the folder has nothing of the
+// scope ([guard.ErrScopeMismatch]), or if the issuer is not the scope's ([guard.ErrIssuerRefuses],
+// [guard.ErrIssuerMismatch]). It sees a job by its permit in an exclusive scope, or by its lease,
+// which it watches for up to its TTL.
+//
+// The Guard must have the root that the scope's writers use, or their tokens stay valid.
+func (s Site) Leave(ctx context.Context, scope, url string, o LeaveOptions) (Departure, error) {
+	l := leaving{Site: s, scope: scope}
+	if err := l.find(ctx, url); err != nil {
+		return l.Departure, err
+	}
+	already := guard.IsLeft(l.Fence.Claim)
+	if !already || o.DryRun {
+		if err := l.rehearse(ctx, already); err != nil || o.DryRun {
+			return l.Departure, err
+		}
+	}
+	if !already && o.Confirm != nil {
+		if err := o.Confirm(ctx, l.Departure); err != nil {
+			return l.Departure, err
+		}
+		if err := l.checkIdle(ctx); err != nil { // a job may have started while the question was open
+			return l.Departure, err
+		}
+	}
+	left, err := l.g.Leave(ctx, l.home, scope, l.id)
+	if w, ok := errors.AsType[*guard.WaitError](err); ok {
+		return l.Departure, l.unfinished(w.Err) // its message says that nothing was written
+	}
+	if errors.Is(err, guard.ErrLeaseHeld) { // the Guard may not wait
+		return l.Departure, l.unfinished(err)
+	}
+	if err == nil {
+		err = l.unfinished(l.clear(ctx, left))
+	}
+	return l.Departure, err
+}
+
+// leaving is one call of Leave.
+type leaving struct {
+	Site
+	Departure
+	g                   *guard.Guard
+	scope, home, prefix string
+	id                  guard.IssuerID
+	deadLease           guard.WriteID
+}
+
+func (l *leaving) unfinished(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, guard.ErrDenied):
+		return fmt.Errorf("scope %s was left, but its tombstones may remain; repeat this in a role that may delete, and that the bucket's policy exempts: %w", l.scope, err)
+	}
+	return fmt.Errorf("scope %s was left, but its tombstones may remain; repeat this to remove them: %w", l.scope, err)
+}
+
+// find reads the scope's fence and counter.
+func (l *leaving) find(ctx context.Context, url string) (err error) {
+	if err := guard.CheckScope(l.scope); err != nil {
+		return err
+	}
+	l.home, err = l.Site.home(ctx, l.scope)
+	unreadable := err // a numbered scope does without the issuer
+	l.Folder = strings.TrimSuffix(url, "/") + "/"
+	if l.g, l.prefix, err = l.open(ctx, l.Folder, l.home); err != nil {
+		return err
+	}
+	if guard.IsOwn(l.prefix) || l.scope == guard.ProfileScope {
+		return fmt.Errorf("%w: s3fence's own objects are not a job's: name a scope that writes your data, and its folder", guard.ErrInvalid)
+	}
+	if l.Fence, err = l.g.ScopeState(ctx, l.home, l.scope); err != nil {
+		return err
+	}
+	settings, _ := l.g.Store().Settings(ctx) // only for the report
+	l.Versioned = settings.Versioning == guard.VersioningOn
+	if l.id = l.Fence.Issuer; l.id.Numbered() {
+		return nil
+	}
+	if unreadable != nil {
+		return unreadable
+	}
+	var id guard.IssuerID
+	if err = l.refuse(l.scope, "there is no issuer to ask for its lease"); l.Issuer != nil {
+		id, _, err = l.Issuer.Peek(ctx, l.scope)
+	}
+	l.Counter = err == nil
+	switch {
+	case guard.IsLeft(l.Fence.Claim):
+		return nil
+	case err != nil:
+		return err
+	case l.Fence.Issuer != (guard.IssuerID{}) && id != l.Fence.Issuer:
+		return l.otherCounter(l.scope, id, l.Fence.Issuer)
+	}
+	l.id = id
+	return nil
+}
+
+// rehearse counts what would be removed, and refuses to end a scope that should not be.
+func (l *leaving) rehearse(ctx context.Context, already bool) error {
+	for _, err := range tombstone.Keys(ctx, l.g, l.prefix, l.scope, l.id) {
+		if err != nil {
+			return err
+		}
+		l.Tombstones++
+	}
+	err := l.eachStaged(ctx, func(string) error {
+		l.Staged++
+		return nil
+	})
+	if l.countUploads(ctx); err != nil || already {
+		return err
+	}
+	if err := l.checkFolder(ctx); err != nil {
+		return err
+	}
+	if err := l.g.CheckStore(ctx, l.Fence.Exclusive != nil); err != nil {
+		return err
+	}
+	return l.checkIdle(ctx)
+}
+
+// checkFolder refuses a folder that nothing connects with the scope: the user has mistaken one of
+// the two, and leaving can't be undone.
+func (l *leaving) checkFolder(ctx context.Context) error {
+	if l.Tombstones > 0 {
+		return nil
+	}
+	refusal := &guard.Refusal{Reason: guard.ErrScopeMismatch, URL: l.Folder}
+	if f := l.Fence.Exclusive; f != nil {
+		if f.Covers(l.Folder) || slices.ContainsFunc(f.Owns, func(owned string) bool { return strings.HasPrefix(owned, l.Folder) }) {
+			return nil
+		}
+		refusal.Detail = "exclusive scope " + l.scope + " owns only " + strings.Join(f.Owns, ", ") + ", so nothing was changed"
+		return refusal
+	}
+	if l.prefix == "" && l.Fence.Claim != nil { // it may have no object at all
+		return nil
+	}
+	for info, err := range l.g.Walk(ctx, l.prefix, nil) {
+		if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord || l.wrote(info) {
+			return err
+		}
+	}
+	refusal.Detail = "no object there was written in scope " + l.scope + ", so nothing was changed: name a folder that the scope writes to"
+	return refusal
+}
+
+func (l *leaving) wrote(info guard.Info) bool {
+	return info.Record != nil && info.Record.Scope == l.scope && info.Record.Issuer == l.id
+}
+
+// checkIdle refuses a scope whose lease is being renewed, or whose owner holds a valid permit.
+func (l *leaving) checkIdle(ctx context.Context) error {
+	if err := l.checkLease(ctx); err != nil {
+		return err
+	}
+	now, err := l.g.ScopeState(ctx, l.home, l.scope)
+	if err != nil || now.Exclusive == nil {
+		return err
+	}
+	f := now.Exclusive
+	if f.SharedUntil.After(f.Date) || slices.ContainsFunc(f.Permits, func(p guard.Permit) bool { return p.Until.After(f.Date) }) {
+		detail := fmt.Sprintf("token %s is writing at %s", f.Issuer.Label(f.Number), f.Date.UTC().Format(time.RFC3339))
+		return &issuer.LeaseError{Reason: issuer.ErrLeaseHeld, Scope: l.scope, Detail: detail + stopIt}
+	}
+	return nil
+}
+
+// checkLease watches a lease that is held, for at most its TTL, unless it has done so before.
+func (l *leaving) checkLease(ctx context.Context) error {
+	if !l.Counter {
+		return nil
+	}
+	r, err := l.Issuer.Lease(ctx, l.scope)
+	var alive bool
+	if err == nil && !r.Free() && r.Version != l.deadLease {
+		r, alive, err = issuer.WatchLease(ctx, l.Issuer, l.scope)
+	}
+	if alive {
+		return &issuer.LeaseError{Reason: issuer.ErrLeaseHeld, Scope: l.scope, Holder: r, Detail: "held by " + r.String() + stopIt}
+	}
+	l.deadLease = r.Version
+	return err
+}
+
+const stopIt = ", so nothing was changed: stop that job and its schedule first"
+
+// clear removes the tombstones and staged objects.
+func (l *leaving) clear(ctx context.Context, left *guard.LeftScope) (err error) {
+	l.Staged = 0
+	if l.Tombstones, err = tombstone.Sweep(ctx, l.g, l.prefix, l.scope, l.id, left.Remove); err != nil {
+		return err
+	}
+	l.countUploads(ctx)
+	return l.eachStaged(ctx, func(key string) error {
+		removed, err := left.Remove(ctx, key)
+		if removed {
+			l.Staged++
+		}
+		return err
+	})
+}
+
+// staging returns the folder of staged objects: under the root, or at the top of any other bucket.
+func (l *leaving) staging() string {
+	root, here := strings.CutPrefix(cmp.Or(l.home, l.g.Home()), l.g.Store().URL(""))
+	if !here {
+		root = ""
+	}
+	return guard.RootKey(root, "staging/")
+}
+
+func (l *leaving) eachStaged(ctx context.Context, do func(key string) error) error {
+	for info, err := range l.g.Walk(ctx, l.staging(), &guard.WalkOptions{Own: true}) {
+		if err == nil && l.wrote(info) {
+			err = do(info.Key)
+		}
+		if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *leaving) countUploads(ctx context.Context) {
+	prefixes := []string{l.prefix}
+	if !strings.HasPrefix(l.staging(), l.prefix) {
+		prefixes = append(prefixes, l.staging())
+	}
+	l.Uploads = 0
+	for _, prefix := range prefixes {
+		for _, err := range l.g.Store().Uploads(ctx, prefix) {
+			if err == nil {
+				l.Uploads++
+			}
+		}
+	}
+}

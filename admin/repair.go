@@ -1,0 +1,239 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/issuer"
+)
+
+// RepairOptions say where to look for the numbers that are in use.
+type RepairOptions struct {
+	// Scan are the URLs of the prefixes whose objects are read: every place that the scope writes
+	// to. A number that was never claimed is only there. The prefixes of an exclusive scope are
+	// always read.
+	Scan []string
+	// Roots are URLs in further buckets whose fences are read, besides those of Scan and Owns.
+	Roots []string
+	// Owns are the prefixes of an exclusive scope, if its fence no longer names them.
+	Owns []string
+	// Progress is called with the number of objects read so far.
+	Progress func(objects int64)
+}
+
+// The errors of a repair that needs other options.
+var (
+	// ErrNoEvidence: neither a fence nor a scan shows which numbers are in use.
+	ErrNoEvidence = errors.New("it is unknown which numbers it issued")
+	// ErrNoPrefixes: the fence must be rebuilt, which needs RepairOptions.Owns.
+	ErrNoPrefixes = errors.New("nothing says which prefixes the scope owns")
+	// ErrNotExclusive: RepairOptions.Owns was given for a scope that is not known to be exclusive.
+	ErrNotExclusive = errors.New("neither a counter nor a fence shows that it is exclusive")
+)
+
+// A Repair is the plan for one scope. [Repair.Apply] carries it out.
+type Repair struct {
+	Scope string
+	// Counter is what becomes of the counter. It is zero for a scope that is numbered or was left.
+	Counter        issuer.Reconciled
+	Numbered, Left bool
+	// Fences and Objects are the highest numbers found, by issuer id. Only those with the id of
+	// Counter.After are counted.
+	Fences, Objects []Peak
+	// Scanned reports whether objects were read. Corrupt counts those whose record does not parse.
+	Scanned bool
+	Corrupt int64
+	// Rebuild says why the fence of an exclusive scope must be rebuilt, "" if it is intact. It
+	// then gets the prefixes Owns, and Apply sets Quiet to when its next owner can begin. That of a
+	// numbered scope needs a number from its user instead: see [guard.Guard.MakeNumbered].
+	Rebuild string
+	Owns    []string
+	Quiet   time.Time
+	// Err is set by [Site.PlanRepairs] for a scope that it can't plan.
+	Err error
+
+	issuer  issuer.ExclusiveIssuer
+	options issuer.ReconcileOptions
+	home    *guard.Guard // of an exclusive scope
+}
+
+// Needed reports whether Apply would change anything.
+func (r *Repair) Needed() bool {
+	return r.Err == nil && !r.Numbered && (r.Counter.Changed || r.Rebuild != "")
+}
+
+// PlanRepair finds what the counter of scope must be restored to: the issuer id of its fence, or
+// without one of its objects, and the highest number of that id. It also finds whether the fence of
+// an exclusive scope must be rebuilt. It changes nothing.
+//
+// Fences or objects of several counters are [guard.ErrIssuerMismatch]. A counter that can't be
+// repaired is [guard.ErrIssuerRefuses]. With an error the Repair holds what was found so far.
+func (s Site) PlanRepair(ctx context.Context, scope string, o RepairOptions) (*Repair, error) {
+	r := &Repair{Scope: scope}
+	if err := guard.CheckScope(scope); err != nil {
+		return r, err
+	}
+	found := survey{Site: s, RepairOptions: o, scopes: make(map[string]*evidence)}
+	home, err := s.home(ctx, scope)
+	if err != nil {
+		return r, err
+	}
+	if err := found.plan(ctx, r, home, o.Scan); err != nil {
+		return r, err
+	}
+	if r.Needed() && !r.Scanned && r.options.Issuer == (guard.IssuerID{}) {
+		return r, s.noEvidence(scope, "the scope was never claimed")
+	}
+	return r, nil
+}
+
+func (s Site) noEvidence(scope, why string) error {
+	return &issuer.Error{Source: s.IssuerName, Scope: scope, Detail: why, Err: ErrNoEvidence}
+}
+
+// plan reads the scope's fences and the objects under scan, and fills in r.
+func (s *survey) plan(ctx context.Context, r *Repair, home string, scan []string) error {
+	urls := slices.Concat(s.Roots, s.Scan, s.Owns)
+	if home != "" {
+		urls = []string{home}
+	}
+	roots, err := s.roots(ctx, urls, home)
+	if err != nil {
+		return err
+	}
+	e, homed := s.of(r.Scope), home != ""
+	fence, err := s.readFences(ctx, r, roots, home)
+	if r.Left = e.left; err != nil || r.Left {
+		return err
+	}
+	if r.home != nil {
+		home, scan = r.home.Home(), slices.Concat(scan, s.unscanned(r.Owns))
+	}
+	if err := s.scan(ctx, scan, home, r.Scope); err != nil {
+		return err
+	}
+	if r.Scanned, r.Corrupt, r.Left = len(s.Scan)+len(scan) > 0, s.corrupt, e.left; r.Left {
+		return nil
+	}
+	var own guard.IssuerID
+	if s.Issuer != nil {
+		// A counter that is missing or damaged is repaired.
+		if own, _, err = s.Issuer.Peek(ctx, r.Scope); err != nil && !errors.Is(err, guard.ErrIssuerRefuses) {
+			return err
+		}
+	}
+	if fence != nil {
+		r.weigh(fence, e, own, homed)
+	}
+	r.Fences, r.Objects = e.fences.sorted(), e.objects.sorted()
+	id, err := e.issuer(own)
+	switch {
+	case err != nil:
+		return &guard.Refusal{
+			Reason: guard.ErrIssuerMismatch, URL: "scope " + r.Scope + " of " + s.IssuerName, Err: err,
+			Cures: []guard.Cure{{Kind: guard.CureOtherScope, Scope: r.Scope}},
+		}
+	case id.Numbered():
+		r.Numbered = true
+		return nil
+	case s.Issuer == nil:
+		return s.refuse(r.Scope, "there is no issuer to keep its counter", guard.CureOtherIssuer)
+	}
+	r.issuer, r.options = s.Issuer, issuer.ReconcileOptions{AtLeast: e.highest(id), Issuer: id, Home: home, DryRun: true}
+	r.Counter, err = s.Issuer.Reconcile(ctx, r.Scope, r.options)
+	return err
+}
+
+// readFences notes the scope's shared fences in its evidence. If the scope is exclusive, it notes
+// that in r instead, and returns the fence if anything can be read from it.
+func (s *survey) readFences(ctx context.Context, r *Repair, roots []*guard.Guard, home string) (*guard.ExclusiveScope, error) {
+	e := s.of(r.Scope)
+	for _, g := range roots {
+		state, err := g.ScopeState(ctx, home, r.Scope)
+		f := state.Exclusive
+		if r.Rebuild = needsRebuild(err); r.Rebuild != "" {
+			all, _ := g.ExclusiveScopes(ctx) // it has this one if only its dates are wrong
+			if i := slices.IndexFunc(all, func(f *guard.ExclusiveScope) bool { return f.Scope == r.Scope }); i >= 0 {
+				f, state.Claim = all[i], all[i].Claim()
+			}
+		} else if err != nil {
+			return nil, err
+		}
+		if guard.IsLeft(state.Claim) {
+			e.left, r.Rebuild = true, ""
+			return nil, nil
+		}
+		if f == nil && r.Rebuild == "" {
+			if state.Claim != nil {
+				e.fences.add(state.Issuer, state.Claim.Number, state.URL)
+			}
+			continue
+		}
+		clear(e.fences) // shared ones under other roots no longer count
+		if r.home, r.Owns = g, s.Owns; f != nil {
+			r.Owns = slices.Concat(f.Owns, s.Owns)
+		}
+		if r.Owns = slices.Compact(slices.Sorted(slices.Values(r.Owns))); len(r.Owns) == 0 {
+			return nil, fmt.Errorf("%s, so %w", r.Rebuild, ErrNoPrefixes)
+		}
+		return f, nil
+	}
+	if len(s.Owns) > 0 {
+		return nil, fmt.Errorf("scope %s: %w", r.Scope, ErrNotExclusive)
+	}
+	return nil, nil
+}
+
+// needsRebuild returns what is wrong with an exclusive fence, if err is about that.
+func needsRebuild(err error) string {
+	if r, ok := errors.AsType[*guard.Refusal](err); ok && len(r.Cures) > 0 && r.Cures[0].Kind == guard.CureRebuildFence {
+		return r.Detail
+	}
+	return ""
+}
+
+// weigh adds an exclusive fence to the evidence, unless the objects show that it is wrong. counter
+// is the id of the scope's counter, and homed reports whether that is exclusive.
+func (r *Repair) weigh(f *guard.ExclusiveScope, e *evidence, counter guard.IssuerID, homed bool) {
+	if homed && !e.objects.has(f.Issuer) && e.objects.has(counter) {
+		r.Rebuild = fmt.Sprintf("the fence of exclusive scope %s is that of issuer %s, but its counter and its objects have %s", f.Scope, f.Issuer, counter)
+		return
+	}
+	if written := e.objects[f.Issuer].Number; written > f.Number && r.Rebuild == "" {
+		r.Rebuild = fmt.Sprintf("the fence of exclusive scope %s went back: it is at %s, but %s has written", f.Scope, f.Issuer.Label(f.Number), f.Issuer.Label(written))
+	}
+	e.fences.add(f.Issuer, f.Number, f.URL)
+}
+
+// Apply repairs the counter with one conditional write, and then rebuilds the fence under a fresh
+// token if that is planned. It updates r with what it did.
+//
+// The scope's writers must be stopped. If the counter takes over an issuer id or was moved, its
+// predecessor must be gone for good: two live counters with one id issue equal tokens.
+func (r *Repair) Apply(ctx context.Context) error {
+	if !r.Needed() {
+		return r.Err
+	}
+	o := r.options
+	o.DryRun = false
+	done, err := r.issuer.Reconcile(ctx, r.Scope, o)
+	if err != nil {
+		return err
+	}
+	if r.Counter = done; r.Rebuild == "" {
+		return nil
+	}
+	tok, err := r.issuer.Issue(ctx, r.Scope)
+	if err != nil {
+		return err
+	}
+	f, err := r.home.RebuildFence(ctx, tok, r.Owns)
+	if err == nil {
+		r.Quiet = f.Quiet.UTC()
+	}
+	return err
+}

@@ -1,0 +1,113 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// PlanRepairs is [Site.PlanRepair] for every scope that has a counter, a fence or a scanned object,
+// [guard.ProfileScope] included, in the order of their names. It reads each object once.
+//
+// It takes fewer risks, since it was not told which scopes are this issuer's and where they write.
+// A counter is not changed if nothing of its scope was found ([ErrNoEvidence]), or if it would get
+// another issuer id ([guard.ErrIssuerMismatch]). Such errors are in [Repair.Err].
+//
+// If the counters can't be listed, it returns that error with the plans for the other scopes.
+func (s Site) PlanRepairs(ctx context.Context, o RepairOptions) (repairs []*Repair, unlisted error) {
+	if len(o.Owns) > 0 {
+		return nil, fmt.Errorf("%w: RepairOptions.Owns is for one scope", guard.ErrInvalid)
+	}
+	found := survey{Site: s, RepairOptions: o, scopes: make(map[string]*evidence)}
+	urls := slices.Concat(o.Roots, o.Scan)
+	roots, err := found.roots(ctx, urls, "")
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range roots {
+		for scope, err := range g.Scopes(ctx, "scopes") {
+			if err != nil {
+				return nil, err
+			}
+			found.of(scope)
+		}
+	}
+	if err := found.scan(ctx, o.Scan, "", ""); err != nil {
+		return nil, err
+	}
+	for scope, err := range s.counters(ctx) {
+		if unlisted = err; err == nil {
+			found.of(scope)
+		}
+	}
+	profiles, err := s.profiles(ctx, urls, "")
+	if err != nil {
+		return nil, err
+	}
+	for _, scope := range slices.Sorted(maps.Keys(found.scopes)) {
+		if scope == guard.ProfileScope {
+			continue
+		}
+		r := found.planOneOfAll(ctx, scope)
+		if repairs = append(repairs, r); r.home != nil {
+			more, err := s.profiles(ctx, slices.Concat([]string{r.home.Home()}, r.Owns), r.home.Home())
+			if err != nil {
+				return nil, err
+			}
+			profiles = append(profiles, more...)
+		}
+	}
+	slices.Sort(profiles)
+	if err := found.scan(ctx, found.unscanned(slices.Compact(profiles)), "", guard.ProfileScope); err != nil {
+		return nil, err
+	}
+	if found.scopes[guard.ProfileScope] != nil {
+		r := found.planOneOfAll(ctx, guard.ProfileScope)
+		r.Scanned, repairs = true, append(repairs, r)
+		slices.SortFunc(repairs, func(a, b *Repair) int { return strings.Compare(a.Scope, b.Scope) })
+	}
+	return repairs, cmp.Or(ctx.Err(), unlisted)
+}
+
+func (s *survey) planOneOfAll(ctx context.Context, scope string) *Repair {
+	r := &Repair{Scope: scope}
+	home, err := s.home(ctx, scope)
+	if err == nil {
+		err = s.plan(ctx, r, cmp.Or(home, s.of(scope).home), nil)
+	}
+	if r.Err = err; !r.Needed() {
+		return r
+	}
+	switch before, after := r.Counter.Before, r.Counter.After; {
+	case r.options.Issuer == guard.IssuerID{}:
+		r.Err = s.noEvidence(scope, "no fence and no object of the scope was found")
+	case before == nil || before.Issuer == after.Issuer || before.Issuer == guard.IssuerID{}:
+	case scope == guard.ProfileScope && !r.Counter.Moved: // several issuers may share a bucket
+		r.Counter.After, r.Counter.Changed = *before, false
+	default:
+		r.Err = s.otherCounter(scope, before.Issuer, after.Issuer)
+	}
+	return r
+}
+
+// profiles returns the URLs of the profiles of these buckets. A root in another bucket has a folder
+// for each.
+func (s Site) profiles(ctx context.Context, urls []string, home string) (profiles []string, err error) {
+	for _, url := range urls {
+		g, _, err := s.open(ctx, url, home)
+		if err != nil {
+			return nil, err
+		}
+		root := g.Home()
+		if bucket := g.Store().URL(""); !strings.HasPrefix(root, bucket) {
+			root += strings.TrimPrefix(bucket, "s3://")
+		}
+		profiles = append(profiles, root+guard.RootKey("", "profile.json"))
+	}
+	return profiles, nil
+}

@@ -1,0 +1,153 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// A Peak is the highest number that was found of one counter.
+type Peak struct {
+	Issuer guard.IssuerID
+	Number int64
+	// URL is where it is, and Objects counts all objects of that counter.
+	URL     string
+	Objects int64
+}
+
+type peaks map[guard.IssuerID]Peak
+
+func (p peaks) add(id guard.IssuerID, number int64, url string) {
+	top := p[id]
+	if top.Objects++; number > top.Number || top.URL == "" {
+		top.Issuer, top.Number, top.URL = id, number, url
+	}
+	p[id] = top
+}
+
+func (p peaks) has(id guard.IssuerID) bool { return p[id].Objects > 0 }
+
+func (p peaks) sorted() []Peak {
+	return slices.SortedFunc(maps.Values(p), func(a, b Peak) int { return strings.Compare(a.Issuer.String(), b.Issuer.String()) })
+}
+
+// evidence is what the buckets show of one scope.
+type evidence struct {
+	fences, objects peaks
+	// left is set if a fence shows that the scope was left, and home if a scan met an exclusive one.
+	left bool
+	home string
+}
+
+// issuer returns the id that the counter must get: the fence's id, without which no write
+// succeeds, otherwise the objects' id, or zero if there is neither. own is the id that it has now.
+func (e *evidence) issuer(own guard.IssuerID) (guard.IssuerID, error) {
+	from, what := e.fences, "the scope's fences"
+	if len(from) == 0 {
+		if from, what = e.objects, "the objects"; from.has(own) {
+			return own, nil
+		}
+	}
+	var id guard.IssuerID
+	var ids []string
+	for _, p := range from.sorted() {
+		id, ids = p.Issuer, append(ids, p.Issuer.String())
+	}
+	if len(ids) > 1 {
+		return guard.IssuerID{}, fmt.Errorf("%s belong to several counters, so it is unknown which one to restore: issuer ids %s", what, strings.Join(ids, ", "))
+	}
+	return id, nil
+}
+
+// highest returns the highest number of an issuer id, 0 for none.
+func (e *evidence) highest(id guard.IssuerID) int64 {
+	return max(e.fences[id].Number, e.objects[id].Number)
+}
+
+// A survey collects evidence. Its memory grows with the scopes, not with the objects.
+type survey struct {
+	Site
+	RepairOptions
+	scopes           map[string]*evidence
+	objects, corrupt int64
+}
+
+func (s *survey) of(scope string) *evidence {
+	if s.scopes[scope] == nil {
+		s.scopes[scope] = &evidence{fences: peaks{}, objects: peaks{}}
+	}
+	return s.scopes[scope]
+}
+
+// roots returns a Guard for each root that the URLs lead to.
+func (s *survey) roots(ctx context.Context, urls []string, home string) (roots []*guard.Guard, err error) {
+	for _, url := range urls {
+		g, _, err := s.open(ctx, url, home)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.ContainsFunc(roots, func(r *guard.Guard) bool { return r.Home() == g.Home() }) {
+			roots = append(roots, g)
+		}
+	}
+	if len(roots) == 0 {
+		return nil, fmt.Errorf("%w: where are the fences? RepairOptions names no bucket", guard.ErrInvalid)
+	}
+	return roots, nil
+}
+
+// scan reads the records under the URLs: those of one scope, or with "" of all.
+func (s *survey) scan(ctx context.Context, urls []string, home, scope string) error {
+	for _, url := range urls {
+		g, prefix, err := s.open(ctx, url, home)
+		if err != nil {
+			return err
+		}
+		for info, err := range g.Walk(ctx, prefix, &guard.WalkOptions{Tombstones: true, Own: true}) {
+			switch {
+			case guard.ReasonOf(err) == guard.ErrCorruptRecord:
+				s.corrupt++
+			case err != nil:
+				return err
+			case info.Record != nil && (scope == "" || info.Record.Scope == scope):
+				s.of(info.Record.Scope).note(info)
+			}
+			if s.objects++; s.Progress != nil {
+				s.Progress(s.objects)
+			}
+		}
+	}
+	return nil
+}
+
+func (e *evidence) note(info guard.Info) {
+	r := info.Record
+	root, isFence := strings.CutSuffix(info.URL, guard.ScopeFenceKey("", r.Scope))
+	switch exclusive := guard.IsExclusiveFence(info.Metadata); {
+	case isFence && exclusive:
+		e.home = root
+	case isFence && guard.IsLeft(r):
+		e.left = true
+	case !exclusive:
+		e.objects.add(r.Issuer, r.Number, info.URL)
+	}
+}
+
+// unscanned returns the URLs that RepairOptions.Scan does not cover.
+func (s *survey) unscanned(urls []string) []string {
+	return slices.DeleteFunc(slices.Clone(urls), func(url string) bool {
+		return slices.ContainsFunc(s.Scan, func(scan string) bool { return covers(scan, url) })
+	})
+}
+
+// covers reports whether a scan of one URL reads all of another. s3://data does not read s3://data2.
+func covers(scan, url string) bool {
+	if strings.Count(scan, "/") == 2 {
+		scan += "/"
+	}
+	return strings.HasPrefix(url, scan)
+}

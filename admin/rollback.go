@@ -1,0 +1,51 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// behind reports whether a counter has gone back: it is at last, and an object or a fence holds a
+// higher number of it. The counter must have been read after held.
+func behind(id guard.IssuerID, last int64, held *guard.Record) bool {
+	return held != nil && held.Issuer == id && held.Number > last && !guard.IsLeft(held)
+}
+
+// A RollbackCheck tells why a fresh token was refused as stale or replayed: a newer owner has
+// written, or the counter went back, so that no token helps until it is repaired. It is not safe
+// for concurrent use.
+type RollbackCheck struct {
+	// Token is the one that the caller has just taken from Counter.
+	Token   guard.Token
+	Counter interface {
+		Peek(ctx context.Context, scope string) (guard.IssuerID, int64, error)
+	}
+
+	last     int64 // the counter's number when it was last read
+	wentBack bool
+	failed   bool
+}
+
+// WentBack reports whether held, the record that refused the token, has a number that the counter
+// can't have issued since. It reads the counter only if earlier readings don't answer that, and
+// never again after an error.
+func (c *RollbackCheck) WentBack(ctx context.Context, held *guard.Record) (bool, error) {
+	tok := c.Token
+	switch {
+	case held == nil, held.Issuer != tok.Issuer(), held.Scope != tok.Scope(), held.Number < tok.Number():
+		return false, nil
+	case held.Number == tok.Number(): // issued twice
+		return true, nil
+	case held.Number <= c.last: // taken meanwhile
+		return false, nil
+	case c.wentBack, c.failed, c.Counter == nil:
+		return c.wentBack, nil
+	}
+	id, last, err := c.Counter.Peek(ctx, tok.Scope())
+	if c.failed = err != nil; c.failed {
+		return false, err
+	}
+	c.last, c.wentBack = last, behind(id, last, held)
+	return c.wentBack, nil
+}
