@@ -61,7 +61,7 @@ type auditJSON struct {
 // auditFlags are the flags of audit.
 type auditFlags struct {
 	startAfter, html     string
-	from                 string
+	from, since          string
 	abort, newest, all   bool
 	olderThan            time.Duration
 	concurrency, maxKeys int
@@ -83,10 +83,13 @@ It changes nothing without --abort-uploads.
 Audit makes one request per object unless the store's listing includes metadata,
 as only MinIO's does. Memory use does not depend on the number of objects.
 For many millions of objects, let a query engine read S3's own metadata tables, and
-pass the resulting CSV to --from (docs/audit-tables.md has the queries).
+pass the resulting CSV to --from (docs/audit.md has the queries).
 
 Violations and warnings are printed as they are found, one per line; --all adds
 tombstones and other notes. A run that is stopped prints how to continue.
+
+In a bucket that is older than its guard, give --since: objects that were never fenced
+are then notes if they were written before that time, and violations otherwise.
 
 S3 does not say who started an upload: every upload under URL that is older than
 --older-than counts as abandoned, and --abort-uploads aborts it.`,
@@ -103,13 +106,17 @@ S3 does not say who started an upload: every upload under URL that is older than
   s3fence audit --abort-uploads --older-than 168h s3://bucket/reports/
 
   # 5. audit the result of a query on the bucket's metadata table
-  s3fence audit --from versions.csv s3://bucket`,
+  s3fence audit --from versions.csv s3://bucket
+
+  # 6. a monitor for a folder whose writers have used the guard since 1 December
+  s3fence audit --since 2026-12-01 s3://bucket/reports/`,
 		Args:              nargs("URL"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	f := c.Flags()
 	f.StringVar(&o.startAfter, "start-after", "", "skip `KEY` and all keys before it")
 	f.StringVar(&o.from, "from", "", "read the versions from `FILE`, a CSV, instead of listing them; - for standard input")
+	f.StringVar(&o.since, "since", "", "objects that were never fenced are notes if older than `TIME`: 2026-12-01 or 2026-12-01T18:00:00Z")
 	f.StringVar(&o.html, "html", "", "draw the timeline of each key into `FILE`")
 	f.IntVar(&o.maxKeys, "max-keys-in-html", audit.DefaultMaxKeys, "how many keys to draw; keys with violations come first")
 	f.BoolVar(&o.abort, "abort-uploads", false, "abort abandoned multipart uploads")
@@ -136,6 +143,10 @@ func runAudit(ctx context.Context, a *app, url string, o auditFlags) (err error)
 	case o.olderThan == 0:
 		o.olderThan = -1
 	}
+	since, err := parseSince(o.since, here{a: a}.changed("since"))
+	if err != nil {
+		return err
+	}
 	bucket, prefix, err := parseURL(url)
 	if err != nil {
 		return err
@@ -153,7 +164,7 @@ func runAudit(ctx context.Context, a *app, url string, o auditFlags) (err error)
 	if err != nil {
 		return err
 	}
-	counter, err := a.counter(ctx)
+	scopes, err := newAuditScopes(ctx, a, g)
 	if err != nil {
 		return err
 	}
@@ -168,12 +179,10 @@ func runAudit(ctx context.Context, a *app, url string, o auditFlags) (err error)
 	bar := a.progress("auditing", unknown, objects)
 	defer bar.end()
 	opts := &audit.Options{
-		Prefix: prefix, From: from, StartAfter: o.startAfter, NewestOnly: o.newest, Concurrency: o.concurrency,
-		Counter: counter, Fence: g.Claimed, ExclusiveScopes: g.ExclusiveScopes, OlderThan: o.olderThan, AbortUploads: o.abort, Logger: a.log,
+		Prefix: prefix, From: from, Since: since, StartAfter: o.startAfter, NewestOnly: o.newest, Concurrency: o.concurrency,
+		Counter: scopes.counter, Exclusive: scopes.exclusive, Fence: g.Claimed, ExclusiveScopes: g.ExclusiveScopes,
+		OlderThan: o.olderThan, AbortUploads: o.abort, Logger: a.log,
 		Progress: func(n, _ int64) { bar.at(n) },
-	}
-	opts.Exclusive = func(ctx context.Context, scope string) (*guard.ExclusiveScope, error) {
-		return auditFence(ctx, a, g, scope, counter != nil)
 	}
 	if page != nil {
 		opts.History = page.Add
@@ -214,27 +223,6 @@ func runAudit(ctx context.Context, a *app, url string, o auditFlags) (err error)
 	return errors.Join(a.say(j, j.text()), err)
 }
 
-// auditFence reads the fence of a scope if it is exclusive: where its counter says, or without
-// one under the root.
-func auditFence(ctx context.Context, a *app, g *guard.Guard, scope string, hasIssuer bool) (*guard.ExclusiveScope, error) {
-	if !hasIssuer {
-		return g.ExclusiveScope(ctx, "", scope)
-	}
-	home, err := a.scopeHome(ctx, scope)
-	if err != nil || home == "" {
-		return nil, ctx.Err() // the audit reports a counter that it can't read
-	}
-	bucket, _, err := parseURL(home)
-	if err != nil {
-		return nil, err
-	}
-	s, err := a.openStore(ctx, bucket)
-	if err != nil {
-		return nil, err
-	}
-	return guard.New(s.store, &guard.Options{Logger: a.log}).ExclusiveScope(ctx, home, scope)
-}
-
 // auditFrom opens the --from file.
 func auditFrom(a *app, name, bucket string) (t *audit.Table, done func(), err error) {
 	done = func() {}
@@ -254,25 +242,6 @@ func auditFrom(a *app, name, bucket string) (t *audit.Table, done func(), err er
 		done()
 	}
 	return t, done, err
-}
-
-// A peeker is an issuer that can read a counter without taking a number.
-type peeker interface {
-	Peek(ctx context.Context, scope string) (guard.IssuerID, int64, error)
-}
-
-// counter returns the function that reads the last number of a scope. It is nil
-// if there is no issuer and the user named none.
-func (a *app) counter(ctx context.Context) (func(context.Context, string) (guard.IssuerID, int64, error), error) {
-	iss, err := a.openIssuer(ctx)
-	if err == nil {
-		return iss.Peek, nil
-	}
-	if named, _ := a.setting("issuer"); named != "" || ctx.Err() != nil || errors.Is(err, errUsage) {
-		return nil, err
-	}
-	a.log.WarnContext(ctx, "numbers are not checked against their counters", "error", err)
-	return nil, nil
 }
 
 func newFindingJSON(f audit.Finding) findingJSON {

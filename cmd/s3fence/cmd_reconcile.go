@@ -4,53 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/s3fence/s3fence/admin"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// reconcileJSON is what token reconcile prints.
-type reconcileJSON struct {
-	Op string `json:"op"` // token-reconcile
-	failure
-	DryRun    bool   `json:"dryrun,omitempty"`
-	IssuerURL string `json:"issuer_url,omitempty"`
-	Scope     string `json:"scope,omitempty"`
-	// Before is absent if there was no counter.
-	Before *counterJSON `json:"before,omitempty"`
-	After  *counterJSON `json:"after,omitempty"`
-	// Moved reports whether the counter was created in another table or location.
-	Moved       bool        `json:"moved,omitempty"`
-	ScopeFences []foundJSON `json:"scope_fences,omitempty"`
-	Objects     []foundJSON `json:"objects,omitempty"`
-	Corrupt     int64       `json:"corrupt_records,omitempty"`
-	// Rebuilt is set if the fence of an exclusive scope is rebuilt.
-	Rebuilt *rebuiltJSON `json:"rebuilt_fence,omitempty"`
-}
-
-type counterJSON struct {
-	Token  int64  `json:"token"`
-	Issuer string `json:"issuer,omitempty"`
-	Home   string `json:"home,omitempty"`
-}
-
-// foundJSON is the highest number that the objects of one issuer hold.
-type foundJSON struct {
-	Issuer  string `json:"issuer"`
-	Objects int64  `json:"objects,omitempty"`
-	Token   int64  `json:"token"`
-	URL     string `json:"url"` // of the object with that number
-	Counted bool   `json:"counted"`
-}
-
 // reconcileFlags are the flags of token reconcile.
 type reconcileFlags struct {
-	scan, owns  []string
-	yes, dryRun bool
+	scan, owns       []string
+	yes, dryRun, all bool
 }
 
 func newReconcileCommand(a *app) *cobra.Command {
@@ -83,7 +48,12 @@ again. Objects of another issuer id are reported but not counted.
 The counter of an exclusive scope is restored as exclusive, and the prefixes that the
 scope owns are always scanned. A fence that is lost, edited, restored or wrongly dated
 is rebuilt under a fresh token; the next owner then waits for up to three minutes. If the
-fence no longer says which prefixes the scope owns, name them with --exclusive.`,
+fence no longer says which prefixes the scope owns, name them with --exclusive.
+
+--all does this for every scope that has a counter, a fence or a scanned object, and for
+the scope of the stores' profiles. It reads each object once, and asks once. It skips a
+scope of which it finds nothing, or whose counter would get another issuer id, and then
+exits with 1: reconcile those one by one.`,
 		Example: `  # 1. what would be done after the table was restored?
   s3fence token reconcile --dryrun --scope nightly/report --scan s3://bucket/reports/
 
@@ -91,15 +61,24 @@ fence no longer says which prefixes the scope owns, name them with --exclusive.`
   s3fence token reconcile --yes --scope nightly/report --scan s3://bucket/reports/
 
   # 3. the fence of an exclusive scope was deleted
-  s3fence token reconcile --yes --scope nightly/sales --exclusive s3://bucket/sales/`,
+  s3fence token reconcile --yes --scope nightly/sales --exclusive s3://bucket/sales/
+
+  # 4. every scope of a restored table
+  s3fence token reconcile --all --scan s3://bucket --scan s3://other-bucket`,
 		Args: cobra.NoArgs,
 	}
 	f := c.Flags()
 	f.StringArrayVar(&o.scan, "scan", nil, "read all objects whose keys begin with `URL`'s key; may be repeated")
 	f.StringArrayVar(&o.owns, "exclusive", nil, "a prefix that the exclusive scope owns, as `URL`, if its fence is rebuilt; may be repeated")
+	f.BoolVar(&o.all, "all", false, "reconcile every scope, instead of --scope")
 	f.BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
 	dryRunFlag(f, &o.dryRun)
-	c.RunE = func(c *cobra.Command, _ []string) error { return runReconcile(c.Context(), a, o) }
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		if o.all {
+			return runReconcileAll(c.Context(), a, o)
+		}
+		return runReconcile(c.Context(), a, o)
+	}
 	return c
 }
 
@@ -117,223 +96,111 @@ func reconcileScope(ctx context.Context, a *app, o reconcileFlags, j *reconcileJ
 	if err != nil {
 		return "", err
 	}
-	j.Scope = scope
-	if j.IssuerURL, err = a.issuerURL(); err != nil {
-		return "", err
-	}
-	if a.runToken.Scope() == scope {
+	if j.Scope = scope; a.runToken.Scope() == scope {
 		return "", usagef("this is a run of scope %s, whose writers must be stopped first: reconcile it outside the run", scope)
 	}
-	seen, x, err := surveyScope(ctx, a, scope, &o)
-	if err != nil {
-		return "", err
+	s, r, err := planRepair(ctx, a, scope, o)
+	if *j = newReconcileJSON(r, s.IssuerName, o.dryRun); err != nil {
+		return "", repairError(err)
 	}
-	r, err := a.openIssuer(ctx)
-	if err != nil {
-		return "", err
+	if r.Numbered {
+		return "", numberedError(scope)
 	}
-	own, _, err := r.Peek(ctx, scope)
-	if err != nil && !errors.Is(err, guard.ErrIssuerRefuses) { // reconcile repairs a missing or damaged counter
-		return "", err
-	}
-	if x != nil {
-		if x.weigh(seen, own, a.issuing.homes[scope] != ""); x.problem != "" {
-			j.Rebuilt = &rebuiltJSON{Problem: x.problem, Owns: x.owns}
-		}
-	}
-	want, err := seen.issuer(own)
-	if err != nil {
-		return "", &guard.Refusal{
-			Reason: guard.ErrIssuerMismatch, URL: "scope " + scope + " of " + j.IssuerURL, Err: err,
-			Cures: []guard.Cure{{Kind: cureNarrowScan}, {Kind: guard.CureOtherScope, Scope: scope}},
-		}
-	}
-	opts := issuer.ReconcileOptions{AtLeast: seen.highest(want), Issuer: want, Home: a.home(), DryRun: true}
-	plan, err := r.Reconcile(ctx, scope, opts)
-	if err != nil {
-		return "", err
-	}
-	seen.fill(j, plan.After.Issuer)
-	j.plan(plan)
-	warnings := j.warnings(plan.Changed, len(o.scan) > 0)
+	found, warnings := j.found()+"\n", j.warnings(r)
 	switch {
-	case !plan.Changed && j.Rebuilt == nil:
-		j.Outcome = "nothing-to-do"
+	case !r.Needed() || o.dryRun:
 		fmt.Fprintf(a.stderr, "%s", warnings)
-		return j.found() + "\n" + j.did(false), nil
-	case want == (guard.IssuerID{}) && len(o.scan) == 0:
-		return "", &issuer.Error{
-			Source: j.IssuerURL, Scope: scope, Detail: "it is unknown which numbers it issued: the scope was never claimed",
-			Cures: []guard.Cure{{Kind: cureScan, Scope: scope}},
-		}
-	}
-	j.Outcome = "reconciled"
-	text := j.found() + "\n" + j.did(true)
-	if o.dryRun {
+		return found + j.did(true), nil
+	case o.yes:
 		fmt.Fprintf(a.stderr, "%s", warnings)
-		return text, nil
-	}
-	if !o.yes {
-		if err := a.confirm(ctx, text+"\n"+warnings, lookThenYes); err != nil {
-			return "", err
-		}
-		text = ""
-	} else {
-		fmt.Fprintf(a.stderr, "%s", warnings)
-		text = j.found() + "\n"
-	}
-	opts.DryRun = false
-	if plan, err = r.Reconcile(ctx, scope, opts); err != nil {
-		return "", err
-	}
-	j.plan(plan)
-	switch {
-	case j.Rebuilt != nil:
-		if j.Rebuilt.Quiet, err = rebuildFence(ctx, a, x, r, scope); err != nil {
-			return "", err
-		}
-		return text + j.did(false) + "\n" + nextOwnerWaits(j.Rebuilt.Quiet), nil
-	case !plan.Changed: // somebody else did it meanwhile
-		j.Outcome = "nothing-to-do"
-	}
-	return text + j.did(false), nil
-}
-
-// surveyScope reads the scope's fences and objects. For an exclusive scope it returns the fence, makes
-// its home the command's, and adds its prefixes to those that are scanned.
-func surveyScope(ctx context.Context, a *app, scope string, o *reconcileFlags) (*numbers, *exclusiveFence, error) {
-	owns, err := ownedURLs(o.owns)
-	if err != nil {
-		return nil, nil, err
-	}
-	if err := a.followScope(ctx, scope); err != nil {
-		return nil, nil, err
-	}
-	roots, err := fenceRoots(a, slices.Concat(o.scan, owns))
-	if err != nil {
-		return nil, nil, err
-	}
-	x, err := findExclusive(ctx, a, scope, roots, owns)
-	if err != nil {
-		return nil, nil, err
-	}
-	if x != nil {
-		a.issuing.home, roots = x.g.Home(), nil
-		for _, url := range x.owns {
-			if !slices.ContainsFunc(o.scan, func(scan string) bool { return strings.HasPrefix(url, scan) }) {
-				o.scan = append(o.scan, url)
-			}
-		}
-	}
-	seen, err := numbersOf(ctx, a, scope, roots, o.scan)
-	return seen, x, err
-}
-
-// plan puts the counter's old and new state into j.
-func (j *reconcileJSON) plan(r issuer.Reconciled) {
-	j.Moved = r.Moved
-	if r.Before != nil {
-		j.Before = newCounterJSON(*r.Before)
-	}
-	j.After = newCounterJSON(r.After)
-}
-
-func newCounterJSON(c issuer.Counter) *counterJSON {
-	j := &counterJSON{Token: c.Number, Home: c.Home}
-	if c.Issuer != (guard.IssuerID{}) {
-		j.Issuer = c.Issuer.String()
-	}
-	return j
-}
-
-// found describes what was found.
-func (j *reconcileJSON) found() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "scope %s, counter in %s: ", j.Scope, j.IssuerURL)
-	switch {
-	case j.Before == nil:
-		b.WriteString("gone")
-	case j.Before.Issuer == "":
-		fmt.Fprintf(&b, "at %d, its issuer id is damaged", j.Before.Token)
 	default:
-		fmt.Fprintf(&b, "at %d (issuer %s)", j.Before.Token, j.Before.Issuer)
-	}
-	if j.Moved {
-		b.WriteString(", restored or copied from somewhere else")
-	}
-	list := func(all []foundJSON, what string) {
-		for _, f := range all {
-			fmt.Fprintf(&b, "\n%s: the highest token is %d (issuer %s), at %s", count(max(f.Objects, 1), what), f.Token, f.Issuer, printable(f.URL))
-			if !f.Counted {
-				b.WriteString(": not counted; tokens of this counter are refused there")
-			}
+		if err := a.confirm(ctx, found+j.did(true)+"\n"+warnings, lookThenYes); err != nil {
+			return "", err
 		}
+		found = ""
 	}
-	list(j.ScopeFences, "scope fence")
-	list(j.Objects, "object")
-	if j.Rebuilt != nil {
-		b.WriteString("\n" + printable(j.Rebuilt.Problem))
+	err = applyRepair(ctx, a, s, r)
+	if *j = newReconcileJSON(r, s.IssuerName, false); err != nil {
+		return "", err
 	}
-	if j.Corrupt > 0 {
-		fmt.Fprintf(&b, "\n%s with a corrupt record: not counted (see s3fence audit)", count(j.Corrupt, "object"))
-	}
-	return b.String()
+	return found + j.did(false), nil
 }
 
-// warnings describes conditions that reconcile can't check and the user must know.
-func (j *reconcileJSON) warnings(changed, scanned bool) string {
-	var b strings.Builder
-	warn := func(format string, args ...any) { fmt.Fprintf(&b, "s3fence: warning: "+format+"\n", args...) }
-	const gone = "must be permanently gone (its table or object deleted, or the scope's item removed): two live counters with one issuer id issue equal tokens"
+// planRepair always returns a Repair, with what was found.
+func planRepair(ctx context.Context, a *app, scope string, o reconcileFlags) (s site, r *admin.Repair, err error) {
+	r = &admin.Repair{Scope: scope}
+	if s, err = openSite(ctx, a, a.reachIssuer); err != nil {
+		return s, r, err
+	}
+	if s.Issuer != nil {
+		if err := a.followScope(ctx, scope); err != nil {
+			return s, r, err
+		}
+		if _, err := a.openIssuer(ctx); err != nil { // a counter's bucket must be proven
+			return s, r, err
+		}
+	}
+	opts, err := o.options(a)
+	if err == nil {
+		bar := a.progress("scanning", unknown, objects)
+		defer bar.end()
+		opts.Progress = bar.at
+		r, err = s.PlanRepair(ctx, scope, opts)
+	}
+	if s.noIssuer != nil && !r.Numbered && !r.Left {
+		err = s.noIssuer
+	}
+	return s, r, err
+}
+
+// options checks the URLs, and adds the root.
+func (o reconcileFlags) options(a *app) (opts admin.RepairOptions, err error) {
+	if opts.Owns, err = ownedURLs(o.owns); err != nil {
+		return opts, err
+	}
+	for _, url := range o.scan {
+		at, err := parseLocation(url)
+		if err != nil {
+			return opts, fmt.Errorf("--scan: %w", err)
+		}
+		opts.Scan = append(opts.Scan, at.withKey(at.key).url)
+	}
+	bucket, _, err := a.root("")
 	switch {
-	case !changed:
-	case j.Before == nil || j.Before.Issuer != j.After.Issuer:
-		warn("the counter in %s takes over the issuer id %s: any other counter with that id %s", j.IssuerURL, j.After.Issuer, gone)
-	case j.Moved:
-		warn("the counter in %s has the issuer id of its original, from which it was restored or copied and which %s", j.IssuerURL, gone)
+	case bucket != "":
+		opts.Roots = []string{"s3://" + bucket + "/"}
+	case err == nil && len(opts.Scan)+len(opts.Owns) == 0:
+		err = usagef("where is the scope's fence? give --scan URL, --root or S3FENCE_ROOT")
 	}
-	if !scanned {
-		warn("only the scope's fence was read: objects may hold higher numbers, which would be issued again: give --scan URL for each place that the scope writes to")
-	}
-	return b.String()
+	return opts, err
 }
 
-// did describes what was done, or would be done.
-func (j *reconcileJSON) did(would bool) string {
-	if j.Outcome == "nothing-to-do" {
-		return fmt.Sprintf("nothing to do: the next token is %d", j.After.Token+1)
-	}
-	var steps []string
-	step := func(verb, past, format string, args ...any) {
-		if !would {
-			verb = past
-		}
-		steps = append(steps, verb+" "+fmt.Sprintf(format, args...))
-	}
-	if j.Before == nil {
-		step("recreate", "recreated", "the counter at %d with issuer id %s", j.After.Token, j.After.Issuer)
-	} else {
-		if j.Before.Token != j.After.Token {
-			step("raise", "raised", "the counter from %d to %d", j.Before.Token, j.After.Token)
-		}
-		if j.Before.Issuer != j.After.Issuer {
-			step("restore", "restored", "the issuer id %s", j.After.Issuer)
-		}
-		if j.Moved {
-			step("bind", "bound", "the counter to its current place")
+func applyRepair(ctx context.Context, a *app, s site, r *admin.Repair) error {
+	if r.Rebuild != "" { // that takes a token
+		if err := noteLease(ctx, a, s.Issuer, r.Scope); err != nil {
+			return err
 		}
 	}
-	if j.After.Home != "" && (j.Before == nil || j.Before.Home == "") {
-		step("make", "made", "it exclusive, with its fence under %s", printable(j.After.Home))
+	return r.Apply(ctx)
+}
+
+func numberedError(scope string) error {
+	return usagef("scope %s is numbered, and has no counter; to rebuild its fence: s3fence init --numbered --exclusive URL --number N, where N is above every number used so far", scope)
+}
+
+// repairError adds the flags that help with err.
+func repairError(err error) error {
+	counter, _ := errors.AsType[*issuer.Error](err)
+	refusal, _ := errors.AsType[*guard.Refusal](err)
+	switch {
+	case errors.Is(err, admin.ErrNoPrefixes):
+		return usagef("%v: name each with --exclusive URL, as for init", err)
+	case errors.Is(err, admin.ErrNotExclusive):
+		return usagef("%v: reconcile it with --scan instead of --exclusive, then run init --exclusive", err)
+	case errors.Is(err, admin.ErrNoEvidence):
+		counter.Cures = []guard.Cure{{Kind: cureScan, Scope: counter.Scope}}
+	case refusal != nil && refusal.Reason == guard.ErrIssuerMismatch && refusal.Err != nil: // of several counters
+		refusal.Cures = append([]guard.Cure{{Kind: cureNarrowScan}}, refusal.Cures...)
 	}
-	next := j.After.Token + 1
-	if j.Rebuilt != nil {
-		step("rebuild", "rebuilt", "the fence with token %d, for %s", next, printable(strings.Join(j.Rebuilt.Owns, " and ")))
-		next++
-	}
-	text := fmt.Sprintf("%s; the next token is %d", strings.Join(steps, ", "), next)
-	if would {
-		return "would " + text
-	}
-	return text
+	return err
 }

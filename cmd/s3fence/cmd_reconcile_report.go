@@ -1,0 +1,197 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/s3fence/s3fence/admin"
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/issuer"
+)
+
+// reconcileJSON is what token reconcile prints.
+type reconcileJSON struct {
+	Op string `json:"op"` // token-reconcile
+	failure
+	DryRun    bool   `json:"dryrun,omitempty"`
+	IssuerURL string `json:"issuer_url,omitempty"`
+	Scope     string `json:"scope,omitempty"`
+	// Before is absent if there was no counter.
+	Before *counterJSON `json:"before,omitempty"`
+	After  *counterJSON `json:"after,omitempty"`
+	// Moved reports whether the counter was created in another table or location.
+	Moved       bool        `json:"moved,omitempty"`
+	ScopeFences []foundJSON `json:"scope_fences,omitempty"`
+	Objects     []foundJSON `json:"objects,omitempty"`
+	Corrupt     int64       `json:"corrupt_records,omitempty"`
+	// Rebuilt is set if the fence of an exclusive scope is rebuilt.
+	Rebuilt *rebuiltJSON `json:"rebuilt_fence,omitempty"`
+	// A scope that is numbered or was left has no counter to repair.
+	Numbered bool `json:"numbered,omitempty"`
+	Left     bool `json:"left,omitempty"`
+}
+
+// rebuiltJSON describes a fence that is rebuilt.
+type rebuiltJSON struct {
+	Problem string    `json:"problem"`
+	Owns    []string  `json:"owns"`
+	Quiet   time.Time `json:"quiet,omitzero"`
+}
+
+type counterJSON struct {
+	Token  int64  `json:"token"`
+	Issuer string `json:"issuer,omitempty"`
+	Home   string `json:"home,omitempty"`
+}
+
+// foundJSON is the highest number that the objects of one issuer hold.
+type foundJSON struct {
+	Issuer  string `json:"issuer"`
+	Objects int64  `json:"objects,omitempty"`
+	Token   int64  `json:"token"`
+	Number  string `json:"number,omitempty"`
+	URL     string `json:"url"` // of the object with that number
+	Counted bool   `json:"counted"`
+}
+
+// newReconcileJSON describes r, as it is planned or was applied.
+func newReconcileJSON(r *admin.Repair, issuerURL string, dryRun bool) reconcileJSON {
+	j := reconcileJSON{
+		Op: "token-reconcile", DryRun: dryRun, IssuerURL: issuerURL, Scope: r.Scope,
+		Moved: r.Counter.Moved, Corrupt: r.Corrupt, Numbered: r.Numbered, Left: r.Left,
+	}
+	if j.Outcome = "nothing-to-do"; r.Needed() {
+		j.Outcome = "reconciled"
+	}
+	if r.Counter.Before != nil {
+		j.Before = newCounterJSON(*r.Counter.Before)
+	}
+	counted := r.Counter.After.Issuer
+	if counted != (guard.IssuerID{}) {
+		j.After = newCounterJSON(r.Counter.After)
+	}
+	if r.Numbered {
+		counted = guard.NumberedIssuer()
+	}
+	list := func(peaks []admin.Peak) (all []foundJSON) {
+		for _, p := range peaks {
+			all = append(all, foundJSON{p.Issuer.String(), p.Objects, p.Number, numberJSON(p.Issuer, p.Number), p.URL, p.Issuer == counted})
+		}
+		return all
+	}
+	j.ScopeFences, j.Objects = list(r.Fences), list(r.Objects)
+	if r.Rebuild != "" {
+		j.Rebuilt = &rebuiltJSON{r.Rebuild, r.Owns, r.Quiet}
+	}
+	return j
+}
+
+func newCounterJSON(c issuer.Counter) *counterJSON {
+	j := &counterJSON{Token: c.Number, Home: c.Home}
+	if c.Issuer != (guard.IssuerID{}) {
+		j.Issuer = c.Issuer.String()
+	}
+	return j
+}
+
+// found describes what was found.
+func (j *reconcileJSON) found() string {
+	var b strings.Builder
+	switch counter := "scope " + j.Scope + ", counter in " + j.IssuerURL; {
+	case j.Left:
+		return "scope " + j.Scope + " was left, and takes no more writes"
+	case j.Numbered:
+		return "scope " + j.Scope + " is numbered, and has no counter"
+	case j.Before == nil:
+		fmt.Fprintf(&b, "%s: gone", counter)
+	case j.Before.Issuer == "":
+		fmt.Fprintf(&b, "%s: at %d, its issuer id is damaged", counter, j.Before.Token)
+	default:
+		fmt.Fprintf(&b, "%s: at %d (issuer %s)", counter, j.Before.Token, j.Before.Issuer)
+	}
+	if j.Moved {
+		b.WriteString(", restored or copied from somewhere else")
+	}
+	list := func(all []foundJSON, what string) {
+		for _, f := range all {
+			fmt.Fprintf(&b, "\n%s: the highest token is %d (issuer %s), at %s", count(max(f.Objects, 1), what), f.Token, f.Issuer, printable(f.URL))
+			if !f.Counted {
+				b.WriteString(": not counted; tokens of this counter are refused there")
+			}
+		}
+	}
+	list(j.ScopeFences, "scope fence")
+	list(j.Objects, "object")
+	if j.Rebuilt != nil {
+		b.WriteString("\n" + printable(j.Rebuilt.Problem))
+	}
+	if j.Corrupt > 0 {
+		fmt.Fprintf(&b, "\n%s with a corrupt record: not counted (see s3fence audit)", count(j.Corrupt, "object"))
+	}
+	return b.String()
+}
+
+// warnings describes conditions that reconcile can't check and the user must know.
+func (j *reconcileJSON) warnings(r *admin.Repair) string {
+	var b strings.Builder
+	warn := func(format string, args ...any) { fmt.Fprintf(&b, "s3fence: warning: "+format+"\n", args...) }
+	const gone = "must be permanently gone (its table or object deleted, or the scope's item removed): two live counters with one issuer id issue equal tokens"
+	switch {
+	case !r.Counter.Changed:
+	case j.Before == nil || j.Before.Issuer != j.After.Issuer:
+		warn("the counter in %s takes over the issuer id %s: any other counter with that id %s", j.IssuerURL, j.After.Issuer, gone)
+	case j.Moved:
+		warn("the counter in %s has the issuer id of its original, from which it was restored or copied and which %s", j.IssuerURL, gone)
+	}
+	if !r.Scanned && j.After != nil {
+		warn("only the scope's fence was read: objects may hold higher numbers, which would be issued again: give --scan URL for each place that the scope writes to")
+	}
+	return b.String()
+}
+
+// did describes what was done, or would be done.
+func (j *reconcileJSON) did(would bool) string {
+	switch {
+	case j.Outcome == "nothing-to-do" && j.After == nil:
+		return "nothing to do"
+	case j.Outcome == "nothing-to-do":
+		return fmt.Sprintf("nothing to do: the next token is %d", j.After.Token+1)
+	}
+	var steps []string
+	step := func(verb, past, format string, args ...any) {
+		if !would {
+			verb = past
+		}
+		steps = append(steps, verb+" "+fmt.Sprintf(format, args...))
+	}
+	if j.Before == nil {
+		step("recreate", "recreated", "the counter at %d with issuer id %s", j.After.Token, j.After.Issuer)
+	} else {
+		if j.Before.Token != j.After.Token {
+			step("raise", "raised", "the counter from %d to %d", j.Before.Token, j.After.Token)
+		}
+		if j.Before.Issuer != j.After.Issuer {
+			step("restore", "restored", "the issuer id %s", j.After.Issuer)
+		}
+		if j.Moved {
+			step("bind", "bound", "the counter to its current place")
+		}
+	}
+	if j.After.Home != "" && (j.Before == nil || j.Before.Home == "") {
+		step("make", "made", "it exclusive, with its fence under %s", printable(j.After.Home))
+	}
+	next := j.After.Token + 1
+	if j.Rebuilt != nil {
+		step("rebuild", "rebuilt", "the fence with token %d, for %s", next, printable(strings.Join(j.Rebuilt.Owns, " and ")))
+		next++
+	}
+	text := fmt.Sprintf("%s; the next token is %d", strings.Join(steps, ", "), next)
+	switch {
+	case would:
+		return "would " + text
+	case j.Rebuilt != nil:
+		return text + "\n" + nextOwnerWaits(j.Rebuilt.Quiet)
+	}
+	return text
+}

@@ -1,0 +1,170 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/s3fence/s3fence/admin"
+	"github.com/s3fence/s3fence/guard"
+)
+
+// statusJSON is the last line of status.
+type statusJSON struct {
+	Op string `json:"op"` // status
+	failure
+	Root      string `json:"root,omitempty"`
+	IssuerURL string `json:"issuer_url"`
+	Scopes    int64  `json:"scopes"`
+	// Complete reports whether both the fences and the counters were listed, as far as asked for.
+	Complete bool `json:"complete"`
+	// Problems are those that belong to no one scope.
+	Problems []problemJSON `json:"problems,omitempty"`
+	Note     string        `json:"note,omitempty"`
+
+	found int64 // all problems
+}
+
+func newStatusCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "status [URL]",
+		Short: "List the scopes, who has them, and what is wrong",
+		Long: `Status prints each scope's kind, counter, claim, lease, running wait and last owners,
+and anything that stops its writers: a counter that is behind its fence, restored or
+missing, a damaged fence, a store that is not proven. It changes nothing, and reads no
+data: audit does that.
+
+It lists the counters of the issuer, and the fences under --root, by default at the top
+of URL's bucket. Without either, it reads only the fences of exclusive scopes that have
+a counter. If one side can't be read, it shows the other and says so. With --scope it
+needs no permission to list, and prints all known owners instead of the last three.
+
+It exits with 1 if something is wrong or could not be read.`,
+		Example: `  # 1. all scopes
+  s3fence status s3://bucket
+
+  # 2. one scope, with its last 100 owners
+  s3fence status --scope nightly/report s3://bucket
+
+  # 3. who holds a lease?
+  s3fence status --json s3://bucket | jq -r 'select(.lease.held) | "\(.scope) \(.lease.owner)"'`,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) > 1 {
+				return usagef("%s takes at most one URL, got %d arguments", c.CommandPath(), len(args))
+			}
+			return nil
+		},
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(c *cobra.Command, args []string) error { return runStatus(c.Context(), a, args) },
+	}
+}
+
+func runStatus(ctx context.Context, a *app, args []string) error {
+	o, root, err := statusOptions(a, args)
+	if err != nil {
+		return err
+	}
+	s, err := openSite(ctx, a, a.reachIssuer)
+	if err == nil && root == "" {
+		err = s.noIssuer // there is no other side
+	}
+	if err != nil {
+		return err
+	}
+	j := statusJSON{Op: "status", Root: root, IssuerURL: s.IssuerName, Complete: true}
+	if root == "" {
+		j.Note = "the fences of shared and numbered scopes were not read: give a URL or --root"
+	}
+	if s.Issuer != nil {
+		_, err := a.openIssuer(ctx) // a counter's bucket must be proven
+		j.problem(a, err)
+	}
+	var numbered int64
+	for st, err := range s.Status(ctx, o) {
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case errors.Is(err, errUsage), errors.Is(err, guard.ErrNotFound) && s.noIssuer == nil && j.found == 0:
+			return err
+		case err != nil:
+			j.problem(a, err)
+			continue
+		case st.Fence.Issuer.Numbered():
+			numbered++
+		}
+		j.Scopes, j.found = j.Scopes+1, j.found+int64(len(st.Problems))
+		if err := a.answer(newScopeStatusJSON(st), scopeStatusText(st, o.Scope != "")); err != nil {
+			return err
+		}
+		for _, err := range st.Problems {
+			a.hint(err)
+		}
+	}
+	// Who has only numbered scopes has no table, and names none.
+	if named, _ := a.setting("issuer"); s.noIssuer != nil && named == "" && numbered > 0 && numbered == j.Scopes {
+		j.Note = "no counters were read, and these scopes need none"
+	} else if s.noIssuer != nil {
+		j.Complete = false
+		j.problem(a, fmt.Errorf("counters and leases were not read: %w", s.noIssuer))
+	}
+	return j.end(a)
+}
+
+// statusOptions also returns the URL of the root, "" if there is none.
+func statusOptions(a *app, args []string) (o admin.StatusOptions, root string, err error) {
+	if scope, given := a.setting("scope"); scope != "" || given {
+		if o.Scope, err = a.needScope(); err != nil {
+			return o, "", err
+		}
+	}
+	var at location
+	if len(args) > 0 {
+		if at, err = parseLocation(args[0]); err != nil {
+			return o, "", err
+		}
+	}
+	bucket, prefix, err := a.root(at.bucket)
+	if err != nil || bucket == "" {
+		return o, "", err
+	}
+	if at.bucket == "" {
+		at.bucket = bucket
+	}
+	o.URL = at.withKey("").url
+	return o, location{bucket: bucket}.withKey(slashed(prefix)).url, nil
+}
+
+// problem reports one that belongs to no one scope, unless it is nil.
+func (j *statusJSON) problem(a *app, err error) {
+	if err == nil {
+		return
+	}
+	j.Problems, j.found = append(j.Problems, newProblemJSON(err)), j.found+1
+	if a.report(err); errors.Is(err, admin.ErrUnlisted) {
+		j.Complete = false
+		a.printHint("listing needs s3:ListBucket on .s3fence/ under the root, and dynamodb:Scan on a table; with --scope, status lists nothing")
+	}
+}
+
+func (j *statusJSON) end(a *app) (err error) {
+	where, verdict := []string{"counters in " + j.IssuerURL}, "nothing is wrong"
+	if j.Root != "" {
+		where = append(where, "fences under "+j.Root)
+	}
+	if j.Outcome = "ok"; j.found > 0 {
+		verdict = count(j.found, "problem")
+		err = reportedError{errors.New(verdict)}
+		j.failure = failure{Outcome: "problems", Error: verdict}
+	}
+	text := fmt.Sprintf("%s (%s): %s", count(j.Scopes, "scope"), printable(strings.Join(where, ", ")), verdict)
+	if !j.Complete {
+		text += "; there may be more scopes"
+	}
+	if j.Note != "" {
+		text += "\n" + j.Note
+	}
+	return errors.Join(a.answer(j, text), err)
+}
