@@ -131,7 +131,7 @@ func (a *app) warnOfCarriageReturns(c *cobra.Command) {
 // readsOnly reports whether a command works only on what the store already has.
 func readsOnly(c *cobra.Command) bool {
 	switch strings.TrimPrefix(c.CommandPath(), "s3fence ") {
-	case "ls", "stat", "get", "cat", "audit", "adopt", "publish get":
+	case "ls", "stat", "get", "cat", "audit", "status", "leave", "adopt", "publish get":
 		return true
 	}
 	return false

@@ -53,7 +53,7 @@ paused and wakes after a newer owner has written can't overwrite the newer data.
 	addGroup(root, "Guard a job", newInitCommand(a), newRunCommand(a), newServeCommand(a), newTokenCommand(a), newClaimCommand(a))
 	addGroup(root, "Write", newPutCommand(a), newSyncCommand(a), newRmCommand(a), newCpCommand(a), newMvCommand(a), newPublishCommand(a), newAdoptCommand(a))
 	addGroup(root, "Read", newGetCommand(a), newCatCommand(a), newLsCommand(a), newStatCommand(a), newPresignCommand(a))
-	addGroup(root, "Operate", newLeaseCommand(a), newAuditCommand(a), newPolicyCommand(a))
+	addGroup(root, "Operate", newStatusCommand(a), newLeaseCommand(a), newAuditCommand(a), newPolicyCommand(a), newLeaveCommand(a))
 	addGroup(root, "Test a store", newDoctorCommand(a), newProveCommand(a), newDemoCommand(a))
 	root.AddCommand(newManCommand(a), newVersionCommand(a), &cobra.Command{Use: "exit-codes", Short: "What each exit code means", Long: exitCodesHelp})
 	root.SetOut(a.stdout) // cobra's completion captures the writer at creation
