@@ -110,7 +110,7 @@ func TestDynamoDBRequests(t *testing.T) {
 				return err
 			}, false,
 			[]string{
-				sets + "0, lease_number = number + 1, number = number + 1",
+				sets + "0, lease_number = number + 1, number = number + 1 REMOVE lease_root",
 				"if attribute_exists(issuer) AND attribute_not_exists(lease_version)" + bound + ` AND (issuer <> "` + id + `" OR number >= 40)`,
 			},
 		},
@@ -120,7 +120,7 @@ func TestDynamoDBRequests(t *testing.T) {
 				return err
 			}, true,
 			[]string{
-				sets + "1, lease_number = 47",
+				sets + "1, lease_number = 47 REMOVE lease_root",
 				`if attribute_exists(issuer) AND lease_version = "06000000000000000000000000000000"`,
 			},
 		},
