@@ -97,7 +97,7 @@ type pager func(ctx context.Context, options ...func(*s3.Options)) (page []guard
 // page fetches a page. Metadata is optional: a page that is unreadable because of it is
 // fetched again without, and a store that refuses it is not asked again.
 func (s *Store) page(ctx context.Context, o op, prefix string, metadata *bool, next pager) ([]guard.Listed, bool, error) {
-	f, tap := s.flight(ctx), new(metadataTap)
+	f, tap := s.flight(ctx), &metadataTap{known: map[versionName]map[string]string{}}
 	if !*metadata {
 		page, more, err := next(ctx, f.options)
 		if err != nil {
@@ -244,11 +244,15 @@ func decodeKey(encoding types.EncodingType, key *string) string {
 // A metadataTap requests user metadata in a listing and reads it from the raw answer, since
 // the SDK drops unknown elements.
 type metadataTap struct {
-	entries []listedXML
+	known map[versionName]map[string]string
+	// scanned is empty unless the page took the quick way.
+	scanned scannedPage
 	// broken reports whether the answer was complete but not XML: MinIO uses metadata
 	// names as element names, whatever they contain.
 	broken bool
 }
+
+type versionName struct{ key, version string }
 
 // A listedXML is an object or a version as MinIO lists it.
 type listedXML struct {
@@ -273,6 +277,9 @@ func (m *metadataTap) options(o *s3.Options) {
 		if err := stack.Build.Add(middleware.BuildMiddlewareFunc("s3fenceAskMetadata", ask), middleware.After); err != nil {
 			return err
 		}
+		if err := stack.Deserialize.Add(middleware.DeserializeMiddlewareFunc("s3fenceScanned", m.putBack), middleware.Before); err != nil {
+			return err
+		}
 		return stack.Deserialize.Add(middleware.DeserializeMiddlewareFunc("s3fenceReadMetadata", m.answer), middleware.After)
 	})
 }
@@ -293,14 +300,32 @@ func (m *metadataTap) answer(ctx context.Context, in middleware.DeserializeInput
 		return out, md, err
 	}
 	page, rerr := io.ReadAll(io.LimitReader(resp.Body, maxPage))
+	if rerr == nil && len(page) < maxPage {
+		if p, ok := scanPage(string(page)); ok {
+			m.scanned, page = p, []byte(p.rest)
+		} else {
+			m.read(page)
+		}
+	}
 	resp.Body = struct {
 		io.Reader
 		io.Closer
 	}{io.MultiReader(bytes.NewReader(page), rest{resp.Body, rerr}), resp.Body}
-	if rerr == nil && len(page) < maxPage {
-		m.read(page)
-	}
 	return out, md, nil
+}
+
+// putBack adds the objects that the SDK was spared to its result.
+func (m *metadataTap) putBack(ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler) (
+	middleware.DeserializeOutput, middleware.Metadata, error,
+) {
+	out, md, err := next.HandleDeserialize(ctx, in)
+	if list, ok := out.Result.(*s3.ListObjectsV2Output); ok && m.scanned.objects != nil {
+		list.Contents = m.scanned.objects
+		for i, o := range list.Contents {
+			m.known[versionName{key: decodeKey(list.EncodingType, o.Key)}] = m.scanned.metadata[i]
+		}
+	}
+	return out, md, err
 }
 
 // rest is the rest of a body, whose error err was already read.
@@ -326,24 +351,18 @@ func (m *metadataTap) read(page []byte) {
 		m.broken = true
 		return
 	}
-	m.entries = slices.Concat(list.Contents, list.Version)
-	for i, e := range m.entries {
-		m.entries[i].Key = decodeKey(types.EncodingType(list.EncodingType), &e.Key)
+	for _, e := range slices.Concat(list.Contents, list.Version) {
+		if md, ok := e.metadata(); ok {
+			m.known[versionName{decodeKey(types.EncodingType(list.EncodingType), &e.Key), e.VersionID}] = md
+		}
 	}
 }
 
 // fill adds the metadata in the answer to the entries of a page.
 func (m *metadataTap) fill(page []guard.Listed) {
-	type id struct{ key, version string }
-	known := make(map[id]map[string]string, len(m.entries))
-	for _, e := range m.entries {
-		if md, ok := e.metadata(); ok {
-			known[id{e.Key, e.VersionID}] = md
-		}
-	}
 	for i, l := range page {
 		if !l.Prefix && !l.DeleteMarker {
-			page[i].Metadata = known[id{l.Key, l.ID}]
+			page[i].Metadata = m.known[versionName{l.Key, l.ID}]
 		}
 	}
 }
@@ -356,10 +375,15 @@ func (e listedXML) metadata() (md map[string]string, said bool) {
 	}
 	md = make(map[string]string, len(e.Metadata.Items))
 	for _, item := range e.Metadata.Items {
-		// Content-Type and the like are among them.
-		if name, ok := strings.CutPrefix(strings.ToLower(item.XMLName.Local), "x-amz-meta-"); ok {
+		if name, ok := userMetadata(item.XMLName.Local); ok {
 			md[name] = item.Value
 		}
 	}
 	return md, true
+}
+
+// userMetadata returns the name of the metadata that an element holds. Others hold Content-Type
+// and the like.
+func userMetadata(element string) (name string, ok bool) {
+	return strings.CutPrefix(strings.ToLower(element), "x-amz-meta-")
 }

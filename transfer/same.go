@@ -17,7 +17,8 @@ import (
 func sameBytes(ctx context.Context, g *guard.Guard, listed guard.Info, body guard.Body) (info guard.Info, same, known bool, err error) {
 	if etag, onePart := strings.CutSuffix(unquoted(listed.ETag), "-1"); len(etag) == 2*md5.Size {
 		h := md5.New()
-		if _, err := io.Copy(h, cancellable{ctx, body.Reader()}); err != nil {
+		// With a limit, io.Copy takes a buffer that is no larger than a small file.
+		if _, err := io.Copy(h, io.LimitReader(cancellable{ctx, body.Reader()}, body.Size())); err != nil {
 			return listed, false, false, err
 		}
 		sum := [md5.Size]byte(h.Sum(nil))
