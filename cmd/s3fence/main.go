@@ -15,6 +15,9 @@ const exitInterrupted = 128 + 2
 func main() { os.Exit(run()) }
 
 func run() int {
+	if os.Getenv("GOGC") == "" {
+		collectLess()
+	}
 	end := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
 		end = append(end, syscall.SIGHUP)
