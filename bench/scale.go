@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"sort"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -41,17 +42,20 @@ func scale(name string, keys int) workload {
 // listedPrefix is the folder of a listing's keys, and listedBytes the content of each object.
 const listedPrefix, listedBytes = "listed", "the same in every file\n"
 
-// A listing is a read-only bucket that computes its answers, so it needs no filling, and takes the
+// A listing is a bucket that computes its answers, so it needs no filling, and takes the
 // same short time for every page. Like MinIO, it lists metadata on request.
 type listing struct {
-	keys   int
-	record string
-	sent   atomic.Int64 // entries
+	keys    int
+	record  string
+	sent    atomic.Int64 // entries
+	records sync.Map     // of s3fence's own objects, by path
 }
 
 func (l *listing) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	switch {
+	case strings.Contains(r.URL.Path, guard.OwnPrefix):
+		l.own(w, r)
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		w.WriteHeader(http.StatusForbidden)
 	case q.Has("list-type"):
@@ -63,6 +67,21 @@ func (l *listing) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		w.WriteHeader(http.StatusNotFound)
 	}
+}
+
+// own keeps just enough of s3fence's own objects for serve to claim its scope.
+func (l *listing) own(w http.ResponseWriter, r *http.Request) {
+	const header = "X-Amz-Meta-" + guard.RecordKey
+	if r.Method == http.MethodPut {
+		l.records.Store(r.URL.Path, r.Header.Get(header))
+	}
+	record, ok := l.records.Load(r.URL.Path)
+	if !ok {
+		w.WriteHeader(http.StatusNotFound)
+		return
+	}
+	w.Header().Set(header, record.(string))
+	w.Header().Set("ETag", `"own"`)
 }
 
 func (l *listing) page(to http.ResponseWriter, prefix, after string, metadata bool) {
