@@ -53,7 +53,7 @@ func init() {
 		{name: "CompleteMultipartUpload", level: ofObject, method: post, sub: []string{"uploadId"}, serve: (*Gateway).completeUpload, write: true, does: "the guarded write itself"},
 		{name: "AbortMultipartUpload", level: ofObject, method: del, sub: []string{"uploadId"}, serve: (*Gateway).abortUpload, does: "ends the upload"},
 		{name: "ListParts", level: ofObject, method: get, sub: []string{"uploadId"}, with: []string{"max-parts", "part-number-marker", "encoding-type"}, serve: (*Gateway).listParts, does: "the parts of an upload created through the gateway"},
-		{name: "ListMultipartUploads", level: ofBucket, method: get, sub: []string{"uploads"}, with: []string{"prefix", "delimiter", "encoding-type", "max-uploads", "key-marker", "upload-id-marker"}, serve: (*Gateway).listUploads, does: "the unfinished uploads that this gateway began; it forgets them all when there are 10,000"},
+		{name: "ListMultipartUploads", level: ofBucket, method: get, sub: []string{"uploads"}, with: []string{"prefix", "delimiter", "encoding-type", "max-uploads", "key-marker", "upload-id-marker"}, serve: (*Gateway).listUploads, does: "the newest 10,000 unfinished uploads that this gateway began"},
 
 		{name: "ListObjects", level: ofBucket, method: get, with: listing, serve: (*Gateway).listObjects, does: "without tombstones and s3fence's own objects"},
 		{name: "ListObjectsV2", level: ofBucket, method: get, sub: []string{"list-type=2"}, with: listing, serve: (*Gateway).listObjects, does: "without tombstones and s3fence's own objects"},
