@@ -38,7 +38,7 @@ func (r *runner) populate(ctx context.Context, w *workload, c contestant, u uplo
 		if u.source += earlier; strings.HasPrefix(c.name, command) {
 			how = c.argv
 		} else {
-			u.concurrency = 128 // to save time
+			endpoint = r.server.URL
 		}
 	case u.state != "":
 		how = c.argv
@@ -54,6 +54,9 @@ func (r *runner) populate(ctx context.Context, w *workload, c contestant, u uplo
 // requires it. It changes the same files each time, so that each contestant has the same number
 // to send.
 func (r *runner) fill(ctx context.Context, w *workload, c contestant, u upload, endpoint string) error {
+	if !strings.HasPrefix(c.name, ours) { // whose state and profile belong to an endpoint
+		endpoint = r.server.URL
+	}
 	if !r.populated[u.key] {
 		if err := r.newToken(&u); err != nil {
 			return err
