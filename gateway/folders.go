@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/s3fence/s3fence/guard"
 )
@@ -25,10 +26,19 @@ func (g *Gateway) checkFolders(ctx context.Context, q *request, wrote guard.Resu
 		if key[i] != '/' {
 			continue
 		}
-		if listed, _ := g.folders.get(bucket + "/" + key[:i]); !listed {
-			if err := g.checkFolder(ctx, bucket, key[:i]); err != nil {
-				return err
-			}
+		folder := bucket + "/" + key[:i]
+		if listed, _ := g.folders.get(folder); listed {
+			continue
+		}
+		// The first writes into a folder often come together. One checks for all, so its end must
+		// not end the check.
+		_, err, _ := g.folderChecks.Do(folder, func() (any, error) {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+			defer cancel()
+			return nil, g.checkFolder(ctx, bucket, key[:i])
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/s3fence/s3fence/gateway/internal/wire"
 	"github.com/s3fence/s3fence/guard"
@@ -148,7 +149,8 @@ type Gateway struct {
 	// and a date identify one write.
 	tombs memo[bool]
 	// folders holds the folders written to. True means that no tombstone hides the folder.
-	folders memo[bool]
+	folders      memo[bool]
+	folderChecks singleflight.Group
 
 	testBeat time.Duration
 	testIdle time.Duration
