@@ -113,6 +113,6 @@ func TestWheel(t *testing.T) {
 		t.Log(home.run(t, "S3FENCE_TEST_AIRFLOW="+airflow, "PYTHONPATH="+filepath.Join(dir, "layer"), "PYTHONDONTWRITEBYTECODE=1",
 			"S3FENCE_TEST_MINIO="+minio.URL, "AWS_ENDPOINT_URL_DYNAMODB="+table.URL, "S3FENCE_NO_PROOF=1",
 			"AWS_ACCESS_KEY_ID="+minio.AccessKey, "AWS_SECRET_ACCESS_KEY="+minio.SecretKey, "AWS_REGION="+minio.Region,
-			python, "-m", "pytest", "-q", "-p", "no:cacheprovider", "-o", "faulthandler_timeout=300", tests))
+			python, "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider", "-o", "faulthandler_timeout=300", tests))
 	})
 }

@@ -131,16 +131,14 @@ with s3fence.guard(sys.argv[1]) as owner:
 
 def test_ctrl_c_while_waiting(site: Site, program: Program) -> None:
     source = """
-import logging, signal, sys, s3fence
+import signal, sys, s3fence
 signal.signal(signal.SIGINT, signal.default_int_handler)
-logging.basicConfig(level="INFO")
-with s3fence.guard(sys.argv[1], wait=3600, options=["-v"]):
-    pass
+with s3fence.guard(sys.argv[1], lease=False):
+    print("begun")
 """
-    with site.guard():
+    with site.guard(lease=False) as owner:
+        owner.client().put_object(**site.at("k"), Body=b"")  # so the next owner must wait
         p = program(source, site.scope)
-        assert p.stderr and any("lease" in line for line in p.stderr)
+        assert p.stderr and "waiting" in p.stderr.readline()
         os.killpg(p.pid, signal.SIGINT)
-        assert "KeyboardInterrupt" in p.communicate()[1]
-    with site.guard() as owner:
-        assert owner.number == "2"
+        assert (p.communicate()[0], p.returncode) == ("", -signal.SIGINT)

@@ -20,9 +20,10 @@ import s3fence
 
 def test_two_nights(any_site: Site) -> None:
     site, environ = any_site, dict(os.environ)
+    options = ["--no-wait", "--accept-repeatable-etag"]  # proving MinIO would take a minute
     for night in (1, 2):
         frame = pd.DataFrame({"night": [night]})
-        with site.guard(wait=-1, options=["--no-wait"]) as owner:
+        with site.guard(wait=-1, options=options) as owner:
             assert (owner.scope, owner.number) == (site.scope, str(night))
             owner.client().put_object(**site.at("k"), Body=f"night {night}".encode())
             frame.to_parquet(site.url + "t.parquet", storage_options=owner.storage_options)
@@ -120,6 +121,24 @@ def test_joining(site: Site) -> None:
     site.take_over()
     with pytest.raises(s3fence.Stale), site.guard(token=owner.token):
         pytest.fail("a stale token was accepted")
+
+
+@pytest.mark.parametrize("exclusive", [True, False])
+def test_numbers(exclusive: bool) -> None:
+    url = "s3://bucket/site/"
+    command("init", "--scope", "site", "--numbered", *(["--exclusive", url] if exclusive else ["--root=s3://bucket"]))
+    for number in (41, "100.9", "100.10"):
+        with s3fence.guard("site", url, number=number) as owner:
+            assert owner.number == str(number)
+            owner.client().put_object(Bucket="bucket", Key="site/k", Body=owner.number.encode())
+    refusals = {"41.2": "stale", "100.10": "replayed", "1.2.3": "malformed", "": "token", -1: "malformed", None: ""}
+    for number, reason in refusals.items():
+        with pytest.raises(s3fence.Error) as refused, s3fence.guard("site", url, number=number):
+            pytest.fail(f"{number} was accepted")
+        assert reason in refused.value.reason
+        assert "number" in str(refused.value) or reason in ("stale", "replayed")
+        assert isinstance(refused.value, s3fence.Stale) == (reason == "stale")
+    assert command("cat", url + "k") == "100.10"
 
 
 def test_settings_for_other_endpoints(site: Site, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

@@ -106,7 +106,7 @@ def guard(
 
     Args:
         scope: The scope to take a token of and to claim.
-        urls: What the block may write, as s3://BUCKET/PREFIX. An exclusive scope needs none.
+        urls: What the block may write, as s3://BUCKET/PREFIX. An exclusive scope with a counter needs none.
         number: The caller's number in a numbered scope: 41, or "41.2" with an attempt.
         token: Join the owner of this token instead of taking a token and the lease.
         local: The folder of the embedded store, in place of S3.

@@ -5,6 +5,7 @@ import collections
 import json
 import logging
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -16,6 +17,9 @@ from typing import IO, Any, cast
 from s3fence._errors import Error, error_for
 
 log = logging.getLogger("s3fence")
+
+# The final error and its hints are raised, so they need no warning too.
+_WARNING = re.compile(r"^time=\S+ level=(WARN|ERROR) |^s3fence: .*: waiting \d")
 
 # serve ends when its standard input closes, so a forked child must not keep that open.
 _inputs: set[IO[bytes]] = set()
@@ -80,8 +84,7 @@ class Serve:
             for raw in stderr:
                 line = raw.decode(errors="replace").rstrip()
                 self._log_tail.append(line)
-                # The final error and its hints are raised, so they need no warning too.
-                log.log(logging.WARNING if "level=WARN" in line or "level=ERROR" in line else logging.INFO, "%s", line)
+                log.log(logging.WARNING if _WARNING.search(line) else logging.INFO, "%s", line)
 
     def _read(self) -> bool:
         """Read serve's next line of JSON, if there is one."""
