@@ -33,7 +33,7 @@ import functools, os, pathlib, s3fence
 
 day, folder = os.environ["DAY"], pathlib.Path(__file__).parent
 if day == "monday":
-    s3fence.guard = functools.partial(s3fence.guard, options=["--ttl=2s"])
+    s3fence.guard = functools.partial(s3fence.guard, options=["--ttl=3s"])
 
 def build_report():
     if day == "monday":

@@ -38,7 +38,7 @@ def test_client_after_the_block(site: Site) -> None:
 
 
 def test_lease_lost(site: Site) -> None:
-    with pytest.raises(s3fence.Stale) as left, site.guard(options=["--ttl=2s"]) as owner:
+    with pytest.raises(s3fence.Stale) as left, site.guard(options=["--ttl=3s"]) as owner:
         owner._serve._process.send_signal(signal.SIGSTOP)
         try:
             with site.guard(wait=120) as newer:
