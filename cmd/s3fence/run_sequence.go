@@ -32,8 +32,3 @@ func openSequence(ctx context.Context, a *app) (int64, error) {
 	}
 	return 0, fmt.Errorf("take the run's next sequence from %s: %w: start a new run, or give --sequence", name, err)
 }
-
-// sequenceIn and sequenceText remain until run uses package sequence.
-var sequenceIn = sequence.InFile
-
-func sequenceText(n int64) []byte { return fmt.Appendf(nil, "%010d\n", n) }
