@@ -36,3 +36,12 @@ func TestShortStreamAfterARememberedWrite(t *testing.T) {
 		wantRefusal(t, err, guard.ErrStale)
 	}
 }
+
+func TestShortStreamAfterAnObservation(t *testing.T) {
+	m := mems3.New()
+	mustPut(t, newGuard(m), 1, "k", "one", kms)
+	res, err := newGuard(m).PutStream(t.Context(), token(t, 2), "k", strings.NewReader("two"), kms)
+	if err != nil || res.Requests != 2 {
+		t.Errorf("%d requests, want one HEAD and one PUT: %v", res.Requests, err)
+	}
+}

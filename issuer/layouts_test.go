@@ -1,0 +1,133 @@
+package issuer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+const testHome = "s3://bucket/"
+
+// An exclusiveTable has one counter of an exclusive scope. Of a condition it evaluates only the
+// layout and whether the lease is free, and of an update only the number.
+type exclusiveTable struct{ *fakeTable }
+
+func newExclusiveTable(t *testing.T) (exclusiveTable, *DynamoDB) {
+	f := exclusiveTable{newFakeTable()}
+	f.item[exclusiveLayout.issuer], f.item[exclusiveLayout.number], f.item[attrHome] = f.item[attrIssuer], f.item[attrNumber], str(testHome)
+	f.item[attrNumber] = str(exclusiveNotice)
+	delete(f.item, attrIssuer)
+	d, err := OpenDynamoDB(t.Context(), f, "fences")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return f, d
+}
+
+func (f exclusiveTable) UpdateItem(_ context.Context, in *dynamodb.UpdateItemInput, _ ...func(*dynamodb.Options)) (*dynamodb.UpdateItemOutput, error) {
+	f.updates = append(f.updates, in)
+	names := in.ExpressionAttributeNames
+	needsFree := strings.Contains(*in.ConditionExpression, "(attribute_not_exists(#version) OR #released = :one)")
+	leased := f.item[names["#version"]] != nil && text(f.item[names["#released"]]) != "1"
+	if f.item[names["#issuer"]] == nil || needsFree && leased {
+		return nil, &types.ConditionalCheckFailedException{Item: f.item}
+	}
+	if number := names["#number"]; number != "" {
+		f.item[number] = num(plusOne(text(f.item[number])))
+	}
+	return &dynamodb.UpdateItemOutput{Attributes: f.item}, nil
+}
+
+// lease gives the item a lease that number 47 holds.
+func (f exclusiveTable) lease() {
+	now := str(time.Now().UTC().Format(time.RFC3339))
+	f.item[attrLeaseOwner], f.item[attrLeaseNumber], f.item[attrLeaseVersion] = str("web1"), num("47"), str(guard.WriteID{1}.String())
+	f.item[attrLeaseTTL], f.item[attrLeaseSince], f.item[attrLeaseBeat], f.item[attrLeaseReleased] = num("30000"), now, now, num("0")
+}
+
+func TestDynamoDBExclusiveIssue(t *testing.T) {
+	f, d := newExclusiveTable(t)
+	for i := range 2 { // the first call finds out the layout
+		tok, err := d.Issue(t.Context(), "nightly")
+		if err != nil || tok.Number() != int64(48+i) || tok.Home() != testHome || len(f.updates) != 2+i {
+			t.Fatalf("%v, %v after %d updates", tok, err, len(f.updates))
+		}
+	}
+	f.lease()
+	if tok, err := d.take(t.Context(), "nightly", guard.Record{}, exclusiveLayout); !errors.Is(err, errLeased) {
+		t.Errorf("under a lease: %v, %v", tok, err)
+	}
+	f.item[attrLeaseReleased], f.item[attrHome] = num("1"), str("nowhere")
+	_, err := d.Issue(t.Context(), "nightly")
+	wantRefused(t, err, "home is damaged")
+	_, err = d.Lease(t.Context(), "nightly")
+	wantRefused(t, err, "home is damaged")
+}
+
+func TestDynamoDBExclusiveLease(t *testing.T) {
+	f, d := newExclusiveTable(t)
+	f.lease()
+	r, err := d.SwapLease(t.Context(), "nightly", guard.WriteID{1}, LeaseRecord{Owner: "web1"}, guard.Record{})
+	if err != nil || r.Token.Home() != testHome || len(f.updates) != 2 {
+		t.Errorf("%v, %v after %d updates", r, err, len(f.updates))
+	}
+}
+
+// A refusal is reported as it is, although the request had the wrong layout too.
+func TestDynamoDBExclusiveRestored(t *testing.T) {
+	f, d := newExclusiveTable(t)
+	f.item[attrTableID] = str("table-0")
+	_, err := d.SwapLease(t.Context(), "nightly", guard.WriteID{}, LeaseRecord{Owner: "web1"}, guard.Record{})
+	if wantRefused(t, err, "restored or copied"); len(f.updates) != 1 {
+		t.Errorf("%d updates", len(f.updates))
+	}
+}
+
+func TestDynamoDBReplicaOfItsOwnCounter(t *testing.T) {
+	f := newFakeTable()
+	d := open(t, f)
+	d.replica = true
+	if err := d.judge("nightly", f.item, counter{}); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestS3ExclusiveCounter(t *testing.T) {
+	f, s := newScripted()
+	if _, err := s.Reconcile(t.Context(), "nightly", ReconcileOptions{Home: testHome}); err != nil {
+		t.Fatal(err)
+	}
+	stored := string(f.body)
+	if tok, err := scripted(f).Issue(t.Context(), "nightly"); err != nil || tok.Home() != testHome || !strings.Contains(stored, `"s3fence_counter":2`) {
+		t.Fatalf("%v, %v from %s", tok, err, stored)
+	}
+	f.body = []byte(strings.Replace(stored, testHome, "nowhere", 1))
+	if _, err := scripted(f).Issue(t.Context(), "nightly"); !errors.Is(err, guard.ErrIssuerRefuses) || !strings.Contains(err.Error(), "no valid home") {
+		t.Errorf("with a damaged home: %v", err)
+	}
+	f.body = []byte(strings.Replace(stored, `"s3fence_counter":2`, `"s3fence_counter":1`, 1))
+	if tok, err := scripted(f).Issue(t.Context(), "nightly"); err != nil || tok.Home() != "" {
+		t.Errorf("a home in format 1: %v, %v", tok, err)
+	}
+}
+
+func TestS3StateKeepsItsFields(t *testing.T) {
+	var c counterState
+	c.set("colour", json.RawMessage("1"))
+	if c.setHome(testHome); c.home() != testHome || string(c.rest["colour"]) != "1" {
+		t.Errorf("%+v", c)
+	}
+	for _, bad := range []counterState{{Issuer: "damaged", Scope: "nightly"}, {Issuer: "00000000deadbeef", Scope: "no spaces"}} {
+		if tok, err := bad.token(1); err == nil {
+			t.Errorf("%+v has token %v", bad, tok)
+		}
+	}
+}
