@@ -7,6 +7,8 @@
 // replacing nothing or a lower fencing number. A refused put saw exactly the state that it
 // names and changed nothing. A put whose outcome is unknown may become the state at any time
 // after its start, or never. A read returns the state.
+//
+// It exists for this project's own tests; other programs should not build on it.
 package lincheck
 
 import (
