@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/s3fence/s3fence/admin"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/state"
 	"github.com/s3fence/s3fence/localstack"
@@ -44,11 +45,8 @@ type app struct {
 
 	runToken guard.Token // the token of the surrounding run, if the command's scope is that run's
 
-	taken     guard.Token // the token that this command took
-	takenFrom peeker      // its counter
-	counterAt int64       // the counter's value when it was last read
-	wentBack  bool        // the counter is below a number that it issued
-	issuing   issuing
+	taken   admin.RollbackCheck // the token that this command took, and its counter
+	issuing issuing
 
 	terminal io.Writer                // standard error, if it is a terminal
 	shown    atomic.Pointer[progress] // the progress shown on that terminal

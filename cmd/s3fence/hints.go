@@ -126,26 +126,11 @@ const peekTimeout = 5 * time.Second
 // counterBack reports whether held has a number that the counter can't have issued since
 // this command took its token there: the counter has gone back, and no fresh token helps.
 func (a *app) counterBack(held *guard.Record) bool {
-	tok := a.taken
-	switch {
-	case held == nil || tok.IsZero() || held.Issuer != tok.Issuer() || held.Scope != tok.Scope() || held.Number < tok.Number():
-		return false
-	case held.Number == tok.Number(): // issued twice
-		return true
-	case held.Number <= a.counterAt: // taken meanwhile
-		return false
-	case a.wentBack || a.takenFrom == nil:
-		return a.wentBack
-	}
 	ctx, cancel := context.WithTimeout(context.Background(), peekTimeout) // the command may be interrupted
 	defer cancel()
-	id, last, err := a.takenFrom.Peek(ctx, tok.Scope())
+	back, err := a.taken.WentBack(ctx, held)
 	if err != nil {
-		a.log.DebugContext(ctx, "the counter could not be read", "scope", tok.Scope(), "error", err)
-		a.takenFrom = nil
-		return false
+		a.log.DebugContext(ctx, "the counter could not be read", "error", err)
 	}
-	a.counterAt = last
-	a.wentBack = id == tok.Issuer() && held.Number > last
-	return a.wentBack
+	return back
 }

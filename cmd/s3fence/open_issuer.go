@@ -204,7 +204,7 @@ func (a *app) token(ctx context.Context, g *guard.Guard, dryRun bool, check func
 		}
 		tok, err = g.Issue(ctx, iss, scope)
 		if fresh = err == nil && !dryRun; fresh {
-			a.taken, a.takenFrom = tok, counter
+			a.taken.Token, a.taken.Counter = tok, counter
 		}
 		return tok, fresh, err
 	case a.bringsNumber(""):
