@@ -66,3 +66,17 @@ func TestHungBuild(t *testing.T) {
 		}
 	}
 }
+
+// Serve gives up its lease as run does, although no program writes through it.
+func TestIdleServeIsDisplaced(t *testing.T) {
+	t.Parallel()
+	env := append(embedded(t), "S3FENCE_SCOPE=s")
+	for _, cure := range [][]string{{"lease", "break", "--yes"}, {"claim", "s3://demo"}} {
+		s := newSidecar(t, env, "--lease", "--ttl", "9s", "s3://demo")
+		s3fenceSays(t, env, cure...)
+		s.end(17)
+		if said := s3fenceSays(t, env, "lease", "show"); !strings.Contains(said, "is free") {
+			t.Errorf("after %v: %s", cure, said)
+		}
+	}
+}
