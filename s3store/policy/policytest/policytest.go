@@ -2,6 +2,8 @@
 // front of a real server, since few servers support S3's policy conditions for If-Match
 // and If-None-Match. It supports what package policy generates and rejects anything
 // unknown.
+//
+// It exists for this project's own tests; other programs should not build on it.
 package policytest
 
 import (
