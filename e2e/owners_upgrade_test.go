@@ -50,7 +50,7 @@ func TestOwnersBesideAnOlderRelease(t *testing.T) {
 			t.Errorf("under the policy of %s, the owner is named: %t; the run said %q", printer, named, job.stderr())
 		}
 	}
-	if said := says(old, "audit", "s3://older-owners"); !bytes.Contains(said, []byte("0 violations, 0 warnings")) {
+	if said := says(old, "audit", "s3://older-owners/.s3fence/"); !bytes.Contains(said, []byte("0 violations, 0 warnings")) {
 		t.Errorf("the older audit: %s", said)
 	}
 }
