@@ -1,0 +1,150 @@
+package e2e
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/s3fence/s3fence/localstack/servers"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+)
+
+// commandsOf returns the commands of a page, without those of the sections with these titles.
+// A line that ends in "; echo $? # N" must exit with N.
+func commandsOf(t *testing.T, page string, without ...string) string {
+	t.Helper()
+	var script strings.Builder
+	left := len(without)
+	for section := range strings.SplitSeq(readDocs(t, page), "\n## ") {
+		if title, _, _ := strings.Cut(section, "\n"); slices.Contains(without, title) {
+			left--
+			continue
+		}
+		for _, block := range regexp.MustCompile("(?ms)^```sh\n(.*?)^```").FindAllStringSubmatch(section, -1) {
+			script.WriteString(block[1])
+		}
+	}
+	if left > 0 {
+		t.Fatalf("%s lacks one of the sections %q", page, without)
+	}
+	return regexp.MustCompile(`(?m); echo \$\? +# (\d+)$`).ReplaceAllString(script.String(), ` && false || test $$? = $1`)
+}
+
+// follow runs a reader's commands in an empty folder, and checks that they print each pattern.
+// Every command must succeed.
+func follow(t *testing.T, script string, env []string, prints ...string) {
+	t.Helper()
+	serverstest.Require(t, "minio") // the clients are installed with the servers
+	aws, err := servers.Client("aws")
+	if err != nil {
+		serverstest.LeaveOut(t, "aws")
+	}
+	dir := t.TempDir()
+	log, err := os.Create(filepath.Join(t.TempDir(), "output")) // a pipe would wait for MinIO
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	cmd := exec.CommandContext(t.Context(), "sh", "-exc", script)
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = dir, log, log, &syscall.SysProcAttr{Setpgid: true}
+	cmd.Env = append(env, "HOME="+dir, "TMPDIR="+t.TempDir(), "AWS_EC2_METADATA_DISABLED=true",
+		"PATH="+filepath.Dir(exe())+":"+filepath.Dir(aws)+":"+os.Getenv("PATH"))
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	failed := cmd.Wait()
+	_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // what it left in the background
+	out, err := os.ReadFile(log.Name())
+	if err != nil || failed != nil {
+		t.Fatalf("%v, %v:\n%s", failed, err, out)
+	}
+	for _, pattern := range prints {
+		if !regexp.MustCompile(pattern).Match(out) {
+			t.Errorf("nothing matches %s in:\n%s", pattern, out)
+		}
+	}
+}
+
+// withOwnMinIO replaces the build of MinIO with the tests' copy of that version, and its address
+// with a free one.
+func withOwnMinIO(t *testing.T, script string) string {
+	t.Helper()
+	serverstest.Require(t, "minio")
+	var found strings.Builder
+	if err := servers.Install(t.Context(), &found, "minio"); err != nil {
+		t.Fatal(err)
+	}
+	path := found.String()[strings.LastIndex(found.String(), "minio: ")+len("minio: "):]
+	build := "GOBIN=$PWD go install github.com/minio/minio@" + servers.MinIOVersion
+	if !strings.Contains(script, build) {
+		t.Fatalf("the page lacks %s", build)
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	return strings.NewReplacer(build, fmt.Sprintf("ln -s '%s' minio", strings.TrimSpace(path)), "127.0.0.1:9000", l.Addr().String(),
+		"until curl", "until ! kill -0 $! || curl").Replace(script)
+}
+
+func TestGettingStarted(t *testing.T) {
+	t.Parallel()
+	const page = "docs/getting-started.md"
+	// Cron runs the printed line with almost no environment. The stand-ins for AWS need theirs.
+	const cron = `env -i HOME="$HOME" PATH=/usr/bin:/bin $(env | grep -E "$KEPT") sh -c "$(echo "$line" | cut -d ' ' -f 6-)"`
+	commands := func(t *testing.T, without string) string {
+		return regexp.MustCompile(`(?m)^echo "0 3 .*$`).ReplaceAllStringFunc(commandsOf(t, page, without), func(echo string) string {
+			return "line=$(" + echo + ")\n" + cron
+		})
+	}
+	prints := []string{
+		`(?s)(1 write through the guard, 0 refused.*){3}`, // by hand, from cron, and taking over
+		`refused: stale token 3 `,
+		`report.txt -\n.*\d\d:\d\d:\d\d.*\n$`,
+	}
+	t.Run("MinIO", func(t *testing.T) {
+		t.Parallel()
+		follow(t, withOwnMinIO(t, commands(t, "On AWS")), []string{"KEPT=^AWS_EC2"}, prints...)
+	})
+	t.Run("AWS", func(t *testing.T) {
+		t.Parallel()
+		env := []string{"KEPT=^AWS_(EC2|ENDPOINT|ACCESS|SECRET)"}
+		for k, v := range serverEnv(serverstest.SharedMinIO(t), serverstest.Dynalite(t, nil)) {
+			env = append(env, k+"="+v)
+		}
+		follow(t, strings.ReplaceAll(commands(t, "On MinIO"), "my-reports", serverstest.Name(t)), env, prints...)
+	})
+}
+
+func TestLocalTesting(t *testing.T) {
+	t.Parallel()
+	const page = "docs/local-testing.md"
+	rehearse := func(t *testing.T, bucket, script string) {
+		const job = "printf '#!/bin/sh\\necho data | aws s3 cp - s3://test/out/k\\n' >job.sh; chmod +x job.sh\n"
+		follow(t, strings.ReplaceAll(job+script, "s3://test", "s3://"+bucket), nil,
+			`(?s)(1 write through the guard, 0 refused.*){2}0 writes through the guard, 1 refused`)
+	}
+	t.Run("embedded", func(t *testing.T) {
+		t.Parallel()
+		rehearse(t, "test", commandsOf(t, page, "MinIO", "LocalStack"))
+	})
+	t.Run("MinIO", func(t *testing.T) {
+		t.Parallel()
+		m := serverstest.SharedMinIONoKMS(t)
+		rehearse(t, serverstest.Name(t), strings.NewReplacer("http://127.0.0.1:9000", m.URL, "ID=minioadmin", "ID="+m.AccessKey, "KEY=minioadmin", "KEY="+m.SecretKey).
+			Replace(commandsOf(t, page, "The embedded store", "LocalStack")))
+	})
+	t.Run("LocalStack", func(t *testing.T) {
+		t.Parallel()
+		url := serverstest.SharedLocalStack(t).URL
+		rehearse(t, serverstest.Name(t), strings.ReplaceAll(commandsOf(t, page, "The embedded store", "MinIO"), "http://127.0.0.1:4566", url))
+	})
+}
