@@ -145,7 +145,7 @@ func TestRunAfterKilledOwner(t *testing.T) {
 	}
 	if !*outwait {
 		next.send(os.Interrupt)
-		notStarted(next, 130, "interrupted, sh was not started")
+		notStarted(next, 130, `interrupted before the command "sh" started`)
 		s.wantObjects("out/part:3")
 		return
 	}

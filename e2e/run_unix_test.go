@@ -327,7 +327,7 @@ func TestRunSignals(t *testing.T) {
 		if out := two.end(130); out != "" {
 			t.Errorf("it said %q", out)
 		}
-		if s := two.stderr(); !strings.Contains(s, "s3fence: interrupted, echo was not started: ") {
+		if s := two.stderr(); !strings.Contains(s, `s3fence: interrupted before the command "echo" started: `) {
 			t.Errorf("it said:\n%s", s)
 		}
 		if err := one.in.Close(); err != nil {
