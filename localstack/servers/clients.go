@@ -64,6 +64,8 @@ var clients = []client{
 	// Ignore the mc on PATH, which may be Midnight Commander.
 	{name: "mc", ways: []way{fromCondaForge("mc", "minio-client=2025.08.13.08.35.41"), built("mc", "github.com/minio/mc", "v0.0.0-20250313080218-cf909e1063a9")}},
 	{name: "rclone", anywhere: true, ways: []way{fromCondaForge("rclone", "rclone=1.73.3"), built("rclone", "github.com/rclone/rclone", "v1.76.0")}},
+	{name: "goreleaser", byName: true, ways: []way{fromCondaForge("goreleaser", "goreleaser=2.11.2", "libarchive")}}, // with bsdtar, which unpacks deb and rpm
+	{name: "actionlint", byName: true, ways: []way{fromCondaForge("actionlint", "actionlint=1.7.12", "shellcheck=0.11.0")}},
 	{name: "s5cmd", byName: true, ways: []way{fromCondaForge("s5cmd", "s5cmd=2.3.0")}},
 	{name: "dataframes", byName: true, ways: []way{fromPyPI("dataframes", "pandas==3.1.2", "pyarrow==27.0.0", "s3fs==2026.9.0",
 		"dask==2026.11.0", "distributed==2026.11.0", "polars==2.2.0", "deltalake==1.7.0")}},
@@ -89,7 +91,8 @@ func ClientNames() []string {
 }
 
 // InstallClients finds or installs the named clients. If none is named, it takes all but s5cmd,
-// dataframes, airflow, spark and s3a. It tries them all; the error holds each failure.
+// dataframes, airflow, spark, s3a, goreleaser and actionlint. It tries them all;
+// the error holds each failure.
 func InstallClients(ctx context.Context, progress io.Writer, names ...string) error {
 	if len(names) == 0 {
 		for _, c := range clients {
