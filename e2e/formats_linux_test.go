@@ -29,7 +29,7 @@ var makeSample = flag.String("formats.make", "", "write the samples of this `NAM
 var samples = []struct{ name, scripts string }{
 	{"5aa2b2c", "shared"},      // f1, r1, tombstone, manifest, fence, counters, profile 1, state 1 with the first journal, sequence, folder 4
 	{"fc5c639", "shared"},      // l1, profile 2, the second journal
-	{"exclusive", "exclusive"}, // x1, the exclusive fence and counters, the profile with limited writes, binding b1
+	{"exclusive", "exclusive"}, // b701c06: x1, the exclusive fence and counters, the profile with limited writes, binding b1
 }
 
 // TestFormats opens what earlier builds have stored, and goes on writing.
