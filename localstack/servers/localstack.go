@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 )
 
 //go:embed localstack/serve.py
@@ -28,8 +29,9 @@ func StartLocalStack(ctx context.Context) (*Server, error) {
 		return nil, err
 	}
 	s, err := newServer(spec{
-		name:  "localstack",
-		ports: 1,
+		name:   "localstack",
+		ports:  1,
+		slower: 4 * time.Minute,
 		command: func(s *Server) *exec.Cmd {
 			return exec.Command(python, "-c", localStackLauncher, strconv.Itoa(s.ports[0].number))
 		},

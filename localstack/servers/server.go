@@ -52,6 +52,8 @@ type Server struct {
 type spec struct {
 	name  string
 	ports int
+	// slower is added to startTimeout.
+	slower time.Duration
 	// command returns the process to start. Its Env is added to the filtered environment.
 	command func(s *Server) *exec.Cmd
 	// ready returns nil once the process that s started responds, and an error until then.
@@ -80,7 +82,7 @@ func newServer(sp spec, dir string) (*Server, error) {
 // start picks ports and starts the server for the first time. On failure it leaves nothing
 // behind.
 func (s *Server) start(ctx context.Context) (*Server, error) {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout+s.spec.slower)
 	defer cancel()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -223,7 +225,7 @@ func (s *Server) Kill() error {
 // answers. Restart after Stop is an error. A failed Restart can be retried. ctx bounds the
 // start only.
 func (s *Server) Restart(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout+s.spec.slower)
 	defer cancel()
 	s.mu.Lock()
 	defer s.mu.Unlock()
