@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -29,7 +30,8 @@ var makeSample = flag.String("formats.make", "", "write the samples of this `NAM
 var samples = []struct{ name, scripts string }{
 	{"5aa2b2c", "shared"},      // f1, r1, tombstone, manifest, fence, counters, profile 1, state 1 with the first journal, sequence, folder 4
 	{"fc5c639", "shared"},      // l1, profile 2, the second journal
-	{"exclusive", "exclusive"}, // b701c06: x1, the exclusive fence and counters, the profile with limited writes, binding b1
+	{"exclusive", "exclusive"}, // x1, the exclusive fence and counters, the profile with limited writes, binding b1
+	{"b701c06", "exclusive"},   // the same, as released
 }
 
 // TestFormats opens what earlier builds have stored, and goes on writing.
@@ -57,7 +59,7 @@ func TestFormats(t *testing.T) {
 				env["B"], env["ARCHIVE"] = "s3://"+at.name, archive
 				script := "open"
 				if *makeSample == s.name {
-					if script = "make"; s.scripts == "shared" {
+					if script = "make"; regexp.MustCompile(`^[0-9a-f]{7}$`).MatchString(s.name) {
 						env["PATH"] = released(t, s.name) + ":" + os.Getenv("PATH")
 					}
 				}
