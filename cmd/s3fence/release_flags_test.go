@@ -13,6 +13,13 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
+// changedInHelp lists what the help of the last release says and today's does not, with the reason
+// why nothing breaks. A new release empties it.
+var changedInHelp = map[string]string{
+	"no-profile S3FENCE_NO_PROFILE": "it still works, as the tests in e2e show, under the name S3FENCE_NO_PROOF too",
+	"concurrency (default 16)":      "the default of folders adapts, which changes only their speed",
+}
+
 // The commands, flags and variables of the last release still exist.
 func TestReleaseFlags(t *testing.T) {
 	t.Parallel()
@@ -48,11 +55,12 @@ func TestReleaseFlags(t *testing.T) {
 				t.Errorf("%s lacks %s", c.CommandPath(), strings.TrimSpace(m[0]))
 				continue
 			}
-			if d := byDefault.FindStringSubmatch(m[4]); d != nil && strings.Trim(d[1], `"`) != f.DefValue && !strings.Contains(f.Usage, d[0]) {
+			gone := func(s string) bool { return !strings.Contains(f.Usage, s) && changedInHelp[m[2]+" "+s] == "" }
+			if d := byDefault.FindStringSubmatch(m[4]); d != nil && strings.Trim(d[1], `"`) != f.DefValue && gone(d[0]) {
 				t.Errorf("%s --%s: the default is %s, and was %s", c.CommandPath(), f.Name, f.DefValue, d[1])
 			}
 			for _, name := range variable.FindAllString(m[4], -1) {
-				if !strings.Contains(f.Usage, name) {
+				if gone(name) {
 					t.Errorf("%s --%s lacks the variable %s", c.CommandPath(), f.Name, name)
 				}
 			}
