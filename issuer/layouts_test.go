@@ -75,9 +75,13 @@ func TestDynamoDBExclusiveIssue(t *testing.T) {
 func TestDynamoDBExclusiveLease(t *testing.T) {
 	f, d := newExclusiveTable(t)
 	f.lease()
-	r, err := d.SwapLease(t.Context(), "nightly", guard.WriteID{1}, LeaseRecord{Owner: "web1"}, guard.Record{})
-	if err != nil || r.Token.Home() != testHome || len(f.updates) != 2 {
-		t.Errorf("%v, %v after %d updates", r, err, len(f.updates))
+	f.item[attrLeaseRoot] = str(testHome)
+	r, err := d.SwapLease(t.Context(), "nightly", guard.WriteID{1}, LeaseRecord{Owner: "web1", Root: testHome}, guard.Record{})
+	if err != nil || r.Token.Home() != testHome || r.Root != testHome || len(f.updates) != 2 {
+		t.Fatalf("%v, %v after %d updates", r, err, len(f.updates))
+	}
+	if in := f.updates[1]; !strings.HasSuffix(*in.UpdateExpression, ", #root = :root") || text(in.ExpressionAttributeValues[":root"]) != testHome {
+		t.Errorf("the root is not set: %s", *in.UpdateExpression)
 	}
 }
 
@@ -125,9 +129,9 @@ func TestS3StateKeepsItsFields(t *testing.T) {
 	if c.setHome(testHome); c.home() != testHome || string(c.rest["colour"]) != "1" {
 		t.Errorf("%+v", c)
 	}
-	for _, bad := range []counterState{{Issuer: "damaged", Scope: "nightly"}, {Issuer: "00000000deadbeef", Scope: "no spaces"}} {
-		if tok, err := bad.token(1); err == nil {
-			t.Errorf("%+v has token %v", bad, tok)
+	for named, bad := range map[string]counterState{"hex digits": {Issuer: "damaged", Scope: "nightly"}, "scope": {Issuer: "00000000deadbeef", Scope: "no spaces"}} {
+		if tok, err := bad.token(1); err == nil || !strings.Contains(err.Error(), named) {
+			t.Errorf("%+v: %v, %v", bad, tok, err)
 		}
 	}
 }
