@@ -12,13 +12,28 @@ func (w *write) decideWithScopeFence(ctx context.Context, seen *observation) (ve
 		return w.decideExclusive(*seen), nil
 	}
 	o, v, err := w.propose(ctx, *seen)
-	if err != nil || !v.wouldWrite() || w.spec.reserved {
+	if err != nil || w.spec.reserved {
 		return v, err
+	}
+	if !v.wouldWrite() {
+		return w.unlessLeft(ctx, v), nil
 	}
 	if seen.scopeFence, err = w.g.cachedScopeFence(ctx, &w.call, w.res.Record.Scope); err != nil {
 		return v, err
 	}
 	return decide(o, *seen), nil
+}
+
+// unlessLeft returns v, unless it blames a write or a delete without the guard although the scope
+// was left. Those are normal then, and adopting the object would not help.
+func (w *write) unlessLeft(ctx context.Context, v verdict) verdict {
+	if v.reason != ErrFenceLost && v.reason != ErrUnfenced {
+		return v
+	}
+	if claim, _ := w.g.cachedScopeFence(ctx, &w.call, w.res.Record.Scope); IsLeft(claim) {
+		return verdict{action: refuse, reason: ErrStale, scopeFence: claim}
+	}
+	return v
 }
 
 // propose returns the input to the write rule and its verdict. Whether the ETag could come back
