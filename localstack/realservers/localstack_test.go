@@ -28,6 +28,7 @@ func uniqueBucket(t *testing.T, s *servers.Server) string {
 }
 
 const (
+	localStackRace     = "localstack checks the condition of a completion without a lock, so two writers may win"
 	localStackLatin1   = "localstack reads the bytes of metadata as Latin-1"
 	localStackMarker   = "localstack compares encoded keys with a marker that is not encoded"
 	localStackIfMatch  = "localstack answers 501 to a DELETE with If-Match"
@@ -35,6 +36,12 @@ const (
 )
 
 var localStackKnown = map[string]string{
+	"MultipartRace/creators":        localStackRace,
+	"MultipartRace/replacers":       localStackRace,
+	"MultipartRace/one-upload":      localStackRace,
+	"MultipartAgainstPut/creators":  localStackRace,
+	"MultipartAgainstPut/replacers": localStackRace,
+
 	"Metadata/emoji":            localStackLatin1,
 	"Metadata/latin":            localStackLatin1,
 	"List/start-after":          localStackMarker,
