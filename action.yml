@@ -53,10 +53,10 @@ runs:
           NUMBER=$((10#$run + 10#$OFFSET))${NUMBER#"$run"}
         fi
 
-        args=(sync)
+        words=(sync)
         while read -r arg; do
           arg=${arg%$'\r'}
-          [ -z "$arg" ] || args+=("$arg")
+          [ -z "$arg" ] || words+=("$arg")
         done <<<"$ARGS"
 
         if ! program=$(command -v s3fence); then
@@ -66,7 +66,7 @@ runs:
 
         export S3FENCE_OWNER=${S3FENCE_OWNER:-$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/actions/runs/$GITHUB_RUN_ID}
         code=0
-        "$program" "${args[@]}" --scope="$SCOPE" --number="$NUMBER" -- "$SOURCE" "$DESTINATION" || code=$?
+        "$program" "${words[@]}" --scope="$SCOPE" --number="$NUMBER" -- "$SOURCE" "$DESTINATION" || code=$?
         case $code in
         0) echo deployed=true >>"$GITHUB_OUTPUT" ;;
         10)
