@@ -134,8 +134,10 @@ func runInit(ctx context.Context, a *app, urls []string, f initFlags) error {
 		return err
 	}
 	j := initJSON{Op: "init", Scope: scope}
-	switch {
-	case f.numbered || isNumbered(ctx, a, scope, slices.Concat(f.owns, urls)):
+	switch fence := existingFence(ctx, a, scope, slices.Concat(f.owns, urls)); {
+	case guard.IsLeft(fence.Claim):
+		return guard.CheckLeft(fence.Claim)
+	case f.numbered || fence.Issuer.Numbered():
 		return initNumbered(ctx, a, urls, f, j)
 	case a.bringsNumber(scope):
 		return usagef("--number needs --numbered: a counter takes no numbers")
@@ -211,7 +213,7 @@ func checkBuckets(ctx context.Context, a *app, urls []string) error {
 		}
 		for _, err := range s.store.List(ctx, guard.ListOptions{Prefix: guard.OwnPrefix}) {
 			if errors.Is(err, guard.ErrNoBucket) {
-				return fmt.Errorf("s3://%s: %w", bucket, err)
+				return err
 			}
 			break
 		}

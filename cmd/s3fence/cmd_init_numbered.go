@@ -12,20 +12,20 @@ import (
 
 const numberedMeans = "it is numbered: it has no counter, and each owner gives its own --number"
 
-// isNumbered reports whether init's scope is numbered already. A fence that can't be read is left
+// existingFence returns the fence that init's scope has already. One that can't be read is left
 // for the steps that need it.
-func isNumbered(ctx context.Context, a *app, scope string, places []string) bool {
+func existingFence(ctx context.Context, a *app, scope string, places []string) (s guard.ScopeState) {
 	if scope == "" {
-		return false
+		return s
 	}
 	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()
 	g, err := rootGuard(ctx, a, places)
 	if g == nil || err != nil {
-		return false
+		return s
 	}
-	s, _ := g.ScopeState(ctx, "", scope)
-	return s.Issuer.Numbered()
+	s, _ = g.ScopeState(ctx, "", scope)
+	return s
 }
 
 // initNumbered is init without an issuer: it proves the stores, and writes the scope's fence.

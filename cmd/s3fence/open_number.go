@@ -46,7 +46,7 @@ func (a *app) claimNumber(ctx context.Context, g *guard.Guard, scope string, o *
 		a.issuing.claimed = tok
 	}
 	if r, ok := errors.AsType[*guard.Refusal](err); ok && r.Reason == guard.ErrIssuerRefuses && r.Claim == nil {
-		r.Detail += "; check --scope and --root, or make it with s3fence init --numbered"
+		r.Detail += "; check --scope and --root, or make a new scope with s3fence init --numbered; " + rebuildNumbered
 	}
 	return tok, res, err
 }
@@ -54,9 +54,9 @@ func (a *app) claimNumber(ctx context.Context, g *guard.Guard, scope string, o *
 // numberedHome is [app.scopeHome] for a scope without a counter.
 func (a *app) numberedHome(ctx context.Context, scope string) (string, error) {
 	g, s, err := a.nearbyFence(ctx, scope)
-	if r, ok := errors.AsType[*guard.Refusal](err); ok && slices.ContainsFunc(r.Cures, isRebuild) {
-		r.Cures = nil // they need a counter
-		r.Detail += "; rebuild it with s3fence init --numbered --exclusive URL --number N, where N is above every number used so far"
+	if r, ok := errors.AsType[*guard.Refusal](err); ok && slices.ContainsFunc(r.Cures, isRepair) {
+		r.Cures = nil // they count on a counter
+		r.Detail += "; if the scope is shared, undo that or remove the fence; " + rebuildNumbered
 	}
 	switch {
 	case err != nil:
@@ -70,6 +70,10 @@ func (a *app) numberedHome(ctx context.Context, scope string) (string, error) {
 }
 
 func isRebuild(c guard.Cure) bool { return c.Kind == guard.CureRebuildFence }
+
+func isRepair(c guard.Cure) bool { return isRebuild(c) || c.Kind == guard.CureUndo }
+
+const rebuildNumbered = "to rebuild a lost fence, repeat the scope's init --numbered with a --number above every one used so far"
 
 // unlessNumbered returns the error of an issuer that can't be reached, unless scope needs none.
 func (a *app) unlessNumbered(ctx context.Context, scope string, issuerErr error) error {
