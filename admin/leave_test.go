@@ -94,6 +94,26 @@ func TestLeaveResumesAndSweepsAfterTheWait(t *testing.T) {
 	})
 }
 
+// noDelete is a bucket whose policy denies deletes.
+type noDelete struct{ guard.Store }
+
+func (noDelete) Delete(context.Context, string) error { return guard.ErrDenied }
+
+func TestLeaveWithoutPermissionToDelete(t *testing.T) {
+	inFixture(t, func(f *fixture) {
+		f.write("job", "-out/gone")
+		f.wrap = func(s guard.Store) guard.Store { return noDelete{s} }
+		_, err := f.Leave(f.Context(), "job", "s3://data/out/", admin.LeaveOptions{})
+		if f.is(err, guard.ErrDenied); !strings.Contains(err.Error(), "repeat this in a role that may delete") {
+			t.Error(err)
+		}
+		f.wrap = nil
+		_, err = f.Leave(f.Context(), "job", "s3://data/out/", admin.LeaveOptions{})
+		f.is(err, nil)
+		f.lists()
+	})
+}
+
 func TestLeaveRefusesMistakes(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		f.write("job", "out/live", "-out/gone")

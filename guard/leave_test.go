@@ -43,10 +43,12 @@ func TestLeaveRefusesEveryToken(t *testing.T) {
 		for _, tok := range []guard.Token{e.sharedToken(1 << 62), e.token(1 << 62)} {
 			e.leave(tok.Scope())
 			_, put := e.guard(nil).Put(e.Context(), tok, "out/new", guard.Bytes(nil), nil)
+			e.overwrite("out/plain", "from a plain client", nil)
+			_, over := e.guard(nil).Put(e.Context(), tok, "out/plain", guard.Bytes(nil), nil)
 			_, claim := e.guard(nil).Claim(e.Context(), tok, nil)
 			_, issue := e.guard(nil).Issue(e.Context(), neverAsked{}, tok.Scope())
 			_, convert := e.guard(nil).MakeExclusive(e.Context(), tok.Scope(), guard.ExclusiveOptions{Issuer: estateID, Owns: []string{"s3://mem/more"}})
-			for err, want := range map[error]error{put: guard.ErrStale, claim: guard.ErrStale, issue: guard.ErrIssuerRefuses, convert: guard.ErrIssuerRefuses} {
+			for err, want := range map[error]error{put: guard.ErrStale, over: guard.ErrStale, claim: guard.ErrStale, issue: guard.ErrIssuerRefuses, convert: guard.ErrIssuerRefuses} {
 				e.is(err, want)
 				if r, _ := errors.AsType[*guard.Refusal](err); !strings.Contains(err.Error(), "was left") || len(r.Cures) > 0 {
 					t.Errorf("%v, with the cures %v", err, r.Cures)

@@ -78,8 +78,8 @@ func runStatus(ctx context.Context, a *app, args []string) error {
 	if root == "" {
 		j.Note = "the fences of shared and numbered scopes were not read: give a URL or --root"
 	}
-	if s.Issuer != nil {
-		_, err := a.openIssuer(ctx) // a counter's bucket must be proven
+	if counters, _, _ := a.issuerBucket(); s.Issuer != nil && o.URL != "s3://"+counters+"/" {
+		_, err := a.openIssuer(ctx) // a counter's bucket must be proven too
 		j.problem(a, err)
 	}
 	var numbered int64
