@@ -6,22 +6,15 @@ import (
 	"context"
 	"os"
 	"os/signal"
-	"runtime"
 	"syscall"
 )
 
 // exitInterrupted is the exit code that shells report for a program killed by SIGINT.
 const exitInterrupted = 128 + 2
 
-// ballast is the size of an allocation that is never touched, and so takes no memory. It lets that
-// much more garbage gather between collections, which would otherwise come every few dozen requests.
-// A higher GOGC would also multiply large heaps.
-const ballast = 8 << 20
-
 func main() { os.Exit(run()) }
 
 func run() int {
-	defer runtime.KeepAlive(make([]byte, ballast))
 	end := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
 		end = append(end, syscall.SIGHUP)
