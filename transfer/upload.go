@@ -122,8 +122,10 @@ type uploader struct {
 	o      UploadOptions
 	// exclusive is the fence of tok's scope, nil if that is shared.
 	exclusive *guard.ExclusiveScope
-	guess     presence
-	over      atomic.Bool // no more files
+	// created is set if the latest write created its key, so that the next key may be new too. A
+	// new key then takes one request, and an existing one two; a wrong guess takes one more.
+	created atomic.Bool
+	over    atomic.Bool // no more files
 	// sent is set by a mirror. It is called after each file that was written, with the write's
 	// error, and returns the file's.
 	sent func(f *File, res guard.Result, err error) error
@@ -208,7 +210,11 @@ func (u *uploader) put(ctx context.Context, r *Result, listed expectation, progr
 		case listed != unknown:
 			return put(listed == absent)
 		}
-		return u.guess.put(put)
+		res, err := put(u.created.Load())
+		if res.Outcome != guard.AlreadyApplied {
+			u.created.Store(res.Outcome == guard.Created)
+		}
+		return res, err
 	})
 	err = Settle(ctx, u.g, &res, err)
 	r.Write, r.URL, r.Outcome, r.Bytes = res, res.URL, res.Outcome, res.Bytes
@@ -292,30 +298,4 @@ func (u *uploader) count(ctx context.Context) (stop func()) {
 		cancel()
 		wg.Wait()
 	}
-}
-
-// presence guesses, for keys that are written one after the other, whether the objects
-// exist. A new key then takes one request, and an existing one two; a wrong guess takes
-// one more.
-type presence struct {
-	once   sync.Once
-	absent atomic.Bool
-}
-
-// put runs write. The others wait for the first write, which looks at its key.
-func (p *presence) put(write func(expectAbsent bool) (guard.Result, error)) (res guard.Result, err error) {
-	run := func(expectAbsent bool) {
-		if res, err = write(expectAbsent); res.Outcome != guard.AlreadyApplied {
-			p.absent.Store(res.Outcome == guard.Created)
-		}
-	}
-	first := false
-	p.once.Do(func() {
-		first = true
-		run(false)
-	})
-	if !first {
-		run(p.absent.Load())
-	}
-	return res, err
 }

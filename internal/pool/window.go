@@ -79,8 +79,9 @@ func (w *window) enter(weight int64, stop <-chan struct{}) int {
 	}
 }
 
-// leave ends an item that took this long. As in TCP, the window grows by a factor in each round
-// trip until the store first throttles, and by one item from then on.
+// leave ends an item that took this long. Until the store first throttles, each round of items
+// doubles the window, or opens it fully if they were very quick. From then on a round adds one item,
+// as in TCP.
 func (w *window) leave(weight int64, took time.Duration) {
 	w.mu.Lock()
 	w.items--
@@ -89,8 +90,10 @@ func (w *window) leave(weight int64, took time.Duration) {
 	case !w.adapts:
 	case took > slow && w.limit >= Start:
 		w.limit = max(w.limit-1, Start)
+	case w.lastCut.IsZero() && took <= slow/4:
+		w.limit = min(w.limit+Most/Start, Most)
 	case w.lastCut.IsZero():
-		w.limit = min(w.limit+3, Most)
+		w.limit = min(w.limit+1, Most)
 	case time.Since(w.lastCut) >= calm:
 		w.limit = min(w.limit+1/w.limit, Most)
 	}
