@@ -107,14 +107,15 @@ func helpExamples(t *testing.T, path ...string) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	section := func(title string) string {
-		_, text, _ := strings.Cut(string(out), "\n"+title+":\n")
-		return regexp.MustCompile(`(?m)^\S`).Split(text, 2)[0]
+	// The groups of subcommands stand between the examples and the flags.
+	parts := regexp.MustCompile(`(?s)\nExamples:\n(.*?)(\n\S.*?)??\nFlags:\n`).FindStringSubmatch(string(out))
+	if parts == nil {
+		t.Fatalf("no examples in:\n%s", out)
 	}
-	all := map[string]string{strings.Join(append([]string{"s3fence"}, path...), " "): section("Examples")}
-	for line := range strings.Lines(strings.TrimSpace(section("Available Commands"))) {
-		if name := strings.Fields(line)[0]; name != "help" {
-			maps.Copy(all, helpExamples(t, append(slices.Clip(path), name)...))
+	all := map[string]string{strings.Join(append([]string{"s3fence"}, path...), " "): parts[1]}
+	for _, sub := range regexp.MustCompile(`(?m)^  (\S+)`).FindAllStringSubmatch(parts[2], -1) {
+		if sub[1] != "help" {
+			maps.Copy(all, helpExamples(t, append(slices.Clip(path), sub[1])...))
 		}
 	}
 	return all
