@@ -175,10 +175,11 @@ func (l *leaving) checkFolder(ctx context.Context) error {
 		return nil
 	}
 	refusal := &guard.Refusal{Reason: guard.ErrScopeMismatch, URL: l.Folder}
-	if f := l.Fence.Exclusive; f != nil {
-		if f.Covers(l.Folder) || slices.ContainsFunc(f.Owns, func(owned string) bool { return strings.HasPrefix(owned, l.Folder) }) {
-			return nil
-		}
+	switch f := l.Fence.Exclusive; {
+	case f == nil:
+	case slices.ContainsFunc(f.Owns, func(owned string) bool { return strings.HasPrefix(owned, l.Folder) }):
+		return nil
+	case !f.Covers(l.Folder):
 		refusal.Detail = "exclusive scope " + l.scope + " owns only " + strings.Join(f.Owns, ", ") + ", so nothing was changed"
 		return refusal
 	}

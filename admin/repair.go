@@ -47,6 +47,8 @@ type Repair struct {
 	// Scanned reports whether objects were read. Corrupt counts those whose record does not parse.
 	Scanned bool
 	Corrupt int64
+	// Empty are the prefixes of RepairOptions.Scan that have no object, perhaps by mistake.
+	Empty []string
 	// Rebuild says why the fence of an exclusive scope must be rebuilt, "" if it is intact. It
 	// then gets the prefixes Owns, and Apply sets Quiet to when its next owner can begin. That of a
 	// numbered scope needs a number from its user instead: see [guard.Guard.MakeNumbered].
@@ -85,7 +87,7 @@ func (s Site) PlanRepair(ctx context.Context, scope string, o RepairOptions) (*R
 	if err := found.plan(ctx, r, home, o.Scan); err != nil {
 		return r, err
 	}
-	if r.Needed() && !r.Scanned && r.options.Issuer == (guard.IssuerID{}) {
+	if r.Empty = found.empty; r.Needed() && !r.Scanned && r.options.Issuer == (guard.IssuerID{}) {
 		return r, s.noEvidence(scope, "the scope was never claimed")
 	}
 	return r, nil

@@ -16,7 +16,8 @@ import (
 //
 // It takes fewer risks, since it was not told which scopes are this issuer's and where they write.
 // A counter is not changed if nothing of its scope was found ([ErrNoEvidence]), or if it would get
-// another issuer id ([guard.ErrIssuerMismatch]). Such errors are in [Repair.Err].
+// another issuer id ([guard.ErrIssuerMismatch]). Such errors are in [Repair.Err]. A prefix to scan
+// that has no object is taken for a mistake ([guard.ErrNotFound]).
 //
 // If the counters can't be listed, it returns that error with the plans for the other scopes.
 func (s Site) PlanRepairs(ctx context.Context, o RepairOptions) (repairs []*Repair, unlisted error) {
@@ -39,6 +40,9 @@ func (s Site) PlanRepairs(ctx context.Context, o RepairOptions) (repairs []*Repa
 	}
 	if err := found.scan(ctx, o.Scan, "", ""); err != nil {
 		return nil, err
+	}
+	if len(found.empty) > 0 {
+		return nil, fmt.Errorf("scan %s: %w: no key begins with this prefix, so nothing was changed: correct it or leave it out", found.empty[0], guard.ErrNotFound)
 	}
 	for scope, err := range s.counters(ctx) {
 		if unlisted = err; err == nil {

@@ -74,6 +74,7 @@ type survey struct {
 	RepairOptions
 	scopes           map[string]*evidence
 	objects, corrupt int64
+	empty            []string // the prefixes of RepairOptions.Scan without an object
 }
 
 func (s *survey) of(scope string) *evidence {
@@ -107,6 +108,7 @@ func (s *survey) scan(ctx context.Context, urls []string, home, scope string) er
 		if err != nil {
 			return err
 		}
+		before := s.objects
 		for info, err := range g.Walk(ctx, prefix, &guard.WalkOptions{Tombstones: true, Own: true}) {
 			switch {
 			case guard.ReasonOf(err) == guard.ErrCorruptRecord:
@@ -119,6 +121,9 @@ func (s *survey) scan(ctx context.Context, urls []string, home, scope string) er
 			if s.objects++; s.Progress != nil {
 				s.Progress(s.objects)
 			}
+		}
+		if s.objects == before && prefix != "" && slices.Contains(s.Scan, url) {
+			s.empty = append(s.empty, url)
 		}
 	}
 	return nil

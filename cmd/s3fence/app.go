@@ -130,7 +130,7 @@ func (a *app) start(c *cobra.Command) error {
 	default:
 		return usagef("log format %q is neither text nor json", a.logFmt)
 	}
-	if err := a.checkSettings(); err != nil {
+	if err := a.checkSettings(c); err != nil {
 		return err
 	}
 	a.warnOfCarriageReturns(c)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer"
@@ -98,7 +99,7 @@ func initExclusive(ctx context.Context, a *app, iss scopeMaker, f initFlags, j *
 	if r.Converted {
 		state = "converted"
 	}
-	text := fmt.Sprintf("scope %s: %s, issuer id %s\n%s\nit owns %s", j.Scope, state, j.IssuerID, exclusiveMeans, printable(strings.Join(j.Owns, ", ")))
+	text := fmt.Sprintf("scope %s: %s, issuer id %s\n%s\nit owns %s", j.Scope, state, j.IssuerID, exclusiveMeans, ownsText(j.Owns))
 	switch {
 	case r.Tombstones > 0:
 		text += "\nremoved " + count(r.Tombstones, "tombstone")
@@ -127,6 +128,17 @@ func sameRoot(ctx context.Context, a *app, owned, scope string) error {
 		scope, g.Home(), bucket)
 }
 
+// ownsText lists a scope's prefixes. A whole bucket may be the result of an unset variable.
+func ownsText(owns []string) string {
+	texts := slices.Clone(owns)
+	for i, url := range owns {
+		if at, _ := parseLocation(url); at.key == "" {
+			texts[i] += " (the whole bucket)"
+		}
+	}
+	return printable(strings.Join(texts, ", "))
+}
+
 func nextOwnerWaits(until time.Time) string {
 	return "its next owner waits until " + until.Format(time.RFC3339) + ", when no earlier request can be applied any more"
 }
@@ -140,6 +152,9 @@ func ownedURLs(values []string) (urls []string, err error) {
 		}
 		if strings.Contains(prefix, "*") {
 			return nil, usagef("--exclusive %s: a prefix has no wildcards; name the folder", printable(u))
+		}
+		if strings.ContainsFunc(prefix, unicode.IsControl) { // as from a variable in a file from Windows
+			return nil, usagef("--exclusive %+q has an invisible character: type it again", u)
 		}
 		urls = append(urls, "s3://"+bucket+"/"+slashed(prefix))
 	}

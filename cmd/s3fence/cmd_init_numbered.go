@@ -147,7 +147,7 @@ func makeNumbered(ctx context.Context, a *app, g *guard.Guard, owns []string, j 
 		return text + "\n" + sharedMeans, nil
 	}
 	j.Home, j.Owns = g.Home(), s.Exclusive.Owns
-	text += "\n" + exclusiveMeans + "\nit owns " + printable(strings.Join(j.Owns, ", "))
+	text += "\n" + exclusiveMeans + "\nit owns " + ownsText(j.Owns)
 	if s.Waiting != nil {
 		j.Quiet = s.Exclusive.Quiet.UTC()
 		text += "\n" + nextOwnerWaits(j.Quiet)

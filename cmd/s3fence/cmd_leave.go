@@ -52,7 +52,7 @@ Nothing is changed if a job holds the lease or is writing in an exclusive scope 
 code 17), or if the folder has nothing of the scope (14). A lease that is held is watched
 for up to its TTL, to see whether its owner is alive.`,
 		Example: `  # 1. what would be removed?
-  s3fence leave --dryrun --scope nightly/report s3://bucket/reports/
+  s3fence leave --dryrun --scope nightly/report --root s3://bucket s3://bucket/reports/
 
   # 2. do it, from a script
   s3fence leave --yes --scope nightly/report --root s3://bucket s3://bucket/reports/`,
@@ -126,6 +126,9 @@ func departureText(scope string, d admin.Departure, would bool) string {
 		remove = "would remove"
 	case would:
 		end, remove = "would end scope "+scope+" for good, and wait until the requests of its owners are dead", "would remove"
+	}
+	if f := d.Fence.Exclusive; f != nil {
+		end += "\nits prefixes, no longer guarded: " + printable(strings.Join(f.Owns, ", "))
 	}
 	return fmt.Sprintf("%s\n%s %s in %s, and %s", end, remove, count(d.Tombstones, "tombstone"), printable(d.Folder), count(d.Staged, "staged object"))
 }

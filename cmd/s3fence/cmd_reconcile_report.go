@@ -144,6 +144,9 @@ func (j *reconcileJSON) warnings(r *admin.Repair) string {
 	case j.Moved:
 		warn("the counter in %s has the issuer id of its original, from which it was restored or copied and which %s", j.IssuerURL, gone)
 	}
+	for _, url := range r.Empty {
+		warn("no key begins with --scan %s: if that is a mistake, the scope's objects may hold higher numbers", printable(url))
+	}
 	if !r.Scanned && j.After != nil {
 		warn("only the scope's fence was read: objects may hold higher numbers, which would be issued again: give --scan URL for each place that the scope writes to")
 	}

@@ -145,7 +145,9 @@ func (j *statusJSON) problem(a *app, err error) {
 	j.Problems, j.found = append(j.Problems, newProblemJSON(err)), j.found+1
 	if a.report(err); errors.Is(err, admin.ErrUnlisted) {
 		j.Complete = false
-		a.printHint("listing needs s3:ListBucket on .s3fence/ under the root, and dynamodb:Scan on a table; with --scope, status lists nothing")
+		if !errors.Is(err, guard.ErrNoBucket) {
+			a.printHint("listing needs s3:ListBucket on .s3fence/ under the root, and dynamodb:Scan on a table; with --scope, status lists nothing")
+		}
 	}
 }
 

@@ -89,8 +89,11 @@ func trimFlags(flags *pflag.FlagSet) (err error) {
 }
 
 // checkSettings refuses settings that no command can use.
-func (a *app) checkSettings() error {
+func (a *app) checkSettings(c *cobra.Command) error {
 	for _, s := range settings {
+		if v, ok := strings.CutPrefix(a.flags.Lookup(s.flag).Value.String(), "--"); ok && c.Flags().Lookup(v) != nil {
+			return usagef("--%s has no value before --%s: is its variable set?", s.flag, v)
+		}
 		if f := a.flags.Lookup(s.flag); f.Changed && f.Value.String() == "" && s.flag != "token" && s.flag != "number" {
 			return usagef("--%s is empty", s.flag)
 		}

@@ -82,7 +82,7 @@ var remedies = map[guard.CureKind]remedy{
 		return h.other("audit", c.URL)
 	}},
 	guard.CureStripRecord: {flags: advice},
-	guard.CureOwnScope:    {command: here.underOwnScope, flags: "start s3fence run or serve with that --scope"},
+	guard.CureOwnScope:    {command: here.underOwnScope, flags: "start s3fence run or serve with that --scope; if that scope was left, s3fence adopt --from-issuer takes its objects over"},
 	guard.CureOwnCounter:  {flags: "--issuer URL"},
 	guard.CureUndo:        {flags: advice},
 	guard.CureReadAgain:   {flags: advice},
@@ -126,7 +126,7 @@ var remedies = map[guard.CureKind]remedy{
 	guard.CureOneRegion:        {flags: advice},
 	guard.CureOtherScope:       {flags: "--scope SCOPE"},
 	guard.CureEndpoint:         {flags: "--dynamodb-endpoint-url URL or AWS_ENDPOINT_URL_DYNAMODB"},
-	guard.CureCountInStore:     {flags: "--issuer s3://BUCKET/PREFIX"},
+	guard.CureCountInStore:     {words: "if the scope has its counter in a bucket, name the issuer that its jobs use", flags: "--issuer s3://BUCKET/PREFIX"},
 	guard.CureNewerVersion:     {flags: advice},
 
 	guard.CureWait: {command: func(h here, _ guard.Cure) []string { return h.with([]string{"wait"}, "--wait", "1h") }},

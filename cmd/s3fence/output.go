@@ -104,9 +104,10 @@ func (a *app) reportLine(err error) {
 }
 
 // oneLine joins the lines of a message, so that a log has one line per message.
-func oneLine(s string) string { return strings.Join(strings.FieldsFunc(s, isNewline), "; ") }
-
-func isNewline(r rune) bool { return r == '\n' || r == '\r' }
+func oneLine(s string) string {
+	lines := strings.FieldsFunc(strings.ReplaceAll(s, "\r\n", "\n"), func(r rune) bool { return r == '\n' })
+	return strings.Join(lines, "; ")
+}
 
 // printable escapes control sequences and invisible characters: keys may
 // contain anything.
