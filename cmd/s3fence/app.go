@@ -4,18 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/s3fence/s3fence/admin"
 	"github.com/s3fence/s3fence/guard"
@@ -23,45 +19,26 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// app is one run of the command line.
+// app is one run of the command line: its settings, its console, and what it has opened.
 type app struct {
-	interrupt      context.CancelFunc // ends the command as Ctrl-C does
-	stdin          io.Reader
-	stdout, stderr io.Writer
-	getenv         func(string) string
+	settings
+	console
 
-	flags   *pflag.FlagSet // the persistent ones
-	json    bool
-	quiet   bool
-	verbose bool
-	logFmt  string
-	log     *slog.Logger
-	args    []string       // as given
-	cmd     *cobra.Command // the command that args select, or nil
-	ran     bool           // a command started: later errors are not necessarily usage errors
-	aws     *aws.Config
-	local   *localstack.Local
-	said    bool // something was written to standard output
+	interrupt context.CancelFunc // ends the command as Ctrl-C does
+	args      []string           // as given
+	cmd       *cobra.Command     // the command that args select, or nil
+	ran       bool               // a command started: later errors are not necessarily usage errors
 
-	runToken guard.Token // the token of the surrounding run, if the command's scope is that run's
+	aws        *aws.Config
+	local      *localstack.Local
+	profiles   map[string]guard.Profile // cached by bucket
+	remembered *state.File              // --state
+	closers    []func() error
 
-	taken   admin.RollbackCheck // the token that this command took, and its counter
-	issuing issuing
-
-	terminal io.Writer                // standard error, if it is a terminal
-	shown    atomic.Pointer[progress] // the progress shown on that terminal
-	waits    countdown                // tracks waiting writes
-
-	closers   []func() error
+	issuing   issuing
+	taken     admin.RollbackCheck // the token that this command took, and its counter
 	holders   holders
 	suggested sync.Once // an exclusive scope
-
-	fenceMaxAge time.Duration            // --fence-max-age
-	noProof     bool                     // --no-proof
-	noVerify    bool                     // --no-verify-ssl
-	noSign      bool                     // --no-sign-request
-	profiles    map[string]guard.Profile // cached by bucket
-	remembered  *state.File              // --state
 }
 
 func (a *app) main(ctx context.Context, args []string) int {
@@ -112,7 +89,7 @@ func (a *app) start(c *cobra.Command) error {
 	if !a.flags.Changed("no-verify-ssl") {
 		a.noVerify = a.getenv("S3FENCE_NO_VERIFY_SSL") == "1"
 	}
-	a.watch()
+	a.watch(a.getenv("TERM"))
 	opts := &slog.HandlerOptions{Level: slog.LevelWarn}
 	switch {
 	case a.verbose && a.quiet:

@@ -227,13 +227,13 @@ func proveStore(ctx context.Context, a *app, target string, how probe.Options, s
 }
 
 // logRequests logs each request, as a guard logs its own.
-func (a *app) logRequests(stack *middleware.Stack) error {
+func (con *console) logRequests(stack *middleware.Stack) error {
 	return stack.Deserialize.Add(middleware.DeserializeMiddlewareFunc("s3fence:log", func(
 		ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler,
 	) (middleware.DeserializeOutput, middleware.Metadata, error) {
 		out, md, err := next.HandleDeserialize(ctx, in)
 		if r, ok := in.Request.(*smithyhttp.Request); ok {
-			a.log.DebugContext(ctx, "request", "method", r.Method, "url", r.URL.String(), "error", err)
+			con.log.DebugContext(ctx, "request", "method", r.Method, "url", r.URL.String(), "error", err)
 		}
 		return out, md, err
 	}), middleware.Before)

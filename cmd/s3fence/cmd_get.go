@@ -258,9 +258,9 @@ func runCat(ctx context.Context, a *app, url string, floor guard.Floor) error {
 	return nil
 }
 
-func (a *app) warnUnfenced(ctx context.Context, info guard.Info) {
+func (con *console) warnUnfenced(ctx context.Context, info guard.Info) {
 	if info.Record == nil {
-		a.log.WarnContext(ctx, "the object is not fenced", "url", info.URL)
+		con.log.WarnContext(ctx, "the object is not fenced", "url", info.URL)
 	}
 }
 

@@ -40,7 +40,7 @@ func exclusiveStores(ctx context.Context, a *app, urls, owns []string, counters 
 
 // storesToProve adds to urls the buckets of used, and counters, where they need a proof.
 func storesToProve(ctx context.Context, a *app, urls, used []string, counters string) ([]string, error) {
-	if vouched, err := a.noProfile(); err != nil || vouched {
+	if vouched, err := a.skipsProof(); err != nil || vouched {
 		return urls, err
 	}
 	seen := bucketsOf(urls)

@@ -21,9 +21,9 @@ func TestAnswerNotPrinted(t *testing.T) {
 	}
 	run := func(stdout io.Writer, args ...string) (exit int, stderr string) {
 		var errs bytes.Buffer
-		a := &app{stdin: strings.NewReader(""), stdout: stdout, stderr: &errs, getenv: func(k string) string {
+		a := &app{console: console{stdin: strings.NewReader(""), stdout: stdout, stderr: &errs}, settings: settings{getenv: func(k string) string {
 			return map[string]string{"S3FENCE_LOCAL": local}[k]
-		}}
+		}}}
 		exit = a.main(t.Context(), args)
 		return exit, errs.String()
 	}

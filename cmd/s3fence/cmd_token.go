@@ -129,8 +129,8 @@ func issueCounted(ctx context.Context, a *app, scope string) (t guard.Token, err
 	return g.Issue(ctx, iss, scope)
 }
 
-func (a *app) needScope() (string, error) {
-	scope, _ := a.setting("scope")
+func (set *settings) needScope() (string, error) {
+	scope, _ := set.setting("scope")
 	if scope == "" {
 		return "", usagef("which scope? give --scope or S3FENCE_SCOPE")
 	}

@@ -73,14 +73,14 @@ func readExcludes(name string) (rules transfer.Rules, err error) {
 }
 
 // warnUnmatched names the patterns of a finished command that matched nothing.
-func (a *app) warnUnmatched(c *cobra.Command, _ []string) {
+func (con *console) warnUnmatched(c *cobra.Command, _ []string) {
 	f := c.Flags().Lookup("exclude")
 	if f == nil {
 		return
 	}
 	if rules, ok := f.Value.(*parsed[transfer.Rules]); ok {
 		if idle := rules.value.Unmatched(); len(idle) > 0 {
-			a.log.Warn("patterns matched nothing; they match the whole name below the folder, and DIR/ matches a folder", "patterns", idle.String())
+			con.log.Warn("patterns matched nothing; they match the whole name below the folder, and DIR/ matches a folder", "patterns", idle.String())
 		}
 	}
 }

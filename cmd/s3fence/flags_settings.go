@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
@@ -17,10 +18,22 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// settings are the flags of all commands; env is the variable that a flag
+// settings are what the flags of all commands and the environment say.
+type settings struct {
+	flags    *pflag.FlagSet // the persistent ones
+	getenv   func(string) string
+	runToken guard.Token // the token of the surrounding run, if the command's scope is that run's
+
+	fenceMaxAge time.Duration // --fence-max-age
+	noProof     bool          // --no-proof
+	noVerify    bool          // --no-verify-ssl
+	noSign      bool          // --no-sign-request
+}
+
+// settingFlags are those that take text; env is the variable that a flag
 // overrides. Variables that the SDK reads itself (AWS_REGION, AWS_PROFILE,
 // AWS_ENDPOINT_URL...) are not listed: an empty flag leaves them to the SDK.
-var settings = []struct{ flag, env, usage string }{
+var settingFlags = []struct{ flag, env, usage string }{
 	{"endpoint-url", "", "S3 endpoint `URL` (MinIO, R2, ...) [AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL]"},
 	{"dynamodb-endpoint-url", "", "DynamoDB endpoint `URL` [AWS_ENDPOINT_URL_DYNAMODB, AWS_ENDPOINT_URL]"},
 	{"region", "", "AWS region [AWS_REGION]"},
@@ -40,14 +53,14 @@ var settings = []struct{ flag, env, usage string }{
 
 // setting returns the flag's value, falling back to its environment variable. The scope of a
 // surrounding run never counts as a flag, so that the run's token takes precedence.
-func (a *app) setting(name string) (value string, fromFlag bool) {
-	f := a.flags.Lookup(name)
+func (set *settings) setting(name string) (value string, fromFlag bool) {
+	f := set.flags.Lookup(name)
 	if f.Changed {
-		return f.Value.String(), name != "scope" || a.runToken.IsZero()
+		return f.Value.String(), name != "scope" || set.runToken.IsZero()
 	}
-	for _, s := range settings {
+	for _, s := range settingFlags {
 		if s.flag == name && s.env != "" {
-			return a.getenv(s.env), false
+			return set.getenv(s.env), false
 		}
 	}
 	return "", false
@@ -55,9 +68,9 @@ func (a *app) setting(name string) (value string, fromFlag bool) {
 
 // trimEnvironment trims our variables and the SDK's. A file of variables from Windows leaves a
 // carriage return after each value, which would name another root, and so another fence.
-func (a *app) trimEnvironment() error {
-	getenv := a.getenv
-	a.getenv = func(name string) string { return typed.Trim(getenv(name)) }
+func (set *settings) trimEnvironment() error {
+	getenv := set.getenv
+	set.getenv = func(name string) string { return typed.Trim(getenv(name)) }
 	for _, kv := range os.Environ() { // the SDK and the command of run read these
 		name, value, _ := strings.Cut(kv, "=")
 		if trimmed := typed.Trim(value); trimmed != value && (strings.HasPrefix(name, "AWS_") || strings.HasPrefix(name, "S3FENCE_")) {
@@ -89,30 +102,30 @@ func trimFlags(flags *pflag.FlagSet) (err error) {
 }
 
 // checkSettings refuses settings that no command can use.
-func (a *app) checkSettings(c *cobra.Command) error {
-	for _, s := range settings {
-		if v, ok := strings.CutPrefix(a.flags.Lookup(s.flag).Value.String(), "--"); ok && c.Flags().Lookup(v) != nil {
+func (set *settings) checkSettings(c *cobra.Command) error {
+	for _, s := range settingFlags {
+		if v, ok := strings.CutPrefix(set.flags.Lookup(s.flag).Value.String(), "--"); ok && c.Flags().Lookup(v) != nil {
 			return usagef("--%s has no value before --%s: is its variable set?", s.flag, v)
 		}
-		if f := a.flags.Lookup(s.flag); f.Changed && f.Value.String() == "" && s.flag != "token" && s.flag != "number" {
+		if f := set.flags.Lookup(s.flag); f.Changed && f.Value.String() == "" && s.flag != "token" && s.flag != "number" {
 			return usagef("--%s is empty", s.flag)
 		}
 	}
-	if payer, _ := a.setting("request-payer"); payer != "" && payer != "requester" {
+	if payer, _ := set.setting("request-payer"); payer != "" && payer != "requester" {
 		return usagef("--request-payer %q is not requester", payer)
 	}
-	if owner, _ := a.setting("expected-bucket-owner"); owner != "" && !account.MatchString(owner) {
+	if owner, _ := set.setting("expected-bucket-owner"); owner != "" && !account.MatchString(owner) {
 		return usagef("--expected-bucket-owner %q is not a 12-digit account ID", owner)
 	}
-	if label, _ := a.setting("owner"); len(label) > guard.MaxOwnerLabel {
+	if label, _ := set.setting("owner"); len(label) > guard.MaxOwnerLabel {
 		return usagef("the label of --owner or S3FENCE_OWNER has %d bytes: shorten it to %d", len(label), guard.MaxOwnerLabel)
 	}
-	if dir, _ := a.setting("local"); notURL(dir) != nil {
+	if dir, _ := set.setting("local"); notURL(dir) != nil {
 		return usagef("the folder of the embedded store is a URL, %s; --endpoint-url names a server", dir)
 	}
 	// Any prefix is valid, so a stray character would silently select another fence or counter.
 	for _, name := range []string{"root", "issuer"} {
-		switch v, fromFlag := a.setting(name); {
+		switch v, fromFlag := set.setting(name); {
 		case strings.ContainsFunc(v, unprintable) || !utf8.ValidString(v):
 			return usagef("the %s %+q has an invisible character: type it again", name, v)
 		case !fromFlag && strings.Contains(v, " #"):
@@ -123,10 +136,10 @@ func (a *app) checkSettings(c *cobra.Command) error {
 }
 
 // warnOfCarriageReturns names the URLs that a script from Windows has changed. Keys stay exact.
-func (a *app) warnOfCarriageReturns(c *cobra.Command) {
+func (con *console) warnOfCarriageReturns(c *cobra.Command) {
 	for _, arg := range c.Flags().Args() {
 		if strings.HasPrefix(arg, "s3://") && strings.HasSuffix(arg, "\r") {
-			a.log.WarnContext(c.Context(), "the URL ends in a carriage return, which is part of its key; if that is not meant, save the script with Unix line ends", "url", arg)
+			con.log.WarnContext(c.Context(), "the URL ends in a carriage return, which is part of its key; if that is not meant, save the script with Unix line ends", "url", arg)
 		}
 	}
 }
@@ -141,8 +154,8 @@ func readsOnly(c *cobra.Command) bool {
 }
 
 // needLocalStore refuses a --local folder that has no store, so that a typo creates none.
-func (a *app) needLocalStore() error {
-	dir, err := a.localDir()
+func (set *settings) needLocalStore() error {
+	dir, err := set.localDir()
 	if dir == "" || err != nil {
 		return err
 	}

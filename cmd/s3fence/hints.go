@@ -116,8 +116,8 @@ func (a *app) suggest(kind guard.CureKind) {
 	a.printHint(line)
 }
 
-func (a *app) printHint(line string) {
-	fmt.Fprintf(a.stderr, "s3fence: hint: %s\n", printable(oneLine(line)))
+func (con *console) printHint(line string) {
+	fmt.Fprintf(con.stderr, "s3fence: hint: %s\n", printable(oneLine(line)))
 }
 
 // peekTimeout limits the time spent reading the counter for a hint.

@@ -136,7 +136,7 @@ func TestAgain(t *testing.T) {
 			`s: s3fence put --add '--endpoint-url=http://u:xxxxx@h:9000' --from-command s3://b/k -- sh -c 'dump postgres://u:xxxxx@h/db?x=a:b@c http://h:1/a@b'`},
 		{[]string{"put", "x", "s3://b/a!b"}, nil, `s: s3fence put --add x 's3://b/a!b'`},
 	} {
-		a := &app{args: tt.args, getenv: func(string) string { return "" }}
+		a := &app{settings: settings{getenv: func(string) string { return "" }}, args: tt.args}
 		root := newRootCommand(a)
 		c, rest, err := root.Find(tt.args)
 		if err != nil {

@@ -13,12 +13,12 @@ import (
 const lookThenYes = "check with --dryrun, then run it with --yes"
 
 // confirm shows what would be done and asks for confirmation. otherwise says how to do without.
-func (a *app) confirm(ctx context.Context, text, otherwise string) error {
-	in, ok := a.stdin.(*os.File)
+func (con *console) confirm(ctx context.Context, text, otherwise string) error {
+	in, ok := con.stdin.(*os.File)
 	if !ok || !isTerminal(in) {
 		return usagef("there is no terminal to ask on, so nothing was changed: %s", otherwise)
 	}
-	return ask(ctx, in, a.stderr, text)
+	return ask(ctx, in, con.stderr, text)
 }
 
 // ask shows text and returns nil after a yes. It stops waiting when ctx ends.

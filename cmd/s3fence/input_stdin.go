@@ -23,11 +23,11 @@ var errNoInput = errors.New("standard input is absent")
 
 // standardInput is the source of put -. Without standard input, as in a cron job or
 // after <&-, the system provides /dev/null, so the upload would be empty.
-func (a *app) standardInput(allowEmpty bool) (source, error) {
-	if f, ok := a.stdin.(*os.File); ok && !allowEmpty && isNull(f) {
+func (con *console) standardInput(allowEmpty bool) (source, error) {
+	if f, ok := con.stdin.(*os.File); ok && !allowEmpty && isNull(f) {
 		return source{}, fmt.Errorf("%w: %w (closed, or %s): nothing to upload", guard.ErrInvalid, errNoInput, os.DevNull)
 	}
-	return source{what: "standard input", r: a.stdin, close: func() error { return nil }}, nil
+	return source{what: "standard input", r: con.stdin, close: func() error { return nil }}, nil
 }
 
 // openNamed is the source of put FILE. Anything other than a regular file, such as
@@ -93,7 +93,7 @@ const signalDelay = 200 * time.Millisecond
 
 // fromCommand is the source of put --from-command. It fails at once if the command
 // can't be found.
-func (a *app) fromCommand(ctx context.Context, argv []string) (source, error) {
+func (con *console) fromCommand(ctx context.Context, argv []string) (source, error) {
 	if len(argv) == 0 {
 		return source{}, usagef("--from-command needs a command: put --from-command DST -- COMMAND ARG...")
 	}
@@ -105,7 +105,7 @@ func (a *app) fromCommand(ctx context.Context, argv []string) (source, error) {
 	}
 	c := &commandSource{cmd: cmd, name: cmd.Path, done: ctx.Done(), cancel: cancel, wait: sync.OnceValue(cmd.Wait)}
 	viaShell(cmd)
-	cmd.Stdin, cmd.Stderr = a.stdin, a.stderr
+	cmd.Stdin, cmd.Stderr = con.stdin, con.stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = commandGrace
 	return source{what: "the output of " + argv[0], r: c, close: c.Close}, nil

@@ -26,7 +26,7 @@ func run() int {
 	// Writing to a closed pipe then returns an error instead of killing the process
 	// before it cleans up. Child processes would inherit signal.Ignore.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	a := &app{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, getenv: os.Getenv}
+	a := &app{console: console{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr}, settings: settings{getenv: os.Getenv}}
 	code := a.main(ctx, os.Args[1:])
 	if code == exitInterrupted && ctx.Err() != nil {
 		dieInterrupted()

@@ -27,13 +27,13 @@ import (
 )
 
 // localDir returns the folder of the embedded store, "" if it is not used.
-func (a *app) localDir() (string, error) {
-	dir, fromFlag := a.setting("local")
+func (set *settings) localDir() (string, error) {
+	dir, fromFlag := set.setting("local")
 	if dir == "" {
 		return "", nil
 	}
 	for _, f := range []string{"endpoint-url", "dynamodb-endpoint-url", "issuer", "expected-bucket-owner"} {
-		if !a.flags.Lookup(f).Changed {
+		if !set.flags.Lookup(f).Changed {
 			continue
 		}
 		if fromFlag {
@@ -130,8 +130,8 @@ func (a *app) s3Client(ctx context.Context) (*s3.Client, error) {
 }
 
 // payer reports whether the requester agrees to be charged.
-func (a *app) payer() bool {
-	payer, _ := a.setting("request-payer")
+func (set *settings) payer() bool {
+	payer, _ := set.setting("request-payer")
 	return payer != ""
 }
 
@@ -139,9 +139,9 @@ func (a *app) payer() bool {
 var account = regexp.MustCompile(`^[0-9]{12}$`)
 
 // storeOptions returns the options of every bucket that is opened.
-func (a *app) storeOptions() *s3store.Options {
-	owner, _ := a.setting("expected-bucket-owner")
-	return &s3store.Options{RequestPayer: a.payer(), ExpectedBucketOwner: owner}
+func (set *settings) storeOptions() *s3store.Options {
+	owner, _ := set.setting("expected-bucket-owner")
+	return &s3store.Options{RequestPayer: set.payer(), ExpectedBucketOwner: owner}
 }
 
 // regionOr returns the region that other endpoints expect if the user named none.
@@ -212,8 +212,8 @@ func (c wideConn) ReadFrom(r io.Reader) (int64, error) {
 }
 
 // trust makes a transport trust any certificate, if the user asked for that.
-func (a *app) trust(t *http.Transport) {
-	if a.noVerify {
+func (set *settings) trust(t *http.Transport) {
+	if set.noVerify {
 		if t.TLSClientConfig == nil {
 			t.TLSClientConfig = new(tls.Config)
 		}

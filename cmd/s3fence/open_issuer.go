@@ -22,8 +22,8 @@ import (
 type scopeMaker = issuer.ExclusiveIssuer
 
 // tableName returns the DynamoDB table of --issuer.
-func (a *app) tableName() (string, error) {
-	url, _ := a.setting("issuer")
+func (set *settings) tableName() (string, error) {
+	url, _ := set.setting("issuer")
 	if url == "" {
 		return "s3fence", nil
 	}
@@ -36,8 +36,8 @@ func (a *app) tableName() (string, error) {
 
 // issuerBucket returns the bucket and the prefix of an --issuer in S3, "" for any
 // other.
-func (a *app) issuerBucket() (bucket, prefix string, err error) {
-	url, _ := a.setting("issuer")
+func (set *settings) issuerBucket() (bucket, prefix string, err error) {
+	url, _ := set.setting("issuer")
 	if !strings.HasPrefix(url, "s3://") {
 		return "", "", nil
 	}
@@ -46,15 +46,15 @@ func (a *app) issuerBucket() (bucket, prefix string, err error) {
 }
 
 // issuerURL names the issuer in messages.
-func (a *app) issuerURL() (string, error) {
-	if dir, err := a.localDir(); dir != "" || err != nil {
+func (set *settings) issuerURL() (string, error) {
+	if dir, err := set.localDir(); dir != "" || err != nil {
 		return "local:" + dir, err
 	}
-	bucket, prefix, err := a.issuerBucket()
+	bucket, prefix, err := set.issuerBucket()
 	if bucket != "" || err != nil {
 		return strings.TrimRight("s3://"+bucket+"/"+prefix, "/"), err
 	}
-	table, err := a.tableName()
+	table, err := set.tableName()
 	return "dynamodb://" + table, err
 }
 

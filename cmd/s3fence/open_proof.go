@@ -153,7 +153,7 @@ func endpointHost(endpoint string) (string, error) {
 
 // profileSource returns the source of the bucket's profile, or nil if none is needed.
 func (a *app) profileSource(ctx context.Context, bucket string, s opened) (guard.ProfileSource, error) {
-	off, err := a.noProfile()
+	off, err := a.skipsProof()
 	if err != nil || s.endpoint == localEndpoint {
 		return nil, err
 	}
@@ -194,13 +194,13 @@ func (a *app) keepProfile(bucket string, p guard.Profile) {
 	a.profiles[bucket] = p
 }
 
-func (a *app) noProfile() (bool, error) {
-	if a.flags.Changed("no-proof") {
-		return a.noProof, nil
+func (set *settings) skipsProof() (bool, error) {
+	if set.flags.Changed("no-proof") {
+		return set.noProof, nil
 	}
 	vouched := false
 	for _, name := range []string{"S3FENCE_NO_PROOF", "S3FENCE_NO_PROFILE"} { // a 0 in either wins
-		switch v := a.getenv(name); strings.ToLower(v) {
+		switch v := set.getenv(name); strings.ToLower(v) {
 		case "":
 		case "0", "false":
 			return false, nil

@@ -70,8 +70,8 @@ func (a *app) openState(l stateFlags) (*state.File, error) {
 
 // ownPaths returns the paths that are excluded from every tree: the embedded store, the
 // files that the flags name, and their companion files while they are open.
-func (a *app) ownPaths(l stateFlags) (all []string, err error) {
-	dir, err := a.localDir()
+func (set *settings) ownPaths(l stateFlags) (all []string, err error) {
+	dir, err := set.localDir()
 	if err != nil {
 		return nil, err
 	}
@@ -108,11 +108,11 @@ func (a *app) memoryOf(endpoint, bucket string) (guard.Memory, error) {
 }
 
 // memoryEndpoint is the name of an endpoint in the --state file.
-func (a *app) memoryEndpoint(endpoint string) (string, error) {
+func (set *settings) memoryEndpoint(endpoint string) (string, error) {
 	if endpoint != localEndpoint {
 		return endpoint, nil
 	}
-	dir, err := a.localDir()
+	dir, err := set.localDir()
 	if err == nil {
 		dir, err = filepath.Abs(dir)
 	}
@@ -157,9 +157,9 @@ func (a *app) begin(ctx context.Context, file *state.File, p putFlags, run state
 
 // givenToken returns the token that the user gave, if it takes precedence over the
 // scope.
-func (a *app) givenToken() (text string, given bool) {
-	text, textFlag := a.setting("token")
-	_, scopeFlag := a.setting("scope")
+func (set *settings) givenToken() (text string, given bool) {
+	text, textFlag := set.setting("token")
+	_, scopeFlag := set.setting("scope")
 	return text, text != "" && !scopeFlag || textFlag
 }
 

@@ -4,32 +4,50 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"unicode/utf8"
 )
 
+// A console is a command's standard streams, and how it writes to them.
+type console struct {
+	stdin          io.Reader
+	stdout, stderr io.Writer
+	said           bool // something was written to standard output
+
+	json, quiet, verbose bool
+	logFmt               string
+	log                  *slog.Logger
+
+	terminal io.Writer                // standard error, if it is a terminal
+	shown    atomic.Pointer[progress] // the progress shown on that terminal
+	waits    countdown                // tracks waiting writes
+}
+
 // say prints what a command did, as JSON (v) or as text. -q suppresses the text.
-func (a *app) say(v any, text string) error {
-	if a.quiet && !a.json {
+func (con *console) say(v any, text string) error {
+	if con.quiet && !con.json {
 		return nil
 	}
-	return a.answer(v, text)
+	return con.answer(v, text)
 }
 
 // answer prints what the user asked for, so -q does not suppress it.
-func (a *app) answer(v any, text string) error {
-	if a.json {
+func (con *console) answer(v any, text string) error {
+	if con.json {
 		b, err := json.Marshal(v)
 		if err != nil {
 			return err
 		}
 		text = string(b)
 	}
-	_, err := a.print([]byte(text + "\n"))
+	_, err := con.print([]byte(text + "\n"))
 	return err
 }
 
@@ -41,9 +59,9 @@ var errOutputClosed = errors.New("standard output is closed")
 const exitPipe = 128 + 13
 
 // print writes to standard output.
-func (a *app) print(b []byte) (int, error) {
-	a.said = true // so that a later failure adds nothing to a partial answer
-	n, err := a.stdout.Write(b)
+func (con *console) print(b []byte) (int, error) {
+	con.said = true // so that a later failure adds nothing to a partial answer
+	n, err := con.stdout.Write(b)
 	if err == nil {
 		return n, nil
 	}
@@ -92,7 +110,7 @@ func (a *app) report(err error) {
 	}
 }
 
-func (a *app) reportLine(err error) {
+func (con *console) reportLine(err error) {
 	if onlyClosed(err) {
 		return
 	}
@@ -100,7 +118,7 @@ func (a *app) reportLine(err error) {
 	if refused(err) {
 		prefix += "refused: "
 	}
-	fmt.Fprintf(a.stderr, "%s%s\n", prefix, printable(oneLine(err.Error())))
+	fmt.Fprintf(con.stderr, "%s%s\n", prefix, printable(oneLine(err.Error())))
 }
 
 // oneLine joins the lines of a message, so that a log has one line per message.

@@ -47,21 +47,21 @@ func (c *countdown) left() (n int, longest time.Duration, over <-chan struct{}) 
 
 // countDown shows the countdown until w and all concurrent waits are over. It returns
 // immediately.
-func (a *app) countDown(w guard.Waiting) {
-	if a.terminal == nil || a.quiet || a.json || !a.waits.add(w) {
+func (con *console) countDown(w guard.Waiting) {
+	if con.terminal == nil || con.quiet || con.json || !con.waits.add(w) {
 		return
 	}
-	before, began := a.shown.Load(), time.Now()
-	bar := a.progress("waiting", int64(w.For/time.Second), checks)
+	before, began := con.shown.Load(), time.Now()
+	bar := con.progress("waiting", int64(w.For/time.Second), checks)
 	go func() {
 		defer func() {
 			bar.end()
-			a.shown.CompareAndSwap(nil, before)
+			con.shown.CompareAndSwap(nil, before)
 		}()
 		tick := time.NewTicker(time.Second)
 		defer tick.Stop()
 		for {
-			n, longest, over := a.waits.left()
+			n, longest, over := con.waits.left()
 			if n == 0 {
 				return
 			}

@@ -14,7 +14,7 @@ import (
 // count, with the rate. It has no colours, so NO_COLOR has no effect. A nil progress shows
 // nothing. It is safe for concurrent use. Only one is shown at a time.
 type progress struct {
-	a *app
+	con *console
 
 	mu    sync.Mutex // also protects the terminal while it is shown
 	bar   *progressbar.ProgressBar
@@ -43,13 +43,13 @@ const unknown = -1
 const progressEvery = 100 * time.Millisecond
 
 // progress starts to show progress, if standard error is a terminal.
-func (a *app) progress(doing string, total int64, u unit) *progress {
-	if a.terminal == nil || a.quiet || a.json {
+func (con *console) progress(doing string, total int64, u unit) *progress {
+	if con.terminal == nil || con.quiet || con.json {
 		return nil
 	}
-	p := newProgress(a.terminal, doing, total, u)
-	p.a = a
-	a.shown.Store(p)
+	p := newProgress(con.terminal, doing, total, u)
+	p.con = con
+	con.shown.Store(p)
 	return p
 }
 
@@ -156,8 +156,8 @@ func (p *progress) end() {
 	p.off = true
 	_ = p.bar.Clear()
 	_ = p.bar.Exit()
-	if p.a != nil {
-		p.a.shown.CompareAndSwap(p, nil)
+	if p.con != nil {
+		p.con.shown.CompareAndSwap(p, nil)
 	}
 }
 
@@ -194,23 +194,23 @@ func (p *progress) count() func(n int64) {
 
 // A screen is standard output or standard error. Its terminal may also show progress.
 type screen struct {
-	a *app
-	w io.Writer
+	con *console
+	w   io.Writer
 }
 
 // Write implements io.Writer.
-func (s screen) Write(b []byte) (int, error) { return s.a.shown.Load().write(s.w, b) }
+func (s screen) Write(b []byte) (int, error) { return s.con.shown.Load().write(s.w, b) }
 
 // watch finds out whether standard error is a terminal. Later output does not mix with
 // the progress display.
-func (a *app) watch() {
-	if !isTerminal(a.stderr) || a.getenv("TERM") == "dumb" {
+func (con *console) watch(term string) {
+	if !isTerminal(con.stderr) || term == "dumb" {
 		return
 	}
-	a.terminal = a.stderr
-	a.stderr = screen{a, a.stderr}
-	if isTerminal(a.stdout) {
-		a.stdout = screen{a, a.stdout}
+	con.terminal = con.stderr
+	con.stderr = screen{con, con.stderr}
+	if isTerminal(con.stdout) {
+		con.stdout = screen{con, con.stdout}
 	}
 }
 

@@ -36,7 +36,7 @@ paused and wakes after a newer owner has written can't overwrite the newer data.
 	root.SetVersionTemplate("s3fence {{.Version}}\n")
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
 	a.flags = root.PersistentFlags()
-	for _, s := range settings {
+	for _, s := range settingFlags {
 		a.flags.String(s.flag, "", s.usage)
 	}
 	a.flags.BoolVar(&a.noProof, "no-proof", false, "write to a store that is not AWS without a proof that it is safe; also --no-profile [S3FENCE_NO_PROOF]")

@@ -19,7 +19,7 @@ func TestOtherBucketsRegion(t *testing.T) {
 		}
 	}))
 	defer store.Close()
-	a := &app{getenv: func(string) string { return "" }, aws: &aws.Config{
+	a := &app{settings: settings{getenv: func(string) string { return "" }}, aws: &aws.Config{
 		Region: "us-east-1", BaseEndpoint: &store.URL, Credentials: credentials.NewStaticCredentialsProvider("key", "secret", ""),
 	}}
 	newRootCommand(a)

@@ -15,43 +15,43 @@ import (
 const runsVariable = "S3FENCE_RUNS"
 
 // runs returns the sequence files of the surrounding runs by their tokens.
-func (a *app) runs() url.Values {
-	runs, _ := url.ParseQuery(a.getenv(runsVariable)) // it keeps what it can parse
+func (set *settings) runs() url.Values {
+	runs, _ := url.ParseQuery(set.getenv(runsVariable)) // it keeps what it can parse
 	return runs
 }
 
 // runsWith returns the value of runsVariable for the command of a new run.
-func (a *app) runsWith(tok guard.Token, sequence string) string {
-	runs := a.runs()
+func (set *settings) runsWith(tok guard.Token, sequence string) string {
+	runs := set.runs()
 	runs.Set(tok.String(), sequence)
 	return runs.Encode()
 }
 
 // joinRun makes the scope of a surrounding run mean that run's token and sequence. A fresh token
 // would put a deposed run ahead of the new owner.
-func (a *app) joinRun() {
-	scope, scopeFlag := a.setting("scope")
-	text, tokenFlag := a.setting("token")
+func (set *settings) joinRun() {
+	scope, scopeFlag := set.setting("scope")
+	text, tokenFlag := set.setting("token")
 	if tokenFlag {
 		return
 	}
 	if tok, err := guard.ParseToken(text); err == nil && !scopeFlag && tok.Scope() != scope {
 		return // the environment's token takes precedence, and is of another scope
 	}
-	runs := a.runs()
-	if sequence := a.getenv("S3FENCE_SEQUENCE"); len(runs) == 0 && sequence != "" {
+	runs := set.runs()
+	if sequence := set.getenv("S3FENCE_SEQUENCE"); len(runs) == 0 && sequence != "" {
 		runs.Set(text, sequence) // a container may get only these two variables
 	}
 	for text := range runs {
-		if tok, err := guard.ParseToken(text); err == nil && tok.Scope() == scope && tok.Number() > a.runToken.Number() {
-			a.runToken = tok
+		if tok, err := guard.ParseToken(text); err == nil && tok.Scope() == scope && tok.Number() > set.runToken.Number() {
+			set.runToken = tok
 		}
 	}
-	if a.runToken.IsZero() || text != "" && !scopeFlag {
+	if set.runToken.IsZero() || text != "" && !scopeFlag {
 		return
 	}
-	getenv, text := a.getenv, a.runToken.String()
-	a.getenv = func(name string) string {
+	getenv, text := set.getenv, set.runToken.String()
+	set.getenv = func(name string) string {
 		switch name {
 		case "S3FENCE_TOKEN":
 			return text

@@ -15,9 +15,9 @@ func TestRunSequence(t *testing.T) {
 	}
 	const token = "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde"
 	newApp := func(args ...string) *app {
-		a := &app{getenv: func(k string) string {
+		a := &app{settings: settings{getenv: func(k string) string {
 			return map[string]string{"S3FENCE_SEQUENCE": name, "S3FENCE_TOKEN": token, "S3FENCE_SCOPE": "nightly/report"}[k]
-		}}
+		}}}
 		newRootCommand(a)
 		if err := a.flags.Parse(args); err != nil {
 			t.Fatal(err)

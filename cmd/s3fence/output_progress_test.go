@@ -48,7 +48,7 @@ func TestProgress(t *testing.T) {
 // Lines and the bar share a terminal.
 func TestProgressBetweenLines(t *testing.T) {
 	var term bytes.Buffer
-	a := &app{terminal: &term}
+	a := &console{terminal: &term}
 	out := screen{a, &term}
 	p := a.progress("deleting", unknown, objects)
 	var wg sync.WaitGroup
@@ -92,7 +92,7 @@ func TestProgressOfFiles(t *testing.T) {
 
 func TestProgressIsForPeople(t *testing.T) {
 	var term bytes.Buffer
-	for _, a := range []*app{
+	for _, a := range []*console{
 		{},
 		{terminal: &term, quiet: true},
 		{terminal: &term, json: true},
@@ -106,8 +106,8 @@ func TestProgressIsForPeople(t *testing.T) {
 			t.Errorf("shown: %q", &term)
 		}
 	}
-	a := &app{stdout: &term, stderr: &term, getenv: func(string) string { return "" }}
-	if a.watch(); a.terminal != nil {
+	a := &console{stdout: &term, stderr: &term}
+	if a.watch(""); a.terminal != nil {
 		t.Error("a buffer is not a terminal")
 	}
 }

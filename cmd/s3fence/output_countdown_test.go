@@ -14,12 +14,12 @@ import (
 func TestCountdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var term, plain bytes.Buffer
-		wait := func(a *app, d time.Duration) (over chan struct{}) {
+		wait := func(a *console, d time.Duration) (over chan struct{}) {
 			over = make(chan struct{})
 			a.waiting(guard.Waiting{URL: "s3://b/k", For: d, Why: "the object had the same bytes a few minutes ago", Over: over})
 			return over
 		}
-		a := &app{terminal: &term}
+		a := &console{terminal: &term}
 		a.stderr = screen{a, &term}
 		first := wait(a, 451*time.Second)
 		time.Sleep(61500 * time.Millisecond)
@@ -40,7 +40,7 @@ func TestCountdown(t *testing.T) {
 			t.Errorf("it leaves %q", last(term.String()))
 		}
 
-		over := wait(&app{stderr: &plain}, 451*time.Second)
+		over := wait(&console{stderr: &plain}, 451*time.Second)
 		time.Sleep(time.Minute)
 		close(over)
 		synctest.Wait()
