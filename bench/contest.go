@@ -210,7 +210,7 @@ func mirrors(u upload) []contestant {
 			return argv
 		}}},
 		// By default rclone stores a file's time in metadata, so it has to check each object.
-		{u.rclone, contestant{name: "rclone", argv: rclone()}},
+		{u.rclone, contestant{name: "rclone, own times", argv: rclone()}},
 		{u.rclone, contestant{name: serverTimes, argv: rclone("--fast-list", "--update", "--use-server-modtime")}},
 	} {
 		if c.path != "" {

@@ -33,7 +33,7 @@ func delayed(endpoint string, delay time.Duration) (_ string, stop func() error,
 
 // relay puts the whole delay on the way back, so that the kernel alone copies the way there.
 func relay(client net.Conn, address string, delay time.Duration) {
-	defer client.Close()
+	defer func() { _ = client.Close() }()
 	time.Sleep(delay) // TCP's handshake
 	server, err := net.Dial("tcp", address)
 	if err != nil {

@@ -61,9 +61,9 @@ func (l *listing) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case q.Has("list-type"):
 		l.page(w, q.Get("prefix"), max(q.Get("start-after"), q.Get("continuation-token")), q.Has("metadata"))
 	case q.Has("versioning"):
-		fmt.Fprint(w, "<VersioningConfiguration/>")
+		_, _ = fmt.Fprint(w, "<VersioningConfiguration/>")
 	case q.Has("uploads"):
-		fmt.Fprint(w, "<ListMultipartUploadsResult><Bucket>bench</Bucket></ListMultipartUploadsResult>")
+		_, _ = fmt.Fprint(w, "<ListMultipartUploadsResult><Bucket>bench</Bucket></ListMultipartUploadsResult>")
 	default:
 		w.WriteHeader(http.StatusNotFound)
 	}
@@ -94,16 +94,16 @@ func (l *listing) page(to http.ResponseWriter, prefix, after string, metadata bo
 		rest += "<UserMetadata><X-Amz-Meta-Fence-Token>" + l.record + "</X-Amz-Meta-Fence-Token><content-type>text/plain</content-type></UserMetadata>"
 	}
 	w := bufio.NewWriterSize(to, 64<<10)
-	defer w.Flush()
-	fmt.Fprint(w, "<ListBucketResult><Name>bench</Name>")
+	defer func() { _ = w.Flush() }()
+	_, _ = fmt.Fprint(w, "<ListBucketResult><Name>bench</Name>")
 	for end := i + 1000; i < end && more(); i++ {
-		fmt.Fprint(w, "<Contents><Key>", key(i), "</Key>", rest, "</Contents>")
+		_, _ = fmt.Fprint(w, "<Contents><Key>", key(i), "</Key>", rest, "</Contents>")
 		l.sent.Add(1)
 	}
 	if more() {
-		fmt.Fprint(w, "<IsTruncated>true</IsTruncated><NextContinuationToken>", key(i-1), "</NextContinuationToken>")
+		_, _ = fmt.Fprint(w, "<IsTruncated>true</IsTruncated><NextContinuationToken>", key(i-1), "</NextContinuationToken>")
 	}
-	fmt.Fprint(w, "</ListBucketResult>")
+	_, _ = fmt.Fprint(w, "</ListBucketResult>")
 }
 
 // overListing measures a contestant on a listing of its own, and checks that it has read all of it.
