@@ -3,6 +3,7 @@ package guard
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -72,7 +73,7 @@ func (n Number) String() string {
 
 // ParseNumber reads N or N.A, two decimal integers: 41.10 is above 41.9. An empty text is
 // [ErrMissingToken]. Any other that is not a Number is [ErrMalformedToken], and so is a Unix time
-// within a day of now, in seconds or a finer unit: a clock orders owners by when they start.
+// within a day of now, in seconds or a finer unit, or as YYYYMMDDhhmm[ss]: a clock orders owners by when they start.
 func ParseNumber(s string, now time.Time) (Number, error) {
 	if s == "" {
 		return Number{}, fmt.Errorf("%w: the number is empty: is its variable set?", ErrMissingToken)
@@ -93,6 +94,8 @@ func ParseNumber(s string, now time.Time) (Number, error) {
 		err = errors.New("write N or N.A with digits only, such as 41 or 41.2")
 	case isUnixTime(n.Run, now):
 		err = errors.New("it is today's Unix time, and clocks are not tokens: an old build that starts late would win; use the build's own number")
+	case isTimestamp(run, now):
+		err = errors.New("it is today's date and time, and clocks are not tokens: an old build that starts late would win; use the build's own number")
 	default:
 		_, err = n.stored()
 	}
@@ -111,6 +114,14 @@ func isUnixTime(n int64, now time.Time) bool {
 		}
 	}
 	return false
+}
+
+// isTimestamp reports whether digits are a time within a day of now, as date +%Y%m%d%H%M writes it.
+func isTimestamp(digits string, now time.Time) bool {
+	return slices.ContainsFunc([]string{"200601021504", "20060102150405"}, func(layout string) bool {
+		t, err := time.Parse(layout, digits)
+		return err == nil && t.Sub(now).Abs() <= 24*time.Hour
+	})
 }
 
 // Label writes a fencing number of this issuer for people: 48 for a counter, and the [Number]

@@ -199,7 +199,7 @@ func showClaim(ctx context.Context, a *app, bucket string) error {
 		r, err = g.Claimed(ctx, scope)
 	}
 	if err == nil && r == nil {
-		err = fmt.Errorf("scope %s was never claimed: %s: %w", scope, j.URL, guard.ErrNotFound)
+		err = fmt.Errorf("scope %s was never claimed: %w: %s holds no claim", scope, guard.ErrNotFound, j.URL)
 	}
 	if j.fenceJSON = newFenceJSON(r); err != nil {
 		j.failure = newFailure(err)

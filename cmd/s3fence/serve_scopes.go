@@ -138,7 +138,7 @@ func openPlaces(ctx context.Context, a *app, owns []*ownership, f gatewayFlags, 
 			}
 		}
 		if len(own.places) == 0 {
-			return usagef("which bucket? Scope %s is not exclusive, so give the s3://BUCKET/PREFIX that it may write", own.scope)
+			return usagef("which bucket? Give the s3://BUCKET/PREFIX that scope %s may write; only an exclusive scope that s3fence init has made with a counter needs none", own.scope)
 		}
 		for _, p := range own.places {
 			if err := addBucket(ctx, a, o, p.bucket); err != nil {

@@ -138,7 +138,7 @@ func TestOneKey(t *testing.T) {
 		c := simulate(t, tt.writers, 10*time.Second, latency{travel: 5 * time.Millisecond, apply: 11 * time.Millisecond, retry: 50 * time.Millisecond})
 		fmt.Fprintf(&b, "| %d | %v | %v |\n", tt.writers, tt.measured, c)
 	}
-	golden.Section(t, page, "one key on MinIO", b.String(), *update)
+	golden.Section(t, "testdata/calibration.md", "one key on MinIO", b.String(), *update)
 	b.Reset()
 	b.WriteString("| writers | " + columns + "\n|---|---|---|---|\n")
 	for _, n := range []int{1, 2, 8, 32} {
