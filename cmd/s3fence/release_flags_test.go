@@ -16,8 +16,7 @@ import (
 // changedInHelp lists what the help of the last release says and today's does not, with the reason
 // why nothing breaks. A new release empties it.
 var changedInHelp = map[string]string{
-	"no-profile S3FENCE_NO_PROFILE": "it still works, as the tests in e2e show, under the name S3FENCE_NO_PROOF too",
-	"concurrency (default 16)":      "the default of folders adapts, which changes only their speed",
+	"concurrency (default 16)": "the default of folders adapts, which changes only their speed",
 }
 
 // The commands, flags and variables of the last release still exist.

@@ -39,7 +39,7 @@ paused and wakes after a newer owner has written can't overwrite the newer data.
 	for _, s := range settingFlags {
 		a.flags.String(s.flag, "", s.usage)
 	}
-	a.flags.BoolVar(&a.noProof, "no-proof", false, "write to a store that is not AWS without a proof that it is safe; also --no-profile [S3FENCE_NO_PROOF]")
+	a.flags.BoolVar(&a.noProof, "no-proof", false, "write to a store that is not AWS without a proof that it is safe; also --no-profile [S3FENCE_NO_PROOF, S3FENCE_NO_PROFILE]")
 	a.flags.BoolVar(&a.noVerify, "no-verify-ssl", false, "trust any certificate: anyone on the network path can read and change all traffic [S3FENCE_NO_VERIFY_SSL]")
 	a.flags.BoolVar(&a.noSign, "no-sign-request", false, "use no credentials, for reading public objects")
 	a.flags.DurationVar(&a.fenceMaxAge, "fence-max-age", guard.DefaultFenceMaxAge, "how long a writer may rely on its last reading of the scope fence; 0 reads it at every write")
@@ -55,7 +55,7 @@ paused and wakes after a newer owner has written can't overwrite the newer data.
 	addGroup(root, "Read", newGetCommand(a), newCatCommand(a), newLsCommand(a), newStatCommand(a), newPresignCommand(a))
 	addGroup(root, "Operate", newStatusCommand(a), newLeaseCommand(a), newAuditCommand(a), newPolicyCommand(a), newLeaveCommand(a))
 	addGroup(root, "Test a store", newDoctorCommand(a), newProveCommand(a), newDemoCommand(a))
-	root.AddCommand(newManCommand(a), newVersionCommand(a), &cobra.Command{Use: "exit-codes", Short: "What each exit code means", Long: exitCodesHelp})
+	root.AddCommand(newManCommand(), newVersionCommand(a), &cobra.Command{Use: "exit-codes", Short: "What each exit code means", Long: exitCodesHelp})
 	root.SetOut(a.stdout) // cobra's completion captures the writer at creation
 	root.SetGlobalNormalizationFunc(flagAlias)
 	completionExamples(root)
