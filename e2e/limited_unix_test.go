@@ -142,7 +142,7 @@ func TestHintToWait(t *testing.T) {
 		env = append(env, k+"="+v)
 	}
 	put := func(n int64, exit int) string {
-		r := begin(t, nil, env, "put", "--no-wait", "--token", nthToken(t, n).String(), "main.go", "s3://"+bucket+"/k")
+		r := begin(t, nil, env, "put", "--no-wait", "--token", nthToken(t, n).String(), "../LICENSE", "s3://"+bucket+"/k")
 		r.end(exit)
 		return r.stderr()
 	}

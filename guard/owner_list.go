@@ -19,6 +19,8 @@ const (
 	ownersFormat   = 1
 	// ownersTimeout limits how long the list of owners may delay a claim or a refusal.
 	ownersTimeout = 5 * time.Second
+	// ownersMaxAge is how long a reading of the list answers for numbers that it lacks.
+	ownersMaxAge = time.Second
 )
 
 // ownersJSON is the body of a scope's list of owners, newest first.
@@ -170,7 +172,7 @@ func (g *Guard) OwnerOf(ctx context.Context, home string, r Record) *Owner {
 		}
 		return nil
 	}
-	if o := find(); o != nil || time.Since(k.lists[name].at) < time.Second {
+	if o := find(); o != nil || time.Since(k.lists[name].at) < ownersMaxAge {
 		return o
 	}
 	ctx, cancel := context.WithTimeout(ctx, ownersTimeout)

@@ -202,3 +202,22 @@ func TestWatchClaim(t *testing.T) {
 		}
 	})
 }
+
+func TestWatchClaimNamesAnOwnerThatIsRecordedLate(t *testing.T) {
+	inBothKinds(t, func(e *estate, token func(int64) guard.Token) {
+		e.claimAs("ann", token(1))
+		begun := time.Now()
+		e.store.Before = func(_, key string) error {
+			if strings.Contains(key, "/claims/") && time.Since(begun) == 0 { // only bob's first request
+				time.Sleep(3 * time.Second)
+			}
+			return nil
+		}
+		ended := make(chan error)
+		go func() { ended <- e.as("ann").WatchClaim(e.Context(), token(1), 2500*time.Millisecond) }()
+		e.claimAs("bob", token(2))
+		if err := <-ended; !strings.Contains(err.Error(), "claimed with 2 by bob@web1") {
+			e.Fatal(err)
+		}
+	})
+}
