@@ -139,6 +139,14 @@ func nargs(names ...string) cobra.PositionalArgs {
 	}
 }
 
+// atMostOneURL checks the arguments of a command whose URL is optional.
+func atMostOneURL(c *cobra.Command, args []string) error {
+	if len(args) > 1 {
+		return usagef("%s takes at most one URL, got %d arguments", c.CommandPath(), len(args))
+	}
+	return nil
+}
+
 // openFile is os.Open with an error that says what the file was for.
 func openFile(name, what string) (*os.File, error) {
 	f, err := os.Open(name)

@@ -51,12 +51,7 @@ With --show it prints who holds --scope and changes nothing.`,
 
   # 3. who holds it?
   s3fence claim --show --scope nightly/report s3://bucket`,
-		Args: func(c *cobra.Command, args []string) error {
-			if len(args) > 1 {
-				return usagef("%s takes at most one URL, got %d arguments", c.CommandPath(), len(args))
-			}
-			return nil
-		},
+		Args:              atMostOneURL,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	f := c.Flags()

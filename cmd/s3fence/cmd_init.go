@@ -94,12 +94,7 @@ was saved with another issuer is kept.`,
 
   # 5. in a table with a different name
   s3fence init --issuer dynamodb://fences --scope nightly/report`,
-		Args: func(c *cobra.Command, args []string) error {
-			if len(args) > 1 {
-				return usagef("%s takes at most one URL, got %d arguments", c.CommandPath(), len(args))
-			}
-			return nil
-		},
+		Args: atMostOneURL,
 		RunE: func(c *cobra.Command, args []string) error { return runInit(c.Context(), a, args, f) },
 	}
 	c.Flags().BoolVar(&f.how.Quick, "quick", false, "prove the store in a few seconds, without time-limited replacement")

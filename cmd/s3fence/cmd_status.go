@@ -51,12 +51,7 @@ It exits with 1 if something is wrong or could not be read.`,
 
   # 3. who holds a lease?
   s3fence status --json s3://bucket | jq -r 'select(.lease.held) | "\(.scope) \(.lease.owner)"'`,
-		Args: func(c *cobra.Command, args []string) error {
-			if len(args) > 1 {
-				return usagef("%s takes at most one URL, got %d arguments", c.CommandPath(), len(args))
-			}
-			return nil
-		},
+		Args:              atMostOneURL,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(c *cobra.Command, args []string) error { return runStatus(c.Context(), a, args) },
 	}
