@@ -129,12 +129,6 @@ func (a *app) showURLs(c *cobra.Command) {
 // withURLs is [scopename.Show] with the URLs that the command was given.
 func (con *streams) withURLs(text string) string { return scopename.Show(text, con.urls...) }
 
-// scopeTitle returns the URL of a scope that has one, or else its name. It is for the places in a
-// message that [streams.withURLs] can't recognise.
-func (con *streams) scopeTitle(name string) string {
-	return strings.TrimPrefix(con.withURLs("scope "+name), "scope ")
-}
-
 // contextWords replaces the words of package context for a cause, which say little to a user.
 var contextWords = strings.NewReplacer(
 	": "+context.DeadlineExceeded.Error(), ": timed out",

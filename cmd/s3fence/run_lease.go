@@ -11,6 +11,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/lapse"
 	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/scopename"
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
@@ -42,7 +43,7 @@ func newRunOwner(a *app) (o *runOwner, err error) {
 			return nil, err
 		}
 		if scope, given := a.setting("scope"); given && scope != o.token.Scope() {
-			return nil, usage.Errorf("--token is of scope %s, but --scope is %s", o.token.Scope(), a.scopeTitle(scope))
+			return nil, usage.Errorf("--token is of scope %s, but --scope is %s", o.token.Scope(), scopename.Title(scope, a.urls...))
 		}
 	}
 	o.scope = o.token.Scope()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/sidecar"
+	"github.com/s3fence/s3fence/internal/scopename"
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
@@ -55,7 +56,7 @@ func attach(ctx context.Context, a *app, f serveFlags, main *sidecar.Ownership) 
 	case f.credentials != "":
 		return nil, usage.Errorf("--attached makes its own credentials: leave out --credentials-file")
 	case given && scope != main.Scope:
-		return nil, usage.Errorf("the token is of scope %s, not %s", main.Scope, a.scopeTitle(scope))
+		return nil, usage.Errorf("the token is of scope %s, not %s", main.Scope, scopename.Title(scope, a.urls...))
 	}
 	attached, end := context.WithCancelCause(context.WithoutCancel(ctx))
 	context.AfterFunc(ctx, func() { time.AfterFunc(f.grace, func() { end(errSignalled) }) })

@@ -107,7 +107,7 @@ func overdueWhenReady(t *testing.T, env []string, n int, args ...string) {
 	t.Helper()
 	for limit := time.Second; ; limit *= 2 {
 		r := begin(t, nil, env, append([]string{"run", "--max-runtime", limit.String()}, args...)...)
-		if strings.Count(r.end(124), "ready") == n {
+		if strings.Count(r.end(124), "ready") == n || t.Failed() {
 			return
 		}
 	}

@@ -241,27 +241,33 @@ func Use(ctx context.Context, g *guard.Guard, url string, o UseOptions) (Scope, 
 		err = s.unlessLost(ctx, g, s.usable(err))
 		return s, err
 	}
-	if err = s.checkFirstUse(ctx, g); err == nil && o.DryRun {
+	if err := s.checkFirstUse(ctx, g); err != nil {
+		return s.afterRace(ctx, g, url, err)
+	}
+	if o.DryRun {
 		return s, nil
 	}
-	if err == nil {
-		if err = g.CheckStore(ctx, true); errors.Is(err, guard.ErrStoreUnsafe) && o.Prove != nil {
-			err = o.Prove(ctx)
-		}
-		if err != nil {
-			return s, err
-		}
-		// Only a refusal can come from a rival. After any other error the scope may be unfinished.
-		if err = s.create(ctx, g); guard.ReasonOf(err) == "" {
-			return s, err
-		}
+	if err = g.CheckStore(ctx, true); errors.Is(err, guard.ErrStoreUnsafe) && o.Prove != nil {
+		err = o.Prove(ctx)
 	}
-	// What looks like a trace, or like a fence of the wrong kind, may be the work of a rival that has just made the scope.
+	if err != nil {
+		return s, err
+	}
+	// Only a refusal can come from a rival. After any other error the scope may be unfinished.
+	if err = s.create(ctx, g); guard.ReasonOf(err) != "" {
+		return s.afterRace(ctx, g, url, err)
+	}
+	return s, err
+}
+
+// afterRace ends a first use that has failed with err. What looks like a trace, or like a fence of the
+// wrong kind, may be the work of a rival that has just made the scope.
+func (s *Scope) afterRace(ctx context.Context, g *guard.Guard, url string, err error) (Scope, error) {
 	if now, nerr := Find(ctx, g, url); nerr == nil && now.Fence != nil {
 		return now, now.usable(nil)
 	}
 	err = s.unlessLost(ctx, g, err)
-	return s, err
+	return *s, err
 }
 
 // unlessLost returns err, unless that is a refusal, and a later generation of the scope has lost its fence.

@@ -50,6 +50,14 @@ func Show(message string, known ...string) string {
 	})
 }
 
+// Title returns the URL of a scope if [Show] could tell it from known, or else its name.
+func Title(name string, known ...string) string {
+	if url, ok := printableURL(name, slices.Concat(known, []string{""})); ok {
+		return url
+	}
+	return name
+}
+
 // printableURL is [URL] for the first of inside that fits.
 func printableURL(name string, inside []string) (url string, ok bool) {
 	for _, in := range inside {

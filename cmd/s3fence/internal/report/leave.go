@@ -17,12 +17,13 @@ const unseenBuilds = "\na build with a --number holds no lease, and is seen only
 
 // Departure says what leaving a scope did, or would do.
 func Departure(scope string, d admin.Departure, would bool) string {
+	wasLeft := guard.IsLeft(d.Fence.Claim)
 	_, ofURL := scopename.Bucket(scope)
 	scope = name(scope, []string{d.Folder})
 	end := "scope " + scope + " was left: it takes no more writes"
 	remove := "removed"
 	switch {
-	case would && guard.IsLeft(d.Fence.Claim):
+	case would && wasLeft:
 		remove = "would remove"
 	case would:
 		end = "would end scope " + scope + " for good, and wait until the requests of its owners are dead"
@@ -30,15 +31,15 @@ func Departure(scope string, d admin.Departure, would bool) string {
 	}
 	switch f := d.Fence.Exclusive; {
 	case f == nil:
-	case guard.IsLeft(d.Fence.Claim): // another scope may have them by now
+	case wasLeft: // another scope may have them by now
 		end += "\nit owned " + console.Printable(strings.Join(f.Owns, ", "))
 	default:
 		end += "\nits prefixes, no longer guarded: " + console.Printable(strings.Join(f.Owns, ", "))
 	}
-	if ofURL && !guard.IsLeft(d.Fence.Claim) {
+	if ofURL && !wasLeft {
 		end += "\njobs that name this URL are refused, until init makes a new scope for it"
 	}
-	if d.Fence.Issuer.Numbered() && !guard.IsLeft(d.Fence.Claim) {
+	if d.Fence.Issuer.Numbered() && !wasLeft {
 		end += unseenBuilds
 	}
 	return fmt.Sprintf("%s\n%s %s in %s, and %s", end, remove, Count(d.Tombstones, "tombstone"), console.Printable(d.Folder), Count(d.Staged, "staged object"))
