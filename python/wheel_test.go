@@ -24,7 +24,10 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-var withAirflow = flag.Bool("python.airflow", false, "also run the Airflow recipe, on a real Airflow")
+var (
+	withAirflow = flag.Bool("python.airflow", false, "also run the Airflow recipe, on a real Airflow")
+	fromGit     = flag.Bool("python.git", false, "also install the package from a git URL")
+)
 
 // usualRole may get, put and delete objects, and list buckets. The tests also make their buckets with it.
 const usualRole = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Resource":["arn:aws:s3:::*"],
@@ -88,6 +91,29 @@ func layerFlags(t *testing.T) []string {
 		flags, _, _ = strings.Cut(flags, " --platform")
 	}
 	return strings.Fields(flags)
+}
+
+// TestGitURL installs the package with the manual's line. Git finds the checkout under the repository's URL.
+func TestGitURL(t *testing.T) {
+	if !*fromGit {
+		t.Skip("it builds the command anew: ./test install")
+	}
+	python, dir := tools(t), t.TempDir()
+	page, err := os.ReadFile("../docs/python.md")
+	line := regexp.MustCompile(`pip install '(git\+(https://[^#]+)#.*)'`).FindSubmatch(page)
+	if line == nil {
+		t.Fatalf("the manual has no line for pip: %v", err)
+	}
+	repository, err := filepath.Abs("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	user := shell{dir, slices.Concat(checkout.env, []string{"GIT_ALLOW_PROTOCOL=file",
+		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://" + repository + ".insteadOf", "GIT_CONFIG_VALUE_0=" + string(line[2])})}
+	user.run(t, python, "-m", "venv", "--without-pip", "venv")
+	user.run(t, python, "-m", "pip", "install", "--no-build-isolation", "--prefix", "venv", string(line[1]))
+	home := shell{dir, []string{"HOME=" + dir, "TMPDIR=" + dir, "PATH=/usr/bin:/bin", "AWS_EC2_METADATA_DISABLED=true"}}
+	home.run(t, "venv/bin/python", "-c", "import s3fence\nwith s3fence.guard('s3://demo/s/', local='store'): pass")
 }
 
 func TestWheel(t *testing.T) {
