@@ -105,6 +105,9 @@ func describe(res guard.Result, dry bool) string {
 	}
 	if res.Previous != nil {
 		s += fmt.Sprintf(", previously token %s", res.Previous.Label())
+		if res.Previous.Scope != res.Record.Scope { // so the numbers say nothing about the order
+			s += " of another scope"
+		}
 	}
 	if res.SSESimulated {
 		s += ", encryption only simulated"

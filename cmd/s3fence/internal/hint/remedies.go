@@ -146,7 +146,9 @@ var remedies = map[guard.CureKind]remedy{
 	guard.CureWatch: {command: func(h Command, c guard.Cure) []string {
 		return h.other("lease show", "--scope", c.Scope, "--watch")
 	}},
-	guard.CureOwnerLives: {flags: "if it hangs, s3fence lease break or run --take-over displaces it"},
+	guard.CureOwnerLives: {words: "its owner is alive, since the lease changed while we watched; only if it hangs, displace it", command: func(h Command, c guard.Cure) []string {
+		return h.other("lease break", "--scope", c.Scope)
+	}},
 	guard.CureNewLease: {command: func(h Command, _ guard.Cure) []string {
 		if h.name() == "serve" { // its programs are still running, and would get the new token
 			return nil
