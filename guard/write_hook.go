@@ -18,7 +18,7 @@ func (w *write) attachHook(ctx context.Context) {
 	metadata[w.hook.Name] = w.hook.Value
 	size, _ := metadataSize(metadata, Record{Scope: w.tok.scope})
 	if size+len(metadataPrefix)+len(RecentKey)+minLedger > MaxMetadata {
-		w.g.log.WarnContext(ctx, "the metadata leaves no room for "+w.hook.Name+", so only tokens order the writes of this key: use less metadata", "url", w.res.URL)
+		w.hook.Log.WarnContext(ctx, "the metadata leaves no room for "+w.hook.Name+", so only tokens order the writes of this key: use less metadata", "url", w.res.URL)
 		return
 	}
 	w.opts.Metadata = metadata

@@ -1,6 +1,7 @@
 package guard_test
 
 import (
+	"log/slog"
 	"strings"
 	"testing"
 
@@ -11,7 +12,7 @@ import (
 
 // keeps returns a hook for the key "k" that stores value, and replaces no object that holds "keep".
 func keeps(value string) *writehook.Hook {
-	return &writehook.Hook{Key: "k", Name: "entry", Value: value, Allows: func(m map[string]string) bool { return m["entry"] != "keep" }}
+	return &writehook.Hook{Key: "k", Name: "entry", Value: value, Log: slog.New(slog.DiscardHandler), Allows: func(m map[string]string) bool { return m["entry"] != "keep" }}
 }
 
 func TestHookRefuses(t *testing.T) {

@@ -102,9 +102,9 @@ func (p *streamPosition) likelyAfter(q *streamPosition) bool {
 	switch {
 	case p.stream != q.stream:
 		return false
-	case p.shard == q.shard && p.related(q):
-		return p.compareNumbers(q) > 0
-	case p.shard == q.shard || p.related(q):
+	case p.related(q):
+		return p.surelyAfter(q)
+	case p.shard == q.shard:
 		return cmp.Or(cmp.Compare(p.millis, q.millis), p.compareNumbers(q)) > 0
 	}
 	return p.millis > q.millis

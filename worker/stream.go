@@ -72,7 +72,7 @@ func (j *Job) writeInOrder(ctx context.Context, key string, id guard.WriteID, se
 	var last atomic.Pointer[streamWrite]
 	try := func(tok guard.Token, replaces func(held *streamWrite) bool) (res guard.Result, overtaken bool, err error) {
 		last.Store(nil)
-		hook := &writehook.Hook{Key: key, Name: positionKey, Value: own.text(id), Allows: func(metadata map[string]string) bool {
+		hook := &writehook.Hook{Key: key, Name: positionKey, Value: own.text(id), Log: j.w.log, Allows: func(metadata map[string]string) bool {
 			held := storedWrite(metadata)
 			last.Store(held)
 			return replaces(held)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
@@ -294,6 +295,15 @@ func TestNewRecordWithALowerSequenceNumber(t *testing.T) {
 	}
 }
 
+// The numbers start again in a recreated topic, or in the cluster that the producers have moved to.
+func TestLateRecordOfAFormerStream(t *testing.T) {
+	consumers(t, func(c *consumer) {
+		old := record{name: "old", key: "item", sequence: 90, second: 1}
+		c.deliver(c.put, old, record{name: "new", key: "item", sequence: 10, second: 2}, old)
+		c.holds("out", "new", guard.Created, guard.Replaced, superseded)
+	})
+}
+
 func TestRedeliveryAfterAnotherShardWrote(t *testing.T) {
 	consumers(t, func(c *consumer) {
 		first := record{name: "first", key: "a", shard: 1, sequence: 90, second: 1}
@@ -438,9 +448,16 @@ func TestPositionCopiedOrDamaged(t *testing.T) {
 func TestNoRoomForAPosition(t *testing.T) {
 	consumers(t, func(c *consumer) {
 		o := guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"a": strings.Repeat("x", 1850)}}}
-		c.deliver(func(ctx context.Context, j *worker.Job, name string) error {
+		h := func(ctx context.Context, j *worker.Job, name string) error {
 			return c.note(j.Put(ctx, "out", guard.Bytes([]byte(name)), &o))
-		}, numbered(1, 2)...)
+		}
+		c.deliver(h, numbered(1, 2)...)
 		c.holds("out", "2", guard.Created, guard.Replaced)
+
+		var logged strings.Builder
+		w := worker.New(c.g, c, "scope", &worker.Options{Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+		if !c.source(c.Context(), w, numbered(3)[0], h) || !strings.Contains(logged.String(), "no room for fence-position") {
+			c.Errorf("the worker logged %q", &logged)
+		}
 	}, "kinesis")
 }

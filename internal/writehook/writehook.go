@@ -2,7 +2,10 @@
 // the context, so that it reaches puts, deletes and publishes alike, and is no part of their API.
 package writehook
 
-import "context"
+import (
+	"context"
+	"log/slog"
+)
 
 // A Hook adds an entry to the metadata of a write in a shared scope, and may refuse that write. It
 // can't allow what the write rule refuses.
@@ -11,6 +14,8 @@ type Hook struct {
 	Key string
 	// Name and Value are the entry. It is left out if the metadata has no room for it.
 	Name, Value string
+	// Log gets the warning that the entry was left out.
+	Log *slog.Logger
 	// Allows gets the metadata of each observation that the write decides on, which is empty if there
 	// is no object. If it returns false, the write is stale. It may be called from any goroutine.
 	Allows func(metadata map[string]string) bool
