@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"strings"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
@@ -46,8 +47,9 @@ type Garbage struct {
 // tombstone counts as the manifest; if there is neither, the error is ErrNotFound. An error
 // from [Publisher.Resolve] or the listing ends the sequence.
 //
-// Only a counter that takes the dataset over (AdoptOptions.From) can begin lower. Do not look
-// for garbage during such a takeover.
+// Another counter that takes the dataset over can begin lower: by an adoption, or as the new owner of
+// a copy or of what a scope has left. So unless the manifest is that of the dataset's exclusive owner,
+// a file of another counter is never garbage.
 func (p *Publisher) Garbage(ctx context.Context, dataset string, opts *GarbageOptions) iter.Seq2[Garbage, error] {
 	keep := DefaultKeep
 	if opts != nil && opts.Keep != 0 {
@@ -65,7 +67,7 @@ func (p *Publisher) garbage(ctx context.Context, dataset string, keep time.Durat
 	if err != nil && (m.Record == nil || m.Record.State != guard.Deleted) {
 		return err
 	}
-	owner, err := p.owner(ctx, m.Record.Scope, m.URL)
+	owner, err := p.owner(ctx, m.Record.Scope, m.Record.Issuer, m.URL)
 	if err != nil {
 		return err
 	}
@@ -74,14 +76,23 @@ func (p *Publisher) garbage(ctx context.Context, dataset string, keep time.Durat
 		used[f.Key(dataset)] = true
 	}
 	from := ""
+	folders := counterCheck{g: p.g, manifest: *m.Record}
 	return p.g.Retry(ctx, func(ctx context.Context) error {
 		for l, err := range p.g.Store().List(ctx, guard.ListOptions{Prefix: dataPrefix(dataset), StartAfter: from}) {
 			if err != nil {
 				return err
 			}
+			path := l.Key[len(dataPrefix(dataset)):]
+			number, _, ok := inFolder(path) // other folders may hold other datasets
+			garbage := ok && number < m.Record.Number && !used[l.Key]
+			if garbage && owner.IsZero() {
+				folder, _, _ := strings.Cut(path, "/")
+				if garbage, err = folders.sameCounter(ctx, l.Key, folder); err != nil {
+					return err
+				}
+			}
 			from = l.Key
-			number, _, ok := inFolder(l.Key[len(dataPrefix(dataset)):]) // other folders may hold other datasets
-			if !ok || number >= m.Record.Number || used[l.Key] {
+			if !garbage {
 				continue
 			}
 			age := min(time.Since(l.LastModified), time.Since(m.LastModified))
@@ -93,14 +104,42 @@ func (p *Publisher) garbage(ctx context.Context, dataset string, keep time.Durat
 	})
 }
 
+// A counterCheck finds out whether the numbers of a dataset's folders can be compared with its manifest's.
+// One publish has written each folder, so one file answers for those that follow it there.
+type counterCheck struct {
+	g        *guard.Guard
+	manifest guard.Record
+
+	folder string // the last one that was asked about
+	same   bool
+}
+
+// sameCounter reports whether the file at key exists, and has no record of another counter.
+func (c *counterCheck) sameCounter(ctx context.Context, key, folder string) (bool, error) {
+	if folder == c.folder {
+		return c.same, nil
+	}
+	info, err := c.g.Stat(ctx, key)
+	if errors.Is(err, guard.ErrNotFound) {
+		return false, nil
+	}
+	if err != nil && !errors.Is(err, guard.ErrCorruptRecord) {
+		return false, err
+	}
+	r := info.Record
+	c.folder = folder
+	c.same = r == nil || (r.Scope == c.manifest.Scope && r.Issuer == c.manifest.Issuer)
+	return c.same, nil
+}
+
 // owner returns the token that owns the object at url, if scope is an exclusive one under the
-// Guard's root, and otherwise the zero Token.
-func (p *Publisher) owner(ctx context.Context, scope, url string) (guard.Token, error) {
+// Guard's root, with this issuer id, and was not left. Otherwise it returns the zero Token.
+func (p *Publisher) owner(ctx context.Context, scope string, issuer guard.IssuerID, url string) (guard.Token, error) {
 	s, err := p.g.ExclusiveScope(ctx, "", scope)
 	if errors.Is(err, guard.ErrDenied) { // a shared scope's clean-up needs no access to its fence
 		return guard.Token{}, nil
 	}
-	if err != nil || s == nil || s.Number == 0 || !s.Covers(url) {
+	if err != nil || s == nil || s.Number == 0 || s.Issuer != issuer || guard.IsLeft(s.Claim()) || !s.Covers(url) {
 		return guard.Token{}, err
 	}
 	tok, err := guard.NewToken(s.Issuer, scope, s.Number)
@@ -118,7 +157,7 @@ func (p *Publisher) discardAsOwner(ctx context.Context, f Garbage) (requests int
 		if guard.ReasonOf(err) != guard.ErrStale {
 			return requests, err
 		}
-		newer, rerr := p.owner(ctx, tok.Scope(), res.URL)
+		newer, rerr := p.owner(ctx, tok.Scope(), tok.Issuer(), res.URL)
 		if rerr != nil || newer.Number() <= tok.Number() {
 			return requests, errors.Join(err, rerr)
 		}
