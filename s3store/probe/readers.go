@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net/http"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -28,7 +29,11 @@ func (p *probe) writeDuringDownload(ctx context.Context) (finding, error) {
 	if _, failed := p.report.hold(limitExpired, limitSigned); len(failed) > 0 {
 		return found(Skipped, "not tried, since it requires %s", failed[0]), nil
 	}
-	if p.isMinIO(ctx) {
+	minio, err := p.isMinIO(ctx)
+	if err != nil {
+		return found(Skipped, "could not be tried: %s", words(err)), ctx.Err()
+	}
+	if minio {
 		return waitsForReaders("MinIO keeps a write waiting during a download"), nil
 	}
 	if p.stays {
@@ -47,13 +52,22 @@ func waitsForReaders(how string) finding {
 
 // isMinIO reports whether the store answers as MinIO does. Trying a download would not do for it: a
 // proxy in front may take all bytes at once, and so hide the lock that other readers hold.
-func (p *probe) isMinIO(ctx context.Context) bool {
+// It fails if it gets no answer of the store's own.
+func (p *probe) isMinIO(ctx context.Context) (bool, error) {
 	if p.client == nil {
-		return false
+		return false, nil
 	}
 	_, err := p.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &p.Bucket, Key: new(p.root + "absent")}, once)
 	answer, ok := errors.AsType[*smithyhttp.ResponseError](err)
-	return ok && answer.Response.Header.Get("x-minio-error-code") != ""
+	switch {
+	case !ok:
+		return false, err
+	case answer.Response.Header.Get("x-minio-error-code") != "":
+		return true, nil
+	case answer.HTTPStatusCode() == http.StatusNotFound, answer.HTTPStatusCode() == http.StatusForbidden:
+		return false, nil
+	}
+	return false, err
 }
 
 // overtakeDownload replaces an object while its download is stalled. A store that locks the key

@@ -5,9 +5,13 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net/http"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/readerlock"
@@ -82,6 +86,28 @@ func TestWriteDuringDownload(t *testing.T) {
 			profile := Report{Checks: []Check{{Property: writesPassReaders, Verdict: f.verdict}}}.Profile("here", "b")
 			if readerlock.RuledOut(&profile) != (c.want == Pass) {
 				t.Errorf("%s: the profile is %+v", name, profile)
+			}
+		})
+	}
+}
+
+// A proxy that takes whole downloads hides MinIO's lock. If it also fails the request that would have
+// shown MinIO, nothing is known.
+func TestUnansweredLookForMinIO(t *testing.T) {
+	for status, want := range map[int]Verdict{http.StatusNotFound: Pass, http.StatusForbidden: Pass, http.StatusBadGateway: Skipped, 0: Skipped} {
+		client := s3.New(s3.Options{
+			Region: "us-east-1", BaseEndpoint: new("http://127.0.0.1"), UsePathStyle: true,
+			HTTPClient: smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
+				if status == 0 {
+					return nil, errors.New("connection reset")
+				}
+				return &http.Response{StatusCode: status, Header: http.Header{}, Body: http.NoBody, Request: r}, nil
+			}),
+		})
+		synctest.Test(t, func(t *testing.T) {
+			p := &probe{Target: Target{Store: &downloadStore{}, Bucket: "bucket"}, client: client}
+			if f, err := p.writeDuringDownload(t.Context()); err != nil || f.verdict != want {
+				t.Errorf("status %d: %+v, %v", status, f, err)
 			}
 		})
 	}
