@@ -40,6 +40,15 @@ func TestCtrlCStopsTheScript(t *testing.T) {
 	}
 }
 
+// The terminal's signals miss a command that has made a group of its own.
+func TestCtrlCReachesTimeout(t *testing.T) {
+	t.Parallel()
+	s, _ := scripted(t, `s3fence run -- timeout 600 sh -c 'trap "echo got INT; exit" INT; echo begun; while :; do sleep 0.05; done'`)
+	s.waitFor("begun")
+	s.send("\x03")
+	s.waitFor("got INT")
+}
+
 // The command and the rest of the pipeline share the terminal.
 func TestRunSharesTheTerminal(t *testing.T) {
 	t.Parallel()

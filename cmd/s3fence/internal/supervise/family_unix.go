@@ -13,6 +13,7 @@ import (
 // A listed process has not ended.
 type listed struct {
 	parent, group int
+	stopped       bool
 	started       string // with the pid, it identifies the process
 	// variable returns the part of its first environment that begins with NAME=, or "".
 	variable func(name string) string
@@ -33,6 +34,8 @@ type members struct {
 	strays []int // those outside of it
 	nested []int // strays with another mark: their own supervisor passes signals on to them
 	alive  bool  // any is left
+	// each has every one of them by its own id. The parents among them are also in running or in stopped.
+	each, running, stopped []int
 	// unlisted is set if the system shows no processes. Only the command, or its group, is found then.
 	unlisted bool
 }
@@ -78,6 +81,7 @@ func (f *family) members() (m members) {
 			return false
 		}
 		ours[pid] = p.started
+		m.each = append(m.each, pid)
 		switch {
 		case p.group == group && !f.shared:
 		case p.group == group:
@@ -91,6 +95,19 @@ func (f *family) members() (m members) {
 	}
 	for pid := range all {
 		visit(pid)
+	}
+	parents := make(map[int]bool)
+	for pid := range ours {
+		parents[all[pid].parent] = true
+	}
+	for _, pid := range m.each {
+		switch {
+		case !parents[pid]:
+		case all[pid].stopped:
+			m.stopped = append(m.stopped, pid)
+		default:
+			m.running = append(m.running, pid)
+		}
 	}
 	f.known = ours
 	m.alive = len(ours) > 0

@@ -42,6 +42,7 @@ func stat(pid int) (p listed, ticks uint64) {
 	}
 	p.parent, _ = strconv.Atoi(f[parent])
 	p.group, _ = strconv.Atoi(f[group])
+	p.stopped = f[state] == "T" || f[state] == "t"
 	p.started = f[started]
 	p.variable = func(name string) string {
 		env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
@@ -54,6 +55,12 @@ func stat(pid int) (p listed, ticks uint64) {
 	}
 	ticks, _ = strconv.ParseUint(p.started, 10, 64)
 	return p, ticks
+}
+
+// runs reports whether a process has neither stopped nor ended.
+func runs(pid int) bool {
+	p, _ := stat(pid)
+	return p.started != "" && !p.stopped
 }
 
 // programOf returns the path of the program that a process runs, or "".

@@ -35,6 +35,7 @@ func list() (map[int]listed, error) {
 		if _, err := fmt.Sscan(line, &pid, &p.parent, &p.group, &state, &weekday, &month, &day, &clock); err != nil || state[0] == 'Z' {
 			continue
 		}
+		p.stopped = state[0] == 'T'
 		p.started = weekday + month + day + clock
 		p.variable = func(name string) string { // with the rest of the line: a value may have spaces
 			if i := strings.LastIndex(line, " "+name+"="); i >= 0 {
@@ -45,6 +46,13 @@ func list() (map[int]listed, error) {
 		all[pid] = p
 	}
 	return all, err
+}
+
+// runs reports whether a process has neither stopped nor ended.
+func runs(pid int) bool {
+	out, _ := ps("-o", "stat=", "-p", strconv.Itoa(pid))
+	state := strings.TrimSpace(out)
+	return state != "" && state[0] != 'T' && state[0] != 'Z'
 }
 
 // programOf returns the path of the program that a process runs, or "".

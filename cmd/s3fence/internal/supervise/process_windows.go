@@ -69,6 +69,8 @@ func (p *process) suspend() {}
 
 func (p *process) resume() {}
 
+func (p *process) wakeParents() {}
+
 func (p *process) terminateStrays() {}
 
 func (p *process) kill() {

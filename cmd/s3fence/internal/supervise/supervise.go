@@ -79,6 +79,8 @@ type job struct {
 	loss error // the cause of Stop, once we have stopped the job
 
 	suspended bool
+	// since is when the last suspension began, and resumed when it ended.
+	since, resumed time.Time
 	// grace is the end of the state ending. reprieve is set while a job that was told to end during
 	// a lapse may run although the lapse goes on.
 	grace, reprieve <-chan time.Time
@@ -89,6 +91,8 @@ const (
 	lookEvery = 50 * time.Millisecond
 	// suspendEvery is how often a suspension is repeated, since anybody may send CONT.
 	suspendEvery = time.Second
+	// wakeFor is how long after a suspension we look for parents that have stopped themselves.
+	wakeFor = time.Minute
 )
 
 // supervise returns when the job is over, or when the command has ended without being told to.
@@ -108,6 +112,8 @@ func (j *job) supervise(ctx context.Context) (unbidden bool) {
 			look = time.After(suspendEvery)
 		case ended == nil:
 			look = time.After(lookEvery)
+		case time.Since(j.resumed) < wakeFor:
+			look = time.After(suspendEvery)
 		}
 		select {
 		case s := <-j.signals:
@@ -145,7 +151,8 @@ func (j *job) supervise(ctx context.Context) (unbidden bool) {
 	}
 }
 
-// follow suspends or resumes the job. One that is told to end runs for its grace period in any case.
+// follow suspends or resumes the job. One that is told to end while it is suspended runs for its grace
+// period in any case.
 func (j *job) follow(ctx context.Context, lapsed bool) {
 	if !lapsed {
 		j.reprieve = nil
@@ -156,13 +163,17 @@ func (j *job) follow(ctx context.Context, lapsed bool) {
 	case j.suspended:
 		j.process.suspend()
 		if !was {
-			j.Log.WarnContext(ctx, "the lease can't be confirmed: the command is suspended until it is", "limit", lapse.Limit)
+			j.since = time.Now() // it also keeps the log from dropping these lines as repetitions
+			j.Log.WarnContext(ctx, "the lease can't be confirmed: the command is suspended until it is", "since", j.since, "limit", lapse.Limit)
 		}
 	case was:
 		j.process.resume()
+		j.resumed = time.Now()
 		if !lapsed {
-			j.Log.WarnContext(ctx, "the lease is confirmed: the command goes on")
+			j.Log.WarnContext(ctx, "the lease is confirmed: the command goes on", "suspended_since", j.since)
 		}
+	case time.Since(j.resumed) < wakeFor:
+		j.process.wakeParents()
 	}
 }
 

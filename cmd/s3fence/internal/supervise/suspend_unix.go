@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"slices"
 	"syscall"
+	"time"
 )
 
 // CanSuspend reports whether this system can suspend a command.
@@ -53,19 +54,47 @@ func (s *suspension) add(targets []int) (added bool) {
 	return added
 }
 
+// A parent must not find its child stopped. Wrappers such as su then stop themselves, and a shell with
+// job control goes on with its next line. So parents stop first, and go on last.
+
+// stopPatience is how long a suspension waits for the parents to stop. It is short, because the next
+// owner may be about to start.
+var stopPatience = 250 * time.Millisecond
+
 // suspend stops all processes. It may be repeated.
 func (p *process) suspend() {
 	if p.suspension == nil {
 		p.suspension = newSuspension(p.mark)
 	}
+	deadline := time.Now().Add(stopPatience)
 	for range maxRounds {
-		targets := p.members().all()
-		added := p.suspension.add(targets)
-		send(targets, syscall.SIGSTOP)
+		m := p.members()
+		added := p.suspension.add(m.all())
+		for _, parent := range m.running {
+			stopAndWait(parent, deadline)
+		}
+		send(m.all(), syscall.SIGSTOP)
 		if !added {
 			return
 		}
 	}
+}
+
+func stopAndWait(pid int, deadline time.Time) {
+	if syscall.Kill(pid, syscall.SIGSTOP) != nil {
+		return
+	}
+	for time.Now().Before(deadline) && runs(pid) {
+		time.Sleep(time.Millisecond)
+	}
+}
+
+// wakeParents continues the parents that have stopped themselves after a suspension. script does that
+// in any order of the signals, because it still finds the SIGCHLD of its child's stop.
+func (p *process) wakeParents() {
+	stopped := p.members().stopped
+	slices.Reverse(stopped)
+	send(stopped, syscall.SIGCONT)
 }
 
 // resume ends a suspension, if there is one.
@@ -75,8 +104,12 @@ func (p *process) resume() {
 		return
 	}
 	p.suspension = nil
-	targets := p.members().all()
-	slices.Reverse(targets) // so that no parent finds its child stopped
+	m := p.members()
+	targets := m.each
+	if m.unlisted {
+		targets = m.group
+	}
+	slices.Reverse(targets)
 	send(targets, syscall.SIGCONT)
 	if s.rescuer != nil {
 		_ = s.rescuer.Process.Kill()

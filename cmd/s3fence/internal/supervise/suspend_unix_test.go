@@ -1,0 +1,99 @@
+//go:build unix
+
+package supervise
+
+import (
+	"bufio"
+	"io"
+	"log/slog"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/s3fence/s3fence/internal/lapse"
+)
+
+// scripted returns a bash script as a command with a mark, and the lines that it prints.
+func scripted(t *testing.T, script string) (cmd *exec.Cmd, mark string, said *bufio.Reader) {
+	out, in, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		out.Close()
+		in.Close()
+	})
+	cmd = exec.Command("bash", "-c", script)
+	cmd.Stdout = in
+	mark = "MARK=" + t.Name()
+	cmd.Env = append(cmd.Environ(), mark)
+	return cmd, mark, bufio.NewReader(out)
+}
+
+func wantLine(t *testing.T, said *bufio.Reader, want string) string {
+	t.Helper()
+	line, err := said.ReadString('\n')
+	if !strings.Contains(line, want) {
+		t.Fatalf("got %q, %v; want %q", line, err, want)
+	}
+	return line
+}
+
+// A shell with job control takes a step that it finds stopped for finished.
+func TestParentsDoNotSeeASuspension(t *testing.T) {
+	defer func(was time.Duration) { stopPatience = was }(stopPatience)
+	stopPatience = time.Hour
+	cmd, mark, said := scripted(t, `set -m; sh -c 'echo ready; read go'; echo step returned $?`)
+	input, err := cmd.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := start(cmd, Options{Mark: mark})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.close()
+	defer p.kill()
+	wantLine(t, said, "ready")
+	for range 50 {
+		p.suspend()
+		p.resume()
+	}
+	_, _ = io.WriteString(input, "\n") // the step may be gone
+	wantLine(t, said, "step returned 0")
+}
+
+// A wrapper that stops itself after each suspension is woken, and each suspension has its own lines in the log.
+func TestWrapperStopsItself(t *testing.T) {
+	cmd, mark, said := scripted(t, `
+		sleep 600 &
+		for round in 1 2; do
+			trap 'trap - CONT; kill -STOP $$; woken=$round' CONT
+			echo ready
+			until [ "$woken" = $round ]; do sleep 0.05; done
+		done
+		kill $!`)
+	logs, logger := io.Pipe()
+	logged := bufio.NewReader(logs)
+	var state lapse.State
+	ended := make(chan int)
+	go func() {
+		log := slog.New(slog.NewTextHandler(logger, nil))
+		code, _ := Run(t.Context(), cmd, Options{Mark: mark, Grace: time.Hour, Stop: t.Context(), Stopping: func(error) {}, Lapse: &state, Log: log})
+		ended <- code
+	}()
+	lines := make(map[string]bool)
+	for range 2 {
+		wantLine(t, said, "ready")
+		for _, want := range []string{"is suspended", "goes on"} {
+			state.Set(want == "is suspended")
+			_, line, _ := strings.Cut(wantLine(t, logged, want), " ") // without the time of the line
+			lines[line] = true
+		}
+	}
+	if code := <-ended; code != 0 || len(lines) != 4 {
+		t.Errorf("exit code %d, and the lines %v", code, lines)
+	}
+}
