@@ -9,6 +9,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
 	"github.com/s3fence/s3fence/guard"
 )
 
@@ -60,6 +61,7 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 	succeeded := stopped == nil && code == 0
 	deposed := stopped != nil && !errors.Is(stopped, context.DeadlineExceeded)
 	notes := nested.Run(own.dir.Notes)
+	cleaned := own.dir.Restore()
 	wrote := notes.Wrote()
 	exclusive := own.token.Home() != ""
 	if e == nil {
@@ -68,7 +70,7 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 		}
 		return nil
 	}
-	ofCommands, unnamed, total := notes.Refusals()
+	ofCommands, unnamed, total := notes.Refusals(cleaned)
 	j.Guarded = guardedOf(e.Endpoint)
 	j.Guarded.Refused += total
 	summary := j.Guarded.String()
@@ -99,6 +101,11 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 
 	var incomplete error
 	if e.bypass != nil {
+		if f.checking && succeeded && ctx.Err() != nil { // the command has handled that signal, so only a new one ends the check
+			var cancel context.CancelFunc
+			ctx, cancel = supervise.Interruptible(context.WithoutCancel(ctx))
+			defer cancel()
+		}
 		j.bypassJSON, incomplete = endBypassCheck(ctx, e.bypass, stopped != nil)
 		sayBypassed(a, j.bypassJSON)
 	}

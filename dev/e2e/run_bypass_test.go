@@ -52,6 +52,11 @@ func TestRunNamesBypassedObjects(t *testing.T) {
 	run(blind, 0, "^s3fence: the check for writes around the guard is incomplete: .*denied.*\n$", "true", "-q")
 	run(blind, 1, "incomplete", "true", "--check-bypass")
 
+	// The complete check also follows a signal that the job has handled.
+	const reload = `trap 'reloaded=1' HUP; kill -HUP $PPID; until [ "$reloaded" ]; do sleep 0.05 || true; done; `
+	run(u, 0, "^$", reload, "-q", "--check-bypass", "--single-child")
+	run(u, 21, named+u.url+"out/late\n", reload+"$AROUND put $OUT/late x", "-q", "--check-bypass", "--single-child")
+
 	// The scope owns the name of its folder too.
 	run(u, 21, named+u.url+"out\n", "$AROUND put $OUT x", "-q", "--check-bypass")
 	run(u, 0, "^$", "true", "-q")

@@ -37,18 +37,29 @@ func late(tok guard.Token) string {
 
 func (r Run) file(name string) string { return filepath.Join(string(r), name) }
 
+// A note is an empty file. One that [Run.Open] prepares holds notYet until it is made.
+var notYet = []byte("not yet\n")
+
 func exists(name string) bool {
 	_, err := os.Stat(name)
 	return err == nil
 }
 
+func (r Run) noted(name string) bool {
+	info, err := os.Stat(r.file(name))
+	return err == nil && info.Size() == 0
+}
+
 // Open prepares the folder before the run's command starts. other is the run whose command has started
-// this one, if any. What several commands change is made now, since they may run as several users.
+// this one, if any. What several commands change is made now, since they may run as several users,
+// and since only what exists now is restored if the folder is cleaned.
 func (r Run) Open(other Run) error {
 	other.note(inner)
 	text, _ := json.Marshal(other.withOuter()) // they are strings
 	return errors.Join(
 		os.WriteFile(r.file(outer), text, 0o600), rundir.Show(r.file(outer)),
+		os.WriteFile(r.file(wrote), notYet, 0o600), rundir.Share(r.file(wrote)),
+		os.WriteFile(r.file(synced), notYet, 0o600), rundir.Share(r.file(synced)),
 		os.WriteFile(r.file(allRefusals), nil, 0o600), rundir.Share(r.file(allRefusals)),
 		os.WriteFile(r.file(unnamed), nil, 0o600), rundir.Share(r.file(unnamed)),
 		os.Mkdir(r.file(refusalsFolder), 0o700), rundir.Share(r.file(refusalsFolder)),
@@ -111,13 +122,13 @@ func (o observer) Begin(ctx context.Context, op guard.Operation) (context.Contex
 func (r Run) NoteLate(tok guard.Token) { r.note(late(tok)) }
 
 // Wrote reports whether a command in the run has made a guarded write.
-func (r Run) Wrote() bool { return exists(r.file(wrote)) }
+func (r Run) Wrote() bool { return r.noted(wrote) }
 
 // NoteSync tells the run of a guarded sync, which may have had nothing to write.
 func (r Run) NoteSync() { r.note(synced) }
 
 // Synced reports whether a command in the run has called [Run.NoteSync].
-func (r Run) Synced() bool { return exists(r.file(synced)) }
+func (r Run) Synced() bool { return r.noted(synced) }
 
 // Late returns [guard.ErrStale] if a newer owner has made a command's write under tok fail, and
 // [guard.ErrFenceLost] if the fence of its exclusive scope was missing or below an object.

@@ -79,8 +79,9 @@ func (r Run) Forgive(url string) {
 }
 
 // Refusals returns the latest refusal at each URL that has not been written since, sorted by URL.
-// more counts those that have no note, and total all that there were.
-func (r Run) Refusals() (open []Refusal, more, total int64) {
+// more counts those that have no note, and total all that there were. If the folder was cleaned, a
+// missing note does not show that its URL has been written since.
+func (r Run) Refusals(cleaned bool) (open []Refusal, more, total int64) {
 	more = r.counted(unnamed)
 	notes, _ := os.ReadDir(r.file(refusalsFolder)) // it may have been cleaned
 	for _, note := range notes {
@@ -92,7 +93,11 @@ func (r Run) Refusals() (open []Refusal, more, total int64) {
 		open = append(open, refusal)
 	}
 	slices.SortFunc(open, func(a, b Refusal) int { return strings.Compare(a.URL, b.URL) })
-	return open, more, r.counted(allRefusals)
+	total = r.counted(allRefusals)
+	if cleaned {
+		more = max(more, total-int64(len(open)))
+	}
+	return open, more, total
 }
 
 func readRefusal(name string) (refusal Refusal, err error) {

@@ -31,6 +31,8 @@ type Dir struct {
 	mu     sync.Mutex
 	kept   []*entry // folders before their contents
 	closed bool
+	// cleaned is set once something has had to be restored.
+	cleaned bool
 }
 
 // An entry is a file or a folder that can be restored.
@@ -136,6 +138,14 @@ func (d *Dir) watch() {
 	}
 }
 
+// Restore restores the folder at once, and reports whether it has ever been cleaned.
+func (d *Dir) Restore() (cleaned bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	_ = d.restore() // those who miss a file say so
+	return d.cleaned
+}
+
 // missing returns the entries that are gone. The caller holds mu.
 func (d *Dir) missing() (gone []*entry) {
 	for _, e := range d.kept {
@@ -152,6 +162,7 @@ func (d *Dir) restore() error {
 	if len(gone) == 0 {
 		return nil
 	}
+	d.cleaned = true
 	// The folder's name is public, so anybody may have taken it meanwhile.
 	if gone[0].name != d.top && !isOurFolder(d.top) {
 		return fs.ErrExist
