@@ -47,7 +47,11 @@ func configFileName(env Env, variable string) string {
 		usual = config.DefaultSharedCredentialsFilename()
 	}
 	name := cmp.Or(env.Get(variable), usual)
-	if rest, ok := strings.CutPrefix(name, "~/"); ok { // boto3 expands it
+	// boto3 expands variables and ~, which a crontab or a systemd unit leaves as they are.
+	if _, err := os.Stat(name); err != nil {
+		name = os.Expand(name, env.Get)
+	}
+	if rest, ok := strings.CutPrefix(name, "~/"); ok {
 		home, _ := os.UserHomeDir()
 		name = filepath.Join(home, rest)
 	}

@@ -56,13 +56,14 @@ func (p profiles) marked(profile string) bool {
 // otherStore returns an S3 endpoint of the profile that is none of ours, or "". If the files
 // contradict each other, SDKs differ in which value they take, so every value counts.
 func (p profiles) otherStore(profile string, ours ...string) string {
-	endpoints := p.values(profile, "s3.endpoint_url") // as a plugin of the AWS CLI has it
+	var endpoints []string
 	for _, services := range p.values(profile, "services") {
 		endpoints = append(endpoints, p.config.values("services", services, "s3.endpoint_url")...)
 	}
 	if len(endpoints) == 0 {
 		endpoints = p.values(profile, "endpoint_url")
 	}
+	endpoints = append(endpoints, p.values(profile, "s3.endpoint_url")...) // only a plugin of the AWS CLI reads it
 	for _, endpoint := range endpoints {
 		if !slices.ContainsFunc(ours, func(own string) bool { return storeName(own) == storeName(endpoint) }) {
 			return endpoint
@@ -167,7 +168,8 @@ const maxRefused = 1000
 func markOtherStores(env *Env, o Options) (*otherStores, error) {
 	others := &otherStores{byMark: make(map[string]*otherStore), observe: o.Observe, log: o.Log}
 	p := readProfiles(*env)
-	for profile, endpoint := range p.ofOtherStores(*env, o.Store, o.URL) {
+	endpoints := p.ofOtherStores(*env, o.Store, o.URL)
+	for profile, endpoint := range endpoints {
 		others.byMark[markOf(profile)] = &otherStore{refusal: refusalOf(profile, endpoint)}
 	}
 	edited := p
@@ -179,6 +181,11 @@ func markOtherStores(env *Env, o Options) (*otherStores, error) {
 	if appID != "" && !p.config.has("default") && !p.credentials.has("default") {
 		edited.config = parseConfigFile(configVariable, p.config.text+"\n[default]\n")
 	}
+	for _, profile := range slices.Sorted(maps.Keys(endpoints)) {
+		if !p.config.has(profile) && !strings.ContainsAny(profile, " \t\"'") { // SDKs differ in how they quote such a name
+			edited.config = parseConfigFile(configVariable, edited.config.text+"\n[profile "+profile+"]\n")
+		}
+	}
 	for f, before := range map[*configFile]string{&edited.config: p.config.text, &edited.credentials: p.credentials.text} {
 		text := f.with(appIDKey, func(profile string) (string, bool) {
 			id := appID
@@ -186,7 +193,7 @@ func markOtherStores(env *Env, o Options) (*otherStores, error) {
 				id = mark
 			}
 			change := id != "" || p.marked(profile)
-			if f.variable == credentialsVariable && p.config.has(profile) {
+			if f.variable == credentialsVariable && edited.config.has(profile) {
 				return "", change // a copy would not follow keys that rotate, so it is avoided
 			}
 			return id, change
