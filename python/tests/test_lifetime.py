@@ -115,6 +115,21 @@ with s3fence.guard(sys.argv[1]) as owner:
     assert site.read("child") == site.read("parent") == "written"
 
 
+def test_pool_outlives_its_block(tmp_path: Path, program: Program) -> None:
+    source = """
+import concurrent.futures, multiprocessing, s3fence, sys
+def step():
+    with s3fence.guard("s3://demo/steps/", local=sys.argv[1]):
+        pass
+with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as pool:
+    for day in range(2):
+        with s3fence.guard("s3://demo/index/", local=sys.argv[1]):
+            pool.submit(step).result()
+"""
+    p = program(source, str(tmp_path / "pool"))
+    assert p.wait() == 0, p.communicate()
+
+
 def test_ctrl_c(site: Site, program: Program) -> None:
     source = """
 import signal, sys, s3fence

@@ -5,6 +5,7 @@ import collections
 import contextvars
 import json
 import logging
+import mmap
 import os
 import re
 import shutil
@@ -63,7 +64,8 @@ class Serve:
 
     def __init__(self, args: Sequence[str]) -> None:
         self._args, self._parent = args, os.getpid()
-        self._begun = self._closed = False
+        self._begun = False
+        self._ended = mmap.mmap(-1, 1)  # forked children share it, so they see the block's end too
         self._log_tail: collections.deque[str] = collections.deque(maxlen=5)
         self._block = ""  # tells the serve of an inner block where to check that this one still owns its scope
         self._outer = tuple(serve for serve in _entered.get() if not serve._closed)
@@ -89,6 +91,10 @@ class Serve:
         self._logger = threading.Thread(target=self._forward_log, name="s3fence log", daemon=True)
         self._logger.start()
         atexit.register(self.close)  # a container may end with the interpreter, before serve has released the scope
+
+    @property
+    def _closed(self) -> bool:
+        return self._ended[0] == 1
 
     def _forward_log(self) -> None:
         with cast(IO[bytes], self._process.stderr) as stderr:
@@ -127,7 +133,7 @@ class Serve:
         if self._closed or os.getpid() != self._parent:
             return None
         atexit.unregister(self.close)
-        self._closed = True
+        self._ended[0] = 1
         self._outer = ()  # or blocks that overlap in turn would keep all their predecessors alive
         with _inputs_lock:
             _inputs.discard(self._stdin)
