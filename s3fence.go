@@ -74,8 +74,8 @@ type Options struct {
 	Label string
 	// Store has the options of every bucket.
 	Store *s3store.Options
-	// Logger is told of waits and of a first use, and gets warnings. By default [slog.Default] is
-	// told of a first use and of a wait for the lease, and the rest is dropped.
+	// Logger is told of waits and of a first use, and gets warnings. By default [slog.Default] gets
+	// the warnings, and is told of a first use and of a wait for the lease. The rest is dropped.
 	Logger *slog.Logger
 	// Embedded, a [github.com/s3fence/s3fence/localstack.Local], takes the place of the client and
 	// the Issuer in tests.
@@ -182,7 +182,7 @@ func (o Options) site(client *s3.Client, scope string) site.Site {
 	regions := new(address.Regions)
 	s := site.Site{
 		Root: o.Root, Default: counters == nil, Embedded: o.Embedded != nil,
-		Options: guard.Options{Logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler))},
+		Options: guard.Options{Logger: cmp.Or(o.Logger, slog.New(onlyWarnings{slog.Default().Handler()}))},
 		Note:    func(line string) { cmp.Or(o.Logger, slog.Default()).Info(scopename.Show(line, scope)) },
 		Bucket: func(_ context.Context, name string) (site.Bucket, error) {
 			if o.Embedded != nil {

@@ -1,9 +1,12 @@
 package s3fence_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"log/slog"
 	"net/url"
+	"strings"
 	"testing"
 	"time"
 
@@ -43,5 +46,21 @@ func TestOwnInsideAReplacedOwner(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A program without a logger of its own still learns that its run can't be checked.
+func TestOwnWarnsOfAnUnreadableRun(t *testing.T) {
+	var logged bytes.Buffer
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(slog.New(slog.NewTextHandler(&logged, nil)))
+	job := own(t, s3fence.Options{Embedded: open(t), Number: guard.Number{Run: 1}, TTL: 24 * time.Hour})
+	t.Setenv("S3FENCE_RUNS", url.Values{job.Session().Token().String(): {""}}.Encode())
+	o, err := s3fence.Own(t.Context(), nil, "s3://bucket/step/", &s3fence.Options{Embedded: open(t)})
+	if err == nil {
+		err = errors.Join(o.Close(), job.Close())
+	}
+	if err != nil || !strings.Contains(logged.String(), "the fence of a surrounding run can't be read") {
+		t.Errorf("%v, and it logged %q", err, &logged)
 	}
 }
