@@ -3,6 +3,7 @@ package admin_test
 import (
 	"context"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -186,6 +187,26 @@ func TestScopesOfURLs(t *testing.T) {
 		for scope := range f.local.Scopes(f.Context()) {
 			t.Errorf("the issuer has a counter of %s", scope)
 		}
+	})
+}
+
+// The days were left, and their parent has taken over. After a wipe, only the operator knows that.
+func TestLostScopesThatOverlap(t *testing.T) {
+	inFixture(t, func(f *fixture) {
+		first, second, apart := f.use("days/1"), f.use("days/2"), f.use("other")
+		f.wipe("")
+		parent, err := scope.Find(f.Context(), f.guard(), "s3://data/days/")
+		f.is(err, nil)
+		r := guard.Record{Issuer: guard.IssuerID{1}, Scope: parent.Name, Number: 1, Sequence: 1, WriteID: guard.WriteID{1}, State: guard.Live}
+		_, err = f.local.Store("data").Put(f.Context(), "days/index", guard.PutRequest{
+			Condition: guard.IfAbsent(), Body: guard.Bytes(nil), Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: r.String()}},
+		})
+		f.is(err, nil)
+		want := []string{first + " scope-mismatch", second + " scope-mismatch", parent.Name + " scope-mismatch", apart + " to 1"}
+		slices.Sort(want)
+		f.repairs(scanData, nil, want...)
+		f.repair(parent.Name, scanData)
+		f.use("days")
 	})
 }
 

@@ -19,8 +19,8 @@ import (
 // It takes fewer risks, since it was not told which scopes are this issuer's and where they write.
 // A counter is not changed if nothing of its scope was found ([ErrNoEvidence]), or if it would get
 // another issuer id ([guard.ErrIssuerMismatch]). A scope that is named after a URL is not repaired
-// from copies in another bucket ([guard.ErrScopeMismatch]). Such errors are in [Repair.Err]. A prefix to
-// scan that has no object is taken for a mistake ([guard.ErrNotFound]).
+// from copies in another bucket, and lost scopes that overlap are not rebuilt ([guard.ErrScopeMismatch]).
+// Such errors are in [Repair.Err]. A prefix to scan that has no object is taken for a mistake ([guard.ErrNotFound]).
 //
 // If the counters can't be listed, it returns that error with the plans for the other scopes.
 func (s Site) PlanRepairs(ctx context.Context, o RepairOptions) (repairs []*Repair, unlisted error) {
@@ -79,6 +79,7 @@ func (s Site) PlanRepairs(ctx context.Context, o RepairOptions) (repairs []*Repa
 			profiles = append(profiles, more...)
 		}
 	}
+	refuseOverlaps(repairs)
 	slices.Sort(profiles)
 	if err := found.scan(ctx, found.unscanned(slices.Compact(profiles)), "", guard.ProfileScope); err != nil {
 		return nil, err
@@ -90,6 +91,43 @@ func (s Site) PlanRepairs(ctx context.Context, o RepairOptions) (repairs []*Repa
 		slices.SortFunc(repairs, func(a, b *Repair) int { return strings.Compare(a.Scope, b.Scope) })
 	}
 	return repairs, cmp.Or(ctx.Err(), unlisted)
+}
+
+// refuseOverlaps refuses the rebuilds whose prefixes overlap. Only one of two such scopes can have been
+// in use, and the objects of the other do not show that it was left.
+func refuseOverlaps(repairs []*Repair) {
+	type prefix struct {
+		url string
+		of  *Repair
+	}
+	var prefixes []prefix
+	for _, r := range repairs {
+		if r.Err != nil || r.Rebuild == "" {
+			continue
+		}
+		for _, url := range r.Owns {
+			prefixes = append(prefixes, prefix{url, r})
+		}
+	}
+	slices.SortFunc(prefixes, func(a, b prefix) int { return strings.Compare(a.url, b.url) })
+	var top prefix // the last one that is inside no other
+	for _, p := range prefixes {
+		if top.of == nil || !strings.HasPrefix(p.url, top.url) {
+			top = p
+			continue
+		}
+		if p.of != top.of {
+			p.of.Err = lostRival(p.of.Scope, top.url)
+			top.of.Err = lostRival(top.of.Scope, p.url)
+		}
+	}
+}
+
+func lostRival(scope, url string) error {
+	return &guard.Refusal{
+		Reason: guard.ErrScopeMismatch, URL: "scope " + scope,
+		Detail: "it overlaps " + url + ", whose scope is lost too, so one of them may have been left: reconcile the one that is in use by itself, with --scope",
+	}
 }
 
 func (s *survey) planOneOfAll(ctx context.Context, scope string) *Repair {

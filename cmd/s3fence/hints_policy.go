@@ -17,6 +17,13 @@ func (a *app) offerPolicy(err error) {
 	if !denial.Is(err) || underOnlyS3(a) || a.cmd == nil || !slices.Contains(writerCommands, commandName(a.cmd)) {
 		return
 	}
+	if len(a.resolved) > 0 {
+		s := a.resolved[0]
+		if _, ofURL := scopename.Bucket(s.Name); !ofURL && s.Exclusive() {
+			a.printHint(s.URL + " belongs to scope " + s.Name + ", so the role needs that scope's policy: run s3fence policy --role writer with the flags of its init")
+			return
+		}
+	}
 	if url := a.scopeURL(); url != "" {
 		a.printHint(a.invocation("").Offer(denial.Words, "policy", "--scope", url, "--role", "writer"))
 	}

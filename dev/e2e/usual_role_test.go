@@ -276,4 +276,15 @@ func TestDenialsNameThePolicy(t *testing.T) {
 	if said := a.with("AWS_ACCESS_KEY_ID", "unknown").run(t, 1, "does not know the access key", job...); strings.Contains(said, "s3fence policy") {
 		t.Errorf("no policy helps here:\n%s", said)
 	}
+
+	// The URL's policy does not cover a scope with a name that has taken the URL over.
+	flags := []string{"--scope", "both", "--exclusive", scope, "--exclusive", a.url + "logs/", "--issuer", a.url}
+	a.assume(t, a.usualRole([]string{""}))
+	a.run(t, 0, "", "leave", "--yes", scope)
+	a.run(t, 0, "", append([]string{"init"}, flags...)...)
+	a.assume(t, policy)
+	a.run(t, 1, "belongs to scope both, .* policy --role writer with the flags of its init", job...)
+	_, policy, _ = runIn(t, a.env, append([]string{"policy", "--role", "writer"}, flags...)...)
+	a.assume(t, policy)
+	a.run(t, 0, "", job...)
 }

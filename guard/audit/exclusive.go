@@ -105,7 +105,7 @@ func (a *auditor) stray(ctx context.Context, f *fenced) (reported bool, err erro
 		if err != nil || owner == "" || owner == r.Scope {
 			return false, err
 		}
-		t = a.about(f.version, MixedScope, Warning, "it belongs to scope %s, so exclusive scope %s, which owns the key, can neither replace nor delete it", r.Scope, owner)
+		t = a.about(f.version, MixedScope, Warning, "it belongs to scope %s, so exclusive scope %s, which owns the key, can replace or delete it only if the other scope can't write that key", r.Scope, owner)
 	}
 	t.Record = &f.record
 	return true, a.found(t)

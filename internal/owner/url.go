@@ -129,6 +129,9 @@ func (o *Owner) use(ctx context.Context) error {
 			return o.pretend(ctx, found)
 		case found.Created && s.Numbered():
 			s.Site.Notef("%s is now a scope, whose owners bring their numbers; s3fence keeps its state under %s%s", s.URL, found.Home, guard.OwnPrefix)
+			if f := found.Fence; f.Number > 0 {
+				s.Site.Notef("it follows a scope that was left, and takes only numbers above %s; for lower ones, leave it, and give its next init a lower --number", f.Issuer.Label(f.Number))
+			}
 		case found.Created:
 			s.Site.Notef("%s is now a scope; s3fence keeps its state under %s%s", s.URL, found.Home, guard.OwnPrefix)
 		}

@@ -274,3 +274,25 @@ func TestInitRaces(t *testing.T) {
 		}
 	}
 }
+
+// A scope that was told to begin below its predecessor is rebuilt above its own numbers.
+func TestRebuildKeepsALowerStart(t *testing.T) {
+	inWorld(t, "", func(w *world) {
+		asked := 0
+		initAt := func(run int64) error {
+			return scope.Init(w.Context(), w.site(nil), scope.Setup{
+				Name: days, Numbered: true, Number: guard.Number{Run: run}, Made: func(scope.Made) {},
+				Prove:        func(context.Context, site.Site, proof.Store, string, bool) (bool, error) { return true, nil },
+				ConfirmLower: func(context.Context, *guard.Trace) error { asked++; return nil },
+			})
+		}
+		w.mustOwn(days, 9000)
+		w.mustLeaveAll(days, 1)
+		w.is(initAt(1), nil)
+		w.mustOwn(days, 5)
+		w.lose(guard.ScopeFenceKey("", scopename.Nth(days, 2)))
+		w.says(initAt(0), guard.ErrFenceLost, "the highest is 5,")
+		w.is(initAt(6), nil)
+		w.equal(asked, 1)
+	})
+}

@@ -192,6 +192,9 @@ func (m *maker) rebuild(ctx context.Context, g *guard.Guard, owns []string, top 
 	if len(owns) == 0 {
 		home = ""
 	}
+	if top != nil && top.Number > 0 { // the scope may have been told to begin below its predecessors
+		m.past.last = nil
+	}
 	tok, err := m.Number.Token(m.Name, home)
 	if m.Number == (guard.Number{}) || (err == nil && top != nil && tok.Number() <= top.Number) {
 		return m.needsNumber(home, higher(top, m.past.last))
