@@ -67,7 +67,6 @@ type exception struct{ where, names, why string }
 var exceptions = []exception{
 	{"s3store/owner.go", "PutObject CompleteMultipartUpload DeleteObject", "adds the bucket's account to the requests of the core, and makes none itself"},
 	{"guard/owner_list.go", "Put", "the list of owners under .s3fence/, which only messages use"},
-	{"guard/scopefence_signs.go", "Put", "a sign under .s3fence/, which only makes creations refuse"},
 	{"guard/publish/garbage.go", "Delete", "a file that no manifest can name any more, at a key that nobody writes twice"},
 	{"issuer/lease_s3.go", "DeleteVersion", "replaced versions of a counter, under .s3fence/"},
 	{"issuer/exclusive.go", "Put", "the signpost under .s3fence/, which only makes writers refuse"},
