@@ -41,7 +41,7 @@ func TestRunNamesBypassedObjects(t *testing.T) {
 
 	// An object from just before the first use, and then one that another scope's job has written.
 	u.run(t, 0, "^$", "run", "-q", u.url+"other/", "--", "sh", "-c", "$AROUND put $OUT/before x")
-	run(u, 0, "^"+named+u.url+"out/data\n$", "$AROUND put $OUT/data x; $JOB put $OUT/_SUCCESS x; echo x | s3fence put -q - $OUT/own", "-q", "--require-guarded")
+	run(u, 0, "^"+named+u.url+"out/data\n$", "$JOB put $OUT/_SUCCESS x; echo x | s3fence put -q - $OUT/own; $AROUND put $OUT/data x", "-q", "--require-guarded")
 	run(u, 0, "^s3fence: 0 writes through the guard, 0 refused, 0 reads\n$", "true")
 	run(u, 3, named+u.url+"out/failed\n.*warning: 1 object written around.*With --check-bypass", "$AROUND put $OUT/failed x; exit 3")
 	run(u, 0, `"outcome":"done".*"bypassed":1,"bypassed_urls":\["`+u.url+`out/data"\]}`, "$AROUND put $OUT/data y", "--json")
@@ -53,9 +53,9 @@ func TestRunNamesBypassedObjects(t *testing.T) {
 	run(blind, 1, "incomplete", "true", "--check-bypass")
 
 	// The complete check also follows a signal that the job has handled.
-	const reload = `trap 'reloaded=1' HUP; kill -HUP $PPID; until [ "$reloaded" ]; do sleep 0.05 || true; done; `
-	run(u, 0, "^$", reload, "-q", "--check-bypass", "--single-child")
-	run(u, 21, named+u.url+"out/late\n", reload+"$AROUND put $OUT/late x", "-q", "--check-bypass", "--single-child")
+	const warmEnd = `trap 'told=1' TERM; kill -TERM $PPID; until [ "$told" ]; do sleep 0.05; done; `
+	run(u, 0, "^$", warmEnd, "-q", "--check-bypass", "--single-child")
+	run(u, 21, named+u.url+"out/late\n", warmEnd+"$AROUND put $OUT/late x", "-q", "--check-bypass", "--single-child")
 
 	// The scope owns the name of its folder too.
 	run(u, 21, named+u.url+"out\n", "$AROUND put $OUT x", "-q", "--check-bypass")

@@ -42,6 +42,8 @@ type guardedPrefix struct {
 	token  guard.Token
 	since  time.Time // by the store's clock
 	err    error     // why since is not known
+	// fractions is set if the store's listings are known to have fractions of a second.
+	fractions bool
 }
 
 func prefixesOf(o gateway.Options) (prefixes []*guardedPrefix) {
@@ -81,13 +83,15 @@ func NewQuickBypassCheck(ctx context.Context, o gateway.Options) *BypassCheck {
 	start := time.Now()
 	c.starting.Go(func() {
 		for _, p := range c.prefixes {
+			claimed := fenceTime(ctx, o, p.token) // first, since the job's writes may change the fence
 			var date time.Time
 			date, p.err = p.clock(ctx)
 			// That can be a second before the start, and the owner's claim is usually closer to it.
 			p.since = date.Add(-time.Since(start))
-			if claimed := claimedAt(ctx, o, p.token); claimed.After(p.since) && claimed.Before(date.Add(time.Second)) {
+			if claimed.After(p.since) && claimed.Before(date.Add(time.Second)) {
 				p.since = claimed
 			}
+			p.fractions = claimed.Nanosecond() != 0
 		}
 	})
 	return c
@@ -112,12 +116,12 @@ func (p *guardedPrefix) clock(ctx context.Context) (date time.Time, err error) {
 	return date.Truncate(time.Second), nil
 }
 
-// claimedAt returns when an exclusive scope was last claimed, or zero if that is not known. It asks the
-// list of owners, which only a claim writes. The fence changes with every permit.
-func claimedAt(ctx context.Context, o gateway.Options, tok guard.Token) time.Time {
+// fenceTime returns when the fence of an exclusive scope was last changed, or zero if that is not known.
+// The list of owners would not do, because a claim writes it in the background.
+func fenceTime(ctx context.Context, o gateway.Options, tok guard.Token) time.Time {
 	for _, b := range o.Buckets {
 		if root, ok := strings.CutPrefix(tok.Home(), b.Guard.Store().URL("")); ok {
-			return listedTime(ctx, b.Guard, guard.ScopeKey(root, "claims", tok.Scope()))
+			return listedTime(ctx, b.Guard, guard.ScopeFenceKey(root, tok.Scope()))
 		}
 	}
 	return time.Time{}
@@ -170,7 +174,7 @@ func (c *BypassCheck) Find(ctx context.Context, limit int) (n int64, urls []stri
 
 // isNew reports whether an object with this time may have been written since the start.
 func (p *guardedPrefix) isNew(modified time.Time) bool {
-	if modified.Nanosecond() == 0 { // it may have been rounded down
+	if modified.Nanosecond() == 0 && !p.fractions { // it may have been rounded down
 		return !modified.Before(p.since.Truncate(time.Second))
 	}
 	return !modified.Before(p.since)
@@ -186,7 +190,8 @@ func (p *guardedPrefix) findFolderName(ctx context.Context, found func(url strin
 	if errors.Is(err, guard.ErrDenied) { // as for a role that is limited to out/*, which can't write it either
 		return nil
 	}
-	if unfenced && p.isNew(info.LastModified) && p.isNew(cmp.Or(listedTime(ctx, p.guard, key), info.LastModified)) {
+	latest := info.LastModified.Truncate(time.Second).Add(time.Second - 1) // the answer to a HEAD is rounded down
+	if unfenced && p.isNew(latest) && p.isNew(cmp.Or(listedTime(ctx, p.guard, key), latest)) {
 		found(info.URL)
 	}
 	return err
