@@ -130,6 +130,23 @@ with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("fork
     assert p.wait() == 0, p.communicate()
 
 
+def test_forked_child_of_a_replaced_block(tmp_path: Path, program: Program) -> None:
+    source = """
+import concurrent.futures, contextlib, multiprocessing, os, s3fence, subprocess, sys
+from s3fence._serve import find_binary
+def step():
+    with s3fence.guard("s3://demo/steps/", local=sys.argv[1]):
+        pass
+with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as pool:
+    with contextlib.suppress(s3fence.Error), s3fence.guard("s3://demo/index/", local=sys.argv[1]):
+        pool.submit(os.getpid).result()
+        subprocess.check_call([find_binary(), "run", "--local", sys.argv[1], "s3://demo/index/", "--take-over", "true"])
+    assert isinstance(pool.submit(step).exception(), s3fence.Stale)
+"""
+    p = program(source, str(tmp_path / "pool"))
+    assert p.wait() == 0, p.communicate()
+
+
 def test_ctrl_c(site: Site, program: Program) -> None:
     source = """
 import signal, sys, s3fence

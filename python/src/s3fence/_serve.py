@@ -64,11 +64,11 @@ class Serve:
 
     def __init__(self, args: Sequence[str]) -> None:
         self._args, self._parent = args, os.getpid()
-        self._begun = False
-        self._ended = mmap.mmap(-1, 1)  # forked children share it, so they see the block's end too
+        self._begun = self._closed = False
+        self._released = mmap.mmap(-1, 1)  # is 1 once the block has ended as the owner; forked children share it
         self._log_tail: collections.deque[str] = collections.deque(maxlen=5)
         self._block = ""  # tells the serve of an inner block where to check that this one still owns its scope
-        self._outer = tuple(serve for serve in _entered.get() if not serve._closed)
+        self._outer = tuple(serve for serve in _entered.get() if serve._surrounds())
         binary = find_binary()
         with _inputs_lock:
             try:
@@ -92,9 +92,9 @@ class Serve:
         self._logger.start()
         atexit.register(self.close)  # a container may end with the interpreter, before serve has released the scope
 
-    @property
-    def _closed(self) -> bool:
-        return self._ended[0] == 1
+    def _surrounds(self) -> bool:
+        """Report whether this process still works for the block. A forked child never learns of a loss."""
+        return not self._closed and not self._released[0]
 
     def _forward_log(self) -> None:
         with cast(IO[bytes], self._process.stderr) as stderr:
@@ -133,7 +133,7 @@ class Serve:
         if self._closed or os.getpid() != self._parent:
             return None
         atexit.unregister(self.close)
-        self._ended[0] = 1
+        self._closed = True
         self._outer = ()  # or blocks that overlap in turn would keep all their predecessors alive
         with _inputs_lock:
             _inputs.discard(self._stdin)
@@ -148,7 +148,10 @@ class Serve:
             hints = [line for line in self._log_tail if line.startswith("s3fence: hint: ") and "--attached" not in line]
             lines = [with_names(self._last["error"]), *(hint.removeprefix("s3fence: ") for hint in hints)]
             return self.error(self._last["reason"], "\n".join(lines))
-        return None if self._last.get("outcome") == "done" else self._died()
+        if self._last.get("outcome") != "done":
+            return self._died()
+        self._released[0] = 1
+        return None
 
     def report_bypass(self, *, may_fail: bool) -> Error | None:
         """Warn of what serve found when it was closed, or return that as an error if check_bypass was given."""
