@@ -96,6 +96,10 @@ func (p *streamPosition) surelyAfter(q *streamPosition) bool {
 	return p.stream == q.stream && p.related(q) && p.compareNumbers(q) > 0 && p.millis >= q.millis
 }
 
+// timeSlack is how far the times in one shard may go back. If they go back further, the higher number
+// is taken for that of a former stream with the same name.
+const timeSlack = 5 * time.Second
+
 // likelyAfter reports whether p follows q in their stream, as far as their positions show. Records that
 // may be from different shards are compared by their times.
 func (p *streamPosition) likelyAfter(q *streamPosition) bool {
@@ -103,7 +107,7 @@ func (p *streamPosition) likelyAfter(q *streamPosition) bool {
 	case p.stream != q.stream:
 		return false
 	case p.related(q):
-		return p.surelyAfter(q)
+		return p.compareNumbers(q) > 0 && p.millis+timeSlack.Milliseconds() >= q.millis
 	case p.shard == q.shard:
 		return cmp.Or(cmp.Compare(p.millis, q.millis), p.compareNumbers(q)) > 0
 	}

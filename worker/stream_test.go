@@ -299,8 +299,18 @@ func TestNewRecordWithALowerSequenceNumber(t *testing.T) {
 func TestLateRecordOfAFormerStream(t *testing.T) {
 	consumers(t, func(c *consumer) {
 		old := record{name: "old", key: "item", sequence: 90, second: 1}
-		c.deliver(c.put, old, record{name: "new", key: "item", sequence: 10, second: 2}, old)
+		c.deliver(c.put, old, record{name: "new", key: "item", sequence: 10, second: 7}, old)
 		c.holds("out", "new", guard.Created, guard.Replaced, superseded)
+	})
+}
+
+// The times of a shard's records are approximate, and may go back a little.
+func TestRewindWithTimesOutOfOrder(t *testing.T) {
+	consumers(t, func(c *consumer) {
+		records := numbered(1, 2)
+		records[0].second = records[1].second + 5
+		c.deliver(c.put, records[1], records[0], records[1])
+		c.holds("out", "2")
 	})
 }
 
