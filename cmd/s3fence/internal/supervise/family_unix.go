@@ -34,8 +34,10 @@ type members struct {
 	strays []int // those outside of it
 	nested []int // strays with another mark: their own supervisor passes signals on to them
 	alive  bool  // any is left
-	// each has every one of them by its own id. The parents among them are also in running or in stopped.
-	each, running, stopped []int
+	each   []int // every one of them, by its own id
+	// running are those that have a child, and are not stopped. stalled are stopped although a child
+	// of theirs is not, so they are no part of a suspension, ours or a nested run's.
+	running, stalled []int
 	// unlisted is set if the system shows no processes. Only the command, or its group, is found then.
 	unlisted bool
 }
@@ -96,17 +98,19 @@ func (f *family) members() (m members) {
 	for pid := range all {
 		visit(pid)
 	}
-	parents := make(map[int]bool)
+	hasChild := make(map[int]bool)
+	childRuns := make(map[int]bool)
 	for pid := range ours {
-		parents[all[pid].parent] = true
+		p := all[pid]
+		hasChild[p.parent] = true
+		childRuns[p.parent] = childRuns[p.parent] || !p.stopped
 	}
 	for _, pid := range m.each {
-		switch {
-		case !parents[pid]:
-		case all[pid].stopped:
-			m.stopped = append(m.stopped, pid)
-		default:
+		switch stopped := all[pid].stopped; {
+		case !stopped && hasChild[pid]:
 			m.running = append(m.running, pid)
+		case stopped && childRuns[pid]:
+			m.stalled = append(m.stalled, pid)
 		}
 	}
 	f.known = ours

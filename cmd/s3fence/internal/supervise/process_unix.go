@@ -148,8 +148,8 @@ func (p *process) signalOnce(sig syscall.Signal) {
 		p.signalGroup(m, sig, groupGotIt)
 		told = m.group
 		if slices.Contains(m.strays, p.pid) && !allGotIt() { // the command has made a group of its own, as timeout does
-			_ = p.command.Signal(sig) // it may have ended
-			told = append(told, p.pid)
+			send([]int{-p.pid}, sig)
+			told = append(told, -p.pid)
 		}
 	}
 	p.termed = p.termed || sig == syscall.SIGTERM

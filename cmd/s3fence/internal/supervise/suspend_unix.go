@@ -92,9 +92,7 @@ func stopAndWait(pid int, deadline time.Time) {
 // wakeParents continues the parents that have stopped themselves after a suspension. script does that
 // in any order of the signals, because it still finds the SIGCHLD of its child's stop.
 func (p *process) wakeParents() {
-	stopped := p.members().stopped
-	slices.Reverse(stopped)
-	send(stopped, syscall.SIGCONT)
+	send(p.members().stalled, syscall.SIGCONT)
 }
 
 // resume ends a suspension, if there is one.
@@ -105,12 +103,9 @@ func (p *process) resume() {
 	}
 	p.suspension = nil
 	m := p.members()
-	targets := m.each
-	if m.unlisted {
-		targets = m.group
-	}
-	slices.Reverse(targets)
-	send(targets, syscall.SIGCONT)
+	slices.Reverse(m.each)
+	send(m.each, syscall.SIGCONT)
+	send(m.group, syscall.SIGCONT) // it may have members that are not listed, such as the witness
 	if s.rescuer != nil {
 		_ = s.rescuer.Process.Kill()
 		_ = s.rescuer.Wait()

@@ -61,6 +61,9 @@ func TestParentsDoNotSeeASuspension(t *testing.T) {
 		p.suspend()
 		p.resume()
 	}
+	if !runs(p.inside.idler.cmd.Process.Pid) {
+		t.Error("the witness is still stopped")
+	}
 	_, _ = io.WriteString(input, "\n") // the step may be gone
 	wantLine(t, said, "step returned 0")
 }
@@ -95,5 +98,24 @@ func TestWrapperStopsItself(t *testing.T) {
 	}
 	if code := <-ended; code != 0 || len(lines) != 4 {
 		t.Errorf("exit code %d, and the lines %v", code, lines)
+	}
+}
+
+// What a nested run has suspended is stopped as a whole, and is not ours to wake.
+func TestStoppedFamilyIsNotWoken(t *testing.T) {
+	cmd, mark, said := scripted(t, `sleep 600 & echo ready; wait`)
+	p, err := start(cmd, Options{Mark: mark})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.close()
+	defer p.kill()
+	wantLine(t, said, "ready")
+	for _, pid := range p.members().each {
+		stopAndWait(pid, time.Now().Add(time.Hour))
+	}
+	p.wakeParents()
+	if runs(p.pid) {
+		t.Error("the parent was woken")
 	}
 }
