@@ -168,8 +168,7 @@ const maxRefused = 1000
 func markOtherStores(env *Env, o Options) (*otherStores, error) {
 	others := &otherStores{byMark: make(map[string]*otherStore), observe: o.Observe, log: o.Log}
 	p := readProfiles(*env)
-	endpoints := p.ofOtherStores(*env, o.Store, o.URL)
-	for profile, endpoint := range endpoints {
+	for profile, endpoint := range p.ofOtherStores(*env, o.Store, o.URL) {
 		others.byMark[markOf(profile)] = &otherStore{refusal: refusalOf(profile, endpoint)}
 	}
 	edited := p
@@ -181,11 +180,6 @@ func markOtherStores(env *Env, o Options) (*otherStores, error) {
 	if appID != "" && !p.config.has("default") && !p.credentials.has("default") {
 		edited.config = parseConfigFile(configVariable, p.config.text+"\n[default]\n")
 	}
-	for _, profile := range slices.Sorted(maps.Keys(endpoints)) {
-		if !p.config.has(profile) && !strings.ContainsAny(profile, " \t\"'") { // SDKs differ in how they quote such a name
-			edited.config = parseConfigFile(configVariable, edited.config.text+"\n[profile "+profile+"]\n")
-		}
-	}
 	for f, before := range map[*configFile]string{&edited.config: p.config.text, &edited.credentials: p.credentials.text} {
 		text := f.with(appIDKey, func(profile string) (string, bool) {
 			id := appID
@@ -193,7 +187,7 @@ func markOtherStores(env *Env, o Options) (*otherStores, error) {
 				id = mark
 			}
 			change := id != "" || p.marked(profile)
-			if f.variable == credentialsVariable && edited.config.has(profile) {
+			if f.variable == credentialsVariable && p.config.has(profile) {
 				return "", change // a copy would not follow keys that rotate, so it is avoided
 			}
 			return id, change
