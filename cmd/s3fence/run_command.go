@@ -28,7 +28,7 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 	owning, depose := context.WithCancelCause(own.held)
 	defer depose(nil)
 	notes := nested.Run(own.dir.Notes)
-	if err := notes.Open(a.innermostRun()); err != nil {
+	if err := notes.Open(a.innermostRun(), own.token); err != nil {
 		return 0, err
 	}
 	go func() { depose(notes.AwaitLate(owning, own.token)) }()
@@ -75,6 +75,7 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 			a.log.Log(ctx, level, "processes of the command go on after the run, and lose its endpoint and its lease: let the command wait for them, or give a longer --grace", "grace", f.grace)
 		},
 	})
+	own.dir.Restore() // the command's last step may have cleaned it
 	if errors.As(err, new(supervise.StartError)) {
 		err = notRun(err)
 	}

@@ -61,7 +61,6 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 	succeeded := stopped == nil && code == 0
 	deposed := stopped != nil && !errors.Is(stopped, context.DeadlineExceeded)
 	notes := nested.Run(own.dir.Notes)
-	cleaned := own.dir.Restore()
 	wrote := notes.Wrote()
 	exclusive := own.token.Home() != ""
 	if e == nil {
@@ -70,7 +69,7 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 		}
 		return nil
 	}
-	ofCommands, unnamed, total := notes.Refusals(cleaned)
+	ofCommands, unnamed, total := notes.Refusals()
 	j.Guarded = guardedOf(e.Endpoint)
 	j.Guarded.Refused += total
 	summary := j.Guarded.String()

@@ -53,17 +53,20 @@ func (r Run) noted(name string) bool {
 // Open prepares the folder before the run's command starts. other is the run whose command has started
 // this one, if any. What several commands change is made now, since they may run as several users,
 // and since only what exists now is restored if the folder is cleaned.
-func (r Run) Open(other Run) error {
+func (r Run) Open(other Run, tok guard.Token) error {
 	other.note(inner)
 	text, _ := json.Marshal(other.withOuter()) // they are strings
-	return errors.Join(
+	errs := []error{
 		os.WriteFile(r.file(outer), text, 0o600), rundir.Show(r.file(outer)),
-		os.WriteFile(r.file(wrote), notYet, 0o600), rundir.Share(r.file(wrote)),
-		os.WriteFile(r.file(synced), notYet, 0o600), rundir.Share(r.file(synced)),
-		os.WriteFile(r.file(allRefusals), nil, 0o600), rundir.Share(r.file(allRefusals)),
-		os.WriteFile(r.file(unnamed), nil, 0o600), rundir.Share(r.file(unnamed)),
 		os.Mkdir(r.file(refusalsFolder), 0o700), rundir.Share(r.file(refusalsFolder)),
-	)
+	}
+	for _, note := range []string{wrote, synced, late(tok), late(tok) + lost} {
+		errs = append(errs, os.WriteFile(r.file(note), notYet, 0o600), rundir.Share(r.file(note)))
+	}
+	for _, counter := range []string{allRefusals, unnamed, notesMade, notesSettled} {
+		errs = append(errs, os.WriteFile(r.file(counter), nil, 0o600), rundir.Share(r.file(counter)))
+	}
+	return errors.Join(errs...)
 }
 
 // IsNested reports whether there is a run around r, or has been one inside it.
@@ -133,10 +136,10 @@ func (r Run) Synced() bool { return r.noted(synced) }
 // Late returns [guard.ErrStale] if a newer owner has made a command's write under tok fail, and
 // [guard.ErrFenceLost] if the fence of its exclusive scope was missing or below an object.
 func (r Run) Late(tok guard.Token) error {
-	if exists(r.file(late(tok))) {
+	if r.noted(late(tok)) {
 		return fmt.Errorf("%w %s: a write of the command was refused, because scope %s has a newer owner", guard.ErrStale, tok.Label(), tok.Scope())
 	}
-	if exists(r.file(late(tok) + lost)) {
+	if r.noted(late(tok) + lost) {
 		return fmt.Errorf("%w: a write of the command was refused, because the fence of scope %s is missing or below an object", guard.ErrFenceLost, tok.Scope())
 	}
 	return nil

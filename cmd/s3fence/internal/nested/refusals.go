@@ -12,8 +12,8 @@ import (
 
 // A Refusal is a write that the guard refused.
 //
-// Its note is a file that is named after the URL, and a later write to that URL removes it. Two more
-// files grow by one byte at a time, so that any number of commands can count in them at once.
+// Its note is a file that is named after the URL, and a later write to that URL removes it. The counters
+// are files that grow by one byte at a time, so that any number of commands can count in them at once.
 type Refusal struct {
 	// URL is that of the object, or the destination of a command that was refused as a whole.
 	URL       string
@@ -29,6 +29,9 @@ const (
 	refusalsFolder = "refused"
 	allRefusals    = "refusals"
 	unnamed        = "refusals-unnamed" // those beyond MaxRefusals
+	// These show how many notes there should be, if the folder was cleaned.
+	notesMade    = "refusals-noted"
+	notesSettled = "refusals-settled"
 )
 
 func (r Run) refusalFile(url string) string {
@@ -43,9 +46,25 @@ func (r Run) NoteRefusal(refusal Refusal) {
 		name := run.refusalFile(refusal.URL)
 		_ = os.Mkdir(filepath.Dir(name), 0o700) // it may exist, and the run may have ended
 		room := exists(name) || run.hasRoom()
-		if !room || os.WriteFile(name, text, 0o600) != nil {
+		if !room || run.writeNote(name, text) != nil {
 			run.count(unnamed)
 		}
+	}
+}
+
+// writeNote makes or replaces a refusal's note.
+func (r Run) writeNote(name string, text []byte) error {
+	if f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
+		r.count(notesMade)
+		_ = f.Close() // it is empty
+	}
+	return os.WriteFile(name, text, 0o600)
+}
+
+// settle removes a refusal's note. There is rarely one, and another command may have been first.
+func (r Run) settle(name string) {
+	if os.Remove(name) == nil {
+		r.count(notesSettled)
 	}
 }
 
@@ -68,22 +87,20 @@ func (r Run) NoteSuccess(operation, url string) {
 	for _, run := range r.withOuter() {
 		name := run.refusalFile(url)
 		if refusal, err := readRefusal(name); err == nil && refusal.Operation == operation {
-			_ = os.Remove(name) // another command may have been first
+			run.settle(name)
 		}
 	}
 }
 
 // Forgive removes this run's note of a refusal at url, which has been written since.
-func (r Run) Forgive(url string) {
-	_ = os.Remove(r.refusalFile(url)) // there is rarely one
-}
+func (r Run) Forgive(url string) { r.settle(r.refusalFile(url)) }
 
 // Refusals returns the latest refusal at each URL that has not been written since, sorted by URL.
-// more counts those that have no note, and total all that there were. If the folder was cleaned, a
-// missing note does not show that its URL has been written since.
-func (r Run) Refusals(cleaned bool) (open []Refusal, more, total int64) {
+// more counts those that have no note, and total all that there were.
+func (r Run) Refusals() (open []Refusal, more, total int64) {
 	more = r.counted(unnamed)
 	notes, _ := os.ReadDir(r.file(refusalsFolder)) // it may have been cleaned
+	more += max(r.counted(notesMade)-r.counted(notesSettled)-int64(len(notes)), 0)
 	for _, note := range notes {
 		refusal, err := readRefusal(filepath.Join(r.file(refusalsFolder), note.Name()))
 		if err != nil { // its command was killed
@@ -93,11 +110,7 @@ func (r Run) Refusals(cleaned bool) (open []Refusal, more, total int64) {
 		open = append(open, refusal)
 	}
 	slices.SortFunc(open, func(a, b Refusal) int { return strings.Compare(a.URL, b.URL) })
-	total = r.counted(allRefusals)
-	if cleaned {
-		more = max(more, total-int64(len(open)))
-	}
-	return open, more, total
+	return open, more, r.counted(allRefusals)
 }
 
 func readRefusal(name string) (refusal Refusal, err error) {

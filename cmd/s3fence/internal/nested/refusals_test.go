@@ -13,7 +13,7 @@ func TestManyRefusals(t *testing.T) {
 	}
 	run.NoteRefusal(Refusal{URL: "s3://b/1", Code: "latest"})
 	run.Forgive("s3://b/0")
-	open, more, total := run.Refusals(false)
+	open, more, total := run.Refusals()
 	if len(open) != MaxRefusals-1 || more != 5 || total != MaxRefusals+6 || open[0].Code != "latest" {
 		t.Errorf("%d notes, %d more, %d in all; the first is %+v", len(open), more, total, open[0])
 	}

@@ -31,8 +31,6 @@ type Dir struct {
 	mu     sync.Mutex
 	kept   []*entry // folders before their contents
 	closed bool
-	// cleaned is set once something has had to be restored.
-	cleaned bool
 }
 
 // An entry is a file or a folder that can be restored.
@@ -138,12 +136,11 @@ func (d *Dir) watch() {
 	}
 }
 
-// Restore restores the folder at once, and reports whether it has ever been cleaned.
-func (d *Dir) Restore() (cleaned bool) {
+// Restore restores the folder now, instead of at the next look.
+func (d *Dir) Restore() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	_ = d.restore() // those who miss a file say so
-	return d.cleaned
 }
 
 // missing returns the entries that are gone. The caller holds mu.
@@ -162,7 +159,6 @@ func (d *Dir) restore() error {
 	if len(gone) == 0 {
 		return nil
 	}
-	d.cleaned = true
 	// The folder's name is public, so anybody may have taken it meanwhile.
 	if gone[0].name != d.top && !isOurFolder(d.top) {
 		return fs.ErrExist
