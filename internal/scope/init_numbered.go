@@ -192,7 +192,7 @@ func (m *maker) rebuild(ctx context.Context, g *guard.Guard, owns []string, top 
 	if len(owns) == 0 {
 		home = ""
 	}
-	if top != nil && top.Number > 0 { // the scope may have been told to begin below its predecessors
+	if m.ofURL && top != nil && top.Number > 0 { // it has had this prefix, and may have been told to begin lower
 		m.past.last = nil
 	}
 	tok, err := m.Number.Token(m.Name, home)
