@@ -138,9 +138,10 @@ def step():
     with s3fence.guard("s3://demo/steps/", local=sys.argv[1]):
         pass
 with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as pool:
-    with contextlib.suppress(s3fence.Error), s3fence.guard("s3://demo/index/", local=sys.argv[1]):
+    with contextlib.suppress(s3fence.Stale), s3fence.guard("s3://demo/index/", local=sys.argv[1]) as owner:
         pool.submit(os.getpid).result()
         subprocess.check_call([find_binary(), "run", "--local", sys.argv[1], "s3://demo/index/", "--take-over", "true"])
+        owner.client().put_object(Bucket="demo", Key="index/late", Body=b"")
     assert isinstance(pool.submit(step).exception(), s3fence.Stale)
 """
     p = program(source, str(tmp_path / "pool"))
