@@ -4,11 +4,14 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/internal/mems3"
 	"github.com/s3fence/s3fence/internal/reach"
 	"github.com/s3fence/s3fence/internal/scopename"
 )
@@ -318,4 +321,143 @@ func TestLaterGenerationsAmongTheNeighbours(t *testing.T) {
 		e.plantScope(wider, 0, "y/", "a/")
 		e.deeplyEqual(e.scopesOverlapping(e.guard(nil), memHome+"a/b/"), []string{wider})
 	})
+}
+
+// stageFence is that of the scope "stage", whose objects an heir meets.
+var stageFence = guard.ScopeFenceKey("", "stage")
+
+func (h *heir) replace(ctx context.Context, key string) error {
+	_, err := h.g.Put(ctx, h.tok, key, guard.Bytes(nil), nil)
+	return err
+}
+
+func TestLookAtAnotherScope(t *testing.T) {
+	asHeir(t, "a refusal lasts five seconds, and an orphan a minute", func(h *heir) {
+		h.other(h.as("cron"), "stage", otherID, memHome+"stage/")
+		looks := func(after time.Duration, scope string, want error) bool {
+			time.Sleep(after)
+			return len(h.sortedRequests(allFences+scope, func() { h.meets(scope, otherID, 5, want) })) > 0
+		}
+		lasts := func(d time.Duration, scope string, want error) {
+			h.deeplyEqual([]bool{looks(0, scope, want), looks(d-1, scope, want), looks(1, scope, want)}, []bool{true, false, true})
+		}
+		lasts(5*time.Second, "unknown", guard.ErrScopeMismatch)
+		lasts(time.Minute, "stage", nil)
+	})
+	asHeir(t, "with a counter, it reads neither signs nor owners", func(h *heir) {
+		h.other(h.as("cron"), "stage", otherID, memHome+"stage/")
+		requests := h.sortedRequests(guard.OwnPrefix, func() { h.meets("stage", otherID, 5, nil) })
+		requests = slices.DeleteFunc(requests, func(r string) bool { return strings.HasSuffix(r, "heir.json") })
+		h.deeplyEqual(requests, []string{"get scopes/stage.json", "head scopes/stage.json"})
+	})
+	asHeir(t, "a slow one holds up only the writes that need one, until their deadline", func(h *heir) {
+		h.other(h.as("cron"), "stage", estateID, memHome+"stage/")
+		h.plantRecord("out/first", "stage", 5, guard.Live)
+		h.plantRecord("out/second", "stage", 5, guard.Live)
+		h.store.Overwrite("out/unfenced", "", nil)
+		h.aheadOfFirst("head", stageFence, func() { time.Sleep(3 * time.Second) })
+		first := make(chan error, 1)
+		go func() { first <- h.replace(h.ctx, "out/first") }()
+		synctest.Wait()
+		h.takes(0, 0, func() { h.is(h.replace(h.ctx, "out/unfenced"), nil) })
+		ctx, cancel := context.WithTimeout(h.ctx, time.Second)
+		defer cancel()
+		h.takes(time.Second, time.Second, func() { h.is(h.replace(ctx, "out/second"), context.DeadlineExceeded) })
+		h.is(<-first, nil)
+	})
+	asHeir(t, "an interrupted one refuses nothing", func(h *heir) {
+		h.other(h.as("cron"), "stage", estateID, memHome+"stage/")
+		h.plantRecord("out/k", "stage", 5, guard.Live)
+		ctx, cancel := context.WithCancel(h.ctx)
+		defer cancel()
+		h.aheadOfFirst("head", stageFence, cancel)
+		h.is(h.replace(ctx, "out/k"), context.Canceled)
+		h.is(h.replace(h.ctx, "out/k"), nil)
+	})
+	asHeir(t, "its fence is in a bucket that can't be opened", func(h *heir) {
+		h.meets(scopename.Of("s3://closed/stage/"), otherID, 5, guard.ErrScopeMismatch)
+	})
+	asHeir(t, "it was left, and it is unknown when", func(h *heir) {
+		_, err := h.guard(nil).Leave(h.ctx, "", "stage", otherID)
+		h.is(err, nil)
+		h.aheadOfFirst("head", stageFence, func() { h.denyUnder("head", stageFence) })
+		h.meets("stage", otherID, 5, guard.ErrScopeMismatch)
+	})
+}
+
+// asHeirUnderTeam is asHeir for a scope with the root team/, which seeks fences there and at the top of mem.
+func asHeirUnderTeam(t *testing.T, name string, f func(h *heir)) {
+	asNeighbours(t, name, func(n *neighbours) {
+		h := &heir{n, n.underRoot("team/"), n.scopeToken(estateID, "heir", 1, memHome+"team/")}
+		_, err := h.g.MakeExclusive(n.ctx, "heir", owningFolders("out/"))
+		n.is(err, nil)
+		_, err = h.g.Claim(n.ctx, h.tok, nil)
+		n.is(err, nil)
+		f(h)
+		n.is(h.g.Release(n.ctx), nil)
+	})
+}
+
+func TestOrphansAmongSeveralRoots(t *testing.T) {
+	numbered := guard.NumberedIssuer()
+	asHeirUnderTeam(t, "a counter's id settles it, whatever the other root has", func(h *heir) {
+		h.other(h.underRoot("team/"), "stage", otherID, memHome+"stage/")
+		h.plantDamagedScope("stage")
+		h.meets("stage", otherID, 5, nil)
+	})
+	asHeirUnderTeam(t, "a shared scope that was left under the root", func(h *heir) {
+		_, err := h.underRoot("team/").Leave(h.ctx, "", "many", otherID)
+		h.is(err, nil)
+		h.meets("many", otherID, 5, nil)
+	})
+	asHeirUnderTeam(t, "the owners of every namesake must be known", func(h *heir) {
+		h.other(h.underRoot("team/"), "site", numbered, memHome+"stage/")
+		h.other(h.as("cron"), "site", numbered, memHome+"logs/")
+		h.meets("site", numbered, 5, nil)
+		time.Sleep(2 * time.Minute)
+		h.denyUnder("get", ".s3fence/claims/")
+		h.meets("site", numbered, 5, guard.ErrScopeMismatch)
+	})
+	asHeir(t, "the root in another scope's sign is not searched", func(h *heir) {
+		h.other(h.as("cron"), "site", numbered, memHome+"stage/")
+		h.store.Overwrite(farSign, farSignBody, nil)
+		h.failFar(guard.ErrDenied)
+		h.meets("site", numbered, 5, nil)
+	})
+}
+
+// thirdBucket has neither the Guard's objects nor a fence.
+type thirdBucket struct{ *mems3.Store }
+
+func (thirdBucket) URL(key string) string { return "s3://third/" + key }
+
+// A scope owns out/ in another bucket, which may be a second name of mem.
+func TestOrphansFromAnotherBucket(t *testing.T) {
+	asHeir(t, "it lacks the fence that mem has", func(h *heir) {
+		h.other(h.as("cron"), "stage", otherID, farHome+"out/")
+		_, err := h.g.Claim(h.Context(), h.tok, nil) // the first claim's way to other buckets is kept
+		h.is(err, nil)
+		h.meets("stage", otherID, 5, nil)
+	})
+	asHeir(t, "it can't be opened", func(h *heir) {
+		h.other(h.as("cron"), "stage", otherID, "s3://closed/out/")
+		h.meets("stage", otherID, 5, guard.ErrScopeMismatch)
+	})
+	for name, want := range map[string]error{"it has a sign that mem lacks": nil, "nothing tells them apart": guard.ErrScopeMismatch} {
+		asNeighbours(t, name, func(n *neighbours) {
+			third := thirdBucket{mems3.New()}
+			h := &heir{n, n.guard(&guard.Options{RootStore: n.far}), n.scopeToken(estateID, "job", 1, farHome)}
+			n.is(n.makeJob(n.ctx), nil)
+			h.other(n.job(), "stage", otherID, third.URL("out/"))
+			ctx := reach.With(n.Context(), func(context.Context, string) (guard.Store, error) { return third, nil })
+			if want == nil {
+				_, err := n.job().MakeExclusive(ctx, "stage", guard.ExclusiveOptions{Issuer: otherID, Owns: []string{third.URL("out/")}})
+				n.is(err, nil)
+			}
+			_, err := h.g.Claim(ctx, h.tok, nil)
+			n.is(err, nil)
+			h.meets("stage", otherID, 5, want)
+			n.is(h.g.Release(n.ctx), nil)
+		})
+	}
 }

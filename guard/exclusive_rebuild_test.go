@@ -1,6 +1,7 @@
 package guard_test
 
 import (
+	"math"
 	"testing"
 	"time"
 
@@ -83,5 +84,29 @@ func TestRebuildFenceKeepsALongerWait(t *testing.T) {
 		f, err := e.guard(nil).RebuildFence(e.Context(), e.token(5), nil)
 		e.is(err, nil)
 		e.deeplyEqual(time.Until(f.Quiet), 15*time.Minute+135*time.Second)
+	})
+}
+
+func TestRebuildFenceDropsAWaitThatIsDatedAhead(t *testing.T) {
+	for _, field := range []string{"quiet", "shared_until"} {
+		withoutScopes(t, field, func(e *estate) {
+			e.plantScope("job", 3, "out/")
+			e.editFence(func(fields map[string]any) { fields[field] = time.Now().Add(48 * time.Hour) })
+			e.is(e.claimScope("job", 4), guard.ErrCorruptRecord)
+			_, err := e.guard(nil).RebuildFence(e.Context(), e.token(5), nil)
+			e.is(err, nil)
+			e.takes(time.Minute, 5*time.Minute, func() { e.is(e.claimScope("job", 6), nil) })
+		})
+	}
+}
+
+func TestRebuildFenceOfAURLWithAWiderFolder(t *testing.T) {
+	withoutScopes(t, "is only for leaving", func(e *estate) {
+		rebuild := func(n int64) error {
+			_, err := e.guard(nil).RebuildFence(e.Context(), e.scopeToken(estateID, scopeOfFolder("out/a/"), n, memHome), owningFolders("out/").Owns)
+			return err
+		}
+		e.is(rebuild(5), guard.ErrInvalid)
+		e.is(rebuild(math.MaxInt64), nil)
 	})
 }

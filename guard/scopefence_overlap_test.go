@@ -82,12 +82,12 @@ func (e *estate) denyUnder(op, prefix string) {
 // aheadOfFirst runs f just before the store decides the first such request.
 func (e *estate) aheadOfFirst(op, key string, f func()) {
 	var done atomic.Bool
-	e.store.Before = func(o, k string) error {
+	e.store.SwapBefore(func(o, k string) error {
 		if o == op && k == key && !done.Swap(true) {
 			f()
 		}
 		return nil
-	}
+	})
 }
 
 // sortedRequests returns the requests that f makes for keys that begin with prefix.

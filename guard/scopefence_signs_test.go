@@ -2,9 +2,11 @@ package guard_test
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
@@ -257,5 +259,138 @@ func TestDeniedLookOrSignWarns(t *testing.T) {
 		n.store.Before = func(string, string) error { return guard.ErrNoBucket }
 		n.is(n.makeJob(n.ctx), nil)
 		n.warned()
+	})
+}
+
+func TestSignsInTheGuardsOwnBuckets(t *testing.T) {
+	for name, open := range map[string]reach.Opener[guard.Store]{
+		"need no way to other buckets": nil,
+		"are not opened again":         func(context.Context, string) (guard.Store, error) { return nil, errNoAnswer },
+	} {
+		asNeighbours(t, name, func(n *neighbours) {
+			ctx := reach.With(n.Context(), open)
+			_, err := n.guard(&guard.Options{RootStore: n.far}).MakeExclusive(ctx, "job", owningFolders("out/"))
+			n.is(err, nil)
+			n.deeplyEqual(n.store.Body(farSign), farSignBody)
+			_, err = n.guard(&guard.Options{RootStore: n.far, Root: "team/"}).MakeExclusive(ctx, "team", owningFolders("out/"))
+			n.says(err, guard.ErrScopeMismatch, "job owns, with its fence under s3://far/")
+		})
+	}
+}
+
+func TestLeavingASign(t *testing.T) {
+	asNeighbours(t, "takes one request, and it is JSON", func(n *neighbours) {
+		requests := n.sortedRequests(farSign, func() { n.is(n.makeJob(n.ctx), nil) })
+		n.deeplyEqual(requests, []string{"get", "put"}) // the last look for rivals reads it
+		n.deeplyEqual(n.store.Newest(farSign).ContentType, "application/json")
+	})
+	asNeighbours(t, "is tried as often as the Guard's other requests, and a rebuild needs it", func(n *neighbours) {
+		n.store.Before = func(op, _ string) error { return map[string]error{"put": errNoAnswer}[op] }
+		_, err := guard.New(n.far, &guard.Options{MaxAttempts: 2}).RebuildFence(n.ctx, n.scopeToken(estateID, "job", 5, farHome), owningFolders("out/").Owns)
+		n.is(err, errNoAnswer)
+		n.deeplyEqual([]int{n.store.Puts, n.far.Puts}, []int{2, 0})
+	})
+	asNeighbours(t, "fails if its bucket can't be opened", func(n *neighbours) {
+		_, err := n.job().MakeExclusive(n.ctx, "job", guard.ExclusiveOptions{Issuer: estateID, Owns: []string{"s3://closed/out/"}})
+		n.says(err, errNoAnswer, "open s3://closed/")
+	})
+}
+
+// A signCutter cuts the first bodies of farSign short, and counts those that are open.
+type signCutter struct {
+	*mems3.Store
+	cuts, open int
+}
+
+type countedSignBody struct {
+	io.Reader
+	open *int
+}
+
+func (b countedSignBody) Close() error {
+	*b.open--
+	return nil
+}
+
+func (s *signCutter) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+	obj, r, err := s.Store.Get(ctx, key, o)
+	if err != nil || key != farSign {
+		return obj, r, err
+	}
+	s.open++
+	body := countedSignBody{r, &s.open}
+	if s.cuts > 0 {
+		s.cuts--
+		body.Reader = io.MultiReader(io.LimitReader(r, 10), iotest.ErrReader(io.ErrUnexpectedEOF))
+	}
+	return obj, body, nil
+}
+
+func TestReadingASign(t *testing.T) {
+	asNeighbours(t, "is repeated if its body breaks off", func(n *neighbours) {
+		n.is(n.makeJob(n.ctx), nil)
+		store := &signCutter{Store: n.store, cuts: 1}
+		_, err := guard.New(store, nil).MakeExclusive(n.ctx, "near", owningFolders("out/"))
+		n.says(err, guard.ErrScopeMismatch, "job owns")
+		n.deeplyEqual(store.open, 0)
+	})
+	asNeighbours(t, "its metadata means nothing", func(n *neighbours) {
+		n.is(n.makeJob(n.ctx), nil)
+		n.store.ListsMetadata = true
+		n.store.Overwrite(farSign, farSignBody, map[string]string{guard.RecordKey: "damaged"})
+		n.deeplyEqual(n.overlappingOut(), []string{"job"})
+	})
+	asNeighbours(t, "it was removed since the listing", func(n *neighbours) {
+		n.makeTeam()
+		n.store.Overwrite(farSign, farSignBody, nil)
+		n.aheadOfFirst("get", farSign, func() { n.store.Remove(farSign) })
+		n.deeplyEqual(n.overlappingOut(), []string{"team"})
+	})
+	asNeighbours(t, "only its body shows that a deep prefix is beside ours", func(n *neighbours) {
+		deep := strings.Repeat("d/", 60)
+		_, err := n.job().MakeExclusive(n.ctx, "job", owningFolders(deep+"a/"))
+		n.is(err, nil)
+		n.failFar(guard.ErrDenied)
+		n.is(n.makeNear(n.ctx, deep+"a/b/"), guard.ErrScopeMismatch)
+		n.is(n.makeNear(n.ctx, deep+"b/"), nil)
+	})
+	for name, edit := range map[string]*strings.Replacer{
+		"its prefix was edited":   strings.NewReplacer("mem/out/", "mem/logs/"),
+		"its format is no number": strings.NewReplacer(":1,", `:"one",`),
+	} {
+		asNeighbours(t, name, func(n *neighbours) {
+			n.makeTeam()
+			n.store.Overwrite(farSign, edit.Replace(farSignBody), nil)
+			n.refusedWhole(n.makeNear(n.ctx, "out/"), guard.Refusal{
+				Reason: guard.ErrCorruptRecord, Key: farSign, URL: memHome + farSign, Detail: "delete it, and repeat that scope's init",
+			})
+		})
+	}
+}
+
+func TestSignOfANumberedScope(t *testing.T) {
+	asNeighbours(t, "need not be in a claim's reach, and outlasts the scope", func(n *neighbours) {
+		_, err := n.job().MakeNumbered(n.ctx, "job", memHome+"out/")
+		n.is(err, nil)
+		n.is(n.claimBuild(n.Context(), n.job(), "job", 1), nil)
+		n.is(n.claimBuild(n.Context(), n.job(), "job", 2), nil)
+		_, err = n.job().Leave(n.ctx, farHome, "job", guard.NumberedIssuer())
+		n.is(err, nil)
+		n.deeplyEqual(n.store.Body(farSign), farSignBody)
+	})
+}
+
+func TestLeaveRemovesTheSignThatItSees(t *testing.T) {
+	asNeighbours(t, "if its bucket is in reach", func(n *neighbours) {
+		n.is(n.makeJob(n.ctx), nil)
+		leave := func(ctx context.Context) []string {
+			return n.sortedRequests(farSign, func() {
+				_, err := n.job().Leave(ctx, farHome, "job", estateID)
+				n.is(err, nil)
+			})
+		}
+		n.deeplyEqual(leave(n.Context()), []string(nil))
+		n.deeplyEqual(leave(n.ctx), []string{"delete", "head"})
+		n.deeplyEqual(leave(n.ctx), []string{"head"})
 	})
 }

@@ -140,3 +140,14 @@ func TestScopeWithTracesIsNotMadeAnew(t *testing.T) {
 		})
 	}
 }
+
+func TestTracesInAListingWithoutMetadata(t *testing.T) {
+	withoutScopes(t, "the newest come first, and an error ends them", func(e *estate) {
+		for i := range int64(3) {
+			time.Sleep(time.Second)
+			e.plantRecord(fmt.Sprint("out/", i), "job", 1+i, guard.Live)
+		}
+		e.denyUnder("head", "out/1")
+		e.deeplyEqual(e.tracesUnder("s3://mem/out/"), []string{"job 3 in out/2", "access-denied"})
+	})
+}

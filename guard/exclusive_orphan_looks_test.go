@@ -1,0 +1,33 @@
+package guard
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/s3fence/s3fence/internal/scopename"
+)
+
+// A storeOfNameOnly takes no requests.
+type storeOfNameOnly struct{ Store }
+
+func (storeOfNameOnly) URL(key string) string { return "s3://mem/" + key }
+
+// A gateway lives long, and may meet the records of ever more scopes.
+func TestLooksAtOtherScopesAreBounded(t *testing.T) {
+	g := New(storeOfNameOnly{}, nil)
+	tok := Token{issuer: IssuerID{1}, scope: "job", number: 1, home: g.Home()}
+	g.otherScopes.looks = make(map[otherScope]otherLook)
+	for i := range maxLooks - 1 {
+		g.otherScopes.looks[otherScope{name: fmt.Sprint(i)}] = otherLook{}
+	}
+	for i, want := range []int{maxLooks, 1} {
+		r := Record{Issuer: IssuerID{2}, Scope: fmt.Sprint(scopename.Reserved, "far/", i), Number: 1, Sequence: 1, State: Live}
+		obj := Object{Headers: Headers{Metadata: map[string]string{RecordKey: r.String()}}}
+		if orphan, err := g.isOrphan(t.Context(), tok, "out/k", obj); orphan || err != nil {
+			t.Fatalf("a scope whose fence is out of reach: got %v, %v", orphan, err)
+		}
+		if got := len(g.otherScopes.looks); got != want {
+			t.Errorf("%d looks are kept, want %d", got, want)
+		}
+	}
+}

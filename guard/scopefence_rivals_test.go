@@ -1,0 +1,151 @@
+package guard_test
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/reach"
+)
+
+// underRoot returns a new process's Guard for mem, with a root there.
+func (n *neighbours) underRoot(root string) *guard.Guard {
+	return n.guard(&guard.Options{Root: root, Owner: guard.Owner{User: "cron"}})
+}
+
+// makeTeam makes the scope "team" under team/. It owns out/z/, so its sign is listed after farSign.
+func (n *neighbours) makeTeam() {
+	n.Helper()
+	_, err := n.underRoot("team/").MakeExclusive(n.ctx, "team", owningFolders("out/z/"))
+	n.is(err, nil)
+}
+
+// overlappingOut returns what a Guard at the top of mem finds for out/.
+func (n *neighbours) overlappingOut() []string {
+	return namesOrReasons(n.guard(nil).Overlapping(n.ctx, memHome+"out/"), func(f *guard.ExclusiveScope) string { return f.Scope })
+}
+
+// debugging returns a new process's Guard for mem, which logs everything.
+func (n *neighbours) debugging() *guard.Guard {
+	return n.guard(&guard.Options{Logger: slog.New(slog.NewTextHandler(&n.log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
+}
+
+func TestOverlappingScopesOfOtherRoots(t *testing.T) {
+	asNeighbours(t, "come last, unless the caller stops or an error comes first", func(n *neighbours) {
+		n.makeTeam()
+		_, err := n.job().MakeExclusive(n.ctx, "job", owningFolders("out/a/"))
+		n.is(err, nil)
+		stopsWhenTold(n.estate, n.guard(nil).Overlapping(n.ctx, memHome+"out/"))
+		n.plantScope("near", 0, "out/b/")
+		n.deeplyEqual(n.overlappingOut(), []string{"near", "job", "team"})
+		n.plantDamagedScope("other")
+		n.deeplyEqual(n.overlappingOut(), []string{"near", "corrupt-record"})
+	})
+	asNeighbours(t, "cost one request under their root", func(n *neighbours) {
+		n.makeTeam()
+		requests := n.sortedRequests("team/", func() { n.deeplyEqual(n.overlappingOut(), []string{"team"}) })
+		n.deeplyEqual(requests, []string{"get " + guard.ScopeFenceKey("", "team")})
+	})
+	asNeighbours(t, "a damaged fence at the top stops a new scope, and none that was made", func(n *neighbours) {
+		n.plantDamagedScope("near")
+		n.is(n.makeJob(n.ctx), guard.ErrCorruptRecord)
+		n.is(n.makeJob(reach.Confine(n.ctx)), nil)
+		n.is(n.claimJob(), nil)
+	})
+}
+
+func TestSearchForRivalsGoesOn(t *testing.T) {
+	const rival = "which exclusive scope team owns"
+	asNeighbours(t, "after fences that it may not list", func(n *neighbours) {
+		n.makeTeam()
+		n.denyUnder("list", allFences)
+		n.says(n.makeJob(n.ctx), guard.ErrScopeMismatch, rival)
+	})
+	asNeighbours(t, "after a bucket that is gone", func(n *neighbours) {
+		n.makeTeam()
+		n.store.Overwrite(farSign, farSignBody, nil)
+		n.failFar(guard.ErrNoBucket)
+		n.says(n.makeNear(n.ctx, "out/"), guard.ErrScopeMismatch, rival)
+	})
+	asNeighbours(t, "after a bucket that a first claim can't open", func(n *neighbours) {
+		n.makeTeam()
+		n.store.Overwrite(farSign, farSignBody, nil)
+		n.plantScope("near", 0, "out/")
+		n.says(n.claimScope("near", 1), guard.ErrScopeMismatch, rival)
+	})
+}
+
+func TestRefusalForARivalSaysWhere(t *testing.T) {
+	const ours = memHome + "out/a/"
+	asNeighbours(t, "under the same root", func(n *neighbours) {
+		n.plantScope("rival", 0, "out/")
+		n.refusedWhole(n.makeNear(n.ctx, "out/a/"), guard.Refusal{Reason: guard.ErrScopeMismatch, URL: ours, Detail: "scope rival owns; choose"})
+	})
+	asNeighbours(t, "behind a sign", func(n *neighbours) {
+		n.is(n.makeJob(n.ctx), nil)
+		n.is(n.claimJob(), nil)
+		n.far.Remove(estateFence)
+		n.refusedWhole(n.makeNear(n.ctx, "out/a/"), guard.Refusal{Reason: guard.ErrFenceLost, URL: ours, Detail: "has lost its fence"})
+		n.failFar(guard.ErrDenied)
+		n.refusedWhole(n.makeNear(n.ctx, "out/a/"), guard.Refusal{Reason: guard.ErrScopeMismatch, URL: ours, Detail: "its fence can't be read"})
+	})
+}
+
+// Only the look after the signs were left warns, so that init says it once.
+func TestIncompleteSearchIsLogged(t *testing.T) {
+	levels := func(n *neighbours) (levels []string) {
+		for line := range strings.Lines(n.log.String()) {
+			if strings.Contains(line, "may not look") {
+				levels = append(levels, strings.TrimPrefix(strings.Fields(line)[1], "level="))
+			}
+		}
+		n.log.Reset()
+		return levels
+	}
+	asNeighbours(t, "the signs can't be listed", func(n *neighbours) {
+		g := n.debugging()
+		n.denyUnder("list", allSigns)
+		n.deeplyEqual(n.scopesOverlapping(g, memHome+"out/"), []string(nil))
+		n.deeplyEqual(levels(n), []string{"DEBUG"})
+		_, err := g.MakeExclusive(n.ctx, "job", owningFolders("out/"))
+		n.is(err, nil)
+		n.deeplyEqual(levels(n), []string{"DEBUG", "WARN"})
+		n.is(n.claimScope("job", 1), nil)
+		_, err = g.MakeExclusive(n.ctx, "job", owningFolders("out/"))
+		n.is(err, nil)
+		n.deeplyEqual(levels(n), []string{"WARN"})
+		_, err = g.RebuildFence(reach.Rehearse(n.ctx), n.token(5), nil)
+		n.is(err, nil)
+		n.deeplyEqual(levels(n), []string{"DEBUG"})
+	})
+	asNeighbours(t, "a rebuild may not read the fence behind a sign", func(n *neighbours) {
+		n.is(n.makeJob(n.ctx), nil)
+		n.failFar(guard.ErrDenied)
+		g := n.debugging()
+		_, err := g.RebuildFence(n.ctx, n.scopeToken(estateID, "near", 5, memHome), owningFolders("out/").Owns)
+		n.is(err, nil)
+		n.deeplyEqual(levels(n), []string{"DEBUG", "WARN"})
+	})
+}
+
+func TestOverlappingYieldsNoScopeWithAnError(t *testing.T) {
+	withoutScopes(t, "when a listing fails after many", func(e *estate) {
+		for i := range 20 {
+			e.plantScope(fmt.Sprint(100+i), 0, "out/")
+		}
+		e.plantScope("team/job", 0, "out/")
+		e.denyUnder("list", allFences+"team/")
+		var scopes int
+		var last error
+		for f, err := range e.guard(nil).Overlapping(e.Context(), memHome+"out/") {
+			if f != nil {
+				scopes++
+			}
+			last = err
+		}
+		e.is(last, guard.ErrDenied)
+		e.deeplyEqual(scopes, 20)
+	})
+}
