@@ -64,3 +64,14 @@ func TestUnheldWriteDoesNotWaitForALostRequest(t *testing.T) {
 		e.is(err, guard.ErrLeaseHeld)
 	})
 }
+
+// The answer to a retry says nothing about the lost request before it, which may still land.
+func TestSlowDownDoesNotSettleALostRequest(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		g := e.guard(&guard.Options{MaxAttempts: 2, Backoff: withoutBackoff})
+		e.answersOnce("put", "out/k", errNoAnswer, errSlowDown)
+		_, err := e.putAs(g, 1, "out/k", guard.PutOptions{})
+		r := wantRefusal(e.T, err, guard.ErrOutcomeUnknown)
+		e.deeplyEqual(time.Until(r.SettledFrom), 165*time.Second)
+	})
+}

@@ -310,3 +310,27 @@ func TestDeleteHasAConditionOnlyWhereItIsHonoured(t *testing.T) {
 		})
 	}
 }
+
+// A stale token's repeated write counts as applied only once its bytes have been compared. A lost
+// fence is reported even then.
+func TestRepeatedWriteOfAStaleTokenIsCompared(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		repeat := guard.PutOptions{WriteID: testWriteID}
+		g := e.guard(nil)
+		first, err := e.putAs(g, 1, "out/k", repeat)
+		e.is(err, nil)
+		e.claimEnds(g, 2, false, guard.Claimed)
+
+		res, err := e.putAs(g, 1, "out/k", repeat)
+		e.is(err, nil)
+		e.deeplyEqual([]any{res.Outcome, res.ETag}, []any{guard.AlreadyApplied, first.ETag})
+		e.deeplyEqual(res.Requests, 2) // for the record, and for the checksum
+
+		_, err = g.Put(e.Context(), e.token(1), "out/k", guard.ReaderAt(nothing{}, 1), &repeat)
+		e.is(err, guard.ErrStale)
+
+		e.store.Remove(estateFence)
+		_, err = e.putAs(e.guard(nil), 1, "out/k", repeat)
+		e.is(err, guard.ErrFenceLost)
+	})
+}

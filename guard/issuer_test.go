@@ -80,7 +80,11 @@ func TestIssueExplainsItsRefusal(t *testing.T) {
 			Reason: guard.ErrIssuerRefuses, URL: url, Detail: "its counter is not",
 			Cures: []guard.Cure{{Kind: guard.CureMakeExclusive, Scope: "job", Root: "s3://mem/"}, reconcile},
 		})
-		e.is(issue(e.scopeToken(guard.IssuerID{2}, "job", 8, "s3://mem/"), "job"), guard.ErrIssuerMismatch)
+		foreign := issue(e.scopeToken(guard.IssuerID{2}, "job", 8, "s3://mem/"), "job")
+		e.deeplyEqual(wantRefusal(e.T, foreign, guard.ErrIssuerMismatch).Cures, []guard.Cure{
+			{Kind: guard.CureOwnCounter, Scope: "job", Issuer: estateID, Fence: claim.Fence()},
+			{Kind: guard.CureReconcileNew, Scope: "job", Issuer: estateID},
+		})
 		e.is(issue(e.scopeToken(estateID, "other", 8, "s3://mem/"), "job"), guard.ErrInvalid)
 		e.is(issue(e.sharedToken(8), "a job"), guard.ErrInvalid)
 	})

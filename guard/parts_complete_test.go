@@ -362,3 +362,13 @@ func TestPartsLeftStagedAreLogged(t *testing.T) {
 		})
 	}
 }
+
+// A repeated completion describes the object as the first one did.
+func TestPartsRepeatedGiveTheSameResult(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		u := e.programUpload(e.guard(nil), &guard.PutOptions{Stage: true})
+		first := u.completes(nil, nil)
+		again := u.completes(nil, nil)
+		e.deeplyEqual([]any{again.Outcome, again.Record, again.ETag, again.Bytes}, []any{guard.AlreadyApplied, first.Record, first.ETag, int64(1)})
+	})
+}

@@ -3,6 +3,7 @@ package guard_test
 import (
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -13,7 +14,11 @@ import (
 // uploadID returns an id of out/k under token 7 with a valid check. more may replace its fields.
 func uploadID(more string) string {
 	r := guard.Record{Issuer: estateID, Scope: "job", Number: 7, Sequence: 1, WriteID: guard.WriteID{1}, State: guard.Live}
-	text := fmt.Appendf(nil, "%-400s", fmt.Sprintf(`{"k":"7058e592cb2dd7e4","u":"up","r":"%s"%s}`, r, more))
+	return checkedUploadID(fmt.Appendf(nil, "%-400s", fmt.Sprintf(`{"k":"7058e592cb2dd7e4","u":"up","r":"%s"%s}`, r, more)))
+}
+
+// checkedUploadID returns the id that carries text.
+func checkedUploadID(text []byte) string {
 	sum := sha256.Sum256(text)
 	return base64.RawURLEncoding.EncodeToString(append(sum[:8], text...))
 }
@@ -56,5 +61,26 @@ func TestPartsWithADamagedToken(t *testing.T) {
 		p, err = e.guard(nil).OpenParts("out/k", uploadID(`,"r":"`+noIssuer.String()+`"`))
 		e.is(err, nil)
 		e.deeplyEqual(p.BegunWith(guard.Token{}, nil), false)
+	})
+}
+
+// An older release knows of an id only whether there are tags. They are then read from the staged object.
+func TestPartsWithAnIDThatLacksItsTags(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		g := e.guard(nil)
+		tags := map[string]string{"a": "b"}
+		u := e.programUpload(g, &guard.PutOptions{Stage: true, Tags: tags})
+		id, err := base64.RawURLEncoding.DecodeString(u.ID())
+		e.is(err, nil)
+		var fields map[string]any
+		e.is(json.Unmarshal(id[8:], &fields), nil)
+		e.deeplyEqual(fields["q"], "a=b")
+		delete(fields, "q")
+		text, err := json.Marshal(fields)
+		e.is(err, nil)
+		u.Parts, err = g.OpenParts("out/k", checkedUploadID(text))
+		e.is(err, nil)
+		u.completes(nil, nil)
+		e.deeplyEqual(e.store.Newest("out/k").Tags, tags)
 	})
 }

@@ -18,3 +18,18 @@ func TestProfileIsSavedOverADeleteMarker(t *testing.T) {
 		}
 	})
 }
+
+// A profile may expire, but a Guard notices that an older one has come back.
+func TestProfileThatWasSetBack(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		g := e.guard(nil)
+		first, err := g.SaveProfile(e.Context(), profileToken(e.T, 1), "", testProfile())
+		e.is(err, nil)
+		obj, text := e.plain(first.Key)
+		_, err = g.SaveProfile(e.Context(), profileToken(e.T, 3), "", testProfile())
+		e.is(err, nil)
+		e.overwrite(first.Key, text, obj.Metadata)
+		_, err = g.SaveProfile(e.Context(), profileToken(e.T, 2), "", testProfile())
+		e.is(err, guard.ErrFenceLost)
+	})
+}

@@ -103,3 +103,38 @@ func TestProfileReadingBreaksOff(t *testing.T) {
 		e.is(err, context.DeadlineExceeded)
 	})
 }
+
+// Under a root, the advice to prove the store names that root. Other advice stays as it is.
+func TestProfileCuresUnderARoot(t *testing.T) {
+	const key = "team/.s3fence/profile.json"
+	inEstate(t, func(e *estate) {
+		read := guard.StoredProfile(e.store, "team", "here", "mem")
+		e.overwrite(key, "{", nil)
+		_, err := read(e.Context())
+		e.deeplyEqual(wantRefusal(e.T, err, guard.ErrStoreUnsafe).Cures, []guard.Cure{
+			{Kind: guard.CureUndo, URL: "s3://mem/" + key},
+			{Kind: guard.CureProve, URL: "s3://mem", Root: "s3://mem/team"},
+			{Kind: guard.CureVouch, URL: "s3://mem"},
+		})
+
+		e.store.Before = always("get", &guard.Refusal{Reason: guard.ErrStoreUnsafe, Cures: []guard.Cure{{Kind: guard.CureVouch}}})
+		_, err = read(e.Context())
+		e.deeplyEqual(wantRefusal(e.T, err, guard.ErrStoreUnsafe).Cures, []guard.Cure{{Kind: guard.CureVouch}})
+	})
+}
+
+// A profile is never taken for the orphan of another scope, whatever the kind of the token.
+func TestProfileIsNotReplacedByAnExclusiveScope(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		saved, err := e.guard(nil).SaveProfile(e.Context(), profileToken(e.T, 1), "", testProfile())
+		e.is(err, nil)
+		e.store.Before = func(op, key string) error {
+			if key != saved.Key {
+				e.Errorf("%s %s", op, key)
+			}
+			return nil
+		}
+		_, err = e.guard(nil).SaveProfile(e.Context(), e.token(2), "", testProfile())
+		e.is(err, guard.ErrScopeMismatch)
+	})
+}

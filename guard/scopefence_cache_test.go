@@ -84,3 +84,39 @@ func TestFactIsAskedForOnce(t *testing.T) {
 		get()
 	})
 }
+
+// A write that is interrupted stops waiting for another's request, and makes none of its own.
+func TestWaitForAFactIsInterrupted(t *testing.T) {
+	f := newFact[int]()
+	f.asking.lock(t.Context())
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	v, err := f.get(ctx, nil, func(context.Context) (int, error) { return 1, nil })
+	if v != nil || !errors.Is(err, context.Canceled) {
+		t.Errorf("%v, %v", v, err)
+	}
+}
+
+// Writes at the same moment share one reading, unless each is to read the fence itself.
+func TestScopeFenceCacheSharesAReading(t *testing.T) {
+	for maxAge, want := range map[time.Duration]int64{time.Hour: 1, EveryWrite: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newScopeFenceCache(maxAge)
+			var reads atomic.Int64
+			var wg sync.WaitGroup
+			for range 2 {
+				wg.Go(func() {
+					f.get(t.Context(), "s", func() (*Record, error) {
+						reads.Add(1)
+						time.Sleep(time.Second)
+						return nil, nil
+					})
+				})
+			}
+			wg.Wait()
+			if reads.Load() != want {
+				t.Errorf("%s: %d readings, want %d", maxAge, reads.Load(), want)
+			}
+		})
+	}
+}

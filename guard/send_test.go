@@ -203,3 +203,16 @@ func TestSendNoLargePutUnderPermit(t *testing.T) {
 		}
 	}
 }
+
+// Without a permit, one PUT may be large.
+func TestSendLargePutWithoutPermit(t *testing.T) {
+	var sent int64
+	w := begun(&stubStore{put: func(_ context.Context, r PutRequest) error {
+		sent = r.Body.Size()
+		return nil
+	}}, nil)
+	_, err := w.putOnce(t.Context(), verdict{action: create}, PutRequest{Body: ReaderAt(strings.NewReader(""), 6<<20)})
+	if err != nil || sent != 6<<20 {
+		t.Errorf("%d bytes were sent: %v", sent, err)
+	}
+}

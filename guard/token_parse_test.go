@@ -67,3 +67,9 @@ func TestSameCounter(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyTextIsAMissingToken(t *testing.T) {
+	if got, err := ParseToken(""); ReasonOf(err) != ErrMissingToken || !got.IsZero() {
+		t.Errorf("%+v, %v", got, err)
+	}
+}

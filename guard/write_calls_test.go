@@ -122,3 +122,20 @@ func TestWriteWithoutAConditionIsRejected(t *testing.T) {
 		}
 	}
 }
+
+// A result has the size of what a delete has stored, or of what an adoption has found.
+func TestResultHasTheSizeOfTheObject(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		g := e.guard(nil)
+		e.putEnds(g, 1, "out/k", nil)
+		res, err := g.Delete(e.Context(), e.token(1), "out/k", &guard.DeleteOptions{Sequence: 2})
+		e.is(err, nil)
+		e.deeplyEqual(res.Bytes, int64(0))
+
+		mustPut(e.T, g, 5, "k", "five", nil)
+		res = mustAdopt(e.T, g, 6, "k", nil)
+		e.deeplyEqual([]any{res.Outcome, res.Bytes}, []any{guard.AlreadyFenced, int64(len("five"))})
+		res = mustDelete(e.T, g, 6, "k", nil)
+		e.deeplyEqual(res.Bytes, e.store.Newest("k").Size)
+	})
+}

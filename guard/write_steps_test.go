@@ -187,9 +187,11 @@ type failingSource struct{}
 
 func (failingSource) ReadAt([]byte, int64) (int, error) { return 0, io.ErrClosedPipe }
 
-// Without a request that is still open, no date can be promised for an unknown outcome.
+// Without a request that is still open, no date can be promised for an unknown outcome, not even
+// that of an earlier attempt.
 func TestUnknownOutcomeWithoutAnOpenRequest(t *testing.T) {
 	w := &exclusiveWrite{write: begun(&answeringStore{}, nil), holder: &holder{permit: &permit{bounds: standardBounds}}}
+	w.unansweredDeadAt = permitDate(165)
 	w.failed(t.Context(), observation{}, errDown)
 	if r := w.refusal(ErrOutcomeUnknown, nil, errDown); !r.SettledFrom.IsZero() {
 		t.Error(r)
