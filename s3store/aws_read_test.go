@@ -75,13 +75,15 @@ func (c bucketClient) GetBucketEncryption(context.Context, *s3.GetBucketEncrypti
 
 // The default encryption is that of the first rule that has one.
 func TestDefaultEncryptionAmongRules(t *testing.T) {
-	rule := func(sse types.ServerSideEncryption) types.ServerSideEncryptionRule {
-		return types.ServerSideEncryptionRule{ApplyServerSideEncryptionByDefault: &types.ServerSideEncryptionByDefault{SSEAlgorithm: sse}}
+	rule := func(sse types.ServerSideEncryption, key string) types.ServerSideEncryptionRule {
+		return types.ServerSideEncryptionRule{ApplyServerSideEncryptionByDefault: &types.ServerSideEncryptionByDefault{SSEAlgorithm: sse, KMSMasterKeyID: &key}}
 	}
-	for want, c := range map[string]*types.ServerSideEncryptionConfiguration{
-		"": nil, "AES256": {Rules: []types.ServerSideEncryptionRule{{}, rule("AES256"), rule("aws:kms")}},
+	for want, c := range map[[2]string]*types.ServerSideEncryptionConfiguration{
+		{}:                      nil,
+		{"AES256", ""}:          {Rules: []types.ServerSideEncryptionRule{{}, rule("AES256", ""), rule("aws:kms", "team-key")}},
+		{"aws:kms", "team-key"}: {Rules: []types.ServerSideEncryptionRule{rule("aws:kms", " team-key\n")}},
 	} {
-		if got, err := s3store.New(bucketClient{encryption: c}, "bucket", nil).Settings(t.Context()); err != nil || got.DefaultSSE != want {
+		if got, err := s3store.New(bucketClient{encryption: c}, "bucket", nil).Settings(t.Context()); err != nil || [2]string{got.DefaultSSE, got.DefaultKMSKeyID} != want {
 			t.Errorf("%+v, %v, want %q", got, err, want)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/pool"
+	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
 var (
@@ -57,18 +58,24 @@ func TestThrottledAnswers(t *testing.T) {
 		status             int
 		code               string
 		throttled, notSent bool
+		answered           bool
 	}{
-		{opPut, 503, "SlowDown", true, false},
-		{opPut, 429, "", true, true},
-		{opPut, 503, "", false, false},
-		{opHead, 503, "", true, false},
-		{opHead, 500, "", false, false},
+		{opPut, 503, "SlowDown", true, false, true},
+		{opPut, 503, "RequestLimitExceeded", true, false, false},
+		{opPut, 500, "SlowDown", true, false, false},
+		{opPut, 429, "", true, true, false},
+		{opPut, 503, "", false, false, false},
+		{opHead, 503, "", true, false, false},
+		{opHead, 500, "", false, false, false},
 	} {
 		a, slowed := answer{status: c.status, code: c.code}, false
 		(&flight{slowDown: func() { slowed = true }}).answered(c.o, a)
 		err := newBucket("b", nil).fail(c.o, "k", errCause, false, a, "")
 		if errors.Is(err, guard.ErrThrottled) != c.throttled || slowed != c.throttled || errors.Is(err, guard.ErrNotSent) != c.notSent {
 			t.Errorf("%+v: %v, slowed down: %t", c, err, slowed)
+		}
+		if errors.Is(err, sentinel.ErrAnswered) != c.answered {
+			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }

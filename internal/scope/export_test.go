@@ -11,3 +11,9 @@ import (
 func CheckRivals(ctx context.Context, g *guard.Guard, url string) error {
 	return (&Scope{Name: scopename.Of(url), URL: url}).checkRivals(ctx, g)
 }
+
+// Follows reports whether [Find] has met a scope that was left, which [Init] tells its user.
+func (s *Scope) Follows() bool { return s.follows }
+
+// Each calls a function for many items at a time.
+var Each = each[int]

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/scope"
@@ -46,13 +47,13 @@ func (w *world) plant(p planted) {
 	o := guard.ExclusiveOptions{Issuer: counterID, Owns: []string{p.url}}
 	if p.name == "" {
 		p.name = scopename.Of(p.url)
-	} else {
+	} else if _, ofURL := scope.Bucket(p.name); !ofURL {
 		o.Owns = append(o.Owns, "s3://another/"+p.name)
 	}
 	if p.state == "owned" || p.state == "just left" {
 		o.Number = 1
 	}
-	apart := w.local.Store("apart-" + p.name[:1])
+	apart := w.local.Store(fmt.Sprint("apart-", crc32.ChecksumIEEE([]byte(p.name))))
 	g := guard.New(renamed{&watched{Store: apart}, "data"}, &guard.Options{NoWait: true})
 	_, err := g.MakeExclusive(w.Context(), p.name, o)
 	w.is(err, nil)
@@ -62,6 +63,17 @@ func (w *world) plant(p planted) {
 	}
 	key := guard.ScopeFenceKey("", p.name)
 	body, metadata := w.read(apart, key)
+	w.store(key, body, metadata)
+}
+
+// editFence replaces a text in the fence of a scope, and keeps its checksum right.
+func (w *world) editFence(name, from, to string) {
+	w.Helper()
+	key := guard.ScopeFenceKey("", name)
+	body, metadata := w.read(w.local.Store("data"), key)
+	body = strings.Replace(body, from, to, 1)
+	metadata["fence-exclusive"] = fmt.Sprintf("%08x", crc32.Checksum([]byte(body), crc32.MakeTable(crc32.Castagnoli)))
+	w.lose(key)
 	w.store(key, body, metadata)
 }
 
@@ -112,6 +124,24 @@ func (w *world) denying(request string) *guard.Guard {
 	})
 }
 
+// underRoot returns a Guard with another root. It does not wait.
+func (w *world) underRoot(root string) *guard.Guard {
+	return guard.New(&watched{Store: w.local.Store("data")}, &guard.Options{Root: root, NoWait: true})
+}
+
+// failingFirst returns a Guard whose first request that begins so fails with err.
+func (w *world) failingFirst(request string, err error) *guard.Guard {
+	var failed atomic.Bool
+	return w.process(func(_ int64, verb, key string) error {
+		if strings.HasPrefix(verb+" "+key, request) && !failed.Swap(true) {
+			return err
+		}
+		return nil
+	})
+}
+
+func requestsOf(g *guard.Guard) int64 { return g.Store().(*watched).requests.Load() }
+
 func TestFolders(t *testing.T) {
 	if !scope.IsURL("gs://data") || scope.IsURL("nightly/report") {
 		t.Error("a URL and a name are confused")
@@ -132,19 +162,20 @@ func TestURLFindsItsOneScope(t *testing.T) {
 		finds    string // "" if Find refuses too
 		overlaps string
 	}{
-		"owned after unclaimed":   {scopes: []planted{{"a", "unclaimed", reports}, {"b", "owned", reports}}, finds: "b"},
-		"owned after its own":     {scopes: []planted{{"", "unclaimed", reports}, {"b", "owned", reports}}, finds: "b"},
-		"owned after a rival":     {scopes: []planted{{"a", "unclaimed", day}, {"b", "owned", reports}}, finds: "b"},
-		"unclaimed after left":    {scopes: []planted{{"", "left", reports}, {"b", "unclaimed", reports}}, finds: "b"},
-		"unclaimed before left":   {scopes: []planted{{"a", "unclaimed", reports}, {"b", "left", reports}}, finds: "a"},
-		"none, and one left":      {scopes: []planted{{"a", "left", day}}, finds: scopename.Of(reports)},
-		"two unclaimed":           {[]planted{{"a", "unclaimed", reports}, {"b", "unclaimed", reports}}, "a", reports + ", which exclusive scope b owns; it has had no owner"},
-		"unclaimed, with a rival": {[]planted{{"a", "unclaimed", reports}, {"b", "owned", day}}, "a", "which has had no owner: s3fence leave " + reports},
-		"inside a scope":          {[]planted{{"a", "owned", "s3://data/"}}, "", "overlaps s3://data/, which exclusive scope a owns; to take turns with the jobs of s3://data/, name that URL"},
-		"around a URL's scope":    {[]planted{{"", "owned", day}}, "", "overlaps " + day + ", which is a scope of its own; to own all of " + reports},
-		"around two scopes":       {[]planted{{"a", "owned", day}, {"b", "unclaimed", odd}}, "", "overlaps " + day},
-		"around an unclaimed one": {[]planted{{"a", "unclaimed", odd}}, "", `s3fence leave --scope a 's3://data/reports/it'\''s new/'`},
-		"around one just left":    {[]planted{{"a", "just left", day}}, "", "was just left; wait until"},
+		"owned after unclaimed":       {scopes: []planted{{"a", "unclaimed", reports}, {"b", "owned", reports}}, finds: "b"},
+		"owned after its own":         {scopes: []planted{{"", "unclaimed", reports}, {"b", "owned", reports}}, finds: "b"},
+		"owned after a rival":         {scopes: []planted{{"a", "unclaimed", day}, {"b", "owned", reports}}, finds: "b"},
+		"unclaimed after left":        {scopes: []planted{{"", "left", reports}, {"b", "unclaimed", reports}}, finds: "b"},
+		"unclaimed before left":       {scopes: []planted{{"a", "unclaimed", reports}, {"b", "left", reports}}, finds: "a"},
+		"none, and one left":          {scopes: []planted{{"a", "left", day}}, finds: scopename.Of(reports)},
+		"two unclaimed":               {[]planted{{"a", "unclaimed", reports}, {"b", "unclaimed", reports}}, "a", reports + ", which exclusive scope b owns; it has had no owner"},
+		"unclaimed, with a rival":     {[]planted{{"a", "unclaimed", reports}, {"b", "owned", day}}, "a", "which has had no owner: s3fence leave " + reports},
+		"inside a scope":              {[]planted{{"a", "owned", "s3://data/"}}, "", "overlaps s3://data/, which exclusive scope a owns; to take turns with the jobs of s3://data/, name that URL"},
+		"around a URL's scope":        {[]planted{{"", "owned", day}}, "", "overlaps " + day + ", which is a scope of its own; to own all of " + reports},
+		"around two scopes":           {[]planted{{"a", "owned", day}, {"b", "unclaimed", odd}}, "", "overlaps " + day},
+		"around an unclaimed one":     {[]planted{{"a", "unclaimed", odd}}, "", `s3fence leave --scope a 's3://data/reports/it'\''s new/'`},
+		"one just left after a rival": {[]planted{{"a", "unclaimed", day}, {"b", "just left", odd}}, "", "overlaps " + day},
+		"around one just left":        {[]planted{{"a", "just left", day}}, "", "was just left; wait until"},
 	} {
 		inWorld(t, name, func(w *world) {
 			for _, p := range c.scopes {
@@ -209,15 +240,90 @@ func TestBrokenFenceIsFoundAndRefused(t *testing.T) {
 
 // Releases without URL scopes let a scope have any name. What counts is the prefix that it owns.
 func TestScopeWithTheNameOfAnotherURL(t *testing.T) {
-	w, key := newWorld(t), guard.ScopeFenceKey("", scopename.Of(reports))
+	w := newWorld(t)
 	w.plant(planted{"", "owned", reports})
-	body, metadata := w.read(w.local.Store("data"), key)
-	body = strings.Replace(body, reports, "s3://data/elsewhere/", 1)
-	metadata["fence-exclusive"] = fmt.Sprintf("%08x", crc32.Checksum([]byte(body), crc32.MakeTable(crc32.Castagnoli)))
-	w.lose(key)
-	w.store(key, body, metadata)
+	w.editFence(scopename.Of(reports), reports, "s3://data/elsewhere/")
 	if s, err := scope.Find(t.Context(), w.process(nil), reports); err != nil || s.Fence != nil {
 		t.Errorf("%+v, %v", s, err)
+	}
+	w.editFence(scopename.Of(reports), "s3://data/elsewhere/", day)
+	_, err := scope.Find(t.Context(), w.process(nil), reports)
+	w.says(err, guard.ErrScopeMismatch, "overlaps "+day)
+}
+
+// The wait is the business of the first owner.
+func TestUnclaimedScopeWithAWaitIsNotItsOwnRival(t *testing.T) {
+	inWorld(t, "a minute", func(w *world) {
+		w.plant(planted{"", "unclaimed", reports})
+		w.editFence(scopename.Of(reports), "{", `{"quiet":"`+time.Now().Add(time.Minute).Format(time.RFC3339)+`",`)
+		s, err := scope.Use(w.Context(), w.process(nil), reports, dryRun)
+		w.is(err, nil)
+		w.equal(s.Fence.Quiet.After(s.Fence.Date), true)
+	})
+}
+
+func TestScopeOfAURLIsNotUsedUnderARoot(t *testing.T) {
+	for state, want := range map[string]error{"owned": guard.ErrScopeMismatch, "left": nil} {
+		inWorld(t, state, func(w *world) {
+			w.plant(planted{"", state, reports})
+			s, err := scope.Find(w.Context(), w.underRoot("team"), reports)
+			if w.is(err, want); s.Fence != nil {
+				w.Errorf("found %+v", s.Fence)
+			}
+			if want != nil {
+				w.says(err, want, "with its fence at the top of the bucket, so its jobs leave out the root")
+			}
+		})
+	}
+}
+
+// If only the root is wrong, nobody is told to end the scope.
+func TestOverlapWithAScopeUnderAnotherRoot(t *testing.T) {
+	for name, c := range map[string]struct {
+		url          string
+		number       int64
+		left, wayOut bool
+	}{
+		"owned":     {url: reports, number: 1},
+		"a part":    {url: day, number: 1, wayOut: true},
+		"unclaimed": {url: reports, wayOut: true},
+		"just left": {url: reports, number: 1, left: true, wayOut: true},
+	} {
+		inWorld(t, name, func(w *world) {
+			g := w.underRoot("team")
+			_, err := g.MakeExclusive(w.Context(), "a", guard.ExclusiveOptions{Issuer: counterID, Number: c.number, Owns: []string{c.url}})
+			w.is(err, nil)
+			if c.left {
+				_, err = g.Leave(w.Context(), g.Home(), "a", counterID)
+				w.is(err, guard.ErrLeaseHeld)
+			}
+			_, err = scope.Find(w.Context(), w.process(nil), reports)
+			w.says(err, guard.ErrScopeMismatch, "with its fence under s3://data/team/, so its jobs give --scope a --root s3://data/team/")
+			w.equal(scope.WayOut(err, false) != nil, c.wayOut)
+		})
+	}
+}
+
+func TestInitDoesNotAskToEndAScopeThatWasLeft(t *testing.T) {
+	w := newWorld(t)
+	w.plant(planted{"", "left", reports})
+	w.plant(planted{"a", "owned", day})
+	_, err := w.initAt(w.site(nil), reports, false)
+	w.says(err, guard.ErrScopeMismatch, "overlaps "+day)
+	if strings.Contains(err.Error(), "end this scope") {
+		t.Error(err)
+	}
+}
+
+func TestFindNotesAScopeThatWasLeft(t *testing.T) {
+	for state, follows := range map[string]bool{"left": true, "unclaimed": false} {
+		inWorld(t, state, func(w *world) {
+			w.plant(planted{"a", state, day})
+			w.plant(planted{"b", "unclaimed", reports})
+			s, err := scope.Find(w.Context(), w.process(nil), reports)
+			w.is(err, nil)
+			w.equal(s.Follows(), follows)
+		})
 	}
 }
 
@@ -264,6 +370,43 @@ func TestFirstUseReportsWhoCreatedTheScope(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The caller gets the rival's scope, and finds out at its claim that the kind is wrong.
+func TestFirstUseLosesToARivalOfTheOtherKind(t *testing.T) {
+	w := newWorld(t)
+	s, err := scope.Use(t.Context(), w.process(func(_ int64, verb, key string) (err error) {
+		if verb+" "+key == "HEAD reports" {
+			_, err = scope.Use(t.Context(), w.process(nil), reports, scope.UseOptions{})
+		}
+		return err
+	}), reports, scope.UseOptions{Numbered: true})
+	if err != nil || s.Created || s.Fence == nil || s.Fence.Issuer.Numbered() {
+		t.Errorf("%+v, %v", s, err)
+	}
+}
+
+func TestLastNumberIsSoughtOnlyAfterAScopeWasLeft(t *testing.T) {
+	inWorld(t, "new", func(w *world) {
+		s, err := scope.Find(w.Context(), w.process(nil), reports)
+		w.is(err, nil)
+		g := w.process(nil)
+		_, err = s.CreateNumbered(w.Context(), g)
+		w.is(err, nil)
+		w.lose(".s3fence/")
+		direct := w.process(nil)
+		_, err = direct.MakeNumbered(w.Context(), s.Name, reports)
+		w.is(err, nil)
+		w.equal(requestsOf(g), requestsOf(direct))
+	})
+	inWorld(t, "left, and a failure is not taken for no number", func(w *world) {
+		w.plant(planted{"", "left", day})
+		s, err := scope.Find(w.Context(), w.process(nil), reports)
+		w.is(err, nil)
+		_, err = s.CreateNumbered(w.Context(), w.failingFirst("LIST reports/", guard.ErrDenied))
+		w.is(err, guard.ErrDenied)
+		w.equal(len(w.keys(guard.ScopeFenceKey("", s.Name))), 0)
+	})
 }
 
 // A rival makes the scope while a first use looks for traces.

@@ -1,6 +1,7 @@
 package scope_test
 
 import (
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -79,6 +80,78 @@ func TestTracesOfOtherScopes(t *testing.T) {
 	w.refuses(w.firstUse(reports, false), guard.Refusal{Reason: guard.ErrFenceLost, URL: reports}, "scope weekly may own", list)
 }
 
+// wayOutIs checks the commands that lead past err.
+func (w *world) wayOutIs(err error, want ...string) {
+	w.Helper()
+	var got []string
+	for _, step := range scope.WayOut(err, false) {
+		got = append(got, strings.Join(step.Args, " "))
+	}
+	w.equal(strings.Join(got, "; "), strings.Join(want, "; "))
+}
+
+// initOf has the command that makes a scope for reports, by whether it is numbered.
+var initOf = map[bool]string{false: "init --scope " + reports, true: "init --numbered --scope " + reports}
+
+func TestWayPastALostRival(t *testing.T) {
+	lost := guard.Refusal{Reason: guard.ErrFenceLost, URL: reports}
+	for rival, ended := range map[string]string{day: reports, "s3://data/": "s3://data/"} {
+		inWorld(t, rival, func(w *world) {
+			list := w.ownerList(scopename.Of(rival))
+			for numbered, anew := range initOf {
+				err := w.firstUse(reports, numbered)
+				w.refuses(err, lost, list)
+				w.wayOutIs(err, "leave -r "+ended, anew)
+			}
+		})
+	}
+	inWorld(t, "a scope with a name", func(w *world) {
+		w.ownerList("nightly")
+		err := w.firstUse(reports, false)
+		w.refuses(err, lost, "if it has ended, delete that object")
+		w.wayOutIs(err)
+	})
+	inWorld(t, "a delete marker is no object to delete", func(w *world) {
+		w.ownerList("nightly")
+		store := &watched{Store: w.local.Store("data"), before: func(_ int64, verb, key string) error {
+			return map[string]error{"HEAD " + guard.ScopeKey("", "claims", "nightly"): guard.ErrNotFound}[verb+" "+key]
+		}}
+		fence := guard.ScopeFenceKey("", "nightly")
+		_, err := scope.Use(w.Context(), guard.New(marked{store, []string{fence}}, nil), reports, dryRun)
+		w.refuses(err, lost, fence+" shows")
+		w.equal(strings.Contains(err.Error(), "delete that object"), false)
+	})
+}
+
+// A rebuild would let it write again.
+func TestLostScopeThatWasLeftIsNotRebuilt(t *testing.T) {
+	w := newWorld(t)
+	w.written("reports/a", scopename.Of(reports), math.MaxInt64)
+	for numbered, anew := range initOf {
+		err := w.firstUse(reports, numbered)
+		w.refuses(err, guard.Refusal{Reason: guard.ErrFenceLost, URL: reports}, "it was left, as "+reports+"a shows")
+		w.wayOutIs(err, "leave -r "+reports, anew)
+	}
+}
+
+func TestLostScopeHasTheJobsKindUnlessATraceShowsAnother(t *testing.T) {
+	w := newWorld(t)
+	w.ownerList(scopename.Of(reports))
+	want := lostAt(nil)
+	want.Cures[0].Issuer = guard.NumberedIssuer()
+	w.refuses(w.firstUse(reports, true), want)
+	r := w.written("reports/a", scopename.Of(reports), 1)
+	w.refuses(w.firstUse(reports, true), lostAt(r))
+}
+
+func TestFolderIsCheckedForAnObjectOfItsName(t *testing.T) {
+	w := newWorld(t)
+	for failure, want := range map[error]error{guard.ErrDenied: nil, guard.ErrRejected: guard.ErrRejected} {
+		_, err := scope.Use(t.Context(), w.failingFirst("HEAD reports", failure), reports, dryRun)
+		w.is(err, want)
+	}
+}
+
 // Init is the cure for most traces. It refuses only the lost fence of another URL's scope.
 func TestInitRefusesOnlyALostRival(t *testing.T) {
 	w := newWorld(t)
@@ -118,7 +191,12 @@ func TestDryRunChecksTheURL(t *testing.T) {
 	w.refuses(w.firstUse(top, false), guard.Refusal{Reason: guard.ErrInvalid, URL: top, Cures: []guard.Cure{{Kind: guard.CureMakeExclusive, URL: top}}}, "whole bucket")
 	w.is(w.firstUse(top, true), nil)
 	w.says(w.firstUse(top+".s3fence/x", false), guard.ErrInvalid, "reserved")
-	w.says(w.firstUse(top+"/", false), guard.ErrInvalid, "a part that is empty")
+	for _, prefix := range []string{"/", "a//b", "a/./b", "a/../b"} {
+		w.says(w.firstUse(top+prefix, false), guard.ErrInvalid, "a part that is empty")
+	}
+	w.ownerList(scopename.Of(top)) // the likely mistake is reported before a lost fence
+	w.says(w.firstUse(top, false), guard.ErrInvalid, "whole bucket")
+	w.lose(".s3fence/")
 	w.is(w.firstUse(top+strings.Repeat("a", 1023), false), nil)
 	w.is(w.firstUse(top+strings.Repeat("a", 1024), false), guard.ErrInvalid)
 }
