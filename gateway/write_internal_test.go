@@ -334,3 +334,21 @@ func TestNumberOfARequest(t *testing.T) {
 		}
 	}
 }
+
+// By its id, a retry finds out whether the first request has landed.
+func TestRetryKeepsTheIDOfItsWrite(t *testing.T) {
+	withRig(t, func(g *rig) {
+		var ids []guard.WriteID
+		w := write{key: "shared/k", do: func(_ context.Context, a attempt) (guard.Result, error) {
+			ids = append(ids, a.id)
+			return guard.Result{}, guard.ErrOutcomeUnknown
+		}}
+		for n := 1; n <= 2; n++ {
+			_, err := g.write(g.request(ofCall("call", n)...), w)
+			g.is(err, guard.ErrOutcomeUnknown)
+		}
+		if len(ids) != 2 || ids[0].IsZero() || ids[1] != ids[0] {
+			g.t.Errorf("the ids are %v", ids)
+		}
+	})
+}

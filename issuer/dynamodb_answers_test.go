@@ -17,6 +17,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/sentinel"
 	"github.com/s3fence/s3fence/internal/testhelp/golden"
 )
 
@@ -223,6 +224,23 @@ func TestDynamoDBAnswers(t *testing.T) {
 		}
 	}
 	golden.JSON(t, "testdata/answers.json", all, *updateAnswers)
+}
+
+// Only a refusal by another package's issuer may mean a missing counter without saying so, and is
+// followed by a second reading.
+func TestDynamoDBRefusalsAreMarkedAsOurs(t *testing.T) {
+	_, other := OpenDynamoDB(t.Context(), &answers{err: &smithy.DeserializationError{Err: io.EOF}}, "fences")
+	if !errors.Is(other, sentinel.ErrNotDynamoDB) {
+		t.Errorf("another server: %v", other)
+	}
+	f := newFakeTable()
+	f.item[attrIssuer] = str("x")
+	_, _, damaged := open(t, f).Peek(t.Context(), "nightly")
+	for _, err := range []error{other, damaged} {
+		if e, ok := errors.AsType[*Error](err); !ok || !e.own {
+			t.Errorf("%#v", err)
+		}
+	}
 }
 
 // An invalid scope causes no request.

@@ -65,7 +65,11 @@ func TestDynamoDBExclusiveIssue(t *testing.T) {
 	if tok, err := d.take(t.Context(), "nightly", guard.Record{}, exclusiveLayout); !errors.Is(err, errLeased) {
 		t.Errorf("under a lease: %v, %v", tok, err)
 	}
-	f.item[attrLeaseReleased], f.item[attrHome] = num("1"), str("nowhere")
+	f.item[attrLeaseReleased] = num("1")
+	if tok, err := d.take(t.Context(), "nightly", guard.Record{}, exclusiveLayout); err != nil || tok.Number() != 50 {
+		t.Errorf("after the lease was released: %v, %v", tok, err)
+	}
+	f.item[attrHome] = str("nowhere")
 	_, err := d.Issue(t.Context(), "nightly")
 	wantRefused(t, err, "home is damaged")
 	_, err = d.Lease(t.Context(), "nightly")

@@ -184,6 +184,9 @@ func TestUnusableIssuerHasTheRightCure(t *testing.T) {
 			if r, _ := errors.AsType[*guard.Refusal](err); !slices.ContainsFunc(r.Cures, func(c guard.Cure) bool { return c.Kind == cure }) {
 				w.Errorf("%v has the cures %v, want %s", err, r.Cures, cure)
 			}
+			if strings.Contains(err.Error(), "; and for scope job, ") != (cure == guard.CureMakeScope) {
+				w.Errorf("%s: %v", cure, err)
+			}
 		}
 	})
 }
@@ -348,6 +351,36 @@ func TestResumeTakesOnlyTheFencesOwnToken(t *testing.T) {
 		_, err := w.take(&owner.Scope{Name: "job", Site: w.site()}, owner.Options{Resume: tok, Lease: &owner.Lease{}})
 		if w.is(err, io.EOF); errors.As(err, new(owner.DeposedError)) {
 			w.Errorf("%#v", err)
+		}
+	})
+}
+
+func TestResumeSaysWhatHasEndedTheOwner(t *testing.T) {
+	inWorld(t, "exclusive", func(w *world) {
+		w.exclusive()
+		former := w.own("job")
+		says := func(words string) {
+			w.Helper()
+			_, err := w.take(w.find("job"), owner.Options{Resume: former})
+			if w.is(err, guard.ErrStale); !strings.Contains(err.Error(), words) {
+				w.Errorf("%q lacks %q", err, words)
+			}
+		}
+		w.own("job")
+		says("a newer owner has claimed the scope")
+		_, err := guard.New(w.bucket, nil).Leave(w.Context(), top, "job", former.Issuer())
+		w.is(err, nil)
+		says("the scope was left")
+	})
+}
+
+func TestDryRunOfAFirstUseNeedsNoCounter(t *testing.T) {
+	inWorld(t, "URL", func(w *world) {
+		s, err := owner.Find(w.Context(), w.site(), owner.Query{Name: reports, Writes: true, DryRun: true})
+		w.is(err, nil)
+		o, err := w.take(s, dryRun)
+		if w.is(err, nil); o.Token.Number() != 1 || o.Fresh || !w.isEmpty() {
+			w.Errorf("%+v; the bucket is empty: %v", o, w.isEmpty())
 		}
 	})
 }

@@ -1,0 +1,92 @@
+package owner_test
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/scope"
+)
+
+// wayOutHas checks that err is want, and has a way out with these words. Without any, it must have none.
+func (w *world) wayOutHas(err, want error, words string) {
+	w.Helper()
+	w.is(err, want)
+	if got := scope.Text(scope.WayOut(err, false)); !strings.Contains(got, words) || (got == "") != (words == "") {
+		w.Errorf("the way out of %q is %q, want %q", err, got, words)
+	}
+}
+
+func TestWayOutOfAWriteOutsideAURL(t *testing.T) {
+	outside := owner.Options{Writes: top + "logs/today"}
+	inWorld(t, "a second prefix", func(w *world) {
+		_, err := w.take(w.find(reports), outside)
+		w.wayOutHas(err, guard.ErrScopeMismatch, "--exclusive "+reports+" --exclusive "+top+"logs/")
+	})
+	inWorld(t, "none, if the fence was lost", func(w *world) {
+		name := w.own(reports).Scope()
+		s := w.find(reports)
+		w.is(w.bucket.Delete(w.Context(), guard.ScopeFenceKey("", name)), nil)
+		time.Sleep(time.Minute)
+		_, err := w.take(s, outside)
+		w.wayOutHas(err, guard.ErrFenceLost, "")
+	})
+}
+
+func TestWayOutOfTheOtherKindOfScope(t *testing.T) {
+	for words, runs := range map[string][2]int64{"to use numbers here": {0, 7}, "give this job a --number": {7, 0}} {
+		inWorld(t, words, func(w *world) {
+			w.number.Run = runs[0]
+			w.own(reports)
+			w.number.Run = runs[1]
+			_, err := w.take(w.find(reports), owner.Options{})
+			w.wayOutHas(err, map[bool]error{true: guard.ErrIssuerMismatch, false: guard.ErrMissingToken}[w.number.Run > 0], words)
+		})
+	}
+}
+
+// withRival runs create, and then makes a scope appear that owns the whole bucket, as a race can.
+func (w *world) withRival(create func()) {
+	w.Helper()
+	_, err := guard.New(w.bucket, nil).MakeExclusive(w.Context(), "rival", guard.ExclusiveOptions{Issuer: guard.IssuerID{1}, Number: 1, Owns: []string{top}})
+	w.is(err, nil)
+	key := guard.ScopeFenceKey("", "rival")
+	obj, r, err := w.bucket.Get(w.Context(), key, guard.ReadOptions{})
+	w.is(err, nil)
+	body, err := io.ReadAll(r)
+	w.is(errors.Join(err, r.Close()), nil)
+	w.is(w.bucket.Delete(w.Context(), key), nil)
+	create()
+	_, err = w.bucket.Put(w.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(body), Headers: obj.Headers})
+	w.is(err, nil)
+}
+
+func TestWayOutOfAnOverlap(t *testing.T) {
+	inside := owner.Options{Writes: reports + "out"}
+	overlap := func() (guard.Token, error) { return guard.Token{}, &guard.Refusal{Reason: guard.ErrScopeMismatch} }
+	inWorld(t, "with a number", func(w *world) {
+		w.withRival(func() {
+			_, err := guard.New(w.bucket, nil).MakeNumbered(w.Context(), "job", reports)
+			w.is(err, nil)
+		})
+		w.number.Run = 7
+		_, err := w.take(w.find("job"), inside)
+		w.wayOutHas(err, guard.ErrScopeMismatch, "can't be deployed by two pipelines")
+		w.wayOutHas(err, guard.ErrScopeMismatch, "s3fence leave --scope rival "+top)
+	})
+	inWorld(t, "with a counter", func(w *world) {
+		w.withRival(w.exclusive)
+		w.counter.instead = overlap
+		_, err := w.take(w.find("job"), inside)
+		w.wayOutHas(err, guard.ErrScopeMismatch, "to take turns with the jobs of "+top)
+	})
+	inWorld(t, "none for a shared scope", func(w *world) {
+		w.counter.instead = overlap
+		_, err := w.take(w.find("job"), inside)
+		w.wayOutHas(err, guard.ErrScopeMismatch, "")
+	})
+}
