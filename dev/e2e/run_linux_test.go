@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -96,9 +97,6 @@ func openShell(t *testing.T, env ...string) *shell {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { terminal.Close() }) // which hangs up on the shell
-	if err := terminal.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
-		t.Fatal(err)
-	}
 	var n int
 	conn, err := terminal.SyscallConn()
 	if err != nil {
@@ -123,6 +121,7 @@ func openShell(t *testing.T, env ...string) *shell {
 	if err := s.Start(); err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(s.endSession)
 	sweepOnFailure(t, s.Cmd)
 	s.waitFor("prompt ")
 	s.enter("stty -echo; echo ready")
@@ -142,6 +141,9 @@ func (s *shell) enter(line string) { s.t.Helper(); s.send(line + "\n") }
 // waitFor waits until the terminal shows text, and returns what is before it.
 func (s *shell) waitFor(text string) string {
 	s.t.Helper()
+	if err := s.terminal.SetReadDeadline(time.Now().Add(4 * time.Minute)); err != nil { // as for serverstest.Until
+		s.t.Fatal(err)
+	}
 	b := make([]byte, 4096)
 	for {
 		if before, after, ok := strings.Cut(s.said, text); ok {
@@ -229,5 +231,23 @@ func TestRunJobControl(t *testing.T) {
 		s.waitFor("over")
 		s.enter("echo here")
 		s.waitFor("here")
+	})
+}
+
+// endSession ends what is left of the shell's processes, which could otherwise write to the test's
+// folders while those are removed.
+func (s *shell) endSession() {
+	const state, session = 0, 3
+	serverstest.Until(s.t, "the shell's processes have ended", func() bool {
+		names, _ := filepath.Glob("/proc/[0-9]*")
+		ended := true
+		for _, name := range names {
+			pid, _ := strconv.Atoi(filepath.Base(name))
+			if f := statOf(pid); len(f) > session && f[session] == strconv.Itoa(s.Process.Pid) && f[state] != "Z" {
+				_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
+				ended = false
+			}
+		}
+		return ended
 	})
 }
