@@ -32,6 +32,18 @@ func scripted(t *testing.T, script string) (cmd *exec.Cmd, mark string, said *bu
 	return cmd, mark, bufio.NewReader(out)
 }
 
+// started starts a command whose processes end with the test.
+func started(t *testing.T, cmd *exec.Cmd, mark string) *process {
+	t.Helper()
+	p, err := start(cmd, Options{Mark: mark})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.close)
+	t.Cleanup(p.kill)
+	return p
+}
+
 func wantLine(t *testing.T, said *bufio.Reader, want string) string {
 	t.Helper()
 	line, err := said.ReadString('\n')
@@ -50,12 +62,7 @@ func TestParentsDoNotSeeASuspension(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := start(cmd, Options{Mark: mark})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer p.close()
-	defer p.kill()
+	p := started(t, cmd, mark)
 	wantLine(t, said, "ready")
 	for range 50 {
 		p.suspend()
@@ -104,12 +111,7 @@ func TestWrapperStopsItself(t *testing.T) {
 // What a nested run has suspended is stopped as a whole, and is not ours to wake.
 func TestStoppedFamilyIsNotWoken(t *testing.T) {
 	cmd, mark, said := scripted(t, `sleep 600 & echo ready; wait`)
-	p, err := start(cmd, Options{Mark: mark})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer p.close()
-	defer p.kill()
+	p := started(t, cmd, mark)
 	wantLine(t, said, "ready")
 	for _, pid := range p.members().each {
 		stopAndWait(pid, time.Now().Add(time.Hour))
