@@ -116,6 +116,37 @@ func TestTermForEveryProcess(t *testing.T) {
 	})
 }
 
+// run passes signals on one at a time, so the TERM for every process may have to wait for its turn. However
+// long that takes, the job gets no second one.
+func TestTermBehindOtherSignals(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	r := begin(t, nil, []string{"S3FENCE_LOCAL=" + dir}, "run", "--scope", "s", "--ttl", "1h", "--single-child", "--",
+		"sh", "-c", `trap : HUP INT QUIT USR2; `+signalNamer, "job")
+	r.line("job ready")
+	run := r.Process.Pid
+	awaitWitnesses(t, run)
+	kill(t, run, syscall.SIGSTOP)
+	wantStopped(t, run)
+	for _, s := range []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGTERM} {
+		kill(t, run, s)
+	}
+	for _, pid := range descendants(run) {
+		_ = syscall.Kill(pid, syscall.SIGTERM) // a sleep may be over
+	}
+	r.line("job TERM")
+	kill(t, run, syscall.SIGCONT)
+	r.line("job USR1")
+	kill(t, run, syscall.SIGUSR1) // it waits behind the TERM
+	r.line("job USR1")
+	if err := os.WriteFile(filepath.Join(dir, "end"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if said := r.end(0); said != "" {
+		t.Errorf("it also said %q", said)
+	}
+}
+
 // A program that manages its workers gets the signals, and they don't.
 func TestSingleChild(t *testing.T) {
 	t.Parallel()

@@ -109,8 +109,8 @@ const spread = 250 * time.Millisecond
 
 // signal passes a signal on to the group, and TERM to the strays too. It leaves out those that have
 // got the signal from its sender. settled is called when the sender has had its time.
-func (p *process) signal(s os.Signal, settled func()) {
-	sig := s.(syscall.Signal)
+func (p *process) signal(a arrival, settled func()) {
+	sig := a.signal.(syscall.Signal)
 	switch {
 	case sig == syscall.SIGWINCH && p.shared: // from the terminal
 	case sig == syscall.SIGCONT && p.suspension != nil:
@@ -121,15 +121,15 @@ func (p *process) signal(s os.Signal, settled func()) {
 	default:
 		time.Sleep(spread)
 		settled()
-		p.signalOnce(sig)
+		p.signalOnce(sig, a.at)
 	}
 }
 
-func (p *process) signalOnce(sig syscall.Signal) {
+func (p *process) signalOnce(sig syscall.Signal, arrived time.Time) {
 	defer p.inside.forget(sig)
 	defer p.outside.forget(sig)
-	groupGotIt := p.inside.saw(sig, time.Now())
-	allGotIt := func() bool { return groupGotIt && p.outside.saw(sig, time.Now()) }
+	groupGotIt := p.inside.saw(sig, arrived)
+	allGotIt := func() bool { return groupGotIt && p.outside.saw(sig, arrived) }
 	m := p.members() // before the signal makes orphans of them
 	var told []int
 	switch {
@@ -167,7 +167,7 @@ func (p *process) signalGroup(m members, sig syscall.Signal, gotIt bool) {
 	}
 	send(m.group, sig)
 	if !p.shared {
-		p.inside.saw(sig, time.Now()) // ours has reached the witness, and is forgotten with the rest
+		p.inside.renew() // ours has reached the witness, and is forgotten with the rest
 	}
 }
 
@@ -196,7 +196,7 @@ func (p *process) terminateStrays() {
 	}
 	p.termed = true
 	strays := p.members().strays
-	if len(strays) > 0 && !p.outside.saw(syscall.SIGTERM, time.Now().Add(spread)) {
+	if len(strays) > 0 && !p.outside.saw(syscall.SIGTERM, time.Now()) {
 		send(strays, syscall.SIGTERM, syscall.SIGCONT)
 	}
 }

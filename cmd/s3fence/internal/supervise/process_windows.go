@@ -55,7 +55,7 @@ func start(cmd *exec.Cmd, _ Options) (*process, error) {
 	return &process{cmd, job, ended}, nil
 }
 
-func (p *process) signal(os.Signal, func()) {}
+func (p *process) signal(arrival, func()) {}
 
 // terminateAll kills: Windows has no gentler way to end a program without a window.
 func (p *process) terminateAll() { p.kill() }

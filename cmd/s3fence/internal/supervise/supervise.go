@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
-	"os/signal"
 	"syscall"
 	"time"
 
@@ -41,9 +40,8 @@ func (e StartError) Unwrap() error { return e.error }
 // grace period. The error is then its cause. ctx is that of [Interruptible]: if it has ended, the
 // signal came too early to be passed on, and the command does not start.
 func Run(ctx context.Context, cmd *exec.Cmd, o Options) (int, error) {
-	signals := make(chan os.Signal, 64)
-	signal.Notify(signals, forwarded()...)
-	defer signal.Stop(signals)
+	signals, stopCatching := catchForwarded()
+	defer stopCatching()
 	if ctx.Err() != nil {
 		return 0, ctx.Err()
 	}
@@ -73,7 +71,7 @@ func Run(ctx context.Context, cmd *exec.Cmd, o Options) (int, error) {
 type job struct {
 	Options
 	process *process
-	signals chan os.Signal
+	signals chan arrival
 
 	code int
 	loss error // the cause of Stop, once we have stopped the job
@@ -116,8 +114,8 @@ func (j *job) supervise(ctx context.Context) (unbidden bool) {
 			look = time.After(suspendEvery)
 		}
 		select {
-		case s := <-j.signals:
-			j.pass(s)
+		case a := <-j.signals:
+			j.pass(a)
 		case <-lost:
 			lost = nil
 			j.stop(ended == nil)
@@ -179,11 +177,11 @@ func (j *job) follow(ctx context.Context, lapsed bool) {
 
 // pass passes a signal on. A suspended job gets it when it is resumed, which is at once if the signal
 // tells it to end.
-func (j *job) pass(s os.Signal) {
-	if j.suspended && j.reprieve == nil && asksToEnd(s) {
+func (j *job) pass(a arrival) {
+	if j.suspended && j.reprieve == nil && asksToEnd(a.signal) {
 		j.reprieve = time.After(j.Grace)
 	}
-	j.process.signal(s, func() { j.dropCopies(s) })
+	j.process.signal(a, func() { j.dropCopies(a.signal) })
 }
 
 // dropCopies takes the copies of s out of the signals that wait. A container's first process, or
@@ -191,11 +189,8 @@ func (j *job) pass(s os.Signal) {
 // the two, but we would pass them on one after the other.
 func (j *job) dropCopies(s os.Signal) {
 	for range len(j.signals) {
-		if next := <-j.signals; next != s {
-			select {
-			case j.signals <- next:
-			default: // as package signal does when it is full
-			}
+		if next := <-j.signals; next.signal != s {
+			enqueue(j.signals, next)
 		}
 	}
 }
@@ -229,8 +224,8 @@ func (j *job) linger(ctx context.Context) {
 		select {
 		case <-time.After(lookEvery):
 			continue
-		case s := <-j.signals:
-			if !asksToEnd(s) {
+		case a := <-j.signals:
+			if !asksToEnd(a.signal) {
 				continue
 			}
 			if !asked { // it may be the one that has ended the command

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"syscall"
 	"testing"
+	"time"
 )
 
 // A container's first process, or timeout, passes on a signal that we have got from its sender too.
@@ -32,17 +33,16 @@ func TestCopyOfASignal(t *testing.T) {
 	if _, err := said.ReadString('\n'); err != nil {
 		t.Fatal(err)
 	}
-	j := &job{process: p, signals: make(chan os.Signal, 3)}
-	j.signals <- syscall.SIGTERM
-	j.signals <- syscall.SIGTERM
+	j := &job{process: p, signals: make(chan arrival, 3)}
+	j.signals <- arrival{syscall.SIGTERM, time.Now()}
+	j.signals <- arrival{syscall.SIGTERM, time.Now()}
 	j.pass(<-j.signals)
 	if first, err := said.ReadString('\n'); first != "TERM\n" || len(j.signals) > 0 {
 		t.Errorf("it said %q, %v, and %d signals are still to be passed on", first, err, len(j.signals))
 	}
-	j.signals <- syscall.SIGUSR1
-	j.pass(syscall.SIGTERM)
+	j.signals <- arrival{syscall.SIGUSR1, time.Now()}
+	j.pass(arrival{syscall.SIGTERM, time.Now()})
 	if len(j.signals) != 1 {
 		t.Errorf("%d signals are still to be passed on, want USR1", len(j.signals))
 	}
-
 }

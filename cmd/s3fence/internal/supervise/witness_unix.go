@@ -35,21 +35,28 @@ func newWitness(attr syscall.SysProcAttr, mark string) *witness {
 	return w
 }
 
-// saw reports whether the witness has got sig just now, or gets it by the deadline. A sender that
-// signals one process after the other may begin with us.
-func (w *witness) saw(sig syscall.Signal, deadline time.Time) bool {
+// saw reports whether the witness has got sig shortly before the given time, or since. It waits until
+// [spread] after that time, because a sender that signals one process after the other may begin with us.
+func (w *witness) saw(sig syscall.Signal, at time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if time.Since(w.got[sig]) < echo {
+	if at.Sub(w.got[sig]) < echo {
 		return true
 	}
 	if w.idler != nil {
 		select {
 		case <-w.idler.ended:
-		case <-time.After(time.Until(deadline)):
+		case <-time.After(time.Until(at.Add(spread))):
 		}
 	}
 	return w.replace() == sig
+}
+
+// renew takes note of a signal that is on its way to the witness.
+func (w *witness) renew() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.replace()
 }
 
 // forget makes the witness forget a signal that is accounted for.

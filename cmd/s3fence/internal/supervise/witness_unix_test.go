@@ -38,12 +38,18 @@ func TestWitness(t *testing.T) {
 
 	// The command signalled its own group some time ago.
 	second := current()
+	sent := time.Now()
 	term(second)
 	for current() == second {
 		time.Sleep(time.Millisecond)
 	}
-	time.Sleep(echo)
-	if w.saw(syscall.SIGTERM, time.Now()) {
+	noted := time.Now()
+	if w.saw(syscall.SIGTERM, noted.Add(echo)) {
 		t.Error("an old signal counts")
+	}
+
+	// Ours has waited for its turn, and so it is older than the echo too.
+	if !w.saw(syscall.SIGTERM, sent) {
+		t.Error("a signal that came with ours does not count")
 	}
 }
