@@ -45,21 +45,26 @@ func serverEnv(s3, dynamo *servers.Server) map[string]string {
 	}
 }
 
-// TestServerScripts runs the scripts that need MinIO and dynalite.
+// TestServerScripts runs the scripts that need MinIO and dynalite. They run side by side, and commands
+// such as status look at a whole bucket, so no two scripts may use the same one.
 func TestServerScripts(t *testing.T) {
 	t.Parallel()
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
-	makeBuckets(t, m, "reconciled", "counted", "scripts", "bucket", "proven", "copied", "commands", "recovered")
-	recovered := "recovered"
-	if _, err := serverstest.S3Client(m).PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
-		Bucket: &recovered, VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
-	}); err != nil {
-		t.Fatal(err)
+	makeBuckets(t, m, "reconciled", "counted", "proven", "copied", "commands", "recovered")
+	for _, script := range []string{"demo", "doctor", "endpoints", "get", "lifecycle", "publish", "restored", "run"} {
+		makeBuckets(t, m, "script-"+script)
+	}
+	for _, bucket := range []string{"recovered", "script-publish"} {
+		if _, err := serverstest.S3Client(m).PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
+			Bucket: &bucket, VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
+		}); err != nil {
+			t.Fatal(err)
+		}
 	}
 	env := serverEnv(m, d)
 	env["NO_RETENTION_ENDPOINT"] = retained(t, m, "retained", "kept")
 	for name, actions := range map[string]string{"DEMO": `"s3:GetObject","s3:PutObject","s3:DeleteObject"`, "NO_DELETE": `"s3:GetObject","s3:PutObject"`} {
-		v := session(t, m, []byte(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":[`+actions+`],"Resource":["arn:aws:s3:::scripts/mine/*"]}]}`))
+		v := session(t, m, []byte(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":[`+actions+`],"Resource":["arn:aws:s3:::script-demo/mine/*"]}]}`))
 		env[name+"_KEY"], env[name+"_SECRET"], env[name+"_SESSION"] = v.AccessKeyID, v.SecretAccessKey, v.SessionToken
 	}
 	runScripts(t, "testdata/servers", env)
