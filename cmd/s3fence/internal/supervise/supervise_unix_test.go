@@ -21,8 +21,9 @@ func TestCopyOfASignal(t *testing.T) {
 	}
 	defer out.Close()
 	cmd.Stdout = in
-	cmd.Env = append(cmd.Environ(), "MARK=copy")
-	p, err := start(cmd, Options{Mark: "MARK=copy", SingleChild: true})
+	mark := newMark()
+	cmd.Env = append(cmd.Environ(), mark)
+	p, err := start(cmd, Options{Mark: mark, SingleChild: true})
 	in.Close()
 	if err != nil {
 		t.Fatal(err)

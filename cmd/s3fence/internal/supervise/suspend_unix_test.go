@@ -4,6 +4,7 @@ package supervise
 
 import (
 	"bufio"
+	"crypto/rand"
 	"io"
 	"log/slog"
 	"os"
@@ -14,6 +15,12 @@ import (
 
 	"github.com/s3fence/s3fence/internal/lapse"
 )
+
+// newMark returns a mark that no other process has, even if these tests run twice at once. A test
+// signals every process that has its mark.
+func newMark() string {
+	return "MARK=" + rand.Text()
+}
 
 // scripted returns a bash script as a command with a mark, and the lines that it prints.
 func scripted(t *testing.T, script string) (cmd *exec.Cmd, mark string, said *bufio.Reader) {
@@ -27,7 +34,7 @@ func scripted(t *testing.T, script string) (cmd *exec.Cmd, mark string, said *bu
 	})
 	cmd = exec.Command("bash", "-c", script)
 	cmd.Stdout = in
-	mark = "MARK=" + t.Name()
+	mark = newMark()
 	cmd.Env = append(cmd.Environ(), mark)
 	return cmd, mark, bufio.NewReader(out)
 }
@@ -68,7 +75,7 @@ func TestParentsDoNotSeeASuspension(t *testing.T) {
 		p.suspend()
 		p.resume()
 	}
-	if !runs(p.inside.idler.cmd.Process.Pid) {
+	if !runs(p.inside.current().cmd.Process.Pid) {
 		t.Error("the witness is still stopped")
 	}
 	_, _ = io.WriteString(input, "\n") // the step may be gone

@@ -8,14 +8,16 @@ import (
 	"time"
 )
 
+// current returns the idle process, which a signal may replace at any time.
+func (w *witness) current() *idler {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.idler
+}
+
 func TestWitness(t *testing.T) {
-	w := newWitness(syscall.SysProcAttr{Setpgid: true}, "MARK=1")
+	w := newWitness(syscall.SysProcAttr{Setpgid: true}, newMark())
 	defer w.close()
-	current := func() *idler {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		return w.idler
-	}
 	term := func(i *idler) {
 		if err := i.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 			t.Error(err)
@@ -26,7 +28,7 @@ func TestWitness(t *testing.T) {
 	}
 
 	// systemd begins with us.
-	first := current()
+	first := w.current()
 	time.AfterFunc(10*time.Millisecond, func() { term(first) })
 	if !w.saw(syscall.SIGTERM, time.Now().Add(time.Hour)) {
 		t.Error("it did not wait for the signal")
@@ -37,10 +39,10 @@ func TestWitness(t *testing.T) {
 	}
 
 	// The command signalled its own group some time ago.
-	second := current()
+	second := w.current()
 	sent := time.Now()
 	term(second)
-	for current() == second {
+	for w.current() == second {
 		time.Sleep(time.Millisecond)
 	}
 	noted := time.Now()
