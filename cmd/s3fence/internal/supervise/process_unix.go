@@ -12,6 +12,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // forwarded returns the signals that we pass on to the command. One that is ignored, as HUP is
@@ -147,7 +149,7 @@ func (p *process) signalOnce(sig syscall.Signal, arrived time.Time) {
 	default:
 		p.signalGroup(m, sig, groupGotIt)
 		told = m.group
-		if slices.Contains(m.strays, p.pid) && !allGotIt() { // the command has made a group of its own, as timeout does
+		if slices.Contains(m.strays, p.pid) && inOurSession(p.pid) && !allGotIt() { // the command has made a group of its own, as timeout does
 			send([]int{-p.pid}, sig)
 			told = append(told, -p.pid)
 		}
@@ -159,6 +161,14 @@ func (p *process) signalOnce(sig syscall.Signal, arrived time.Time) {
 			send(told, syscall.SIGCONT) // a stopped process must get it too
 		}
 	}
+}
+
+// inOurSession reports whether a process has not called setsid. One that has wants none of the
+// terminal's signals.
+func inOurSession(pid int) bool {
+	ours, _ := unix.Getsid(0) // we exist
+	its, err := unix.Getsid(pid)
+	return err == nil && its == ours
 }
 
 func (p *process) signalGroup(m members, sig syscall.Signal, gotIt bool) {
