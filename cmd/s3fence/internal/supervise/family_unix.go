@@ -35,9 +35,11 @@ type members struct {
 	nested []int // strays with another mark: their own supervisor passes signals on to them
 	alive  bool  // any is left
 	each   []int // every one of them, by its own id
-	// running are those that have a child, and are not stopped. stalled are stopped although a child
-	// of theirs is not, so they are no part of a suspension, ours or a nested run's.
-	running, stalled []int
+	// running are those that have a child, and are not stopped.
+	running []int
+	// stalled are stopped, but not by a nested run: a child of theirs is running, or they have our own
+	// mark and no child left.
+	stalled []int
 	// unlisted is set if the system shows no processes. Only the command, or its group, is found then.
 	unlisted bool
 }
@@ -66,6 +68,7 @@ func (f *family) members() (m members) {
 	name, _, _ := strings.Cut(f.mark, "=")
 	ours := make(map[int]string)
 	seen := make(map[int]bool)
+	hasMark := make(map[int]bool)
 	var visit func(pid int) bool
 	visit = func(pid int) bool {
 		p, exists := all[pid]
@@ -83,6 +86,7 @@ func (f *family) members() (m members) {
 			return false
 		}
 		ours[pid] = p.started
+		hasMark[pid] = marked
 		m.each = append(m.each, pid)
 		switch {
 		case p.group == group && !f.shared:
@@ -109,7 +113,7 @@ func (f *family) members() (m members) {
 		switch stopped := all[pid].stopped; {
 		case !stopped && hasChild[pid]:
 			m.running = append(m.running, pid)
-		case stopped && childRuns[pid]:
+		case stopped && childRuns[pid], stopped && hasMark[pid] && !hasChild[pid]:
 			m.stalled = append(m.stalled, pid)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -115,16 +116,35 @@ func TestWrapperStopsItself(t *testing.T) {
 	}
 }
 
-// What a nested run has suspended is stopped as a whole, and is not ours to wake.
-func TestStoppedFamilyIsNotWoken(t *testing.T) {
-	cmd, mark, said := scripted(t, `sleep 600 & echo ready; wait`)
+// A wrapper's child may have ended before we look.
+func TestWrapperOutlivesItsChild(t *testing.T) {
+	cmd, mark, said := scripted(t, `echo ready; read go`)
+	if _, err := cmd.StdinPipe(); err != nil {
+		t.Fatal(err)
+	}
 	p := started(t, cmd, mark)
 	wantLine(t, said, "ready")
-	for _, pid := range p.members().each {
-		stopAndWait(pid, time.Now().Add(time.Hour))
-	}
+	stopAndWait(p.pid, time.Now().Add(time.Hour))
 	p.wakeParents()
-	if runs(p.pid) {
-		t.Error("the parent was woken")
+	if !runs(p.pid) {
+		t.Error("the wrapper is still stopped")
+	}
+}
+
+// What a nested run has suspended is stopped as a whole, and is not ours to wake. It has that run's
+// mark, or has cleared its environment.
+func TestStoppedFamilyIsNotWoken(t *testing.T) {
+	for _, env := range []string{"env " + newMark(), "env -i"} {
+		cmd, mark, said := scripted(t, "exec "+env+` sh -c 'sleep 600 & echo ready; wait'`)
+		p := started(t, cmd, mark)
+		wantLine(t, said, "ready")
+		family := p.members().each
+		for _, pid := range family {
+			stopAndWait(pid, time.Now().Add(time.Hour))
+		}
+		p.wakeParents()
+		if len(family) != 2 || slices.ContainsFunc(family, runs) {
+			t.Errorf("%s: of the processes %v, one was woken", env, family)
+		}
 	}
 }
