@@ -55,6 +55,9 @@ func (a *app) main(ctx context.Context, args []string) int {
 	defer a.interrupt()
 	ctx = reach.With(ctx, func(ctx context.Context, top string) (guard.Store, error) { return a.configured.Store(ctx, top) })
 	root := newRootCommand(a)
+	if slices.Contains(args, cobra.ShellCompRequestCmd) || slices.Contains(args, cobra.ShellCompNoDescRequestCmd) {
+		completeValues(root)
+	}
 	a.args = args
 	if c, _, err := root.Find(args); err == nil {
 		a.cmd = c

@@ -171,10 +171,28 @@ func sseFlags(c *cobra.Command, sse, key *string) {
 	fixed(c, "sse", "AES256", "aws:kms", "aws:kms:dsse")
 }
 
+// fixedValues is the annotation of a flag that has only these values.
+const fixedValues = "s3fence_values"
+
 // fixed sets the values of a flag for the shell's completion.
 func fixed(c *cobra.Command, flag string, values ...string) {
-	if err := c.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)); err != nil {
-		panic(err) // no such flag
+	f := c.Flag(flag)
+	if f.Annotations == nil {
+		f.Annotations = make(map[string][]string)
+	}
+	f.Annotations[fixedValues] = values
+}
+
+// completeValues gives cobra the fixed values of the flags of c and its subcommands. Call it only for a
+// completion: cobra keeps those flags for ever, and with them all that the command refers to.
+func completeValues(c *cobra.Command) {
+	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if values, ok := f.Annotations[fixedValues]; ok {
+			_ = c.RegisterFlagCompletionFunc(f.Name, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)) // the flag exists
+		}
+	})
+	for _, sub := range c.Commands() {
+		completeValues(sub)
 	}
 }
 

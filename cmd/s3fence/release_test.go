@@ -127,6 +127,7 @@ func TestCompletes(t *testing.T) {
 		{[]string{"sync", "--del"}, "--delete\t"},
 		{[]string{"put", "--addressing", ""}, "virtual\n"},
 		{[]string{"policy", "--for", ""}, "minio\n"},
+		{[]string{"sync", "--sse", ""}, "aws:kms\n"},
 	} {
 		var out strings.Builder
 		a := &app{streams: streams{stdout: &out, stderr: io.Discard}, settings: settings{getenv: func(string) string { return "" }}}
