@@ -110,10 +110,10 @@ policy conditions on If-Match: there, policies can deny only deletes and setting
 	f.StringArrayVar(&p.keys, "kms-key", nil, "`ARN` of a KMS key that the objects are encrypted with; may be repeated")
 	f.StringVar(&p.account, "account", "", "the 12-digit ID of the table's AWS account (default: any)")
 	f.StringVar(&p.partition, "partition", "", "aws, aws-cn or aws-us-gov (default: derived from the region or the ARNs)")
-	fixed(c, "role", "bucket", "table", "writer", "reader", "admin", "all")
-	fixed(c, "format", "json", "terraform")
-	fixed(c, "for", "aws", "minio")
-	fixed(c, "partition", "aws", "aws-cn", "aws-us-gov")
+	fixed(f, "role", "bucket", "table", "writer", "reader", "admin", "all")
+	fixed(f, "format", "json", "terraform")
+	fixed(f, "for", "aws", "minio")
+	fixed(f, "partition", "aws", "aws-cn", "aws-us-gov")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if scope, _ := a.setting("scope"); len(p.scopes) == 0 && scope != "" {
 			p.scopes = []string{scope}

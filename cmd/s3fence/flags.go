@@ -56,22 +56,27 @@ func httpDate(s string) (string, error) {
 	return t.Format(http.TimeFormat), err
 }
 
-// typedDurations lets every duration flag of c and its subcommands take 7d and 5min.
-func typedDurations(c *cobra.Command) {
+// eachFlag visits the flags of c and its subcommands, each with a command that has it.
+func eachFlag(c *cobra.Command, visit func(*cobra.Command, *pflag.Flag)) {
 	for _, set := range []*pflag.FlagSet{c.Flags(), c.PersistentFlags()} {
-		set.VisitAll(func(f *pflag.Flag) {
-			if f.Value.Type() != "duration" {
-				return
-			}
-			f.Value = duration{f.Value}
-			if f.DefValue == "0s" {
-				f.DefValue = "0" // the help leaves this out
-			}
-		})
+		set.VisitAll(func(f *pflag.Flag) { visit(c, f) })
 	}
 	for _, sub := range c.Commands() {
-		typedDurations(sub)
+		eachFlag(sub, visit)
 	}
+}
+
+// typedDurations lets every duration flag of root and its subcommands take 7d and 5min.
+func typedDurations(root *cobra.Command) {
+	eachFlag(root, func(_ *cobra.Command, f *pflag.Flag) {
+		if f.Value.Type() != "duration" {
+			return
+		}
+		f.Value = duration{f.Value}
+		if f.DefValue == "0s" {
+			f.DefValue = "0" // the help leaves this out
+		}
+	})
 }
 
 // A duration is pflag's duration with more units.
@@ -168,32 +173,27 @@ func sseFlags(c *cobra.Command, sse, key *string) {
 	f := c.Flags()
 	f.StringVar(sse, "sse", "", "encryption: AES256, aws:kms or aws:kms:dsse (default: the bucket's)")
 	f.StringVar(key, "sse-kms-key-id", "", "KMS key for --sse aws:kms")
-	fixed(c, "sse", "AES256", "aws:kms", "aws:kms:dsse")
+	fixed(f, "sse", "AES256", "aws:kms", "aws:kms:dsse")
 }
 
 // fixedValues is the annotation of a flag that has only these values.
 const fixedValues = "s3fence_values"
 
 // fixed sets the values of a flag for the shell's completion.
-func fixed(c *cobra.Command, flag string, values ...string) {
-	f := c.Flag(flag)
-	if f.Annotations == nil {
-		f.Annotations = make(map[string][]string)
+func fixed(f *pflag.FlagSet, flag string, values ...string) {
+	if err := f.SetAnnotation(flag, fixedValues, values); err != nil {
+		panic(err) // the caller has just added the flag
 	}
-	f.Annotations[fixedValues] = values
 }
 
-// completeValues gives cobra the fixed values of the flags of c and its subcommands. Call it only for a
+// completeValues gives cobra the fixed values of the flags of root and its subcommands. Call it only for a
 // completion: cobra keeps those flags for ever, and with them all that the command refers to.
-func completeValues(c *cobra.Command) {
-	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+func completeValues(root *cobra.Command) {
+	eachFlag(root, func(c *cobra.Command, f *pflag.Flag) {
 		if values, ok := f.Annotations[fixedValues]; ok {
-			_ = c.RegisterFlagCompletionFunc(f.Name, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)) // the flag exists
+			_ = c.RegisterFlagCompletionFunc(f.Name, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)) // it fails only for a flag that is registered
 		}
 	})
-	for _, sub := range c.Commands() {
-		completeValues(sub)
-	}
 }
 
 // manyFlags are the flags of a command that handles many objects with -r.
