@@ -60,6 +60,7 @@ func (p *process) run(args ...string) (code int, stdout, stderr string) {
 	}
 	p.mu.Unlock()
 	l.unsigned = l.unsigned || strings.Contains(errs.String(), "may not leave a sign")
+	l.renewed = l.renewed || strings.Contains(errs.String(), "so the scope counts as new")
 	l.Logf("s3fence %s %+v: exit %d\n%s", strings.Join(args, " "), p.mishap, code, &errs)
 	return code, out.String(), errs.String()
 }

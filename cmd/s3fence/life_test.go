@@ -64,6 +64,8 @@ type life struct {
 	rival *rival // nil between the steps
 	// unsigned: a command was denied a sign, or the sign was removed.
 	unsigned bool
+	// renewed: init was denied its look at the objects, and has warned that they may refuse the new counter.
+	renewed bool
 
 	// wrote, unless nil, is told about every write that the store has applied.
 	wrote func(owner int, url string)
@@ -388,6 +390,9 @@ func (l *life) check() {
 	one, _, _ := (&process{life: l}).run("status", "--scope", l.scope, "s3://data")
 	all, _, _ := (&process{life: l}).run("status", "s3://data")
 	code, stderr := l.newOwner(mishap{})
+	if l.renewed && code == exitCode(guard.ErrIssuerMismatch) { // status does not compare objects with a counter
+		settled = false
+	}
 	if settled && ((one == 0) != (code == 0) || (all == 0) != (code == 0)) {
 		l.Errorf("status exits with %d for the scope and %d for all, and a new owner with %d", one, all, code)
 	}

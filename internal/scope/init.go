@@ -328,52 +328,6 @@ func (m *maker) prove(ctx context.Context) error {
 	return nil
 }
 
-// shared creates the counter of a shared scope, or finds that of a scope of any kind.
-func (m *maker) shared(ctx context.Context, iss issuer.ExclusiveIssuer) error {
-	if err := m.checkKind(ctx, iss); err != nil {
-		return err
-	}
-	id, created, err := iss.CreateScope(ctx, m.Name)
-	if err == nil {
-		m.Made(Made{Name: m.Name, Issuer: id, Home: m.at.Home, Created: created})
-	}
-	return err
-}
-
-// checkKind refuses to make a shared scope of one that was exclusive, or may have been, and to call
-// an exclusive one ready that has no fence. The caller need not be able to read the store.
-func (m *maker) checkKind(ctx context.Context, iss issuer.ExclusiveIssuer) error {
-	_, _, err := iss.Peek(ctx, m.Name)
-	if m.at.Home == "" && (len(m.given) == 0 || !errors.Is(err, guard.ErrIssuerRefuses)) {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
-	defer cancel()
-	g, _ := m.at.RootGuard(ctx, bucketOf(cmp.Or(m.given...)))
-	if g == nil {
-		return nil
-	}
-	state, err := g.ScopeState(ctx, m.at.Home, m.Name)
-	evidence := state.URL
-	switch reason := guard.ReasonOf(err); {
-	case m.at.Home != "" && (reason == guard.ErrFenceLost || reason == guard.ErrCorruptRecord):
-		return err
-	case m.at.Home != "", state.Claim != nil && state.Exclusive == nil:
-		return nil
-	case state.Exclusive == nil:
-		t, _ := m.traced(ctx, m.given)
-		if t == nil {
-			return nil
-		}
-		evidence = t.URL
-	}
-	return &guard.Refusal{
-		Reason: guard.ErrIssuerRefuses, URL: "scope " + m.Name,
-		Detail: "it has no counter at this issuer, but it is not new, as " + evidence + " shows",
-		Cures:  []guard.Cure{{Kind: guard.CureOtherIssuer}, {Kind: guard.CureReconcileGone, Scope: m.Name}},
-	}
-}
-
 // traced returns a trace of the scope under one of the URLs, nil if a bounded look finds none.
 func (m *maker) traced(ctx context.Context, urls []string) (*guard.Trace, error) {
 	for _, url := range urls {
