@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -211,7 +212,7 @@ func (s *succession) begin(w world, n int) tenure {
 	client := serverstest.S3Client(through)
 	w.store, w.forward = s3store.New(client, w.bucket, nil), s3store.NewForwarder(client, w.bucket, nil)
 	if (s.seed+uint64(n))%2 == 0 {
-		w.store = s3store.NewMinIO(serverstest.MinIOClient(t, through), w.bucket, nil)
+		w.store = untilTestEnds(t, s3store.NewMinIO(serverstest.MinIOClient(t, through), w.bucket, nil))
 	}
 	first := w.owner(t)
 	session, err := first.guard.ResumeSession(t.Context(), first.token, nil)
@@ -284,4 +285,31 @@ func (s *succession) call(g *guard.Guard, session *guard.Session, n int, r *rand
 	}
 	c.text += fmt.Sprint(": ", err)
 	s.add(c, from, to)
+}
+
+// An endingStore sends no PUT after its test. A Guard releases its permit on a timer, and minio-go's
+// PUT reads os.Stdout, which the examples replace once the tests have ended.
+type endingStore struct {
+	*s3store.MinIOStore
+	mu    sync.RWMutex
+	ended bool
+}
+
+func untilTestEnds(t *testing.T, store *s3store.MinIOStore) *endingStore {
+	s := &endingStore{MinIOStore: store}
+	t.Cleanup(func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.ended = true
+	})
+	return s
+}
+
+func (s *endingStore) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if s.ended {
+		return guard.PutResult{}, guard.ErrDenied
+	}
+	return s.MinIOStore.Put(ctx, key, r)
 }
