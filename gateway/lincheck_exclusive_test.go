@@ -103,12 +103,17 @@ func (s *succession) run() {
 		}
 		at.Key, at.Fault.Kind = s.key, oneOf(r, faultproxy.Hold, faultproxy.Hold, faultproxy.HoldAnswer)
 		held := former.network.Hold(at)
+		gaveUp := make(chan struct{}, len(former.programs))
 		var programs sync.WaitGroup
 		t.Cleanup(programs.Wait)
 		for _, next := range former.programs {
 			pause := time.Duration(r.Int64N(int64(time.Second)))
 			programs.Go(func() {
-				for held.Fired() == 0 && t.Context().Err() == nil {
+				for calls := 0; !reached(held) && t.Context().Err() == nil; calls++ {
+					if calls == maxCalls {
+						gaveUp <- struct{}{}
+						return
+					}
 					next()
 				}
 				time.Sleep(pause) // the seed's own pause; no event to wait for
@@ -117,8 +122,8 @@ func (s *succession) run() {
 		}
 		select {
 		case <-held.Reached():
-		case <-time.After(2 * time.Minute):
-			t.Fatalf("owner %d never sent %s", n-1, at)
+		case <-gaveUp:
+			t.Fatalf("owner %d has not sent %s in %d calls", n-1, at, maxCalls)
 		}
 
 		// The longer hold outlasts the time in which both owners notice a change of the fence.
@@ -160,6 +165,18 @@ func (s *succession) run() {
 	}
 	former.programs[0]()
 	must(t, s.read(reader, 0))
+}
+
+// maxCalls is far more calls than a program needs to draw each kind of commit.
+const maxCalls = 1000
+
+func reached(held *faultproxy.Injection) bool {
+	select {
+	case <-held.Reached():
+		return true
+	default:
+		return false
+	}
 }
 
 func oneOf[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
