@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httptrace"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -19,8 +20,8 @@ import (
 func TestConnectionsAreKept(t *testing.T) {
 	for _, secure := range []bool{false, true} {
 		t.Run(fmt.Sprintf("tls=%t", secure), func(t *testing.T) {
-			const atOnce = 128
-			var opened, other atomic.Int64
+			const atOnce, waves = 128, 3
+			var opened, other, offered atomic.Int64
 			var here sync.WaitGroup // until the whole wave has arrived
 			s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if r.ProtoMajor != 1 {
@@ -48,12 +49,13 @@ func TestConnectionsAreKept(t *testing.T) {
 					tr.TLSClientConfig.RootCAs = s.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs
 				}
 			})
-			for range 3 {
+			ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{PutIdleConn: func(error) { offered.Add(1) }})
+			for range waves {
 				here.Add(atOnce)
 				var wave sync.WaitGroup
 				for range atOnce {
 					wave.Go(func() {
-						if err := fetch(t.Context(), client, s.URL); err != nil {
+						if err := fetch(ctx, client, s.URL); err != nil {
 							t.Error(err)
 							here.Done() // or the others would wait for it for ever
 						}
@@ -61,8 +63,10 @@ func TestConnectionsAreKept(t *testing.T) {
 				}
 				wave.Wait()
 			}
-			if opened.Load() != atOnce || other.Load() > 0 {
-				t.Errorf("%d connections for %d requests at once, %d requests not over HTTP/1", opened.Load(), atOnce, other.Load())
+			// net/http closes a connection without offering it to the pool if its writing goroutine is 50 ms late.
+			closed := waves*atOnce - offered.Load()
+			if n := opened.Load(); n < atOnce || n > atOnce+closed || offered.Load() == 0 || other.Load() > 0 {
+				t.Errorf("%d connections for %d requests at once, %d closed early, %d requests not over HTTP/1", n, atOnce, closed, other.Load())
 			}
 		})
 	}
