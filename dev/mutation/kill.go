@@ -15,8 +15,8 @@ import (
 func (l *lab) try(ctx context.Context, r *report) error {
 	if f := l.funcOf(r.Killer); f != nil {
 		known := timing{Cost: quickCPU}
-		l.memory.get("test "+f.file+" "+r.Killer, &known)
-		if ok, err := l.kills(ctx, &test{name: r.Killer, cost: known.Cost}, r.id, 2); ok || err != nil {
+		l.memory.get(timingKey(f.file, r.Killer), &known)
+		if ok, err := l.kills(ctx, &test{name: r.Killer, cost: known.Cost, wait: known.Wait}, r.id, 2); ok || err != nil {
 			r.result = result{Killer: r.Killer}
 			return err
 		}
@@ -64,6 +64,9 @@ func (l *lab) try(ctx context.Context, r *report) error {
 	}
 	r.Survived = l.suite
 	r.Untried += len(tests)
+	if l.patient {
+		return l.tryPatiently(ctx, r)
+	}
 	return nil
 }
 
@@ -103,6 +106,7 @@ func (l *lab) runWith(ctx context.Context, id int, tests ...*test) (ending, erro
 	for _, test := range tests {
 		t.tests = append(t.tests, test.name)
 		t.cpu += 4 * test.cost
+		t.idle += 4 * test.wait
 	}
 	return l.run(ctx, t)
 }

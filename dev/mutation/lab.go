@@ -21,6 +21,7 @@ type lab struct {
 	funcs  map[string]*testFunc
 	suite  string        // identifies the test files; the memory has their hashes under this key
 	start  time.Duration // the CPU time of a program that runs no test
+	whole  measured      // every top-level test
 	killed sync.Map      // has a key for each neighbour
 }
 
@@ -33,7 +34,7 @@ type result struct {
 	Killer string `json:",omitempty"`
 	// Survived is the suite that it survived, or empty if it was killed.
 	Survived string `json:",omitempty"`
-	// Reached reports whether any quick test executes it.
+	// Reached reports whether any test that was considered executes it.
 	Reached bool `json:",omitempty"`
 	// Untried counts the quick tests that execute it, but did not fit into the budget.
 	Untried int `json:",omitempty"`

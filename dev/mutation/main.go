@@ -38,6 +38,7 @@ func main() {
 type options struct {
 	only, match     regexp.Regexp
 	list, survivors bool
+	patient         bool // survivors meet the slow tests too
 	budget          time.Duration
 	cores           int
 }
@@ -49,7 +50,7 @@ func parse(args []string) (*options, error) {
 	f.TextVar(&o.match, "match", regexp.MustCompile(""), "try only the mutants whose name matches this `pattern`")
 	f.BoolVar(&o.list, "list", false, "list the mutants and run nothing")
 	f.BoolVar(&o.survivors, "survivors", false, "skip the mutants that were killed, and try earlier survivors only with test files that have changed")
-	f.DurationVar(&o.budget, "budget", 0, "the CPU time of the tests that one mutant gets (default 500ms, or 5s if all mutants are tried)")
+	f.DurationVar(&o.budget, "budget", 0, "the CPU time of the quick tests that one mutant gets (default 500ms, or 5s if all mutants are tried)")
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
@@ -63,6 +64,7 @@ func parse(args []string) (*options, error) {
 	}
 	// Such a run expects no survivors, and must find each killer on a machine that remembers none.
 	if whole && !o.survivors {
+		o.patient = true
 		o.budget = cmp.Or(o.budget, 5*time.Second)
 	}
 	o.budget = cmp.Or(o.budget, 500*time.Millisecond)

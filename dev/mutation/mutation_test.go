@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// One session with testdata/tiny, whose tests miss equal and negative numbers.
+// One session with testdata/tiny, whose tests miss negative numbers, and whose quick tests miss equal ones.
 func TestSession(t *testing.T) {
 	root := t.TempDir()
 	if err := os.CopyFS(root, os.DirFS("testdata/tiny")); err != nil {
@@ -33,20 +33,28 @@ func TestSession(t *testing.T) {
 		}
 	}
 
-	expect("", false, `
-		file                    mutants killed equivalent harmless survived
-		tiny.go                 6       3      0          0        3
-		table 1: Deciding       6       3      0          0        3
-		loop.go                 5       3      0          0        2
-		untested/untested.go    2       0      0          0        2
-		table 2: Ending         7       3      0          0        4
-		all                     13      6      0          0        7`)
+	expect("-only tiny", false, "all 6 3 0 0 3")
 	expect("-only tiny -survivors", false, `
 		tiny.go
 			6 unreached  May: n < 0 -> false
 			6 unreached  May: n < 0 -> or equal
 			9            May: n > held -> or equal`)
+	// In a whole run the slow test counts, though it is remembered as slow. No budget changes that.
+	expect("-budget -1s", false, `
+		file                    mutants killed equivalent harmless survived
+		tiny.go                 6       4      0          0        2
+		table 1: Deciding       6       4      0          0        2
+		loop.go                 5       3      0          0        2
+		untested/untested.go    2       0      0          0        2
+		table 2: Ending         7       3      0          0        4
+		all                     13      7      0          0        6`)
+	// A slow killer is remembered too.
+	expect("-only tiny", false, "all 6 4 0 0 2")
 
+	write("tiny_test.go", `package tiny
+import "testing"
+func TestMay(t *testing.T) { if !May(2, 1) || May(1, 2) { t.Fail() } }`)
+	expect("-only tiny -survivors", false, "all 6 3 0 0 3")
 	write("equal_test.go", `package tiny
 import "testing"
 func TestEqual(t *testing.T) { if May(1, 1) { t.Fail() } }`)

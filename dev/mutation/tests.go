@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// A test is slow, and is left out, if it needs more CPU time or waits longer than this. A mutant
-// that only a slow test would detect deserves a quick one.
+// A test is slow if it needs more CPU time or waits longer than this. Only the survivors of the
+// quick tests meet it.
 const (
 	quickCPU  = 250 * time.Millisecond
 	quickIdle = 200 * time.Millisecond
@@ -26,15 +26,21 @@ type testFunc struct {
 	name string
 	file string // a hash of the text of its file
 
+	measured // itself if it is quick, or else its quick subtests
+}
+
+// measured holds tests that are measured once, when they are first needed.
+type measured struct {
 	once  sync.Once
-	tests []*test // itself if it is quick, or else its quick subtests
+	tests []*test
 	err   error
 }
 
-// A test is a quick test or subtest that passes without a mutant.
+// A test is a test or subtest that passes without a mutant.
 type test struct {
 	name  string
 	cost  time.Duration // CPU time, without the program's start
+	wait  time.Duration // at least the time for which it waits; 0 for a quick test
 	sees  []byte        // 1 for each mutant that changes its execution
 	flaky atomic.Bool
 }
@@ -66,9 +72,12 @@ func hash(s string) string { return fmt.Sprintf("%.6x", sha256.Sum256([]byte(s))
 // A timing is what is remembered of a test for as long as its file stays the same.
 type timing struct {
 	Cost     time.Duration `json:",omitempty"` // the lowest so far
+	Wait     time.Duration `json:",omitempty"` // of a slow test that has killed a mutant
 	Slow     bool          `json:",omitempty"`
 	Subtests []string      `json:",omitempty"` // of a slow top-level test
 }
+
+func timingKey(file, name string) string { return "test " + file + " " + name }
 
 // quickTests measures a top-level test when it is first needed.
 func (l *lab) quickTests(ctx context.Context, f *testFunc) ([]*test, error) {
@@ -78,20 +87,20 @@ func (l *lab) quickTests(ctx context.Context, f *testFunc) ([]*test, error) {
 
 // measure runs a test alone, without a mutant. If it is slow, its subtests take its place.
 func (l *lab) measure(ctx context.Context, name, file string) ([]*test, error) {
-	key := "test " + file + " " + name
+	key := timingKey(file, name)
 	top := !strings.Contains(name, "/")
 	var known timing
 	l.memory.get(key, &known)
 	if !known.Slow {
-		sees, end, err := l.observe(ctx, name)
+		sees, end, err := l.observe(ctx, name, quickCPU, quickIdle)
 		if err == nil && end.cut && known.Cost > 0 { // it was quick before
-			sees, end, err = l.observe(ctx, name)
+			sees, end, err = l.observe(ctx, name, quickCPU, quickIdle)
 		}
 		switch {
 		case err != nil:
 			return nil, err
 		case !end.failed:
-			if cost := max(end.cpu-l.start, 2*time.Millisecond); known.Cost == 0 || cost < known.Cost*3/4 {
+			if cost := l.costOf(end); known.Cost == 0 || cost < known.Cost*3/4 {
 				known.Cost = cost
 			}
 			return []*test{{name: name, cost: known.Cost, sees: sees}}, l.memory.put(key, known)
@@ -122,14 +131,17 @@ func (l *lab) measure(ctx context.Context, name, file string) ([]*test, error) {
 	return all, nil
 }
 
-// observe runs a test up to the limits of a quick one, and returns the mutants that it sees.
-func (l *lab) observe(ctx context.Context, name string) ([]byte, ending, error) {
+// costOf returns the CPU time of a trial without the program's start.
+func (l *lab) costOf(end ending) time.Duration { return max(end.cpu-l.start, 2*time.Millisecond) }
+
+// observe runs a test up to these limits, and returns the mutants that it sees.
+func (l *lab) observe(ctx context.Context, name string, cpu, idle time.Duration) ([]byte, ending, error) {
 	f, err := os.CreateTemp(l.tmp, "seen")
 	if err != nil {
 		return nil, ending{}, err
 	}
 	defer f.Close() // it is removed with the folder
-	end, err := l.run(ctx, trial{tests: []string{name}, seen: f.Name(), cpu: l.start + quickCPU, idle: quickIdle})
+	end, err := l.run(ctx, trial{tests: []string{name}, seen: f.Name(), cpu: l.start + cpu, idle: idle})
 	if err != nil {
 		return nil, end, err
 	}

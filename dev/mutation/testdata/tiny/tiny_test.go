@@ -3,6 +3,7 @@ package tiny
 import (
 	"os"
 	"testing"
+	"time"
 )
 
 func TestMay(t *testing.T) {
@@ -11,10 +12,12 @@ func TestMay(t *testing.T) {
 	}
 }
 
-// Only the quick subtest counts.
+// Only the quick subtest counts, until a mutant has survived the quick tests.
 func TestDrain(t *testing.T) {
 	t.Run("slow", func(t *testing.T) {
-		for !May(1, 1) {
+		time.Sleep(time.Second)
+		if May(1, 1) {
+			t.Error("an equal number won")
 		}
 	})
 	t.Run("quick", func(t *testing.T) { Drain(1) })
