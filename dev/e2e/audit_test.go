@@ -307,7 +307,10 @@ func TestAuditMinIO(t *testing.T) {
 			auditHeads(t, a, iss)
 		}
 	}
-	const room = 48 << 10 // KiB of noise: 90,000 more objects would take many times that
+	room := int64(48 << 10) // KiB of noise: 90,000 more objects would take many times that
+	if raceChildren {
+		room *= 5 // the detector keeps several bytes for each byte of the heap
+	}
 	for heads, r := range rss {
 		if r[1] > r[0]+room {
 			t.Errorf("heads %t: %d KiB for %d objects, %d KiB for %d", heads, r[0], large/10, r[1], large)

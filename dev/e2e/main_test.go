@@ -23,6 +23,9 @@ import (
 // scratch holds the builds of the command, and built is the one on the PATH.
 var scratch, built string
 
+// raceChildren reports whether the command is built with the race detector.
+var raceChildren = os.Getenv("S3FENCE_RACE_CHILDREN") != ""
+
 func TestMain(m *testing.M) {
 	if os.Getenv(clientVariable) != "" {
 		os.Exit(client(os.Args[1:]))
@@ -34,7 +37,7 @@ func runTests(m *testing.M) int {
 	var err error
 	if scratch, err = os.MkdirTemp("", "s3fence-test-"); err == nil {
 		defer os.RemoveAll(scratch)
-		if os.Getenv("S3FENCE_RACE_CHILDREN") != "" {
+		if raceChildren {
 			built, err = build("race", "-race")
 		} else {
 			built, err = build("plain")
