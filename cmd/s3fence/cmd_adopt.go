@@ -60,7 +60,7 @@ object is adopted, sync --delete may delete it.`,
 	f.BoolVar(&o.Recover, "recover", false, "restore what was deleted or reverted without the guard")
 	f.Var(&parsed[guard.IssuerID]{value: &o.From, kind: "hex", parse: guard.ParseIssuerID},
 		"from-issuer", "take over objects of this issuer id, 16 `hex` digits")
-	sseFlags(c, &o.SSE, &o.SSEKMSKeyID)
+	sseFlags(f, &o.SSE, &o.SSEKMSKeyID)
 	var e etagFlags
 	e.add(f, &o.AcceptRepeatableETag)
 	writeIDFlag(f, &o.WriteID)

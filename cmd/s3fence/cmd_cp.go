@@ -51,7 +51,7 @@ func newCopyCommand(a *app, move bool, c *cobra.Command) *cobra.Command {
 	}
 	f.BoolVar(&o.CreateOnly, "if-absent", false, "refuse if DST exists")
 	f.StringVar(&o.StorageClass, "storage-class", "", "storage class of DST")
-	sseFlags(c, &o.SSE, &o.SSEKMSKeyID)
+	sseFlags(f, &o.SSE, &o.SSEKMSKeyID)
 	var e etagFlags
 	e.add(f, &o.AcceptRepeatableETag)
 	writeIDFlag(f, &o.WriteID)

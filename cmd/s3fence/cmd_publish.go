@@ -72,7 +72,7 @@ it as ./get.`,
 	f.BoolVar(&p.NoFollow, "no-follow-symlinks", false, "skip symbolic links")
 	f.IntVar(&p.Concurrency, "concurrency", defaultConcurrency, "how many files at once")
 	partSizeFlag(f, &p.PartSize, guard.MinPart, "part size of large files", "8MiB; 16MiB for files of 256MiB or more")
-	sseFlags(c, &p.SSE, &p.SSEKMSKeyID)
+	sseFlags(f, &p.SSE, &p.SSEKMSKeyID)
 	writeIDFlag(f, &p.WriteID)
 	sequenceFlag(f, &p.Sequence)
 	dryRunFlag(f, &p.DryRun)

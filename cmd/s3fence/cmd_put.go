@@ -183,7 +183,7 @@ func (p *putFlags) writeFlags(c *cobra.Command, metadata, tags *pairs) {
 	f.Var(metadata, "metadata", "user metadata, `KEY=VALUE`, may be repeated; or one JSON object")
 	f.Var(tags, "tags", "object tag, `KEY=VALUE`, may be repeated; or one JSON object")
 	f.StringVar(&p.StorageClass, "storage-class", "", "storage class, for example STANDARD_IA")
-	sseFlags(c, &p.SSE, &p.SSEKMSKeyID)
+	sseFlags(f, &p.SSE, &p.SSEKMSKeyID)
 	sequenceFlag(f, &p.Sequence)
 	p.etagFlags.add(f, &p.AcceptRepeatableETag)
 }

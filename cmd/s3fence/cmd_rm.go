@@ -50,7 +50,7 @@ shows what would be deleted.`,
 	wait.add(f)
 	f.BoolVar(&o.Absent, "absent", false, "succeed even if there is no object; in a shared scope, leave a tombstone")
 	f.StringVar(&o.IfETag, "if-match", "", "delete only if the object still has this `ETAG`")
-	sseFlags(c, &o.SSE, &o.SSEKMSKeyID)
+	sseFlags(f, &o.SSE, &o.SSEKMSKeyID)
 	writeIDFlag(f, &o.WriteID)
 	sequenceFlag(f, &o.Sequence)
 	dryRunFlag(f, &o.DryRun)

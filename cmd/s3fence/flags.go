@@ -169,8 +169,7 @@ func dryRunFlag(f *pflag.FlagSet, dry *bool) {
 	f.BoolVar(dry, "dryrun", false, "show what would be done; write nothing and take no number")
 }
 
-func sseFlags(c *cobra.Command, sse, key *string) {
-	f := c.Flags()
+func sseFlags(f *pflag.FlagSet, sse, key *string) {
 	f.StringVar(sse, "sse", "", "encryption: AES256, aws:kms or aws:kms:dsse (default: the bucket's)")
 	f.StringVar(key, "sse-kms-key-id", "", "KMS key for --sse aws:kms")
 	fixed(f, "sse", "AES256", "aws:kms", "aws:kms:dsse")

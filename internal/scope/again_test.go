@@ -32,12 +32,16 @@ func (w *world) site(before func(n int64, verb, key string) error) site.Site {
 	})
 }
 
-func (w *world) initAt(at site.Site, url string, numbered bool) (made scope.Made, err error) {
-	err = scope.Init(w.Context(), at, scope.Setup{
-		Name: url, Numbered: numbered, Made: func(m scope.Made) { made = m },
-		MakeIssuer: func(context.Context, site.Site) error { return nil },
-		Prove:      func(context.Context, site.Site, proof.Store, string, bool) (bool, error) { return true, nil },
-	})
+func (w *world) initAt(at site.Site, url string, numbered bool) (scope.Made, error) {
+	return w.initWith(at, scope.Setup{Name: url, Numbered: numbered})
+}
+
+// initWith runs init with an issuer that exists and a store that passes its proof.
+func (w *world) initWith(at site.Site, setup scope.Setup) (made scope.Made, err error) {
+	setup.Made = func(m scope.Made) { made = m }
+	setup.MakeIssuer = func(context.Context, site.Site) error { return nil }
+	setup.Prove = func(context.Context, site.Site, proof.Store, string, bool) (bool, error) { return true, nil }
+	err = scope.Init(w.Context(), at, setup)
 	return made, err
 }
 

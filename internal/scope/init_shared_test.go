@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/proof"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/issuer"
@@ -25,11 +24,7 @@ func (w *world) writeWithLostCounter() {
 
 // initShared reports whether the scope "job" has a counter after its init.
 func (w *world) initShared(at site.Site) (counted bool, err error) {
-	err = scope.Init(w.Context(), at, scope.Setup{
-		Name: "job", Stores: []string{"s3://data"}, Made: func(scope.Made) {},
-		MakeIssuer: func(context.Context, site.Site) error { return nil },
-		Prove:      func(context.Context, site.Site, proof.Store, string, bool) (bool, error) { return true, nil },
-	})
+	_, err = w.initWith(at, scope.Setup{Name: "job", Stores: []string{"s3://data"}})
 	_, _, missing := w.local.Peek(w.Context(), "job")
 	return missing == nil, err
 }
