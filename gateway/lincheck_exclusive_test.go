@@ -1,7 +1,6 @@
 package gateway_test
 
 import (
-	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -225,10 +224,9 @@ func (s *succession) begin(w world, n int) tenure {
 		at.Fault = faultproxy.Fault{Kind: faultproxy.Status, Status: http.StatusServiceUnavailable}
 		o.network.Add(at)
 	}
-	through := serverstest.At(s.minio, o.network.URL())
-	client := serverstest.S3Client(through)
-	w.store, w.forward = s3store.New(client, w.bucket, nil), s3store.NewForwarder(client, w.bucket, nil)
+	w.reach(t, s.minio, o.network)
 	if (s.seed+uint64(n))%2 == 0 {
+		through := serverstest.At(s.minio, o.network.URL())
 		w.store = untilTestEnds(t, s3store.NewMinIO(serverstest.MinIOClient(t, through), w.bucket, nil))
 	}
 	first := w.owner(t)
@@ -302,31 +300,4 @@ func (s *succession) call(g *guard.Guard, session *guard.Session, n int, r *rand
 	}
 	c.text += fmt.Sprint(": ", err)
 	s.add(c, from, to)
-}
-
-// An endingStore sends no PUT after its test. A Guard releases its permit on a timer, and minio-go's
-// PUT reads os.Stdout, which the examples replace once the tests have ended.
-type endingStore struct {
-	*s3store.MinIOStore
-	mu    sync.RWMutex
-	ended bool
-}
-
-func untilTestEnds(t *testing.T, store *s3store.MinIOStore) *endingStore {
-	s := &endingStore{MinIOStore: store}
-	t.Cleanup(func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.ended = true
-	})
-	return s
-}
-
-func (s *endingStore) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if s.ended {
-		return guard.PutResult{}, guard.ErrDenied
-	}
-	return s.MinIOStore.Put(ctx, key, r)
 }

@@ -26,7 +26,6 @@ import (
 	"github.com/s3fence/s3fence/guard/lincheck"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
-	"github.com/s3fence/s3fence/s3store"
 )
 
 var (
@@ -120,8 +119,7 @@ func TestLinearizable(t *testing.T) {
 	serverstest.Seeds(t, *seedsFlag, *seedFlag, func(t *testing.T, seed uint64) {
 		network := proxyTo(t, m.URL, faultproxy.BadNetwork(seed))
 		w := *direct
-		client := serverstest.S3Client(serverstest.At(m, network.URL()))
-		w.store, w.forward = s3store.New(client, w.bucket, nil), s3store.NewForwarder(client, w.bucket, nil)
+		w.reach(t, m, network)
 		w.guard = guard.Options{Root: "unclaimed", MaxAttempts: 2 + int(seed%3), Backoff: func(int) time.Duration { return time.Millisecond }}
 		w.session.NoClaim = true
 		h := &history{key: fmt.Sprint("lin/", seed), drawn: draw(seed)}

@@ -17,7 +17,6 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
-	"github.com/s3fence/s3fence/s3store"
 )
 
 // proxied puts a proxy between the world's gateways and MinIO.
@@ -25,8 +24,7 @@ func (w *world) proxied(t *testing.T) *faultproxy.Proxy {
 	t.Helper()
 	m := serverstest.SharedMinIO(t)
 	p := proxyTo(t, m.URL, nil)
-	c := serverstest.S3Client(serverstest.At(m, p.URL()))
-	w.store, w.forward = s3store.New(c, w.bucket, nil), s3store.NewForwarder(c, w.bucket, nil)
+	w.reach(t, m, p)
 	return p
 }
 

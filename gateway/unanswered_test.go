@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"testing"
@@ -20,9 +21,7 @@ func behindProxy(t *testing.T) (*world, *faultproxy.Proxy) {
 	m := serverstest.SharedMinIO(t)
 	w := minioWorld(t, m, nil, true).exclusive(t, "")
 	network := proxyTo(t, m.URL, nil)
-	client := serverstest.S3Client(serverstest.At(m, network.URL()))
-	w.store = s3store.New(client, w.bucket, nil)
-	w.forward = s3store.NewForwarder(client, w.bucket, nil)
+	w.reach(t, m, network)
 	w.guard.Backoff = func(int) time.Duration { return time.Millisecond }
 	return w, network
 }
@@ -86,6 +85,7 @@ func TestNoCallWaitsForAnEarlierRequest(t *testing.T) {
 func TestCallsAfterALateRequest(t *testing.T) {
 	t.Parallel()
 	w, network := behindProxy(t)
+	w.store = unlimitedStore{w.store.(*s3store.Store)}
 	w.guard.MaxAttempts = 1
 	o := w.owner(t)
 	// The store sees only the copy that SendDuplicates sends.
@@ -111,6 +111,14 @@ func TestCallsAfterALateRequest(t *testing.T) {
 	refused(t, o.send("third", "C", create), "PreconditionFailed", "exists")
 	must(t, o.send("fourth", "D", s3.PutObjectInput{}))
 	o.holds("k", "D")
+}
+
+// An unlimitedStore sends its PUTs without their time limit, so that one still lands late on a slow machine.
+type unlimitedStore struct{ *s3store.Store }
+
+func (s unlimitedStore) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
+	r.Condition = r.Condition.Within(guard.Limit{})
+	return s.Store.Put(ctx, key, r)
 }
 
 func wantError(t *testing.T, who string, got, want error) {
