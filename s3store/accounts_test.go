@@ -110,9 +110,7 @@ func TestShortErrors(t *testing.T) {
 				t.Errorf("%s: %v, want %s", sdk.name, err, c.want)
 			}
 		}
-		gone := httptest.NewServer(nil)
-		gone.Close()
-		if err := create(t.Context(), sdk.open(client{url: gone.URL}, t)); err == nil || strings.Contains(err.Error(), "StatusCode") {
+		if err := create(t.Context(), sdk.open(client{url: refusing}, t)); err == nil || strings.Contains(err.Error(), "StatusCode") {
 			t.Errorf("%s: %v", sdk.name, err)
 		}
 	}

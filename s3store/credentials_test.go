@@ -285,9 +285,7 @@ func TestSourceIsFinal(t *testing.T) {
 // TestNoSource: a machine outside of a cloud has no metadata service.
 func TestNoSource(t *testing.T) {
 	src := source{env: map[string]string{"AWS_EC2_METADATA_DISABLED": "false", "AWS_EC2_METADATA_SERVICE_ENDPOINT": "URL"}}
-	server := serve(t, func(http.ResponseWriter, *http.Request) {})
-	server.Close()
-	src.set(t, server.URL)
+	src.set(t, refusing)
 	store := accepting(t)
 	waits, err := tried(t.Context(), src.store(t, store.URL))
 	if !errors.Is(err, guard.ErrDenied) || !errors.Is(err, guard.ErrNotSent) || waits > 0 {

@@ -461,13 +461,10 @@ func TestRefusedLocally(t *testing.T) {
 	}
 }
 
+// refusing is an endpoint where nobody listens. A closed server's port could go to another test.
+const refusing = "http://127.0.0.1:1"
+
 func TestNotSent(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	refusing := "http://" + l.Addr().String()
-	_ = l.Close()
 	fine := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("ETag", `"e"`) })
 	stranger := httptest.NewTLSServer(fine.Config.Handler)
 	defer stranger.Close()

@@ -526,9 +526,7 @@ func TestNoRetries(t *testing.T) {
 }
 
 func TestServerDown(t *testing.T) {
-	b := newBackend(t)
-	p := start(t, b.URL)
-	b.Close()
+	p := start(t, "http://127.0.0.1:1")
 	if _, _, err := do(t.Context(), "PUT", p.URL()+"/bucket/key", "x"); !errors.Is(err, syscall.ECONNRESET) {
 		t.Error(err)
 	}
