@@ -68,7 +68,7 @@ linters:
             - github.com/s3fence/s3fence/internal/pool
             - github.com/s3fence/s3fence/internal/s3text
             - github.com/s3fence/s3fence/internal/tombstone
-            - github.com/s3fence/s3fence/internal/typed
+            - github.com/s3fence/s3fence/internal/usage
             - github.com/gobwas/glob
         # Sets of files, on top of the guard alone.
         publish:

@@ -13,7 +13,7 @@ import (
 	"github.com/gobwas/glob"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/typed"
+	"github.com/s3fence/s3fence/internal/usage"
 )
 
 // Rules select files of a tree by their names below its root, with slashes. The last rule
@@ -75,7 +75,7 @@ var inQuotes = regexp.MustCompile(`^["'‘“].*["'’”]$`)
 
 // canMatch refuses the slips that leave a pattern valid and useless.
 func canMatch(pattern string) error {
-	trimmed := typed.Trim(pattern)
+	trimmed := usage.Trim(pattern)
 	switch _, after, _ := strings.Cut(pattern, trimmed); {
 	case strings.Contains(pattern, "://"):
 		return fmt.Errorf("the pattern %q is a URL, and matches no file: give the name below the folder, such as logs/*", pattern)

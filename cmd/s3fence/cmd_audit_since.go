@@ -4,7 +4,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/typed"
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
@@ -13,7 +12,7 @@ func parseSince(text string, given bool) (time.Time, error) {
 	if !given {
 		return time.Time{}, nil
 	}
-	iso := strings.Replace(strings.ToUpper(typed.Trim(text)), " ", "T", 1)
+	iso := strings.Replace(strings.ToUpper(usage.Trim(text)), " ", "T", 1)
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
 		t, err := time.Parse(layout, iso)
 		switch {

@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/typed"
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
@@ -45,14 +44,14 @@ func (p *parsed[T]) Type() string { return p.kind }
 // httpDate returns a date in HTTP format, because readers treat any other value as a date
 // in the past. The AWS CLI accepts ISO 8601. 0 is common for "now".
 func httpDate(s string) (string, error) {
-	s = typed.Trim(s)
+	s = usage.Trim(s)
 	if t, err := http.ParseTime(s); err == nil {
 		return t.UTC().Format(http.TimeFormat), nil
 	}
 	if s == "" || s == "0" {
 		return s, nil
 	}
-	t, err := typed.Time(s)
+	t, err := usage.ParseTime(s)
 	return t.Format(http.TimeFormat), err
 }
 
@@ -84,7 +83,7 @@ type duration struct{ pflag.Value }
 
 // Set implements pflag.Value.
 func (d duration) Set(s string) error {
-	v, err := typed.Duration(s)
+	v, err := usage.ParseDuration(s)
 	if err != nil {
 		return err
 	}
@@ -242,10 +241,10 @@ func (m *manyFlags) check(f *pflag.FlagSet, only ...string) error {
 const minDownloadPart = 1 << 20
 
 // partSizeFlag adds --part-size: bytes, with or without a unit.
-func partSizeFlag(f *pflag.FlagSet, n *int64, least uint64, usage, byDefault string) {
+func partSizeFlag(f *pflag.FlagSet, n *int64, least uint64, help, byDefault string) {
 	limits := fmt.Sprintf("%s to 5GiB", strings.ReplaceAll(humanize.IBytes(least), ".0 ", ""))
 	f.Var(&parsed[int64]{value: n, kind: "size", parse: func(s string) (int64, error) {
-		n, err := humanize.ParseBytes(typed.Trim(s))
+		n, err := humanize.ParseBytes(usage.Trim(s))
 		if err != nil {
 			return 0, fmt.Errorf("%q is not a size such as 64MiB", s)
 		}
@@ -253,5 +252,5 @@ func partSizeFlag(f *pflag.FlagSet, n *int64, least uint64, usage, byDefault str
 			return 0, fmt.Errorf("it is not in the range %s", limits)
 		}
 		return int64(n), nil
-	}}, "part-size", fmt.Sprintf("%s, %s (default %s)", usage, limits, byDefault))
+	}}, "part-size", fmt.Sprintf("%s, %s (default %s)", help, limits, byDefault))
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
-	"github.com/s3fence/s3fence/internal/typed"
+	"github.com/s3fence/s3fence/internal/usage"
 	"github.com/s3fence/s3fence/transfer"
 )
 
@@ -25,7 +25,7 @@ func globFlags(f *pflag.FlagSet, rules *transfer.Rules) {
 		}}, r.name, r.usage)
 	}
 	f.Var(&parsed[transfer.Rules]{value: rules, kind: "file", parse: func(name string) (transfer.Rules, error) {
-		more, err := readExcludes(typed.Trim(name))
+		more, err := readExcludes(usage.Trim(name))
 		if err == nil && len(more) == 0 {
 			err = f.SetAnnotation("exclude-from", "empty", []string{name})
 		}

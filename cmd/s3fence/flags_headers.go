@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/s3fence/s3fence/internal/typed"
 	"github.com/s3fence/s3fence/internal/usage"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -16,11 +15,11 @@ import (
 func writeHeaders(text string, c *cobra.Command) (o s3store.Options, err error) {
 	for item := range strings.SplitSeq(text, ",") {
 		name, value, _ := strings.Cut(item, "=")
-		name = typed.Trim(name)
-		value = typed.Trim(value)
+		name = usage.Trim(name)
+		value = usage.Trim(value)
 		to := map[string]*string{"sse": &o.SSE, "sse-kms-key-id": &o.SSEKMSKeyID, "acl": &o.ACL}[name]
 		switch {
-		case typed.Trim(item) == "":
+		case usage.Trim(item) == "":
 		case to == nil || value == "" || *to != "":
 			return o, usage.Errorf("--write-headers or S3FENCE_WRITE_HEADERS has %q: give sse=VALUE, sse-kms-key-id=KEY and acl=VALUE, each at most once, with commas between them", item)
 		default:

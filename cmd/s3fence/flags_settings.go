@@ -15,7 +15,6 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/typed"
 	"github.com/s3fence/s3fence/internal/usage"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/s3store"
@@ -79,10 +78,10 @@ func (set *settings) setting(name string) (value string, fromFlag bool) {
 // carriage return after each value, which would name another root, and so another fence.
 func (set *settings) trimEnvironment() error {
 	getenv := set.getenv
-	set.getenv = func(name string) string { return typed.Trim(getenv(name)) }
+	set.getenv = func(name string) string { return usage.Trim(getenv(name)) }
 	for _, kv := range os.Environ() { // the SDK and the command of run read these
 		name, value, _ := strings.Cut(kv, "=")
-		if trimmed := typed.Trim(value); trimmed != value && (strings.HasPrefix(name, "AWS_") || strings.HasPrefix(name, "S3FENCE_")) {
+		if trimmed := usage.Trim(value); trimmed != value && (strings.HasPrefix(name, "AWS_") || strings.HasPrefix(name, "S3FENCE_")) {
 			if err := os.Setenv(name, trimmed); err != nil {
 				return fmt.Errorf("trim %s: %w", name, err)
 			}
@@ -100,11 +99,11 @@ func trimFlags(flags *pflag.FlagSet) (err error) {
 		if list, ok := f.Value.(pflag.SliceValue); ok {
 			values := list.GetSlice()
 			for i, v := range values {
-				values[i] = typed.Trim(v)
+				values[i] = usage.Trim(v)
 			}
 			err = errors.Join(err, list.Replace(values))
 		} else if f.Value.Type() == "string" && !slices.Contains(exactFlags, f.Name) {
-			err = errors.Join(err, f.Value.Set(typed.Trim(f.Value.String())))
+			err = errors.Join(err, f.Value.Set(usage.Trim(f.Value.String())))
 		}
 	})
 	return err
@@ -153,7 +152,7 @@ func (con *streams) warnOfCarriageReturns(c *cobra.Command) {
 	for _, arg := range c.Flags().Args() {
 		if strings.HasPrefix(arg, "s3://") && strings.HasSuffix(arg, "\r") {
 			con.log.WarnContext(c.Context(), "the URL ends in a carriage return, which is part of its key; if that is not meant, save the script with Unix line ends", "url", arg)
-		} else if strings.HasPrefix(arg, "s3://") && arg != typed.Trim(arg) {
+		} else if strings.HasPrefix(arg, "s3://") && arg != usage.Trim(arg) {
 			con.log.WarnContext(c.Context(), "the URL ends in white space, which is part of its key", "url", arg)
 		}
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/owner"
-	"github.com/s3fence/s3fence/internal/typed"
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
@@ -128,16 +127,16 @@ func readToken(text string) (guard.Token, error) {
 		}
 		defer f.Close()
 		const more = 1 << 20 // more than any .env file; do not read all of a wrong file
-		b, err := io.ReadAll(io.LimitReader(typed.Text(f), more))
+		b, err := io.ReadAll(io.LimitReader(usage.Text(f), more))
 		if err != nil {
 			return guard.Token{}, fmt.Errorf("read the token: %w", err)
 		}
-		if text = typed.Assigned(string(b), "S3FENCE_TOKEN"); text == "" {
+		if text = usage.Assigned(string(b), "S3FENCE_TOKEN"); text == "" {
 			return guard.Token{}, fmt.Errorf("%w: the file %s is empty", guard.ErrMissingToken, name)
 		}
 		if strings.Contains(text, "=") { // no token has one
 			return guard.Token{}, fmt.Errorf("%w: the file %s must have exactly one line S3FENCE_TOKEN=TOKEN", guard.ErrMalformedToken, name)
 		}
 	}
-	return guard.ParseToken(typed.Assigned(text, "S3FENCE_TOKEN"))
+	return guard.ParseToken(usage.Assigned(text, "S3FENCE_TOKEN"))
 }

@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/typed"
+	"github.com/s3fence/s3fence/internal/usage"
 )
 
 // A Table lists versions that a query engine has selected from S3's own tables of a
@@ -42,7 +42,7 @@ const maxRow = 64 << 10
 // NewTable reads the column names from r. Errors about the table's content give name and the
 // line number, and wrap [guard.ErrInvalid]. A row from another bucket is also an error.
 func NewTable(r io.Reader, name, bucket string) (*Table, error) {
-	t := &Table{name: name, bucket: bucket, in: &limitedReader{r: typed.Text(r), left: maxRow}, columns: make(map[string]int)}
+	t := &Table{name: name, bucket: bucket, in: &limitedReader{r: usage.Text(r), left: maxRow}, columns: make(map[string]int)}
 	if err := t.readHeader(); err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func (t *Table) cell(column string) string {
 	if !ok {
 		return ""
 	}
-	if v := typed.Trim(t.row[i]); v != "NULL" && v != `\N` {
+	if v := usage.Trim(t.row[i]); v != "NULL" && v != `\N` {
 		return v
 	}
 	return ""
@@ -117,7 +117,7 @@ func (t *Table) next(first bool) (l guard.Listed, err error) {
 	if l.Size, err = parse(t.cell("size"), parseSize); err != nil {
 		return l, t.bad(fmt.Errorf("size: %w", err))
 	}
-	if l.LastModified, err = parse(t.cell("last_modified_date"), typed.Time); err != nil {
+	if l.LastModified, err = parse(t.cell("last_modified_date"), usage.ParseTime); err != nil {
 		return l, t.bad(fmt.Errorf("last_modified_date: %w", err))
 	}
 	if t.has("fence_token") && !l.DeleteMarker {
@@ -153,7 +153,7 @@ func (t *Table) read() (err error) {
 		line, _ := t.csv.FieldPos(0)
 		t.line = t.skipped + line
 		switch {
-		case !slices.ContainsFunc(t.row, func(cell string) bool { return typed.Trim(cell) != "" }):
+		case !slices.ContainsFunc(t.row, func(cell string) bool { return usage.Trim(cell) != "" }):
 		case len(t.row) != len(t.names):
 			return t.bad(fmt.Errorf("%w: %d, for %d columns", csv.ErrFieldCount, len(t.row), len(t.names)))
 		default:

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/overwrite"
+	"github.com/s3fence/s3fence/internal/storefault"
 )
 
 var claims []Claim
@@ -293,7 +293,7 @@ func together(ctx context.Context, s *stage) error {
 	if err := o.put(ctx, text(1), 1); err != nil {
 		return err
 	}
-	pacer := overwrite.NewPacer(time.Since(begin))
+	pacer := storefault.NewPacer(time.Since(begin))
 	stop := make(chan struct{})
 	var read errgroup.Group
 	for range 2 {

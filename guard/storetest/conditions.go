@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/overwrite"
+	"github.com/s3fence/s3fence/internal/storefault"
 )
 
 func (h Harness) noCondition(t *testing.T) {
@@ -144,7 +144,7 @@ func (h Harness) notTorn(t *testing.T) {
 	)
 	begin := time.Now()
 	w := put(t, s, "k", guard.IfAbsent(), string(bodies[0]), meta("n", "0"))
-	pacer := overwrite.NewPacer(time.Since(begin))
+	pacer := storefault.NewPacer(time.Since(begin))
 	etags[0] = w.res.ETag
 	for r := range 2 * readers {
 		seen[r] = map[string]string{}

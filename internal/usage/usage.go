@@ -1,4 +1,5 @@
-// Package usage marks the errors that mean that a setting or an argument is wrong.
+// Package usage reads settings and arguments as people type them, and text as their editors and shells
+// save it. It also marks the errors that mean that a setting or an argument is wrong.
 package usage
 
 import (

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/overwrite"
 	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/storefault"
 )
 
 func base64Sum(h hash.Hash) string { return base64.StdEncoding.EncodeToString(h.Sum(nil)) }
@@ -114,7 +114,7 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 	if err := p.put(ctx, key, guard.IfAbsent(), &w); err != nil {
 		return finding{}, step("create an object", err)
 	}
-	pacer := overwrite.NewPacer(time.Since(begin))
+	pacer := storefault.NewPacer(time.Since(begin))
 	etags := map[string]int{s3text.Unquote(w.etag): 0}
 
 	hctx, cancel := context.WithCancel(ctx)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/typed"
+	"github.com/s3fence/s3fence/internal/usage"
 )
 
 // A configFile is one of the two AWS configuration files. It keeps its lines as they are, so that
@@ -94,9 +94,9 @@ func (l configLine) indent() string {
 // valueOf returns the value in the text after a key's equals sign. Go's SDK removes a comment and quotes,
 // and boto3 does not. They are removed here unless only boto3's reading can work.
 func valueOf(key, text string) string {
-	value := typed.Trim(comment.ReplaceAllString(text, ""))
+	value := usage.Trim(comment.ReplaceAllString(text, ""))
 	if key == secretKey && value == "" {
-		return typed.Trim(text)
+		return usage.Trim(text)
 	}
 	inner := unquote(value)
 	if key == processKey && inner != value {

@@ -16,7 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
-	"github.com/s3fence/s3fence/internal/typed"
+	"github.com/s3fence/s3fence/internal/usage"
 )
 
 var variableUse = regexp.MustCompile(`\$\w+|\$\{\w+\}`)
@@ -87,7 +87,7 @@ func readText(name string) (string, error) {
 		return "", fmt.Errorf("%s is larger than 16 MiB: check %s and %s", name, configVariable, credentialsVariable)
 	}
 	if !utf8.Valid(b) {
-		b, _ = io.ReadAll(typed.Text(bytes.NewReader(b)))
+		b, _ = io.ReadAll(usage.Text(bytes.NewReader(b)))
 	}
 	return strings.NewReplacer("\r\n", "\r\n", "\r", "\n").Replace(string(b)), nil
 }

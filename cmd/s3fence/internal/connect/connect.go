@@ -25,7 +25,6 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/awsenv"
 	"github.com/s3fence/s3fence/internal/address"
 	"github.com/s3fence/s3fence/internal/outage"
-	"github.com/s3fence/s3fence/internal/typed"
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
@@ -203,7 +202,7 @@ func readBundle(name string) ([]byte, error) {
 		return nil, fmt.Errorf("read --ca-bundle: %w", err)
 	}
 	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(typed.Text(f), maxBundle+1))
+	b, err := io.ReadAll(io.LimitReader(usage.Text(f), maxBundle+1))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("read --ca-bundle: %w", err)

@@ -15,7 +15,6 @@ import (
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/typed"
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
@@ -99,7 +98,7 @@ func readSmall(name string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(typed.Text(f), limit+1))
+	b, err := io.ReadAll(io.LimitReader(usage.Text(f), limit+1))
 	if len(b) > limit {
 		return nil, fmt.Errorf("%s is larger than 1 MiB: is it the right file?", name)
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/s3fence/s3fence/internal/typed"
+	"github.com/s3fence/s3fence/internal/usage"
 	"github.com/s3fence/s3fence/transfer"
 )
 
@@ -28,7 +28,7 @@ var foreign = []struct {
 
 // ReadExcludes returns a rule for each line, except empty ones and those that begin with #. name is for errors.
 func ReadExcludes(r io.Reader, name string) (rules transfer.Rules, err error) {
-	b, err := io.ReadAll(io.LimitReader(typed.Text(r), maxBytes+1))
+	b, err := io.ReadAll(io.LimitReader(usage.Text(r), maxBytes+1))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("read the patterns: %w", err)
@@ -37,7 +37,7 @@ func ReadExcludes(r io.Reader, name string) (rules transfer.Rules, err error) {
 	}
 	lines := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(b))
 	for i, line := range strings.Split(lines, "\n") {
-		pattern := typed.Trim(line)
+		pattern := usage.Trim(line)
 		if strings.HasSuffix(pattern, `\`) && strings.Contains(line, pattern+" ") {
 			pattern += " " // it is quoted
 		}

@@ -1,4 +1,4 @@
-package typed
+package usage
 
 import (
 	"io"
@@ -13,12 +13,12 @@ func TestDuration(t *testing.T) {
 		"0": 0, "-1s": -time.Second, "1h30m": 90 * time.Minute, "7d": 7 * day, "5min\r": 5 * time.Minute,
 		"1.5d": 36 * time.Hour, "2w": 14 * day, "1 day 12 hours": 36 * time.Hour, "1d500ms": day + time.Second/2,
 	} {
-		if got, err := Duration(text); got != want || err != nil {
+		if got, err := ParseDuration(text); got != want || err != nil {
 			t.Errorf("%q: %v, %v; want %v", text, got, err, want)
 		}
 	}
 	for _, text := range []string{"", "7", "d", "1M", "1mo", "1ds", "1,5h", "1.2.3d", "7d later", "999999999w", "10000w10000w"} {
-		if got, err := Duration(text); err == nil {
+		if got, err := ParseDuration(text); err == nil {
 			t.Errorf("%q is taken for %v", text, got)
 		}
 	}
@@ -30,12 +30,12 @@ func TestTime(t *testing.T) {
 		"2026-12-02T10:30:00Z", "2026-12-02T10:30:00", "2026-12-02 10:30", "2026-12-02 10:30:00.000 UTC", "2026-12-02t10:30:00z",
 		"2026-12-02 11:30:00+01", "2026-12-02T16:00:00+05:30", "2026-12-02 05:30:00 -0500", " 2026-12-02T10:30Z\r",
 	} {
-		if got, err := Time(text); !got.Equal(want) || err != nil {
+		if got, err := ParseTime(text); !got.Equal(want) || err != nil {
 			t.Errorf("%q: %v, %v", text, got, err)
 		}
 	}
 	for _, text := range []string{"", "01/02/2026", "2026-13-02", "2026-12-02 10:30 CET", "46358"} {
-		if got, err := Time(text); err == nil {
+		if got, err := ParseTime(text); err == nil {
 			t.Errorf("%q is taken for %v", text, got)
 		}
 	}

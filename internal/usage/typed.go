@@ -1,5 +1,4 @@
-// Package typed reads values as people type them, and text as their editors and shells save it.
-package typed
+package usage
 
 import (
 	"errors"
@@ -61,9 +60,9 @@ var (
 	errDuration = errors.New("it is not a duration such as 30s, 5min, 2h or 7d")
 )
 
-// Duration parses what [time.ParseDuration] does, and also days of 24 hours, weeks, and units
+// ParseDuration parses what [time.ParseDuration] does, and also days of 24 hours, weeks, and units
 // in words: 7d, 5min, "1 day 12 hours". A number other than 0 needs a unit.
-func Duration(s string) (time.Duration, error) {
+func ParseDuration(s string) (time.Duration, error) {
 	s = Trim(s)
 	if d, err := time.ParseDuration(s); err == nil {
 		return d, nil
@@ -94,9 +93,9 @@ func Duration(s string) (time.Duration, error) {
 	}
 }
 
-// Time parses an ISO 8601 date, with or without a time, as programs and query engines write it:
+// ParseTime parses an ISO 8601 date, with or without a time, as programs and query engines write it:
 // with T or a space, with or without seconds and their fraction. Without a zone it is in UTC.
-func Time(s string) (time.Time, error) {
+func ParseTime(s string) (time.Time, error) {
 	s = strings.TrimSuffix(strings.TrimSuffix(strings.ToUpper(Trim(s)), " UTC"), " GMT")
 	if t, err := time.Parse(time.DateOnly, s); err == nil {
 		return t, nil

@@ -1,16 +1,15 @@
-// Package overwrite keeps a search for torn reads from starving its own writer.
-//
-// In such a search, one writer replaces an object while others read it without a break. A MinIO cluster
-// lets a writer in only when nobody reads the key, so the readers must pause. They do so only for a
-// write that is overdue, since one that is merely slow may tear at its end.
-package overwrite
+package storefault
 
 import (
 	"sync/atomic"
 	"time"
 )
 
-// A Pacer stands between one writer and any number of readers.
+// A Pacer keeps a search for torn reads from starving its own writer.
+//
+// In such a search, one writer replaces an object while others read it without a break. A MinIO cluster
+// lets a writer in only when nobody reads the key, so the readers must pause. They do so only for a
+// write that is overdue, since one that is merely slow may tear at its end.
 type Pacer struct {
 	patience time.Duration
 	current  atomic.Pointer[write]
