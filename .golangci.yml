@@ -67,6 +67,7 @@ linters:
             - github.com/s3fence/s3fence/internal/owned
             - github.com/s3fence/s3fence/internal/pool
             - github.com/s3fence/s3fence/internal/s3text
+            - github.com/s3fence/s3fence/internal/scopename
             - github.com/s3fence/s3fence/internal/tombstone
             - github.com/s3fence/s3fence/internal/usage
             - github.com/gobwas/glob

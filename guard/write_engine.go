@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"github.com/s3fence/s3fence/internal/storefault"
 )
 
 // run is the engine. It takes steps until the write has an outcome or an error. Every guarded write
@@ -124,7 +126,7 @@ func (w *write) afterFailure(ctx context.Context, before observation, cause erro
 	case errors.Is(cause, ErrExpired):
 		return seen, w.blameDate(err)
 	}
-	r := w.refusal(ErrStoreUnsafe, nil, fmt.Errorf("it refuses a condition that holds: %w", err))
+	r := w.refusal(ErrStoreUnsafe, nil, fmt.Errorf("%s: %w", storefault.RefusesDetail, err))
 	r.Cures = w.g.curesForRefusedCondition()
 	return seen, r
 }

@@ -34,7 +34,7 @@ func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
 	switch reason {
 	case ErrStale:
 		r.Cures = overtaken(r.Offered, Fence{})
-		if held != nil && held.Number == r.Offered.Number && held.Scope == r.Offered.Scope && held.Issuer == r.Offered.Issuer {
+		if held != nil && held.sameCounter(r.Offered) && held.Number == r.Offered.Number {
 			r.Cures = []Cure{{Kind: CureWritten}, {Kind: CureSequence, Fence: held.Fence()}}
 		}
 	case ErrReplayed: // held is what was written

@@ -13,6 +13,7 @@ import (
 	"github.com/gobwas/glob"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/scopename"
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
@@ -195,7 +196,7 @@ func (r Rule) mayMatchBelow(folder string) bool {
 	if plain == r.text {
 		plain += "/"
 	}
-	return strings.HasPrefix(plain, folder) || strings.HasPrefix(folder, plain)
+	return scopename.Overlap(plain, folder)
 }
 
 // plain returns the pattern up to its first special character.
