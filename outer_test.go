@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/s3fence/s3fence"
@@ -47,6 +48,32 @@ func TestOwnInsideAReplacedOwner(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A mirror in a second store may have the job's own URL. The job is replaced while it waits for that lease.
+func TestOwnOfTheSameURLInAnotherStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		first := open(t)
+		second := open(t)
+		job := own(t, s3fence.Options{Embedded: first, TTL: 24 * time.Hour})
+		holder := own(t, s3fence.Options{Embedded: second})
+		step := make(chan error)
+		go func() {
+			o, err := s3fence.Own(job.Context(), nil, reports, &s3fence.Options{Embedded: second, Wait: time.Hour})
+			if err == nil {
+				_ = o.Close()
+			}
+			step <- err
+		}()
+		time.Sleep(time.Second)
+		own(t, s3fence.Options{Embedded: first, TakeOver: true})
+		if err := holder.Close(); err != nil {
+			t.Error(err)
+		}
+		if err := <-step; !errors.Is(err, s3fence.ErrStale) {
+			t.Errorf("a step of the replaced owner: %v", err)
+		}
+	})
 }
 
 // A program without a logger of its own still learns that its run can't be checked.

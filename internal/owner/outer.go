@@ -60,7 +60,9 @@ func (s *Scope) CheckOuter(ctx context.Context) error { return s.checkOuter(ctx,
 // checkOuter is [Scope.CheckOuter] for a program that has taken the token own.
 func (s *Scope) checkOuter(ctx context.Context, own guard.Token) error {
 	for _, run := range s.Outer {
-		if run.unreadable || run.Token.Scope() == own.Scope() { // the program would find its own claim
+		// In its own scope the program would find its own claim. Another store may have a scope of that name.
+		sameScope := run.Token.Scope() == own.Scope() && run.Token.Issuer() == own.Issuer()
+		if run.unreadable || sameScope {
 			continue
 		}
 		switch err := run.check(ctx); {
