@@ -1,5 +1,7 @@
 package worker
 
+import "github.com/s3fence/s3fence/guard"
+
 // For enhanced fan-out, Lambda unpacks an aggregated Kinesis record into its user records, and may give
 // them all the same event id.
 //
@@ -27,4 +29,11 @@ func (j *Job) lastSequence(key string) (last int64) {
 		job.mu.Unlock()
 	}
 	return last
+}
+
+// createdFromAnotherPlace reports whether key, whose write id is held, counts as this user record's own
+// output. Its sequence is lower if the record had an earlier place in another batch, or if release 0.5.0
+// wrote it. A write with CreateOnly would otherwise fail at every delivery.
+func (j *Job) createdFromAnotherPlace(key string, held guard.WriteID) bool {
+	return j.previous != nil && j.wrote(key, held) && j.lastSequence(key) == 0
 }

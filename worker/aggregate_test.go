@@ -127,3 +127,29 @@ func TestAggregateWithLargeSequences(t *testing.T) {
 		}, "kinesis")
 	}
 }
+
+// Record b is first written as the first of a batch, which is how release 0.5.0 writes every user record.
+func TestAggregateRedeliveredWithCreateOnly(t *testing.T) {
+	consumers(t, func(c *consumer) {
+		var err error
+		create := func(ctx context.Context, j *worker.Job, name string) error {
+			err = c.note(j.Put(ctx, name, guard.Bytes([]byte(name)), &guard.PutOptions{CreateOnly: true}))
+			return err
+		}
+		c.deliverBatch(create, unpacked(1, "a"))
+		c.deliverBatch(create, unpacked(1, "b"))
+		c.deliverBatch(create, unpacked(1, "a", "b", "c"))
+		c.holds("b", "b", guard.AlreadyApplied, worker.Kept, guard.Created)
+
+		for creator, batch := range map[string][]record{
+			"another event":       unpacked(2, "d", "b"),
+			"another user record": unpacked(3, "e", "e"),
+		} {
+			for range 2 {
+				if batchViaKinesis(c.Context(), c.worker(), batch, create) || !errors.Is(err, guard.ErrExists) {
+					c.Errorf("a key that %s has created: %v", creator, err)
+				}
+			}
+		}
+	}, "kinesis")
+}

@@ -336,6 +336,8 @@ func (j *Job) judge(key string, o guard.Outcome, err error) (guard.Outcome, erro
 		return Superseded, nil
 	case r.Reason == guard.ErrReplayed && r.Key == key && j.wrote(key, r.Held.WriteID):
 		return Kept, nil
+	case r.Reason == guard.ErrExists && j.createdFromAnotherPlace(key, r.Held.WriteID):
+		return Kept, nil
 	}
 	return o, err
 }
