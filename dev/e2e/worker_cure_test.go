@@ -16,21 +16,42 @@ import (
 	"github.com/s3fence/s3fence/worker"
 )
 
-// An event that is older than an adoption fails, until the manual's command has run.
-func TestWorkerCureAfterAnAdoption(t *testing.T) {
-	t.Parallel()
+// storeWithShell returns an embedded store, and a function that runs a script on it. The script must succeed.
+func storeWithShell(t *testing.T) (*localstack.Local, func(script string)) {
+	t.Helper()
 	r := newRunner(t)
 	dir := filepath.Join(r.dir, "store")
 	l, err := localstack.Open(dir, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
+	t.Cleanup(func() { _ = l.Close() })
+	return l, func(script string) {
+		t.Helper()
+		r.shell(0, script, "S3FENCE_LOCAL="+dir)
+	}
+}
+
+// reportsWorker returns a worker with the manual's bucket and scope.
+func reportsWorker(l *localstack.Local, replay string) *worker.Worker {
+	return worker.New(guard.New(l.Store("reports"), nil), l, "reports", &worker.Options{Logger: slog.New(slog.DiscardHandler), Replay: replay})
+}
+
+// workerCure returns the line of the workers' manual that runs command.
+func workerCure(t *testing.T, command string) string {
+	t.Helper()
+	return submatch(t, "(?m)^(s3fence "+command+" .*)", readDocs(t, "docs/workers.md"))
+}
+
+// An event that is older than an adoption fails, until the manual's command has run.
+func TestWorkerCureAfterAnAdoption(t *testing.T) {
+	t.Parallel()
+	l, shell := storeWithShell(t)
 	store := l.Store("reports")
 	if _, err := store.Put(t.Context(), "today.txt", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("old"))}); err != nil {
 		t.Fatal(err)
 	}
-	w := worker.New(guard.New(store, nil), l, "reports", &worker.Options{Logger: slog.New(slog.DiscardHandler)})
+	w := reportsWorker(l, "")
 	deliver := func(want guard.Outcome, wantErr error) {
 		t.Helper()
 		job, err := w.Begin(t.Context(), "waiting")
@@ -42,25 +63,19 @@ func TestWorkerCureAfterAnAdoption(t *testing.T) {
 		}
 	}
 	deliver("", guard.ErrUnfenced)
-	r.shell(0, "s3fence adopt --scope reports s3://reports/today.txt", "S3FENCE_LOCAL="+dir)
+	shell("s3fence adopt --scope reports s3://reports/today.txt")
 	deliver("", guard.ErrStale)
-	r.shell(0, "echo right >today.txt\n"+submatch(t, "(?m)^(s3fence put .*)", readDocs(t, "docs/workers.md")), "S3FENCE_LOCAL="+dir)
+	shell("echo right >today.txt\n"+workerCure(t, "put"))
 	deliver(worker.Superseded, nil)
 }
 
 // Record 2 should never have written the key. A replay leaves its output, until the manual's command has run.
 func TestWorkerCureBeforeAReplay(t *testing.T) {
 	t.Parallel()
-	r := newRunner(t)
-	dir := filepath.Join(r.dir, "store")
-	l, err := localstack.Open(dir, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
+	l, shell := storeWithShell(t)
 	deliver := func(replay string, offset int64, want guard.Outcome) {
 		t.Helper()
-		w := worker.New(guard.New(l.Store("reports"), nil), l, "reports", &worker.Options{Logger: slog.New(slog.DiscardHandler), Replay: replay})
+		w := reportsWorker(l, replay)
 		var res guard.Result
 		err := w.Kafka(nil, func(ctx context.Context, job *worker.Job, _ events.KafkaRecord) (err error) {
 			res, err = job.Put(ctx, "today.txt", guard.Bytes([]byte(job.Event())), nil)
@@ -72,6 +87,6 @@ func TestWorkerCureBeforeAReplay(t *testing.T) {
 	}
 	deliver("", 2, guard.Created)
 	deliver("first", 1, worker.Superseded)
-	r.shell(0, submatch(t, "(?m)^(s3fence rm .*)", readDocs(t, "docs/workers.md")), "S3FENCE_LOCAL="+dir)
+	shell(workerCure(t, "rm"))
 	deliver("second", 1, guard.Replaced)
 }
