@@ -154,7 +154,9 @@ func (g *Gateway) deleteObjects(w *writer, q *request) error {
 			workers.Go(func() {
 				for i := next.Add(1) - 1; i < int64(len(doc.Objects)); i = next.Add(1) - 1 {
 					o := doc.Objects[i]
-					if errs[i] = guard.CheckKey(o.Key); errs[i] == nil && o.VersionID != "" {
+					if err := guard.CheckKey(o.Key); err != nil { // no object has that key, so no delete is lost
+						errs[i] = refused(http.StatusBadRequest, "InvalidArgument", "%v", err)
+					} else if o.VersionID != "" {
 						errs[i] = checkVersion(o.VersionID, unversioned)
 					}
 					if errs[i] == nil {

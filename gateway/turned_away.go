@@ -114,7 +114,9 @@ func (g *Gateway) turnedAway(q *request, r *refusal) {
 		g.report(q, q.key, r)
 	}
 	for _, key := range q.keys {
-		g.report(q, key, r)
+		if key != "" {
+			g.report(q, key, r)
+		}
 	}
 }
 

@@ -105,6 +105,23 @@ func TestWhatCountsAsRefused(t *testing.T) {
 	o.hasRefused(t, "another role's keys", 1)
 }
 
+// A list of keys may end with an empty line. No object has such a key, so no delete is lost.
+func TestImpossibleKeyOfABatchIsNoRefusal(t *testing.T) {
+	o := localWorld(t).exclusive(t, "").owner(t)
+	for _, key := range []string{"", strings.Repeat("k", guard.MaxKey+1)} {
+		must(t, o.writes("k"))
+		batch := "<Delete><Object><Key>k</Key></Object><Object><Key>" + key + "</Key></Object></Delete>"
+		o.tries(t, false, "POST /bucket?delete", version2, batch)
+		o.hasRefused(t, "a batch that is turned away", 1)
+		for _, when := range []string{"k exists", "k is gone"} {
+			if status := o.tries(t, true, "POST /bucket?delete", "", batch); status != http.StatusOK {
+				t.Errorf("%s: status %d", when, status)
+			}
+			o.hasRefused(t, when, 0)
+		}
+	}
+}
+
 func TestLaterWriteMakesUpForAnUnnamedRefusal(t *testing.T) {
 	o := localWorld(t).owner(t)
 	for i := range 1002 {
