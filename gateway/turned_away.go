@@ -107,7 +107,15 @@ func keyOfForm(h http.Header, body io.Reader) []string {
 
 // turnedAway notes a request that has ended with the error r.
 func (g *Gateway) turnedAway(q *request, r *refusal) {
-	if !q.changesObject() || !g.meantForS3(q) || q.reported {
+	if !g.meantForS3(q) || q.reported {
+		return
+	}
+	// A listing does not count, since nothing shows whether writes would have followed.
+	if r.guarded && strings.HasPrefix(q.name(), "ListObject") {
+		g.warn(q, "a listing was turned away, so a sync that needs it copies nothing",
+			"bucket", q.bucket, "prefix", q.query.Get("prefix"), "code", r.code, "reason", r.message)
+	}
+	if !q.changesObject() {
 		return
 	}
 	if len(q.keys) == 0 {

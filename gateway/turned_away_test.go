@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -120,6 +121,21 @@ func TestImpossibleKeyOfABatchIsNoRefusal(t *testing.T) {
 			o.hasRefused(t, when, 0)
 		}
 	}
+}
+
+func TestListingThatIsTurnedAwayWarns(t *testing.T) {
+	var log strings.Builder
+	o := localWorld(t).exclusive(t, "").owner(t, func(o *gateway.Options) {
+		o.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	})
+	o.tries(t, false, "GET /bucket?list-type=2&prefix=out/", version2, "")
+	o.tries(t, false, "GET /bucket?list-type=2", "Origin=http://page.invalid", "")
+	o.tries(t, false, "GET /bucket/k", version2, "")
+	o.tries(t, false, "GET /metrics", "Authorization=Bearer x", "")
+	if said := log.String(); strings.Count(said, "a listing was turned away") != 1 || !strings.Contains(said, "prefix=out/") {
+		t.Errorf("it logged %q", said)
+	}
+	o.hasRefused(t, "after reads", 0)
 }
 
 func TestLaterWriteMakesUpForAnUnnamedRefusal(t *testing.T) {
