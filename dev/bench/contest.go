@@ -16,6 +16,7 @@ const (
 	mirror  = "s3fence sync"
 	served  = "s3fence serve"
 
+	formerSync  = mirror + " of 0.4.0"
 	remembering = mirror + " --state"
 	serverTimes = "rclone, server's times"
 	exclusively = ", exclusive"
@@ -59,7 +60,7 @@ type upload struct {
 	source, bucket, key, token  string
 	to                          string // the file to download to
 	mode, sse, state            string
-	limits, exclusive           bool
+	exclusive                   bool
 	concurrency                 int
 	cpuProfile, heapProfile     string
 	cli, mc, rclone, s5cmd, aws string
@@ -79,18 +80,10 @@ func (u upload) atOnce(flags ...string) (argv []string) {
 	return argv
 }
 
-// unproven returns the flag for a store that can't hold a profile.
-func (u upload) unproven() []string {
-	if u.mode == "list" {
-		return []string{"--no-proof"}
-	}
-	return nil
-}
-
 func library(how string) func(upload) []string {
 	return func(u upload) []string {
 		argv := []string{u.bench, "worker", "-how", how, "-mode", u.mode, "-source", u.source, "-bucket", u.bucket, "-key", u.key,
-			"-sse", u.sse, "-limits=" + strconv.FormatBool(u.limits), "-token", u.token, "-to", u.to, "-concurrency", strconv.Itoa(cmp.Or(u.concurrency, loopConcurrency))}
+			"-sse", u.sse, "-token", u.token, "-to", u.to, "-concurrency", strconv.Itoa(cmp.Or(u.concurrency, loopConcurrency))}
 		if u.state != "" {
 			argv = append(argv, "-etags", u.state)
 		}
@@ -182,7 +175,7 @@ func (w *workload) keeps() bool {
 func (w *workload) isMirror() bool { return w.mode == "synced" || w.mode == "changed" }
 
 func syncCommand(u upload) []string {
-	argv := slices.Concat([]string{u.cli, "sync", "-q", "--delete", "--token", u.token, "--sse", u.sse}, u.unproven(), u.atOnce("--concurrency"))
+	argv := slices.Concat([]string{u.cli, "sync", "-q", "--delete", "--token", u.token, "--sse", u.sse}, u.atOnce("--concurrency"))
 	if u.state != "" {
 		argv = append(argv, "--state", u.state)
 	}

@@ -26,8 +26,8 @@ func (r *runner) throughGateway(ctx context.Context, u upload, argv []string, en
 
 // serving calls use with the URL of an s3fence serve in front of the endpoint, and measures serve.
 func (r *runner) serving(ctx context.Context, u upload, endpoint string, use func(gateway string) error) (*measurement, error) {
-	serve := append([]string{u.cli, "serve", "--listen", "127.0.0.1:0", "--token", u.token,
-		"--sequence-file", filepath.Join(r.dir, fmt.Sprint("sequence-", r.number))}, u.unproven()...)
+	serve := []string{u.cli, "serve", "--listen", "127.0.0.1:0", "--token", u.token,
+		"--sequence-file", filepath.Join(r.dir, fmt.Sprint("sequence-", r.number))}
 	numbers, numbersEnd, err := os.Pipe()
 	if err != nil {
 		return nil, err

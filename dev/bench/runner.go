@@ -107,9 +107,6 @@ func (r *runner) run(ctx context.Context, chosen []workload) ([]*results, error)
 			}
 		}
 	}
-	if err := r.prove(ctx, r.endpoint); err != nil { // the profile keeps only the latest endpoints
-		return nil, err
-	}
 	for round := range r.runs {
 		for _, res := range all {
 			if err := r.round(ctx, res, round); err != nil {
@@ -123,6 +120,9 @@ func (r *runner) run(ctx context.Context, chosen []workload) ([]*results, error)
 // round measures each contestant once, in an order that differs from round to round, so that
 // none always runs first.
 func (r *runner) round(ctx context.Context, res *results, round int) error {
+	if err := r.prove(ctx, r.endpoint); err != nil { // the profile keeps only the latest endpoints
+		return err
+	}
 	w := res.workload
 	n := len(w.contestants)
 	for i := range w.contestants {
@@ -191,7 +191,7 @@ func (r *runner) count(ctx context.Context, res *results) error {
 // profiles lets each library upload once more, profiled.
 func (r *runner) profiles(ctx context.Context, res *results) error {
 	w := res.workload
-	if err := os.MkdirAll(r.profile, 0o755); err != nil {
+	if err := errors.Join(r.prove(ctx, r.endpoint), os.MkdirAll(r.profile, 0o755)); err != nil {
 		return err
 	}
 	for _, c := range w.contestants {
@@ -242,10 +242,7 @@ func (r *runner) upload(w *workload, c contestant, place string) upload {
 		u.source = filepath.Join(u.source, bigFile)
 		u.key = "get/" + bigFile
 		u.to = filepath.Join(r.dir, "got.bin")
-	case w.mode == "limited":
-		u.limits = true
-		u.key += "-" + w.name
-	case w.mode == "replace", w.mode == "new" && u.folder && w.name != "new-4k": // existing-4k replaces the objects of new-4k
+	case w.mode == "limited", w.mode == "replace", w.mode == "new" && u.folder && w.name != "new-4k": // existing-4k replaces the objects of new-4k
 		u.key += "-" + w.name
 	case w.mode == "own":
 		u.key += "-own"

@@ -7,11 +7,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
 	"sort"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -31,12 +32,22 @@ func scale(name string, keys int) workload {
 		contestants: []contestant{
 			{name: rawLoop, argv: library("raw")},
 			{name: mirror, argv: syncCommand},
+			{name: formerSync, argv: formerSyncCommand},
 			{name: "s3fence ls", argv: own("ls", "-r")},
-			{name: "s3fence audit", argv: own("audit", "--no-proof", "--issuer", "s3://bench")},
+			{name: "s3fence audit", argv: own("audit", "--issuer", "s3://bench")},
 			{name: served, argv: library("raw"), gateway: true},
 		},
-		goals: []goal{peakBelow(mirror, 150), peakBelow("s3fence ls", 150), peakBelow("s3fence audit", 150), peakBelow(served, 150)},
+		goals: []goal{
+			wallRatio(mirror, formerSync, 1.1),
+			peakBelow(mirror, 150), peakBelow("s3fence ls", 150), peakBelow("s3fence audit", 150), peakBelow(served, 150),
+		},
 	}
+}
+
+// formerSyncCommand uses the release that the script run has put beside the command.
+func formerSyncCommand(u upload) []string {
+	u.cli += "-0.4.0"
+	return syncCommand(u)
 }
 
 // listedPrefix is the folder of a listing's keys, and listedBytes the content of each object.
@@ -45,17 +56,17 @@ const listedPrefix, listedBytes = "listed", "the same in every file\n"
 // A listing is a bucket that computes its answers, so it needs no filling, and takes the
 // same short time for every page. Like MinIO, it lists metadata on request.
 type listing struct {
-	keys    int
-	record  string
-	sent    atomic.Int64 // entries
-	records sync.Map     // of s3fence's own objects, by path
+	keys   int
+	record string
+	sent   atomic.Int64 // entries
+	store  http.Handler // a real one, for s3fence's own objects
 }
 
 func (l *listing) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	switch {
 	case strings.Contains(r.URL.Path, guard.OwnPrefix):
-		l.own(w, r)
+		l.store.ServeHTTP(w, r)
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		w.WriteHeader(http.StatusForbidden)
 	case q.Has("list-type"):
@@ -67,21 +78,6 @@ func (l *listing) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		w.WriteHeader(http.StatusNotFound)
 	}
-}
-
-// own keeps just enough of s3fence's own objects for serve to claim its scope.
-func (l *listing) own(w http.ResponseWriter, r *http.Request) {
-	const header = "X-Amz-Meta-" + guard.RecordKey
-	if r.Method == http.MethodPut {
-		l.records.Store(r.URL.Path, r.Header.Get(header))
-	}
-	record, ok := l.records.Load(r.URL.Path)
-	if !ok {
-		w.WriteHeader(http.StatusNotFound)
-		return
-	}
-	w.Header().Set(header, record.(string))
-	w.Header().Set("ETag", `"own"`)
 }
 
 func (l *listing) page(to http.ResponseWriter, prefix, after string, metadata bool) {
@@ -109,7 +105,11 @@ func (l *listing) page(to http.ResponseWriter, prefix, after string, metadata bo
 // overListing measures a contestant on a listing of its own, and checks that it has read all of it.
 func (r *runner) overListing(ctx context.Context, w *workload, c contestant) (*measurement, error) {
 	record := guard.Record{Issuer: r.issuer, Scope: sharedScope, Number: 1, Sequence: 1, WriteID: guard.WriteID{1}, State: guard.Live}
-	l := &listing{keys: w.objects, record: record.String()}
+	store, err := url.Parse(r.server.URL)
+	if err != nil {
+		return nil, err
+	}
+	l := &listing{keys: w.objects, record: record.String(), store: httputil.NewSingleHostReverseProxy(store)}
 	server := httptest.NewServer(l)
 	defer server.Close()
 	endpoint := server.URL
@@ -120,6 +120,9 @@ func (r *runner) overListing(ctx context.Context, w *workload, c contestant) (*m
 		}
 		defer func() { _ = stop() }()
 		endpoint = far
+	}
+	if err := r.prove(ctx, endpoint); err != nil {
+		return nil, err
 	}
 	m, err := r.once(ctx, w, c, "", endpoint, nil, nil)
 	if n := l.sent.Load(); err == nil && n < int64(l.keys) {

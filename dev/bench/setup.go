@@ -103,8 +103,13 @@ func (r *runner) newToken(u *upload) error {
 
 const sharedScope, exclusiveScope = "bench", "bench-exclusive"
 
-// prove saves what s3fence init finds out about this MinIO, for the endpoint.
+// prove saves what s3fence init finds out about this MinIO, for the endpoint. It does so for the
+// server's own address too, through which prefixes are filled.
 func (r *runner) prove(ctx context.Context, endpoint string) error {
+	return errors.Join(r.saveProfile(ctx, r.server.URL), r.saveProfile(ctx, endpoint))
+}
+
+func (r *runner) saveProfile(ctx context.Context, endpoint string) error {
 	name, err := s3store.EndpointName(endpoint)
 	if err != nil {
 		return err

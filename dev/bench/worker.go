@@ -50,7 +50,6 @@ type worker struct {
 	to          string // the file to download to
 	bucket, key string // key is a prefix if the source is a folder
 	sse         string
-	limits      bool
 	token       string
 	etagFile    string
 	concurrency int
@@ -76,7 +75,6 @@ func workerMain(args []string) error {
 	f.StringVar(&w.bucket, "bucket", "", "the bucket")
 	f.StringVar(&w.key, "key", "", "the key, or the prefix of a folder's keys")
 	f.StringVar(&w.sse, "sse", "", "encryption to ask for")
-	f.BoolVar(&w.limits, "limits", false, "for s3fence: the store is proven to refuse late requests")
 	f.StringVar(&w.token, "token", "", "the token's text")
 	f.StringVar(&w.etagFile, "etags", "", "where a conditional loop keeps the ETags of its objects from run to run")
 	f.IntVar(&w.concurrency, "concurrency", 32, "how many files at once")
@@ -126,13 +124,7 @@ func (w *worker) run(ctx context.Context) (failed error) {
 		if err != nil {
 			return err
 		}
-		o := &guard.Options{}
-		if w.limits { // this MinIO was proven to refuse late requests
-			o.Profile = func(context.Context) (guard.Profile, error) {
-				return guard.Profile{Pass: true, TimeLimited: true, LimitedWrites: true}, nil
-			}
-		}
-		w.guard = guard.New(s3store.New(w.client, w.bucket, nil), o)
+		w.guard = s3store.New(w.client, w.bucket, nil).Guard(nil)
 		defer func() { failed = errors.Join(failed, w.guard.Release(ctx)) }()
 		if w.session, err = w.guard.ResumeSession(ctx, tok, nil); err != nil {
 			return err
