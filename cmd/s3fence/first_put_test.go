@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -25,8 +26,53 @@ func TestFirstPutIsToldItsScope(t *testing.T) {
 			l.exits(0, "cat s3://data/reports/k", "bytes")
 		})
 	}
+	inHistory(t, "a set of files", func(l *life) {
+		l.obey(l.exits(12, "publish "+dir+" s3://data/reports", "--scope s3://data/reports/ "))
+	})
 	inHistory(t, "a whole bucket is not offered", func(l *life) {
-		if said := l.exits(12, "put - s3://data/k"); hintedCommand.MatchString(said) {
+		if said := l.exits(12, "put - s3://data/k", "init --scope s3://data/ "); hintedCommand.MatchString(said) {
+			l.Error(said)
+		}
+		l.exits(0, "init --scope s3://data/")
+		l.obey(l.exits(12, "put - s3://data/k", "--scope s3://data/ "))
+	})
+}
+
+// Scopes can't overlap, so the folder of such a write would be refused as a scope.
+func TestWriteInAScopeIsToldThatScope(t *testing.T) {
+	const folder = "s3://data/reports/daily/"
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "k"), []byte("other bytes"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for scope, flags := range map[string]string{"s3://data/": "", "s3://data/reports/": "", folder: "", "named": " --exclusive s3://data/reports/"} {
+		inHistory(t, scope, func(l *life) {
+			l.exits(0, "init --scope "+scope+flags)
+			for _, line := range []string{
+				"put - " + folder + "k",
+				"cp " + folder + "k " + folder + "copy",
+				"mv " + folder + "copy " + folder + "moved",
+				"rm " + folder + "moved",
+				"sync " + filepath.ToSlash(dir) + " " + folder,
+				"rm -r " + folder,
+			} {
+				l.obey(l.exits(12, line, "--scope "+scope+" ", "shut out the earlier ones"))
+			}
+		})
+	}
+	inHistory(t, "a numbered one", func(l *life) {
+		l.exits(0, deploy(siteURL, 1))
+		said := l.exits(12, "put - "+siteURL+"in/k", "--scope "+siteURL+" --number N")
+		l.obey(strings.ReplaceAll(said, "--number N", "--number 2"))
+	})
+	inHistory(t, "not one that was left", func(l *life) {
+		l.exits(0, "init --scope s3://data/reports/")
+		l.exits(0, "leave --yes s3://data/reports/")
+		l.obey(l.exits(12, "put - "+folder+"k", "--scope "+folder+" "))
+	})
+	inHistory(t, "not for a move out of it", func(l *life) {
+		l.obey(l.exits(12, "put - "+folder+"k"))
+		if said := l.exits(12, "mv "+folder+"k s3://data/other/k"); hintedCommand.MatchString(said) {
 			l.Error(said)
 		}
 	})

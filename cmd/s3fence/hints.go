@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/connect"
@@ -31,7 +32,7 @@ func (a *app) invocation(file string) hint.Command {
 	bucket, _, _ := a.site.RootOf("") // a malformed root has its own error
 	return hint.Command{
 		Cobra: a.cmd, Args: a.args, File: file, Token: setting("token", "S3FENCE_TOKEN"), Scope: setting("scope", "S3FENCE_SCOPE"),
-		Claimed: a.issuing.claimed, InRun: a.getenv("S3FENCE_SEQUENCE") != "", RootBucket: bucket, URLs: a.urls,
+		Claimed: a.issuing.claimed, InRun: a.getenv("S3FENCE_SEQUENCE") != "", RootBucket: bucket, URLs: a.urls, ScopeAt: a.scopeAt,
 	}
 }
 
@@ -58,6 +59,23 @@ func (a *app) wasLeft(scope, url string) bool {
 	}
 	a.left.Store(key, guard.IsLeft(state.Claim))
 	return guard.IsLeft(state.Claim)
+}
+
+// scopeAt returns the exclusive scope that is known to own all of a folder, or nil.
+func (a *app) scopeAt(folder string) *guard.ExclusiveScope {
+	ctx, cancel := context.WithTimeout(context.Background(), peekTimeout) // the command may be interrupted
+	defer cancel()
+	g, err := a.configured.Guard(ctx, bucketsOf([]string{folder})[0])
+	if err != nil {
+		return nil
+	}
+	holds := func(prefix string) bool { return strings.HasPrefix(folder, prefix) }
+	for f, err := range g.Overlapping(ctx, folder) {
+		if err == nil && !guard.IsLeft(f.Claim()) && slices.ContainsFunc(f.Owns, holds) {
+			return f
+		}
+	}
+	return nil
 }
 
 // suggest prints a hint although nothing failed.
@@ -171,7 +189,7 @@ func (a *app) issuerCures(cures []guard.Cure) (all []guard.Cure) {
 	return all
 }
 
-// peekTimeout limits the time spent reading the counter for a hint.
+// peekTimeout limits the time spent reading a counter or a fence for a hint.
 const peekTimeout = 5 * time.Second
 
 // counterBack reports whether held has a number that the counter can't have issued since

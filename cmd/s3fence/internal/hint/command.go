@@ -30,6 +30,9 @@ type Command struct {
 	InRun        bool        // s3fence run has started the command
 	URLs         []string    // that the command was given; hints show them instead of the names of their scopes
 	RootBucket   string      // empty if no root is known
+
+	// ScopeAt asks the store for the scope that owns a folder. It returns nil if it finds none.
+	ScopeAt func(folder string) *guard.ExclusiveScope
 }
 
 // A Setting says where a flag that has a variable gets its value.
@@ -55,8 +58,10 @@ func (h Command) hint(c guard.Cure) (line, then string) {
 		words = c.String()
 	}
 	if r.then != nil {
-		if words, args := r.then(h); args != nil {
-			then = command(h.withNeeds(words, c, args), args)
+		var args []string
+		then, args = r.then(h)
+		if args != nil {
+			then = command(h.withNeeds(then, c, args), args)
 		}
 	}
 	var args []string

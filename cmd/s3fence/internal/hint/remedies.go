@@ -53,7 +53,7 @@ type remedy struct {
 	// flags names the settings whose values only the user knows. A remedy without a command
 	// is advice.
 	flags string
-	// then is a second command to run after the first.
+	// then is a second command to run after the first. Without arguments, its words are advice.
 	then func(h Command) (words string, args []string)
 }
 

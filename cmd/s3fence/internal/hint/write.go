@@ -53,31 +53,6 @@ func (h Command) underFreshToken(c guard.Cure) []string {
 	return h.again(aboutToken, "--scope", c.Scope)
 }
 
-// withOwner offers a write that names no owner the flag that makes its destination the scope.
-func (h Command) withOwner() (words string, args []string) {
-	if h.Token.Given || h.Scope.Given {
-		return "", nil
-	}
-	var url string
-	switch h.name() {
-	case "sync":
-		return "or, in a pipeline, give the build's number as N, so that no older build can overwrite this one", h.again(nil, "--number", "N")
-	case "put":
-		url = h.target()
-	case "cp":
-		url = h.Cobra.Flags().Arg(1)
-	}
-	if h.many() {
-		url = s3text.Folder(url)
-	}
-	folder := ownableFolder(url)
-	if folder == "" {
-		return "", nil
-	}
-	return "for example, own " + folder + "; it then has one owner at a time, who may replace or delete everything under it, and each new owner shuts out the earlier ones",
-		h.again(aboutToken, "--scope", folder)
-}
-
 func (h Command) nextSequence(c guard.Cure) []string {
 	switch h.writer() {
 	case byRun, byScope:
@@ -211,7 +186,7 @@ func (h Command) afterAdoption() (words string, args []string) {
 	case h.changed("dryrun"):
 	case h.name() == "sync" && !h.downloads() && !h.changed("size-only"):
 		return thenCompare, h.retry([]string{"checksum"}, "--checksum")
-	case h.writer() == byToken:
+	case h.writer() == byToken && h.flag("sequence") != nil:
 		return thenWords, h.with([]string{"sequence", "write-id"}, "--sequence", strconv.FormatInt(h.sequence()+1, 10))
 	}
 	return "", nil

@@ -1,0 +1,79 @@
+package hint
+
+import (
+	"strings"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/scopename"
+)
+
+// withOwner offers a write that names no owner the scope that owns its folder, or else that folder as a new one.
+func (h Command) withOwner() (words string, args []string) {
+	folder := h.writtenFolder()
+	if h.Token.Given || h.Scope.Given || folder == "" {
+		return "", nil
+	}
+	if f := h.ScopeAt(folder); f != nil {
+		return h.asNextOwner(f)
+	}
+	switch {
+	case h.name() == "sync":
+		return "or, in a pipeline, give the build's number as N, so that no older build can overwrite this one", h.again(nil, "--number", "N")
+	case folder == scopename.Top(folder): // a whole bucket is for the user to name
+		return "a scope is a folder, so write inside one; only if the whole bucket is to have one owner, run s3fence init --scope " + folder + " once, and then give that --scope", nil
+	case ownableFolder(folder) == "":
+		return "", nil
+	}
+	return "for example, own " + folder + "; it then has one owner at a time, who may replace or delete everything under it, and each new owner shuts out the earlier ones",
+		h.again(aboutToken, "--scope", folder)
+}
+
+// asNextOwner repeats the command in a scope that exists.
+func (h Command) asNextOwner(f *guard.ExclusiveScope) (words string, args []string) {
+	name := f.Scope
+	if _, ofURL := scopename.Bucket(name); ofURL {
+		name = f.Owns[0]
+	}
+	if f.Issuer.Numbered() { // another pipeline's numbers could shut this one out
+		return "this write is in scope " + name + ", which belongs to a pipeline; only in that pipeline, give the build's number as N",
+			h.again(aboutToken, "--scope", name, "--number", "N")
+	}
+	return "this write is in scope " + name + ", which has one owner at a time; become its next owner, and shut out the earlier ones",
+		h.again(aboutToken, "--scope", name)
+}
+
+// writtenFolder returns the innermost folder that holds all that the command writes, or "" if there is none.
+func (h Command) writtenFolder() string {
+	switch h.name() {
+	case "put", "rm", "sync", "publish":
+		return h.folderOf(h.target())
+	case "cp":
+		return h.folderOf(h.Cobra.Flags().Arg(1))
+	case "mv":
+		return commonFolder(h.folderOf(h.target()), h.folderOf(h.Cobra.Flags().Arg(1)))
+	}
+	return ""
+}
+
+// folderOf returns the folder that an argument names, or that its object is in.
+func (h Command) folderOf(url string) string {
+	bucket, key, err := s3text.ParseURL(url)
+	if err != nil {
+		return ""
+	}
+	if h.many() || h.name() == "publish" {
+		key = s3text.Folder(key)
+	}
+	return "s3://" + bucket + "/" + key[:strings.LastIndex(key, "/")+1]
+}
+
+// commonFolder returns the innermost folder that holds two others, or "" if their buckets differ.
+func commonFolder(a, b string) (common string) {
+	for folder := range scopename.Folders(a) {
+		if strings.HasPrefix(b, folder) {
+			common = folder
+		}
+	}
+	return common
+}
