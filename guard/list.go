@@ -113,6 +113,7 @@ func (g *Guard) walk(ctx context.Context, prefix string, o WalkOptions, queue ch
 	c := &call{g: g}
 	from := o.StartAfter
 	for {
+		before := from
 		err := func() error {
 			for l, err := range g.store.List(ctx, ListOptions{Prefix: prefix, StartAfter: from, Delimiter: o.Delimiter, Metadata: !o.NoMetadata}) {
 				if err != nil {
@@ -159,6 +160,9 @@ func (g *Guard) walk(ctx context.Context, prefix string, o WalkOptions, queue ch
 		}()
 		if err == nil {
 			return
+		}
+		if from > before { // progress renews the attempts
+			c = &call{g: g}
 		}
 		if err := c.pause(ctx, err); err != nil {
 			known(walked{err: naming("list", g.store.URL(prefix), err)})

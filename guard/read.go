@@ -114,7 +114,7 @@ func (b *resumingBody) Read(p []byte) (n int, err error) {
 		}
 		if n > 0 {
 			b.n += int64(n)
-			b.failures = 0
+			b.call = call{g: b.g} // progress renews the attempts
 			if b.sum != nil {
 				b.sum.Write(p[:n])
 			}

@@ -3,6 +3,7 @@ package outage_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -12,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/outage"
 	"github.com/s3fence/s3fence/internal/sentinel"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
@@ -117,6 +119,65 @@ func TestSilentListingIsTriedTwice(t *testing.T) {
 			}
 			if took := time.Since(begun); took != 2*outage.MaxSilence+time.Second || !errors.Is(last, sentinel.ErrSilent) {
 				t.Errorf("after %v: %v", took, last)
+			}
+		})
+	}
+}
+
+func TestDownloadOutlastsSilencesWhileItAdvances(t *testing.T) {
+	const text = "one byte to each answer"
+	stalling := server(func(w http.ResponseWriter, r *http.Request, over <-chan struct{}) {
+		from := 0
+		status := http.StatusOK
+		if _, err := fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-", &from); err == nil {
+			status = http.StatusPartialContent
+			w.Header().Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", from, len(text)-1, len(text)))
+		}
+		w.Header().Set("ETag", `"etag"`)
+		w.Header().Set("Content-Length", fmt.Sprint(len(text)-from))
+		w.WriteHeader(status)
+		io.WriteString(w, text[from:from+1])
+		w.(http.Flusher).Flush()
+		<-over
+	})
+	synctest.Test(t, func(t *testing.T) {
+		_, body, err := guardOver(stalling.client(t, false), nil).Get(t.Context(), "key", &guard.GetOptions{Resume: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer body.Close()
+		if got, err := io.ReadAll(body); string(got) != text || err != nil {
+			t.Errorf("read %q: %v", got, err)
+		}
+	})
+}
+
+func TestListingOutlastsSilencesWhileItAdvances(t *testing.T) {
+	const last = "kkkkk"
+	for name, tt := range map[string]struct {
+		next func(after string) string
+		want error
+	}{
+		"it advances":       {func(after string) string { return after + "k" }, nil},
+		"it repeats itself": {func(string) string { return "k" }, sentinel.ErrSilent},
+	} {
+		firstPageOnly := server(func(w http.ResponseWriter, r *http.Request, over <-chan struct{}) {
+			if r.URL.Query().Has("continuation-token") {
+				<-over
+				return
+			}
+			key := tt.next(r.URL.Query().Get("start-after"))
+			fmt.Fprintf(w, `<ListBucketResult><Name>bucket</Name><IsTruncated>%t</IsTruncated><NextContinuationToken>more</NextContinuationToken>
+				<Contents><Key>%s</Key></Contents></ListBucketResult>`, key != last, key)
+		})
+		synctest.Test(t, func(t *testing.T) {
+			var info guard.Info
+			var err error
+			for info, err = range guardOver(firstPageOnly.client(t, false), nil).Walk(t.Context(), "", &guard.WalkOptions{Listed: true}) {
+				t.Log(info.Key)
+			}
+			if !errors.Is(err, tt.want) || (err == nil && info.Key != last) {
+				t.Errorf("%s: it ended at %q: %v", name, info.Key, err)
 			}
 		})
 	}
