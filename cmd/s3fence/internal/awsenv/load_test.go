@@ -279,3 +279,35 @@ func TestRoleWithAndWithoutACopy(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// The job's profile inherits no credentials, and the other profiles keep theirs.
+func TestInheritedCredentialsAreHidden(t *testing.T) {
+	const others = "[profile role]\nrole_arn = r\nsource_profile = default\n" + somePlace + "[profile heir]\n" + somePlace
+	for name, s := range map[string]setup{
+		"keys":      {config: others, credentials: "[DEFAULT]\n" + someKeys + "[default]\n[heir]"},
+		"a process": {config: "[default]\n" + others + "[DEFAULT]\ncredential_process = sh\n  'HOME/my keys'"},
+		"overridden": {
+			config:      others,
+			credentials: "[DEFAULT]\naws_access_key_id = x\naws_secret_access_key = y\n[default]\n" + someKeys + "[heir]\n" + someKeys,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s.apply(t)
+			env := Environ()
+			if err := hideProfileCredentials(&env, t.TempDir()); err != nil {
+				t.Fatal(err)
+			}
+			if left, _ := readProfiles(env).section("profile", "default"); len(left) != 0 {
+				t.Errorf("the profile keeps %v", left)
+			}
+			t.Setenv(configVariable, env.Get(configVariable))
+			t.Setenv(credentialsVariable, env.Get(credentialsVariable))
+			for profile, want := range map[string]string{"role": "role-" + meaning, "heir": meaning} {
+				cfg, err := Load(t.Context(), noNetwork, config.WithSharedConfigProfile(profile))
+				if got := meaningOf(t, cfg, err); got != want {
+					t.Errorf("%s: %s", profile, got)
+				}
+			}
+		})
+	}
+}

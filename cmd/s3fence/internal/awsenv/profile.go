@@ -26,6 +26,27 @@ func hideProfileCredentials(env *Env, dir string) error {
 var credentialKey = regexp.MustCompile(`^(aws_access_key_id|aws_secret_access_key|aws_session_token|aws_security_token|` +
 	`role_arn|source_profile|credential_source|credential_process|web_identity_token_file|sso_\w+|login_session)$`)
 
+// disinherit keeps a profile from inheriting credentials. It moves those of the section [inherited] into
+// each profile that gets them from there.
+func (f configFile) disinherit(profile string) configFile {
+	if profile == inherited || !f.has(profile) {
+		return f
+	}
+	for key, value := range f.own("profile", inherited) {
+		if !credentialKey.MatchString(key) {
+			continue
+		}
+		f = parseConfigFile(f.variable, f.with(key, func(name string) (string, bool) {
+			if name == inherited {
+				return "", true
+			}
+			_, overrides := f.own("profile", name)[key]
+			return value, !overrides
+		}))
+	}
+	return f
+}
+
 // needsQuotes matches what SDKs read differently in the name of a profile.
 var needsQuotes = regexp.MustCompile(`[\s'"\\#;]`)
 
@@ -39,7 +60,7 @@ func withoutCredentials(text, profile, prefix string) string {
 	}
 	var rest, whole strings.Builder
 	other := needsQuotes.ReplaceAllString(profile, "-") + "-s3fence"
-	for _, s := range parseConfigFile(variable, text).sections {
+	for _, s := range parseConfigFile(variable, text).disinherit(profile).sections {
 		inside := s.is("profile", profile)
 		for i, line := range s.lines {
 			if line.key == sourceKey && line.value == profile {
