@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"strings"
 	"time"
 
@@ -153,7 +152,7 @@ func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
 		j.failure = newFailure(deposed)
 		text += ", refusing every write"
 	}
-	var s3 http.Handler = s.gateway
+	s3 := a.countingWrites(ctx, s.Endpoint, first.Token, s.gateway)
 	if f.attached {
 		ctx = s.attached
 		s3 = endpoint.CutDownloads(s.attached, s3)

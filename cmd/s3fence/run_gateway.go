@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
-	"sync"
 
 	"github.com/spf13/pflag"
 
@@ -74,35 +73,25 @@ type runEndpoint struct {
 	view    *awsenv.View
 	bypass  *endpoint.BypassCheck // under a URL, and with --check-bypass
 	stopped chan struct{}         // closed when a deposed run refuses all writes
-
-	outer nested.Run // the run around this one, if any
-	mu    sync.Mutex
-	// endOuterWrite is set while the runs around this one know of an open upload.
-	endOuterWrite func()
 }
 
-// showUploads makes the surrounding runs with this token wait for as long as a multipart upload is open.
-// It can't be completed once they have ended.
-func (e *runEndpoint) showUploads(ctx context.Context, tok guard.Token) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	switch open := e.Activity().Uploads > 0; {
-	case open && e.endOuterWrite == nil:
-		e.endOuterWrite = e.outer.BeginWrite(context.WithoutCancel(ctx), tok)
-	case !open && e.endOuterWrite != nil:
-		e.endOuterWrite()
-		e.endOuterWrite = nil
-	}
-}
-
-// holdingWrites keeps writes from h while the lease has lapsed. They come from what suspension does not
-// reach, such as a container. A write that is held counts as in progress.
-func (e *runEndpoint) holdingWrites(own *runOwner, h http.Handler) http.Handler {
+// countingWrites counts the write requests to h as the activity of e. The surrounding runs with this token
+// wait for those and for open uploads, which can't be completed once the runs have ended.
+func (a *app) countingWrites(ctx context.Context, e *endpoint.Endpoint, tok guard.Token, h http.Handler) http.Handler {
+	outer := a.innermostRun()
+	e.AnnounceWrites(func() func() { return outer.BeginWrite(context.WithoutCancel(ctx), tok) })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if awsenv.IsWrite(r) {
 			defer e.BeginWrite()()
-			defer e.showUploads(r.Context(), own.token)
 		}
+		h.ServeHTTP(w, r)
+	})
+}
+
+// holdingWrites keeps writes from h while the lease has lapsed. They come from what suspension does not
+// reach, such as a container.
+func (e *runEndpoint) holdingWrites(own *runOwner, h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 		if !reads && own.lapse.Await(r.Context(), e.stopped) != nil {
 			panic(http.ErrAbortHandler) // an empty 200 would look like success
@@ -180,7 +169,7 @@ func (h withoutLate) Handle(ctx context.Context, r slog.Record) error {
 // openEndpoint opens the endpoint of a run, and points env at it. depose gets the error of a late write.
 func openEndpoint(ctx context.Context, a *app, own *runOwner, env *awsenv.Env, flags runFlags, depose func(error)) (_ *runEndpoint, err error) {
 	f := flags.guard
-	e := &runEndpoint{Endpoint: endpoint.New(a.log, false), stopped: make(chan struct{}), outer: a.innermostRun()}
+	e := &runEndpoint{Endpoint: endpoint.New(a.log, false), stopped: make(chan struct{})}
 	o := f.options(a.log, func(event gateway.Event) {
 		e.Observe(event)
 		if event.Outcome != "" && event.Code == "" {
@@ -235,6 +224,7 @@ func openEndpoint(ctx context.Context, a *app, own *runOwner, env *awsenv.Env, f
 	if view.SharesKeys() && !strings.HasSuffix(f.listen.At, ":0") {
 		a.log.WarnContext(ctx, "with a fixed port, a process that an earlier run has left can write under this run's token; --only-s3 prevents that")
 	}
-	e.Open(e.gateway, e.holdingWrites(own, view.Before(e.gateway)), nil)
+	holding := e.holdingWrites(own, view.Before(e.gateway))
+	e.Open(e.gateway, a.countingWrites(ctx, e.Endpoint, own.token, holding), nil) // a held write is in progress
 	return e, nil
 }

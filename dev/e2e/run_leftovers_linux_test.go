@@ -25,6 +25,14 @@ const (
 	// putter has begun when it has taken its sequence.
 	putter = `sh -c 'was=$(cat $S3FENCE_SEQUENCE); s3fence put -q - s3://demo/out/k <&3 &
 		while [ "$(cat $S3FENCE_SEQUENCE)" = "$was" ]; do sleep 0.05; done; echo >&4; wait'`
+	// blockUploader uploads through a serve of its own, as a Python block does.
+	blockUploader = `sh -c 'mkfifo $TMPDIR/block
+		s3fence serve --attached --json --listen 127.0.0.1:0 <$TMPDIR/block | {
+			exec 5>$TMPDIR/block; read -r ready
+			field() { echo "$ready" | sed "s/.*\"$1\":\"\([^\"]*\).*/\1/"; }
+			AWS_ENDPOINT_URL_S3=$(field endpoint) AWS_ACCESS_KEY_ID=$(field access_key_id) \
+				AWS_SECRET_ACCESS_KEY=$(field secret_access_key) $JOB upload s3://demo/out/k <&3 >&4
+			exec cat 5>&- >/dev/null; }'`
 	sleeper = `sh -c 'echo pid $$; echo >&4; exec sleep 600 >/dev/null'`
 )
 
@@ -35,6 +43,7 @@ func TestWritesExtendTheGrace(t *testing.T) {
 		"detached upload":        "setsid " + uploader,
 		"s3fence put":            putter,
 		"upload in a nested run": "s3fence run --guard-s3 -- " + uploader,
+		"upload in a block":      blockUploader,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

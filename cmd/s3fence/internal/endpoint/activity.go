@@ -22,6 +22,10 @@ type activity struct {
 	mu      sync.Mutex
 	now     Activity
 	uploads map[string]bool // by BUCKET/KEY
+
+	// begin is that of [Endpoint.AnnounceWrites], and end is its result while the clients are writing.
+	begin func() (end func())
+	end   func()
 }
 
 // maxUploads is how many open uploads are remembered.
@@ -40,10 +44,32 @@ func (e *Endpoint) BeginWrite() (end func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.now.Begun++
+	a.announce()
 	return func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.now.Ended++
+		a.announce()
+	}
+}
+
+// AnnounceWrites has begin called whenever the clients begin to write. Its result is called when no write
+// request is in progress, and no upload is open.
+func (e *Endpoint) AnnounceWrites(begin func() (end func())) {
+	e.activity.mu.Lock()
+	defer e.activity.mu.Unlock()
+	e.activity.begin = begin
+}
+
+// announce follows each change of the writes. a.mu is held.
+func (a *activity) announce() {
+	switch writing := a.now.Begun > a.now.Ended || len(a.uploads) > 0; {
+	case a.begin == nil:
+	case writing && a.end == nil:
+		a.end = a.begin()
+	case !writing && a.end != nil:
+		a.end()
+		a.end = nil
 	}
 }
 
@@ -60,6 +86,7 @@ func (a *activity) observe(e gateway.Event) {
 		a.uploads[key] = true
 	}
 	a.now.Uploads = len(a.uploads)
+	a.announce()
 }
 
 // connState is [http.Server.ConnState].
