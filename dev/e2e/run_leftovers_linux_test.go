@@ -80,6 +80,21 @@ func TestWritesExtendTheGrace(t *testing.T) {
 		defer sweep(r.Cmd)
 		r.end(3)
 	})
+	t.Run("for an upload that an attached process may yet complete", func(t *testing.T) {
+		t.Parallel()
+		abandons := func(then string) *running {
+			r := begin(t, nil, exclusiveEnv(t), "run", "--guard-s3", "--ttl", "1h", "--grace", "10ms", "--", "sh", "-c",
+				`sleep 600 >/dev/null & $JOB upload s3://demo/out/k <.; `+then)
+			t.Cleanup(func() { sweep(r.Cmd) })
+			return r
+		}
+		r := abandons("true")
+		r.says("waiting for a multipart upload")
+		r.send(syscall.SIGTERM)
+		r.end(1)
+		r.says("a multipart upload was still open")
+		abandons("kill $!").end(0)
+	})
 	t.Run("not for an abandoned upload", func(t *testing.T) {
 		t.Parallel()
 		leaving(t, exclusiveEnv(t), `setsid sh -c '$JOB upload s3://demo/out/k <. 2>&1; echo >&4; exec sleep 600' >/dev/null`, "--grace", "10ms").end(0)

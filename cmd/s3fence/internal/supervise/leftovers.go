@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 )
 
@@ -25,6 +26,10 @@ func (w Writes) unfinished() bool { return w.Busy || w.Uploading }
 // ErrCutOff means that the command has succeeded, but a process that it left could not finish its writes.
 var ErrCutOff = errors.New("a background process of the command was cut off before it had finished writing: let the command wait for it, or allow it more time with --grace")
 
+// abandonedCure is for an open upload to which nothing is being written. We can't tell whether a process that
+// is left will go on with it.
+const abandonedCure = "if the job has abandoned it, let the job abort it or end its background processes"
+
 // maxExtension is how long after the command's end its leftovers may write, unless there is a MaxRuntime.
 const maxExtension = 10 * time.Minute
 
@@ -45,6 +50,8 @@ type leftovers struct {
 	progress int64
 	wrote    time.Time // when we last saw a write, if ever
 	awake    time.Time // since when they have run without a suspension
+
+	explained bool // we have said that we wait for an open upload
 }
 
 // A sighting is what one look at the leftovers has found.
@@ -117,8 +124,11 @@ func (l *leftovers) judge(s sighting) (over bool, cause error) {
 	case writing, uploading, s.suspended:
 		return false, nil
 	}
-	return s.at.Sub(later(l.wrote, l.awake)) >= l.grace, nil
+	return l.idle(s.at), nil
 }
+
+// idle reports whether they have run for a whole grace period without a write.
+func (l *leftovers) idle(at time.Time) bool { return at.Sub(later(l.wrote, l.awake)) >= l.grace }
 
 func later(a, b time.Time) time.Time {
 	if a.After(b) {
@@ -152,9 +162,16 @@ func (j *job) linger(ctx context.Context) bool {
 	s.loss = context.Cause(j.Owning)
 
 	over, cause := j.leftovers.judge(s)
+	stalled := s.Uploading && !s.Busy && s.loss == nil && j.leftovers.idle(s.at)
 	switch {
+	case !over && stalled && !j.leftovers.explained:
+		j.leftovers.explained = true
+		j.Log.WarnContext(ctx, "waiting for a multipart upload that is still open: "+abandonedCure, "limit", time.Until(j.leftovers.limit).Round(time.Second))
 	case !over:
 	case cause != nil:
+		if stalled {
+			cause = fmt.Errorf("%w; a multipart upload was still open: %s", cause, abandonedCure)
+		}
 		j.stop(ctx, cause)
 		return false
 	case s.alive && j.suspended:
