@@ -65,7 +65,7 @@ func TestWorkerCureAfterAnAdoption(t *testing.T) {
 	deliver("", guard.ErrUnfenced)
 	shell("s3fence adopt --scope reports s3://reports/today.txt")
 	deliver("", guard.ErrStale)
-	shell("echo right >today.txt\n"+workerCure(t, "put"))
+	shell("echo right >today.txt\n" + workerCure(t, "put"))
 	deliver(worker.Superseded, nil)
 }
 
