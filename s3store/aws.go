@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
@@ -44,7 +43,6 @@ var _ S3API = (*s3.Client)(nil)
 type Store struct {
 	bucket
 	client S3API
-	signer *v4.Signer // for requests with a limit
 	// head and put are the endpoints of the two requests of a small write.
 	head, put   *endpoint
 	annotations annotationLister      // nil if the client has none
@@ -61,7 +59,7 @@ var (
 //
 // The client's retry settings are ignored: each call tells the SDK not to retry.
 func New(client S3API, bucket string, opts *Options) *Store {
-	s := &Store{bucket: newBucket(bucket, opts), client: client, signer: signer(), head: fixedEndpoint(client), put: fixedEndpoint(client)}
+	s := &Store{bucket: newBucket(bucket, opts), client: client, head: fixedEndpoint(client), put: fixedEndpoint(client)}
 	s.annotations, _ = client.(annotationLister)
 	s.forMany = new(sync.OnceValue(func() s3.HTTPClient { return keepingConnections(client) }))
 	if owner := s.opts.ExpectedBucketOwner; owner != "" {

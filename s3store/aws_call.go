@@ -12,7 +12,6 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awsmiddleware "github.com/aws/aws-sdk-go-v2/aws/middleware"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/smithy-go"
@@ -28,7 +27,6 @@ import (
 type awsFlight struct {
 	flight
 	limit           guard.Limit
-	signer          *v4.Signer    // for requests with a limit
 	client          s3.HTTPClient // in place of the caller's, if set
 	entered, handed bool
 	home            string       // the client's region
@@ -41,7 +39,7 @@ type awsFlight struct {
 }
 
 func (s *Store) flight(ctx context.Context) *awsFlight {
-	f := &awsFlight{flight: flight{host: s.host}, ended: ctx.Err, signer: s.signer}
+	f := &awsFlight{flight: flight{host: s.host}, ended: ctx.Err}
 	if pool.Runs(ctx) {
 		f.client = (*s.forMany)()
 	}
@@ -65,7 +63,7 @@ func (f *awsFlight) options(o *s3.Options) {
 		o.HTTPClient = f.client
 	}
 	if !f.limit.IsZero() {
-		limitTo(f.limit, f.signer, o)
+		limitTo(f.limit, o)
 	}
 	o.APIOptions = append(slices.Clip(o.APIOptions), func(stack *middleware.Stack) error {
 		f.entered = true

@@ -146,7 +146,7 @@ func TestLimitReplacesOnlyVersion4(t *testing.T) {
 	o := s3.New(s3.Options{}).Options()
 	o.Credentials = aws.AnonymousCredentials{}
 	want := ids(o)
-	if limitTo(someLimit, signer(), &o); !slices.Equal(ids(o), want) || o.Credentials != (aws.AnonymousCredentials{}) {
+	if limitTo(someLimit, &o); !slices.Equal(ids(o), want) || o.Credentials != (aws.AnonymousCredentials{}) {
 		t.Errorf("schemes %v, want %v; credentials %T", ids(o), want, o.Credentials)
 	}
 }
@@ -173,7 +173,7 @@ func TestLimitClientWithoutCredentials(t *testing.T) {
 	for _, b := range []io.ReadCloser{nil, body} {
 		r := signedRequest(t, http.MethodPut)
 		r.Body = b
-		if _, err := (limitClient{creds: failing, limit: someLimit, signer: signer()}).Do(r); !errors.Is(err, errCause) {
+		if _, err := (limitClient{creds: failing, limit: someLimit}).Do(r); !errors.Is(err, errCause) {
 			t.Error(err)
 		}
 	}
@@ -188,7 +188,7 @@ func TestLimitClientKeepsItsQueryOutOfErrors(t *testing.T) {
 			return nil, &url.Error{Op: "Put", URL: r.URL.String(), Err: errCause}
 		}),
 		creds: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) { return exampleKeys, nil }),
-		limit: someLimit, signer: signer(),
+		limit: someLimit,
 	}.Do(signedRequest(t, http.MethodPut))
 	if want := `Put "https://127.0.0.1:0/b/k": the cause`; err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)

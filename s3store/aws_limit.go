@@ -20,9 +20,9 @@ import (
 )
 
 // limitTo replaces the SDK's signature on the requests of one call with a time-limited one.
-func limitTo(l guard.Limit, signer *v4.Signer, o *s3.Options) {
+func limitTo(l guard.Limit, o *s3.Options) {
 	o.Credentials = pinned(o.Credentials)
-	o.HTTPClient = limitClient{o.HTTPClient, o.Credentials, l, signer}
+	o.HTTPClient = limitClient{o.HTTPClient, o.Credentials, l}
 	o.AuthSchemes = slices.Clone(o.AuthSchemes)
 	for i, s := range o.AuthSchemes {
 		if isV4(s) {
@@ -49,10 +49,9 @@ func pinned(p aws.CredentialsProvider) aws.CredentialsProvider {
 // limitClient is the HTTP client for one AWS SDK call. It signs a request with its limit
 // just before sending it. The SDK's own signer would run before the SDK logs the request.
 type limitClient struct {
-	next   aws.HTTPClient
-	creds  aws.CredentialsProvider
-	limit  guard.Limit
-	signer *v4.Signer
+	next  aws.HTTPClient
+	creds aws.CredentialsProvider
+	limit guard.Limit
 }
 
 // Do implements aws.HTTPClient.
@@ -92,7 +91,7 @@ func (c limitClient) sign(r *http.Request) (*http.Request, error) {
 	if err != nil {
 		return nil, &unsignable{guard.ErrNotSent, unsignedBy(c.creds, err)}
 	}
-	return limited(c.signer, r, creds, c.limit)
+	return limited(signer(), r, creds, c.limit)
 }
 
 // An announcer is the SDK's signer for requests that limitClient signs. It computes no

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go/encoding/httpbinding"
 
@@ -31,16 +30,12 @@ import (
 // memory.
 type Forwarder struct {
 	bucket
-	client            *s3.Client
-	signer, presigner *v4.Signer
+	client *s3.Client
 }
 
 // NewForwarder returns a Forwarder to bucket. opts may be nil.
 func NewForwarder(client *s3.Client, bucket string, opts *Options) *Forwarder {
-	return &Forwarder{
-		bucket: newBucket(bucket, opts), client: client,
-		signer: v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }), presigner: signer(),
-	}
+	return &Forwarder{bucket: newBucket(bucket, opts), client: client}
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -74,7 +69,7 @@ func (f *Forwarder) Within(r *http.Request, l guard.Limit) (*http.Response, erro
 		return nil, err
 	}
 	a := answer{limited: true, unsigned: unsignedBody(out, l), lost: flight.lost, owner: f.opts.ExpectedBucketOwner}
-	resp, err := limitClient{o.HTTPClient, o.Credentials, l, f.presigner}.Do(out)
+	resp, err := limitClient{o.HTTPClient, o.Credentials, l}.Do(out)
 	if err != nil {
 		return nil, f.fail(opChange, key, err, flight.notSent(err), a, "")
 	}
@@ -198,7 +193,7 @@ func (f *Forwarder) sign(ctx context.Context, o s3.Options, r *http.Request, pay
 		return fmt.Errorf("%w: no credentials: %w", guard.ErrNotSent, err)
 	}
 	r.Header.Set("X-Amz-Content-Sha256", payload)
-	if err := f.signer.SignHTTP(ctx, creds, r, payload, "s3", o.Region, time.Now()); err != nil {
+	if err := signer().SignHTTP(ctx, creds, r, payload, "s3", o.Region, time.Now()); err != nil {
 		return fmt.Errorf("%w: %w", guard.ErrNotSent, err)
 	}
 	return nil

@@ -104,7 +104,8 @@ func otherKey() error {
 	return &unsignable{guard.ErrNotSent, errors.New("the credentials changed while the request was being signed")}
 }
 
-// signer returns a signer, which caches its derived signing keys by access key.
+// signer returns a signer for one request. It caches its signing key by the access key id, so one that
+// was kept would miss a new secret for the same id.
 func signer() *v4.Signer {
 	return v4.NewSigner(func(o *v4.SignerOptions) {
 		o.DisableHeaderHoisting = true

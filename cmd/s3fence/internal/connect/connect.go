@@ -16,6 +16,7 @@ import (
 	"sync"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -131,6 +132,7 @@ func (c *Clients) S3(ctx context.Context) (*s3.Client, error) {
 			o.BaseEndpoint = &c.Endpoint
 		}
 		o.HTTPClient = c.bounded(o.HTTPClient)
+		o.HTTPSignerV4 = freshSigner{v4.SignerOptions{DisableURIPathEscaping: true}}
 		o.UsePathStyle = c.Addressing == "path" || (c.Addressing != "virtual" && o.BaseEndpoint != nil)
 		// The SDK would log a line for each object that was stored without a checksum.
 		o.DisableLogOutputChecksumValidationSkipped = true

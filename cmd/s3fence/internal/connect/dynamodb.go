@@ -31,6 +31,7 @@ func (c *Clients) DynamoDB(ctx context.Context) (*dynamodb.Client, error) {
 		}
 		o.Region = regionOr(o.Region, o.BaseEndpoint)
 		o.HTTPClient = trusting{c.bounded(o.HTTPClient)}
+		o.HTTPSignerV4 = freshSigner{}
 		o.APIOptions = append(slices.Clip(o.APIOptions), func(stack *middleware.Stack) error {
 			return stack.Initialize.Add(middleware.InitializeMiddlewareFunc("s3fencePatience", c.outlast), middleware.Before)
 		})
