@@ -3,7 +3,6 @@ package recheck
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync/atomic"
 
 	"github.com/s3fence/s3fence/guard"
@@ -21,7 +20,7 @@ const impossibleETag = `"00000000000000000000000000000000"`
 // missesCanary reports whether a write has failed to find a canary.
 func (s scratch) missesCanary(ctx context.Context) (bool, error) {
 	var missed atomic.Bool
-	err := eachCanary(func(name string) error {
+	err := eachCanary(ctx, func(name string) error {
 		_, err := s.putEmpty(ctx, name, guard.IfMatch(impossibleETag))
 		switch {
 		case err == nil:
@@ -38,7 +37,7 @@ func (s scratch) missesCanary(ctx context.Context) (bool, error) {
 
 // createCanaries creates those that are missing.
 func (s scratch) createCanaries(ctx context.Context) error {
-	return eachCanary(func(name string) error {
+	return eachCanary(ctx, func(name string) error {
 		_, err := s.putEmpty(ctx, name, guard.IfAbsent())
 		if errors.Is(err, guard.ErrPreconditionFailed) {
 			return nil
@@ -47,21 +46,11 @@ func (s scratch) createCanaries(ctx context.Context) error {
 	})
 }
 
-// eachCanary calls do for all at once. It repeats the failed calls for as long as others succeed, since
-// on a bad network they may never all succeed together.
-func eachCanary(do func(name string) error) error {
-	for left := canaries; ; {
-		errs := together(len(left), func(i int) error { return do(left[i]) })
-		err := gravest(errs...)
-		if err == nil || IsFault(err) || !slices.Contains(errs, nil) {
-			return err
-		}
-		var failed []string
-		for i, name := range left {
-			if errs[i] != nil {
-				failed = append(failed, name)
-			}
-		}
-		left = failed
+// eachCanary calls do for all at once, and repeats the calls that fail.
+func eachCanary(ctx context.Context, do func(name string) error) error {
+	var calls []func() error
+	for _, name := range canaries {
+		calls = append(calls, func() error { return do(name) })
 	}
+	return persist(ctx, calls...)
 }

@@ -71,7 +71,16 @@ func (s scratch) remember(ctx context.Context, m marker, missedCanary bool) (err
 }
 
 // writeMarker replaces old, and returns the new marker. If another process was first, it returns that one's.
-func (s scratch) writeMarker(ctx context.Context, old marker, tested string) (marker, error) {
+func (s scratch) writeMarker(ctx context.Context, old marker, tested string) (now marker, err error) {
+	err = persist(ctx, func() (err error) {
+		now, err = s.tryMarker(ctx, old, tested)
+		return err
+	})
+	return now, err
+}
+
+// tryMarker is writeMarker up to the first request that fails.
+func (s scratch) tryMarker(ctx context.Context, old marker, tested string) (marker, error) {
 	var streak storefault.Streak
 	for {
 		now, refusal := s.swapMarker(ctx, old, tested)

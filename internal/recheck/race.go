@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/storefault"
@@ -20,25 +21,42 @@ const (
 	losersNeeded = 3 * racesAtOnce * (racers - 1)
 )
 
-// test lets writers race to create objects, until one race has two winners or enough writers have lost.
-// A request without an answer shows nothing, and is made up for.
+// test returns a fault if races have two winners, and nil if the store passes.
+//
+// A clean-up that deletes the object in mid-race makes a second winner too, so the fault must show again.
+// It gets more races for that, since a pass is remembered.
 func (s scratch) test(ctx context.Context) error {
+	err := s.raceUntil(ctx, losersNeeded)
+	if IsFault(err) {
+		return s.raceUntil(ctx, 3*losersNeeded)
+	}
+	return err
+}
+
+// raceUntil lets writers race to create objects, until one race has two winners or enough writers have lost.
+// A request without an answer shows nothing, and is made up for.
+func (s scratch) raceUntil(ctx context.Context, enough int64) error {
 	var losers atomic.Int64
-	for before := int64(0); before < losersNeeded; before = losers.Load() {
-		err := gravest(together(racesAtOnce, func(int) error {
+	atOnce := racesAtOnce
+	pace := pacer{time.Now()}
+	for before := int64(0); before < enough; before = losers.Load() {
+		err := gravest(together(atOnce, func(int) error {
 			n, err := s.race(ctx)
 			losers.Add(n)
 			return err
 		})...)
-		if IsFault(err) || losers.Load() == before {
+		if !pace.next(ctx, losers.Load() > before, err) {
 			return err
+		}
+		if err != nil {
+			atOnce = 1 // so that the few requests which a rate limit lets through meet each other
 		}
 	}
 	return nil
 }
 
-// race runs one race for a new key, and returns how many writers have lost to its winner. If none has,
-// it returns an error.
+// race runs one race for a new key, and returns how many writers have lost to its winner. If none has, or
+// a request has failed or was throttled, it returns an error.
 func (s scratch) race(ctx context.Context) (losers int64, failure error) {
 	name := "race-" + rand.Text()
 	var results [racers]guard.PutResult
@@ -58,6 +76,9 @@ func (s scratch) race(ctx context.Context) (losers int64, failure error) {
 		default:
 			failure = err
 		}
+		if errors.Is(err, guard.ErrThrottled) {
+			failure = err
+		}
 		if isVersion(results[i].VersionID) {
 			advice = storefault.Races
 		}
@@ -66,6 +87,9 @@ func (s scratch) race(ctx context.Context) (losers int64, failure error) {
 	case winners > 1:
 		return 0, &fault{did: fmt.Sprintf("it has let %d writers create the same object", winners), advice: advice}
 	case winners == 0:
+		if errors.Is(errors.Join(errs...), guard.ErrPreconditionFailed) { // the winner's answer was lost
+			s.remove(ctx, name, "")
+		}
 		return 0, cmp.Or(failure, fmt.Errorf("no writer could create a new object: %v", errs[0]))
 	}
 	return losers, failure

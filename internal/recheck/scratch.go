@@ -35,11 +35,12 @@ func (s scratch) remove(ctx context.Context, name, version string) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if versions, ok := s.store.(guard.VersionDeleter); ok && isVersion(version) {
-		if versions.DeleteVersion(ctx, s.folder+name, version) == nil {
+		err := persist(ctx, func() error { return versions.DeleteVersion(ctx, s.folder+name, version) })
+		if err == nil {
 			return
 		}
 	}
-	_ = s.store.Delete(ctx, s.folder+name)
+	_ = persist(ctx, func() error { return s.store.Delete(ctx, s.folder+name) })
 }
 
 // isVersion reports whether an object with this version id was written under versioning.

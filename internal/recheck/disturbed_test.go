@@ -1,0 +1,117 @@
+package recheck_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/recheck"
+)
+
+// limitRate answers with refusal beyond a burst of five requests and perSecond after that, as a proxy does.
+func (s *store) limitRate(perSecond float64, refusal error) {
+	var mu sync.Mutex
+	var allowed float64
+	var last time.Time
+	s.fail = func(context.Context, string) error {
+		mu.Lock()
+		defer mu.Unlock()
+		allowed = min(5, allowed+perSecond*time.Since(last).Seconds())
+		last = time.Now()
+		if allowed < 1 {
+			return refusal
+		}
+		allowed--
+		return nil
+	}
+}
+
+func TestBehindARateLimit(t *testing.T) {
+	for status, refusal := range map[int]error{
+		429: errors.Join(guard.ErrThrottled, guard.ErrNotSent),
+		503: errors.New("service unavailable"),
+	} {
+		for _, perSecond := range []float64{5, 10, 50} {
+			inBubble(t, fmt.Sprint(status, " beyond ", perSecond), func(t *testing.T, s *store) {
+				s.limitRate(perSecond, refusal)
+				s.start().accepts(t)
+				s.races = 0
+				s.start().accepts(t)
+				if s.races != 0 || len(s.pools[0]) != 9 {
+					t.Errorf("the second process has sent %d racers, and %d objects stay", s.races, len(s.pools[0]))
+				}
+				changes["versioning on Ceph"].apply(s)
+				if !s.start().refuses("never had versioning") {
+					t.Error("the limit hides a fault")
+				}
+			})
+		}
+	}
+}
+
+// A disturbed store calls won after a racer has created its object, and answers with that error.
+type disturbed struct {
+	*store
+	won func() error
+}
+
+func (d disturbed) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+	res, err := d.store.Put(ctx, key, req)
+	if err == nil && strings.Contains(key, "/race-") {
+		err = d.won()
+	}
+	return res, err
+}
+
+func (d disturbed) passesAndTidies(t *testing.T) {
+	t.Helper()
+	_, err := recheck.New(d, "team", nil).Profile(t.Context(), func(context.Context) (guard.Profile, error) {
+		return guard.Profile{Pass: true}, nil
+	})
+	if err != nil {
+		t.Error(err)
+	}
+	for key := range d.pools[0] {
+		if strings.Contains(key, "/race-") {
+			t.Errorf("%s stays", key)
+		}
+	}
+}
+
+func TestLostAnswerLeavesNoObject(t *testing.T) {
+	inBubble(t, "every third winner", func(t *testing.T, s *store) {
+		var winners atomic.Int64
+		disturbed{s, func() error {
+			if winners.Add(1)%3 == 0 {
+				return errors.New("connection reset")
+			}
+			return nil
+		}}.passesAndTidies(t)
+	})
+}
+
+func TestCleanUpDuringARaceRefusesNothing(t *testing.T) {
+	for race := range int64(12) {
+		inBubble(t, fmt.Sprint(race), func(t *testing.T, s *store) {
+			var requests, winners atomic.Int64
+			s.fail = func(context.Context, string) error { // the racers arrive one by one
+				time.Sleep(time.Duration(requests.Add(1)) * time.Microsecond)
+				return nil
+			}
+			disturbed{s, func() error {
+				if winners.Add(1) == race+1 {
+					s.mu.Lock()
+					defer s.mu.Unlock()
+					clear(s.pools[0])
+				}
+				return nil
+			}}.passesAndTidies(t)
+		})
+	}
+}
