@@ -132,7 +132,7 @@ func (s Store) Prove(ctx context.Context, url string, how probe.Options, save bo
 	if err != nil {
 		s.log().WarnContext(ctx, "the store has failed the proof, of which some tests could not be run", "error", err)
 	}
-	if report.Verdict == probe.Pass {
+	if report.Verdict == probe.Pass && s.mayBeProven(ctx) {
 		// The proof's objects are all new, so it misses a fault that only older ones show.
 		if err := s.checkAsWriter(ctx); recheck.IsFault(err) {
 			r.failWritersCheck(err, how.Checked)
@@ -158,11 +158,14 @@ func (r *Result) failWritersCheck(fault error, checked func(probe.Check)) {
 	}
 }
 
-// checkAsWriter returns the error that a writer would get for the store, if it has a passing profile.
+// mayBeProven reports false if the store is known to have no passing profile.
+func (s Store) mayBeProven(ctx context.Context) bool {
+	_, err := s.read(ctx, guard.GlanceProfile)
+	return !errors.Is(err, guard.ErrStoreUnsafe)
+}
+
+// checkAsWriter returns the error that a writer would get for the store.
 func (s Store) checkAsWriter(ctx context.Context) error {
-	if _, err := s.read(ctx, guard.GlanceProfile); errors.Is(err, guard.ErrStoreUnsafe) {
-		return nil
-	}
 	return guard.New(s.Store, &guard.Options{Profile: s.Profile, Logger: s.Log}).CheckStore(ctx, false)
 }
 
