@@ -155,6 +155,23 @@ func TestStagedVersionIsDeleted(t *testing.T) {
 	}
 }
 
+// The warning's command names the root only if the bytes are staged under it.
+func TestLifecycleCommandCoversTheStagingKeys(t *testing.T) {
+	for _, tt := range []struct {
+		options Options
+		flags   string
+	}{
+		{Options{}, ""},
+		{Options{Root: "team"}, " --root s3://here/team/"},
+		{Options{Root: "team", RootStore: &answeringStore{}}, ""},
+	} {
+		want := "s3fence policy --lifecycle s3://here/" + tt.flags
+		if got := New(&answeringStore{}, &tt.options).lifecycleCommand(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 // A completion may outlast its write, whose caller may then use the list of parts for something else.
 func TestCompletionKeepsItsOwnListOfParts(t *testing.T) {
 	w, s := stagingWrite()

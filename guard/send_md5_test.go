@@ -1,0 +1,63 @@
+package guard_test
+
+import (
+	"crypto/md5"
+	"encoding/base64"
+	"testing"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+func encodedMD5(text string) string {
+	sum := md5.Sum([]byte(text))
+	return base64.StdEncoding.EncodeToString(sum[:])
+}
+
+// carriedOver returns headers that a program has taken from an object with other bytes.
+func carriedOver() guard.Headers {
+	return guard.Headers{Metadata: map[string]string{guard.MD5Key: encodedMD5("old")}}
+}
+
+func (e *estate) hasMD5(key, want string) {
+	e.Helper()
+	e.deeplyEqual(e.store.Newest(key).Metadata[guard.MD5Key], want)
+}
+
+// The ETag of a single PUT is its MD5, so the entry is corrected but never added.
+func TestMD5OfASinglePut(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		g := e.guard(nil)
+		_, err := e.putAs(g, 1, "out/known", guard.PutOptions{KnownMD5: encodedMD5("x")})
+		e.is(err, nil)
+		e.hasMD5("out/known", "")
+		_, err = e.putAs(g, 1, "out/carried", guard.PutOptions{Headers: carriedOver()})
+		e.is(err, nil)
+		e.hasMD5("out/carried", encodedMD5("x"))
+	})
+}
+
+func TestMD5OfPartsIsCorrected(t *testing.T) {
+	directAndStaged(t, func(e *estate, _ bool) {
+		e.programUpload(e.guard(nil), &guard.PutOptions{Headers: carriedOver()}).completes(nil, nil)
+		e.hasMD5("out/k", encodedMD5("x"))
+	})
+}
+
+func TestKnownMD5OfPartsIsAdded(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		e.store.Bucket.CompletesAfterChange = true
+		e.programUpload(e.guard(nil), &guard.PutOptions{KnownMD5: encodedMD5("x")}).completes(nil, nil)
+		e.hasMD5("out/k", encodedMD5("x"))
+	})
+}
+
+// The same bytes again leave the staging key as an upload of one part, whose ETag is no MD5.
+func TestKnownMD5SurvivesStaging(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		g := limitedGuard(e.store)
+		for n := range int64(2) {
+			e.programUploadAs(g, token(e.T, n+1), &guard.PutOptions{Stage: true, KnownMD5: encodedMD5("x")}).completes(nil, nil)
+		}
+		e.hasMD5("out/k", encodedMD5("x"))
+	})
+}
