@@ -71,7 +71,7 @@ func (c limitClient) Do(r *http.Request) (*http.Response, error) {
 // closes that body, upon which net/http closes the connection, and the reason would be lost.
 func (c limitClient) send(r *http.Request) (*http.Response, error) {
 	resp, err := c.next.Do(r)
-	if err != nil || resp.StatusCode < http.StatusBadRequest || r.ContentLength == 0 {
+	if err != nil || resp.StatusCode < http.StatusBadRequest {
 		return resp, err
 	}
 	ahead := bufio.NewReader(resp.Body)
