@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/storefault"
 )
 
 // TestS3RefusalsInFull compares each refusal of a counter in full, with its cures, for an
@@ -121,5 +123,28 @@ func TestS3Size(t *testing.T) {
 		if more == 0 && (n != 7 || err != nil) || more == 1 && !errors.Is(err, guard.ErrIssuerRefuses) {
 			t.Errorf("%d bytes: %d, %v", len(f.body), n, err)
 		}
+	}
+}
+
+// A store that keeps refusing the counter's own ETag is unsafe. One that only gives no answers is not.
+func TestS3StoreThatContradictsItself(t *testing.T) {
+	const key = "team/.s3fence/counters/nightly.json"
+	issue := func(answer error) error {
+		f, s := newScripted()
+		f.script = slices.Repeat([]error{nil, answer}, 20)
+		_, err := s.Issue(t.Context(), "nightly")
+		return err
+	}
+	for _, answer := range []error{guard.ErrPreconditionFailed, guard.ErrNotFound} {
+		want := &guard.Refusal{
+			Reason: guard.ErrStoreUnsafe, Key: key, URL: "s3://fake/" + key, Detail: storefault.RefusesDetail, Err: answer,
+			Cures: []guard.Cure{{Kind: guard.CureOtherStore, URL: "s3://fake", Advice: storefault.Refuses}},
+		}
+		if got := issue(answer); !reflect.DeepEqual(got, want) {
+			t.Errorf("got %#v, want %#v", got, want)
+		}
+	}
+	if err := issue(errAnswer); !errors.Is(err, errAnswer) || errors.Is(err, guard.ErrStoreUnsafe) {
+		t.Errorf("without answers: %v", err)
 	}
 }
