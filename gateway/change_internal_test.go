@@ -159,3 +159,14 @@ func TestRetryAfterAChangeWritesAgain(t *testing.T) {
 		}
 	})
 }
+
+func TestChangeDoesNotWaitForALostRequest(t *testing.T) {
+	withRig(t, func(g *rig) {
+		g.forwardTo(&changedStore{failures: []storeFailure{{err: errors.New("no answer")}}})
+		g.put("/own/old?tagging")
+		begun := time.Now()
+		if got := g.put("/own/old?tagging"); got != "200 the store's" || time.Since(begun) > 0 {
+			g.t.Errorf("%s after %v", got, time.Since(begun))
+		}
+	})
+}

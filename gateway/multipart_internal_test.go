@@ -1,6 +1,9 @@
 package gateway
 
 import (
+	"context"
+	"crypto/md5"
+	"encoding/base64"
 	"encoding/xml"
 	"fmt"
 	"io"
@@ -226,6 +229,46 @@ func TestEmbeddedStoreListsNoParts(t *testing.T) {
 		g.forwardTo(FromStore(g.o.Buckets["data"].Guard.Store()))
 		for _, key := range []string{"own/old", "shared/k"} {
 			g.expect("501 store", "GET /data/"+key+"?uploadId="+g.beginUpload(key), "")
+		}
+	})
+}
+
+// A locatingStore knows the URLs of its objects, unless it has an error.
+type locatingStore struct {
+	http.RoundTripper
+	err error
+}
+
+func (s locatingStore) Location(_ context.Context, key string) (string, error) {
+	return "https://store.example/" + key, s.err
+}
+
+func TestLocationOfACompletedUpload(t *testing.T) {
+	withRig(t, func(g *rig) {
+		for want, err := range map[string]error{"https://store.example/own/k": nil, "s3://data/own/k": io.EOF} {
+			g.forwardTo(locatingStore{err: err})
+			upload, list := g.onePartUpload("own/k")
+			if got := g.expect("200", "POST "+upload, list).Body.String(); !strings.Contains(got, "<Location>"+want+"<") {
+				g.t.Errorf("%s lacks %s", got, want)
+			}
+		}
+	})
+}
+
+func TestOnlyRcloneIsBelievedAboutAnUploadsMD5(t *testing.T) {
+	md5Of := func(body string) string {
+		sum := md5.Sum([]byte(body))
+		return base64.StdEncoding.EncodeToString(sum[:])
+	}
+	withRig(t, func(g *rig) {
+		for agent, want := range map[string]string{"rclone/v1.73.3": md5Of("other"), "backup": md5Of("part")} {
+			upload, list := g.onePartUpload("own/k", "User-Agent", agent, "X-Amz-Meta-Md5chksum", md5Of("other"))
+			g.expect("200", "POST "+upload, list)
+			o, err := g.o.Buckets["data"].Guard.Store().Head(g.t.Context(), "own/k", guard.HeadOptions{})
+			g.is(err, nil)
+			if got := o.Metadata[guard.MD5Key]; got != want {
+				g.t.Errorf("%s: %q, want %q", agent, got, want)
+			}
 		}
 	})
 }

@@ -88,3 +88,17 @@ func TestCompletionThatBeatsTheAbortSucceeds(t *testing.T) {
 		g.expect("200", "POST "+upload, list)
 	})
 }
+
+func TestParametersOfMinIOClientsAreAccepted(t *testing.T) {
+	withRig(t, func(g *rig) {
+		for query, answer := range map[string]string{
+			"lifecycle&withUpdatedAt=true": "<LifecycleConfiguration/>",
+			"list-type=2&metadata=true":    "<ListBucketResult/>",
+			"list-type=2&unsorted=true":    "<ListBucketResult/>",
+			"versions&metadata=true":       "<ListVersionsResult/>",
+		} {
+			g.storeAnswers(http.StatusOK, answer)
+			g.expect("200", "GET /data?"+query, "")
+		}
+	})
+}
