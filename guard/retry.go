@@ -20,7 +20,8 @@ const throttledAttempts = 60
 const silentAttempts = 2
 
 // A Patience lets calls outlast an outage. If a [Store] implements it, every Guard over that store
-// asks it before it gives up, unless Options.MaxAttempts is below its default.
+// asks it before it gives up, unless Options.MaxAttempts is below its default. It is not asked if the
+// request that commits an object's write gets [ErrUnreachable]: that write fails at once.
 type Patience interface {
 	// Outlasts reports whether to try once more, after Options.Backoff. cause is a transient error that has
 	// used up a call's attempts, or is [ErrUnreachable]. It must be safe for concurrent use.
