@@ -72,11 +72,12 @@ func (s shell) run(t *testing.T, script string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// clone returns a repository with the checkout's last commit.
+// clone returns a repository with the checkout's last commit. The go command needs that on a branch, and
+// the checkout of a tag has none.
 func clone(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	newShell("../..", "TO="+dir).run(t, `git clone -q --no-tags . "$TO"`)
+	newShell("../..", "TO="+dir).run(t, `git clone -q --no-tags . "$TO" && git -C "$TO" checkout -q -B main`)
 	return dir
 }
 
