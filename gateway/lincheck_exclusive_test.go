@@ -230,6 +230,7 @@ func (s *succession) begin(w world, n int) tenure {
 		w.store = untilTestEnds(t, s3store.NewMinIO(serverstest.MinIOClient(t, through), w.bucket, nil))
 	}
 	first := w.owner(t)
+	releaseAtEnd(t, first.guard)
 	session, err := first.guard.ResumeSession(t.Context(), first.token, nil)
 	must(t, err)
 	for i := range s.gateways {
@@ -239,6 +240,7 @@ func (s *succession) begin(w world, n int) tenure {
 			g := first
 			if i > 0 {
 				g = w.join(t, first)
+				releaseAtEnd(t, g.guard)
 			}
 			g.loseAnswers(t, r.Uint64())
 			next = func() { s.play(g, n, r) }
@@ -246,6 +248,12 @@ func (s *succession) begin(w world, n int) tenure {
 		o.programs = append(o.programs, next)
 	}
 	return o
+}
+
+// releaseAtEnd releases g's permit while its proxy is still open. Otherwise the Guards of thousands of
+// finished histories would go on trying, and leave no time for the others.
+func releaseAtEnd(t *testing.T, g *guard.Guard) {
+	t.Cleanup(func() { _ = g.Release(t.Context()) }) // the history is complete without it
 }
 
 // call is [history.play] for a program that uses the library.
