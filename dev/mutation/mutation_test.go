@@ -9,7 +9,10 @@ import (
 
 // One session with testdata/tiny, whose tests miss negative numbers, and whose quick tests miss equal ones.
 func TestSession(t *testing.T) {
-	root := t.TempDir()
+	root := filepath.Join(t.TempDir(), "link") // a checkout may be reached through one
+	if err := os.Symlink(t.TempDir(), root); err != nil {
+		t.Fatal(err)
+	}
 	if err := os.CopyFS(root, os.DirFS("testdata/tiny")); err != nil {
 		t.Fatal(err)
 	}

@@ -30,7 +30,7 @@ func (p program) build(ctx context.Context, pkg *planted, cores int) error {
 	cmd.Dir = p.dir
 	cmd.Stderr = os.Stderr
 	cmd.Stdout = os.Stderr
-	cmd.Env = append(os.Environ(), fmt.Sprint("GOMAXPROCS=", cores))
+	cmd.Env = append(cmd.Environ(), fmt.Sprint("GOMAXPROCS=", cores)) // with PWD, so that the paths are those of the overlay
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("build the tests: %w", err)
 	}
