@@ -357,6 +357,32 @@ func TestConflict(t *testing.T) {
 	}
 }
 
+// Ceph answers 409 to a write that loses a race. Only lower numbers can win such races for long, so they use up no attempts.
+func TestLostRacesAreNoFailures(t *testing.T) {
+	for answer, wantPuts := range map[error]int64{guard.ErrConflict: 13, guard.ErrNotSent: 10} {
+		m := mems3.New()
+		var puts int64
+		var lose func(op, key string) error
+		lose = func(op, key string) error {
+			if op != "put" {
+				return nil
+			}
+			if puts++; puts > 12 {
+				return nil
+			}
+			m.SwapBefore(nil)
+			mustPut(t, newGuard(m), puts, key, "older", kms)
+			m.SwapBefore(lose)
+			return answer
+		}
+		m.SwapBefore(lose)
+		_, err := newGuard(m).Put(t.Context(), token(t, 100), "k", guard.Bytes(nil), kms)
+		if puts != wantPuts || (err == nil) != (puts > 12) {
+			t.Errorf("%v: %v after %d puts", answer, err, puts)
+		}
+	}
+}
+
 // Case 8: deleted between HEAD and PUT: decided again, under a condition.
 func TestDeletedBetweenHeadAndPut(t *testing.T) {
 	m := mems3.New()

@@ -103,6 +103,7 @@ func (w *write) afterFailure(ctx context.Context, before observation, cause erro
 	if class == unknown {
 		w.unanswered = cause
 	}
+	failures := w.failures
 	switch goOn := w.protocol.failed(ctx, before, cause); {
 	case goOn:
 	case errors.Is(cause, ErrUnsupported):
@@ -115,7 +116,11 @@ func (w *write) afterFailure(ctx context.Context, before observation, cause erro
 		}
 	}
 	seen, err := w.protocol.observe(ctx)
-	if err != nil || class != moved || seen.etag != before.etag {
+	changed := seen.etag != before.etag
+	if changed && errors.Is(cause, ErrConflict) { // a lost race, for which other stores answer 412
+		w.failures = failures
+	}
+	if err != nil || class != moved || changed {
 		return seen, err
 	}
 	// A failed precondition on an unchanged object is not contention. The store contradicts

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -122,6 +123,25 @@ func issueText(ctx context.Context, s *S3) string {
 	return fmt.Sprint(tok.Number())
 }
 
+// twelveOthers lets another issuer write before each of twelve PUTs, which the store then refuses with answer.
+func twelveOthers(answer error) func(*scriptedStore) {
+	return func(f *scriptedStore) {
+		n := 0
+		f.before = func() {
+			if n++; n <= 12 {
+				f.body = []byte(strings.Replace(string(f.body), fmt.Sprintf(`"number":%d`, n+6), fmt.Sprintf(`"number":%d`, n+7), 1))
+				f.etag++
+			}
+		}
+		f.after = func(err error) error {
+			if err != nil {
+				return answer
+			}
+			return nil
+		}
+	}
+}
+
 // TestS3Requests compares each request and wait of two calls, the second of which starts
 // from what the first one left.
 func TestS3Requests(t *testing.T) {
@@ -191,17 +211,20 @@ func TestS3Requests(t *testing.T) {
 		},
 		// Each of the others wrote, so this is not a failure, however often it happens.
 		"twelve others are faster": {
-			change: func(f *scriptedStore) {
-				n := 0
-				f.before = func() {
-					if n++; n <= 12 {
-						f.body = []byte(strings.Replace(string(f.body), fmt.Sprintf(`"number":%d`, n+6), fmt.Sprintf(`"number":%d`, n+7), 1))
-						f.etag++
-					}
-				}
-			},
-			asked: races.String() + "GET, PUT 13: 20 0d; PUT 14: 21 0e",
-			want:  "20; 21",
+			change: twelveOthers(lost),
+			asked:  races.String() + "GET, PUT 13: 20 0d; PUT 14: 21 0e",
+			want:   "20; 21",
+		},
+		// Ceph answers 409 if the other write began after this one.
+		"twelve others overtake": {
+			change: twelveOthers(guard.ErrConflict),
+			asked:  races.String() + "GET, PUT 13: 20 0d; PUT 14: 21 0e",
+			want:   "20; 21",
+		},
+		"409 without a change": {
+			script: slices.Repeat([]error{nil, guard.ErrConflict}, 11),
+			asked:  "GET, PUT 1: 8 01, wait 1, " + conflicts.String() + "GET, PUT 1: 8 01; GET, PUT 1: 8 02",
+			want:   "write the counter of scope nightly: gave up after 10 failed attempts: conflict; 8",
 		},
 		// The first 412 may mean that another writer succeeded. After that the store
 		// contradicts itself.

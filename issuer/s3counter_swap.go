@@ -103,7 +103,8 @@ func (s *S3) swap(ctx context.Context, scope string, c *s3Scope, change func(cou
 		if refused && streak.Refused(from.etag) {
 			return counterState{}, s.contradicts(scope, err)
 		}
-		if errors.Is(err, guard.ErrPreconditionFailed) && !same {
+		raced := errors.Is(err, guard.ErrPreconditionFailed) || errors.Is(err, guard.ErrConflict)
+		if raced && !same {
 			lost++ // another writer succeeded, so there is always progress
 			err = s.giveWay(ctx, lost, err)
 		} else {
