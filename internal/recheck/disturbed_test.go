@@ -14,15 +14,17 @@ import (
 	"github.com/s3fence/s3fence/internal/recheck"
 )
 
-// limitRate answers with refusal beyond a burst of five requests and perSecond after that, as a proxy does.
-func (s *store) limitRate(perSecond float64, refusal error) {
+var errTooMany = errors.Join(guard.ErrThrottled, guard.ErrNotSent)
+
+// limitRate answers with refusal beyond a burst of requests and perSecond after that, as a proxy does.
+func (s *store) limitRate(burst, perSecond float64, refusal error) {
 	var mu sync.Mutex
 	var allowed float64
 	var last time.Time
 	s.fail = func(context.Context, string) error {
 		mu.Lock()
 		defer mu.Unlock()
-		allowed = min(5, allowed+perSecond*time.Since(last).Seconds())
+		allowed = min(burst, allowed+perSecond*time.Since(last).Seconds())
 		last = time.Now()
 		if allowed < 1 {
 			return refusal
@@ -34,12 +36,12 @@ func (s *store) limitRate(perSecond float64, refusal error) {
 
 func TestBehindARateLimit(t *testing.T) {
 	for status, refusal := range map[int]error{
-		429: errors.Join(guard.ErrThrottled, guard.ErrNotSent),
+		429: errTooMany,
 		503: errors.New("service unavailable"),
 	} {
 		for _, perSecond := range []float64{5, 10, 50} {
 			inBubble(t, fmt.Sprint(status, " beyond ", perSecond), func(t *testing.T, s *store) {
-				s.limitRate(perSecond, refusal)
+				s.limitRate(5, perSecond, refusal)
 				s.start().accepts(t)
 				s.races = 0
 				s.start().accepts(t)
@@ -53,6 +55,41 @@ func TestBehindARateLimit(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A racer that gets 429 may never have reached the store.
+func TestThrottledRacersShowNothing(t *testing.T) {
+	inBubble(t, "a proxy without a burst", func(t *testing.T, s *store) {
+		s.start().accepts(t)
+		changes["versioning on Ceph"].apply(s)
+		s.limitRate(1, 100, errTooMany)
+		p := s.start()
+		p.accepts(t)
+		if !strings.Contains(p.log.String(), "must let several writes through at once") {
+			t.Errorf("the log is %q", &p.log)
+		}
+		s.fail = nil
+		if !s.start().refuses("never had versioning") {
+			t.Error("a pass was remembered")
+		}
+	})
+	inBubble(t, "after two winners", func(t *testing.T, s *store) {
+		changes["versioning on Ceph"].apply(s)
+		var racers atomic.Int64
+		var seen sync.Map
+		s.fail = func(_ context.Context, name string) error {
+			if !strings.HasPrefix(name, "race-") {
+				return nil
+			}
+			if _, second := seen.LoadOrStore(name, true); racers.Add(1) > 16 && second {
+				return errTooMany
+			}
+			return nil
+		}
+		if !s.start().refuses("never had versioning") {
+			t.Error("the limit has cleared a fault")
+		}
+	})
 }
 
 // A disturbed store calls won after a racer has created its object, and answers with that error.

@@ -84,7 +84,7 @@ func (s scratch) tryMarker(ctx context.Context, old marker, tested string) (mark
 	var streak storefault.Streak
 	for {
 		now, refusal := s.swapMarker(ctx, old, tested)
-		if !refused(refusal) && !errors.Is(refusal, guard.ErrNotFound) {
+		if !lostRace(refusal) && !tooMany(refusal) && !errors.Is(refusal, guard.ErrNotFound) {
 			return now, refusal
 		}
 		now, err := s.readMarker(ctx)

@@ -21,16 +21,24 @@ const (
 	losersNeeded = 3 * racesAtOnce * (racers - 1)
 )
 
+// errNoRace means that one racer has won, and all others were throttled. A proxy may have kept them
+// from the store, so that shows nothing.
+var errNoRace = errors.New("all but one of the writers to a key were throttled")
+
 // test returns a fault if races have two winners, and nil if the store passes.
 //
 // A clean-up that deletes the object in mid-race makes a second winner too, so the fault must show again.
 // It gets more races for that, since a pass is remembered.
 func (s scratch) test(ctx context.Context) error {
-	err := s.raceUntil(ctx, losersNeeded)
-	if IsFault(err) {
-		return s.raceUntil(ctx, 3*losersNeeded)
+	first := s.raceUntil(ctx, losersNeeded)
+	if !IsFault(first) {
+		return first
 	}
-	return err
+	second := s.raceUntil(ctx, 3*losersNeeded)
+	if errors.Is(second, errNoRace) {
+		return first
+	}
+	return second
 }
 
 // raceUntil lets writers race to create objects, until one race has two winners or enough writers have lost.
@@ -65,18 +73,19 @@ func (s scratch) race(ctx context.Context) (losers int64, failure error) {
 		return err
 	})
 	winners := 0
+	throttled := 0
 	advice := storefault.Pools
 	for i, err := range errs {
 		switch {
 		case err == nil:
 			winners++
 			s.remove(ctx, name, results[i].VersionID)
-		case refused(err):
+		case lostRace(err):
 			losers++
-		default:
+		case tooMany(err):
+			throttled++
 			failure = err
-		}
-		if errors.Is(err, guard.ErrThrottled) {
+		default:
 			failure = err
 		}
 		if isVersion(results[i].VersionID) {
@@ -91,12 +100,18 @@ func (s scratch) race(ctx context.Context) (losers int64, failure error) {
 			s.remove(ctx, name, "")
 		}
 		return 0, cmp.Or(failure, fmt.Errorf("no writer could create a new object: %v", errs[0]))
+	case throttled == racers-1:
+		return 0, fmt.Errorf("%w: %w", errNoRace, failure)
 	}
 	return losers, failure
 }
 
-// refused reports whether a write was turned away because of another write to its key: with 412, 409 or 429.
-func refused(err error) bool {
-	tooMany := errors.Is(err, guard.ErrThrottled) && errors.Is(err, guard.ErrNotSent)
-	return tooMany || errors.Is(err, guard.ErrPreconditionFailed) || errors.Is(err, guard.ErrConflict)
+// lostRace reports whether the store has refused a write because of another write to its key: with 412 or 409.
+func lostRace(err error) bool {
+	return errors.Is(err, guard.ErrPreconditionFailed) || errors.Is(err, guard.ErrConflict)
+}
+
+// tooMany reports whether a write got 429: from a proxy, or from a store that limits the writes to one key.
+func tooMany(err error) bool {
+	return errors.Is(err, guard.ErrThrottled) && errors.Is(err, guard.ErrNotSent)
 }

@@ -130,6 +130,11 @@ func (c *Checker) conclude(ctx context.Context, err error) error {
 			c.log.WarnContext(ctx, "can't check whether the store has changed since its proof: that takes reading and writing under this prefix",
 				"prefix", c.store.URL(c.folder), "error", err)
 		})
+	case errors.Is(err, errNoRace):
+		c.warned.Do(func() {
+			c.log.WarnContext(ctx, "can't check whether the store has changed since its proof: its rate limit must let several writes through at once",
+				"prefix", c.store.URL(c.folder), "error", err)
+		})
 	case c.at.IsZero():
 		return cutShort(err)
 	default: // a running job goes by the last result
