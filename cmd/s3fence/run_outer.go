@@ -90,7 +90,7 @@ func (a *app) outerRuns(ctx context.Context, scope string) (outer []*owner.Outer
 	blocks, _ := url.ParseQuery(a.getenv(blocksVariable)) // it keeps what it can parse
 	for text, values := range blocks {
 		// A program may compete with itself for one scope, as a test of a takeover does.
-		if tok, err := guard.ParseToken(text); err == nil && tok.Scope() != scope {
+		if tok, err := guard.ParseToken(text); err == nil && (tok.Scope() != scope || a.isElsewhere(ctx, values)) {
 			runs[text] = values
 		}
 	}
@@ -102,9 +102,8 @@ func (a *app) outerRuns(ctx context.Context, scope string) (outer []*owner.Outer
 		run := owner.ForeignRun(tok, a.getenv("S3FENCE_ROOT"), a.configured)
 		if values := runs[text]; len(values) > 1 { // an older s3fence does not say where its fence is
 			place := parseRunPlace(values[1])
-			ours, err := a.storeAddress(ctx)
 			run.Site.Root = place.root
-			run.Foreign = err != nil || ours != place.store
+			run.Foreign = a.isElsewhere(ctx, values)
 			if run.Foreign {
 				run.Site.Bucket = a.otherStore(place.store)
 			}
@@ -112,6 +111,12 @@ func (a *app) outerRuns(ctx context.Context, scope string) (outer []*owner.Outer
 		outer = append(outer, run)
 	}
 	return outer
+}
+
+// isElsewhere reports whether the values of a run or a block name a store that may not be the command's.
+func (a *app) isElsewhere(ctx context.Context, values []string) bool {
+	ours, err := a.storeAddress(ctx)
+	return err != nil || ours != parseRunPlace(values[len(values)-1]).store
 }
 
 // otherStore opens the buckets of a surrounding run's store. It ignores the command's flags, which are

@@ -72,6 +72,16 @@ def test_inside_a_replaced_block(other_store: bool, tmp_path: Path) -> None:
         pass
 
 
+def test_a_mirror_inside_a_replaced_block(tmp_path: Path) -> None:
+    url = "s3://bucket/job/"
+    with s3fence.guard(url, number=1):
+        with s3fence.guard(url, local=tmp_path / "mirror"):
+            pass
+        command("run", url, "--number", "2", "--", "true")
+        with pytest.raises(s3fence.Stale, match="that was replaced"), s3fence.guard(url, local=tmp_path / "mirror"):
+            pytest.fail("the block has begun")
+
+
 def test_a_refusal_fails_the_run() -> None:
     source = """import contextlib, s3fence
 with s3fence.guard("s3://bucket/job/") as owner, contextlib.suppress(Exception):
