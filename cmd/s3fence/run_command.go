@@ -117,17 +117,21 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 
 // writesOf adds up the writes of the job's s3fence commands, and those through e, which may be nil.
 func writesOf(own *runOwner, e *runEndpoint) (w supervise.Writes) {
-	w.Busy, w.Progress, w.Failed = nested.Run(own.dir.Notes).Writes(own.token)
+	// An upload ends within a write, so in this order a look sees at least one of the two.
+	notes := nested.Run(own.dir.Notes)
+	w.Uploading = notes.Sees(own.token, nested.Uploading)
+	w.Connected = notes.Sees(own.token, nested.Connected)
+	w.Busy, w.Progress, w.Failed = notes.Writes(own.token)
 	if e == nil {
 		return w
 	}
 	activity := e.Activity()
 	counts := e.Counts()
-	w.Busy = w.Busy || activity.Begun > activity.Ended
+	w.Busy = w.Busy || activity.Busy()
 	w.Progress += activity.Begun + activity.Ended
 	w.Failed += counts.Failed + counts.Refused
-	w.Uploading = activity.Uploads > 0
-	w.Connected = activity.Connections > 0
+	w.Uploading = w.Uploading || activity.Uploading()
+	w.Connected = w.Connected || activity.Connections > 0
 	return w
 }
 

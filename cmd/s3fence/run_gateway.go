@@ -76,10 +76,14 @@ type runEndpoint struct {
 }
 
 // countingWrites counts the write requests to h as the activity of e. The surrounding runs with this token
-// wait for those and for open uploads, which can't be completed once the runs have ended.
+// treat those and e's open uploads as their own, since an upload can't be completed once the runs have ended.
 func (a *app) countingWrites(ctx context.Context, e *endpoint.Endpoint, tok guard.Token, h http.Handler) http.Handler {
 	outer := a.innermostRun()
-	e.AnnounceWrites(func() func() { return outer.BeginWrite(context.WithoutCancel(ctx), tok) })
+	ctx = context.WithoutCancel(ctx)
+	connected := func(now endpoint.Activity) bool { return now.Uploading() && now.Connections > 0 }
+	e.Announce(endpoint.Activity.Busy, func() func() { return outer.BeginWrite(ctx, tok) })
+	e.Announce(endpoint.Activity.Uploading, func() func() { return outer.Show(ctx, tok, nested.Uploading) })
+	e.Announce(connected, func() func() { return outer.Show(ctx, tok, nested.Connected) })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if awsenv.IsWrite(r) {
 			defer e.BeginWrite()()

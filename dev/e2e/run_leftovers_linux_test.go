@@ -25,15 +25,23 @@ const (
 	// putter has begun when it has taken its sequence.
 	putter = `sh -c 'was=$(cat $S3FENCE_SEQUENCE); s3fence put -q - s3://demo/out/k <&3 &
 		while [ "$(cat $S3FENCE_SEQUENCE)" = "$was" ]; do sleep 0.05; done; echo >&4; wait'`
-	// blockUploader uploads through a serve of its own, as a Python block does.
-	blockUploader = `sh -c 'mkfifo $TMPDIR/block
+	sleeper = `sh -c 'echo pid $$; echo >&4; exec sleep 600 >/dev/null'`
+)
+
+// inBlock returns a command that runs script against a serve of its own, as a Python block does.
+func inBlock(script string) string {
+	return `sh -c 'mkfifo $TMPDIR/block
 		s3fence serve --attached --json --listen 127.0.0.1:0 <$TMPDIR/block | {
 			exec 5>$TMPDIR/block; read -r ready
 			field() { echo "$ready" | sed "s/.*\"$1\":\"\([^\"]*\).*/\1/"; }
-			AWS_ENDPOINT_URL_S3=$(field endpoint) AWS_ACCESS_KEY_ID=$(field access_key_id) \
-				AWS_SECRET_ACCESS_KEY=$(field secret_access_key) $JOB upload s3://demo/out/k <&3 >&4
+			export AWS_ENDPOINT_URL_S3=$(field endpoint) AWS_ACCESS_KEY_ID=$(field access_key_id) AWS_SECRET_ACCESS_KEY=$(field secret_access_key)
+			` + script + `
 			exec cat 5>&- >/dev/null; }'`
-	sleeper = `sh -c 'echo pid $$; echo >&4; exec sleep 600 >/dev/null'`
+}
+
+var (
+	blockUploader  = inBlock(`$JOB upload s3://demo/out/k <&3 >&4`)
+	blockAbandoner = inBlock(`$JOB upload s3://demo/out/k <. 2>&1; echo >&4; sleep 600`) + " >/dev/null"
 )
 
 func TestWritesExtendTheGrace(t *testing.T) {
@@ -44,6 +52,7 @@ func TestWritesExtendTheGrace(t *testing.T) {
 		"s3fence put":            putter,
 		"upload in a nested run": "s3fence run --guard-s3 -- " + uploader,
 		"upload in a block":      blockUploader,
+		"detached block":         "setsid " + blockUploader,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -94,6 +103,18 @@ func TestWritesExtendTheGrace(t *testing.T) {
 		r.end(1)
 		r.says("a multipart upload was still open")
 		abandons("kill $!").end(0)
+	})
+	t.Run("for an upload that an attached block may yet complete", func(t *testing.T) {
+		t.Parallel()
+		r := leaving(t, exclusiveEnv(t), blockAbandoner, "--grace", "10ms")
+		r.says("waiting for a multipart upload")
+		r.send(syscall.SIGTERM)
+		r.end(1)
+		r.says("a multipart upload was still open")
+	})
+	t.Run("not for the upload that a daemon's block has abandoned", func(t *testing.T) {
+		t.Parallel()
+		leaving(t, exclusiveEnv(t), "setsid "+blockAbandoner+" 2>&1", "--grace", "10ms").end(0)
 	})
 	t.Run("not for an abandoned upload", func(t *testing.T) {
 		t.Parallel()

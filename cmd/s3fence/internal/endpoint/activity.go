@@ -18,14 +18,25 @@ type Activity struct {
 	Connections int
 }
 
+// Busy reports whether a write request is in progress.
+func (a Activity) Busy() bool { return a.Begun > a.Ended }
+
+// Uploading reports whether a multipart upload is open.
+func (a Activity) Uploading() bool { return a.Uploads > 0 }
+
 type activity struct {
 	mu      sync.Mutex
 	now     Activity
 	uploads map[string]bool // by BUCKET/KEY
 
-	// begin is that of [Endpoint.AnnounceWrites], and end is its result while the clients are writing.
+	announcements []*announcement
+}
+
+// An announcement has the arguments of [Endpoint.Announce].
+type announcement struct {
+	while func(Activity) bool
 	begin func() (end func())
-	end   func()
+	end   func() // nil unless it has begun
 }
 
 // maxUploads is how many open uploads are remembered.
@@ -53,23 +64,23 @@ func (e *Endpoint) BeginWrite() (end func()) {
 	}
 }
 
-// AnnounceWrites has begin called whenever the clients begin to write. Its result is called when no write
-// request is in progress, and no upload is open.
-func (e *Endpoint) AnnounceWrites(begin func() (end func())) {
+// Announce has begin called whenever while becomes true, and its result when while becomes false.
+func (e *Endpoint) Announce(while func(Activity) bool, begin func() (end func())) {
 	e.activity.mu.Lock()
 	defer e.activity.mu.Unlock()
-	e.activity.begin = begin
+	e.activity.announcements = append(e.activity.announcements, &announcement{while: while, begin: begin})
 }
 
-// announce follows each change of the writes. a.mu is held.
+// announce follows each change of the activity. a.mu is held.
 func (a *activity) announce() {
-	switch writing := a.now.Begun > a.now.Ended || len(a.uploads) > 0; {
-	case a.begin == nil:
-	case writing && a.end == nil:
-		a.end = a.begin()
-	case !writing && a.end != nil:
-		a.end()
-		a.end = nil
+	for _, n := range a.announcements {
+		switch holds := n.while(a.now); {
+		case holds && n.end == nil:
+			n.end = n.begin()
+		case !holds && n.end != nil:
+			n.end()
+			n.end = nil
+		}
 	}
 }
 
@@ -99,4 +110,5 @@ func (a *activity) connState(_ net.Conn, state http.ConnState) {
 	case http.StateClosed, http.StateHijacked:
 		a.now.Connections--
 	}
+	a.announce()
 }

@@ -67,8 +67,9 @@ func (r Run) Open(other Run, tok guard.Token) error {
 	for _, note := range []string{wrote, synced, late(tok), late(tok) + lost, late(tok) + changed} {
 		errs = append(errs, os.WriteFile(r.file(note), notYet, 0o600), rundir.Share(r.file(note)))
 	}
-	for _, counter := range []string{allRefusals, unnamed, notesMade, notesSettled, writers(tok), writesEnded, writesInterrupted} {
-		errs = append(errs, os.WriteFile(r.file(counter), nil, 0o600), rundir.Share(r.file(counter)))
+	counters := []string{allRefusals, unnamed, notesMade, notesSettled, writesEnded, writesInterrupted}
+	for _, name := range append(counters, writing.file(tok), Uploading.file(tok), Connected.file(tok)) {
+		errs = append(errs, os.WriteFile(r.file(name), nil, 0o600), rundir.Share(r.file(name)))
 	}
 	return errors.Join(errs...)
 }

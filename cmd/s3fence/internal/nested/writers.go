@@ -12,10 +12,21 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// writers names the file on which the commands that write under tok hold a shared lock. The system drops
-// the lock of a command that is killed.
-func writers(tok guard.Token) string {
-	return fmt.Sprintf("writers-%.8x", sha256.Sum256([]byte(tok.String())))
+// A State is something that a command shows to the runs with its token, by a shared lock on a file. The
+// system drops the lock of a command that is killed.
+type State string
+
+const (
+	// writing means that a write is in progress.
+	writing State = "writers"
+	// Uploading means that the command's endpoint has a multipart upload open.
+	Uploading State = "uploaders"
+	// Connected means that a client is connected to an endpoint that is Uploading.
+	Connected State = "clients"
+)
+
+func (s State) file(tok guard.Token) string {
+	return fmt.Sprintf("%s-%.8x", s, sha256.Sum256([]byte(tok.String())))
 }
 
 // These count the writes that have ended, and those of them that were interrupted.
@@ -24,24 +35,48 @@ const (
 	writesInterrupted = "writes-interrupted"
 )
 
-// writersLock creates no file, so it can't be taken in the run of another token.
-func (r Run) writersLock(tok guard.Token) *flock.Flock {
-	return flock.New(r.file(writers(tok)), flock.SetFlag(os.O_RDWR))
+// stateLock creates no file, so it can't be taken in the run of another token.
+func (r Run) stateLock(tok guard.Token, s State) *flock.Flock {
+	return flock.New(r.file(s.file(tok)), flock.SetFlag(os.O_RDWR))
+}
+
+// hold takes the lock of a state in each run with this token.
+func (r Run) hold(ctx context.Context, tok guard.Token, s State) map[Run]*flock.Flock {
+	// A run holds the lock for an instant, unless it is paused just then.
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	locks := make(map[Run]*flock.Flock)
+	for _, run := range r.withOuter() {
+		lock := run.stateLock(tok, s)
+		if held, _ := lock.TryRLockContext(ctx, time.Millisecond); held {
+			locks[run] = lock
+		}
+	}
+	return locks
+}
+
+// Show tells the runs with this token of a state that lasts until end is called.
+func (r Run) Show(ctx context.Context, tok guard.Token, s State) (end func()) {
+	locks := r.hold(ctx, tok, s)
+	return func() {
+		for _, lock := range locks {
+			lock.Unlock()
+		}
+	}
+}
+
+// Sees reports whether a command shows a state under tok.
+func (r Run) Sees(tok guard.Token, s State) bool {
+	lock := r.stateLock(tok, s)
+	free, err := lock.TryLock()
+	lock.Unlock()
+	return err == nil && !free
 }
 
 // BeginWrite tells the runs with this token of a write that lasts until end is called. The write counts as
 // interrupted if ctx has ended by then.
 func (r Run) BeginWrite(ctx context.Context, tok guard.Token) (end func()) {
-	// A run holds the lock for an instant, unless it is paused just then.
-	limited, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	locks := make(map[Run]*flock.Flock)
-	for _, run := range r.withOuter() {
-		lock := run.writersLock(tok)
-		if held, _ := lock.TryRLockContext(limited, time.Millisecond); held {
-			locks[run] = lock
-		}
-	}
+	locks := r.hold(ctx, tok, writing)
 	return func() {
 		for run, lock := range locks {
 			if ctx.Err() != nil {
@@ -56,8 +91,5 @@ func (r Run) BeginWrite(ctx context.Context, tok guard.Token) (end func()) {
 // Writes reports whether a command is writing under tok, how many writes have ended, and how many of those
 // were interrupted.
 func (r Run) Writes(tok guard.Token) (busy bool, ended, interrupted int64) {
-	lock := r.writersLock(tok)
-	free, err := lock.TryLock()
-	lock.Unlock()
-	return err == nil && !free, r.counted(writesEnded), r.counted(writesInterrupted)
+	return r.Sees(tok, writing), r.counted(writesEnded), r.counted(writesInterrupted)
 }
