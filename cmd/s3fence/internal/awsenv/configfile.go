@@ -179,22 +179,20 @@ func (f configFile) values(kind, name, key string) (values []string) {
 	return values
 }
 
-// with returns the file's text with a key changed in some profiles. If value returns ok, the key is
+// with returns the file's text with a key changed in some sections. If value returns ok, the key is
 // set to v, or removed if v is "".
-func (f configFile) with(key string, value func(profile string) (v string, ok bool)) string {
+func (f configFile) with(key string, value func(section) (v string, ok bool)) string {
 	var out strings.Builder
 	pending := "" // the setting that is still to be written
 	for _, s := range f.sections {
-		var v string
-		var change bool
-		if s.kind == "profile" {
-			v, change = value(s.name)
-		}
+		v, change := value(s)
 		for i, line := range s.lines {
 			// The setting is indented like the next setting or header. If that one were indented
 			// further, Python would take it for a part of the value.
 			if pending != "" && (line.key != "" || i == 0) {
-				out.WriteString(line.indent() + pending)
+				for text := range strings.Lines(pending) {
+					out.WriteString(line.indent() + text)
+				}
 				pending = ""
 			}
 			if !change || line.key != key {

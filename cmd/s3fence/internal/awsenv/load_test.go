@@ -218,20 +218,27 @@ func TestLoadFromAPipeOrACopy(t *testing.T) {
 	}
 }
 
+// becomeJob switches to the job's copies of the files, in which its profile must be empty.
+func becomeJob(t *testing.T, profile string) {
+	t.Helper()
+	env := Environ()
+	if err := hideProfileCredentials(&env, t.TempDir()); err != nil {
+		t.Fatal(err)
+	}
+	if left, _ := readProfiles(env).section("profile", profile); len(left) != 0 {
+		t.Errorf("the profile keeps %v", left)
+	}
+	t.Setenv(configVariable, env.Get(configVariable))
+	t.Setenv(credentialsVariable, env.Get(credentialsVariable))
+}
+
 // In the job's copy of the configuration, a profile with an unusual name stays the source of a role.
 func TestHiddenProfileStaysASource(t *testing.T) {
 	setup{
 		config: "[profile my\\ dev]\rcredential_process = sh\r  'HOME/my keys'\r[profile b]\rrole_arn = r\rsource_profile = my dev\r" + somePlace,
 		env:    []string{"AWS_PROFILE=my dev"},
 	}.apply(t)
-	env := Environ()
-	if err := hideProfileCredentials(&env, t.TempDir()); err != nil {
-		t.Fatal(err)
-	}
-	if left, _ := readProfiles(env).section("profile", "my dev"); len(left) != 0 {
-		t.Errorf("the profile keeps %v", left)
-	}
-	t.Setenv(configVariable, env.Get(configVariable))
+	becomeJob(t, "my dev")
 	cfg, err := Load(t.Context(), noNetwork, config.WithSharedConfigProfile("b"))
 	if got := meaningOf(t, cfg, err); got != "role-"+meaning {
 		t.Error(got)
@@ -293,15 +300,7 @@ func TestInheritedCredentialsAreHidden(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s.apply(t)
-			env := Environ()
-			if err := hideProfileCredentials(&env, t.TempDir()); err != nil {
-				t.Fatal(err)
-			}
-			if left, _ := readProfiles(env).section("profile", "default"); len(left) != 0 {
-				t.Errorf("the profile keeps %v", left)
-			}
-			t.Setenv(configVariable, env.Get(configVariable))
-			t.Setenv(credentialsVariable, env.Get(credentialsVariable))
+			becomeJob(t, "default")
 			for profile, want := range map[string]string{"role": "role-" + meaning, "heir": meaning} {
 				cfg, err := Load(t.Context(), noNetwork, config.WithSharedConfigProfile(profile))
 				if got := meaningOf(t, cfg, err); got != want {
@@ -309,5 +308,17 @@ func TestInheritedCredentialsAreHidden(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// boto3 gives the settings of [DEFAULT] to sections of every kind, and needs a value's further lines indented.
+func TestInheritedSettingsKeepTheirMeaning(t *testing.T) {
+	for before, want := range map[string]string{
+		"[DEFAULT]\nsso_region = r\n[default]\n[sso-session corp]\nsso_start_url = u\n":             "[sso-session corp]\nsso_region = r\nsso_start_url = u\n",
+		"[DEFAULT]\ncredential_process = sh -c 'cd\n keys'\n[default]\n[profile b]\n  region = r\n": "[profile b]\n  credential_process = sh -c 'cd\n   keys'\n  region = r\n",
+	} {
+		if got := withoutCredentials(before, "default", "profile "); !strings.Contains(got, want) {
+			t.Errorf("got\n%s\nwant in it\n%s", got, want)
+		}
 	}
 }

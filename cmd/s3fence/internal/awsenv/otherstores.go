@@ -182,7 +182,11 @@ func markOtherStores(env *Env, o Options) (*otherStores, error) {
 	}
 	edited.config = edited.configWith(func(profile string) bool { return appID != "" || others.byMark[markOf(profile)] != nil })
 	for f, before := range map[*configFile]string{&edited.config: p.config.text, &edited.credentials: p.credentials.text} {
-		text := f.with(appIDKey, func(profile string) (string, bool) {
+		text := f.with(appIDKey, func(s section) (string, bool) {
+			if s.kind != "profile" {
+				return "", false
+			}
+			profile := s.name
 			id := appID
 			if mark := markOf(profile); others.byMark[mark] != nil {
 				id = mark

@@ -27,7 +27,7 @@ var credentialKey = regexp.MustCompile(`^(aws_access_key_id|aws_secret_access_ke
 	`role_arn|source_profile|credential_source|credential_process|web_identity_token_file|sso_\w+|login_session)$`)
 
 // disinherit keeps a profile from inheriting credentials. It moves those of the section [inherited] into
-// each profile that gets them from there.
+// each profile and SSO session that gets them from there.
 func (f configFile) disinherit(profile string) configFile {
 	if profile == inherited || !f.has(profile) {
 		return f
@@ -36,12 +36,12 @@ func (f configFile) disinherit(profile string) configFile {
 		if !credentialKey.MatchString(key) {
 			continue
 		}
-		f = parseConfigFile(f.variable, f.with(key, func(name string) (string, bool) {
-			if name == inherited {
+		f = parseConfigFile(f.variable, f.with(key, func(s section) (string, bool) {
+			if s.is("profile", inherited) {
 				return "", true
 			}
-			_, overrides := f.own("profile", name)[key]
-			return value, !overrides
+			_, overrides := f.own(s.kind, s.name)[key]
+			return value, !overrides && (s.kind == "profile" || s.kind == "sso-session")
 		}))
 	}
 	return f
