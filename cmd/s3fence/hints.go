@@ -69,9 +69,8 @@ func (a *app) scopeAt(folder string) *guard.ExclusiveScope {
 	if err != nil {
 		return nil
 	}
-	holds := func(prefix string) bool { return strings.HasPrefix(folder, prefix) }
 	for f, err := range g.Overlapping(ctx, folder) {
-		if err == nil && !guard.IsLeft(f.Claim()) && slices.ContainsFunc(f.Owns, holds) {
+		if err == nil && !guard.IsLeft(f.Claim()) && f.Covers(strings.TrimSuffix(folder, "/")) {
 			return f
 		}
 	}

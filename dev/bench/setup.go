@@ -106,7 +106,11 @@ const sharedScope, exclusiveScope = "bench", "bench-exclusive"
 // prove saves what s3fence init finds out about this MinIO, for the endpoint. It does so for the
 // server's own address too, through which prefixes are filled.
 func (r *runner) prove(ctx context.Context, endpoint string) error {
-	return errors.Join(r.saveProfile(ctx, r.server.URL), r.saveProfile(ctx, endpoint))
+	err := r.saveProfile(ctx, r.server.URL)
+	if err != nil || endpoint == r.server.URL {
+		return err
+	}
+	return r.saveProfile(ctx, endpoint)
 }
 
 func (r *runner) saveProfile(ctx context.Context, endpoint string) error {
