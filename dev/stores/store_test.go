@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,8 +48,11 @@ func newStore(t *testing.T) *store {
 		env: []string{"HOME=" + dir, "TMPDIR=" + dir}, daemons: map[string]*daemon.Process{},
 	}
 	t.Cleanup(func() {
-		for _, d := range s.daemons {
+		for name, d := range s.daemons {
 			d.Kill()
+			if t.Failed() {
+				t.Logf("the log of %s ends with:\n%s", name, lastLines(s.log(t, name), 60))
+			}
 		}
 		for _, p := range s.ports {
 			p.Release()
@@ -107,6 +112,16 @@ func (s *store) serve(t *testing.T, name string, argv ...string) {
 	s.daemons[name] = d
 }
 
+// log returns what a server has printed.
+func (s *store) log(t *testing.T, name string) string {
+	return readFile(t, filepath.Join(s.dir, name+".log"))
+}
+
+func lastLines(text string, n int) string {
+	lines := slices.Collect(strings.Lines(text))
+	return strings.Join(lines[max(0, len(lines)-n):], "")
+}
+
 // await waits until every node accepts the keys.
 func (s *store) await(t *testing.T) {
 	for i, url := range s.urls {
@@ -114,7 +129,7 @@ func (s *store) await(t *testing.T) {
 		serverstest.Until(t, url+" answers", func() bool {
 			for name, d := range s.daemons {
 				if !d.Alive() {
-					t.Fatalf("%s has ended:\n%s", name, readFile(t, filepath.Join(s.dir, name+".log")))
+					t.Fatalf("%s has ended:\n%s", name, s.log(t, name))
 				}
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
