@@ -109,11 +109,14 @@ func startSeaweedFS(t *testing.T, flags ...string) *store {
 	}
 	s.serve(t, "weed", append(argv, flags...)...)
 	s.await(t)
-	// It answers before its volume server has joined.
+	// It answers before its volume server has joined. Once it has made its first volume, it stalls
+	// or fails all writes until it is 15 seconds old, so only a second object shows that it is ready.
 	b := s.newBucket(t)
-	serverstest.Until(t, "SeaweedFS stores an object", func() bool {
-		_, err := b.s3.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &b.name, Key: new("ready"), Body: strings.NewReader("ready")})
-		return err == nil
-	})
+	for _, key := range []string{"first", "second"} {
+		serverstest.Until(t, "SeaweedFS stores its "+key+" object", func() bool {
+			_, err := b.s3.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &b.name, Key: &key, Body: strings.NewReader(key)})
+			return err == nil
+		})
+	}
 	return s
 }
