@@ -50,14 +50,24 @@ func (w *write) putOnce(ctx context.Context, v verdict, req PutRequest) (PutResu
 	}
 	w.placeMD5(req.Headers.Metadata, false)
 	// A request that outlasts the write finds its body sealed.
-	return source.outcome(w.protocol.commit(ctx, v, false, func(ctx context.Context, c Condition) (PutResult, error) {
+	res, err := source.outcome(w.protocol.commit(ctx, v, false, func(ctx context.Context, c Condition) (PutResult, error) {
 		req.Condition = c
 		res, err := w.g.store.Put(ctx, w.key, req)
 		w.g.log.DebugContext(ctx, "put", "url", w.res.URL, "fence", w.res.Record.Fence(),
 			"if_absent", c.Absent(), "if_match", c.ETag(), "limited", !c.Limit().IsZero(), "error", err)
 		return source.outcome(res, err)
 	}))
+	if errors.Is(err, ErrConflict) {
+		return res, racedPut{err}
+	}
+	return res, err
 }
+
+// A racedPut is the ErrConflict of a PUT, which may win its next race. An upload may never: on AWS it
+// loses to any write since it began.
+type racedPut struct{ error }
+
+func (r racedPut) Unwrap() error { return r.error }
 
 // limitedParts is about how many parts an upload of known size may have if its completion is
 // time-limited. The store assembles that many quickly.

@@ -124,6 +124,25 @@ func TestContestedForEver(t *testing.T) {
 	}
 }
 
+// The attempts are also used up if the older owner writes between them.
+func TestContestedBetweenAttempts(t *testing.T) {
+	c := newContested(t, 1000, "k")
+	g := guard.New(c.Store, &guard.Options{Backoff: func(int) time.Duration {
+		n := c.wrote.Add(1)
+		if n > 50 {
+			t.Fatal("it goes on")
+		}
+		if _, err := c.g.Put(t.Context(), c.old, "k", guard.Bytes(nil), &guard.PutOptions{Sequence: n}); err != nil {
+			t.Error(err)
+		}
+		return 0
+	}})
+	_, err := g.Put(t.Context(), c.newer, "k", guard.Bytes(make([]byte, 11<<20)), &guard.PutOptions{PartSize: guard.MinPart})
+	if !errors.Is(err, guard.ErrConflict) {
+		t.Error(err)
+	}
+}
+
 // TestContestedStream: a stream can't be sent again. If it is not staged, it fails at once
 // with an error that says what to do. If it is staged, it wins.
 func TestContestedStream(t *testing.T) {

@@ -117,7 +117,7 @@ func (w *write) afterFailure(ctx context.Context, before observation, cause erro
 	}
 	seen, err := w.protocol.observe(ctx)
 	changed := seen.etag != before.etag
-	if changed && errors.Is(cause, ErrConflict) { // a lost race, for which other stores answer 412
+	if changed && errors.As(cause, new(racedPut)) { // a lost race, for which other stores answer 412
 		w.failures = failures
 	}
 	if err != nil || class != moved || changed {
