@@ -54,7 +54,7 @@ func TestS3CounterFaults(t *testing.T) {
 		{"503 once", "PUT key=" + key + " status=503", 1, 2, nil, 2, 1},
 		{"409 once", "PUT key=" + key + " status=409", 1, 2, nil, 2, 1},
 		{"412 that nobody caused", "PUT key=" + key + " status=412", 1, 2, nil, 2, 1},
-		{"409 for ever", "PUT key=" + key + " times=all status=409", 0, 0, guard.ErrConflict, 10, 0},
+		{"409 for ever", "PUT key=" + key + " times=all status=409", 0, 0, guard.ErrConflict, 11, 0}, // the first may be a lost race
 		{"412 for ever", "PUT key=" + key + " times=all status=412", 0, 0, guard.ErrPreconditionFailed, 8, 0},
 		{"501", "PUT key=" + key + " status=501", 0, 1, guard.ErrStoreUnsafe, 1, 0},
 		{"403", "PUT key=" + key + " status=403", 0, 1, guard.ErrDenied, 1, 0},
