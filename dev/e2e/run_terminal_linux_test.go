@@ -6,6 +6,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // scripted opens a shell, and starts a bash script in it.
@@ -72,11 +74,16 @@ func TestRunSharesTheTerminal(t *testing.T) {
 // With a terminal, each signal reaches the command once, whoever sent it, and spares the script.
 func TestRunSignalsWithTerminal(t *testing.T) {
 	t.Parallel()
-	s, _ := scripted(t, `trap : INT; s3fence run -- sh -c 'trap "echo got INT" INT; trap "echo got USR1" USR1; echo run $PPID; while :; do sleep 0.05; done'; echo code $?`)
+	s, dir := scripted(t, `trap : INT; s3fence run -v 2>$S3FENCE_LOCAL/log -- sh -c 'trap "echo got INT" INT; trap "echo got USR1" USR1; echo run $PPID; while :; do sleep 0.05; done'; echo code $?`)
 	run := s.number("run")
-	for _, interrupt := range []func(){func() { s.send("\x03") }, func() { kill(t, run, syscall.SIGINT) }, func() { s.send("\x03") }} {
+	for i, interrupt := range []func(){func() { s.send("\x03") }, func() { kill(t, run, syscall.SIGINT) }, func() { s.send("\x03") }} {
 		interrupt()
 		s.waitFor("got INT")
+		// Ctrl-C may reach the command long before run, which would take the next INT for a copy.
+		serverstest.Until(t, "run is done with the signal", func() bool {
+			log, _ := os.ReadFile(filepath.Join(dir, "log"))
+			return strings.Count(string(log), "signal=interrupt") > i
+		})
 		kill(t, run, syscall.SIGUSR1)
 		if said := s.waitFor("got USR1"); strings.Contains(said, "got INT") {
 			t.Errorf("twice: %q", said)

@@ -164,6 +164,7 @@ func (j *job) receive(ctx context.Context, a arrival) {
 		j.killSuspended(ctx)
 	default:
 		j.pass(a)
+		j.Log.DebugContext(ctx, "the command has had a signal", "signal", a.signal)
 	}
 }
 
