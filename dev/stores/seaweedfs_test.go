@@ -109,14 +109,19 @@ func startSeaweedFS(t *testing.T, flags ...string) *store {
 	}
 	s.serve(t, "weed", append(argv, flags...)...)
 	s.await(t)
-	// It answers before its volume server has joined. Once it has made its first volume, it stalls
-	// or fails all writes until it is 15 seconds old, so only a second object shows that it is ready.
-	b := s.newBucket(t)
-	for _, key := range []string{"first", "second"} {
-		serverstest.Until(t, "SeaweedFS stores its "+key+" object", func() bool {
-			_, err := b.s3.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &b.name, Key: &key, Body: strings.NewReader(key)})
-			return err == nil
-		})
-	}
+	s.prepare = awaitVolume
+	s.newBucket(t) // once it has its first volume, it stalls or fails all writes until it is 15 seconds old
 	return s
+}
+
+// awaitVolume waits until SeaweedFS has made a volume for a new bucket. It does so at the first write,
+// and answers that with 500 if it takes ten seconds.
+func awaitVolume(t *testing.T, b bucket) {
+	key := "ready"
+	serverstest.Until(t, "SeaweedFS stores an object in "+b.name, func() bool {
+		_, err := b.s3.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &b.name, Key: &key, Body: strings.NewReader(key)})
+		return err == nil
+	})
+	_, err := b.s3.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &b.name, Key: &key})
+	check(t, err)
 }

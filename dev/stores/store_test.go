@@ -32,6 +32,9 @@ type store struct {
 	env     []string // all that a server gets
 	daemons map[string]*daemon.Process
 	ports   []daemon.Port
+
+	// prepare, if set, gets each new bucket.
+	prepare func(*testing.T, bucket)
 }
 
 const (
@@ -150,6 +153,9 @@ func (s *store) newBucket(t *testing.T) bucket {
 	b = b.through(0)
 	_, err := b.s3.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &b.name})
 	check(t, err)
+	if s.prepare != nil {
+		s.prepare(t, b)
+	}
 	return b
 }
 
