@@ -47,9 +47,13 @@ func (con *streams) waiting(w guard.Waiting) {
 }
 
 func (con *streams) sayWaiting(w guard.Waiting) {
+	verdict := "so nothing needs doing"
+	if left := time.Until(con.timeoutAt); 0 < left && left < w.For {
+		verdict = "but --timeout may stop this command first"
+	}
 	end := ""
 	if !w.Until.IsZero() {
-		end = "; this ends by itself at " + owner.TimeOfDay(w.Until) + ", so nothing needs doing"
+		end = "; this ends by itself at " + owner.TimeOfDay(w.Until) + ", " + verdict
 	}
 	fmt.Fprintf(con.stderr, "s3fence: %s: %s: waiting %s, until every older request has expired (--no-wait refuses instead)%s\n",
 		console.Printable(w.URL), w.Why, w.For.Round(time.Second), end)

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"slices"
 	"syscall"
+	"time"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/internal/sdkerr"
@@ -24,7 +25,8 @@ type streams struct {
 	json, quiet, verbose bool
 	logFmt               string
 	log                  *slog.Logger
-	urls                 []string // that the command was given
+	urls                 []string  // that the command was given
+	timeoutAt            time.Time // when --timeout expires, or zero
 
 	terminal *console.Terminal // nil unless a person is watching
 }

@@ -143,6 +143,7 @@ func (a *app) interruptAfter(timeout time.Duration) *time.Timer {
 	if timeout <= 0 {
 		return nil
 	}
+	a.timeoutAt = time.Now().Add(timeout)
 	return time.AfterFunc(timeout, func() {
 		a.log.Warn("--timeout has expired", "timeout", timeout)
 		a.interrupt()

@@ -125,8 +125,39 @@ func TestOnCall(t *testing.T) {
 	// The wait outlasts the run that began it.
 	next.send(os.Interrupt)
 	next.end(130)
-	if said := says(t, env, 0, "status", "s3://demo"); !strings.Contains(said, "every new owner waits until "+end[1]) {
+	if said := says(t, env, 0, "status", "s3://demo"); !strings.Contains(said, "every new owner waits until "+end[1]) || strings.Contains(said, "needs doing") {
 		t.Errorf("status without a run:\n%s", said)
+	}
+}
+
+// A run that gives up before the wait ends, or is killed in it, never starts its job.
+func TestOnCallWhenNobodyWillStart(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	env := []string{"S3FENCE_LOCAL=" + dir}
+	says(t, env, 0, "init", "--scope", "s", "--exclusive", onCallURL) // its lease has no dates that show an expiry
+	killed := writingJob(t, env, "1h")
+	killed.send(syscall.SIGKILL)
+	killed.end(-1)
+
+	next := begin(t, nil, env, "run", onCallURL, "--take-over", "--ttl", "1h", "--timeout", "90s", "--", "true")
+	next.says("but --timeout may stop this command first")
+	next.send(syscall.SIGKILL)
+	next.end(-1)
+	ageLease(t, dir, "s")
+	for _, tt := range []struct {
+		exit int
+		args []string
+		want string
+	}{
+		{0, []string{"status", "s3://demo"}, "every new owner waits"},
+		{0, []string{"lease", "show", onCallURL}, "every new owner waits"},
+		{17, []string{"run", onCallURL, "--wait", "-1s", "--", "true"}, "check whether its owner is alive"},
+		{2, []string{"lease", "break", onCallURL}, "--yes"},
+	} {
+		if said := says(t, env, tt.exit, tt.args...); !strings.Contains(said, tt.want) || strings.Contains(said, "needs doing") {
+			t.Errorf("%v:\n%s", tt.args, said)
+		}
 	}
 }
 

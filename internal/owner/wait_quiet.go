@@ -13,7 +13,7 @@ import (
 
 // A Wait is the time in which the requests of a former owner may still land, so that no new owner starts.
 type Wait struct {
-	// Holder is the lease's holder if that is who waits, and otherwise "".
+	// Holder is the lease's holder if that is who waits, and its heartbeat is not overdue. Otherwise it is "".
 	Holder string
 	// For names the former owner. Its requests are dead after Quiet, and the wait ends at Until, both by the store's clock.
 	For          string
@@ -27,20 +27,20 @@ func WaitOf(state guard.ScopeState, lease issuer.LeaseRecord) *Wait {
 		return nil
 	}
 	w := &Wait{For: f.WaitsFor, Quiet: f.Quiet, Until: state.Waiting.Until}
-	if !lease.Free() && !Expired(lease) && lease.Token.Issuer() == f.Issuer && lease.Token.Number() == f.Number {
+	if !lease.Free() && !Expired(lease) && !Overdue(lease) && lease.Token.Issuer() == f.Issuer && lease.Token.Number() == f.Number {
 		w.Holder = lease.Owner
 	}
 	return w
 }
 
-// String is the one sentence in which every command explains the wait.
+// String is the one sentence in which every command explains the wait. Unless a run is known to be in
+// it, somebody may have to start the job again.
 func (w *Wait) String() string {
-	who := w.Holder
-	if who == "" {
-		who = "every new owner"
+	waits := fmt.Sprintf("waits until %s for the last writes of %s to expire, and then starts by itself", TimeOfDay(w.Until), w.For)
+	if w.Holder == "" {
+		return "every new owner " + waits
 	}
-	return fmt.Sprintf("%s waits until %s for the last writes of %s to expire, and then starts by itself, so nothing needs doing",
-		who, TimeOfDay(w.Until), w.For)
+	return w.Holder + " " + waits + ", so nothing needs doing"
 }
 
 // TimeOfDay writes the end of a wait.
@@ -49,6 +49,10 @@ func TimeOfDay(t time.Time) string { return t.UTC().Format(time.TimeOnly) + " UT
 // Expired reports whether a lease that was just read is known to have gone without a heartbeat for its
 // whole TTL. The store's dates can show that, and so can this process's own watch; no writer's clock does.
 func Expired(r issuer.LeaseRecord) bool { return !r.Free() && time.Until(r.Expiry()) <= 0 }
+
+// Overdue reports whether a held lease's last heartbeat seems older than its TTL. That compares two
+// clocks, so it only chooses words.
+func Overdue(r issuer.LeaseRecord) bool { return !r.Released && time.Since(r.Beat) > r.TTL }
 
 // Wait reads the scope's fence for [WaitOf]. It only explains, so it returns nil if the fence can't be read.
 func (s *Scope) Wait(ctx context.Context, lease issuer.LeaseRecord) *Wait {

@@ -176,8 +176,8 @@ func Lease(r issuer.LeaseRecord) string {
 // Heartbeat describes a lease's last heartbeat. If that seems overdue, it adds its age, which compares two clocks.
 func Heartbeat(r issuer.LeaseRecord) string {
 	text := "last heartbeat " + r.Beat.UTC().Format(time.RFC3339)
-	if age := time.Since(r.Beat); !r.Released && age > r.TTL {
-		text += fmt.Sprintf(" (%v ago)", age.Round(time.Second))
+	if owner.Overdue(r) {
+		text += fmt.Sprintf(" (%v ago)", time.Since(r.Beat).Round(time.Second))
 	}
 	return fmt.Sprintf("%s, ttl %v", text, r.TTL)
 }
