@@ -159,6 +159,9 @@ func runPolicy(a *app, url string, p policyFlags) error {
 		if len(p.exclusive) == 0 {
 			notes = append(notes, "these policies allow no deletes, which an exclusive scope needs: name its prefixes with --exclusive")
 		}
+		if i := slices.IndexFunc(p.exclusive, func(url string) bool { return s3text.MediaType(url) != "" }); i >= 0 {
+			notes = append(notes, "these policies take "+p.exclusive[i]+" for a folder, and neither allow nor guard an upload to a file of that name: for a file's scope, name the folder that holds it")
+		}
 		for _, n := range notes {
 			fmt.Fprintf(a.stderr, "s3fence: note: %s\n", n)
 			if n == policy.NoteNoTable {

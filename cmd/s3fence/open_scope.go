@@ -102,7 +102,10 @@ func (a *app) findScope(ctx context.Context, writes string) error {
 		return a.follow(owner.Of(a.configured, a.joined.token), nil)
 	case given:
 		if tok, err := a.readGiven(text); err == nil {
-			return a.follow(owner.Of(a.configured, tok), nil)
+			if tok.Home() != "" { // in a new store, its fence would seem lost
+				err = a.needLocalStore()
+			}
+			return a.follow(owner.Of(a.configured, tok), err)
 		}
 	case guard.CheckScope(scope) == nil:
 		return a.follow(a.find(ctx, scope, writes))

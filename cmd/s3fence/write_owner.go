@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/storefault"
 	"github.com/s3fence/s3fence/internal/usage"
 )
@@ -55,9 +58,20 @@ func (a *app) takeFor(ctx context.Context, g *guard.Guard, at location, dryRun b
 	}
 	o, err := a.take(ctx, a.scope, g, owner.Options{Writes: g.Store().URL(at.key), Claim: guard.ClaimOptions{DryRun: dryRun}})
 	if errors.As(err, new(owner.OutsideError)) {
-		err = callError{err}
+		err = callError{a.pastOtherFile(err)}
 	}
 	return o, err
+}
+
+// pastOtherFile gives err its way out, if it refuses a write to one file in the scope of another.
+// No scope has to end for that.
+func (a *app) pastOtherFile(err error) error {
+	ofFile := s3text.MediaType(strings.TrimSuffix(a.scope.URL, "/")) != ""
+	file := a.invocation("").WrittenFile()
+	if !errors.Is(err, guard.ErrScopeMismatch) || !ofFile || !a.scope.Token.IsZero() || scope.Ownable(file) != nil {
+		return err
+	}
+	return scope.WithSteps(err, scope.Step{Words: "each file has a scope of its own, so name the one that you write", Args: []string{"--scope", file}})
 }
 
 // needToken returns why [app.findScope] found no way to a token, if it did not. A flag takes

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/scope"
@@ -152,8 +153,9 @@ func (h Command) step(s scope.Step) string {
 	if s.Args == nil {
 		return s.Words
 	}
-	if s.Repeats() { // with a number, which has no lease
-		return command(s.Words, h.again([]string{"wait", "take-over"}, s.Args...))
+	if s.Repeats() {
+		replaced := strings.TrimPrefix(s.Args[0], "--")
+		return command(s.Words, h.again([]string{replaced, "wait", "take-over"}, s.Args...)) // a number has no lease
 	}
 	if slices.Contains(s.Args, "--root") {
 		h.Args = h.again([]string{"root"})
