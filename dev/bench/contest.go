@@ -16,7 +16,6 @@ const (
 	mirror  = "s3fence sync"
 	served  = "s3fence serve"
 
-	formerSync  = mirror + " of 0.4.0"
 	remembering = mirror + " --state"
 	serverTimes = "rclone, server's times"
 	exclusively = ", exclusive"
@@ -44,6 +43,8 @@ type contestant struct {
 	once bool
 	// exclusive: it writes in an exclusive scope. gateway: it goes through s3fence serve.
 	exclusive, gateway bool
+	// released: it runs the programs of the last release.
+	released bool
 }
 
 // inBothScopes returns c in a shared scope, and in an exclusive one.

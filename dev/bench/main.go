@@ -52,7 +52,7 @@ type settings struct {
 	only, without            string
 	tls, uncounted           bool
 	quick, takeover, calls   bool
-	events                   bool
+	events, release          bool
 	delay                    time.Duration
 	keys                     [2]int // of the two listings
 	out, dir, profile, label string
@@ -65,6 +65,7 @@ func benchMain(ctx context.Context, args []string) error {
 	f.BoolVar(&s.takeover, "takeovers", false, "in place of the workloads, how long a newer owner of an exclusive scope takes to its first write; needs python3 and boto3")
 	f.BoolVar(&s.calls, "calls", false, "in place of the workloads, puts, copies, listings and deletes through the gateway, beside the same calls made directly")
 	f.BoolVar(&s.events, "events", false, "in place of the workloads, a worker's event beside a plain PUT; needs Node.js")
+	f.BoolVar(&s.release, "release", false, "in each workload, also run s3fence as it was in the last release")
 	f.IntVar(&s.runs, "runs", 0, "how many times each contestant runs (default 5)")
 	f.IntVar(&s.concurrency, "concurrency", 0, "how many files are sent at once (default: each program's own choice; the libraries send 16)")
 	f.DurationVar(&s.delay, "delay", 0, "the round trip to the store, such as 25ms")
@@ -219,6 +220,9 @@ func choose(all []workload, s settings) ([]workload, error) {
 		w.contestants = slices.DeleteFunc(slices.Clone(w.contestants), func(c contestant) bool {
 			return slices.Contains(without, strings.ReplaceAll(c.name, ",", ""))
 		})
+		if s.release {
+			w = besideRelease(w)
+		}
 		chosen = append(chosen, w)
 	}
 	for _, name := range only {

@@ -218,6 +218,10 @@ func (r *runner) profiles(ctx context.Context, res *results) error {
 // upload describes what a contestant uploads in one run, and where.
 func (r *runner) upload(w *workload, c contestant, place string) upload {
 	u := r.base
+	if c.released {
+		u.cli += releasedProgram
+		u.bench += releasedProgram
+	}
 	u.mode = w.mode
 	u.sse = w.sse
 	u.pipe = w.pipe
@@ -235,7 +239,7 @@ func (r *runner) upload(w *workload, c contestant, place string) upload {
 			place += "-" + w.mode
 		}
 		u.key = place + strings.TrimPrefix(w.sse, "aws:") + "/" + w.tree + "/" + strings.NewReplacer(" ", "-", ",", "", "'", "").Replace(c.name)
-		if strings.HasSuffix(c.name, "--state") {
+		if c.is(remembering) {
 			u.state = filepath.Join(r.dir, strings.ReplaceAll(u.key, "/", "-")+".db")
 		}
 	case w.mode == "get":
@@ -248,7 +252,7 @@ func (r *runner) upload(w *workload, c contestant, place string) upload {
 		u.key += "-own"
 	case w.mode == "state":
 		u.key += "-state"
-		if c.name == command || c.name == rawIf {
+		if c.is(command) || c.is(rawIf) {
 			u.state = filepath.Join(r.dir, strings.ReplaceAll(u.key, "/", "-")+".db")
 		}
 	case w.pipe:

@@ -32,22 +32,14 @@ func scale(name string, keys int) workload {
 		contestants: []contestant{
 			{name: rawLoop, argv: library("raw")},
 			{name: mirror, argv: syncCommand},
-			{name: formerSync, argv: formerSyncCommand},
 			{name: "s3fence ls", argv: own("ls", "-r")},
 			{name: "s3fence audit", argv: own("audit", "--issuer", "s3://bench")},
 			{name: served, argv: library("raw"), gateway: true},
 		},
 		goals: []goal{
-			wallRatio(mirror, formerSync, 1.1),
 			peakBelow(mirror, 150), peakBelow("s3fence ls", 150), peakBelow("s3fence audit", 150), peakBelow(served, 150),
 		},
 	}
-}
-
-// formerSyncCommand uses the release that the script run has put beside the command.
-func formerSyncCommand(u upload) []string {
-	u.cli += "-0.4.0"
-	return syncCommand(u)
 }
 
 // listedPrefix is the folder of a listing's keys, and listedBytes the content of each object.

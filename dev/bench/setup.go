@@ -43,7 +43,7 @@ func (r *runner) populate(ctx context.Context, w *workload, c contestant, u uplo
 		}
 	case u.state != "":
 		how = c.argv
-	case c.name == ours || c.name == command || w.mode == "get":
+	case c.is(ours) || c.is(command) || w.mode == "get":
 		how = library("s3fence")
 	}
 	_, err := r.process(ctx, how(u), endpoint, nil, false, nil)
