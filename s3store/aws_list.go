@@ -97,14 +97,7 @@ type pager func(ctx context.Context, options ...func(*s3.Options)) (page []guard
 // fetched again without, and a store that refuses it is not asked again.
 func (s *Store) page(ctx context.Context, o op, prefix string, metadata *bool, next pager) ([]guard.Listed, bool, error) {
 	f := s.flight(ctx)
-	tap := &metadataTap{known: map[versionName]map[string]string{}}
-	if !*metadata {
-		page, more, err := next(ctx, f.options)
-		if err != nil {
-			_, err = s.fail(o, prefix, err, f, "")
-		}
-		return page, more, err
-	}
+	tap := &pageTap{metadata: *metadata, known: map[versionName]map[string]string{}}
 	page, more, err := next(ctx, f.options, tap.options)
 	if err == nil {
 		tap.fill(page)
@@ -112,7 +105,7 @@ func (s *Store) page(ctx context.Context, o op, prefix string, metadata *bool, n
 	}
 	_, err = s.fail(o, prefix, err, f, "")
 	refused := errors.Is(err, guard.ErrRejected) || errors.Is(err, guard.ErrUnsupported)
-	if !tap.broken && !refused {
+	if !tap.metadata || (!tap.broken && !refused) {
 		return nil, false, err
 	}
 	*metadata = !refused
@@ -244,10 +237,11 @@ func decodeKey(encoding types.EncodingType, key *string) string {
 	return k
 }
 
-// A metadataTap requests user metadata in a listing and reads it from the raw answer, since
-// the SDK drops unknown elements.
-type metadataTap struct {
-	known map[versionName]map[string]string
+// A pageTap reads a page from the raw answer, since the SDK is slow at that and drops unknown elements.
+type pageTap struct {
+	// metadata says whether to request user metadata.
+	metadata bool
+	known    map[versionName]map[string]string
 	// scanned is empty unless the page took the quick way.
 	scanned scannedPage
 	// broken reports whether the answer was complete but not XML: MinIO uses metadata
@@ -275,9 +269,9 @@ type metadataXML struct {
 // maxPage exceeds the size of 1,000 entries with maximum-length keys and metadata, all escaped.
 const maxPage = 64 << 20
 
-func (m *metadataTap) options(o *s3.Options) {
+func (m *pageTap) options(o *s3.Options) {
 	o.APIOptions = append(slices.Clip(o.APIOptions), func(stack *middleware.Stack) error {
-		if err := stack.Build.Add(middleware.BuildMiddlewareFunc("s3fenceAskMetadata", ask), middleware.After); err != nil {
+		if err := stack.Build.Add(middleware.BuildMiddlewareFunc("s3fenceAskMetadata", m.ask), middleware.After); err != nil {
 			return err
 		}
 		if err := stack.Deserialize.Add(middleware.DeserializeMiddlewareFunc("s3fenceScanned", m.putBack), middleware.Before); err != nil {
@@ -287,14 +281,14 @@ func (m *metadataTap) options(o *s3.Options) {
 	})
 }
 
-func ask(ctx context.Context, in middleware.BuildInput, next middleware.BuildHandler) (middleware.BuildOutput, middleware.Metadata, error) {
-	if req, ok := in.Request.(*smithyhttp.Request); ok {
+func (m *pageTap) ask(ctx context.Context, in middleware.BuildInput, next middleware.BuildHandler) (middleware.BuildOutput, middleware.Metadata, error) {
+	if req, ok := in.Request.(*smithyhttp.Request); ok && m.metadata {
 		req.URL.RawQuery = strings.TrimPrefix(req.URL.RawQuery+"&metadata=true", "&")
 	}
 	return next.HandleBuild(ctx, in)
 }
 
-func (m *metadataTap) answer(ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler) (
+func (m *pageTap) answer(ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler) (
 	middleware.DeserializeOutput, middleware.Metadata, error,
 ) {
 	out, md, err := next.HandleDeserialize(ctx, in)
@@ -307,7 +301,7 @@ func (m *metadataTap) answer(ctx context.Context, in middleware.DeserializeInput
 		if p, ok := scanPage(string(page)); ok {
 			m.scanned = p
 			page = []byte(p.rest)
-		} else {
+		} else if m.metadata {
 			m.read(page)
 		}
 	}
@@ -319,7 +313,7 @@ func (m *metadataTap) answer(ctx context.Context, in middleware.DeserializeInput
 }
 
 // putBack adds the objects that the SDK was spared to its result.
-func (m *metadataTap) putBack(ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler) (
+func (m *pageTap) putBack(ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler) (
 	middleware.DeserializeOutput, middleware.Metadata, error,
 ) {
 	out, md, err := next.HandleDeserialize(ctx, in)
@@ -345,7 +339,7 @@ func (r rest) Read(p []byte) (int, error) {
 	return r.Reader.Read(p)
 }
 
-func (m *metadataTap) read(page []byte) {
+func (m *pageTap) read(page []byte) {
 	var list struct {
 		EncodingType string
 		Contents     []listedXML
@@ -363,9 +357,9 @@ func (m *metadataTap) read(page []byte) {
 }
 
 // fill adds the metadata in the answer to the entries of a page.
-func (m *metadataTap) fill(page []guard.Listed) {
+func (m *pageTap) fill(page []guard.Listed) {
 	for i, l := range page {
-		if !l.Prefix && !l.DeleteMarker {
+		if m.metadata && !l.Prefix && !l.DeleteMarker {
 			page[i].Metadata = m.known[versionName{l.Key, l.ID}]
 		}
 	}
