@@ -334,3 +334,25 @@ func TestRepeatedWriteOfAStaleTokenIsCompared(t *testing.T) {
 		e.is(err, guard.ErrFenceLost)
 	})
 }
+
+// A Stamp must learn of all bytes that are sent with it. So a body that could not be searched for it is
+// not sent, although the next read would succeed.
+func TestExclusiveWriteSendsNoBodyUnknownToItsStamp(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		stamp := new(guard.Stamp)
+		text := strings.NewReader(stamp.String())
+		failed := false
+		failsOnce := readerAt(func(p []byte, off int64) (int, error) {
+			if !failed {
+				failed = true
+				return 0, errors.New("bad sector")
+			}
+			return text.ReadAt(p, off)
+		})
+		_, err := e.guard(nil).Put(e.Context(), e.token(1), "out/k", guard.ReaderAt(failsOnce, text.Size()), &guard.PutOptions{Stamp: stamp})
+		if err == nil || errors.Is(err, guard.ErrOutcomeUnknown) || !strings.Contains(err.Error(), "bad sector") {
+			e.Errorf("got %v, want the error of the read", err)
+		}
+		e.holds("out/k", "absent")
+	})
+}

@@ -35,6 +35,32 @@ func TestCheckPath(t *testing.T) {
 	}
 }
 
+func TestRefusedPathNamesCauseAndCure(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		for key, why := range map[string]string{
+			`out\..\x`:   "its part .. can lead out of its folder: name the object without that part",
+			`.s3fence\x`: "it is under .s3fence/, which is reserved for s3fence: choose another key",
+		} {
+			_, err := e.guard(readsPaths()).Put(e.Context(), e.token(1), key, guard.Bytes(nil), nil)
+			if want := "this store reads s3://mem/" + key + " as a path, so " + why; err == nil || !strings.Contains(err.Error(), want) {
+				e.Errorf("got  %v\nwant %s", err, want)
+			}
+		}
+	})
+}
+
+func TestMoveBetweenTwoPaths(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		g := e.guard(readsPaths())
+		_, err := g.Put(e.Context(), e.token(1), "out/source", guard.Bytes([]byte("x")), nil)
+		e.is(err, nil)
+		_, _, err = g.Move(e.Context(), e.token(2), "out/target", "out/source", nil)
+		e.is(err, nil)
+		e.holds("out/target", "x")
+		e.holds("out/source", "absent")
+	})
+}
+
 // The refusal comes before any write, and so before a claim that would depose the owner.
 func TestEveryWriteChecksItsPath(t *testing.T) {
 	const key = "out/../x"

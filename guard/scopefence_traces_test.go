@@ -113,6 +113,21 @@ func TestAnErrorIsNotTakenForNoTrace(t *testing.T) {
 	}
 }
 
+// Only a denial excuses the object that is named like the prefix.
+func TestFailedLookAtTheNamesakeIsNotTakenForNoTrace(t *testing.T) {
+	withoutScopes(t, "no scope is made", func(e *estate) {
+		e.plantRecord("out", "job", 3, guard.Live)
+		e.store.Before = func(op, key string) error {
+			if op == "head" && key == "out" {
+				return errNoAnswer
+			}
+			return nil
+		}
+		e.is(e.makeScope("job", "out/"), errNoAnswer)
+		e.deeplyEqual(e.store.Puts, 0)
+	})
+}
+
 // The refusal has the highest number that was found, which the rebuilt fence must exceed.
 func TestScopeWithTracesIsNotMadeAnew(t *testing.T) {
 	for name, c := range map[string]struct {

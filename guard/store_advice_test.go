@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
@@ -54,6 +55,35 @@ func TestAdviceWhenAnUnchangedObjectIsRefused(t *testing.T) {
 			e.advises(err, storefault.ForRefusal("s3://mem/k", false)...)
 		})
 	}
+}
+
+// Only a 404 makes a split the likelier cause.
+func TestAdviceWhenAReplacementIsRefused(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		mustPut(e.T, newGuard(e.store), 1, "k", "first", nil)
+		e.store.Before = always("put", guard.ErrPreconditionFailed)
+		_, err := newGuard(e.store).Put(e.Context(), token(e.T, 2), "k", guard.Bytes(nil), &guard.PutOptions{AcceptRepeatableETag: true})
+		e.advises(err, storefault.ForRefusal("s3://mem/k", false)...)
+	})
+}
+
+// A store that refuses a swap because a rival has changed the fence is right, however often that happens.
+func TestLostRacesForAFenceAreNoFaultOfTheStore(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		const races = 12
+		var rivals int64
+		var rivalClaims atomic.Bool
+		e.store.Before = func(op, key string) error {
+			if op != "put" || key != estateFence || rivals == races || rivalClaims.Swap(true) {
+				return nil
+			}
+			defer rivalClaims.Store(false)
+			rivals++
+			return e.claimScope("job", rivals)
+		}
+		e.is(e.claimScope("job", 100), nil)
+		e.deeplyEqual(rivals, int64(races))
+	})
 }
 
 // A splitStore has objects that are split over its drives. Every third read shows another ETag, and

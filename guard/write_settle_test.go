@@ -117,6 +117,35 @@ func TestDone(t *testing.T) {
 	}
 }
 
+// A write that gets the very ETag that it replaced disproves that the store's ETags are unique.
+func TestDoneWithAnUnchangedETag(t *testing.T) {
+	kms := etagForm{sse: "aws:kms"}
+	for name, tt := range map[string]struct {
+		sent      etagForm
+		action    action
+		etag      string // before and after
+		want      string // as in TestDone
+		disproves bool
+	}{
+		"believed unique": {kms, replace, `"e"`,
+			`replaced e repeatable ; 5  msg="the store was believed to give unique ETags, but this one is the one that it replaced"`, true},
+		"salted, which relies on no belief": {etagForm{salted: true}, replace, `"e-2"`, `replaced e-2 salted ; 5 "e-2"`, false},
+		"no object, and no ETag":            {kms, create, "", "created  unique ; 5 ", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, log := writeOfX(writeSpec{}, PutOptions{})
+			w.sender = sentSender{as: tt.sent}
+			w.done(t.Context(), verdict{action: tt.action}, observation{etag: tt.etag}, PutResult{ETag: tt.etag})
+			if got := left(w, log); got != tt.want {
+				t.Errorf("got  %s\nwant %s", got, tt.want)
+			}
+			if got := w.g.sawMD5.Load(); got != tt.disproves {
+				t.Errorf("the belief in unique ETags has ended: %t", got)
+			}
+		})
+	}
+}
+
 // TestNothingToDo checks the same for a write that was already applied.
 func TestNothingToDo(t *testing.T) {
 	four := &Record{Scope: "s", Number: 4}
