@@ -101,3 +101,24 @@ func TestAdoptWaitsForARestoredObject(t *testing.T) {
 		wantRefusal(t, tryPut(t, warm, 2, "k", "new", &guard.PutOptions{Adopt: true}), guard.ErrRepeatableETag)
 	})
 }
+
+// The object is restored after this process has seen another's write in its place. The wait begins anew.
+func TestAdoptWaitsAgainAfterAnotherOwner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		adopt := &guard.PutOptions{Adopt: true}
+		s := mems3.New()
+		uploadUnguarded(t, s, "k")
+		original := s.Newest("k").Object
+		store := &tampered{Store: s}
+		warm := limitedGuard(store)
+		wantRefusal(t, tryPut(t, warm, 1, "k", "new", adopt), guard.ErrRepeatableETag)
+		mustPut(t, limitedGuard(s), 2, "k", "newer", &guard.PutOptions{Adopt: true, Wait: func(guard.Waiting) {}})
+		wantRefusal(t, tryPut(t, warm, 1, "k", "new", adopt), guard.ErrStale)
+		store.head = func(_ guard.HeadOptions, o *guard.Object) error {
+			original.Date = o.Date
+			*o = original
+			return nil
+		}
+		wantRefusal(t, tryPut(t, warm, 3, "k", "new", adopt), guard.ErrRepeatableETag)
+	})
+}

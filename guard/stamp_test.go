@@ -1,9 +1,11 @@
 package guard
 
 import (
+	"context"
 	"crypto/md5"
 	"errors"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -71,6 +73,36 @@ func TestStampFind(t *testing.T) {
 type unreadableBody struct{}
 
 func (unreadableBody) ReadAt([]byte, int64) (int, error) { return 0, errors.New("bad sector") }
+
+// A body that can't be searched for its stamp is neither judged nor sent, since the stamp would not know of it.
+func TestStampedBodyUnreadable(t *testing.T) {
+	w := sharedOn(&configuredStore{}, nil)
+	w.body = ReaderAt(unreadableBody{}, 1)
+	w.opts.Stamp = StampOf("stamp")
+	if _, _, err := w.propose(t.Context(), w.heldBy(4)); !errors.Is(err, ErrRejected) {
+		t.Errorf("the decision: %v", err)
+	}
+	_, err := w.commit(t.Context(), verdict{action: create}, false, func(context.Context, Condition) (PutResult, error) {
+		t.Error("the request was sent")
+		return PutResult{}, nil
+	})
+	if !errors.Is(err, ErrRejected) {
+		t.Errorf("the request: %v", err)
+	}
+}
+
+// A Guard that writes stamped bytes to ever new keys forgets old ones.
+func TestStampedWritesAreBounded(t *testing.T) {
+	s := stampedWrites{m: make(map[string]stampedWrite, maxRemembered)}
+	for i := range maxRemembered {
+		s.m[strconv.Itoa(i)] = stampedWrite{}
+	}
+	record := timeRecord(1)
+	s.applied("new", record)
+	if known := s.appliedBefore("new", record.String(), moments.Add(1)); !known || len(s.m) != maxRemembered {
+		t.Errorf("%d keys are kept; the new one: %t", len(s.m), known)
+	}
+}
 
 // Only the first write of some bytes may repeat itself, and only until a second write has sent them.
 func TestStampRemembersSends(t *testing.T) {
