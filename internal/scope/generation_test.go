@@ -176,6 +176,15 @@ func TestTracesOfALaterGeneration(t *testing.T) {
 	})
 }
 
+func TestLostGenerationIsFoundWhenNoFenceRemains(t *testing.T) {
+	w := newWorld(t)
+	w.written("reports/a", nth(2), 3)
+	g := w.process(nil)
+	s := w.mustFind(g, nth(1), false)
+	w.is(s.FindLost(t.Context(), g), nil)
+	w.equal(s.Name, nth(2))
+}
+
 func TestNoLostGenerationIsSought(t *testing.T) {
 	for name, prepare := range map[string]func(w *world) *guard.Guard{
 		"under a root": func(w *world) *guard.Guard { return w.underRoot("team") },

@@ -3,6 +3,7 @@ package scope_test
 import (
 	"math"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -147,8 +148,17 @@ func TestLostScopeHasTheJobsKindUnlessATraceShowsAnother(t *testing.T) {
 func TestFolderIsCheckedForAnObjectOfItsName(t *testing.T) {
 	w := newWorld(t)
 	for failure, want := range map[error]error{guard.ErrDenied: nil, guard.ErrRejected: guard.ErrRejected} {
-		_, err := scope.Use(t.Context(), w.failingFirst("HEAD reports", failure), reports, dryRun)
-		w.is(err, want)
+		for answered := range int64(2) { // the search for traces looks at that key first
+			var looks atomic.Int64
+			g := w.process(func(_ int64, verb, key string) error {
+				if verb == "HEAD" && key == "reports" && looks.Add(1) > answered {
+					return failure
+				}
+				return nil
+			})
+			_, err := scope.Use(t.Context(), g, reports, dryRun)
+			w.is(err, want)
+		}
 	}
 }
 
