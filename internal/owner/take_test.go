@@ -215,6 +215,30 @@ func TestWriteOutsideTheScopeDeposesNobody(t *testing.T) {
 	})
 }
 
+// A store that reads keys as paths would take the URL for one outside the scope.
+func TestURLThatLeadsOutOfTheScopeIsNotOwned(t *testing.T) {
+	readsPaths := guard.Profile{Pass: true, KeysArePaths: true}
+	inWorld(t, "exclusive", func(w *world) {
+		w.exclusive()
+		for name, c := range map[string]struct {
+			scope, url string
+			profile    guard.Profile
+			want       error
+		}{
+			"the store reads paths":            {"job", reports + "../out", readsPaths, guard.ErrInvalid},
+			"the path stays inside":            {"job", reports + "out", readsPaths, nil},
+			"the store reads keys as they are": {"job", reports + "../out", guard.Profile{Pass: true}, nil},
+			"the write reports a failed proof": {"job", reports + "../out", guard.Profile{}, nil},
+			"a first use deposes nobody":       {top + "new/", top + "new/../out", readsPaths, nil},
+		} {
+			g := guard.New(w.bucket, &guard.Options{Profile: func(context.Context) (guard.Profile, error) { return c.profile, nil }})
+			if err := w.find(c.scope).Owned(w.Context(), g, c.url); !errors.Is(err, c.want) {
+				w.Errorf("%s: got %v, want %v", name, err, c.want)
+			}
+		}
+	})
+}
+
 func TestWrongLeaseTTLCreatesNothing(t *testing.T) {
 	for ttl, want := range map[time.Duration]error{0: nil, time.Second - 1: guard.ErrInvalid, time.Second: nil, 24 * time.Hour: nil, 24*time.Hour + 1: guard.ErrInvalid} {
 		inWorld(t, ttl.String(), func(w *world) {
