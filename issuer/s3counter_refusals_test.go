@@ -150,3 +150,13 @@ func TestS3StoreThatContradictsItself(t *testing.T) {
 		t.Errorf("without answers: %v", err)
 	}
 }
+
+// No race explains a 404 for a counter that is there, even if each reading shows another ETag.
+func TestS3StoreThatMissesAChangingCounter(t *testing.T) {
+	f, s := newScripted()
+	f.before = func() { f.etag++ }
+	f.after = func(error) error { return guard.ErrNotFound }
+	if _, err := s.Issue(t.Context(), "nightly"); !errors.Is(err, guard.ErrStoreUnsafe) {
+		t.Errorf("got %v, want %v", err, guard.ErrStoreUnsafe)
+	}
+}
