@@ -25,7 +25,6 @@ func (b bucket) putting(ctx context.Context, key string, req guard.PutRequest,
 ) (guard.PutResult, error) {
 	w := b.write(opPut, key, req.Condition.Limit())
 	w.Body = req.Body
-	req.Body = guard.Body{}
 	req.Headers.Metadata = maps.Clone(req.Headers.Metadata)
 	req.Tags = maps.Clone(req.Tags)
 	return b.writes.Send(ctx, w, func(ctx context.Context, body guard.Body) (guard.PutResult, error) {
