@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -114,6 +115,21 @@ func TestKeyThatBeginsWithASlashIsForwarded(t *testing.T) {
 		g.forwardTo(store)
 		g.o.AllowBucketChanges, g.o.Scopes = true, nil
 		if answer := g.put("//a%20b?tagging"); !slices.Equal(store.sent, []string{"//a b doc, limited: false"}) {
+			g.t.Errorf("%s after sending %q", answer, store.sent)
+		}
+	})
+}
+
+// A store that reads keys as paths would change an object of the exclusive scope, without its permit.
+func TestChangeOfAKeyThatLeadsElsewhereIsNotForwarded(t *testing.T) {
+	readsPaths := func(context.Context) (guard.Profile, error) {
+		return guard.Profile{Pass: true, KeysArePaths: true}, nil
+	}
+	withRig(t, func(g *rig) {
+		store := &changedStore{}
+		g.o.Buckets["data"] = Bucket{Guard: guard.New(g.o.Buckets["data"].Guard.Store(), &guard.Options{Profile: readsPaths}), Forward: store}
+		g.o.AllowBucketChanges = true
+		if answer := g.put("/shared/../own/old?tagging"); !strings.HasPrefix(answer, "400 ") || len(store.sent) > 0 {
 			g.t.Errorf("%s after sending %q", answer, store.sent)
 		}
 	})

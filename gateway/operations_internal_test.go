@@ -25,10 +25,10 @@ func TestSubresourcesOfAVersion(t *testing.T) {
 		g.o.AllowBucketChanges = true
 		g.o.Buckets["data"] = Bucket{Guard: guard.New(olderVersionStore{g.o.Buckets["data"].Guard.Store()}, nil)}
 		g.storeAnswers(http.StatusOK, "")
-		for _, sub := range []string{"attributes", "tagging", "acl", "legal-hold", "retention"} {
+		for _, sub := range []string{"attributes", "tagging", "acl", "legal-hold", "retention", "annotation", "annotation&annotationName=a"} {
 			g.expect("404 NoSuchKey", "GET /data/shared/k?"+sub, "")
 			g.expect("200", "GET /data/shared/k?versionId=v&"+sub, "")
-			if sub != "attributes" {
+			if sub != "attributes" && !strings.HasPrefix(sub, "annotation") {
 				g.expect("200", "PUT /data/shared/k?versionId=v&"+sub, "")
 			}
 		}
@@ -45,6 +45,50 @@ func TestDeletesAndListingsAreNotJustPassedOn(t *testing.T) {
 				g.t.Errorf("%s: %s", query, got)
 			}
 		}
+	})
+}
+
+// The store does not see the headers of these requests, so an option would be dropped in silence.
+func TestUnknownOptionIsRefusedUnlessTheStoreSeesIt(t *testing.T) {
+	withRig(t, func(g *rig) {
+		for _, c := range []struct {
+			line          string
+			copies, write bool
+		}{
+			{line: "PUT /data/own/k", write: true},
+			{line: "PUT /data/own/k", copies: true, write: true},
+			{line: "DELETE /data/own/k", write: true},
+			{line: "DELETE /data/own/k?versionId=v", write: true},
+			{line: "POST /data?delete", write: true},
+			{line: "POST /data/own/k?uploads", write: true},
+			{line: "PUT /data/own/k?uploadId=u&partNumber=1", write: true},
+			{line: "PUT /data/own/k?uploadId=u&partNumber=1", copies: true, write: true},
+			{line: "POST /data/own/k?uploadId=u", write: true},
+			{line: "DELETE /data/own/k?uploadId=u"},
+			{line: "GET /"},
+			{line: "GET /data"},
+			{line: "GET /data?list-type=2"},
+			{line: "GET /data?uploads"},
+		} {
+			headers := []string{"X-Amz-New-Option", "on"}
+			if c.copies {
+				headers = append(headers, copySource, "data/own/old")
+			}
+			answer := g.expect("501 NotImplemented", c.line, "", headers...).Body.String()
+			if !strings.Contains(answer, "x-amz-new-option") || g.event.Write != c.write {
+				g.t.Errorf("%+v: %s, %+v", c, answer, g.event)
+			}
+		}
+	})
+}
+
+func TestUploadWithACopiedPartCanBeAborted(t *testing.T) {
+	withRig(t, func(g *rig) {
+		g.expect("200", "PUT /data/own/source", "part")
+		upload, list := g.onePartUpload("own/k")
+		g.expect("200", "PUT "+upload+"&partNumber=2", "", copySource, "data/own/source")
+		g.expect("204", "DELETE "+upload, "")
+		g.expect("404 NoSuchUpload", "POST "+upload, list)
 	})
 }
 

@@ -256,6 +256,7 @@ func TestFailedConditionIsAnsweredAsByS3(t *testing.T) {
 			{"own/missing", "If-Match", "e", unmet, guard.ErrNotFound},
 			{"own/old", "If-Match", "e", unmet, unmet},
 			{"own/missing", "X-Amz-Copy-Source-If-Match", "e", unmet, unmet},
+			{"own/missing", "If-None-Match", "*", unmet, unmet},
 			{"own/missing", "If-Match", "e", guard.ErrStale, guard.ErrStale},
 			{"own/missing", "If-Match", "e", perhaps, perhaps},
 			{"shared/missing", "If-Match", "e", unmet, unmet},
@@ -298,6 +299,59 @@ func TestWriteWaitsOnlyBrieflyForItsETag(t *testing.T) {
 			if !errors.Is(err, &c.refusal) || fmt.Sprint(mayWait) != c.mayWait || q.event.Waited != c.putOff {
 				g.t.Errorf("%s: %v after %v, %+v", name, err, mayWait, q.event)
 			}
+		}
+	})
+}
+
+// The store would not have kept the program waiting for an ETag.
+func TestGatewayIsBlamedIfTheProgramGivesUpWaitingForAnETag(t *testing.T) {
+	withRig(t, func(g *rig) {
+		for name, c := range map[string]struct {
+			givesUp bool
+			err     error
+			blamed  bool
+		}{
+			"it gives up":                    {true, context.Canceled, true},
+			"it gives up as the write lands": {true, nil, false},
+			"the store denies the write":     {false, guard.ErrDenied, false},
+		} {
+			ctx, cancel := context.WithCancel(g.t.Context())
+			q := g.request(invocation, name)
+			q.Request = q.WithContext(ctx)
+			_, err := g.write(q, write{key: "shared/k", do: func(_ context.Context, a attempt) (guard.Result, error) {
+				if a.wait == nil {
+					return guard.Result{}, &guard.Refusal{Reason: guard.ErrRepeatableETag, PossibleFrom: time.Now()}
+				}
+				if c.givesUp {
+					cancel()
+				}
+				return guard.Result{}, c.err
+			}})
+			cancel()
+			if !errors.Is(err, c.err) || failedHere(err) != c.blamed {
+				g.t.Errorf("%s: %v; the gateway is blamed: %v", name, err, failedHere(err))
+			}
+		}
+	})
+}
+
+func TestGatewayIsNotBlamedIfTheProgramCancelsAWriteBeforeItsTurn(t *testing.T) {
+	withRig(t, func(g *rig) {
+		finish := make(chan struct{})
+		go g.write(g.request(invocation, "first"), write{key: "own/k", do: func(context.Context, attempt) (guard.Result, error) {
+			<-finish
+			return guard.Result{}, nil
+		}})
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(g.t.Context(), time.Second)
+		defer cancel()
+		q := g.request(invocation, "second")
+		q.Request = q.WithContext(ctx)
+		_, err := g.write(q, ending("own/k", guard.Created, nil))
+		close(finish)
+		synctest.Wait()
+		if !errors.Is(err, context.DeadlineExceeded) || failedHere(err) {
+			g.t.Errorf("%v; the gateway is blamed: %v", err, failedHere(err))
 		}
 	})
 }
