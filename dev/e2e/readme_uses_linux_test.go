@@ -134,7 +134,10 @@ func TestUsesInOneBucket(t *testing.T) {
 	}
 	messages = append(messages, "first:monday")
 	env := []string{"PROGRAM=" + program, "RUNTIME=" + lambdaRuntime(t, messages...)}
-	for k, v := range serverEnv(m, serverstest.Dynalite(t, nil)) {
+	settings := serverEnv(m, serverstest.Dynalite(t, nil))
+	// At an IP address, the SDK puts the bucket in the path by itself. At a host name, the examples must ask for that.
+	settings["AWS_ENDPOINT_URL_S3"] = settings["OTHER_ENDPOINT"]
+	for k, v := range settings {
 		env = append(env, k+"="+v)
 	}
 	upload := blockOf(t, "README.md", "Guard an upload", "sh")
