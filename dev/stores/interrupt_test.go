@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/s3fence/s3fence/internal/testhelp/proven"
 )
 
 // A commandLine returns the arguments of a command, which may upload a folder of new files.
@@ -39,18 +41,16 @@ var interruptible = map[string][]commandLine{
 }
 
 // Without versioning, a MinIO with several drives damages an object whose writer disconnects at the wrong moment.
+// The test runs alone, since beside the others most commands would outlive the grace of [store.relay].
 func TestMinIOInterrupted(t *testing.T) {
-	t.Parallel()
 	const lanes = 4
-	proven := startMinIO(t, "minio", 4).provenBy(t, command)
+	m := startMinIO(t, "minio", 4)
 	for kind, commands := range interruptible {
 		t.Run(kind, func(t *testing.T) {
-			buckets := proven.trials(t, lanes, uses[:1])
 			each(t, "lane", lanes, func(t *testing.T, lane int) {
-				b := buckets[lane].through(lane) // the reader asks another node than the writer
-				b.endpoint = proven.endpoint
+				b := m.newBucket(t).through(lane) // the reader asks another node than the writer
 				if kind == "shared" {
-					b.run(t, 0, "init", "--issuer", b.url(""), "--scope", "shared", b.url(""))
+					b.runUntil(t, stuck, []string{"init", "--issuer", b.url(""), "--scope", "shared", b.url("")}, 0)
 				}
 				b.interrupt(t, (*tries+lanes-1)/lanes, commands[0], commands[lane%len(commands)])
 			})
@@ -62,29 +62,23 @@ func TestMinIOInterrupted(t *testing.T) {
 // and the upload must succeed before and afterwards.
 func (b bucket) interrupt(t *testing.T, n int, upload, victim commandLine) {
 	files := t.TempDir()
-	start := func(args commandLine) *process {
+	withNewFiles := func(args commandLine) []string {
 		for i := range 8 {
 			check(t, os.WriteFile(filepath.Join(files, fmt.Sprint(i)), []byte(rand.Text()), 0o600))
 		}
-		return b.start(t, args(b, files)...)
+		return args(b, files)
 	}
+	b.runUntil(t, stuck, withNewFiles(upload), 0) // a first use takes longer
 	begun := time.Now()
-	start(upload).exits(t, 0)
+	b.runUntil(t, stuck, withNewFiles(upload), 0)
 	takes := time.Since(begun)
 	keys := b.keys(t)
 	codes := map[int]int{}
 	for interrupted := 0; interrupted < n; {
-		begun = time.Now()
-		p := start(victim)
-		select {
-		case <-time.After(mathrand.N(takes)):
-			_ = p.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
-		case <-p.Gone():
-		}
 		const tooEarly = -1   // to be caught, and so before the first request
 		const suspended = 137 // run kills a job whose lease has lapsed
-		p.exits(t, 0, tooEarly, 16, 130, suspended, 143)
-		code, _ := p.wait(t)
+		begun = time.Now()
+		code := b.runUntil(t, mathrand.N(takes), withNewFiles(victim), 0, tooEarly, 16, 130, suspended, 143)
 		codes[code]++
 		switch code {
 		case 0:
@@ -97,9 +91,27 @@ func (b bucket) interrupt(t *testing.T, n int, upload, victim commandLine) {
 			b.replaceAll(t, keys)
 		}
 	}
-	start(upload).exits(t, 0)
+	b.runUntil(t, stuck, withNewFiles(upload), 0)
 	b.replaceAll(t, b.keys(t))
 	t.Logf("%d objects are sound; the exit codes and their counts were %v", len(keys), codes)
+}
+
+// runUntil runs s3fence behind a relay, and sends it TERM at the timeout. It returns the exit code, which
+// must be one of these, once the store has answered all requests.
+func (b bucket) runUntil(t *testing.T, timeout time.Duration, args []string, codes ...int) int {
+	t.Helper()
+	relay := b.store.relay(t)
+	defer relay.Close()
+	b.endpoint = relay.URL
+	proven.At(t, b.store.node(0), b.name, b.endpoint)
+	p := b.start(t, args...)
+	select {
+	case <-time.After(timeout):
+		_ = p.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+	case <-p.Gone():
+	}
+	p.exits(t, codes...)
+	return p.cmd.ProcessState.ExitCode()
 }
 
 // keys lists the objects that commands replace. Canaries and the profile are only created.
