@@ -1,8 +1,10 @@
 package issuertest
 
 import (
+	"crypto/rand"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer"
@@ -128,24 +130,48 @@ func (h Harness) exclusiveNoEvents(t *testing.T) {
 	wantExclusive(t, issue(t, iss, scope), 1)
 }
 
-// exclusiveLive: no number is taken until the holder has released the lease.
+// exclusiveLive: no number is taken until the holder has released the lease. The test makes the
+// heartbeats itself, since a lease that is short enough to wait for them lapses on a slow store.
 func (h Harness) exclusiveLive(t *testing.T) {
 	scope := h.exclusiveScope(t)
+	holder := h.exclusives(t)
 	other := h.exclusives(t)
 	wantExclusive(t, issue(t, other, scope), 1)
-	l, err := issuer.Acquire(t.Context(), h.exclusives(t), scope, issuer.LeaseOptions{Owner: "holder", TTL: 5 * issuer.MinLeaseTTL})
-	if err != nil {
-		t.Fatal(err)
+	first := lease(1, guard.Token{})
+	first.TTL = heldTTL
+	held := swap(t, holder, scope, 0, first)
+	wantExclusive(t, held.Token, 2)
+	refused := make(chan error, 1)
+	go func() {
+		_, err := other.Issue(t.Context(), scope)
+		refused <- err
+	}()
+	for len(refused) == 0 {
+		time.Sleep(issuer.MinLeaseTTL / 3)
+		held = rewrite(t, holder, scope, held)
 	}
-	tok, err := other.Issue(t.Context(), scope)
-	if e, ok := errors.AsType[*issuer.LeaseError](err); !ok || !errors.Is(e, issuer.ErrLeaseHeld) || e.Holder.Token != l.Token() {
-		t.Errorf("got %s, %v", tok, err)
+	err := <-refused
+	if e, ok := errors.AsType[*issuer.LeaseError](err); !ok || !errors.Is(e, issuer.ErrLeaseHeld) || e.Holder.Token != held.Token {
+		t.Errorf("while the lease is held: %v", err)
 	}
-	if err := errors.Join(l.Context().Err(), l.Release(t.Context())); err != nil {
-		t.Fatal(err)
-	}
-	wantExclusive(t, l.Token(), 2)
+	held.Released = true
+	rewrite(t, holder, scope, held)
 	wantExclusive(t, issue(t, other, scope), 3)
+}
+
+// rewrite replaces the standing version of r with a new one, as a heartbeat or a release does.
+func rewrite(t *testing.T, l LeaseIssuer, scope string, r issuer.LeaseRecord) issuer.LeaseRecord {
+	t.Helper()
+	over := r.Version
+	var err error
+	if r.Version, err = guard.NewWriteID(rand.Reader); err != nil {
+		t.Fatal(err)
+	}
+	got, err := l.SwapLease(t.Context(), scope, over, r, guard.Record{})
+	if err != nil || got.Version != r.Version {
+		t.Fatalf("the lease is %+v, %v; want %+v", got, err, r)
+	}
+	return got
 }
 
 // exclusiveDead: a lease that is not renewed is ended, so that only one caller waits for it.
