@@ -35,6 +35,7 @@ func withRig(t *testing.T, test func(g *rig)) {
 		l, err := localstack.Open(t.TempDir(), nil)
 		g.is(err, nil)
 		defer l.Close()
+		defer synctest.Wait() // Release does not wait for a reading of the fence, which a closed store would keep retrying
 		gd := guard.New(l.Store("data"), nil)
 		defer gd.Release(t.Context())
 		_, err = gd.MakeExclusive(t.Context(), "own", guard.ExclusiveOptions{Issuer: guard.IssuerID{1}, Owns: []string{"s3://data/own/"}})
