@@ -12,9 +12,10 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// heldTTL outlasts a test. The tests that need a heartbeat run on a fake clock.
+// heldTTL outlasts a test.
 const heldTTL = time.Hour
 
+// acquire must be called on a fake clock, since a slow store would miss the deadline of a release.
 func acquire(t *testing.T, l issuer.LeaseStore, scope, owner string, wait time.Duration) *issuer.Lease {
 	t.Helper()
 	got, err := issuer.Acquire(t.Context(), l, scope, issuer.LeaseOptions{Owner: owner, TTL: heldTTL, Wait: wait})
@@ -68,33 +69,38 @@ func (h Harness) leaseAcquire(t *testing.T) {
 
 // leaseWait: a waiter gets the lease when it is released.
 func (h Harness) leaseWait(t *testing.T) {
-	a := h.leases(t)
-	scope := h.scope(t, a)
-	one := acquire(t, a, scope, "one", 0)
-	got := make(chan *issuer.Lease)
+	first := h.leases(t)
+	scope := h.scope(t, first)
+	a := bubble.Leases(t, first)
+	var waiters []issuer.LeaseStore
 	for range 3 {
-		b := h.leases(t)
-		go func() {
-			l, err := issuer.Acquire(t.Context(), b, scope, issuer.LeaseOptions{Owner: "waiter", TTL: heldTTL, Wait: heldTTL})
-			if err != nil {
-				t.Error(err)
+		waiters = append(waiters, bubble.Leases(t, h.leases(t)))
+	}
+	synctest.Test(t, func(t *testing.T) {
+		last := acquire(t, a, scope, "one", 0)
+		got := make(chan *issuer.Lease, len(waiters))
+		for _, b := range waiters {
+			go func() {
+				l, err := issuer.Acquire(t.Context(), b, scope, issuer.LeaseOptions{Owner: "waiter", TTL: heldTTL, Wait: heldTTL})
+				if err != nil {
+					t.Error(err)
+				}
+				got <- l
+			}()
+		}
+		for range waiters {
+			release(t, last)
+			next := <-got
+			if next == nil {
+				return
 			}
-			got <- l
-		}()
-	}
-	last := one
-	for range 3 {
+			if next.Token().Number() != last.Token().Number()+1 {
+				t.Errorf("%s after %s", next.Token(), last.Token())
+			}
+			last = next
+		}
 		release(t, last)
-		next := <-got
-		if next == nil {
-			return
-		}
-		if next.Token().Number() != last.Token().Number()+1 {
-			t.Errorf("%s after %s", next.Token(), last.Token())
-		}
-		last = next
-	}
-	release(t, last)
+	})
 }
 
 // leaseTakeOver: a dead owner is detected, even by a caller that did not ask to wait.
@@ -105,9 +111,12 @@ func (h Harness) leaseTakeOver(t *testing.T) {
 			l := h.leases(t)
 			scope := h.scope(t, l)
 			gone := swap(t, l, scope, 0, lease(1, guard.Token{}))
-			if two := acquire(t, h.leases(t), scope, "two", wait); two.Token().Number() != gone.Token.Number()+1 {
-				t.Errorf("%s after %s", two.Token(), gone.Token)
-			}
+			b := bubble.Leases(t, h.leases(t))
+			synctest.Test(t, func(t *testing.T) {
+				if two := acquire(t, b, scope, "two", wait); two.Token().Number() != gone.Token.Number()+1 {
+					t.Errorf("%s after %s", two.Token(), gone.Token)
+				}
+			})
 		})
 	}
 }

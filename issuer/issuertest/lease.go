@@ -25,7 +25,7 @@ func RunLeases(t *testing.T, h Harness) {
 	t.Run("one winner", h.leaseOneWinner)
 	t.Run("no counter", h.leaseNoCounter)
 	t.Run("bad calls", h.leaseBadCalls)
-	// These tests mostly wait for heartbeats, so they run in parallel.
+	// These tests run on a fake clock, so that a slow store misses no deadline.
 	t.Run("held", func(t *testing.T) {
 		for name, test := range map[string]func(*testing.T){
 			"acquire": h.leaseAcquire, "wait": h.leaseWait, "take over": h.leaseTakeOver, "lost": h.leaseLost,
