@@ -73,6 +73,16 @@ func program(t testing.TB, s *servers.Server, args ...string) *exec.Cmd {
 	return cmd
 }
 
+// reached waits until a request is held.
+func reached(t *testing.T, held *faultproxy.Injection) {
+	t.Helper()
+	select {
+	case <-held.Reached():
+	case <-time.After(patience):
+		t.Fatal("the request was not sent")
+	}
+}
+
 // onItsWay reports whether a held request is still in flight.
 func onItsWay(p *faultproxy.Proxy) bool {
 	return slices.ContainsFunc(p.Requests(), func(r faultproxy.Request) bool {

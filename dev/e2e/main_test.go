@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -25,6 +26,9 @@ var scratch, built string
 
 // raceChildren reports whether the command is built with the race detector.
 var raceChildren = os.Getenv("S3FENCE_RACE_CHILDREN") != ""
+
+// patience is how long a test waits for a process: longer than the wait for a dead owner.
+const patience = 4 * time.Minute
 
 func TestMain(m *testing.M) {
 	if os.Getenv(clientVariable) != "" {

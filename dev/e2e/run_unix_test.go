@@ -84,9 +84,6 @@ func begin(t *testing.T, attr *syscall.SysProcAttr, env []string, args ...string
 	return r
 }
 
-// patience is how long a test waits for a process: longer than the wait for a dead owner.
-const patience = 4 * time.Minute
-
 // patient fails a Read that gets nothing for too long.
 type patient struct{ f *os.File }
 

@@ -144,30 +144,24 @@ func interrupted(t *testing.T, m *servers.Server, fault faultproxy.Rule, stdin s
 	return exit.ExitCode(), out.String(), errs.String()
 }
 
-// interruptedOnly is like interrupted, for a command that takes no token. The request
-// continues afterwards, so that it lands while the command cleans up.
-func interruptedOnly(t *testing.T, m *servers.Server, fault faultproxy.Rule, args ...string) (exitCode int, output string) {
+// interruptAt runs s3fence through the proxy, and sends it SIGINT once held is reached. The command
+// sees the signal some time later: if the request is released before then, it may finish its work.
+func interruptAt(t *testing.T, m *servers.Server, p *faultproxy.Proxy, held *faultproxy.Injection, args ...string) (wait func() (exitCode int, output string)) {
 	t.Helper()
-	p, err := faultproxy.New(m.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer p.Close()
-	held := p.Hold(fault)
-	cmd := program(t, m, args...)
-	cmd.Env = append(cmd.Env, "AWS_ENDPOINT_URL_S3="+p.URL())
+	cmd := program(t, serverstest.At(m, p.URL()), args...)
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	<-held.Reached()
+	reached(t, held)
 	if err := cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
-	held.Release()
-	_ = cmd.Wait() // the exit code is checked
-	return cmd.ProcessState.ExitCode(), out.String()
+	return func() (int, string) {
+		_ = cmd.Wait() // the exit code is checked
+		return cmd.ProcessState.ExitCode(), out.String()
+	}
 }
 
 // Ctrl-C during prove: nothing is left behind, and existing objects stay.
@@ -186,7 +180,17 @@ func TestProveInterrupted(t *testing.T) {
 		"list":     {Method: http.MethodGet, Query: "list-type", Fault: faultproxy.Fault{Kind: faultproxy.HoldAnswer}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			code, out := interruptedOnly(t, m, rule, "prove", "s3://"+bucket+"/p")
+			p, err := faultproxy.New(m.URL)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer p.Close()
+			held := p.Hold(rule)
+			wait := interruptAt(t, m, p, held, "prove", "s3://"+bucket+"/p")
+			if name == "list" { // the cleanup needs this answer, and may end before it sees the signal
+				held.Release()
+			}
+			code, out := wait()
 			if code != 130 && name != "list" {
 				t.Errorf("exit code %d, want 130: %s", code, out)
 			}
@@ -207,7 +211,7 @@ func TestProveInterrupted(t *testing.T) {
 	}
 }
 
-// Ctrl-C at any point of the demo leaves nothing behind.
+// Ctrl-C at any point of the demo leaves nothing behind, not even a write that lands during the cleanup.
 func TestDemoInterrupted(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "demo-interrupt"
@@ -217,8 +221,18 @@ func TestDemoInterrupted(t *testing.T) {
 	for n := 1; n <= 4; n++ {
 		for _, kind := range []faultproxy.Kind{faultproxy.Hold, faultproxy.HoldAnswer} {
 			t.Run(fmt.Sprintf("%d %s", n, kind), func(t *testing.T) {
-				rule := faultproxy.Rule{Method: http.MethodPut, Nth: n, Fault: faultproxy.Fault{Kind: kind}}
-				code, out := interruptedOnly(t, m, rule, "demo", "s3://"+bucket+"/p")
+				p, err := faultproxy.New(m.URL)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer p.Close()
+				write := p.Hold(faultproxy.Rule{Method: http.MethodPut, Nth: n, Fault: faultproxy.Fault{Kind: kind}})
+				cleanup := p.Hold(faultproxy.Rule{Method: http.MethodDelete, Fault: faultproxy.Fault{Kind: faultproxy.HoldAnswer}})
+				wait := interruptAt(t, m, p, write, "demo", "s3://"+bucket+"/p")
+				reached(t, cleanup)
+				letArrive(t, p, write)
+				cleanup.Release()
+				code, out := wait()
 				if code != 130 {
 					t.Errorf("exit code %d, want 130: %s", code, out)
 				}

@@ -74,16 +74,6 @@ func TestHangup(t *testing.T) {
 	}
 }
 
-// reached waits until a request is held.
-func reached(t *testing.T, held *faultproxy.Injection) {
-	t.Helper()
-	select {
-	case <-held.Reached():
-	case <-time.After(patience):
-		t.Fatal("the request was not sent")
-	}
-}
-
 // A request to stop that arrives many times is no kill: the command waits for the answer to its
 // write and gives up its permit, so that the next owner does not wait. A second Ctrl-C kills.
 // Package supervise tests on a fake clock that the echo of the first one does not.
