@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +20,9 @@ type DynaliteOptions struct {
 	// removes.
 	Dir string
 }
+
+// ignoreHangUps runs before dynalite, which would exit when a client hangs up in the middle of a request.
+const ignoreHangUps = `process.on("uncaughtException", err => { if (err.code !== "ECONNRESET") throw err })`
 
 // StartDynalite starts dynalite, installing it first if it is neither on PATH nor in the cache.
 // Tables are ready as soon as they are created. It accepts any credentials. ctx bounds the
@@ -35,10 +39,12 @@ func StartDynalite(ctx context.Context, opts *DynaliteOptions) (*Server, error) 
 		name:  "dynalite",
 		ports: 1,
 		command: func(s *Server) *exec.Cmd {
-			return exec.Command(argv[0], append(argv[1:len(argv):len(argv)],
+			cmd := exec.Command(argv[0], append(argv[1:len(argv):len(argv)],
 				"--host", "127.0.0.1", "--port", strconv.Itoa(s.ports[0].Number),
 				"--path", filepath.Join(s.dir, "data"),
 				"--createTableMs", "0", "--updateTableMs", "0", "--deleteTableMs", "0")...)
+			cmd.Env = []string{"NODE_OPTIONS=--import=data:text/javascript," + url.PathEscape(ignoreHangUps)}
+			return cmd
 		},
 		ready: func(ctx context.Context, s *Server) error {
 			return listsTables(ctx, s, "Dynalite listening at")

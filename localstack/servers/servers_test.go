@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -269,6 +270,25 @@ func TestDynalite(t *testing.T) {
 	}
 	mustBeDown(t, s)
 	next(dynamoClient(serverstest.Dynalite(t, &servers.DynaliteOptions{Dir: dir})))
+}
+
+// A client that is killed while it sends must not take a shared server from the other tests.
+func TestDynaliteOutlivesItsClients(t *testing.T) {
+	t.Parallel()
+	s := serverstest.Dynalite(t, nil)
+	conn, err := net.Dial("tcp", strings.TrimPrefix(s.URL, "http://"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if _, err := io.WriteString(conn, "POST / HTTP/1.1\r\nHost: dynalite\r\nContent-Length: 2\r\n\r\n{"); err != nil {
+		t.Fatal(err)
+	}
+	if err := conn.(*net.TCPConn).CloseWrite(); err != nil {
+		t.Fatal(err)
+	}
+	_, _ = io.Copy(io.Discard, conn) // until the server has given up on the request
+	createTable(t, dynamoClient(s))
 }
 
 func TestMoto(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 func TestLeaseFightExclusive(t *testing.T) {
 	m, d := serverstest.SharedMinIONoKMS(t), serverstest.SharedDynalite(t)
 	a := arena{
-		S3: m, DynamoDB: serverstest.At(d, shielded(t, d).URL()), Bucket: serverstest.Name(t), Table: serverstest.Name(t),
+		S3: m, DynamoDB: d, Bucket: serverstest.Name(t), Table: serverstest.Name(t),
 		Limited: true, Exclusive: time.Now(),
 	}
 	makeBucket(t, &a)

@@ -73,7 +73,7 @@ func TestLeaseFight(t *testing.T) {
 	} {
 		t.Run(f.name, func(t *testing.T) {
 			m, d := f.server(t), serverstest.SharedDynalite(t)
-			a := arena{S3: m, DynamoDB: serverstest.At(d, shielded(t, d).URL()), Bucket: serverstest.Name(t), Table: serverstest.Name(t), Limited: f.limited}
+			a := arena{S3: m, DynamoDB: d, Bucket: serverstest.Name(t), Table: serverstest.Name(t), Limited: f.limited}
 			makeBucket(t, &a)
 			fights = append(fights, leaseFight(t, &a, *fightFor, nil))
 			if t.Failed() {
@@ -92,15 +92,6 @@ func proxy(t *testing.T, s *servers.Server) *faultproxy.Proxy {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { p.Close() })
-	return p
-}
-
-// shielded is a proxy for dynalite, which exits when a client is killed while it sends.
-// Requests that are delayed reach it whole or not at all.
-func shielded(t *testing.T, d *servers.Server) *faultproxy.Proxy {
-	t.Helper()
-	p := proxy(t, d)
-	p.Add(faultproxy.Rule{Times: faultproxy.Forever, Fault: faultproxy.Fault{Kind: faultproxy.Delay, Delay: time.Millisecond}})
 	return p
 }
 

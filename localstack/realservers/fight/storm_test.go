@@ -29,7 +29,7 @@ func TestLeaseStorm(t *testing.T) {
 			m, d := serverstest.MinIO(t, nil), serverstest.SharedDynalite(t)
 			a := arena{S3: m, DynamoDB: d, Bucket: serverstest.Name(t), Table: serverstest.Name(t), Limited: true, Storm: true, Exclusive: since}
 			makeBucket(t, &a)
-			h := leaseFight(t, &a, *stormFor, &storm{minio: m, s3: proxy(t, m), dynamo: shielded(t, d), exclusive: !since.IsZero()})
+			h := leaseFight(t, &a, *stormFor, &storm{minio: m, s3: proxy(t, m), dynamo: proxy(t, d), exclusive: !since.IsZero()})
 			if !since.IsZero() && *stormFor >= 10*time.Minute && h.handOvers() < 2 {
 				t.Error("nobody handed over during the storm")
 			}

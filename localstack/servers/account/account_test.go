@@ -43,9 +43,6 @@ var theirs = "theirs"
 func newStandIn(t *testing.T, store, tables *servers.Server) *standIn {
 	t.Helper()
 	s := &standIn{s3: proxy(t, store), dynamo: proxy(t, tables), direct: serverstest.S3Client(store), tables: serverstest.DynamoDBClient(tables), bucket: serverstest.Name(t)}
-	// Dynalite exits when a client is killed while it sends. Requests that are delayed reach it
-	// whole or not at all.
-	s.dynamo.Add(faultproxy.Rule{Times: faultproxy.Forever, Fault: faultproxy.Fault{Kind: faultproxy.Delay, Delay: time.Millisecond}})
 	if _, err := s.direct.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &s.bucket}); err != nil {
 		t.Fatal(err)
 	}
