@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"sync"
 	"sync/atomic"
@@ -26,8 +27,12 @@ type commandSource struct {
 // commandGrace is how long a command may take to end after it was signalled.
 const commandGrace = 10 * time.Second
 
-// signalDelay is how long we may take to notice a signal.
-const signalDelay = 200 * time.Millisecond
+const (
+	// signalDelay is how long we usually take, at most, to notice a signal.
+	signalDelay = 200 * time.Millisecond
+	// busySignalDelay is how long we may take on a busy machine.
+	busySignalDelay = 10 * time.Second
+)
 
 // Output returns the output of a command, and fails at once if the command can't be found. The
 // command starts at the first Read, so that its input is not older than a token that is taken
@@ -75,10 +80,19 @@ func (c *commandSource) Read(p []byte) (int, error) {
 		select {
 		case <-c.done:
 			c.err = fmt.Errorf("interrupted, the output of %s is not written: %w", c.name, context.Canceled)
-		case <-time.After(signalDelay):
+		case <-time.After(waitForSignal(c.cmd.ProcessState)):
 		}
 	}
 	return n, c.err
+}
+
+// waitForSignal returns how long to wait for a signal of our own once the command has failed. A command
+// that died of INT has most likely had it from the terminal, so ours is on its way.
+func waitForSignal(command *os.ProcessState) time.Duration {
+	if command != nil && command.Sys().(syscall.WaitStatus).Signal() == syscall.SIGINT {
+		return busySignalDelay
+	}
+	return signalDelay
 }
 
 // Close ends the command if it is still running.
