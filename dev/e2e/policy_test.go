@@ -23,13 +23,15 @@ import (
 func TestEnforcedScripts(t *testing.T) {
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 	const admin = "arn:aws:iam::111122223333:role/admin"
-	buckets := []string{"enforced", "enforced-versions"}
+	buckets := []string{"enforced", "enforced-versions", "enforced-publish"} // one for each script
 	const counters = "enforced-counters"
 	makeBuckets(t, m, append(buckets, counters)...)
-	if _, err := serverstest.S3Client(m).PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
-		Bucket: &buckets[1], VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
-	}); err != nil {
-		t.Fatal(err)
+	for _, b := range buckets[1:] {
+		if _, err := serverstest.S3Client(m).PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
+			Bucket: &b, VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
+		}); err != nil {
+			t.Fatal(err)
+		}
 	}
 	var own [][]byte
 	env := map[string]string{}
