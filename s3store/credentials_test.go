@@ -15,6 +15,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
+	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/minio/minio-go/v7"
 	miniocreds "github.com/minio/minio-go/v7/pkg/credentials"
@@ -140,7 +142,11 @@ func (src source) set(t *testing.T, url string) (home string) {
 // store returns a store whose credentials come from the environment.
 func (src source) store(t *testing.T, url string) guard.Store {
 	t.Helper()
-	cfg, err := config.LoadDefaultConfig(t.Context(), config.WithRetryMaxAttempts(1))
+	// The SDK's own client gives the metadata service half a second for each answer.
+	patient := func(o *ec2rolecreds.Options) {
+		o.Client = imds.New(imds.Options{HTTPClient: &http.Client{Transport: new(http.Transport)}, DisableDefaultTimeout: true})
+	}
+	cfg, err := config.LoadDefaultConfig(t.Context(), config.WithRetryMaxAttempts(1), config.WithEC2RoleCredentialOptions(patient))
 	if err != nil {
 		t.Fatal(err)
 	}
