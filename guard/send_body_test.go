@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 	"testing/iotest"
+	"testing/synctest"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
@@ -231,29 +232,27 @@ func TestUploadForgotten(t *testing.T) {
 // An upload that is too late ends early, and leaves nothing behind.
 func TestUploadDoomed(t *testing.T) {
 	b := make([]byte, 300*mib)
-	for _, f := range uploadForms(t) {
-		m := mems3.New()
-		s := &counting{Store: m}
-		newer := make(chan struct{})
-		s.each = func(n int) {
-			if n == 10 {
-				mustPut(t, newGuard(m), 9, "k", "nine", nil)
-				close(newer)
+	synctest.Test(t, func(t *testing.T) {
+		for _, f := range uploadForms(t) {
+			m := mems3.New()
+			s := &counting{Store: m}
+			s.each = func(n int) {
+				time.Sleep(time.Second) // the check that runs beside the parts takes no time
+				if n == 10 {
+					mustPut(t, newGuard(m), 9, "k", "nine", nil)
+				}
 			}
-			if n > 10 {
-				<-newer
+			o := &guard.PutOptions{PartSize: guard.MinPart, Concurrency: 2}
+			_, err := f.put(newGuard(s), token(t, 5), "k", b, o)
+			if r := wantRefusal(t, err, guard.ErrStale); r.Held.Number != 9 {
+				t.Errorf("%+v", r)
 			}
+			if len(s.parts) > 40 {
+				t.Errorf("%s: %d of 60 parts were sent", f.name, len(s.parts))
+			}
+			noUploads(t, m)
 		}
-		o := &guard.PutOptions{PartSize: guard.MinPart, Concurrency: 2}
-		_, err := f.put(newGuard(s), token(t, 5), "k", b, o)
-		if r := wantRefusal(t, err, guard.ErrStale); r.Held.Number != 9 {
-			t.Errorf("%+v", r)
-		}
-		if len(s.parts) > 40 {
-			t.Errorf("%s: %d of 60 parts were sent", f.name, len(s.parts))
-		}
-		noUploads(t, m)
-	}
+	})
 }
 
 // The stream of a refused write is not read.
