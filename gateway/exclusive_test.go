@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -118,11 +119,15 @@ func TestParentMarkers(t *testing.T) {
 }
 
 // TestSixteenGateways: they all start at once, and none waits or is refused.
-func TestSixteenGateways(t *testing.T) {
+func TestSixteenGateways(t *testing.T) { synctest.Test(t, sixteenGateways) }
+
+func sixteenGateways(t *testing.T) {
 	w := localWorld(t).exclusive(t, "")
-	owners := []*owner{w.owner(t)}
+	owners := []*owner{w.inBubble(t)}
+	w.token = owners[0].token
+	w.session.NoClaim = true
 	for range 15 {
-		owners = append(owners, w.join(t, owners[0]))
+		owners = append(owners, w.inBubble(t))
 	}
 	var all errgroup.Group
 	for i, o := range owners {

@@ -143,6 +143,16 @@ func (w *world) owner(t testing.TB, change ...func(*gateway.Options)) *owner {
 	return o
 }
 
+// inBubble is like owner, for a test on the fake clock.
+func (w *world) inBubble(t *testing.T) *owner {
+	t.Helper()
+	o := w.unserved(t)
+	o.url = bubble.URL
+	o.sender = &http.Client{Transport: &http.Transport{DialContext: bubble.Serve(t, o.gateway)}}
+	o.Client = s3.New(o.client(o.key).Options(), func(options *s3.Options) { options.HTTPClient = o.sender })
+	return o
+}
+
 // unserved is an owner whose gateway does not listen.
 func (w *world) unserved(t testing.TB, change ...func(*gateway.Options)) *owner {
 	t.Helper()
@@ -649,9 +659,7 @@ func TestSilentBody(t *testing.T) {
 		l := openLocal(t)
 		s := l.Store("bucket")
 		w := &world{store: s, bucket: "bucket", forward: gateway.FromStore(s), issuer: l}
-		o := w.unserved(t)
-		o.url = bubble.URL
-		o.sender = &http.Client{Transport: &http.Transport{DialContext: bubble.Serve(t, o.gateway)}}
+		o := w.inBubble(t)
 		o.gateway.SetTimes(0, 300*time.Millisecond)
 		for _, size := range []int64{1 << 20, 20 << 20} {
 			r, pipe := io.Pipe()
