@@ -141,10 +141,11 @@ func leaseFight(t *testing.T, a *arena, d time.Duration, s *storm) history {
 			continue
 		}
 		sofar := history{Processes: readLogs(t, dir, nil)}
-		if rest := d * 4 / 5; sofar.handOvers() > 0 && all.spared.Swap(false) && time.Until(due) < rest {
+		shown := tookOver(sofar.reports())
+		if rest := d * 4 / 5; sofar.handOvers() > 0 && shown && all.spared.Swap(false) && time.Until(due) < rest {
 			due = time.Now().Add(rest)
 		}
-		if time.Now().After(due) && tookOver(sofar.reports()) && !all.spared.Load() {
+		if time.Now().After(due) && shown && !all.spared.Load() {
 			break
 		}
 	}
@@ -205,7 +206,7 @@ type tally struct {
 	mu   sync.Mutex
 	done map[string][]event
 	// spared: nobody is killed yet. In an exclusive scope a kill can cost the rest of a short fight,
-	// so they begin after the first hand-over.
+	// so they begin after the first hand-over, once a second owner has written.
 	spared atomic.Bool
 }
 
