@@ -315,15 +315,17 @@ func (w *world) cost(day string) [2]int64 {
 	return [2]int64{s.requests.Load(), s.listed.Load()}
 }
 
+// The fake clock keeps the owner's periodic readings of the fence out of the count.
 func TestFirstUseCostsTheSameBesideManyScopes(t *testing.T) {
-	w := newWorld(t)
-	w.beside(0, 10)
-	few := w.cost("date=a")
-	w.beside(10, 90)
-	if many := w.cost("date=b"); many != few {
-		t.Errorf("requests and listed entries: %v beside 10 scopes, %v beside 100", few, many)
-	}
-	t.Log("requests and listed entries:", few)
+	inWorld(t, "10 and 100", func(w *world) {
+		w.beside(0, 10)
+		few := w.cost("date=a")
+		w.beside(10, 90)
+		if many := w.cost("date=b"); many != few {
+			w.Errorf("requests and listed entries: %v beside 10 scopes, %v beside 100", few, many)
+		}
+		w.Log("requests and listed entries:", few)
+	})
 }
 
 func BenchmarkFirstUse(b *testing.B) {
