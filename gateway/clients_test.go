@@ -220,7 +220,7 @@ import pandas as pd, pyarrow.dataset as ds, pyarrow.fs, pyarrow.parquet as pq, s
 b = os.environ["BUCKET"]
 # Arrow has a client of its own, in C++, which pandas takes. Made like this, it does not know
 # the variable with the endpoint.
-arrow = pyarrow.fs.S3FileSystem(endpoint_override=os.environ["AWS_ENDPOINT_URL_S3"])
+arrow = pyarrow.fs.S3FileSystem(endpoint_override=os.environ["AWS_ENDPOINT_URL_S3"], connect_timeout=240, request_timeout=240)
 if sys.argv[1] == "late":
     pd.DataFrame({"n": [1]}).to_parquet(f"s3://{b}/taken")
     sys.exit("it was written")

@@ -22,7 +22,8 @@ out = os.environ["OUT"].removeprefix("s3://")
 
 
 def connect():
-    return pyarrow.fs.S3FileSystem(endpoint_override=os.environ["S3FENCE_ENDPOINT"], background_writes=False)
+    return pyarrow.fs.S3FileSystem(endpoint_override=os.environ["S3FENCE_ENDPOINT"], background_writes=False,
+                                   connect_timeout=240, request_timeout=240)
 
 
 def in_child(task):
