@@ -29,7 +29,13 @@ func TestWitness(t *testing.T) {
 
 	// systemd begins with us.
 	first := w.current()
-	time.AfterFunc(10*time.Millisecond, func() { term(first) })
+	go func() {
+		for w.mu.TryLock() { // until saw is waiting
+			w.mu.Unlock()
+			time.Sleep(time.Millisecond)
+		}
+		term(first)
+	}()
 	if !w.saw(syscall.SIGTERM, time.Now().Add(time.Hour)) {
 		t.Error("it did not wait for the signal")
 	}
