@@ -149,17 +149,9 @@ func TestMinIOTimeLimited(t *testing.T) {
 	s := serverstest.SharedMinIONoKMS(t)
 	c := serverstest.S3Client(s)
 	b := bucket(t, c)
-	waited := 0
-	r := run(t, c, b, &probe.Options{Quick: true, TimeLimited: true, Progress: func(_, _ int, property string) {
-		if strings.HasPrefix(property, "limit-silent-body: ") {
-			waited++
-		}
-	}})
+	r := run(t, c, b, &probe.Options{Quick: true, TimeLimited: true})
 	if r.Verdict != probe.Pass || len(r.Limits) > 0 || !r.TimeLimited || len(r.TimeLimitedFailed) > 0 {
 		t.Errorf("%s, limits %v, time-limited %t, failed %v", r.Verdict, r.Limits, r.TimeLimited, r.TimeLimitedFailed)
-	}
-	if waited < 10 {
-		t.Errorf("%d seconds of progress were shown", waited)
 	}
 	mustBeEmpty(t, c, b)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -155,6 +156,23 @@ func TestSilentBodyInterrupted(t *testing.T) {
 			t.Errorf("%+v %v", f, err)
 		}
 		p.stopSilent()
+	})
+}
+
+// The wait for the store shows its progress every second.
+func TestSilentBodyProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := silentProbe(t, 2500*time.Millisecond, waits)
+		var shown []string
+		p.opts.Progress = func(_, _ int, property string) { shown = append(shown, property) }
+		p.startSilent(t.Context())
+		defer p.stopSilent()
+		if _, err := p.limitSilent(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if want := []string{"limit-silent-body: 1 s of at most 2", "limit-silent-body: 2 s of at most 2"}; !slices.Equal(shown, want) {
+			t.Errorf("it showed %q, want %q", shown, want)
+		}
 	})
 }
 
