@@ -49,7 +49,8 @@ func TestLastingGivesUp(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer db.Close()
-			held := p.Hold(faultproxy.Rule{Method: http.MethodPut, Nth: tt.nth, Fault: faultproxy.Fault{Kind: faultproxy.HoldAnswer}})
+			// The later PUTs are held too, or the other workers would go on until the lock is taken.
+			held := p.Hold(faultproxy.Rule{Method: http.MethodPut, Nth: tt.nth, Times: faultproxy.Forever, Fault: faultproxy.Fault{Kind: faultproxy.HoldAnswer}})
 			locked := make(chan error, 1)
 			go func() {
 				<-held.Reached()
