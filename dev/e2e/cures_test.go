@@ -3,7 +3,6 @@ package e2e
 import (
 	_ "embed"
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
@@ -66,13 +65,12 @@ func hint(ts *testscript.TestScript, neg bool, args []string) {
 	if len(found) != 1 || !strings.HasPrefix(found[0], "s3fence ") {
 		ts.Fatalf("%d hints of the kind %s that are a command in:\n%s", len(found), args[0], stderr)
 	}
-	script := found[0]
-	if until != "" { // the command is stopped once it has said that
-		script = fmt.Sprintf(`: >said; %s 2>said & until grep -qE '%s' said || ! kill -0 $! 2>/dev/null; do sleep 0.05; done
-			kill $!; wait $!; code=$?; cat said >&2; exit $code`, script, until)
+	argv := []string{"bash", "-c", found[0]}
+	if until != "" {
+		argv = stoppedAt(until, "bash", "-c", "exec "+found[0])
 	}
 	got := 0
-	err := ts.Exec("bash", "-c", script)
+	err := ts.Exec(argv[0], argv[1:]...)
 	if exit := new(exec.ExitError); errors.As(err, &exit) {
 		got, err = exit.ExitCode(), nil
 	}

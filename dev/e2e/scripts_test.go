@@ -70,10 +70,21 @@ func scriptParams(env map[string]string) testscript.Params {
 	}
 }
 
-// exits CODE PROGRAM ARG... runs a program and checks its exit code.
+// stoppedAt returns a command line that runs argv, and stops it once its standard error matches the pattern.
+func stoppedAt(pattern string, argv ...string) []string {
+	const script = `pattern=$1; shift; : >said; "$@" 2>said &
+		until [[ $(<said) =~ $pattern ]] || ! kill -0 $! 2>/dev/null; do sleep 0.05; done
+		kill $!; wait $!; code=$?; cat said >&2; exit $code`
+	return append([]string{"bash", "-c", script, "bash", pattern}, argv...)
+}
+
+// exits [-until PATTERN] CODE PROGRAM ARG... runs a program and checks its exit code.
 func exits(ts *testscript.TestScript, neg bool, args []string) {
+	if len(args) > 3 && args[0] == "-until" {
+		args = append([]string{args[2]}, stoppedAt(args[1], args[3:]...)...)
+	}
 	if neg || len(args) < 2 {
-		ts.Fatalf("usage: exits CODE PROGRAM ARG...")
+		ts.Fatalf("usage: exits [-until PATTERN] CODE PROGRAM ARG...")
 	}
 	want, err := strconv.Atoi(args[0])
 	ts.Check(err)
