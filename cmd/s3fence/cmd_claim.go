@@ -55,8 +55,8 @@ With --show it prints who holds --scope and changes nothing.`,
   s3fence claim --show --scope s3://bucket/reports/
 
   # 3. a shared scope, with a token taken earlier
-  s3fence token issue --scope nightly/logs > logs.token
-  s3fence claim --token @logs.token --root s3://bucket/team`,
+  TOKEN=$(s3fence token issue --scope nightly/logs)
+  s3fence claim --token "$TOKEN" --root s3://bucket/team`,
 		Args:              atMostOneURL,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	})

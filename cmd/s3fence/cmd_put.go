@@ -91,7 +91,7 @@ files again. With --token, it always uses that token.`,
   s3fence put --scope s3://bucket/reports/ report.csv s3://bucket/reports/today.csv
 
   # 2. with the token that was taken before the work
-  s3fence put --token @token.txt report.csv s3://bucket/reports/today.csv
+  s3fence put --token "$TOKEN" report.csv s3://bucket/reports/today.csv
 
   # 3. the output of a command, or of a pipe, only if it succeeds
   s3fence put --scope s3://bucket/dumps/ --from-command s3://bucket/dumps/db.dump -- pg_dump db

@@ -37,7 +37,7 @@ shows what would be deleted.`,
   s3fence rm --scope s3://bucket/reports/ s3://bucket/reports/today.csv
 
   # 2. with the token that was taken before the work, even if there is no object yet
-  s3fence rm --absent --token @token.txt s3://bucket/reports/today.csv
+  s3fence rm --absent --token "$TOKEN" s3://bucket/reports/today.csv
 
   # 3. everything under reports/2024/, after a dry run
   s3fence rm -r --dryrun --scope s3://bucket/reports/ s3://bucket/reports/2024/

@@ -85,7 +85,7 @@ has metrics for Prometheus. After TERM, requests in progress have --grace to fin
   s3fence serve --lease --credentials-file shared/credentials s3://bucket/reports/
 
   # 2. on each machine of a cluster, under the token of the run that started the job
-  s3fence serve --token @token.txt --credentials-file credentials
+  s3fence serve --token "$TOKEN" --credentials-file credentials
 
   # 3. two shared scopes in one bucket
   s3fence serve --scope nightly/logs --credentials-file shared/logs --also nightly/totals=s3://bucket/totals/ s3://bucket/logs/

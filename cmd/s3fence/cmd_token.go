@@ -57,11 +57,11 @@ An owner has started when its token has claimed the scope. Until then older toke
 write, so in a scope with a name, run s3fence claim with the token before you read anything.
 With --root or S3FENCE_ROOT, issue compares the number with the scope's fence there, and
 refuses a counter that went back.`,
-		Example: `  # 1. keep it in a file that other commands read with --token @token.txt
-  s3fence token issue --scope s3://bucket/reports/ > token.txt
+		Example: `  # 1. keep it in a variable: from a shared file, an older run would read a newer run's token
+  TOKEN=$(s3fence token issue --scope s3://bucket/reports/)
 
   # 2. one token for all steps of a build; give the build's own number
-  s3fence token issue --scope s3://www/ --number 1 > token.txt
+  TOKEN=$(s3fence token issue --scope s3://www/ --number 1)
 
   # 3. of a shared scope
   s3fence token issue --scope nightly/logs`,

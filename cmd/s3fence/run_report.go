@@ -205,4 +205,4 @@ const whichEndpoint = "did the command use another endpoint or another S3 client
 // outsideTheRun is said after a command that has succeeded without any write. No check can find the writes
 // of such commands, because they may come after the run has ended.
 const outsideTheRun = "commands after | or && are outside the run; to guard them, give run the whole line as bash -o pipefail -c '...', " +
-	"and upload a file after && instead of piping into the upload"
+	"and upload its output with s3fence put --from-command, not through a pipe or a file that runs share"

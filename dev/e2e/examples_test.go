@@ -78,8 +78,8 @@ func TestExamplesRun(t *testing.T) {
 				script = regexp.MustCompile(`s3fence leave --yes --scope .*`).ReplaceAllString(script, "$0 --no-wait && false || test $$? = 17")
 				// It serves until it is signalled.
 				script = strings.ReplaceAll(script, "s3fence serve ", "briefly ")
-				if strings.Contains(script, "S3FENCE_TOKEN") || strings.Contains(script, "token.txt") {
-					script = "S3FENCE_TOKEN=$(s3fence token issue --scope s3://bucket/reports/ | tee token.txt)\n" + script // not exported
+				if strings.Contains(script, "TOKEN") {
+					script = "S3FENCE_TOKEN=$(s3fence token issue --scope s3://bucket/reports/); TOKEN=$S3FENCE_TOKEN\n" + script // not exported
 				}
 				if err := run(t, dir, script); err != nil {
 					t.Errorf("%s\n%v", script, err)

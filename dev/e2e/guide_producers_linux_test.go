@@ -7,49 +7,116 @@ import (
 	"testing"
 )
 
-// A recipe leaves the good object alone when the program that makes its data fails. It runs in a shell
-// without -e, as it does when it is pasted.
-func TestRecipesWithAFailingProducer(t *testing.T) {
-	t.Parallel()
-	for name, tt := range map[string]struct {
-		recipe, producer, url string
-		silent                bool // the producer fails before its first byte
-	}{
+// A writingRecipe is a printed command line that stores the output of a program, the producer, at a URL.
+type writingRecipe struct {
+	line, producer, url string
+	silent              bool // the producer fails before its first byte
+}
+
+// eachWritingRecipe runs a subtest for each such recipe of the manual and the help.
+func eachWritingRecipe(t *testing.T, test func(*testing.T, writingRecipe)) {
+	help := helpExamples(t, "put")["s3fence put"]
+	dumpOn := func(page string) writingRecipe {
+		line := submatch(t, `(?m)(s3fence run .*pg_dump.*)$`, readDocs(t, page))
+		return writingRecipe{line: line, producer: "pg_dump", url: "s3://bucket/dumps/shop.gz"}
+	}
+	for name, r := range map[string]writingRecipe{
 		"help of put": {
-			recipe:   submatch(t, `(?s)# 3\. [^\n]*(.*)# 4\. `, helpExamples(t, "put")["s3fence put"]),
+			line:     submatch(t, `(s3fence put .* -- pg_dump db)`, help),
 			producer: "pg_dump", url: "s3://bucket/dumps/db.dump",
 		},
+		"help of put with a pipe": {
+			line:     submatch(t, `(s3fence put .*\\\n.*gzip')`, help),
+			producer: "pg_dump", url: "s3://bucket/dumps/db.gz",
+		},
 		"uploads": {
-			recipe:   blockOf(t, "docs/uploads.md", "Take the token before the work", "sh"),
+			line:     blockOf(t, "docs/uploads.md", "Take the token before the work", "sh"),
 			producer: "export.sh", url: "s3://bucket/in/totals.csv",
 		},
 		"getting started": {
-			recipe:   submatch(t, `(?s)(cat >report.sh .*? -- ./report.sh)`, readDocs(t, "docs/getting-started.md")),
+			line:     submatch(t, `(?s)(cat >report.sh .*? -- ./report.sh)`, readDocs(t, "docs/getting-started.md")),
 			producer: "date", url: "s3://bucket/daily/report.txt",
 		},
 		"README": {
-			recipe:   submatch(t, `(\./s3fence run --local demo-store .*')`, readDocs(t, "README.md")),
+			line:     submatch(t, `(\./s3fence run --local demo-store .*')`, readDocs(t, "README.md")),
 			producer: "date", url: "s3://demo/job/date", silent: true,
 		},
+		"dump in the README": dumpOn("README.md"),
+		"dump in the guide":  dumpOn("docs/run.md"),
+		"dump from cron":     dumpOn("docs/recipes/README.md"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			failure := "echo half; exit 1"
-			if tt.silent {
-				failure = "exit 1"
-			}
-			follow(t, strings.Join([]string{
-				`ln -s "$(command -v s3fence)" .`,
-				`export PATH="$PWD:$PATH" S3FENCE_LOCAL="$PWD/demo-store" BUCKET=bucket`,
-				`printf '#!/bin/sh\neval "$PRODUCE"\n' >"$PRODUCER"; chmod +x "$PRODUCER"`,
-				`PRODUCE='echo good' sh -c "$RECIPE"`,
-				`s3fence ls -r "${URL%/*}/" >before`,
-				`PRODUCE=$FAILURE sh -c "$RECIPE" && exit 1`,
-				`test "$(s3fence cat "$URL")" = good`,
-				`s3fence ls -r "${URL%/*}/" | diff before -`,
-			}, "\n"), []string{"RECIPE=" + tt.recipe, "PRODUCER=" + tt.producer, "FAILURE=" + failure, "URL=" + tt.url})
+			test(t, r)
 		})
 	}
+}
+
+// try runs a script on the embedded store. There, "recipe COMMANDS" runs the recipe with a producer that runs
+// those commands, in a shell without -e, as when it is pasted. "stored" prints the object, unpacked.
+func (r writingRecipe) try(t *testing.T, script string) {
+	t.Helper()
+	follow(t, `
+		ln -s "$(command -v s3fence)" .
+		export PATH="$PWD:$PATH" S3FENCE_LOCAL="$PWD/demo-store" BUCKET=bucket
+		printf '#!/bin/sh\neval "$PRODUCE"\n' >"$PRODUCER"
+		chmod +x "$PRODUCER"
+		recipe() { PRODUCE=$1 sh -c "$RECIPE"; }
+		stored() { s3fence cat "$URL" | gzip -dcf; }
+	`+script, []string{"RECIPE=" + r.line, "PRODUCER=" + r.producer, "URL=" + r.url})
+}
+
+// A recipe leaves the good object alone when the program that makes its data fails.
+func TestRecipesWithAFailingProducer(t *testing.T) {
+	t.Parallel()
+	eachWritingRecipe(t, func(t *testing.T, r writingRecipe) {
+		failure := "echo half; exit 1"
+		if r.silent {
+			failure = "exit 1"
+		}
+		r.try(t, `
+			recipe 'echo good'
+			s3fence ls -r "${URL%/*}/" >before
+			recipe '`+failure+`' && exit 1
+			test "$(stored)" = good
+			s3fence ls -r "${URL%/*}/" | diff before -`)
+	})
+}
+
+// Two runs of a recipe overlap in one folder. The older one stalls, loses its lease if it has one, and
+// goes on during the newer one or after it. The object is the newer run's output, and nothing else.
+func TestRecipesThatOverlap(t *testing.T) {
+	t.Parallel()
+	eachWritingRecipe(t, func(t *testing.T, r writingRecipe) {
+		r.try(t, `
+			await() { until [ -e "$1" ]; do kill -0 $!; sleep 0.05; done; }
+			overlap() {
+				rm -f old.* new.*
+				recipe 'echo old; touch old.begun; until [ -e old.go ]; do sleep 0.05; done; seq 5000' &
+				old=$!
+				await old.begun
+				case $RECIPE in *'s3fence run'*) s3fence lease break --yes "${URL%/*}/" ;; esac
+				recipe "printf new; touch new.begun; until [ -e new.go ]; do sleep 0.05; done; echo $1" &
+				new=$!
+				await new.begun
+			}
+
+			overlap 1
+			touch old.go
+			wait $old || true # a shared scope takes its write, since none is newer yet
+			touch new.go
+			wait $new
+			stored >got
+			echo new1 | cmp - got
+
+			overlap 2
+			touch new.go
+			wait $new
+			touch old.go
+			wait $old && exit 1
+			stored >got
+			echo new2 | cmp - got`)
+	})
 }
 
 // The site stays if the build has left nothing, or if a rollback can't find out its number.
@@ -64,7 +131,8 @@ func TestDeploysWithAFailingProducer(t *testing.T) {
 	r.serves(1)
 }
 
-// No recipe uploads what a failed program has printed: from a pipe, or from a file without && before the upload.
+// No recipe uploads from a pipe, whose writer may have failed, or from a file with a fixed name that it has
+// just written, which another run may write too.
 func TestNoRecipeUploadsUncheckedOutput(t *testing.T) {
 	t.Parallel()
 	texts := helpExamples(t)
@@ -78,9 +146,9 @@ func TestNoRecipeUploadsUncheckedOutput(t *testing.T) {
 		}
 	}
 	const upload = `\s*(\./)?(s3fence (put|sync|publish)|aws s3 (cp|sync)|mc pipe|rclone rcat) `
-	unchecked := regexp.MustCompile(`.*([^:] \|| > ?[\w./]+ *[;\n])` + upload + `.*`)
+	unchecked := regexp.MustCompile(`.*([^:] \|| > ?[\w./]+ *(;|\n|&&))` + upload + `.*`)
 	// These print all or nothing, and put replaces no object with nothing.
-	harmless := regexp.MustCompile(`\b(date|echo \w+) \| (\./)?s3fence put `)
+	harmless := regexp.MustCompile(`\b(date|echo \w+) \| (\./)?s3fence put |&& echo "\$\w+" \| `)
 	for name, text := range texts {
 		for _, recipe := range unchecked.FindAllString(text, -1) {
 			if !harmless.MatchString(recipe) {
