@@ -143,7 +143,7 @@ func TestMinIO(t *testing.T) {
 }
 
 // Check everything that time-limited replacement requires, in a quick run that waits for
-// it. This takes a minute, until MinIO drops a silent body.
+// it. This takes half a minute, until MinIO drops a silent body.
 func TestMinIOTimeLimited(t *testing.T) {
 	t.Parallel()
 	s := serverstest.SharedMinIONoKMS(t)

@@ -15,8 +15,14 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// maxSilence is the longest that a request may stay inside the store.
-const maxSilence = 120 * time.Second
+// maxSilence is how soon the store must drop a silent body. A request may stay inside the store for
+// two minutes. The margin makes a timeout of just that length, which is SeaweedFS's default, always fail.
+const maxSilence = 110 * time.Second
+
+// silentSize is the size of the silent body. Its first half is more than any buffer on the path can hold
+// back. Its second half is more than 256 KiB, since a server in Go waits again for a smaller rest after it
+// has dropped the write. The whole is under 1 MiB, the usual limit of a proxy.
+const silentSize = 576 << 10
 
 // A silentRun is a request whose body has stopped halfway, while other checks continue.
 type silentRun struct {
@@ -83,12 +89,21 @@ func (s *stopped) Close() error {
 	return nil
 }
 
+// silentContent returns content of silentSize bytes.
+func (p *probe) silentContent(name string) written {
+	w := p.content("silent-%s", name)
+	w.body = append(w.body, make([]byte, silentSize-len(w.body))...)
+	return w
+}
+
 // fallSilent begins a PUT that sends half of its body and stops. It returns when that
 // half is on its way.
 func (p *probe) fallSilent(ctx context.Context) (*silentRun, error) {
-	key, w, err := p.create(ctx, "silent")
-	if err != nil {
-		return nil, err
+	// A whole body goes first, or a refusal of the size would pass for a drop.
+	key := p.key("silent")
+	w := p.silentContent("first")
+	if err := p.put(ctx, key, guard.IfAbsent(), &w); err != nil {
+		return nil, step(fmt.Sprintf("create an object of %d KiB", silentSize>>10), err)
 	}
 	l, err := p.within(ctx, key, early)
 	if err != nil {
@@ -102,9 +117,7 @@ func (p *probe) fallSilent(ctx context.Context) (*silentRun, error) {
 		close(silent)
 	})
 	s := p.altered(func(req *http.Request) { stop(req, fell) })
-	// More than any buffer on the path can hold back.
-	late := p.content("silent-late")
-	late.body = append(late.body, make([]byte, 256<<10)...)
+	late := p.silentContent("late")
 	go func() {
 		defer close(r.done)
 		_, r.err = s.Put(ctx, key, late.request(guard.IfMatch(w.etag).Within(l)))

@@ -33,7 +33,11 @@ func waits(_ *keeper, _ http.ResponseWriter, _ *http.Request, _ []byte, rest <-c
 
 // silentProbe returns a probe of a keeper, on the fake clock of the caller's bubble.
 func silentProbe(t *testing.T, silence time.Duration, stop onSilence) *probe {
-	dial := bubble.Serve(t, &keeper{objects: map[string]kept{}, stop: stop})
+	return probeOfHandler(t, silence, &keeper{objects: map[string]kept{}, stop: stop})
+}
+
+func probeOfHandler(t *testing.T, silence time.Duration, store http.Handler) *probe {
+	dial := bubble.Serve(t, store)
 	client := s3.New(s3.Options{
 		Region: "us-east-1", BaseEndpoint: new(bubble.URL), UsePathStyle: true,
 		Credentials: credentials.NewStaticCredentialsProvider("a", "b", ""),
@@ -143,6 +147,53 @@ func TestSilentBody(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A store that drops a body after just two minutes fails, even if its timer has started a little before ours.
+func TestSilentBodyMargin(t *testing.T) {
+	for timeout, want := range map[time.Duration]Verdict{100 * time.Second: Pass, 115 * time.Second: Limit} {
+		synctest.Test(t, func(t *testing.T) {
+			p := silentProbe(t, maxSilence, func(_ *keeper, w http.ResponseWriter, r *http.Request, _ []byte, rest <-chan struct{}) {
+				if r.ContentLength/2 <= 256<<10 || r.ContentLength >= 1<<20 {
+					t.Errorf("a body of %d bytes makes a server in Go wait twice, or is too large for a proxy", r.ContentLength)
+				}
+				select {
+				case <-rest:
+				case <-time.After(timeout):
+				}
+				w.Header().Set("Connection", "close")
+				w.WriteHeader(http.StatusServiceUnavailable)
+			})
+			p.startSilent(t.Context())
+			defer p.stopSilent()
+			if f, err := p.limitSilent(t.Context()); err != nil || f.verdict != want {
+				t.Errorf("after %v: %+v, %v, want %s", timeout, f, err, want)
+			}
+		})
+	}
+}
+
+// A proxy's refusal of the body's size shows nothing about a store that would wait for ever.
+func TestSilentBodyTooLarge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &keeper{objects: map[string]kept{}, stop: waits}
+		p := probeOfHandler(t, maxSilence, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.ContentLength < 100<<10 {
+				store.ServeHTTP(w, r)
+				return
+			}
+			go func() { _, _ = io.Copy(io.Discard, r.Body) }()
+			time.Sleep(time.Millisecond)
+			w.Header().Set("Connection", "close")
+			w.WriteHeader(http.StatusRequestEntityTooLarge)
+		}))
+		p.startSilent(t.Context())
+		defer p.stopSilent()
+		f, err := p.limitSilent(t.Context())
+		if err == nil || !strings.Contains(err.Error(), "413") {
+			t.Errorf("%+v, %v, want the proxy's refusal", f, err)
+		}
+	})
 }
 
 // TestSilentBodyInterrupted: it does not outlive the run.

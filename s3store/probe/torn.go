@@ -126,7 +126,7 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 	least := size(p, 50, 5)
 	most := size(p, math.MaxInt, cmp.Or(p.opts.Overwrites, 100))
 	if p.opts.Quick && p.opts.TimeLimited {
-		least = most // the run waits a minute for its silent request in any case
+		least = most // the run waits for its silent request in any case
 	}
 	var (
 		mu      sync.Mutex
