@@ -14,6 +14,7 @@ linters:
     - intrange
     - misspell
     - nilerr
+    - paralleltest
     - revive
     - rowserrcheck
     - sqlclosecheck
@@ -107,6 +108,8 @@ linters:
       # as text where they must not be unwrapped.
       comparison: false
       errorf: false
+    paralleltest:
+      ignore-missing-subtests: true
     revive:
       rules:
         - name: exported
@@ -120,5 +123,8 @@ linters:
         - name: unused-parameter
   exclusions:
     rules:
+      # A serial test holds back all others, and those of dev/e2e mostly wait.
+      - path-except: ^dev/e2e/
+        linters: [paralleltest]
       - path: _test\.go|storetest/
         linters: [bodyclose, errcheck, gocritic, unparam, revive]

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/localstack/servers"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -97,31 +97,18 @@ func (p *program) holdsFile(key, file string) {
 	p.o.holds(key, string(b))
 }
 
-// tool finds a program on PATH, or skips.
-func tool(t *testing.T, name string) string {
-	t.Helper()
-	path, err := exec.LookPath(name)
-	if err != nil {
-		serverstest.LeaveOut(t, name)
-	}
-	return path
-}
-
-// built finds a client that is built for the tests, or skips.
-func built(t *testing.T, name string) string {
-	t.Helper()
-	path, err := servers.Client(name)
-	if err != nil {
-		serverstest.LeaveOut(t, name)
-	}
-	return path
-}
-
-// TestClientAWSCLI runs the AWS CLI that is on PATH, and version 2.
+// TestClientAWSCLI runs both versions of the AWS CLI.
 func TestClientAWSCLI(t *testing.T) {
-	t.Run("on PATH", func(t *testing.T) { testAWSCLI(t, tool(t, "aws"), "PreconditionFailed") })
+	t.Run("version 1", func(t *testing.T) {
+		script := "#!/bin/sh\nexec '" + installed.Client(t, "aws1") + `' -m awscli "$@"`
+		aws := filepath.Join(t.TempDir(), "aws")
+		if err := os.WriteFile(aws, []byte(script), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		testAWSCLI(t, aws, "PreconditionFailed")
+	})
 	// It would read PreconditionFailed as "the file already exists" and succeed.
-	t.Run("version 2", func(t *testing.T) { testAWSCLI(t, built(t, "aws"), "WriteRefused") })
+	t.Run("version 2", func(t *testing.T) { testAWSCLI(t, installed.Client(t, "aws"), "WriteRefused") })
 }
 
 func testAWSCLI(t *testing.T, aws, code string) {
@@ -204,10 +191,7 @@ print("done")
 
 func TestClientBoto3(t *testing.T) {
 	p, old := programs(t)
-	python, err := servers.Python(t.Context())
-	if err != nil {
-		serverstest.LeaveOut(t, "boto3")
-	}
+	python := installed.Boto3(t)
 	p.does("done", python, "-c", boto3Script, "all")
 	old.does("ClientError: An error occurred (PreconditionFailed) when calling the PutObject operation: stale token 1.", python, "-c", boto3Script, "late")
 	p.o.holds("taken", "by the newer one")
@@ -256,7 +240,7 @@ print("done")
 
 func TestClientPandas(t *testing.T) {
 	p, old := programs(t)
-	python := built(t, "python")
+	python := installed.Client(t, "python")
 	p.does("done", python, "-c", pandasScript, "all")
 	old.fails("stale token", python, "-c", pandasScript, "late")
 	old.fails("stale token", python, "-c", pandasScript, "late arrow")
@@ -265,7 +249,7 @@ func TestClientPandas(t *testing.T) {
 
 func TestClientS3cmd(t *testing.T) {
 	p, old := programs(t)
-	s3cmd := []string{built(t, "s3cmd"), "-c", "/dev/null", "--access_key={access}", "--secret_key={secret}", "--host={host}", "--host-bucket={host}", "--no-ssl", "--no-progress"}
+	s3cmd := []string{installed.Client(t, "s3cmd"), "-c", "/dev/null", "--access_key={access}", "--secret_key={secret}", "--host={host}", "--host-bucket={host}", "--no-ssl", "--no-progress"}
 	cmd := func(args ...string) []string { return append(append([]string{}, s3cmd...), args...) }
 	for _, f := range []string{"small", "large"} {
 		p.does("upload", cmd("put", f, "s3://{bucket}/s3cmd/"+f)...)
@@ -284,7 +268,7 @@ func TestClientS3cmd(t *testing.T) {
 func TestClientRclone(t *testing.T) {
 	p, old := programs(t)
 	remote := ":s3,provider=Other,env_auth=true,endpoint='{endpoint}',region=us-east-1:{bucket}/"
-	rclone := built(t, "rclone")
+	rclone := installed.Client(t, "rclone")
 	cmd := func(args ...string) []string {
 		return append([]string{rclone, "--retries=1", "--low-level-retries=2", "--s3-chunk-size=5M", "--s3-upload-cutoff=6M"}, args...)
 	}
@@ -314,7 +298,7 @@ func TestClientRclone(t *testing.T) {
 
 func TestClientMC(t *testing.T) {
 	p, old := programs(t)
-	mc := built(t, "mc")
+	mc := installed.Client(t, "mc")
 	for _, f := range []string{"small", "large"} {
 		p.does("", mc, "cp", f, "g/{bucket}/mc/"+f)
 		p.holdsFile("mc/"+f, f)
@@ -359,7 +343,7 @@ try {
 
 func TestClientJS(t *testing.T) {
 	p, old := programs(t)
-	modules, node := built(t, "js"), tool(t, "node")
+	modules, node := installed.Client(t, "js"), installed.OnPath(t, "node")
 	if err := os.WriteFile(filepath.Join(p.dir, "client.mjs"), []byte(jsScript), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 )
 
 const tofuConfig = `
@@ -34,7 +36,7 @@ output "n" {
 // OpenTofu keeps its state, and its lock, in the bucket.
 func TestClientTofu(t *testing.T) {
 	p, old := programs(t)
-	tofu := built(t, "tofu")
+	tofu := installed.Client(t, "tofu")
 	if err := os.WriteFile(filepath.Join(p.dir, "main.tf"), []byte(strings.ReplaceAll(tofuConfig, "{bucket}", *p.o.bucket)), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 var pythonBounds = flag.String("model.python", "1 0 0", "T, B and S of the model of time-limited replacement in Python")
@@ -16,9 +18,10 @@ func TestTimeModelInPython(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left out: seven seconds of one core")
 	}
+	tier.Second(t)
 	python, err := exec.LookPath("python3")
 	if err != nil {
-		t.Skip("left out: needs python3")
+		t.Fatalf("%v: install Python 3", err)
 	}
 	t.Parallel()
 	args := append([]string{"../docs/internals/time_model.py"}, strings.Fields(*pythonBounds)...)

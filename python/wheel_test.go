@@ -20,6 +20,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -54,11 +55,7 @@ func (s shell) run(t *testing.T, args ...string) string {
 
 // tools returns a Python with pytest, mypy, the build backend and the libraries that the tests use.
 func tools(t *testing.T) string {
-	serverstest.Require(t, "minio") // the clients come with the servers
-	python, err := servers.Client("pytest")
-	if err != nil {
-		serverstest.LeaveOut(t, "pytest")
-	}
+	python := installed.Client(t, "pytest")
 	// go test reuses a result until something changes in a folder that the test has read.
 	filepath.WalkDir("..", func(_ string, d fs.DirEntry, err error) error {
 		if err == nil && d.IsDir() && d.Name() == ".git" {

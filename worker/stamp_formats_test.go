@@ -12,9 +12,8 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/localstack"
-	"github.com/s3fence/s3fence/localstack/servers"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/worker"
 )
 
@@ -22,11 +21,7 @@ import (
 // A stamp in compressed data is not found, and one that is appended ruins the file. DuckDB also
 // refuses a gzip header with a comment.
 func TestStampInFileFormats(t *testing.T) {
-	serverstest.Require(t, "minio") // the clients are installed with the servers
-	program, err := servers.Client("duckdb")
-	if err != nil {
-		serverstest.LeaveOut(t, "duckdb")
-	}
+	program := installed.Client(t, "duckdb")
 	dir := t.TempDir()
 	duckDB := func(sql string) (string, error) {
 		cmd := exec.CommandContext(t.Context(), program, "-list", "-noheader", "-c", "SET autoinstall_known_extensions = false; "+sql)

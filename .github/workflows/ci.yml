@@ -37,12 +37,12 @@ jobs:
       - uses: actions/cache@v5
         with:
           path: ~/.cache/s3fence
-          key: servers-${{ runner.os }}-${{ hashFiles('test', '.ci/run', '.ci/release', '.ci/apidiff', 'localstack/servers/**') }}
+          key: servers-${{ runner.os }}-${{ hashFiles('dev/test/**', '.ci/run', '.ci/release', '.ci/apidiff', 'localstack/servers/**') }}
           restore-keys: servers-${{ runner.os }}-
       - run: .ci/run
       - name: every test under the race detector, at full size
         if: github.event_name == 'schedule'
-        run: S3FENCE_TEST_SIZE=full ./test -race -count=1
+        run: S3FENCE_TEST_SIZE=full ./test all -race -count=1
 
   quick:
     # Files, processes and terminals behave differently on these systems.
@@ -58,4 +58,6 @@ jobs:
         with:
           go-version: "1.26" # go.mod would select 1.26.0, without its patches
           check-latest: true
-      - run: go test ./...
+      - run: go test -timeout 25m ./...
+        env:
+          S3FENCE_TIER: all # both tiers, as far as they need no server

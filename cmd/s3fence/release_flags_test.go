@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 )
 
 // changedInHelp lists what the help of the last release says and today's does not, with the reason
@@ -23,15 +23,7 @@ var flagInHelp = regexp.MustCompile(`(?m)^ {2,6}(?:-(\w), )?--([\w-]+)( \S+)?  +
 // The commands, flags and variables of the last release still exist.
 func TestReleaseFlags(t *testing.T) {
 	t.Parallel()
-	serverstest.Require(t, "minio") // like a server, the release is built only on request
-	readDocs(t, ".ci/release")      // so that a cached result depends on it
-	release := exec.CommandContext(t.Context(), "../../.ci/release")
-	release.Stderr = t.Output()
-	dir, err := release.Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	old := filepath.Join(strings.TrimSpace(string(dir)), "s3fence")
+	old := filepath.Join(installed.Release(t), "s3fence")
 	var (
 		subcommand = regexp.MustCompile(`(?m)^  ([a-z]+) +[A-Z][a-z]`) // under any heading
 		variable   = regexp.MustCompile(`\b(?:S3FENCE|AWS)_\w+`)

@@ -17,8 +17,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/s3fence/s3fence/localstack/servers"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 )
 
 type actionStep struct {
@@ -104,7 +103,7 @@ func (r runner) action(want int, w workflowRun) (log, deployed string) {
 			r.shell(0, fmt.Sprintf("cp -R %q %q", path, cached))
 		case uses == "actions/setup-go":
 			log += "installed Go " + expand(s.With["go-version"]) + "\n"
-			job = append(job, "PATH="+filepath.Dir(needProgram(t, "go"))+":/usr/bin:/bin")
+			job = append(job, "PATH="+filepath.Dir(installed.OnPath(t, "go"))+":/usr/bin:/bin")
 		case uses != "":
 			t.Fatalf("%s has no stand-in", uses)
 		case s.ID != "sync":
@@ -239,11 +238,7 @@ func TestActionAfterAnotherWorkflow(t *testing.T) {
 
 func TestActionRunsTwoPasses(t *testing.T) {
 	t.Parallel()
-	serverstest.Require(t, "minio") // the clients are installed with the servers
-	aws, err := servers.Client("aws")
-	if err != nil {
-		serverstest.LeaveOut(t, "aws")
-	}
+	aws := installed.Client(t, "aws")
 	r := newRunner(t)
 	r.shell(0, fmt.Sprintf("ln -s %q aws", aws))
 	for _, step := range []struct {

@@ -45,6 +45,7 @@ func saveProfileOn(t testing.TB, m *servers.Server, bucket string, n int64, p gu
 
 // One store's profile forbids writes that another store's profile allows.
 func TestAdviceOnStores(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "advice"
 	makeBuckets(t, m, bucket)
@@ -100,6 +101,7 @@ func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 
 // The cures for a counter in S3 that was changed without the guard.
 func TestAdviceOnCounters(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	bucket := "advice-counters"
 	makeBuckets(t, m, bucket)
@@ -162,6 +164,7 @@ func TestAdviceOnCounters(t *testing.T) {
 
 // A table that two regions write to, and a table that belongs to another program.
 func TestAdviceOnTables(t *testing.T) {
+	t.Parallel()
 	var table string
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
@@ -169,18 +172,13 @@ func TestAdviceOnTables(t *testing.T) {
 		fmt.Fprintf(w, `{"Table":{"TableId":"t","TableStatus":"ACTIVE","CreationDateTime":1700000000,%s}}`, table)
 	}))
 	defer s.Close()
-	for k, v := range map[string]string{
-		"AWS_ACCESS_KEY_ID": "k", "AWS_SECRET_ACCESS_KEY": "s", "AWS_CONFIG_FILE": "nofile", "AWS_SHARED_CREDENTIALS_FILE": "nofile",
-	} {
-		t.Setenv(k, v)
-	}
 	const ours = `"KeySchema":[{"AttributeName":"scope","KeyType":"HASH"},{"AttributeName":"item","KeyType":"RANGE"}]`
 	for advice, text := range map[string]string{
 		"one-region":  ours + `,"Replicas":[{"RegionName":"eu-west-1"}]`,
 		"other-table": `"KeySchema":[{"AttributeName":"id","KeyType":"HASH"}]`,
 	} {
 		table = text
-		exit, _, stderr := runIn(t, nil, "token", "issue", "--scope", "s", "--dynamodb-endpoint-url", s.URL)
+		exit, _, stderr := runIn(t, awsEnv("k", "s"), "token", "issue", "--scope", "s", "--dynamodb-endpoint-url", s.URL)
 		if exit != 18 {
 			t.Errorf("%s: exit code %d", advice, exit)
 		}

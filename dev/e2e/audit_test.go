@@ -243,6 +243,7 @@ func peakRSS(pid int, done <-chan struct{}) int64 {
 // listing. Memory use does not grow with the number of objects, and no upload is left
 // behind.
 func TestAuditMinIO(t *testing.T) {
+	t.Parallel()
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 	table := serverstest.Name(t)
 	iss, _, err := issuer.InitDynamoDB(t.Context(), serverstest.DynamoDBClient(d), table)

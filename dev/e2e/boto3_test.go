@@ -11,8 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/s3fence/s3fence/localstack/servers"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 )
 
 // nightly is a job in Python that does not mention s3fence. In the middle of its upload it
@@ -46,13 +45,7 @@ var tooLate = regexp.MustCompile(`An error occurred \(PreconditionFailed\) when 
 // object keeps the second owner's data.
 func TestBoto3TwoOwners(t *testing.T) {
 	t.Parallel()
-	if os.Getenv(serverstest.Variable) == "" { // or the next call would install it
-		serverstest.LeaveOut(t, "boto3")
-	}
-	python, err := servers.Python(t.Context())
-	if err != nil {
-		serverstest.LeaveOut(t, "boto3")
-	}
+	python := installed.Boto3(t)
 	dir := t.TempDir()
 	script := filepath.Join(dir, "nightly.py")
 	if err := os.WriteFile(script, []byte(nightly), 0o600); err != nil {

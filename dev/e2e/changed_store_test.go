@@ -16,13 +16,15 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // A changingStore is a proven bucket behind a front that can answer PUTs by itself. ./test stores
 // changes real stores.
 type changingStore struct {
-	newUser
+	user
 	file string
 	// status returns the front's answer to a PUT, or 0 to pass it on.
 	status *atomic.Pointer[func(*http.Request) int]
@@ -30,7 +32,7 @@ type changingStore struct {
 
 func aChangingStore(t *testing.T) changingStore {
 	t.Helper()
-	c := changingStore{newUser: aNewUser(t), file: filepath.Join(t.TempDir(), "f"), status: new(atomic.Pointer[func(*http.Request) int])}
+	c := changingStore{user: aNewUser(t), file: filepath.Join(t.TempDir(), "f"), status: new(atomic.Pointer[func(*http.Request) int])}
 	if err := os.WriteFile(c.file, []byte("data"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -53,8 +55,8 @@ func aChangingStore(t *testing.T) changingStore {
 		w.Header().Set("ETag", `"e"`)
 		w.WriteHeader(status)
 	}))
-	passProof(t, c.minio, serverstest.At(c.minio, front), c.bucket)
-	c.newUser = c.with("AWS_ENDPOINT_URL", front)
+	proven.At(t, c.minio, c.bucket, front)
+	c.user = c.with("AWS_ENDPOINT_URL", front)
 	c.put(t, 0, "created")
 	return c
 }
@@ -154,13 +156,13 @@ func TestWhoChecksNoStore(t *testing.T) {
 func TestVersioningOnMinIOUnderTheStrictRoleOfARelease(t *testing.T) {
 	t.Parallel()
 	c := aChangingStore(t)
-	policy, err := exec.CommandContext(t.Context(), filepath.Join(released(t, "a105c3a"), "s3fence"),
+	policy, err := exec.CommandContext(t.Context(), filepath.Join(installed.Release(t, "a105c3a"), "s3fence"),
 		"policy", "--scope", c.url+"out/", "--role", "writer", "--for", "minio").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
 	addUser(t, c.minio, c.bucket, policy)
-	c.newUser = c.with("AWS_ACCESS_KEY_ID", c.bucket, "AWS_SECRET_ACCESS_KEY", c.minio.SecretKey, "AWS_SESSION_TOKEN", "")
+	c.user = c.with("AWS_ACCESS_KEY_ID", c.bucket, "AWS_SECRET_ACCESS_KEY", c.minio.SecretKey, "AWS_SESSION_TOKEN", "")
 	serverstest.KeepVersions(t, c.minio, c.bucket)
 	storedAfterAPut := func() int {
 		if out := c.put(t, 0, "replaced"); strings.Contains(out, "check") {

@@ -19,12 +19,11 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-func awsEnv(t *testing.T, key, secret string) {
-	for k, v := range map[string]string{
+// awsEnv returns settings with these keys, and with nothing of the user who runs the tests.
+func awsEnv(key, secret string) map[string]string {
+	return map[string]string{
 		"AWS_ACCESS_KEY_ID": key, "AWS_SECRET_ACCESS_KEY": secret, "AWS_REGION": "us-east-1", "AWS_CA_BUNDLE": "",
 		"AWS_CONFIG_FILE": "nofile", "AWS_SHARED_CREDENTIALS_FILE": "nofile", "AWS_EC2_METADATA_DISABLED": "true",
-	} {
-		t.Setenv(k, v)
 	}
 }
 
@@ -32,7 +31,8 @@ const someToken = "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5
 
 // TestConnectionFlags checks the flags for certificate trust and request signing.
 func TestConnectionFlags(t *testing.T) {
-	awsEnv(t, "k", "s")
+	t.Parallel()
+	env := awsEnv("k", "s")
 	var mu sync.Mutex
 	var last http.Header
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -54,7 +54,7 @@ func TestConnectionFlags(t *testing.T) {
 	run := func(want int, args ...string) (header http.Header, stderr string) {
 		t.Helper()
 		last = nil
-		code, _, stderr := runIn(t, nil, append(args, "--no-profile", "--endpoint-url", s.URL)...)
+		code, _, stderr := runIn(t, env, append(args, "--no-profile", "--endpoint-url", s.URL)...)
 		if code != want {
 			t.Errorf("%v: exit code %d, want %d: %s", args, code, want, stderr)
 		}
@@ -91,7 +91,8 @@ func TestConnectionFlags(t *testing.T) {
 // TestHintsOfCauses: the cures of a store's refusal are printed as hints, and its exit
 // code and reason are those of the table in docs/reference/errors.md.
 func TestHintsOfCauses(t *testing.T) {
-	awsEnv(t, "k", "s")
+	t.Parallel()
+	env := awsEnv("k", "s")
 	folder := folderOf(t, map[string][]byte{"a": {1}, "b": {2}})
 	for _, tt := range []struct {
 		status             int
@@ -110,7 +111,7 @@ func TestHintsOfCauses(t *testing.T) {
 			}
 		}))
 		for _, command := range [][]string{{"put", "--token", someToken, "-"}, {"stat"}, {"put", "-r", "--token", someToken, folder}} {
-			code, stdout, stderr := runIn(t, nil, append(command, "s3://bucket/k", "--json", "--no-profile", "--endpoint-url", s.URL)...)
+			code, stdout, stderr := runIn(t, env, append(command, "s3://bucket/k", "--json", "--no-profile", "--endpoint-url", s.URL)...)
 			if code != 1 || !strings.Contains(stdout, `"reason":"`+tt.reason+`"`) || !strings.Contains(stderr, tt.says) || !strings.Contains(stderr, "s3fence: hint: ") || !strings.Contains(stderr, tt.hint) {
 				t.Errorf("%s of %s: exit code %d\n%s%s", command[0], tt.code, code, stdout, stderr)
 			}
@@ -195,15 +196,16 @@ func TestFirstContact(t *testing.T) {
 // TestInitInVersionedBucket: init reports which operations leave old versions, and the
 // store accepts the rules that remove them.
 func TestInitInVersionedBucket(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIONoKMS(t)
 	client := serverstest.S3Client(m)
-	awsEnv(t, m.AccessKey, m.SecretKey)
+	env := awsEnv(m.AccessKey, m.SecretKey)
 	bucket := serverstest.Name(t)
 	if _, err := client.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
 		t.Fatal(err)
 	}
 	init := func() string {
-		code, _, stderr := runIn(t, nil, "init", "--no-profile", "--scope", "s", "--issuer", "s3://"+bucket+"/team", "--endpoint-url", m.URL)
+		code, _, stderr := runIn(t, env, "init", "--no-profile", "--scope", "s", "--issuer", "s3://"+bucket+"/team", "--endpoint-url", m.URL)
 		if code != 0 {
 			t.Fatalf("exit code %d: %s", code, stderr)
 		}
@@ -224,20 +226,21 @@ func TestInitInVersionedBucket(t *testing.T) {
 
 // TestTwoNamesOfAStore: proving a store under a second name keeps the first name working.
 func TestTwoNamesOfAStore(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIONoKMS(t)
-	awsEnv(t, m.AccessKey, m.SecretKey)
+	env := awsEnv(m.AccessKey, m.SecretKey)
 	bucket := serverstest.Name(t)
 	if _, err := serverstest.S3Client(m).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
 		t.Fatal(err)
 	}
 	names := []string{m.URL, strings.Replace(m.URL, "127.0.0.1", "localhost", 1)}
 	for _, url := range names {
-		if code, _, stderr := runIn(t, nil, "init", "--quick", "--scope", "s", "--issuer", "s3://"+bucket+"/team", "--endpoint-url", url, "s3://"+bucket); code != 0 {
+		if code, _, stderr := runIn(t, env, "init", "--quick", "--scope", "s", "--issuer", "s3://"+bucket+"/team", "--endpoint-url", url, "s3://"+bucket); code != 0 {
 			t.Fatalf("%s: exit code %d: %s", url, code, stderr)
 		}
 	}
 	for _, url := range names {
-		if code, _, stderr := runIn(t, nil, "put", "--if-absent", "--scope", "s", "--issuer", "s3://"+bucket+"/team", "--endpoint-url", url, "-", "s3://"+bucket+"/"+strings.TrimPrefix(url, "http://")); code != 0 {
+		if code, _, stderr := runIn(t, env, "put", "--if-absent", "--scope", "s", "--issuer", "s3://"+bucket+"/team", "--endpoint-url", url, "-", "s3://"+bucket+"/"+strings.TrimPrefix(url, "http://")); code != 0 {
 			t.Errorf("%s: exit code %d: %s", url, code, stderr)
 		}
 	}

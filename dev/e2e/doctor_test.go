@@ -57,6 +57,7 @@ func TestFailingStoreWithCounter(t *testing.T) {
 // newest verdict applies, the previous one is kept, and a lost connection yields no
 // verdict.
 func TestSaveAfterFailure(t *testing.T) {
+	t.Parallel()
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 	bucket := serverstest.Name(t)
 	makeBuckets(t, m, bucket)
@@ -89,9 +90,6 @@ func TestSaveAfterFailure(t *testing.T) {
 	defer proxy.Close()
 	env := serverEnv(m, d)
 	env["AWS_ENDPOINT_URL_S3"], env["S3FENCE_ISSUER"] = proxy.URL, "dynamodb://"+bucket
-	for k, v := range env {
-		t.Setenv(k, v)
-	}
 	run := func(args ...string) (code int, stdout, stderr string) {
 		requests.Store(0)
 		return runIn(t, env, args...)
@@ -148,6 +146,7 @@ func TestSaveAfterFailure(t *testing.T) {
 // After Ctrl-C, doctor prints the location that it is cleaning up, and leaves nothing
 // there.
 func TestInterruptDoctor(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "interrupt-doctor")
 	exit, stdout, stderr := interrupted(t, m,

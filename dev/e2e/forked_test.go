@@ -9,8 +9,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/localstack/servers"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 )
 
 // The children inherit the state of the SDK's random numbers, and so send equal invocation ids.
@@ -52,10 +51,7 @@ for n in (1, 2, 3):
 func TestRunForkedPyArrow(t *testing.T) {
 	t.Parallel()
 	s := newNightlyScope(t, "run-forked")
-	python, err := servers.Client("python")
-	if err != nil {
-		serverstest.LeaveOut(t, "python")
-	}
+	python := installed.Client(t, "python")
 	job := filepath.Join(t.TempDir(), "job.py")
 	if err := os.WriteFile(job, []byte(forkingJob), 0o600); err != nil {
 		t.Fatal(err)

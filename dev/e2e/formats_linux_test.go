@@ -19,6 +19,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -65,7 +66,7 @@ func TestFormats(t *testing.T) {
 				script := "open"
 				if *makeSample == s.name {
 					if script = "make"; regexp.MustCompile(`^[0-9a-f]{7}$`).MatchString(s.name) {
-						env["PATH"] = released(t, s.name) + ":" + os.Getenv("PATH")
+						env["PATH"] = installed.Release(t, s.name) + ":" + os.Getenv("PATH")
 					}
 				}
 				p := scriptParams(env)

@@ -53,6 +53,7 @@ const tokenOf48 = "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5
 
 // A tree with one large file and many small ones survives a round trip.
 func TestGetManyOnMinIO(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "get-many")
 	run := minioApp(t, m.URL, serverEnv(m, m))
@@ -99,6 +100,7 @@ func TestGetManyOnMinIO(t *testing.T) {
 // An object is replaced with a shorter one during its download. The file is a complete copy
 // of one of the two.
 func TestGetReplacedMeanwhile(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "get-replaced"
 	makeBuckets(t, m, bucket)
@@ -150,6 +152,7 @@ func TestGetReplacedMeanwhile(t *testing.T) {
 
 // Ctrl-C while parts are in flight: existing files stay, and nothing else is left.
 func TestGetInterrupted(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "get-interrupted"
 	makeBuckets(t, m, bucket)
@@ -199,6 +202,7 @@ func TestGetInterrupted(t *testing.T) {
 
 // A truncated download resumes, even if it is streamed.
 func TestCatCutShort(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "cat-cut-short"
 	makeBuckets(t, m, bucket)

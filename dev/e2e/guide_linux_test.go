@@ -10,10 +10,7 @@ func TestWholeBucketAndStopping(t *testing.T) {
 	t.Parallel()
 	const page = "docs/run.md"
 	u := aNewUser(t)
-	env := []string{"S3FENCE_NO_PROOF=1"}
-	for k, v := range u.env {
-		env = append(env, k+"="+v)
-	}
+	env := append(u.environ(), "S3FENCE_NO_PROOF=1")
 	script := strings.Join([]string{
 		`printf '#!/bin/sh\necho $DAY | aws s3 cp - s3://bucket/reports/k\n' >job.sh; chmod +x job.sh`,
 		"DAY=monday s3fence run s3://bucket/reports/ -- ./job.sh",

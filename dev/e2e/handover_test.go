@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -150,7 +151,7 @@ func TestHandOverWithAHeldRequest(t *testing.T) {
 // Release 0.3.0, which knows no hand-over, and this one share a scope.
 func TestHandOverWithAnOldRelease(t *testing.T) {
 	t.Parallel()
-	old := filepath.Join(released(t, "7b2c1da"), "s3fence")
+	old := filepath.Join(installed.Release(t, "7b2c1da"), "s3fence")
 	s := newBusySite(t, "handover-release")
 	start := func(program string, n int, flags ...string) *exec.Cmd {
 		cmd := exec.CommandContext(t.Context(), program, s.deployment(n, flags...)...)

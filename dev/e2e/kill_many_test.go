@@ -24,6 +24,7 @@ import (
 // absent. --resume uploads the rest without rewriting finished files, so every object ends
 // up with one version.
 func TestKillMany(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket, token = "kill-many", "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde"
 	makeBuckets(t, m, bucket)

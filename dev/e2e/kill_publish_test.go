@@ -115,6 +115,7 @@ type publishKiller struct {
 // Repeating the publish completes it, or a newer owner supersedes it. After that owner has
 // published and cleaned up, only the files of its set remain.
 func TestKillPublish(t *testing.T) {
+	t.Parallel()
 	for name, open := range map[string]func(*testing.T) publishKiller{"minio": killOnMinIO, "local": killOnLocal} {
 		t.Run(name, func(t *testing.T) { killPublish(t, open(t)) })
 	}

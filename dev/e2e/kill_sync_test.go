@@ -101,6 +101,7 @@ func (f tree) between(t *testing.T, before, after tree) (done int) {
 // kill -9 during a sync, in both directions. Each file is in its old or new state, never
 // partial, and the next run completes the sync.
 func TestKillSync(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "kill-sync"
 	makeBuckets(t, m, bucket)

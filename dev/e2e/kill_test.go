@@ -145,6 +145,7 @@ func nothingLeft(t *testing.T, s *servers.Server, bucket string) {
 // the upload was rerun, or never. The key always holds the old object or the complete new
 // one. A rerun completes the upload, and no upload is left after an audit.
 func TestKill(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket, size, token = "kill", 64 << 20, "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde"
 	makeBuckets(t, m, bucket)

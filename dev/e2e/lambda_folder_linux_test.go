@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 )
@@ -58,7 +59,7 @@ func pythonFolderRecipe(t *testing.T) []string {
 		t.Fatal(err)
 	}
 	return []string{"env", "PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=../../python/src:testdata/lambda:" + dir,
-		installedClient(t, "awslambdaric"), "-m", "awslambdaric", "function.handler"}
+		installed.Client(t, "awslambdaric"), "-m", "awslambdaric", "function.handler"}
 }
 
 // notification returns the event that the bucket sends for keys.

@@ -14,10 +14,10 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
-	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -36,7 +36,7 @@ func aLambdaAccount(t *testing.T) lambdaAccount {
 	a.assume(t, `{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": ["*"], "Resource": ["*"]}]}`)
 	proxy := faulty.Proxy(t, a.front.URL)
 	proven.At(t, a.minio, a.bucket, proxy.URL())
-	a.newUser = a.with("AWS_ENDPOINT_URL", proxy.URL())
+	a.user = a.with("AWS_ENDPOINT_URL", proxy.URL())
 	return lambdaAccount{a, proxy, serverstest.S3Client(a.minio)}
 }
 
@@ -71,7 +71,7 @@ func (a lambdaAccount) instance(t *testing.T, command ...string) *lambdaapi.Func
 // wantRows checks the column message that DuckDB reads from a plain copy of a folder's JSON files.
 func (a lambdaAccount) wantRows(t *testing.T, folder, want string) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), installedClient(t, "duckdb"), "-list", "-noheader", "-c",
+	cmd := exec.CommandContext(t.Context(), installed.Client(t, "duckdb"), "-list", "-noheader", "-c",
 		"SET autoinstall_known_extensions = false; SELECT message FROM '*.json' ORDER BY ALL")
 	cmd.Dir = t.TempDir()
 	for _, key := range keysUnder(t, s3store.New(a.direct, a.bucket, nil), folder) {
@@ -100,15 +100,6 @@ func wantResult(t *testing.T, result, pattern string) {
 	if !regexp.MustCompile("(?s)^(" + pattern + ")$").MatchString(result) {
 		t.Fatalf("the invocation's result is %q, want %q", result, pattern)
 	}
-}
-
-func installedClient(t *testing.T, name string) string {
-	t.Helper()
-	program, err := servers.Client(name)
-	if err != nil {
-		serverstest.LeaveOut(t, name)
-	}
-	return program
 }
 
 // buildFromSources builds a Go program from the texts of its files, and returns its path.

@@ -8,7 +8,7 @@ import (
 // The workers' manual cleans up a dataset that is always busy, and leaves its current set.
 func TestLambdaCleansUpABusyDataset(t *testing.T) {
 	t.Parallel()
-	u := newUser{env: map[string]string{"S3FENCE_LOCAL": t.TempDir()}}
+	u := user{env: map[string]string{"S3FENCE_LOCAL": t.TempDir()}}
 	u.run(t, 0, "", "init", "--scope", "reports", "s3://reports")
 	dir := folderOf(t, map[string][]byte{"data.csv": {1}})
 	for range 3 {

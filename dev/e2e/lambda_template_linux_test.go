@@ -103,9 +103,9 @@ func TestLambdaDeployed(t *testing.T) {
 	if _, err := tables.CreateTable(t.Context(), &table.CreateTableInput); err != nil {
 		t.Fatal(err)
 	}
-	a.newUser = a.with("AWS_ENDPOINT_URL_DYNAMODB", dynalite.URL)
+	a.user = a.with("AWS_ENDPOINT_URL_DYNAMODB", dynalite.URL)
 	for name, value := range stack.Function.Properties.Environment.Variables {
-		a.newUser = a.with(name, value)
+		a.user = a.with(name, value)
 	}
 	a.shell(t, lambdaCommand(t, "init"))
 	a.assume(t, string(stack.Role.Properties.Policies[0].PolicyDocument))

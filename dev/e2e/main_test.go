@@ -38,6 +38,7 @@ func TestMain(m *testing.M) {
 }
 
 func runTests(m *testing.M) int {
+	_ = os.Setenv("CGO_ENABLED", "0") // for every program that a test builds
 	var err error
 	if scratch, err = os.MkdirTemp("", "s3fence-test-"); err == nil {
 		defer os.RemoveAll(scratch)
@@ -57,15 +58,16 @@ func runTests(m *testing.M) int {
 	return serverstest.Main(m)
 }
 
-// build builds the command in a new folder of scratch. Without flags it is static, like a release.
+// build builds the command in a new folder of scratch. The flags are those of the race detector.
+// Without them it is static, like a release.
 func build(folder string, flags ...string) (string, error) {
 	name := filepath.Join(scratch, folder, "s3fence")
 	if runtime.GOOS == "windows" {
 		name += ".exe"
 	}
 	cmd := exec.Command("go", slices.Concat([]string{"build", "-o", name, "-ldflags", "-s -w -X main.release=v1.2.3"}, flags, []string{"../../cmd/s3fence"})...)
-	if len(flags) == 0 {
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if len(flags) > 0 {
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=1")
 	}
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build the command for the tests: %w\n%s", err, out)

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -31,7 +33,7 @@ func TestMovingToAnotherStore(t *testing.T) {
 		t.Fatalf("the section has %d blocks of commands, want 3", len(blocks))
 	}
 	mirror, rebuild, adopt := blocks[0][1], blocks[1][1], blocks[2][1]
-	writes := func(t *testing.T, u newUser, code int, says string) {
+	writes := func(t *testing.T, u user, code int, says string) {
 		t.Helper()
 		u.run(t, 10, "stale token 41", "put", "--no-wait", "--scope", u.url+"site/", "--number", "41", "-", u.url+"site/k")
 		u.run(t, code, says, "put", "--no-wait", "--scope", u.url+"site/", "--number", "43", "-", u.url+"site/k")
@@ -41,7 +43,7 @@ func TestMovingToAnotherStore(t *testing.T) {
 	t.Run("same name", func(t *testing.T) {
 		t.Parallel()
 		u := aNewUser(t)
-		u.moveFrom(t, u.bucket, mirror+rebuild)
+		moveFrom(t, u, u.bucket, mirror+rebuild)
 		writes(t, u, 17, "too early") // the full wait
 	})
 	t.Run("another name", func(t *testing.T) {
@@ -52,23 +54,20 @@ SITE_ISSUER=$(s3fence stat s3://bucket/site/k | sed -n 's/^issuer *//p')
 `
 		u := aNewUser(t)
 		ours := strings.NewReplacer("5f0c2a7e91b34d68", `"$REPORTS_ISSUER"`, "c41d8e06a2f7953b", `"$SITE_ISSUER"`)
-		u.moveFrom(t, serverstest.Name(t), mirror+issuers+ours.Replace(adopt))
+		moveFrom(t, u, serverstest.Name(t), mirror+issuers+ours.Replace(adopt))
 		writes(t, u, 0, "replaced")
 	})
 }
 
 // moveFrom fills a bucket of another MinIO, and runs the commands that move it to the user's.
-func (u newUser) moveFrom(t *testing.T, bucket, commands string) {
+func moveFrom(t *testing.T, u user, bucket, commands string) {
 	t.Helper()
-	mc, err := servers.Client("mc")
-	if err != nil {
-		serverstest.LeaveOut(t, "mc")
-	}
+	mc := installed.Client(t, "mc")
 	old := serverstest.SharedMinIO(t)
 	makeBuckets(t, old, bucket)
-	passProof(t, old, old, bucket)
-	passProof(t, u.minio, u.minio, u.bucket)
-	runAs := func(who newUser, script string) {
+	proven.At(t, old, bucket, old.URL)
+	proven.At(t, u.minio, u.bucket, u.minio.URL)
+	runAs := func(who user, script string) {
 		env := []string{"MC_UPDATE=off", "MC_FOLDER=" + filepath.Dir(mc)}
 		for alias, m := range map[string]*servers.Server{"old": old, "new": u.minio} {
 			env = append(env, "MC_HOST_"+alias+"="+strings.Replace(m.URL, "//", "//"+m.AccessKey+":"+m.SecretKey+"@", 1))
@@ -79,7 +78,7 @@ func (u newUser) moveFrom(t *testing.T, bucket, commands string) {
 		names := strings.NewReplacer("s3://bucket/", who.url, "old/bucket", "old/"+bucket, "new/bucket", "new/"+u.bucket)
 		follow(t, "PATH=$MC_FOLDER:$PATH\n"+names.Replace(script), env)
 	}
-	before := newUser{old, bucket, "s3://" + bucket + "/", u.env}
+	before := user{old, bucket, "s3://" + bucket + "/", u.env}
 	runAs(before.with("AWS_ENDPOINT_URL", old.URL).asAdmin(), beforeTheMove)
 	runAs(u.asAdmin(), commands)
 	u.run(t, 0, "^old\n", "cat", u.url+"reports/k")

@@ -185,6 +185,7 @@ func sectionCommands(page string) map[string][]string {
 }
 
 func TestEverySectionOfOperationsIsRun(t *testing.T) {
+	t.Parallel()
 	script := readDocs(t, "dev/e2e/testdata/operate/docs.txtar", "dev/e2e/testdata/operate/troubleshooting.txtar")
 	sections := sectionCommands(readDocs(t, operationsPages...))
 	for heading := range sections {

@@ -11,13 +11,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // A release without lists of owners printed the writer's policy, and still audits the bucket.
 func TestOwnersBesideAnOlderRelease(t *testing.T) {
 	t.Parallel()
-	old := filepath.Join(released(t, "b701c06"), "s3fence")
+	old := filepath.Join(installed.Release(t, "b701c06"), "s3fence")
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 	makeBuckets(t, m, "older-owners")
 	admin := []string{"S3FENCE_NO_PROFILE=1", "S3FENCE_ISSUER=s3://older-owners", "S3FENCE_SCOPE=job", "AWS_EC2_METADATA_DISABLED=true"}
@@ -58,7 +59,7 @@ func TestOwnersBesideAnOlderRelease(t *testing.T) {
 // A job of a release that knows no lease break is displaced all the same.
 func TestBreakTheLeaseOfAnOlderRelease(t *testing.T) {
 	t.Parallel()
-	old := filepath.Join(released(t, "b701c06"), "s3fence")
+	old := filepath.Join(installed.Release(t, "b701c06"), "s3fence")
 	onEachIssuer(t, "older-holder", func(t *testing.T, env []string, bucket string) {
 		s3fenceSays(t, env, "init", "--scope", "job", "--exclusive", bucket+"/out/")
 		s3fenceSays(t, env, "run", "--scope", "job", "--", "true") // its lease has a root

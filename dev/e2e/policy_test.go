@@ -21,6 +21,7 @@ import (
 // command generates: as the administrator, and as a writer with only that role's
 // permissions.
 func TestEnforcedScripts(t *testing.T) {
+	t.Parallel()
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 	const admin = "arn:aws:iam::111122223333:role/admin"
 	buckets := []string{"enforced", "enforced-versions", "enforced-publish"} // one for each script

@@ -25,7 +25,7 @@ type likeNginx struct {
 }
 
 // before returns the user with the proxy in front of their store.
-func (p *likeNginx) before(t *testing.T, u newUser) newUser {
+func (p *likeNginx) before(t *testing.T, u user) user {
 	target, err := url.Parse(u.minio.URL)
 	if err != nil {
 		t.Fatal(err)
@@ -90,10 +90,7 @@ func TestBehindProxy(t *testing.T) {
 	u.run(t, 15, `it fails create-race \(several winners in`, job...)
 	proxy.broken.Store(false)
 	said := u.run(t, 15, "its profile says that it fails: create-race\n", job...)
-	env := []string{"S3FENCE_LOCAL="}
-	for name, value := range u.env {
-		env = append(env, name+"="+value)
-	}
+	env := append(u.environ(), "S3FENCE_LOCAL=")
 	code, report, _ := runHint(t, "other-store", said, "", env...)
 	report = strings.Join(strings.Fields(report), " ")
 	if code != 0 || strings.Contains(report, "limits:") || !strings.Contains(report, "ignore_invalid_headers off") || !strings.Contains(report, "client_max_body_size 0") {

@@ -10,6 +10,7 @@ import (
 
 // A file that no object can hold is refused before a store is opened.
 func TestPublishTooLargeAFile(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	f, err := os.Create(filepath.Join(dir, "huge"))
 	if err != nil {

@@ -23,6 +23,7 @@ import (
 // After Ctrl-C, publish reports whether the set was committed, and the hinted command
 // resumes it.
 func TestInterruptPublish(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "interrupt-publish"
 	makeBuckets(t, m, bucket)
@@ -108,6 +109,7 @@ func TestInterruptPublish(t *testing.T) {
 // If a file disappears or changes after the folder was read, nothing is committed. Once the
 // file is restored, the same publish completes.
 func TestPublishFileChanges(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "publish-changes"
 	makeBuckets(t, m, bucket)
@@ -184,6 +186,7 @@ func TestPublishFileChanges(t *testing.T) {
 // A writer with only that role's permissions can publish, but can't remove garbage. The
 // administrator can.
 func TestPublishGCDenied(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "publish-denied"
 	makeBuckets(t, m, bucket)

@@ -48,6 +48,7 @@ func appendTo(name string) error {
 // If a file changes while it is sent, the object may be a mix, and any resulting error
 // names the change as its cause.
 func TestPutChanging(t *testing.T) {
+	t.Parallel()
 	const bucket = "put-changing"
 	makeBuckets(t, serverstest.SharedMinIO(t), bucket)
 	for _, tt := range []struct {
@@ -80,6 +81,7 @@ func TestPutChanging(t *testing.T) {
 
 // --resume does not count a file as done if it changed while it was sent.
 func TestResumeChanging(t *testing.T) {
+	t.Parallel()
 	const bucket = "resume-changing"
 	makeBuckets(t, serverstest.SharedMinIO(t), bucket)
 	src, state := t.TempDir(), filepath.Join(t.TempDir(), "state")

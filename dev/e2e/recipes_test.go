@@ -21,7 +21,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/s3fence/s3fence/localstack/servers"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -242,15 +242,6 @@ func TestRecipesWaitLongEnough(t *testing.T) {
 	}
 }
 
-func needProgram(t *testing.T, name string) string {
-	t.Helper()
-	path, err := exec.LookPath(name)
-	if err != nil {
-		serverstest.LeaveOut(t, name)
-	}
-	return path
-}
-
 // A podSpec is what the story needs of the recipe's pod.
 type podSpec struct {
 	RestartPolicy   string `yaml:"restartPolicy"`
@@ -301,7 +292,7 @@ func (p *pod) startJob(injected []string) *running {
 // A pod freezes, and the Job starts another one. The kubelet of the first restarts its sidecar.
 func TestRecipeKubernetes(t *testing.T) {
 	t.Parallel()
-	needProgram(t, "curl")
+	installed.OnPath(t, "curl")
 	var cronJob struct {
 		Spec struct {
 			JobTemplate struct {
@@ -358,11 +349,7 @@ func TestRecipeKubernetes(t *testing.T) {
 // An apply freezes in a provisioner, and saves its state after a later apply.
 func TestRecipeTerraform(t *testing.T) {
 	t.Parallel()
-	serverstest.Require(t, "minio") // the clients come with the servers
-	tofu, err := servers.Client("tofu")
-	if err != nil {
-		serverstest.LeaveOut(t, "tofu")
-	}
+	tofu := installed.Client(t, "tofu")
 	s, apply := newStory(t), recipe(t, "## Terraform", "sh")
 	begins := func(m machine, day string) *running {
 		s.write(filepath.Join(m.dir, "tofu"), fmt.Sprintf("#!/bin/sh\nexec '%s' \"$@\" -no-color -input=false\n", tofu))

@@ -15,6 +15,7 @@ import (
 // The release covers all systems, and each archive contains the pages that .ci/pages
 // generates.
 func TestReleaseConfiguration(t *testing.T) {
+	t.Parallel()
 	b, err := os.ReadFile("../../.goreleaser.yaml")
 	if err != nil {
 		t.Fatal(err)

@@ -10,11 +10,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // replicated returns the user at an endpoint of its store that reports a replication rule with this status.
-func (u newUser) replicated(t *testing.T, status string) newUser {
+func replicated(t *testing.T, u user, status string) user {
 	t.Helper()
 	to, err := url.Parse(u.minio.URL)
 	if err != nil {
@@ -33,8 +34,8 @@ func (u newUser) replicated(t *testing.T, status string) newUser {
 func TestFirstUseWarnsOfReplication(t *testing.T) {
 	t.Parallel()
 	for status, warnings := range map[string]int{"Enabled": 1, "Disabled": 0} {
-		u := aNewUser(t).replicated(t, status)
-		passProof(t, u.minio, serverstest.At(u.minio, u.env["AWS_ENDPOINT_URL"]), u.bucket)
+		u := replicated(t, aNewUser(t), status)
+		proven.At(t, u.minio, u.bucket, u.env["AWS_ENDPOINT_URL"])
 		warns := func(want int, args ...string) {
 			t.Helper()
 			if said := u.run(t, 0, "", args...); strings.Count(said, "write on one side only") != want {
@@ -51,11 +52,10 @@ func TestFirstUseWarnsOfReplication(t *testing.T) {
 // A second site has the profile of the first, which names another endpoint.
 func TestSecondSiteIsToldOfReplicas(t *testing.T) {
 	t.Parallel()
-	first := aNewUser(t)
-	passProof(t, first.minio, first.minio, first.bucket)
+	first := aUser(t)
 	first.run(t, 0, "", "run", first.url+"job/", "--", "true")
 
-	second := first.replicated(t, "Enabled")
+	second := replicated(t, first, "Enabled")
 	second.run(t, 15, `hint: if this is a replica, write only at the first site.*same store.*doctor --save`, "run", first.url+"job/", "--", "true")
 
 	// A first use needs no hint, since it proves the store by itself.

@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -61,7 +62,7 @@ func TestRoles(t *testing.T) {
 				}
 			}
 			front := serverstest.At(m, watchDenials(t, m, onAWS))
-			passProof(t, m, front, bucket)
+			proven.At(t, m, bucket, front.URL)
 			env := serverEnv(front, m)
 			maps.Copy(env, map[string]string{"B": "s3://" + bucket, "AWS_ACCESS_KEY_ID": "nobody"})
 			p := scriptParams(env)
@@ -76,6 +77,7 @@ func TestRoles(t *testing.T) {
 
 // The scripts of TestRoles run every command that sends requests.
 func TestRolesRunEveryCommand(t *testing.T) {
+	t.Parallel()
 	var scripts string
 	for name := range roleScripts {
 		scripts += readDocs(t, "dev/e2e/testdata/roles/"+name+".txtar")
@@ -115,10 +117,7 @@ func addUser(t *testing.T, m *servers.Server, name string, policy []byte) {
 // runMC runs MinIO's client, in which m has the alias minio.
 func runMC(t *testing.T, m *servers.Server, args ...string) {
 	t.Helper()
-	mc, err := servers.Client("mc")
-	if err != nil {
-		serverstest.LeaveOut(t, "mc")
-	}
+	mc := installed.Client(t, "mc")
 	dir := t.TempDir()
 	alias := url.URL{Scheme: "http", User: url.UserPassword(m.AccessKey, m.SecretKey), Host: strings.TrimPrefix(m.URL, "http://")}
 	cmd := exec.CommandContext(t.Context(), mc, append([]string{"--config-dir", dir}, args...)...)
@@ -126,12 +125,6 @@ func runMC(t *testing.T, m *servers.Server, args ...string) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("mc %s: %v\n%s", args[:3], err, out)
 	}
-}
-
-// passProof saves the profile that a full proof of bucket through front would give, which takes a minute.
-func passProof(t *testing.T, m, front *servers.Server, bucket string) {
-	t.Helper()
-	proven.At(t, m, bucket, front.URL)
 }
 
 // watchDenials returns an endpoint for m that fails the test if m denies a request, or if the

@@ -4,28 +4,10 @@ package e2e
 
 import (
 	"net/http"
-	"net/http/httputil"
 	"net/url"
 	"strings"
 	"testing"
 )
-
-// behind returns the user with a proxy that denies some requests.
-func (u newUser) behind(t *testing.T, denies func(*http.Request) bool) newUser {
-	t.Helper()
-	store, err := url.Parse(u.minio.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	proxy := httputil.NewSingleHostReverseProxy(store)
-	return u.with("AWS_ENDPOINT_URL", listenWith(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if denies(r) {
-			http.Error(w, "<Error><Code>AccessDenied</Code></Error>", http.StatusForbidden)
-			return
-		}
-		proxy.ServeHTTP(w, r)
-	})))
-}
 
 // Under a URL, run names what its job has written around the guard, and nothing else.
 func TestRunNamesBypassedObjects(t *testing.T) {
@@ -33,7 +15,7 @@ func TestRunNamesBypassedObjects(t *testing.T) {
 	u := aNewUser(t)
 	u = u.with("S3FENCE_NO_PROOF", "1", "JOB", "env "+clientVariable+"=1 "+testClient(t), "OUT", u.url+"out")
 	u = u.with("AROUND", "env AWS_ENDPOINT_URL_S3="+u.minio.URL+" "+u.env["JOB"])
-	run := func(u newUser, code int, says, script string, flags ...string) string {
+	run := func(u user, code int, says, script string, flags ...string) string {
 		t.Helper()
 		return u.run(t, code, says, append(append([]string{"run", u.url + "out/"}, flags...), "--", "sh", "-ec", script)...)
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/localstack/servers"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -89,11 +89,7 @@ func TestUnsignedReads(t *testing.T) {
 // The CRT client of the AWS CLI speaks TLS to the plain port. run says so once, and its cure works.
 func TestTLSOnPlainPort(t *testing.T) {
 	t.Parallel()
-	serverstest.Require(t, "minio") // the clients are installed with the servers
-	aws, err := servers.Client("aws")
-	if err != nil {
-		serverstest.LeaveOut(t, "aws")
-	}
+	aws := installed.Client(t, "aws")
 	dir := t.TempDir()
 	config := filepath.Join(dir, "config")
 	env := map[string]string{"S3FENCE_LOCAL": filepath.Join(dir, "store"), "AWS_CONFIG_FILE": config, "AWS_REGION": "us-east-1", "AWS_MAX_ATTEMPTS": "1"}

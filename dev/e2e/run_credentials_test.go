@@ -17,6 +17,7 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -94,12 +95,8 @@ func TestRunWithRoles(t *testing.T) {
 			t.Run(name+"/"+client, func(t *testing.T) {
 				job := clientVariable + `=1 "$CLIENT" put $0 two get $0`
 				if client == "boto3" {
-					if python, err := servers.Python(t.Context()); err != nil {
-						serverstest.LeaveOut(t, "boto3")
-					} else {
-						job = python + ` -c 'import boto3, sys; c = boto3.Session(profile_name=sys.argv[2] or None).client("s3")
+					job = installed.Boto3(t) + ` -c 'import boto3, sys; c = boto3.Session(profile_name=sys.argv[2] or None).client("s3")
 c.put_object(Bucket="run-roles", Key=sys.argv[1], Body=b"two"); print("two")' ${0#s3://run-roles/} "$AWS_PROFILE"`
-					}
 				}
 				home, scope := t.TempDir(), name+"-"+client
 				stub, issued := credentialSource(t, m)
@@ -134,10 +131,7 @@ c.put_object(Bucket="run-roles", Key=sys.argv[1], Body=b"two"); print("two")' ${
 func TestLentCredentialsServeDynamoDB(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
-	python, err := servers.Python(t.Context())
-	if err != nil {
-		serverstest.LeaveOut(t, "boto3")
-	}
+	python := installed.Boto3(t)
 	makeBuckets(t, m, "run-dynamodb")
 	stub, _ := credentialSource(t, m)
 	env := strings.Fields("HOME=" + t.TempDir() + " AWS_EC2_METADATA_SERVICE_ENDPOINT=" + stub + " HTTPS_PROXY=" + stub + " https_proxy=" + stub +

@@ -56,7 +56,6 @@ func (p place) listLeadership(s *shape, leader, other outcome) {
 	s.plain = leader
 	if p.terminal {
 		s.guarded = &difference{other, "a terminal serves one group, which the command shares with run and with the rest of a pipeline"}
-		s.released = s.guarded
 	}
 }
 

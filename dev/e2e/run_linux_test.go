@@ -21,6 +21,7 @@ import (
 // As the first process of a container, run reaps the command's orphans, forwards signals,
 // and passes on the exit code.
 func TestRunAsFirstProcess(t *testing.T) {
+	t.Parallel()
 	ns := &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
 	if os.Geteuid() != 0 {
 		ns.Cloneflags |= syscall.CLONE_NEWUSER
@@ -175,6 +176,7 @@ func (s *shell) number(word string) int {
 // Job control: run stops with its command, and the shell's fg gives both the
 // terminal.
 func TestRunJobControl(t *testing.T) {
+	t.Parallel()
 	const ctrlC, ctrlZ = "\x03", "\x1a"
 	// start runs the script in the background, and returns run's process.
 	start := func(s *shell, script string) int {

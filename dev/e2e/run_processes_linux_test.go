@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -270,7 +271,7 @@ func TestDroppedRootAndCleanedFolder(t *testing.T) {
 	// The other user can't enter the folders of the programs, so it gets them as open files.
 	drop := `exec 5<` + testClient(t) + ` 6<` + exe() + `; exec `
 	if os.Geteuid() == 0 {
-		drop += needProgram(t, "setpriv") + " --reuid 65534 --regid 65534 --clear-groups "
+		drop += installed.OnPath(t, "setpriv") + " --reuid 65534 --regid 65534 --clear-groups "
 	}
 	if err := os.Chmod(filepath.Join(home, "config"), 0o644); err != nil {
 		t.Fatal(err)

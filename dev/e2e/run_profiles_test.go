@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -138,10 +139,7 @@ func TestRunRefusesProfilesOfOtherStores(t *testing.T) {
 	s := startTwoStores(t)
 
 	t.Run("aws", func(t *testing.T) {
-		cli, err := servers.Client("aws")
-		if err != nil {
-			serverstest.LeaveOut(t, "aws")
-		}
+		cli := installed.Client(t, "aws")
 		env := []string{"AWS=" + cli, "EMPTY=" + t.TempDir()}
 		said := s.run(t, 1, "aws", `echo x | s3fence put - $0kept; $AWS --profile replica s3 sync --delete $EMPTY $0`, env...)
 		saysAll(t, said, `profile "replica"`, "--endpoint-url "+s.replica.URL)
@@ -151,10 +149,7 @@ func TestRunRefusesProfilesOfOtherStores(t *testing.T) {
 	})
 
 	t.Run("boto3", func(t *testing.T) {
-		python, err := servers.Python(t.Context())
-		if err != nil {
-			serverstest.LeaveOut(t, "boto3")
-		}
+		python := installed.Boto3(t)
 		const job = `
 import boto3, botocore, os
 for name in "replica,other-keys,by-service,two words,process,role,in-credentials,default,spelled,no-endpoint,tables".split(","):

@@ -20,7 +20,7 @@ import (
 // A keyAgent keeps a user's keys in a credentials file. The store is behind a front that can treat
 // each key differently.
 type keyAgent struct {
-	newUser
+	user
 	file, access string
 	byKey        sync.Map // an http.Handler for an access key id
 }
@@ -31,7 +31,7 @@ func proxyFor(m *servers.Server) http.Handler {
 
 func aKeyAgent(t *testing.T) *keyAgent {
 	t.Helper()
-	a := &keyAgent{newUser: aNewUser(t), file: filepath.Join(t.TempDir(), "credentials")}
+	a := &keyAgent{user: aNewUser(t), file: filepath.Join(t.TempDir(), "credentials")}
 	usual := proxyFor(a.minio)
 	front := listenWith(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, signed, _ := strings.Cut(r.Header.Get("Authorization"), "Credential=")
@@ -39,7 +39,7 @@ func aKeyAgent(t *testing.T) *keyAgent {
 		h, _ := a.byKey.LoadOrStore(access, usual)
 		h.(http.Handler).ServeHTTP(w, r)
 	}))
-	a.newUser = a.with("AWS_ENDPOINT_URL", front, "AWS_SHARED_CREDENTIALS_FILE", a.file, "S3FENCE_NO_PROOF", "1",
+	a.user = a.with("AWS_ENDPOINT_URL", front, "AWS_SHARED_CREDENTIALS_FILE", a.file, "S3FENCE_NO_PROOF", "1",
 		"AWS_ACCESS_KEY_ID", "", "AWS_SECRET_ACCESS_KEY", "", "AWS_SESSION_TOKEN", "", "CLIENT", testClient(t), "OUT", a.url+"out/")
 	a.rotate(t)
 	return a
@@ -99,7 +99,7 @@ func TestRunFollowsRotatedKeys(t *testing.T) {
 			t.Parallel()
 			a := aKeyAgent(t)
 			if name == "table" {
-				a.newUser = a.with("AWS_ENDPOINT_URL_DYNAMODB", serverstest.SharedDynalite(t).URL)
+				a.user = a.with("AWS_ENDPOINT_URL_DYNAMODB", serverstest.SharedDynalite(t).URL)
 			}
 			args := strings.Fields(strings.ReplaceAll(flags, "URL", a.url))
 			if args[0] == "--scope" {

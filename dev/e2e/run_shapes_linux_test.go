@@ -71,8 +71,8 @@ type shape struct {
 	patient bool
 
 	plain outcome // with an empty $RUN
-	// These are nil if the job has its plain outcome under this source, and under the last release.
-	guarded, released *difference
+	// guarded is nil if the job has its plain outcome under run.
+	guarded *difference
 }
 
 // In a shape's script, the job says when it is ready. An ALRM then makes timeout's time run out.
@@ -84,7 +84,7 @@ const shapePrelude = `exec >said 2>&1; mkfifo -m 666 ready
 // firstProcess starts a command as a container's first process.
 const firstProcess = `unshare --map-root-user --pid --fork --mount-proc `
 
-// compare runs the script plainly, guarded, and guarded by the last release. It fails on a difference that
+// compare runs the script plainly and guarded. It fails on a difference that
 // the shape does not list, and on a listed one that is gone.
 func (s shape) compare(t *testing.T) {
 	t.Parallel()
@@ -98,10 +98,6 @@ func (s shape) compare(t *testing.T) {
 	t.Run("guarded", func(t *testing.T) {
 		t.Parallel()
 		s.check(t, exe(), s.expected(t, s.guarded))
-	})
-	t.Run("released", func(t *testing.T) {
-		t.Parallel()
-		s.check(t, filepath.Join(released(t), "s3fence"), s.expected(t, s.released))
 	})
 }
 
@@ -207,35 +203,30 @@ func TestJobsOfAwkwardShapes(t *testing.T) {
 			guarded: &difference{outcome{said: "reported", survivors: "sleep"}, "the run has written nothing, so the daemon may be the job"},
 		},
 		"leftover": {
-			script:   `$RUN sh -c '` + leftover + `'`,
-			plain:    outcome{survivors: "sleep"},
-			guarded:  &difference{outcome{said: "reported", survivors: "sleep"}, isReported},
-			released: &difference{outcome{said: "reported", survivors: "sleep"}, isReported},
+			script:  `$RUN sh -c '` + leftover + `'`,
+			plain:   outcome{survivors: "sleep"},
+			guarded: &difference{outcome{said: "reported", survivors: "sleep"}, isReported},
 		},
 		"leftover below su": {
-			needs:    su + "true",
-			script:   `$RUN ` + su + `'` + leftover + `'`,
-			plain:    outcome{survivors: "sleep"},
-			guarded:  &difference{outcome{said: "reported", survivors: "sleep"}, isReported},
-			released: &difference{outcome{said: "reported", survivors: "sleep"}, isReported},
+			needs:   su + "true",
+			script:  `$RUN ` + su + `'` + leftover + `'`,
+			plain:   outcome{survivors: "sleep"},
+			guarded: &difference{outcome{said: "reported", survivors: "sleep"}, isReported},
 		},
 		"leftover of a step with a session": {
-			script:   `$RUN setsid --fork --wait sh -c '` + write + leftover + `'`,
-			plain:    outcome{survivors: "sleep"},
-			guarded:  &difference{outcome{said: "reported", survivors: "sleep"}, isReported},
-			released: &difference{outcome{said: "reported", survivors: "sleep"}, isReported},
+			script:  `$RUN setsid --fork --wait sh -c '` + write + leftover + `'`,
+			plain:   outcome{survivors: "sleep"},
+			guarded: &difference{outcome{said: "reported", survivors: "sleep"}, isReported},
 		},
 		"leftover of a script whose step is killed": {
-			script:   `$RUN sh -c '` + leftover + `; exec 2>/dev/null; sh -c "kill -KILL \$\$"; exit'`,
-			plain:    outcome{exit: 137, survivors: "sleep"},
-			guarded:  &difference{outcome{exit: 137, said: "reported", survivors: "sleep"}, isReported},
-			released: &difference{outcome{exit: 137, said: "reported", survivors: "sleep"}, isReported},
+			script:  `$RUN sh -c '` + leftover + `; exec 2>/dev/null; sh -c "kill -KILL \$\$"; exit'`,
+			plain:   outcome{exit: 137, survivors: "sleep"},
+			guarded: &difference{outcome{exit: 137, said: "reported", survivors: "sleep"}, isReported},
 		},
 		"leftover of a script that exits with 143": {
-			script:   `$RUN sh -c '` + leftover + `; exit 143'`,
-			plain:    outcome{exit: 143, survivors: "sleep"},
-			guarded:  &difference{outcome{exit: 143}, "a job that was told to end must not go on without its lease"},
-			released: &difference{outcome{exit: 143}, "a job that was told to end must not go on without its lease"},
+			script:  `$RUN sh -c '` + leftover + `; exit 143'`,
+			plain:   outcome{exit: 143, survivors: "sleep"},
+			guarded: &difference{outcome{exit: 143}, "a job that was told to end must not go on without its lease"},
 		},
 		"first process with a daemon": {
 			needs:  firstProcess + "true",

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -181,7 +182,7 @@ func TestServeSuggestsExclusive(t *testing.T) {
 // in a new scope, nor in one that it used before the conversion.
 func TestOldBuildCannotWrite(t *testing.T) {
 	t.Parallel()
-	old := filepath.Join(released(t, "fc5c639"), "s3fence")
+	old := filepath.Join(installed.Release(t, "fc5c639"), "s3fence")
 	onEachIssuer(t, "old-build", func(t *testing.T, env []string, bucket string) {
 		oldSays := func(args ...string) (int, string) {
 			cmd := exec.CommandContext(t.Context(), old, args...)

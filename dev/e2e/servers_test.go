@@ -166,6 +166,7 @@ func interruptAt(t *testing.T, m *servers.Server, p *faultproxy.Proxy, held *fau
 
 // Ctrl-C during prove: nothing is left behind, and existing objects stay.
 func TestProveInterrupted(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "prove-interrupt"
 	makeBuckets(t, m, bucket)
@@ -213,6 +214,7 @@ func TestProveInterrupted(t *testing.T) {
 
 // Ctrl-C at any point of the demo leaves nothing behind, not even a write that lands during the cleanup.
 func TestDemoInterrupted(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "demo-interrupt"
 	makeBuckets(t, m, bucket)
@@ -247,6 +249,7 @@ func TestDemoInterrupted(t *testing.T) {
 // Ctrl-C while the request is in flight: nothing is half-written, and the command reports
 // whether the write was applied.
 func TestInterrupt(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "interrupt")
 	for _, tt := range []struct {
@@ -276,6 +279,7 @@ func TestInterrupt(t *testing.T) {
 // Ctrl-C with many objects: writes in flight are settled, no more start, and the summary
 // shows how far the command got.
 func TestInterruptMany(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "interrupt-many")
 	g := guard.New(s3store.New(serverstest.S3Client(m), "interrupt-many", nil), nil)

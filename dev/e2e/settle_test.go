@@ -20,6 +20,7 @@ import (
 // Every command that can exit with 16 prints a command that settles the outcome, whether
 // the lost request arrives before or after that command runs.
 func TestSettleUnknownOutcome(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "settle"
 	makeBuckets(t, m, bucket)
@@ -149,6 +150,7 @@ func TestSettleUnknownOutcome(t *testing.T) {
 // Rerunning the same command repeats a claim by s3fence run or a profile save by doctor,
 // because these commands take their own numbers.
 func TestSettleByAnotherNumber(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "settle-anew"
 	makeBuckets(t, m, bucket)
@@ -188,6 +190,7 @@ func TestSettleByAnotherNumber(t *testing.T) {
 // settles the outcome. The same holds within s3fence run, whose token and sequence exist
 // only in its child's environment.
 func TestSettleUnderTakenToken(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "settle-taken"
 	makeBuckets(t, m, bucket)

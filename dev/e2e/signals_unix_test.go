@@ -23,6 +23,7 @@ import (
 // A terminal hangup during a multipart upload leaves nothing behind. Under nohup, the
 // upload continues.
 func TestHangup(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "hangup"
 	makeBuckets(t, m, bucket)
@@ -111,6 +112,7 @@ func TestStopRequestsRepeat(t *testing.T) {
 
 // If the reader closes the output, the command still cleans up and prints no error.
 func TestOutputClosed(t *testing.T) {
+	t.Parallel()
 	src, dst, local := t.TempDir(), t.TempDir(), t.TempDir()
 	for i := range 40 {
 		if err := os.WriteFile(filepath.Join(src, fmt.Sprint(i)), make([]byte, 1<<20), 0o600); err != nil {

@@ -17,6 +17,7 @@ import (
 // The file becomes unwritable during a run. --state is abandoned with a warning, and a run
 // that --resume could not continue ends immediately.
 func TestLastingGivesUp(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket, files = "lasting-gives-up", 40
 	makeBuckets(t, m, bucket)

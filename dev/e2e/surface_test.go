@@ -12,23 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 )
-
-// released returns the folder with the source and the command of the last release, or of the
-// given commit. Like a server, it is built once, and only if servers are asked for.
-func released(t *testing.T, commit ...string) string {
-	t.Helper()
-	serverstest.Require(t, "minio")
-	readDocs(t, ".ci/release") // so that a cached result depends on it
-	cmd := exec.CommandContext(t.Context(), "../../.ci/release", commit...)
-	cmd.Stderr = t.Output()
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return strings.TrimSpace(string(out))
-}
 
 // The exit codes, the code of each reason and the names of the JSON fields are those of the last
 // release. Other tests keep these pages equal to the code.
@@ -79,7 +64,7 @@ func TestReleaseNames(t *testing.T) {
 		return all
 	}
 	now := names("../..")
-	for _, name := range slices.Sorted(maps.Keys(names(released(t)))) {
+	for _, name := range slices.Sorted(maps.Keys(names(installed.Release(t)))) {
 		if !now[name] {
 			t.Errorf("the %s is gone", name)
 		}
@@ -89,7 +74,7 @@ func TestReleaseNames(t *testing.T) {
 // The same commands exit as they do in the last release, and print its fields with their types.
 func TestReleaseOutput(t *testing.T) {
 	t.Parallel()
-	old := released(t)
+	old := installed.Release(t)
 	script, err := filepath.Abs("testdata/release.sh")
 	if err != nil {
 		t.Fatal(err)

@@ -22,6 +22,7 @@ import (
 // Sync of small files and one multipart file: upload, changes, deletions, comparison by
 // content, and download.
 func TestSyncOnMinIO(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "sync"
 	makeBuckets(t, m, bucket)
@@ -100,6 +101,7 @@ func TestSyncOnMinIO(t *testing.T) {
 
 // If the listing fails partway, nothing is deleted on either side.
 func TestSyncListingFails(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "sync-listing-fails"
 	makeBuckets(t, m, bucket)

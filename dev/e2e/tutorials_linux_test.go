@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -41,11 +42,7 @@ func commandsOf(t *testing.T, page string, without ...string) string {
 // Every command must succeed.
 func follow(t *testing.T, script string, env []string, prints ...string) {
 	t.Helper()
-	serverstest.Require(t, "minio") // the clients are installed with the servers
-	aws, err := servers.Client("aws")
-	if err != nil {
-		serverstest.LeaveOut(t, "aws")
-	}
+	aws := installed.Client(t, "aws")
 	dir := t.TempDir()
 	log, err := os.Create(filepath.Join(t.TempDir(), "output")) // a pipe would wait for MinIO
 	if err != nil {

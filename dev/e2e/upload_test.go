@@ -19,6 +19,7 @@ import (
 // TestUploadScripts runs scripts with only AWS_ENDPOINT_URL and the credentials set: no
 // region and no other endpoint. $T1, $T2 and $T3 are tokens of one scope.
 func TestUploadScripts(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "endpoint", "keys")
 	id, err := guard.ParseIssuerID("8c1d0f2ab64e97d3")
@@ -42,6 +43,7 @@ func TestUploadScripts(t *testing.T) {
 // Case 29: files and a pipe over plain http, small and in parts, each with the
 // checksums that AWS_REQUEST_CHECKSUM_CALCULATION asks for.
 func TestRequestChecksums(t *testing.T) {
+	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "request-checksums"
 	makeBuckets(t, m, bucket)

@@ -19,21 +19,10 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-// anUploader has a proven bucket on a MinIO without KMS, and a DynamoDB without tables.
-func anUploader(t *testing.T) newUser {
-	t.Helper()
-	u := aNewUser(t).with("AWS_ENDPOINT_URL_DYNAMODB", serverstest.Dynalite(t, nil).URL)
-	proven.At(t, u.minio, u.bucket, u.minio.URL)
-	return u
-}
-
 // followAs runs a script as the user, in whose bucket it does what the manual does in s3://bucket.
-func followAs(t *testing.T, u newUser, script []string, prints ...string) {
+func followAs(t *testing.T, u user, script []string, prints ...string) {
 	t.Helper()
-	var env []string
-	for k, v := range u.env {
-		env = append(env, k+"="+v)
-	}
+	env := u.environ()
 	follow(t, strings.ReplaceAll(strings.Join(script, "\n"), "s3://bucket", "s3://"+u.bucket), env, prints...)
 }
 
@@ -92,7 +81,7 @@ func TestPolicyForTheScopeOfAFile(t *testing.T) {
 	u.url = "s3://own/"
 	makeBuckets(t, u.minio, u.bucket)
 	proven.At(t, u.minio, u.bucket, u.minio.URL)
-	withPolicy := func(url string) newUser {
+	withPolicy := func(url string) user {
 		_, policy, _ := runIn(t, u.env, "policy", "--scope", url, "--role", "writer", "--for", "minio")
 		v := session(t, u.minio, []byte(strings.Join(strings.Fields(policy), "")))
 		return u.with("AWS_ACCESS_KEY_ID", v.AccessKeyID, "AWS_SECRET_ACCESS_KEY", v.SecretAccessKey, "AWS_SESSION_TOKEN", v.SessionToken)
@@ -161,7 +150,7 @@ func TestInitHintsForAnUpload(t *testing.T) {
 func TestInitOfASharedScopeUnderKMS(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
-	u := newUser{minio: m, bucket: serverstest.Name(t), env: serverEnv(m, serverstest.SharedDynalite(t))}
+	u := user{minio: m, bucket: serverstest.Name(t), env: serverEnv(m, serverstest.SharedDynalite(t))}
 	makeBuckets(t, m, u.bucket)
 	args := []string{"init", "--quick", "--issuer", "dynamodb://" + u.bucket, "--scope", "uploads", "s3://" + u.bucket}
 	u.run(t, 0, `cannot be replaced without --sse aws:kms.*\nif you use KMS, anonymous readers`, args...)

@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -21,15 +22,12 @@ var printedToken = regexp.MustCompile(`x1:\S+`)
 // Release 0.4.0 takes a later generation for a scope with a name that owns the URL.
 func TestOwnedAgainBesideAnOlderRelease(t *testing.T) {
 	t.Parallel()
-	program := filepath.Join(released(t, "5f8c526"), "s3fence")
+	program := filepath.Join(installed.Release(t, "5f8c526"), "s3fence")
 	u := aNewUser(t).asAdmin().with("S3FENCE_NO_PROOF", "1")
 	old := func(want int, args ...string) string {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), program, args...)
-		var env []string
-		for k, v := range u.env {
-			env = append(env, k+"="+v)
-		}
+		env := u.environ()
 		cmd.Env = environment(t, env...)
 		cmd.Stdin = strings.NewReader("bytes")
 		out, err := cmd.CombinedOutput()

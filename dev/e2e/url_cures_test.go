@@ -25,7 +25,7 @@ func commandsIn(t *testing.T, said string, want int) (all [][]string) {
 }
 
 // wiped returns a user who has lost all of .s3fence/, and the URL of the scope that was there.
-func wiped(t *testing.T) (newUser, string) {
+func wiped(t *testing.T) (user, string) {
 	t.Helper()
 	u := aNewUser(t)
 	url, client := u.url+"reports/", serverstest.S3Client(u.minio)
@@ -60,7 +60,7 @@ func TestCureOfAWipe(t *testing.T) {
 
 func TestCuresOnMinIO(t *testing.T) {
 	t.Parallel()
-	newcomer := func(t *testing.T) newUser {
+	newcomer := func(t *testing.T) user {
 		t.Parallel()
 		return aNewUser(t).with("S3FENCE_NO_PROOF", "1")
 	}

@@ -31,6 +31,8 @@ func (f onProof) Write(p []byte) (int, error) {
 
 // Go and Python say why a first use takes long, and the SDK adds nothing. It is not parallel, since
 // it replaces the default log.
+//
+//nolint:paralleltest
 func TestFirstUseSaysWhy(t *testing.T) {
 	u := aNewUser(t)
 	client := s3.New(u.client().Options(), func(o *s3.Options) {

@@ -5,7 +5,6 @@ package e2e
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -27,64 +26,8 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
-	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
-	"github.com/s3fence/s3fence/s3store"
 )
-
-// A newUser has a MinIO with a bucket that s3fence has never seen, the usual role, and no DynamoDB.
-type newUser struct {
-	minio       *servers.Server
-	bucket, url string
-	env         map[string]string
-}
-
-func aNewUser(t *testing.T) newUser {
-	t.Helper()
-	m, bucket := serverstest.SharedMinIONoKMS(t), serverstest.Name(t)
-	makeBuckets(t, m, bucket)
-	noTable := listenWith(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		t.Error("a request for DynamoDB")
-		w.WriteHeader(http.StatusBadRequest)
-	}))
-	return newUser{m, bucket, "s3://" + bucket + "/", map[string]string{
-		"AWS_ENDPOINT_URL": m.URL, "AWS_ENDPOINT_URL_DYNAMODB": noTable, "AWS_ACCESS_KEY_ID": m.AccessKey, "AWS_SECRET_ACCESS_KEY": m.SecretKey,
-		"AWS_REGION": m.Region, "AWS_CONFIG_FILE": "nofile", "AWS_SHARED_CREDENTIALS_FILE": "nofile", "AWS_EC2_METADATA_DISABLED": "true",
-	}}.withUsualRole(t)
-}
-
-// with returns the user with further variables, given as names and values.
-func (u newUser) with(pairs ...string) newUser {
-	u.env = maps.Clone(u.env)
-	for kv := range slices.Chunk(pairs, 2) {
-		u.env[kv[0]] = kv[1]
-	}
-	return u
-}
-
-// counters returns the issuer that keeps the counters of the user's URLs.
-func (u newUser) counters() *issuer.S3 {
-	return issuer.NewS3(s3store.New(serverstest.S3Client(u.minio), u.bucket, nil), "")
-}
-
-func (u newUser) begin(t *testing.T, args ...string) *running {
-	t.Helper()
-	var env []string
-	for k, v := range u.env {
-		env = append(env, k+"="+v)
-	}
-	return begin(t, nil, env, args...)
-}
-
-// run runs the command, which must exit with code and say something that matches.
-func (u newUser) run(t *testing.T, code int, says string, args ...string) string {
-	t.Helper()
-	got, stdout, stderr := runIn(t, u.env, args...)
-	if got != code || !regexp.MustCompile(says).MatchString(stdout+stderr) {
-		t.Fatalf("exit code %d, want %d and %q", got, code, says)
-	}
-	return stdout + stderr
-}
 
 // Five first uses at once prove the store and make one scope. Then a takeover refuses a late write.
 func TestFirstUseOnMinIO(t *testing.T) {

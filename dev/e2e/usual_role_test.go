@@ -22,6 +22,8 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -32,7 +34,7 @@ import (
 // what the role's policy does, and redirects requests that are not signed for the bucket's region.
 // The store is not known to complete an upload after a change, so uploads are staged as on AWS.
 type account struct {
-	newUser
+	user
 	front *servers.Server
 	role  *atomic.Pointer[policytest.Policy]
 }
@@ -40,13 +42,13 @@ type account struct {
 func anAccount(t *testing.T, region string) account {
 	t.Helper()
 	a := anUnprovenAccount(t, region)
-	passProof(t, a.minio, a.front, a.bucket)
+	proven.At(t, a.minio, a.bucket, a.front.URL)
 	return a
 }
 
 func anUnprovenAccount(t *testing.T, region string) account {
 	t.Helper()
-	a := account{newUser: aNewUser(t).asAdmin(), role: new(atomic.Pointer[policytest.Policy])}
+	a := account{user: aNewUser(t).asAdmin(), role: new(atomic.Pointer[policytest.Policy])}
 	serverstest.KeepVersions(t, a.minio, a.bucket)
 	to, err := url.Parse(a.minio.URL)
 	if err != nil {
@@ -77,7 +79,7 @@ func anUnprovenAccount(t *testing.T, region string) account {
 		}
 		through.ServeHTTP(w, r)
 	})))
-	a.newUser = a.with("AWS_ENDPOINT_URL", a.front.URL)
+	a.user = a.with("AWS_ENDPOINT_URL", a.front.URL)
 	return a
 }
 
@@ -152,10 +154,7 @@ func TestTheUsualRole(t *testing.T) {
 }
 
 func (a account) runsAJob(t *testing.T) {
-	python, err := servers.Python(t.Context())
-	if err != nil {
-		serverstest.LeaveOut(t, "boto3")
-	}
+	python := installed.Boto3(t)
 	said := a.run(t, 0, "0 refused, [0-9]+ reads", "run", a.url+"out/", "--check-bypass", "--", python, "-c", usualJob, a.bucket)
 	if strings.Count(said, "copies get no tags") != 1 || strings.Count(said, "stays stored a second time") != 1 {
 		t.Errorf("the warnings:\n%s", said)

@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -63,7 +64,7 @@ func startConsumer(t *testing.T, source, name string, env []string) func(line st
 func TestWorkersOfTwoReleases(t *testing.T) {
 	t.Parallel()
 	const bucket = "two-releases"
-	release := released(t)
+	release := installed.Release(t)
 	m := serverstest.SharedMinIONoKMS(t)
 	makeBuckets(t, m, bucket)
 	env := []string{"S3FENCE_ISSUER=dynamodb://" + bucket, "AWS_EC2_METADATA_DISABLED=true"}

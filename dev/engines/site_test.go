@@ -23,11 +23,13 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-var all = flag.Bool("engines.all", false, "run every engine, and fail if one is not installed")
+var all = flag.Bool("engines.all", false, "run every engine")
 
 var onLocalStack = flag.Bool("engines.localstack", false, "keep the objects and the counters in LocalStack")
 
@@ -73,6 +75,7 @@ type site struct {
 
 // newSite returns a site that has the named clients of package servers.
 func newSite(t *testing.T, clients ...string) *site {
+	tier.Second(t)
 	var store *servers.Server
 	buckets := []string{bucket, bucket + "-counters"}
 	counters := "S3FENCE_ISSUER=s3://" + buckets[1]
@@ -101,14 +104,7 @@ func siteAt(t *testing.T, store *servers.Server, clients []string) *site {
 	s := &site{T: t, dir: t.TempDir(), s3: serverstest.S3Client(store)}
 	path := []string{bin}
 	for _, name := range clients {
-		where, err := servers.Client(name)
-		switch {
-		case err != nil && *all:
-			t.Fatal(err)
-		case err != nil:
-			serverstest.LeaveOut(t, name)
-		}
-		path = append(path, s.setUp(name, where))
+		path = append(path, s.setUp(name, installed.Client(t, name)))
 	}
 	if out, err := build(); err != nil {
 		t.Fatalf("build the command: %v\n%s", err, out)

@@ -68,7 +68,7 @@ func (p program) run(ctx context.Context, t trial) (ending, error) {
 		"-test.run="+exactly(t.tests), "-test.skip="+exactly(t.skip))
 	cmd.Dir = p.dir
 	cmd.WaitDelay = time.Second
-	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "S3FENCE_SERVERS=", "TMPDIR="+tmp, "AWS_EC2_METADATA_DISABLED=true",
+	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "S3FENCE_SERVERS=", "S3FENCE_TIER=all", "TMPDIR="+tmp, "AWS_EC2_METADATA_DISABLED=true",
 		"RAPID_SEED=1", "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=0s",
 		fmt.Sprintf("MUTANT=%d %d %d", t.mutant, t.cpu, t.idle), "MUTANTS_SEEN="+t.seen)
 	// A mutant may put a default transport in the place of a test's own. Nothing listens on

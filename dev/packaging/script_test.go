@@ -13,7 +13,9 @@ import (
 // tinyTree makes a module with the folders that ./test names, and one test in each. The first package's test
 // waits until a line of the log matches $TEST_AWAITS, and the servers' installer does so for $INSTALL_AWAITS.
 const tinyTree = `
-	cp "$SCRIPT" test
+	mkdir -p dev internal/testhelp
+	for name in test dev/test internal/testhelp/tier; do cp -r "$SOURCE/$name" $name; done
+	git init -q
 	printf 'module github.com/s3fence/s3fence\ngo 1.26.0\n' >go.mod
 	add() {
 		mkdir -p $1
@@ -31,15 +33,33 @@ const tinyTree = `
 	echo "package main; import \"os/exec\"; func main() { $(await INSTALL_AWAITS) }" >localstack/servers/install/main.go
 `
 
+// twoTiers puts one test, and two of another's three subtests, into the second tier.
+const twoTiers = `
+	tier='import "github.com/s3fence/s3fence/internal/testhelp/tier"; func second(t *testing.T) { tier.Second(t) };'
+	add guard 't.Run("a", second); t.Run("ab", func(*testing.T) {}); t.Run("b (<\"c", second)' "$tier"
+	add gateway 'second(t)' "$tier"
+	sed -i.old s/TestIt/TestOther/ gateway/p_test.go
+`
+
 // ./test is never silent for long, and ends with the failures and the counts.
 func TestOutputOfTheTestScript(t *testing.T) {
 	slow(t)
-	script, err := filepath.Abs("../../test")
+	source, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct{ command, want string }{
-		"all modules pass": {`./test`, `\nok  \totels3fence.*\nDONE 11 tests in \S+\nexit 0$`},
+		"all modules pass":  {`./test`, `\nPASS +otels3fence.*\nDONE 11 tests in \S+\nleft out: [^\n]*\./test all.*\nexit 0$`},
+		"the first tier":    {twoTiers + `./test`, `\nDONE 14 tests, 3 skipped in .*exit 0$`},
+		"both tiers":        {twoTiers + `./test all`, `\nDONE 14 tests in \S+\nexit 0$`},
+		"only the rest":     {twoTiers + `S3FENCE_EVENTS=events ./test; ./test rest events`, `\nDONE 4 tests in \S+\nexit 0$`},
+		"a rest of nothing": {`touch events; ./test rest events`, `names no test.*exit 2$`},
+		"no history":        {`rm -rf .git; ./test all`, `^[^\n]*history is missing[^\n]*--unshallow[^\n]*\nexit 2$`},
+		"no Node.js": {
+			`mkdir bin; ln -s $(command -v bash go dirname getconf mktemp rm sleep) bin; PATH=$PWD/bin ./test`,
+			`^[^\n]*node is missing: install.*npm is missing.*exit 2$`,
+		},
+		"a failure shows at once": {`add guard 't.Error("wrong sum")'; TEST_AWAITS='wrong sum' ./test`, `wrong sum.*\nPASS +dev/e2e.*exit 1$`},
 		"a test fails": {
 			`add guard 't.Error("wrong sum")'; ./test quick`,
 			`\n=== FAIL: guard TestIt [^\n]*\n[^\n]*wrong sum\n\nDONE 7 tests, 1 failure in \S+\nexit 1$`,
@@ -47,7 +67,7 @@ func TestOutputOfTheTestScript(t *testing.T) {
 		"a test of the main module fails":  {`add guard 't.Fail()'; ./test`, `1 failure in \S+\nexit 1$`},
 		"a test of another module fails":   {`add otels3fence 't.Fail()'; ./test`, `1 failure in \S+\nexit 1$`},
 		"a test does not compile":          {`add guard 'missing()'; ./test quick`, `undefined: missing\s+DONE [^\n]*1 error in \S+\nexit 1$`},
-		"the first package is the slowest": {`TEST_AWAITS='^ok.*/guard' ./test quick`, `\nok  \t\S+/guard.*\nok  \t\S+/e2e.*exit 0$`},
+		"the first package is the slowest": {`TEST_AWAITS='^PASS.*guard' ./test quick`, `\nPASS +guard.*\nPASS +dev/e2e.*exit 0$`},
 		"a test is silent":                 {`TEST_AWAITS='^still running.*: ./dev/e2e$' ./test quick`, `still running[^\n]*: \./dev/e2e\n.*exit 0$`},
 		"an installation is silent":        {`INSTALL_AWAITS='^still running' ./test`, `still running.*\+ go test.*exit 0$`},
 		"verbose":                          {`./test quick -v`, `--- PASS: TestIt.*exit 0$`},
@@ -55,7 +75,7 @@ func TestOutputOfTheTestScript(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			sh := newShell(t.TempDir(), "SCRIPT="+script, "S3FENCE_CACHE="+os.Getenv("S3FENCE_CACHE"))
+			sh := newShell(t.TempDir(), "SOURCE="+source, "S3FENCE_CACHE="+os.Getenv("S3FENCE_CACHE"))
 			got := sh.run(t, strings.Join([]string{tinyTree, "set +e", c.command + " >log 2>&1", "echo exit $? >>log", "cat log"}, "\n"))
 			if !regexp.MustCompile("(?s)" + c.want).MatchString(got) {
 				t.Errorf("the output does not match %s:\n%s", c.want, got)

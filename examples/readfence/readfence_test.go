@@ -11,7 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/localstack/servers"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -20,10 +20,7 @@ func TestMain(m *testing.M) { os.Exit(serverstest.Main(m)) }
 
 // The script agrees with the test vectors.
 func TestVectors(t *testing.T) {
-	python, err := exec.LookPath("python3")
-	if err != nil {
-		serverstest.LeaveOut(t, "python3")
-	}
+	python := installed.OnPath(t, "python3")
 	out, err := exec.CommandContext(t.Context(), python, "readfence.py", "--vectors", "../../docs/vectors.json").CombinedOutput()
 	if err != nil || !strings.HasPrefix(string(out), "ok ") {
 		t.Errorf("%v: %s", err, out)
@@ -33,10 +30,7 @@ func TestVectors(t *testing.T) {
 // It reads an object with a ledger and a tombstone on MinIO.
 func TestReadOnMinIO(t *testing.T) {
 	m := serverstest.SharedMinIONoKMS(t)
-	python, err := servers.Python(t.Context())
-	if err != nil {
-		serverstest.LeaveOut(t, "boto3")
-	}
+	python := installed.Boto3(t)
 	bucket := serverstest.Name(t)
 	c := serverstest.S3Client(m)
 	if _, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
-	"github.com/s3fence/s3fence/localstack/servers"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 )
 
 // queries returns the queries that docs/reference/audit.md recommends.
@@ -39,11 +39,7 @@ is_bucket_key_enabled BOOLEAN, kms_key_arn VARCHAR, checksum_algorithm VARCHAR, 
 
 func newDuck(t *testing.T, m *mems3.Store) duck {
 	t.Helper()
-	path, err := servers.Client("duckdb")
-	if err != nil || testing.Short() {
-		t.Skip("left out: needs duckdb; run ./test")
-	}
-	d := duck{path, t.TempDir()}
+	d := duck{installed.Client(t, "duckdb"), t.TempDir()}
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	m.ListsMetadata = true

@@ -10,8 +10,8 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/storetest"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/issuer/issuertest"
-	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -131,11 +131,7 @@ s3 = boto3.client("s3", endpoint_url=endpoint, aws_access_key_id=access, aws_sec
 o = s3.get_object(Bucket=bucket, Key=key)
 print(json.dumps({"sha256": hashlib.sha256(o["Body"].read()).hexdigest(), "metadata": o["Metadata"], "type": o["ContentType"], "etag": o["ETag"].strip('"')}))
 `
-	serverstest.Require(t, "moto") // boto3 comes with it
-	python, err := servers.Python(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	python := installed.Boto3(t)
 	cmd := exec.CommandContext(t.Context(), python, "-c", program, m.URL, m.AccessKey, m.SecretKey, m.Region, bucket, res.Key)
 	out, err := cmd.Output()
 	if err != nil {

@@ -22,7 +22,7 @@ type client struct {
 	name string
 	// anywhere reports whether any version on PATH is acceptable.
 	anywhere bool
-	// byName reports whether it is installed only if it is named: ./test itself does not need it.
+	// byName reports whether it is installed only if it is named: ./test all does not need it.
 	byName bool
 	// ways to install it, the best first.
 	ways []way
@@ -64,6 +64,7 @@ var clients = []client{
 	{name: "duckdb-httpfs", ways: []way{fromPyPI("duckdb", "duckdb-cli==1.5.5", "duckdb-extension-httpfs==1.5.5")}},
 	{name: "tofu", ways: []way{fromCondaForge("tofu", "opentofu=1.11.5")}},
 	{name: "aws", ways: []way{fromCondaForge("aws", "awscli=2.36.47")}},
+	{name: "aws1", ways: []way{fromPyPI("aws1", "awscli==1.45.11")}},
 	// Ignore the mc on PATH, which may be Midnight Commander.
 	{name: "mc", ways: []way{fromCondaForge("mc", "minio-client=2025.08.13.08.35.41"), built("mc", "github.com/minio/mc", "v0.0.0-20250313080218-cf909e1063a9")}},
 	{name: "rclone", anywhere: true, ways: []way{fromCondaForge("rclone", "rclone=1.73.3"), built("rclone", "github.com/rclone/rclone", "v1.76.0")}},
@@ -92,6 +93,7 @@ var clients = []client{
 // OpenTofu, s3a is a folder of jars. These are pythons too: duckdb-httpfs has DuckDB's shell and
 // its extension for S3, dataframes adds dask, polars and delta-rs, spark has PySpark and Java,
 // pytest has the tools and libraries for the Python package, airflow has Airflow and boto3,
+// aws1 has version 1 of the AWS CLI,
 // awslambdaric has Lambda's runtime client and boto3, and storage has OpenDAL and TensorStore.
 // The servers of ./test stores are installed in the same way:
 // seaweedfs, minio, old-minio, and ceph, which is a folder of unpacked packages.
@@ -153,7 +155,7 @@ func Client(name string) (string, error) {
 			return path, nil
 		}
 	}
-	return "", fmt.Errorf("%s: %w: go run ./localstack/servers/install clients", name, ErrNoClient)
+	return "", fmt.Errorf("%s: %w: go run ./localstack/servers/install clients %[1]s", name, ErrNoClient)
 }
 
 func findClient(name string) (client, error) {
@@ -205,7 +207,7 @@ func fromCondaForge(name string, packages ...string) way {
 		install: func(ctx context.Context, progress io.Writer, tmp, dir string) error {
 			micromamba, err := exec.LookPath("micromamba")
 			if err != nil || runtime.GOOS == "windows" { // Windows keeps programs in other folders
-				return errors.New("installing it requires micromamba on PATH")
+				return errors.New("installing it requires micromamba on PATH; see https://mamba.readthedocs.io")
 			}
 			fmt.Fprintf(progress, "%s: installing %s\n", name, strings.Join(packages, ", "))
 			// Scripts embed their folder's path, so use the path that tmp will be renamed to.

@@ -100,7 +100,9 @@ func goInstall(ctx context.Context, progress io.Writer, dir, name, module string
 	if err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, goTool, "install", module)
+	// Debugging information takes time to build. The standard library keeps its usual flags, so that
+	// it is compiled once for this program and for the tests.
+	cmd := exec.CommandContext(ctx, goTool, "install", "-gcflags=all=-dwarf=false", "-gcflags=std=", "-ldflags=-s -w", module)
 	// The caller's build settings for s3fence must not change this build, and go install
 	// refuses GOBIN when cross-compiling.
 	cmd.Env = append(without(os.Environ(), "GOOS=", "GOARCH=", "GOFLAGS=", "GOEXPERIMENT="),
@@ -138,7 +140,7 @@ func goFlags(ctx context.Context, goTool, dir string) (string, error) {
 		return hasAnyPrefix(strings.TrimLeft(f, "-"), "mod=", "modfile=", "overlay=", "race", "msan", "asan", "cover")
 	})
 	// Never return an empty value, or the go command would fall back to its own settings.
-	return strings.Join(append(flags, "-trimpath"), " "), nil
+	return strings.Join(append(flags, "-buildvcs=false"), " "), nil
 }
 
 // findDynalite returns the start of dynalite's command line.

@@ -11,15 +11,18 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/s3store/policy"
 )
 
-// terraform runs the program, which needs no provider and no network for this.
+// terraform runs Terraform, or else OpenTofu. It needs no provider and no network for this.
 func terraform(t *testing.T, dir, stdin string, args ...string) string {
 	t.Helper()
+	tier.Second(t)
 	path, err := exec.LookPath("terraform")
 	if err != nil {
-		t.Skip("left out: terraform is not on PATH")
+		path = installed.Client(t, "tofu")
 	}
 	cmd := exec.CommandContext(t.Context(), path, args...)
 	cmd.Dir = dir

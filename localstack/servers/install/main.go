@@ -8,28 +8,17 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"time"
 
 	"github.com/s3fence/s3fence/localstack/servers"
 )
 
-// clientsTime is how long building the clients may take, if none is named.
-const clientsTime = 5 * time.Minute
-
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	var err error
-	switch {
-	case len(os.Args) == 1 || os.Args[1] != "clients":
-		err = servers.Install(ctx, os.Stderr, os.Args[1:]...)
-	case len(os.Args) > 2:
+	if len(os.Args) > 1 && os.Args[1] == "clients" {
 		err = servers.InstallClients(ctx, os.Stderr, os.Args[2:]...)
-	default:
-		// The tests skip any client that takes longer to install. Go's cache keeps the packages
-		// compiled so far, so the next build is faster.
-		ctx, cancel := context.WithTimeout(ctx, clientsTime)
-		err = servers.InstallClients(ctx, os.Stderr)
-		cancel()
+	} else {
+		err = servers.Install(ctx, os.Stderr, os.Args[1:]...)
 	}
 	stop()
 	if err != nil {

@@ -28,6 +28,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers"
 )
 
@@ -131,6 +132,9 @@ func Require(t testing.TB, names ...string) {
 		if !slices.Contains(asked, name) {
 			if name == "localstack" {
 				t.Skip("left out: needs localstack; run ./test localstack")
+			}
+			if name == "moto" { // it needs Python
+				tier.Second(t)
 			}
 			mu.Lock()
 			leftOut[name] = true

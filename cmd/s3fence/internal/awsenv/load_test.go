@@ -24,8 +24,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/sdkerr"
-	"github.com/s3fence/s3fence/localstack/servers"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -157,13 +156,7 @@ func TestLoad(t *testing.T) {
 }
 
 func TestBoto3AcceptsItsSetups(t *testing.T) {
-	if os.Getenv("S3FENCE_SERVERS") == "" {
-		t.Skip("boto3 is installed with the servers: set S3FENCE_SERVERS")
-	}
-	python, err := servers.Python(t.Context())
-	if err != nil {
-		serverstest.LeaveOut(t, "boto3")
-	}
+	python := installed.Boto3(t)
 	cmd := exec.CommandContext(t.Context(), python, "-c", `
 import botocore.loaders, botocore.session, json, os, sys
 loader = botocore.loaders.Loader()
