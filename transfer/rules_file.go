@@ -14,6 +14,9 @@ import (
 // file lay at the top of the tree. A line that begins with ! takes back only lines of that file. Git accepts
 // every line, so pass on the Rule of [Exclude] even if it came with an error. Names that git treats
 // differently are logged whatever the logger's level, and lines that match nothing are not reported.
+//
+// If the file lies above or inside a mirror's local folder, [SyncOptions.Delete] also spares what git ignores
+// from there, unless a later rule includes it. A line that covers the whole folder spares nothing.
 func (r Rules) FromFile(name string) Rules {
 	r = slices.Clone(r)
 	for i := range r {

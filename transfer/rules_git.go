@@ -15,7 +15,7 @@ type ignoreFile struct {
 	text  string
 	git   *gitignore.Matcher
 	lines []ignoreLine
-	home  *displaced // in a survey, if the file lies above the tree
+	check *gitCheck // in a survey
 }
 
 // An ignoreLine is a line in the wider reading. Its Rule has no pattern if only git can read the line.
@@ -99,10 +99,12 @@ func (f *ignoreFile) excludesAllIn(folder string) (excluded bool, wider *Rule) {
 		case line.takesBack != nil:
 			return false, nil
 		case line.pattern == nil || !line.coversAllIn(folder):
-		case f.git.Match(folder + anyName):
-			return true, f.onlyFromTop(folder + anyName)
-		default:
+		case !f.git.Match(folder + anyName):
 			return true, &line.Rule
+		case f.check != nil && f.check.hasExceptions(folder+anyName): // so the survey must see each name
+			return false, nil
+		default:
+			return true, f.onlyFromTop(folder + anyName)
 		}
 	}
 	return false, nil

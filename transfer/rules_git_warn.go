@@ -1,13 +1,8 @@
 package transfer
 
 import (
-	"path/filepath"
 	"slices"
 	"strings"
-
-	"github.com/git-pkgs/gitignore"
-
-	"github.com/s3fence/s3fence/internal/fspath"
 )
 
 // warnOfWider reports, once for each line of a .gitignore, a name that the line excludes and git does not.
@@ -27,85 +22,82 @@ func (r Rules) takeAsGit(name string) bool {
 	return r.byDefault()
 }
 
-// A displaced is a .gitignore that lies above or below the top of the tree, as git reads it there.
-type displaced struct {
-	rule   Rule
-	later  Rules
-	git    *gitignore.Matcher
-	top    string        // the path from a file above the tree to the tree, with its slash
-	warned map[int]bool  // by line number
-	wider  map[int]*Rule // the lines that have excluded more than git, by number
+// A gitCheck warns where one transfer treats the names of a tree differently from git. It changes no result. A nil
+// gitCheck does nothing, and others are not safe for concurrent use.
+type gitCheck struct {
+	*gitTree
+	rules  Rules // from the first .gitignore on
+	spared *spareList
+	warned map[string]bool  // the lines that git heeds and the rules don't
+	wider  map[string]*Rule // the lines that have excluded more than git
 }
 
-// placedAt returns the rules for one walk of the local folder dir, and those of their files named .gitignore
-// that lie above or below it.
-func (r Rules) placedAt(dir string) (placed Rules, all []*displaced) {
-	placed = slices.Clone(r)
-	for i, rule := range r {
-		if rule.git == nil || rule.log == nil || dir == "" {
-			continue
-		}
-		d := &displaced{rule: rule, later: r[i+1:], warned: map[int]bool{}, wider: map[int]*Rule{}}
-		home := filepath.Dir(fspath.Resolve(rule.file))
-		if top := pathDown(home, dir); top != "" {
-			d.top = top + "/"
-			d.git = gitMatcher(rule.git.text+keepFolders(strings.Count(d.top, "/")), "")
-			placed[i].git = new(*rule.git)
-			placed[i].git.home = d
-			all = append(all, d)
-		} else if folder := pathDown(dir, home); folder != "" {
-			d.git = gitMatcher(rule.git.text, folder)
-			all = append(all, d)
-		}
-	}
-	return placed, all
-}
+// maxWarnedLines limits the warnings about lines that only git heeds, of which a tree may have any number.
+const maxWarnedLines = 100
 
-// onlyFromTop returns the line that matches name, unless git ignores that name from where the file lies.
-func (f *ignoreFile) onlyFromTop(name string) *Rule {
-	d := f.home
-	if d == nil || d.git.Match(d.top+name) {
+// checkAgainstGit returns the check for the local folder dir, or nil if no .gitignore of the rules warns.
+func (r Rules) checkAgainstGit(dir string) *gitCheck {
+	first := slices.IndexFunc(r, func(rule Rule) bool { return rule.git != nil && rule.log != nil })
+	if first < 0 {
 		return nil
 	}
-	line := f.git.MatchDetail(name)
-	if d.wider[line.Line] == nil {
-		d.wider[line.Line] = &Rule{given: line.Pattern, seen: new(seen)}
-	}
-	return d.wider[line.Line]
+	return &gitCheck{gitTree: newGitTree(r, dir), rules: r[first:], spared: r.sparedIn(dir), warned: map[string]bool{}, wider: map[string]*Rule{}}
 }
 
-// keepFolders returns lines that take back all folders down to a depth. Whoever names the tree dist means to
-// send it, although git ignores it.
-func keepFolders(depth int) string {
-	var lines strings.Builder
-	for n := range depth {
-		lines.WriteString("!/" + strings.Repeat("*/", n+1) + "\n")
-	}
-	return lines.String()
-}
-
-// pathDown returns the path, with slashes, from the folder outer to a folder inside it, or else "".
-func pathDown(outer, inner string) string {
-	for _, to := range slices.Backward(absolute([]string{inner})) { // git knows it by the path without links
-		for _, from := range absolute([]string{outer}) {
-			if down, err := filepath.Rel(from, to); err == nil && down != "." && filepath.IsLocal(down) {
-				return filepath.ToSlash(down)
-			}
+// watching returns rules for one walk, which also report what they exclude and git does not ignore in this tree.
+func (c *gitCheck) watching(rules Rules) Rules {
+	rules = slices.Clone(rules)
+	for i, rule := range rules {
+		if rule.git != nil {
+			rules[i].git = new(*rule.git)
+			rules[i].git.check = c
 		}
 	}
-	return ""
+	return rules
 }
 
-// warnIfIgnored reports, once for each line, an included file that git ignores, unless a later rule asks for it.
-func (d *displaced) warnIfIgnored(name string) {
-	line := d.git.MatchDetail(d.top + name)
-	if !line.Ignored || d.warned[line.Line] {
+// onlyFromTop returns the line that matches name, unless git ignores that name in the tree.
+func (f *ignoreFile) onlyFromTop(name string) *Rule {
+	c := f.check
+	if c == nil || c.match(name).Ignored {
+		return nil
+	}
+	line := f.git.MatchDetail(name).Pattern
+	if c.wider[line] == nil {
+		c.wider[line] = &Rule{given: line, seen: new(seen)}
+	}
+	return c.wider[line]
+}
+
+// warnIfIgnored reports, once for each line, an included name that git ignores, unless a later rule asks for it.
+func (c *gitCheck) warnIfIgnored(name string) {
+	if c == nil {
 		return
 	}
-	if slices.ContainsFunc(d.later, func(rule Rule) bool { return rule.include && rule.covers(name) }) {
+	if strings.Contains("/"+name+"/", "/.git/") {
+		c.warnOfIgnored(c.rules, name, ".git", c.rules[0].file, "the file has no line for .git")
 		return
 	}
-	d.warned[line.Line] = true
-	d.rule.warnAlways("a name that git ignores is not excluded, since lines count from the top of the source: "+
-		"exclude the name, or include it after the file if this is meant", name, line.Pattern)
+	line := c.match(name)
+	if !line.Ignored {
+		return
+	}
+	if d := c.spared.fileOf(name); d != nil { // prefer a line that the user has given
+		line = d.git.MatchDetail(d.top + name)
+		line.Source = d.rule.file
+	}
+	if i := slices.IndexFunc(c.rules, func(rule Rule) bool { return rule.file == line.Source }); i >= 0 {
+		c.warnOfIgnored(c.rules[i:], name, line.Pattern, line.Source, "lines count from the top of the source")
+		return
+	}
+	c.warnOfIgnored(c.rules, name, line.Pattern, line.Source, "only a .gitignore that is given counts")
+}
+
+func (c *gitCheck) warnOfIgnored(later Rules, name, line, file, cause string) {
+	if c.warned[line] || len(c.warned) == maxWarnedLines || later.askFor(name) {
+		return
+	}
+	c.warned[line] = true
+	Rule{log: c.rules[0].log, file: file}.warnAlways("a name that git ignores is not excluded, since "+cause+
+		": exclude the name, or include it after the file if this is meant", name, line)
 }

@@ -92,22 +92,23 @@ func (r Rules) idle() Rules {
 }
 
 // survey shows the rules the local files, if there are any, and then the objects under prefix, if g is
-// not nil. It warns of files that only git ignores, and of the rules that have had no effect.
-func (w Walk) survey(ctx context.Context, local Source, g *guard.Guard, prefix string) error {
+// not nil. It warns of the rules that have had no effect. sent checks the files of an upload, and is nil otherwise.
+func (w Walk) survey(ctx context.Context, local Source, sent *gitCheck, g *guard.Guard, prefix string) error {
 	if !w.Rules.warns() {
 		return nil
 	}
 	w.LeftOut = nil
 	if local.fsys != nil {
-		var elsewhere []*displaced
-		w.Rules, elsewhere = w.Rules.placedAt(local.dir)
+		check := sent
+		if check == nil {
+			check = w.Rules.checkAgainstGit(local.dir)
+		}
+		w.Rules = check.watching(w.Rules)
 		for e, err := range local.files(ctx, w) {
 			if err != nil {
 				return err
 			}
-			for _, file := range elsewhere {
-				file.warnIfIgnored(e.Name)
-			}
+			sent.warnIfIgnored(e.Name)
 		}
 	}
 	if g != nil {

@@ -72,7 +72,7 @@ type SyncOptions struct {
 	Mirror *state.Mirror
 	// Delete deletes what the source does not have, after everything was sent without an
 	// error: with a tombstone in a shared scope, permanently elsewhere. Files that Rules
-	// exclude stay. Default: nothing is deleted.
+	// exclude stay; see also [Rules.FromFile]. Default: nothing is deleted.
 	Delete bool
 	// MaxDelete is how many deletions are allowed. If there would be more, nothing is
 	// deleted. Default: any number. [NoDeletions] allows none.

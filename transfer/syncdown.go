@@ -64,6 +64,8 @@ func SyncDown(ctx context.Context, g *guard.Guard, prefix, dir string, opts *Syn
 		s := &syncDown{downloader: newDownloader(g, prefix, dir, &o.DownloadOptions), SyncOptions: o.SyncOptions, real: fspath.Real(dir), leave: absolute(o.Leave)}
 		s.mirror = true
 		s.fetched = s.note
+		s.spared = o.Rules.sparedIn(dir)
+		s.git = o.Rules.checkAgainstGit(dir)
 		err := s.check(ctx)
 		if err == nil {
 			err = s.openIfExists()
@@ -85,11 +87,13 @@ func SyncDown(ctx context.Context, g *guard.Guard, prefix, dir string, opts *Syn
 type syncDown struct {
 	*downloader
 	SyncOptions
-	real  string // the folder's path, without links
-	leave []string
-	gone  []Entry
-	taken int // objects
-	nth   int
+	real   string // the folder's path, without links
+	leave  []string
+	spared *spareList
+	git    *gitCheck // of the files that have an object, and then of those to delete
+	gone   []Entry
+	taken  int // objects
+	nth    int
 }
 
 // check validates the options.
@@ -146,7 +150,7 @@ func (s *syncDown) openIfExists() error {
 
 func (s *syncDown) run(ctx context.Context, yield func(Result, error) bool) error {
 	local, walk := s.local()
-	if err := walk.survey(ctx, local, s.g, s.names.prefix); err != nil {
+	if err := walk.survey(ctx, local, nil, s.g, s.names.prefix); err != nil {
 		return err
 	}
 	wasThere, err := s.snapshot(ctx)
@@ -163,6 +167,8 @@ func (s *syncDown) run(ctx context.Context, yield func(Result, error) bool) erro
 		if d.gone {
 			switch e := d.local; {
 			case e.info == nil || !s.Delete:
+			case s.spared.has(e.Name):
+				s.spared.warn(e.Name)
 			case wasThere(e):
 				s.gone = append(s.gone, e)
 			case !yield(Result{Name: e.Name, File: e.Path, Bytes: e.Size, Outcome: Kept, Why: guard.ErrPreconditionFailed, Nth: d.Nth}, nil):
@@ -188,6 +194,9 @@ func (s *syncDown) run(ctx context.Context, yield func(Result, error) bool) erro
 		return err
 	case s.taken == 0 && !s.AllowEmptySource && len(s.gone) > 0: // it became empty meanwhile
 		return s.empty()
+	}
+	for _, e := range s.gone { // before any .gitignore is deleted
+		s.git.warnIfIgnored(e.Name)
 	}
 	for i, e := range s.gone {
 		if err := ctx.Err(); err != nil {

@@ -116,6 +116,9 @@ func (m *downMerge) planObject(ctx context.Context, info guard.Info, corrupt boo
 			return err
 		}
 	}
+	if p.local.info != nil {
+		m.git.warnIfIgnored(p.local.Name)
+	}
 	p.do = m.decide(&p)
 	if corrupt {
 		p.do = sending

@@ -65,6 +65,8 @@ func SyncUp(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, pr
 	return func(yield func(Result, error) bool) {
 		s := &syncUp{uploader: newUploader(g, tok, src, prefix, &o.UploadOptions), SyncOptions: o.SyncOptions, present: map[string]struct{}{}}
 		s.sent = s.written
+		s.spared = o.Rules.sparedIn(src.dir)
+		s.git = o.Rules.checkAgainstGit(src.dir)
 		err := o.Check(ctx, tok.Scope(), src, prefix)
 		if err == nil && tok.IsZero() { // even if nothing has changed
 			err = guard.ErrMissingToken
@@ -77,7 +79,7 @@ func SyncUp(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, pr
 			if o.Delete {
 				objects = g
 			}
-			err = o.survey(ctx, src, objects, s.prefix)
+			err = o.survey(ctx, src, s.git, objects, s.prefix)
 		}
 		if err != nil {
 			yield(Result{}, err)
@@ -94,6 +96,8 @@ type syncUp struct {
 	SyncOptions
 	// present are names that exist but are not sent, and neither is anything below them.
 	present map[string]struct{}
+	spared  *spareList
+	git     *gitCheck
 	gone    candidates
 	taken   int // files
 	nth     int

@@ -63,7 +63,7 @@ const (
 // Entry; an error from the root or the context ends the sequence.
 func (s Source) Files(ctx context.Context, w Walk) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		if err := w.survey(ctx, s, nil, ""); err != nil {
+		if err := w.survey(ctx, s, w.Rules.checkAgainstGit(s.dir), nil, ""); err != nil {
 			yield(Entry{}, err)
 			return
 		}

@@ -63,19 +63,25 @@ func ignoredByGit(t *testing.T) map[string]bool {
 			fmt.Fprintf(&names, "%d/%s\x00", seed, name)
 		}
 	}
-	git := exec.CommandContext(t.Context(), "sh", "-c", "git init -q && git -c core.ignoreCase=false check-ignore -z --stdin")
+	return askGit(t, repository, "check-ignore -z --stdin", names.String())
+}
+
+// askGit makes a folder a repository, and returns the names that a command of git prints there.
+func askGit(t *testing.T, repository, command, input string) map[string]bool {
+	t.Helper()
+	git := exec.CommandContext(t.Context(), "sh", "-c", "git init -q && git -c core.ignoreCase=false "+command)
 	git.Dir = repository
 	git.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + repository, "GIT_CONFIG_NOSYSTEM=1"}
-	git.Stdin = strings.NewReader(names.String())
+	git.Stdin = strings.NewReader(input)
 	out, err := git.Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	ignored := map[string]bool{}
+	names := map[string]bool{}
 	for name := range strings.SplitSeq(string(out), "\x00") {
-		ignored[name] = true
+		names[name] = true
 	}
-	return ignored
+	return names
 }
 
 // A .gitignore excludes what git ignores, and what it would exclude under another name. It warns of exactly
