@@ -240,7 +240,9 @@ func (d *downloader) makeDir(name string) error {
 
 // DownloadFile downloads key to the file name in dir. The file appears only when it is
 // complete, and an existing file stays until then. The new file gets the old one's owner, group and
-// mode, as far as this process may give them. Another user's file in a sticky folder only narrows the default mode.
+// mode, as far as this process may give them. Another user's file in a sticky folder only narrows the default mode,
+// unless that user owns the folder.
+//
 // It is an error if name exists and is not a regular file, a link or an empty folder. Other errors are those of
 // [guard.Guard.Download], and of writing the file.
 func DownloadFile(ctx context.Context, g *guard.Guard, key string, dir *os.Root, name string, opts *guard.DownloadOptions) (guard.Info, error) {

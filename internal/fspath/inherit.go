@@ -8,13 +8,13 @@ import (
 
 // Foreign reports whether old, the file or link of this name, is another user's in a sticky folder such as /tmp.
 // Anybody may have put it there, so its successor gets only [PermOver], and must not [Inherit].
-// stat is [os.Stat] or [os.Root.Stat].
+// A file of the folder's owner is not foreign. stat is [os.Stat] or [os.Root.Stat].
 func Foreign(stat func(string) (fs.FileInfo, error), name string, old fs.FileInfo) bool {
 	if old == nil || ours(old) {
 		return false
 	}
 	folder, err := stat(filepath.Dir(name))
-	return err != nil || folder.Mode()&fs.ModeSticky != 0
+	return err != nil || (folder.Mode()&fs.ModeSticky != 0 && !sameOwner(old, folder))
 }
 
 // PermOver returns the permissions with which to create a file that will take the place of old, which may

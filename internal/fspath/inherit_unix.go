@@ -14,6 +14,12 @@ func ours(file fs.FileInfo) bool {
 	return ok && int(stat.Uid) == os.Geteuid()
 }
 
+func sameOwner(a, b fs.FileInfo) bool {
+	first, _ := a.Sys().(*syscall.Stat_t)
+	second, _ := b.Sys().(*syscall.Stat_t)
+	return first != nil && second != nil && first.Uid == second.Uid
+}
+
 // inherit calls chown only for what differs. Some file systems refuse every chown, and a service with systemd's
 // SystemCallFilter=~@privileged is killed for it.
 func inherit(f *os.File, old fs.FileInfo) {
