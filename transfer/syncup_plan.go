@@ -118,6 +118,9 @@ func (m *upMerge) planFile(e Entry) error {
 	if e.left || e.Err != nil || e.Size < 0 {
 		m.present[e.Name] = struct{}{}
 	}
+	if e.vanished {
+		return m.emit(task{Entry: e}) // the upload reports it
+	}
 	if e.left {
 		return nil
 	}

@@ -25,7 +25,7 @@ const (
 	Fetched guard.Outcome = "fetched"
 	// NotFound: the object was deleted after it was listed.
 	NotFound guard.Outcome = "not-found"
-	// Vanished: the file was removed before it could be read.
+	// Vanished: the file or folder was removed before it could be read.
 	Vanished guard.Outcome = "vanished"
 )
 

@@ -48,7 +48,7 @@ type UploadOptions struct {
 // completion.
 //
 // An error with a Result concerns that file and does not stop the others. It comes from
-// [guard.Guard.Put], or is [ErrUnreadable] or [ErrChanged]. A file that was removed before it
+// [guard.Guard.Put], or is [ErrUnreadable] or [ErrChanged]. A file or folder that was removed before it
 // could be read is [Vanished], which is not an error. An error with the zero Result ends the
 // sequence. It comes from [UploadOptions.Check], the root of the tree or the context. No more
 // files are started once a newer owner's claim has refused one, or the Journal can't be written any
@@ -154,9 +154,12 @@ func (u *uploader) upload(ctx context.Context, nth int, e Entry) done {
 // uploadFile uploads one file. known is the number of bytes already reported to Progress.
 func (u *uploader) uploadFile(ctx context.Context, nth int, e Entry, known int64) done {
 	d := done{Result: Result{Name: e.Name, File: e.Path, Key: u.prefix + e.Name, Nth: nth}}
-	if e.Err != nil {
+	switch {
+	case e.vanished:
+		d.Outcome = Vanished
+	case e.Err != nil:
 		d.err = unreadableError{e.Err}
-	} else {
+	default:
 		read := &beyond{add: u.o.Progress, known: known}
 		d.err = u.put(ctx, &d.Result, e.listed, read.count())
 		if u.holds(d) {

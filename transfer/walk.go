@@ -42,7 +42,9 @@ type Entry struct {
 	Err error
 	// left: this name exists but is not sent, and neither is anything below it.
 	left bool
-	info fs.FileInfo
+	// vanished: this folder is left because it was removed after it was listed.
+	vanished bool
+	info     fs.FileInfo
 	// listed is what a listing said about its object.
 	listed expectation
 }
@@ -60,7 +62,8 @@ const (
 
 // Files yields the files of the source that w selects, in no particular order. It never yields
 // unfinished downloads, of this or another process. The error of a file or a folder is in its
-// Entry; an error from the root or the context ends the sequence.
+// Entry; an error from the root or the context ends the sequence. A file or a folder that
+// was removed during the walk has the Size -1.
 func (s Source) Files(ctx context.Context, w Walk) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		if err := w.survey(ctx, s, w.Rules.checkAgainstGit(s.dir), nil, ""); err != nil {
@@ -75,7 +78,7 @@ func (s Source) Files(ctx context.Context, w Walk) iter.Seq2[Entry, error] {
 func (s Source) files(ctx context.Context, w Walk) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		for e, err := range s.entries(ctx, w, entriesAtOnce) {
-			if err == nil && e.left {
+			if err == nil && e.left && !e.vanished {
 				continue
 			}
 			if !yield(e, err) {
@@ -156,12 +159,8 @@ func (w *walk) folder(t child, above []fs.FileInfo) {
 		open = "."
 	}
 	f, err := w.fsys.Open(open)
-	switch {
-	case errors.Is(err, fs.ErrNotExist) && t.name != "" && !t.link: // removed after it was listed
-		w.leaveOut(t)
-		return
-	case err != nil:
-		w.fail(t, err)
+	if err != nil {
+		w.failFolder(t, err)
 		return
 	}
 	defer func() { _ = f.Close() }()
@@ -207,7 +206,7 @@ func (w *walk) folder(t child, above []fs.FileInfo) {
 			}
 		}
 		if err != nil && !errors.Is(err, io.EOF) {
-			w.fail(t, err)
+			w.failFolder(t, err)
 		}
 		if err != nil || w.atOnce <= 0 {
 			return
@@ -316,6 +315,15 @@ func absolute(paths []string) (all []string) {
 }
 
 func (w *walk) leaveOut(t child) { w.found(Entry{Name: t.name, Path: w.path(t.name), left: true}) }
+
+// failFolder yields a folder that can't be opened or read. One that was removed after it was listed is no error.
+func (w *walk) failFolder(t child, err error) {
+	if errors.Is(err, fs.ErrNotExist) && t.name != "" && !t.link {
+		w.found(Entry{Name: t.name, Path: w.path(t.name), Size: -1, left: true, vanished: true})
+		return
+	}
+	w.fail(t, err)
+}
 
 func (w *walk) fail(t child, err error) {
 	w.found(Entry{Name: t.name, Path: w.path(t.name), Err: fmt.Errorf("read the source: %w", err)})

@@ -125,7 +125,7 @@ func uploadResult(a *app, bucket string, res transfer.Result, err error, dryRun 
 	j.fill(w, err)
 	if res.Outcome == transfer.Vanished {
 		j.Outcome = string(res.Outcome)
-		a.log.Warn("the file was removed before it could be read", "file", res.File)
+		a.log.Warn("the file or folder was removed before it could be read", "file", res.File)
 		return batch.Result{JSON: j, Outcome: j.Outcome, Text: batch.OutcomeText(j.Outcome, false) + " " + console.Printable(res.File)}
 	}
 	e := batch.Result{JSON: j, Outcome: j.Outcome, Err: err, File: res.File}
