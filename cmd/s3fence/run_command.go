@@ -123,6 +123,7 @@ func writesOf(own *runOwner, e *runEndpoint) (w supervise.Writes) {
 	w.Connected = notes.Sees(own.token, nested.Connected)
 	w.Busy, w.Progress, w.Failed = notes.Writes(own.token)
 	w.Succeeded = notes.Wrote()
+	w.Synced = notes.Synced()
 	if e == nil {
 		return w
 	}

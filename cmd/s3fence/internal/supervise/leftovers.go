@@ -14,6 +14,8 @@ type Writes struct {
 	Progress, Failed int64
 	// Succeeded reports whether any write has succeeded. Until one has, a daemon may be the job itself, as under setsid.
 	Succeeded bool
+	// Synced reports whether a guarded sync has begun, which may have nothing to write.
+	Synced bool
 	// Busy reports whether a write is in progress.
 	Busy bool
 	// Uploading reports whether a multipart upload is open. Its writer may be preparing the next part,
@@ -54,6 +56,8 @@ type leftovers struct {
 	grace  time.Duration
 	since  time.Time // when the command ended
 	failed bool      // with an exit code other than 0
+	// synced reports whether a sync began before the command ended. A later one may be a step of a job under setsid.
+	synced bool
 
 	// A write after limit stops the job, with the cause late.
 	limit time.Time
@@ -89,7 +93,8 @@ type sighting struct {
 }
 
 func newLeftovers(o Options, started, ended time.Time) leftovers {
-	l := leftovers{grace: o.Grace, since: ended, awake: ended, progress: o.Writes().Progress}
+	w := o.Writes()
+	l := leftovers{grace: o.Grace, since: ended, awake: ended, progress: w.Progress, synced: w.Synced}
 	if o.MaxRuntime > 0 {
 		l.limitTo(started.Add(o.MaxRuntime), overdueLeftover{o.Overdue, o.MaxRuntime})
 	} else {
@@ -190,6 +195,7 @@ func (j *job) linger(ctx context.Context) bool {
 
 	over, cause := j.leftovers.judge(s)
 	stalled := s.Uploading && !s.Busy && s.loss == nil && j.leftovers.idle(s.at)
+	worked := s.Succeeded || j.leftovers.synced
 	switch {
 	case !over:
 		j.explainWait(ctx, stalled)
@@ -204,7 +210,7 @@ func (j *job) linger(ctx context.Context) bool {
 		return false
 	case s.alive && j.suspended:
 		j.killSuspended(ctx)
-	case s.attached, s.leaderless, s.alive && (s.Uploading || !s.Succeeded):
+	case s.attached, s.leaderless, s.alive && (s.Uploading || !worked):
 		j.Left(j.process.names())
 	}
 	return over

@@ -29,7 +29,7 @@ type Options struct {
 	Lapse *Lapse
 	// Writes says how the job's writes stand.
 	Writes func() Writes
-	// Left is called with the names of the processes that go on after Run. Once the job has written, it is not
+	// Left is called with the names of the processes that go on after Run. Once the job has written or synced, it is not
 	// called if they are idle and their sessions have living leaders among them, as that of ssh-agent has.
 	Left func(names string)
 	Log  *slog.Logger
