@@ -93,7 +93,6 @@ func (a *app) curesOf(err error) []guard.Cure {
 	var r *guard.Refusal
 	var i *issuer.Error
 	var l *issuer.LeaseError
-	var d *transfer.DeletionsError
 	var c curable
 	var s endpoint.SpentError
 	switch {
@@ -123,8 +122,8 @@ func (a *app) curesOf(err error) []guard.Cure {
 		return []guard.Cure{{Kind: hint.Compare}}
 	case isEmptySource(err):
 		return []guard.Cure{{Kind: hint.AllowEmptySource}}
-	case errors.As(err, &d):
-		return []guard.Cure{{Kind: hint.ShowDeletions}, {Kind: hint.MoreDeletions, Fence: guard.Fence{Number: int64(d.Would)}}}
+	case errors.As(err, new(*transfer.DeletionsError)):
+		return []guard.Cure{{Kind: hint.ShowDeletions}, {Kind: hint.MoreDeletions}}
 	case errors.Is(err, localio.ErrEmpty), errors.Is(err, localio.ErrAbsent):
 		return []guard.Cure{{Kind: hint.AllowEmpty}}
 	case errors.Is(err, probe.ErrRetention):

@@ -37,6 +37,8 @@ type Command struct {
 	ScopeAt func(folder string) *guard.ExclusiveScope
 	// TraitsOf returns the traits of a command that a hint names. It must be set if Cobra is.
 	TraitsOf func(*cobra.Command) traits.Command
+
+	deletions int // how many a sync would make, if its error says that they are too many
 }
 
 // A Setting says where a flag that has a variable gets its value.

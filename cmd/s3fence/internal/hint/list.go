@@ -9,6 +9,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/s3store"
+	"github.com/s3fence/s3fence/transfer"
 )
 
 // maxHints limits the lines per kind of cure when each object has its own. Hints that
@@ -44,6 +45,9 @@ func (l *List) AddError(h Command, err error, cures []guard.Cure) {
 		for _, line := range c.Advice {
 			l.advice = withAdvice(l.advice, line)
 		}
+	}
+	if d, ok := errors.AsType[*transfer.DeletionsError](err); ok {
+		h.deletions = d.Would
 	}
 	l.Add(h, cures)
 }

@@ -204,8 +204,8 @@ var remedies = map[guard.CureKind]remedy{
 	ShowDeletions: {words: "see what would be deleted", command: func(h Command, _ guard.Cure) []string {
 		return h.retry([]string{"max-delete", "dryrun"}, "--dryrun")
 	}},
-	MoreDeletions: {words: "if all of these may be deleted, allow it", command: func(h Command, c guard.Cure) []string {
-		return h.retry([]string{"max-delete"}, "--max-delete", strconv.FormatInt(c.Fence.Number, 10))
+	MoreDeletions: {words: "if all of these may be deleted, allow it", command: func(h Command, _ guard.Cure) []string {
+		return h.retry([]string{"max-delete"}, "--max-delete", strconv.Itoa(h.deletions))
 	}},
 	ResumePublish: {words: "continue with the same token, sequence and write id; files that were sent are not sent again", command: Command.runAgain},
 	LeaveProbe: {words: "prove it anyway, and leave about a hundred small versions there until their retention ends", command: func(h Command, _ guard.Cure) []string {
