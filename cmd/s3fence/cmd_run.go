@@ -44,73 +44,24 @@ func newRunCommand(a *app) *command {
 	c := a.declare(traits.Command{Hosts: traits.Child, Scope: traits.TakesToken}, &cobra.Command{
 		Use:   "run URL [FLAGS] -- CMD ARG...",
 		Short: "Run a command as the only owner of a prefix or a scope",
-		Long: `Run makes CMD the one owner of the prefix at URL. It takes the scope's lease with a token,
-claims the scope, and runs CMD. Heartbeats renew the lease, and run releases it at the end.
-No other run of the scope starts meanwhile.
+		Long: `Run makes CMD the only owner of the prefix at URL: it holds a lease, and guards CMD's
+writes through the S3 endpoint in AWS_ENDPOINT_URL_S3 and S3FENCE_ENDPOINT. A client
+with another endpoint bypasses the guard.
 
-The first use of a URL makes its scope, and proves the store unless it is AWS. A URL implies
---guard-s3 and --fail-on-refused. For a scope that init has made, give --scope NAME instead.
+A URL implies --guard-s3 and --fail-on-refused. For a scope with a name, give --scope NAME
+instead. Without --guard-s3, only s3fence commands in CMD are guarded. With --token or
+--number, run takes no lease.
 
-With --guard-s3, programs that don't know s3fence write under the token. CMD gets the
-address of an S3 endpoint on this machine in AWS_ENDPOINT_URL_S3, which the AWS SDKs use
-by default, and in S3FENCE_ENDPOINT. The endpoint guards every write: an older owner's
-write is refused with 412, PreconditionFailed. At the end, run prints how many writes went
-through the endpoint, and names the refused ones. A program that uses another endpoint
-bypasses the guard. Under a URL, run takes a quick look at the prefix when CMD has ended,
-and names the objects that were written that way. --check-bypass looks at all objects, and
-makes a bypass an error. On AWS both miss a multipart upload that began before the run, since
-AWS dates it by its start. --only-s3 hides the real credentials from CMD.
-
-Without --guard-s3, only s3fence commands in CMD are guarded. They find the token in
-S3FENCE_TOKEN, and each takes the run's next sequence (S3FENCE_SEQUENCE), so a key may be
-written many times. Concurrent writes to one key have no order: the one with the lower
-sequence may be refused.
-
-An exclusive scope needs no --root, and --guard-s3 guards the prefixes that it owns. If
-the former owner died while it wrote, CMD starts only when that owner's requests have
-expired. In a shared scope without --root there is no fence to claim, and an older owner is
-refused only at keys that this one has written.
-
-With --token, or inside a run of the same scope, run joins that owner: CMD gets its
-token, and run takes no lease. With --number, run claims a numbered scope and takes no
-lease either. Inside a run that has been replaced, run takes nothing and exits with 10.
-
-If another owner holds the lease, run exits with 17 once --wait is over and a
-heartbeat or its release has shown that the owner was alive, which takes at most half of the owner's
---ttl. An owner without a heartbeat for the whole --ttl is gone, and run takes over,
-however short --wait is. --take-over displaces an owner that is alive, such as one that hangs.
-
-Run stops CMD and exits with 10 if a write is refused as late, or a higher number claims
-the scope. It does so with 17 if the lease is lost, with 13 if the fence is, with 15 if a
-write finds that the store has changed since its proof, and with 124 after --max-runtime.
-CMD and all processes that it started get TERM, and KILL after --grace. Only after
---max-runtime does the endpoint accept writes until then.
-
-If no heartbeat is accepted for nine tenths of --ttl, run suspends CMD and its processes.
-They go on when the lease is confirmed. It is lost if another owner has taken it, or after
-10 minutes. On Windows it is lost at once. Whatever would stop a suspended CMD kills it.
-
-CMD and the processes below it get the signals that run gets, unless the sender has signalled
-them too. With --single-child only CMD gets them. When CMD has ended, the others keep the lease
-and the endpoint for --grace. Their writes extend that time, up to --max-runtime or else
-10 minutes, and run fails if it cuts a write off. If a signal has ended CMD, they get TERM
-instead, and KILL after --grace. Run exits with CMD's exit code, 128 + N for signal N, 127 if
-CMD was not found, and 126 if it can't be executed. As the first process of a container, run
-also reaps orphaned processes.`,
-		Example: `  # 1. a program in any language, one at a time, on whichever machine cron starts it
+Run exits with CMD's code, with 17 if another owner has the lease, and with 10 after a
+late write. See docs/run.md and docs/reference/run.md.`,
+		Example: `  # 1. a program in any language, one at a time
   s3fence run s3://bucket/nightly/ -- python nightly.py
 
   # 2. replace last night's job if it still hangs, and do not hang for ever
   s3fence run s3://bucket/nightly/ --take-over --max-runtime 6h -- python nightly.py
 
-  # 3. a scope with a name, and a standby that takes over when the first one is gone
-  s3fence init --scope nightly/sales --exclusive s3://bucket/sales/
-  s3fence run --scope nightly/sales --wait 10000h --guard-s3 -- ./worker
-
-  # 4. needs no server and no account; writes the key twice, in order
-  s3fence run --local ./demo s3://demo/nightly/ -- sh -c '
-    echo begun | s3fence put - s3://demo/nightly/status
-    echo done | s3fence put - s3://demo/nightly/status'`,
+  # 3. needs no server and no account
+  s3fence run --local ./demo s3://demo/nightly/ -- sh -c 'echo done | s3fence put - s3://demo/nightly/status'`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return usage.Errorf("which command? s3fence run s3://BUCKET/PREFIX/ -- CMD ARG...")
@@ -122,13 +73,13 @@ also reaps orphaned processes.`,
 	f := c.Flags()
 	f.SetInterspersed(false) // what follows CMD is CMD's
 	f.DurationVar(&r.ttl, "ttl", issuer.DefaultLeaseTTL, "how long the lease outlives its last heartbeat")
-	f.DurationVar(&r.wait, "wait", 0, "how long to wait for a lease that another owner holds, or for an outage at the start to end; if negative, check once, without waiting for an owner that is gone")
-	f.DurationVar(&r.grace, "grace", 10*time.Second, "time between TERM and KILL when run stops CMD, or for the processes that CMD leaves")
-	f.DurationVar(&r.timeout, "timeout", 0, "if CMD could not start within this time, stop as Ctrl-C would; --max-runtime limits CMD itself (default: no limit)")
-	f.DurationVar(&r.maxRuntime, "max-runtime", 0, "stop CMD when it has run this long, and exit with 124; --timeout limits the time before it starts (default: no limit)")
-	f.BoolVar(&r.takeOver, "take-over", false, "take the lease from its holder at once: it is fenced, and stops its command")
+	f.DurationVar(&r.wait, "wait", 0, "how long to wait for another owner's lease, or for an outage to end; if negative, check once")
+	f.DurationVar(&r.grace, "grace", 10*time.Second, "time between TERM and KILL, and for the processes that CMD leaves")
+	f.DurationVar(&r.timeout, "timeout", 0, "give up if CMD has not started within this time (default: no limit)")
+	f.DurationVar(&r.maxRuntime, "max-runtime", 0, "stop CMD when it has run this long, and exit with 124 (default: no limit)")
+	f.BoolVar(&r.takeOver, "take-over", false, "take the lease from its holder at once, which stops its command")
 	f.BoolVar(&r.singleChild, "single-child", false, "pass signals on to CMD alone, for a program that manages its own workers")
-	f.BoolVar(c.noWait, "no-wait", false, "in an exclusive scope: exit with 17 instead of waiting until a former owner's requests have expired")
+	f.BoolVar(c.noWait, "no-wait", false, "exit with 17 instead of waiting until a former owner's requests have expired")
 	r.guard.add(f)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if err := r.guard.check(a.resolvedName != ""); err != nil {

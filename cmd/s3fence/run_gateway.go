@@ -32,16 +32,16 @@ type guardFlags struct {
 }
 
 func (g *guardFlags) add(all *pflag.FlagSet) {
-	all.BoolVar(&g.on, "guard-s3", false, "give CMD an S3 endpoint on this machine, through which every write is guarded")
+	all.BoolVar(&g.on, "guard-s3", false, "give CMD an S3 endpoint that guards every write")
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
-	f.StringArrayVar(&g.buckets, "guard-bucket", nil, "with --guard-s3: what CMD may write, s3://`BUCKET/PREFIX`; repeat it to name all (default: the whole bucket of --root); in an exclusive scope, only what that owns")
-	f.BoolVar(&g.only, "only-s3", false, "with --guard-s3: give CMD credentials that only the endpoint accepts, in place of the real ones")
-	f.BoolVar(&g.require, "require-guarded", false, "with --guard-s3: exit with 21 if CMD succeeds without having written through the endpoint")
-	f.BoolVar(&g.checking, "check-bypass", false, "with --guard-s3: at the end, list the guarded prefixes, and exit with 21 if objects were written there around the guard")
-	f.BoolVar(&g.failRefused, "fail-on-refused", false, "with --guard-s3: exit with 22 if CMD succeeds although the guard refused some of its writes")
+	f.StringArrayVar(&g.buckets, "guard-bucket", nil, "what CMD may write, s3://`BUCKET/PREFIX`; may be repeated")
+	f.BoolVar(&g.only, "only-s3", false, "replace CMD's credentials with ones that only the endpoint accepts")
+	f.BoolVar(&g.require, "require-guarded", false, "exit with 21 if CMD succeeds without a guarded write")
+	f.BoolVar(&g.checking, "check-bypass", false, "at the end, exit with 21 if any object was written around the guard")
+	f.BoolVar(&g.failRefused, "fail-on-refused", false, "exit with 22 if CMD succeeds although a write was refused")
 	g.gatewayFlags.add(f)
 	g.addListen(f, "127.0.0.1:0")
-	f.Lookup("listen").Usage = "with --guard-s3: the endpoint's `HOST:PORT`, for programs that store it; port 0 is any free one, and hosts other than loopback require TLS"
+	f.Lookup("listen").Usage = "the endpoint's `HOST:PORT`; hosts other than loopback require TLS"
 	all.AddFlagSet(f)
 	g.all = all
 	g.dependent = f
