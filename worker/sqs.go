@@ -2,7 +2,6 @@ package worker
 
 import (
 	"context"
-	"strings"
 
 	"github.com/aws/aws-lambda-go/events"
 
@@ -12,7 +11,7 @@ import (
 // SQS returns a Lambda handler that runs handle for each queue message in turn. It reports
 // failed messages, so that only these are redelivered. In a FIFO queue it also reports those
 // after them. All others are done. In a standard queue, a message that others follow gets half of
-// the time that is left.
+// the time that is left. With [Options.Concurrency], all this holds for each part of the batch.
 //
 // The event source mapping must have ReportBatchItemFailures among its function
 // response types: without it, Lambda deletes the failed messages.
@@ -40,22 +39,13 @@ func (w *Worker) SQSEach(handle func(context.Context, events.SQSMessage) error) 
 	return func(ctx context.Context, e events.SQSEvent) (events.SQSEventResponse, error) {
 		ctx, cancel := withReserve(ctx)
 		defer cancel()
+		b := sqsBatch{w: w, messages: e.Records, handle: handle, done: make([]bool, len(e.Records))}
+		b.run(ctx)
 		var resp events.SQSEventResponse
-		stop := false
 		for i, m := range e.Records {
-			fifo := strings.HasSuffix(m.EventSourceARN, ".fifo")
-			ctx := ctx
-			cancel := func() {}
-			if !fifo && i < len(e.Records)-1 {
-				ctx, cancel = withShare(ctx)
+			if !b.done[i] {
+				resp.BatchItemFailures = append(resp.BatchItemFailures, events.SQSBatchItemFailure{ItemIdentifier: m.MessageId})
 			}
-			done := !stop && w.try(ctx, sqsID(m), func() error { return handle(ctx, m) }) == nil
-			cancel()
-			if done {
-				continue
-			}
-			stop = stop || fifo
-			resp.BatchItemFailures = append(resp.BatchItemFailures, events.SQSBatchItemFailure{ItemIdentifier: m.MessageId})
 		}
 		return resp, nil
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/aws/aws-lambda-go/events"
 
@@ -65,4 +67,27 @@ func TestOutputDeletedWithoutTheGuard(t *testing.T) {
 	failsWith(t, putError(t, begin(t, w, "A"), "out", nil), guard.ErrFenceLost, "restart it")
 	restarted := worker.New(guard.New(g.Store(), nil), l, "scope", quiet)
 	put(t, begin(t, restarted, "A"), "out", "A", nil, guard.Created)
+}
+
+func TestMessageThatHasUsedItsHalfSaysSo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, log := withoutKMS(t)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		_, err := w.SQSEach(func(ctx context.Context, m events.SQSMessage) error {
+			if m.MessageId == "broken" {
+				return errHandler
+			}
+			<-ctx.Done()
+			return ctx.Err()
+		})(ctx, events.SQSEvent{Records: []events.SQSMessage{{MessageId: "broken"}, {MessageId: "slow"}, {MessageId: "last"}}})
+		check(t, err)
+		var explained []bool
+		for line := range strings.Lines(log.String()) {
+			explained = append(explained, strings.Contains(line, "half of the time") && strings.Contains(line, "raise the function's timeout"))
+		}
+		if fmt.Sprint(explained) != "[false true false]" {
+			t.Errorf("only the second error should name the half and its cure:\n%s", log)
+		}
+	})
 }

@@ -23,6 +23,14 @@ type Options struct {
 	// tokens and replace their earlier output. Stop the old consumers first, and keep the name until the
 	// next replay. Default: the ids have no such part.
 	Replay string
+	// Concurrency divides each batch of [Worker.SQS] and [Worker.SQSEach] as if among that many processes,
+	// which work side by side. The handler must then be safe for concurrent use. If it panics, the panic is
+	// raised again in the caller, once the other parts of the batch have ended.
+	//
+	// Only the messages of one FIFO group keep their order. So messages need keys of their own, versions or
+	// FIFO groups: of those that write one key from a standard queue, any may win. Other sources ignore
+	// Concurrency. For a Kinesis or DynamoDB stream, set the trigger's ParallelizationFactor. Default: 1.
+	Concurrency int
 }
 
 // An Order selects the source of event numbers.
@@ -57,6 +65,7 @@ type Worker struct {
 	log    *slog.Logger
 	order  Order
 	replay string
+	atOnce int
 	// The worker gives each of these warnings once.
 	warnedOfWait, warnedOfIfETag, warnedOfMix atomic.Bool
 }
@@ -69,6 +78,7 @@ func New(g *guard.Guard, iss guard.EventIssuer, scope string, opts *Options) *Wo
 		w.log = opts.Logger
 		w.order = opts.Order
 		w.replay = opts.Replay
+		w.atOnce = opts.Concurrency
 	}
 	if w.log == nil {
 		w.log = slog.Default()
@@ -130,15 +140,6 @@ func withReserve(ctx context.Context) (context.Context, context.CancelFunc) {
 		return ctx, func() {}
 	}
 	return context.WithDeadline(ctx, deadline.Add(-min(reserve, max(time.Until(deadline)/3, 0))))
-}
-
-// withShare returns the context for a message that must leave half of the time to those after it.
-func withShare(ctx context.Context) (context.Context, context.CancelFunc) {
-	deadline, ok := ctx.Deadline()
-	if !ok {
-		return ctx, func() {}
-	}
-	return context.WithTimeout(ctx, time.Until(deadline)/2)
 }
 
 // run begins the job of one event and handles it, unless the time is up.

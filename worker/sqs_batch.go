@@ -1,0 +1,106 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/aws/aws-lambda-go/events"
+)
+
+// An sqsBatch is the work on the messages of one invocation.
+type sqsBatch struct {
+	w        *Worker
+	messages []events.SQSMessage
+	handle   func(context.Context, events.SQSMessage) error
+	// done is set for each message whose handler has succeeded.
+	done []bool
+}
+
+// run handles the parts of the batch side by side. It raises a handler's panic again, because Lambda's
+// runtime recovers only in its own goroutine.
+func (b *sqsBatch) run(ctx context.Context) {
+	parts := b.divide(max(b.w.atOnce, 1))
+	if len(parts) == 1 {
+		b.inTurn(ctx, parts[0])
+		return
+	}
+	panics := make(chan any, len(parts))
+	var running sync.WaitGroup
+	for _, part := range parts {
+		running.Go(func() {
+			defer func() {
+				if value := recover(); value != nil {
+					b.w.log.ErrorContext(ctx, "the handler panicked", "panic", value, "stack", string(debug.Stack()))
+					panics <- value
+				}
+			}()
+			b.inTurn(ctx, part)
+		})
+	}
+	running.Wait()
+	if len(panics) > 0 {
+		panic(<-panics)
+	}
+}
+
+// divide returns the indexes of the messages in at most n parts, which Lambda could have given to as many
+// processes. The messages of one FIFO group stay together, and in their order.
+func (b *sqsBatch) divide(n int) (parts [][]int) {
+	partOf := make(map[string]int)
+	for i, m := range b.messages {
+		group := m.MessageId
+		if isFIFO(m) {
+			group = m.Attributes["MessageGroupId"]
+		}
+		part, known := partOf[group]
+		if !known {
+			part = len(partOf) % n
+			partOf[group] = part
+		}
+		if part == len(parts) {
+			parts = append(parts, nil)
+		}
+		parts[part] = append(parts[part], i)
+	}
+	return parts
+}
+
+func isFIFO(m events.SQSMessage) bool { return strings.HasSuffix(m.EventSourceARN, ".fifo") }
+
+// inTurn handles the messages of one part. In a FIFO queue it stops at the first that fails.
+func (b *sqsBatch) inTurn(ctx context.Context, part []int) {
+	for nth, i := range part {
+		m := b.messages[i]
+		handle := b.handle
+		if !isFIFO(m) && nth < len(part)-1 {
+			handle = b.inHalfTheTime
+		}
+		err := b.w.try(ctx, sqsID(m), func() error { return handle(ctx, m) })
+		if err != nil && isFIFO(m) {
+			return
+		}
+		b.done[i] = err == nil
+	}
+}
+
+// inHalfTheTime handles a message that must leave half of the time to those after it.
+func (b *sqsBatch) inHalfTheTime(ctx context.Context, m events.SQSMessage) error {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return b.handle(ctx, m)
+	}
+	half := time.Until(deadline) / 2
+	ctx, cancel := context.WithTimeout(ctx, half)
+	defer cancel()
+	err := b.handle(ctx, m)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("%w; the message had %s, which is half of the time that was left, because others follow it in its batch: "+
+			"raise the function's timeout, lower its batch size, or raise Options.Concurrency", err, half.Round(time.Millisecond))
+	}
+	return err
+}

@@ -1,0 +1,148 @@
+package worker_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"math"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/aws/aws-lambda-go/events"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/worker"
+)
+
+const tenMessages = "a0 a1 a2 a3 a4 a5 a6 a7 a8 a9"
+
+// batchOf returns messages with these ids. The first letter of each is its group.
+func batchOf(queue, ids string) (e events.SQSEvent) {
+	for id := range strings.FieldsSeq(ids) {
+		e.Records = append(e.Records, events.SQSMessage{MessageId: id, Body: id, EventSourceARN: queue, Attributes: map[string]string{"MessageGroupId": id[:1]}})
+	}
+	return e
+}
+
+func atOnce(n int) *worker.Options { return &worker.Options{Logger: quiet.Logger, Concurrency: n} }
+
+// reportedAsFailed delivers a batch, and returns the ids that must be delivered again.
+func reportedAsFailed(t *testing.T, handler func(context.Context, events.SQSEvent) (events.SQSEventResponse, error), e events.SQSEvent) string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Hour+time.Second)
+	defer cancel()
+	answer, err := handler(ctx, e)
+	check(t, err)
+	var ids []string
+	for _, f := range answer.BatchItemFailures {
+		ids = append(ids, f.ItemIdentifier)
+	}
+	return strings.Join(ids, " ")
+}
+
+// Each message takes a second. One with ! fails, one with ? hangs, and one with . ends its goroutine.
+func TestConcurrencyDividesABatch(t *testing.T) {
+	for _, c := range []struct {
+		queue, ids  string
+		concurrency int
+		seconds     float64
+		failed      string
+	}{
+		{"q", tenMessages, -1, 10, ""},
+		{"q", tenMessages, 0, 10, ""},
+		{"q", tenMessages, 3, 4, ""},
+		{"q", tenMessages, math.MaxInt, 1, ""},
+		{"q", "", 10, 0, ""},
+		{"q", "a1 a2! a3! a4", 2, 2, "a2! a3!"},
+		{"q", "a1? a2 a3", 2, 1801, "a1?"},
+		{"q", "a1? a2 a3", 3, 3600, "a1?"},
+		{"q", "a1. a2 a3", 2, 1, "a1. a3"},
+		{"q.fifo", tenMessages, 10, 10, ""},
+		{"q.fifo", "a1 b1 a2! b2 a3 b3", 10, 3, "a2! a3"},
+		{"q.fifo", "a1! b1 c1 b2", 2, 2, "a1! c1"},
+		{"q.fifo", "a1! b1", 1, 1, "a1! b1"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			handler := worker.New(nil, nil, "scope", atOnce(c.concurrency)).SQSEach(func(ctx context.Context, m events.SQSMessage) error {
+				time.Sleep(time.Second)
+				switch m.Body[2:] {
+				case "!":
+					return errHandler
+				case "?":
+					<-ctx.Done()
+				case ".":
+					runtime.Goexit()
+				}
+				return ctx.Err()
+			})
+			began := time.Now()
+			failed := reportedAsFailed(t, handler, batchOf(c.queue, c.ids))
+			if took := time.Since(began); failed != c.failed || took.Seconds() != c.seconds {
+				t.Errorf("%+v: %q failed after %s by the test's clock", c, failed, took)
+			}
+		})
+	}
+}
+
+func TestConcurrencyRaisesAPanicAfterTheOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log bytes.Buffer
+		var ended atomic.Int64
+		defer func() {
+			if value := recover(); value != errHandler || ended.Load() != 2 || !strings.Contains(log.String(), "sqs_batch_test.go") {
+				t.Errorf("the panic %v, after %d messages, with the log %q", value, ended.Load(), &log)
+			}
+		}()
+		w := worker.New(nil, nil, "scope", &worker.Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), Concurrency: 3})
+		reportedAsFailed(t, w.SQSEach(func(ctx context.Context, m events.SQSMessage) error {
+			if m.Body[0] == 'p' {
+				panic(errHandler)
+			}
+			time.Sleep(time.Second)
+			ended.Add(1)
+			return ctx.Err()
+		}), batchOf("q", "a1 p1 p2 a2"))
+	})
+}
+
+// Three groups write a key each, and all add to one object. Then the whole batch is delivered again.
+func writeSideBySide(t *testing.T, g *guard.Guard, iss guard.EventIssuer) {
+	var allBegun sync.WaitGroup
+	handler := worker.New(g, iss, "scope", &worker.Options{Concurrency: 10}).SQS(func(ctx context.Context, j *worker.Job, m events.SQSMessage) error {
+		if m.Body[1] == '1' {
+			allBegun.Done()
+			allBegun.Wait()
+		}
+		if _, err := j.Put(ctx, m.Body[:1], guard.Bytes([]byte(m.Body+j.Stamp())), nil); err != nil {
+			return err
+		}
+		_, err := j.Update(ctx, "all", func(old []byte, stamp string) ([]byte, error) { return fmt.Appendln(old, m.Body, stamp), nil }, nil)
+		return err
+	})
+	for delivery := 1; delivery <= 2; delivery++ {
+		allBegun.Add(3)
+		failed := reportedAsFailed(t, handler, batchOf("q.fifo", "a1 a2 b1 c1 b2 a3"))
+		last := read(t, g, "a")[:2] + read(t, g, "b")[:2] + read(t, g, "c")[:2]
+		if lines := strings.Count(read(t, g, "all"), "\n"); failed != "" || last != "a3b2c1" || lines != 6*delivery {
+			t.Errorf("delivery %d: %q failed, the keys hold %s, and there are %d lines", delivery, failed, last, lines)
+		}
+	}
+}
+
+func TestConcurrencyWrites(t *testing.T) {
+	t.Parallel()
+	_, g, l := open(t)
+	writeSideBySide(t, g, l)
+}
+
+func TestServersConcurrency(t *testing.T) {
+	t.Parallel()
+	b := newVersionedBucket(t)
+	writeSideBySide(t, ordinaryGuard(b.Store), b.issuer)
+}
