@@ -47,7 +47,7 @@ func (w *Worker) BeginS3(ctx context.Context, r events.S3EventRecord) (*Job, err
 		return nil, foreignRecord(r.EventSource)
 	}
 	if w.order != OrderBySource || r.S3.Object.Sequencer == "" {
-		return w.Begin(ctx, S3ID(r))
+		return w.beginS3ByIssuer(ctx, r)
 	}
 	pos := position.New("s3", r.S3.Bucket.Name, "")
 	place, err := pos.Sequencer(S3Scope(w.scope, r), risingSequencer(r))
@@ -55,10 +55,31 @@ func (w *Worker) BeginS3(ctx context.Context, r events.S3EventRecord) (*Job, err
 		return nil, err
 	}
 	// Events at one place need one id, or the second would fail as replayed at every delivery.
-	j := w.BeginAt(place.Token, place.Sequence, sequencerID(r))
+	id := sequencerID(r)
+	if removesAllVersions(r.EventName) { // after the newest version, and before the next sequencer
+		place.Sequence++
+		id += " removed"
+	}
+	j := w.BeginAt(place.Token, place.Sequence, id)
 	j.sequencer = true
 	j.fromCeph = r.EventSource == cephSource
 	return j, nil
+}
+
+// beginS3ByIssuer is Begin for a notification. Its error says if a missing sequencer is the cause.
+func (w *Worker) beginS3ByIssuer(ctx context.Context, r events.S3EventRecord) (*Job, error) {
+	j, err := w.Begin(ctx, S3ID(r))
+	var why string
+	switch {
+	case errors.Is(err, errNoID):
+		why = "and no request id, so it can't be told from other events: if"
+	case w.order == OrderBySource && w.iss == nil:
+		why = "to order it by, and the worker has no issuer: pass one to New, or if"
+	default:
+		return j, err
+	}
+	return nil, fmt.Errorf("%w: the notification about %q has no sequencer %s you made the event yourself, "+
+		"set s3.object.sequencer to a small hex number that rises with each event, such as 01", guard.ErrInvalid, r.S3.Object.Key, why)
 }
 
 // foreignRecord returns the error for a record of another source that was decoded as a notification.
@@ -94,11 +115,11 @@ func S3Scope(scope string, r events.S3EventRecord) string {
 
 // S3ID returns the id of an S3 notification for [Worker.Begin]: bucket, key, version and sequencer, or
 // the request id if S3 gives no sequencer, as for tags. An event without a sequencer of its own, such as a
-// restore or MinIO's change of tags, also has its name and time in the id. S3 may send one event in two
-// messages of a queue or a topic, and this id makes them one event. [Worker.BeginS3] calls it.
+// restore, or MinIO's change of tags or expiry of all versions, also has its name and time in the id. S3 may send
+// one event in two messages of a queue or a topic, and this id makes them one event. [Worker.BeginS3] calls it.
 func S3ID(r events.S3EventRecord) string {
 	o := r.S3.Object
-	if o.Sequencer != "" && hasOwnSequencer(r.EventName) {
+	if o.Sequencer != "" && hasOwnSequencer(r.EventName) && !removesAllVersions(r.EventName) {
 		return sequencerID(r)
 	}
 	return eventID("s3", cmp.Or(o.Sequencer, r.ResponseElements["x-amz-request-id"]), r.S3.Bucket.Name, o.Key, o.VersionID,
@@ -119,6 +140,12 @@ func hasOwnSequencer(name string) bool {
 		return false
 	}
 	return name == "" || slices.ContainsFunc([]string{"ObjectCreated", "ObjectRemoved", "ObjectSynced", "Expiration"}, inName)
+}
+
+// removesAllVersions reports whether an event is that of a lifecycle rule of MinIO which removes a key with all
+// its versions. It repeats the sequencer and the id of the newest version, which may be a delete marker.
+func removesAllVersions(name string) bool {
+	return strings.Contains(name, "DeleteAllVersions") || strings.Contains(name, "DelMarkerExpiration")
 }
 
 // storedSequencer is the inverse of [position.Position.Sequencer].

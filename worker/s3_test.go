@@ -64,7 +64,7 @@ func TestMinIOsTaggingIsNoRedeliveryOfItsUpload(t *testing.T) {
 func TestEventWithItsOwnSequencerKeepsItsID(t *testing.T) {
 	for _, name := range []string{
 		"", "ObjectCreated:Copy", "ObjectRemoved:DeleteMarkerCreated", "LifecycleExpiration:Delete",
-		"s3:ObjectCreated:Put", "s3:ObjectRemoved:Delete", "s3:LifecycleDelMarkerExpiration:Delete", // MinIO
+		"s3:ObjectCreated:Put", "s3:ObjectRemoved:Delete", // MinIO
 		"ObjectLifecycle:Expiration:Current", "ObjectSynced:Create", // Ceph
 	} {
 		if id := worker.S3ID(afterUpload(name, 1)); id != `s3 "0055AED6DCD90281E5" "in" "a+b" "v1"` {
@@ -142,4 +142,47 @@ func TestS3WarnsOfAPayloadWithoutRecords(t *testing.T) {
 	if !strings.Contains(warnings.String(), "Worker.EventBridge") {
 		t.Errorf("no cure in %q", warnings)
 	}
+}
+
+// When a lifecycle rule of MinIO removes all versions, its event has the sequencer of the newest one.
+func TestRemovalOfAllVersionsIsNoRedelivery(t *testing.T) {
+	for removal, change := range map[string]string{
+		"s3:ObjectRemoved:DeleteAllVersions":     "s3:ObjectCreated:Put",
+		"s3:LifecycleDelMarkerExpiration:Delete": "s3:ObjectRemoved:DeleteMarkerCreated",
+	} {
+		withCounter, g, _ := open(t)
+		for key, w := range map[string]*worker.Worker{"by counter": withCounter, "by source": worker.New(g, nil, "scope", bySource)} {
+			remove := func(want guard.Outcome) {
+				t.Helper()
+				if res, err := beginS3(t, w, afterUpload(removal, 1)).Delete(t.Context(), key, nil); err != nil || res.Outcome != want {
+					t.Errorf("%s %s: %q, %v; want %q", removal, key, res.Outcome, err, want)
+				}
+			}
+			put(t, beginS3(t, w, afterUpload(change, 0)), key, "first", nil, guard.Created)
+			remove(guard.Removed)
+			remove(guard.AlreadyApplied)
+			put(t, beginS3(t, w, afterUpload(change, 0)), key, "first", nil, worker.Superseded)
+			next := s3Record(func(r *events.S3EventRecord) { r.S3.Object.Sequencer = "0055AED6DCD90281E6" })
+			put(t, beginS3(t, w, next), key, "next", nil, guard.Replaced)
+			remove(worker.Superseded)
+		}
+	}
+}
+
+func TestS3EventWithoutASequencer(t *testing.T) {
+	withCounter, g, _ := open(t)
+	withoutCounter := worker.New(g, nil, "scope", bySource)
+	var handMade events.S3EventRecord
+	handMade.S3.Bucket.Name = "in"
+	handMade.S3.Object.Key = "a.jpg"
+	for _, w := range []*worker.Worker{withCounter, withoutCounter} {
+		_, err := w.BeginS3(t.Context(), handMade)
+		failsWith(t, err, guard.ErrInvalid, "set s3.object.sequencer")
+	}
+	handMade.ResponseElements = map[string]string{"x-amz-request-id": "R1"}
+	_, err := withoutCounter.BeginS3(t.Context(), handMade)
+	failsWith(t, err, guard.ErrInvalid, "has no sequencer")
+	handMade.S3.Object.Sequencer = "01"
+	put(t, beginS3(t, withCounter, handMade), "by counter", "A", nil, guard.Created)
+	put(t, beginS3(t, withoutCounter, handMade), "by source", "A", nil, guard.Created)
 }
