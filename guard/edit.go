@@ -53,7 +53,8 @@ func (e *Editing) Open(ctx context.Context) (Object, io.ReadCloser, error) {
 //
 // Errors are those of [Guard.Put]. An error from edit means that nothing was sent. It ends the
 // write if it is a [*Refusal] or a permanent Store error. After any other error, edit is
-// called again, as often as MaxAttempts allows.
+// called again, as often as MaxAttempts allows: by default ten times, in about seven seconds. So to end
+// the write at once with an error of your own, wrap [ErrInvalid] in it.
 func (g *Guard) Edit(ctx context.Context, tok Token, key string, edit func(context.Context, *Editing) ([]byte, error), opts *EditOptions) (Result, error) {
 	var o EditOptions
 	if opts != nil {
@@ -75,6 +76,8 @@ type editSender struct {
 	// made is set if the write's body was computed for over.
 	made bool
 	over observation
+	// undecided is set if the body was computed for an absent key, and the write has yet to be decided again.
+	undecided bool
 	// upload sends the bytes if they need the ETag of a single-part upload.
 	upload bodySender
 }
@@ -92,12 +95,16 @@ func (*editSender) sentForm(w *write) etagForm { return etagForm{sse: w.opts.SSE
 
 func (e *editSender) prepare(ctx context.Context, w *write, v verdict, seen observation, recheck func(context.Context) error) (prepared, error) {
 	e.upload.close(ctx, w)
+	if err := e.dryRun(ctx, w, v, seen); err != nil {
+		return ready, err
+	}
 	if v.permitted { // large bytes need parts
-		if err := e.dryRun(ctx, w, v, seen); err != nil {
-			return ready, err
-		}
 		_, err := e.upload.prepare(ctx, w, v, seen, recheck)
 		return ready, err
+	}
+	if e.undecided {
+		e.undecided = false
+		return decideAgain, nil
 	}
 	if v.writes == "" || v.form != onePartForm {
 		return ready, nil
@@ -130,14 +137,12 @@ func (e *editSender) dryRun(ctx context.Context, w *write, _ verdict, seen obser
 	}
 	e.made = true
 	e.over = seen
+	e.undecided = !seen.exists
 	w.res.Bytes = int64(len(b))
 	return nil
 }
 
-func (e *editSender) send(ctx context.Context, w *write, v verdict, seen observation) (PutResult, error) {
-	if err := e.dryRun(ctx, w, v, seen); err != nil {
-		return PutResult{}, err
-	}
+func (e *editSender) send(ctx context.Context, w *write, v verdict, _ observation) (PutResult, error) {
 	if e.upload.up != nil {
 		return e.upload.complete(ctx, w, v)
 	}

@@ -200,3 +200,24 @@ func TestEditAdopts(t *testing.T) {
 		}
 	}
 }
+
+// Without KMS, a replacement needs its bytes at another step than a create does.
+func TestEditsOwnErrorIsRetriedUnlessInvalid(t *testing.T) {
+	own := errors.New("the list is full")
+	for _, key := range []string{"existing", "new"} {
+		for failure, want := range map[error]int{own: 10, fmt.Errorf("%w: %w", guard.ErrInvalid, own): 1} {
+			synctest.Test(t, func(t *testing.T) {
+				m := mems3.New()
+				mustPut(t, limitedGuard(m), 1, "existing", "1", nil)
+				calls := 0
+				_, err := limitedGuard(m).Edit(t.Context(), token(t, 2), key, func(context.Context, *guard.Editing) ([]byte, error) {
+					calls++
+					return nil, failure
+				}, nil)
+				if !errors.Is(err, own) || calls != want || m.Puts != 1 {
+					t.Errorf("%s key: %v after %d calls and %d PUTs, want %d calls", key, err, calls, m.Puts, want)
+				}
+			})
+		}
+	}
+}

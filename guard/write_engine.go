@@ -75,6 +75,9 @@ func (w *write) attempt(ctx context.Context, v verdict, seen observation) (obser
 		return w.protocol.observe(ctx)
 	case next == decideAgain && seen.exists && seen.object.ETag == "": // is the assumption still enough?
 		return w.protocol.assume(ctx)
+	case next == decideAgain && !seen.exists && !v.permitted:
+		// A newer write may have come and been deleted while the bytes were made, and a create would not fail.
+		return w.protocol.assume(ctx)
 	case next == ready:
 		w.done(ctx, v, seen, answer)
 	}

@@ -123,7 +123,7 @@ type prepared int
 const (
 	// ready to send.
 	ready prepared = iota
-	// decideAgain: how the body is sent is known only now.
+	// decideAgain: the bytes, which the caller may have been slow to make, are known only now.
 	decideAgain
 	// observeAgain: preparing took so long that the object should be observed again.
 	observeAgain
