@@ -28,6 +28,9 @@ type PutOptions struct {
 	// IfETag, if set, replaces the object only if it has this ETag, as the caller saw it. A
 	// different or missing object is [ErrPreconditionFailed].
 	IfETag string
+	// Read spares a write with IfETag its HEAD, in a shared scope. It is what this Guard's Get of the key has
+	// returned, with [GetOptions.ToReplace]. Any other Info, or one that is out of date, does no harm.
+	Read *Info
 	// Adopt allows overwriting an unfenced object without adopting it first, so a writer that
 	// bypasses the guard goes unnoticed. In a bucket that keeps versions, it also allows creating a
 	// key again that has expired or was deleted without the guard, even with CreateOnly. That may
@@ -166,22 +169,6 @@ const (
 	AlreadyFenced Outcome = "already-fenced"
 	// Claimed: the token now owns the scope.
 	Claimed Outcome = "claimed"
-)
-
-// An ETagKind says whether an object's ETag can come back.
-type ETagKind string
-
-// The kinds. An empty one means unknown.
-const (
-	// ETagUnique: every write gets a different ETag.
-	ETagUnique ETagKind = "unique"
-	// ETagSalted: a multipart ETag made unique by its part boundaries.
-	ETagSalted ETagKind = "salted"
-	// ETagLimited: it can come back, but only when no request that saw it earlier can be
-	// applied any more.
-	ETagLimited ETagKind = "limited"
-	// ETagRepeatable: the same bytes get the same ETag.
-	ETagRepeatable ETagKind = "repeatable"
 )
 
 // A Result is the result of a write. With an error it has what is known: the offered record

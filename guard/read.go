@@ -7,21 +7,8 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"sync"
 )
-
-// Info is the fence state of one object.
-type Info struct {
-	Key, URL string
-	// Prefix reports, in a walk, that Key is a common prefix, and the other fields are
-	// zero.
-	Prefix bool
-	// Record is nil when the object is not fenced.
-	Record   *Record
-	ETagKind ETagKind
-	Object
-	// Requests made to the store.
-	Requests int
-}
 
 // Stat returns the fence state of key. A tombstone has State Deleted in its record; an
 // object without a record has a nil Record.
@@ -59,7 +46,15 @@ func (g *Guard) Get(ctx context.Context, key string, opts *GetOptions) (Info, io
 	}
 	c := &call{g: g}
 	info := Info{Key: key, URL: g.store.URL(key)}
+	var head *reading
+	var beside sync.WaitGroup
+	if o.ToReplace && CheckKey(key) == nil {
+		c.requests++
+		beside.Go(func() { head = g.takeReading(ctx, key) })
+	}
 	body, err := c.get(ctx, key, o.Floor, ReadOptions{Offset: o.Offset, Size: o.Size}, &info)
+	beside.Wait()
+	info.reading = head
 	info.Requests = c.requests
 	if err != nil {
 		return info, nil, naming("get", info.URL, err)
@@ -81,6 +76,9 @@ type GetOptions struct {
 	// interrupted. The context must last until the reader is closed. If the object was
 	// replaced meanwhile, the Read ends with [ErrPreconditionFailed].
 	Resume bool
+	// ToReplace sends a HEAD beside the GET, for [PutOptions.Read]. Another writer then has less time to
+	// come between the read and the write.
+	ToReplace bool
 }
 
 // A resumingBody reads an object with as many requests as necessary.

@@ -23,7 +23,7 @@ func (s *ifETagSender) prepare(ctx context.Context, w *write, v verdict, seen ob
 	switch {
 	case sameETag(s.etag, seen.etag):
 		return s.sender.prepare(ctx, w, v, seen, recheck)
-	case !s.observed: // what is remembered may be out of date
+	case !s.observed && seen.date.IsZero(): // an assumption, which has no date, may be wrong
 		s.observed = true
 		return observeAgain, nil
 	}

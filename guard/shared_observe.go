@@ -2,17 +2,20 @@ package guard
 
 import "context"
 
-// assume starts from the remembered last write, or from the caller's hint that there is no object.
+// assume starts from the caller's reading, from the remembered last write, or from the caller's hint that
+// there is no object.
 func (w *sharedWrite) assume(ctx context.Context) (observation, error) {
+	if r := w.callersReading(); r != nil { // the write is like one that was paused after that HEAD
+		s, err := w.addPast(ctx, w.found(r.object), r.before)
+		if err != nil || w.wouldReplace(ctx, s) {
+			return s, err
+		}
+	}
 	observesAnyway := w.bounds() != nil && w.sender.form(w.write, observation{}).salted
 	needsMetadata := w.spec.wants.intent == adopting || w.opts.Hook != nil
 	if !needsMetadata && !w.opts.DryRun && !observesAnyway {
-		// The memory may be long out of date. Use it only for a request that the store can refuse.
-		if last := w.recall(ctx); last.ETag != "" {
-			s := last.observation()
-			if _, v, err := w.propose(ctx, s); err == nil && v.action == replace {
-				return s, nil
-			}
+		if last := w.g.recall(ctx, w.key); last.ETag != "" && w.wouldReplace(ctx, last.observation()) {
+			return last.observation(), nil
 		}
 	}
 	if w.opts.ExpectAbsent && w.opts.Hook == nil && w.opts.IfETag == "" { // those two judge the real object
@@ -30,10 +33,37 @@ func (w *sharedWrite) assume(ctx context.Context) (observation, error) {
 	return w.observe(ctx)
 }
 
-// observe looks at the object, and adds what the memory, the ledger and the versions say about it.
+// wouldReplace reports whether s leads to a request that the store refuses if s is out of date. An old
+// observation may be used for nothing else.
+func (w *sharedWrite) wouldReplace(ctx context.Context, s observation) bool {
+	_, v, err := w.propose(ctx, s)
+	return err == nil && v.action == replace
+}
+
+// callersReading returns the reading in [PutOptions.Read], if it is of the object that the write wants to
+// replace. Where ETags may come back, only a late HEAD notices a newer write of the same bytes.
+func (w *sharedWrite) callersReading() *reading {
+	if w.opts.Read == nil || w.opts.DryRun || w.acceptsRepeatableETag() {
+		return nil
+	}
+	r := w.opts.Read.reading
+	if r == nil || r.by != w.g || r.key != w.key || !sameETag(r.object.ETag, w.opts.IfETag) {
+		return nil
+	}
+	return r
+}
+
 func (w *sharedWrite) observe(ctx context.Context) (observation, error) {
-	before := w.recall(ctx) // recall first: a memory newer than the observation proves nothing
+	before := w.g.recall(ctx, w.key) // recall first: a memory newer than the observation proves nothing
 	seen, err := w.look(ctx)
+	if err != nil {
+		return seen, err
+	}
+	return w.addPast(ctx, seen, before)
+}
+
+// addPast adds to what a HEAD has seen what the memory, the ledger and the versions say about the key.
+func (w *sharedWrite) addPast(ctx context.Context, seen observation, before Remembered) (_ observation, err error) {
 	wants := w.spec.wants
 	marked := seen.object.DeleteMarker
 	if marked && wants.adopts {

@@ -44,22 +44,6 @@ func (w *sharedWrite) acceptsRepeatableETag() bool {
 	return w.opts.AcceptRepeatableETag && harmless
 }
 
-// recall returns the key's remembered entry, or the zero value if the memory fails.
-func (w *sharedWrite) recall(ctx context.Context) Remembered {
-	r, err := w.g.memory.Recall(w.key)
-	if err != nil {
-		w.g.log.WarnContext(ctx, "the last write can't be recalled; checking the object instead", "url", w.res.URL, "error", err)
-		return Remembered{}
-	}
-	if isMultipart(r.ETag) {
-		r.ETag = "" // a state file may hold that of an upload without salt
-	}
-	if w.g.sawMD5.Load() {
-		r.ETag = "" // it may have been taken for unique, like the one that was not
-	}
-	return r
-}
-
 func (w *sharedWrite) remember(ctx context.Context, r Remembered) {
 	if err := w.g.memory.Remember(w.key, r); err != nil {
 		w.g.log.WarnContext(ctx, "the write could not be remembered", "url", w.res.URL, "error", err)
@@ -68,7 +52,7 @@ func (w *sharedWrite) remember(ctx context.Context, r Remembered) {
 
 // forgetETag forgets the ETag. The number stays known.
 func (w *sharedWrite) forgetETag(ctx context.Context) {
-	if r := w.recall(ctx); r.ETag != "" {
+	if r := w.g.recall(ctx, w.key); r.ETag != "" {
 		r.ETag = ""
 		w.remember(ctx, r)
 	}

@@ -19,8 +19,7 @@ func (w *write) look(ctx context.Context) (seen observation, err error) {
 	case obj.ETag == "":
 		return seen, w.refusal(ErrStoreUnsafe, nil, errors.New("HEAD answered without an ETag"))
 	}
-	seen = observation{exists: true, etag: obj.ETag, record: obj.Metadata[RecordKey], object: obj, date: obj.Date}
-	w.seenAdopted = obj.Metadata[adoptedKey]
+	seen = w.found(obj)
 	if w.spec.comparesBytes && w.again && seen.record == w.res.Record.String() {
 		var replaced bool
 		if seen.differs, replaced, err = w.differs(ctx, obj); replaced {
@@ -30,4 +29,10 @@ func (w *write) look(ctx context.Context) (seen observation, err error) {
 		seen.orphan, err = w.g.isOrphan(ctx, w.tok, w.key, obj)
 	}
 	return seen, err
+}
+
+// found returns the observation of an object that a HEAD has found.
+func (w *write) found(obj Object) observation {
+	w.seenAdopted = obj.Metadata[adoptedKey]
+	return observation{exists: true, etag: obj.ETag, record: obj.Metadata[RecordKey], object: obj, date: obj.Date}
 }

@@ -145,7 +145,8 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 
 // read returns the bytes of the object, or nil if there is none, and notes its ETag and its number.
 func (u *update) read(ctx context.Context, tok guard.Token) ([]byte, error) {
-	info, body, err := u.job.w.g.Get(ctx, u.key, &guard.GetOptions{Resume: true})
+	info, body, err := u.job.w.g.Get(ctx, u.key, &guard.GetOptions{Resume: true, ToReplace: true})
+	u.opts.Read = &info
 	u.requests += info.Requests
 	u.etag = info.ETag
 	u.stored = storedWrite(info.Metadata)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/aws/aws-lambda-go/events"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -193,4 +194,42 @@ func deliverMessage(t *testing.T, handler func(context.Context, events.SQSEvent)
 		return errors.New("message " + id + " has failed")
 	}
 	return err
+}
+
+// A distantStore takes a second for each HEAD, GET and PUT of the key "k".
+type distantStore struct{ guard.Store }
+
+func (distantStore) travel(key string) {
+	if key == "k" {
+		time.Sleep(time.Second)
+	}
+}
+
+func (s distantStore) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+	s.travel(key)
+	return s.Store.Head(ctx, key, o)
+}
+
+func (s distantStore) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+	s.travel(key)
+	return s.Store.Get(ctx, key, o)
+}
+
+func (s distantStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+	s.travel(key)
+	return s.Store.Put(ctx, key, req)
+}
+
+// An update is open to a rival for no longer than a plain GET and PUT are.
+func TestUpdateTakesTwoRoundTripsToItsKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, g, l := open(t)
+		update(t, begin(t, w, "A"), "k", "A", nil)
+		job := begin(t, worker.New(guard.New(distantStore{g.Store()}, nil), l, "scope", quiet), "B")
+		began := time.Now()
+		update(t, job, "k", "B", nil)
+		if took := time.Since(began); took != 2*time.Second {
+			t.Errorf("it took %s by the test's clock", took)
+		}
+	})
 }

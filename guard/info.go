@@ -1,0 +1,44 @@
+package guard
+
+// Info is the fence state of one object.
+type Info struct {
+	Key, URL string
+	// Prefix reports, in a walk, that Key is a common prefix, and the other fields are
+	// zero.
+	Prefix bool
+	// Record is nil when the object is not fenced.
+	Record   *Record
+	ETagKind ETagKind
+	Object
+	// Requests made to the store.
+	Requests int
+
+	// reading is set by a Get with ToReplace.
+	reading *reading
+}
+
+// A reading is the answer to the HEAD beside a GET. It is kept where no caller can change it.
+type reading struct {
+	// by is the Guard that sent the HEAD.
+	by     any
+	key    string
+	object Object
+	// before is what the Guard remembered of the key before the HEAD.
+	before Remembered
+}
+
+// An ETagKind says whether an object's ETag can come back.
+type ETagKind string
+
+// The kinds. An empty one means unknown.
+const (
+	// ETagUnique: every write gets a different ETag.
+	ETagUnique ETagKind = "unique"
+	// ETagSalted: a multipart ETag made unique by its part boundaries.
+	ETagSalted ETagKind = "salted"
+	// ETagLimited: it can come back, but only when no request that saw it earlier can be
+	// applied any more.
+	ETagLimited ETagKind = "limited"
+	// ETagRepeatable: the same bytes get the same ETag.
+	ETagRepeatable ETagKind = "repeatable"
+)

@@ -1,0 +1,30 @@
+package guard
+
+import "context"
+
+// recall returns the key's remembered entry, or the zero value if the memory fails.
+func (g *Guard) recall(ctx context.Context, key string) Remembered {
+	r, err := g.memory.Recall(key)
+	if err != nil {
+		g.log.WarnContext(ctx, "the last write can't be recalled; checking the object instead", "url", g.store.URL(key), "error", err)
+		return Remembered{}
+	}
+	if isMultipart(r.ETag) {
+		r.ETag = "" // a state file may hold that of an upload without salt
+	}
+	if g.sawMD5.Load() {
+		r.ETag = "" // it may have been taken for unique, like the one that was not
+	}
+	return r
+}
+
+// takeReading observes key for a later write. A GET can't serve for that, since a cache may answer it with an
+// old record under a new date. After an error the reading is nil, and the write sends its own HEAD.
+func (g *Guard) takeReading(ctx context.Context, key string) *reading {
+	before := g.recall(ctx, key) // recall first: a memory newer than the observation proves nothing
+	obj, err := g.store.Head(ctx, key, HeadOptions{})
+	if err != nil || obj.ETag == "" {
+		return nil
+	}
+	return &reading{by: g, key: key, object: obj, before: before}
+}
