@@ -88,18 +88,24 @@ type PutOptions struct {
 }
 
 // A WriteHook adds an entry to the metadata of a write, and may refuse that write because of the metadata
-// that it would replace. It can't allow what the tokens refuse. Package worker uses it to keep the order of
-// a stream.
+// that it would replace. It can't allow what the tokens in the store refuse. Package worker uses it to keep
+// the order of a stream.
 type WriteHook struct {
 	// Name and Value are the entry.
 	Name, Value string
 	// Allows gets the metadata of each observation that the write decides on, which is empty if there
 	// is no object. Under a delete marker, it is that of a hidden version. If Allows returns false, the
-	// write is [ErrStale]. It must be set, and may be called from any goroutine.
+	// write is [ErrStale]. It may be called from any goroutine. It must be set, unless the hook has
+	// only Forgets.
 	Allows func(metadata map[string]string) bool
 	// NoRoom, if set, is called if the metadata has no room for the entry, and the write goes on
 	// without it. Default: the write fails like any other with too much metadata.
 	NoRoom func()
+	// Forgets, if set, narrows what the Guard's [Memory] refuses at a key that was deleted or set back without
+	// the guard. A write above the remembered one passes, even in a bucket with versions. For any other write,
+	// Forgets gets the remembered record. If it returns true, the write is decided as in a process that
+	// remembers nothing. It may be called from any goroutine.
+	Forgets func(remembered Record) bool
 }
 
 func (o PutOptions) partSize() int64 {

@@ -12,13 +12,13 @@ func (w *sharedWrite) assume(ctx context.Context) (observation, error) {
 		}
 	}
 	observesAnyway := w.bounds() != nil && w.sender.form(w.write, observation{}).salted
-	needsMetadata := w.spec.wants.intent == adopting || w.opts.Hook != nil
+	needsMetadata := w.spec.wants.intent == adopting || w.hookJudges()
 	if !needsMetadata && !w.opts.DryRun && !observesAnyway {
 		if last := w.g.recall(ctx, w.key); last.ETag != "" && w.wouldReplace(ctx, last.observation()) {
 			return last.observation(), nil
 		}
 	}
-	if w.opts.ExpectAbsent && w.opts.Hook == nil && w.opts.IfETag == "" { // those two judge the real object
+	if w.opts.ExpectAbsent && !w.hookJudges() && w.opts.IfETag == "" { // those two judge the real object
 		// A second write of stamped bytes needs a date from before the first.
 		if _, stamped, _ := w.opts.Stamp.find(ctx, w.body); stamped {
 			return w.observe(ctx)
@@ -64,6 +64,9 @@ func (w *sharedWrite) observe(ctx context.Context) (observation, error) {
 
 // addPast adds to what a HEAD has seen what the memory, the ledger and the versions say about the key.
 func (w *sharedWrite) addPast(ctx context.Context, seen observation, before Remembered) (_ observation, err error) {
+	if w.hookMayForget() && w.isNotAbove(before.Record) && w.opts.Hook.Forgets(before.Record) {
+		before = Remembered{}
+	}
 	wants := w.spec.wants
 	marked := seen.object.DeleteMarker
 	if marked && wants.adopts {
@@ -81,7 +84,7 @@ func (w *sharedWrite) addPast(ctx context.Context, seen observation, before Reme
 		seen.lostRecord = h.highest
 		seen.object = h.newest
 	case !seen.exists:
-		if w.res.Record.sameCounter(before.Record) && !before.Record.olderThan(w.res.Record) {
+		if w.isNotAbove(before.Record) {
 			seen.lostRecord = &before.Record // the bucket forgot this number; we did not
 		}
 	case w.spec.claimant != nil && IsExclusiveFence(seen.object.Metadata):

@@ -43,9 +43,11 @@ func (w *sharedWrite) rolledBackFrom(ctx context.Context, seen observation, know
 		return highest, nil
 	}
 	// A write with a number above everything that was lost repairs the damage. Only a
-	// versioned bucket has anything to investigate first.
-	if s, err := w.g.bucketSettings(ctx, &w.call); err != nil || s.Versioning == VersioningOn {
-		return highest, err
+	// versioned bucket has anything to investigate first, and a worker does not stop for that.
+	if !w.hookMayForget() {
+		if s, err := w.g.bucketSettings(ctx, &w.call); err != nil || s.Versioning == VersioningOn {
+			return highest, err
+		}
 	}
 	w.g.log.WarnContext(ctx, "the object was set back without the guard", "url", w.res.URL, "was", highest.Fence(), "is", held.Fence())
 	return nil, nil

@@ -48,6 +48,8 @@ func TestHookInvalid(t *testing.T) {
 	for want, err := range map[string]error{
 		"is exclusive":   put(exclusive, keeps("value")),
 		"Allows":         put(shared, &guard.WriteHook{Name: "entry"}),
+		"no function":    put(shared, &guard.WriteHook{}),
+		"set it":         put(shared, &guard.WriteHook{Name: "entry", Forgets: forgetting(true).Forgets}),
 		"is reserved":    put(shared, reserved),
 		"metadata takes": put(shared, keeps(strings.Repeat("x", guard.MaxMetadata))),
 		"in parts":       inParts,
@@ -77,5 +79,67 @@ func TestHookAddsMetadata(t *testing.T) {
 		if got := m.Newest("k").Metadata; err != nil || got["entry"] != want || got["a"] != o.Metadata["a"] || len(o.Metadata) != 1 || leftOut != extra {
 			t.Errorf("%d bytes too many: the entry is %q, %v", extra, got["entry"], err)
 		}
+	}
+}
+
+func forgetting(answer bool) *guard.WriteHook {
+	return &guard.WriteHook{Forgets: func(guard.Record) bool { return answer }}
+}
+
+// The Guard has written 2 and 5. Then the object is deleted, or set back to 2.
+func TestHookForgets(t *testing.T) {
+	for name, c := range map[string]struct {
+		versioning guard.Versioning
+		setBack    bool
+		number     int64
+		hook       *guard.WriteHook
+		want       error
+	}{
+		"deleted and forgotten":   {guard.VersioningOff, false, 4, forgetting(true), nil},
+		"deleted and remembered":  {guard.VersioningOff, false, 4, forgetting(false), guard.ErrFenceLost},
+		"under a marker":          {guard.VersioningOn, false, 4, forgetting(true), guard.ErrFenceLost},
+		"set back and forgotten":  {guard.VersioningOn, true, 5, forgetting(true), nil},
+		"set back and remembered": {guard.VersioningOn, true, 5, forgetting(false), guard.ErrFenceLost},
+		"below the object":        {guard.VersioningOn, true, 1, forgetting(true), guard.ErrStale},
+		"above the memory":        {guard.VersioningOn, true, 6, forgetting(false), nil},
+		"above, without Forgets":  {guard.VersioningOn, true, 6, keeps("value"), guard.ErrFenceLost},
+	} {
+		m := mems3.New()
+		m.Bucket.Versioning = c.versioning
+		g := newGuard(m)
+		mustPut(t, g, 2, "k", "2", kms)
+		older := m.Newest("k")
+		mustPut(t, g, 5, "k", "5", kms)
+		m.Remove("k")
+		if c.setBack {
+			m.Overwrite("k", "2", older.Metadata)
+		}
+		if err := tryPut(t, g, c.number, "k", "new", &guard.PutOptions{SSE: "aws:kms", Hook: c.hook}); !errors.Is(err, c.want) {
+			t.Errorf("%s: %v, want %v", name, err, c.want)
+		}
+	}
+}
+
+// A hook with only Forgets costs no HEAD, and is asked only about a record that could refuse the write.
+func TestHookThatOnlyForgets(t *testing.T) {
+	m := mems3.New()
+	g := newGuard(m)
+	var asked []guard.Record
+	hook := &guard.WriteHook{Forgets: func(r guard.Record) bool {
+		asked = append(asked, r)
+		return true
+	}}
+	mustPut(t, g, 1, "k", "1", &guard.PutOptions{SSE: "aws:kms", Hook: hook, ExpectAbsent: true})
+	o := &guard.PutOptions{SSE: "aws:kms", Hook: hook}
+	mustPut(t, g, 2, "k", "2", o)
+	if m.Heads != 0 {
+		t.Errorf("%d HEADs", m.Heads)
+	}
+	m.Remove("k")
+	remembered := mustPut(t, g, 3, "k", "3", o).Record
+	m.Remove("k")
+	mustPut(t, g, 2, "k", "2", o)
+	if len(asked) != 1 || asked[0] != remembered {
+		t.Errorf("it was asked about %v", asked)
 	}
 }

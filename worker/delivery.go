@@ -20,6 +20,8 @@ type delivery struct {
 	sequencer bool
 	// fromCeph reports whether that sequencer is Ceph's.
 	fromCeph bool
+	// inStream is set for a record of a stream, wherever its token is from.
+	inStream bool
 	// position is set for a record of a stream whose token is from the issuer.
 	position *streamPosition
 	// previous is the job of the batch's last record with the same event id, if there was one.

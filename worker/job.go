@@ -40,6 +40,9 @@ func (j *Job) Event() string { return j.event }
 // a sequence if the event's source determines it ([OrderBySource]). After an error the
 // write can be repeated.
 //
+// If an output is deleted without the guard from a bucket without versions, a redelivery or a stream's
+// record writes it again. Any other older event fails as [guard.ErrFenceLost] in the process that wrote it.
+//
 // A write that the scope fence refuses is an error: the scope has been claimed, and the output
 // was not written. To replace existing objects, set Adopt in opts. An event that is older than
 // the key's adoption fails as [guard.ErrStale], until the key has been written with a newer token.

@@ -95,6 +95,7 @@ func (w *Worker) Kafka(token func(events.KafkaRecord) (guard.Token, error), hand
 					}
 					tok, err := token(r)
 					j := w.BeginWith(tok, id)
+					j.inStream = true
 					j.formerEvent = kafkaID(e.BootstrapServers, r)
 					return j, err
 				}

@@ -59,10 +59,11 @@ func TestScopeMismatchNamesItsCause(t *testing.T) {
 	failsWith(t, err, guard.ErrScopeMismatch, "the worker's scope has changed")
 }
 
-// A process refuses a redelivery once its output is gone, and says how to go on.
+// A process refuses an older event once a newer one's output is gone, and says how to go on.
 func TestOutputDeletedWithoutTheGuard(t *testing.T) {
 	w, g, l := open(t)
-	put(t, begin(t, w, "A"), "out", "A", nil, guard.Created)
+	begin(t, w, "A")
+	put(t, begin(t, w, "B"), "out", "B", nil, guard.Created)
 	check(t, g.Store().Delete(t.Context(), "out"))
 	failsWith(t, putError(t, begin(t, w, "A"), "out", nil), guard.ErrFenceLost, "restart it")
 	restarted := worker.New(guard.New(g.Store(), nil), l, "scope", quiet)

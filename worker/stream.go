@@ -36,6 +36,7 @@ func (w *Worker) beginRecord(ctx context.Context, event string, p *streamPositio
 	if err != nil {
 		return nil, err
 	}
+	j.inStream = p != nil
 	j.position = p
 	return j, nil
 }
@@ -116,7 +117,7 @@ func (j *Job) positionHook(ctx context.Context, key string, p *streamPosition, a
 	warn := func() {
 		j.w.log.WarnContext(ctx, "the metadata leaves no room for "+positionKey+", so only tokens order the writes of this key: use less metadata", "url", j.w.g.Store().URL(key))
 	}
-	return &guard.WriteHook{Name: positionKey, Value: p.text(writeID(j.event, key)), NoRoom: warn, Allows: allows}
+	return &guard.WriteHook{Name: positionKey, Value: p.text(writeID(j.event, key)), NoRoom: warn, Allows: allows, Forgets: j.forgets(key)}
 }
 
 // keepPosition lets an update store the later of its own place and held, which may be nil. No position
@@ -150,6 +151,7 @@ func (j *Job) handleAgain(ctx context.Context, handle func(*Job) error) error {
 		return fmt.Errorf("%v; but %w", *j.overtaken.Load(), err)
 	}
 	again := j.w.BeginWith(j.tok, j.event)
+	again.inStream = true
 	again.position = j.position
 	again.secondToken = second
 	err = handle(again)

@@ -116,6 +116,7 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 	o := u.opts
 	o.WriteID = writeID(j.event, u.key)
 	o.Stamp = new(guard.Stamp)
+	o.Hook = &guard.WriteHook{Forgets: j.forgets(u.key)}
 	j.keepPosition(ctx, u.key, u.stored, &o)
 	if old == nil {
 		o.CreateOnly = true

@@ -38,6 +38,7 @@ func (j *Job) attempt(ctx context.Context, key string, o *guard.PutOptions, do w
 	}
 	o.WriteID = writeID(j.event, key)
 	o.Stamp = &j.stamp
+	o.Hook = &guard.WriteHook{Forgets: j.forgets(key)}
 	res, err = j.writeInOrder(ctx, key, *o, j.respectingOldCephPlaces(ctx, key, do))
 	res.Outcome, err = j.judge(key, *o, res.Outcome, err)
 	return res, err

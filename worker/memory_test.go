@@ -1,0 +1,137 @@
+package worker_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-lambda-go/events"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/issuer"
+	"github.com/s3fence/s3fence/worker"
+)
+
+// everyWrite has each way in which a job can write the manifest's key of a dataset.
+var everyWrite = map[string]func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error){
+	"put": func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error) {
+		return j.Put(ctx, publish.ManifestKey(dataset), guard.Bytes([]byte(j.Stamp())), nil)
+	},
+	"stream": func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error) {
+		return j.PutStream(ctx, publish.ManifestKey(dataset), strings.NewReader(j.Stamp()), nil)
+	},
+	"delete": func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error) {
+		return j.Delete(ctx, publish.ManifestKey(dataset), nil)
+	},
+	"publish": func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error) {
+		set, err := j.Publish(ctx, dataset, oneFile("a"), nil)
+		return set.Result, err
+	},
+	"update": func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error) {
+		return j.Update(ctx, publish.ManifestKey(dataset), func(_ []byte, stamp string) ([]byte, error) { return []byte(stamp), nil }, nil)
+	},
+}
+
+// writesDataset checks that the job's write of this kind is stored.
+func writesDataset(t *testing.T, store guard.Store, j *worker.Job, kind string) {
+	t.Helper()
+	res, err := everyWrite[kind](t.Context(), j, kind)
+	obj, _ := store.Head(t.Context(), publish.ManifestKey(kind), guard.HeadOptions{})
+	if err != nil || obj.Metadata[guard.RecordKey] != res.Record.String() {
+		t.Errorf("the %s of event %s is not stored: %q, %v", kind, j.Event(), res.Outcome, err)
+	}
+}
+
+func TestRedeliveryWritesATakenOutputAgain(t *testing.T) {
+	t.Parallel()
+	w, g, _ := open(t)
+	for kind := range everyWrite {
+		for range 2 {
+			writesDataset(t, g.Store(), begin(t, w, "A"), kind)
+			check(t, g.Store().Delete(t.Context(), publish.ManifestKey(kind)))
+		}
+	}
+	for range 2 {
+		job := begin(t, w, "A")
+		put(t, job, "status", "begun", nil, guard.Created)
+		put(t, job, "status", "done", &guard.PutOptions{Sequence: 2}, guard.Replaced)
+		check(t, g.Store().Delete(t.Context(), "status"))
+	}
+	_, err := g.Put(t.Context(), begin(t, w, "A").Token(), "status", guard.Bytes(nil), nil)
+	if !errors.Is(err, guard.ErrFenceLost) {
+		t.Errorf("the worker's Guard, used directly: %v", err)
+	}
+}
+
+func TestStreamGoesOnAfterItsOutputWasTaken(t *testing.T) {
+	consumers(t, func(c *consumer) {
+		c.deliver(c.put, numbered(2, 3, 4)...)
+		check(c.T, c.g.Store().Delete(c.Context(), "out"))
+		c.deliver(c.put, numbered(2, 3, 4, 2)...)
+		c.holds("out", "4", guard.Created, guard.Replaced, guard.Replaced, superseded)
+
+		// After a rewind, the remembered token is an earlier record's, and must not drop a later one.
+		check(c.T, c.g.Store().Delete(c.Context(), "out"))
+		c.deliver(c.put, numbered(1)...)
+		check(c.T, c.g.Store().Delete(c.Context(), "out"))
+		c.deliver(c.put, numbered(4)...)
+		c.holds("out", "4", guard.Created)
+	})
+}
+
+// The second call of an overtaken record's handler reaches the taken output.
+func TestOvertakenRecordWritesATakenOutput(t *testing.T) {
+	consumers(t, func(c *consumer) {
+		both := func(ctx context.Context, j *worker.Job, name string) error {
+			if err := c.put(ctx, j, name); err != nil {
+				return err
+			}
+			return c.putAt(ctx, j, "taken", name, 0)
+		}
+		c.deliver(func(context.Context, *worker.Job, string) error { return nil }, numbered(2)...)
+		c.deliver(both, numbered(1)...)
+		check(c.T, c.g.Store().Delete(c.Context(), "taken"))
+		c.deliver(both, numbered(2)...)
+		c.holds("taken", "2")
+	}, "kinesis")
+}
+
+func TestPartitionWithItsOwnTokensGoesOnAfterItsOutputWasTaken(t *testing.T) {
+	t.Parallel()
+	w, g, _ := open(t)
+	handler := w.Kafka(func(r events.KafkaRecord) (guard.Token, error) {
+		return issuer.NewPosition("shop", r.Topic, "").Token("orders/0", r.Offset)
+	}, func(ctx context.Context, j *worker.Job, r events.KafkaRecord) error {
+		_, err := j.Put(ctx, "out", guard.Bytes(fmt.Append(nil, r.Offset)), nil)
+		return err
+	})
+	batch := events.KafkaEvent{Records: map[string][]events.KafkaRecord{"orders-0": {{Topic: "orders", Offset: 1}, {Topic: "orders", Offset: 2}}}}
+	for range 2 {
+		check(t, handler(t.Context(), batch))
+		if got := read(t, g, "out"); got != "2" {
+			t.Errorf("it holds %q", got)
+		}
+		check(t, g.Store().Delete(t.Context(), "out"))
+	}
+}
+
+// A paused create lands above the delete marker of a newer output.
+func TestServersNewEventAfterALateCreate(t *testing.T) {
+	t.Parallel()
+	b := newVersionedBucket(t)
+	warm := b.process()
+	for kind := range everyWrite {
+		key := publish.ManifestKey(kind)
+		paused := worker.New(ordinaryGuard(&delayed{b.Store, func() {
+			begin(t, warm, kind+" between")
+			put(t, begin(t, warm, kind+" taken"), key, "taken", nil, guard.Created)
+			check(t, b.Delete(t.Context(), key))
+		}}), b.issuer, "scope", quiet)
+		put(t, begin(t, paused, kind+" late"), key, "late", nil, guard.Created)
+		failsWith(t, putError(t, begin(t, warm, kind+" between"), key, nil), guard.ErrFenceLost, "restart it")
+		writesDataset(t, b.Store, begin(t, warm, kind+" new"), kind)
+	}
+}
