@@ -168,10 +168,25 @@ func TestServersExpiredManifest(t *testing.T) {
 	check(t, b.Delete(ctx, publish.ManifestKey("set")))
 	job := begin(t, b.process(), "B")
 	_, err = job.Publish(ctx, "set", oneFile("B"), nil)
-	failsWith(t, err, guard.ErrFenceLost, "Delete its manifest")
-	_, err = job.Delete(ctx, publish.ManifestKey("set"), &guard.DeleteOptions{Adopt: true})
+	failsWith(t, err, guard.ErrFenceLost, "publish.Options")
+
+	adopt := &publish.Options{Adopt: true}
+	unreadable := []publish.File{{Name: "a", Open: func() (guard.Body, func() error, error) { return guard.Body{}, nil, errHandler }}}
+	_, err = job.Publish(ctx, "set", unreadable, adopt)
+	failsWith(t, err, errHandler, "")
+	// The retry is delivered twice, and one delivery overtakes the other.
+	slow := worker.New(ordinaryGuard(&delayed{b.Store, func() {
+		if set, err := begin(t, b.process(), "B").Publish(ctx, "set", oneFile("B"), adopt); err != nil || set.Outcome != guard.Created {
+			t.Errorf("the retry: %q, %v", set.Outcome, err)
+		}
+	}}), b.issuer, "scope", quiet)
+	if set, err := begin(t, slow, "B").Publish(ctx, "set", oneFile("late"), adopt); err != nil || set.Outcome != worker.Kept {
+		t.Errorf("the slower delivery: %q, %v", set.Outcome, err)
+	}
+	g := ordinaryGuard(b.Store)
+	set, err := publish.New(g).Resolve(ctx, "set", nil)
 	check(t, err)
-	if set, err := job.Publish(ctx, "set", oneFile("B"), &publish.Options{Sequence: 2}); err != nil || len(set.Files) != 1 {
-		t.Errorf("after the cure: %+v, %v", set, err)
+	if got := read(t, g, set.Files[0].Key("set")); got != "B" {
+		t.Errorf("the dataset holds %q", got)
 	}
 }

@@ -59,10 +59,10 @@ func explain(key string, err error) error {
 	switch {
 	case !ok || r.Key != key:
 	case r.Reason == guard.ErrUnfenced:
-		r.Detail += "; set PutOptions.Adopt or DeleteOptions.Adopt to let events replace it"
+		r.Detail += "; set PutOptions.Adopt, DeleteOptions.Adopt or publish.Options.Adopt to let events replace it"
 		r.Cures = nil // an adoption would shut out the events that are waiting
 	case errors.Is(r, sentinel.ErrUnderMarker):
-		r.Detail += ": set Adopt in PutOptions or DeleteOptions (for a dataset, Delete its manifest that way, and Publish with a higher Sequence)"
+		r.Detail += ": set Adopt in PutOptions, DeleteOptions or publish.Options"
 		r.Cures = nil // a recovery would bring the deleted bytes back
 	case r.Reason == guard.ErrFenceLost && r.Held != nil:
 		r.Detail += "; only this process remembers that number, so restart it if the event should write the key; delete outputs only through the guard, as job.Delete does"

@@ -21,6 +21,7 @@ func (p *publication) commit(ctx context.Context, dry bool) (Published, error) {
 		PutOptions: guard.PutOptions{
 			Headers: guard.Headers{ContentType: "application/json"},
 			SSE:     p.o.SSE, SSEKMSKeyID: p.o.SSEKMSKeyID, Sequence: p.o.Sequence, WriteID: p.o.WriteID, DryRun: dry, Hook: p.o.Hook,
+			Adopt: p.o.Adopt,
 		},
 	})
 	if err != nil {

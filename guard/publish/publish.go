@@ -52,6 +52,10 @@ type Options struct {
 	// Append keeps the files of the current set, except those whose names are published
 	// again. Default: the new set replaces it.
 	Append bool
+	// Adopt is as in [guard.PutOptions], for the manifest alone. It publishes a dataset again whose manifest has
+	// expired, or was deleted without the guard. It also replaces an unfenced manifest.json, whatever that holds.
+	// It is [guard.ErrInvalid] with Append, since the files of the former set would be missing.
+	Adopt bool
 	// SSE, SSEKMSKeyID, Sequence and WriteID are as in [guard.PutOptions], for all files and
 	// the manifest. With the same token, WriteID and files, an interrupted publish sends only the
 	// missing files, whatever its Sequence.
@@ -137,6 +141,9 @@ func Check(scope, dataset string, files []File, opts *Options) error {
 func (p *publication) check(scope string, number int64) error {
 	if err := checkDataset(p.dataset); err != nil {
 		return err
+	}
+	if p.o.Adopt && p.o.Append {
+		return invalid("an append to dataset %q can't adopt, since it would drop the files of a lost manifest: leave out Adopt, or publish the whole set without Append", p.dataset)
 	}
 	if _, _, ok := DataKey(ManifestKey(p.dataset)); ok {
 		return invalid("dataset %q is inside the folder of a published set, and would be removed with that set: choose another prefix", p.dataset)
