@@ -79,7 +79,7 @@ func (w *Worker) beginS3ByIssuer(ctx context.Context, r events.S3EventRecord) (*
 		return j, err
 	}
 	return nil, fmt.Errorf("%w: the notification about %q has no sequencer %s you made the event yourself, "+
-		"set s3.object.sequencer to a small hex number that rises with each event, such as 01", guard.ErrInvalid, r.S3.Object.Key, why)
+		"set s3.object.sequencer to \"1000\", and to a higher hex number for each later event", guard.ErrInvalid, r.S3.Object.Key, why)
 }
 
 // foreignRecord returns the error for a record of another source that was decoded as a notification.

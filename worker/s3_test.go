@@ -177,12 +177,12 @@ func TestS3EventWithoutASequencer(t *testing.T) {
 	handMade.S3.Object.Key = "a.jpg"
 	for _, w := range []*worker.Worker{withCounter, withoutCounter} {
 		_, err := w.BeginS3(t.Context(), handMade)
-		failsWith(t, err, guard.ErrInvalid, "set s3.object.sequencer")
+		failsWith(t, err, guard.ErrInvalid, `set s3.object.sequencer to "1000"`)
 	}
 	handMade.ResponseElements = map[string]string{"x-amz-request-id": "R1"}
 	_, err := withoutCounter.BeginS3(t.Context(), handMade)
 	failsWith(t, err, guard.ErrInvalid, "has no sequencer")
-	handMade.S3.Object.Sequencer = "01"
+	handMade.S3.Object.Sequencer = "1000"
 	put(t, beginS3(t, withCounter, handMade), "by counter", "A", nil, guard.Created)
 	put(t, beginS3(t, withoutCounter, handMade), "by source", "A", nil, guard.Created)
 }
