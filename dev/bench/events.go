@@ -21,8 +21,13 @@ import (
 	fenced "github.com/s3fence/s3fence/worker"
 )
 
-// eventsPerRun is how often each run replaces its key.
-const eventsPerRun = 100
+// eventsPerRun returns how many events each run has.
+func (r *runner) eventsPerRun() int {
+	if r.quick {
+		return 20
+	}
+	return 100
+}
 
 // compareEvents replaces one object of 4 KiB again and again, by plain PUTs and by the stamped events of a
 // worker with a counter in dynalite. It writes the median time of each, and their ratio.
@@ -61,7 +66,7 @@ func (r *runner) compareEvents(ctx context.Context, out io.Writer) (err error) {
 	w := fenced.New(s3store.New(client, r.base.bucket, nil).Guard(nil), table, "events", nil)
 
 	var plain, events []time.Duration
-	for n := range r.runs * eventsPerRun {
+	for n := range r.runs * r.eventsPerRun() {
 		body := make([]byte, 4<<10)
 		began := time.Now()
 		if _, err := client.PutObject(ctx, &s3.PutObjectInput{Bucket: &r.base.bucket, Key: new("events/plain"), Body: bytes.NewReader(body)}); err != nil {
@@ -83,6 +88,9 @@ func (r *runner) compareEvents(ctx context.Context, out io.Writer) (err error) {
 	fmt.Fprintf(out, "\nOne object of 4 KiB, replaced %d times in a row, without KMS\n\n", len(events))
 	fmt.Fprintf(out, "| write | a plain PUT, ms | under the guard, ms | ratio |\n|---|---|---|---|\n")
 	fmt.Fprintf(out, "| a worker's event | %.1f | %.1f | %.2f |\n", medianMillis(plain), medianMillis(events), medianMillis(events)/medianMillis(plain))
+	if err := r.compareBatches(ctx, table, out); err != nil {
+		return err
+	}
 	return r.compareUpdates(ctx, table, out)
 }
 

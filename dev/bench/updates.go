@@ -20,10 +20,7 @@ import (
 	fenced "github.com/s3fence/s3fence/worker"
 )
 
-const (
-	updaters          = 30
-	entriesPerUpdater = 10
-)
+const entriesPerUpdater = 10
 
 // An adder adds an entry to the set at key.
 type adder func(ctx context.Context, key, entry string) error
@@ -31,6 +28,10 @@ type adder func(ctx context.Context, key, entry string) error
 // compareUpdates lets many workers add to one set, with plain If-Match and with Job.Update. It writes
 // the median time of each, and their ratio.
 func (r *runner) compareUpdates(ctx context.Context, table guard.EventIssuer, out io.Writer) error {
+	updaters := 30
+	if r.quick {
+		updaters = 3
+	}
 	adders := make(map[string][]adder)
 	for range updaters {
 		client := newClient(r.endpoint, r.server.AccessKey, r.server.SecretKey, 2)
