@@ -137,7 +137,7 @@ func (e *editSender) dryRun(ctx context.Context, w *write, _ verdict, seen obser
 	}
 	e.made = true
 	e.over = seen
-	e.undecided = !seen.exists
+	e.undecided = !seen.exists && !w.spec.reserved // the guard's own edits take no time
 	w.res.Bytes = int64(len(b))
 	return nil
 }
