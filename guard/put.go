@@ -19,8 +19,8 @@ import (
 // object still holds.
 //
 // A context that ends before the write is sent means that nothing changed;
-// one that ends later gives ErrOutcomeUnknown, at once. In an exclusive scope, Put first waits three
-// seconds for the answer. The request goes on without body: see [Guard.Release]. Running the same Put
+// one that ends later gives ErrOutcomeUnknown. In an exclusive scope, or for an upload in parts, Put first waits up
+// to three seconds for the answer. The request goes on without body: see [Guard.Release]. Running the same Put
 // again with the same WriteID settles it. That compares the bytes, and downloads the object if it
 // has no checksum to go by.
 //

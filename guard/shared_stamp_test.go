@@ -242,7 +242,7 @@ func TestNearWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := mems3.New()
 		mustPut(t, limitedGuard(s), 1, "same", "a", nil)
-		if res := mustPut(t, limitedGuard(s), 2, "same", "a", nil); !strings.Contains(res.NearWait, "the same bytes twice within 7.5 minutes") {
+		if res := mustPut(t, limitedGuard(s), 2, "same", "a", nil); !strings.Contains(res.NearWait, "one more such write within 7.5 minutes") {
 			t.Errorf("the second form: %q", res.NearWait)
 		}
 		for key, metadata := range map[string]map[string]string{"plain": nil, "large metadata": {"m": strings.Repeat("x", 1500)}} {

@@ -90,7 +90,7 @@ func (w *sharedWrite) whyWait(v verdict, seen observation) string {
 func (w *sharedWrite) nearWait(v verdict) string {
 	within := minutes(w.g.bounds.quarantine())
 	if v.form == onePartForm {
-		return fmt.Sprintf("the object got the same bytes twice within %s minutes, and a third time must wait", within)
+		return fmt.Sprintf("the object got the same bytes again, and one more such write within %s minutes may have to wait", within)
 	}
 	size, _ := metadataSize(w.opts.Metadata, w.res.Record)
 	room := min(maxLedger, MaxMetadata-size-len(metadataPrefix)-len(RecentKey))

@@ -180,3 +180,23 @@ func TestWaitInVain(t *testing.T) {
 		mustPut(t, limitedGuard(s), 3, "k/", "b", nil)
 	})
 }
+
+// The 7.5 minutes count from when an ETag was replaced, and not from when it was written.
+func TestUnchangedBytesCountFromTheirLastRepeat(t *testing.T) {
+	for pauses, want := range map[[2]time.Duration]guard.Reason{
+		{5 * time.Minute, 5 * time.Minute}: guard.ErrRepeatableETag,
+		{time.Hour, time.Minute}:           guard.ErrRepeatableETag,
+		{time.Minute, 8 * time.Minute}:     "",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			g := limitedGuard(mems3.New())
+			mustPut(t, g, 1, "k", "same", nil)
+			time.Sleep(pauses[0])
+			mustPut(t, g, 2, "k", "same", nil)
+			time.Sleep(pauses[1])
+			if err := tryPut(t, g, 3, "k", "same", nil); guard.ReasonOf(err) != want {
+				t.Errorf("after pauses of %v: %v, want %q", pauses, err, want)
+			}
+		})
+	}
+}

@@ -12,8 +12,9 @@ import (
 // Stamp returns a short text for the handler to put into its output: as a JSON field, in a comment, or
 // in a file's metadata. It is random, new for each job, and safe to publish.
 //
-// Without KMS, [Job.Put] fails for minutes if a small object gets the same bytes for the third time, or
-// is replaced a few hundred times. Bytes that contain the job's stamp have no such limit. Put searches
+// Without KMS, [Job.Put] fails for minutes if a small object keeps getting the same bytes, even if that is only
+// every five minutes, or if it is replaced a few hundred times in 7.5 minutes.
+// Bytes that contain the job's stamp have no such limit. Put searches
 // them for it, so it must be in a part that is not compressed, such as the name in a gzip header.
 // Since each delivery has another stamp, a redelivery is [Kept], and not [guard.AlreadyApplied].
 //
