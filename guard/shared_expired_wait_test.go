@@ -112,3 +112,20 @@ func TestMarkerOnAWSMayAppearThreeDaysLate(t *testing.T) {
 		mustPut(t, limitedGuardAt(s, "aws"), 9, "k", "old", withAdopt)
 	})
 }
+
+// The test's clock begins at midnight, so the wait counts from the Guard's first sight of the marker.
+func TestFailedListingDoesNotRestartTheWaitOfAnExpiredKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := mems3.New()
+		m.Bucket.Versioning = guard.VersioningOn
+		g := limitedGuard(m)
+		adopt := &guard.PutOptions{Adopt: true}
+		mustPut(t, g, 1, "k", "1", nil)
+		m.Remove("k")
+		wantRefusal(t, tryPut(t, g, 2, "k", "2", adopt), guard.ErrRepeatableETag)
+		time.Sleep(8 * time.Minute)
+		m.Before = once("list", 1, guard.ErrDenied)
+		wantRefusal(t, tryPut(t, g, 2, "k", "2", adopt), guard.ErrFenceLost)
+		mustPut(t, g, 2, "k", "2", adopt)
+	})
+}

@@ -1,6 +1,7 @@
 package guard_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -20,17 +21,15 @@ func (r callingReader) Read([]byte) (int, error) {
 	return 0, io.EOF
 }
 
-// slowWrites write the key "k" with a stamp, and call meanwhile while they make their bytes.
+// slowWrites write the key "k" with new bytes, and call meanwhile while they make those.
 var slowWrites = map[string]func(ctx context.Context, g *guard.Guard, tok guard.Token, o guard.PutOptions, meanwhile func()) (guard.Result, error){
 	"stream": func(ctx context.Context, g *guard.Guard, tok guard.Token, o guard.PutOptions, meanwhile func()) (guard.Result, error) {
-		o.Stamp = new(guard.Stamp)
-		return g.PutStream(ctx, tok, "k", io.MultiReader(strings.NewReader(o.Stamp.String()), callingReader(meanwhile)), &o)
+		return g.PutStream(ctx, tok, "k", io.MultiReader(strings.NewReader(cmp.Or(o.Stamp, new(guard.Stamp)).String()), callingReader(meanwhile)), &o)
 	},
 	"edit": func(ctx context.Context, g *guard.Guard, tok guard.Token, o guard.PutOptions, meanwhile func()) (guard.Result, error) {
-		o.Stamp = new(guard.Stamp)
 		return g.Edit(ctx, tok, "k", func(context.Context, *guard.Editing) ([]byte, error) {
 			meanwhile()
-			return []byte(o.Stamp.String()), nil
+			return []byte(cmp.Or(o.Stamp, new(guard.Stamp)).String()), nil
 		}, &guard.EditOptions{PutOptions: o})
 	},
 }
@@ -64,6 +63,7 @@ func TestSlowBodyMeetsADeletedOutput(t *testing.T) {
 					if c.expired {
 						writeAndDelete(1)
 					}
+					c.opts.Stamp = new(guard.Stamp)
 					_, err := write(t.Context(), limitedGuard(m), token(t, 5), c.opts, func() { writeAndDelete(c.other) })
 					_, missing := m.Head(t.Context(), "k", guard.HeadOptions{})
 					if guard.ReasonOf(err) != c.want || (missing == nil) != (c.want == "") {
