@@ -28,6 +28,9 @@ type PutOptions struct {
 	// IfETag, if set, replaces the object only if it has this ETag, as the caller saw it. A
 	// different or missing object is [ErrPreconditionFailed].
 	IfETag string
+	// Read spares a write with IfETag its HEAD, in a shared scope. It is what this Guard's Get of the key has
+	// returned, with [GetOptions.ToReplace]. Any other Info, or one that is out of date, does no harm.
+	Read *Info
 	// Adopt allows overwriting an unfenced object without adopting it first, so a writer that
 	// bypasses the guard goes unnoticed. In a bucket that keeps versions, it also allows creating a
 	// key again that has expired or was deleted without the guard, even with CreateOnly. That may
@@ -85,18 +88,24 @@ type PutOptions struct {
 }
 
 // A WriteHook adds an entry to the metadata of a write, and may refuse that write because of the metadata
-// that it would replace. It can't allow what the tokens refuse. Package worker uses it to keep the order of
-// a stream.
+// that it would replace. It can't allow what the tokens in the store refuse. Package worker uses it to keep
+// the order of a stream.
 type WriteHook struct {
 	// Name and Value are the entry.
 	Name, Value string
 	// Allows gets the metadata of each observation that the write decides on, which is empty if there
 	// is no object. Under a delete marker, it is that of a hidden version. If Allows returns false, the
-	// write is [ErrStale]. It must be set, and may be called from any goroutine.
+	// write is [ErrStale]. It may be called from any goroutine. It must be set, unless the hook has
+	// only Forgets.
 	Allows func(metadata map[string]string) bool
 	// NoRoom, if set, is called if the metadata has no room for the entry, and the write goes on
 	// without it. Default: the write fails like any other with too much metadata.
 	NoRoom func()
+	// Forgets, if set, narrows what the Guard's [Memory] refuses at a key that was deleted or set back without
+	// the guard. A write above the remembered one passes, even in a bucket with versions. For any other write,
+	// Forgets gets the remembered record. If it returns true, the write is decided as in a process that
+	// remembers nothing. It may be called from any goroutine.
+	Forgets func(remembered Record) bool
 }
 
 func (o PutOptions) partSize() int64 {
@@ -166,22 +175,6 @@ const (
 	AlreadyFenced Outcome = "already-fenced"
 	// Claimed: the token now owns the scope.
 	Claimed Outcome = "claimed"
-)
-
-// An ETagKind says whether an object's ETag can come back.
-type ETagKind string
-
-// The kinds. An empty one means unknown.
-const (
-	// ETagUnique: every write gets a different ETag.
-	ETagUnique ETagKind = "unique"
-	// ETagSalted: a multipart ETag made unique by its part boundaries.
-	ETagSalted ETagKind = "salted"
-	// ETagLimited: it can come back, but only when no request that saw it earlier can be
-	// applied any more.
-	ETagLimited ETagKind = "limited"
-	// ETagRepeatable: the same bytes get the same ETag.
-	ETagRepeatable ETagKind = "repeatable"
 )
 
 // A Result is the result of a write. With an error it has what is known: the offered record
