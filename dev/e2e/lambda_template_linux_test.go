@@ -32,7 +32,14 @@ type lambdaStack struct {
 			Policies          []struct{ PolicyDocument json.RawMessage }
 		}
 	}
+	DeadLettersAlarm struct {
+		Properties struct {
+			Dimensions   []struct{ Value string }
+			AlarmActions []string
+		}
+	}
 	Function struct {
+		Metadata   struct{ SkipBuild bool }
 		Properties struct {
 			Environment struct{ Variables map[string]string }
 			Events      map[string]struct {
@@ -89,6 +96,13 @@ func TestLambdaTemplate(t *testing.T) {
 	}
 	if !slices.Contains(stack.Function.Properties.Events["Messages"].Properties.FunctionResponseTypes, "ReportBatchItemFailures") {
 		t.Error("Lambda would drop the messages that fail")
+	}
+	if !stack.Function.Metadata.SkipBuild {
+		t.Error("sam build would try to build the function")
+	}
+	alarm := stack.DeadLettersAlarm.Properties
+	if len(alarm.AlarmActions) == 0 || len(alarm.Dimensions) != 1 || alarm.Dimensions[0].Value != "DeadLetters.QueueName" {
+		t.Errorf("nobody would learn of dead letters from %+v", alarm)
 	}
 }
 

@@ -6,6 +6,9 @@ Parameters:
   Bucket:
     Type: String
     Description: The name of an existing bucket. The function writes its folder reports/.
+  Email:
+    Type: String
+    Description: The address that is told of dead letters.
 
 Outputs:
   Table:
@@ -18,6 +21,8 @@ Outputs:
 Resources:
   Function:
     Type: AWS::Serverless::Function
+    Metadata:
+      SkipBuild: true # go build has made build/bootstrap, and sam build would look for a Makefile
     Properties:
       CodeUri: build/
       Handler: bootstrap
@@ -50,6 +55,30 @@ Resources:
     Type: AWS::SQS::Queue
     Properties:
       MessageRetentionPeriod: 1209600 # 14 days
+
+  DeadLettersAlarm:
+    Type: AWS::CloudWatch::Alarm
+    Properties:
+      AlarmDescription: Messages have failed five times. They are lost 14 days after they were sent.
+      Namespace: AWS/SQS
+      MetricName: ApproximateNumberOfMessagesVisible
+      Dimensions:
+        - Name: QueueName
+          Value: !GetAtt DeadLetters.QueueName
+      Statistic: Maximum
+      Period: 300
+      EvaluationPeriods: 1
+      ComparisonOperator: GreaterThanThreshold
+      Threshold: 0
+      TreatMissingData: notBreaching # an idle queue reports nothing
+      AlarmActions: [!Ref Alerts]
+
+  Alerts:
+    Type: AWS::SNS::Topic
+    Properties:
+      Subscription:
+        - Protocol: email
+          Endpoint: !Ref Email
 
   # The bucket's objects have numbers from this table's counter, so the table outlives the stack.
   Table:
