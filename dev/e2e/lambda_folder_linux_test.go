@@ -26,7 +26,7 @@ const (
 	rewritten = "response null"
 )
 
-// A folderRecipe is a recipe of lambdaPage as printed, with the job in testdata/lambda and the page's role.
+// A folderRecipe is a function of the manual that owns a folder, with the job in testdata/lambda and the page's role.
 type folderRecipe struct {
 	lambdaAccount
 	command []string
@@ -47,14 +47,23 @@ func eachFolderRecipe(t *testing.T, test func(*testing.T, folderRecipe)) {
 	}
 }
 
+// forAFolder changes a function that owns a file as lambdaPage says.
+func forAFolder(t *testing.T, source string) string {
+	t.Helper()
+	pattern := submatch(t, "and match `(.*?)`", readDocs(t, lambdaPage))
+	return strings.NewReplacer("File: true,", "", "file=True,", "", "(?s)^in/(.*[^/])$", pattern).Replace(source)
+}
+
 func goFolderRecipe(t *testing.T) []string {
-	return []string{buildFromSources(t, blockOf(t, lambdaPage, "Go", "go"), readDocs(t, "dev/e2e/testdata/lambda/job.go"))}
+	source := forAFolder(t, blockOf(t, "docs/workers.md", "Own the output file", "go"))
+	source = strings.Replace(source, "func rewrite(", "var convert func(any) ([]byte, error)\n\nfunc _(", 1) // the job has its own
+	return []string{buildFromSources(t, source, readDocs(t, "dev/e2e/testdata/lambda/job.go"))}
 }
 
 // pythonFolderRecipe runs under the runtime client that Lambda itself uses.
 func pythonFolderRecipe(t *testing.T) []string {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "function.py"), []byte(blockOf(t, lambdaPage, "Python", "python")), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "function.py"), []byte(forAFolder(t, blockOf(t, lambdaPage, "Python", "python"))), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return []string{"env", "PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=../../python/src:testdata/lambda:" + dir,
@@ -112,8 +121,9 @@ func TestLambdaFolder(t *testing.T) {
 		r.wantNoWait(t, one, first)
 		r.wantRows(t, "out/", "b")
 
-		// Nothing that the function has written makes it act again.
+		// Nothing that the function has written makes it act again, and no folder marker does.
 		written := []string{"in/" + lambdaDay + "/.s3fence/profile.json", "in/.s3fence/profile.json"} // under other roots
+		written = append(written, "in/"+lambdaDay+"/", "in/"+lambdaDay+"/marker/")
 		for _, q := range r.proxy.Requests() {
 			if q.Method == http.MethodPut {
 				written = append(written, q.Key)

@@ -14,7 +14,7 @@ import (
 // The Lambda function compiles as printed. It names no encryption, which would replace the bucket's own key.
 func TestLambdaExampleCompiles(t *testing.T) {
 	t.Parallel()
-	source := submatch(t, "(?s)```go\n(.*?)```", readDocs(t, "docs/workers.md"))
+	source := submatch(t, "(?s)## Write what the message says.*?```go\n(.*?)```", readDocs(t, "docs/workers.md"))
 	if strings.Contains(source, "SSE") {
 		t.Error("it names an encryption")
 	}

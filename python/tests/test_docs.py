@@ -46,14 +46,14 @@ def build_report():
 LAMBDA_JOB = """
 from nightly import build_report
 
-def rewrite(client, bucket, day):
-    client.put_object(Bucket=bucket, Key=f"out/{day}/result", Body=build_report())
+def rewrite(client, bucket, name):
+    client.put_object(Bucket=bucket, Key=f"out/{name}", Body=build_report())
 """
 
 INVOKE = """
 import function, types
 
-event = {"Records": [{"s3": {"bucket": {"name": "bucket"}, "object": {"key": "in/today/rows"}}}]}
+event = {"Records": [{"s3": {"bucket": {"name": "bucket"}, "object": {"key": "in/today/result"}}}]}
 context = types.SimpleNamespace(aws_request_id="request-1", get_remaining_time_in_millis=lambda: 900_000)
 function.handler(event, context)
 """
@@ -96,7 +96,7 @@ def test_recipe(platform: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     try:
         until(lambda: (tmp_path / "begun").exists() or zombie.poll() is not None)
         assert zombie.poll() is None, ends(zombie, "monday", 1)
-        lease = json.loads(command("lease", "show", "--json", url))
+        lease = json.loads(command("lease", "show", "--json", url + "result" if platform == "lambda" else url))
         endpoint = int(re.findall(r":(\d+)", lease["owner"])[0])
         os.kill(endpoint, signal.SIGSTOP)
         try:

@@ -15,7 +15,7 @@ import (
 func rewrite(ctx context.Context, client *s3.Client, bucket, day string) error {
 	deadline, _ := ctx.Deadline()
 	fmt.Printf("the job has %.3fs\n", time.Until(deadline).Seconds())
-	out := "out/" + day + "/"
+	out := "out/" + day
 	old, err := client.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &bucket, Prefix: &out})
 	if err != nil {
 		return err
@@ -25,7 +25,7 @@ func rewrite(ctx context.Context, client *s3.Client, bucket, day string) error {
 			return err
 		}
 	}
-	files, err := client.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &bucket, Prefix: new("in/" + day + "/")})
+	files, err := client.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &bucket, Prefix: new("in/" + day)})
 	if err != nil {
 		return err
 	}

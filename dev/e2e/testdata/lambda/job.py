@@ -6,10 +6,10 @@ from typing import Any
 
 def rewrite(client: Any, bucket: str, day: str) -> None:
     print(f"the job has {signal.getitimer(signal.ITIMER_REAL)[0]:.3f}s", flush=True)
-    out = f"out/{day}/"
+    out = f"out/{day}"
     for old in client.list_objects_v2(Bucket=bucket, Prefix=out).get("Contents", []):
         client.delete_object(Bucket=bucket, Key=old["Key"])
-    for file in client.list_objects_v2(Bucket=bucket, Prefix=f"in/{day}/").get("Contents", []):
+    for file in client.list_objects_v2(Bucket=bucket, Prefix=f"in/{day}").get("Contents", []):
         name = file["Key"].rpartition("/")[2]
         body = client.get_object(Bucket=bucket, Key=file["Key"])["Body"].read()
         client.put_object(Bucket=bucket, Key=out + name, Body=body)
