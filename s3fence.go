@@ -50,6 +50,12 @@ const (
 
 // Options refine [Own]. The zero value of each field means its default.
 type Options struct {
+	// File says that the URL names one file, new or existing, instead of a folder. The owners of other
+	// files in its folder then work side by side. The scope is that of s3fence put --scope FILE.
+	//
+	// The key is taken literally: it is not percent-encoded, and * is no wildcard. A key that ends in a
+	// slash is [guard.ErrInvalid], and so is the first use of one that has objects below it.
+	File bool
 	// Wait is how long to wait for another owner that is alive. Even without it, Own watches a lease
 	// that is held until it is renewed, which takes up to half of its TTL, or until it expires. With
 	// a negative Wait, Own does not watch.
@@ -95,8 +101,8 @@ type Owner struct {
 	closed  atomic.Bool
 }
 
-// Own makes the caller the owner of a scope. scope is the URL of a prefix, or the name of an
-// exclusive scope. opts may be nil. The Owner must be closed.
+// Own makes the caller the owner of a scope. scope is the URL of a prefix, that of a file with
+// [Options.File], or the name of an exclusive scope. opts may be nil. The Owner must be closed.
 //
 // The first use of a URL makes its scope, whose state is kept under .s3fence/ in the bucket. On a
 // store other than AWS it first proves that late writes are refused, which takes a minute or two.
@@ -125,7 +131,7 @@ func Own(ctx context.Context, client *s3.Client, scope string, opts *Options) (_
 	at := o.site(client, scope)
 	waits.note = at.Note
 	at.Options.Waiting = waits.begin
-	s, err := owner.Find(ctx, at, owner.Query{Name: scope, Number: o.Number, Writes: s3text.IsURL(scope), Leases: true})
+	s, err := owner.Find(ctx, at, owner.Query{Name: scope, File: o.File, Number: o.Number, Writes: s3text.IsURL(scope), Leases: true})
 	if errors.Is(err, usage.Err) {
 		err = fmt.Errorf("%w: %w", guard.ErrInvalid, err)
 	}
@@ -263,8 +269,11 @@ func show(err error, url string) error {
 	return err
 }
 
-// withWayOut adds the commands that lead past a refusal, if there are any.
+// withWayOut adds the option or the commands that lead past a refusal, if there are any.
 func withWayOut(err error, numbered bool) error {
+	if errors.As(err, new(scope.FileError)) {
+		return fmt.Errorf("%w; to own only this file, set Options.File", err)
+	}
 	if steps := scope.WayOut(err, numbered); len(steps) > 0 {
 		return fmt.Errorf("%w; %s", err, scope.Text(steps))
 	}

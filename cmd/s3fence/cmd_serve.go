@@ -109,6 +109,8 @@ has metrics for Prometheus. After TERM, requests in progress have --grace to fin
 	fs.BoolVar(&f.attached, "attached", false, "with --json: print new credentials, and run until standard input closes")
 	fs.BoolVar(&f.checking, "check-bypass", false, "with --attached: make the check for writes around the guard complete")
 	_ = fs.MarkHidden("check-bypass") // it is only how the Python package passes check_bypass on
+	fs.BoolVar(&f.file, "file", false, "with --attached: --scope is the URL of one file, followed by a slash")
+	_ = fs.MarkHidden("file") // it is only how the Python package passes file on
 	fs.BoolVar(&f.takeOver, "take-over", false, "with --attached and --lease: displace the lease's holder")
 	_ = fs.MarkHidden("take-over") // a sidecar would do that again at each restart
 	fs.DurationVar(&f.ttl, "ttl", issuer.DefaultLeaseTTL, "with --lease: how long the lease outlives its last heartbeat")
@@ -146,7 +148,7 @@ func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
 	if err := startServer(ctx, a, s); err != nil {
 		a.phases.end(false)
 		s.Close(ctx, 0)
-		return err
+		return s.startError(err)
 	}
 	first := s.owns[0]
 	j := serveJSON{Op: "serve", Endpoint: s.URL, Scope: first.Scope, Token: first.Token.Number(), failure: failure{Outcome: "ready"}}
@@ -204,6 +206,9 @@ func newServer(ctx context.Context, a *app, urls []string, f serveFlags) (_ *ser
 	}
 	if f.checking && !f.attached {
 		return nil, usage.Errorf("--check-bypass is a flag of run")
+	}
+	if f.file && !f.attached {
+		return nil, usage.Errorf("--file needs --attached; to give one file a scope, run s3fence init --scope FILE")
 	}
 	if f.takeOver && (!f.attached || !f.lease) {
 		return nil, usage.Errorf("--take-over is a flag of run")

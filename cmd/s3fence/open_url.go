@@ -81,7 +81,7 @@ func (a *app) resolveScope(ctx context.Context) (err error) {
 	t := a.cmd.traits
 	downloads := t.Shape == traits.Mirror && !s3text.IsURL(t.Destination(a.cmd.Flags().Args()))
 	resolves := t.Scope == traits.TakesToken || t.Scope == traits.UsesLease || t.Scope == traits.Reads
-	if url := a.ownScope().value; scope.IsURL(url) && resolves && !downloads {
+	if url := a.ownScope().value; (scope.IsURL(url) || a.cmd.host.file) && resolves && !downloads {
 		a.resolvedName, err = a.resolve(ctx, url, t.Scope == traits.TakesToken)
 	}
 	return err
@@ -89,7 +89,11 @@ func (a *app) resolveScope(ctx context.Context) (err error) {
 
 // resolve finds the scope of a URL, keeps it for [app.find], and returns its name.
 func (a *app) resolve(ctx context.Context, url string, writes bool) (name string, err error) {
-	s, err := owner.Find(ctx, a.configured, owner.Query{Name: url, Writes: writes, DryRun: *a.cmd.dryRun})
+	file := a.cmd.host.file && url == a.given.scope.value
+	if file {
+		url = strings.TrimSuffix(url, "/")
+	}
+	s, err := owner.Find(ctx, a.configured, owner.Query{Name: url, File: file, Writes: writes, DryRun: *a.cmd.dryRun})
 	if err != nil {
 		return "", err
 	}

@@ -24,8 +24,8 @@ type phases struct {
 
 // hostFlags are the flags of run and serve that limit the first phase.
 type hostFlags struct {
-	wait, timeout time.Duration
-	attached      bool
+	wait, timeout  time.Duration
+	attached, file bool
 }
 
 // start begins the first phase, before any request is sent. The endpoint may be mistyped, so an outage

@@ -9,6 +9,7 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/sidecar"
 	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/scopename"
 	"github.com/s3fence/s3fence/internal/usage"
 )
@@ -64,6 +65,14 @@ func attach(ctx context.Context, a *app, f serveFlags, main *sidecar.Ownership) 
 		a.interrupt()
 	}()
 	return attached, nil
+}
+
+// startError words why serve did not become ready for the program of an attached serve.
+func (s *server) startError(err error) error {
+	if s.flags.attached && errors.As(err, new(scope.FileError)) {
+		return fmt.Errorf("%w; to own only this file in Python, give file=True", err)
+	}
+	return err
 }
 
 // attachedError returns why the program of an attached serve must not count its work as done.

@@ -62,6 +62,8 @@ type Query struct {
 	// Name is the scope's name, or the URL of the prefix that it owns.
 	Name   string
 	Number guard.Number
+	// File says that Name must be the URL of one file.
+	File bool
 	// Near is the bucket that the program works in, if that is known. Without a root, the fence of a
 	// numbered scope is at its top.
 	Near string
@@ -82,7 +84,7 @@ func Of(at site.Site, tok guard.Token) *Scope {
 // Find finds out whether a scope is exclusive, and where its fence is. It changes nothing. A counter
 // that can't be used counts as a shared scope's, since taking a number reports what is wrong with it.
 func Find(ctx context.Context, at site.Site, q Query) (*Scope, error) {
-	if scope.IsURL(q.Name) {
+	if q.File || scope.IsURL(q.Name) {
 		s, err := findURL(ctx, at, q)
 		if err == nil && !q.Writes {
 			err = s.findLost(ctx)

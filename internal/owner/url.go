@@ -25,15 +25,21 @@ type prefix struct {
 	// unsettled: the scope has had no owner, or was left. missing: it has no fence that can be read.
 	unsettled, missing bool
 	likeFile           bool // the URL was given without a slash, and ends in a known extension
+	file               bool // copied from Query.File
 }
 
 // findURL finds the scope that owns a prefix, or the one that its first use would make.
 func findURL(ctx context.Context, at site.Site, q Query) (_ *Scope, err error) {
-	s := &Scope{Number: q.Number, seen: readings{at: time.Now()}, prefix: prefix{configured: at.At("")}}
-	if s.URL, err = scope.Folder(q.Name); err != nil {
+	s := &Scope{Number: q.Number, seen: readings{at: time.Now()}, prefix: prefix{configured: at.At(""), file: q.File}}
+	if q.File {
+		s.URL, err = scope.File(q.Name)
+	} else {
+		s.URL, err = scope.Given(ctx, s.prefix.configured, q.Name)
+	}
+	if err != nil {
 		return nil, err
 	}
-	bucket, key, _ := s3text.ParseURL(q.Name) // Folder has checked it
+	bucket, key, _ := s3text.ParseURL(q.Name) // it was just checked
 	s.prefix.bucket = bucket
 	s.prefix.likeFile = s3text.MediaType(key) != ""
 	g, err := s.prefix.configured.Guard(ctx, s.prefix.bucket)
@@ -112,9 +118,12 @@ var errProven = errors.New("the store has just been proven")
 // use makes the scope of a URL if this is its first use, after it has proven the store if necessary.
 func (o *Owner) use(ctx context.Context) error {
 	s := o.scope
-	file := o.opts.Writes+"/" == s.URL
+	file := s.prefix.file || o.opts.Writes+"/" == s.URL
 	mistaken := s.prefix.likeFile && !file
-	opts := scope.UseOptions{Numbered: s.Numbered(), Number: s.Number, File: file, DryRun: o.opts.Claim.DryRun || mistaken, Prove: s.prove, OpenBucket: s.Site.Store}
+	opts := scope.UseOptions{
+		Numbered: s.Numbered(), Number: s.Number, File: file, OnlyFile: s.prefix.file,
+		DryRun: o.opts.Claim.DryRun || mistaken, Prove: s.prove, OpenBucket: s.Site.Store,
+	}
 	for {
 		g, err := s.prefix.configured.Guard(ctx, s.prefix.bucket)
 		if err != nil {
@@ -130,7 +139,7 @@ func (o *Owner) use(ctx context.Context) error {
 		case err != nil:
 			return err
 		case found.Fence == nil && mistaken:
-			return s.notFolder()
+			return scope.FileError{Err: s.notFolder()}
 		case found.Fence == nil:
 			return o.pretend(ctx, found)
 		case found.Created && s.Numbered():

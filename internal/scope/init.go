@@ -131,7 +131,7 @@ func (m *maker) resolve(ctx context.Context) error {
 	if !IsURL(m.Name) {
 		return nil
 	}
-	url, err := Folder(m.Name)
+	url, err := Given(ctx, m.configured, m.Name)
 	if err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ func (s *Scope) succeed(ctx context.Context, g *guard.Guard) error {
 	case s.rival != nil:
 		return s.overlaps()
 	}
-	if err := Ownable(s.URL); err != nil {
+	if err := ownable(s.URL); err != nil {
 		return err
 	}
 	if err := s.FindLost(ctx, g); err != nil {

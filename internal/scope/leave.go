@@ -46,7 +46,7 @@ type Departure struct {
 // is [guard.ErrNotFound], or [guard.ErrScopeMismatch] if a larger scope owns a part of it.
 func LeaveAll(ctx context.Context, at site.Site, url string, o LeaveOptions) (_ Departure, err error) {
 	l := leaving{at: at.At(""), roots: make(map[string]root)}
-	if l.Folder, err = Folder(url); err != nil {
+	if l.Folder, err = Given(ctx, l.at, url); err != nil {
 		return l.Departure, err
 	}
 	if err := l.find(ctx); err != nil {

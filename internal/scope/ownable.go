@@ -15,6 +15,11 @@ func Ownable(url string) error {
 	if err != nil {
 		return err
 	}
+	return ownable(url)
+}
+
+// ownable is [Ownable] for a URL that has its slash, and whose characters are all meant.
+func ownable(url string) error {
 	switch prefix := strings.TrimPrefix(url, scopename.Top(url)); {
 	case prefix == "":
 		return nil
@@ -35,7 +40,11 @@ func PastUnownable(url string) []Step {
 	if !strings.Contains(key, "/") {
 		return nil
 	}
-	err := Ownable(url[:strings.LastIndex(url, "/")+1])
+	return pastUnownable(Ownable(url[:strings.LastIndex(url, "/")+1]))
+}
+
+// pastUnownable returns the way out of an error of [Ownable], which may be nil.
+func pastUnownable(err error) []Step {
 	if err == nil {
 		return nil
 	}

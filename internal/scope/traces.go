@@ -27,11 +27,14 @@ func (s *Scope) checkFirstUse(ctx context.Context, g *guard.Guard) error {
 		}
 		return WithSteps(r, Step{"if the whole bucket is meant, make its scope once", s.initArgs(false)})
 	}
-	if err := Ownable(s.URL); err != nil {
+	if _, err := Folder(s.URL); err != nil && !s.asked.file {
+		return err
+	}
+	if err := ownable(s.URL); err != nil {
 		return err
 	}
 	// No check depends on another, so they read at once. Their order chooses the refusal.
-	checks := []func(context.Context, *guard.Guard) error{s.checkTraces, s.checkCounter, s.checkBucketName, s.checkFolder}
+	checks := []func(context.Context, *guard.Guard) error{s.checkTraces, s.checkCounter, s.checkBucketName, s.checkFolder, s.checkNothingBelow}
 	errs := make([]error, len(checks))
 	var checking sync.WaitGroup
 	for i, check := range checks {
@@ -193,6 +196,6 @@ func (s *Scope) checkFolder(ctx context.Context, g *guard.Guard) error {
 	file := *s
 	file.URL = info.URL
 	return WithSteps(
-		invalid("%s is an object, and has no scope of its own: make one, or name the folder that holds it", info.URL),
+		FileError{invalid("%s is an object, and has no scope of its own: make one, or name the folder that holds it", info.URL)},
 		Step{"if only this file is meant, make its scope once", file.initArgs(s.asked.numbered)})
 }

@@ -32,14 +32,21 @@ func invalid(format string, args ...any) error {
 
 // Folder checks the URL of a prefix that a scope is to own, and returns it with its slash.
 func Folder(url string) (string, error) {
-	bucket, prefix, err := s3text.ParseURL(url)
+	_, prefix, _ := s3text.ParseURL(url) // withSlash reports the error
 	switch {
-	case err != nil:
-		return "", invalid("%w", err)
 	case strings.Contains(prefix, "*"):
 		return "", invalid("%q: a prefix has no wildcards; name the folder", url)
 	case strings.ContainsFunc(prefix, unicode.IsControl): // as from a variable in a file from Windows
 		return "", invalid("%+q has an invisible character: type it again", url)
+	}
+	return withSlash(url)
+}
+
+// withSlash is [Folder] for a URL whose characters are all meant.
+func withSlash(url string) (string, error) {
+	bucket, prefix, err := s3text.ParseURL(url)
+	if err != nil {
+		return "", invalid("%w", err)
 	}
 	return "s3://" + bucket + "/" + s3text.Folder(prefix), nil
 }
@@ -76,6 +83,7 @@ type request struct {
 	number   guard.Number // copied from UseOptions.Number
 	open     opener       // copied from UseOptions.OpenBucket
 	file     bool         // copied from UseOptions.File
+	onlyFile bool         // copied from UseOptions.OnlyFile
 }
 
 // A survey is what [Find] and [Scope.FindLost] have met on their way to the scope.
@@ -96,7 +104,7 @@ type survey struct {
 // A scope that is named after url and has had an owner costs one request, whose answer g keeps for
 // a claim. A folder that only overlaps an owned one is [guard.ErrScopeMismatch].
 func Find(ctx context.Context, g *guard.Guard, url string) (s Scope, err error) {
-	if s.URL, err = Folder(url); err != nil {
+	if s.URL, err = withSlash(url); err != nil {
 		return s, err
 	}
 	if top := g.Store().URL(""); !strings.HasPrefix(s.URL, top) {
@@ -256,6 +264,8 @@ type UseOptions struct {
 	// File says that the caller is about to write the object that the URL names, but for its slash. The
 	// scope owns that key too, so it can be the scope of a single file, which may exist already.
 	File bool
+	// OnlyFile refuses to make the scope of such a file if there are objects below its name.
+	OnlyFile bool
 	// DryRun makes the checks of a first use, and creates nothing. The Scope then has no Fence.
 	DryRun bool
 	// Prove is called before a scope is created on a store that is not proven. The Guard must see
@@ -271,7 +281,7 @@ type UseOptions struct {
 // scope that was left is [guard.ErrIssuerRefuses]: only [Init] gives its URL another.
 func Use(ctx context.Context, g *guard.Guard, url string, o UseOptions) (Scope, error) {
 	s, err := Find(ctx, g, url)
-	s.asked = request{numbered: o.Numbered, number: o.Number, open: o.OpenBucket, file: o.File}
+	s.asked = request{numbered: o.Numbered, number: o.Number, open: o.OpenBucket, file: o.File, onlyFile: o.OnlyFile}
 	if err != nil || s.Fence != nil || s.broken != nil {
 		err = s.unlessLost(ctx, g, s.usable(err))
 		return s, err

@@ -201,7 +201,7 @@ func inTheWay(f *guard.ExclusiveScope) bool {
 // pastOverlap gives err, a refusal because of the scope's rival, its way out.
 func (s *Scope) pastOverlap(err error) error {
 	return obstacle{err, func(numbered bool) []Step {
-		steps := PastUnownable(s.URL)
+		steps := pastUnownable(ownable(s.URL))
 		if steps != nil {
 			return steps
 		}

@@ -10,6 +10,7 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Any
 
+import boto3
 import pytest
 
 import s3fence
@@ -83,6 +84,16 @@ def any_site(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) ->
         if request.param.endswith("shared"):  # the other keeps its counter in DynamoDB
             monkeypatch.setenv("S3FENCE_ISSUER", "s3://bucket")
     return Site(exclusive=request.param.endswith("exclusive"))
+
+
+@pytest.fixture(params=["embedded", *(["minio"] if MINIO else [])])
+def bucket(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
+    name = uuid.uuid4().hex
+    if MINIO and request.param == "minio":
+        monkeypatch.delenv("S3FENCE_LOCAL")
+        monkeypatch.setenv("AWS_ENDPOINT_URL_S3", MINIO)
+        boto3.Session().client("s3").create_bucket(Bucket=name)
+    return name
 
 
 @pytest.fixture

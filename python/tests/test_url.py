@@ -3,25 +3,14 @@
 import os
 import subprocess
 import sys
-import uuid
 
 import boto3
 import pytest
 from botocore.exceptions import ClientError
-from conftest import MINIO, command
+from conftest import command
 
 import s3fence
 from s3fence._serve import find_binary
-
-
-@pytest.fixture(params=["embedded", *(["minio"] if MINIO else [])])
-def bucket(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
-    name = uuid.uuid4().hex
-    if MINIO and request.param == "minio":
-        monkeypatch.delenv("S3FENCE_LOCAL")
-        monkeypatch.setenv("AWS_ENDPOINT_URL_S3", MINIO)
-        boto3.Session().client("s3").create_bucket(Bucket=name)
-    return name
 
 
 def test_takeover_refuses_the_late_write(bucket: str) -> None:

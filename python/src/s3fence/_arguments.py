@@ -24,6 +24,7 @@ def flags_for(
     options: object,
     check_bypass: object,
     take_over: object,
+    file: object,
 ) -> list[str]:
     if isinstance(number, float):
         raise TypeError(f'number={number} is a float, in which 41.1 equals 41.10: give an int, or a str such as "41.1"')
@@ -39,9 +40,13 @@ def flags_for(
         raise _wrong_type("check_bypass", check_bypass, "True or False")
     if take_over not in (True, False):
         raise _wrong_type("take_over", take_over, "True or False")
+    if file not in (True, False):
+        raise _wrong_type("file", file, "True or False")
     seconds = _seconds(wait)
 
     flags = [f"--scope={_text('scope', scope)}"]
+    if file:
+        flags = [flags[0] + "/", "--file"]  # the command trims its flags, and a key may end in white space
     if number is not None:
         flags.append(f"--number={_text('number', number, 'an int or a str')}")
     if token is not None:

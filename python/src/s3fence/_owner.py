@@ -62,13 +62,14 @@ class Owner:
     def client(self, config: Config | None = None) -> S3Client:
         """Return a new boto3 client for the endpoint. A write that is too late raises `Stale`."""
         try:
-            import boto3
             from botocore.config import Config
+
+            from s3fence._session import session
         except ImportError as e:
             raise ImportError("Owner.client needs boto3: pip install boto3") from e
         if not isinstance(config, Config | None):
             raise TypeError(f"client takes a botocore Config or nothing, not {config!r}: it is always one for S3")
-        client = boto3.Session().client(  # the default session is global, and not safe for threads
+        client = session().client(
             "s3",
             endpoint_url=self.endpoint_url,
             aws_access_key_id=self._key["access_key_id"],
@@ -160,11 +161,12 @@ def guard(
     options: Sequence[str] = (),
     check_bypass: bool = False,
     take_over: bool = False,
+    file: bool = False,
 ) -> _Block:
     """Own a scope for the length of a `with` block, and guard the writes made through its `Owner`.
 
     Args:
-        scope: The prefix to own, as s3://BUCKET/PREFIX/, or the name of a scope.
+        scope: The prefix to own, as s3://BUCKET/PREFIX/, the URL of a file with `file`, or the name of a scope.
         urls: What the block may write, if the scope is a name. An exclusive scope with a counter needs none.
         number: The caller's number in a numbered scope: 41, or "41.2" with an attempt.
         token: Join the owner of this token instead of taking a token and the lease.
@@ -175,19 +177,21 @@ def guard(
         options: More flags of `s3fence serve`, such as ["--ttl=10s"].
         check_bypass: Whether to look at all objects on leaving, and fail if some were written around the guard.
         take_over: Whether to displace the lease's holder at once, for example because it hangs.
+        file: Whether scope names one file, new or existing. Its key is taken literally, and can't end in a slash.
 
     Raises:
         LeaseHeld: On entering, if another owner holds the scope.
         Stale: On entering, or on leaving if a write was too late or the lease was lost.
         Error: If s3fence refuses or fails otherwise, the endpoint dies, or check_bypass finds an object.
     """
-    return _Block(flags_for(scope, urls, number, token, local, label, lease, wait, options, check_bypass, take_over))
+    flags = flags_for(scope, urls, number, token, local, label, lease, wait, options, check_bypass, take_over, file)
+    return _Block(flags)
 
 
 def _with_url_hint(error: Error, args: list[str]) -> Error:
     """Return the error of a block that has not begun, with a hint if its scope may be a URL without s3://."""
     scope = args[0].removeprefix("--scope=")
-    if type(error) is not Error or "/" not in scope or "://" in scope or args[-1] != "--":
+    if type(error) is not Error or "/" not in scope or "://" in scope or args[-1] != "--" or "--file" in args:
         return error
     url = re.sub(r"^(s3:)?/*", "s3://", scope, count=1)
     return Error(

@@ -1,0 +1,22 @@
+"""The boto3 session behind `Owner.client`."""
+
+import os
+import threading
+from typing import cast
+
+import boto3
+
+_kept = threading.local()  # a session is not safe for threads, and the default one is the program's
+
+
+def session() -> boto3.Session:
+    """Return this thread's session. A new one would load S3's model again, which is most of a block's cost.
+
+    It holds no connection and no credentials, so it may outlive a block or a fork. It does remember its
+    profile and its configuration file, so it is replaced when a variable of AWS has changed.
+    """
+    settings = {name: value for name, value in os.environ.copy().items() if name.startswith("AWS_")}
+    if getattr(_kept, "settings", None) != settings:
+        _kept.session = boto3.Session()
+        _kept.settings = settings
+    return cast(boto3.Session, _kept.session)

@@ -1,0 +1,54 @@
+"""file=True owns one file, in the scope of `put --scope FILE`."""
+
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from threading import Barrier
+
+import pytest
+from conftest import command
+
+import s3fence
+
+
+def test_files_of_one_folder_side_by_side(bucket: str) -> None:
+    names = ["a", "a ", "a.csv", "a*.csv", "Icon\r", "größe 100%?#+.csv"]
+    all_own = Barrier(len(names))
+
+    def write(name: str) -> None:
+        try:
+            with s3fence.guard(f"s3://{bucket}/out/{name}", file=True, wait=-1, check_bypass=True) as owner:
+                all_own.wait()
+                owner.client().put_object(Bucket=bucket, Key=f"out/{name}", Body=name.encode().hex())
+        except s3fence.Error:
+            all_own.abort()
+            raise
+
+    with ThreadPoolExecutor(len(names)) as pool:
+        assert [done.exception() for done in [pool.submit(write, name) for name in names]] == [None] * len(names)
+    for name in names:
+        assert command("cat", f"s3://{bucket}/out/{name}") == name.encode().hex()
+
+
+def test_takes_turns_with_put(bucket: str) -> None:
+    url = f"s3://{bucket}/top.csv"
+    command("put", "--scope", url, __file__, url)
+    with pytest.raises(s3fence.Stale), s3fence.guard(url, file=True, lease=False) as owner:
+        assert owner.number == "2"
+        with s3fence.guard(url, file=True, token=owner.token) as joined:
+            joined.client().delete_object(Bucket=bucket, Key="top.csv")
+        command("put", "--scope", url, __file__, url)
+        owner.client().put_object(Bucket=bucket, Key="top.csv", Body=b"late")
+    assert command("cat", url) == Path(__file__).read_text()
+
+
+def test_refusals_write_nothing() -> None:
+    command("put", "--scope", "s3://demo/owned/", __file__, "s3://demo/owned/a.csv")
+    before = command("ls", "-r", "s3://demo/.s3fence/")
+    for scope, words in {"s3://demo/new/": "slash", "s3://demo/owned/": "slash", "a/name": "s3://BUCKET/KEY"}.items():
+        with pytest.raises(s3fence.Error, match=words), s3fence.guard(scope, file=True):
+            pytest.fail("the block has begun")
+    with pytest.raises(s3fence.Error, match="file=True"), s3fence.guard("s3://demo/new/a.jpg"):
+        pytest.fail("the block has begun")
+    with pytest.raises(TypeError, match="file must be True or False"):
+        s3fence.guard("s3://demo/new/", file="a.jpg")  # type: ignore[arg-type]
+    assert command("ls", "-r", "s3://demo/.s3fence/") == before
