@@ -1,0 +1,124 @@
+package handlers
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/s3fence/s3fence/localstack/servers"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+)
+
+// scratch holds the functions and the command.
+var scratch string
+
+func TestMain(m *testing.M) {
+	var err error
+	if scratch, err = os.MkdirTemp("", "s3fence-handlers-"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	code := serverstest.MainOnly(m, "the manual's Lambda functions")
+	os.RemoveAll(scratch)
+	os.Exit(code)
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// read returns a file of the repository.
+func read(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile("../../" + name)
+	check(t, err)
+	return string(text)
+}
+
+// example returns the first code block of a page that has these words.
+func example(t *testing.T, page, words string) string {
+	t.Helper()
+	for _, block := range regexp.MustCompile("(?s)```\\w+\n(.*?)```").FindAllStringSubmatch(read(t, page), -1) {
+		if strings.Contains(block[1], words) {
+			return block[1]
+		}
+	}
+	t.Fatalf("%s has no example with %q", page, words)
+	return ""
+}
+
+// sources returns the files of the functions, by their names.
+func sources(t *testing.T) map[string]string {
+	files := map[string]string{
+		"owner.go": strings.NewReplacer("func main(", "func ownerMain(", "func own(", "func printedOwn(", "left / 2", "wait(left / 2)").
+			Replace(example(t, "docs/workers.md", "s3fence.Own(")),
+		"worker.go":  strings.Replace(example(t, "docs/workers.md", "worker.New("), "func main(", "func workerMain(", 1),
+		"parquet.py": example(t, "docs/recipes/lambda.md", "s3fence.guard("),
+		"block.py": fmt.Sprintf("import os, s3fence\nfrom job import convert\ndef handler(*_): exec(%q.replace('bucket', os.environ['BUCKET']))",
+			example(t, "README.md", "s3fence.guard(")),
+	}
+	place := regexp.MustCompile(`// (\S+\.md) prints (.*)`)
+	for _, name := range []string{"main.go", "owners.go", "workers.go", "job.py"} {
+		files[name] = place.ReplaceAllStringFunc(read(t, "dev/handlers/testdata/"+name), func(comment string) string {
+			m := place.FindStringSubmatch(comment)
+			return example(t, m[1], m[2])
+		})
+	}
+	names := regexp.MustCompile(`"(bucket|reports|events|s3fence)"`) // of buckets, scopes and tables
+	for _, name := range []string{"worker.go", "workers.go"} {
+		files[name] = names.ReplaceAllString(files[name], "bucket")
+	}
+	return files
+}
+
+var building sync.Once
+
+// build fills scratch.
+func build(t *testing.T) {
+	building.Do(func() {
+		var function []string
+		for name, text := range sources(t) {
+			name = filepath.Join(scratch, name)
+			check(t, os.WriteFile(name, []byte(text), 0o600))
+			if filepath.Ext(name) == ".go" {
+				function = append(function, name)
+			}
+		}
+		for name, from := range map[string][]string{"function": function, "s3fence": {"../../cmd/s3fence"}} {
+			args := append([]string{"build", "-ldflags=-s -w", "-o", filepath.Join(scratch, name)}, from...)
+			if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
+				t.Fatalf("%v:\n%s", err, out)
+			}
+		}
+		// go test reuses a result until something changes in a folder that the test has read.
+		for _, folder := range []string{"cmd", "internal", "python/src"} {
+			check(t, filepath.WalkDir("../../"+folder, func(_ string, _ fs.DirEntry, err error) error { return err }))
+		}
+	})
+}
+
+func installed(t *testing.T, client string) string {
+	t.Helper()
+	program, err := servers.Client(client)
+	if err != nil {
+		serverstest.LeaveOut(t, client)
+	}
+	return program
+}
+
+// pythonCommand runs a handler under Lambda's own runtime client. It borrows pyarrow from another client.
+func pythonCommand(t *testing.T, handler string) []string {
+	path, err := filepath.Glob(filepath.Join(installed(t, "pytest"), "../../lib/*/site-packages"))
+	check(t, err)
+	path = append(path, scratch, "../../python/src")
+	return []string{"env", "PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=" + strings.Join(path, ":"), installed(t, "awslambdaric"), "-m", "awslambdaric", handler}
+}

@@ -1,0 +1,50 @@
+// This program is the function that HANDLER names. The tests add the guide's two programs to it, and replace
+// each comment "PAGE prints WORDS" with the example on that page that has those words.
+package main
+
+import (
+	"context"
+	"os"
+	"time"
+
+	"github.com/aws/aws-lambda-go/lambda"
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+)
+
+var (
+	cfg, _ = config.LoadDefaultConfig(context.Background())
+	client = s3.NewFromConfig(cfg)
+	// bucket is also the name of the scope and of the counters' table.
+	bucket = os.Getenv("BUCKET")
+	// fixed is set after a bug fix, which changes every output.
+	fixed = os.Getenv("FIXED") != ""
+)
+
+func main() {
+	name := os.Getenv("HANDLER")
+	switch {
+	case name == "thumbnail":
+		ownerMain()
+	case owners[name] != nil:
+		lambda.Start(owners[name])
+	default:
+		startWorker(context.Background(), name)
+	}
+}
+
+// own is the guide's function, except in the unguarded twin.
+func own(ctx context.Context, client *s3.Client, url string, work func(context.Context, *s3.Client) error) error {
+	if os.Getenv("UNGUARDED") != "" {
+		return work(ctx, client)
+	}
+	return printedOwn(ctx, client, url, work)
+}
+
+// wait lets a test use up the guide's Wait without a real deadline.
+func wait(printed time.Duration) time.Duration {
+	if os.Getenv("IMPATIENT") != "" {
+		return -1
+	}
+	return printed
+}

@@ -1,0 +1,75 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log"
+
+	"github.com/aws/aws-lambda-go/events"
+	"github.com/aws/aws-lambda-go/lambda"
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/issuer"
+	"github.com/s3fence/s3fence/s3store"
+	"github.com/s3fence/s3fence/worker"
+)
+
+// startWorker runs an example of package worker.
+func startWorker(ctx context.Context, name string) {
+	iss, err := issuer.OpenDynamoDB(ctx, dynamodb.NewFromConfig(cfg), bucket)
+	if err != nil {
+		log.Fatal(err)
+	}
+	g := s3store.New(client, bucket, nil).Guard(nil)
+	w := worker.New(g, iss, bucket, nil)
+	switch name {
+	case "put":
+		workerMain()
+	case "readme":
+		// README.md prints lambda.Start
+	case "version":
+		w := worker.New(g, nil, bucket, nil)
+		// docs/workers.md prints SQSEach
+	case "update":
+		lambda.Start(w.SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
+			// docs/workers.md prints job.Update
+		}))
+	case "sequence":
+		lambda.Start(w.SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
+			key := "today.txt"
+			body := guard.Bytes([]byte("fixed " + m.Body + " " + job.Stamp()))
+			// docs/reference/events.md prints Sequence:
+			return err
+		}))
+	case "eventbridge":
+		w := worker.New(g, nil, bucket, &worker.Options{Order: worker.OrderBySource})
+		lambda.Start(func(ctx context.Context, e events.EventBridgeEvent) error {
+			// docs/reference/events.md prints BeginS3
+			if err != nil {
+				return err
+			}
+			return saveEvent(ctx, job, record)
+		})
+	case "by source":
+		handle := saveEvent[events.S3EventRecord]
+		// docs/reference/streams.md prints OrderBySource
+	case "position":
+		const clusterID, topicID = "cluster", "topic"
+		handle := saveEvent[events.KafkaRecord]
+		// docs/reference/streams.md prints NewPosition
+	case "stream":
+		lambda.Start(w.Kafka(nil, saveEvent))
+	case "replay":
+		// docs/reference/streams.md prints Replay:
+		lambda.Start(w.Kafka(nil, saveEvent))
+	}
+}
+
+func saveEvent[E any](ctx context.Context, job *worker.Job, event E) error {
+	_, err := job.Put(ctx, "today.txt", guard.Bytes(fmt.Appendf(nil, "%+v fixed:%t %s", event, fixed, job.Stamp())), nil)
+	return err
+}

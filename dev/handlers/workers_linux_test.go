@@ -1,0 +1,92 @@
+package handlers
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
+	"github.com/s3fence/s3fence/issuer"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+)
+
+// workersAccount returns an account with a table and a scope, both named after its bucket.
+func workersAccount(t *testing.T) *account {
+	a := newAccount(t)
+	table, _, err := issuer.InitDynamoDB(t.Context(), serverstest.DynamoDBClient(a.dynalite), a.bucket)
+	check(t, err)
+	_, _, err = table.CreateScope(t.Context(), a.bucket)
+	check(t, err)
+	return a
+}
+
+func message(n int) string { return lambdaapi.Message(fmt.Sprint(n), fmt.Sprint("event-", n)) }
+
+func kafkaRecord(n int) string {
+	return fmt.Sprintf(`{"eventSourceArn": "arn:cluster", "records": {"orders-0": [{"topic": "orders", "offset": %d, "timestamp": %[1]d}]}}`, n)
+}
+
+func objectChange(n int) string {
+	return fmt.Sprintf(`{"bucket": {"name": "photos"}, "object": {"key": "cat.jpg", "sequencer": "A000%d"}}`, n)
+}
+
+// Each example survives a failed write, two deliveries at once, and a write that arrives after a newer one.
+// TestHistories in package worker runs the other examples.
+func TestWorkerExamples(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		handler, key string
+		event        func(n int) string
+		want         string
+	}{
+		{"put", "today.txt", message, "made from event-3"},
+		{"readme", "latest.txt", message, "event-3"},
+		{"version", "orders/7", order, "event-3"},
+		{"update", "seen.json", message, `{"event-1":true,"event-2":true,"event-3":true}`},
+		{"sequence", "today.txt", message, "fixed event-3"},
+		{"eventbridge", "today.txt", func(n int) string { return `{"detail": ` + objectChange(n) + `}` }, "Sequencer:A0003"},
+		{"by source", "today.txt", func(n int) string { return `{"Records": [{"s3": ` + objectChange(n) + `}]}` }, "Sequencer:A0003"},
+		{"position", "today.txt", kafkaRecord, "Offset:3"},
+		{"replay", "today.txt", kafkaRecord, "Offset:3"},
+	} {
+		t.Run(tt.handler, func(t *testing.T) {
+			t.Parallel()
+			a := workersAccount(t)
+			f := a.instances(2, tt.handler)
+			f[0].failsAt(a.s3, putOf(tt.key), tt.event(1))
+			atOnce(f, func(int) string { return tt.event(1) })
+			resume := f[0].pausedAt(a.s3.Hold(putOf(tt.key)), tt.event(2))
+			f[1].succeeds(tt.event(3))
+			if result := resume(); !succeeded(result) {
+				t.Error(result)
+			}
+			f[0].succeeds(tt.event(1))
+			a.wantIn(tt.key, tt.want)
+		})
+	}
+}
+
+// A higher sequence replaces an event's own output, and never that of a newer event.
+func TestReprocessingWithASequence(t *testing.T) {
+	t.Parallel()
+	a := workersAccount(t)
+	buggy := a.instance("put")
+	fixed := a.instance("sequence")
+	buggy.succeeds(message(1), message(2), lambdaapi.Message("2", "kept"))
+	fixed.succeeds(message(1))
+	a.wantIn("today.txt", "made from event-2")
+	fixed.succeeds(message(2), message(1))
+	buggy.succeeds(message(2)) // a lowered sequence can't write again
+	a.wantIn("today.txt", "fixed event-2")
+	fixed.succeeds(message(0)) // the table has no record of it, as after an expiry
+	a.wantIn("today.txt", "fixed event-0")
+}
+
+func TestReprocessingWithAReplay(t *testing.T) {
+	t.Parallel()
+	a := workersAccount(t)
+	a.instance("stream").succeeds(kafkaRecord(1))
+	a.instance("stream", "FIXED=1").succeeds(kafkaRecord(1))
+	a.wantIn("today.txt", "fixed:false")
+	a.instance("replay", "FIXED=1").succeeds(kafkaRecord(1))
+	a.wantIn("today.txt", "fixed:true")
+}
