@@ -82,6 +82,10 @@ func (w *exclusiveWrite) decide(ctx context.Context, seen observation) (verdict,
 		r := w.refused(v)
 		r.Reason = ErrReplayed
 		return v, r
+	case v.reason == ErrScopeMismatch:
+		r := w.refused(v)
+		r.Detail = pastWorker(*v.held)
+		return v, r
 	case changes && !w.opts.DryRun && len(w.holder.undoing(ctx, w.write)) > 0:
 		v.action = wait
 	}

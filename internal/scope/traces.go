@@ -86,9 +86,13 @@ func (s *Scope) checkTraces(ctx context.Context, g *guard.Guard) error {
 	if url, ok := scopename.URL(whose, other.URL); ok {
 		whose = url
 	}
+	what := "folder"
+	if s.asked.file {
+		what = "file"
+	}
 	return WithSteps(
-		&guard.Refusal{Reason: guard.ErrScopeMismatch, URL: s.URL, Detail: other.URL + " was written in scope " + whose + ", so the folder is not new"},
-		Step{"if that scope has ended, or the object is a copy, make a scope for this URL", s.initArgs(s.asked.numbered)})
+		&guard.Refusal{Reason: guard.ErrScopeMismatch, URL: s.URL, Detail: other.URL + " was written in scope " + whose + ", so the " + what + " is not new"},
+		s.pastOutput(ctx, g, other)...)
 }
 
 // wasLeft reports whether a scope is known to take no more writes.

@@ -1,5 +1,6 @@
 """file=True owns one file, in the scope of `put --scope FILE`."""
 
+import re
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from threading import Barrier
@@ -52,3 +53,13 @@ def test_refusals_write_nothing() -> None:
     with pytest.raises(TypeError, match="file must be True or False"):
         s3fence.guard("s3://demo/new/", file="a.jpg")  # type: ignore[arg-type]
     assert command("ls", "-r", "s3://demo/.s3fence/") == before
+
+
+def test_output_of_a_worker_names_the_cure() -> None:
+    url = "s3://demo/out/a.csv"
+    command("put", "--scope", "events", __file__, url)
+    with pytest.raises(s3fence.Error) as refused, s3fence.guard(url, file=True):
+        pytest.fail("the block has begun")
+    cure = re.search(r"stop the worker.*: s3fence (leave .*)", str(refused.value))
+    assert cure
+    command(*cure[1].split(), "--dryrun")  # leaving takes minutes, so a Go test does that on a fake clock

@@ -1,0 +1,119 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-lambda-go/events"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/s3fence/s3fence"
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/worker"
+)
+
+// ownAt owns a folder if url ends in a slash, and otherwise a file.
+func (l *life) ownAt(url string) (*s3fence.Owner, error) {
+	return s3fence.Own(l.Context(), nil, url, &s3fence.Options{Embedded: l.local, File: !strings.HasSuffix(url, "/"), Logger: slog.New(slog.DiscardHandler)})
+}
+
+// ownAndPut writes a key of the bucket data as the owner of url.
+func (l *life) ownAndPut(url, key string) error {
+	o, err := l.ownAt(url)
+	if err != nil {
+		return err
+	}
+	_, err = o.Client().PutObject(o.Context(), &s3.PutObjectInput{Bucket: new("data"), Key: &key, Body: strings.NewReader("the owner's")})
+	return errors.Join(err, o.Close())
+}
+
+// work lets a worker of the scope events write keys of the bucket data.
+func (l *life) work(bySource bool, keys ...string) {
+	l.counters = "" // the embedded issuer stands for DynamoDB
+	l.exits(0, "init --scope events s3://data")
+	var o worker.Options
+	if bySource {
+		o.Order = worker.OrderBySource
+	}
+	w := worker.New(guard.New(l.local.Store("data"), nil), l.local, "events", &o)
+	handle := w.SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
+		_, err := job.Put(ctx, m.Body, guard.Bytes([]byte("the worker's")), nil)
+		return err
+	})
+	for _, key := range keys {
+		res, err := handle(l.Context(), events.SQSEvent{Records: []events.SQSMessage{{
+			MessageId: key, Body: key, EventSource: "aws:sqs", EventSourceARN: "arn:aws:sqs:us-east-1:123456789012:events.fifo",
+			Attributes: map[string]string{"MessageGroupId": key, "SequenceNumber": "18849496460467696128", "ApproximateReceiveCount": "1"},
+		}}})
+		if err != nil || len(res.BatchItemFailures) > 0 {
+			l.Fatal(res, err)
+		}
+	}
+}
+
+var commandInError = regexp.MustCompile(`: s3fence ([^;]+)`)
+
+func TestOwnerMeetsOutputOfAWorker(t *testing.T) {
+	for url, key := range map[string]string{"s3://data/out/": "out/a.csv", "s3://data/out/a.csv": "out/a.csv", "s3://data/a.csv": "a.csv"} {
+		for kind, bySource := range map[string]bool{"counted": false, "by source": true} {
+			inHistory(t, kind+" command "+url, func(l *life) {
+				l.work(bySource, key)
+				put := "put --scope " + url + " - s3://data/" + key
+				l.obey(l.exits(14, put, "stop the worker", "leave --scope events "))
+				l.exits(0, put)
+			})
+			inHistory(t, kind+" Go "+url, func(l *life) {
+				l.work(bySource, key)
+				err := l.ownAndPut(url, key)
+				if !errors.Is(err, guard.ErrScopeMismatch) || !strings.Contains(err.Error(), "stop the worker") {
+					l.Fatal(err)
+				}
+				l.Log(err)
+				for _, m := range commandInError.FindAllStringSubmatch(err.Error(), -1) {
+					l.exits(0, strings.Replace(m[1], "leave ", "leave --yes ", 1))
+				}
+				l.must(l.ownAndPut(url, key))
+				l.exits(0, "status s3://data")
+			})
+		}
+	}
+	const leave = "leave --yes --scope events --root s3://data/ s3://data/out/"
+	inHistory(t, "one leave frees all files", func(l *life) {
+		l.work(false, "out/a.csv", "other/b.csv")
+		l.exits(0, leave)
+		l.must(l.ownAndPut("s3://data/other/b.csv", "other/b.csv"))
+	})
+	inHistory(t, "in a scope that was there first", func(l *life) {
+		l.must(l.ownAndPut("s3://data/out/", "out/first"))
+		l.work(false, "out/a.csv")
+		const cure = "stop the worker and leave scope events"
+		l.exits(14, "put --scope s3://data/out/ - s3://data/out/a.csv", cure)
+		if err := l.ownAndPut("s3://data/out/", "out/a.csv"); err == nil || !strings.Contains(err.Error(), cure) {
+			l.Fatal(err)
+		}
+		l.exits(0, leave)
+		l.must(l.ownAndPut("s3://data/out/", "out/a.csv"))
+	})
+}
+
+func TestCommandsReachAFileWithAStar(t *testing.T) {
+	const key = "out/a*.csv"
+	const url = "s3://data/" + key
+	inHistory(t, "once it has a scope", func(l *life) {
+		for _, command := range []string{"init --scope ", "status --scope ", "claim --scope ", "leave --yes -r "} {
+			l.exits(2, command+url, "no wildcards")
+		}
+		l.must(l.ownAndPut(url, key))
+		l.exits(0, "put --scope "+url+" - "+url, "token 2")
+		l.exits(0, "status --scope "+url)
+		l.exits(0, "lease show "+url)
+		l.exits(0, "leave --yes "+url)
+		l.exits(0, "init --scope "+url)
+		l.must(l.ownAndPut(url, key))
+		l.exits(0, "leave --yes -r "+url)
+	})
+}

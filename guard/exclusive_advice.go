@@ -1,0 +1,15 @@
+package guard
+
+import "github.com/s3fence/s3fence/internal/scopename"
+
+// pastWorker tells an owner how it gets an object with the record r, if that may be a worker's.
+func pastWorker(r Record) string {
+	const cure = "if it is a worker's output, stop the worker and leave scope "
+	if _, ofURL := scopename.Bucket(r.Scope); ofURL || r.Issuer.Numbered() {
+		return ""
+	}
+	if parent := ParentScope(r.Scope); parent != "" { // such an object never becomes an orphan
+		return cure + parent + ", and then adopt the object from issuer " + r.Issuer.String()
+	}
+	return cure + r.Scope
+}
