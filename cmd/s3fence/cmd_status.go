@@ -33,8 +33,9 @@ type statusJSON struct {
 	Problems []report.Problem `json:"problems,omitempty"`
 	Note     string           `json:"note,omitempty"`
 
-	found int64 // all problems
-	waits int64 // holders of a lease that wait for a former owner
+	digest report.Digest
+	found  int64 // all problems
+	waits  int64 // holders of a lease that wait for a former owner
 }
 
 func newStatusCommand(a *app) *command {
@@ -55,6 +56,8 @@ needs no permission to list, and prints all known owners instead of the last thr
 and always the key of the fence.
 Of the scopes that are named after URLs, it lists those above and below URL. A scope that
 has no fence here, and that this role may not read, is taken for another team's.
+Idle scopes and left ones come last, and more than 20 of a kind are only counted, unless
+you give --json.
 
 It exits with 1 if something is wrong or could not be read.`,
 		Example: `  # 1. all scopes
@@ -91,7 +94,7 @@ func runStatus(ctx context.Context, a *app, args []string) error {
 	if err != nil {
 		return err
 	}
-	j := statusJSON{Op: "status", Root: root, IssuerURL: s.IssuerName, Complete: true}
+	j := statusJSON{Op: "status", Root: root, IssuerURL: s.IssuerName, Complete: true, digest: report.Digest{URL: o.URL}}
 	if root == "" {
 		j.Note = "the fences of shared and numbered scopes were not read: give a URL or --root"
 	}
@@ -122,6 +125,9 @@ func runStatus(ctx context.Context, a *app, args []string) error {
 		line := report.NewScope(st, newProblem)
 		if line.Wait != nil && line.Wait.Holder != "" {
 			j.waits++
+		}
+		if !a.json && o.Scope == "" && j.digest.Hold(line) {
+			continue
 		}
 		if err := a.answer(line, line.Text(o.Scope != "")); err != nil {
 			return err
@@ -211,5 +217,5 @@ func (j *statusJSON) end(a *app) (err error) {
 	if j.Note != "" {
 		text += "\n" + j.Note
 	}
-	return errors.Join(a.answer(j, text), err)
+	return errors.Join(a.answer(j, j.digest.Text()+text), err)
 }
