@@ -142,13 +142,13 @@ var catchSignals = supervise.Interruptible
 func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
 	s, err := newServer(ctx, a, urls, f)
 	if err != nil {
-		return err
+		return a.attachedStartError(err)
 	}
 	defer func() { disown(ctx, a, s.owns) }()
 	if err := startServer(ctx, a, s); err != nil {
 		a.phases.end(false)
 		s.Close(ctx, 0)
-		return s.startError(err)
+		return a.attachedStartError(err)
 	}
 	first := s.owns[0]
 	j := serveJSON{Op: "serve", Endpoint: s.URL, Scope: first.Scope, Token: first.Token.Number(), failure: failure{Outcome: "ready"}}

@@ -84,7 +84,7 @@ func (a *app) resolveScope(ctx context.Context) (err error) {
 	if url := a.ownScope().value; (scope.IsURL(url) || a.cmd.host.file) && resolves && !downloads {
 		a.resolvedName, err = a.resolve(ctx, url, t.Scope == traits.TakesToken)
 	}
-	return err
+	return a.attachedStartError(err)
 }
 
 // resolve finds the scope of a URL, keeps it for [app.find], and returns its name.

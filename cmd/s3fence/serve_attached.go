@@ -67,10 +67,16 @@ func attach(ctx context.Context, a *app, f serveFlags, main *sidecar.Ownership) 
 	return attached, nil
 }
 
-// startError words why serve did not become ready for the program of an attached serve.
-func (s *server) startError(err error) error {
-	if s.flags.attached && errors.As(err, new(scope.FileError)) {
+// attachedStartError adds cause and cure to an error that keeps an attached serve from becoming ready. Its
+// program shows only that error, and not the log.
+func (a *app) attachedStartError(err error) error {
+	expired := !a.timeoutAt.IsZero() && !time.Now().Before(a.timeoutAt)
+	switch {
+	case !a.cmd.host.attached:
+	case errors.As(err, new(scope.FileError)):
 		return fmt.Errorf("%w; to own only this file in Python, give file=True", err)
+	case expired && errors.Is(err, context.Canceled):
+		return fmt.Errorf("the --timeout of %v expired before the work could begin, so try again later, or allow more time: %w", a.cmd.host.timeout, err)
 	}
 	return err
 }

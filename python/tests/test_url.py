@@ -57,3 +57,14 @@ def test_inside_a_run(bucket: str) -> None:
 def test_bad_url(url: str) -> None:
     with pytest.raises(s3fence.Error, match="s3a?://"), s3fence.guard(url):
         pytest.fail("the block has begun")
+
+
+@pytest.mark.parametrize("timeout", ["1ns", "300ms"])
+def test_timeout_is_named(timeout: str) -> None:
+    url = "s3://bucket/reports/"
+    second = s3fence.guard(url, wait=3600, options=[f"--timeout={timeout}"])
+    with s3fence.guard(url, options=["--ttl=1h"]), pytest.raises(s3fence.Error) as late, second:
+        pytest.fail("the block has begun")
+    assert late.value.reason == "interrupted"
+    assert f"--timeout of {timeout} expired" in str(late.value)
+    assert "try again" in str(late.value)
