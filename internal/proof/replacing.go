@@ -31,7 +31,8 @@ func (s Store) ForSharedScope(ctx context.Context, r Result) Result {
 
 const (
 	sharedLimits = "in a shared scope, the write of a small object waits for up to 8 minutes, or fails in a worker, " +
-		"if it is the third of the same bytes to its key within 7.5 minutes, or if the key was replaced some 200 times in that time"
+		"if it is the third of the same bytes to its key and the first was replaced in the last 7.5 minutes, " +
+		"or if the key was replaced some 200 times in that time"
 	sharedCures = "to avoid that, put job.Stamp() into a worker's output, or give put the file's own URL as its --scope"
 	sharedKMS   = "or make KMS the bucket's default encryption; " + storefault.KMSReaders
 )

@@ -30,7 +30,7 @@ func TestCaseOfASharedScope(t *testing.T) {
 		says                string
 		advisesKMS          bool
 	}{
-		{"a default bucket", "minio", "AES256", same, own, true, "third of the same bytes", true},
+		{"a default bucket", "minio", "AES256", same, own, true, "and the first was replaced in the last 7.5 minutes", true},
 		{"KMS by default", "minio", "aws:kms", own, own, false, "without waits", false},
 		{"KMS since the proof", "minio", "aws:kms", same, own, true, "without waits", false},
 		{"KMS until after the proof", "minio", "", own, own, true, "third of the same bytes", true},
