@@ -30,7 +30,11 @@ func (u *uploader) enter(ctx context.Context) (err error) {
 	if u.tok.Home() == "" {
 		return nil
 	}
-	if u.exclusive, err = Owned(ctx, u.g, u.tok.Home(), u.tok.Scope(), u.g.Store().URL(u.prefix)); err == nil {
+	if err := u.g.CheckStore(ctx, true); err != nil { // first, since the reading below must be fresh
+		return err
+	}
+	u.exclusive, err = Owned(ctx, u.g, u.tok.Home(), u.tok.Scope(), u.g.Store().URL(u.prefix))
+	if err == nil && !owned.Claimed(u.exclusive, u.tok) {
 		_, err = u.g.Claim(ctx, u.tok, &guard.ClaimOptions{DryRun: u.o.Put.DryRun})
 	}
 	return err

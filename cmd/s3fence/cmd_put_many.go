@@ -55,13 +55,17 @@ func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
 		return err
 	}
 	who, j, err := a.begin(ctx, journal, p, run, func() (heldToken, error) {
-		return a.owner(ctx, g, at, p.DryRun, func(scope string) error {
+		taken, err := a.takeFor(ctx, g, at, p.DryRun, func(scope string) error {
 			o := &transfer.UploadOptions{Walk: p.Walk, Put: p.PutOptions}
 			if err := o.Check(scope, at.key); err != nil {
 				return err
 			}
 			return anySendable(ctx, dir, p.Walk, at.key)
 		})
+		if err == nil {
+			err = taken.ClaimUnlessOwner(ctx)
+		}
+		return heldToken{taken.Token, taken.Fresh}, err
 	})
 	if err != nil && !errors.As(err, new(callError)) {
 		return err

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/owned"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -48,6 +49,18 @@ func (o *Owner) Claim(ctx context.Context) error {
 		o.Claimed, err = o.Guard.Claim(ctx, o.Token, &o.opts.Claim)
 		return err
 	})
+}
+
+// ClaimUnlessOwner is [Owner.Claim] in an exclusive scope, for a caller whose next step reads the fence
+// again and claims by itself, as a transfer does. It spares a reading if [Scope.Take] saw the token as the owner.
+func (o *Owner) ClaimUnlessOwner(ctx context.Context) error {
+	if o.Token.Home() == "" {
+		return nil
+	}
+	if owned.Claimed(o.scope.seen.fence, o.scope.Token) {
+		return o.Guard.CheckStore(ctx, true)
+	}
+	return o.Claim(ctx)
 }
 
 // Session claims the scope through g, unless this token has, and returns the session for writes
