@@ -10,6 +10,8 @@ import (
 const (
 	rawLoop = "raw SDK loop"
 	rawIf   = "raw, conditional"
+	same    = "the same requests"
+	awsCLI  = "aws-cli"
 	manager = "transfermanager"
 	ours    = "s3fence"
 	command = "s3fence put"
@@ -93,6 +95,15 @@ func library(how string) func(upload) []string {
 		}
 		return argv
 	}
+}
+
+// sameRequests is a plain SDK loop that sends what an exclusive scope's writes do: a conditional PUT that
+// is signed in its query, after a HEAD if the key exists. It sends atOnce files, unless -concurrency is given.
+func sameRequests(atOnce int) contestant {
+	return contestant{name: same, argv: func(u upload) []string {
+		u.concurrency = cmp.Or(u.concurrency, atOnce)
+		return library("presigned")(u)
+	}}
 }
 
 func commandLine(u upload) []string {
@@ -197,7 +208,7 @@ func mirrors(u upload) []contestant {
 		path string
 		contestant
 	}{
-		{u.aws, contestant{name: "aws-cli", argv: func(u upload) []string {
+		{u.aws, contestant{name: awsCLI, argv: func(u upload) []string {
 			argv := []string{u.aws, "s3", "sync", "--only-show-errors", "--delete", u.source, u.url("s3://")}
 			if u.sse != "" {
 				argv = append(argv, "--sse", u.sse)
@@ -226,7 +237,7 @@ func others(u upload) []contestant {
 		{u.mc, contestant{name: "mc", argv: mcCommand}},
 		{u.rclone, contestant{name: "rclone", argv: rcloneCommand}},
 		{u.s5cmd, contestant{name: "s5cmd", argv: s5cmdCommand}},
-		{u.aws, contestant{name: "aws-cli", argv: awsCommand, once: true}},
+		{u.aws, contestant{name: awsCLI, argv: awsCommand, once: true}},
 	} {
 		if c.path != "" {
 			all = append(all, c.contestant)

@@ -25,22 +25,23 @@ const (
 // A caller makes one kind of S3 call after another, on objects of 4 KiB in a folder of its own.
 type caller struct {
 	*s3.Client
-	bucket, folder string
-	objects        int
+	bucket, folder  string
+	objects, atOnce int
 }
 
 // calls are measured in this order, since each leaves the objects that the next one needs.
 var calls = []struct {
 	name string
 	goal float64
-	make func(caller, context.Context) error
+	// make makes the call, and same sends the requests that the gateway sends for it.
+	make, same func(caller, context.Context) error
 }{
-	{"puts of new keys", 1.2, caller.put},
-	{"replacements", 2, caller.put},
-	{"copies", 3, caller.copy},
-	{"a page of a listing", 1.5, caller.list},
-	{"single deletes", 2, caller.delete},
-	{"DeleteObjects of 1,000 keys", 3, caller.deleteAll},
+	{"puts of new keys", 1.2, caller.put, caller.sameCreate},
+	{"replacements", 2, caller.put, caller.sameReplace},
+	{"copies", 3, caller.copy, caller.sameCopy},
+	{"a page of a listing", 1.5, caller.list, caller.list},
+	{"single deletes", 2, caller.delete, caller.sameDelete},
+	{"DeleteObjects of 1,000 keys", 3, caller.deleteAll, caller.sameDeleteAll},
 }
 
 func (c caller) key(kind string, i int) *string {
@@ -49,17 +50,18 @@ func (c caller) key(kind string, i int) *string {
 
 func (c caller) each(ctx context.Context, do func(ctx context.Context, i int) error) error {
 	all, ctx := errgroup.WithContext(ctx)
-	all.SetLimit(callsAtOnce)
+	all.SetLimit(c.atOnce)
 	for i := range c.objects {
 		all.Go(func() error { return do(ctx, i) })
 	}
 	return all.Wait()
 }
 
+func smallBody() []byte { return bytes.Repeat(fmt.Appendf(nil, "%016x", rand.Uint64()), 256) }
+
 func (c caller) put(ctx context.Context) error {
 	return c.each(ctx, func(ctx context.Context, i int) error {
-		body := bytes.Repeat(fmt.Appendf(nil, "%016x", rand.Uint64()), 256)
-		_, err := c.PutObject(ctx, &s3.PutObjectInput{Bucket: &c.bucket, Key: c.key("put", i), Body: bytes.NewReader(body)})
+		_, err := c.PutObject(ctx, &s3.PutObjectInput{Bucket: &c.bucket, Key: c.key("put", i), Body: bytes.NewReader(smallBody())})
 		return err
 	})
 }
@@ -108,8 +110,15 @@ func (c caller) deleteAll(ctx context.Context) error {
 	return nil
 }
 
-// compareCalls makes each call directly and through s3fence serve, in an exclusive scope, and
-// writes the medians and their ratios.
+// The ways to make a call.
+const (
+	directly = iota
+	throughServe
+	bySameRequests
+	callWays
+)
+
+// compareCalls makes each call in each way, in an exclusive scope, and writes the medians and their ratios.
 func (r *runner) compareCalls(ctx context.Context, out io.Writer) error {
 	if err := r.makeBucket(ctx); err != nil {
 		return err
@@ -119,18 +128,23 @@ func (r *runner) compareCalls(ctx context.Context, out io.Writer) error {
 	if err := r.newToken(&u); err != nil {
 		return err
 	}
-	took := make([][2][]time.Duration, len(calls))
+	took := make([][callWays][]time.Duration, len(calls))
 	m, err := r.serving(ctx, u, r.endpoint, func(gateway string) error {
-		var clients [2]*s3.Client
-		for i, endpoint := range []string{r.endpoint, gateway} {
-			clients[i] = newClient(endpoint, r.server.AccessKey, r.server.SecretKey, callsAtOnce)
+		clients := [callWays]*s3.Client{
+			directly:       newClient(r.endpoint, r.server.AccessKey, r.server.SecretKey, callsAtOnce),
+			throughServe:   newClient(gateway, r.server.AccessKey, r.server.SecretKey, callsAtOnce),
+			bySameRequests: presigning(newClient(r.endpoint, r.server.AccessKey, r.server.SecretKey, deletesAtOnce)),
 		}
 		for round := range r.runs {
 			for i, call := range calls {
 				for turn := range clients {
 					way := (turn + round) % len(clients)
+					send := call.make
+					if way == bySameRequests {
+						send = call.same
+					}
 					began := time.Now()
-					if err := call.make(caller{clients[way], u.bucket, fmt.Sprintf("calls/%d-%d", round, way), r.small}, ctx); err != nil {
+					if err := send(caller{clients[way], u.bucket, fmt.Sprintf("calls/%d-%d", round, way), r.small, callsAtOnce}, ctx); err != nil {
 						return errors.Join(errors.New(call.name), err)
 					}
 					took[i][way] = append(took[i][way], time.Since(began))
@@ -143,10 +157,12 @@ func (r *runner) compareCalls(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	fmt.Fprintf(out, "\nCalls through the gateway: %d objects of 4 KiB, %d requests at once, an exclusive scope\n\n", r.small, callsAtOnce)
-	fmt.Fprintf(out, "| call | directly, s | through the gateway, s | ratio | goal |\n|---|---|---|---|---|\n")
+	fmt.Fprintf(out, "| call | through the gateway, s | directly, s | ratio | goal | the same requests, s | ratio | goal |\n|---|---|---|---|---|---|---|---|\n")
 	for i, call := range calls {
 		median := func(way int) float64 { return slices.Sorted(slices.Values(took[i][way]))[r.runs/2].Seconds() }
-		fmt.Fprintf(out, "| %s | %.2f | %.2f | %.2f | %g |\n", call.name, median(0), median(1), median(1)/median(0), call.goal)
+		guarded := median(throughServe)
+		fmt.Fprintf(out, "| %s | %.2f | %.2f | %.2f | %g | %.2f | %.2f | %g |\n", call.name, guarded,
+			median(directly), guarded/median(directly), call.goal, median(bySameRequests), guarded/median(bySameRequests), nearSame)
 	}
 	fmt.Fprintf(out, "\nThe gateway took %.1f s of CPU, and at most %.0f MiB.\n", m.CPU, m.Peak)
 	return nil

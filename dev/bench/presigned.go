@@ -14,7 +14,7 @@ import (
 // likeAGuard is metadata of the size of a fence record and a ledger with one entry.
 var likeAGuard = map[string]string{"fence-token": strings.Repeat("r", 100), "fence-recent": strings.Repeat("l", 35)}
 
-// presigning returns a client like c that signs each PUT in the query. A loop over it shows what
+// presigning returns a client like c that signs each PUT and DELETE in the query. A loop over it shows what
 // the requests of time-limited replacement cost without the guard.
 func presigning(c *s3.Client) *s3.Client {
 	return s3.New(c.Options(), func(o *s3.Options) {
@@ -29,7 +29,7 @@ type querySigner struct{ *v4.Signer }
 func (s querySigner) SignHTTP(
 	ctx context.Context, creds aws.Credentials, r *http.Request, payload, service, region string, at time.Time, opts ...func(*v4.SignerOptions),
 ) error {
-	if r.Method != http.MethodPut {
+	if r.Method != http.MethodPut && r.Method != http.MethodDelete {
 		return s.Signer.SignHTTP(ctx, creds, r, payload, service, region, at, opts...)
 	}
 	r.URL.RawQuery += "&X-Amz-Expires=35"

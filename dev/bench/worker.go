@@ -266,7 +266,7 @@ func (w *worker) put(ctx context.Context, f file, mode string) error {
 	}
 	defer source.Close()
 	key := path.Join(w.key, f.name)
-	existing := mode == "existing" || mode == "limited"
+	existing := mode == "existing" || mode == "limited" || (mode == "replace" && w.how == "presigned")
 	var body interface {
 		io.ReadSeeker
 		io.ReaderAt
@@ -304,6 +304,8 @@ func (w *worker) put(ctx context.Context, f file, mode string) error {
 		if w.how != "raw" {
 			in.IfMatch = seen.ETag
 		}
+	case w.how == "presigned":
+		in.IfNoneMatch = aws.String("*")
 	case w.how == "conditional":
 		w.mu.Lock()
 		etag := w.etags[key]

@@ -3,6 +3,8 @@ package main
 import (
 	"fmt"
 	"slices"
+
+	"github.com/s3fence/s3fence/internal/pool"
 )
 
 // A goal is a performance target.
@@ -48,6 +50,9 @@ func requestsAtMost(who string, limit float64) goal {
 	}}
 }
 
+// nearSame is the goal for our time, divided by that of the same requests from a plain SDK loop.
+const nearSame = 1.2
+
 // changed is how many files of a mirror are changed before each run.
 const changed = 50
 
@@ -71,16 +76,24 @@ func workloads(u upload, s settings) []workload {
 	large := append([]contestant{raw, tm, fence}, others(u)...)
 	piped := append([]contestant{tm, fence}, others(u)...)
 	commands := slices.Concat(inBothScopes(others(u)[0]), others(u)[1:])
+	smallCommands := append(slices.Clone(commands), sameRequests(pool.Most))
+	for i := range smallCommands {
+		smallCommands[i].once = false // the README quotes the ratio to the AWS CLI
+	}
+	smallGoals := func(toS5cmd float64) (goals []goal) {
+		for _, who := range []string{command, command + exclusively} {
+			goals = append(goals, wallRatio(who, same, nearSame), wallRatio(who, "s5cmd", toS5cmd), wallRatio(who, awsCLI, 1))
+		}
+		return append(goals, peakBelow(command, 150))
+	}
 	return []workload{
 		{
 			name: "put-new", title: fmt.Sprintf("the commands, %d x 4 KiB, new keys", small), mode: "new", tree: "4k", objects: small,
-			floor: "s5cmd", contestants: commands,
-			goals: []goal{wallRatio(command, "s5cmd", 1), wallRatio(command+exclusively, "s5cmd", 1), peakBelow(command, 150)},
+			floor: "s5cmd", contestants: smallCommands, goals: smallGoals(1),
 		},
 		{
 			name: "put-existing", title: fmt.Sprintf("the commands, %d x 4 KiB with other bytes, existing keys", small),
-			mode: "replace", tree: "4k", objects: small, floor: "s5cmd", contestants: commands,
-			goals: []goal{wallRatio(command, "s5cmd", 1.5), wallRatio(command+exclusively, "s5cmd", 1.5), peakBelow(command, 150)},
+			mode: "replace", tree: "4k", objects: small, floor: "s5cmd", contestants: smallCommands, goals: smallGoals(1.5),
 		},
 		{
 			name: "put-large", title: fmt.Sprintf("the commands, %d x %d MiB, new keys", largeFiles, big/largeFiles>>20), mode: "new", tree: "large", objects: largeFiles,
@@ -89,8 +102,11 @@ func workloads(u upload, s settings) []workload {
 		{
 			name: "gateway", title: fmt.Sprintf("%d x 4 KiB from the SDK, new keys; CPU and peak of serve are its own", small),
 			mode: "new", tree: "4k", objects: small, floor: rawLoop,
-			contestants: append(inBothScopes(contestant{name: served, argv: library("raw"), gateway: true}), raw),
-			goals:       []goal{wallRatio(served, rawLoop, 1.35), wallRatio(served+exclusively, rawLoop, 1.35)},
+			contestants: append(inBothScopes(contestant{name: served, argv: library("raw"), gateway: true}), raw, sameRequests(loopConcurrency)),
+			goals: []goal{
+				wallRatio(served, rawLoop, 1.35), wallRatio(served+exclusively, rawLoop, 1.35),
+				wallRatio(served, same, nearSame), wallRatio(served+exclusively, same, nearSame),
+			},
 		},
 		{
 			name: "new-4k", title: fmt.Sprintf("%d x 4 KiB, new keys", small), mode: "new", tree: "4k", objects: small,
@@ -161,12 +177,12 @@ func workloads(u upload, s settings) []workload {
 		},
 		{
 			name: "sync-50", title: fmt.Sprintf("a mirror of %d x 4 KiB, %d of them changed", mirrored, changed), mode: "changed", tree: "sync", objects: mirrored,
-			floor: serverTimes, contestants: mirrors(u), goals: []goal{wallRatio(mirror, "aws-cli", 1)},
+			floor: serverTimes, contestants: mirrors(u), goals: []goal{wallRatio(mirror, awsCLI, 1)},
 		},
 		{
 			name: "sync-kms", title: fmt.Sprintf("a mirror of %d x 4 KiB, unchanged", mirrored), mode: "synced", tree: "sync", objects: mirrored,
 			sse: "aws:kms", floor: serverTimes, contestants: mirrors(u),
-			goals: []goal{wallRatio(remembering, "aws-cli", 1), requestsAtMost(remembering, 0)},
+			goals: []goal{wallRatio(remembering, awsCLI, 1), requestsAtMost(remembering, 0)},
 		},
 		scale("scale-50k", s.keys[0]),
 		scale("scale-500k", s.keys[1]),
