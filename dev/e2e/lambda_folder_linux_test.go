@@ -38,13 +38,35 @@ func eachFolderRecipe(t *testing.T, test func(*testing.T, folderRecipe)) {
 		t.Run(language, func(t *testing.T) {
 			t.Parallel()
 			r := folderRecipe{aLambdaAccount(t), build(t)}
-			readInput := fmt.Sprintf(`[{"Effect": "Allow", "Action": ["s3:GetObject"], "Resource": ["arn:aws:s3:::%s/in/*"]},
-				{"Effect": "Allow", "Action": ["s3:ListBucket"], "Resource": ["arn:aws:s3:::%[1]s"], "Condition": {"StringLike": {"s3:prefix": "in/*"}}},`, r.bucket)
-			printed := r.shell(t, blockOf(t, lambdaPage, "Set it up", "sh"))
-			r.assume(t, strings.Replace(printed, "[", readInput, 1))
+			r.assumeRecipesRole(t)
 			test(t, r)
 		})
 	}
+}
+
+func (a lambdaAccount) assumeRecipesRole(t *testing.T) {
+	readInput := fmt.Sprintf(`[{"Effect": "Allow", "Action": ["s3:GetObject"], "Resource": ["arn:aws:s3:::%s/in/*"]},
+		{"Effect": "Allow", "Action": ["s3:ListBucket"], "Resource": ["arn:aws:s3:::%[1]s"], "Condition": {"StringLike": {"s3:prefix": "in/*"}}},`, a.bucket)
+	printed := a.shell(t, blockOf(t, lambdaPage, "Set it up", "sh"))
+	a.assume(t, strings.Replace(printed, "[", readInput, 1))
+}
+
+// The page's role also lets the guide's function own files, in a versioned bucket. dev/handlers tests the rest.
+func TestLambdaFileWithTheRole(t *testing.T) {
+	t.Parallel()
+	r := folderRecipe{lambdaAccount: aLambdaAccount(t)}
+	r.assumeRecipesRole(t)
+	const convert = `package main; import "io"; var convert = io.ReadAll`
+	f := r.instance(t, buildFromSources(t, blockOf(t, "docs/workers.md", "Own the output file", "go"), convert))
+	first := r.addInput(t, "a.json", "a")
+	wantResult(t, f.Invoke(first, patience), rewritten)
+	wantResult(t, f.Invoke(r.addInput(t, "b.json", "b"), patience), rewritten)
+	r.removeInput(t, "a.json")
+	wantResult(t, f.Invoke(first, patience), rewritten)
+	r.wantRows(t, "out/", "b")
+	wantResult(t, f.Invoke(r.addInput(t, "a.json", "again"), patience), rewritten)
+	r.wantRows(t, "out/", "again b")
+	r.run(t, 14, "overlaps", "run", r.url+"out/", "--", "true")
 }
 
 // forAFolder changes a function that owns a file as lambdaPage says.

@@ -128,4 +128,12 @@ func TestDeletingTheInput(t *testing.T) {
 		t.Error("the displaced owner has reported success")
 	}
 	wantInputs(a, 1)
+
+	resume = w.guardedF.pausedAt(holdAnswer(a.s3, putOf("out/c.jpg")), a.notification("in/c.jpg"))
+	_, err := a.s3.AddText("PUT prefix=.s3fence/ times=all status=403")
+	check(t, err)
+	if succeeded(resume()) {
+		t.Error("it has ignored the error of Close")
+	}
+	wantInputs(a, 1)
 }

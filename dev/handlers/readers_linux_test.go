@@ -167,6 +167,7 @@ func TestNotifications(t *testing.T) {
 			}
 		}
 		w.guardedF.fails(lambdaapi.Message("1", a.notification("in/album/a.b"))) // a queue would delete a skipped message
+		w.guardedF.fails(`{"detail-type": "Object Created"}`)
 	})
 }
 
