@@ -9,6 +9,7 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/sidecar"
 	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/scopename"
 	"github.com/s3fence/s3fence/internal/usage"
 )
@@ -64,6 +65,20 @@ func attach(ctx context.Context, a *app, f serveFlags, main *sidecar.Ownership) 
 		a.interrupt()
 	}()
 	return attached, nil
+}
+
+// attachedStartError adds cause and cure to an error that keeps an attached serve from becoming ready. Its
+// program shows only that error, and not the log.
+func (a *app) attachedStartError(err error) error {
+	expired := !a.timeoutAt.IsZero() && !time.Now().Before(a.timeoutAt)
+	switch {
+	case !a.cmd.host.attached:
+	case errors.As(err, new(scope.FileError)):
+		return fmt.Errorf("%w; to own only this file in Python, give file=True", err)
+	case expired && errors.Is(err, context.Canceled):
+		return fmt.Errorf("the --timeout of %v expired before the work could begin, so try again later, or allow more time: %w", a.cmd.host.timeout, err)
+	}
+	return err
 }
 
 // attachedError returns why the program of an attached serve must not count its work as done.

@@ -27,7 +27,7 @@ const (
 	rewritten = "response null"
 )
 
-// A folderRecipe is a recipe of lambdaPage as printed, with the job in testdata/lambda and the page's role.
+// A folderRecipe is a function of the manual that owns a folder, with the job in testdata/lambda and the page's role.
 type folderRecipe struct {
 	lambdaAccount
 	command []string
@@ -39,23 +39,54 @@ func eachFolderRecipe(t *testing.T, test func(*testing.T, folderRecipe)) {
 		t.Run(language, func(t *testing.T) {
 			t.Parallel()
 			r := folderRecipe{aLambdaAccount(t), build(t)}
-			readInput := fmt.Sprintf(`[{"Effect": "Allow", "Action": ["s3:GetObject"], "Resource": ["arn:aws:s3:::%s/in/*"]},
-				{"Effect": "Allow", "Action": ["s3:ListBucket"], "Resource": ["arn:aws:s3:::%[1]s"], "Condition": {"StringLike": {"s3:prefix": "in/*"}}},`, r.bucket)
-			printed := r.shell(t, blockOf(t, lambdaPage, "Set it up", "sh"))
-			r.assume(t, strings.Replace(printed, "[", readInput, 1))
+			r.assumeRecipesRole(t)
 			test(t, r)
 		})
 	}
 }
 
+func (a lambdaAccount) assumeRecipesRole(t *testing.T) {
+	readInput := fmt.Sprintf(`[{"Effect": "Allow", "Action": ["s3:GetObject"], "Resource": ["arn:aws:s3:::%s/in/*"]},
+		{"Effect": "Allow", "Action": ["s3:ListBucket"], "Resource": ["arn:aws:s3:::%[1]s"], "Condition": {"StringLike": {"s3:prefix": "in/*"}}},`, a.bucket)
+	printed := a.shell(t, blockOf(t, lambdaPage, "Set it up", "sh"))
+	a.assume(t, strings.Replace(printed, "[", readInput, 1))
+}
+
+// The page's role also lets the guide's function own files, in a versioned bucket. dev/handlers tests the rest.
+func TestLambdaFileWithTheRole(t *testing.T) {
+	t.Parallel()
+	r := folderRecipe{lambdaAccount: aLambdaAccount(t)}
+	r.assumeRecipesRole(t)
+	const convert = `package main; import "io"; var convert = io.ReadAll`
+	f := r.instance(t, buildFromSources(t, blockOf(t, "docs/workers.md", "Own the output file", "go"), convert))
+	first := r.addInput(t, "a.json", "a")
+	wantResult(t, f.Invoke(first, patience), rewritten)
+	wantResult(t, f.Invoke(r.addInput(t, "b.json", "b"), patience), rewritten)
+	r.removeInput(t, "a.json")
+	wantResult(t, f.Invoke(first, patience), rewritten)
+	r.wantRows(t, "out/", "b")
+	wantResult(t, f.Invoke(r.addInput(t, "a.json", "again"), patience), rewritten)
+	r.wantRows(t, "out/", "again b")
+	r.run(t, 14, "overlaps", "run", r.url+"out/", "--", "true")
+}
+
+// forAFolder changes a function that owns a file as lambdaPage says.
+func forAFolder(t *testing.T, source string) string {
+	t.Helper()
+	pattern := submatch(t, "and match `(.*?)`", readDocs(t, lambdaPage))
+	return strings.NewReplacer("File: true,", "", "file=True,", "", "(?s)^in/(.*[^/])$", pattern).Replace(source)
+}
+
 func goFolderRecipe(t *testing.T) []string {
-	return []string{buildFromSources(t, blockOf(t, lambdaPage, "Go", "go"), readDocs(t, "dev/e2e/testdata/lambda/job.go"))}
+	source := forAFolder(t, blockOf(t, "docs/workers.md", "Own the output file", "go"))
+	source = strings.Replace(source, "func rewrite(", "var convert func(any) ([]byte, error)\n\nfunc _(", 1) // the job has its own
+	return []string{buildFromSources(t, source, readDocs(t, "dev/e2e/testdata/lambda/job.go"))}
 }
 
 // pythonFolderRecipe runs under the runtime client that Lambda itself uses.
 func pythonFolderRecipe(t *testing.T) []string {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "function.py"), []byte(blockOf(t, lambdaPage, "Python", "python")), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "function.py"), []byte(forAFolder(t, blockOf(t, lambdaPage, "Python", "python"))), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return []string{"env", "PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=../../python/src:testdata/lambda:" + dir,
@@ -113,8 +144,9 @@ func TestLambdaFolder(t *testing.T) {
 		r.wantNoWait(t, one, first)
 		r.wantRows(t, "out/", "b")
 
-		// Nothing that the function has written makes it act again.
+		// Nothing that the function has written makes it act again, and no folder marker does.
 		written := []string{"in/" + lambdaDay + "/.s3fence/profile.json", "in/.s3fence/profile.json"} // under other roots
+		written = append(written, "in/"+lambdaDay+"/", "in/"+lambdaDay+"/marker/")
 		for _, q := range r.proxy.Requests() {
 			if q.Method == http.MethodPut {
 				written = append(written, q.Key)

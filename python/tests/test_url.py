@@ -3,25 +3,14 @@
 import os
 import subprocess
 import sys
-import uuid
 
 import boto3
 import pytest
 from botocore.exceptions import ClientError
-from conftest import MINIO, command
+from conftest import command
 
 import s3fence
 from s3fence._serve import find_binary
-
-
-@pytest.fixture(params=["embedded", *(["minio"] if MINIO else [])])
-def bucket(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
-    name = uuid.uuid4().hex
-    if MINIO and request.param == "minio":
-        monkeypatch.delenv("S3FENCE_LOCAL")
-        monkeypatch.setenv("AWS_ENDPOINT_URL_S3", MINIO)
-        boto3.Session().client("s3").create_bucket(Bucket=name)
-    return name
 
 
 def test_takeover_refuses_the_late_write(bucket: str) -> None:
@@ -68,3 +57,14 @@ def test_inside_a_run(bucket: str) -> None:
 def test_bad_url(url: str) -> None:
     with pytest.raises(s3fence.Error, match="s3a?://"), s3fence.guard(url):
         pytest.fail("the block has begun")
+
+
+@pytest.mark.parametrize("timeout", ["1ns", "300ms"])
+def test_timeout_is_named(timeout: str) -> None:
+    url = "s3://bucket/reports/"
+    second = s3fence.guard(url, wait=3600, options=[f"--timeout={timeout}"])
+    with s3fence.guard(url, options=["--ttl=1h"]), pytest.raises(s3fence.Error) as late, second:
+        pytest.fail("the block has begun")
+    assert late.value.reason == "interrupted"
+    assert f"--timeout of {timeout} expired" in str(late.value)
+    assert "try again" in str(late.value)
