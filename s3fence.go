@@ -105,7 +105,7 @@ type Owner struct {
 // [Options.File], or the name of an exclusive scope. opts may be nil. The Owner must be closed.
 //
 // The first use of a URL makes its scope, whose state is kept under .s3fence/ in the bucket. On a
-// store other than AWS it first proves that late writes are refused, which takes a minute or two.
+// store other than AWS it first proves that late writes are refused, which takes up to two minutes.
 //
 // Own returns when no request of a former owner can be applied any more, so read only after it. If
 // another owner is alive, the error is [ErrLeaseHeld]. A Number that is too low is [ErrStale], and

@@ -24,7 +24,7 @@ func newDoctorCommand(a *app) *command {
 		Short: "Test with real requests whether a store is safe for guarded writes",
 		Long: `Doctor writes small objects under ROOT/.s3fence/probe-RANDOM/ in the bucket, lets many
 writers race for them, and deletes them again. It changes no setting of the bucket. One
-test stops a request in the middle, and the store takes a minute or two to notice. --quick
+test stops a request in the middle, and the store takes up to two minutes to notice. --quick
 leaves that test out, and so can't prove time-limited replacement or exclusive scopes. With
 --save it keeps an earlier run's result for that test, if that run used the same endpoint.
 On a slow store, each test that repeats starts no new round after 15 seconds.
@@ -145,7 +145,7 @@ func (con *streams) showProof(how *probe.Options, target string, remote bool) {
 			bar = con.terminal.Progress("proving", int64(total), console.Checks)
 			said = time.Now()
 			if lines && !quick {
-				fmt.Fprintf(con.stderr, "s3fence: proving %s takes a minute or two\n", console.Printable(target))
+				fmt.Fprintf(con.stderr, "s3fence: proving %s takes up to two minutes\n", console.Printable(target))
 			}
 		}
 		bar.Describe("proving " + property)

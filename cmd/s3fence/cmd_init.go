@@ -66,7 +66,7 @@ A --number also rebuilds a fence that was lost or damaged, if it is above the hi
 in use, which init prints. The next owner of an exclusive scope then waits for up to 13 minutes.
 
 With a URL as its argument it also proves the store, and saves the result for all writers.
-A store that is not AWS needs this once, before the first write. It takes a minute or two,
+A store that is not AWS needs this once, before the first write. It takes up to two minutes,
 most of it for time-limited replacement of small objects; --quick leaves that out and takes
 a few seconds. The races are the short ones of doctor --quick.
 

@@ -23,7 +23,7 @@ import (
 type onProof func()
 
 func (f onProof) Write(p []byte) (int, error) {
-	if strings.Contains(string(p), "takes a minute or two") {
+	if strings.Contains(string(p), "takes up to two minutes") {
 		f()
 	}
 	return len(p), nil

@@ -168,7 +168,7 @@ func newNight(t *testing.T, tr trial) *night {
 	return n
 }
 
-// provenProfile proves one MinIO, which takes a minute or two. The others are the same program.
+// provenProfile proves one MinIO, which takes up to two minutes. The others are the same program.
 func provenProfile(t *testing.T) *guard.Profile {
 	n := newNight(t, trial{})
 	n.run(`s3fence run "$OUT/" -- true`)

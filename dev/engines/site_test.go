@@ -60,7 +60,7 @@ var build = sync.OnceValues(func() ([]byte, error) {
 	return exec.Command("go", "build", "-o", bin, "-ldflags", "-s -w", "../../cmd/s3fence").CombinedOutput()
 })
 
-// All tests share a bucket, since proving one takes a minute or two.
+// All tests share a bucket, since proving one takes up to two minutes.
 var bucket = "engines-" + strings.ToLower(rand.Text()[:8])
 
 var createBucket sync.Once

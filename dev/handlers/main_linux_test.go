@@ -108,10 +108,7 @@ func build(t *testing.T) {
 
 func installed(t *testing.T, client string) string {
 	t.Helper()
-	program, err := servers.Client(client)
-	if err != nil {
-		serverstest.LeaveOut(t, client)
-	}
+	program := installed.Client(t, client)
 	return program
 }
 

@@ -198,7 +198,7 @@ func (s *Scope) prove(ctx context.Context) error {
 	if errors.Is(r, sentinel.ErrOtherEndpoint) { // the proof admits this endpoint for all of the bucket's scopes
 		at.Options.Logger.WarnContext(ctx, r.Detail+"; if this is a replica, stop now and write only at the first site, since each would have an owner of its own", "url", url)
 	}
-	announce(ctx, at, "first use of "+url+": testing once that this store refuses late writes, which takes a minute or two")
+	announce(ctx, at, "first use of "+url+": testing once that this store refuses late writes, which takes up to two minutes")
 	for { // a proof can't repeat a single request, since that would change what it shows
 		_, err = store.Ensure(ctx, s.URL, probe.Options{}, true)
 		if errors.Is(err, probe.ErrRetention) || !at.Patience.Pause(ctx, err) {
@@ -209,7 +209,7 @@ func (s *Scope) prove(ctx context.Context) error {
 	case err == nil, errors.Is(err, guard.ErrStale), errors.Is(err, guard.ErrReplayed): // a rival has saved its proof first
 		return errProven
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return fmt.Errorf("the first use of %s tests the store, which takes a minute or two, so give it a later deadline: %w", url, err)
+		return fmt.Errorf("the first use of %s tests the store, which takes up to two minutes, so give it a later deadline: %w", url, err)
 	case errors.Is(err, guard.ErrDenied):
 		return &guard.Refusal{
 			Reason: guard.ErrStoreUnsafe, URL: url, Err: err, Cures: []guard.Cure{{Kind: guard.CureProve, URL: url}},

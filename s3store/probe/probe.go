@@ -88,7 +88,7 @@ type Options struct {
 	// Overwrites ends each search for torn reads in a quick run after this many overwrites, if
 	// its 300 ms are not over before. Default: 100.
 	Overwrites int
-	// TimeLimited makes a quick run include the check that takes a minute or two: whether
+	// TimeLimited makes a quick run include the check that takes up to two minutes: whether
 	// the store drops a body that falls silent ([LimitTimeLimited]). Full runs always
 	// include it.
 	TimeLimited bool
