@@ -86,12 +86,12 @@ func (s *Scope) checkTraces(ctx context.Context, g *guard.Guard) error {
 	if url, ok := scopename.URL(whose, other.URL); ok {
 		whose = url
 	}
-	what := "folder"
+	notNew := "so the folder is not new"
 	if s.asked.file {
-		what = "file"
+		notNew = "so the file is not new"
 	}
 	return WithSteps(
-		&guard.Refusal{Reason: guard.ErrScopeMismatch, URL: s.URL, Detail: other.URL + " was written in scope " + whose + ", so the " + what + " is not new"},
+		&guard.Refusal{Reason: guard.ErrScopeMismatch, URL: s.URL, Detail: other.URL + " was written in scope " + whose + ", " + notNew},
 		s.pastOutput(ctx, g, other)...)
 }
 
