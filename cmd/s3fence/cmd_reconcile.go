@@ -165,9 +165,7 @@ func planRepair(ctx context.Context, a *app, o reconcileFlags) (s adminSite, r *
 	case err != nil:
 	case a.inRunOf(s.name):
 		err = usage.Errorf("this is a run of scope %s, whose writers must be stopped first: reconcile it outside the run", s.name)
-	case s.url != "":
-		o.owns = append(o.owns, s.url)
-	case s.Issuer != nil:
+	case s.url == "" && s.Issuer != nil:
 		err = a.followScope(ctx, s.name)
 	}
 	if err == nil && s.Issuer != nil {
@@ -182,7 +180,7 @@ func planRepair(ctx context.Context, a *app, o reconcileFlags) (s adminSite, r *
 	if err != nil {
 		return s, r, err
 	}
-	opts, err := o.options(a)
+	opts, err := o.options(a, s.url)
 	if err == nil {
 		bar := a.terminal.Progress("scanning", console.Unknown, console.Objects)
 		defer bar.End()
@@ -209,11 +207,14 @@ func proveAgain(ctx context.Context, a *app, url string) error {
 	return err
 }
 
-// options checks the URLs, and adds the root.
-func (o reconcileFlags) options(a *app) (opts admin.RepairOptions, err error) {
+// options checks the URLs, and adds the root and the scope's own URL, if it has one.
+func (o reconcileFlags) options(a *app, own string) (opts admin.RepairOptions, err error) {
 	opts.Shared = o.shared
 	if opts.Owns, err = scope.Folders(o.owns); err != nil {
 		return opts, err
+	}
+	if own != "" {
+		opts.Owns = append(opts.Owns, own)
 	}
 	for _, url := range o.scan {
 		at, err := parseLocation(url)

@@ -92,7 +92,7 @@ func runReconcileAll(ctx context.Context, a *app, o reconcileFlags) error {
 }
 
 func planRepairs(ctx context.Context, a *app, s adminSite, o reconcileFlags) ([]*admin.Repair, error) {
-	opts, err := o.options(a)
+	opts, err := o.options(a, "")
 	if err != nil {
 		return nil, err
 	}

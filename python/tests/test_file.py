@@ -63,3 +63,10 @@ def test_output_of_a_worker_names_the_cure() -> None:
     cure = re.search(r"stop the worker.*: s3fence (leave .*)", str(refused.value))
     assert cure
     command(*cure[1].split(), "--dryrun")  # leaving takes minutes, so a Go test does that on a fake clock
+
+
+def test_longest_key() -> None:
+    key = "k" * 1023
+    with s3fence.guard(f"s3://demo/{key}", file=True, check_bypass=True) as owner:
+        owner.client().put_object(Bucket="demo", Key=key, Body=b"long")
+    assert command("cat", f"s3://demo/{key}") == "long"

@@ -102,8 +102,10 @@ func NewQuickBypassCheck(ctx context.Context, o gateway.Options) *BypassCheck {
 
 // clock returns the store's time, rounded down to a second.
 func (p *guardedPrefix) clock(ctx context.Context) (date time.Time, err error) {
+	key := p.prefix + "s3fence-clock"
+	key = key[:min(len(key), guard.MaxKey)] // the prefix of a file may leave no room
 	err = p.guard.Retry(ctx, func(ctx context.Context) error {
-		obj, err := p.guard.Store().Head(ctx, p.prefix+"s3fence-clock", guard.HeadOptions{})
+		obj, err := p.guard.Store().Head(ctx, key, guard.HeadOptions{})
 		date = obj.Date
 		if errors.Is(err, guard.ErrNotFound) {
 			return nil
