@@ -19,7 +19,6 @@ var notHere = map[string]string{
 	"dynamodb://":     "a server",
 	"--issuer s3://":  "a server",
 	"--abort-uploads": "a store that has uploads",
-	"--wait 10000h":   "it runs for ever",
 	"--watch":         "it runs until it is interrupted",
 	"completion zsh":  "zsh",
 	"| source":        "fish",

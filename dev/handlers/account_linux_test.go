@@ -23,6 +23,7 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
@@ -48,6 +49,7 @@ type account struct {
 
 func newAccount(t *testing.T) *account {
 	t.Helper()
+	tier.Second(t)
 	a := &account{t: t, bucket: serverstest.Name(t), minio: serverstest.SharedMinIONoKMS(t), dynalite: serverstest.SharedDynalite(t), apiFiles: t.TempDir()}
 	a.direct = serverstest.S3Client(a.minio)
 	_, err := a.direct.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &a.bucket})
