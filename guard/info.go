@@ -1,5 +1,7 @@
 package guard
 
+import "time"
+
 // Info is the fence state of one object.
 type Info struct {
 	Key, URL string
@@ -25,7 +27,13 @@ type reading struct {
 	object Object
 	// before is what the Guard remembered of the key before the HEAD.
 	before Remembered
+	// at is when the answer came.
+	at time.Time
 }
+
+// readingMaxAge is how long a reading stands in for a write's HEAD. The caller's slow work must not use up the
+// request's time limit, or hide that the key was deleted and created again with the same bytes.
+const readingMaxAge = time.Second
 
 // An ETagKind says whether an object's ETag can come back.
 type ETagKind string

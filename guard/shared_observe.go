@@ -40,14 +40,14 @@ func (w *sharedWrite) wouldReplace(ctx context.Context, s observation) bool {
 	return err == nil && v.action == replace
 }
 
-// callersReading returns the reading in [PutOptions.Read], if it is of the object that the write wants to
+// callersReading returns the reading in [PutOptions.Read], if it is recent, and of the object that the write wants to
 // replace. Where ETags may come back, only a late HEAD notices a newer write of the same bytes.
 func (w *sharedWrite) callersReading() *reading {
 	if w.opts.Read == nil || w.opts.DryRun || w.acceptsRepeatableETag() {
 		return nil
 	}
 	r := w.opts.Read.reading
-	if r == nil || r.by != w.g || r.key != w.key || !sameETag(r.object.ETag, w.opts.IfETag) {
+	if r == nil || r.by != w.g || r.key != w.key || !sameETag(r.object.ETag, w.opts.IfETag) || age(r.at) > readingMaxAge {
 		return nil
 	}
 	return r

@@ -1,6 +1,9 @@
 package guard
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // recall returns the key's remembered entry, or the zero value if the memory fails.
 func (g *Guard) recall(ctx context.Context, key string) Remembered {
@@ -26,5 +29,5 @@ func (g *Guard) takeReading(ctx context.Context, key string) *reading {
 	if err != nil || obj.ETag == "" {
 		return nil
 	}
-	return &reading{by: g, key: key, object: obj, before: before}
+	return &reading{by: g, key: key, object: obj, before: before, at: time.Now()}
 }

@@ -169,3 +169,30 @@ func TestReadWithAFailedHead(t *testing.T) {
 		t.Errorf("a HEAD without an ETag: %v after %d PUTs", err, m.Puts)
 	}
 }
+
+// While token 5 is at work, a consumer deletes what it has read, and token 6 creates the same bytes.
+func TestSlowWorkAfterAReadMeetsTheSameETag(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := mems3.New()
+		g := limitedGuard(m)
+		mustPut(t, g, 1, "k", "same", nil)
+		o := readToReplace(t, g, "k")
+		time.Sleep(2 * time.Second)
+		m.Remove("k")
+		mustPut(t, limitedGuard(m), 6, "k", "same", nil)
+		wantRefusal(t, tryPut(t, g, 5, "k", "5", o), guard.ErrStale)
+	})
+}
+
+// A request's time limit counts from the HEAD that it rests on.
+func TestSlowWorkAfterAReadSpendsNoAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := guard.New(mems3.New(), &guard.Options{MaxAttempts: 1, Profile: func(context.Context) (guard.Profile, error) {
+			return guard.Profile{Pass: true, TimeLimited: true}, nil
+		}})
+		mustPut(t, g, 1, "k", "1", nil)
+		o := readToReplace(t, g, "k")
+		time.Sleep(time.Minute)
+		mustPut(t, g, 2, "k", "2", o)
+	})
+}
