@@ -135,3 +135,22 @@ func TestServersNewEventAfterALateCreate(t *testing.T) {
 		writesDataset(t, b.Store, begin(t, warm, kind+" new"), kind)
 	}
 }
+
+// As with Options.Concurrency, another job of the process overtakes an update. A consumer takes that output.
+func TestUpdateStartsAgainAfterARivalsOutputWasTaken(t *testing.T) {
+	t.Parallel()
+	w, g, _ := open(t)
+	calls := 0
+	_, err := begin(t, w, "A").Update(t.Context(), "k", func([]byte, string) ([]byte, error) {
+		calls++
+		if calls == 1 {
+			update(t, begin(t, w, "B"), "k", "B", nil)
+			check(t, g.Store().Delete(t.Context(), "k"))
+		}
+		return []byte("A"), nil
+	}, nil)
+	check(t, err)
+	if got := read(t, g, "k"); got != "A" || calls != 2 {
+		t.Errorf("it holds %q after %d calls", got, calls)
+	}
+}

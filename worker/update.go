@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
 const (
@@ -135,7 +136,7 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 		return j.w.g.Put(ctx, tok, u.key, guard.Bytes(body), o)
 	})
 	u.requests += u.res.Requests
-	if r, ok := errors.AsType[*guard.Refusal](err); ok && r.Reason == guard.ErrStale && r.Held != nil {
+	if r, ok := errors.AsType[*guard.Refusal](err); ok && isOutranked(r) && r.Held != nil {
 		u.held = r.Held.Number // no read shows the number of an older version
 	}
 	if err == nil && !o.DryRun {
@@ -189,5 +190,12 @@ func isRace(err error) bool {
 	if !refused || r.Reason == guard.ErrOutcomeUnknown {
 		return errors.Is(err, guard.ErrPreconditionFailed)
 	}
-	return r.Claim == nil && (r.Reason == guard.ErrStale || r.Reason == guard.ErrExists)
+	return r.Claim == nil && (isOutranked(r) || r.Reason == guard.ErrExists)
+}
+
+// isOutranked reports whether r is due to a higher number: one in the store, or that of a deleted output
+// which only this process remembers. A new token passes both.
+func isOutranked(r *guard.Refusal) bool {
+	remembered := r.Reason == guard.ErrFenceLost && r.Held != nil && !errors.Is(r, sentinel.ErrUnderMarker)
+	return r.Reason == guard.ErrStale || remembered
 }
