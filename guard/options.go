@@ -29,7 +29,7 @@ type PutOptions struct {
 	// different or missing object is [ErrPreconditionFailed].
 	IfETag string
 	// Read spares a write with IfETag its HEAD, in a shared scope. It is what this Guard's Get of the key has
-	// returned, with [GetOptions.ToReplace]. Any other Info, or one that is out of date, does no harm.
+	// returned within the last second, with [GetOptions.ToReplace]. Any other Info is ignored.
 	Read *Info
 	// Adopt allows overwriting an unfenced object without adopting it first, so a writer that
 	// bypasses the guard goes unnoticed. In a bucket that keeps versions, it also allows creating a
@@ -104,7 +104,8 @@ type WriteHook struct {
 	// Forgets, if set, narrows what the Guard's [Memory] refuses at a key that was deleted or set back without
 	// the guard. A write above the remembered one passes, even in a bucket with versions. For any other write,
 	// Forgets gets the remembered record. If it returns true, the write is decided as in a process that
-	// remembers nothing. It may be called from any goroutine.
+	// remembers nothing. Otherwise, what only the memory refuses is [ErrFenceLost], even with Adopt. Forgets may
+	// be called from any goroutine.
 	Forgets func(remembered Record) bool
 }
 

@@ -24,6 +24,11 @@ func (w *sharedWrite) observeExpired(ctx context.Context, seen *observation, kno
 	switch {
 	case !h.last.sameCounter(w.res.Record): // another counter has taken the key over
 		seen.lostRecord = h.last
+	case w.hookMayForget() && w.isNotAbove(known):
+		// A worker drops a stale write, so only the versions may make it one.
+		if h.highest.olderThan(w.res.Record) {
+			return w.refusal(ErrFenceLost, &known, nil)
+		}
 	case h.highest.olderThan(known): // a version was removed, perhaps from above the marker
 		seen.lostRecord = &known
 		seen.expired.by = time.Time{}

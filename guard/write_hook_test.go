@@ -143,3 +143,33 @@ func TestHookThatOnlyForgets(t *testing.T) {
 		t.Errorf("it was asked about %v", asked)
 	}
 }
+
+// A marker hides token 2. Only the Guard knows of token 5, whose version was removed.
+func TestHookForgetsAtAnExpiredKey(t *testing.T) {
+	for name, c := range map[string]struct {
+		number int64
+		hook   *guard.WriteHook
+		want   guard.Reason
+	}{
+		"below the version":     {1, forgetting(false), guard.ErrStale},
+		"the version's number":  {2, forgetting(false), guard.ErrReplayed},
+		"below the memory":      {4, forgetting(false), guard.ErrFenceLost},
+		"the remembered number": {5, forgetting(false), guard.ErrFenceLost},
+		"above the memory":      {6, forgetting(false), ""},
+		"forgotten":             {4, forgetting(true), ""},
+		"without a hook":        {4, nil, guard.ErrStale},
+	} {
+		store := &struct{ guard.Store }{mems3.New()}
+		g := newGuard(store)
+		mustPut(t, g, 5, "k", "5", kms)
+		m := mems3.New()
+		m.Bucket.Versioning = guard.VersioningOn
+		mustPut(t, newGuard(m), 2, "k", "2", kms)
+		m.Remove("k")
+		store.Store = m
+		err := tryPut(t, g, c.number, "k", "new", &guard.PutOptions{SSE: "aws:kms", Adopt: true, Hook: c.hook})
+		if guard.ReasonOf(err) != c.want || (err == nil) != (c.want == "") {
+			t.Errorf("%s: %v, want %q", name, err, c.want)
+		}
+	}
+}
