@@ -25,6 +25,13 @@ def test_one_session_for_each_thread(site: Site) -> None:
     assert made.call_count == 2
 
 
+def test_a_mock_lasts_as_long_as_its_patch(site: Site) -> None:
+    write(site, "before")
+    with mock.patch("boto3.Session") as made, site.guard() as owner:
+        assert owner.client() is made.return_value.client.return_value
+    write(site, "after")
+
+
 def test_changed_settings(site: Site, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     with site.guard() as owner:
         for mode in ("adaptive", "standard"):

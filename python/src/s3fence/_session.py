@@ -13,9 +13,11 @@ def session() -> boto3.Session:
     """Return this thread's session. A new one would load S3's model again, which is most of a block's cost.
 
     It holds no connection and no credentials, so it may outlive a block or a fork. It does remember its
-    profile and its configuration file, so it is replaced when a variable of AWS has changed.
+    profile and its configuration file, so it is replaced when a variable of AWS has changed. It is also
+    replaced when a test patches or restores `boto3.Session`, or a mock would swallow later writes.
     """
-    settings = {name: value for name, value in os.environ.copy().items() if name.startswith("AWS_")}
+    variables = {name: value for name, value in os.environ.copy().items() if name.startswith("AWS_")}
+    settings = (boto3.Session, variables)
     if getattr(_kept, "settings", None) != settings:
         _kept.session = boto3.Session()
         _kept.settings = settings
