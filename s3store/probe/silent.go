@@ -24,6 +24,9 @@ const maxSilence = 110 * time.Second
 // has dropped the write. The whole is under 1 MiB, the usual limit of a proxy.
 const silentSize = 576 << 10
 
+// smallSilentSize serves behind a proxy with a lower limit, at the price of that second wait.
+const smallSilentSize = 256 << 10
+
 // A silentRun is a request whose body has stopped halfway, while other checks continue.
 type silentRun struct {
 	key    string
@@ -89,21 +92,21 @@ func (s *stopped) Close() error {
 	return nil
 }
 
-// silentContent returns content of silentSize bytes.
-func (p *probe) silentContent(name string) written {
+// silentContent returns content of size bytes.
+func (p *probe) silentContent(name string, size int) written {
 	w := p.content("silent-%s", name)
-	w.body = append(w.body, make([]byte, silentSize-len(w.body))...)
+	w.body = append(w.body, make([]byte, size-len(w.body))...)
 	return w
 }
 
 // fallSilent begins a PUT that sends half of its body and stops. It returns when that
 // half is on its way.
-func (p *probe) fallSilent(ctx context.Context) (*silentRun, error) {
+func (p *probe) fallSilent(ctx context.Context, size int) (*silentRun, error) {
 	// A whole body goes first, or a refusal of the size would pass for a drop.
 	key := p.key("silent")
-	w := p.silentContent("first")
+	w := p.silentContent("first", size)
 	if err := p.put(ctx, key, guard.IfAbsent(), &w); err != nil {
-		return nil, step(fmt.Sprintf("create an object of %d KiB", silentSize>>10), err)
+		return nil, step(fmt.Sprintf("create an object of %d KiB", size>>10), err)
 	}
 	l, err := p.within(ctx, key, early)
 	if err != nil {
@@ -117,7 +120,7 @@ func (p *probe) fallSilent(ctx context.Context) (*silentRun, error) {
 		close(silent)
 	})
 	s := p.altered(func(req *http.Request) { stop(req, fell) })
-	late := p.silentContent("late")
+	late := p.silentContent("late", size)
 	go func() {
 		defer close(r.done)
 		_, r.err = s.Put(ctx, key, late.request(guard.IfMatch(w.etag).Within(l)))
@@ -154,7 +157,10 @@ func (p *probe) startSilent(ctx context.Context) {
 	case p.opts.Quick && !p.opts.TimeLimited:
 		p.notSilent = "takes up to two minutes: not tried in a quick run"
 	default:
-		p.silent, p.silentErr = p.fallSilent(ctx)
+		p.silent, p.silentErr = p.fallSilent(ctx, silentSize)
+		if tooLarge(p.silentErr) {
+			p.silent, p.silentErr = p.fallSilent(ctx, smallSilentSize)
+		}
 	}
 }
 

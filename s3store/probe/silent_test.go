@@ -173,20 +173,25 @@ func TestSilentBodyMargin(t *testing.T) {
 	}
 }
 
+// behindProxy returns a probe of a keeper behind a proxy that refuses bodies of more than limit bytes.
+func behindProxy(t *testing.T, limit int64, stop onSilence) *probe {
+	store := &keeper{objects: map[string]kept{}, stop: stop}
+	return probeOfHandler(t, maxSilence, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ContentLength <= limit {
+			store.ServeHTTP(w, r)
+			return
+		}
+		go func() { _, _ = io.Copy(io.Discard, r.Body) }()
+		time.Sleep(time.Millisecond)
+		w.Header().Set("Connection", "close")
+		w.WriteHeader(http.StatusRequestEntityTooLarge)
+	}))
+}
+
 // A proxy's refusal of the body's size shows nothing about a store that would wait for ever.
 func TestSilentBodyTooLarge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &keeper{objects: map[string]kept{}, stop: waits}
-		p := probeOfHandler(t, maxSilence, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.ContentLength < 100<<10 {
-				store.ServeHTTP(w, r)
-				return
-			}
-			go func() { _, _ = io.Copy(io.Discard, r.Body) }()
-			time.Sleep(time.Millisecond)
-			w.Header().Set("Connection", "close")
-			w.WriteHeader(http.StatusRequestEntityTooLarge)
-		}))
+		p := behindProxy(t, 100<<10, waits)
 		p.startSilent(t.Context())
 		defer p.stopSilent()
 		f, err := p.limitSilent(t.Context())
@@ -194,6 +199,24 @@ func TestSilentBodyTooLarge(t *testing.T) {
 			t.Errorf("%+v, %v, want the proxy's refusal", f, err)
 		}
 	})
+}
+
+// Behind a proxy that takes only the smaller body, the store still decides the verdict.
+func TestSilentBodySmaller(t *testing.T) {
+	drops := func(_ *keeper, w http.ResponseWriter, _ *http.Request, _ []byte, _ <-chan struct{}) {
+		w.Header().Set("Connection", "close")
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}
+	for want, stop := range map[Verdict]onSilence{Pass: drops, Limit: waits} {
+		synctest.Test(t, func(t *testing.T) {
+			p := behindProxy(t, 300<<10, stop)
+			p.startSilent(t.Context())
+			defer p.stopSilent()
+			if f, err := p.limitSilent(t.Context()); err != nil || f.verdict != want {
+				t.Errorf("%+v, %v, want %s", f, err, want)
+			}
+		})
+	}
 }
 
 // TestSilentBodyInterrupted: it does not outlive the run.
