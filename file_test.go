@@ -115,6 +115,7 @@ func TestRefusedFileWritesNothing(t *testing.T) {
 		{"s3://bucket/\xff", guard.ErrInvalid, "UTF-8"},
 		{"s3://bucket/" + strings.Repeat("k", guard.MaxKey), guard.ErrInvalid, "may have 1023"},
 		{reports + "a*.jpg", guard.ErrScopeMismatch, "to take turns with the jobs of " + reports},
+		{reports + "a.jpg", guard.ErrScopeMismatch, "the whole folder, and go on writing the same keys"},
 		{"s3://bucket/out/a/b", guard.ErrScopeMismatch, "overlaps"},
 		{"s3://bucket/out", guard.ErrScopeMismatch, "overlaps"},
 	} {

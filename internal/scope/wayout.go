@@ -156,7 +156,7 @@ func pastRival(f *guard.ExclusiveScope, url, home string, made, numbered bool) (
 		steps = append(steps, Step{Words: "a folder and one inside it can't be deployed by two pipelines, because the outer one's sync --delete removes the inner one's files; " +
 			"give each a folder beside the other's, or let one pipeline deploy both"})
 	case strings.HasPrefix(url, theirs) && homeOf(f) == home:
-		steps = append(steps, Step{Words: "to take turns with the jobs of " + theirs + ", name that URL as the scope, and go on writing under " + url})
+		steps = append(steps, Step{Words: "to take turns with the jobs of " + theirs + ", name that URL as the scope, to own the whole folder, and go on writing the same keys"})
 	}
 	switch {
 	case below && url == scopename.Top(url):
