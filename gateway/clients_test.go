@@ -10,6 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -99,6 +100,7 @@ func (p *program) holdsFile(key, file string) {
 
 // TestClientAWSCLI runs both versions of the AWS CLI.
 func TestClientAWSCLI(t *testing.T) {
+	tier.Second(t)
 	t.Run("version 1", func(t *testing.T) {
 		script := "#!/bin/sh\nexec '" + installed.Client(t, "aws1") + `' -m awscli "$@"`
 		aws := filepath.Join(t.TempDir(), "aws")
@@ -190,6 +192,7 @@ print("done")
 `
 
 func TestClientBoto3(t *testing.T) {
+	tier.Second(t)
 	p, old := programs(t)
 	python := installed.Boto3(t)
 	p.does("done", python, "-c", boto3Script, "all")
@@ -239,6 +242,7 @@ print("done")
 `
 
 func TestClientPandas(t *testing.T) {
+	tier.Second(t)
 	p, old := programs(t)
 	python := installed.Client(t, "python")
 	p.does("done", python, "-c", pandasScript, "all")
@@ -248,6 +252,7 @@ func TestClientPandas(t *testing.T) {
 }
 
 func TestClientS3cmd(t *testing.T) {
+	tier.Second(t)
 	p, old := programs(t)
 	s3cmd := []string{installed.Client(t, "s3cmd"), "-c", "/dev/null", "--access_key={access}", "--secret_key={secret}", "--host={host}", "--host-bucket={host}", "--no-ssl", "--no-progress"}
 	cmd := func(args ...string) []string { return append(append([]string{}, s3cmd...), args...) }
@@ -266,6 +271,7 @@ func TestClientS3cmd(t *testing.T) {
 }
 
 func TestClientRclone(t *testing.T) {
+	tier.Second(t)
 	p, old := programs(t)
 	remote := ":s3,provider=Other,env_auth=true,endpoint='{endpoint}',region=us-east-1:{bucket}/"
 	rclone := installed.Client(t, "rclone")
@@ -297,6 +303,7 @@ func TestClientRclone(t *testing.T) {
 }
 
 func TestClientMC(t *testing.T) {
+	tier.Second(t)
 	p, old := programs(t)
 	mc := installed.Client(t, "mc")
 	for _, f := range []string{"small", "large"} {
@@ -342,6 +349,7 @@ try {
 `
 
 func TestClientJS(t *testing.T) {
+	tier.Second(t)
 	p, old := programs(t)
 	modules, node := installed.Client(t, "js"), installed.OnPath(t, "node")
 	if err := os.WriteFile(filepath.Join(p.dir, "client.mjs"), []byte(jsScript), 0o600); err != nil {

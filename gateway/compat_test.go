@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -110,6 +111,7 @@ func steps(said ...string) string { return strings.Join(said, "; ") }
 // TestCompatibility runs the cases on MinIO and through a gateway in front of it. The results
 // match, except for the cases that the documentation lists.
 func TestCompatibility(t *testing.T) {
+	tier.Second(t)
 	m := serverstest.SharedMinIO(t)
 	w := minioWorld(t, m, openLocal(t), true)
 	o := w.owner(t)

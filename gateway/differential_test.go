@@ -22,6 +22,7 @@ import (
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/lincheck"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -35,6 +36,7 @@ var (
 // Their clients have bad habits, which habits_test.go lists.
 // docs/reference/gateway.md lists the differences, which the programs avoid or the answers leave out.
 func TestDifferential(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	serverstest.Seeds(t, *programsFlag, *programFlag, func(t *testing.T, seed uint64) {

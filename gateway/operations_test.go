@@ -13,6 +13,7 @@ import (
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 var update = flag.Bool("update", false, "write the table of operations into the documentation")
@@ -55,6 +56,7 @@ func TestFolder(t *testing.T) {
 
 // A list with the maximum number of parts, each with the longest checksum, is accepted.
 func TestMostParts(t *testing.T) {
+	tier.Second(t)
 	worlds(t, func(t *testing.T, w *world) {
 		up := w.owner(t).begin("k")
 		part := up.part(1, "the only one")

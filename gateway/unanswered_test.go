@@ -11,6 +11,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -47,6 +48,7 @@ var changesOfK = []struct {
 // Whatever became of the first request of each call, the program's next call goes on at once. The
 // owner's Session and the next owner wait, unless the store has answered with SlowDown.
 func TestNoCallWaitsForAnEarlierRequest(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for text, waits := range map[string]error{"status=503": nil, "status=500": guard.ErrLeaseHeld, "reset": guard.ErrLeaseHeld, "drop-answer": guard.ErrLeaseHeld} {
 		t.Run(text, func(t *testing.T) {

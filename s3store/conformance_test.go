@@ -13,6 +13,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/storetest"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -147,6 +148,7 @@ func TestConformanceMinIONoKMS(t *testing.T) {
 }
 
 func TestConformanceMinIONoCompat(t *testing.T) {
+	tier.Second(t)
 	h := storetest.Harness{SSE: "aws:kms", UniqueETags: true, Limits: true}
 	conformance(t, serverstest.SharedMinIONoCompat(t), h, minioKnown, nil)
 }

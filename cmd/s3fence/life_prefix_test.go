@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // TestLifeOfAPrefix gives folders, their parents and their children one scope after another, of either
@@ -23,6 +24,7 @@ import (
 // The documented limit is left out: once its fence is lost, a numbered scope that has left no trace can
 // start again.
 func TestLifeOfAPrefix(t *testing.T) {
+	tier.Second(t)
 	for seed := range *lives {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

@@ -19,6 +19,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/scopename"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -33,6 +34,7 @@ var lives = flag.Int("lives", testsize.Pick(20, 1000), "how many seeds TestLifeO
 // The documented limits are left out: a fence that is restored within 165 seconds or to before its
 // conversion, a loss that leaves no trace at all, and what shared tokens do at new keys.
 func TestLifeOfAScope(t *testing.T) {
+	tier.Second(t)
 	for seed := range *lives {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 const (
@@ -167,6 +168,7 @@ func atEachRequest(t *testing.T, name string, history func(l *life, pause func(m
 }
 
 func TestRacingInitsLeaveAWayOn(t *testing.T) {
+	tier.Second(t)
 	const (
 		numbered = "init --numbered --scope " + siteURL
 		counted  = "init --scope " + siteURL

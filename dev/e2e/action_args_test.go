@@ -5,6 +5,8 @@ package e2e
 import (
 	"regexp"
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // An organisation may demand that every action is pinned, even one that another action uses.
@@ -23,6 +25,7 @@ func TestActionPinsItsActions(t *testing.T) {
 
 // A script is superseded in the place that args lead to.
 func TestActionFindsAScriptsScopeByArgs(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	supersedes := func(t *testing.T, r runner, with map[string]string) {
 		with["run"] = "true"

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // Whoever tries an example by hand must not shut out the builds that follow.
@@ -30,6 +32,7 @@ func TestExamplesUseTheLowestNumber(t *testing.T) {
 }
 
 func TestActionWarnsOfAnotherOwner(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const script = `s3fence sync "$SOURCE" "$DESTINATION"`
 	for name, tt := range map[string]struct {
@@ -64,6 +67,7 @@ func TestActionWarnsOfAnotherOwner(t *testing.T) {
 }
 
 func TestActionFailsBelowAnInheritedNumber(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	r := newRunner(t)
 	r.shell(0, "s3fence claim --number 812 --scope s3://www/old/ && s3fence leave --yes s3://www/old/")

@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 type actionStep struct {
@@ -137,6 +138,7 @@ func (r runner) deploys(want bool, build int, w workflowRun) (log string) {
 }
 
 func TestGitHubRecipe(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	r := newRunner(t)
 	r.shell(0, submatch(t, "(?m)^(s3fence policy .*)", readDocs(t, "docs/pipelines.md"))+" | grep 'arn:aws:s3:::www/'")
@@ -158,6 +160,7 @@ func TestGitHubRecipe(t *testing.T) {
 
 // A runner with neither s3fence nor Go builds it once. The next takes it from the cache.
 func TestActionInstalls(t *testing.T) {
+	tier.Second(t)
 	if testing.Short() {
 		t.Skip("left out: it builds the command anew; run ./test")
 	}
@@ -178,6 +181,7 @@ func TestActionInstalls(t *testing.T) {
 
 // A Go that can build the command fetches no other, and an older one fetches the newest patch.
 func TestActionChoosesItsGo(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	r := newRunner(t)
 	r.shell(0, `touch .dockerignore action.yml; echo go 1.26.0 >go.mod
@@ -201,6 +205,7 @@ func TestActionChoosesItsGo(t *testing.T) {
 // The key of the cache changes with what the build reads, and with nothing that a workflow leaves
 // in the action's folder.
 func TestActionCacheKey(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	r := newRunner(t)
 	r.shell(0, `printf %s "$LIST" >.dockerignore; touch action.yml go.mod go.sum
@@ -228,6 +233,7 @@ func TestActionCacheKey(t *testing.T) {
 
 // Build 41 finishes after build 42, so its deploy has the higher run number.
 func TestActionAfterAnotherWorkflow(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	r := newRunner(t)
 	r.deploys(true, 42, workflowRun{trigger: 42, run: 7})
@@ -237,6 +243,7 @@ func TestActionAfterAnotherWorkflow(t *testing.T) {
 }
 
 func TestActionRunsTwoPasses(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	aws := installed.Client(t, "aws")
 	r := newRunner(t)
@@ -257,6 +264,7 @@ func TestActionRunsTwoPasses(t *testing.T) {
 
 // A script's failure is never taken for a newer run, whatever its exit code.
 func TestActionRunsAScript(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	r := newRunner(t)
 	script := func(text string) map[string]string { return map[string]string{"args": "", "run": text} }
@@ -273,6 +281,7 @@ func TestActionRunsAScript(t *testing.T) {
 }
 
 func TestActionReadsInputsAsTyped(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	r := newRunner(t)
 	r.shell(0, `printf '#!/bin/sh\nprintf "<%%s>" "$@"' >s3fence; chmod +x s3fence`) // shows its arguments
@@ -313,6 +322,7 @@ func TestActionReadsInputsAsTyped(t *testing.T) {
 
 // Inputs may come from a branch's name or a form, and are only ever text.
 func TestActionInputsStayText(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	r := newRunner(t)
 	r.build(1)
@@ -340,6 +350,7 @@ func TestActionInputsStayText(t *testing.T) {
 
 // The runner cancels a job with a signal to the step's shell alone.
 func TestActionIsCancelled(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for name, with := range map[string]map[string]string{
 		"sync": nil,

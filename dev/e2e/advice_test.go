@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -45,6 +46,7 @@ func saveProfileOn(t testing.TB, m *servers.Server, bucket string, n int64, p gu
 
 // One store's profile forbids writes that another store's profile allows.
 func TestAdviceOnStores(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "advice"
@@ -101,6 +103,7 @@ func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 
 // The cures for a counter in S3 that was changed without the guard.
 func TestAdviceOnCounters(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	bucket := "advice-counters"
@@ -164,6 +167,7 @@ func TestAdviceOnCounters(t *testing.T) {
 
 // A table that two regions write to, and a table that belongs to another program.
 func TestAdviceOnTables(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	var table string
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

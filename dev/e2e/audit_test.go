@@ -28,6 +28,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -243,6 +244,7 @@ func peakRSS(pid int, done <-chan struct{}) int64 {
 // listing. Memory use does not grow with the number of objects, and no upload is left
 // behind.
 func TestAuditMinIO(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 	table := serverstest.Name(t)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // nightly is a job in Python that does not mention s3fence. In the middle of its upload it
@@ -44,6 +45,7 @@ var tooLate = regexp.MustCompile(`An error occurred \(PreconditionFailed\) when 
 // upload, and the second uploads. When the first resumes, its client gets an error, and the
 // object keeps the second owner's data.
 func TestBoto3TwoOwners(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	python := installed.Boto3(t)
 	dir := t.TempDir()

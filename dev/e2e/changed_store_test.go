@@ -18,6 +18,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -81,6 +82,7 @@ func (c changingStore) put(t *testing.T, code int, says string, more ...string) 
 const checkFolder = "/.s3fence/staging/check/"
 
 func TestEveryCommandNoticesASecondPool(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	c := aChangingStore(t)
 	c.answer(func(r *http.Request) int { // as a pool that has none of the objects
@@ -105,6 +107,7 @@ func TestEveryCommandNoticesASecondPool(t *testing.T) {
 }
 
 func TestRunEndsWhenItsStoreChanges(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	c := aChangingStore(t)
 	const job = `echo begun; while sleep 2; do "$@"; done`
@@ -121,6 +124,7 @@ func TestRunEndsWhenItsStoreChanges(t *testing.T) {
 }
 
 func TestStoreRefusesAnUnchangedETag(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for _, part := range []string{checkFolder, "/counters/", "/scopes/", "/out/k"} {
 		t.Run(strings.Trim(part, "/."), func(t *testing.T) {
@@ -136,6 +140,7 @@ func TestStoreRefusesAnUnchangedETag(t *testing.T) {
 }
 
 func TestWhoChecksNoStore(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	c := aChangingStore(t)
 	c.refuse(checkFolder, http.StatusForbidden)
@@ -154,6 +159,7 @@ func TestWhoChecksNoStore(t *testing.T) {
 }
 
 func TestVersioningOnMinIOUnderTheStrictRoleOfARelease(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	c := aChangingStore(t)
 	policy, err := exec.CommandContext(t.Context(), filepath.Join(installed.Release(t, "a105c3a"), "s3fence"),

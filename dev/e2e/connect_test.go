@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -31,6 +32,7 @@ const someToken = "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5
 
 // TestConnectionFlags checks the flags for certificate trust and request signing.
 func TestConnectionFlags(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	env := awsEnv("k", "s")
 	var mu sync.Mutex
@@ -91,6 +93,7 @@ func TestConnectionFlags(t *testing.T) {
 // TestHintsOfCauses: the cures of a store's refusal are printed as hints, and its exit
 // code and reason are those of the table in docs/reference/errors.md.
 func TestHintsOfCauses(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	env := awsEnv("k", "s")
 	folder := folderOf(t, map[string][]byte{"a": {1}, "b": {2}})
@@ -128,6 +131,7 @@ func wrongRegion(w http.ResponseWriter, _ *http.Request) {
 
 // TestConnectionHints follows one hint after the other until the store answers.
 func TestConnectionHints(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	// It is the client's proxy, so that no host name has to exist.
 	store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -163,6 +167,7 @@ func TestConnectionHints(t *testing.T) {
 // TestFirstContact: whichever command meets a wrong connection setting first gives the hint
 // for it, and none blames the store.
 func TestFirstContact(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	elsewhere := httptest.NewServer(http.HandlerFunc(wrongRegion))
 	defer elsewhere.Close()
@@ -196,6 +201,7 @@ func TestFirstContact(t *testing.T) {
 // TestInitInVersionedBucket: init reports which operations leave old versions, and the
 // store accepts the rules that remove them.
 func TestInitInVersionedBucket(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIONoKMS(t)
 	client := serverstest.S3Client(m)
@@ -226,6 +232,7 @@ func TestInitInVersionedBucket(t *testing.T) {
 
 // TestTwoNamesOfAStore: proving a store under a second name keeps the first name working.
 func TestTwoNamesOfAStore(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIONoKMS(t)
 	env := awsEnv(m.AccessKey, m.SecretKey)

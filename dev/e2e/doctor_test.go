@@ -14,6 +14,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -22,6 +23,7 @@ import (
 // A failing store holds the counter that would issue its profile's number. Doctor reports
 // the failure once, and explains why the result is not saved.
 func TestFailingStoreWithCounter(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
@@ -57,6 +59,7 @@ func TestFailingStoreWithCounter(t *testing.T) {
 // newest verdict applies, the previous one is kept, and a lost connection yields no
 // verdict.
 func TestSaveAfterFailure(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 	bucket := serverstest.Name(t)
@@ -146,6 +149,7 @@ func TestSaveAfterFailure(t *testing.T) {
 // After Ctrl-C, doctor prints the location that it is cleaning up, and leaves nothing
 // there.
 func TestInterruptDoctor(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "interrupt-doctor")

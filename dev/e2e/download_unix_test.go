@@ -19,6 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -66,6 +67,7 @@ func downloadSlowly(t *testing.T, bucket, key string) (end func() error) {
 // MinIO accepts the PUT of build 2 in time, and keeps it waiting behind a download. Build 2 freezes.
 // Build 3 has nothing to change, so it must not end before MinIO has given up on that PUT.
 func TestWriteBehindADownload(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const bucket = "behind-download"
 	s := newBusySite(t, bucket)

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // notHere identifies, by substring, the examples that need something unavailable here.
@@ -28,6 +30,7 @@ var notHere = map[string]string{
 // The help examples work on the embedded store. Each command's examples run in order, in a
 // folder with the files that they mention. Each exits with 0.
 func TestExamplesRun(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	bash, err := exec.LookPath("bash")
 	if err != nil || runtime.GOOS == "windows" {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // The children inherit the state of the SDK's random numbers, and so send equal invocation ids.
@@ -49,6 +50,7 @@ for n in (1, 2, 3):
 
 // Each task of a job runs in a forked child, which writes a file and renames it.
 func TestRunForkedPyArrow(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := newNightlyScope(t, "run-forked")
 	python := installed.Client(t, "python")

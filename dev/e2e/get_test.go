@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -53,6 +54,7 @@ const tokenOf48 = "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5
 
 // A tree with one large file and many small ones survives a round trip.
 func TestGetManyOnMinIO(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "get-many")
@@ -100,6 +102,7 @@ func TestGetManyOnMinIO(t *testing.T) {
 // An object is replaced with a shorter one during its download. The file is a complete copy
 // of one of the two.
 func TestGetReplacedMeanwhile(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "get-replaced"
@@ -152,6 +155,7 @@ func TestGetReplacedMeanwhile(t *testing.T) {
 
 // Ctrl-C while parts are in flight: existing files stay, and nothing else is left.
 func TestGetInterrupted(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "get-interrupted"
@@ -202,6 +206,7 @@ func TestGetInterrupted(t *testing.T) {
 
 // A truncated download resumes, even if it is streamed.
 func TestCatCutShort(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "cat-cut-short"

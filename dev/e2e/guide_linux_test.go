@@ -3,10 +3,13 @@ package e2e
 import (
 	"strings"
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // The guide's ways to own a bucket and to stop work as printed, in the usual role and without DynamoDB.
 func TestWholeBucketAndStopping(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const page = "docs/run.md"
 	u := aNewUser(t)

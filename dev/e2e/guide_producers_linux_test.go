@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // A writingRecipe is a printed command line that stores the output of a program, the producer, at a URL.
@@ -68,6 +70,7 @@ func (r writingRecipe) try(t *testing.T, script string) {
 
 // A recipe leaves the good object alone when the program that makes its data fails.
 func TestRecipesWithAFailingProducer(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	eachWritingRecipe(t, func(t *testing.T, r writingRecipe) {
 		failure := "echo half; exit 1"
@@ -86,6 +89,7 @@ func TestRecipesWithAFailingProducer(t *testing.T) {
 // Two runs of a recipe overlap in one folder. The older one stalls, loses its lease if it has one, and
 // goes on during the newer one or after it. The object is the newer run's output, and nothing else.
 func TestRecipesThatOverlap(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	eachWritingRecipe(t, func(t *testing.T, r writingRecipe) {
 		r.try(t, `
@@ -121,6 +125,7 @@ func TestRecipesThatOverlap(t *testing.T) {
 
 // The site stays if the build has left nothing, or if a rollback can't find out its number.
 func TestDeploysWithAFailingProducer(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	r := newRunner(t)
 	r.deploys(true, 1, workflowRun{run: 1})

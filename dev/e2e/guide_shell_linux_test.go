@@ -4,12 +4,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // The manual's pipe is guarded as a whole: it writes through the guard, and leaves the good dump alone
 // when its first command fails, or while another run holds the lease.
 func TestPipeInsideBash(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for _, page := range []string{"README.md", "docs/run.md", "docs/recipes/README.md"} {
 		t.Run(page, func(t *testing.T) {
@@ -36,6 +38,7 @@ func TestPipeInsideBash(t *testing.T) {
 // The reference's commands remove the table that init has made. Of our servers, only moto has
 // deletion protection.
 func TestRemovingTheTable(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	moto := serverstest.Moto(t, nil)
 	env := []string{"AWS_ENDPOINT_URL=" + moto.URL, "AWS_REGION=us-east-1", "AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test"}

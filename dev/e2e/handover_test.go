@@ -19,6 +19,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -85,6 +86,7 @@ func (s busySite) is(build int) {
 
 // Builds overlap, in any order of their numbers, and none has to outwait another.
 func TestTwentyBuilds(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := newBusySite(t, "twenty-builds")
 	slow := faultproxy.Fault{Kind: faultproxy.Delay, Delay: *buildsApart * 3 / 4} // so a build outlasts four starts
@@ -110,6 +112,7 @@ func TestTwentyBuilds(t *testing.T) {
 // An older build is alive and has noticed the newer one, but one of its requests is held in the
 // network. It can't give way before that is answered or dead.
 func TestHandOverWithAHeldRequest(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := newBusySite(t, "held-request")
 	held := s.proxy.Hold(faultproxy.Rule{Method: http.MethodPut, Key: "site/asset-1"})
@@ -150,6 +153,7 @@ func TestHandOverWithAHeldRequest(t *testing.T) {
 
 // Release 0.3.0, which knows no hand-over, and this one share a scope.
 func TestHandOverWithAnOldRelease(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	old := filepath.Join(installed.Release(t, "7b2c1da"), "s3fence")
 	s := newBusySite(t, "handover-release")

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -92,6 +93,7 @@ var interruptions = []interruption{
 // A MinIO with several drives may damage an object if its writer disconnects, so no command hangs up on a write.
 // Nor does it leave a lease, a permit or an upload behind.
 func TestNoHangUpOnAWrite(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for _, kind := range writeKinds {
 		if kind.name != "" && !slices.ContainsFunc(interruptions, func(i interruption) bool { return i.kind == kind.name }) {

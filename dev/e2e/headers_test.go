@@ -9,12 +9,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // TestDemandedHeaders runs commands in buckets whose policies demand a header of every write.
 // As on AWS, the parts and the completion of an upload need none.
 func TestDemandedHeaders(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	demands := map[string][2]string{

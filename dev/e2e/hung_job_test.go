@@ -6,11 +6,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // A job that hangs, and still renews its lease, is displaced by one command of a process that
 // shares only the issuer and the store with it.
 func TestHungJob(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	onEachIssuer(t, "hung", func(t *testing.T, env []string, bucket string) {
 		// The cases wait for their heartbeats side by side.
@@ -61,6 +64,7 @@ func TestHungJob(t *testing.T) {
 
 // A numbered scope has no lease. The next build displaces one that hangs.
 func TestHungBuild(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	env := append(embedded(t), "S3FENCE_ROOT=s3://www")
 	for scope, kind := range map[string]string{"shared": "s3://www/", "exclusive": "--exclusive=s3://www/site/"} {
@@ -76,6 +80,7 @@ func TestHungBuild(t *testing.T) {
 
 // Serve gives up its lease as run does, although no program writes through it.
 func TestIdleServeIsDisplaced(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	env := append(embedded(t), "S3FENCE_SCOPE=s")
 	for _, cure := range [][]string{{"lease", "break", "--yes"}, {"claim", "s3://demo"}} {

@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -24,6 +25,7 @@ import (
 // absent. --resume uploads the rest without rewriting finished files, so every object ends
 // up with one version.
 func TestKillMany(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket, token = "kill-many", "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde"

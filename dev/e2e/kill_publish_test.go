@@ -17,6 +17,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
@@ -115,6 +116,7 @@ type publishKiller struct {
 // Repeating the publish completes it, or a newer owner supersedes it. After that owner has
 // published and cleaned up, only the files of its set remain.
 func TestKillPublish(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for name, open := range map[string]func(*testing.T) publishKiller{"minio": killOnMinIO, "local": killOnLocal} {
 		t.Run(name, func(t *testing.T) { killPublish(t, open(t)) })

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -55,6 +56,7 @@ type fencedBody struct {
 // write. A request that arrives after a newer owner has written changes nothing, even if
 // that owner wrote the old bytes again.
 func TestKillOneObject(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "kill-one"
@@ -132,6 +134,7 @@ func TestKillOneObject(t *testing.T) {
 // kill -9 while a token is taken. A number may go unused, but none is issued twice and the
 // counter never goes back, even if the dead process's request arrives after later ones.
 func TestKillIssue(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 	makeBuckets(t, m, "kill-issue")

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -101,6 +102,7 @@ func (f tree) between(t *testing.T, before, after tree) (done int) {
 // kill -9 during a sync, in both directions. Each file is in its old or new state, never
 // partial, and the next run completes the sync.
 func TestKillSync(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "kill-sync"

@@ -16,6 +16,7 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 )
 
@@ -54,6 +55,7 @@ func (a lambdaAccount) assumeRecipesRole(t *testing.T) {
 
 // The page's role also lets the guide's function own files, in a versioned bucket. dev/handlers tests the rest.
 func TestLambdaFileWithTheRole(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	r := folderRecipe{lambdaAccount: aLambdaAccount(t)}
 	r.assumeRecipesRole(t)
@@ -132,6 +134,7 @@ func (r folderRecipe) wantNoWait(t *testing.T, f *lambdaapi.Function, event stri
 
 // Two instances of each recipe take turns, through a redelivery and a crash.
 func TestLambdaFolder(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	eachFolderRecipe(t, func(t *testing.T, r folderRecipe) {
 		one := r.instance(t, r.command...)
@@ -176,6 +179,7 @@ func TestLambdaFolder(t *testing.T) {
 
 // A job that is too long stops before the kill, and the next delivery doesn't wait.
 func TestLambdaFolderStopsEarly(t *testing.T) {
+	tier.Second(t)
 	if !*outwait {
 		t.Skip("it must meet a real deadline: ./test long outwait")
 	}
@@ -207,6 +211,7 @@ func TestLambdaFolderStopsEarly(t *testing.T) {
 // A function of 30 seconds is killed while a write is on its way. Its redeliveries fail until the store
 // refuses that write, but are not killed, and don't prolong the wait.
 func TestLambdaFolderAfterAKill(t *testing.T) {
+	tier.Second(t)
 	if !*outwait {
 		t.Skip("it takes the full wait: ./test long outwait")
 	}
@@ -258,6 +263,7 @@ func main() {
 }`
 
 func TestGoExampleAfterAPanic(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	a := aLambdaAccount(t)
 	example := submatch(t, "(?s)```go\n(.*?)```", readDocs(t, "docs/go.md"))

@@ -3,10 +3,13 @@ package e2e
 import (
 	"strings"
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // The workers' manual cleans up a dataset that is always busy, and leaves its current set.
 func TestLambdaCleansUpABusyDataset(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	u := user{env: map[string]string{"S3FENCE_LOCAL": t.TempDir()}}
 	u.run(t, 0, "", "init", "--scope", "reports", "s3://reports")

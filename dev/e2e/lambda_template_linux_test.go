@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -79,6 +80,7 @@ func lambdaCommand(t *testing.T, name string) string {
 
 // The template's role has the policy that the README's command prints, and its trigger reports failures.
 func TestLambdaTemplate(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	stack := readLambdaStack(t, "bucket", "counters")
 	command := strings.NewReplacer(`"`, "", "$BUCKET", "bucket", "$TABLE", "counters").Replace(lambdaCommand(t, "policy"))
@@ -108,6 +110,7 @@ func TestLambdaTemplate(t *testing.T) {
 
 // The example runs with its template's table, variables and role, after the README's init.
 func TestLambdaDeployed(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	a := aLambdaAccount(t)
 	stack := readLambdaStack(t, a.bucket, serverstest.Name(t))

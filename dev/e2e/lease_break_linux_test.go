@@ -2,10 +2,13 @@ package e2e
 
 import (
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // Break asks, and displaces only the holder that it showed.
 func TestLeaseBreakAsks(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s, dir := scripted(t, `for i in 1 2 3; do echo ready; read go; s3fence lease break; echo code $?; done`)
 	env := []string{"S3FENCE_LOCAL=" + dir, "S3FENCE_SCOPE=s", "S3FENCE_ROOT=s3://demo"}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -28,6 +29,7 @@ import (
 // immediately because the same bytes got another ETag, and later because MinIO refuses its
 // request.
 func TestStoppedBeforePut(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIONoKMS(t)
 	for name, stopped := range map[string]time.Duration{"for a moment": 0, "until its limit is over": 37 * time.Second} {
@@ -109,6 +111,7 @@ func TestStoppedBeforePut(t *testing.T) {
 // The hint after --no-wait waits, and then writes. A proxy moves the store's Date forward, so
 // that the wait lasts seconds, not minutes.
 func TestHintToWait(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIONoKMS(t)
 	target, err := url.Parse(m.URL)

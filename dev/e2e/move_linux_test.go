@@ -8,6 +8,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -25,6 +26,7 @@ s3fence status --issuer s3://bucket/ s3://bucket/ | grep 'claim  *42$'
 
 // The manual's move to another store works as printed, and lets no older build in.
 func TestMovingToAnotherStore(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	_, section, _ := strings.Cut(readDocs(t, "docs/reference/stores.md"), "\n## Moving to another store\n")
 	section, _, _ = strings.Cut(section, "\n## ")

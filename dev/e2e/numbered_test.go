@@ -10,12 +10,14 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // TestNumberedWithoutDynamoDB runs numbered scopes on MinIO, for a user who has no table.
 func TestNumberedWithoutDynamoDB(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "numbered", "numbered-www")
@@ -38,6 +40,7 @@ func TestNumberedWithoutDynamoDB(t *testing.T) {
 
 // Of several processes that bring the same number, one gets it.
 func TestSameNumberAtOnce(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for kind, flags := range map[string][]string{"shared": nil, "exclusive": {"--exclusive=s3://www/"}} {
 		t.Run(kind, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -68,6 +69,7 @@ func ageLease(t *testing.T, dir, scope string) {
 // A job was killed while it wrote, and the next run is in the full wait. Every command tells whoever
 // is on call the same, and none advises them to break the lease.
 func TestOnCall(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	dir := t.TempDir()
 	env := []string{"S3FENCE_LOCAL=" + dir}
@@ -137,6 +139,7 @@ func TestOnCall(t *testing.T) {
 
 // A run that gives up before the wait ends, or is killed in it, never starts its job.
 func TestOnCallWhenNobodyWillStart(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	dir := t.TempDir()
 	env := []string{"S3FENCE_LOCAL=" + dir}
@@ -167,6 +170,7 @@ func TestOnCallWhenNobodyWillStart(t *testing.T) {
 }
 
 func TestWaitingRunSaysWhenTheJobStarts(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	env := embedded(t)
 	frozen := writingJob(t, env, liveTTL)
@@ -184,6 +188,7 @@ func TestWaitingRunSaysWhenTheJobStarts(t *testing.T) {
 
 // An issuer without dates of its own, such as DynamoDB, can't show that a lease has expired.
 func TestOverdueLeaseShowsItsAge(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	dir := t.TempDir()
 	env := []string{"S3FENCE_LOCAL=" + dir, "S3FENCE_SCOPE=s"}

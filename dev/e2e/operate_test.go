@@ -20,6 +20,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -31,6 +32,7 @@ var operationsPages = []string{"docs/reference/operations.md", "docs/troubleshoo
 // TestOperateScripts runs status, token reconcile --all and leave with each issuer. Each script has
 // its own issuer and bucket $B. With the counters in S3, the bucket keeps versions.
 func TestOperateScripts(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	page := readDocs(t, operationsPages...)
 	for _, kind := range []string{"embedded", "dynamodb", "s3"} {
@@ -200,6 +202,7 @@ func TestEverySectionOfOperationsIsRun(t *testing.T) {
 
 // A role that may not list still sees the other side, and any scope that it names.
 func TestStatusWithoutPermissionToList(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 	const bucket = "s3://status-denied"

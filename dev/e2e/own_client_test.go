@@ -17,6 +17,7 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/s3store/probe"
@@ -24,6 +25,7 @@ import (
 
 // The calls of an owner's client have the caller's retryer, middleware and context values.
 func TestOwnKeepsCallersClient(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIONoKMS(t)
 	bucket := serverstest.Name(t)

@@ -15,6 +15,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // With the SDK's older resolver, a first use proves the store, and reads go where writes go. An
@@ -22,6 +23,7 @@ import (
 //
 //nolint:staticcheck // deprecated, and still in use
 func TestOwnWithTheOlderResolver(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	ctx := t.Context()
 	u := aNewUser(t)

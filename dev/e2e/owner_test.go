@@ -11,6 +11,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -45,6 +46,7 @@ func TestOwnerScripts(t *testing.T) {
 
 // TestUnlimitedScripts runs the commands in an exclusive scope of a store that is not proven for it.
 func TestUnlimitedScripts(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "owner-unlimited")
@@ -55,6 +57,7 @@ func TestUnlimitedScripts(t *testing.T) {
 
 // TestFenceScripts runs the scripts about bad fences of exclusive scopes.
 func TestFenceScripts(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	p := scriptParams(map[string]string{"S3FENCE_LOCAL": "store", "S3FENCE_SCOPE": "s"})
 	p.Dir = "testdata/fences"

@@ -12,11 +12,13 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // A release without lists of owners printed the writer's policy, and still audits the bucket.
 func TestOwnersBesideAnOlderRelease(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	old := filepath.Join(installed.Release(t, "b701c06"), "s3fence")
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
@@ -58,6 +60,7 @@ func TestOwnersBesideAnOlderRelease(t *testing.T) {
 
 // A job of a release that knows no lease break is displaced all the same.
 func TestBreakTheLeaseOfAnOlderRelease(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	old := filepath.Join(installed.Release(t, "b701c06"), "s3fence")
 	onEachIssuer(t, "older-holder", func(t *testing.T, env []string, bucket string) {

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // pipelineRecipe returns the first code block under a heading of the pages about deploys.
@@ -82,6 +84,7 @@ func (r runner) serves(n int) {
 }
 
 func TestGitLabRecipe(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	r := newRunner(t)
 	var jobs map[string]struct {
@@ -118,6 +121,7 @@ func TestGitLabRecipe(t *testing.T) {
 }
 
 func TestKubernetesLeaseRecipe(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	r := newRunner(t)
 	r.shell(0, `cat >kubectl <<'END'
@@ -145,6 +149,7 @@ chmod +x kubectl python`)
 
 // A serve that is restarted with its number continues. Its programs never get another one.
 func TestServeWithNumber(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	env := append(embedded(t), "S3FENCE_SCOPE=site")
 	s3fenceSays(t, env, "init", "--numbered", "--exclusive", "s3://www/")

@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store/policy"
@@ -21,6 +22,7 @@ import (
 // command generates: as the administrator, and as a writer with only that role's
 // permissions.
 func TestEnforcedScripts(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 	const admin = "arn:aws:iam::111122223333:role/admin"

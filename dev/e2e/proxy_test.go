@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // A likeNginx is a proxy with nginx's defaults: it drops headers whose names have _ or ., and
@@ -77,6 +79,7 @@ func (p *likeNginx) before(t *testing.T, u user) user {
 // A proof names what a proxy does. A failure that it has seen is saved even if it can't finish,
 // and the hint leads out of that once the proxy is repaired.
 func TestBehindProxy(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	var proxy likeNginx
 	u := proxy.before(t, aNewUser(t))

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -23,6 +24,7 @@ import (
 // After Ctrl-C, publish reports whether the set was committed, and the hinted command
 // resumes it.
 func TestInterruptPublish(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "interrupt-publish"
@@ -109,6 +111,7 @@ func TestInterruptPublish(t *testing.T) {
 // If a file disappears or changes after the folder was read, nothing is committed. Once the
 // file is restored, the same publish completes.
 func TestPublishFileChanges(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "publish-changes"
@@ -186,6 +189,7 @@ func TestPublishFileChanges(t *testing.T) {
 // A writer with only that role's permissions can publish, but can't remove garbage. The
 // administrator can.
 func TestPublishGCDenied(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "publish-denied"

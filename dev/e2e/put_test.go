@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -48,6 +49,7 @@ func appendTo(name string) error {
 // If a file changes while it is sent, the object may be a mix, and any resulting error
 // names the change as its cause.
 func TestPutChanging(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const bucket = "put-changing"
 	makeBuckets(t, serverstest.SharedMinIO(t), bucket)
@@ -81,6 +83,7 @@ func TestPutChanging(t *testing.T) {
 
 // --resume does not count a file as done if it changed while it was sent.
 func TestResumeChanging(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const bucket = "resume-changing"
 	makeBuckets(t, serverstest.SharedMinIO(t), bucket)

@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -81,6 +84,7 @@ func dynamoSource(t *testing.T, bucket string) string {
 }
 
 func TestDynamoDBExamplesCompile(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	if out, err := exec.CommandContext(t.Context(), "go", "list", "-export", dynamoSource(t, "bucket")).CombinedOutput(); err != nil { // it does not link
 		t.Errorf("%v:\n%s", err, out)
@@ -144,7 +148,6 @@ func TestUsesInOneBucket(t *testing.T) {
 	script := strings.Join([]string{
 		"echo first >report.csv", upload,
 		"echo second >report.csv", upload,
-		`test "$(aws s3 cp s3://bucket/reports/report.csv -)" = second`,
 
 		blockOf(t, "README.md", "Guard a worker", "sh"),
 		`AWS_LAMBDA_RUNTIME_API=$RUNTIME "$PROGRAM" work || true`,
@@ -154,6 +157,15 @@ func TestUsesInOneBucket(t *testing.T) {
 		`"$PROGRAM" own; "$PROGRAM" own`,
 		"s3fence put --scope totals report.csv s3://bucket/totals/k",
 	}, "\n")
-	follow(t, strings.ReplaceAll(script, "s3://bucket", "s3://"+bucket), env,
+	followWithPath(t, os.Getenv("PATH"), strings.ReplaceAll(script, "s3://bucket", "s3://"+bucket), env,
 		`status code: 410`, `totals/k: token 3 \(scope totals\).*previously token 2`)
+
+	report, err := serverstest.S3Client(m).GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: new("reports/report.csv")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer report.Body.Close()
+	if got, err := io.ReadAll(report.Body); err != nil || string(got) != "second\n" {
+		t.Errorf("a plain reader gets %q, %v", got, err)
+	}
 }

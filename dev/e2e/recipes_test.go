@@ -22,6 +22,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -189,6 +190,7 @@ func (s *story) wantTuesday() {
 
 // The recipes that start the job with run.
 func TestRecipesWithRun(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		command func(t *testing.T) []string
@@ -291,6 +293,7 @@ func (p *pod) startJob(injected []string) *running {
 
 // A pod freezes, and the Job starts another one. The kubelet of the first restarts its sidecar.
 func TestRecipeKubernetes(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	installed.OnPath(t, "curl")
 	var cronJob struct {
@@ -348,6 +351,7 @@ func TestRecipeKubernetes(t *testing.T) {
 
 // An apply freezes in a provisioner, and saves its state after a later apply.
 func TestRecipeTerraform(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	tofu := installed.Client(t, "tofu")
 	s, apply := newStory(t), recipe(t, "## Terraform", "sh")

@@ -10,6 +10,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -18,6 +19,7 @@ import (
 
 // TestRepairScripts makes, breaks and repairs exclusive scopes in bucket $B, with each issuer.
 func TestRepairScripts(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for name, issuer := range map[string]string{"embedded": "", "dynamodb": "dynamodb://repair", "s3": "s3://repair-s3/counters"} {
 		t.Run(name, func(t *testing.T) {

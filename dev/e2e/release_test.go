@@ -10,11 +10,14 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // The release covers all systems, and each archive contains the pages that .ci/pages
 // generates.
 func TestReleaseConfiguration(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	b, err := os.ReadFile("../../.goreleaser.yaml")
 	if err != nil {
@@ -68,6 +71,7 @@ func TestReleaseConfiguration(t *testing.T) {
 
 // A release build has the version that the linker was given.
 func TestReleaseVersion(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for _, args := range [][]string{{"version"}, {"--version"}, {"version", "--json"}} {
 		b, err := exec.CommandContext(t.Context(), exe(), args...).Output()

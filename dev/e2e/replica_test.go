@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -32,6 +33,7 @@ func replicated(t *testing.T, u user, status string) user {
 }
 
 func TestFirstUseWarnsOfReplication(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for status, warnings := range map[string]int{"Enabled": 1, "Disabled": 0} {
 		u := replicated(t, aNewUser(t), status)
@@ -51,6 +53,7 @@ func TestFirstUseWarnsOfReplication(t *testing.T) {
 
 // A second site has the profile of the first, which names another endpoint.
 func TestSecondSiteIsToldOfReplicas(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	first := aUser(t)
 	first.run(t, 0, "", "run", first.url+"job/", "--", "true")

@@ -19,6 +19,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store/policy/policytest"
@@ -36,6 +37,7 @@ var roleScripts = map[string]string{
 // and each request is also held to the policy for AWS. No request may be denied, even if its command
 // goes on without it. In a script, as ROLE changes the user.
 func TestRoles(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	for name, args := range roleScripts {
@@ -77,6 +79,7 @@ func TestRoles(t *testing.T) {
 
 // The scripts of TestRoles run every command that sends requests.
 func TestRolesRunEveryCommand(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	var scripts string
 	for name := range roleScripts {

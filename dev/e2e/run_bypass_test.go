@@ -7,10 +7,13 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // Under a URL, run names what its job has written around the guard, and nothing else.
 func TestRunNamesBypassedObjects(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	u := aNewUser(t)
 	u = u.with("S3FENCE_NO_PROOF", "1", "JOB", "env "+clientVariable+"=1 "+testClient(t), "OUT", u.url+"out")
@@ -47,6 +50,7 @@ func TestRunNamesBypassedObjects(t *testing.T) {
 
 // A step reads the fence of its run at the run's endpoint, and warns if it may not.
 func TestStepReadsTheFenceOfItsRun(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	u := aNewUser(t).with("S3FENCE_NO_PROOF", "1")
 	variables := u.run(t, 0, "", "run", "-q", u.url+"first/", "--", "sh", "-c", `echo "$S3FENCE_RUNS"`)

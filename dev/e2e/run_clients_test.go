@@ -14,11 +14,13 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // Through run, a request without a signature gets what the store gives to everybody, and no more.
 func TestUnsignedReads(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	u := aNewUser(t)
 	public := u.bucket + "-public"
@@ -88,6 +90,7 @@ func TestUnsignedReads(t *testing.T) {
 
 // The CRT client of the AWS CLI speaks TLS to the plain port. run says so once, and its cure works.
 func TestTLSOnPlainPort(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	aws := installed.Client(t, "aws")
 	dir := t.TempDir()

@@ -18,6 +18,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -66,6 +67,7 @@ func credentialSource(t *testing.T, m *servers.Server) (url string, issued *atom
 // The command can write through the endpoint, and reach other services, with each source of
 // credentials and across their rotations.
 func TestRunWithRoles(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "run-roles")
@@ -129,6 +131,7 @@ c.put_object(Bucket="run-roles", Key=sys.argv[1], Body=b"two"); print("two")' ${
 // On EC2, the command's own DynamoDB client can resolve its endpoint with the credentials that it
 // was lent. An override of the endpoint would skip that, so the call is stopped before it is sent.
 func TestLentCredentialsServeDynamoDB(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	python := installed.Boto3(t)

@@ -8,11 +8,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // A daemon keeps the variables of a run that has ended. A run below it names those to unset, and then works.
 func TestVariablesOfAnEndedRun(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := newNightlyScope(t, "run-ended")
 	withKeys := append(slices.Clone(s.env), "S3FENCE_SCOPE=", "HOME="+t.TempDir())
@@ -59,6 +61,7 @@ func TestVariablesOfAnEndedRun(t *testing.T) {
 
 // Without a successor, a run joins the one that has ended, and only its job's writes fail.
 func TestVariablesOfTheLatestRun(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	kept := strings.Split(begin(t, nil, exclusiveEnv(t), "run", "--", "env", "-0").end(0), "\x00")
 	r := begin(t, nil, kept, "run", "--", "sh", "-c", "echo rows | s3fence put - s3://demo/out/k")

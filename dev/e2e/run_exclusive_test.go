@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -117,6 +118,7 @@ func TestRunsBackToBack(t *testing.T) {
 // An owner is killed while its DELETE and its create of _SUCCESS are on their way. No command
 // starts until the store refuses both.
 func TestRunAfterKilledOwner(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := newNightlyScope(t, "run-killed")
 	s.run(`$JOB put $OUT/part old`).end(0)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"syscall"
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // A place says how a job's caller starts it.
@@ -61,6 +63,7 @@ func (p place) listLeadership(s *shape, leader, other outcome) {
 
 // A script that is stopped passes TERM on to its group, and ends with it.
 func TestScriptStopsItsGroup(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for name, p := range places {
 		s := p.shape(`trap 'trap - TERM; stopped=1; kill -- -$$' TERM
@@ -72,6 +75,7 @@ func TestScriptStopsItsGroup(t *testing.T) {
 
 // A script ends its helpers through its group, and waits for them.
 func TestScriptEndsItsHelpers(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for name, p := range places {
 		s := p.shape(`sh -c 'echo >ready; exec sleep 600' & read <ready
@@ -83,6 +87,7 @@ func TestScriptEndsItsHelpers(t *testing.T) {
 
 // A helper that has had TERM from kill 0 gets no second one from run. Many programs would abort.
 func TestKillZero(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for name, p := range places {
 		if p.needs != "" {
@@ -98,6 +103,7 @@ func TestKillZero(t *testing.T) {
 
 // setsid forks if it leads a group, and then does not wait for its command.
 func TestSetsidAsCommand(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for name, p := range places {
 		s := shape{script: fmt.Sprintf(p.launch, `setsid sh -c 'exit 3'`), needs: p.needs, terminal: p.terminal, patient: true}
@@ -110,6 +116,7 @@ func TestSetsidAsCommand(t *testing.T) {
 // A KILL of run's whole group reaches what the command has left in its own. A plain job has no such
 // moment, because its caller stops waiting when the command ends.
 func TestGroupIsKilledAfterTheCommand(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	t.Run("run leads the group", func(t *testing.T) {
 		t.Parallel()

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -35,6 +36,7 @@ func exclusiveEnv(t *testing.T) []string {
 
 // A job that swallows the refusal of a late write is stopped, and its run exits with 10.
 func TestRunStopsLateWriter(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for name, script := range map[string]string{
 		"returns normally": `$JOB put s3://demo/out/k late; true`,
@@ -63,6 +65,7 @@ func TestRunStopsLateWriter(t *testing.T) {
 
 // An object above the fence stops the command too, but not as if it had a newer owner.
 func TestRunStopsBelowAnObject(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for name, script := range map[string]string{
 		"returns normally": `$JOB put s3://demo/out/k x; true`,
@@ -115,6 +118,7 @@ func overdueWhenReady(t *testing.T, env []string, n int, args ...string) {
 
 // After --max-runtime the run still owns its scope, so the job can save its state and unlock.
 func TestOverdueJobSaves(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	env := exclusiveEnv(t)
 	overdueWhenReady(t, env, 1, "--guard-s3", "--grace", "5m", "--", "sh", "-c",
@@ -126,6 +130,7 @@ func TestOverdueJobSaves(t *testing.T) {
 
 // A run in an exclusive scope says so if it guarded nothing, however its command ended.
 func TestRunWarnsOfNothingGuarded(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	env := exclusiveEnv(t)
 	for _, tt := range []struct {
@@ -174,6 +179,7 @@ func localCertificate(t *testing.T) (cert, key string) {
 // A program that stores its endpoint finds it there on the second night, with TLS. A run waits
 // for the port while another process has it.
 func TestRunListens(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	env := exclusiveEnv(t)
 	cert, key := localCertificate(t)
@@ -212,6 +218,7 @@ func TestRunListens(t *testing.T) {
 
 // A deposed run or serve gives way at once, although its job is busy and ignores TERM.
 func TestBusyOwnerGivesWay(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	env := exclusiveEnv(t)
 	takeOver := func() {
@@ -241,6 +248,7 @@ func TestBusyOwnerGivesWay(t *testing.T) {
 // A run that is stopped waits for the answer to a write that is on its way, even after its endpoint
 // has closed. The next owner then need not wait.
 func TestStoppedRunAwaitsItsWrite(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := newNightlyScope(t, "run-awaits")
 	held := s.proxy.Hold(faultproxy.Rule{Method: http.MethodPut, Key: "out/k", Fault: faultproxy.Fault{Kind: faultproxy.HoldAnswer}})

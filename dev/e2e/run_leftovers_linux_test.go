@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // leaving starts a run whose command starts leftover and ends. leftover reads the test's input, and
@@ -45,6 +47,7 @@ var (
 )
 
 func TestWritesExtendTheGrace(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for name, writer := range map[string]string{
 		"upload":                 uploader,
@@ -123,6 +126,7 @@ func TestWritesExtendTheGrace(t *testing.T) {
 }
 
 func TestTakeOverFromLeftovers(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		leftover, ttl string
@@ -147,6 +151,7 @@ func TestTakeOverFromLeftovers(t *testing.T) {
 }
 
 func TestLeftoversAreSuspended(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := newNightlyScope(t, "run-leftovers")
 	r := leaving(t, s.env, `sh -c 'echo pid $$; exec $JOB upload $OUT/k >&4'`, "--grace", "10ms", "--ttl", briefTTL)
@@ -161,6 +166,7 @@ func TestLeftoversAreSuspended(t *testing.T) {
 
 // Once a signal has ended the command, its worker gets one TERM, and KILL if it does not end.
 func TestWorkersOfASignalledCommand(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const worker = `trap 'echo TERM; got=1' TERM; echo ready $PPID; until [ $got ]; do sleep 0.05; done; sleep 0.6; $JOB put s3://demo/out/k saved`
 	for name, tt := range map[string]struct {
@@ -197,6 +203,7 @@ func TestWorkersOfASignalledCommand(t *testing.T) {
 
 // A command that answers TERM with exit code 0 does not hide that we have ended its writer.
 func TestWriterOfASignalledCommand(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for deaf, grace := range map[string]string{"": "10m", "deaf": "10ms"} {
 		r := begin(t, nil, exclusiveEnv(t), "run", "--guard-s3", "--single-child", "--ttl", "1h", "--grace", grace, "--", "sh", "-c",
@@ -209,6 +216,7 @@ func TestWriterOfASignalledCommand(t *testing.T) {
 
 // A step is killed for its memory, and its script exits with 137. The log that shows it is still uploaded.
 func TestLogOfAKilledStep(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	env := exclusiveEnv(t)
 	r := begin(t, nil, env, "run", "--guard-s3", "-v", "--ttl", "1h", "--grace", "10m", "--", "bash", "-ec", `
@@ -226,6 +234,7 @@ func TestLogOfAKilledStep(t *testing.T) {
 // A background process that never stops writing is named: once during the wait, and at the limit. The
 // script does not get the blame, and ending the process is the cure.
 func TestForgottenWriter(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	// The command ends when the writer's put is in progress, which then waits for its input.
 	const forgets = `exec 3<&0; mkfifo $TMPDIR/begun; ` + putter + ` 4>$TMPDIR/begun & read begun <$TMPDIR/begun; echo writer $!`
@@ -267,6 +276,7 @@ func TestForgottenWriter(t *testing.T) {
 
 // The daemon of a run that has written nothing may be the job itself, whose writes would be lost in silence.
 func TestDaemonOfARunWithoutWrites(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const daemon = `mkfifo $TMPDIR/begun; setsid sh -c 'echo >$TMPDIR/begun; exec sleep 600' >/dev/null & read begun <$TMPDIR/begun`
 	for name, tt := range map[string]struct {

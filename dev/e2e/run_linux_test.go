@@ -15,12 +15,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // As the first process of a container, run reaps the command's orphans, forwards signals,
 // and passes on the exit code.
 func TestRunAsFirstProcess(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	ns := &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
 	if os.Geteuid() != 0 {
@@ -176,6 +178,7 @@ func (s *shell) number(word string) int {
 // Job control: run stops with its command, and the shell's fg gives both the
 // terminal.
 func TestRunJobControl(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const ctrlC, ctrlZ = "\x03", "\x1a"
 	// start runs the script in the background, and returns run's process.

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -61,6 +62,7 @@ func (r *running) jobAndStray() []int {
 
 // A job without a rival is suspended while the store is away, and then finishes its work.
 func TestRunOutlastsAnOutage(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := newNightlyScope(t, "run-outage")
 	r := s.run(`$JOB put $OUT/before x; `+withStray+`read go; $JOB put $OUT/after xx; kill $stray`, "--ttl", briefTTL)
@@ -80,6 +82,7 @@ func TestRunOutlastsAnOutage(t *testing.T) {
 
 // A job whose run was paused for longer than its lease goes on, if nobody has taken over.
 func TestRunOutlastsAPause(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := newNightlyScope(t, "run-pause")
 	r := s.run(`echo ready; read go; $JOB put $OUT/after x`, "--ttl", briefTTL)
@@ -99,6 +102,7 @@ func TestRunOutlastsAPause(t *testing.T) {
 
 // A numbered scope has no lease to confirm.
 func TestNumberedRunIgnoresAnOutage(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := newNightlyScope(t, "run-outage-numbered")
 	env := append(slices.Clone(s.env), "S3FENCE_SCOPE=", "OUT=s3://run-outage-numbered/site")
@@ -117,6 +121,7 @@ func TestNumberedRunIgnoresAnOutage(t *testing.T) {
 // The endpoint holds the writes of what suspension does not reach. They land if the job goes on. If
 // a successor has come, they are refused, and the job never wakes up.
 func TestSuspendedRunHoldsWrites(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for _, successor := range []bool{false, true} {
 		t.Run(fmt.Sprint("successor=", successor), func(t *testing.T) {
@@ -156,6 +161,7 @@ func TestSuspendedRunHoldsWrites(t *testing.T) {
 
 // However its run ends, a suspended job is killed without waking up. end waits for all its processes.
 func TestSuspendedJobEnds(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		signal syscall.Signal
@@ -198,6 +204,7 @@ func TestSuspendedJobEnds(t *testing.T) {
 
 // With a terminal, the job shares its group with run and the calling script, which go on.
 func TestSuspensionWithTerminal(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s, dir := scripted(t, `s3fence run --ttl `+briefTTL+` -- sh -c 'echo job $$; read word; echo got $word'; echo code $?`)
 	job := s.number("job")
@@ -214,6 +221,7 @@ func TestSuspensionWithTerminal(t *testing.T) {
 
 // With a terminal, nested runs share one group. The outer one does not wake what the inner one has suspended.
 func TestNestedSuspensionWithTerminal(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s, dir := scripted(t, `s3fence run --ttl 1h --grace 10m -- sh -c 'echo outer $PPID; exec s3fence run --scope inner --ttl `+briefTTL+` -- sh -c "$JOB"'; echo code $?`,
 		`JOB=trap 'echo woken' TERM; echo job $$; read word`)
@@ -232,6 +240,7 @@ func TestNestedSuspensionWithTerminal(t *testing.T) {
 
 // The time of a suspension counts.
 func TestSuspendedJobIsOverdue(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	dir := t.TempDir()
 	r := begin(t, nil, []string{"S3FENCE_LOCAL=" + dir}, "run", "--scope", "s", "--ttl", "1s", "--max-runtime", "4s", "--grace", "10m", "--",

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -32,6 +33,7 @@ func (r *running) outlasts(end func()) string {
 
 // Each case spends ten seconds or so on its first attempts, so they all run at once.
 func TestOutageOutsideTheJob(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	listings := faultproxy.Rule{Query: "list-type"}
 	var all sync.WaitGroup
@@ -146,6 +148,7 @@ func TestOutageOutsideTheJob(t *testing.T) {
 
 // A quota refuses the lease, at the start and in a heartbeat. Both say so, and raising it helps.
 func TestRunAtQuota(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := newNightlyScope(t, "run-quota")
 	const cause = "s3://run-quota is at its quota: raise that, or delete objects without s3fence"

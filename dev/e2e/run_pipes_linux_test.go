@@ -3,11 +3,14 @@ package e2e
 import (
 	"strings"
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // The caller's shell runs the rest of a line outside the run. A run that succeeds without any write says so,
 // even if its check has found nothing, and the form that it names guards the whole line.
 func TestRestOfTheLineIsOutside(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const upload = `$JOB upload s3://demo/out/dump`
 	for name, tt := range map[string]struct {

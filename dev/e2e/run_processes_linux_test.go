@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -63,6 +64,7 @@ const signalNamer = `for s in TERM USR1 WINCH; do trap "echo $0 $s" $s; done; ec
 
 // systemd stops a unit with a TERM for each of its processes. None gets a second one from run.
 func TestTermForEveryProcess(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const script = `setsid sh -c "$NAMER" stray >$S3FENCE_LOCAL/stray & exec sh -c "$NAMER" job`
 	story := func(t *testing.T, dir string, run int, expect func(string)) {
@@ -120,6 +122,7 @@ func TestTermForEveryProcess(t *testing.T) {
 // run passes signals on one at a time, so the TERM for every process may have to wait for its turn. However
 // long that takes, the job gets no second one.
 func TestTermBehindOtherSignals(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	dir := t.TempDir()
 	r := begin(t, nil, []string{"S3FENCE_LOCAL=" + dir}, "run", "--scope", "s", "--ttl", "1h", "--single-child", "--",
@@ -150,6 +153,7 @@ func TestTermBehindOtherSignals(t *testing.T) {
 
 // A program that manages its workers gets the signals, and they don't.
 func TestSingleChild(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const script = `sh -c "$NAMER" worker & exec sh -c "$NAMER" main`
 	start := func(t *testing.T) (r *running, dir string, main int) {
@@ -193,6 +197,7 @@ func TestSingleChild(t *testing.T) {
 
 // An upload that outlives its script keeps the endpoint and the lease, and gets no signal.
 func TestUploadOutlivesItsScript(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const upload = `exec 3<&0 4>&1; echo rows | tee >(exec >&4; text=$(cat); while kill -0 $$ 2>/dev/null; do sleep 0.05; done
 		echo alone; read go <&3; $JOB put s3://demo/out/log $text; echo done) >/dev/null`
@@ -251,6 +256,7 @@ func publicDir(t *testing.T) string {
 // A job writes with lent credentials, through the endpoint and with s3fence, before and after the
 // temporary files are cleaned. If the test is root's, the job becomes another user first.
 func TestDroppedRootAndCleanedFolder(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "run-dropped")

@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -135,6 +136,7 @@ func saysAll(t *testing.T, said string, wants ...string) {
 
 // A request of a profile that names another store is not applied to the run's.
 func TestRunRefusesProfilesOfOtherStores(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := startTwoStores(t)
 
@@ -215,6 +217,7 @@ boto3.Session(profile_name="replica").client("s3", endpoint_url=os.environ["REPL
 
 // Without a gateway nothing can refuse the requests of such a profile, so run warns of it.
 func TestRunWithoutAGatewayWarnsOfASecondStore(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	main := serverstest.SharedMinIO(t)
 	makeBuckets(t, main, "no-gateway")

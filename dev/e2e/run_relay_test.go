@@ -8,11 +8,14 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // With AWS_ENDPOINT_URL, an S3 client that reads only that variable is guarded, and other services
 // get their requests as they were signed.
 func TestRunRelaysOtherServices(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	got := make(chan string, 10)
 	services := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

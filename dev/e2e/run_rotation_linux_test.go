@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -86,6 +87,7 @@ func (r *running) writesWith(suffix, exit string) {
 }
 
 func TestRunFollowsRotatedKeys(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for name, flags := range map[string]string{
 		"url":      "URLout/ --check-bypass",
@@ -132,6 +134,7 @@ func (a *keyAgent) signIn(t *testing.T) {
 }
 
 func TestRunKeepsWorkingKeysWhenSomebodySignsIn(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	a := aKeyAgent(t)
 	r := a.start(t, a.url+"out/")
@@ -160,6 +163,7 @@ func TestRunKeepsWorkingKeysWhenSomebodySignsIn(t *testing.T) {
 
 // The first request to meet the end of the keys may be one that can't be sent twice.
 func TestKeysExpireJustBeforeAPut(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	a := aKeyAgent(t)
 	r := a.start(t, a.url+"out/")
@@ -185,6 +189,7 @@ func TestKeysExpireJustBeforeAPut(t *testing.T) {
 
 // A store that fails while new keys are tried delays the job's write, and does not deny it.
 func TestRotatedKeysInAnOutage(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	a := aKeyAgent(t)
 	r := a.start(t, a.url+"out/")
@@ -215,6 +220,7 @@ func TestRotatedKeysInAnOutage(t *testing.T) {
 
 // A standby has no token yet, and serve has no job.
 func TestAStandbyAndServeFollowRotatedKeys(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	a := aKeyAgent(t)
 	serve := a.begin(t, "serve", "--json", "--lease", "--ttl", "1h", "--listen", "127.0.0.1:0", a.url+"out/")
@@ -236,6 +242,7 @@ func TestAStandbyAndServeFollowRotatedKeys(t *testing.T) {
 // Keys that are half written are neither used nor accepted. Nor are those of a tenant who has a bucket
 // and a scope of the same names.
 func TestRunKeepsItsKeysIfTheNewOnesFail(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	a := aKeyAgent(t)
 	r := a.start(t, a.url+"out/", "--fail-on-refused=false")

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -158,6 +159,7 @@ func (s shape) check(t *testing.T, program string, want outcome) {
 
 // A job has the same exit code and output with and without s3fence, and leaves the same processes.
 func TestJobsOfAwkwardShapes(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const (
 		deaf     = `sh -c 'trap "" TERM; sleep 600 & echo >ready; wait'`
@@ -246,6 +248,7 @@ func TestJobsOfAwkwardShapes(t *testing.T) {
 // After a KILL of run alone, the job goes on. A later KILL of the group still reaches it, and either way
 // nothing of run's outlives the job.
 func TestJobOutlivesItsRun(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for _, groupToo := range []bool{false, true} {
 		r := begin(t, nil, embedded(t), "run", "--scope", "s", "--ttl", "1h", "--", "sh", "-c", "trap 'echo supervised; go=1' WINCH; echo ready; until [ $go ]; do sleep 0.05; done; read go; sleep 1.5; echo alive; read go")

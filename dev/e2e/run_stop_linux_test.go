@@ -5,6 +5,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // The strays leave the command's group in every way: with a group or a session of their own, as
@@ -22,6 +24,7 @@ const (
 
 // Whatever stops a command also stops the steps that it runs under timeout or setsid.
 func TestRunStopsStrays(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	t.Run("max-runtime", func(t *testing.T) {
 		t.Parallel()
@@ -59,6 +62,7 @@ func TestRunStopsStrays(t *testing.T) {
 
 // The command of an inner run gets TERM once, from that run. Some programs abort at the second.
 func TestNestedRunGetsTermOnce(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	r := begin(t, nil, embedded(t), "run", "--scope", "outer", "--", "s3fence", "run", "--scope", "inner", "--", "sh", "-c",
 		`trap 'echo TERM' TERM; trap 'exit 7' USR1; echo ready $PPID; while :; do sleep 0.05; done`)
@@ -74,6 +78,7 @@ func TestNestedRunGetsTermOnce(t *testing.T) {
 
 // An INT that is ignored, as in a script's background job, stays so for the commands that we start.
 func TestIgnoredInterrupt(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const job = "kill -INT $PPID $$; sleep 0.2; echo survived"
 	for _, args := range [][]string{{"run", "--"}, {"put", "--from-command", "s3://demo/k", "--"}} {

@@ -1,9 +1,14 @@
 package e2e
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
+)
 
 // A sync without changes shows that the command was the job, so the daemon that it leaves is only an agent.
 func TestDaemonAfterASyncWithoutChanges(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const daemon = `mkfifo $TMPDIR/begun; setsid sh -c 'echo >$TMPDIR/begun; exec sleep 600' >/dev/null & read begun <$TMPDIR/begun`
 	for flags, reported := range map[string]bool{"--quiet": false, "--dryrun": true} {

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -25,6 +26,7 @@ func scripted(t *testing.T, script string, env ...string) (s *shell, dir string)
 
 // Ctrl-C stops the calling script.
 func TestCtrlCStopsTheScript(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for _, command := range []string{"run --", "put --from-command s3://demo/k --"} {
 		t.Run(command, func(t *testing.T) {
@@ -44,6 +46,7 @@ func TestCtrlCStopsTheScript(t *testing.T) {
 
 // The terminal's signals miss a command that has made a group of its own.
 func TestCtrlCReachesTimeout(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s, _ := scripted(t, `s3fence run -- timeout 600 sh -c 'trap "echo got INT; exit" INT; echo begun; while :; do sleep 0.05; done'`)
 	s.waitFor("begun")
@@ -53,6 +56,7 @@ func TestCtrlCReachesTimeout(t *testing.T) {
 
 // The command and the rest of the pipeline share the terminal.
 func TestRunSharesTheTerminal(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	t.Run("a pager", func(t *testing.T) {
 		s, dir := scripted(t, `s3fence run -- sh -c 'sleep 0.3; echo one; until [ -e $S3FENCE_LOCAL/end ]; do sleep 0.05; done' |
@@ -73,6 +77,7 @@ func TestRunSharesTheTerminal(t *testing.T) {
 
 // With a terminal, each signal reaches the command once, whoever sent it, and spares the script.
 func TestRunSignalsWithTerminal(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s, dir := scripted(t, `trap : INT; s3fence run -v 2>$S3FENCE_LOCAL/log -- sh -c 'trap "echo got INT" INT; trap "echo got USR1" USR1; echo run $PPID; while :; do sleep 0.05; done'; echo code $?`)
 	run := s.number("run")
@@ -97,6 +102,7 @@ func TestRunSignalsWithTerminal(t *testing.T) {
 
 // With a terminal, run finds the command's processes in its own group, also orphans.
 func TestRunFindsItsProcesses(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	t.Run("Ctrl-C ends the wrapper", func(t *testing.T) {
 		// bash, unlike sh, can start a job in the background that does not ignore INT.

@@ -10,10 +10,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // The s3fence commands in a run reach a server the way that the run was told to.
 func TestRunPassesOnItsConnection(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("ETag", `"e"`)

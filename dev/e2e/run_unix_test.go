@@ -24,6 +24,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
@@ -134,6 +135,7 @@ func sweep(cmd *exec.Cmd) {
 
 // A test that fails leaves no process behind, wherever it has gone.
 func TestSweep(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	r := begin(t, nil, embedded(t), "run", "--scope", "s", "--", "sh", "-c", `trap '' TERM HUP; (env -i sleep 600 &); echo ready; kill -STOP $$`)
 	r.line("ready")
@@ -252,6 +254,7 @@ func wantReleased(t *testing.T, dir string) {
 // owner takes over and writes. When the holder wakes, its first write is refused, whether
 // or not the new owner wrote that key. The command and its children are terminated.
 func TestRunStopped(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	dir := t.TempDir()
 	env := []string{"S3FENCE_LOCAL=" + dir, "S3FENCE_ROOT=s3://demo"}
@@ -317,6 +320,7 @@ func lockFolder(t *testing.T, dir string) (unlock func()) {
 // Case 20: renewal fails for longer than the lease, and another process ends it. The command gets
 // TERM. If it or its children do not exit, they get KILL.
 func TestRunLosesLease(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	// The cases spend their time waiting, so they share this test's place among the parallel ones.
 	var cases sync.WaitGroup
@@ -358,6 +362,7 @@ func TestRunLosesLease(t *testing.T) {
 
 // Every signal reaches the command exactly once, and its exit code is passed on.
 func TestRunSignals(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	dir := t.TempDir()
 	env := []string{"S3FENCE_LOCAL=" + dir}
@@ -423,6 +428,7 @@ func TestRunSignals(t *testing.T) {
 
 // Under nohup a hangup ends neither run nor its command.
 func TestRunNohup(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -451,6 +457,7 @@ func testClient(t *testing.T) string {
 
 // After TERM, the processes below the command keep the endpoint and the lease for --grace.
 func TestRunWaitsForTheGroup(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	wrapped := func(t *testing.T, grace, job string) (*running, string) {
 		t.Helper()
@@ -477,6 +484,7 @@ func TestRunWaitsForTheGroup(t *testing.T) {
 
 // A killed run leaves its lease to expire. The lease can't be taken before then.
 func TestRunKilled(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	dir := t.TempDir()
 	env := []string{"S3FENCE_LOCAL=" + dir}
@@ -503,6 +511,7 @@ func TestRunKilled(t *testing.T) {
 // Case 20 with DynamoDB, behind a proxy that makes it stop responding. The job is suspended before a
 // successor starts, and never wakes up.
 func TestRunRenewalFails(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	d := serverstest.SharedDynalite(t)
 	dynamoEnv := func(s *servers.Server) (env []string) {

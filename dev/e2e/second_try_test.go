@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -41,6 +42,7 @@ func answering(t *testing.T, bucket string, status int, at faultproxy.Rule) *ser
 
 // One 503 for the profile of the issuer's bucket does not end the command.
 func TestIssuerProfileIsRetried(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := answering(t, "slow-profile", http.StatusServiceUnavailable, faultproxy.Rule{Key: ".s3fence/profile.json"})
 	saveProfile(t, "slow-profile", 1, guard.Profile{Pass: true, AlsoEndpoints: []string{strings.TrimPrefix(s.URL, "http://")}})
@@ -49,6 +51,7 @@ func TestIssuerProfileIsRetried(t *testing.T) {
 }
 
 func TestStreamHintsAtStage(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := answering(t, "stage", http.StatusConflict, faultproxy.Rule{Method: http.MethodPost, Query: "uploadId", Times: 2})
 	body := strings.Repeat("x", 9<<20)
@@ -63,6 +66,7 @@ func TestStreamHintsAtStage(t *testing.T) {
 // A permanent error ends the command immediately, and the message names the flag that
 // helps.
 func TestFinalErrors(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	var connections atomic.Int32
 	srv := httptest.NewUnstartedServer(nil)
@@ -91,6 +95,7 @@ func TestFinalErrors(t *testing.T) {
 // An older owner writes while a newer one uploads. AWS never completes that upload, but the
 // newer owner still wins.
 func TestUploadOvertakenAsOnAWS(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "as-aws")
@@ -119,6 +124,7 @@ func TestUploadOvertakenAsOnAWS(t *testing.T) {
 
 // prove on a store without a profile says so once; --timeout ends a write that waits.
 func TestUnprovenThenWaiting(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "waiting")

@@ -17,11 +17,13 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // Owners follow each other with no wait, need no URL, and leave no tombstone.
 func TestServeExclusive(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	onEachIssuer(t, "serve-exclusive", func(t *testing.T, env []string, bucket string) {
 		s3fenceSays(t, env, "init", "--scope", "s", "--root", bucket+"/meta", "--exclusive", bucket+"/out/")
@@ -51,6 +53,7 @@ func TestServeExclusive(t *testing.T) {
 
 // URLs narrow what an exclusive scope's gateway writes, and never widen it.
 func TestServeExclusivePlaces(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	env := embedded(t)
 	s3fenceSays(t, env, "init", "--scope", "s", "--root", "s3://demo/meta", "--exclusive", "s3://demo/a/", "--exclusive", "s3://second/b/")
@@ -74,6 +77,7 @@ func TestServeExclusivePlaces(t *testing.T) {
 
 // Gateways join an owner with its token alone, and are deposed with it.
 func TestServeJoins(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for _, kind := range [][]string{{"--exclusive", "s3://demo/"}, nil} {
 		env := embedded(t)
@@ -104,6 +108,7 @@ func TestServeJoins(t *testing.T) {
 
 // After an owner died while it was writing, the next one answers no S3 request.
 func TestServeWaits(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	env := append(embedded(t), "S3FENCE_SCOPE=s")
 	s3fenceSays(t, env, "init", "--exclusive", "s3://demo/")
@@ -167,6 +172,7 @@ func statusAt(t *testing.T, socket, path string) int {
 }
 
 func TestServeSuggestsExclusive(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := newSidecar(t, embedded(t), "--scope", "s", "s3://demo")
 	warnings := func() int { return strings.Count(s.logged(), "an exclusive scope has") }
@@ -181,6 +187,7 @@ func TestServeSuggestsExclusive(t *testing.T) {
 // The last build without exclusive scopes takes no permits, so it must not write in one: neither
 // in a new scope, nor in one that it used before the conversion.
 func TestOldBuildCannotWrite(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	old := filepath.Join(installed.Release(t, "fc5c639"), "s3fence")
 	onEachIssuer(t, "old-build", func(t *testing.T, env []string, bucket string) {

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -102,6 +103,7 @@ func onEachIssuer(t *testing.T, name string, test func(t *testing.T, env []strin
 // A restarted serve resumes its token. Once a newer owner has claimed the scope, no restart
 // lets the old programs write.
 func TestServeRestarts(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	onEachIssuer(t, "restarts", func(t *testing.T, env []string, bucket string) {
 		for scope, tt := range map[string]struct {
@@ -158,6 +160,7 @@ func TestServeRestarts(t *testing.T) {
 
 // An owner that took the lease has deposed a serve, even if it has not claimed the scope.
 func TestServeRestartsAfterLease(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	env := embedded(t)
 	s := newSidecar(t, env, "--scope", "s", "--lease", "s3://demo")
@@ -171,6 +174,7 @@ func TestServeRestartsAfterLease(t *testing.T) {
 // Credentials get no other token from a flag, a damaged file or another store. New credentials
 // get a fresh one.
 func TestServeBinding(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	env := embedded(t)
 	s := newSidecar(t, env, "--scope", "s", "--also", "t=s3://demo/t/", "s3://demo")
@@ -207,6 +211,7 @@ func TestServeBinding(t *testing.T) {
 
 // Without a place for its token, serve warns.
 func TestServeWarnsOfRestarts(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 	makeBuckets(t, m, "unbound")
@@ -230,6 +235,7 @@ func TestServeWarnsOfRestarts(t *testing.T) {
 
 // Owners meet in each bucket that they share, whatever their order and with or without --lease.
 func TestServeSeveralBuckets(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for _, tt := range [][2]string{
 		{"--lease s3://one s3://two", "s3://two"},
@@ -248,6 +254,7 @@ func TestServeSeveralBuckets(t *testing.T) {
 
 // Inside a run, serve writes with the run's token.
 func TestServeInsideRun(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for _, flags := range []string{"", "--scope s", "--scope s --lease"} {
 		args := fmt.Sprintf("run --scope s --root s3://demo -- s3fence serve --listen 127.0.0.1:0 --credentials-file %s %s s3://demo", filepath.Join(t.TempDir(), "keys"), flags)
@@ -263,6 +270,7 @@ func TestServeInsideRun(t *testing.T) {
 }
 
 func TestServeReadBucket(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	env := embedded(t)
 	input := newSidecar(t, env, "--scope", "in", "s3://input")

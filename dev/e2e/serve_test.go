@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -83,6 +84,7 @@ func adminAs(t *testing.T, url, host string) (int, string) {
 
 // TestServe covers writes through serve, metrics, shutdown and restart.
 func TestServe(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	dir := t.TempDir()
 	env := []string{"S3FENCE_LOCAL=" + filepath.Join(dir, "store")}
@@ -138,6 +140,7 @@ func TestServe(t *testing.T) {
 
 // TestServeAgain: a serve that restarts with the same token continues the sequence.
 func TestServeAgain(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	dir := t.TempDir()
 	env := []string{"S3FENCE_LOCAL=" + filepath.Join(dir, "store")}
@@ -161,6 +164,7 @@ func TestServeAgain(t *testing.T) {
 // TestServeLeaseLost: a serve that was stopped for longer than its lease ends, and lets no
 // program write.
 func TestServeLeaseLost(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	dir := t.TempDir()
 	env := []string{"S3FENCE_LOCAL=" + filepath.Join(dir, "store")}

@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -48,6 +49,7 @@ func serverEnv(s3, dynamo *servers.Server) map[string]string {
 // TestServerScripts runs the scripts that need MinIO and dynalite. They run side by side, and commands
 // such as status look at a whole bucket, so no two scripts may use the same one.
 func TestServerScripts(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 	makeBuckets(t, m, "reconciled", "counted", "proven", "copied", "commands", "recovered", "odd-keys")
@@ -99,6 +101,7 @@ func retained(t *testing.T, m *servers.Server, names ...string) string {
 
 // TestNoKMSScripts runs the scripts about MinIO without KMS.
 func TestNoKMSScripts(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m, d := serverstest.SharedMinIONoKMS(t), serverstest.SharedDynalite(t)
 	makeBuckets(t, m, "nokms", "quick")
@@ -107,6 +110,7 @@ func TestNoKMSScripts(t *testing.T) {
 
 // TestExpiryScripts runs the script about a store that checks no signatures: moto.
 func TestExpiryScripts(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m, d := serverstest.SharedMoto(t), serverstest.SharedDynalite(t)
 	makeBuckets(t, m, "expiry")
@@ -166,6 +170,7 @@ func interruptAt(t *testing.T, m *servers.Server, p *faultproxy.Proxy, held *fau
 
 // Ctrl-C during prove: nothing is left behind, and existing objects stay.
 func TestProveInterrupted(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "prove-interrupt"
@@ -214,6 +219,7 @@ func TestProveInterrupted(t *testing.T) {
 
 // Ctrl-C at any point of the demo leaves nothing behind, not even a write that lands during the cleanup.
 func TestDemoInterrupted(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "demo-interrupt"
@@ -249,6 +255,7 @@ func TestDemoInterrupted(t *testing.T) {
 // Ctrl-C while the request is in flight: nothing is half-written, and the command reports
 // whether the write was applied.
 func TestInterrupt(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "interrupt")
@@ -279,6 +286,7 @@ func TestInterrupt(t *testing.T) {
 // Ctrl-C with many objects: writes in flight are settled, no more start, and the summary
 // shows how far the command got.
 func TestInterruptMany(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "interrupt-many")

@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -20,6 +21,7 @@ import (
 // Every command that can exit with 16 prints a command that settles the outcome, whether
 // the lost request arrives before or after that command runs.
 func TestSettleUnknownOutcome(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "settle"
@@ -150,6 +152,7 @@ func TestSettleUnknownOutcome(t *testing.T) {
 // Rerunning the same command repeats a claim by s3fence run or a profile save by doctor,
 // because these commands take their own numbers.
 func TestSettleByAnotherNumber(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "settle-anew"
@@ -190,6 +193,7 @@ func TestSettleByAnotherNumber(t *testing.T) {
 // settles the outcome. The same holds within s3fence run, whose token and sequence exist
 // only in its child's environment.
 func TestSettleUnderTakenToken(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "settle-taken"

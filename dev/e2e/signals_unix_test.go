@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -23,6 +24,7 @@ import (
 // A terminal hangup during a multipart upload leaves nothing behind. Under nohup, the
 // upload continues.
 func TestHangup(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "hangup"
@@ -79,6 +81,7 @@ func TestHangup(t *testing.T) {
 // write and gives up its permit, so that the next owner does not wait. A second Ctrl-C kills.
 // Package supervise tests on a fake clock that the echo of the first one does not.
 func TestStopRequestsRepeat(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := newNightlyScope(t, "run-repeat")
 	writing := func(key string) (*running, *faultproxy.Injection) {
@@ -112,6 +115,7 @@ func TestStopRequestsRepeat(t *testing.T) {
 
 // If the reader closes the output, the command still cleans up and prints no error.
 func TestOutputClosed(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	src, dst, local := t.TempDir(), t.TempDir(), t.TempDir()
 	for i := range 40 {

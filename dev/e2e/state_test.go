@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -17,6 +18,7 @@ import (
 // The file becomes unwritable during a run. --state is abandoned with a warning, and a run
 // that --resume could not continue ends immediately.
 func TestLastingGivesUp(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket, files = "lasting-gives-up", 40

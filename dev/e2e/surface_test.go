@@ -13,11 +13,13 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // The exit codes, the code of each reason and the names of the JSON fields are those of the last
 // release. Other tests keep these pages equal to the code.
 func TestReleaseNames(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	var (
 		code   = regexp.MustCompile(`(?m)^\| (\d+) \| `)
@@ -73,6 +75,7 @@ func TestReleaseNames(t *testing.T) {
 
 // The same commands exit as they do in the last release, and print its fields with their types.
 func TestReleaseOutput(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	old := installed.Release(t)
 	script, err := filepath.Abs("testdata/release.sh")

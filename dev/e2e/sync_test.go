@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -22,6 +23,7 @@ import (
 // Sync of small files and one multipart file: upload, changes, deletions, comparison by
 // content, and download.
 func TestSyncOnMinIO(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "sync"
@@ -101,6 +103,7 @@ func TestSyncOnMinIO(t *testing.T) {
 
 // If the listing fails partway, nothing is deleted on either side.
 func TestSyncListingFails(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "sync-listing-fails"
@@ -142,6 +145,7 @@ func TestSyncListingFails(t *testing.T) {
 
 // A file changes, but not in size, while its bytes are on their way to the store.
 func TestSyncOutdated(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m, bucket := serverstest.SharedMinIO(t), serverstest.Name(t)
 	makeBuckets(t, m, bucket)

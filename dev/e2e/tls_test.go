@@ -14,12 +14,14 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // Over TLS, MinIO refuses more than 16 MiB in one request if its checksum is in a trailer.
 func TestLargeRequestsOverTLS(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.MinIO(t, &servers.MinIOOptions{TLS: true})
 	if _, err := serverstest.S3Client(m).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: new("tls")}, func(o *s3.Options) {
@@ -39,6 +41,7 @@ func TestLargeRequestsOverTLS(t *testing.T) {
 
 // The command reaches a server that prefers HTTP/2, however it comes to trust it.
 func TestServerThatPrefersHTTP2(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("X-Amz-Target") != "" {

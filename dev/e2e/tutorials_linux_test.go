@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -39,10 +40,15 @@ func commandsOf(t *testing.T, page string, without ...string) string {
 }
 
 // follow runs a reader's commands in an empty folder, and checks that they print each pattern.
-// Every command must succeed.
+// Every command must succeed. The reader has the AWS CLI.
 func follow(t *testing.T, script string, env []string, prints ...string) {
 	t.Helper()
-	aws := installed.Client(t, "aws")
+	followWithPath(t, filepath.Dir(installed.Client(t, "aws"))+":"+os.Getenv("PATH"), script, env, prints...)
+}
+
+// followWithPath is follow for a reader who has only s3fence and the programs on path.
+func followWithPath(t *testing.T, path, script string, env []string, prints ...string) {
+	t.Helper()
 	dir := t.TempDir()
 	log, err := os.Create(filepath.Join(t.TempDir(), "output")) // a pipe would wait for MinIO
 	if err != nil {
@@ -52,7 +58,7 @@ func follow(t *testing.T, script string, env []string, prints ...string) {
 	cmd := exec.CommandContext(t.Context(), "sh", "-exc", script)
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = dir, log, log, &syscall.SysProcAttr{Setpgid: true}
 	cmd.Env = append(env, "HOME="+dir, "TMPDIR="+t.TempDir(), "AWS_EC2_METADATA_DISABLED=true",
-		"PATH="+filepath.Dir(exe())+":"+filepath.Dir(aws)+":"+os.Getenv("PATH"))
+		"PATH="+filepath.Dir(exe())+":"+path)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -93,6 +99,7 @@ func withOwnMinIO(t *testing.T, script string) string {
 }
 
 func TestGettingStarted(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const page = "docs/getting-started.md"
 	// Cron runs the printed line with almost no environment. The stand-ins for AWS need theirs.
@@ -125,6 +132,7 @@ func TestGettingStarted(t *testing.T) {
 }
 
 func TestLocalTesting(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const embedded = " --local store"
 	script := commandsOf(t, "docs/run.md", "# Guarding a job", "Own a whole bucket", "Stop using s3fence")

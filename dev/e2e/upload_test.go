@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -19,6 +20,7 @@ import (
 // TestUploadScripts runs scripts with only AWS_ENDPOINT_URL and the credentials set: no
 // region and no other endpoint. $T1, $T2 and $T3 are tokens of one scope.
 func TestUploadScripts(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "endpoint", "keys")
@@ -43,6 +45,7 @@ func TestUploadScripts(t *testing.T) {
 // Case 29: files and a pipe over plain http, small and in parts, each with the
 // checksums that AWS_REQUEST_CHECKSUM_CALCULATION asks for.
 func TestRequestChecksums(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "request-checksums"

@@ -15,6 +15,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -28,6 +29,7 @@ func followAs(t *testing.T, u user, script []string, prints ...string) {
 
 // Every command of the guide works as printed, on two nights, over files that were there before.
 func TestUploadsGuide(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	var blocks []string
 	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(readDocs(t, "docs/uploads.md"), -1) {
@@ -64,6 +66,7 @@ func TestUploadsGuide(t *testing.T) {
 
 // Two scripts upload different files into one folder at the same time, from their first use on.
 func TestFilesOfOneFolderSideBySide(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	followAs(t, anUploader(t), []string{
 		"upload() { for n in 1 2 3 4 5 6; do echo $n >$1; s3fence put --no-wait --scope s3://bucket/up/$1 $1 s3://bucket/up/; done; }",
@@ -75,6 +78,7 @@ func TestFilesOfOneFolderSideBySide(t *testing.T) {
 
 // The policy that a denied upload is offered allows it, although the file is not under its scope's URL.
 func TestPolicyForTheScopeOfAFile(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	u := aNewUser(t).asAdmin()
 	u.bucket = "own" // MinIO takes a policy of 2,048 characters
@@ -97,6 +101,7 @@ func TestPolicyForTheScopeOfAFile(t *testing.T) {
 
 // The program of go.md, with either client, writes one key in turns with the command.
 func TestUploadPrograms(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	u := anUploader(t)
 	dir := t.TempDir()
@@ -133,6 +138,7 @@ func TestUploadPrograms(t *testing.T) {
 // An upload under a name that nobody has made is offered a shared scope, with or without a table. The
 // exclusive kind comes second.
 func TestInitHintsForAnUpload(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	script := []string{`echo x >f; cure() { sh -ec "$(sed -n "s/^s3fence: hint: $1[^:]*: //p" said)"; }`}
 	for _, name := range []string{"without-table", "with-table"} {
@@ -148,6 +154,7 @@ func TestInitHintsForAnUpload(t *testing.T) {
 
 // init goes by the encryption that the bucket has now.
 func TestInitOfASharedScopeUnderKMS(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	u := user{minio: m, bucket: serverstest.Name(t), env: serverEnv(m, serverstest.SharedDynalite(t))}
@@ -170,6 +177,7 @@ func TestInitOfASharedScopeUnderKMS(t *testing.T) {
 
 // init gets past one 500. If they don't end, it says that the scope was made all the same.
 func TestInitWith500s(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	u := aNewUser(t).asAdmin()
 	proxy := faulty.Proxy(t, u.minio.URL)

@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -21,6 +22,7 @@ var printedToken = regexp.MustCompile(`x1:\S+`)
 
 // Release 0.4.0 takes a later generation for a scope with a name that owns the URL.
 func TestOwnedAgainBesideAnOlderRelease(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	program := filepath.Join(installed.Release(t, "5f8c526"), "s3fence")
 	u := aNewUser(t).asAdmin().with("S3FENCE_NO_PROOF", "1")
@@ -67,6 +69,7 @@ func TestOwnedAgainBesideAnOlderRelease(t *testing.T) {
 
 // A lifecycle rule has expired all of a bucket that keeps versions.
 func TestCuresOfAnExpiredBucket(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	u := aNewUser(t).asAdmin()
 	vouching := u.with("S3FENCE_NO_PROOF", "1", "AWS_ENDPOINT_URL_DYNAMODB", u.minio.URL)

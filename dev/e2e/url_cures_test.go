@@ -9,6 +9,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -43,6 +44,7 @@ func wiped(t *testing.T) (user, string) {
 }
 
 func TestInitAfterAWipeTellsOfItsProof(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	u, url := wiped(t)
 	u.run(t, 13, "(?s)was saved.*token reconcile", "init", "--scope", url)
@@ -50,6 +52,7 @@ func TestInitAfterAWipeTellsOfItsProof(t *testing.T) {
 
 // The repair of a wiped bucket needs no other command than the one that is offered.
 func TestCureOfAWipe(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	u, url := wiped(t)
 	repair := commandsIn(t, u.run(t, 13, "not new", "run", url, "--", "true"), 1)[0]
@@ -59,10 +62,11 @@ func TestCureOfAWipe(t *testing.T) {
 }
 
 func TestCuresOnMinIO(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	newcomer := func(t *testing.T) user {
 		t.Parallel()
-		return aNewUser(t).with("S3FENCE_NO_PROOF", "1")
+		return aUser(t)
 	}
 	t.Run("left", func(t *testing.T) {
 		u := newcomer(t)

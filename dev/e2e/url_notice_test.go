@@ -15,6 +15,7 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -34,6 +35,7 @@ func (f onProof) Write(p []byte) (int, error) {
 //
 //nolint:paralleltest
 func TestFirstUseSaysWhy(t *testing.T) {
+	tier.Second(t)
 	u := aNewUser(t)
 	client := s3.New(u.client().Options(), func(o *s3.Options) {
 		o.DisableLogOutputChecksumValidationSkipped, o.ResponseChecksumValidation = false, aws.ResponseChecksumValidationWhenSupported

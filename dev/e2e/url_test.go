@@ -24,6 +24,7 @@ import (
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -31,6 +32,7 @@ import (
 
 // Five first uses at once prove the store and make one scope. Then a takeover refuses a late write.
 func TestFirstUseOnMinIO(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	u := aNewUser(t)
 	client := u.client()
@@ -122,6 +124,7 @@ func TestFirstUseOnMinIO(t *testing.T) {
 
 // None of these mistakes leaves anything in the bucket.
 func TestFirstUseRefused(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	u := aNewUser(t)
 	u.with("S3FENCE_ISSUER", u.url).run(t, 15, "init --scope forgotten --exclusive "+u.url+"out/\n", "sync", "--scope", "forgotten", "testdata/huge", u.url+"out")
@@ -141,6 +144,7 @@ func TestFirstUseRefused(t *testing.T) {
 
 // A first use is killed after each of its writes, and the next use has a working scope.
 func TestFirstUseKilled(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for name, numbers := range map[string][2][]string{"counter": {}, "numbered": {{"--number", "1"}, {"--number", "2"}}} {
 		t.Run(name, func(t *testing.T) {
@@ -177,8 +181,9 @@ func TestFirstUseKilled(t *testing.T) {
 
 // A run whose fence is lost stops its command and frees the lease, so that the repair can begin.
 func TestRunLosesFence(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
-	u := aNewUser(t).with("S3FENCE_NO_PROOF", "1")
+	u := aUser(t)
 	u = u.with("S3FENCE_ISSUER", u.url)
 	u.run(t, 0, "", "init", "--scope", "s", "--exclusive", u.url+"out/")
 	r := u.begin(t, "run", "--scope", "s", "--ttl", liveTTL, "--", "sh", "-c", "echo ready; sleep 600")
@@ -194,6 +199,7 @@ func TestRunLosesFence(t *testing.T) {
 
 // A scope with its counter in DynamoDB is the same by its name and by its URL.
 func TestOwnWithDynamoDB(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	ctx := t.Context()
 	table, _, err := issuer.InitDynamoDB(ctx, serverstest.DynamoDBClient(serverstest.SharedDynalite(t)), serverstest.Name(t))
@@ -221,6 +227,7 @@ func TestOwnWithDynamoDB(t *testing.T) {
 }
 
 func TestGoExampleCompiles(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	name := filepath.Join(t.TempDir(), "report.go")
 	snippet := regexp.MustCompile("(?s)```go\n(.*?)```").FindStringSubmatch(readDocs(t, "docs/go.md"))[1]

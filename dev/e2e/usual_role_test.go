@@ -24,6 +24,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -133,6 +134,7 @@ assert [o["Key"] for o in s3.list_objects_v2(Bucket=bucket, Prefix="out/")["Cont
 
 // The ways in that need no set-up work with the role that a job has anyway, in any region.
 func TestTheUsualRole(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		region   string
@@ -192,6 +194,7 @@ func (a account) owns(t *testing.T) {
 
 // The usual role can't tell that a proof's versions are not under retention, so it asks for another.
 func TestTheUsualRoleLeavesAProofToOthers(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	a := anUnprovenAccount(t, "eu-west-3")
 	a.assume(t, a.usualRole([]string{""}))
@@ -200,6 +203,7 @@ func TestTheUsualRoleLeavesAProofToOthers(t *testing.T) {
 
 // Each permission beyond the usual ones is enough for what it is about.
 func TestARoleWithOneMorePermission(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	a := anAccount(t, "us-east-1")
 	whole := []string{""}
@@ -247,6 +251,7 @@ func TestARoleWithOneMorePermission(t *testing.T) {
 
 // The printed policy denies the deletion of a staged version, so the warning names the lifecycle rules.
 func TestStagedVersionsNameTheLifecycleRules(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	a := anAccount(t, "us-east-1")
 	a.assume(t, a.usualRole([]string{""}))
@@ -267,6 +272,7 @@ func TestStagedVersionsNameTheLifecycleRules(t *testing.T) {
 
 // Wherever a role is denied, the message names the command for a policy that works.
 func TestDenialsNameThePolicy(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	a := anAccount(t, "us-east-1")
 	scope := a.url + "out/"

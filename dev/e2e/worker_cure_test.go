@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -45,6 +46,7 @@ func workerCure(t *testing.T, page, command string) string {
 
 // An event that is older than an adoption fails, until the manual's command has run.
 func TestWorkerCureAfterAnAdoption(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	l, shell := storeWithShell(t)
 	store := l.Store("reports")
@@ -71,6 +73,7 @@ func TestWorkerCureAfterAnAdoption(t *testing.T) {
 
 // Record 2 should never have written the key. A replay leaves its output, until the manual's command has run.
 func TestWorkerCureBeforeAReplay(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	l, shell := storeWithShell(t)
 	deliver := func(replay string, offset int64, want guard.Outcome) {

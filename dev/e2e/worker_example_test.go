@@ -9,10 +9,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // The Lambda function compiles as printed. It names no encryption, which would replace the bucket's own key.
 func TestLambdaExampleCompiles(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	source := submatch(t, "(?s)## Write what the message says.*?```go\n(.*?)```", readDocs(t, "docs/workers.md"))
 	if strings.Contains(source, "SSE") {
@@ -54,6 +57,7 @@ var handle = map[string]func(context.Context, *worker.Job, events.SQSMessage) er
 
 // The manual's test passes with the manual's handler, and fails at the third message without the stamp.
 func TestManualsHandlerTest(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	page := readDocs(t, "docs/workers.md")
 	stamped := submatch(t, `(?s)w\.SQS\((func.*?\n\t\})\)\)`, page)

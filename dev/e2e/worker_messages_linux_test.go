@@ -8,6 +8,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/localstack/servers"
@@ -36,6 +37,7 @@ func workersSite(t *testing.T, name string) (env []string, table *issuer.DynamoD
 }
 
 func TestAdoptWarnsInAWorkersScope(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const bucket = "adopt-events"
 	check := func(t *testing.T, env []string, store guard.Store, iss guard.EventIssuer) {
@@ -78,6 +80,7 @@ func TestAdoptWarnsInAWorkersScope(t *testing.T) {
 
 // A worker prints no hints, so its error has both cures.
 func TestWorkerAtASecondHostName(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const bucket = "worker-two-names"
 	env, table := workersSite(t, bucket)
@@ -107,6 +110,7 @@ func TestWorkerAtASecondHostName(t *testing.T) {
 
 // A worker starts before anything is set up, and its operator does what each error says.
 func TestWorkerIsToldWhatToSetUp(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const name = "worker-unprepared"
 	env, _ := workersSite(t, "worker-prepared")

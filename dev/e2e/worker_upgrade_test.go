@@ -16,6 +16,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -62,6 +63,7 @@ func startConsumer(t *testing.T, source, name string, env []string) func(line st
 // take turns in a bucket without KMS, so each meets the other's event records, fence records, ledgers,
 // tombstones and positions.
 func TestWorkersOfTwoReleases(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	const bucket = "two-releases"
 	release := installed.Release(t)

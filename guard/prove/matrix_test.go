@@ -17,6 +17,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
 	"github.com/s3fence/s3fence/internal/testhelp/golden"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -426,6 +427,7 @@ func TestFailures(t *testing.T) {
 
 // The results on MinIO are the same.
 func TestFailuresOnMinIO(t *testing.T) {
+	tier.Second(t)
 	for name, unique := range map[string]bool{"unique": true, "repeatable": false} {
 		t.Run(name, func(t *testing.T) {
 			m := serverstest.SharedMinIONoKMS

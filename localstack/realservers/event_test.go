@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/issuer/issuertest"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
@@ -75,6 +76,7 @@ func TestEventRequests(t *testing.T) {
 // With lost responses, lost requests and 500s, the client retries, and concurrent callers
 // still get one token for one event.
 func TestEventFaults(t *testing.T) {
+	tier.Second(t)
 	for name, start := range dynamoServers {
 		t.Run(name, func(t *testing.T) {
 			s := start(t)

@@ -23,6 +23,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -135,6 +136,7 @@ func assume(t *testing.T, m *servers.Server) credentials.Value {
 // message and the key stays empty. The upload can't be aborted without credentials, so it is
 // logged for an audit to find.
 func TestCredentialsExpire(t *testing.T) {
+	tier.Second(t)
 	m := serverstest.SharedMinIO(t)
 	for sdk, open := range map[string]func(t *testing.T, s *shortLived, bucket string) guard.Store{
 		"aws": func(t *testing.T, s *shortLived, bucket string) guard.Store {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/issuer/issuertest"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
@@ -52,6 +53,7 @@ func applied(p *faultproxy.Proxy) (n int) {
 // Case 1 for leases: the answer is lost. The write is applied once and recognised as ours, and
 // one number is taken, whether or not the client retries.
 func TestLeaseLostAnswers(t *testing.T) {
+	tier.Second(t)
 	type opener func(t *testing.T, s, proxied *servers.Server, scope string) issuer.LeaseStore
 	dynamo := func(opts ...func(*dynamodb.Options)) opener {
 		return func(t *testing.T, s, proxied *servers.Server, scope string) issuer.LeaseStore {

@@ -17,6 +17,7 @@ import (
 	s3types "github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -446,6 +447,7 @@ func TestRecordDroppedByACopy(t *testing.T) {
 // Case 5: the upload is aborted behind our back, and another object is at the key. Cases 6 and
 // 7 for a completion.
 func TestUploadFaults(t *testing.T) {
+	tier.Second(t)
 	for _, tt := range []struct {
 		name, faults string
 		want         func(res guard.Result, err error) bool

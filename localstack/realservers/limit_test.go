@@ -14,6 +14,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -90,6 +91,7 @@ func holds(t *testing.T, s guard.Store, want string) guard.Object {
 // passed, a copy of one that it accepted before, and one that lost a signed header. Session
 // credentials are signed as well.
 func TestLimitHeldRequests(t *testing.T) {
+	tier.Second(t)
 	m := serverstest.SharedMinIONoKMS(t)
 	session := assume(t, m)
 	for name, open := range throughSDKs {

@@ -18,6 +18,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -124,6 +125,7 @@ const (
 // while it is the set or may become it, whoever cleans up. The lost request changes nothing if
 // it arrives after a newer owner's.
 func TestPublishLostAnswer(t *testing.T) {
+	tier.Second(t)
 	m := serverstest.SharedMinIO(t)
 	for _, tt := range []struct {
 		name, faults string
@@ -298,6 +300,7 @@ func TestPublishPausedOwner(t *testing.T) {
 // of them loses responses, and a third process cleans up throughout. Every successfully added
 // file exists, unless a later one replaced it.
 func TestPublishAppends(t *testing.T) {
+	tier.Second(t)
 	const each = 6
 	m := serverstest.SharedMinIO(t)
 	for sdk, open := range sdks {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store/probe"
@@ -38,6 +39,7 @@ func findings(r probe.Report) string {
 
 // One 500 changes no finding, whichever request of the proof gets it.
 func TestOne500(t *testing.T) {
+	tier.Second(t)
 	var want string
 	for nth, reached := int64(0), true; reached; nth++ { // the first run gets none
 		synctest.Test(t, func(t *testing.T) {
@@ -123,6 +125,7 @@ func (s *wrongOnce) Get(ctx context.Context, key string, opts guard.ReadOptions)
 
 // The checks that only S3 has are repeated too. Here one request of each kind gets a 500.
 func TestMinIOWith500s(t *testing.T) {
+	tier.Second(t)
 	server := serverstest.SharedMinIO(t)
 	direct := serverstest.S3Client(server)
 	name := bucket(t, direct, types.BucketVersioningStatusEnabled)

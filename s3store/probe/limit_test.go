@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store/probe"
 )
@@ -71,6 +72,7 @@ func TestTimeLimitedLiars(t *testing.T) {
 
 // A refusal that loses its body in transit does not count against the store.
 func TestTruncatedRefusal(t *testing.T) {
+	tier.Second(t)
 	o := serverstest.S3Client(serverstest.SharedMinIO(t)).Options()
 	var cut atomic.Bool
 	next := o.HTTPClient

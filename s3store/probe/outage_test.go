@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/s3store/probe"
 )
 
@@ -59,6 +60,7 @@ func (s troubled) prove(t *testing.T) (probe.Report, error) {
 
 // An outage with false 404s may begin at any request of the proof, which passes all the same.
 func TestFalse404s(t *testing.T) {
+	tier.Second(t)
 	for methods, step := range map[string]int{"HEAD GET": 7, "HEAD GET PUT DELETE": 1} {
 		for first, reached := 0, true; reached; first += step {
 			synctest.Test(t, func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store/policy"
 	"github.com/s3fence/s3fence/s3store/policy/policytest"
@@ -15,6 +16,7 @@ import (
 // In a bucket whose policy demands conditions, and allows no deletes and no copies,
 // everything that guarded writes need is still proven.
 func TestPolicyInForce(t *testing.T) {
+	tier.Second(t)
 	for name, versions := range map[string][]types.BucketVersioningStatus{
 		"no versions": nil, "versions": {types.BucketVersioningStatusEnabled},
 	} {

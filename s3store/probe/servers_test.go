@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -145,6 +146,7 @@ func TestMinIO(t *testing.T) {
 // Check everything that time-limited replacement requires, in a quick run that waits for
 // it. This takes half a minute, until MinIO drops a silent body.
 func TestMinIOTimeLimited(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := serverstest.SharedMinIONoKMS(t)
 	c := serverstest.S3Client(s)
@@ -158,6 +160,7 @@ func TestMinIOTimeLimited(t *testing.T) {
 
 // Buckets that keep versions, or used to.
 func TestMinIOVersions(t *testing.T) {
+	tier.Second(t)
 	s := serverstest.SharedMinIO(t)
 	c := serverstest.S3Client(s)
 	for name, status := range map[string][]types.BucketVersioningStatus{
@@ -177,6 +180,7 @@ func TestMinIOVersions(t *testing.T) {
 
 // The bucket's settings are judged, and never changed.
 func TestMinIOLifecycle(t *testing.T) {
+	tier.Second(t)
 	s := serverstest.SharedMinIO(t)
 	c := serverstest.S3Client(s)
 	for _, tt := range []struct {
@@ -230,6 +234,7 @@ func retain(t *testing.T, c *s3.Client, bucket string) {
 // Under default retention the probe's objects ask for a short one, and are removed when it
 // has ended.
 func TestMinIORetention(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	s := serverstest.SharedMinIO(t)
 	c := serverstest.S3Client(s)
@@ -252,6 +257,7 @@ func TestMinIORetention(t *testing.T) {
 // If a shorter retention is not allowed, nothing is written. A caller that agrees to
 // leave the objects still gets the proof.
 func TestMinIORetentionStays(t *testing.T) {
+	tier.Second(t)
 	c := serverstest.S3Client(serverstest.SharedMinIO(t))
 	b := locked(t, c)
 	retain(t, c, b)
@@ -293,6 +299,7 @@ func TestMoto(t *testing.T) {
 // The same server, when the conditions are stripped in transit: moto does not check
 // signatures, so nothing else gives it away.
 func TestStrippedConditions(t *testing.T) {
+	tier.Second(t)
 	s := serverstest.SharedMoto(t)
 	px, err := faultproxy.New(s.URL)
 	if err != nil {

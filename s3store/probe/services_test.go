@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store/probe"
@@ -19,6 +20,7 @@ import (
 
 // A store passes under R2's rules, and under those of AWS's Object Lock.
 func TestRulesOfServices(t *testing.T) {
+	tier.Second(t)
 	m := serverstest.SharedMinIO(t)
 	for name, tt := range map[string]struct {
 		rules   func(*faultproxy.Proxy)
@@ -77,6 +79,7 @@ func (q queueing) Put(ctx context.Context, key string, req guard.PutRequest) (gu
 
 // A store that makes writers wait gets fewer writers and rounds, and a verdict within minutes.
 func TestSlowStore(t *testing.T) {
+	tier.Second(t)
 	bubble(t, "full", func(t *testing.T) {
 		l := newLiar(lies{})
 		r, err := probe.Run(t.Context(), probe.Target{Store: queueing{l, make(chan struct{}, 1)}, Remove: l.remove}, nil)

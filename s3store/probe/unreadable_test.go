@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -37,6 +38,7 @@ func without(t *testing.T, bucket string, actions ...string) *s3.Client {
 
 // Bucket settings that may not be read are inferred from answers.
 func TestSettingsUnreadable(t *testing.T) {
+	tier.Second(t)
 	for _, tt := range []struct {
 		name         string
 		versions     []types.BucketVersioningStatus

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -19,6 +20,7 @@ import (
 // The fight in an exclusive scope, where a third of the writes are real deletes, whose conditions
 // MinIO would ignore. Nothing that an owner sends is applied after a newer one has stopped waiting.
 func TestLeaseFightExclusive(t *testing.T) {
+	tier.Second(t)
 	m, d := serverstest.SharedMinIONoKMS(t), serverstest.SharedDynalite(t)
 	a := arena{
 		S3: m, DynamoDB: d, Bucket: serverstest.Name(t), Table: serverstest.Name(t),

@@ -25,6 +25,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
@@ -62,6 +63,7 @@ const (
 // a write, then resumed and killed. In all versions of the keys no number goes down, and every
 // write that was reported as applied exists.
 func TestLeaseFight(t *testing.T) {
+	tier.Second(t)
 	var fights []history
 	for _, f := range []struct {
 		name    string

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -23,6 +24,7 @@ var stormFor = flag.Duration("lease.storm", 20*time.Second, "how long TestLeaseS
 // failed, and sent again much later. Some keys have unique ETags, some rely on time limits.
 // In the exclusive scope the storm begins after the first hand-over.
 func TestLeaseStorm(t *testing.T) {
+	tier.Second(t)
 	for name, since := range map[string]time.Time{"shared": {}, "exclusive": time.Now()} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -127,6 +128,7 @@ func (s *standIn) cost(t *testing.T) (usd float64) {
 
 // Ctrl-C in the middle of the writes, in a bucket that keeps versions.
 func TestInterrupted(t *testing.T) {
+	tier.Second(t)
 	s := newStandIn(t, serverstest.SharedMinIONoKMS(t), serverstest.SharedMoto(t))
 	if _, err := s.direct.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
 		Bucket: &s.bucket, VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
