@@ -9,6 +9,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -24,7 +25,7 @@ func TestCleanUpOfTheStack(t *testing.T) {
 	}
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", example(t, "examples/lambda/README.md", "delete-table"))
 	cmd.Env = []string{
-		"TABLE=of-the-stack", "PATH=" + filepath.Dir(installed(t, "aws")) + ":" + os.Getenv("PATH"), "HOME=" + t.TempDir(),
+		"TABLE=of-the-stack", "PATH=" + filepath.Dir(installed.Client(t, "aws")) + ":" + os.Getenv("PATH"), "HOME=" + t.TempDir(),
 		"AWS_ENDPOINT_URL=" + moto.URL, "AWS_EC2_METADATA_DISABLED=true",
 		"AWS_ACCESS_KEY_ID=" + moto.AccessKey, "AWS_SECRET_ACCESS_KEY=" + moto.SecretKey, "AWS_REGION=" + moto.Region,
 	}

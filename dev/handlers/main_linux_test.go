@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/s3fence/s3fence/localstack/servers"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -106,16 +106,10 @@ func build(t *testing.T) {
 	})
 }
 
-func installed(t *testing.T, client string) string {
-	t.Helper()
-	program := installed.Client(t, client)
-	return program
-}
-
 // pythonCommand runs a handler under Lambda's own runtime client. It borrows pyarrow from another client.
 func pythonCommand(t *testing.T, handler string) []string {
-	path, err := filepath.Glob(filepath.Join(installed(t, "pytest"), "../../lib/*/site-packages"))
+	path, err := filepath.Glob(filepath.Join(installed.Client(t, "pytest"), "../../lib/*/site-packages"))
 	check(t, err)
 	path = append(path, scratch, "../../python/src")
-	return []string{"env", "PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=" + strings.Join(path, ":"), installed(t, "awslambdaric"), "-m", "awslambdaric", handler}
+	return []string{"env", "PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=" + strings.Join(path, ":"), installed.Client(t, "awslambdaric"), "-m", "awslambdaric", handler}
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 )
@@ -90,7 +91,7 @@ func wantReadable(t *testing.T, format string, files map[string]string, totals s
 		}
 		return
 	}
-	cmd := exec.CommandContext(t.Context(), installed(t, "duckdb"), "-list", "-noheader", "-c",
+	cmd := exec.CommandContext(t.Context(), installed.Client(t, "duckdb"), "-list", "-noheader", "-c",
 		"SET autoinstall_known_extensions = false; SELECT total FROM '*."+format+"' ORDER BY ALL")
 	cmd.Dir = t.TempDir()
 	for key, body := range files {
