@@ -129,7 +129,7 @@ func (s suite) testNights(t *testing.T) {
 	on := s.apart(t)
 	cmd := exec.CommandContext(t.Context(), engines, "-test.v", "-test.run", "^TestNights$/^(boto3|rclone)$", "-engines.all", "-engines.store", on.urls[0])
 	cmd.Dir = "../engines"
-	cmd.Env = append(os.Environ(), "AWS_ACCESS_KEY_ID="+accessKey, "AWS_SECRET_ACCESS_KEY="+on.secret)
+	cmd.Env = append(os.Environ(), "S3FENCE_TIER=all", "S3FENCE_SERVERS=all", "AWS_ACCESS_KEY_ID="+accessKey, "AWS_SECRET_ACCESS_KEY="+on.secret)
 	out, err := cmd.CombinedOutput()
 	if err != nil || strings.Count(string(out), "--- PASS: TestNights/") != 2 {
 		t.Errorf("%v\n%s", err, out)
