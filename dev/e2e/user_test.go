@@ -12,6 +12,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -29,7 +30,8 @@ type user struct {
 // aUser returns a user whose bucket is proven.
 func aUser(t *testing.T) user {
 	t.Helper()
-	u := aUser(t)
+	u := aNewUser(t)
+	proven.At(t, u.minio, u.bucket, u.minio.URL)
 	return u
 }
 
