@@ -30,7 +30,7 @@ func TestPipeInsideBash(t *testing.T) {
 				`test "$(s3fence cat s3://bucket/dumps/shop.gz | gunzip)" = monday`,
 				"kill $!; wait $! || true",
 			}, "\n")
-			follow(t, script, nil, `1 write through the guard, 0 refused`)
+			follow(t, script, nil, `created s3://bucket/dumps/shop.gz: token 1 `)
 		})
 	}
 }
