@@ -472,3 +472,15 @@ func TestOrphansFromAnotherBucket(t *testing.T) {
 		})
 	}
 }
+
+// An owner that meets what may be a worker's output is told how to take it over.
+func TestOwnerMeetsAWorkersOutput(t *testing.T) {
+	asHeir(t, "a scope with a name", func(h *heir) {
+		h.meets("events", otherID, 5, guard.ErrScopeMismatch)
+		_, err := h.g.Put(h.Context(), h.tok, "out/replaced", guard.Bytes(nil), nil)
+		h.is(err, guard.ErrScopeMismatch)
+		if !strings.Contains(fmt.Sprint(err), "stop the worker and leave scope events") {
+			h.Errorf("it names no cure: %v", err)
+		}
+	})
+}

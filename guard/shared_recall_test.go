@@ -196,3 +196,20 @@ func TestSlowWorkAfterAReadSpendsNoAttempt(t *testing.T) {
 		mustPut(t, g, 2, "k", "2", o)
 	})
 }
+
+func TestReadCountsForOneSecond(t *testing.T) {
+	for work, heads := range map[time.Duration]int{time.Second: 0, time.Second + 1: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			m := mems3.New()
+			g := limitedGuard(m)
+			mustPut(t, g, 1, "k", "1", nil)
+			o := readToReplace(t, g, "k")
+			time.Sleep(work)
+			m.Heads = 0
+			mustPut(t, g, 2, "k", "2", o)
+			if m.Heads != heads {
+				t.Errorf("%d HEADs after %v, want %d", m.Heads, work, heads)
+			}
+		})
+	}
+}

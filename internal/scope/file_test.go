@@ -51,3 +51,27 @@ func TestFirstUseOfAFile(t *testing.T) {
 		w.says(firstUse(w, "", nil), guard.ErrScopeMismatch, "inside was written in scope")
 	})
 }
+
+// A file's name is taken literally, and a refusal speaks of what was asked for.
+func TestFileOrFolder(t *testing.T) {
+	firstUse := func(w *world, url string, o scope.UseOptions) error {
+		o.DryRun = true
+		_, err := scope.Use(w.Context(), w.process(nil), url, o)
+		return err
+	}
+	file := scope.UseOptions{File: true}
+	inWorld(t, "a star", func(w *world) {
+		w.is(firstUse(w, "s3://data/a*", file), nil)
+		w.is(firstUse(w, "s3://data/a*", scope.UseOptions{}), guard.ErrInvalid)
+	})
+	inWorld(t, "objects below the name", func(w *world) {
+		w.plain("a/b")
+		w.is(firstUse(w, "s3://data/a", file), nil)
+		w.is(firstUse(w, "s3://data/a", scope.UseOptions{File: true, OnlyFile: true}), guard.ErrInvalid)
+	})
+	inWorld(t, "another scope's object", func(w *world) {
+		w.written("a/b", "nightly", 7)
+		w.says(firstUse(w, "s3://data/a/b", file), guard.ErrScopeMismatch, "the file is not new")
+		w.says(firstUse(w, "s3://data/a/", scope.UseOptions{}), guard.ErrScopeMismatch, "the folder is not new")
+	})
+}
