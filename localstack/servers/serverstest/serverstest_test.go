@@ -32,12 +32,12 @@ func TestRequireSkipsWhatIsNotAskedFor(t *testing.T) {
 	t.Setenv(OnlyVariable, "")
 	ok := t.Run("one of two", func(t *testing.T) {
 		Require(t, "minio")
-		Require(t, "minio", "moto")
+		Require(t, "minio", "dynalite")
 		t.Error("not skipped")
 	})
 	mu.Lock()
 	defer mu.Unlock()
-	if !ok || !leftOut["moto"] || leftOut["minio"] {
+	if !ok || !leftOut["dynalite"] || leftOut["minio"] {
 		t.Errorf("left out: %v", leftOut)
 	}
 }
