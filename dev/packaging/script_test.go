@@ -52,7 +52,7 @@ func TestOutputOfTheTestScript(t *testing.T) {
 		"all modules pass":  {`./test`, `\nPASS +otels3fence.*\nDONE 11 tests in \S+\nleft out: [^\n]*\./test all.*\nexit 0$`},
 		"the first tier":    {twoTiers + `./test`, `\nDONE 14 tests, 3 skipped in .*exit 0$`},
 		"both tiers":        {twoTiers + `./test all`, `\nDONE 14 tests in \S+\nexit 0$`},
-		"only the rest":     {twoTiers + `S3FENCE_EVENTS=events ./test; ./test rest events`, `\nDONE 4 tests in \S+\nexit 0$`},
+		"only the rest":     {twoTiers + `(S3FENCE_EVENTS=events ./test && ./test rest events)`, `\nDONE 4 tests in \S+\nexit 0$`},
 		"a rest of nothing": {`touch events; ./test rest events`, `names no test.*exit 2$`},
 		"no history":        {`rm -rf .git; ./test all`, `^[^\n]*history is missing[^\n]*--unshallow[^\n]*\nexit 2$`},
 		"no Node.js": {
