@@ -76,7 +76,7 @@ type editSender struct {
 	// made is set if the write's body was computed for over.
 	made bool
 	over observation
-	// undecided is set if the body was computed for an absent key, and the write has yet to be decided again.
+	// undecided is set if the body was computed, and the write has yet to be decided again.
 	undecided bool
 	// upload sends the bytes if they need the ETag of a single-part upload.
 	upload bodySender
@@ -137,7 +137,7 @@ func (e *editSender) dryRun(ctx context.Context, w *write, _ verdict, seen obser
 	}
 	e.made = true
 	e.over = seen
-	e.undecided = !seen.exists && !w.spec.reserved // the guard's own edits take no time
+	e.undecided = !w.spec.reserved // the guard's own edits take no time
 	w.res.Bytes = int64(len(b))
 	return nil
 }

@@ -31,7 +31,7 @@ type reading struct {
 	at time.Time
 }
 
-// readingMaxAge is how long a reading stands in for a write's HEAD. The caller's slow work must not use up the
+// readingMaxAge is how long a HEAD counts while the caller makes the bytes. Its slow work must not use up the
 // request's time limit, or hide that the key was deleted and created again with the same bytes.
 const readingMaxAge = time.Second
 

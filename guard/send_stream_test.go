@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
@@ -38,10 +39,12 @@ func TestShortStreamAfterARememberedWrite(t *testing.T) {
 }
 
 func TestShortStreamAfterAnObservation(t *testing.T) {
-	m := mems3.New()
-	mustPut(t, newGuard(m), 1, "k", "one", kms)
-	res, err := newGuard(m).PutStream(t.Context(), token(t, 2), "k", strings.NewReader("two"), kms)
-	if err != nil || res.Requests != 2 {
-		t.Errorf("%d requests, want one HEAD and one PUT: %v", res.Requests, err)
-	}
+	synctest.Test(t, func(t *testing.T) { // a slow stream takes a second HEAD
+		m := mems3.New()
+		mustPut(t, newGuard(m), 1, "k", "one", kms)
+		res, err := newGuard(m).PutStream(t.Context(), token(t, 2), "k", strings.NewReader("two"), kms)
+		if err != nil || res.Requests != 2 {
+			t.Errorf("%d requests, want one HEAD and one PUT: %v", res.Requests, err)
+		}
+	})
 }

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
@@ -75,26 +77,70 @@ func TestSlowBodyMeetsADeletedOutput(t *testing.T) {
 	}
 }
 
-// A replacement has its If-Match, and ExpectAbsent needs no HEAD in a bucket without versions.
-func TestSlowBodyLooksAgainOnlyAtAnAbsentKey(t *testing.T) {
-	for kind, write := range slowWrites {
-		synctest.Test(t, func(t *testing.T) {
-			m := mems3.New()
-			m.Bucket.CompletesAfterChange = true
-			heads := func(n int64, o guard.PutOptions) int {
-				m.Heads = 0
-				if _, err := write(t.Context(), limitedGuard(m), token(t, n), o, func() {}); err != nil {
-					t.Fatal(err)
-				}
-				return m.Heads
-			}
-			absent := heads(1, guard.PutOptions{})
-			present := heads(2, guard.PutOptions{})
-			m.Remove("k")
-			if got := fmt.Sprint(absent, present, heads(3, guard.PutOptions{ExpectAbsent: true})); got != "2 1 0" {
-				t.Errorf("%s: %s HEADs for an absent key, an existing one, and with ExpectAbsent", kind, got)
-			}
-		})
+// While token 5 makes its bytes, a consumer deletes the object, and another token creates it with the same bytes.
+// The object's ETag is then the one that token 5 has seen.
+func TestSlowBodyMeetsTheSameBytesAgain(t *testing.T) {
+	for other, want := range map[int64]guard.Reason{6: guard.ErrStale, 4: ""} {
+		for kind, write := range slowWrites {
+			t.Run(fmt.Sprint(other, "/", kind), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					m := mems3.New()
+					mustPut(t, limitedGuard(m), 1, "k", "same", nil)
+					_, err := write(t.Context(), limitedGuard(m), token(t, 5), guard.PutOptions{}, sync.OnceFunc(func() {
+						m.Remove("k")
+						mustPut(t, limitedGuard(m), other, "k", "same", nil)
+						time.Sleep(2 * time.Second)
+					}))
+					info, statErr := limitedGuard(m).Stat(t.Context(), "k")
+					if guard.ReasonOf(err) != want || statErr != nil || info.Record.Number != max(5, other) {
+						t.Errorf("the write: %v, want %q; the key has %v, %v", err, want, info.Record, statErr)
+					}
+				})
+			})
+		}
+	}
+}
+
+// A write looks again at an absent key, and at an object after more than a second. What it has only assumed,
+// the store checks.
+func TestWhenASlowBodyLooksAgain(t *testing.T) {
+	const slow = time.Second + 1
+	expectAbsent := guard.PutOptions{ExpectAbsent: true}
+	for name, c := range map[string]struct {
+		exists, remembered bool
+		work               time.Duration
+		opts               guard.PutOptions
+		heads              map[string]int
+	}{
+		"absent":          {heads: map[string]int{"stream": 2, "edit": 2}},
+		"existing":        {exists: true, work: time.Second, heads: map[string]int{"stream": 1, "edit": 1}},
+		"existing, slow":  {exists: true, work: slow, heads: map[string]int{"stream": 2, "edit": 2}},
+		"expected absent": {work: slow, opts: expectAbsent},
+		// The create fails. Only the edit then makes its bytes again.
+		"wrongly expected absent": {exists: true, work: slow, opts: expectAbsent, heads: map[string]int{"stream": 1, "edit": 2}},
+		// A stream may turn out large, and an upload needs a date.
+		"remembered": {exists: true, remembered: true, work: slow, opts: guard.PutOptions{SSE: "aws:kms"}, heads: map[string]int{"stream": 2}},
+	} {
+		for kind, write := range slowWrites {
+			t.Run(name+"/"+kind, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					m := mems3.New()
+					m.Bucket.CompletesAfterChange = true
+					g := limitedGuard(m)
+					if c.exists {
+						mustPut(t, g, 1, "k", "old", &c.opts)
+					}
+					if !c.remembered {
+						g = limitedGuard(m)
+					}
+					m.Heads = 0
+					_, err := write(t.Context(), g, token(t, 2), c.opts, func() { time.Sleep(c.work) })
+					if err != nil || m.Heads != c.heads[kind] {
+						t.Errorf("%d HEADs, want %d: %v", m.Heads, c.heads[kind], err)
+					}
+				})
+			})
+		}
 	}
 }
 

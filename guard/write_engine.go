@@ -73,13 +73,22 @@ func (w *write) attempt(ctx context.Context, v verdict, seen observation) (obser
 		return w.afterFailure(ctx, seen, err)
 	case next == observeAgain:
 		return w.protocol.observe(ctx)
-	case next == decideAgain && seen.exists && seen.object.ETag == "": // is the assumption still enough?
-		return w.protocol.assume(ctx)
-	case next == decideAgain && !seen.exists && !v.permitted:
-		// A newer write may have come and been deleted while the bytes were made, and a create would not fail.
-		return w.protocol.assume(ctx)
+	case next == decideAgain && !v.permitted:
+		return w.afterBytes(ctx, seen)
 	case next == ready:
 		w.done(ctx, v, seen, answer)
+	}
+	return seen, nil
+}
+
+// afterBytes returns the observation for a write whose caller has just made its bytes. Meanwhile the key may
+// have been written and deleted, or deleted and created with its former ETag. No condition would fail for that.
+func (w *write) afterBytes(ctx context.Context, seen observation) (observation, error) {
+	switch {
+	case w.lookedAt.IsZero(): // is the assumption still enough?
+		return w.protocol.assume(ctx)
+	case !seen.exists, age(w.lookedAt) > readingMaxAge:
+		return w.protocol.observe(ctx)
 	}
 	return seen, nil
 }

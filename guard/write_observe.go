@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 )
 
 // look observes the object with a HEAD. If the object has this write's record, it also compares the
@@ -11,6 +12,7 @@ import (
 // record of another, it finds out whether that one can write the key.
 func (w *write) look(ctx context.Context) (seen observation, err error) {
 	obj, err := w.head(ctx, w.key, HeadOptions{})
+	w.lookedAt = time.Now()
 	switch {
 	case errors.Is(err, ErrNotFound):
 		return observation{date: obj.Date, object: Object{DeleteMarker: obj.DeleteMarker}}, nil

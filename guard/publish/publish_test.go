@@ -108,7 +108,10 @@ func manifestOnly(op string, do func() error) func(string, string) error {
 	}
 }
 
-func TestPublish(t *testing.T) {
+// On the fake clock, making the manifest is never slow enough for a second HEAD.
+func TestPublish(t *testing.T) { synctest.Test(t, testPublish) }
+
+func testPublish(t *testing.T) {
 	m := mems3.New()
 	set := mustPublish(t, newGuard(m), 48, bodies{"b/c.txt": "cc", "a": ""}, &publish.Options{WriteID: testWriteID})
 	const folder = "ds/data/00000000000000000048-00000000000000000000000000000007/"
