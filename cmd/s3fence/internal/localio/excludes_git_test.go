@@ -15,6 +15,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/transfer"
 )
 
@@ -47,9 +48,7 @@ func randomGitignore(seed uint64) (lines []string, tree fstest.MapFS) {
 // ignoredByGit returns the names that git ignores in the trees of all seeds, each in a folder named after its seed.
 func ignoredByGit(t *testing.T) map[string]bool {
 	t.Helper()
-	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip("left out: no git here")
-	}
+	installed.OnPath(t, "git")
 	repository := t.TempDir()
 	var names strings.Builder
 	for seed := range *gitSeeds {

@@ -7,20 +7,18 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/transfer"
 )
 
 // In a tree with several files named .gitignore, a walk warns of each direction in which it differs from git.
 func TestNestedGitignoresWarn(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip("left out: no git here")
-	}
+	installed.OnPath(t, "git")
 	repository := t.TempDir()
 	homes := []string{"", "a/", "data/", "a/b/"}
 	trees := make([]map[string]string, *gitSeeds/3)
