@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -25,45 +24,6 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
-
-// oneTrip is how long each request takes on the fake clock. Nothing else takes any time there, so a
-// job's duration shows how many round trips it has made in a row.
-const oneTrip = time.Millisecond
-
-// A distantStore is an HTTP client for a bubble, whose requests take oneTrip.
-type distantStore struct {
-	t       *testing.T
-	outside func(func())
-	begun   time.Time
-}
-
-func (d distantStore) trips() int { return int(time.Since(d.begun) / oneTrip) }
-
-func (d distantStore) Do(r *http.Request) (res *http.Response, err error) {
-	if err := r.Context().Err(); err != nil {
-		return nil, err
-	}
-	r = r.Clone(context.Background())
-	if r.ContentLength != 0 {
-		if r.Body, err = inMemory(r.Body); err != nil {
-			return nil, err
-		}
-	}
-	time.Sleep(oneTrip)
-	d.t.Log(d.trips(), r.Method, r.URL.Path, r.URL.Query().Get("prefix"))
-	d.outside(func() {
-		if res, err = http.DefaultTransport.RoundTrip(r); err == nil {
-			res.Body, err = inMemory(res.Body)
-		}
-	})
-	return res, err
-}
-
-func inMemory(body io.ReadCloser) (io.ReadCloser, error) {
-	defer body.Close()
-	all, err := io.ReadAll(body)
-	return io.NopCloser(bytes.NewReader(all)), err
-}
 
 // With -v, this test lists the requests of each round trip.
 func TestRoundTripsOfOwning(t *testing.T) {
@@ -96,9 +56,11 @@ func TestRoundTripsOfOwning(t *testing.T) {
 			now := time.Now()
 			synctest.Test(t, func(t *testing.T) {
 				time.Sleep(time.Until(now)) // MinIO checks the date of a signature
-				store := distantStore{t, outside, time.Now()}
+				begun := time.Now()
+				trips := func() int { return int(time.Since(begun) / bubble.RoundTrip) }
+				store := bubble.Client{Outside: outside, Arrives: func(r *http.Request) { t.Log(trips(), r.Method, r.URL.Path, r.URL.Query().Get("prefix")) }}
 				tt.job(t, s3.New(serverstest.S3Client(m).Options(), func(o *s3.Options) { o.HTTPClient = store }), tt.folder)
-				if n := store.trips(); n > tt.most {
+				if n := trips(); n > tt.most {
 					t.Errorf("%d round trips in a row, want at most %d", n, tt.most)
 				}
 				time.Sleep(time.Minute) // a bubble must end empty

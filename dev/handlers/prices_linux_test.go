@@ -1,13 +1,9 @@
 package handlers
 
 import (
-	"bytes"
-	"context"
 	"errors"
-	"io"
 	"log/slog"
 	"math"
-	"net/http"
 	"regexp"
 	"strconv"
 	"strings"
@@ -44,38 +40,10 @@ func kindOf(q faultproxy.Request) string {
 	return q.Method
 }
 
-// roundTrip is how long a request takes on the fake clock, where nothing else takes time.
-const roundTrip = time.Millisecond
-
-// A slowClient sends the requests of a bubble.
-type slowClient struct{ outside func(func()) }
-
-func (c slowClient) Do(r *http.Request) (res *http.Response, err error) {
-	r = r.Clone(context.Background())
-	if r.ContentLength != 0 {
-		if r.Body, err = inMemory(r.Body); err != nil {
-			return nil, err
-		}
-	}
-	time.Sleep(roundTrip)
-	c.outside(func() {
-		if res, err = http.DefaultTransport.RoundTrip(r); err == nil {
-			res.Body, err = inMemory(res.Body)
-		}
-	})
-	return res, err
-}
-
-func inMemory(body io.ReadCloser) (io.ReadCloser, error) {
-	defer body.Close()
-	all, err := io.ReadAll(body)
-	return io.NopCloser(bytes.NewReader(all)), err
-}
-
 // The guide's table has the round trips and prices of a warm process, within a fifth. With -v, the test prints them.
 func TestPrices(t *testing.T) {
 	a := workersAccount(t)
-	slow := slowClient{bubble.Outside(t)}
+	slow := bubble.Client{Outside: bubble.Outside(t)}
 	now := time.Now()
 	var trips, dollars []float64
 	synctest.Test(t, func(t *testing.T) {
@@ -112,12 +80,12 @@ func TestPrices(t *testing.T) {
 		}{{"a new file", own}, {"that file again", own}, {"Put", put}, {"Update", update}} {
 			way.handle("cold")
 			way.handle("warm")
-			time.Sleep(20 * roundTrip) // for requests in the background
+			time.Sleep(20 * bubble.RoundTrip) // for requests in the background
 			a.s3.ClearRequests()
 			a.tables.ClearRequests()
 			begun := time.Now()
 			way.handle("counted")
-			took := time.Since(begun) / roundTrip
+			took := time.Since(begun) / bubble.RoundTrip
 			requests := make(map[string]int)
 			price := 0.0
 			for _, q := range append(a.s3.Requests(), a.tables.Requests()...) {
