@@ -204,5 +204,5 @@ const whichEndpoint = "did the command use another endpoint or another S3 client
 
 // outsideTheRun is said after a command that has succeeded without any write. No check can find the writes
 // of such commands, because they may come after the run has ended.
-const outsideTheRun = "commands after | or && are outside the run; to guard them, give run the whole line as bash -o pipefail -c '...', " +
-	"and upload its output with s3fence put --from-command, not through a pipe or a file that runs share"
+const outsideTheRun = "commands after | or && are outside the run; to guard them, give run the whole line as bash -o pipefail -c 'LINE'; " +
+	"to store the line's output: s3fence run FOLDER_URL -- s3fence put --from-command FILE_URL -- bash -o pipefail -c 'LINE'"

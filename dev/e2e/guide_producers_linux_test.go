@@ -15,7 +15,7 @@ type writingRecipe struct {
 	silent              bool // the producer fails before its first byte
 }
 
-// eachWritingRecipe runs a subtest for each such recipe of the manual and the help.
+// eachWritingRecipe runs a subtest for each such recipe of the manual, the help and the notes.
 func eachWritingRecipe(t *testing.T, test func(*testing.T, writingRecipe)) {
 	help := helpExamples(t, "put")["s3fence put"]
 	dumpOn := func(page string) writingRecipe {
@@ -43,6 +43,7 @@ func eachWritingRecipe(t *testing.T, test func(*testing.T, writingRecipe)) {
 			line:     submatch(t, `(\./s3fence run --local demo-store .*')`, readDocs(t, "README.md")),
 			producer: "date", url: "s3://demo/job/date", silent: true,
 		},
+		"note of run":        {line: lineInRunsNote(t), producer: "pg_dump", url: "s3://bucket/dumps/shop.gz"},
 		"dump in the README": dumpOn("README.md"),
 		"dump in the guide":  dumpOn("docs/run.md"),
 		"dump from cron":     dumpOn("docs/recipes/README.md"),
@@ -52,6 +53,15 @@ func eachWritingRecipe(t *testing.T, test func(*testing.T, writingRecipe)) {
 			test(t, r)
 		})
 	}
+}
+
+// lineInRunsNote returns the command that run offers after a job without writes, filled in for a dump.
+func lineInRunsNote(t *testing.T) string {
+	t.Helper()
+	r := machine{&story{t: t, env: exclusiveEnv(t)}, t.TempDir()}.start("sh", "-c", "s3fence run --guard-s3 -- true")
+	r.end(0)
+	fill := strings.NewReplacer("FOLDER_URL", "s3://bucket/dumps/", "FILE_URL", "s3://bucket/dumps/shop.gz", "LINE", "pg_dump shop | gzip")
+	return fill.Replace(submatch(t, `are outside the run.*: (s3fence run .*)`, r.stderr()))
 }
 
 // try runs a script on the embedded store. There, "recipe COMMANDS" runs the recipe with a producer that runs
