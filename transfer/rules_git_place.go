@@ -21,7 +21,7 @@ func placesOf(file, dir string) (places []ignorePlace) {
 		return nil
 	}
 	for _, top := range slices.Backward(absolute([]string{fspath.Resolve(dir)})) {
-		for _, home := range absolute([]string{homeOf(file)}) {
+		for _, home := range slices.Backward(absolute([]string{homeOf(file)})) {
 			at := ignorePlace{top: pathDown(home, top), folder: pathDown(top, home)}
 			if at != (ignorePlace{}) && !slices.Contains(places, at) {
 				places = append(places, at)

@@ -51,7 +51,7 @@ func (l *spareList) has(name string) bool { return l.fileOf(name) != nil }
 
 // warn reports the first name that has been spared.
 func (l *spareList) warn(name string) {
-	const warning = "names that git ignores are not deleted: exclude them if this is meant, or else include them after the file"
+	const warning = "names that git ignores are not deleted: exclude them if this is meant, or else include them after the file, which overrides all of its lines"
 	l.warned.Do(func() {
 		if d := l.fileOf(name); d.rule.log != nil {
 			d.rule.warnAlways(warning, name, d.git.MatchDetail(d.top+name).Pattern)
