@@ -36,7 +36,7 @@ func (c Client) Do(r *http.Request) (res *http.Response, err error) {
 		c.Arrives(r)
 	}
 	c.Outside(func() {
-		if res, err = http.DefaultTransport.RoundTrip(r); err == nil {
+		if res, err = http.DefaultTransport.RoundTrip(r); err == nil { //nolint:bodyclose // inMemory closes it
 			res.Body, err = inMemory(res.Body)
 		}
 	})
