@@ -118,8 +118,8 @@ func TestWhenASlowBodyLooksAgain(t *testing.T) {
 		"expected absent": {work: slow, opts: expectAbsent},
 		// The create fails. Only the edit then makes its bytes again.
 		"wrongly expected absent": {exists: true, work: slow, opts: expectAbsent, heads: map[string]int{"stream": 1, "edit": 2}},
-		// A stream may turn out large, and an upload needs a date.
-		"remembered": {exists: true, remembered: true, work: slow, opts: guard.PutOptions{SSE: "aws:kms"}, heads: map[string]int{"stream": 2}},
+		// A stream may turn out large, and an upload needs a date. A unique ETag needs no second look.
+		"remembered": {exists: true, remembered: true, work: slow, opts: guard.PutOptions{SSE: "aws:kms"}, heads: map[string]int{"stream": 1}},
 	} {
 		for kind, write := range slowWrites {
 			t.Run(name+"/"+kind, func(t *testing.T) {
@@ -148,11 +148,14 @@ func TestWhenASlowBodyLooksAgain(t *testing.T) {
 func TestSlowBodyLooksOnceInAnExclusiveScope(t *testing.T) {
 	inEstate(t, func(e *estate) {
 		g := e.guard(nil)
-		res, err := g.PutStream(e.Context(), e.token(1), "out/k", strings.NewReader("new"), nil)
-		e.is(err, nil)
-		e.is(g.Release(e.Context()), nil)
-		if res.Requests != 2 {
-			e.Errorf("%d requests, want a HEAD and a PUT", res.Requests)
+		for i, want := range []guard.Outcome{guard.Created, guard.Replaced} {
+			slow := io.MultiReader(strings.NewReader(fmt.Sprint(i)), callingReader(func() { time.Sleep(2 * time.Second) }))
+			res, err := g.PutStream(e.Context(), e.token(1), "out/k", slow, &guard.PutOptions{Sequence: int64(i + 1)})
+			e.is(err, nil)
+			if res.Outcome != want || res.Requests != 2 {
+				e.Errorf("%s in %d requests, want %s with a HEAD and a PUT", res.Outcome, res.Requests, want)
+			}
 		}
+		e.is(g.Release(e.Context()), nil)
 	})
 }

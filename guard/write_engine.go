@@ -87,7 +87,7 @@ func (w *write) afterBytes(ctx context.Context, seen observation) (observation, 
 	switch {
 	case w.lookedAt.IsZero(): // is the assumption still enough?
 		return w.protocol.assume(ctx)
-	case !seen.exists, age(w.lookedAt) > readingMaxAge:
+	case !seen.exists, !seen.uniqueETag && age(w.lookedAt) > readingMaxAge:
 		return w.protocol.observe(ctx)
 	}
 	return seen, nil
