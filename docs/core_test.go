@@ -91,6 +91,7 @@ var exceptions = []exception{
 	{"cmd/s3fence/internal/endpoint/listen.go", "DialTimeout", "asks whether a Unix socket is in use, and sends nothing"},
 
 	{"guard/storetest/", "", "tests a Store, in a bucket of the test"},
+	{"internal/testhelp/bubble/client.go", "RoundTrip", "an HTTP client for tests"},
 	{"internal/testhelp/faulty/faulty.go", "Put", "a Store for tests"},
 	{"localstack/faultproxy/forward.go", "RoundTrip", "a proxy for tests"},
 	{"localstack/servers/", "", "starts the servers of tests, and empties their buckets"},
