@@ -77,9 +77,11 @@ type shape struct {
 }
 
 // In a shape's script, the job says when it is ready. An ALRM then makes timeout's time run out.
+// That must wait until timeout sleeps: before it has noted its child, it exits and kills nobody.
 const shapePrelude = `exec >said 2>&1; mkfifo -m 666 ready
 	TIMEOUT() { flock -n lock sh -c 'echo $$ >timeout; exec timeout "$@"' sh "$@"; }
-	expire() { read <ready; kill -ALRM $(cat timeout); wait $!; code=$?; flock lock echo unlocked; exit $code; }
+	asleep() { until [[ $(</proc/$1/stat) == *'(timeout) S '* ]]; do sleep 0.05; done; }
+	expire() { read <ready; asleep $(cat timeout); kill -ALRM $(cat timeout); wait $!; code=$?; flock lock echo unlocked; exit $code; }
 	`
 
 // firstProcess starts a command as a container's first process.
