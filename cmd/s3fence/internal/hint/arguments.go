@@ -24,7 +24,7 @@ func (h Command) leaveShared(c guard.Cure) []string {
 	if !h.Root.Given {
 		add = append(add, "--root", "s3://"+h.bucket())
 	}
-	return h.again([]string{"yes", "dryrun", "quiet", "-q"}, add...)
+	return h.again([]string{"yes", "dryrun", "quiet"}, add...)
 }
 
 // maxListed is how many files a hint selects by name.

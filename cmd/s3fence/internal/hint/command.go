@@ -215,7 +215,7 @@ func (h Command) downloads() bool {
 // An argument is a flag with its value, or a word.
 type argument struct {
 	texts []string
-	flag  string // its name; "" for a word
+	flag  string // its long name; "" for a word
 	rest  bool   // the remaining arguments, which are not the command's own
 }
 
@@ -239,7 +239,9 @@ func (h Command) arguments() (all []argument) {
 				}
 			}
 		case len(args[0]) > 1 && args[0][0] == '-':
-			name = args[0] // short flags take no values
+			all = append(all, h.shortFlags(args[0])...)
+			args = args[1:]
+			continue
 		case len(path) > 0:
 			path = path[1:]
 		case len(args) == h.Cobra.Flags().NArg(): // no flag of ours follows, though another program's may
@@ -254,6 +256,23 @@ func (h Command) arguments() (all []argument) {
 		args = args[n:]
 	}
 	return all
+}
+
+// shortFlags splits a group such as -qr into its flags. None of them takes the next argument as its value.
+func (h Command) shortFlags(group string) (flags []argument) {
+	for rest := group[1:]; rest != ""; {
+		f := h.Cobra.Flags().ShorthandLookup(rest[:1])
+		if f == nil {
+			return []argument{{texts: []string{group}, flag: group}}
+		}
+		n := 1
+		if strings.HasPrefix(rest[1:], "=") {
+			n = len(rest)
+		}
+		flags = append(flags, argument{texts: []string{"-" + rest[:n]}, flag: f.Name})
+		rest = rest[n:]
+	}
+	return flags
 }
 
 // again returns the original command line with the flags in drop removed and add inserted.

@@ -202,7 +202,7 @@ var remedies = map[guard.CureKind]remedy{
 		return h.retry([]string{"checksum", "size-only"}, "--checksum")
 	}},
 	ShowDeletions: {words: "see what would be deleted", command: func(h Command, _ guard.Cure) []string {
-		return h.retry([]string{"max-delete", "dryrun", "quiet", "-q"}, "--dryrun")
+		return h.retry([]string{"max-delete", "dryrun", "quiet"}, "--dryrun")
 	}},
 	MoreDeletions: {words: "if all of these may be deleted, allow it", command: func(h Command, _ guard.Cure) []string {
 		return h.retry([]string{"max-delete"}, "--max-delete", strconv.Itoa(h.deletions))
