@@ -191,6 +191,7 @@ func TestURLFindsItsOneScope(t *testing.T) {
 				w.is(err, nil)
 			} else {
 				w.refuses(err, guard.Refusal{Reason: guard.ErrScopeMismatch, URL: reports}, c.overlaps)
+				w.equal(strings.Contains(err.Error(), "s3fence leave"), false) // only a step gets the flags that name the store
 			}
 		})
 	}

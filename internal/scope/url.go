@@ -233,19 +233,20 @@ func (s *Scope) overlaps() error {
 	default:
 		detail += ", with its fence under " + home + ", so its jobs give --scope " + s3text.ShellWord(s.rival.Scope) + " --root " + s3text.ShellWord(home)
 	}
+	var keepRival []Step
 	switch {
 	case guard.IsLeft(s.rival.Claim()):
 		detail += " and was just left"
 	case s.rival.Number == 0:
-		detail += "; " + Step{"it has had no owner, so if it is a mistake, end it", leaveArgs(s.rival, theirs, s.Home)}.String()
+		detail += "; it has had no owner, so it may be a mistake"
 	case s.Fence != nil && !guard.IsLeft(s.Fence.Claim()):
-		detail += "; to keep that one, end this scope, which has had no owner: s3fence leave " + s3text.ShellWord(s.URL)
+		keepRival = []Step{{"to keep that one, end this scope, which has had no owner", []string{"leave", s.URL}}}
 	}
 	refusal := &guard.Refusal{Reason: guard.ErrScopeMismatch, URL: s.URL, Detail: detail}
 	if theirs == s.URL && home != s.Home && s.rival.Number > 0 && !guard.IsLeft(s.rival.Claim()) { // only the root is wrong
-		return refusal
+		return WithSteps(refusal, keepRival...)
 	}
-	return s.pastOverlap(refusal)
+	return s.pastOverlap(refusal, keepRival...)
 }
 
 // homeOf returns the root that has the fence f.

@@ -198,13 +198,14 @@ func inTheWay(f *guard.ExclusiveScope) bool {
 	return !guard.IsLeft(f.Claim()) || !f.Date.After(f.Quiet)
 }
 
-// pastOverlap gives err, a refusal because of the scope's rival, its way out.
-func (s *Scope) pastOverlap(err error) error {
+// pastOverlap gives err, a refusal because of the scope's rival, its way out, which begins with the steps first.
+func (s *Scope) pastOverlap(err error, first ...Step) error {
 	return obstacle{err, func(numbered bool) []Step {
 		steps := pastUnownable(ownable(s.URL))
 		if steps != nil {
 			return steps
 		}
+		steps = slices.Clone(first)
 		for _, f := range append(slices.Clip(s.rivals), s.rival) {
 			steps = addSteps(steps, pastRival(f, s.URL, s.Home, false, numbered)...)
 		}
