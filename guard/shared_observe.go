@@ -13,10 +13,14 @@ func (w *sharedWrite) assume(ctx context.Context) (observation, error) {
 	}
 	observesAnyway := w.bounds() != nil && w.sender.form(w.write, observation{}).salted
 	needsMetadata := w.spec.wants.intent == adopting || w.hookJudges()
+	last := w.g.recall(ctx, w.key)
 	if !needsMetadata && !w.opts.DryRun && !observesAnyway {
-		if last := w.g.recall(ctx, w.key); last.ETag != "" && w.wouldReplace(ctx, last.observation()) {
+		if last.ETag != "" && w.wouldReplace(ctx, last.observation()) {
 			return last.observation(), nil
 		}
+	}
+	if w.res.Record.olderThan(last.Record) { // a create would pass if that newer write has been deleted
+		return w.observe(ctx)
 	}
 	if w.opts.ExpectAbsent && !w.hookJudges() && w.opts.IfETag == "" { // those two judge the real object
 		// A second write of stamped bytes needs a date from before the first.

@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
+	"maps"
+	"sync"
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
@@ -42,5 +45,50 @@ func TestStreamIsSentOnceAfterATakenOutput(t *testing.T) {
 	res, err := g.PutStream(t.Context(), token(t, 2), "k", bytes.NewBufferString("y"), kms)
 	if err != nil || s.Puts != 1 {
 		t.Errorf("%q after %d PUTs and %d requests: %v", res.Outcome, s.Puts, res.Requests, err)
+	}
+}
+
+// A Guard writes under another token, and a consumer deletes that output. Token 5 then expects no object.
+func TestExpectAbsentYieldsToANewerRememberedWrite(t *testing.T) {
+	writes := maps.Clone(slowWrites)
+	writes["put"] = func(ctx context.Context, g *guard.Guard, tok guard.Token, o guard.PutOptions, before func()) (guard.Result, error) {
+		before()
+		return g.Put(ctx, tok, "k", guard.Bytes([]byte("five")), &o)
+	}
+	for kind, write := range writes {
+		for other, want := range map[int64]guard.Reason{4: "", 6: guard.ErrFenceLost} {
+			for _, sse := range []string{"", "aws:kms"} {
+				for _, existed := range []bool{false, true} {
+					t.Run(fmt.Sprintf("%s/%d/sse=%s/existed=%t", kind, other, sse, existed), func(t *testing.T) {
+						s := mems3.New()
+						g := limitedGuard(s)
+						o := guard.PutOptions{SSE: sse, ExpectAbsent: true}
+						if existed {
+							mustPut(t, g, 1, "k", "one", &o)
+						}
+						_, err := write(t.Context(), g, token(t, 5), o, sync.OnceFunc(func() {
+							mustPut(t, g, other, "k", "other", &o)
+							s.Remove("k")
+						}))
+						_, statErr := g.Stat(t.Context(), "k")
+						if guard.ReasonOf(err) != want || (statErr == nil) != (want == "") {
+							t.Errorf("the write: %v, want %q; the key: %v", err, want, statErr)
+						}
+					})
+				}
+			}
+		}
+	}
+}
+
+// A job that is repeated under its token is no older owner.
+func TestExpectAbsentRepeatsATakenOutput(t *testing.T) {
+	s := mems3.New()
+	g := limitedGuard(s)
+	o := &guard.PutOptions{SSE: "aws:kms", ExpectAbsent: true}
+	mustPut(t, g, 5, "k", "x", o)
+	s.Remove("k")
+	if err := tryPut(t, g, 5, "k", "x", o); err != nil {
+		t.Error(err)
 	}
 }
