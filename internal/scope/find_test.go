@@ -197,6 +197,21 @@ func TestURLFindsItsOneScope(t *testing.T) {
 	}
 }
 
+// Only a scope that has not ended yet can give way to its rival.
+func TestWayPastARivalInUse(t *testing.T) {
+	inWorld(t, "unclaimed", func(w *world) {
+		w.plant(planted{"", "unclaimed", reports})
+		w.plant(planted{"", "owned", day})
+		w.wayOutIs(w.firstUse(reports, false), "leave "+reports, "leave -r "+reports, initOf[false])
+	})
+	inWorld(t, "left", func(w *world) {
+		w.plant(planted{"", "left", reports})
+		w.plant(planted{"", "owned", day})
+		_, err := w.initAt(w.site(nil), reports, false)
+		w.wayOutIs(err, "leave -r "+reports, initOf[false])
+	})
+}
+
 func TestOwnedScopeOfAURLIsFoundWithoutAListing(t *testing.T) {
 	w := newWorld(t)
 	w.plant(planted{"", "owned", reports})
