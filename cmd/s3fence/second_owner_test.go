@@ -78,7 +78,7 @@ func TestNoSecondOwner(t *testing.T) {
 	})
 	inHistory(t, "the advice for a scope that was a mistake", func(l *life) {
 		l.exits(0, twoBuckets)
-		_, advice, _ := strings.Cut(l.exits(overlaps, useInside), "end it: s3fence ")
+		_, advice, _ := strings.Cut(l.exits(overlaps, useInside), "no longer guarded: s3fence ")
 		advice, _, _ = strings.Cut(advice, "\n")
 		l.exits(0, advice+" --yes")
 		l.exits(0, useInside)
