@@ -1,7 +1,7 @@
 // Package engines has only tests. They run real engines, such as Spark, DuckDB and dask, under
 // the command on MinIO, and compare what the engines leave in the bucket with what they leave
-// without the guard. The jobs are in testdata.
+// without s3fence. The jobs are in testdata.
 //
-// ./test engines runs them all; ./test runs two light ones. ./test long harm runs jobs with and
-// without the guard under the same faults.
+// ./test engines runs them all. ./test all runs the light ones, and ./test runs no engine.
+// ./test long harm runs jobs with and without s3fence under the same faults.
 package engines
