@@ -162,7 +162,7 @@ func TestGitHubRecipe(t *testing.T) {
 func TestActionInstalls(t *testing.T) {
 	tier.Second(t)
 	if testing.Short() {
-		t.Skip("left out: it builds the command anew; run ./test")
+		t.Skip("left out: it builds the command anew; run ./test all")
 	}
 	t.Parallel()
 	r := newRunner(t)
