@@ -1,14 +1,15 @@
-// Package issuer holds the sources of fencing numbers, and the leases that go with them.
+// Package issuer provides the sources of fencing tokens, and the leases that go with them.
 //
-// An issuer must never issue a number twice and never go back, whatever crashes or is
-// restored from a backup. [DynamoDB] keeps one counter item per scope and takes a number
-// with a single atomic update; [S3] keeps one object per scope, for users who have only an
-// object store. A counter that went back is refused; a [Reconciler] repairs it.
+// An issuer must never issue a number twice and its numbers must increase monotonically,
+// even after a crash or a restore from backup. [DynamoDB] keeps one counter item per scope
+// and takes a number with a single atomic update; [S3] keeps one object per scope, for
+// users who have only an object store. A counter that was rolled back is refused; a
+// [Reconciler] repairs it.
 //
 // A [Lease] keeps a second owner from starting while the first is alive. [Acquire] takes it
 // together with the scope's next number, and heartbeats renew it until [Lease.Release].
-// [BreakLease] displaces a holder that hangs. Safety never depends on a lease: it is the number
-// that stops a holder who has lost it.
+// [BreakLease] displaces a holder that hangs. Safety never depends on a lease: the token is
+// what fences out a holder that has lost the lease.
 package issuer
 
 import (
@@ -50,13 +51,14 @@ const (
 	itemCounter      = "counter"
 )
 
-// DynamoDB issues tokens from a DynamoDB table: a [guard.Issuer]. One token
-// takes one request, and once a minute a DescribeTable checks that the table was not restored.
-// It is safe for concurrent use.
+// DynamoDB issues tokens from a DynamoDB table. It implements [guard.Issuer]. One token takes
+// one request, and once a minute a DescribeTable checks that the table was not restored. It is
+// safe for concurrent use.
 //
-// The client's own retries are safe: a lost answer leaves a gap in the numbers and never
-// repeats one. An attempt on which DynamoDB is silent for five seconds is ended, and the client retries
-// it like a failed connection, each time with twice that limit. A client without retries gets a minute.
+// The client's own retries are safe: a lost response leaves a gap in the numbers and never repeats
+// one. An attempt times out if DynamoDB sends nothing for five seconds. The client retries it like
+// a failed connection, and the timeout doubles each time, up to a minute. A client without retries
+// gets a minute.
 type DynamoDB struct {
 	client DynamoDBAPI
 	table  string
@@ -91,8 +93,8 @@ func OpenDynamoDB(ctx context.Context, client DynamoDBAPI, table string) (*Dynam
 }
 
 // InitDynamoDB creates the table if it is absent, waits until it is active, and opens it.
-// created reports whether it created the table. An existing table is not changed, except that an
-// empty one gets its time to live.
+// created reports whether it created the table. An existing table is not changed, except that
+// Time to Live is enabled on an empty one.
 func InitDynamoDB(ctx context.Context, client DynamoDBAPI, table string) (d *DynamoDB, created bool, err error) {
 	_, err = client.CreateTable(ctx, &dynamodb.CreateTableInput{
 		TableName: &table,
@@ -126,7 +128,7 @@ func InitDynamoDB(ctx context.Context, client DynamoDBAPI, table string) (d *Dyn
 		return d, created, err
 	}
 	// An empty table may be from an attempt that was interrupted, or whose response was lost. It may
-	// also be somebody else's to change.
+	// also be managed by somebody else, so a rejected change is not an error.
 	if err = enableTTL(ctx, withImpatientExtras(client), table); err != nil && (created || !isRefusedRequest(err)) {
 		return nil, created, err
 	}
@@ -183,9 +185,9 @@ func (d *DynamoDB) CreateScope(ctx context.Context, scope string) (id guard.Issu
 // Issue takes the next number of scope with one UpdateItem. It implements
 // [guard.Issuer].
 //
-// It refuses, with an [*Error], if the scope has no counter, if the counter was created
-// in another table (the table was restored or recreated), if it was replaced while this
-// process knew the old one, or if it went back. For an exclusive scope, see [ExclusiveIssuer].
+// It refuses, with an [*Error], if the scope has no counter, if the counter was created in
+// another table (the table was restored or recreated), if it was replaced while this process
+// knew the old one, or if it was rolled back. For an exclusive scope, see [ExclusiveIssuer].
 func (d *DynamoDB) Issue(ctx context.Context, scope string) (guard.Token, error) {
 	return d.issue(ctx, scope, guard.Record{})
 }
@@ -308,8 +310,8 @@ func (d *DynamoDB) took(before counter, tok guard.Token) error {
 // for none, with one consistent read. It takes no number.
 //
 // It returns the state in the table even if [DynamoDB.Issue] refuses the counter because
-// it may have gone back. It refuses, with an [*Error], if the scope has no counter, or a
-// damaged one.
+// it may have been rolled back. It refuses, with an [*Error], if the scope has no
+// counter, or a damaged one.
 func (d *DynamoDB) Peek(ctx context.Context, scope string) (guard.IssuerID, int64, error) {
 	if err := guard.CheckScope(scope); err != nil {
 		return guard.IssuerID{}, 0, err

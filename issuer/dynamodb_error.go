@@ -26,7 +26,7 @@ type Error struct {
 	Err    error
 
 	sentinel error // of package sentinel, if any
-	own      bool  // an issuer of this package has refused, so a missing counter would have its sentinel
+	own      bool  // the error is from an issuer of this package, which sets sentinel for a missing counter
 }
 
 // Error names the issuer, the scope and what is wrong.
@@ -56,7 +56,7 @@ func (e *Error) Unwrap() []error {
 
 // otherServer returns err, or a refusal if the response did not come from DynamoDB.
 func otherServer(table string, err error) error {
-	if !errors.As(err, new(*smithy.DeserializationError)) || errors.Is(err, io.ErrUnexpectedEOF) { // cut off
+	if !errors.As(err, new(*smithy.DeserializationError)) || errors.Is(err, io.ErrUnexpectedEOF) { // a truncated response
 		return err
 	}
 	err = sdkerr.Worded("it does not answer in JSON", err)
@@ -79,7 +79,7 @@ func isRefusedRequest(err error) bool {
 	return errorCode(err) == "AccessDeniedException" || errorCode(err) == "ValidationException"
 }
 
-// explain finds out why the update was refused.
+// explain finds out why DynamoDB rejected the update.
 func (d *DynamoDB) explain(ctx context.Context, scope string, l layout, before counter, claim guard.Record, err error) error {
 	var failed *types.ConditionalCheckFailedException
 	var missing *types.ResourceNotFoundException

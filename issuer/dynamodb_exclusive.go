@@ -11,8 +11,8 @@ import (
 )
 
 // The counter of an exclusive scope has its id and number under other names. Its item has no
-// attrIssuer, and exclusiveNotice as attrNumber, so versions without permits can neither use it
-// nor repair it.
+// attrIssuer, and exclusiveNotice as attrNumber, so s3fence versions that predate exclusive
+// scopes can neither use it nor repair it.
 const (
 	attrHome        = "exclusive_home"
 	exclusiveNotice = "this scope is exclusive: use a newer s3fence"
@@ -44,7 +44,7 @@ func (d *DynamoDB) layout(scope string) layout {
 	return sharedLayout
 }
 
-// saw records the layout of a counter's item, and returns the item in the shared one.
+// saw records the layout of a counter's item, and returns the item in the shared layout.
 func (d *DynamoDB) saw(scope string, item map[string]types.AttributeValue) map[string]types.AttributeValue {
 	if text(item[attrHome]) == "" {
 		d.exclusive.Delete(scope)

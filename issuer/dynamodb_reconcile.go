@@ -13,8 +13,8 @@ import (
 )
 
 // Reconcile implements [Reconciler] with one UpdateItem, which also binds the counter to the table
-// that has the name now. The counter of a shared scope also rises above the recorded tokens of
-// its events, if the client has Query or Scan, as *dynamodb.Client does.
+// that currently has this name. The counter of a shared scope is also raised above the recorded
+// tokens of its events, if the client has Query or Scan, as *dynamodb.Client does.
 //
 // It refuses, with an [*Error], a counter whose number is damaged. If o names no id, it
 // also refuses a counter that is missing or whose issuer id is damaged.
@@ -27,7 +27,7 @@ func (d *DynamoDB) Reconcile(ctx context.Context, scope string, o ReconcileOptio
 }
 
 func (d *DynamoDB) reconcile(ctx context.Context, scope string, o ReconcileOptions) (Reconciled, error) {
-	var first *Reconciled // before the first update that was refused
+	var first *Reconciled // the plan before the first rejected update
 	var events map[guard.IssuerID]int64
 	for range maxFailures {
 		item, err := d.read(ctx, scope)
@@ -53,7 +53,7 @@ func (d *DynamoDB) reconcile(ctx context.Context, scope string, o ReconcileOptio
 				if first == nil {
 					first = &r
 				}
-				continue // it changed meanwhile, or the answer to this update was lost
+				continue // it changed meanwhile, or the response to this update was lost
 			}
 			if err != nil {
 				return Reconciled{}, err

@@ -15,35 +15,37 @@ import (
 )
 
 const (
-	// firstSilence is how long DynamoDB may be silent in a call's first attempt. Each silent attempt doubles
-	// that time, up to longestSilence, so that a slow server or name resolver is not taken for a dead one.
+	// firstSilence is the idle timeout of a call's first attempt. It doubles after each attempt that
+	// times out, up to longestSilence, so that a slow server or DNS resolver is not mistaken for an
+	// unreachable one.
 	firstSilence   = 5 * time.Second
 	longestSilence = time.Minute
-	// maxAnswer bounds the body of an answer, in bytes. A page has only 1 MB of items.
+	// maxAnswer bounds the body of a response, in bytes. A page has only 1 MB of items.
 	maxAnswer = 32 << 20
 )
 
-// endSilence is an option for every call to DynamoDB. It ends a silent attempt as a failed connection,
-// which the client's retryer repeats.
+// endSilence is an option for every call to DynamoDB. It adds an idle timeout, which the client
+// retries like a failed connection.
 //
-// The ended attempt may have been applied, or may be applied later. Every request allows for that: it
-// skips a number, or changes nothing the second time, or has a condition that then fails.
+// An attempt that timed out may have been applied, or may be applied later. Every request allows
+// for that: it skips a number, or changes nothing the second time, or has a condition that then
+// fails.
 func endSilence(o *dynamodb.Options) {
 	silence := firstSilence
-	if o.Retryer != nil && o.Retryer.MaxAttempts() == 1 { // no attempt with a longer limit would follow
+	if o.Retryer != nil && o.Retryer.MaxAttempts() == 1 { // no retry with a longer timeout would follow
 		silence = longestSilence
 	}
 	o.HTTPClient = &impatientClient{next: o.HTTPClient, silence: silence}
 }
 
-// An impatientClient makes the attempts of one call, one after the other.
+// An impatientClient applies the idle timeout to the successive attempts of one call.
 type impatientClient struct {
 	next    dynamodb.HTTPClient
 	silence time.Duration
 }
 
-// Do implements dynamodb.HTTPClient. It reads the whole answer, because the SDK would take a body that
-// breaks off for a malformed one, and would not retry.
+// Do implements dynamodb.HTTPClient. It reads the whole response, because the SDK would mistake a
+// truncated body for a malformed one, and would not retry.
 func (c *impatientClient) Do(r *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)

@@ -15,22 +15,22 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A tableIdentity tells a table from one that was restored or recreated under its name. No
-// condition can refer to it, so it is read with DescribeTable.
+// A tableIdentity distinguishes a table from one that was restored or recreated under its
+// name. No condition can refer to it, so it is read with DescribeTable.
 type tableIdentity struct {
 	id      string // TableId
 	created string // creation time in milliseconds
 	replica bool   // it is one replica of a strongly consistent global table
 }
 
-// identityMaxAge is how long a reading of the table's identity is relied on.
+// identityMaxAge is how long the table's identity is cached.
 const identityMaxAge = time.Minute
 
 // identity returns the table's identity as last read, and whether it may be relied on.
 func (d *DynamoDB) identity() (t tableIdentity, fresh bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	// The monotonic clock may stand still while a process is frozen, so the time of day counts too.
+	// The monotonic clock may stand still while a process is frozen, so the wall clock counts too.
 	return d.described, max(time.Since(d.describedAt), time.Since(d.describedAt.Round(0)).Abs()) <= identityMaxAge
 }
 
@@ -41,7 +41,7 @@ func (d *DynamoDB) expireIdentity() {
 	d.describedAt = time.Time{}
 }
 
-// freshIdentity returns the table's identity, and reads it if the last reading is too old.
+// freshIdentity returns the table's identity, and reads it if the cached value is too old.
 func (d *DynamoDB) freshIdentity(ctx context.Context) (tableIdentity, error) {
 	if t, fresh := d.identity(); fresh {
 		return t, nil

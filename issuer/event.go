@@ -83,7 +83,7 @@ func (d *DynamoDB) record(ctx context.Context, scope, event string, keep time.Du
 	}
 	sum := sha256.Sum256([]byte(event))
 	// Use if_not_exists instead of a condition: the update is idempotent, and every server
-	// answers with the recorded token.
+	// returns the recorded token.
 	out, err := d.client.UpdateItem(ctx, &dynamodb.UpdateItemInput{
 		TableName: &d.table,
 		Key: map[string]types.AttributeValue{
@@ -143,7 +143,7 @@ func (d *DynamoDB) highestEvents(ctx context.Context, scope string) (map[guard.I
 			return nil, fmt.Errorf("read the events of scope %s in table %s: %w", scope, d.table, err)
 		}
 		for _, item := range items {
-			// A damaged record gives no event a token.
+			// Skip damaged records: IssueFor never returns their tokens.
 			if tok, err := guard.ParseToken(text(item[attrToken])); err == nil && tok.Scope() == scope {
 				highest[tok.Issuer()] = max(highest[tok.Issuer()], tok.Number())
 			}

@@ -17,7 +17,8 @@ import (
 )
 
 // An ExclusiveIssuer can keep the counters of exclusive scopes. Such a counter records the home
-// of its scope, and its tokens carry it ([guard.Token.Home]), also those of leases.
+// of its scope, and its tokens carry it ([guard.Token.Home]), including those taken with a
+// lease.
 //
 // While the lease of an exclusive scope is held, Issue takes no number, since the new token
 // would stop the holder halfway. It calls [ExpireLease], so it fails with [ErrLeaseHeld] if the
@@ -39,17 +40,17 @@ var (
 	_ ExclusiveIssuer = (*S3)(nil)
 )
 
-// ExclusiveOptions describe the scope that [InitExclusive] makes.
+// ExclusiveOptions describe the scope that [InitExclusive] creates.
 type ExclusiveOptions struct {
 	// Owns are the URLs of the prefixes that the scope may write, such as s3://bucket/reports/.
 	Owns []string
 	// Confirm is called before a shared scope that has issued tokens is converted. It returns nil
-	// if all writers of the scope have been stopped for good: their creates have no time limit,
-	// so nothing can fence them. They must also have used the Guard's root, or their tokens stay
-	// valid. Default: such a scope is refused as [guard.ErrInvalid].
+	// if all writers of the scope have been stopped permanently: their creates have no time
+	// limit, so nothing can fence them out. They must also have used the Guard's root, or their
+	// tokens stay valid. Default: such a scope is refused as [guard.ErrInvalid].
 	Confirm func(context.Context) error
 	// Guard returns a Guard for a URL in another bucket, with the same root: an owned prefix, or the
-	// place of a scope that may overlap. Default: such a prefix is [guard.ErrInvalid].
+	// location of a scope that may overlap. Default: such a prefix is [guard.ErrInvalid].
 	Guard func(ctx context.Context, url string) (*guard.Guard, error)
 	// Owner names this process while it holds the lease to remove tombstones. Default: "init".
 	Owner string
@@ -60,23 +61,26 @@ type Initialized struct {
 	// Fence is the scope's fence, before any tombstone was removed.
 	Fence *guard.ExclusiveScope
 	// Created reports whether the scope is new, and Converted whether it had issued tokens as
-	// a shared scope's.
+	// a shared scope.
 	Created, Converted bool
 	// Tombstones is the number of tombstones that were removed.
 	Tombstones int64
 }
 
 // InitExclusive makes scope exclusive, with its fence under g's root and its counter in iss.
-// Repeating the call adds prefixes, finishes an interrupted one, and otherwise changes nothing.
+// Repeating the call adds prefixes, finishes an interrupted call, and otherwise changes
+// nothing.
 //
 // It converts a shared scope, unless its lease is held ([ErrLeaseHeld]). The first owner then
-// waits for the requests of the former writers: 285 seconds, and on MinIO ten minutes more. If the
-// scope has left tombstones under its prefixes, InitExclusive is that owner, and removes them.
+// waits for the requests of the previous writers: 285 seconds, and on MinIO ten minutes more. If
+// the scope has left tombstones under its prefixes, InitExclusive becomes that first owner, and
+// removes them.
 //
 // The counter of a new scope is exclusive from the start, so an unfinished scope admits no writer.
 //
-// A counter that is lost or went back is [guard.ErrIssuerRefuses]. Other errors are those of
-// [guard.Guard.MakeExclusive], [guard.Guard.ExclusiveScope] and [guard.Guard.Delete].
+// A counter that is lost or was rolled back is [guard.ErrIssuerRefuses]. Other errors are
+// those of [guard.Guard.MakeExclusive], [guard.Guard.ExclusiveScope] and
+// [guard.Guard.Delete].
 func InitExclusive(ctx context.Context, g *guard.Guard, iss ExclusiveIssuer, scope string, o ExclusiveOptions) (r Initialized, err error) {
 	places, err := o.places(ctx, g)
 	if err != nil {
@@ -100,7 +104,8 @@ func InitExclusive(ctx context.Context, g *guard.Guard, iss ExclusiveIssuer, sco
 		err = o.stopped(ctx, iss, scope)
 	}
 	for _, p := range places {
-		// A prefix that is added later needs one only if the scope was converted, which nothing shows.
+		// A prefix that is added later needs a signpost only if the scope was once shared. That
+		// is not recorded, so try to write one, and ignore a denial.
 		if added := fence != nil && !slices.Contains(fence.Owns, p.g.Store().URL(p.prefix)); err == nil && (r.Converted || (added && c.Number > 0)) {
 			if err = p.signpost(ctx, g.Home(), scope, c.Issuer); !r.Converted && errors.Is(err, guard.ErrDenied) {
 				err = nil
@@ -110,7 +115,8 @@ func InitExclusive(ctx context.Context, g *guard.Guard, iss ExclusiveIssuer, sco
 	if err != nil {
 		return r, err
 	}
-	// The fence comes first: it refuses the tokens that a shared counter issues until it has a home.
+	// Write the fence first. The counter issues shared tokens until it has a home, and the
+	// fence makes writers refuse those.
 	if r.Fence, err = o.maker(g).MakeExclusive(ctx, scope, guard.ExclusiveOptions{Issuer: c.Issuer, Number: c.Number, Owns: o.Owns}); err != nil {
 		return r, err
 	}
@@ -124,7 +130,7 @@ func InitExclusive(ctx context.Context, g *guard.Guard, iss ExclusiveIssuer, sco
 		s := sweep{iss: iss, scope: scope, issuer: c.Issuer, places: places}
 		r.Tombstones, err = s.run(ctx, cmp.Or(o.Owner, "init"))
 		if w, ok := errors.AsType[*guard.WaitError](err); ok {
-			err = w.Err // its message says that nothing was written
+			err = w.Err // a WaitError's message would wrongly say that nothing was written
 		}
 		if err != nil {
 			err = fmt.Errorf("scope %s is exclusive now, but tombstones may remain, which other readers see as data; repeat this to remove them: %w", scope, err)
@@ -158,8 +164,8 @@ func peek(ctx context.Context, iss ExclusiveIssuer, scope string) (c Counter, er
 	case errors.Is(err, sentinel.ErrNoCounter):
 		return Counter{}, nil
 	case refused && !e.own:
-		// Other packages' issuers have no sentinel for a missing counter, so ask what creating one would do.
-		// A rival may have created it since.
+		// Other packages' issuers have no sentinel for a missing counter, so ask what creating one would
+		// do. Another process may have created it since.
 		r, dryErr := iss.Reconcile(ctx, scope, ReconcileOptions{DryRun: true, Create: true, Issuer: guard.IssuerID{1}})
 		if dryErr == nil && r.Before == nil {
 			return Counter{}, nil
@@ -171,7 +177,8 @@ func peek(ctx context.Context, iss ExclusiveIssuer, scope string) (c Counter, er
 	return c, err
 }
 
-// plan refuses what InitExclusive would, before anything is created. It returns the fence to be.
+// plan is a dry run of InitExclusive, so that nothing is created if it would be refused.
+// It returns the planned fence.
 func (o ExclusiveOptions) plan(ctx context.Context, g *guard.Guard, iss ExclusiveIssuer, scope string, places []place) (*guard.ExclusiveScope, error) {
 	c, err := peek(ctx, iss, scope)
 	switch {
@@ -182,7 +189,7 @@ func (o ExclusiveOptions) plan(ctx context.Context, g *guard.Guard, iss Exclusiv
 			Reason: guard.ErrScopeMismatch, URL: g.Home(), Cures: []guard.Cure{{Kind: guard.CureScopeRoot, Scope: scope, Root: c.Home}},
 			Detail: "that is not the root of scope " + scope + ", which keeps its fence under " + c.Home,
 		}
-	case c.Home != "" && c.Number > 0: // this refuses a lost fence, which MakeExclusive would take for a conversion
+	case c.Home != "" && c.Number > 0: // this refuses a lost fence, which MakeExclusive would mistake for a conversion
 		if _, err := g.ExclusiveScope(ctx, c.Home, scope); err != nil {
 			return nil, err
 		}
@@ -198,7 +205,7 @@ func (o ExclusiveOptions) plan(ctx context.Context, g *guard.Guard, iss Exclusiv
 	if !ok || r.Reason != guard.ErrIssuerMismatch || c != (Counter{}) {
 		return plan, err
 	}
-	if c, err = peek(ctx, iss, scope); err != nil || c != (Counter{}) { // a rival has made the scope meanwhile
+	if c, err = peek(ctx, iss, scope); err != nil || c != (Counter{}) { // another process has created the scope meanwhile
 		return o.plan(ctx, g, iss, scope, places)
 	}
 	return nil, &guard.Refusal{
@@ -207,8 +214,8 @@ func (o ExclusiveOptions) plan(ctx context.Context, g *guard.Guard, iss Exclusiv
 	}
 }
 
-// hasFence reports false if an earlier attempt has left no fence under home that this caller could
-// use. It may have been denied that root.
+// hasFence reports whether an earlier attempt may have left a fence under home that this caller
+// can use. That attempt may have been denied access to the root.
 func (o ExclusiveOptions) hasFence(ctx context.Context, g *guard.Guard, scope, home string) bool {
 	o.Owns = []string{home}
 	at, err := o.places(ctx, g)
@@ -248,7 +255,7 @@ func (o ExclusiveOptions) stopped(ctx context.Context, iss LeaseStore, scope str
 	if err := o.Confirm(ctx); err != nil {
 		return err
 	}
-	return ExpireLease(ctx, iss, scope) // a job may have started while the question was open
+	return ExpireLease(ctx, iss, scope) // a job may have started during Confirm
 }
 
 // A place is an owned prefix, and the Guard of its bucket.
@@ -257,8 +264,9 @@ type place struct {
 	prefix string
 }
 
-// signpost stops the scope's shared tokens in the place's bucket. Writers without a root read a fence
-// at the top of each bucket, and would not see the one under home.
+// signpost writes a fence that invalidates the scope's shared tokens in the place's bucket. Writers
+// without a root read the fence at the top level of each bucket, and would not see the one under
+// home.
 func (p place) signpost(ctx context.Context, home, scope string, id guard.IssuerID) error {
 	store := p.g.Store()
 	key := guard.ScopeFenceKey("", scope)
@@ -270,7 +278,7 @@ func (p place) signpost(ctx context.Context, home, scope string, id guard.Issuer
 		return err
 	}
 	r := guard.Record{Issuer: guard.IssuerID([]byte(scopename.Signpost)), Scope: scope, Number: 1, Sequence: 1, WriteID: nonce, State: guard.Live}
-	body, _ := json.Marshal(map[string]any{"s3fence_scope": 1, "scope": scope, "home": home, "write_id": nonce.String()}) // strings
+	body, _ := json.Marshal(map[string]any{"s3fence_scope": 1, "scope": scope, "home": home, "write_id": nonce.String()}) // these values always marshal
 	req := guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(append(body, '\n'))}
 	req.Headers = guard.Headers{ContentType: "application/json", Metadata: map[string]string{guard.RecordKey: r.String()}}
 	err = p.g.Retry(ctx, func(ctx context.Context) error {
@@ -278,7 +286,7 @@ func (p place) signpost(ctx context.Context, home, scope string, id guard.Issuer
 		switch {
 		case errors.Is(err, guard.ErrNotFound):
 		case err != nil || info.Record == nil || info.Record.Issuer != id || guard.IsLeft(info.Record):
-			return err // it refuses these tokens already
+			return err // if err is nil, the existing fence already refuses these tokens
 		default:
 			req.Condition = guard.IfMatch(info.ETag)
 		}

@@ -38,41 +38,42 @@ type LeaseOptions struct {
 	// Owner names the owner in messages: host and process. It is required. Two owners may
 	// have the same name.
 	Owner string
-	// TTL is how long the lease outlives its last heartbeat, from MinLeaseTTL to
-	// MaxLeaseTTL; a fraction of a millisecond is dropped. Heartbeats are a third of the
-	// TTL apart. The lease survives an outage of half the TTL if that is at least 30 s, and of
-	// four tenths otherwise. Default: DefaultLeaseTTL.
+	// TTL is how long the lease outlives its last heartbeat, from MinLeaseTTL to MaxLeaseTTL;
+	// a fraction of a millisecond is dropped. Heartbeats are a third of the TTL apart. The
+	// lease survives an outage of half the TTL if the TTL is at least 30 s, and of four tenths
+	// otherwise. Default: DefaultLeaseTTL.
 	TTL time.Duration
-	// Wait is how long to wait for a lease that another owner holds. If we have seen no
-	// heartbeat yet, the owner may be gone, so the wait is extended. If the lease is then
-	// renewed or released, we are refused. If it stays unchanged for its TTL, we take it over. A live
-	// owner renews within half of its TTL. With a negative Wait, the lease is read once. Default: 0.
+	// Wait is how long to wait for a lease that another owner holds. If Acquire has seen no heartbeat
+	// by then, the holder may have crashed, so it keeps waiting. It fails if the lease is then
+	// renewed or released, and takes the lease over if it stays unchanged for its TTL. A live holder
+	// renews within half of its TTL. With a negative Wait, the lease is read only once. Default: 0.
 	Wait time.Duration
-	// Waiting is called before each pause of that wait, with the lease that is in the way. It should
-	// inform the user and return at once. Default: none.
+	// Waiting is called before each pause of that wait, with the other owner's lease. It should
+	// inform the user and return immediately. Default: none.
 	Waiting func(held LeaseRecord)
 	// Claimed returns the record of the scope's fence, nil if it was never claimed, like
 	// [guard.Guard.Claimed]. It is called right before each attempt to take the lease. A
-	// counter that is lower than the record has gone back and issues no number, however
-	// often it is asked. Default: Guard's, or the fence is not read.
+	// counter that is lower than the record has been rolled back and issues no number,
+	// however often it is asked. Default: Guard.Claimed; without a Guard, the fence is
+	// not read.
 	Claimed func(ctx context.Context, scope string) (*guard.Record, error)
-	// Guard is the one that claims the scope. Its root is recorded with the lease, and the fence
-	// there is read once per heartbeat: a higher claim ends the lease, and so does the loss of an
-	// exclusive fence. Default: none.
+	// Guard is the Guard that claims the scope. Its root is recorded with the lease, and the
+	// fence there is read once per heartbeat: a higher claim ends the lease, and so does the loss
+	// of an exclusive fence. Default: none.
 	Guard *guard.Guard
-	// TakeOver, if set, is the token of a holder to displace at once, although it is alive. Any
-	// other holder is waited for as usual. The displaced one goes on working until its next
-	// heartbeat, so claim the scope before anything else.
+	// TakeOver, if set, is the token of a holder to displace immediately, even if it is alive.
+	// Any other holder is waited for as usual. The displaced holder keeps working until its
+	// next heartbeat, so claim the scope before anything else.
 	TakeOver guard.Token
 	// Resume, if set, is the token of an owner that has restarted. The lease is taken with this
-	// token and no new number, at once if the owner's earlier process still holds it. If
-	// another owner has taken the lease since, the error is [ErrLeaseLost].
+	// token and no new number. If the owner's earlier process still holds the lease, there is
+	// no wait. If another owner has taken the lease since, the error is [ErrLeaseLost].
 	Resume guard.Token
-	// OnLapse lets a holder that can suspend its work outlast an outage. If no heartbeat is accepted
-	// in time, it is called with true. Others may then take the lease, so the holder must stop working
-	// at once. It is called with false when the lease is confirmed again. If another owner has taken
-	// over, or after [MaxLeaseLapse], the lease is lost instead. It must not block. Default: a lease
-	// that lapses is lost.
+	// OnLapse lets a holder that can suspend its work survive an outage. If no heartbeat is accepted
+	// in time, OnLapse is called with true. Others may then take the lease, so the holder must stop
+	// working immediately. OnLapse is called with false when the lease is confirmed again. If another
+	// owner has taken over, or after [MaxLeaseLapse], the lease is lost instead. OnLapse must not
+	// block. Default: a lease that lapses is lost.
 	OnLapse func(lapsed bool)
 	// Logger logs waits, and failed heartbeats as warnings. Default: none.
 	Logger *slog.Logger
@@ -106,8 +107,8 @@ func (o *LeaseOptions) check() error {
 }
 
 // A Lease is a lease that we hold: heartbeats renew it until [Lease.Release], or until it is
-// lost. It only selects an owner. The token, which every write must carry, keeps a former owner
-// from writing.
+// lost. It only selects an owner. The token, which every write must carry, keeps a previous
+// owner from writing.
 type Lease struct {
 	store LeaseStore
 	scope string
@@ -208,8 +209,8 @@ var errReleased = errors.New("lease released")
 // Release ends the heartbeats and releases the lease, so that others need not wait for its TTL.
 // Stop the work under the lease first. The record stays, and the numbers continue from it.
 // Releasing a lease that was already released or taken over is not an error. After an error the
-// lease expires, or another call may release it. It works even if ctx has ended, and takes at most
-// five seconds of its own, and three more if a write to an [S3] counter has no answer yet.
+// lease expires, or another call may release it. It works even if ctx has ended, using its own
+// timeout of five seconds, plus three more if a write to an [S3] counter has no response yet.
 func (l *Lease) Release(ctx context.Context) error {
 	l.stop()
 	l.ended.Wait()
@@ -220,7 +221,7 @@ func (l *Lease) Release(ctx context.Context) error {
 		return nil
 	}
 	ctx = context.WithoutCancel(ctx)
-	defer drain(ctx, l.store) // a heartbeat may still be out, and the process may end next
+	defer drain(ctx, l.store) // a heartbeat may still be in flight, and the process may exit next
 	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
 	defer cancel()
 	ctx, ended := l.opts.observe(ctx, guard.OpLeaseRelease, l.scope, l.token)
@@ -239,7 +240,7 @@ func (l *Lease) release(ctx context.Context) error {
 	}
 	standing, err := l.store.SwapLease(ctx, l.scope, l.rec.Version, next, guard.Record{})
 	if err == nil && standing.Version == l.next.Version && !standing.Version.IsZero() {
-		// The last heartbeat was applied, but its answer was lost.
+		// The last heartbeat was applied, but its response was lost.
 		_, err = l.store.SwapLease(ctx, l.scope, l.next.Version, next, guard.Record{})
 	}
 	if err != nil {

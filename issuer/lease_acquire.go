@@ -12,11 +12,12 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// Acquire takes the lease of scope and, in the same step, the scope's next number. The
-// lease of another owner can be taken over when its version has not changed for its whole
-// TTL, by our own monotonic clock. What earlier calls in this process have seen counts. With [S3],
-// so does the time that the store's own dates show, less 16 seconds for their error. A damaged
-// counter that alternates between two versions counts as unchanged.
+// Acquire takes the lease of scope and, in the same step, the scope's next number. The lease of
+// another owner can be taken over when its version has not changed for its whole TTL, by our own
+// monotonic clock. Time observed by earlier calls in this process counts towards the TTL. With
+// [S3], so does the age of the counter's object according to the store's timestamps, less 16
+// seconds for clock error. A damaged counter that alternates between two versions counts as
+// unchanged.
 //
 // ctx limits the acquisition and is the parent of [Lease.Context]. The heartbeats continue
 // after it is cancelled, since work that is shutting down still owns the scope: every
@@ -60,9 +61,9 @@ type acquisition struct {
 	trail
 
 	// tried holds the versions that we tried to set, and when. If one of them is read
-	// later, it is ours: its answer was lost.
+	// later, it is ours: its response was lost.
 	tried    map[guard.WriteID]time.Time
-	overdue  bool // Wait was over at the last reading: only an owner that is gone is waited for
+	overdue  bool // Wait had elapsed at the last read; keep waiting only if the holder may be gone
 	failures int
 }
 
@@ -126,8 +127,8 @@ func (a *acquisition) acquire(ctx context.Context) (LeaseRecord, time.Time, erro
 	}
 }
 
-// final reports whether waiting is no cure for err. Before the first reading, a wrong setting is
-// the likeliest cause of a refused request.
+// final reports whether err is permanent, so that waiting would not help. Before the first
+// successful read, a rejected request most likely means a wrong setting.
 func (a *acquisition) final(err error) bool {
 	is := func(kind error) bool { return errors.Is(err, kind) }
 	if !a.looked && (a.overdue || slices.ContainsFunc([]error{guard.ErrDenied, guard.ErrNoBucket, guard.ErrRejected, guard.ErrUnreachable}, is)) {
@@ -188,14 +189,14 @@ func (a *acquisition) try(ctx context.Context) (LeaseRecord, time.Time, error) {
 			a.note(standing)
 			continue
 		}
-		// The first reading needs the store's dates, which the answer to a swap lacks.
+		// The first read needs the store's timestamps, which the response to a swap lacks.
 		if err := a.read(ctx, a.store, a.scope); err != nil {
 			return LeaseRecord{}, time.Time{}, err
 		}
 	}
 }
 
-// look reads the lease. The first look does without a request if the lease was last read as free, since
+// look reads the lease. The first call sends no request if the lease was last read as free, since
 // the swap that follows fails if it has changed.
 func (a *acquisition) look(ctx context.Context) error {
 	if s, ok := a.store.(*S3); ok && !a.looked && a.opts.Resume.IsZero() {
@@ -220,7 +221,7 @@ func (a *acquisition) claim(ctx context.Context) (guard.Record, error) {
 }
 
 // pause waits until the next read, with jitter, so that the waiters for one lease do not
-// all read at once.
+// all read at the same time.
 func (a *acquisition) pause(ctx context.Context, wait time.Duration) error {
 	const shortest, longest = 20 * time.Millisecond, 2 * time.Second
 	d := min(max(cmp.Or(a.seen.TTL, a.opts.TTL)/10, shortest), longest)
@@ -284,14 +285,14 @@ func (a *acquisition) held() error {
 // cleanupTimeout limits the release of a lease after the caller's context may have ended.
 const cleanupTimeout = 5 * time.Second
 
-// abandon releases a lease that a request may have taken although its answer was lost. It
-// tries once, since the lease expires anyway.
+// abandon releases a lease that a request may have taken although its response was lost.
+// It tries once, since the lease expires anyway.
 func (a *acquisition) abandon(ctx context.Context) {
 	if len(a.tried) == 0 {
 		return
 	}
 	ctx = context.WithoutCancel(ctx)
-	drain(ctx, a.store) // otherwise the request could take the lease after we have looked
+	drain(ctx, a.store) // otherwise the request could take the lease after we have read it
 	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
 	defer cancel()
 	rec, err := a.store.Lease(ctx, a.scope)

@@ -21,7 +21,8 @@ type costlyBeats interface {
 	tidy(ctx context.Context, scope string)
 }
 
-// tidy is called after the lease was extended, so that it can't cost us the lease.
+// tidy removes what earlier heartbeats left behind. It runs after a renewal, so that a
+// slow cleanup can't cost us the lease.
 func (l *Lease) tidy(ctx context.Context) {
 	if s, ok := l.store.(costlyBeats); ok {
 		ctx, cancel := context.WithTimeout(ctx, l.opts.TTL/12)
@@ -55,9 +56,9 @@ func (l *Lease) keep(ctx context.Context, since time.Time) {
 	}
 }
 
-// beat sends one heartbeat until it is answered, and returns the lease that is current then. All
-// attempts write the same record. So it does not matter which of them is applied, and the lease is
-// valid from the start of the first.
+// beat retries one heartbeat until an attempt returns without an error, and returns the lease that
+// is current then. All attempts write the same record. So it does not matter which of them is
+// applied, and the lease is valid from the start of the first.
 func (l *Lease) beat(ctx context.Context, beats *heartbeats) (LeaseRecord, error) {
 	version, err := guard.NewWriteID(l.opts.Rand)
 	if err != nil {
@@ -77,7 +78,7 @@ func (l *Lease) beat(ctx context.Context, beats *heartbeats) (LeaseRecord, error
 	return persist(ctx, l, failed, func(ctx context.Context, retry bool) (LeaseRecord, error) {
 		store := l.store
 		if s, ok := store.(*S3); ok && retry {
-			store = NewS3(s.store, s.prefix) // s would queue it behind the attempt that hangs
+			store = NewS3(s.store, s.prefix) // s would queue the retry behind the attempt that hangs
 		}
 		ctx, ended := l.opts.observe(ctx, guard.OpLeaseRenew, l.scope, l.token)
 		standing, err := store.SwapLease(ctx, l.scope, over, next, guard.Record{})
@@ -88,7 +89,7 @@ func (l *Lease) beat(ctx context.Context, beats *heartbeats) (LeaseRecord, error
 			done.Err = l.lost(standing, "", nil)
 		case applied.CompareAndSwap(false, true):
 			beats.accept(next.Beat)
-			if !retry { // otherwise it would queue too
+			if !retry { // after a retry, tidy would also queue behind the attempt that hangs
 				l.tidy(ctx)
 			}
 		}
@@ -99,7 +100,7 @@ func (l *Lease) beat(ctx context.Context, beats *heartbeats) (LeaseRecord, error
 
 // persist returns the result of the first attempt that succeeds, or the error of ctx. It begins
 // attempts at a steady pace, and does not cancel the earlier ones: on a dead connection only a new
-// attempt can succeed, and on a congested link the oldest is the first to.
+// attempt can succeed, and on a congested link the oldest succeeds first.
 func persist[T any](ctx context.Context, l *Lease, failed func(error), attempt func(ctx context.Context, retry bool) (T, error)) (none T, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -11,17 +11,18 @@ import (
 
 // A BrokenLease is what [BreakLease] did.
 type BrokenLease struct {
-	// Token displaced the holder. It is zero if the lease was free already.
+	// Token is the new token that displaced the holder. It is zero if the lease was free already.
 	Token guard.Token
-	// Quiet is set if the Guard has NoWait, and requests of the holder of an exclusive scope may
-	// arrive until then, by the store's clock. The next owner waits for that.
+	// Quiet is the time, by the store's clock, until which the displaced holder's requests may
+	// still arrive. It is set only for an exclusive scope, and if the Guard has NoWait. The next
+	// owner waits until then.
 	Quiet time.Time
 }
 
-// BreakLease ends the lease that is held with the token holder, although it is being renewed. It
+// BreakLease ends the lease that is held with the token holder, even if it is being renewed. It
 // takes the lease over with the scope's next number, claims the scope with that number through
-// opts.Guard, and releases the lease. So the holder is fenced before anybody else can start, and
-// finds out at its next heartbeat. Without opts.Guard nothing is claimed.
+// opts.Guard, and releases the lease. So the holder is fenced out before anybody else can start,
+// and finds out at its next heartbeat. Without opts.Guard nothing is claimed.
 //
 // If another token holds the lease by now, the error is [ErrLeaseHeld], and nothing changes.
 // If the claim fails, the lease is released all the same, and the result has the token. Other
@@ -45,9 +46,9 @@ func BreakLease(ctx context.Context, store LeaseStore, holder guard.Token, opts 
 		_, err = opts.Guard.Claim(ctx, b.Token, nil)
 	}
 	switch r, refused := errors.AsType[*guard.Refusal](err); {
-	case refused && r.Reason == guard.ErrStale: // a still higher claim has fenced the holder
+	case refused && r.Reason == guard.ErrStale: // a still higher claim has fenced out the holder
 		err = nil
-	case refused && r.Reason == guard.ErrLeaseHeld: // the claim stands
+	case refused && r.Reason == guard.ErrLeaseHeld: // the claim succeeded; only the wait remains
 		b.Quiet = r.PossibleFrom
 		err = nil
 	case errors.As(err, new(*guard.WaitError)):

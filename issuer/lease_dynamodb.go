@@ -163,5 +163,5 @@ func (d *DynamoDB) lease(scope string, item map[string]types.AttributeValue) (Le
 	return r, err
 }
 
-// dropLease returns the cure for a damaged lease.
+// dropLease returns the fix for a damaged lease.
 func dropLease(scope string) guard.Cure { return guard.Cure{Kind: guard.CureDropLease, Scope: scope} }

@@ -12,13 +12,13 @@ import (
 // MaxLeaseLapse is how long a lease with [LeaseOptions].OnLapse may go unconfirmed before it is lost.
 const MaxLeaseLapse = 10 * time.Minute
 
-// heartbeats is how the heartbeats of a lease have fared.
+// heartbeats records the results of a lease's heartbeats.
 type heartbeats struct {
 	accepted chan struct{} // gets a value after since has changed
 
 	mu    sync.Mutex
-	since time.Time // when the last accepted one began
-	err   error     // of the last attempt after that
+	since time.Time // when the last accepted heartbeat began
+	err   error     // the error of the last attempt since then
 }
 
 func newHeartbeats(since time.Time) *heartbeats {
@@ -77,11 +77,13 @@ func (l *Lease) mindExpiry(ctx context.Context, beats *heartbeats) {
 	}
 }
 
-// wakeTimeout is how long a holder that wakes up may look for its successor.
+// wakeTimeout is how long a holder that resumes after a freeze may spend on identifying
+// its successor.
 const wakeTimeout = 2 * time.Second
 
 // expire gives up a lease whose last accepted heartbeat began at accepted. If the whole TTL has
-// passed, this process was frozen and is late in any case, so it first asks who holds the lease now.
+// passed, this process was frozen and the lease has expired anyway, so it first reads who holds the
+// lease now.
 func (l *Lease) expire(accepted time.Time, lastErr error) {
 	silent := func() {
 		l.lose(l.lost(LeaseRecord{}, fmt.Sprintf("no heartbeat was accepted for %v", l.valid()), lastErr))
@@ -102,7 +104,7 @@ func (l *Lease) expire(accepted time.Time, lastErr error) {
 // since. If it returns false, the lease has ended.
 //
 // A heartbeat replaces only our own record, so one that is accepted shows that nobody has taken the
-// lease. But an owner may have come without the lease, and only the fence shows that.
+// lease. But an owner may have claimed the scope without the lease, and only the fence shows that.
 func (l *Lease) regain(ctx context.Context, beats *heartbeats) bool {
 	limited, cancel := context.WithTimeout(ctx, MaxLeaseLapse)
 	defer cancel()

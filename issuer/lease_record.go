@@ -23,7 +23,7 @@ type LeaseStore interface {
 	// number issues none. A zero claim means none.
 	//
 	// It returns the lease that is current afterwards. This has next's version if the lease was
-	// replaced, even by an earlier request of this call whose answer was lost. It has another
+	// replaced, even by an earlier request of this call whose response was lost. It has another
 	// version if over was not current. After any error the lease may have been replaced, or may
 	// still be.
 	SwapLease(ctx context.Context, scope string, over guard.WriteID, next LeaseRecord, claim guard.Record) (LeaseRecord, error)

@@ -43,13 +43,14 @@ func (s *S3) readFree(ctx context.Context, scope string) (LeaseRecord, bool) {
 	}
 	defer c.unlock()
 	r, err := s.lease(c.last.state)
-	wasRead := !c.last.date.IsZero() // what this process wrote has no date
+	wasRead := !c.last.date.IsZero() // what this process wrote itself has no date
 	return r, wasRead && err == nil && r.Free()
 }
 
 // tidy implements costlyBeats. If the bucket keeps versions, it removes the version that was
 // this process's latest at the previous call. Nothing reads it, since only the newest version
-// is the counter. If the store refuses, the versions stay, and S3 does not try again.
+// is the counter. If the store rejects the delete, the versions stay, and this issuer does
+// not try again.
 func (s *S3) tidy(ctx context.Context, scope string) {
 	store, ok := s.store.(guard.VersionDeleter)
 	c := s.of(scope)
@@ -73,7 +74,8 @@ func (s *S3) tidy(ctx context.Context, scope string) {
 	}
 }
 
-// drain waits for the writes of a lease that were sent, and whose callers have left: see [guard.Drainer].
+// drain waits for lease writes that are still in flight after their callers have
+// returned: see [guard.Drainer].
 func drain(ctx context.Context, leases LeaseStore) {
 	if s, ok := leases.(*S3); ok {
 		if store, ok := s.store.(guard.Drainer); ok {
@@ -97,7 +99,8 @@ func (s *S3) SwapLease(ctx context.Context, scope string, over guard.WriteID, ne
 	if err := c.lock(ctx); err != nil {
 		return LeaseRecord{}, err
 	}
-	// Our last write may no longer be current, so nothing may be refused because of it.
+	// The cached state from our last write may no longer be current, so nothing may be
+	// refused because of it.
 	if r, err := s.lease(c.last.state); err != nil || r.Version != over || s.behind(c.last.state, claim) != nil {
 		c.last = counterReading{}
 	}

@@ -7,15 +7,15 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A lease may be taken once its version is unchanged for its TTL. That is a fact about the version, not
-// about the call that has seen it. So it is kept for the whole process, and callers whose deadlines are
-// shorter than the TTL get in after all. No writer's clock is involved.
+// A lease may be taken once its version has been unchanged for its TTL, no matter which call first
+// saw that version. So sightings are shared by the whole process, and callers whose deadlines are
+// shorter than the TTL eventually get the lease. No writer's clock is involved.
 var (
 	sightingsMu sync.Mutex
 	sightings   = make(map[leaseID]sighting)
 )
 
-// maxSightings is how many leases are remembered. To forget one only lengthens a wait.
+// maxSightings is how many leases are remembered. Forgetting one only lengthens a wait.
 const maxSightings = 4096
 
 // A leaseID names a lease by the counter that it is stored with.
@@ -37,12 +37,14 @@ func (r LeaseRecord) Expiry() time.Time { return r.unchangedSince().Add(r.TTL) }
 // unchangedSince notes that r was read, and returns since when the lease is known to have its version.
 func (r LeaseRecord) unchangedSince() time.Time { return r.sighted(time.Now()) }
 
-// dateError bounds the error of a difference between two dates of a store: the S of
-// docs/internals/protocol.md, and a second because dates have whole seconds.
+// dateError bounds the error of a difference between two timestamps of a store: the
+// clock skew S in docs/internals/protocol.md, plus a second because timestamps have
+// whole seconds.
 const dateError = 15*time.Second + time.Second
 
-// noteDates notes what a store's own dates show: the object that holds r was last modified at one, and
-// was read at the other. It ignores a date that is missing, or is the placeholder 1970.
+// noteDates records the age of r according to the store's timestamps: when its object was last
+// modified, and when it was read. It ignores a timestamp that is missing, or is the placeholder
+// 1970.
 func (r LeaseRecord) noteDates(modified, read time.Time) {
 	if age := read.Sub(modified); modified.Unix() > 0 && age > dateError {
 		r.sighted(time.Now().Add(dateError - age))

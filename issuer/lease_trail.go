@@ -7,26 +7,27 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A trail is what successive readings of a lease say about its owner.
+// A trail tracks successive reads of a lease, to decide whether its owner is alive.
 //
-// A new version usually shows that the owner is alive. But if a write to a counter was cut off, the drives
-// of a MinIO may be split between two versions, and readings alternate between them until the next write.
-// So a version shows no life if it has been read before, or if it was stored before the first reading.
+// A new version usually shows that the owner is alive. But if a write to a counter was interrupted,
+// the drives of a MinIO may be split between two versions, and reads alternate between them until
+// the next write. So a version does not count as a heartbeat if it has been read before, or if it
+// was stored before the first read.
 type trail struct {
-	begun time.Time // before the first reading
+	begun time.Time // before the first read
 
 	looked bool
 	seen   LeaseRecord   // as last read
 	before guard.WriteID // the version that was read before that of seen
-	still  time.Time     // since when no new version is known to have been stored
+	still  time.Time     // the time since which no new version is known to have been stored
 	moved  bool          // the lease was written since begun, so its owner was alive
 
 	confirmed bool
-	assumed   bool // seen was read before begun, so a change from it shows no life
+	assumed   bool // seen was read before begun, so a change from it does not count as a heartbeat
 }
 
-// note records a reading. A version's age counts from the earliest time at which it is known to have
-// been stored.
+// note records the result of a read. A version's age counts from the earliest time at which it is
+// known to have been stored.
 func (t *trail) note(r LeaseRecord) {
 	since := r.unchangedSince()
 	switch {
@@ -50,7 +51,7 @@ func (t *trail) note(r LeaseRecord) {
 	t.seen = r
 }
 
-// assume starts from a reading that was made before begun. The next reading counts as the first.
+// assume starts from a record that was read before begun. The next read counts as the first.
 func (t *trail) assume(r LeaseRecord) {
 	t.looked = true
 	t.assumed = true
@@ -65,12 +66,14 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// confirmations is how many more readings may show that a move was none. A split counter is taken for a
-// live one if they all happen to agree, and only while it is too young for the store's dates to tell.
+// confirmations is how many extra reads check that a change of version was a real heartbeat. A
+// split counter is mistaken for a live lease only if they all happen to agree, and the split is too
+// recent for the store's timestamps to reveal it.
 const confirmations = 8
 
-// confirm reads the lease a few times more before its owner is said to be alive, and reports whether it still
-// seems so. It does that once, so that a store whose readings lag can't prolong the wait for a live owner.
+// confirm reads the lease a few times more before its owner is reported as alive, and reports
+// whether it still seems so. It does that once, so that a store whose reads lag can't prolong the
+// wait for a live owner.
 func (t *trail) confirm(ctx context.Context, store LeaseStore, scope string) (alive bool) {
 	if t.confirmed {
 		return t.moved
@@ -89,8 +92,8 @@ func (t *trail) confirm(ctx context.Context, store LeaseStore, scope string) (al
 	return t.moved
 }
 
-// watch reads the lease until it is free, has moved, or has been still for its TTL. That counts from earliest
-// at the earliest. The lease must have been read once.
+// watch reads the lease until it is free, has been renewed, or has been unchanged for its TTL. Time
+// before earliest does not count. The lease must have been read once.
 func (t *trail) watch(ctx context.Context, store LeaseStore, scope string, earliest time.Time) error {
 	for {
 		alive := !t.seen.Free() && t.moved && t.confirm(ctx, store, scope)
@@ -107,8 +110,9 @@ func (t *trail) watch(ctx context.Context, store LeaseStore, scope string, earli
 	}
 }
 
-// swap replaces the version that was read last. While it meets the one before instead, it tries a few times
-// more: a caller that turned to that version would chase readings that alternate regularly for ever.
+// swap replaces the version that was read last. If it finds the previous version instead, it
+// retries a few times. Switching to that version could loop forever if reads alternate regularly
+// between the two.
 func (t *trail) swap(ctx context.Context, store LeaseStore, scope string, next LeaseRecord, claim guard.Record) (standing LeaseRecord, err error) {
 	for range confirmations + 1 {
 		standing, err = store.SwapLease(ctx, scope, t.seen.Version, next, claim)
@@ -119,7 +123,7 @@ func (t *trail) swap(ctx context.Context, store LeaseStore, scope string, next L
 	return standing, err
 }
 
-// read notes a new reading.
+// read reads the lease and records the result.
 func (t *trail) read(ctx context.Context, store LeaseStore, scope string) error {
 	r, err := store.Lease(ctx, scope)
 	if err == nil {

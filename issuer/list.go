@@ -57,7 +57,7 @@ func (d *DynamoDB) Scopes(ctx context.Context) iter.Seq2[string, error] {
 	}
 }
 
-// Scopes implements [Lister] with a listing of the counters' folder.
+// Scopes implements [Lister] with a listing of the counters' prefix.
 func (s *S3) Scopes(ctx context.Context) iter.Seq2[string, error] {
 	return guard.New(s.store, &guard.Options{Root: s.prefix}).Scopes(ctx, "counters")
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
-// A Reconciler is an issuer whose counters can be repaired after they went back: they were
-// restored from a backup, copied, deleted or recreated.
+// A Reconciler is an issuer whose counters can be repaired after a rollback, that is,
+// after they were restored from a backup, copied, deleted or recreated.
 type Reconciler interface {
 	// Reconcile makes scope's counter issue only numbers above o.AtLeast, and trust its current
 	// location, with one conditional write. It never lowers a number, even if others take
@@ -131,7 +131,7 @@ func (o ReconcileOptions) otherHome(c *Counter) bool {
 	return c != nil && c.Home != "" && o.Home != "" && c.Home != o.Home
 }
 
-// cures returns the cures for a counter that Plan refuses. remains reports whether part of the
+// cures returns the fixes for a counter that Plan refuses. remains reports whether part of the
 // counter still exists.
 func (o ReconcileOptions) cures(scope string, before *Counter, remains bool) []guard.Cure {
 	if o.otherHome(before) {
@@ -148,8 +148,8 @@ func wentBack(n, last int64) string {
 	return fmt.Sprintf("the counter went back: it is at %d, but had issued %d", n, last)
 }
 
-// Behind returns the refusal for a counter that is at number, below a claim. Every counter is below
-// that of a scope that was left, and the refusal then says that.
+// Behind returns the refusal for a counter that is at number, below a claim. If the scope was left
+// (ended permanently), its claim is above every counter, and the refusal gives that reason instead.
 func Behind(source string, number int64, claim guard.Record) *Error {
 	if r, left := errors.AsType[*guard.Refusal](guard.CheckLeft(&claim)); left {
 		return &Error{Source: source, Scope: claim.Scope, Detail: r.Detail}
@@ -160,26 +160,26 @@ func Behind(source string, number int64, claim guard.Record) *Error {
 	}
 }
 
-// raise returns the cure for a counter that may have gone back.
+// raise returns the fix for a counter that may have been rolled back.
 func raise(scope string) guard.Cure { return guard.Cure{Kind: guard.CureReconcile, Scope: scope} }
 
-// restoreID returns the cure for a counter whose issuer id has changed.
+// restoreID returns the fix for a counter whose issuer id has changed.
 func restoreID(scope string) guard.Cure {
 	return guard.Cure{Kind: guard.CureReconcileNew, Scope: scope}
 }
 
-// takeID returns the cure for a counter whose issuer id is damaged or unknown.
+// takeID returns the fix for a counter whose issuer id is damaged or unknown.
 func takeID(scope string) guard.Cure { return guard.Cure{Kind: guard.CureReconcileID, Scope: scope} }
 
-// recreate returns the cure for a counter that is gone.
+// recreate returns the fix for a counter that is gone.
 func recreate(scope string) guard.Cure {
 	return guard.Cure{Kind: guard.CureReconcileGone, Scope: scope}
 }
 
-// makeScope returns the cure for a scope that has no counter.
+// makeScope returns the fix for a scope that has no counter.
 func makeScope(scope string) guard.Cure { return guard.Cure{Kind: guard.CureMakeScope, Scope: scope} }
 
-// noCounter returns the refusal for a missing counter. Creating one is the last cure, since it does
+// noCounter returns the refusal for a missing counter. Creating one is the last fix, since it does
 // harm if the scope is in use.
 func noCounter(source, scope string) error {
 	return &Error{
@@ -190,5 +190,5 @@ func noCounter(source, scope string) error {
 
 func makeTable(table string) guard.Cure { return guard.Cure{Kind: guard.CureMakeTable, Table: table} }
 
-// otherScope returns the cure for a counter that can count no further.
+// otherScope returns the fix for a counter that can count no further.
 func otherScope(scope string) guard.Cure { return guard.Cure{Kind: guard.CureOtherScope, Scope: scope} }

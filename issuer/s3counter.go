@@ -16,17 +16,17 @@ import (
 	"github.com/s3fence/s3fence/internal/storefault"
 )
 
-// S3 issues tokens from one object per scope, under compare-and-swap: a
-// [guard.Issuer] for users with an object store and no DynamoDB. It is safe for concurrent
-// use.
+// S3 issues tokens from one object per scope, which it updates by compare-and-swap. It is
+// a [guard.Issuer] for users with an object store and no DynamoDB. It is safe for
+// concurrent use.
 //
 // A token takes one request, or two if another process took one in the meantime. Callers in one
 // process queue up, and all waiting callers get their numbers from one request. Processes that
 // compete for one scope slow each other down: to take tokens many times per second, use
 // DynamoDB.
 //
-// The store must honour If-Match and If-None-Match. S3 does not check this; package
-// s3store/probe does.
+// The store must honour If-Match and If-None-Match. This type does not check this;
+// package s3store/probe does.
 type S3 struct {
 	store   guard.Store
 	prefix  string
@@ -36,7 +36,7 @@ type S3 struct {
 	mu     sync.Mutex
 	scopes map[string]*s3Scope
 
-	keeps atomic.Bool // the store refused to remove a version
+	keeps atomic.Bool // the store rejected the deletion of a version
 }
 
 // NewS3 returns an issuer whose counters are the objects
@@ -72,7 +72,7 @@ type counterReading struct {
 	version string
 	state   counterState
 	err     error // the state is damaged
-	// modified and date are the store's dates of the object and of the reading. Either may be zero.
+	// modified and date are the store's Last-Modified and Date headers. Either may be zero.
 	modified, date time.Time
 }
 
@@ -102,8 +102,9 @@ func (s *S3) of(scope string) *s3Scope {
 // Issue takes the next number of scope. It implements [guard.Issuer].
 //
 // It refuses, with an [*Error], if the scope has no counter, if the counter was deleted
-// without the guard or copied from elsewhere, if it was replaced while this process knew
-// the old one, or if it went back. For an exclusive scope, see [ExclusiveIssuer].
+// (bypassing s3fence) or copied from elsewhere, if it was replaced while this process
+// knew the old one, or if it was rolled back. For an exclusive scope, see
+// [ExclusiveIssuer].
 func (s *S3) Issue(ctx context.Context, scope string) (guard.Token, error) {
 	return s.issue(ctx, scope, guard.Record{})
 }
@@ -194,8 +195,8 @@ func (s *S3) behind(st counterState, claim guard.Record) error {
 	return nil
 }
 
-// healAndRaise returns the cure for a counter that was read at a former number, as one that is split over
-// MinIO's drives can be. Such a counter can't be raised until it is healed.
+// healAndRaise returns the fix for a counter that was read at an earlier number, as one that is
+// split over MinIO's drives can be. Such a counter can't be raised until it is healed.
 func (s *S3) healAndRaise(scope string) guard.Cure {
 	cure := raise(scope)
 	cure.Advice = storefault.Split(s.store.URL(s.key(scope)))
@@ -223,7 +224,7 @@ func (c *s3Scope) take() (group []*waiter) {
 
 // CreateScope creates the scope's counter with a fresh issuer id. An existing counter is
 // never reset: its id is returned, and created is false. If the bucket keeps versions, a
-// counter that was deleted without the guard is refused.
+// counter that was deleted (bypassing s3fence) is refused.
 func (s *S3) CreateScope(ctx context.Context, scope string) (id guard.IssuerID, created bool, err error) {
 	if err := guard.CheckScope(scope); err != nil {
 		return id, false, err
@@ -262,7 +263,8 @@ func (s *S3) state(scope string, id guard.IssuerID, number int64) counterState {
 // for none. It takes no number.
 //
 // It returns the stored state even if [S3.Issue] refuses the counter because it may have
-// gone back. It refuses, with an [*Error], if the scope has no counter, or a damaged one.
+// been rolled back. It refuses, with an [*Error], if the scope has no counter, or a
+// damaged one.
 func (s *S3) Peek(ctx context.Context, scope string) (guard.IssuerID, int64, error) {
 	if err := guard.CheckScope(scope); err != nil {
 		return guard.IssuerID{}, 0, err
@@ -279,7 +281,8 @@ func (s *S3) Peek(ctx context.Context, scope string) (guard.IssuerID, int64, err
 	return id, at.state.Number, err
 }
 
-// Home implements [ExclusiveIssuer] with one read, which the next token then does not need.
+// Home implements [ExclusiveIssuer] with one read. The result is cached, which saves a
+// read when the next token is issued.
 func (s *S3) Home(ctx context.Context, scope string) (string, error) {
 	if err := guard.CheckScope(scope); err != nil {
 		return "", err

@@ -18,16 +18,16 @@ type counterState struct {
 	// URL is where the counter was created: a copy of it issues no numbers.
 	URL string `json:"url"`
 	// Nonce is new in each write. It makes the bytes unique, so that no ETag repeats, and shows
-	// whether a write whose answer was lost was applied.
+	// whether a write whose response was lost was applied.
 	Nonce string `json:"nonce"`
 
 	rest map[string]json.RawMessage
 }
 
-// The format rises when a reader of the old one would misread the new one.
+// The format number increases when a reader of the old format would misread the new one.
 const (
 	counterFormat = 1
-	// exclusiveFormat adds homeField. Versions without permits refuse it.
+	// exclusiveFormat adds homeField. Versions of s3fence that predate exclusive scopes refuse it.
 	exclusiveFormat = 2
 	homeField       = "home"
 )
@@ -46,7 +46,7 @@ func (c counterState) home() (home string) {
 // setHome makes c the counter of an exclusive scope, unless home is empty.
 func (c *counterState) setHome(home string) {
 	if home != "" {
-		text, _ := json.Marshal(home) // a string
+		text, _ := json.Marshal(home) // a string always marshals
 		c.Format = exclusiveFormat
 		c.set(homeField, text)
 	}

@@ -47,7 +47,7 @@ func (s *S3) counting(scope string, c *s3Scope, fn func(*counterState) error) fu
 		}
 		st := at.state
 		st.rest = maps.Clone(st.rest)
-		err := fn(&st) // before st is copied
+		err := fn(&st) // must run before the return statement copies st
 		return st, err
 	}
 }
@@ -55,8 +55,8 @@ func (s *S3) counting(scope string, c *s3Scope, fn func(*counterState) error) fu
 // errUnchanged ends a change that writes nothing.
 var errUnchanged = errors.New("unchanged")
 
-// swap applies change to the counter with one conditional write. If the answer is lost, it
-// determines the write's outcome. The caller holds c's turn.
+// swap applies change to the counter with one conditional write. If the response is lost,
+// it determines the write's outcome. The caller holds c's turn.
 func (s *S3) swap(ctx context.Context, scope string, c *s3Scope, change func(counterReading) (counterState, error)) (counterState, error) {
 	at := c.last
 	c.last = counterReading{} // unknown until the end
@@ -92,8 +92,8 @@ func (s *S3) swap(ctx context.Context, scope string, c *s3Scope, change func(cou
 			from = at
 			sent = &next
 		}
-		// A write that may be pending is sent again with the same bytes, so that it is one
-		// write whichever of the two arrives first.
+		// A write that may still be in flight is sent again with identical content, so
+		// that it is one write whichever of the two arrives first.
 		res, err := s.put(ctx, scope, from, *sent)
 		if err == nil {
 			return s.settle(c, counterReading{exists: true, etag: res.ETag, version: res.VersionID, state: *sent}), nil
@@ -116,7 +116,7 @@ func (s *S3) swap(ctx context.Context, scope string, c *s3Scope, change func(cou
 	}
 }
 
-// contradicts refuses a store that keeps refusing the ETag that the counter has.
+// contradicts refuses a store that keeps rejecting the counter's current ETag.
 func (s *S3) contradicts(scope string, last error) error {
 	r := &guard.Refusal{Reason: guard.ErrStoreUnsafe, Key: s.key(scope), URL: s.store.URL(s.key(scope)), Detail: storefault.RefusesDetail, Err: last}
 	for _, advice := range storefault.ForRefusal(r.URL, errors.Is(last, guard.ErrNotFound)) {
@@ -232,7 +232,7 @@ func (s *S3) whole(scope string, at counterReading) error {
 	return nil
 }
 
-// about returns a cure that applies to the counter's object.
+// about returns a fix that applies to the counter's object.
 func (s *S3) about(kind guard.CureKind, scope string) guard.Cure {
 	return guard.Cure{Kind: kind, URL: s.store.URL(s.key(scope)), Scope: scope}
 }

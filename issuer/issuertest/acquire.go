@@ -103,7 +103,7 @@ func (h Harness) leaseWait(t *testing.T) {
 	})
 }
 
-// leaseTakeOver: a dead owner is detected, even by a caller that did not ask to wait.
+// leaseTakeOver: a crashed owner is detected, even by a caller that did not ask to wait.
 func (h Harness) leaseTakeOver(t *testing.T) {
 	for _, wait := range []time.Duration{0, time.Minute} {
 		t.Run(wait.String(), func(t *testing.T) {

@@ -134,14 +134,14 @@ func (h Harness) eventBadCalls(t *testing.T) {
 	issueFor(t, iss, scope, "A")
 }
 
-// eventsAtOnce: an event that is delivered to many callers at once gets one token, which no
-// other event shares.
+// eventsAtOnce: an event that is delivered to many callers concurrently gets one token,
+// which no other event shares.
 func (h Harness) eventsAtOnce(t *testing.T) {
 	DeliverAtOnce(t, h.events(t), func() EventIssuer { return h.events(t) }, cmp.Or(h.Callers, defaultCallers))
 }
 
-// DeliverAtOnce delivers four events at once to callers, some of which have a
-// client of their own, and checks that each event has one token.
+// DeliverAtOnce delivers four events concurrently to callers, some of which
+// have a client of their own, and checks that each event has one token.
 func DeliverAtOnce(t *testing.T, first EventIssuer, another func() EventIssuer, callers int) {
 	t.Helper()
 	scope := Harness{}.scope(t, first)

@@ -130,7 +130,7 @@ func (h Harness) exclusiveNoEvents(t *testing.T) {
 	wantExclusive(t, issue(t, iss, scope), 1)
 }
 
-// exclusiveLive: no number is taken until the holder has released the lease. The test makes the
+// exclusiveLive: no number is taken until the holder has released the lease. The test sends the
 // heartbeats itself, since a lease that is short enough to wait for them lapses on a slow store.
 func (h Harness) exclusiveLive(t *testing.T) {
 	scope := h.exclusiveScope(t)
@@ -159,7 +159,7 @@ func (h Harness) exclusiveLive(t *testing.T) {
 	wantExclusive(t, issue(t, other, scope), 3)
 }
 
-// rewrite replaces the standing version of r with a new one, as a heartbeat or a release does.
+// rewrite replaces the current version of r with a new one, as a heartbeat or a release does.
 func rewrite(t *testing.T, l LeaseIssuer, scope string, r issuer.LeaseRecord) issuer.LeaseRecord {
 	t.Helper()
 	over := r.Version

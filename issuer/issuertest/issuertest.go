@@ -239,7 +239,7 @@ func (h Harness) peek(t *testing.T) {
 }
 
 // claimed checks the counter against claims. A claim above the counter means that the counter
-// went back, so no number is taken.
+// was rolled back, so no number is taken.
 func (h Harness) claimed(t *testing.T) {
 	iss, ok := h.Open(t).(guard.ClaimedIssuer)
 	if !ok {
@@ -269,8 +269,8 @@ func (h Harness) claimed(t *testing.T) {
 	}
 }
 
-// distinct checks that no number was issued twice, and that each caller's numbers rise. It
-// returns how many there are.
+// distinct checks that no number was issued twice, and that each caller's numbers
+// increase. It returns how many there are.
 func distinct(t *testing.T, taken [][]int64) int {
 	t.Helper()
 	owner := make(map[int64]int)

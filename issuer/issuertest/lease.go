@@ -116,7 +116,7 @@ func (h Harness) leaseSwap(t *testing.T) {
 		t.Errorf("renewed late: %+v", got)
 	}
 
-	// Case 21: acquired, released, acquired: the number rises.
+	// The number increases when a released lease is acquired again.
 	want = lease(5, held.Token)
 	want.Released = true
 	if got := swap(t, a, scope, 3, want); got != want || !got.Free() {
@@ -133,7 +133,7 @@ func (h Harness) leaseSwap(t *testing.T) {
 }
 
 // leaseClaimed checks the counter against claims when a swap takes a number. A claim above the
-// counter means that the counter went back, so no number is taken.
+// counter means that the counter was rolled back, so no number is taken.
 func (h Harness) leaseClaimed(t *testing.T) {
 	a := h.leases(t)
 	b := h.leases(t)

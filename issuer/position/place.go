@@ -32,7 +32,7 @@ const (
 
 // Sequencer returns the place of an S3 event notification from its sequencer, a hexadecimal
 // number. S3 orders the events of one object key by it, but not those of different keys. So
-// scope must belong to one object key, and a key that the guard writes must be written only
+// scope must belong to one object key, and a key that s3fence writes must be written only
 // from the events of one object key.
 //
 // The greater value is the later event, so a shorter sequencer counts as padded with zeros on
@@ -53,8 +53,7 @@ func (p Position) Sequencer(scope, sequencer string) (Place, error) {
 
 // SequenceNumber returns the place of a message in an SQS FIFO queue from its sequence number,
 // which has 20 decimal digits. SQS orders the messages of one message group by it. So scope
-// must belong to one group, and a key that the guard writes must be written only from one
-// group.
+// must belong to one group, and a key that s3fence writes must be written only from one group.
 //
 // The token's number is the sequence number divided by 2^33 and rounded down. The sequence is
 // the remainder plus one.

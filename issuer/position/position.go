@@ -12,8 +12,8 @@ import (
 )
 
 // A Position derives tokens from places in a log that numbers the records of each partition
-// with rising, durable numbers, such as Kafka's offsets. There is no counter, so no request is
-// needed. The same record always has the same token.
+// with increasing, durable numbers, such as Kafka's offsets. There is no counter, so no
+// request is needed. The same record always has the same token.
 //
 // If the log is truncated or recreated, its offsets repeat, which can't be detected from
 // the offsets. So a topic that was deleted and recreated needs a new id ([New] with its
