@@ -65,15 +65,15 @@ func (b *Body) Read(p []byte) (int, error) {
 }
 
 // silent reports whether the client stopped sending the body. The timeout also cancels the
-// request's context, so the guard may give up before Read returns.
+// request's context, so the Guard may give up before Read returns.
 func (q *request) silent() bool {
 	due := q.due.Load()
 	return due != nil && !time.Now().Before(*due)
 }
 
-// reassure sends "100 Continue" once per beat while the client waits with all of its body sent,
-// until stop is called. On a slow link it would time out, since the store has yet to get the bytes.
-// The response must be left alone meanwhile.
+// reassure sends "100 Continue" once per beat after the client has sent its whole body, until stop
+// is called. Otherwise the client could time out while the body is still being uploaded to the
+// store over a slow link. The caller must not touch the response meanwhile.
 func (b *Body) reassure(beat time.Duration) (stop func()) {
 	var mu sync.Mutex
 	var timer *time.Timer

@@ -14,14 +14,14 @@ import (
 // exclusive reports whether the scope has one owner at a time, and so real deletes.
 func (s Scope) exclusive() bool { return s.Session != nil && s.Session.Token().Home() != "" }
 
-// A limitedForwarder has the store refuse a request that arrives after its limit. Any answer but
-// a success comes with an error, as from a [guard.Store].
+// A limitedForwarder signs a request so that the store rejects it after its time limit. Every
+// unsuccessful response comes with an error, as from a [guard.Store].
 type limitedForwarder interface {
 	Within(*http.Request, guard.Limit) (*http.Response, error)
 }
 
-// ofChanges are the only headers that are forwarded with a change. A store may take a request with
-// any other for a write.
+// ofChanges are the only headers that are forwarded with a change. Any other header could make a
+// store treat the request as a write.
 var ofChanges = strings.Fields(`
 	Content-Type If-Match If-None-Match X-Amz-Expected-Bucket-Owner X-Amz-Request-Payer
 	X-Amz-Acl X-Amz-Grant-Full-Control X-Amz-Grant-Read X-Amz-Grant-Read-Acp X-Amz-Grant-Write X-Amz-Grant-Write-Acp
@@ -35,7 +35,7 @@ func (g *Gateway) change(w *writer, q *request) error {
 	s, outside := g.scope(q.bucket, q.key)
 	permitted := q.key != "" && slices.ContainsFunc(g.o.Scopes, Scope.exclusive) && (outside != nil || s.exclusive())
 	switch {
-	case !g.o.AllowBucketChanges && q.op.name == "CreateBucket": // many programs begin so, and expect this
+	case !g.o.AllowBucketChanges && q.op.name == "CreateBucket": // many programs start with CreateBucket, and expect this error
 		return errBucketExists
 	case !g.o.AllowBucketChanges && (!permitted || !q.op.routine):
 		return forbidden(
@@ -78,7 +78,7 @@ func (g *Gateway) change(w *writer, q *request) error {
 			return err
 		}, guard.ChangeOptions{Overtake: true})
 	}})
-	// The store's own response has the code of what it rejects.
+	// If the store rejected the request, pass on its response, which has the specific error code.
 	if rejected := answer != nil && errors.Is(err, guard.ErrRejected) && guard.ReasonOf(err) == ""; err != nil && !rejected {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // A precondition is a program's own If-Match and If-None-Match on a write. It applies in addition
-// to the guard's.
+// to the Guard's.
 type precondition struct{ match, none string }
 
 func (q *request) precondition() precondition {
@@ -19,13 +19,14 @@ func (q *request) precondition() precondition {
 	return precondition{get("If-Match"), get("If-None-Match")}
 }
 
-// direct reports whether the guard takes the precondition as it is.
+// direct reports whether the Guard supports the precondition as it is.
 func (p precondition) direct() bool {
 	return (p.none == "" && !strings.ContainsAny(p.match, "*,")) || p == precondition{none: "*"}
 }
 
-// resolve returns a precondition that the guard takes: p itself, or else that the object stays as
-// it is now, when p holds.
+// resolve returns a precondition that the Guard supports. If it does not support p, resolve
+// evaluates p against the current object and, if p holds, returns the condition that the object
+// is unchanged.
 func (p precondition) resolve(ctx context.Context, gd *guard.Guard, key string) (precondition, error) {
 	if p.direct() {
 		return p, nil

@@ -20,7 +20,7 @@ import (
 	"github.com/s3fence/s3fence/internal/tombstone"
 )
 
-// xmlCopied is the answer to CopyObject.
+// xmlCopied is the response to CopyObject.
 type xmlCopied struct {
 	XMLName      xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ CopyObjectResult"`
 	LastModified string
@@ -117,8 +117,8 @@ func (g *Gateway) copyObject(w *writer, q *request) error {
 // copiedInStore is the size from which [guard.Guard.Copy] has the store copy the bytes.
 const copiedInStore = 6 << 20
 
-// A sourceReader reads the source of a copy. Its failures are not those of the program's body, and the
-// store's own copy would not have met them.
+// A sourceReader reads the source of a copy. Its errors count as the gateway's own: they do not
+// concern the program's request body, and a server-side copy would not have had them.
 type sourceReader struct{ io.Reader }
 
 // Read implements io.Reader.
@@ -149,8 +149,9 @@ type source struct {
 	object       guard.Object
 }
 
-// read makes a request for the source, and repeats it as the guard repeats its own. A copy is one
-// request for the program and several for us, so its own retries would not go as far as on S3.
+// read sends a request for the source, with the Guard's retry policy. A copy is one request for
+// the program but several for the gateway, so the program's retries alone would make it less
+// reliable than on S3.
 func (s *source) read(ctx context.Context, request func(guard.Store) error) error {
 	for failures := 1; ; failures++ {
 		err := request(s.bucket.Guard.Store())

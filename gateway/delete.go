@@ -72,7 +72,8 @@ func (g *Gateway) delete(q *request, key, etag string) (d deletion, err error) {
 		return res, err
 	}})
 	if _, covered := g.covering(q.bucket, key); (!covered || notOwned(err)) && etag == "" {
-		// s3fs and Hadoop delete the names of folders along with their files, whether they exist or not.
+		// s3fs and Hadoop delete the keys of parent prefixes along with their files, whether
+		// they exist or not.
 		if _, there := gd.Stat(q.Context(), key); calls.Gone(there) {
 			g.refusals.forget(q.bucket, key)
 			return deletion{}, nil
@@ -84,8 +85,8 @@ func (g *Gateway) delete(q *request, key, etag string) (d deletion, err error) {
 const (
 	// maxDeletes is how many keys one DeleteObjects may have.
 	maxDeletes = 1000
-	// deletesAtOnce is how many keys are deleted concurrently. Batches that overlap share that, down
-	// to fewestDeletes each.
+	// deletesAtOnce is how many keys are deleted concurrently. Concurrent batches share this limit,
+	// down to fewestDeletes each.
 	deletesAtOnce, fewestDeletes = 128, 8
 	// maxDocument leaves room for a list of 10,000 parts with SHA-512 checksums.
 	maxDocument = 4 << 20
@@ -182,7 +183,8 @@ func (g *Gateway) deleteObjects(w *writer, q *request) error {
 			e := g.explain(q, errs[i])
 			g.report(q, o.Key, e)
 			out.Errors = append(out.Errors, xmlDeleteError{Key: o.Key, VersionID: o.VersionID, Code: e.code, Message: e.message})
-			// A key that may have been deleted comes first: the request must not look refused.
+			// The error of a key that may have been deleted takes precedence: the request must not
+			// look refused.
 			if e.status >= http.StatusInternalServerError || (failure == nil && e.guarded) {
 				failure = e
 			}

@@ -1,12 +1,12 @@
-// Package gateway puts the guard in front of unmodified programs. A [Gateway] is an HTTP
-// handler that speaks S3. Programs that write to it write under a fencing token, and late
-// writes from an older owner's program are refused.
+// Package gateway guards the writes of unmodified programs. A [Gateway] is an HTTP
+// handler that implements the S3 API. It performs a program's writes under a fencing
+// token, and refuses stale writes from a previous owner's program.
 //
-// Every write (PutObject, CopyObject, multipart uploads, DeleteObject and DeleteObjects)
-// becomes a guarded write. Reads go to the store unchanged, and come back without the guard's
-// metadata; one whose response has no metadata also takes a HEAD. A delete is real in an exclusive
-// scope; in a shared one it leaves a tombstone, which appears as a missing object. One table,
-// [Operations], decides whether any other request is refused or forwarded.
+// Every write (PutObject, CopyObject, multipart uploads, DeleteObject and DeleteObjects) becomes a
+// guarded write. Reads go to the store unchanged, and come back without s3fence's metadata. A read
+// whose response has no metadata costs an extra HEAD. A delete is real in an exclusive scope; in a
+// shared one it leaves a tombstone, which appears as a missing object. One table, [Operations],
+// decides whether any other request is refused or forwarded.
 //
 // Several Gateways may share a token. Requests through them are ordered as on S3.
 //
@@ -18,16 +18,18 @@
 // A refusal caused by a newer owner or a lost lease is 412 PreconditionFailed, which no SDK
 // retries; that request has changed nothing. An object that is unfenced, or belongs to another
 // counter or scope, gives 409. Transient errors give 503. An x-amz-* header or parameter that the
-// gateway would have to drop gives 501. An error of the store keeps its name.
+// gateway would have to drop gives 501. An error of the store keeps its error code.
 //
-// A write that may have landed gives 500, or 507 if the store is full. SDKs retry a 500, and the
-// gateway recognises a retry by its amz-sdk-invocation-id, its attempt number, its headers and its
-// bytes. Such a write can also land later. It can't undo the work of the next owner, provided that the
-// store applies or drops each request within the time that docs/guarantees.md assumes.
+// A write that may have been applied gives 500, or 507 if the store is full. SDKs retry a 500, and
+// the gateway recognises a retry by its amz-sdk-invocation-id, its attempt number, its headers and
+// its bytes. Such a write can also be applied later. It can't undo the work of the next owner,
+// provided that the store applies or drops each request within the time that docs/guarantees.md
+// assumes.
 //
 // # Why it is not built on an S3 server
 //
-// The guard needs what the backend interface of a server such as versitygw hides: the invocation
-// id, the headers as they were sent, and a body that is not committed before its signature is
-// verified. Such a server would also add about 30 modules, and its own users and ACLs.
+// The gateway needs what the backend interface of a server such as versitygw hides: the
+// invocation id, the headers as they were sent, and a body that is not committed before its
+// signature is verified. Such a server would also add about 30 modules, and its own users and
+// ACLs.
 package gateway

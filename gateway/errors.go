@@ -26,9 +26,10 @@ type refusal struct {
 	code, message string
 	// after is how long to wait before a retry, or zero if that does not apply.
 	after time.Duration
-	// guarded means that the gateway or the guard refused a request that the store might have accepted.
+	// guarded means that the gateway or the Guard refused a request that the store might
+	// have accepted.
 	guarded bool
-	// reason is set if the writer is late: see [lateness].
+	// reason is set if the writer is no longer the owner: see [lateness].
 	reason guard.Reason
 }
 
@@ -79,7 +80,7 @@ var answers = []struct {
 	{guard.ErrMissingToken, http.StatusConflict, "TokenNotAccepted"},
 	{guard.ErrMalformedToken, http.StatusConflict, "TokenNotAccepted"},
 	{guard.ErrIssuerRefuses, http.StatusConflict, "TokenNotAccepted"},
-	// It is too early.
+	// The write has to wait.
 	{guard.ErrLeaseHeld, http.StatusServiceUnavailable, "SlowDown"},
 	// The store's own errors.
 	{guard.ErrInvalid, http.StatusBadRequest, "InvalidArgument"},
@@ -141,7 +142,8 @@ func (g *Gateway) explain(q *request, err error) *refusal {
 	return &r
 }
 
-// policyFor returns the end of the message for a denied write, if its scope is that of a URL.
+// policyFor returns the hint to append to the message of a denied write, if its scope is
+// named after a URL.
 func (g *Gateway) policyFor(q *request) string {
 	if s, ok := g.covering(q.bucket, q.key); ok && s.Session != nil {
 		if url, ok := scopename.URL(s.Session.Token().Scope(), "s3://"+q.bucket+"/"+q.key); ok {
@@ -212,7 +214,7 @@ func notOwned(err error) bool {
 	return guard.ReasonOf(err) == guard.ErrScopeMismatch && errors.Is(err, sentinel.ErrNotOwned)
 }
 
-// cure describes the cure in one sentence.
+// cure returns a short description of how to fix a refusal.
 func (g *Gateway) cure(why *guard.Refusal) string {
 	switch why.Reason {
 	case guard.ErrUnfenced:
@@ -223,7 +225,7 @@ func (g *Gateway) cure(why *guard.Refusal) string {
 		if len(why.Cures) == 0 {
 			break
 		}
-		// Most of the later ones need options that a gateway lacks.
+		// Most of the later fixes need options that a gateway lacks.
 		if i := slices.IndexFunc(why.Cures, func(c guard.Cure) bool { return c.Kind == guard.CureAcceptRepeatable }); i > 0 {
 			return g.hint(why.Cures[0]) + ". " + g.hint(why.Cures[i])
 		}

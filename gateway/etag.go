@@ -24,10 +24,11 @@ func (q *request) demandsMD5() bool {
 	return strings.Contains(q.UserAgent(), "aws-sdk-java/") && h.Get("X-Amz-Sdk-Checksum-Algorithm") == "" && h.Get("X-Amz-Server-Side-Encryption") != "aws:kms"
 }
 
-// An alias is the MD5 that such a client was told in place of an object's ETag.
+// An alias is the MD5 that a client received in place of an object's ETag: see demandsMD5.
 type alias struct{ told, etag string }
 
-// unalias lets conditions on an object name it by its alias. prefix begins their headers' names.
+// unalias replaces an alias in a request's conditions with the object's real ETag. prefix
+// is prepended to the header names.
 func (g *Gateway) unalias(h http.Header, prefix, bucket, key string) {
 	for _, name := range []string{prefix + "If-Match", prefix + "If-None-Match"} {
 		if etag := h.Get(name); etag != "" {

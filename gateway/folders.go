@@ -15,7 +15,7 @@ import (
 
 // checkFolders makes a write fail loudly if it leaves objects that no listing shows. A program
 // that deletes the file a and writes a/b expects to find a/b, but MinIO lists nothing below the
-// tombstone. It takes one HEAD for each folder that this Gateway has not written to yet.
+// tombstone. It takes one HEAD for each parent prefix that this Gateway has not written to yet.
 func (g *Gateway) checkFolders(ctx context.Context, q *request, wrote guard.Result) error {
 	bucket := q.bucket
 	key := wrote.Key
@@ -33,8 +33,8 @@ func (g *Gateway) checkFolders(ctx context.Context, q *request, wrote guard.Resu
 		if listed, _ := g.folders.get(folder); listed {
 			continue
 		}
-		// The first writes into a folder often come together. One checks for all, so its end must
-		// not end the check.
+		// The first writes under a prefix are often concurrent. They share one check, which must
+		// not be cancelled with the request that started it.
 		_, err, _ := g.folderChecks.Do(folder, func() (any, error) {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 			defer cancel()
@@ -65,9 +65,9 @@ func (g *Gateway) checkFolder(ctx context.Context, bucket, name string) error {
 // emptyETag is the MD5 of no bytes.
 const emptyETag = `"d41d8cd98f00b204e9800998ecf8427e"`
 
-// marksParent reports whether a PUT outside what may be written is the empty marker of a folder
-// above the prefixes of an exclusive scope. Arrow and Hadoop write one for each parent of their
-// output. It is not needed: the folder exists as soon as there is an object below it.
+// marksParent reports whether a PUT outside the writable prefixes is an empty folder marker for
+// a parent of an exclusive scope's prefix. Arrow and Hadoop write one for each parent of their
+// output. The marker is not needed: a prefix is listed as soon as there is an object under it.
 func (g *Gateway) marksParent(q *request) bool {
 	if !strings.HasSuffix(q.key, "/") || q.Header.Get("If-Match") != "" || g.stopped.Err() != nil ||
 		(q.ContentLength != 0 && q.Header.Get("X-Amz-Decoded-Content-Length") != "0") {
@@ -79,7 +79,7 @@ func (g *Gateway) marksParent(q *request) bool {
 			return s.exclusive() && s.Bucket == q.bucket && strings.HasPrefix(s.Prefix, q.key)
 		})
 	}
-	// The Gateway may have been given more than the scope owns.
+	// The Gateway's prefix may be wider than what the scope owns.
 	tok := s.Session.Token()
 	url := q.of.Guard.Store().URL(q.key)
 	fence, err := q.of.Guard.ExclusiveScope(q.Context(), tok.Home(), tok.Scope())

@@ -40,8 +40,8 @@ type Bucket struct {
 	Guard *guard.Guard
 	// Forward re-signs forwarded requests and sends them to the store. The URL path of a
 	// request is the object's path in the bucket. s3store.NewForwarder creates one;
-	// [FromStore] answers from a guard.Store instead. Only the former can change the tags and
-	// ACLs of an exclusive scope's objects.
+	// [FromStore] serves requests from a guard.Store instead. Only a Forwarder can change the
+	// tags and ACLs of an exclusive scope's objects.
 	Forward http.RoundTripper
 	// ReadOnly refuses every request that would change the bucket or its objects.
 	ReadOnly bool
@@ -61,7 +61,7 @@ type Options struct {
 	Buckets map[string]Bucket
 	// OtherBucket opens a bucket that is not among Buckets, which is then read-only. It is
 	// called for each request. With it, programs also get the store's list of buckets, if a
-	// Bucket's Forward is from s3store. Default: such a bucket does not exist.
+	// Bucket's Forward is from s3store. Default: such a bucket is reported as missing.
 	OtherBucket func(ctx context.Context, name string) (Bucket, error)
 	// Keys that requests are signed with. Required.
 	Keys []Key
@@ -79,21 +79,22 @@ type Options struct {
 	// AllowBucketChanges forwards bucket changes: policies, lifecycle rules, tags, versioning.
 	// Default: they are refused, except for the tags and ACLs of an exclusive scope's objects.
 	AllowBucketChanges bool
-	// MaxWait limits how long a write waits until the same bytes may be written again
-	// ([guard.Waiting]). Default: [DefaultMaxWait].
+	// MaxWait limits how long a write waits until identical content may be written
+	// again ([guard.Waiting]). Default: [DefaultMaxWait].
 	MaxWait time.Duration
 	// Hosts are the host names accepted for requests without TLS, in addition to the loopback
 	// names: 127.0.0.1, ::1, localhost, and its bucket subdomains.
 	Hosts []string
 	// Memory is roughly how many bytes of request bodies are held in memory. Bodies of up to 1 MiB
-	// get a quarter of that in addition. Further ones go through temporary files. Default: 64 MiB.
+	// have an additional budget of a quarter of that. Bodies that do not fit go through temporary
+	// files. Default: 64 MiB.
 	Memory int64
-	// Logger gets a line for each request at info level, and warnings of refused keys, at a
-	// limited rate: never a body, a query or a credential. Default: none.
+	// Logger gets a line for each request at info level, and rate-limited warnings about
+	// refused keys. It never gets a body, a query or a credential. Default: none.
 	Logger *slog.Logger
 	// Observe is called at the end of each request. Default: none.
 	Observe func(Event)
-	// Hint formats a cure for the error message that a client gets, so that a program can name
+	// Hint formats a fix for the error message that a client gets, so that a program can name
 	// its own settings. Default: [guard.Cure.String].
 	Hint func(guard.Cure) string
 }
@@ -127,7 +128,7 @@ type Event struct {
 	// later writes will be refused too.
 	Lost error
 	// Changed is the error of a write that was refused because the store has stopped honouring
-	// conditions since its proof. Later writes will be refused too.
+	// conditions since it was tested. Later writes will be refused too.
 	Changed  error
 	Duration time.Duration
 	// Received and Sent count body bytes.
@@ -136,7 +137,7 @@ type Event struct {
 	// [Gateway.Refused] names. A DeleteObjects can succeed for its other keys.
 	Refused int
 	// Tombstone reports whether a delete left a tombstone. Waited reports whether a write waited,
-	// or was put off, because the object had the same bytes a short while ago.
+	// or was told to retry later, because the object had identical content a short while ago.
 	Tombstone, Waited bool
 }
 
@@ -149,7 +150,8 @@ type Gateway struct {
 	memory, smallMemory *semaphore.Weighted
 	// aliases holds the alias of the last write to a key, if it has one.
 	aliases memo[alias]
-	// fences holds the first reading of each exclusive scope's fence, for its prefixes, which never shrink.
+	// fences caches each exclusive scope's fence as first read. Only its owned prefixes are
+	// used, and they never shrink.
 	fences memo[*guard.ExclusiveScope]
 	// batches counts the DeleteObjects in progress.
 	batches atomic.Int64
@@ -171,7 +173,7 @@ type Gateway struct {
 	// tombs caches which listed objects are tombstones and which only look like one. An ETag
 	// and a date identify one write.
 	tombs memo[bool]
-	// folders holds the folders written to. True means that no tombstone hides the folder.
+	// folders holds the prefixes written to. True means that no tombstone hides the prefix.
 	folders      memo[bool]
 	folderChecks singleflight.Group
 
@@ -237,7 +239,7 @@ func New(o Options) (*Gateway, error) {
 // lease. It returns when those writes have ended or ctx is done. Reads continue to work.
 //
 // If reason is [guard.ErrStale] or [guard.ErrLeaseLost], it also aborts the uploads that were
-// begun here. Otherwise another Gateway of the token may still complete them.
+// begun here. Otherwise another Gateway with the same token may still complete them.
 func (g *Gateway) Stop(ctx context.Context, reason error) error {
 	g.stop(reason)
 	// Wait until every write that has not seen the stop is counted in running.

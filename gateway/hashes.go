@@ -16,7 +16,7 @@ type hashes struct {
 	left atomic.Bool
 }
 
-// storeChecks reports whether the store refuses a part that does not match its signed hash. It
+// storeChecks reports whether the store rejects a part that does not match its signed hash. It
 // is called once for each part.
 func (g *Gateway) storeChecks(ctx context.Context, bucket string) bool {
 	h := g.hashes[bucket]

@@ -37,7 +37,7 @@ func (q *request) hoist() error {
 }
 
 // understood are the x-amz-* headers, without that prefix, of the requests that the gateway
-// answers itself. Where it ignores one on some operation, so does S3.
+// handles itself. Where it ignores one on some operation, so does S3.
 var understood = strings.Fields(`
 	Date Security-Token Content-Sha256 Decoded-Content-Length Trailer Mp-Object-Size
 	Acl Storage-Class Tagging Website-Redirect-Location Server-Side-Encryption Server-Side-Encryption-Aws-Kms-Key-Id
@@ -45,10 +45,10 @@ var understood = strings.Fields(`
 	Copy-Source-If-Match Copy-Source-If-None-Match Copy-Source-If-Modified-Since Copy-Source-If-Unmodified-Since
 	Expected-Bucket-Owner Source-Expected-Bucket-Owner Optional-Object-Attributes`)
 
-// harmless are those that it may ignore.
+// harmless are the x-amz-* headers that the gateway may ignore.
 var harmless = []string{
 	"User-Agent", "Api-Version", "Te", "Sdk-Checksum-Algorithm", // they describe the client
-	"Request-Payer",                      // if the gateway's own requests need it and lack it, the store refuses them
+	"Request-Payer",                      // if the gateway's own requests need it and lack it, the store rejects them
 	"Mfa", "Bypass-Governance-Retention", // they allow the deletion of a version, which is refused
 }
 
@@ -78,17 +78,17 @@ func unsupported(q *request, option string) error {
 		"s3fence can't honour %.80s on %s: leave it out. Encryption and retention can be defaults of the bucket", option, q.op.name)
 }
 
-// ownerMaxAge is how long the store's word on a bucket's account is trusted.
+// ownerMaxAge is how long the store's confirmation of a bucket's account is cached.
 const ownerMaxAge = time.Minute
 
 // checkOwner asks the store whether a bucket belongs to the account that a header names. The
-// guard's own requests can't carry the program's header.
+// Guard's own requests can't carry the program's header.
 func (g *Gateway) checkOwner(q *request, header string, b Bucket, bucket, key string) error {
 	account := q.Header.Get(header)
 	if account == "" {
 		return nil
 	}
-	now := time.Now().Round(0) // the wall clock, which goes on during a suspend
+	now := time.Now().Round(0) // the wall clock, which keeps running during a suspend
 	if at, _ := g.accounts.get(bucket + " " + account); now.Sub(at).Abs() < ownerMaxAge {
 		return nil
 	}

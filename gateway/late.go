@@ -12,8 +12,8 @@ import (
 )
 
 // lateness returns [guard.ErrStale] or [guard.ErrLeaseLost] if err means that the writer is no
-// longer the owner, and otherwise "". The response has it in the element Reason, since its code
-// is also that of a program's own If-Match.
+// longer the owner, and otherwise "". The response carries this in its Reason element, since
+// the error code is the same as when a program's own If-Match fails.
 func lateness(err error) guard.Reason {
 	switch r := innermost(err); {
 	case calls.Overtaken(r) && r.Reason == guard.ErrStale:
@@ -35,11 +35,12 @@ func innermost(err error) *guard.Refusal {
 	return r
 }
 
-// abortTimeout bounds the clean-up after a late request.
+// abortTimeout bounds the clean-up after a stale request.
 const abortTimeout = 10 * time.Second
 
-// abandonAfter aborts the uploads that a late request shows to be in vain: its own, and after a
-// claim all of its scope. A late program is ended, or retries, but seldom aborts.
+// abandonAfter aborts the uploads that can't succeed after a stale request: the request's own
+// upload, and all uploads of its scope if a newer owner has claimed it. A fenced-out program is
+// terminated or retries, but seldom aborts its uploads.
 func (g *Gateway) abandonAfter(q *request, e Event) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(q.Context()), abortTimeout)
 	defer cancel()
@@ -63,7 +64,7 @@ func (g *Gateway) uploadsOf(scope string) (all []begunUpload) {
 	return all
 }
 
-// abandon aborts uploads that can't be completed, because of the error late.
+// abandon aborts uploads that can't be completed. late is the reason.
 func (g *Gateway) abandon(ctx context.Context, late error, uploads ...begunUpload) {
 	var aborts errgroup.Group
 	aborts.SetLimit(looksAtOnce)

@@ -18,10 +18,10 @@ const maxPage = 1000
 
 type xmlOwner struct{ ID, DisplayName string }
 
-// owner stands in where the store has named none.
+// owner is the placeholder for an object or bucket owner that the store has not reported.
 var owner = xmlOwner{"s3fence", "s3fence"}
 
-// xmlList is the answer to both versions of ListObjects.
+// xmlList is the response to both versions of ListObjects.
 type xmlList struct {
 	XMLName               xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ListBucketResult"`
 	Name, Prefix          string
@@ -112,7 +112,7 @@ func (g *Gateway) listObjects(w *writer, q *request) error {
 	if v2 {
 		doc.StartAfter = p.encode(q.query.Get("start-after"))
 	}
-	if p.max == 0 { // programs ask so whether the bucket exists, and whether they may list it
+	if p.max == 0 { // programs use this to check that the bucket exists and that they may list it
 		if refused, err := passRefusedListing(w, q, p); refused {
 			return err
 		}
@@ -166,7 +166,7 @@ func (q *request) wantsOwners() bool {
 const tokenPrefix = "s3fence1."
 
 // list returns the entries of one page, and whether more follow. A page is full unless it is
-// the last. It adds to details what else the store has said of them.
+// the last. It adds to details the other fields that the store returned for them.
 func (g *Gateway) list(q *request, p page, details map[listedWrite]xmlDetails) (page []guard.Info, more bool, err error) {
 	if p.max == 0 {
 		return nil, false, nil

@@ -58,7 +58,7 @@ func (g *Gateway) listBuckets(w *writer, q *request) error {
 	return answerBuckets(w, q, names)
 }
 
-// passListBuckets returns the store's answer to the program, unless that is for want of a permission.
+// passListBuckets returns the store's response to the program, unless it is AccessDenied.
 func passListBuckets(w *writer, q *request, store bucketLister) (denied bool, err error) {
 	r, err := q.forwarded(q.Context(), http.MethodGet, nil)
 	if err != nil {

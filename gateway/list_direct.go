@@ -18,11 +18,12 @@ import (
 // maxListing exceeds the size of a page of the longest keys, all escaped.
 const maxListing = 64 << 20
 
-// direct asks the store for just the page that the program wants. That is the answer if it has
-// nothing to hide, as is usual outside shared scopes. Otherwise, and after any failure, ok is false.
-// In either case it adds to details what the store has said of the objects.
+// direct asks the store for just the page that the program wants. The page can be used as it is if
+// it has nothing to hide, as is usual outside shared scopes. Otherwise, and after any failure, ok
+// is false. In either case it adds to details the other fields that the store returned for the
+// objects.
 func (g *Gateway) direct(q *request, p page, details map[listedWrite]xmlDetails) (entries []guard.Info, more, ok bool) {
-	asked := min(p.max+1, maxPage) // MinIO may promise more after a last common prefix
+	asked := min(p.max+1, maxPage) // MinIO may report a truncated listing after the last common prefix
 	query := q.storeQuery(p)
 	query.Set("max-keys", strconv.Itoa(asked))
 	r, err := http.NewRequestWithContext(q.Context(), http.MethodGet, "/?"+query.Encode(), nil)
@@ -66,8 +67,8 @@ func (g *Gateway) direct(q *request, p page, details map[listedWrite]xmlDetails)
 	return entries[:min(len(entries), p.max)], doc.IsTruncated || len(entries) > p.max, !hides && (len(entries) >= asked || !doc.IsTruncated)
 }
 
-// passRefusedListing asks the store for a page without entries, and returns its answer to the program if
-// that is an error. A store that can't list in this way refuses nothing.
+// passRefusedListing asks the store for a page without entries, and returns its response to the
+// program if that is an error. It is not an error if the store does not support such a listing.
 func passRefusedListing(w *writer, q *request, p page) (refused bool, err error) {
 	query := q.storeQuery(p)
 	query.Set("max-keys", "0")
@@ -86,7 +87,7 @@ func passRefusedListing(w *writer, q *request, p page) (refused bool, err error)
 	return true, w.answer(resp, false)
 }
 
-// storeQuery returns the parameters that ask the store for a listing from the page on.
+// storeQuery returns the parameters that ask the store for a listing that starts at p.
 func (q *request) storeQuery(p page) url.Values {
 	query := url.Values{"list-type": {"2"}, "encoding-type": {"url"}}
 	if q.wantsOwners() {

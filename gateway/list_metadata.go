@@ -12,7 +12,7 @@ import (
 	"github.com/s3fence/s3fence/internal/s3text"
 )
 
-// xmlDetails is what a store may say of a listed object besides what the guard reads.
+// xmlDetails holds the fields of a listed object that the Guard does not read.
 type xmlDetails struct {
 	Owner         *xmlOwner `xml:",omitempty"`
 	RestoreStatus *xmlInner `xml:",omitempty"`
@@ -25,7 +25,7 @@ type xmlInner struct {
 	Inner string `xml:",innerxml"`
 }
 
-// visible returns d without the guard's entries.
+// visible returns d without s3fence's entries.
 func (d xmlDetails) visible() xmlDetails {
 	if d.UserMetadata != nil {
 		d.UserMetadata = &xmlInner{hiddenElements.ReplaceAllString(d.UserMetadata.Inner, "")}
@@ -36,7 +36,7 @@ func (d xmlDetails) visible() xmlDetails {
 // optionalAttributes is the header that asks a listing for RestoreStatus.
 const optionalAttributes = "X-Amz-Optional-Object-Attributes"
 
-// hiddenElements are the guard's entries in UserMetadata.
+// hiddenElements are s3fence's entries in UserMetadata.
 var hiddenElements = regexp.MustCompile(`(?i)<` + metadataHeader + `(` + guard.RecordKey + `|` + guard.RecentKey + `)>[^<]*</[^>]*>`)
 
 type xmlDetailedList struct {
@@ -88,7 +88,7 @@ func (q *request) addDetails(p page, entries []guard.Info, details map[listedWri
 	return nil
 }
 
-// detailedList asks the store for one page. That is empty if the store can't list in this way.
+// detailedList asks the store for one page. The page is empty if the store can't list in this way.
 func (q *request) detailedList(query url.Values) (doc xmlDetailedList, err error) {
 	r, err := http.NewRequestWithContext(q.Context(), http.MethodGet, "/?"+query.Encode(), nil)
 	if err != nil {

@@ -64,15 +64,15 @@ func (g *Gateway) live(ctx context.Context, q *request, prefix string, o guard.W
 func (g *Gateway) doubtful(q *request, listed guard.Info) bool {
 	if listed.Prefix {
 		s, _ := g.covering(q.bucket, listed.Key)
-		// A delimiter may also cut the name of s3fence's own folder.
+		// A delimiter may also cut the name of s3fence's own prefix.
 		return (!q.of.ReadOnly && !s.exclusive()) || strings.HasPrefix(guard.OwnPrefix, path.Base(listed.Key)) //nolint:gocritic // the key is the shorter one
 	}
 	// If the listing has metadata, Walk has left the tombstones out.
 	return listed.Metadata == nil && g.mayBeTombstone(q, listed.Key, listed.Size)
 }
 
-// mayBeTombstone reports whether an object of this size may be one. An exclusive scope has none
-// under its own prefixes, but the Gateway may have been given more.
+// mayBeTombstone reports whether an object of this size may be a tombstone. An exclusive scope
+// has none under its own prefixes, but the Gateway's prefix may be wider.
 func (g *Gateway) mayBeTombstone(q *request, key string, size int64) bool {
 	if !guard.MayBeTombstone(size) {
 		return false

@@ -64,7 +64,7 @@ func reply(r *http.Request, status int, doc any) *http.Response {
 	return resp
 }
 
-// failed builds an error response. The Gateway takes over its request id, as it does a store's.
+// failed builds an error response. The Gateway reuses its request id, as it does a store's.
 func failed(r *http.Request, status int, code, message string) *http.Response {
 	id := newRequestID()
 	resp := reply(r, status, xmlError{Code: code, Message: message, Resource: r.URL.Path, RequestID: id})
@@ -160,7 +160,8 @@ func (t storeTransport) object(r *http.Request, key string) (*http.Response, err
 	return resp, nil
 }
 
-// condition evaluates a read's conditions against the object. prefix begins their headers' names.
+// condition evaluates a read's conditions against the object. prefix is prepended to the
+// header names.
 func condition(h http.Header, prefix string, o guard.Object) int {
 	modified := o.LastModified.Truncate(time.Second)
 	after := func(name string) (is, asked bool) {

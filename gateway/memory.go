@@ -14,9 +14,9 @@ import (
 // smallBody is the largest body that may use the memory which is set aside for small ones.
 const smallBody = 1 << 20
 
-// room finds a place for a body that takes n bytes of memory. If they are not free, it returns a
-// temporary file. Waiting could deadlock: a program may send the rest of one body only after
-// another has been read. So only a process that can't create files waits.
+// room reserves n bytes of memory for a body. If they are not free, it returns a temporary file
+// instead. Waiting could deadlock: a program may send the rest of one body only after another
+// has been read. So only a process that can't create files waits.
 func (g *Gateway) room(ctx context.Context, n int64) (f *os.File, release func(), err error) {
 	memory := g.memory
 	if n <= smallBody {
@@ -28,7 +28,7 @@ func (g *Gateway) room(ctx context.Context, n int64) (f *os.File, release func()
 		}
 		n = min(n, g.o.Memory)
 		if memory.Acquire(ctx, n) != nil {
-			return nil, nil, err // the program has given up, which it would not have done with a file
+			return nil, nil, err // the program gave up waiting; report why no file could be created
 		}
 	}
 	return nil, func() { memory.Release(n) }, nil
@@ -74,7 +74,7 @@ func atEnd(r io.Reader) error {
 }
 
 // A spool lets a stream be read at any offset, through a file. It reads the stream only as far
-// as it is asked to, so that the store's pace stays the program's.
+// as it is asked to, so that the program sends no faster than the store receives.
 type spool struct {
 	f    *os.File
 	r    io.Reader

@@ -24,7 +24,7 @@ func (g *Gateway) parts(q *request) (*guard.Parts, error) {
 	}
 	id, _, _ := strings.Cut(q.query.Get("uploadId"), ".") // a signature may follow, which is not needed
 	p, err := q.of.Guard.OpenParts(q.key, id)
-	if err != nil { // the upload may have been begun in the store itself
+	if err != nil { // the upload may have been begun directly in the store
 		return nil, declined(http.StatusNotFound, "NoSuchUpload", "%v", err)
 	}
 	// The program could have changed the id, so it must not allow more than this gateway does.
@@ -120,7 +120,8 @@ func (g *Gateway) completeUpload(w *writer, q *request) error {
 	return w.slowly(g, q, func() (any, error) {
 		content := digest(p.ID(), parts)
 		res, err := g.write(q, write{key: q.key, precondition: q.precondition(), content: content, once: true, do: func(ctx context.Context, a attempt) (guard.Result, error) {
-			// A staged object then shows any gateway which parts it was made of.
+			// Derive the write id from the parts, so that any gateway can tell which parts a
+			// staged object consists of.
 			a.id = guard.WriteID([]byte(content))
 			res, err := p.Complete(ctx, parts, a.of(guard.PutOptions{}))
 			if late, ok := g.abandoned.get(digest(p.ID())); ok && errors.Is(err, guard.ErrNoUpload) {
@@ -147,8 +148,8 @@ type locator interface {
 	Location(ctx context.Context, key string) (string, error)
 }
 
-// location returns the object's URL in the store, since programs keep it for longer than the gateway runs.
-// The embedded store has no other than s3://.
+// location returns the object's URL in the store, since programs keep it for longer than the
+// gateway runs. The embedded store has only s3:// URLs.
 func (q *request) location() string {
 	if store, ok := q.of.Forward.(locator); ok {
 		if url, err := store.Location(q.Context(), q.key); err == nil {

@@ -142,7 +142,7 @@ func (g *Gateway) sendPart(ctx context.Context, q *request, p *guard.Parts, n in
 	if _, streams := q.of.Guard.Store().(guard.PartStreamer); streams && size > wholeBody {
 		memory = 0
 	} else if size > smallBody {
-		memory = max(size, wholeBody) // the guard's buffers have that size
+		memory = max(size, wholeBody) // the Guard's buffers have that size
 	}
 	f, release, err := g.room(ctx, memory)
 	if err != nil {

@@ -50,7 +50,7 @@ func (q *request) options(g *Gateway) (guard.PutOptions, error) {
 		o.ContentType = "binary/octet-stream" // S3's default
 	}
 	switch s, _ := g.covering(q.bucket, q.key); {
-	case o.ACL == "private": // the default, which some stores refuse to be told
+	case o.ACL == "private": // the default, which some stores reject if it is explicit
 		o.ACL = ""
 	case o.ACL != "" && o.ACL != "bucket-owner-full-control" && !s.exclusive():
 		return o, declined(http.StatusNotImplemented, "NotImplemented", "s3fence writes objects with the ACL %q only in an exclusive scope", o.ACL)
@@ -74,8 +74,9 @@ func (q *request) options(g *Gateway) (guard.PutOptions, error) {
 	return o, nil
 }
 
-// userMetadata returns the program's own metadata. It drops entries with the guard's names: a
-// program that copies an object's metadata does not mean to copy its fence record.
+// userMetadata returns the program's own metadata. It drops entries whose names s3fence
+// reserves: a program that copies an object's metadata does not mean to copy its fence
+// record.
 func userMetadata(h http.Header) map[string]string {
 	m := make(map[string]string)
 	for name, values := range h {
@@ -168,7 +169,7 @@ type content struct {
 	sha256 []byte
 	// needsMD5 is set if the bytes may be sent in parts. They are hashed if they are read first.
 	needsMD5 bool
-	// digest identifies them, once all have been read.
+	// digest identifies the content, once all of it has been read.
 	digest func() string
 	begun  atomic.Bool
 }
@@ -179,7 +180,7 @@ func (c *content) Read(p []byte) (int, error) {
 	return c.Reader.Read(p)
 }
 
-// Size tells the guard how long the stream is.
+// Size tells the Guard how long the stream is.
 func (c *content) Size() int64 { return c.size }
 
 // putContent writes the object. A small one is read first, and a large one while it is sent.

@@ -18,7 +18,7 @@ import (
 	"github.com/s3fence/s3fence/internal/tombstone"
 )
 
-// hidden reports whether a header is the guard's own metadata.
+// hidden reports whether a header is s3fence's own metadata.
 func hidden(name string) bool {
 	key, ok := cutPrefixFold(name, metadataHeader)
 	return ok && (strings.EqualFold(key, guard.RecordKey) || strings.EqualFold(key, guard.RecentKey))
@@ -55,7 +55,7 @@ func (q *request) forwarded(ctx context.Context, method string, body []byte) (*h
 	if err != nil {
 		return nil, err
 	}
-	r.URL.Path = "/" + q.key // parsed, a key that begins with a slash would be a host
+	r.URL.Path = "/" + q.key // set directly: URL parsing would treat a key with a leading slash as a host
 	r.URL.RawQuery = query.Encode()
 	for name, values := range q.Header {
 		if q.changes() && !slices.Contains(ofChanges, name) {
@@ -97,7 +97,7 @@ func unanswered(r *http.Request, err error) error {
 	return fmt.Errorf("%w: the store gave no answer: %w", guard.ErrNotSent, err)
 }
 
-// read forwards an object read, hiding tombstones and the guard's own data.
+// read forwards an object read, hiding tombstones and s3fence's own data.
 func (g *Gateway) read(w *writer, q *request) error {
 	if guard.IsOwn(q.key) {
 		return refused(http.StatusNotFound, "NoSuchKey", "the key is reserved for s3fence")
@@ -110,7 +110,8 @@ func (g *Gateway) read(w *writer, q *request) error {
 	if tombstone.IsText(resp.Header.Get(metadataHeader + guard.RecordKey)) {
 		return refused(http.StatusNotFound, "NoSuchKey", "the object was deleted")
 	}
-	// These answers come without metadata. No program knows the ETag of a tombstone.
+	// These responses have no metadata, so a HEAD must check for a tombstone. A 304 for a
+	// specific ETag needs no check, since no program knows a tombstone's ETag.
 	revalidated := resp.StatusCode == http.StatusNotModified && strings.Trim(q.Header.Get("If-None-Match"), "* ") != ""
 	if s := resp.StatusCode; (s == http.StatusNotModified && !revalidated) || s == http.StatusPreconditionFailed || s == http.StatusRequestedRangeNotSatisfiable {
 		if err := g.checkLive(q); err != nil {

@@ -14,21 +14,22 @@ type RefusedWrite struct {
 	// Operation is the S3 operation name, or the method of an unknown request.
 	Operation   string
 	Bucket, Key string
-	// Code and Message are what the program was told.
+	// Code and Message are the error that the program received.
 	Code, Message string
 }
 
 const (
 	// maxRefused is how many refused keys a Gateway names.
 	maxRefused = 1000
-	// maxUnnamed is how many more it can tell apart. No later write makes up for those beyond.
+	// maxUnnamed is how many more keys it tracks by digest. Refusals beyond that are only
+	// counted, so a later write can't clear them.
 	maxUnnamed = 100_000
 )
 
 // Refused returns the latest refusal at each key that has not been written since, for the first
-// 1,000 such keys. more counts the refusals at other keys. These are no refusals: a write whose own
-// If-Match or If-None-Match did not hold, a damaged request, an error of the store, an abort of an
-// upload, and a change of a bucket's settings.
+// 1,000 such keys. more counts the refusals at other keys. The following do not count as refusals:
+// a write whose own If-Match or If-None-Match did not hold, a damaged request, an error of the
+// store, an abort of an upload, and a change of a bucket's settings.
 func (g *Gateway) Refused() (writes []RefusedWrite, more int) {
 	r := &g.refusals
 	r.mu.Lock()
@@ -73,7 +74,7 @@ func (r *refusals) has(bucket, key string) bool {
 	return r.index(bucket, key) >= 0 || r.unnamed[digest(bucket, key)]
 }
 
-// forget ends the refusal at a key that has been written.
+// forget clears the refusal at a key that has been written.
 func (r *refusals) forget(bucket, key string) {
 	id := digest(bucket, key)
 	r.mu.Lock()
@@ -84,7 +85,7 @@ func (r *refusals) forget(bucket, key string) {
 	}
 }
 
-// forgetChange ends the refusal of an operation that writes no bytes, and has now succeeded.
+// forgetChange clears the refusal of an operation that writes no bytes, and has now succeeded.
 func (r *refusals) forgetChange(bucket, key, operation string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -93,12 +94,13 @@ func (r *refusals) forgetChange(bucket, key, operation string) {
 	}
 }
 
-// report counts and logs the answer for a key, if the store might have accepted the request.
+// report counts and logs the response for a key, if the store might have accepted the request.
 func (g *Gateway) report(q *request, key string, r *refusal) {
 	if !r.guarded || (key != "" && guard.CheckKey(key) != nil) {
 		return
 	}
-	// A refused change of tags must not take the place of a refused write, or its success would end both.
+	// A refused change of tags must not take the place of a refused write, or its success
+	// would clear both.
 	if (q.op != nil && q.op.write) || !g.refusals.has(q.bucket, key) {
 		g.refusals.add(RefusedWrite{Operation: q.name(), Bucket: q.bucket, Key: key, Code: r.code, Message: r.message})
 	}
@@ -112,10 +114,10 @@ const (
 	warningsInterval = 10 * time.Second
 )
 
-// warnings limits their rate: some programs retry a 412 thousands of times.
+// warnings limits the rate of logged warnings: some programs retry a 412 thousands of times.
 type warnings struct {
 	mu sync.Mutex
-	// paid is when the warnings so far are no more than one per interval.
+	// paid is the time by which the warnings so far average one per interval.
 	paid    time.Time
 	dropped int
 

@@ -20,12 +20,12 @@ type request struct {
 	w           *writer
 	signed      *wire.Signed
 	bucket, key string
-	of          Bucket // the one that bucket names
+	of          Bucket // the Bucket that the bucket field names
 	query       url.Values
 	op          *operation
 	// upload is the id of the upload that query names, once it is known not to be a newer owner's.
 	upload string
-	// received counts the body bytes read. It is atomic because the guard may leave a read running.
+	// received counts the body bytes read. It is atomic because the Guard may leave a read running.
 	received atomic.Int64
 	// due is the deadline of a read of the body that is under way or has timed out.
 	due atomic.Pointer[time.Time]
@@ -93,7 +93,8 @@ type operation struct {
 	name   string
 	level  level
 	method string
-	// sub are the required parameters that distinguish it from others with the same method.
+	// sub are the required parameters that distinguish the operation from others with the
+	// same method.
 	sub []string
 	// with are its optional parameters. A trailing * matches any suffix.
 	with []string
@@ -103,14 +104,15 @@ type operation struct {
 	// write means that it writes objects. routine marks a change that an exclusive scope allows
 	// although bucket changes are not.
 	write, routine bool
-	// own means that the store does not see the request's headers, although it is no write.
+	// own marks an operation other than a write that the gateway handles itself, so the
+	// store does not see the request's headers.
 	own bool
 	// does is its description in the documentation's table.
 	does string
 }
 
-// find returns the request's operation, or nil if none matches. Two match only if one of them
-// requires a header.
+// find returns the request's operation, or nil if none matches. If two match, the one that
+// requires a header wins.
 func (q *request) find() *operation {
 	var found *operation
 	for i := range operations {

@@ -10,7 +10,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// storeAnswer returns the status and the error code that the store has answered with, as far as err has them.
+// storeAnswer returns the status and the error code that the store returned, as far as
+// err has them.
 func storeAnswer(err error) (status int, code string) {
 	if said, ok := errors.AsType[minio.ErrorResponse](err); ok {
 		return said.StatusCode, said.Code
@@ -26,7 +27,8 @@ func storeAnswer(err error) (status int, code string) {
 	return status, code
 }
 
-// vagueCodes name no cause. The gateway's own code says more, namely whether the write may have landed.
+// vagueCodes name no cause. The gateway's own code says more, namely whether the write
+// may have been applied.
 var vagueCodes = []string{
 	"", "UnknownError", "Forbidden", "InternalError", "InternalServerError", "BadGateway", "ServiceUnavailable", "SlowDown", "GatewayTimeout",
 }

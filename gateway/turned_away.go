@@ -1,9 +1,9 @@
 package gateway
 
-// A job that ignores an error must not end in success if it has lost a write only because of the guard.
-// So a request counts as refused if it would have changed an object, the gateway has turned it away, and
-// the store might have accepted it. This file decides the first, and refusal.guarded says the rest.
-// A failure of the gateway itself, such as a full disk, counts too.
+// A job that ignores an error must not succeed if it lost a write only because of s3fence. So a
+// request counts as refused if it would have changed an object, the gateway declined it, and the
+// store might have accepted it. This file decides the first condition, and refusal.guarded records
+// the other two. A failure of the gateway itself, such as a full disk, counts too.
 
 import (
 	"cmp"
@@ -20,13 +20,14 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// An ownFailure is an error that the program's request would not have met in the store.
+// An ownFailure is an error that the program's request would not have had if it had been
+// sent directly to the store.
 type ownFailure struct{ error }
 
 func (e ownFailure) Unwrap() error { return e.error }
 
-// ownCauses make a write fail only because it is guarded: the guard's own condition or time limit has not
-// held, however often it tried, or this process can open no more connections.
+// ownCauses make a write fail only because it is guarded: the Guard's own condition or time limit
+// has not held, however often it tried, or this process can open no more connections.
 var ownCauses = []error{calls.ErrContended, guard.ErrConflict, guard.ErrExpired, guard.ErrNotYetValid, syscall.EMFILE}
 
 // failedHere reports whether a request has failed in the gateway, and not in the program or in the store.
@@ -37,9 +38,9 @@ func failedHere(err error) bool {
 	return errors.As(err, new(ownFailure)) || slices.ContainsFunc(ownCauses, func(cause error) bool { return errors.Is(err, cause) })
 }
 
-// Identify returns an Event with the Operation, Bucket and Key of a request. Write is set if the request
-// would change an object. It reads no body and verifies no signature. It is for a handler that turns
-// requests away before they reach the Gateway.
+// Identify returns an Event with the Operation, Bucket and Key of a request. Write is set if the
+// request would change an object. It reads no body and verifies no signature. It is for a handler
+// that refuses requests before they reach the Gateway.
 func (g *Gateway) Identify(r *http.Request) Event {
 	q := &request{Request: r}
 	if q.parse(g.bucketOfHost(r.Host)) != nil {
@@ -76,8 +77,8 @@ func (q *request) changesObject() bool {
 // maxBucketName is the length of the longest name that any store allows.
 const maxBucketName = 255
 
-// meantForS3 reports whether a program has meant the request for its store. Whatever else reaches the
-// port, such as a port scan or a request for another service, must not fail the job.
+// meantForS3 reports whether a program intended the request for its store. Whatever else reaches
+// the port, such as a port scan or a request for another service, must not fail the job.
 func (g *Gateway) meantForS3(q *request) bool {
 	if _, served := g.o.Buckets[q.bucket]; served {
 		return true
@@ -87,8 +88,8 @@ func (g *Gateway) meantForS3(q *request) bool {
 	return len(q.bucket) <= maxBucketName && (version2 || strings.Contains(signature, "/s3/aws4_request"))
 }
 
-// readKeys finds the keys of a request that has them in its body, and was turned away unread. Only a
-// refusal that has a key can be made up for by a later write.
+// readKeys finds the keys of a request that has them in its body, and was refused before the body
+// was read. Only a refusal that has a key can be cleared by a later write.
 func (q *request) readKeys() {
 	name := q.name()
 	if (name != "DeleteObjects" && name != "PostObject") || q.keys != nil || q.Body == nil {
@@ -149,8 +150,9 @@ func (g *Gateway) turnedAway(q *request, r *refusal) {
 	}
 }
 
-// createReadOnly answers a CreateBucket for a bucket that can only be read. Many programs begin so. If the
-// bucket exists they go on, and their writes are refused. If not, this is all that we see of those writes.
+// createReadOnly handles CreateBucket for a read-only bucket. Many programs start with that
+// request. If the bucket exists, they continue and their writes are refused. If not, they never
+// send those writes, so this request is reported as refused instead.
 func (g *Gateway) createReadOnly(q *request) error {
 	resp, err := g.forward(q, http.MethodHead, nil)
 	if err != nil {

@@ -20,9 +20,10 @@ func (q *request) mayBeUnsigned() bool {
 	return err == nil && peer.Addr().IsLoopback() && !q.changes()
 }
 
-// dropCredentials makes all that is done for an unsigned request unsigned too, so that the store
-// decides what is public. It reports whether that is possible. It is not for the operations on
-// uploads and for the list of buckets, which the gateway may answer from its own memory.
+// dropCredentials makes all store requests for an unsigned request unsigned too, so that the
+// store decides what is public. It reports whether that is possible. It is not possible for
+// operations on uploads and for the list of buckets, which the gateway may serve from its own
+// memory.
 func (q *request) dropCredentials() bool {
 	forwarder, ok := q.of.Forward.(anonymousForwarder)
 	if !ok || slices.Contains(q.op.sub, "uploads") || slices.Contains(q.op.sub, "uploadId") {

@@ -86,8 +86,8 @@ type xmlListedUpload struct {
 	Initiated string
 }
 
-// leavesUploads reports whether the store answers a request about uploads. It does so unless the request
-// concerns a scope, whose uploads have other ids in the store, and often other keys.
+// leavesUploads reports whether a request about uploads is forwarded to the store. It is, unless
+// the request concerns a scope, whose uploads have other ids in the store, and often other keys.
 func (g *Gateway) leavesUploads(q *request, concerns func(Scope) bool) bool {
 	if _, embedded := q.of.Forward.(storeTransport); embedded {
 		return false

@@ -31,8 +31,8 @@ func (q *request) partName(p guard.Part) string {
 	return digest(q.query.Get("uploadId"), p.Number, s3text.Quote(p.ETag))
 }
 
-// checkWhole compares the size and checksum that a completion claims for the whole object with
-// those of its parts. The store can't: it never sees the program's checksums.
+// checkWhole compares the size and checksum that a completion declares for the whole object
+// with those of its parts. The store can't: it never sees the program's checksums.
 func (g *Gateway) checkWhole(q *request, parts []guard.Part) error {
 	all := make([]minio.ObjectPart, len(parts))
 	size := int64(0)
@@ -64,7 +64,7 @@ func (g *Gateway) checkWhole(q *request, parts []guard.Part) error {
 		if claimed == "" {
 			continue
 		}
-		// Clients need not repeat which of the two kinds they chose.
+		// Clients need not repeat whether they chose a full-object or a composite checksum.
 		full, errFull := t.FullObjectChecksum(all)
 		composite, errComposite := t.CompositeChecksum(all)
 		switch {

@@ -55,7 +55,7 @@ type write struct {
 	do      func(context.Context, attempt) (guard.Result, error)
 }
 
-// An attempt is what one guarded write is made with.
+// An attempt holds the parameters of one guarded write.
 type attempt struct {
 	tok      guard.Token
 	sequence int64
@@ -76,8 +76,8 @@ func (a attempt) of(o guard.PutOptions) *guard.PutOptions {
 }
 
 // write performs a guarded write for the request, unless an earlier request of the same call
-// has done so. As on S3, it must not wait for an earlier request that got no answer, since the
-// program's SDK would give up first. So w.do sets [guard.PutOptions.Overtake].
+// has done so. As on S3, it must not wait for an earlier request that got no final response,
+// since the program's SDK would give up first. So w.do sets [guard.PutOptions.Overtake].
 func (g *Gateway) write(q *request, w write) (guard.Result, error) {
 	s, err := g.scope(q.bucket, w.key)
 	if err != nil {
@@ -99,7 +99,7 @@ func (g *Gateway) write(q *request, w write) (guard.Result, error) {
 				begun = true
 				return write(ctx, sequence)
 			})
-			if !begun && ctx.Err() == nil { // the session has no sequence for it
+			if !begun && ctx.Err() == nil { // the session could not allocate a sequence number
 				err = ownFailure{err}
 			}
 			return g.withStopError(ctx, err)
@@ -121,7 +121,7 @@ func (g *Gateway) write(q *request, w write) (guard.Result, error) {
 		err = g.checkFolders(ctx, q, res)
 	case s.exclusive() && q.Header.Get("If-Match") != "" && errors.Is(err, guard.ErrPreconditionFailed) && !calls.InDoubt(err):
 		if _, there := q.of.Guard.Stat(ctx, w.key); calls.Gone(there) {
-			err = there // S3 tells a missing object from another one
+			err = there // S3 distinguishes a missing object from an ETag mismatch
 		}
 	}
 	q.note(func(e *Event) {
@@ -133,7 +133,8 @@ func (g *Gateway) write(q *request, w write) (guard.Result, error) {
 	return res, err
 }
 
-// try makes the write under the program's condition, and makes it again if it only has to wait a little.
+// try performs the write under the program's condition. If a repeatable ETag requires a
+// wait shorter than MaxWait, it tries again and waits.
 func (g *Gateway) try(ctx context.Context, q *request, w write, a *attempt) (res guard.Result, err error) {
 	if a.precondition, err = w.resolve(ctx, q.of.Guard, w.key); err != nil {
 		return res, err
@@ -156,15 +157,15 @@ func (g *Gateway) try(ctx context.Context, q *request, w write, a *attempt) (res
 }
 
 // invocation is the header with the id that SDKs give to all attempts of a call. It is only a
-// hint: forked processes draw equal ids.
+// hint: forked processes generate identical ids.
 const invocation = "Amz-Sdk-Invocation-Id"
 
-// callName returns a name that is the same for the requests that look the same.
+// callName returns a digest that is equal for requests that may be retries of one call.
 func (q *request) callName(w write) string {
 	name := sha256.New()
 	fmt.Fprintf(name, "%s %q %q %q", q.op.name, q.bucket, w.key, q.query.Get("uploadId"))
 	if !w.once {
-		// The rest changes from one attempt to the next.
+		// Keep only the headers that stay the same from one attempt to the next.
 		same := maps.Clone(q.Header)
 		maps.DeleteFunc(same, func(name string, _ []string) bool {
 			options := strings.HasPrefix(name, "X-Amz-") && name != "X-Amz-Date" && name != "X-Amz-Security-Token"
@@ -176,7 +177,7 @@ func (q *request) callName(w write) string {
 	return string(name.Sum(nil)[:16])
 }
 
-// number returns the SDK's count of the requests of this call, or 0 if it does not identify the call.
+// number returns the SDK's attempt number, or 0 if the request does not identify the call.
 func (q *request) number() int {
 	if q.Header.Get(invocation) == "" {
 		return 0

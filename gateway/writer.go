@@ -18,7 +18,8 @@ type writer struct {
 	sent   int64
 	// refusal is the error that was sent, if any.
 	refusal *refusal
-	// later has the headers that the work of slowly finds out. They are lost if it is slow.
+	// later holds the headers that slowly's callback sets. They are lost if the response has
+	// already started.
 	later http.Header
 }
 
@@ -104,7 +105,7 @@ func (w *writer) xml(status int, doc any, headOnly bool) {
 	w.Header().Set("Content-Length", strconv.Itoa(len(b)))
 	w.WriteHeader(status)
 	if !headOnly {
-		_, _ = w.Write(b) // a client that is gone needs no answer
+		_, _ = w.Write(b) // a client that is gone needs no response
 	}
 }
 

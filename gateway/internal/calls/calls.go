@@ -1,15 +1,17 @@
-// Package calls makes the guarded writes of an S3 client that retries by itself. A call is a write
-// that a program asked for, in one request or in several.
+// Package calls performs the guarded writes of an S3 client that retries by itself. A call is a
+// write that a program asked for, in one request or in several.
 //
-// The guard keeps a late writer out, and settles its own retries. This package adds three rules for
-// the retries of the client:
+// The Guard fences out stale writers, and resolves the outcome of its own retries. This package
+// adds three rules for the retries of the client:
 //
 //   - A write that S3 would not repeat is never applied twice.
 //   - A request succeeds only if its own content was written.
-//   - While an earlier request of the call may have landed, no failure says that nothing changed.
+//   - While an earlier request of the call may have been applied, no failure says that
+//     nothing changed.
 //
-// In an exclusive scope, a request to the store that got no answer may still land after later calls,
-// if its condition then holds. S3 would apply such a request too, so no rule here forbids that.
+// In an exclusive scope, a request to the store that got no final response may still be applied
+// after later calls, if its condition then holds. S3 would apply such a request too, so no rule
+// here forbids that.
 package calls
 
 import (
@@ -35,7 +37,7 @@ var (
 	ErrOtherParts = errors.New("the upload was completed with other parts")
 )
 
-// A Table remembers what became of the latest calls. The zero value is ready for concurrent use.
+// A Table remembers the outcomes of the latest calls. The zero value is ready for concurrent use.
 type Table struct {
 	// changes counts the calls of NoteChange.
 	changes atomic.Int64
@@ -58,16 +60,16 @@ type call struct {
 
 	mu sync.Mutex
 	// guessed means that the client does not identify its calls, or has given one id to several.
-	// Its requests only look alike, so each is a write of its own.
+	// Its requests only look alike, so each is treated as a separate write.
 	guessed bool
-	// number is the client's number for the latest request.
+	// number is the client's attempt number for the latest request.
 	number int
 	// content is the digest of what the requests carry, once that is known.
 	content string
 	// sequence and id are those of the latest attempt, and changes is Table.changes before it.
 	sequence, changes int64
 	id                guard.WriteID
-	// doubt is set while an attempt may have landed, or may still land.
+	// doubt is set while an attempt may have been applied, or may still be.
 	doubt bool
 	// done is the result, once there is one.
 	done *guard.Result
@@ -94,7 +96,8 @@ func (t *Table) find(name string) *call {
 	return c
 }
 
-// admit takes a request into the call. It is a retry only if it says so, and carries the same.
+// admit adds a request to the call. The request counts as a retry only if it has a higher
+// attempt number and identical content. For r.Once, only the content matters.
 func (c *call) admit(r *Request) error {
 	if r.Once {
 		if c.content != r.Content && c.mayHaveLanded() {
@@ -114,7 +117,8 @@ func (c *call) admit(r *Request) error {
 	return nil
 }
 
-// carries records what a request carries, and reports whether the earlier ones had the same.
+// carries records a request's content digest, and reports whether the earlier requests
+// had the same one.
 func (c *call) carries(content string) bool {
 	same := c.content == "" || c.content == content
 	c.content = content

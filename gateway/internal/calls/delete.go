@@ -7,11 +7,11 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// Delete is [guard.Guard.Delete] as S3 has it: without a condition, deleting a missing object
-// succeeds. missing reports that case.
+// Delete is [guard.Guard.Delete] with S3's semantics: without a condition, deleting a missing
+// object succeeds. missing reports that case.
 func Delete(ctx context.Context, g Guard, tok guard.Token, key string, o guard.DeleteOptions) (res guard.Result, missing bool, err error) {
 	exclusive := tok.Home() != ""
-	if exclusive { // with an id, the guard would take any missing key for this delete's work
+	if exclusive { // with an id, the Guard would treat any missing key as the result of this delete
 		o.WriteID = guard.WriteID{}
 	}
 	res, err = g.Delete(ctx, tok, key, &o)

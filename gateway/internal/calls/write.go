@@ -20,31 +20,32 @@ type Request struct {
 	Key string
 	// Name is the same for all requests that may belong to one call.
 	Name string
-	// Number is the client's count of the call's requests, from 1. It is 0 if the client does not
-	// identify its calls.
+	// Number is the client's attempt number, from 1. It is 0 if the client does not identify its
+	// calls.
 	Number int
-	// Content is a digest of what Name doesn't tell: the bytes, the source or the parts. For a body
-	// that is still unread, Rest reads what is left of it and returns the digest.
+	// Content is a digest of what Name doesn't cover: the bytes, the source or the parts. For a
+	// body that is still unread, Rest reads what is left of it and returns the digest.
 	Content string
 	Rest    func() (string, error)
-	// Once means that it can happen only once, whoever asks: it completes an upload.
+	// Once means that the write can happen only once, whoever requests it, because it
+	// completes an upload.
 	Once bool
-	// Conditional means that it has a condition of the program's own.
+	// Conditional means that the program set its own condition on the write.
 	Conditional bool
 	// Exclusive means that Key is in an exclusive scope.
 	Exclusive bool
 
 	// InTurn calls write with the token's next sequence, as [guard.Session.Do] does.
 	InTurn func(ctx context.Context, write func(ctx context.Context, sequence int64) error) error
-	// Do makes one guarded write. A result without an outcome means that it changed no object,
-	// and that a retry may call it again.
+	// Do performs one guarded write. A result without an outcome means that it changed no
+	// object, and that a retry may call it again.
 	Do func(ctx context.Context, sequence int64, id guard.WriteID) (guard.Result, error)
 }
 
 // repeatable reports whether S3 would apply the write again if it were sent again.
 func (r *Request) repeatable() bool { return !r.Once && !r.Conditional }
 
-// Write makes the write that r asks for, unless an earlier request of the same call has done so.
+// Write performs the write that r asks for, unless an earlier request of the same call has done so.
 func (t *Table) Write(ctx context.Context, g Guard, r *Request) (res guard.Result, err error) {
 	c := t.find(r.Name)
 	c.mu.Lock()
@@ -68,14 +69,15 @@ func (t *Table) Write(ctx context.Context, g Guard, r *Request) (res guard.Resul
 			return guard.Result{}, unread
 		}
 		if !c.carries(content) && res.Outcome == guard.AlreadyApplied {
-			return guard.Result{}, ErrContended // that was another write, and this one's body is spent
+			return guard.Result{}, ErrContended // the result belongs to another write, and this request's body is consumed
 		}
 	}
 	return res, c.conclude(r, res, err)
 }
 
-// replay returns the result of the call's earlier attempt, if that also answers r. For a
-// write that S3 would repeat, it does only while the object is unchanged.
+// replay returns the result of the call's earlier attempt, if it is also valid for r.
+// For a write that S3 would repeat, the result is valid only while the object is
+// unchanged.
 func (c *call) replay(ctx context.Context, g Guard, r *Request, changes int64) *guard.Result {
 	switch {
 	case c.guessed, !c.mayHaveLanded(), r.repeatable() && c.changes != changes:
@@ -83,7 +85,8 @@ func (c *call) replay(ctx context.Context, g Guard, r *Request, changes int64) *
 	case !r.repeatable() && c.done != nil:
 		return c.done
 	}
-	// The object can show that it landed, even if no write is possible any more.
+	// The object's fence record can show that the attempt was applied, even if no further
+	// write is possible.
 	info, err := g.Stat(ctx, r.Key)
 	if err != nil || info.Record == nil || info.Record.WriteID != c.id {
 		return nil
@@ -91,16 +94,16 @@ func (c *call) replay(ctx context.Context, g Guard, r *Request, changes int64) *
 	return &guard.Result{Key: r.Key, Record: *info.Record, ETag: info.ETag, VersionID: info.VersionID, SSE: info.SSE}
 }
 
-// maxOvertaken is how often a write may lose to other writes of its own token before the
-// program is told to retry.
+// maxOvertaken is how many times a write may lose to other writes of its own token
+// before the program is told to retry.
 const maxOvertaken = 32
 
-// attempt makes the write.
+// attempt performs the write.
 //
 // Gateways that share a token count their sequences separately. So a write that finds a later
 // sequence of its own token at the key continues from there, and writes are ordered as they
-// arrive, as on S3. A write that may have landed keeps its sequence, so it never lands twice,
-// unless S3 would repeat it too.
+// arrive, as on S3. A write that may have been applied keeps its sequence, so it is never
+// applied twice, unless S3 would repeat it too.
 func (c *call) attempt(ctx context.Context, g Guard, r *Request, sequence int64) (res guard.Result, err error) {
 	retry := c.doubt && !c.guessed
 	if !retry {
@@ -112,7 +115,7 @@ func (c *call) attempt(ctx context.Context, g Guard, r *Request, sequence int64)
 	for range maxOvertaken + 1 {
 		res, err = r.Do(ctx, c.sequence, c.id)
 		if !res.Record.WriteID.IsZero() {
-			c.id = res.Record.WriteID // an upload has its own
+			c.id = res.Record.WriteID // an upload has its own write id
 		}
 		why, _ := errors.AsType[*guard.Refusal](err)
 		if InDoubt(err) || !Overtaken(why) || (retry && !r.repeatable()) {
@@ -142,7 +145,7 @@ func (c *call) conclude(r *Request, res guard.Result, err error) error {
 	return err
 }
 
-// InDoubt reports whether the write that failed with err may have landed, or may still land.
+// InDoubt reports whether the write that failed with err may have been applied, or may still be.
 func InDoubt(err error) bool {
 	r, _ := errors.AsType[*guard.Refusal](err)
 	return errors.Is(err, guard.ErrOutcomeUnknown) || (r != nil && r.MayHaveApplied)

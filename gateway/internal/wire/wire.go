@@ -31,8 +31,9 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Code + ": " + e.Message }
 
-// AnyStoreRefuses reports whether the request is damaged or out of date. After any other error, a store
-// might have accepted it: it knows other keys, and other forms of signatures and checksums.
+// AnyStoreRefuses reports whether the request is corrupt or expired, so that any store would reject
+// it. After any other error, a store might have accepted the request, since the store knows other
+// keys, and other forms of signatures and checksums.
 func (e *Error) AnyStoreRefuses() bool {
 	switch e.Code {
 	case "BadDigest", "InvalidDigest", "XAmzContentSHA256Mismatch", "IncompleteBody", "MalformedTrailerError", "RequestTimeTooSkewed":
@@ -100,7 +101,7 @@ type claim struct {
 	access, day, region, service, signature string
 	signed                                  []string
 	date                                    time.Time
-	expires                                 time.Duration // of the query form
+	expires                                 time.Duration // only for presigned URLs
 	presigned                               bool
 }
 
