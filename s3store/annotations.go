@@ -11,15 +11,16 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// An annotationLister is a client that can do more than [S3API] asks for.
+// An annotationLister is a client that can also list annotations, which [S3API] does not require.
 type annotationLister interface {
 	ListObjectAnnotations(context.Context, *s3.ListObjectAnnotationsInput, ...func(*s3.Options)) (*s3.ListObjectAnnotationsOutput, error)
 }
 
 var opAnnotations = op{"list the annotations of", "s3:ListObjectAnnotations is not allowed"}
 
-// Annotated reports whether an object has annotations, so that a guard does not drop them by
-// adopting or moving it. Only AWS is asked: other stores would answer with the object's bytes.
+// Annotated reports whether an object has annotations, so that a Guard does not drop them by
+// adopting or moving it. It queries only AWS, because other stores would return the object's
+// content.
 func (s *Store) Annotated(ctx context.Context, key, versionID string) (bool, error) {
 	if at, err := s.endpoint(ctx); err != nil || at != awsEndpoint || s.annotations == nil || isDirectory(s.name) {
 		return false, ctx.Err()

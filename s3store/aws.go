@@ -45,8 +45,8 @@ type Store struct {
 	client S3API
 	// head and put are the endpoints of the two requests of a small write.
 	head, put   *endpoint
-	annotations annotationLister      // nil if the client has none
-	limits      atomic.Bool           // the client passes on options, as far as we know
+	annotations annotationLister      // nil if the client can't list annotations
+	limits      atomic.Bool           // the client is known to pass on per-call options
 	forMany     *func() s3.HTTPClient // see keepingConnections; a pointer keeps Store comparable
 }
 
@@ -68,8 +68,8 @@ func New(client S3API, bucket string, opts *Options) *Store {
 	return s
 }
 
-// deleteMarker reads the date and any delete marker from the answer to a failed read.
-// Requesting a marker by its version id returns 405, which counts as absent.
+// deleteMarker reads the date and any delete marker from the response to a failed
+// read. Requesting a marker by its version id returns 405, which counts as absent.
 func deleteMarker(h http.Header, err error) (guard.Object, error) {
 	absent := guard.Object{}
 	if errors.Is(err, guard.ErrNotFound) {
@@ -86,9 +86,9 @@ func deleteMarker(h http.Header, err error) (guard.Object, error) {
 	return absent, err
 }
 
-// Head observes an object, as [guard.Store] says. Its errors are the sentinels of package
-// guard. It returns [guard.ErrNoBucket] only if the store names it in a header, since the
-// answer to HEAD has no body.
+// Head reads an object's metadata, as specified by [guard.Store]. Its errors are the
+// sentinels of package guard. It returns [guard.ErrNoBucket] only if the store reports
+// the missing bucket in a header, since the response to HEAD has no body.
 func (s *Store) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
 	if err := s.checkKey(ctx, opHead, key); err != nil {
 		return guard.Object{}, err
@@ -158,8 +158,8 @@ func size(n *int64) int64 {
 	return *n
 }
 
-// Get reads an object, as [guard.Store] says. The SDK compares the bytes with the store's
-// full-object checksum, unless the client's ResponseChecksumValidation is "when
+// Get reads an object, as specified by [guard.Store]. The SDK compares the bytes with the
+// store's full-object checksum, unless the client's ResponseChecksumValidation is "when
 // required".
 func (s *Store) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
 	if err := s.checkKey(ctx, opGet, key); err != nil {
@@ -208,8 +208,8 @@ func (s *Store) Get(ctx context.Context, key string, opts guard.ReadOptions) (gu
 	return obj, verify(out.Body, length, guard.Checksum{}), nil
 }
 
-// Tags reads an object's tags, as [guard.Store] says. A delete marker is
-// [guard.ErrNotFound].
+// Tags reads an object's tags, as specified by [guard.Store]. A delete marker
+// is [guard.ErrNotFound].
 func (s *Store) Tags(ctx context.Context, key, versionID string) (map[string]string, error) {
 	if err := s.checkKey(ctx, opTags, key); err != nil {
 		return nil, err
@@ -231,7 +231,8 @@ func (s *Store) Tags(ctx context.Context, key, versionID string) (map[string]str
 
 // Settings reads the bucket's versioning and, unless ETags are unique anyway, its default
 // encryption. A setting that it may not read, or that the store does not support, stays
-// unknown. Errors are temporary (no answer, an ended context, 5xx) or [guard.ErrNoBucket].
+// unknown. Errors are temporary (no response, an ended context, 5xx) or
+// [guard.ErrNoBucket].
 func (s *Store) Settings(ctx context.Context) (guard.Settings, error) {
 	set := guard.Settings{UniqueETags: s.opts.UniqueETags, DefaultSSE: s.opts.SSE, DefaultKMSKeyID: s.opts.SSEKMSKeyID}
 	if err := s.checkContext(ctx, opVersioning, ""); err != nil {

@@ -23,18 +23,18 @@ import (
 	"github.com/s3fence/s3fence/internal/sdkerr"
 )
 
-// An awsFlight is a flight through the SDK's middleware.
+// An awsFlight tracks one request through the AWS SDK's middleware.
 type awsFlight struct {
 	flight
 	limit           guard.Limit
-	client          s3.HTTPClient // in place of the caller's, if set
+	client          s3.HTTPClient // replaces the caller's HTTP client, if set
 	entered, handed bool
 	home            string       // the client's region
 	ended           func() error // whether the caller's context is done
 	credentials     aws.CredentialsProvider
-	sent            http.Header // of the request, as the SDK signed it
+	sent            http.Header // the request's headers, as the SDK signed them
 	unsigned        bool        // see answer.unsigned
-	answer          answer      // the answer to a request that failed
+	answer          answer      // the response to a request that failed
 	queryRefused    bool        // see answer.queryRefused
 }
 
@@ -87,7 +87,7 @@ func (f *awsFlight) source() string {
 	if f.credentials == nil {
 		return ""
 	}
-	// They are cached, unless they have just expired.
+	// The credentials are cached, unless they have just expired.
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	creds, err := f.credentials.Retrieve(ctx)
@@ -97,7 +97,7 @@ func (f *awsFlight) source() string {
 	return creds.Source
 }
 
-// fail classifies err and returns the headers of the answer, if there was one.
+// fail classifies err and returns the headers of the response, if there was one.
 func (s *Store) fail(o op, key string, err error, f *awsFlight, features string) (http.Header, error) {
 	var (
 		resp    *smithyhttp.ResponseError
@@ -119,7 +119,7 @@ func (s *Store) fail(o op, key string, err error, f *awsFlight, features string)
 		a.code = api.ErrorCode()
 		a.message = api.ErrorMessage()
 	}
-	// The answer to HEAD has no body with a code; MinIO repeats the code here.
+	// A HEAD response has no body to carry an error code. MinIO puts the code in this header.
 	if c := header.Get("x-minio-error-code"); c != "" {
 		a.code = c
 		a.hasCode = true
@@ -138,7 +138,7 @@ func (s *Store) fail(o op, key string, err error, f *awsFlight, features string)
 		err = fmt.Errorf("%s: %w", strings.Trim(desc, `"`), err)
 	}
 	if f.entered && !f.handed && f.ended() == nil {
-		// Region, credentials, endpoint or signature.
+		// The SDK failed before sending, because of the region, credentials, endpoint or signature.
 		if f.home == "" {
 			err = fmt.Errorf("%w: %w", errNoRegion, err)
 		} else {
@@ -154,9 +154,9 @@ func (s *Store) fail(o op, key string, err error, f *awsFlight, features string)
 	return header, s.bucket.fail(o, key, err, f.notSent(err), a, features)
 }
 
-// wantsTLS reports whether a 400 looks like a TLS port's answer to plain HTTP. Go servers such
-// as MinIO send no headers, and nginx sends HTML. The body says so too, but the server often
-// resets the connection before it can be read.
+// wantsTLS reports whether a 400 looks like a TLS port's response to plain HTTP. Go servers
+// such as MinIO send no headers, and nginx sends HTML. The body says so too, but the server
+// often resets the connection before it can be read.
 func wantsTLS(r *http.Response) bool {
 	return r.TLS == nil && (len(r.Header) == 0 || strings.HasPrefix(r.Header.Get("Content-Type"), "text/html"))
 }
@@ -165,7 +165,7 @@ func wantsTLS(r *http.Response) bool {
 // reports an invalid region instead.
 var errNoRegion = fmt.Errorf("%w: the client has no region: it takes one from s3.Options, or from AWS_REGION or the profile through config.LoadDefaultConfig", guard.ErrInvalid)
 
-// failLimited is fail for a write that may have a limit.
+// failLimited is fail for a write that may have a time limit.
 func (s *Store) failLimited(ctx context.Context, o op, key string, cause error, f *awsFlight, features string) error {
 	_, err := s.fail(o, key, cause, f, features)
 	f.queryRefused = f.answer.refusesQuery(f.limit, func(l guard.Limit) answer {
@@ -184,7 +184,7 @@ func (s *Store) failLimited(ctx context.Context, o op, key string, cause error, 
 	return err
 }
 
-// failHead is failRead for Head. It gets the cause from the answer to a GET.
+// failHead is failRead for Head. It gets the cause from the response to a GET.
 func (s *Store) failHead(ctx context.Context, key string, opts guard.HeadOptions, err error, f *awsFlight) (guard.Object, error) {
 	obj, err := s.failRead(opHead, key, err, f)
 	return obj, s.whyHead(f.answer, err, func() (answer, error) {
@@ -200,8 +200,8 @@ func (s *Store) failHead(ctx context.Context, key string, opts guard.HeadOptions
 	})
 }
 
-// checkLimits makes sure that the client passes on the options of a call; otherwise a
-// write would be sent without a limit. A client that wraps the SDK's may drop them. With
+// checkLimits makes sure that the client passes on per-call options; otherwise a write
+// would be sent without a time limit. A client that wraps the SDK's may drop them. With
 // the SDK's own client, this sends nothing.
 func (s *Store) checkLimits(ctx context.Context, o op, key string, l guard.Limit) error {
 	if l.IsZero() || s.limits.Load() {
@@ -243,7 +243,7 @@ func (s *Store) failRead(o op, key string, err error, f *awsFlight) (guard.Objec
 	return deleteMarker(header, err)
 }
 
-// answerDate is the Date of the answer that a result came from.
+// answerDate is the Date of the response that a result came from.
 func answerDate(m middleware.Metadata) time.Time {
 	if r, ok := awsmiddleware.GetRawResponse(m).(*smithyhttp.Response); ok {
 		return date(r.Header)

@@ -16,8 +16,8 @@ import (
 	"github.com/s3fence/s3fence/internal/pool"
 )
 
-// This file lets the SDK skip work whose result is known. That offsets most of the
-// guard's overhead on a small write. Requests and results are unchanged.
+// This file lets the SDK skip work whose result is known. That offsets most of
+// s3fence's overhead on a small write. Requests and results are unchanged.
 
 // An endpoint caches the endpoint of one operation on one bucket. The SDK runs its rules
 // twice per request, although the result does not depend on the key.
@@ -83,8 +83,9 @@ func cloneEndpoint(e *smithyendpoints.Endpoint) *smithyendpoints.Endpoint {
 	return c
 }
 
-// keepingConnections returns a copy of the SDK's default HTTP client that keeps a connection for each file of
-// a transfer, where the original keeps ten. It returns nil if the caller has made another choice.
+// keepingConnections returns a copy of the SDK's default HTTP client that keeps an idle connection
+// for each file that is transferred concurrently. The original keeps only ten. It returns nil if
+// the caller has chosen another client or another limit.
 func keepingConnections(client S3API) s3.HTTPClient {
 	c, ok := client.(*s3.Client)
 	if !ok || c == nil {
@@ -100,8 +101,8 @@ func keepingConnections(client S3API) s3.HTTPClient {
 	})
 }
 
-// skipEmptyBodies keeps the SDK from starting an XML parser to look for an error in an answer
-// without a body.
+// skipEmptyBodies keeps the SDK from starting an XML parser to look for an error in a
+// response without a body.
 func skipEmptyBodies(stack *middleware.Stack) {
 	if m, ok := stack.Deserialize.Get("S3:ProcessResponseFor200Error"); ok {
 		_, _ = stack.Deserialize.Swap(m.ID(), unlessEmpty{m}) // fails only for an unknown id

@@ -31,8 +31,8 @@ func limitTo(l guard.Limit, o *s3.Options) {
 	}
 }
 
-// pinned returns a provider for one request, which asks p once. A source whose credentials are
-// about to expire may give other keys each time.
+// pinned returns a provider for one request, which retrieves credentials from p only once. If
+// they are about to expire, p may return different keys on each call.
 func pinned(p aws.CredentialsProvider) aws.CredentialsProvider {
 	if p == nil || aws.IsCredentialsProvider(p, (*aws.AnonymousCredentials)(nil)) {
 		return p
@@ -46,8 +46,9 @@ func pinned(p aws.CredentialsProvider) aws.CredentialsProvider {
 	})
 }
 
-// limitClient is the HTTP client for one AWS SDK call. It signs a request with its limit
-// just before sending it. The SDK's own signer would run before the SDK logs the request.
+// limitClient is the HTTP client for one AWS SDK call. It signs a request with its time
+// limit just before sending it. The SDK's own signer would run before the SDK logs the
+// request.
 type limitClient struct {
 	next  aws.HTTPClient
 	creds aws.CredentialsProvider
@@ -67,15 +68,16 @@ func (c limitClient) Do(r *http.Request) (*http.Response, error) {
 	return resp, withoutQueries(err)
 }
 
-// send reads a refusal ahead. A store may refuse a request before its body has left. The SDK then
-// closes that body, upon which net/http closes the connection, and the reason would be lost.
+// send sends r, and buffers the start of an error response. A store may reject a request while
+// its body is still being sent. The SDK then closes the request body, net/http closes the
+// connection, and the store's reason would otherwise be lost.
 func (c limitClient) send(r *http.Request) (*http.Response, error) {
 	resp, err := c.next.Do(r)
 	if err != nil || resp.StatusCode < http.StatusBadRequest {
 		return resp, err
 	}
 	ahead := bufio.NewReader(resp.Body)
-	_, _ = ahead.Peek(ahead.Size()) // the SDK meets the same error
+	_, _ = ahead.Peek(ahead.Size()) // the SDK gets the same error when it reads
 	resp.Body = struct {
 		io.Reader
 		io.Closer

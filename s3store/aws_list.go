@@ -20,7 +20,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// List yields what the store lists, as [guard.Store] says. A bucket that never
+// List yields what the store lists, as specified by [guard.Store]. A bucket that never
 // kept versions lists each object as its only version, with the id "null". The SDK returns
 // versions and delete markers separately; if a version and a marker have the same time,
 // the marker comes first unless the version is the latest. The versions of a key keep the
@@ -94,7 +94,8 @@ func startInPrefix(opts guard.ListOptions) (guard.ListOptions, bool) {
 type pager func(ctx context.Context, options ...func(*s3.Options)) (page []guard.Listed, more bool, err error)
 
 // page fetches a page. Metadata is optional: a page that is unreadable because of it is
-// fetched again without, and a store that refuses it is not asked again.
+// fetched again without metadata, and a store that rejects the request for metadata is
+// not asked again.
 func (s *Store) page(ctx context.Context, o op, prefix string, metadata *bool, next pager) ([]guard.Listed, bool, error) {
 	f := s.flight(ctx)
 	tap := &pageTap{metadata: *metadata, known: map[versionName]map[string]string{}}
@@ -237,15 +238,16 @@ func decodeKey(encoding types.EncodingType, key *string) string {
 	return k
 }
 
-// A pageTap reads a page from the raw answer, since the SDK is slow at that and drops unknown elements.
+// A pageTap reads a page from the raw response, since the SDK is slow at that and drops
+// unknown elements.
 type pageTap struct {
 	// metadata says whether to request user metadata.
 	metadata bool
 	known    map[versionName]map[string]string
-	// scanned is empty unless the page took the quick way.
+	// scanned is empty unless scanPage could parse the page.
 	scanned scannedPage
-	// broken reports whether the answer was complete but not XML: MinIO uses metadata
-	// names as element names, whatever they contain.
+	// broken reports whether the response was complete but not XML: MinIO uses
+	// metadata names as element names, whatever they contain.
 	broken bool
 }
 
@@ -312,7 +314,7 @@ func (m *pageTap) answer(ctx context.Context, in middleware.DeserializeInput, ne
 	return out, md, nil
 }
 
-// putBack adds the objects that the SDK was spared to its result.
+// putBack adds the objects that scanPage removed from the page to the SDK's result.
 func (m *pageTap) putBack(ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler) (
 	middleware.DeserializeOutput, middleware.Metadata, error,
 ) {
@@ -326,7 +328,7 @@ func (m *pageTap) putBack(ctx context.Context, in middleware.DeserializeInput, n
 	return out, md, err
 }
 
-// rest is the rest of a body, whose error err was already read.
+// rest is the remainder of a body. err is the error of an earlier read, if any.
 type rest struct {
 	io.Reader
 	err error
@@ -356,7 +358,7 @@ func (m *pageTap) read(page []byte) {
 	}
 }
 
-// fill adds the metadata in the answer to the entries of a page.
+// fill adds the metadata in the response to the entries of a page.
 func (m *pageTap) fill(page []guard.Listed) {
 	for i, l := range page {
 		if m.metadata && !l.Prefix && !l.DeleteMarker {
@@ -365,8 +367,8 @@ func (m *pageTap) fill(page []guard.Listed) {
 	}
 }
 
-// metadata is empty for an object without metadata. MinIO then omits the element, but still
-// sends another one, for its own use.
+// metadata returns the entry's user metadata, and whether the store reported it. For an
+// object without metadata, MinIO omits the UserMetadata element but still sends Internal.
 func (e listedXML) metadata() (md map[string]string, said bool) {
 	if e.Metadata == nil {
 		return map[string]string{}, e.Internal != nil
@@ -380,8 +382,8 @@ func (e listedXML) metadata() (md map[string]string, said bool) {
 	return md, true
 }
 
-// userMetadata returns the name of the metadata that an element holds. Others hold Content-Type
-// and the like.
+// userMetadata returns the name of the metadata that an element holds. Other elements hold
+// Content-Type and the like.
 func userMetadata(element string) (name string, ok bool) {
 	return strings.CutPrefix(strings.ToLower(element), "x-amz-meta-")
 }

@@ -9,19 +9,21 @@ import (
 )
 
 // encoding/xml takes most of the time of a listing, and a page with metadata needs it twice: the
-// SDK drops the metadata. This file reads the objects of a page in one quick pass instead. It knows
-// only the plain XML that stores send, and leaves a page with anything else to the general parsers.
+// SDK drops the metadata. This file reads the objects of a page in one quick pass instead. It
+// handles only the plain XML that stores send, and leaves a page with anything else to the general
+// parsers.
 
 // A scannedPage is a page of ListObjectsV2 whose objects have been read.
 type scannedPage struct {
 	objects []types.Object
-	// metadata is that of each object, nil if the store did not say.
+	// metadata has one entry per object, which is nil if the store reported no metadata.
 	metadata []map[string]string
 	// rest is the page without its objects.
 	rest string
 }
 
-// scanPage reports false unless the page has objects, all in a row and all in plain XML.
+// scanPage parses a page's objects. It reports false unless the page has objects, and
+// they are all adjacent and in plain XML.
 func scanPage(page string) (p scannedPage, ok bool) {
 	before, _, found := strings.Cut(page, "<Contents>")
 	if !found || strings.Contains(page, "<!") { // comments and CDATA may hide tags
@@ -114,7 +116,7 @@ func isAlphanumeric(r rune) bool {
 }
 
 // unescape returns a copy of an element's text, so that it does not keep the page in memory. It
-// knows printable ASCII, with the escapes of an ETag's quotes.
+// handles only printable ASCII and the escaped quotes of an ETag.
 func unescape(s string) (text string, ok bool) {
 	text = strings.ReplaceAll(strings.ReplaceAll(s, "&#34;", `"`), "&quot;", `"`)
 	for i := range len(text) {

@@ -23,11 +23,12 @@ import (
 
 var errNoUploadID = errors.New("the store answered without an upload id")
 
-// CreateUpload begins a multipart upload, as [guard.Store] says. It refuses what Put
-// refuses, before it sends anything. With a Checksum, the object gets a full-object
-// checksum with that algorithm, unless the client's RequestChecksumCalculation is "when
-// required". Without one, requests carry no checksum, whatever the client's
-// configuration, since all requests of an upload must have one or none.
+// CreateUpload begins a multipart upload, as specified by [guard.Store]. It refuses
+// what Put refuses, before it sends anything. With a Checksum, the object gets a
+// full-object checksum with that algorithm, unless the client's
+// RequestChecksumCalculation is "when required". Without one, requests carry no
+// checksum, whatever the client's configuration, since either all requests of an upload
+// must have one or none may.
 func (s *Store) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
 	s.opts.fill(&req.Headers, &req.SSE, &req.SSEKMSKeyID)
 	return learning(s.bucket, func() (guard.Upload, error) { return s.createUpload(ctx, key, req) })
@@ -77,7 +78,7 @@ func (s *Store) createUpload(ctx context.Context, key string, req guard.UploadRe
 	}
 	return guard.Upload{
 		Key: key, ID: *out.UploadId, Checksum: req.Checksum,
-		// Stores that do not know the type still accept the algorithm.
+		// Stores that do not know the checksum type still accept the algorithm.
 		Composite: req.Checksum != "" && out.ChecksumType != types.ChecksumTypeFullObject,
 	}, nil
 }
@@ -87,7 +88,7 @@ func noDefaultChecksum(o *s3.Options) {
 	o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 }
 
-// UploadPart sends one part, as [guard.Store] says.
+// UploadPart sends one part, as specified by [guard.Store].
 func (s *Store) UploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
 	return learning(s.bucket, func() (guard.Part, error) { return s.uploadPart(ctx, up, number, body) })
 }
@@ -118,7 +119,7 @@ func (s *Store) uploadPart(ctx context.Context, up guard.Upload, number int, bod
 		_, err = s.fail(opPart, up.Key, err, f, "multipart upload")
 		return guard.Part{}, err
 	}
-	// The checksum of what was sent, whatever the store answers.
+	// Use the checksum of what was sent, whatever the store returns.
 	if sums, ok := s3.GetComputedInputChecksumsMetadata(out.ResultMetadata); ok && sum.checksum.Value == "" {
 		sum.checksum = partChecksum(up, sums.ComputedChecksums[up.Checksum])
 	}
@@ -132,10 +133,10 @@ func partChecksum(up guard.Upload, value string) guard.Checksum {
 	return guard.Checksum{Algorithm: up.Checksum, Value: value}
 }
 
-// CopyPart copies a part from another object, as [guard.Store] says. A missing source is
-// [guard.ErrNotFound]. The part's Size is the size of the source's range, or 0 if the
-// whole source was copied, since the answer does not include it. MinIO can't copy into an
-// upload that has a Checksum.
+// CopyPart copies a part from another object, as specified by [guard.Store]. A missing
+// source is [guard.ErrNotFound]. The part's Size is the size of the source's range, or 0
+// if the whole source was copied, since the response does not include it. MinIO can't
+// copy into an upload that has a Checksum.
 func (s *Store) CopyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource) (guard.Part, error) {
 	if err := s.checkCopy(ctx, up, number, src); err != nil {
 		return guard.Part{}, err
@@ -167,7 +168,7 @@ func (s *Store) copyPart(ctx context.Context, up guard.Upload, number int, src g
 	return guard.Part{Number: number, ETag: *res.ETag, Size: src.Size, Checksum: partChecksum(up, value)}, nil
 }
 
-// AbortUpload discards an upload, as [guard.Store] says.
+// AbortUpload discards an upload, as specified by [guard.Store].
 func (s *Store) AbortUpload(ctx context.Context, up guard.Upload) error {
 	if err := s.checkPart(ctx, opAbort, up, 1); err != nil {
 		return err
@@ -186,9 +187,9 @@ func (s *Store) abort(ctx context.Context, up guard.Upload) error {
 	return err
 }
 
-// Uploads yields what the store lists, as [guard.Store] says, in no particular order.
-// Unless an upload's key equals the prefix, MinIO lists it only if it began after the
-// server started.
+// Uploads yields what the store lists, as specified by [guard.Store], in no
+// particular order. Unless an upload's key equals the prefix, MinIO lists it only if
+// it began after the server started.
 func (s *Store) Uploads(ctx context.Context, prefix string) iter.Seq2[guard.Upload, error] {
 	return func(yield func(guard.Upload, error) bool) {
 		if err := s.checkPrefix(ctx, opUploads, prefix); err != nil {
@@ -245,13 +246,14 @@ func (s *Store) uploads(ctx context.Context, prefix string) iter.Seq2[guard.Uplo
 	}
 }
 
-// StreamPart sends one part from a reader that is read once, as [guard.PartStreamer]
-// says. Its payload is signed if the reader knows its hash. Otherwise it is unsigned,
-// since signing would read the bytes twice. Over TLS the connection protects them, and
-// the MD5 is compared with the ETag if the ETag is an MD5.
+// StreamPart sends one part from a reader that is read once, as specified by
+// [guard.PartStreamer]. Its payload is signed if the reader knows its hash. Otherwise
+// it is unsigned, since signing would read the bytes twice. Over TLS the connection
+// protects them, and the MD5 is compared with the ETag if the ETag is an MD5.
 //
-// In a bucket that needs Content-MD5, the first such refusal is [guard.ErrConflict], so that
-// the part is sent again. From then on it returns [guard.ErrUnsupported] without reading r.
+// If the bucket requires Content-MD5, the store's first rejection is returned as
+// [guard.ErrConflict], so that the caller sends the part again. From then on, StreamPart
+// returns [guard.ErrUnsupported] without reading r.
 func (s *Store) StreamPart(ctx context.Context, up guard.Upload, number int, r io.Reader, size int64) (guard.Part, error) {
 	if err := s.checkPart(ctx, opPart, up, number); err != nil {
 		return guard.Part{}, err
@@ -263,7 +265,7 @@ func (s *Store) StreamPart(ctx context.Context, up guard.Upload, number int, r i
 	hash := unsignedPayload
 	if known := guard.HashOf(r); known != nil {
 		hash = hex.EncodeToString(known)
-	} else if !isDirectory(s.name) { // its ETags are no MD5s
+	} else if !isDirectory(s.name) { // a directory bucket's ETags are not MD5s
 		body.sum = md5.New()
 	}
 	f := s.flight(ctx)

@@ -6,12 +6,13 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// AWSProfile is a [guard.ProfileSource] with what AWS documents about its own buckets, so
-// that they need no proof: conditional writes and deletes, the kinds of ETags by encryption, that
-// a request is refused after the time in its signature, and that a download locks nothing. It does
-// not check that the store is AWS: use [Store.Guard], which does.
+// AWSProfile returns a [guard.ProfileSource] based on AWS's documentation, so that buckets on AWS
+// need no store test. The profile says that conditional writes and deletes work, which kind of
+// ETag each encryption mode gives, that a request is rejected after its signature expires, and
+// that a download does not block writes. AWSProfile does not check that the store is AWS: use
+// [Store.Guard], which does.
 //
-// Directory buckets accept no requests with a limit. Their ETags are unique.
+// Directory buckets do not support time-limited requests. Their ETags are unique.
 func AWSProfile(bucket string) guard.ProfileSource {
 	return func(context.Context) (guard.Profile, error) {
 		directory := isDirectory(bucket)

@@ -18,10 +18,11 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// Put writes an object, as [guard.Store] says, in one PUT with a CRC that the store
-// checks and keeps, unless the client's RequestChecksumCalculation is "when required".
-// Metadata needs lower-case keys; a value that no header can carry is [guard.ErrRejected]
-// and not sent. A store may return metadata outside ASCII encoded, as RFC 2047 describes.
+// Put writes an object, as specified by [guard.Store], in one PUT with a CRC that the
+// store checks and keeps, unless the client's RequestChecksumCalculation is "when
+// required". Metadata needs lower-case keys; a value that no header can carry is
+// [guard.ErrRejected] and not sent. A store may return metadata outside ASCII encoded, as
+// RFC 2047 describes.
 func (s *Store) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
 	s.opts.fill(&req.Headers, &req.SSE, &req.SSEKMSKeyID)
 	return s.putting(ctx, key, req, s.putObject)
@@ -87,12 +88,12 @@ func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest)
 
 // A summed body is read once before it is sent, for its checksum and, over plain HTTP, for the
 // hash that is signed. Over TLS the SDK would send the checksum in a trailer instead. A trailer
-// can't be signed with a limit, and it follows the body as one chunk, which MinIO refuses
+// can't be signed with a time limit, and it follows the body as one chunk, which MinIO rejects
 // above 16 MiB.
 type summed struct {
 	body guard.Body
 	// algorithm points to the input's algorithm, "" for no checksum. The SDK computes the
-	// checksum only if a wrapper drops the options of the call.
+	// checksum only if a wrapper drops per-call options.
 	algorithm *types.ChecksumAlgorithm
 
 	checksum guard.Checksum

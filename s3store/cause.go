@@ -14,14 +14,14 @@ import (
 	"github.com/s3fence/s3fence/internal/sdkerr"
 )
 
-// A Cause says why a request failed, where that is known, and what helps.
+// A Cause says why a request failed, where that is known, and how to fix it.
 // errors.As finds it in the errors of this package.
 type Cause struct {
 	// Code is the store's error code, or "" if it sent none.
 	Code string
 	// What describes what happened.
 	What string
-	// Cures are changes to the client's configuration that help.
+	// Cures are suggested fixes to the client's configuration.
 	Cures []guard.Cure
 	// Advice is what a person can check or change outside the program, one step per entry.
 	Advice []string
@@ -45,17 +45,18 @@ type answer struct {
 	code, message string
 	// hasCode reports whether the code came from the store, although there was no body.
 	hasCode bool
-	// limited reports whether the request had a limit.
+	// limited reports whether the request had a time limit.
 	limited bool
-	// queryRefused reports, for a limited request, whether a harmless test request was
-	// allowed with its signature in a header but denied with it in the query.
+	// queryRefused reports, for a time-limited request, whether a harmless test
+	// request was allowed with its signature in a header but denied with it in the
+	// query.
 	queryRefused bool
-	// unsigned reports whether its signature did not cover its body.
+	// unsigned reports whether the request's signature left out its body.
 	unsigned bool
-	// wantsTLS reports whether it looks like a TLS port's answer to plain HTTP.
+	// wantsTLS reports whether the response seems to come from a TLS port that received plain HTTP.
 	wantsTLS bool
-	// region is the bucket's region, if the answer names it. signed is the region that
-	// the request was signed for, if known.
+	// region is the bucket's region, if the response names it. signed is the region
+	// that the request was signed for, if known.
 	region, signed string
 	// date is the store's time. sent is the local time at which the request was signed.
 	// Either may be zero.
@@ -71,24 +72,25 @@ type answer struct {
 // maxSkew is how far clocks may differ for S3 to accept a request.
 const maxSkew = 15 * time.Minute
 
-// A known answer is a row in the table that explains a store's error codes. In its texts,
-// placeholders such as {region} stand for values from the answer: see bucket.fill.
+// A known is a row in the table that explains a store's error codes. In its texts,
+// placeholders such as {region} stand for values from the response: see bucket.fill.
 type known struct {
 	// codes are the error codes that the row matches. A code that ends with a dot is a prefix.
 	codes []string
 	// when must hold too, unless nil.
 	when func(answer) bool
-	// is holds the guard's sentinel, which decides whether the request is retried.
+	// is holds a sentinel error of package guard, which decides whether the request is retried.
 	is     error
 	what   string
 	cure   guard.CureKind
 	advice []string
 }
 
-// accessDenied are the codes for a refusal that may have any cause.
+// accessDenied are the codes for a denial that may have any cause.
 var accessDenied = []string{"AccessDenied", "Forbidden", "AllAccessDisabled"}
 
-// tooLarge stands for the code of a 413. A proxy's page has none, and S3 itself answers 400.
+// tooLarge is the error code that we assign to a 413. A proxy's error page has no code,
+// and S3 itself returns 400 for an oversized request.
 const tooLarge = "RequestEntityTooLarge"
 
 // causes is searched from the top: the first matching row wins.
@@ -110,9 +112,9 @@ var causes = []known{
 	},
 	{
 		codes: []string{"ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired"},
-		// Refused before it was processed. The next request is signed with the provider's
-		// current credentials: renewing them while parts are in flight must not fail an
-		// upload.
+		// The request was rejected before it was processed. The next request is signed
+		// with the provider's current credentials: renewing them while parts are in
+		// flight must not fail an upload.
 		is:   guard.ErrNotSent,
 		what: "the session for the credentials{source} has expired", advice: []string{"{renew}"},
 	},
@@ -145,8 +147,8 @@ var causes = []known{
 	},
 	{
 		codes: []string{"RequestTimeTooSkewed", "RequestInTheFuture", "RequestExpired", "ExpiredRequest"},
-		// Refused before it was processed. The AWS SDK learns the offset from the answer,
-		// so the next request may succeed.
+		// The request was rejected before it was processed. The AWS SDK learns the clock
+		// offset from the response, so the next request may succeed.
 		is:   guard.ErrNotSent,
 		what: "the clock of this machine is wrong{skew}", advice: []string{"set the clock, and keep it in sync with NTP: timedatectl set-ntp true", "if it is right, check the clocks of the store and of any proxy"},
 	},
@@ -233,8 +235,8 @@ var causes = []known{
 	},
 }
 
-// about returns the row for an answer, or nil. A refusal because of a time limit needs no
-// further explanation.
+// about returns the row of causes for a response, or nil. A rejection because of a time
+// limit needs no further explanation.
 func about(a answer) *known {
 	switch {
 	case a.outOfTime() != nil:
@@ -255,7 +257,7 @@ func about(a answer) *known {
 	return nil
 }
 
-// cause returns the cause given in the answer to a request for key, or nil.
+// cause returns the cause given in the response to a request for key, or nil.
 func (b bucket) cause(key string, a answer) *Cause {
 	k := about(a)
 	if k == nil {
@@ -271,9 +273,10 @@ func (b bucket) cause(key string, a answer) *Cause {
 	return c
 }
 
-// blameProxy returns err, the error of a HEAD that was answered with a. If a GET of the same object
-// has fared differently, it adds the likely reason: one permission covers both, but the signature
-// covers the method. MinIO answers the GET with 400 if the proxy's cache has also dropped its Range.
+// blameProxy returns err, the error of a HEAD with the response a. If the HEAD got 403 but a GET of
+// the same object did not, it adds the likely reason: a proxy turns HEAD into GET. One permission
+// covers both methods, but the method is signed. MinIO returns 400 for the GET if the proxy's cache
+// has also dropped the Range header.
 func (a answer) blameProxy(err error, get answer, getErr error) error {
 	differs := getErr == nil || get.status == http.StatusNotFound || get.status == http.StatusRequestedRangeNotSatisfiable ||
 		(get.status == http.StatusBadRequest && get.code == "AccessDenied")
@@ -292,12 +295,12 @@ func (c *Cause) conditions(o op, a answer) {
 	if (o == opPut || o == opCreate) && !a.queryRefused {
 		c.Cures = append(c.Cures, guard.Cure{Kind: guard.CureWriteHeaders})
 	}
-	if a.unsigned && a.silent() == "" { // such a policy is a denial
+	if a.unsigned && a.silent() == "" { // such a policy would be an explicit deny
 		c.Advice = append(c.Advice, "over TLS, s3fence signs its writes with UNSIGNED-PAYLOAD: if a policy denies that (s3:x-amz-content-sha256), exempt this role from it")
 	}
 }
 
-// fill replaces the placeholders in text with values from the answer.
+// fill replaces the placeholders in text with values from the response.
 func (b bucket) fill(text, key string, a answer) string {
 	with := func(format, s string) string {
 		if s == "" {
@@ -344,8 +347,8 @@ func (a answer) explicit() string { return submatch(denying, a.message) }
 func (a answer) silent() string   { return submatch(notByAny, a.message) }
 
 // elsewhere reports whether the request was signed for a region other than the bucket's.
-// Some answers name the region even when it is correct, so a refusal counts only if the
-// two differ or the code says so.
+// Some responses name the region even when it is correct, so a rejection counts only if
+// the two differ or the code says so.
 func (a answer) elsewhere() bool {
 	if a.region == "" {
 		return false
@@ -356,7 +359,7 @@ func (a answer) elsewhere() bool {
 	return a.status == http.StatusMovedPermanently || a.status == http.StatusBadRequest
 }
 
-// infer sets the cause of an answer without a body if the signing clock was too far from
+// infer sets the cause of a response without a body if the signing clock was too far from
 // the store's. The AWS SDK corrects its clock for the next request, so asking again would
 // not reveal the skew.
 func (a *answer) infer(o op) {
@@ -380,8 +383,8 @@ func (a answer) skew() string {
 	return ""
 }
 
-// mute reports whether an answer to HEAD left out its cause, which the answer to a
-// GET has in its body.
+// mute reports whether a HEAD response lacks the cause of the error, which a GET
+// response would have in its body.
 func (a answer) mute() bool {
 	switch a.status {
 	case http.StatusMovedPermanently, http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden:

@@ -88,7 +88,7 @@ func unsigned(err error) error {
 // credentialsCause returns the cause if err comes from a source of credentials, or nil.
 func credentialsCause(err error) *Cause {
 	var o *smithy.OperationError
-	for next := err; errors.As(next, &o); next = o.Err { // the innermost is the source
+	for next := err; errors.As(next, &o); next = o.Err { // the innermost error is that of the credential source
 	}
 	service := ""
 	operation := ""
@@ -129,13 +129,13 @@ func credentialsCause(err error) *Cause {
 	}
 }
 
-// notReached reports whether a source of credentials gave no answer.
+// notReached reports whether a source of credentials gave no response.
 func notReached(err error) bool {
 	return !noMetadata(err) && (errors.As(err, new(*smithyhttp.RequestSendError)) || errors.As(err, new(*url.Error)))
 }
 
-// noMetadata reports whether a metadata service was asked and did not answer at all, as
-// on every machine outside that cloud.
+// noMetadata reports whether a metadata service was queried and did not respond at all,
+// as on every machine outside that cloud.
 func noMetadata(err error) bool {
 	var answered interface{ HTTPStatusCode() int }
 	if errors.As(err, &answered) && answered.HTTPStatusCode() != 0 {

@@ -47,7 +47,7 @@ func (b bucket) checkDelete(ctx context.Context, key string, req guard.DeleteReq
 	return b.checkETag(opDelete, key, req.ETag)
 }
 
-// checkLimit refuses a request that needs a limit, and has none that can be signed.
+// checkLimit refuses a request whose required time limit is missing or can't be signed.
 func (b bucket) checkLimit(o op, key string, l guard.Limit) error {
 	if l.IsZero() {
 		return b.reject(o, key, errors.New("it has no limit"))
@@ -62,8 +62,8 @@ func deleteFeatures(req guard.DeleteRequest) string {
 	return ""
 }
 
-// notDeleted returns the result of a delete that was answered with a. Without a condition, a
-// missing object is no error.
+// notDeleted returns the result of a delete that failed with the response a. Without a
+// condition, a missing object is not an error.
 func notDeleted(req guard.DeleteRequest, a answer, err error) (guard.PutResult, error) {
 	if req.ETag == "" && unlessGone(err) == nil {
 		return guard.PutResult{Date: a.date}, nil
@@ -71,7 +71,7 @@ func notDeleted(req guard.DeleteRequest, a answer, err error) (guard.PutResult, 
 	return guard.PutResult{}, err
 }
 
-// Delete removes an object, as [guard.Store] says.
+// Delete removes an object, as specified by [guard.Store].
 func (s *Store) Delete(ctx context.Context, key string) error {
 	return s.removing(ctx, opDelete, key, func(ctx context.Context) error { return s.remove(ctx, opDelete, key, nil) })
 }

@@ -17,8 +17,8 @@ func isDirectory(name string) bool {
 	return strings.HasSuffix(name, "--x-s3") || strings.HasSuffix(name, "--xa-s3")
 }
 
-// storageClass returns the class to send. A directory bucket has only its own, and would refuse the
-// STANDARD that the copy of an ordinary object asks for.
+// storageClass returns the storage class to send. A directory bucket has only its own class, and
+// would reject the STANDARD that the copy of an ordinary object asks for.
 func (b bucket) storageClass(h guard.Headers) string {
 	if isDirectory(b.name) {
 		return s3text.UnlessStandard(h.StorageClass)
@@ -26,13 +26,14 @@ func (b bucket) storageClass(h guard.Headers) string {
 	return h.StorageClass
 }
 
-// maxSorted is the most entries of a directory bucket that one listing holds in memory.
+// maxSorted limits how many entries a listing of a directory bucket holds in memory.
 const maxSorted = 250_000
 
 type lister func(context.Context, guard.ListOptions) iter.Seq2[guard.Listed, error]
 
-// ordered returns the listing in the order of its keys. A directory bucket lists in no order,
-// only whole folders, and from their beginning, so the folder is read first.
+// ordered returns the listing in key order. A directory bucket lists keys unordered, accepts
+// only prefixes that end in a slash, and does not support StartAfter. So the whole enclosing
+// prefix is read and sorted first.
 func (b bucket) ordered(ctx context.Context, opts guard.ListOptions, list lister) iter.Seq2[guard.Listed, error] {
 	if !isDirectory(b.name) || opts.Versions {
 		return list(ctx, opts)

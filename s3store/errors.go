@@ -18,7 +18,7 @@ func (b bucket) notSent(o op, key string, err error) error {
 }
 
 // fail wraps err in a sentinel: ErrNotSent if nothing left this machine, otherwise the
-// sentinel for the answer, or none if the outcome is unknown. features is what the
+// sentinel for the response, or none if the outcome is unknown. features is what the
 // request needs from the store, for the message about a missing feature.
 func (b bucket) fail(o op, key string, err error, notSent bool, a answer, features string) error {
 	at := o.verb + " " + b.URL(key)
@@ -43,7 +43,7 @@ func (b bucket) fail(o op, key string, err error, notSent bool, a answer, featur
 	switch {
 	case sentinel == nil:
 		return fmt.Errorf("%s: %w", at, err)
-	case errors.Is(sentinel, guard.ErrNoBucket): // which request found that out does not matter
+	case errors.Is(sentinel, guard.ErrNoBucket): // it does not matter which request discovered this
 		return sdkerr.Worded(fmt.Sprintf("%v: s3://%s", sentinel, b.name), errors.Join(sentinel, cause, err))
 	case errors.Is(sentinel, guard.ErrDenied):
 		if cause == nil {
@@ -68,8 +68,9 @@ func (b bucket) fail(o op, key string, err error, notSent bool, a answer, featur
 // firstByte is the range that returns the body of an error, or one byte.
 const firstByte = "bytes=0-0"
 
-// whyHead returns err, the error of a HEAD that was answered with a, or a better one. The
-// answer to a HEAD has no body that names a cause, so get reads the first byte.
+// whyHead tries to replace err, the error of a HEAD with the response a, with a more
+// specific error. A HEAD response has no body to name the cause, so get requests the
+// object's first byte.
 func (b bucket) whyHead(a answer, err error, get func() (answer, error)) error {
 	if !a.mute() {
 		return err
@@ -81,9 +82,10 @@ func (b bucket) whyHead(a answer, err error, get func() (answer, error)) error {
 	return why
 }
 
-// refusesQuery finds out whether a request with a limit was answered with a because its
-// signature is in the query. head sends a HEAD for the object with that limit, or without
-// one. Whether the object exists does not matter, only whether the store answers.
+// refusesQuery reports whether a time-limited request got the response a because its
+// signature is in the query string. head sends a HEAD for the object, with or without the
+// time limit. It does not matter whether the object exists, only whether the store allows
+// the HEAD.
 func (a answer) refusesQuery(l guard.Limit, head func(guard.Limit) answer) bool {
 	const margin = 5 * time.Second
 	if !a.limited || !slices.Contains(accessDenied, a.code) || a.outOfTime() != nil ||
@@ -109,7 +111,7 @@ func unlessGone(err error) error {
 var errNoETag = sdkerr.ErrNoETag
 
 // unknowable reports whether err leaves a setting permanently unknown, so that Settings
-// continues without it. Some stores answer with a different document.
+// continues without it. Some stores return a different document.
 func unknowable(err error) bool {
 	var otherXML xml.UnmarshalError
 	if errors.As(err, &otherXML) {

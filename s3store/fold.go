@@ -13,9 +13,9 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
-// fold turns each run of white space in h's values into one space, and returns the headers that
-// it has changed as they were. Stores check a signature against such values, but the AWS SDK's
-// signer leaves tabs as they are.
+// fold turns each run of white space in h's values into one space, and returns the original
+// values of the headers that it changed. Stores check a signature against the folded values,
+// but the AWS SDK's signer leaves tabs as they are.
 func fold(h http.Header) (was http.Header) {
 	for name, values := range h {
 		if len(values) != 1 || !strings.ContainsFunc(values[0], func(r rune) bool { return r != ' ' && unicode.IsSpace(r) }) {

@@ -26,7 +26,7 @@ import (
 // A Forwarder sends requests created elsewhere to one bucket, with the endpoint, the
 // region and the credentials of a client. It implements [http.RoundTripper]: the path of
 // a request's URL is the key, and the host is ignored. It sends each request once, and
-// returns the answer unchanged, whatever its status. The body of a request is held in
+// returns the response unchanged, whatever its status. The body of a request is held in
 // memory.
 type Forwarder struct {
 	bucket
@@ -49,13 +49,13 @@ func (f *Forwarder) RoundTrip(r *http.Request) (*http.Response, error) {
 
 var opChange = op{"change", "s3:PutObjectTagging, s3:DeleteObjectTagging or s3:PutObjectAcl is not allowed"}
 
-// maxAnswer limits the body of the answer to a change, in bytes.
+// maxAnswer limits the body of the response to a change, in bytes.
 const maxAnswer = 1 << 20
 
-// Within sends a request that changes an object, such as its tags or its ACL, so that the
-// store refuses it outside l. Its errors are those of [guard.Store]'s Put, as
-// [guard.Guard.Change] expects. If the store's whole answer has arrived, it is returned, even
-// together with the error that it means. Its body is in memory.
+// Within sends a request that changes an object, such as its tags or its ACL, signed so that
+// the store rejects it outside the time limit l. Its errors are those of [guard.Store]'s Put,
+// as [guard.Guard.Change] expects. If a complete response arrived, Within returns it, even
+// along with an error. The response's body is held in memory.
 func (f *Forwarder) Within(r *http.Request, l guard.Limit) (*http.Response, error) {
 	key := strings.TrimPrefix(r.URL.Path, "/")
 	if err := f.checkLimit(opChange, key, l); err != nil {
@@ -78,7 +78,7 @@ func (f *Forwarder) Within(r *http.Request, l guard.Limit) (*http.Response, erro
 	if err != nil {
 		return nil, f.fail(opChange, key, err, false, a, "")
 	}
-	// A store may quote the query, which is as good as the credentials.
+	// A store may quote the signed query, which is as sensitive as the credentials.
 	body = signedParameter.ReplaceAll(body, []byte("${1}xxxxx"))
 	answered := *resp
 	answered.Body = io.NopCloser(bytes.NewReader(body))
@@ -127,7 +127,7 @@ func (f *Forwarder) signed(r *http.Request, o s3.Options) (*http.Request, error)
 		out.Header[name] = values
 	}
 	fold(out.Header)
-	// The answer is passed on unchanged, not decompressed.
+	// The response is passed on unchanged, not decompressed.
 	out.Header.Set("Accept-Encoding", "identity")
 	if owner := f.opts.ExpectedBucketOwner; owner != "" {
 		if asked := out.Header.Get(expectedOwner); asked != "" && asked != owner {
@@ -145,8 +145,8 @@ func (f *Forwarder) signed(r *http.Request, o s3.Options) (*http.Request, error)
 	return out, nil
 }
 
-// withoutOlderResolver returns options that say with BaseEndpoint what the SDK's deprecated
-// EndpointResolver says, if the client has one. The SDK prefers its answer to all other settings.
+// withoutOlderResolver translates the SDK's deprecated EndpointResolver, if the client has one,
+// into options that use BaseEndpoint. The SDK prefers that resolver to all other settings.
 //
 //nolint:staticcheck // deprecated, and still in use
 func withoutOlderResolver(o s3.Options) (s3.Options, error) {
@@ -166,7 +166,8 @@ func withoutOlderResolver(o s3.Options) (s3.Options, error) {
 	}, nil
 }
 
-// endpointURL is where the client would send a request for key. bucket is nil for a request about none.
+// endpointURL is where the client would send a request for key. bucket is nil for a
+// request that addresses no bucket.
 func endpointURL(ctx context.Context, o s3.Options, bucket *string, key, query string) (*url.URL, error) {
 	at, err := o.EndpointResolverV2.ResolveEndpoint(ctx, s3.EndpointParameters{
 		Bucket: bucket, Region: &o.Region, Endpoint: o.BaseEndpoint, ForcePathStyle: &o.UsePathStyle,

@@ -10,15 +10,15 @@ import (
 	"github.com/s3fence/s3fence/internal/address"
 )
 
-// ListBuckets asks the store of the Forwarder's bucket for its buckets, with the context and the query of r.
-// It returns the answer unchanged, whatever its status.
+// ListBuckets asks the store of the Forwarder's bucket for its buckets, with the context and the
+// query of r. It returns the response unchanged, whatever its status.
 func (f *Forwarder) ListBuckets(r *http.Request) (*http.Response, error) {
 	ctx := r.Context()
 	o, err := withoutOlderResolver(address.Options(ctx, f.client))
 	if err != nil {
 		return nil, err
 	}
-	o.UseAccelerate = false // that endpoint serves only buckets
+	o.UseAccelerate = false // the accelerate endpoint serves only requests for a bucket
 	u, err := endpointURL(ctx, o, nil, "", r.URL.RawQuery)
 	if err != nil {
 		return nil, err

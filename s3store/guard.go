@@ -17,7 +17,7 @@ import (
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
-// Guard returns a guard over the bucket that writes only if the store is known to be safe, as
+// Guard returns a Guard over the bucket that writes only if the store is known to be safe, as
 // the command s3fence does: see [Store.Profile]. It sends nothing. opts may be nil; a Profile
 // in it takes precedence.
 func (s *Store) Guard(opts *guard.Options) *guard.Guard { return guarded(s, s.ProfileFor, opts) }
@@ -38,8 +38,8 @@ func guarded(s guard.Store, profile func(guard.Options) guard.ProfileSource, opt
 	return guard.New(s, &o)
 }
 
-// withProofCure puts the cure into the text of a refusal for want of a proof, since a program such as
-// a worker logs nothing else.
+// withProofCure adds the fix to the message if err says that the store has not been tested, since a
+// program such as a worker logs only the message.
 func withProofCure(err error) error {
 	r, ok := errors.AsType[*guard.Refusal](err)
 	if !ok {
@@ -57,13 +57,14 @@ func withProofCure(err error) error {
 	return &explained
 }
 
-// Profile returns what is known about the bucket at the client's endpoint. AWS needs no
-// proof. Any other store goes by the profile that s3fence init or s3fence doctor --save has
-// saved, and is refused with [guard.ErrStoreUnsafe] if there is none or if it failed.
-// rootStore and root are those of [guard.Options].
+// Profile returns the source of the bucket's profile, which describes how the store at the
+// client's endpoint behaves. AWS needs no store test. Any other store needs the test result
+// that s3fence init or s3fence doctor --save has saved, and is refused with
+// [guard.ErrStoreUnsafe] if there is none or the test failed. rootStore and root are as in
+// [guard.Options].
 //
-// A store is refused too if it has stopped honouring conditions since its proof. To notice that,
-// the source writes a few tiny objects under .s3fence/staging/check/.
+// A store is refused too if it has stopped honouring conditions since it was tested. To detect
+// that, the source writes a few tiny objects under .s3fence/staging/check/.
 func (s *Store) Profile(rootStore guard.Store, root string) guard.ProfileSource {
 	return s.ProfileFor(guard.Options{RootStore: rootStore, Root: root})
 }
@@ -73,8 +74,9 @@ func (s *MinIOStore) Profile(rootStore guard.Store, root string) guard.ProfileSo
 	return s.ProfileFor(guard.Options{RootStore: rootStore, Root: root})
 }
 
-// ProfileFor is [Store.Profile] for the root of o. It warns o.Logger if it can't check whether the
-// store has changed, as when the role may not write those objects. A Profile in o takes precedence.
+// ProfileFor is [Store.Profile] for the root of o. It logs a warning to o.Logger if it can't check
+// whether the store has changed, as when the role may not write the objects for that check. A
+// Profile in o takes precedence.
 func (s *Store) ProfileFor(o guard.Options) guard.ProfileSource { return s.profile(s, o, s.endpoint) }
 
 // ProfileFor is [Store.ProfileFor] for a minio-go client.
@@ -84,7 +86,8 @@ func (s *MinIOStore) ProfileFor(o guard.Options) guard.ProfileSource {
 	})
 }
 
-// profile returns the source for o, from whose profiles the bucket learns its quirks.
+// profile returns the profile source for o. The bucket also learns quirks from the
+// profiles that the source returns.
 func (b bucket) profile(s guard.Store, o guard.Options, endpoint func(context.Context) (string, error)) guard.ProfileSource {
 	source := o.Profile
 	if source == nil {
@@ -127,7 +130,8 @@ func (b bucket) checkedProfile(s guard.Store, o guard.Options, endpoint func(con
 	}
 }
 
-// endpoint names the client's endpoint, from a request that is not sent.
+// endpoint returns the name of the client's endpoint. To find it, it builds a request
+// without sending it.
 func (s *Store) endpoint(ctx context.Context) (string, error) {
 	base, err := address.Endpoint(ctx, s.client, s.name)
 	switch {
@@ -158,8 +162,9 @@ var awsHost = regexp.MustCompile(`^(.+\.)?(` +
 	`vpce-[^.]+\.s3\.` + awsRegion + `\.vpce` +
 	`)\.amazonaws\.com(\.cn)?$`)
 
-// EndpointName returns the name by which a [guard.Profile] knows the endpoint at a URL: "aws"
-// for the hosts of S3 itself, which need no profile, and otherwise the host with its port.
+// EndpointName returns the name by which a [guard.Profile] identifies the endpoint at a URL:
+// "aws" for the hosts of S3 itself, which need no profile, and otherwise the host with its
+// port.
 func EndpointName(endpoint string) (string, error) {
 	u, err := url.Parse(endpoint)
 	if err != nil || u.Host == "" {

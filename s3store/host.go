@@ -13,7 +13,7 @@ import (
 
 // A host counts consecutive failures to resolve the store's name. Such a failure may be
 // transient right after a network comes up, so it is final only for a request that began
-// after an earlier one.
+// after an earlier failure.
 type host struct{ lost atomic.Int64 }
 
 // found records that a connection was made, so the name resolves.

@@ -9,7 +9,8 @@ import (
 	"github.com/s3fence/s3fence/internal/linger"
 )
 
-// Every request that changes an object goes through this file, so that nobody hangs up on it.
+// Every request that changes an object goes through this file, so that cancelling a fully
+// sent request does not close its connection. See package linger.
 
 var (
 	_ guard.Drainer = (*Store)(nil)
@@ -19,7 +20,7 @@ var (
 // Drain implements [guard.Drainer].
 func (b bucket) Drain(ctx context.Context) { b.writes.Drain(ctx) }
 
-// putting makes a PUT with send.
+// putting performs a PUT by calling send.
 func (b bucket) putting(ctx context.Context, key string, req guard.PutRequest,
 	send func(context.Context, string, guard.PutRequest) (guard.PutResult, error),
 ) (guard.PutResult, error) {
@@ -33,7 +34,7 @@ func (b bucket) putting(ctx context.Context, key string, req guard.PutRequest,
 	})
 }
 
-// completing completes an upload with send.
+// completing completes an upload by calling send.
 func (b bucket) completing(ctx context.Context, up guard.Upload, req guard.CompleteRequest,
 	send func(context.Context, guard.Upload, guard.CompleteRequest) (guard.PutResult, error),
 ) (guard.PutResult, error) {
@@ -43,7 +44,7 @@ func (b bucket) completing(ctx context.Context, up guard.Upload, req guard.Compl
 	return b.writes.Send(ctx, w, func(ctx context.Context, _ guard.Body) (guard.PutResult, error) { return send(ctx, up, req) })
 }
 
-// deleting makes a time-limited DELETE with send.
+// deleting performs a time-limited DELETE by calling send.
 func (b bucket) deleting(ctx context.Context, key string, req guard.DeleteRequest,
 	send func(context.Context, string, guard.DeleteRequest) (guard.PutResult, error),
 ) (guard.PutResult, error) {
@@ -51,7 +52,7 @@ func (b bucket) deleting(ctx context.Context, key string, req guard.DeleteReques
 	return b.writes.Send(ctx, w, func(ctx context.Context, _ guard.Body) (guard.PutResult, error) { return send(ctx, key, req) })
 }
 
-// removing makes a DELETE without a time limit with send.
+// removing performs a DELETE without a time limit by calling send.
 func (b bucket) removing(ctx context.Context, o op, key string, send func(context.Context) error) error {
 	w := b.write(o, key, guard.Limit{})
 	_, err := b.writes.Send(ctx, w, func(ctx context.Context, _ guard.Body) (guard.PutResult, error) {
@@ -64,7 +65,8 @@ func (b bucket) write(o op, key string, l guard.Limit) linger.Write {
 	return linger.Write{Name: o.verb + " " + b.URL(key), Limited: !l.IsZero()}
 }
 
-// aborting aborts an upload with send, but not while a completion that was left behind is still out.
+// aborting aborts an upload by calling send, but not while an abandoned request to
+// complete that upload is still in flight.
 func (b bucket) aborting(ctx context.Context, up guard.Upload, send func(context.Context, guard.Upload) error) error {
 	return b.writes.Abort(ctx, opAbort.verb+" "+b.URL(up.Key), up.ID, func(ctx context.Context) error { return send(ctx, up) })
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
-// inKeyOrder sorts a page that is in the order of a walk through folders. SeaweedFS lists like that,
-// with blog/x before blog.html.
+// inKeyOrder sorts a page that is in the order of a directory walk. SeaweedFS lists like that, with
+// blog/x before blog.html.
 func inKeyOrder(page []guard.Listed) []guard.Listed {
 	byKey := func(a, b guard.Listed) int { return strings.Compare(a.Key, b.Key) }
 	byFolder := func(a, b guard.Listed) int {

@@ -22,7 +22,7 @@ type MinIOStore struct {
 	bucket
 	client *minio.Client
 	core   minio.Core
-	ours   atomic.Bool // the client has our transport, as far as we know
+	ours   atomic.Bool // the client is known to use LimitTransport
 }
 
 var _ guard.Store = (*MinIOStore)(nil)
@@ -32,16 +32,16 @@ var _ guard.Store = (*MinIOStore)(nil)
 //
 // Create the client with minio.Options{MaxRetries: 1}: minio-go can't turn off read
 // retries for one call (10 attempts by default). Writes always make one attempt, but in a
-// multipart upload an answer that minio-go wants to retry is lost unless MaxRetries is 1.
-// Also set Region, or minio-go requests the bucket's region first. Creds must be set; for
-// anonymous access, use static ones with empty keys. Writes with a limit need
+// multipart upload a response that minio-go wants to retry is lost unless MaxRetries is
+// 1. Also set Region, or minio-go requests the bucket's region first. Creds must be set;
+// for anonymous access, use static ones with empty keys. Writes with a time limit need
 // [LimitTransport].
 func NewMinIO(client *minio.Client, bucket string, opts *Options) *MinIOStore {
 	return &MinIOStore{bucket: newBucket(bucket, opts), client: client, core: minio.Core{Client: client}}
 }
 
-// object reads an object from the headers of an answer. It restores the quotes that
-// minio-go removes from ETags, so that an ETag is the same with both SDKs.
+// object reads an object from the headers of a response. It restores the quotes
+// that minio-go removes from ETags, so that an ETag is the same with both SDKs.
 func object(info minio.ObjectInfo, h http.Header) guard.Object {
 	obj := guard.Object{
 		ETag:         s3text.Quote(info.ETag),
@@ -75,9 +75,9 @@ func headerChecksum(h http.Header) guard.Checksum {
 	})
 }
 
-// Head observes an object, as [guard.Store] says. Its errors are the sentinels of package
-// guard. It returns [guard.ErrNoBucket] only if the store names it in a header, since the
-// answer to HEAD has no body.
+// Head reads an object's metadata, as specified by [guard.Store]. Its errors are the
+// sentinels of package guard. It returns [guard.ErrNoBucket] only if the store reports
+// the missing bucket in a header, since the response to HEAD has no body.
 func (s *MinIOStore) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
 	if err := s.checkKey(ctx, opHead, key); err != nil {
 		return guard.Object{}, err
@@ -112,9 +112,9 @@ func (s *MinIOStore) Head(ctx context.Context, key string, opts guard.HeadOption
 	return obj, nil
 }
 
-// Get reads an object, as [guard.Store] says. The bytes are verified against the store's
-// full-object checksum. minio-go returns no headers for a failed GET, so a delete marker
-// is just absent here; Head distinguishes it.
+// Get reads an object, as specified by [guard.Store]. The bytes are verified against the
+// store's full-object checksum. minio-go returns no headers for a failed GET, so a
+// delete marker is just absent here; Head distinguishes it.
 func (s *MinIOStore) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
 	if err := s.checkKey(ctx, opGet, key); err != nil {
 		return guard.Object{}, nil, err
@@ -129,8 +129,8 @@ func (s *MinIOStore) Get(ctx context.Context, key string, opts guard.ReadOptions
 		o.Set("If-Match", opts.ETag)
 	}
 	if opts.Whole() {
-		// Set as a header, not as an option: minio-go's own check skips an answer that does
-		// not name the checksum's type; ours accepts every full checksum.
+		// Set as a header, not as an option: minio-go's own check skips a response that
+		// does not name the checksum's type; ours accepts every full checksum.
 		o.Set("x-amz-checksum-mode", "ENABLED")
 	} else {
 		o.Set("Range", rangeHeader(opts))
@@ -154,8 +154,8 @@ func (s *MinIOStore) Get(ctx context.Context, key string, opts guard.ReadOptions
 	return obj, verify(body, length, obj.Checksum), nil
 }
 
-// Tags reads an object's tags, as [guard.Store] says. minio-go can't read tags with
-// characters that MinIO does not accept, such as non-ASCII ones.
+// Tags reads an object's tags, as specified by [guard.Store]. minio-go can't read
+// tags with characters that MinIO does not accept, such as non-ASCII ones.
 func (s *MinIOStore) Tags(ctx context.Context, key, versionID string) (map[string]string, error) {
 	if err := s.checkKey(ctx, opTags, key); err != nil {
 		return nil, err
@@ -176,7 +176,8 @@ func (s *MinIOStore) Tags(ctx context.Context, key, versionID string) (map[strin
 
 // Settings reads the bucket's versioning and, unless ETags are unique anyway, its default
 // encryption. A setting that it may not read, or that the store does not support, stays
-// unknown. Errors are temporary (no answer, an ended context, 5xx) or [guard.ErrNoBucket].
+// unknown. Errors are temporary (no response, an ended context, 5xx) or
+// [guard.ErrNoBucket].
 func (s *MinIOStore) Settings(ctx context.Context) (guard.Settings, error) {
 	set := guard.Settings{UniqueETags: s.opts.UniqueETags, DefaultSSE: s.opts.SSE, DefaultKMSKeyID: s.opts.SSEKMSKeyID}
 	if err := s.checkContext(ctx, opVersioning, ""); err != nil {

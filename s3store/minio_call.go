@@ -21,7 +21,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A minioFlight is a flight through minio-go, whose requests have a pass.
+// A minioFlight tracks one request through minio-go. Its pass connects it to the transport.
 type minioFlight struct {
 	flight
 	*pass
@@ -33,13 +33,14 @@ func (f *minioFlight) watch(ctx context.Context) context.Context {
 	return context.WithValue(f.flight.watch(ctx), passKey{}, f.pass)
 }
 
-// ready checks names, credentials and the transport first. minio-go fails for bad ones
-// before it sends anything, with an error that looks like a failure of the request.
+// ready checks names, credentials and the transport first. minio-go rejects invalid
+// ones before it sends anything, with an error that looks like a failure of the
+// request.
 func (s *MinIOStore) ready(ctx context.Context, o op, key string) (*minioFlight, error) {
 	return s.readyFor(ctx, o, key, guard.Limit{})
 }
 
-// readyFor is ready for a write, which may have a limit.
+// readyFor is ready for a write, which may have a time limit.
 func (s *MinIOStore) readyFor(ctx context.Context, o op, key string, l guard.Limit) (*minioFlight, error) {
 	creds, err := s.credentials(ctx, o, key)
 	if err != nil {
@@ -108,11 +109,11 @@ func (s *MinIOStore) fail(o op, key string, err error, f *minioFlight, features 
 	var resp minio.ErrorResponse
 	errors.As(err, &resp)
 	if resp.StatusCode != 0 {
-		// Its message may be only "Access Denied."
+		// minio-go's message may be only "Access Denied."
 		err = &answered{resp}
 	}
 	f.answer = answer{
-		// minio-go makes up its own code and message for an answer without a body.
+		// minio-go makes up its own code and message for a response without a body.
 		hasCode:      f.hasCode || (resp.Code != "AccessDenied" && !strings.HasPrefix(resp.Code, strconv.Itoa(resp.StatusCode))),
 		queryRefused: f.queryRefused, unsigned: f.unsigned,
 		status: resp.StatusCode, code: resp.Code, message: resp.Message, limited: !f.limit.IsZero(), lost: f.lost,
@@ -123,7 +124,7 @@ func (s *MinIOStore) fail(o op, key string, err error, f *minioFlight, features 
 	return s.bucket.fail(o, key, err, f.notSent(err), f.answer, features)
 }
 
-// failLimited is fail for a write that may have a limit.
+// failLimited is fail for a write that may have a time limit.
 func (s *MinIOStore) failLimited(ctx context.Context, o op, key string, cause error, f *minioFlight, features string) error {
 	err := s.fail(o, key, cause, f, features)
 	f.queryRefused = f.answer.refusesQuery(f.limit, func(l guard.Limit) answer {
@@ -144,7 +145,7 @@ func (s *MinIOStore) failLimited(ctx context.Context, o op, key string, cause er
 	return err
 }
 
-// failHead is fail for Head. It gets the cause from the answer to a GET.
+// failHead is fail for Head. It gets the cause from the response to a GET.
 func (s *MinIOStore) failHead(ctx context.Context, key string, opts guard.HeadOptions, err error, f *minioFlight) error {
 	err = s.fail(opHead, key, err, f, "")
 	return s.whyHead(f.answer, err, func() (answer, error) {
@@ -190,7 +191,7 @@ func (s *MinIOStore) checkTransport(ctx context.Context, o op, key string, p *pa
 	return s.notSent(o, key, refusedFor(what, errors.New("create the client with minio.Options{Transport: s3store.LimitTransport(base)}")))
 }
 
-// failUnpaid is fail for a request to which minio-go can't add a header.
+// failUnpaid is fail for a request to which minio-go can't add the requester-pays header.
 func (s *MinIOStore) failUnpaid(o op, key string, err error, f *minioFlight, features string) error {
 	err = s.fail(o, key, err, f, features)
 	if s.opts.RequestPayer && errors.Is(err, guard.ErrDenied) {
@@ -229,7 +230,7 @@ var errRepeat = errors.New("minio-go got an answer that it wanted to retry; " +
 // a body of ours, up to the client's MaxRetries; the second request fails here, unsent,
 // with errRepeat. A request that was definitely not sent may be repeated.
 func (s *MinIOStore) once(ctx context.Context, f *minioFlight, call func(context.Context) error) error {
-	// This must not count as the first request. minio-go caches the location.
+	// The location lookup must not count as the first request. minio-go caches the location.
 	if _, err := s.client.GetBucketLocation(f.watch(ctx), s.name); err != nil {
 		return err
 	}

@@ -9,10 +9,10 @@ import (
 	"github.com/s3fence/s3fence/internal/s3text"
 )
 
-// CompleteUpload turns the upload into the object, as [guard.Store] says. A store may
-// answer 200 before the outcome is known, and put an error into the body; such an answer,
-// or a truncated one, leaves the outcome unknown. The result's SSE stays empty: minio-go
-// does not return it.
+// CompleteUpload turns the upload into the object, as specified by [guard.Store]. A store
+// may return 200 before the outcome is known, and put an error into the body; such a
+// response, or a truncated one, leaves the outcome unknown. The result's SSE stays empty:
+// minio-go does not return it.
 func (s *MinIOStore) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
 	return s.completing(ctx, up, req, s.completeUpload)
 }

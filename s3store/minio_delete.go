@@ -40,7 +40,7 @@ func (s *MinIOStore) deleteWithin(ctx context.Context, key string, req guard.Del
 	return guard.PutResult{VersionID: f.version, Date: f.date}, nil
 }
 
-// Delete removes an object, as [guard.Store] says.
+// Delete removes an object, as specified by [guard.Store].
 func (s *MinIOStore) Delete(ctx context.Context, key string) error {
 	return s.removing(ctx, opDelete, key, func(ctx context.Context) error { return s.remove(ctx, opDelete, key, "") })
 }

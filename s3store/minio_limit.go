@@ -18,13 +18,13 @@ import (
 //	minio.New(host, &minio.Options{Transport: s3store.LimitTransport(base), ...})
 //
 // It passes every request to base, or to minio-go's default transport if base is nil.
-// Requests whose [guard.Condition] has a limit are signed in the query. A [MinIOStore]
-// whose client has another transport returns [guard.ErrUnsupported] for these requests,
-// and for all requests if it expects an owner. It also returns no Date for a write or a
-// missing object.
+// Requests whose [guard.Condition] has a time limit are signed in the query. A
+// [MinIOStore] whose client has another transport returns [guard.ErrUnsupported] for
+// these requests, and for all requests if it has an ExpectedBucketOwner. It also
+// returns no Date for a write or a missing object.
 //
-// The query of a limited request is as good as its credentials until it expires: a base
-// that logs or traces requests must leave the query out.
+// The query string of a time-limited request is as sensitive as its credentials until
+// it expires. If base logs or traces requests, it must omit the query string.
 func LimitTransport(base http.RoundTripper) http.RoundTripper {
 	if base == nil {
 		base = http.DefaultTransport
@@ -58,7 +58,8 @@ func (t limitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		return nil, err
 	}
-	// The base is the caller's, and a request of its own with this context must not get the pass.
+	// base is the caller's transport. If it sends requests of its own with this context,
+	// they must not inherit the pass.
 	out = out.WithContext(context.WithValue(out.Context(), passKey{}, nil))
 	var resp *http.Response
 	if p.limit.IsZero() {
@@ -74,10 +75,10 @@ func (t limitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// A pass travels in the context of one minio-go call down to the transport.
+// A pass carries data between one minio-go call and the transport, through the context.
 type pass struct {
 	limit guard.Limit
-	owner string // that the bucket must belong to
+	owner string // the expected bucket owner
 	creds aws.Credentials
 	// deleting are the headers of a time-limited DELETE, for which minio-go has no options.
 	deleting setHeaders
@@ -91,14 +92,14 @@ type pass struct {
 // A transportRecord holds what the transport records.
 type transportRecord struct {
 	seen     bool
-	region   string    // that the last request was signed for
+	region   string    // the region that the last request was signed for
 	sent     time.Time // when it was signed, by this machine's clock
-	date     time.Time // of the last answer
-	version  string    // that it names
-	hasCode  bool      // it has the store's error code in a header
+	date     time.Time // the Date of the last response
+	version  string    // the version id in that response
+	hasCode  bool      // that response has the store's error code in a header
 	unsigned bool      // see answer.unsigned
 	refused  error
-	answer   answer // of a request that failed
+	answer   answer // the response to a request that failed
 }
 
 type passKey struct{}
@@ -110,7 +111,7 @@ func (p *pass) in(ctx context.Context) (context.Context, context.CancelFunc) {
 	return ctx, p.cancel
 }
 
-// sign returns the request to send, with its limit and the expected owner.
+// sign returns the request to send, with its time limit and the expected bucket owner.
 func (p *pass) sign(r *http.Request) (*http.Request, error) {
 	p.seen = true
 	if p.ask {
@@ -128,7 +129,7 @@ func (p *pass) sign(r *http.Request) (*http.Request, error) {
 	if p.owner != "" {
 		r, err = owned(r, p.creds, p.owner)
 	}
-	// minio-go may look for the bucket's region first.
+	// A GET is minio-go's lookup of the bucket's region, which needs no time limit.
 	if err == nil && !p.limit.IsZero() && r.Method != http.MethodGet {
 		r, err = limited(signer(), r, p.creds, p.limit)
 	}

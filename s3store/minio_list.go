@@ -15,9 +15,9 @@ import (
 	"github.com/s3fence/s3fence/internal/s3text"
 )
 
-// List yields what the store lists, as [guard.Store] says. A bucket that never
-// kept versions lists each object as its only version, with the id "null". The order
-// of keys is checked as in [Store.List].
+// List yields what the store lists, as specified by [guard.Store]. A bucket that
+// never kept versions lists each object as its only version, with the id "null". The
+// order of keys is checked as in [Store.List].
 //
 // minio-go supports only the delimiter /: with any other, every key is requested. With /,
 // up to one page more than was yielded is requested, since minio-go lists a page's common
@@ -188,7 +188,7 @@ func listed(v minio.ObjectInfo, opts guard.ListOptions) guard.Listed {
 	if opts.Metadata && (v.UserMetadata != nil || v.Internal != nil) {
 		l.Metadata = make(map[string]string, len(v.UserMetadata))
 		for k, value := range v.UserMetadata {
-			// Content-Type and the like are among them.
+			// UserMetadata also holds headers such as Content-Type.
 			if name, ok := strings.CutPrefix(strings.ToLower(k), "x-amz-meta-"); ok {
 				l.Metadata[name] = value
 			}
@@ -259,9 +259,9 @@ func rolledUp(all iter.Seq2[guard.Listed, error], opts guard.ListOptions) iter.S
 	}
 }
 
-// Uploads yields what the store lists, as [guard.Store] says, in no particular order.
-// Unless an upload's key equals the prefix, MinIO lists it only if it began after the
-// server started.
+// Uploads yields what the store lists, as specified by [guard.Store], in no
+// particular order. Unless an upload's key equals the prefix, MinIO lists it only if
+// it began after the server started.
 func (s *MinIOStore) Uploads(ctx context.Context, prefix string) iter.Seq2[guard.Upload, error] {
 	return func(yield func(guard.Upload, error) bool) {
 		if err := s.checkPrefix(ctx, opUploads, prefix); err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/s3fence/s3fence/internal/s3text"
 )
 
-// CreateUpload begins a multipart upload, as [guard.Store] says. It refuses what Put
-// refuses, before it sends anything. With a Checksum, the object gets a full-object
+// CreateUpload begins a multipart upload, as specified by [guard.Store]. It refuses what
+// Put refuses, before it sends anything. With a Checksum, the object gets a full-object
 // checksum with that algorithm; without one, the parts have the SHA-256 of the signature.
 func (s *MinIOStore) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
 	s.opts.fill(&req.Headers, &req.SSE, &req.SSEKMSKeyID)
@@ -49,7 +49,7 @@ func (s *MinIOStore) createUpload(ctx context.Context, key string, req guard.Upl
 	return guard.Upload{Key: key, ID: id, Checksum: req.Checksum}, nil
 }
 
-// UploadPart sends one part, as [guard.Store] says.
+// UploadPart sends one part, as specified by [guard.Store].
 func (s *MinIOStore) UploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
 	return learning(s.bucket, func() (guard.Part, error) { return s.uploadPart(ctx, up, number, body) })
 }
@@ -88,10 +88,10 @@ func (s *MinIOStore) uploadPart(ctx context.Context, up guard.Upload, number int
 	return guard.Part{Number: number, ETag: s3text.Quote(p.ETag), Size: body.Size(), Checksum: sum}, nil
 }
 
-// CopyPart copies a part from another object, as [guard.Store] says. A missing source is
-// [guard.ErrNotFound]. The part's Size is the size of the source's range, or 0 if the
-// whole source was copied, since the answer does not include it. MinIO can't copy into an
-// upload that has a Checksum.
+// CopyPart copies a part from another object, as specified by [guard.Store]. A missing
+// source is [guard.ErrNotFound]. The part's Size is the size of the source's range, or 0
+// if the whole source was copied, since the response does not include it. MinIO can't
+// copy into an upload that has a Checksum.
 func (s *MinIOStore) CopyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource) (guard.Part, error) {
 	if err := s.checkCopy(ctx, up, number, src); err != nil {
 		return guard.Part{}, err
@@ -132,7 +132,7 @@ func (s *MinIOStore) copyPart(ctx context.Context, up guard.Upload, number int, 
 	return guard.Part{Number: number, ETag: s3text.Quote(p.ETag), Size: src.Size, Checksum: partChecksum(up, value)}, nil
 }
 
-// AbortUpload discards an upload, as [guard.Store] says.
+// AbortUpload discards an upload, as specified by [guard.Store].
 func (s *MinIOStore) AbortUpload(ctx context.Context, up guard.Upload) error {
 	if err := s.checkPart(ctx, opAbort, up, 1); err != nil {
 		return err

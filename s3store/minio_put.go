@@ -61,7 +61,7 @@ func (s *MinIOStore) headerOptions(h guard.Headers, sse, sseKey string, tagged m
 		ServerSideEncryption:    extra,
 	}
 	for k, v := range h.Metadata {
-		// With the prefix, since minio-go treats a key such as content-type as the header
+		// Add the prefix, since minio-go treats a key such as content-type as the header
 		// of that name.
 		opts.UserMetadata["x-amz-meta-"+k] = v
 	}
@@ -70,7 +70,7 @@ func (s *MinIOStore) headerOptions(h guard.Headers, sse, sseKey string, tagged m
 		"x-amz-acl":                    h.ACL,
 		"x-amz-server-side-encryption": sse,
 		"x-amz-server-side-encryption-aws-kms-key-id": sseKey,
-		// Not UserTags, which minio-go silently drops if one of them is invalid.
+		// Avoid UserTags: minio-go silently drops all of them if one is invalid.
 		"x-amz-tagging": tagging(tagged),
 	} {
 		if v != "" {
@@ -87,7 +87,7 @@ func setCondition(opts *minio.PutObjectOptions, c guard.Condition) {
 	if c.Absent() {
 		opts.SetMatchETagExcept("*")
 	} else {
-		opts.SetMatchETag(s3text.Unquote(c.ETag())) // it adds the quotes
+		opts.SetMatchETag(s3text.Unquote(c.ETag())) // minio-go adds the quotes
 	}
 }
 
@@ -139,10 +139,10 @@ func unseekable(body guard.Body) io.Reader { return struct{ io.Reader }{body.Rea
 
 func checksumHeader(algorithm string) string { return "x-amz-checksum-" + strings.ToLower(algorithm) }
 
-// Put writes an object, as [guard.Store] says, in one PUT with a CRC that the store
-// checks and keeps. Metadata needs lower-case keys; a value that no header can carry
-// is [guard.ErrRejected] and not sent. The
-// result's SSE stays empty: minio-go does not return it.
+// Put writes an object, as specified by [guard.Store], in one PUT with a CRC that
+// the store checks and keeps. Metadata needs lower-case keys; a value that no header
+// can carry is [guard.ErrRejected] and not sent. The result's SSE stays empty:
+// minio-go does not return it.
 func (s *MinIOStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
 	s.opts.fill(&req.Headers, &req.SSE, &req.SSEKMSKeyID)
 	return s.putting(ctx, key, req, s.putObject)
@@ -165,7 +165,7 @@ func (s *MinIOStore) putObject(ctx context.Context, key string, req guard.PutReq
 		return guard.PutResult{}, s.notSent(opPut, key, err)
 	}
 	opts, _ := s.headerOptions(req.Headers, req.SSE, req.SSEKMSKeyID, req.Tags)
-	opts.DisableContentSha256 = true // of chunks
+	opts.DisableContentSha256 = true // do not sign each chunk
 	// minio-go looks here for a checksum before it adds one of its own.
 	opts.UserMetadata[checksumHeader(crc.Algorithm)] = crc.Value
 	setCondition(&opts, req.Condition)

@@ -15,9 +15,9 @@ import (
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
-// classify says what a store's answer means, by the table of causes and by the status.
-// nil means that the outcome is unknown. It is called only for failures, so a status of
-// 2xx or 0 means a broken or missing answer.
+// classify maps a store's response to a sentinel error, using the causes table and the
+// status. nil means that the outcome is unknown. It is called only for failures, so a
+// status of 2xx or 0 means a broken or missing response.
 func classify(a answer) error {
 	status := a.status
 	code := a.code
@@ -43,7 +43,7 @@ func classify(a answer) error {
 	case "NoSuchUpload":
 		return guard.ErrNoUpload
 	case "RequestTimeout":
-		// Not the request's fault, so it is repeated.
+		// The request itself is valid, so it is retried.
 		return nil
 	}
 	switch status {
@@ -64,8 +64,8 @@ func classify(a answer) error {
 	return guard.ErrRejected
 }
 
-// throttled reports whether the store asks for fewer requests. The answer to a HEAD has no code
-// that says so.
+// throttled reports whether the store asks for fewer requests. The response to a HEAD has no
+// error code, so any 503 counts.
 func (a answer) throttled(o op) bool {
 	switch a.code {
 	case "SlowDown", "Throttling", "ThrottlingException", "KMS.ThrottlingException", "RequestLimitExceeded":
@@ -74,8 +74,9 @@ func (a answer) throttled(o op) bool {
 	return a.status == http.StatusTooManyRequests || (a.status == http.StatusServiceUnavailable && o == opHead)
 }
 
-// A throttled is [guard.ErrThrottled] with the status and the code of its answer. A 4xx was refused
-// before it was processed. After any other, the outcome is unknown.
+// A throttled is [guard.ErrThrottled] with the status and the code of its response. A 4xx means
+// that the request was rejected before it was processed. After any other status, the outcome is
+// unknown.
 type throttled struct {
 	status int
 	code   string
@@ -89,15 +90,16 @@ func (t throttled) Is(target error) bool {
 	case guard.ErrNotSent:
 		return t.status/100 == 4
 	case sentinel.ErrAnswered:
-		// We assume that a store sends exactly this only when it is done with the request. Any other 5xx
-		// may come from a proxy, or from a node whose peers are still writing, as MinIO's SlowDownWrite does.
+		// We assume that 503 SlowDown is a final response, after which the store cannot apply the
+		// request. Any other 5xx may come from a proxy, or from a node whose peers are still writing, as
+		// MinIO's SlowDownWrite does.
 		return t.status == http.StatusServiceUnavailable && t.code == "SlowDown"
 	}
 	return target == guard.ErrThrottled
 }
 
-// outOfTime returns an error if a request was refused because of its limit. S3 and most
-// other stores say so only in the message.
+// outOfTime returns an error if the store rejected a request because of its time limit.
+// S3 and most other stores say so only in the message.
 func (a answer) outOfTime() error {
 	if !a.limited || (a.status != http.StatusForbidden && a.status != http.StatusBadRequest) {
 		return nil
@@ -115,7 +117,7 @@ func (a answer) outOfTime() error {
 	case "RequestNotValidYet", "RequestInTheFuture":
 		return guard.ErrNotYetValid
 	case "RequestExpired", "ExpiredRequest", "RequestTimeTooSkewed":
-		// The date did not come from this machine's clock.
+		// The signature's date did not come from the local clock, so this is not clock skew.
 		return guard.ErrExpired
 	}
 	return nil
@@ -125,9 +127,9 @@ func (a answer) outOfTime() error {
 // was sent, so it relies only on what it observed.
 type flight struct {
 	host       *host
-	lost       bool // a host lookup had failed before it began
+	lost       bool // a host lookup had failed before the request began
 	asked, got atomic.Bool
-	slowDown   func() // tells the transfer that the request belongs to
+	slowDown   func() // reports throttling to the request's transfer
 }
 
 // watch returns a context for the request itself.
@@ -146,7 +148,7 @@ func (f *flight) watch(ctx context.Context) context.Context {
 	})
 }
 
-// answered notes the answer to a request that failed.
+// answered slows the transfer down if a failed request was throttled.
 func (f *flight) answered(o op, a answer) {
 	if a.throttled(o) && f.slowDown != nil {
 		f.slowDown()

@@ -13,7 +13,7 @@ import (
 )
 
 // An ownerClient adds the expected bucket owner to each request. It sets the inputs,
-// since a client that wraps the SDK's may drop the options of a call.
+// since a client that wraps the SDK's may drop per-call options.
 type ownerClient struct {
 	client S3API
 	owner  *string

@@ -13,8 +13,8 @@ import (
 	"github.com/s3fence/s3fence/internal/s3text"
 )
 
-// A quirk is a rule of some buckets that needs a costlier form of a request. It is learned
-// from the first refusal, so other buckets pay nothing for it.
+// A quirk is a rule of some buckets that requires a costlier form of a request. It is
+// learned from the first rejection, so other buckets pay nothing for it.
 type quirk uint32
 
 const (
@@ -23,18 +23,18 @@ const (
 	// putsNeedCRC64 and uploadsNeedCRC64: the only full-object checksum is CRC64NVME, as on R2.
 	putsNeedCRC64
 	uploadsNeedCRC64
-	// noSourceCondition: x-amz-copy-source-if-match is refused, as on R2, or ignored.
+	// noSourceCondition: x-amz-copy-source-if-match is rejected, as on R2, or ignored.
 	noSourceCondition
 )
 
-// limitCopySource is the limit in the profile of a store that ignores that condition.
+// limitCopySource appears in Profile.Limits if the store ignores x-amz-copy-source-if-match.
 const limitCopySource = "copy-source-if-match"
 
 func (b bucket) has(q quirk) bool { return quirk(b.quirks.Load())&q != 0 }
 
 func (b bucket) learn(q quirk) { b.quirks.Or(uint32(q)) }
 
-// quirk returns the quirk that explains why a request was refused, or 0.
+// quirk returns the quirk that explains why a request was rejected, or 0.
 func (a answer) quirk(o op) quirk {
 	words := strings.ToLower(a.message)
 	lacks := a.status == http.StatusNotImplemented
@@ -51,7 +51,7 @@ func (a answer) quirk(o op) quirk {
 	return 0
 }
 
-// A quirkError is a refusal that a quirk explains.
+// A quirkError is a rejection that a quirk explains.
 type quirkError struct {
 	error
 	quirk quirk
@@ -59,8 +59,9 @@ type quirkError struct {
 
 func (e quirkError) Unwrap() error { return e.error }
 
-// learning sends a request, and sends it in its other form if its refusal shows a new quirk.
-// That refusal has changed nothing, so the outcome is that of the last request.
+// learning sends a request. If the store's rejection reveals a new quirk, it sends the
+// request again in the form that the quirk requires. The rejected request changed nothing,
+// so the outcome is that of the last request.
 func learning[T any](b bucket, send func() (T, error)) (T, error) {
 	for {
 		known := quirk(b.quirks.Load())
@@ -92,7 +93,7 @@ func (b bucket) contentMD5(ctx context.Context, o op, key string, body guard.Bod
 }
 
 // copying copies a part on condition that its source has the given ETag. If the store can't
-// check that, the source is observed after the copy.
+// check that, a HEAD checks the source's ETag after the copy.
 func (b bucket) copying(ctx context.Context, s guard.Store, src guard.CopySource, send func(ifMatch string) (guard.Part, error)) (guard.Part, error) {
 	return learning(b, func() (guard.Part, error) {
 		if !b.has(noSourceCondition) {

@@ -14,7 +14,7 @@ import (
 func resetOnClose(c net.Conn) *net.TCPConn {
 	for c != nil {
 		if socket, ok := c.(*net.TCPConn); ok {
-			_ = socket.SetLinger(0) // fails only if it is closed
+			_ = socket.SetLinger(0) // fails only if the socket is closed
 			return socket
 		}
 		c = wrapped(c)
@@ -42,9 +42,10 @@ func wrapped(c net.Conn) net.Conn {
 	return nil
 }
 
-// sendOrReset sends a request with a limit, and resets its connection if it is cancelled
-// before its answer. net/http does not close an HTTP/2 connection then: it queues the end of
-// the stream behind the body. Other requests on that connection lose their answers.
+// sendOrReset sends a time-limited request, and resets the connection if the request is
+// cancelled before the response arrives. On HTTP/2, net/http would keep the connection open
+// and queue the end of the stream behind the body. A reset also loses the responses to other
+// requests on that connection.
 func sendOrReset(r *http.Request, send func(*http.Request) (*http.Response, error)) (*http.Response, error) {
 	ctx := r.Context()
 	stop := func() bool { return false }

@@ -6,14 +6,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxUnsent is the size of a socket's backlog from which the kernel accepts no more bytes. It may
-// overshoot that by one segment of 64 KiB.
+// maxUnsent is how many unsent bytes a socket may hold before the kernel stops accepting more.
+// The kernel may exceed it by one segment of 64 KiB.
 const maxUnsent = 16 << 10
 
 // limitUnsent keeps most of a body in the process until the network can take it. A process that is
 // frozen can't reset its connection, and its kernel would go on sending megabytes from the socket's
-// buffer, on a slow link for longer than the next owner waits. This way the body stalls, and the
-// store drops it.
+// buffer. On a slow link, that could take longer than the next owner waits. With the limit, the
+// body stalls, and the store drops it.
 func limitUnsent(socket *net.TCPConn) {
 	raw, err := socket.SyscallConn()
 	if err != nil {

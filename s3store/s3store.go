@@ -1,24 +1,25 @@
-// Package s3store creates a [guard.Store] from a bucket that speaks S3, through the SDK
-// that the program already uses: [New] takes an aws-sdk-go-v2 client, and [NewMinIO] a
-// minio-go client. [Store.Guard] returns a guard that writes only to a store that is known to
-// be safe:
+// Package s3store creates a [guard.Store] from a bucket on S3 or an S3-compatible store,
+// through the SDK that the program already uses: [New] takes an aws-sdk-go-v2 client, and
+// [NewMinIO] a minio-go client. [Store.Guard] returns a Guard that writes only to a store
+// that is known to be safe:
 //
 //	g := s3store.New(client, "bucket", nil).Guard(nil)
 //
 // The caller creates and configures the client. The package reads neither the environment
 // nor files, and no constructor sends a request.
 //
-// If the answer to a conditional write is lost and an SDK silently repeats the write, a 412
-// is ambiguous: the first attempt itself may have changed the object. So every method makes
-// one attempt, whatever retries the client is configured with, and its error says what is
-// known about that attempt. The errors are those of package guard; the SDK's own error can
-// be found with errors.As, as smithy.APIError or minio.ErrorResponse.
+// If the response to a conditional write is lost and an SDK silently repeats the write, a
+// 412 is ambiguous: the first attempt itself may have changed the object. So every method
+// makes one attempt, whatever retries the client is configured with, and its error says
+// what is known about that attempt. The errors are those of package guard; the SDK's own
+// error can be found with errors.As, as smithy.APIError or minio.ErrorResponse.
 //
-// A request that is cancelled stops being sent: the connections that a store has used are
-// reset when they are closed. But a request that changes an object is left to finish once its last
-// byte is sent, for at most a minute, although its method returns at once. A MinIO with several drives
-// may damage an object whose writer disconnects. Before a program ends, [guard.Guard.Release] or
-// [guard.Drainer] waits for such requests.
+// Cancelling a request stops its transmission: connections that this package has used are reset on
+// close, which discards unsent data. However, once the last byte of a request that changes an
+// object has been sent, the request continues in the background for up to a minute, although the
+// method returns immediately. The reason is that MinIO with several drives may damage an object if
+// the writer disconnects. Use [guard.Guard.Release] or [guard.Drainer] to wait for such requests
+// before the program exits.
 package s3store
 
 import (
@@ -37,29 +38,30 @@ import (
 
 // Options configure a store. The zero value, and nil, are the defaults.
 type Options struct {
-	// UniqueETags declares that the store gives every write its own ETag even without
-	// encryption, whatever its bytes: S3 directory buckets, MinIO run with --no-compat.
-	// Settings passes it on to the guard, which relies on it, so it must be proven.
-	// Default false.
+	// UniqueETags declares that the store gives every write a new ETag, even for
+	// identical, unencrypted content. S3 directory buckets and MinIO with --no-compat
+	// do so. Settings passes the value to the Guard, which relies on it, so set it only
+	// if you have verified it. Default false.
 	UniqueETags bool
 	// RequestPayer agrees to be charged for each request, as requester-pays buckets
 	// require. Default false.
 	RequestPayer bool
-	// ExpectedBucketOwner is the 12-digit account that must own the bucket. Otherwise S3
-	// refuses every request, so no data goes to or comes from a bucket that was deleted
-	// and recreated by someone else. Stores without accounts ignore it. Default: any
-	// account.
+	// ExpectedBucketOwner is the 12-digit account that must own the bucket. If another
+	// account owns it, S3 rejects every request, so no data goes to or comes from a
+	// bucket that was deleted and recreated by someone else. Stores without accounts
+	// ignore it. Default: any account.
 	ExpectedBucketOwner string
 	// SSE, SSEKMSKeyID and ACL are for a bucket whose policy demands those headers. They are sent
-	// with every write that names no encryption or no ACL, and so with fences, counters and
-	// tombstones. Settings reports SSE as the bucket's default. Default: no such headers.
+	// with every write that does not set its own encryption or ACL, including writes of fences,
+	// counters and tombstones. Settings reports SSE as the bucket's default. Default: no such
+	// headers.
 	SSE, SSEKMSKeyID, ACL string
-	// Patience lets the Guards and the issuers over this store outlast an outage. Default: they give up
-	// when a call has used up its attempts.
+	// Patience lets the Guards and the issuers that use this store keep retrying during an outage.
+	// Default: they give up when a call has used up its attempts.
 	Patience guard.Patience
 }
 
-// fill gives a write the headers that it does not name itself.
+// fill adds the default ACL and encryption to a write that does not set its own.
 func (o Options) fill(h *guard.Headers, sse, sseKey *string) {
 	h.ACL = cmp.Or(h.ACL, o.ACL)
 	if *sse == "" && *sseKey == "" {
@@ -68,14 +70,14 @@ func (o Options) fill(h *guard.Headers, sse, sseKey *string) {
 	}
 }
 
-// A bucket is what both adapters share.
+// A bucket holds the state and the logic common to Store and MinIOStore.
 type bucket struct {
 	name string
 	opts Options
 	host *host
 	// quirks are those learned so far.
 	quirks *atomic.Uint32
-	// writes are the requests that change an object, and are not over.
+	// writes tracks the in-flight requests that change an object.
 	writes *linger.Set
 }
 
@@ -90,7 +92,7 @@ func newBucket(name string, opts *Options) bucket {
 // URL names an object in messages: s3://bucket/key.
 func (b bucket) URL(key string) string { return "s3://" + b.name + "/" + key }
 
-// Outlasts implements [guard.Patience] with that of the store's [Options].
+// Outlasts implements [guard.Patience] by calling [Options.Patience], if that is set.
 func (b bucket) Outlasts(ctx context.Context, cause error) bool {
 	return b.opts.Patience != nil && b.opts.Patience.Outlasts(ctx, cause)
 }

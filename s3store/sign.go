@@ -20,12 +20,12 @@ import (
 const (
 	payloadHeader   = "X-Amz-Content-Sha256"
 	unsignedPayload = "UNSIGNED-PAYLOAD"
-	signatureTime   = "20060102T150405Z" // of X-Amz-Date
+	signatureTime   = "20060102T150405Z" // the format of X-Amz-Date
 )
 
-// An unsignable request was not sent, since it can't be given a limit.
+// An unsignable request was not sent, since it can't be given a time limit.
 type unsignable struct {
-	// is holds the guard's sentinel: ErrUnsupported or ErrNotSent.
+	// is holds a sentinel error of package guard: ErrUnsupported or ErrNotSent.
 	is  error
 	why error
 }
@@ -44,9 +44,10 @@ func refusedFor(what string, why error) *unsignable {
 }
 
 // limited takes a request that an SDK has signed in its headers, and returns it signed in
-// the query instead. The query carries the limit: X-Amz-Date is when it begins and
+// the query instead. The query carries the time limit: X-Amz-Date is when it begins and
 // X-Amz-Expires how long it lasts. No clock is read, so a resent request gets the same
-// signature. The scope is the SDK's own; creds must be the ones that it signed with.
+// signature. The credential scope comes from the SDK's signature, and creds must be the
+// credentials that the SDK signed with.
 //
 // The hash of the body is signed where nothing else protects it. Over TLS it is left out,
 // as S3 documents for query signatures.
@@ -95,7 +96,7 @@ func limited(s *v4.Signer, r *http.Request, creds aws.Credentials, l guard.Limit
 	return out, nil
 }
 
-// unsignedBody reports whether r goes out as UNSIGNED-PAYLOAD, once it has the limit l.
+// unsignedBody reports whether r is sent as UNSIGNED-PAYLOAD, once it has the time limit l.
 func unsignedBody(r *http.Request, l guard.Limit) bool {
 	return r.Header.Get(payloadHeader) == unsignedPayload || (!l.IsZero() && r.URL.Scheme == "https")
 }
@@ -104,8 +105,8 @@ func otherKey() error {
 	return &unsignable{guard.ErrNotSent, errors.New("the credentials changed while the request was being signed")}
 }
 
-// signer returns a signer for one request. It caches its signing key by the access key id, so one that
-// was kept would miss a new secret for the same id.
+// signer returns a signer for one request. A signer caches its signing key by the access key id, so
+// a reused signer would miss a new secret for the same id.
 func signer() *v4.Signer {
 	return v4.NewSigner(func(o *v4.SignerOptions) {
 		o.DisableHeaderHoisting = true
@@ -179,7 +180,7 @@ func withoutQueries(err error) error {
 	return err
 }
 
-// An unquotedError redacts a signed query that a store or a proxy has quoted in its answer.
+// An unquotedError redacts a signed query that a store or a proxy has quoted in its response.
 type unquotedError struct{ error }
 
 var signedParameter = regexp.MustCompile(`(?i)(X-Amz-(?:Credential|Signature|Security-Token)=)[^&\s"<]*`)
@@ -196,7 +197,7 @@ func signedAt(h http.Header) time.Time {
 	return t
 }
 
-// date reads the store's clock from an answer. It is zero if there is none.
+// date reads the store's clock from a response. It returns zero if there is no Date header.
 func date(h http.Header) time.Time {
 	t, _ := http.ParseTime(h.Get("Date"))
 	return t.UTC()

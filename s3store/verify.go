@@ -39,7 +39,7 @@ func wholeChecksum(up guard.Upload, req guard.CompleteRequest) guard.Checksum {
 		return req.Checksum
 	}
 	if len(req.Parts) == 1 && req.Parts[0].Size == 0 {
-		return guard.Checksum{} // MinIO refuses the checksum of an empty object
+		return guard.Checksum{} // MinIO rejects the checksum of an empty object
 	}
 	parts := make([]minio.ObjectPart, len(req.Parts))
 	for i, p := range req.Parts {
@@ -56,7 +56,7 @@ func wholeChecksum(up guard.Upload, req guard.CompleteRequest) guard.Checksum {
 		"CRC32": minio.ChecksumCRC32, "CRC32C": minio.ChecksumCRC32C, "CRC64NVME": minio.ChecksumCRC64NVME,
 	}[up.Checksum].FullObjectChecksum(parts)
 	if err != nil {
-		return guard.Checksum{} // a part has a bad one: the store will refuse it
+		return guard.Checksum{} // a part's checksum is invalid, so the store will reject it
 	}
 	return guard.Checksum{Algorithm: up.Checksum, Value: sum.Encoded()}
 }

@@ -41,11 +41,11 @@ type NoncurrentExpiration struct {
 const stagedDays = 7
 
 // Lifecycles returns, by bucket, rules that remove the old versions of s3fence's own
-// objects. In a versioned bucket, each token of a counter in S3 and each claim leaves
-// one, and so does each heartbeat of a lease whose holder may not delete versions. The
-// rules never touch a current version. They always keep two noncurrent versions of each
-// object, so its record can still be found after a plain delete has put a delete marker
-// over it.
+// objects. In a versioned bucket, each token from an S3 counter and each claim leaves
+// an old version, and so does each heartbeat of a lease whose holder may not delete
+// versions. The rules never touch a current version. They always keep two noncurrent
+// versions of each object, so its record can still be found after a plain delete has
+// put a delete marker over it.
 func Lifecycles(c Config) map[string]Lifecycle {
 	all := make(map[string]Lifecycle)
 	add := func(bucket, prefix string) {

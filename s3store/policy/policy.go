@@ -1,4 +1,4 @@
-// Package policy generates the policies that stop writers from bypassing the guard: for
+// Package policy generates the policies that stop writers from bypassing s3fence: for
 // the bucket, for the issuer's counters, and for the roles that write, read and
 // administer.
 //
@@ -32,13 +32,13 @@ const (
 	Bucket Role = "bucket"
 	// Table is the DynamoDB table's own policy.
 	Table Role = "table"
-	// Writer may write under the guard, and take tokens for its scopes.
+	// Writer may write through s3fence, and take tokens for its scopes.
 	Writer Role = "writer"
 	// Reader may read.
 	Reader Role = "reader"
-	// Admin may init, adopt, prove, audit and delete. Other policies must grant anything
-	// else that the denials leave open to an administrator, such as the bucket's
-	// settings.
+	// Admin may run init, adopt objects, test the store, audit and delete. Other
+	// policies must grant anything else that the denials leave open to an administrator,
+	// such as the bucket's settings.
 	Admin Role = "admin"
 )
 
@@ -67,12 +67,12 @@ type Config struct {
 	// a Prefix other than the whole bucket.
 	Exclusive []string
 	// RootBucket and Root are where s3fence's own objects are: <Root>/.s3fence/, and in a
-	// bucket other than Bucket also <Root>/<Bucket>/.s3fence/. Default: the top of
+	// bucket other than Bucket also <Root>/<Bucket>/.s3fence/. Default: the top level of
 	// Bucket.
 	RootBucket, Root string
-	// IssuerBucket and IssuerPrefix are where an issuer that counts in S3 keeps its
-	// counters: <IssuerPrefix>/.s3fence/counters/. If IssuerBucket is empty, the tokens
-	// come from Table, or from elsewhere.
+	// IssuerBucket and IssuerPrefix are where an S3 issuer keeps its counters:
+	// <IssuerPrefix>/.s3fence/counters/. If IssuerBucket is empty, the tokens come from
+	// Table, or from elsewhere.
 	IssuerBucket, IssuerPrefix string
 	// Partition is aws, aws-cn or aws-us-gov. Default: derived from Region, otherwise
 	// from the first ARN given, otherwise aws.
@@ -82,14 +82,15 @@ type Config struct {
 	// Table is the issuer's DynamoDB table. Empty leaves DynamoDB out: tokens
 	// come from elsewhere.
 	Table string
-	// Scopes are the scopes whose tokens a writer may take. A trailing asterisk matches
-	// all scopes with that prefix. The URL of a folder in Bucket stands for the scope that is
-	// named after it and for those below it, and counts among Exclusive. Required for a writer.
+	// Scopes are the scopes whose tokens a writer may take. A trailing asterisk matches all
+	// scopes with that prefix. The URL of a prefix in Bucket stands for the scopes of that
+	// prefix and of everything under it, and adds the prefix to Exclusive. Required for a
+	// writer.
 	Scopes []string
-	// Admins are the ARNs of roles and users to whom the denials of deletes
-	// and settings don't apply; * and ? are wildcards in a name. Required for
-	// a bucket and a table: without one, only the account's root user could
-	// undo them.
+	// Admins are the ARNs of roles and users to whom the denials of deletes and
+	// settings don't apply; * and ? are wildcards in a name. Required for a bucket
+	// and a table: without an administrator, only the account's root user could
+	// undo the denials.
 	Admins []string
 	// Writers and Readers are ARNs that the bucket's policy grants access to, for roles
 	// and users in other accounts. Those in the bucket's own account need only their
@@ -103,7 +104,7 @@ type Config struct {
 	// Dialect is the policy language. Default: AWS.
 	Dialect Dialect
 
-	noRoot bool     // RootBucket is a default: each bucket has its profile at its top
+	noRoot bool     // RootBucket was not set: each bucket has its profile at its top level
 	ofURLs []string // the scopes that are named after URLs, which are not in Scopes
 }
 
@@ -233,8 +234,8 @@ func (c *Config) each(bucket string, prefixes []string) (arns []string) {
 	return arns
 }
 
-// names returns those of prefixes that are folders, without their slash. Commands and programs
-// look for an object of that name before they take it for a folder.
+// names returns the prefixes that end in a slash, without that slash. Commands and programs
+// check for an object with such a name before they treat the name as a prefix.
 func names(prefixes []string) (all []string) {
 	for _, p := range prefixes {
 		if name, ok := strings.CutSuffix(p, "/"); ok && name != "" && !guard.IsOwn(p) {
@@ -244,7 +245,7 @@ func names(prefixes []string) (all []string) {
 	return all
 }
 
-// folders is each, with the names of the folders.
+// folders is like each, but adds the ARNs of the keys that names returns.
 func (c *Config) folders(bucket string, prefixes []string) []string {
 	arns := c.each(bucket, prefixes)
 	for _, name := range names(prefixes) {
@@ -321,7 +322,7 @@ func (c *Config) own(bucket string) []string {
 	if c.IssuerBucket != "" {
 		add(c.IssuerBucket, c.counters())
 	}
-	if len(c.Exclusive) > 0 { // whatever its root, such a scope looks for others at the top, and leaves its signs there
+	if len(c.Exclusive) > 0 { // whatever its root, an exclusive scope checks for overlaps and writes its signs at the bucket's top level
 		add(c.Bucket, guard.RootKey("", "scopes/"))
 		add(c.Bucket, guard.RootKey("", scopename.SignFolder))
 	}
@@ -448,12 +449,13 @@ func (c *Config) bucketARNs() []string {
 	return arns
 }
 
-// scopesOrClaims matches the folders of a scope's fence and of its list of owners, and no other
-// of s3fence's. An ARN for each would not fit into the policy of a writer with many scopes.
+// scopesOrClaims matches "scopes" and "claims", which hold a scope's fence and its list of
+// owners, and none of s3fence's other prefixes. Two ARNs per scope would not fit into the
+// policy of a writer with many scopes.
 const scopesOrClaims = "?????s"
 
-// ofScopes returns the ARNs of the objects for scopes in a folder under a root. The folder may
-// have wildcards.
+// ofScopes returns the ARNs of the scopes' objects under <root>/.s3fence/<folder>/. The folder
+// argument may contain wildcards.
 func (c *Config) ofScopes(scopes []string, bucket, root, folder string) []string {
 	var arns []string
 	for _, s := range scopes {

@@ -31,9 +31,9 @@ func (c *Config) hideFromVisitors(bucket string) []statement {
 	return all
 }
 
-// hideOnMinIO returns a note with the denial for a public bucket. It needs no condition, since MinIO
-// applies a bucket's policy only to anonymous requests. It is no document, because it would replace
-// the policy that makes the bucket public.
+// hideOnMinIO returns a note with the denial for a public bucket. It needs no condition, since
+// MinIO applies a bucket's policy only to anonymous requests. It is a note because a document would
+// replace the policy that makes the bucket public.
 func (c *Config) hideOnMinIO(bucket string) string {
 	text, err := marshal(c.hide("HideFromAnonymous", bucket).object())
 	if err != nil {

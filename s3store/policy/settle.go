@@ -128,8 +128,8 @@ func (c *Config) settle(roles []Role) error {
 	return errors.Join(errs...)
 }
 
-// settleURLs takes the scopes that are named after URLs out of c.Scopes. Their counters are beside
-// their fences, so without other scopes there is no issuer.
+// settleURLs moves the scopes that are named after URLs from c.Scopes to c.ofURLs. Their counters
+// are beside their fences, so without other scopes there is no issuer.
 func (c *Config) settleURLs() error {
 	var named []string
 	for _, s := range c.Scopes {

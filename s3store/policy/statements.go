@@ -19,7 +19,7 @@ type statement struct {
 
 const allow, deny = "Allow", "Deny"
 
-// The actions that a role needs, or that bypass the guard.
+// The actions that a role needs, or that bypass s3fence.
 var (
 	readObjects = []string{"s3:GetObject", "s3:GetObjectTagging", "s3:GetObjectVersion"}
 	// MinIO asks for s3:GetObjectTagging instead.
@@ -28,7 +28,7 @@ var (
 	readAnnotations = []string{"s3:GetObjectAnnotation", "s3:GetObjectVersionAnnotation", "s3:ListObjectAnnotations", "s3:ListObjectVersionAnnotations"}
 	// HEAD of a missing key returns 403 to callers that may not list.
 	listBucket = []string{"s3:ListBucket", "s3:ListBucketVersions"}
-	// What the guard reads before it writes.
+	// What the Guard reads before it writes.
 	readSettings = []string{"s3:GetBucketLocation", "s3:GetBucketObjectLockConfiguration", "s3:GetBucketVersioning", "s3:GetEncryptionConfiguration"}
 
 	writeObjects = []string{"s3:AbortMultipartUpload", "s3:ListMultipartUploadParts", "s3:PutObject", "s3:PutObjectTagging"}
@@ -38,11 +38,11 @@ var (
 	deleteObjects = []string{"s3:DeleteObject", "s3:DeleteObjectVersion"}
 	// What an exclusive scope adds to writeObjects.
 	changeOwned = []string{"s3:DeleteObject", "s3:DeleteObjectTagging"}
-	// It turns an object into one under KMS, and keeps an ETag that can come back.
+	// This action switches an object to SSE-KMS, but keeps its ETag, which can recur.
 	changeEncryption = []string{"s3:UpdateObjectEncryption"}
 	// Replication into the bucket writes and deletes with no condition.
 	replicate = []string{"s3:ReplicateDelete", "s3:ReplicateObject"}
-	// What doctor and the first use of a URL warn of.
+	// The settings that doctor and the first use of a URL read for their warnings.
 	readAllSettings = []string{"s3:GetLifecycleConfiguration", "s3:GetReplicationConfiguration"}
 	changeSettings  = []string{
 		"s3:DeleteBucket", "s3:DeleteBucketPolicy", "s3:PutBucketPolicy", "s3:PutBucketVersioning",
@@ -52,7 +52,7 @@ var (
 	changeMinIO = []string{"s3:ForceDeleteBucket"}
 
 	useScope = []string{"dynamodb:GetItem", "dynamodb:Query", "dynamodb:UpdateItem"}
-	// None of these adds to a counter; each can set it back.
+	// None of these is needed to increment a counter, and each can roll one back.
 	changeItems = []string{
 		"dynamodb:BatchWriteItem", "dynamodb:BulkPutItems", "dynamodb:DeleteItem", "dynamodb:PartiQLDelete",
 		"dynamodb:PartiQLInsert", "dynamodb:PartiQLUpdate", "dynamodb:PutItem",
@@ -70,8 +70,8 @@ var (
 	}
 )
 
-// tableServices are the roles in which AWS itself changes a table. Nobody else can assume them. A global
-// table that denies the first can lose a replica for good.
+// tableServices are the roles in which AWS itself changes a table. Nobody else can assume them. A
+// global table that denies the first can lose a replica permanently.
 var tableServices = []string{
 	"replication.dynamodb.amazonaws.com/AWSServiceRoleForDynamoDBReplication",
 	"dynamodb.application-autoscaling.amazonaws.com/AWSServiceRoleForApplicationAutoScaling_DynamoDBTable",
@@ -98,7 +98,7 @@ func conditional(resources []string) []statement {
 				creates(),
 			},
 		},
-		// The guard sends one ETag, or If-None-Match: *. Any other condition that a store
+		// The Guard sends one ETag, or If-None-Match: *. Any other condition that a store
 		// accepts could match an object that the writer never saw.
 		{
 			sid: "DenyIfMatchAny", effect: deny, actions: put, resources: resources,
@@ -114,7 +114,7 @@ func conditional(resources []string) []statement {
 	}
 }
 
-// around denies the other ways to bypass the guard in S3.
+// around denies the other ways to bypass s3fence in S3.
 func (c *Config) around(objects, buckets []string) []statement {
 	settings := changeSettings
 	versions := slices.Concat([]string{"s3:DeleteObjectVersion"}, replicate)
@@ -271,7 +271,8 @@ func (c *Config) count() []statement {
 	return append(all, statement{sid: "List", effect: allow, actions: []string{"s3:ListBucket"}, resources: []string{c.bucketARN(b)}, condition: c.listed(b)})
 }
 
-// checked is the ARN of the objects with which a writer checks whether bucket has changed since its proof.
+// checked is the ARN of the objects with which a writer checks whether bucket has changed
+// since the store test.
 func (c *Config) checked(bucket string) string {
 	return c.objects(bucket, guard.RootKey(c.probeRoot(bucket), recheck.Folder))
 }

@@ -31,7 +31,7 @@ const (
 	rejected
 	// failed: 5xx, or a 4xx that is not about the request, such as 429 or a proxy's 413.
 	failed
-	// none: no answer, or one that is not about the write: the network,
+	// none: no response, or one that is not about the write: the network,
 	// permissions, a missing bucket.
 	none
 )
@@ -61,7 +61,7 @@ func judge(err error) answer {
 	switch {
 	case code == "NoSuchBucket", code == "AccessDenied", status == http.StatusForbidden, status == http.StatusUnauthorized:
 		return none
-	// An answer of 200 may carry an error in its body: the code decides first.
+	// A response of 200 may carry an error in its body: the code decides first.
 	case code == "PreconditionFailed", status == http.StatusPreconditionFailed, status == http.StatusNotModified, status == http.StatusNotFound:
 		return refused
 	case code == "ConditionalRequestConflict", status == http.StatusConflict:
@@ -71,20 +71,21 @@ func judge(err error) answer {
 	case status >= 500, status == http.StatusRequestTimeout, status == http.StatusTooManyRequests, status == 499:
 		return failed
 	case code == "RequestTimeout", code == "SlowDown", code == "Throttling", code == "ThrottlingException", code == "RequestLimitExceeded":
-		return failed // S3 answers 400 if a body did not arrive in time
+		return failed // S3 returns 400 if a body did not arrive in time
 	case status >= 400:
 		return rejected
 	}
 	return none
 }
 
-// tooLarge reports whether a proxy has refused a request for its size. S3 answers 400 to that.
+// tooLarge reports whether a proxy has rejected a request for its size. S3 itself returns
+// 400 in that case.
 func tooLarge(err error) bool {
 	status, _ := statusOf(err)
 	return status == http.StatusRequestEntityTooLarge
 }
 
-// statusOf returns the answer's status and S3's code, if err holds them.
+// statusOf returns the response's status and S3's code, if err holds them.
 func statusOf(err error) (status int, code string) {
 	if a, ok := errors.AsType[interface {
 		error
@@ -99,7 +100,7 @@ func statusOf(err error) (status int, code string) {
 }
 
 // denied reports whether the store did not allow a request. A policy that prevents
-// bypassing the guard denies deletes and copies. The guard never sends these, and the
+// bypassing s3fence denies deletes and copies. s3fence never sends these, and the
 // probe can do without them.
 func denied(err error) bool {
 	status, _ := statusOf(err)
@@ -119,7 +120,7 @@ func meaning(err error) error {
 	return err
 }
 
-// words summarizes an answer: "412", "501 NotImplemented".
+// words summarizes a response: "412", "501 NotImplemented".
 func words(err error) string {
 	if err == nil {
 		return "200"
@@ -148,7 +149,7 @@ func words(err error) string {
 	return strings.Join(strings.Fields(err.Error()), " ")
 }
 
-// A stepError reports a setup step of a check that did not get the answer needed to continue.
+// A stepError reports a setup step of a check that did not get the response needed to continue.
 type stepError struct {
 	step string
 	err  error
@@ -157,8 +158,8 @@ type stepError struct {
 func (e *stepError) Error() string { return e.step + ": " + words(e.err) }
 func (e *stepError) Unwrap() error { return e.err }
 
-// step names the step that failed. An error that is not an answer from the store remains
-// a probe error.
+// step names the step that failed. An error that is not a response from the store
+// remains a probe error.
 func step(name string, err error) error {
 	if err == nil {
 		return nil

@@ -53,8 +53,8 @@ func (p *probe) bucketVersioning(ctx context.Context) (finding, error) {
 // unknown means that the versioning state can't be determined.
 const unknown = "unknown"
 
-// versionsByAnswer infers versioning from the answer to a write. f says why the setting
-// can't be read.
+// versionsByAnswer infers versioning from the response to a write. f says why the
+// setting can't be read.
 func (p *probe) versionsByAnswer(ctx context.Context, f finding) (finding, error) {
 	p.versioning = unknown
 	w, err := p.tryFirst(ctx)
@@ -256,7 +256,7 @@ func (p *probe) suspendedVersioning(ctx context.Context) (finding, error) {
 	return found(Skipped, "versioning is not suspended"), nil
 }
 
-// overMarker deletes an object without the guard, twice, and checks what can be read and
+// overMarker deletes an object twice, bypassing s3fence, and checks what can be read and
 // written afterwards.
 func (p *probe) overMarker(ctx context.Context) (finding, error) {
 	key, w, err := p.create(ctx, "marker")

@@ -97,10 +97,10 @@ func each[T any](all []T, f func(T) error) error {
 
 func (p *probe) cleanS3(ctx context.Context) error {
 	err := p.abortUploads(ctx)
-	// A request that was in flight when the run was interrupted may land after its key
-	// was removed. So delete each key at least once, then list and delete until the
-	// listing is empty.
-	if !p.keepsVersions() { // else each would only leave a marker
+	// A request that was in flight when the run was interrupted may be applied after
+	// its key was removed. So delete each key at least once, then list and delete
+	// until the listing is empty.
+	if !p.keepsVersions() { // otherwise each delete would only leave a marker
 		err = errors.Join(err, p.deleteKeys(ctx))
 	}
 	return errors.Join(err, p.cleanVersions(ctx), p.cleanPending(ctx))
@@ -136,7 +136,7 @@ func (p *probe) abort(ctx context.Context, u upload) error {
 }
 
 // cleanVersions removes the listed versions. If listing fails, it removes the versions
-// named in the store's answers.
+// named in the store's responses.
 func (p *probe) cleanVersions(ctx context.Context) error {
 	remove := func(v version) error { return p.remove(ctx, v) }
 	for range 100 {
@@ -165,8 +165,8 @@ func (p *probe) cleanVersions(ctx context.Context) error {
 	return errors.New("the listing of leftovers does not end")
 }
 
-// cleanPending aborts the uploads whose create request got no answer. Each is listed by
-// its whole key: MinIO lists none by a shorter prefix.
+// cleanPending aborts the uploads whose create request got no response. Each is listed
+// by its whole key: MinIO lists none by a shorter prefix.
 func (p *probe) cleanPending(ctx context.Context) error {
 	for _, key := range p.left.pending {
 		out, err := p.S3.ListMultipartUploads(ctx, &s3.ListMultipartUploadsInput{Bucket: &p.Bucket, Prefix: &key}, once)

@@ -102,7 +102,7 @@ func (w written) input(bucket, key string, set func(*s3.PutObjectInput)) *s3.Put
 	return in
 }
 
-// etagKind writes the same bytes three times, twice to one key.
+// etagKind writes identical content three times, twice to one key.
 func (p *probe) etagKind(sse string) func(context.Context) (finding, error) {
 	return func(ctx context.Context) (finding, error) {
 		name := sse

@@ -17,7 +17,8 @@ const (
 	limitDelete = "limit-delete"
 )
 
-// exclusiveProperties are what exclusive scopes depend on beyond time-limited replacement.
+// exclusiveProperties are the properties that exclusive scopes need beyond time-limited
+// replacement.
 func (p *probe) exclusiveProperties() []property {
 	return []property{
 		{name: limitCreate, why: "in an exclusive scope, a former owner's late create must not land",
@@ -29,8 +30,8 @@ func (p *probe) exclusiveProperties() []property {
 	}
 }
 
-// exclusive runs check, with a new object and a limit that has expired, if the store refuses
-// late requests at all.
+// exclusive runs check, with a new object and an expired time limit, if the store rejects
+// expired requests at all.
 func (p *probe) exclusive(check func(ctx context.Context, key string, late guard.Limit) (finding, error)) func(context.Context) (finding, error) {
 	return func(ctx context.Context) (finding, error) {
 		if _, failed := p.report.hold(limitExpired, limitSigned); len(failed) > 0 {
@@ -62,7 +63,7 @@ func (p *probe) limitCreate(ctx context.Context, _ string, late guard.Limit) (fi
 	return found(Pass, "refused"), nil
 }
 
-// deleting sends a DELETE with the limit and the ETag of its condition.
+// deleting sends a DELETE with the time limit and the ETag of its condition.
 var deleting = limitedWay{"DELETE", func(ctx context.Context, s guard.Store, key string, _ *written) (func(guard.Condition) error, error) {
 	return func(c guard.Condition) error {
 		_, err := s.(guard.LimitedDeleter).DeleteWithin(ctx, key, guard.DeleteRequest{Limit: c.Limit(), ETag: c.ETag()})
@@ -77,7 +78,8 @@ func (p *probe) limitDelete(ctx context.Context, key string, late guard.Limit) (
 	if err != nil {
 		return finding{}, err
 	}
-	// In time first: if deletes are not allowed, their refusal would prove nothing.
+	// Try an unexpired delete first: if deletes are not allowed at all, the rejection of an
+	// expired one would show nothing.
 	_, err = p.Store.(guard.LimitedDeleter).DeleteWithin(ctx, key, guard.DeleteRequest{Limit: now})
 	switch {
 	case errors.Is(err, errNoLimitedDeletes):
@@ -104,7 +106,7 @@ func (p *probe) limitDelete(ctx context.Context, key string, late guard.Limit) (
 	switch {
 	case err != nil:
 		return f, err
-	case f.verdict != "": // a Store takes a 404 for the success of a delete
+	case f.verdict != "": // a Store treats a 404 as a successful delete
 		return f, p.outage(ctx)
 	}
 	return found(Pass, "refused, and accepted in time"), nil

@@ -5,32 +5,33 @@ import (
 	"time"
 )
 
-// Every store answers 5xx now and then, and a proof sends thousands of requests. Such an answer shows
-// nothing about the store. The request can't be sent again, since it may have been applied. So the
-// check ends there, and starts anew with other keys.
+// Every store returns 5xx occasionally, and a store test sends thousands of requests. Such a
+// response shows nothing about the store. The request can't be sent again, since it may have been
+// applied. So the check ends there, and starts again with other keys.
 //
-// A wrong answer may come only once in many runs, so a check that has seen one is never repeated.
-// Each check must therefore judge an answer before it sends its next request. If it goes on after a
-// wrong one, it returns that verdict whatever happens afterwards, or clears probe.mayRepeat.
+// A wrong response may come only once in many runs, so a check that has seen one is never repeated.
+// Each check must therefore judge a response before it sends its next request. If it goes on after
+// a wrong one, it must return that verdict whatever happens afterwards, or clear probe.mayRepeat.
 
 const (
-	// faultRepeats is how often a check is repeated after a 5xx.
+	// faultRepeats is how many times a check is repeated after a 5xx.
 	faultRepeats = 3
 	// faultPause is the wait before the first repeat. It doubles for each further one.
 	faultPause = 250 * time.Millisecond
 )
 
-// isFault reports whether err is a 5xx that need not come again. 501 says that a feature is missing.
+// isFault reports whether err is a 5xx that may be transient. 501 says that a feature is missing.
 func isFault(err error) bool {
 	status, _ := statusOf(err)
 	return status >= 500 && judge(err) == failed
 }
 
-// repeats reports whether a check that returns err will be repeated. Some stores answer 5xx to every
-// request of a kind, so a check may make a finding of the 5xx in its last run.
+// repeats reports whether a check that returns err will be repeated. Some stores return 5xx to
+// every request of a kind, so a check may report the 5xx as a finding in its last run.
 func (p *probe) repeats(err error) bool { return p.mayRepeat && isFault(err) }
 
-// despiteFaults returns a check that is repeated if a 5xx has ended it before it saw a wrong answer.
+// despiteFaults returns a check that is repeated if a 5xx has ended it before it saw a
+// wrong response.
 func (p *probe) despiteFaults(check func(context.Context) (finding, error)) func(context.Context) (finding, error) {
 	return func(ctx context.Context) (finding, error) {
 		note := ""

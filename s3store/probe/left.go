@@ -20,15 +20,15 @@ type left struct {
 	mu sync.Mutex
 	// landed reports whether any write was, or may have been, applied.
 	landed bool
-	// versions are the versions named in the store's answers.
+	// versions are the versions named in the store's responses.
 	versions []version
 	// uploads are the started uploads. pending holds the keys of uploads whose create
-	// request got no answer.
+	// request got no response.
 	uploads []upload
 	pending []string
-	// live are the keys that have an object, by the store's answers, oldest first.
+	// live are the keys that have an object, according to the store's responses, oldest first.
 	live []string
-	// doubts is set while a 404 for one of them is taken for an outage.
+	// doubts is set while a 404 for a live key is treated as an outage.
 	doubts atomic.Bool
 }
 
@@ -39,7 +39,7 @@ type version struct {
 	id  *string
 }
 
-// wrote records a write's answer.
+// wrote records a write's response.
 func (l *left) wrote(key, id string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -99,11 +99,11 @@ func (l *left) beginning(key string) {
 	l.pending = append(l.pending, key)
 }
 
-// began records the answer to an upload's create request.
+// began records the response to an upload's create request.
 func (l *left) began(key, id string, err error) {
 	l.wrote(key, "", err)
 	if a := judge(err); (a == none && !denied(err)) || a == failed {
-		return // it may be there
+		return // the upload may exist
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -15,10 +15,10 @@ import (
 )
 
 // LimitTimeLimited is the capability to replace an object whose ETag may recur, using
-// requests with a [guard.Limit], which the store refuses once they are old.
+// requests with a [guard.Limit], which the store rejects once they expire.
 const LimitTimeLimited = "time-limited"
 
-// The properties that time-limited requires. All must hold.
+// The properties that LimitTimeLimited requires. All must hold.
 const (
 	limitExpired  = "limit-expired"
 	limitSigned   = "limit-signed"
@@ -28,17 +28,17 @@ const (
 )
 
 const (
-	// lasts is how long the probe's limits last.
+	// lasts is the duration of the probe's time limits.
 	lasts = 30 * time.Second
-	// early is how long before the store's date they begin.
+	// early is how long before the store's date a time limit begins.
 	early = 5 * time.Second
 	// apart is the maximum skew between the clocks of a store's nodes, and between its
-	// dates and the clock that it uses to refuse requests.
+	// dates and the clock that it uses to expire requests.
 	apart = 15 * time.Second
 )
 
 // limitProperties are the time-limited properties that need no waiting. They run before
-// the slower checks, so that the wait for a silent body overlaps with those.
+// the slower checks, so that the wait for a stalled body overlaps with those.
 func (p *probe) limitProperties() []property {
 	return []property{
 		{name: limitExpired, why: "a paused writer's request must not be accepted when it arrives late",
@@ -50,7 +50,7 @@ func (p *probe) limitProperties() []property {
 	}
 }
 
-// lateLimitProperties are the others.
+// lateLimitProperties are the time-limited properties that involve waiting.
 func (p *probe) lateLimitProperties() []property {
 	return []property{
 		{name: limitDate, why: "limits are taken from the store's clock",
@@ -60,8 +60,9 @@ func (p *probe) lateLimitProperties() []property {
 	}
 }
 
-// timeLimited records whether all properties hold that time-limited replacement and exclusive
-// scopes need, and which fail. A store that uses no requests can't have one stop halfway.
+// timeLimited records whether the store has all the properties that time-limited replacement
+// and exclusive scopes need, and which ones failed. The check of a stalled body applies only
+// to a store that is reached over S3.
 func (r *Report) timeLimited(overS3 bool) {
 	both := []string{limitExpired, limitSigned, limitDate}
 	if overS3 {
@@ -111,7 +112,7 @@ func (p *probe) limitExpired(ctx context.Context) (finding, error) {
 	return found(Pass, "refused"), nil
 }
 
-// failsLate sends a request whose limit has expired: as it is, and altered to look valid.
+// failsLate sends a request whose time limit has expired: as it is, and altered to look valid.
 func (p *probe) failsLate(ctx context.Context, t trial) (finding, error) {
 	t.what = "past its expiry"
 	if f, err := p.fails(ctx, t, guard.ErrExpired); err != nil || f.verdict != "" {
@@ -225,7 +226,7 @@ func (p *probe) limitETagForms(ctx context.Context) (finding, error) {
 }
 
 // limitDate compares the store's dates with each other, and with the clock that it uses
-// to refuse requests.
+// to expire requests.
 func (p *probe) limitDate(ctx context.Context) (finding, error) {
 	key, w, err := p.create(ctx, "date")
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// metadataRoundTrip checks that the guard's metadata is returned exactly. Changes to user
+// metadataRoundTrip checks that s3fence's metadata is returned exactly. Changes to user
 // metadata are only a warning.
 func (p *probe) metadataRoundTrip(ctx context.Context) (finding, error) {
 	key := p.key("metadata")

@@ -22,8 +22,8 @@ type session struct {
 	w     written
 }
 
-// begin sends an upload of one small part, or, with big, of three as the guard cuts them: one odd
-// size, and a smaller last part.
+// begin starts an upload and sends one small part. With big, it sends three parts, split as a
+// Guard would split them: two of the same odd size, and a smaller last part.
 func (p *probe) begin(ctx context.Context, key, tag string, big bool) (*session, error) {
 	s := &session{w: p.content("%s", tag)}
 	out, err := p.S3.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{
@@ -69,7 +69,7 @@ func (p *probe) complete(ctx context.Context, s *session, c guard.Condition) (st
 	return aws.ToString(out.ETag), nil
 }
 
-// refusedComplete judges a Complete that must be refused over w at key.
+// refusedComplete judges a Complete that the store must reject because key holds w.
 func (p *probe) refusedComplete(ctx context.Context, what, limit string, err error, key string, w written) (finding, error) {
 	switch a := judge(err); a {
 	case took:
@@ -160,7 +160,8 @@ func (p *probe) multipartIfMatch(ctx context.Context) (finding, error) {
 	}
 }
 
-// multipartParts completes an upload of three parts, both against its condition and under it.
+// multipartParts completes an upload of three parts, first with a condition that fails
+// and then with one that holds.
 func (p *probe) multipartParts(ctx context.Context) (finding, error) {
 	if p.opts.Quick {
 		return found(Skipped, "sends 20 MiB: not tried in a quick run"), nil
@@ -211,7 +212,7 @@ func (p *probe) copySource(ctx context.Context) (finding, error) {
 		return found(Skipped, "not allowed to copy: %s", words(err)), nil
 	case ctx.Err() != nil, errors.Is(err, errFalse404), p.repeats(err):
 		return finding{}, err
-	case a == none, a == failed: // the limit is the safe guess, and must not cost the verdict
+	case a == none, a == failed: // assuming the limitation is safe, and lets the run reach a verdict
 		return limited(LimitCopySource, "no usable answer (%s); the source is observed after each part instead", words(err)), nil
 	}
 	return found(Warn, "answered %s: large objects can't be adopted or copied inside the store", words(err)), nil
@@ -262,7 +263,7 @@ func (p *probe) multipartAfterRefusal(ctx context.Context) (finding, error) {
 }
 
 // multipartAfterChange completes an upload over an object that was written after the
-// upload began. AWS refuses that with 409, and never accepts it.
+// upload began. AWS rejects that with 409, and never accepts it.
 func (p *probe) multipartAfterChange(ctx context.Context) (finding, error) {
 	key, w, err := p.create(ctx, "multipart")
 	if err != nil {
@@ -303,8 +304,8 @@ func (p *probe) multipartTwice(ctx context.Context) (finding, error) {
 	return found(Info, "the same Complete with If-None-Match:* twice: %s, then %s", said[0], said[1]), nil
 }
 
-// multipartPutRace completes an upload and sends a PUT at once, under the same condition,
-// alternating between new keys and existing objects.
+// multipartPutRace completes an upload and sends a PUT concurrently, under the same
+// condition, alternating between new keys and existing objects.
 func (p *probe) multipartPutRace(ctx context.Context) (finding, error) {
 	nobody := 0
 	rounds := 0

@@ -92,7 +92,8 @@ func (p *probe) compare(ctx context.Context, key string, w written) (string, err
 	return "", nil
 }
 
-// differs says how obj, the answer to a request with this method, differs from w; "" if it does not.
+// differs says how obj, the response to a request with this method, differs from w; "" if
+// it does not.
 func (w written) differs(method string, obj guard.Object) string {
 	switch {
 	case !s3text.SameETag(obj.ETag, w.etag):
@@ -105,7 +106,7 @@ func (w written) differs(method string, obj guard.Object) string {
 	return ""
 }
 
-// refusal checks after a refused write that key still holds w.
+// refusal checks after a rejected write that key still holds w.
 func (p *probe) refusal(ctx context.Context, what, key string, w written) error {
 	p.refusals++
 	diff, err := p.compare(ctx, key, w)

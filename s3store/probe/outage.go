@@ -12,22 +12,24 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A MinIO that has lost its quorum answers 404 for objects that exist, and so may a proxy that is
-// being reloaded. That looks like a store which loses objects, but it shows nothing about the store.
-// So a check ends at its first such answer, and is repeated. Only then does a 404 count against it.
+// A MinIO that has lost its quorum returns 404 for objects that exist, and so may a proxy that is
+// being reloaded. That looks like a store which loses objects, but it shows nothing about the
+// store. So a check ends at its first such response, and is repeated. Only then does a 404 count
+// against the store.
 
-// errFalse404 replaces a 404 that contradicts what the store has answered before.
+// errFalse404 replaces a 404 that contradicts the store's earlier responses.
 var errFalse404 = errors.New("the store answered 404")
 
 const (
-	// outagePause is the wait before a check is repeated, and before each further look at the store.
+	// outagePause is the wait before a check is repeated, and before each further poll of
+	// the store.
 	outagePause = 1500 * time.Millisecond
-	// outageLooks is how often the probe looks whether an outage is over.
+	// outageLooks is how many times the probe polls for the end of an outage.
 	outageLooks = 4
 )
 
 // despiteOutage runs check, and once more if a false 404 has ended it and the store can still pass.
-// Each run is [probe.despiteFaults].
+// Each run goes through [probe.despiteFaults].
 func (p *probe) despiteOutage(ctx context.Context, check func(context.Context) (finding, error)) (finding, error) {
 	check = p.despiteFaults(check)
 	if p.report.failed() { // the verdict is certain
@@ -56,7 +58,7 @@ func (p *probe) despiteOutage(ctx context.Context, check func(context.Context) (
 	return f, err
 }
 
-// outage returns errFalse404 if the store has lost sight even of the run's oldest object. If there
+// outage returns errFalse404 if the store returns 404 even for the run's oldest object. If there
 // is none yet, it creates one.
 func (p *probe) outage(ctx context.Context) error {
 	p.left.mu.Lock()
@@ -88,7 +90,8 @@ func (l *left) exists(key string, now bool, err error) {
 	}
 }
 
-// doubted returns err, the result of a request for key, unless it is a 404 that is not believed yet.
+// doubted returns err, the result of a request for key. While l.doubts is set, it
+// replaces a 404 for a live key with errFalse404.
 func (l *left) doubted(key string, err error) error {
 	if !l.doubts.Load() || !notFound(err) {
 		return err
@@ -110,7 +113,8 @@ func (l *left) committed(key string, creates bool, err error) error {
 	return l.doubted(key, err)
 }
 
-// needsNoObject returns err, the result of a request that needs no object, unless it is a 404.
+// needsNoObject returns err, the result of a request that needs no existing object, but
+// replaces a 404 with errFalse404.
 func needsNoObject(err error) error {
 	if notFound(err) {
 		return fmt.Errorf("%w to a write that needs no object", errFalse404)

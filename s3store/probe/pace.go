@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// paced sends a write, and repeats it for some seconds while the store answers 429. R2 does
+// paced sends a write, and repeats it for some seconds while the store returns 429. R2 does
 // that to the second write to a key within a second.
 func paced[T any](ctx context.Context, send func() (T, error)) (T, error) {
 	for try := 0; ; try++ {
@@ -39,12 +39,13 @@ func (p *probe) rounds(full, quick int) iter.Seq[int] {
 	}
 }
 
-// raceRounds yields the rounds of a contest: those in which it grows, and 20 or 3 at its full size.
+// raceRounds yields the rounds of a contest: two in which the number of writers grows,
+// and 20 (3 in a quick run) at full size.
 func (p *probe) raceRounds() iter.Seq[int] { return p.rounds(2+20, 2+3) }
 
-// writers returns how many writers race next in c. SeaweedFS lets one through per second or so, and
-// drops those that outlast its idle timeout. So a few begin, and double until a round is slow.
-// Rounds may be quick by chance, so even the largest must fit into that timeout.
+// writers returns how many writers race next in c. SeaweedFS serves about one writer per second,
+// and drops those that outlast its idle timeout. So the number starts small, and doubles until a
+// round is slow. Rounds may be quick by chance, so even the largest must fit into that timeout.
 func (p *probe) writers(c *contest) int {
 	const few, many = 4, 16
 	if p.slowRaces {

@@ -11,7 +11,7 @@ import (
 const keysAsGiven = "keys-as-given"
 
 // keysAsGiven finds out whether the store reads keys as paths, as SeaweedFS does. It only reads the
-// other spellings of a key, so nothing can land outside the probe's folder.
+// other spellings of a key, so nothing is written outside the probe's prefix.
 func (p *probe) keysAsGiven(ctx context.Context) (finding, error) {
 	key, w, err := p.create(ctx, "paths")
 	if err != nil {
@@ -44,7 +44,7 @@ func (p *probe) keysAsGiven(ctx context.Context) (finding, error) {
 // headRepeats makes the pauses of headPatiently add up to about eight seconds.
 const headRepeats = 5
 
-// headPatiently reads a key, and repeats that with growing pauses while the result shows nothing.
+// headPatiently reads a key, and repeats that with growing pauses while the result is inconclusive.
 func (p *probe) headPatiently(ctx context.Context, key string) (guard.Object, error) {
 	for n := 0; ; n++ {
 		obj, err := p.Store.Head(ctx, key, guard.HeadOptions{})
@@ -59,7 +59,8 @@ func (p *probe) headPatiently(ctx context.Context, key string) (guard.Object, er
 	}
 }
 
-// showsNothing reports whether a request has got no answer, or one such as 503 that is not about its key.
+// showsNothing reports whether a request has got no response, or one such as 503 that is
+// not about its key.
 func showsNothing(err error) bool {
 	a := judge(err)
 	return a == failed || (a == none && !denied(err))

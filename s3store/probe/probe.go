@@ -1,7 +1,8 @@
-// Package probe proves with real requests what a store does, instead of believing what it
-// says. Many stores that speak S3 accept If-Match and If-None-Match and ignore them, or
-// get one PUT right and a multipart upload wrong, or answer HEAD with the metadata of one
-// write and the ETag of another; a guard over such a store guards nothing.
+// Package probe implements the store test, which uses real requests to find out how a
+// store behaves. Many S3-compatible stores accept If-Match and If-None-Match but ignore
+// them, or enforce them for a PUT but not for a multipart upload, or respond to HEAD with
+// the metadata of one write and the ETag of another. s3fence can't protect writes to such
+// a store.
 //
 //	report, err := probe.Run(ctx, probe.Target{
 //		Store: s3store.New(client, "bucket", nil), S3: client, Bucket: "bucket",
@@ -12,11 +13,11 @@
 // object under retention, the probe's objects ask for a retention measured in seconds.
 //
 // Checks that repeat have a time budget, so a slow store gets fewer rounds. A check that a 5xx
-// has ended starts anew, up to three times, unless it has seen a wrong answer.
+// has ended starts again, up to three times, unless it has seen a wrong response.
 //
-// A run can find that a store lies. A clean run is strong evidence but not proof, since
-// races and torn reads happen by chance. The result applies to the store at the time of
-// the run: prove it again after an upgrade.
+// A run can show that a store is unsafe. A clean run is strong evidence but no
+// guarantee, since races and torn reads happen by chance. The result applies to the
+// store at the time of the run: test it again after an upgrade.
 package probe
 
 import (
@@ -60,14 +61,14 @@ type S3API interface {
 
 var _ S3API = (*s3.Client)(nil)
 
-// A Target is the bucket to prove.
+// A Target is the bucket to test.
 type Target struct {
-	// Store is the bucket as a guard would use it. Required.
+	// Store is the bucket as a Guard would use it. Required.
 	Store guard.Store
 	// S3 is a client for the same bucket, if the store speaks S3. Without it, the S3-only
 	// checks (multipart uploads, deletes, copies, settings) are skipped.
 	S3 S3API
-	// Bucket is its name, required with S3.
+	// Bucket is the bucket's name, required with S3.
 	Bucket string
 	// Remove deletes one of the probe's objects if S3 is nil. Default: none, and the
 	// probe's objects stay.
@@ -85,11 +86,11 @@ type Options struct {
 	// Quick runs fewer and smaller races and shorter searches for torn reads. It takes
 	// under three seconds on a local store, and still covers every property.
 	Quick bool
-	// Overwrites ends each search for torn reads in a quick run after this many overwrites, if
-	// its 300 ms are not over before. Default: 100.
+	// Overwrites ends each search for torn reads in a quick run after this many overwrites, or
+	// after 300 ms, whichever comes first. Default: 100.
 	Overwrites int
 	// TimeLimited makes a quick run include the check that takes up to two minutes: whether
-	// the store drops a body that falls silent ([LimitTimeLimited]). Full runs always
+	// the store drops a request whose body stalls ([LimitTimeLimited]). Full runs always
 	// include it.
 	TimeLimited bool
 	// Progress is called before each check, and every second while a check waits, from
@@ -100,8 +101,8 @@ type Options struct {
 	// Interrupted is called when the context has ended and the probe's objects are about
 	// to be removed. where is their location.
 	Interrupted func(where string)
-	// Prefix is the root: the probe's objects go to <Prefix>/.s3fence/.
-	// Default: the top of the bucket.
+	// Prefix is the root: the probe's objects go to <Prefix>/.s3fence/. Default:
+	// the top level of the bucket.
 	Prefix string
 	// Leave allows the probe's objects to stay if a bucket keeps each new object under
 	// retention, and a shorter one is not possible. Without it, Run returns
@@ -116,15 +117,15 @@ type Verdict string
 const (
 	// Pass: the store does what was wanted.
 	Pass Verdict = "pass"
-	// Fail: it does not, and guarded writes need it.
+	// Fail: the store lacks a property that guarded writes need.
 	Fail Verdict = "fail"
-	// Limit: it does not, and only the capability that [Check.Limit] names needs it.
+	// Limit: the store lacks a property that only the capability in [Check.Limit] needs.
 	Limit Verdict = "limit"
 	// Info: a fact about the store that nothing depends on.
 	Info Verdict = "info"
 	// Skipped: not applicable here, or not allowed.
 	Skipped Verdict = "skipped"
-	// Warn: nothing that the guard needs, but worth knowing.
+	// Warn: nothing that s3fence needs, but worth knowing.
 	Warn Verdict = "warn"
 )
 
@@ -145,11 +146,11 @@ const (
 // A Check is one property and its result.
 type Check struct {
 	Property string
-	// Why it matters.
+	// Why explains why the property matters.
 	Why         string
 	Wanted, Got string
 	Verdict     Verdict
-	// Limit is the capability that is unsafe, with the verdict Limit.
+	// Limit is the capability that is unsafe, if the verdict is Limit.
 	Limit string
 	// Duration of the check.
 	Duration time.Duration
@@ -163,8 +164,8 @@ type Report struct {
 	Limits []string
 	Checks []Check
 	// ETagKinds says for each requested encryption ("none", "AES256", "aws:kms") whether
-	// the same bytes get the same ETag again. An encryption that the store refuses is
-	// absent.
+	// identical content gets the same ETag again. An encryption that the store rejects
+	// is absent.
 	ETagKinds map[string]guard.ETagKind
 	// UniqueETags reports whether every write gets its own ETag without encryption.
 	UniqueETags bool
@@ -177,7 +178,7 @@ type Report struct {
 	TimeLimited       bool
 	TimeLimitedFailed []string
 	// LimitedWrites and LimitedWritesFailed are the same for exclusive scopes, which also need
-	// late creates and deletes to be refused.
+	// expired creates and deletes to be rejected.
 	LimitedWrites       bool
 	LimitedWritesFailed []string
 	// ConditionalDelete reports whether the store honours If-Match on a delete.
@@ -189,7 +190,7 @@ type Report struct {
 	Duration time.Duration
 }
 
-// Run proves target. If the network, permissions or the context keep it from continuing,
+// Run tests target. If the network, permissions or the context keep it from continuing,
 // it returns its findings so far and an error. Such an error says nothing about the
 // store. The report then has no verdict, or Fail if a property had failed before.
 //
@@ -227,7 +228,7 @@ func Run(ctx context.Context, target Target, opts *Options) (Report, error) {
 	slices.Sort(p.report.Limits)
 	p.report.timeLimited(p.S3 != nil)
 	if err != nil {
-		p.report.UniqueETags = false // it takes several checks
+		p.report.UniqueETags = false // establishing this takes several checks
 		if errors.Is(err, guard.ErrNoBucket) {
 			return p.report, err
 		}
@@ -257,7 +258,7 @@ type probe struct {
 	retention *retention
 	// stays reports whether the objects must stay until the default retention ends.
 	stays bool
-	// changed are the refusals after which the object had changed.
+	// changed are the rejected writes after which the object had changed.
 	changed   []string
 	refusals  int
 	bigBuffer []byte
@@ -273,9 +274,9 @@ type probe struct {
 	client *s3.Client
 	// firstDate is the first date that the store returned, at local time firstAt.
 	firstDate, firstAt time.Time
-	// undated reports whether an answer to a PUT had no Date.
+	// undated reports whether a response to a PUT had no Date.
 	undated bool
-	// silent is the silent request in progress. If there is none, notSilent says why.
+	// silent is the deliberately stalled request in progress. If there is none, notSilent says why.
 	silent      *silentRun
 	silence     time.Duration
 	silentErr   error
@@ -348,7 +349,7 @@ func (p *probe) all(ctx context.Context) error {
 				f = found(Skipped, "could not be tried: %v", step)
 				switch {
 				case !prop.needed:
-				case judge(step.err) != rejected: // the store's own conditions or ETags are in the way
+				case judge(step.err) != rejected: // the store's handling of conditions or ETags made the step fail
 					f.verdict = Fail
 				case p.untried == nil:
 					p.untried = fmt.Errorf("%s could not be tried: %s: %w", prop.name, step.step, step.err)

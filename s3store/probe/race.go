@@ -23,7 +23,7 @@ type contest struct {
 	wrong                 string // what a reader saw after a round
 	empty                 int    // rounds without a winner
 	last                  error
-	writers               []int // of each round
+	writers               []int // the number of writers in each round
 }
 
 // entry is one racer.
@@ -32,7 +32,7 @@ type entry struct {
 	err error
 }
 
-// race starts all writers at once and waits for them.
+// race starts all writers concurrently and waits for them.
 func race(n int, write func(i int) entry) []entry {
 	entries := make([]entry, n)
 	start := make(chan struct{})

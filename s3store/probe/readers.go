@@ -17,7 +17,7 @@ import (
 const writesPassReaders = "writes-pass-readers"
 
 const (
-	// downloadSize is more than the sockets at both ends hold of a download that nobody reads.
+	// downloadSize exceeds what the socket buffers at both ends can hold of an unread download.
 	downloadSize = 16 << 20
 	// writePatience is how long a write may take during that download.
 	writePatience = 3 * time.Second
@@ -53,9 +53,9 @@ func waitsForReaders(how string) finding {
 	return found(Info, "%s, so after a crash the next owner waits 13 minutes, not 3", how)
 }
 
-// isMinIO reports whether the store answers as MinIO does. Trying a download would not do for it: a
-// proxy in front may take all bytes at once, and so hide the lock that other readers hold.
-// It fails if it gets no answer of the store's own.
+// isMinIO reports whether the store's responses look like MinIO's. A trial download is not reliable
+// for MinIO: a proxy may buffer the whole object, and so hide the lock that other readers hold. It
+// fails if the store itself does not respond.
 func (p *probe) isMinIO(ctx context.Context) (bool, error) {
 	if p.client == nil {
 		return false, nil
@@ -89,7 +89,8 @@ func (p *probe) overtakeDownload(ctx context.Context) (finding, error) {
 	}
 	defer download.Close()
 
-	// The download is ended rather than the write, which could otherwise land after the clean-up.
+	// The download is ended rather than the write, which could otherwise be applied after
+	// the clean-up.
 	timer := time.AfterFunc(writePatience, func() { _ = download.Close() })
 	next := p.content("download-second")
 	err = p.put(ctx, key, guard.IfMatch(large.etag), &next)

@@ -13,7 +13,7 @@ import (
 	"github.com/s3fence/s3fence/internal/s3text"
 )
 
-// wantRefused judges one write that must be refused.
+// wantRefused judges one write that must be rejected.
 func wantRefused(err error) (finding, error) {
 	switch judge(err) {
 	case took:
@@ -165,7 +165,7 @@ func (p *probe) checksumRefused(ctx context.Context) (finding, error) {
 	wrong := "AAAAAA=="
 	_, err := p.S3.PutObject(ctx, w.input(p.Bucket, key, func(in *s3.PutObjectInput) {
 		in.ChecksumCRC32C = &wrong
-		in.IfNoneMatch = aws.String("*") // or a policy may refuse it for that
+		in.IfNoneMatch = aws.String("*") // a policy may deny unconditional writes
 	}), plain)
 	switch judge(err) {
 	case took:

@@ -18,11 +18,11 @@ import (
 )
 
 // ErrRetention means that the bucket keeps each new object under retention, and does not
-// let the probe ask for a shorter period. Set [Options.Leave] to prove such a bucket.
+// let the probe ask for a shorter period. Set [Options.Leave] to test such a bucket.
 var ErrRetention = errors.New("the bucket keeps each new object under retention, so the probe's objects could not be removed, and no more were written")
 
 // briefly is how long the probe's objects are under retention. It is longer than a request
-// takes, since the store refuses a date that has passed.
+// takes, since the store rejects a date that has passed.
 const briefly = 20 * time.Second
 
 // A retention gives each of the probe's objects a short retention period, which overrides
@@ -33,7 +33,7 @@ type retention struct {
 	ahead time.Duration
 
 	mu sync.Mutex
-	// ends is when the last one ends, by this machine's clock.
+	// ends is when the last retention period ends, by this machine's clock.
 	ends time.Time
 }
 
@@ -80,8 +80,8 @@ func (p *probe) over(c *s3.Client) guard.Store {
 	return notedStore{s3store.New(c, p.Bucket, nil), &p.left}
 }
 
-// underRetention prepares a run in a bucket whose default retention is d. answer is the
-// metadata of the response that reported it.
+// underRetention prepares a run in a bucket whose default retention is d. The last
+// argument is the metadata of the response that reported it.
 func (p *probe) underRetention(ctx context.Context, d types.DefaultRetention, answer middleware.Metadata) (finding, error) {
 	r := &retention{mode: d.Mode}
 	r.ahead, _ = awsmiddleware.GetAttemptSkew(answer)

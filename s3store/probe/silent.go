@@ -15,23 +15,25 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// maxSilence is how soon the store must drop a silent body. A request may stay inside the store for
-// two minutes. The margin makes a timeout of just that length, which is SeaweedFS's default, always fail.
+// maxSilence is how soon the store must drop a request whose body has stalled (a silent body). A
+// request may stay inside the store for two minutes. The margin makes a timeout of just that
+// length, which is SeaweedFS's default, always fail.
 const maxSilence = 110 * time.Second
 
-// silentSize is the size of the silent body. Its first half is more than any buffer on the path can hold
-// back. Its second half is more than 256 KiB, since a server in Go waits again for a smaller rest after it
-// has dropped the write. The whole is under 1 MiB, the usual limit of a proxy.
+// silentSize is the size of the silent body. Its first half is more than any buffer on the path can
+// hold back. Its second half is more than 256 KiB, since a Go server would wait a second time for a
+// smaller remainder after it has dropped the write. The whole is under 1 MiB, the usual limit of a
+// proxy.
 const silentSize = 576 << 10
 
-// smallSilentSize serves behind a proxy with a lower limit, at the price of that second wait.
+// smallSilentSize is used behind a proxy with a lower limit, at the price of that second wait.
 const smallSilentSize = 256 << 10
 
 // A silentRun is a request whose body has stopped halfway, while other checks continue.
 type silentRun struct {
 	key    string
 	first  written
-	began  time.Time // of the silence
+	began  time.Time // when the body stalled
 	cancel context.CancelFunc
 	done   chan struct{}
 	// took and err are how it ended, once done is closed.
@@ -100,9 +102,9 @@ func (p *probe) silentContent(name string, size int) written {
 }
 
 // fallSilent begins a PUT that sends half of its body and stops. It returns when that
-// half is on its way.
+// half is in flight.
 func (p *probe) fallSilent(ctx context.Context, size int) (*silentRun, error) {
-	// A whole body goes first, or a refusal of the size would pass for a drop.
+	// Send a whole body first, or a rejection of its size would be mistaken for a dropped request.
 	key := p.key("silent")
 	w := p.silentContent("first", size)
 	if err := p.put(ctx, key, guard.IfAbsent(), &w); err != nil {
@@ -139,7 +141,7 @@ func (p *probe) fallSilent(ctx context.Context, size int) (*silentRun, error) {
 }
 
 // startSilent starts the silent request if its result would be meaningful. It runs after
-// the other limit checks that need no waiting.
+// the other time-limit checks that need no waiting.
 func (p *probe) startSilent(ctx context.Context) {
 	for _, c := range p.report.Checks {
 		switch c.Property {

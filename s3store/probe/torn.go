@@ -22,7 +22,7 @@ import (
 
 func base64Sum(h hash.Hash) string { return base64.StdEncoding.EncodeToString(h.Sum(nil)) }
 
-// readAfterWrite reads every write back at once.
+// readAfterWrite reads every write back immediately.
 func (p *probe) readAfterWrite(ctx context.Context) (finding, error) {
 	key, w, err := p.create(ctx, "read")
 	if err != nil {
@@ -126,7 +126,7 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 	least := size(p, 50, 5)
 	most := size(p, math.MaxInt, cmp.Or(p.opts.Overwrites, 100))
 	if p.opts.Quick && p.opts.TimeLimited {
-		least = most // the run waits for its silent request in any case
+		least = most // the run has to wait for its stalled request anyway
 	}
 	var (
 		mu      sync.Mutex
@@ -189,7 +189,7 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 	example := ""
 	for s, n := range seen {
 		if _, known := etags[s.etag]; !known && writeErr != nil {
-			etags[s.etag] = writes + 1 // it can only be that of the write whose answer was lost
+			etags[s.etag] = writes + 1 // this must be the ETag of the write whose response was lost
 		}
 		if why := s.torn(etags); why != "" {
 			torn += n

@@ -18,7 +18,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A limitedWay is a kind of request that can carry a limit.
+// A limitedWay is a kind of request that can carry a time limit.
 type limitedWay struct {
 	name string
 	// begin prepares the write of w, and returns a function that sends the request that commits it.
@@ -69,7 +69,7 @@ func (p *probe) now(ctx context.Context, key string) (time.Time, error) {
 
 var errNoDate = errors.New("no Date in the answer to HEAD")
 
-// within returns a limit that starts at the store's date minus ago.
+// within returns a time limit that starts at the store's date minus ago.
 func (p *probe) within(ctx context.Context, key string, ago time.Duration) (guard.Limit, error) {
 	d, err := p.now(ctx, key)
 	if err == nil && d.IsZero() {
@@ -92,8 +92,8 @@ func (a altered) Do(r *http.Request) (*http.Response, error) {
 	return a.HTTPClient.Do(r)
 }
 
-// altered returns the store through a client whose limited requests are changed in
-// transit, or nil if the client is not the SDK's own.
+// altered returns the store through a client whose time-limited requests are
+// changed in transit, or nil if the client is not the SDK's own.
 func (p *probe) altered(alter func(*http.Request)) guard.Store {
 	if p.client == nil {
 		return nil
@@ -122,8 +122,8 @@ func header(name, value string) func(*http.Request) {
 	}
 }
 
-// answered reports whether err is the store's answer to a limited request, rather than a
-// failure in transit or a 5xx after which the check is repeated.
+// answered reports whether err is the store's response to a time-limited request, rather
+// than a failure in transit or a 5xx after which the check is repeated.
 func (p *probe) answered(err error) bool {
 	if p.repeats(err) {
 		return false
@@ -135,13 +135,13 @@ func (p *probe) answered(err error) bool {
 	}, func(e error) bool { return errors.Is(err, e) })
 }
 
-// truncated reports whether err is an answer whose body could not be read.
+// truncated reports whether err is a response whose body could not be read.
 func truncated(err error) bool {
 	return errors.As(err, new(*smithy.DeserializationError)) &&
 		(errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, new(*net.OpError)))
 }
 
-// A trial is a limited write, to an object that holds w.
+// A trial is a time-limited write, to an object that holds w.
 type trial struct {
 	what string
 	way  limitedWay
@@ -151,8 +151,8 @@ type trial struct {
 	c    guard.Condition
 }
 
-// fails sends a write that must be refused, then checks the object. If as is not nil, the
-// refusal must match it. A finding without a verdict means success.
+// fails sends a write that must be rejected, then checks the object. If as is not nil,
+// the error must match it. A finding without a verdict means success.
 func (p *probe) fails(ctx context.Context, t trial, as error) (finding, error) {
 	late := p.content("%s-late", p.name(t.what))
 	send, err := t.way.begin(ctx, t.s, t.key, &late)
@@ -160,8 +160,8 @@ func (p *probe) fails(ctx context.Context, t trial, as error) (finding, error) {
 		return finding{}, err
 	}
 	err = send(t.c)
-	// A store that refuses before it has read the request may reset the connection, which
-	// loses the reason.
+	// A store that rejects a request before reading all of it may reset the connection,
+	// which loses the reason.
 	for tries := 1; as != nil && truncated(err); tries++ {
 		if tries == 3 {
 			return finding{}, err

@@ -179,7 +179,7 @@ func Requests(r *http.Request) []Request {
 // sourceRequest is the read that a copy makes of its source.
 func sourceRequest(source string) Request {
 	name, query, _ := strings.Cut(strings.TrimPrefix(source, "/"), "?")
-	name, _ = url.PathUnescape(name) // the server refuses one that is malformed
+	name, _ = url.PathUnescape(name) // the server rejects a malformed name
 	r := Request{Action: "s3:GetObject", Resource: "arn:aws:s3:::" + name}
 	if strings.HasPrefix(query, "versionId=") {
 		r.Action = "s3:GetObjectVersion"
@@ -250,9 +250,9 @@ func deletes(r *http.Request, resource string) []Request {
 	return all
 }
 
-// refuse sends S3's answer to a request that a policy denies.
+// refuse sends S3's response to a request that a policy denies.
 func refuse(w http.ResponseWriter, r *http.Request, action, sid string) {
-	_, _ = io.Copy(io.Discard, r.Body) // a client that is still sending might miss the answer
+	_, _ = io.Copy(io.Discard, r.Body) // a client that is still sending might miss the response
 	w.Header().Set("Content-Type", "application/xml")
 	w.WriteHeader(http.StatusForbidden)
 	if r.Method != http.MethodHead {
