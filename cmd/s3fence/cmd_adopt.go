@@ -24,45 +24,48 @@ func newAdoptCommand(a *app) *command {
 	var walk transfer.Walk
 	c := a.declare(traits.Command{Destination: traits.Argument(0), Scope: traits.TakesToken, NeedsExistingStore: true}, &cobra.Command{
 		Use:   "adopt URL",
-		Short: "Put existing objects under the guard without changing bytes or headers",
-		Long: `Adopt adds a fence record to an object that was written without the guard.
-An ETag that was the object's MD5 is kept as the metadata md5chksum, which rclone reads.
-Bytes, content headers, metadata, tags and storage class stay the same; the ETag and the
-modification time change.
-In an exclusive scope, such as that of a URL, writes need no adoption.
-An object that the token's own counter already fences is left alone.
-ACLs, legal holds and retention are reset to those of a new object. Where replacement is
-time-limited, writes to a small object wait until about eight minutes after its adoption.
+		Short: "Add token metadata to existing objects, keeping their content and headers",
+		Long: `Adopt adds a fence record (the metadata that holds a fencing token) to an object that was
+written without s3fence, so that a shared scope can replace it. In an exclusive scope,
+such as one given as a URL, objects don't need to be adopted. Adopt skips an object that
+already has a token from the same counter.
 
-In a bucket that keeps versions, --recover restores objects that were deleted or
-reverted to an older version without the guard. --from-issuer takes over objects
-of another counter. Use it once that counter's tokens are no longer in use.
+The content, content headers, metadata, tags and storage class stay the same. The ETag and
+the modification time change. If the old ETag was the object's MD5, it is saved as the
+metadata md5chksum, which rclone reads. ACLs, legal holds and retention are reset to those
+of a new object. If the object is small and s3fence relies on request expiry to replace it
+safely (as it does without SSE-KMS), writes to it wait until about eight minutes after the
+adoption.
 
-With -r it adopts the object at URL and all objects under URL/, as rm -r does.
-With --recover these include deleted ones. With --source DIR it adopts only the objects
-that put -r DIR URL would write. Prefer that if others write under URL too: once an
-object is adopted, sync --delete may delete it.`,
-		Example: `  # 1. one object, for a shared scope; the scope of a URL needs no adoption
+In a versioned bucket, --recover restores objects that were deleted, or reverted to an
+older version, without s3fence. --from-issuer adopts objects whose tokens came from
+another counter. Use it only when that counter's tokens are no longer in use.
+
+With -r, adopt processes the object at URL and all objects under URL/, as rm -r does. With
+--recover, this includes deleted objects. With --source DIR, it adopts only the objects
+that "put -r DIR URL" would write. Prefer --source if other programs also write under URL,
+because sync --delete can delete any object that has been adopted.`,
+		Example: `  # 1. adopt one object into a shared scope
   s3fence adopt --scope nightly/logs s3://bucket/logs/today.log
 
-  # 2. all objects that are not fenced yet
+  # 2. adopt all objects that have no fence record yet
   s3fence adopt -r --scope nightly/logs s3://bucket/logs/
 
-  # 3. somebody ran aws s3 rm --recursive
+  # 3. restore objects after someone ran aws s3 rm --recursive
   s3fence adopt -r --recover --scope nightly/logs s3://bucket/logs/`,
 		Args:              nargs("URL"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 	})
 	f := c.Flags()
 	m.add(f)
-	f.StringVar(&source, "source", "", "with -r: only the objects that have a file in the folder `DIR`")
+	f.StringVar(&source, "source", "", "with -r: adopt only the objects that have a matching file in the directory `DIR`")
 	walkFlags(f, &walk)
 	for _, name := range hint.WalkFlags {
 		f.Lookup(name).Usage = strings.Replace(f.Lookup(name).Usage, "with -r", "with --source", 1)
 	}
-	f.BoolVar(&o.Recover, "recover", false, "restore what was deleted or reverted without the guard")
+	f.BoolVar(&o.Recover, "recover", false, "restore objects that were deleted or reverted without s3fence")
 	f.Var(&parsed[guard.IssuerID]{value: &o.From, kind: "hex", parse: guard.ParseIssuerID},
-		"from-issuer", "take over objects of this issuer id, 16 `hex` digits")
+		"from-issuer", "adopt objects that were written under this issuer id (16 `hex` digits)")
 	c.sseFlags(&o.SSE, &o.SSEKMSKeyID)
 	var e etagFlags
 	e.add(c, &o.AcceptRepeatableETag)

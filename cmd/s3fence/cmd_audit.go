@@ -58,35 +58,40 @@ func newAuditCommand(a *app) *command {
 	var o auditFlags
 	c := a.declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
 		Use:   "audit URL",
-		Short: "Find writes and deletes that bypassed the guard",
-		Long: `Audit checks all objects whose keys begin with URL's key, and their older versions
-if the bucket keeps them. It finds objects that are not fenced, corrupt records,
-numbers that went down from one version to the next or occur twice, numbers of
-several issuers or scopes at one key, numbers above the issuer's counter, delete
-markers over fenced versions, tombstones, and abandoned multipart uploads. It
-exits with 1 if it finds a violation. In an exclusive scope, delete markers are normal.
-It changes nothing without --abort-uploads.
+		Short: "Find writes and deletes that bypassed s3fence",
+		Long: `Audit checks the fence record (the token metadata) of every object whose key begins with
+the prefix in URL. In a versioned bucket, it also checks older versions. It exits with
+code 1 if it finds a violation, and changes nothing unless you pass --abort-uploads.
 
-Audit makes one request per object unless the store's listing includes metadata,
-as only MinIO's does. Memory use does not depend on the number of objects.
-For many millions of objects, let a query engine read S3's own metadata tables, and
-pass the resulting CSV to --from (docs/reference/audit.md has the queries).
+Audit reports objects whose fence record is missing or corrupt, and keys that were written
+under several issuers or scopes. It reports token numbers that decrease from one version
+to the next, occur twice, or exceed the issuer's counter. It also reports abandoned
+multipart uploads, tombstones (the placeholders that deletes leave in a shared scope), and
+delete markers that hide versions with a fence record. In an exclusive scope, delete
+markers are normal.
 
-Violations and warnings are printed as they are found, one per line; --all adds
-tombstones and other notes. A run that is stopped prints how to continue.
+Audit makes one request per object, unless the store's listings include metadata, as only
+MinIO's do. Memory use does not depend on the number of objects. For many millions of
+objects, query the bucket's S3 Metadata tables and pass the resulting CSV file to --from.
+The queries are in docs/reference/audit.md.
 
-In a bucket that is older than its guard, give --since: objects that were never fenced
-are then notes if they were written before that time, and violations otherwise.
+Violations and warnings are printed as they are found, one per line. --all also prints
+informational notes, such as tombstones. An interrupted audit prints how to continue.
 
-S3 does not say who started an upload: every upload under URL that is older than
---older-than counts as abandoned, and --abort-uploads aborts it.`,
-		Example: `  # 1. did anything bypass the guard?
+If the bucket was in use before you introduced s3fence, pass --since. An object that never
+had a fence record is then a note if it was written before that time, and a violation
+otherwise.
+
+S3 does not tell audit which program started a multipart upload. Every upload under URL
+that is older than --older-than therefore counts as abandoned, and --abort-uploads aborts
+it.`,
+		Example: `  # 1. check whether any write bypassed s3fence
   s3fence audit s3://bucket/reports/
 
-  # 2. the same, as an HTML page
+  # 2. also write an HTML report
   s3fence audit --html audit.html s3://bucket/reports/
 
-  # 3. the objects whose number went down
+  # 3. list the objects whose token number decreased
   s3fence audit --json s3://bucket | jq -r 'select(.kind == "number-went-down").url'
 
   # 4. abort uploads that are still incomplete after a week
@@ -95,22 +100,22 @@ S3 does not say who started an upload: every upload under URL that is older than
   # 5. audit the result of a query on the bucket's metadata table
   s3fence audit --from versions.csv s3://bucket
 
-  # 6. a monitor for a folder whose writers have used the guard since 1 December
+  # 6. monitor a prefix whose writers have used s3fence since 1 December
   s3fence audit --since 2026-12-01 s3://bucket/reports/`,
 		Args:              nargs("URL"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 	})
 	f := c.Flags()
 	f.StringVar(&o.startAfter, "start-after", "", "skip `KEY` and all keys before it")
-	f.StringVar(&o.from, "from", "", "read the versions from `FILE`, a CSV, instead of listing them; - for standard input")
-	f.Var(&parsed[time.Time]{value: &o.since, kind: "string", parse: usage.ParseSince}, "since", "objects that were never fenced are notes if older than `TIME`: 2026-12-01 or 2026-12-01T18:00:00Z")
-	f.StringVar(&o.html, "html", "", "draw the timeline of each key into `FILE`")
-	f.IntVar(&o.maxKeys, "max-keys-in-html", audit.DefaultMaxKeys, "how many keys to draw; keys with violations come first")
+	f.StringVar(&o.from, "from", "", "read the object versions from the CSV file `FILE` (- for standard input) instead of listing them")
+	f.Var(&parsed[time.Time]{value: &o.since, kind: "string", parse: usage.ParseSince}, "since", "report objects that never had a fence record only as notes if they are older than `TIME`, such as 2026-12-01 or 2026-12-01T18:00:00Z")
+	f.StringVar(&o.html, "html", "", "write an HTML report with the timeline of each key to `FILE`")
+	f.IntVar(&o.maxKeys, "max-keys-in-html", audit.DefaultMaxKeys, "maximum number of keys in the HTML report; keys with violations come first")
 	f.BoolVar(&o.abort, "abort-uploads", false, "abort abandoned multipart uploads")
-	f.DurationVar(&o.olderThan, "older-than", audit.DefaultOlderThan, "how old an upload must be to count as abandoned; 0 for all")
-	f.IntVar(&o.concurrency, "concurrency", 32, "how many objects to request at once")
-	f.BoolVar(&o.newest, "no-versions", false, "check only the newest versions")
-	f.BoolVar(&o.all, "all", false, "also print notes: tombstones, older unfenced versions, writes without a claim")
+	f.DurationVar(&o.olderThan, "older-than", audit.DefaultOlderThan, "minimum age at which a multipart upload counts as abandoned; 0 includes all uploads")
+	f.IntVar(&o.concurrency, "concurrency", 32, "number of objects to check concurrently")
+	f.BoolVar(&o.newest, "no-versions", false, "check only the current version of each object")
+	f.BoolVar(&o.all, "all", false, "also print informational notes: tombstones, older versions without a fence record, and writes without a claim")
 	c.RunE = func(c *cobra.Command, args []string) error { return runAudit(c.Context(), a, args[0], o) }
 	return c
 }

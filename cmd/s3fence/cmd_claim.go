@@ -33,35 +33,36 @@ func newClaimCommand(a *app) *command {
 	var wait waitFlags
 	c := a.declare(traits.Command{Scope: traits.TakesToken}, &cobra.Command{
 		Use:   "claim [URL]",
-		Short: "Raise a scope's fence, so that older owners are refused at every key",
-		Long: `Claim writes the token's number into the fence of its scope. Every guarded write
-of the scope reads this fence, so writes with a lower number are refused from
-then on, even at keys that the new owner never touched. Workers that share a
-scope in parallel must not claim it.
+		Short: "Claim a scope, so that writes with older tokens are refused for every key",
+		Long: `Claim writes the token's number to the scope's fence, the object that records the highest
+claimed token. Writers check the fence, so writes with a lower number are refused from
+then on, even for keys that the new owner never wrote. Workers that write concurrently in
+a shared scope must not claim it, because the newest would fence out the others.
 
-An exclusive scope, such as --scope s3://BUCKET/PREFIX/, needs no argument. There claim
-returns only when no request of a former owner can arrive any more: at once after a clean
-end, in about a second if that owner is alive, and otherwise within 3 minutes, or 13 on MinIO.
+An exclusive scope, such as --scope s3://BUCKET/PREFIX/, needs no URL argument. In such a
+scope, claim returns only when no request from a previous owner can still be applied. It
+returns immediately if that owner exited cleanly, in about a second if that owner is still
+running, and otherwise within 3 minutes (13 on MinIO).
 
-The fence of a shared scope is under --root, by default at the top of URL's bucket; the rest
-of URL doesn't matter. All writers of a scope must use the same root. A writer may
-rely on a reading of the fence for --fence-max-age.
+The fence of a shared scope is stored under --root, which defaults to the top level of the
+bucket in URL. The rest of URL is ignored. All writers of a scope must use the same root.
+A writer may cache the fence for --fence-max-age.
 
-With --show it prints who holds --scope and changes nothing.`,
-		Example: `  # 1. take over with a fresh token, and work with it
+With --show, claim prints the current owner of --scope and changes nothing.`,
+		Example: `  # 1. claim the scope with a new token, and export the token for later commands
   export S3FENCE_TOKEN=$(s3fence claim --json --scope s3://bucket/reports/ | jq -r .token_text)
 
-  # 2. who holds it?
+  # 2. show the current owner
   s3fence claim --show --scope s3://bucket/reports/
 
-  # 3. a shared scope, with a token taken earlier
+  # 3. claim a shared scope with a token that was issued earlier
   TOKEN=$(s3fence token issue --scope nightly/logs)
   s3fence claim --token "$TOKEN" --root s3://bucket/team`,
 		Args:              atMostOneURL,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	})
 	f := c.Flags()
-	f.BoolVar(&show, "show", false, "print who holds --scope")
+	f.BoolVar(&show, "show", false, "print the current owner of --scope, and change nothing")
 	c.writeIDFlag(&o.WriteID)
 	c.dryRunFlag(&o.DryRun)
 	wait.add(c)

@@ -26,18 +26,20 @@ type copyFlags struct {
 func newCpCommand(a *app) *command {
 	return newCopyCommand(a, false, &cobra.Command{
 		Use:   "cp SRC DST",
-		Short: "Copy an object to another key under a fencing token, inside the store",
-		Long: `Cp writes the bytes, headers, metadata and tags of the object SRC to DST, as put
-writes a file. The write carries the token, and is refused if DST holds the same number
-or a higher one. Within one bucket, the store itself copies objects of 6 MiB or more, in
-parts. SRC need not be fenced. Cp copies one version of SRC or fails; it never mixes two.
-If DST ends in a slash or names only a bucket, the name of SRC is appended. The copy
-has none of the annotations that SRC may have on AWS. If the tags of SRC may not be read,
-cp warns, and the copy has none.`,
-		Example: `  # 1. within a bucket, or to another one
+		Short: "Copy an object within the store, using a fencing token",
+		Long: `Cp copies the content, headers, metadata and tags of the object SRC to DST. As with put,
+the write carries a fencing token, and is refused if DST was written with the same number
+or a higher one. SRC does not have to have been written by s3fence. If DST ends in a slash
+or names only a bucket, the name of SRC is appended.
+
+Within one bucket, objects of 6 MiB or more are copied with a server-side multipart copy.
+Cp copies one version of SRC or fails; it never mixes two versions. Any annotations that
+SRC has on AWS are not copied. If you lack permission to read the tags of SRC, cp prints a
+warning and creates the copy without tags.`,
+		Example: `  # 1. copy an object; the source can also be in another bucket
   s3fence cp --scope s3://bucket/reports/ s3://bucket/reports/today.csv s3://bucket/reports/yesterday.csv
 
-  # 2. only if the destination does not exist
+  # 2. copy only if the destination does not exist
   s3fence cp --if-absent --scope s3://bucket/reports/ s3://bucket/reports/today.csv s3://bucket/reports/archive/`,
 	})
 }
@@ -51,7 +53,7 @@ func newCopyCommand(a *app, move bool, help *cobra.Command) *command {
 	if !move {
 		f.StringVar(&o.version, "version-id", "", "copy this version of SRC")
 	}
-	f.BoolVar(&o.CreateOnly, "if-absent", false, "refuse if DST exists")
+	f.BoolVar(&o.CreateOnly, "if-absent", false, "refuse the copy if DST already exists")
 	f.StringVar(&o.StorageClass, "storage-class", "", "storage class of DST")
 	c.sseFlags(&o.SSE, &o.SSEKMSKeyID)
 	var e etagFlags

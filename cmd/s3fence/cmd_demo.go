@@ -15,24 +15,23 @@ import (
 func newDemoCommand(a *app) *command {
 	return a.declare(traits.Command{}, &cobra.Command{
 		Use:   "demo [DST]",
-		Short: "Show what happens to a paused writer, with and without the guard",
-		Long: `Demo runs the paused-writer scenario on the embedded store, in a temporary
-folder: an owner pauses in the middle of its write, a new owner writes, and the
-old one wakes up. It makes the same writes as plain PUTs too, where the last
-one wins.
+		Short: "Show what happens to a paused writer, with and without s3fence",
+		Long: `Demo shows the problem that s3fence solves: a job pauses in the middle of a write, a newer
+job writes the same object, and then the first job resumes. For comparison, demo also
+makes the same writes with plain PUTs, where the last write wins. By default it uses the
+embedded store in a temporary directory, so it needs no server or account.
 
-With DST, s3://BUCKET/PREFIX, it runs there: on AWS, or on the server at
---endpoint-url. It needs only permission to read and write objects under DST.
-Demo creates two small objects in a new folder there and removes them at the end, even
-after Ctrl-C; in a bucket that keeps versions, the versions stay. The tokens come from a
-counter in a temporary folder.`,
-		Example: `  # 1. needs no server and no account
+If you pass DST (s3://BUCKET/PREFIX), demo runs on AWS or on the server at --endpoint-url.
+It needs only permission to read and write objects under DST. It creates two small objects
+under a new prefix there and deletes them at the end, even after Ctrl-C. In a versioned
+bucket, their versions remain. The tokens come from a counter in a temporary directory.`,
+		Example: `  # 1. run locally, without a server or an account
   s3fence demo
 
-  # 2. on AWS
+  # 2. run on AWS
   s3fence demo s3://bucket/demo
 
-  # 3. on a server
+  # 3. run on an S3-compatible server
   s3fence demo --endpoint-url http://127.0.0.1:9000 s3://bucket/demo`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error { return runDemo(c.Context(), a, args) },

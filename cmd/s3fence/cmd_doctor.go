@@ -21,44 +21,47 @@ func newDoctorCommand(a *app) *command {
 	var save, wide bool
 	c := a.declare(traits.Command{Scope: traits.Reads}, &cobra.Command{
 		Use:   "doctor URL",
-		Short: "Test with real requests whether a store is safe for guarded writes",
-		Long: `Doctor writes small objects under ROOT/.s3fence/probe-RANDOM/ in the bucket, lets many
-writers race for them, and deletes them again. It changes no setting of the bucket. One
-test stops a request in the middle, and the store takes up to two minutes to notice. --quick
-leaves that test out, and so can't prove time-limited replacement or exclusive scopes. With
---save it keeps an earlier run's result for that test, if that run used the same endpoint.
-On a slow store, each test that repeats starts no new round after 15 seconds.
+		Short: "Test with real requests whether a store is safe to use with s3fence",
+		Long: `Doctor runs the store test, which checks that a store handles conditional writes and other
+requests as s3fence requires. It creates small objects under ROOT/.s3fence/probe-RANDOM/,
+sends many concurrent writes to them, and deletes them. It changes no bucket settings.
 
-If the bucket keeps new objects under retention, the test objects request a 20-second
-retention, and doctor waits until it ends. If that is not allowed, --leave-probe leaves
-them in the bucket.
+One test stalls a request midway, and the store can take up to two minutes to time it out.
+--quick skips that test, so it can't verify the features that depend on request expiry:
+exclusive scopes and time-limited replacement of small objects. With --save, a quick run
+keeps an earlier result of that test if the result came from the same endpoint. On a slow
+store, each repeating test stops starting new rounds after 15 seconds.
 
-Doctor prints a verdict and the result of each property. If a result is wrong, it also
-prints the expected result and why it matters; --wide does so for every property, in a wide
-table.
+If the bucket has a default Object Lock retention, doctor requests a 20-second retention
+for its test objects and waits for it to end. If that request is not allowed, pass
+--leave-probe to leave the test objects in the bucket.
 
-Doctor exits with 15 if the store fails a property that guarded PUTs need. A property
-that only some features need, such as multipart uploads, is a limit: the store passes,
-and the profile records the limit. After a network error there is no verdict.
+Doctor prints a verdict and the result for each property that it tests. For an unexpected
+result, it also prints the expected result and why it matters. --wide prints these details
+for every property, in a wide table.
 
---save keeps the result in ROOT/.s3fence/profile.json, a guarded object written with a
-number from the issuer, if there is one. The newest result counts; the
-latest one with the opposite verdict is kept beside it. On stores other than AWS, commands
-write only if the profile says that the store passed.`,
-		Example: `  # 1. what does this store do?
+Doctor exits with code 15 if the store lacks a property that guarded PUTs need. If the
+store lacks a property that only some features need, such as multipart uploads, it passes,
+and the result records the limitation. After a network error there is no verdict.
+
+--save stores the result as the store's profile, ROOT/.s3fence/profile.json. That write is
+guarded too, and uses a number from the token issuer if there is one. The newest result
+applies, and the latest result with the opposite verdict is kept alongside it. On stores
+other than AWS, commands write only if the profile says that the store passed.`,
+		Example: `  # 1. test a store
   s3fence doctor s3://bucket
 
-  # 2. the same in a few seconds, saved for guarded writes to rely on
+  # 2. run a quick test, and save the result for writers to use
   s3fence doctor --quick --save s3://bucket
 
-  # 3. what failed?
+  # 3. list the properties that failed
   s3fence doctor --json s3://bucket | jq -r 'select(.verdict == "fail").property'`,
 		Args: nargs("URL"),
 	})
 	f := c.Flags()
-	f.BoolVar(&how.Quick, "quick", false, "shorter tests: a few seconds")
+	f.BoolVar(&how.Quick, "quick", false, "run a shorter test, which takes a few seconds")
 	f.BoolVar(&wide, "wide", false, "print a table with the expected result of each property, and why it matters")
-	f.BoolVar(&save, "save", false, "keep the result as the store's profile")
+	f.BoolVar(&save, "save", false, "save the result in the bucket as the store's profile")
 	leaveProbe(c.Command, &how)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return runDoctor(c.Context(), a, args[0], how, save, wide)
@@ -67,7 +70,7 @@ write only if the profile says that the store passed.`,
 }
 
 func leaveProbe(c *cobra.Command, how *probe.Options) {
-	c.Flags().BoolVar(&how.Leave, "leave-probe", false, "if the bucket keeps new objects under retention, and a short retention is not allowed: leave the probe's objects there until it ends")
+	c.Flags().BoolVar(&how.Leave, "leave-probe", false, "if the bucket has a default retention and a shorter one is not allowed, leave the test objects there until their retention ends")
 }
 
 // checkJSON is one line of doctor's JSON.

@@ -52,43 +52,46 @@ func newGetCommand(a *app) *command {
 	var floor string
 	c := a.declare(traits.Command{Downloads: true, NeedsExistingStore: true}, &cobra.Command{
 		Use:   "get URL DST",
-		Short: "Download an object, or all objects under a prefix, through the guard",
-		Long: `Get downloads URL to the file DST, into the folder DST, or to standard output if
-DST is -. The file appears only when it is complete and its checksum is verified,
-if the store keeps one. Large objects are read in several parts at once. A deleted
-object (a tombstone) is not found. An object without a fence record is downloaded
-with a warning.
+		Short: "Download an object, or all objects under a prefix",
+		Long: `Get downloads the object at URL to the file DST, into the directory DST, or to standard
+output if DST is -. The file appears only after it is complete and its checksum, if the
+store has one, is verified. Large objects are downloaded in concurrent parts.
 
-With --min-token, an object that is older than what the reader has already seen
-is refused (exit 10): it was reverted without the guard, or a cache or a replica
-lags behind. An object that is not fenced is refused too, and so is one whose
-scope or issuer differs from the token's (a bare number has neither).
+A tombstone (the placeholder that a delete leaves in a shared scope) is reported as not
+found. An object without a fence record (s3fence's token metadata) is downloaded with a
+warning.
 
-With -r it downloads the object at URL and all objects under URL/: for s3://b/dir
-these are dir, and dir/x as the file x, but not dir2. DST is a folder, which is
-created if necessary. Nothing is written outside DST: a key fails if it contains
-.. or //, if another object's file is in its way, or if it leads out of DST through
-a symbolic link. A key that ends in a slash is a folder. An object that is refused
-or fails does not stop the others. Files under DST that belong to no object stay.
---include and --exclude match the name below URL/, and work as in put -r. If there is
-nothing under URL/, get fails with not found.`,
-		Example: `  # 1. to a file, or into a folder under the object's own name
+Use --min-token to avoid reading older data than you have already seen. That can happen if
+an object was reverted without s3fence, or if a cache or replica lags behind. An older
+object is refused with exit code 10. An object without a fence record is also refused. If
+you pass a whole token instead of a number, the object's scope and issuer must match too.
+
+With -r, get downloads the object at URL and all objects under URL/ into the directory
+DST, which it creates if necessary. For example, s3://b/dir covers dir and dir/x (saved as
+x), but not dir2. A key that ends in a slash becomes a directory. Other files in DST are
+kept. --include and --exclude match the part of the key after URL/, and work as in put -r.
+If there is nothing under URL/, get fails with "not found".
+
+Get never writes outside DST. A download fails if its key contains .. or //, if its path
+conflicts with another object's file, or if a symbolic link leads out of DST. If one
+object is refused or fails, get continues with the others.`,
+		Example: `  # 1. download to a file, or into a directory under the object's name
   s3fence get s3://bucket/reports/today.csv today.csv
   s3fence get s3://bucket/reports/today.csv downloads/
 
-  # 2. only if it was written with token 2 or later
+  # 2. download the object only if it was written with token 2 or later
   s3fence get --min-token 2 s3://bucket/reports/today.csv today.csv
 
-  # 3. everything under reports/ except temporary files
+  # 3. download everything under reports/ except temporary files
   s3fence get -r --exclude '*.tmp' s3://bucket/reports downloads`,
 		Args: nargs("URL", "DST"),
 	})
 	f := c.Flags()
 	floorFlag(c.Command, &floor)
 	p.add(f)
-	adaptiveConcurrency(f, fmt.Sprintf("without -r, how many parts of the object at once, %d if not given; with -r, how many objects", guard.DefaultConcurrency))
+	adaptiveConcurrency(f, fmt.Sprintf("how many parts to download concurrently (%d by default) or, with -r, how many objects", guard.DefaultConcurrency))
 	globFlags(f, &p.rules)
-	partSizeFlag(f, &p.PartSize, minDownloadPart, "size of the parts in which large objects are read", "16MiB")
+	partSizeFlag(f, &p.PartSize, minDownloadPart, "part size for downloading large objects", "16MiB")
 	c.dryRunFlag(&p.dryRun)
 	f.Lookup("dryrun").Usage = "with -r: show what would be downloaded, and write nothing"
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
@@ -115,7 +118,7 @@ nothing under URL/, get fails with not found.`,
 }
 
 func floorFlag(c *cobra.Command, floor *string) {
-	c.Flags().StringVar(floor, "min-token", "", "refuse an object older than `N`: a number, number.sequence, or a token or @FILE")
+	c.Flags().StringVar(floor, "min-token", "", "refuse an object that was written with a token older than `N`, which is a number, NUMBER.SEQUENCE, a token or @FILE")
 }
 
 // readFloor reads the text of --min-token.
@@ -144,22 +147,22 @@ func newCatCommand(a *app) *command {
 	c := a.declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
 		Use:   "cat URL",
 		Short: "Write an object to standard output",
-		Long: `Cat writes the bytes of URL to standard output as they arrive. An interrupted
-download continues where it stopped. If cat exits with anything but 0, the output
-is incomplete or did not match its checksum. For --min-token, see s3fence help get.
+		Long: `Cat streams the object at URL to standard output. If the connection breaks, the download
+resumes where it stopped. A nonzero exit code means that the output is incomplete or did
+not match its checksum. For --min-token, see "s3fence help get".
 
-With --range it writes only a byte range, which has no checksum.`,
-		Example: `  # 1. look at the first lines
+With --range, cat writes only a byte range, which can't be verified with a checksum.`,
+		Example: `  # 1. print the first lines
   s3fence cat s3://bucket/reports/today.csv | head
 
-  # 2. the first two bytes, and the last two
+  # 2. print the first two bytes, then the last two
   s3fence cat --range 0-1 s3://bucket/reports/today.csv
   s3fence cat --range -2 s3://bucket/reports/today.csv`,
 		Args:              nargs("URL"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 	})
 	floorFlag(c.Command, &floor)
-	c.Flags().StringVar(&part, "range", "", "only these bytes: `FIRST-LAST`, FIRST- or -N, as in an HTTP Range")
+	c.Flags().StringVar(&part, "range", "", "read only this byte range: `FIRST-LAST`, FIRST- or -N, as in an HTTP Range header")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		floor, err := readFloor(c, floor)
 		if err != nil {

@@ -32,68 +32,81 @@ func newInitCommand(a *app) *command {
 	var f initFlags
 	c := a.declare(traits.Command{Scope: traits.Makes}, &cobra.Command{
 		Use:   "init [URL]",
-		Short: "Create a scope ahead of its first use or with a name; prove a store",
-		Long: `A job that gives a URL as its scope needs no init: its first use makes the scope.
+		Short: "Create a scope before its first use, or test a store",
+		Long: `Init creates a scope: a protected resource with its own series of fencing tokens. It can
+also test a store. A job that uses a URL as its scope doesn't need init, because that
+scope is created on first use.
 
-A URL as --scope makes the exclusive scope that its first use would make, even where a first
-use is refused because of another scope's objects. Its counter is beside its fence. After
-leave, it makes a new scope for the URL, with or without --numbered: old tokens stay refused,
-and every job that names the URL becomes an owner again.
+A URL as --scope creates the same exclusive scope that the first use would create. This
+works even if the first use is refused because the prefix contains another scope's
+objects. The scope's token counter is stored in the bucket, next to its fence (the object
+that records the highest claimed token). After "s3fence leave", init creates a new scope
+for the URL, with or without --numbered. Old tokens are still refused, but every job that
+uses the URL can become the owner again.
 
-For a scope with a name, init creates the DynamoDB table if there is none, and the counter of
---scope, with a fresh issuer id, if the scope has none. It never resets a counter. The
-embedded store (--local) needs no init; there it creates the same things.
+A name as --scope creates a named scope. Init creates the DynamoDB table and the scope's
+counter, with a new issuer id, unless they already exist. It never resets a counter. With
+the embedded store (--local), init works the same way but is optional.
 
-Such a scope is shared, unless --exclusive names the prefixes that it owns. An exclusive
-scope has one owner at a time; its deletes are real, and existing objects need no
-adoption. Its fence is under --root, by default at the top of the first prefix's bucket,
-and later commands need no --root. Its buckets are proven where that is needed. Repeating
-the command adds prefixes, or finishes an interrupted attempt.
+A named scope is shared by concurrent writers, unless you list the prefixes that it owns
+with --exclusive. An exclusive scope has one owner at a time, really deletes objects
+instead of leaving tombstones, and can replace existing objects without adopting them. Its
+fence is stored under --root, which defaults to the top level of the first prefix's
+bucket. Later commands don't need --root. Init runs the store test on each bucket that
+needs it. Repeat the command to add prefixes or to finish an interrupted attempt.
 
---exclusive also converts a shared scope, and removes its tombstones under the prefixes.
-Stop all its writers first, and give the --root that they use. The conversion asks for
-confirmation, unless --yes is given. The first owner then waits for five minutes, or 15
-on MinIO; if there are tombstones, that is init itself.
+--exclusive also converts an existing shared scope, and removes its tombstones under the
+prefixes. First stop all of its writers, and pass the --root that they use. Init asks for
+confirmation unless you pass --yes. The first owner then waits 5 minutes (15 on MinIO) for
+earlier requests to expire. If there are tombstones to remove, init does that waiting
+itself.
 
-With --numbered the scope has no counter, and no table is created: each owner gives its own
---number, such as a build's. Its fence is under --root, by default at the top of the
-bucket. It starts at the last number of the scopes that were left in its prefixes, unless both
-they and it have names. A shared scope is found only by its live objects, so give the number
-that leave printed. Giving init a --number refuses all builds up to that one instead; a
-lower one asks for confirmation, unless --yes is given. With --number 0 it refuses no build.
+With --numbered, the scope has no counter and init creates no table. Instead, each owner
+passes its own --number, such as a build number. The fence is stored under --root, which
+defaults to the top level of the bucket.
 
-A --number also rebuilds a fence that was lost or damaged, if it is above the highest number
-in use, which init prints. The next owner of an exclusive scope then waits for up to 13 minutes.
+If earlier scopes used the same prefixes and were ended with "s3fence leave", a numbered
+scope starts at their last number, so that older builds are still refused. This does not
+apply if the old and the new scope are both named. Init can find an earlier shared scope
+only through its remaining objects, so in that case pass the number that leave printed.
+With --number N, the scope instead refuses all builds up to N, and with --number 0 it
+refuses none. If N is below the earlier scopes' last number, init asks for confirmation
+unless you pass --yes.
 
-With a URL as its argument it also proves the store, and saves the result for all writers.
-A store that is not AWS needs this once, before the first write. It takes up to two minutes,
-most of it for time-limited replacement of small objects; --quick leaves that out and takes
-a few seconds. The races are the short ones of doctor --quick.
+--number also rebuilds a lost or damaged fence. The number must be above the highest one
+in use, which init prints. The next owner of an exclusive scope then waits for up to 13
+minutes.
 
-A store that was proven at this endpoint by this version of the test is not tested again;
-doctor --save does that, for instance after an upgrade of the store. An identical result that
-was saved with another issuer is kept.`,
-		Example: `  # 1. for a job whose role may not prove the store, or after leave
+With a URL argument, init also runs the store test and saves the result for all writers. A
+store other than AWS needs this once, before the first write. The test takes up to two
+minutes, mostly to check request expiry, which time-limited replacement of small objects
+depends on. --quick skips that check and takes a few seconds. In both cases, init runs the
+short concurrency tests of doctor --quick.
+
+Init does not test a store again if the same version of the test has passed at the same
+endpoint. To repeat the test, for example after upgrading the store, run doctor --save. If
+an identical result was saved using another issuer, init keeps it.`,
+		Example: `  # 1. create a scope after leave, or for a job whose role may not run the store test
   s3fence init --scope s3://bucket/nightly/
 
-  # 2. the same for a pipeline, whose builds bring their own numbers
+  # 2. do the same for a pipeline that uses build numbers as tokens
   s3fence init --scope s3://www/ --numbered
 
-  # 3. a scope with a name, for a job that rewrites two folders
+  # 3. create a named scope for a job that writes under two prefixes
   s3fence init --scope nightly/sales --exclusive s3://bucket/sales/ --exclusive s3://bucket/totals/
 
-  # 4. a shared scope, and prove a MinIO server before s3fence writes to it
+  # 4. create a shared scope, and test a MinIO server before the first write
   s3fence init --scope nightly/logs s3://bucket
 
-  # 5. in a table with a different name
+  # 5. keep the counter in a different DynamoDB table
   s3fence init --issuer dynamodb://fences --scope nightly/logs`,
 		Args: atMostOneURL,
 		RunE: func(c *cobra.Command, args []string) error { return runInit(c.Context(), a, args, f) },
 	})
-	c.Flags().BoolVar(&f.how.Quick, "quick", false, "prove the store in a few seconds, without time-limited replacement")
+	c.Flags().BoolVar(&f.how.Quick, "quick", false, "run a store test of a few seconds, which does not enable time-limited replacement")
 	c.Flags().StringArrayVar(&f.owns, "exclusive", nil, "make the scope exclusive, and let it own the prefix at `URL`; may be repeated")
-	c.Flags().BoolVar(&f.yes, "yes", false, "do not ask before converting a shared scope, or starting below an earlier scope's number")
-	c.Flags().BoolVar(&f.numbered, "numbered", false, "make a scope without a counter, whose owners give --number")
+	c.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation before converting a shared scope, or starting below an earlier scope's number")
+	c.Flags().BoolVar(&f.numbered, "numbered", false, "create a scope without a counter, whose owners pass --number")
 	leaveProbe(c.Command, &f.how)
 	return c
 }

@@ -69,14 +69,14 @@ func neverLeased(scope string) error {
 func newLeaseCommand(a *app) *command {
 	c := a.declare(traits.Command{}, &cobra.Command{
 		Use:   "lease",
-		Short: "See who holds a scope's lease, or break it",
-		Long: `A scope's lease selects one owner at a time, for as long as heartbeats renew it.
-s3fence run takes it. The lease only coordinates work: a former owner's writes are
-refused because of the token that each write carries.`,
-		Example: `  # 1. who is running?
+		Short: "Show who holds a scope's lease, or break the lease",
+		Long: `A lease is an expiring lock that lets one job at a time work in a scope. "s3fence run"
+acquires the lease and renews it with heartbeats. Safety does not depend on the lease: a
+previous owner's writes are refused because they carry an older fencing token.`,
+		Example: `  # 1. show which job holds the lease
   s3fence lease show s3://bucket/reports/
 
-  # 2. it hangs: fence it, and let the next run start
+  # 2. fence out a job that hangs, so that the next run can start
   s3fence lease break s3://bucket/reports/`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
@@ -85,24 +85,25 @@ refused because of the token that each write carries.`,
 	show := a.declare(traits.Command{Scope: traits.UsesLease, NeedsExistingStore: true}, &cobra.Command{
 		Use:   "show [URL]",
 		Short: "Print who holds the lease of a scope",
-		Long: `Show prints who holds the lease of URL or of --scope, or held it last: since when, with
-which token, and when the last heartbeat was. The times come from the owner's clock.
-It also says if the lease is known to have expired, or if a new owner is waiting for the
-last writes of a former one.
+		Long: `Show prints the current or last holder of the lease for URL or --scope, with its token,
+when it acquired the lease, and its last heartbeat. The times come from the holder's
+clock. Show also reports whether the lease is known to have expired, and whether a new
+owner is waiting for a previous owner's requests to expire.
 
-With --watch it waits until the lease is renewed, which shows that its owner is
-alive, or until its whole TTL passes without a renewal. After that others may take it.`,
-		Example: `  # 1. who is running?
+With --watch, show waits until the lease is renewed, which means that the holder is alive,
+or until a whole TTL passes without a renewal, which means that another job may acquire
+it.`,
+		Example: `  # 1. show which job holds the lease
   s3fence lease show s3://bucket/reports/
 
-  # 2. is it alive?
+  # 2. check whether the holder is still renewing the lease
   s3fence lease show s3://bucket/reports/ --watch --json | jq .moves`,
 		Args: atMostOneURL,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return a.unlessNumbered(c.Context(), leaseShow(c.Context(), a, watch))
 		},
 	})
-	show.Flags().BoolVar(&watch, "watch", false, "wait until it is renewed, at most for its TTL")
+	show.Flags().BoolVar(&watch, "watch", false, "wait for up to one TTL to see whether the lease is renewed")
 	c.add("", show, newLeaseBreakCommand(a))
 	return c
 }

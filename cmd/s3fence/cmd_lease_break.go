@@ -27,28 +27,29 @@ func newLeaseBreakCommand(a *app) *command {
 	var wait waitFlags
 	c := a.declare(traits.Command{Scope: traits.UsesLease, NeedsExistingStore: true}, &cobra.Command{
 		Use:   "break [URL]",
-		Short: "Fence the holder of the lease of a scope, and free the lease",
-		Long: `Break displaces a job that hangs but still renews the lease of URL or of --scope. It shows
-the holder and asks. Then it claims the scope with a higher token, so that the holder's
-writes are refused, and frees the lease. The holder finds out at its next heartbeat, and stops
-its command. If another owner has taken the lease meanwhile, break changes nothing and exits
-with 17.
+		Short: "Fence out the holder of a scope's lease, and release the lease",
+		Long: `Break stops a job that hangs but still renews the lease for URL or --scope. It shows the
+holder and asks for confirmation. It then claims the scope with a higher token, so that
+the holder's writes are refused, and releases the lease. The holder notices at its next
+heartbeat and stops its command. If another owner has acquired the lease in the meantime,
+break changes nothing and exits with code 17.
 
-The lease says under which root its holder claimed the scope. If the holder of a shared
-scope runs without --root, give --root s3://BUCKET for the bucket that it writes.
+The lease records the root (the location of .s3fence/) under which the holder claimed the
+scope. If the holder of a shared scope runs without --root, pass --root s3://BUCKET with
+the bucket that it writes to.
 
-In an exclusive scope, break waits until no request of the holder can arrive any more: about
-a second if it is alive, and otherwise 3 minutes, or 13 on MinIO. --no-wait leaves that
-wait to the next owner.
+In an exclusive scope, break waits until no request from the holder can still be applied.
+That takes about a second if the holder is alive, and otherwise 3 minutes (13 on MinIO).
+With --no-wait, the next owner waits instead.
 
-A numbered scope has no lease: a command with a higher --number displaces its owner.`,
-		Example: `  # 1. from any machine; the next run can then start
+A numbered scope has no lease. To replace its owner, run a command with a higher --number.`,
+		Example: `  # 1. break a lease, from any machine, so that the next run can start
   s3fence lease break s3://bucket/reports/
 
-  # 2. in a script, which says why
+  # 2. break a lease from a script, and record the reason
   s3fence lease break s3://bucket/reports/ --yes --owner 'incident 4711'
 
-  # 3. a scope with a name
+  # 3. break the lease of a named scope
   s3fence lease break --scope nightly/logs`,
 		Args: atMostOneURL,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -58,7 +59,7 @@ A numbered scope has no lease: a command with a higher --number displaces its ow
 			return a.unlessNumbered(c.Context(), leaseBreak(c.Context(), a, yes))
 		},
 	})
-	c.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	wait.add(c)
 	c.Flags().Lookup("no-wait").Usage = "in an exclusive scope: do not wait until the holder's requests have expired"
 	return c

@@ -43,45 +43,52 @@ func newLeaveCommand(a *app) *command {
 	var o leaveFlags
 	c := a.declare(traits.Command{Scope: traits.Inspects, NeedsExistingStore: true}, &cobra.Command{
 		Use:   "leave URL",
-		Short: "End a scope for good, and remove its tombstones",
-		Long: `Leave ends the scope that owns URL, or that of --scope, so that the folder at URL can be used
-without s3fence. It makes every token of the scope stale for good, waits until the requests
-of its owners are dead, and removes its tombstones in the folder and its staged objects. It
-never touches a live object, and says what remains. This can't be undone, so it asks for
-confirmation, unless --yes is given.
+		Short: "End a scope permanently, and remove its tombstones",
+		Long: `Leave ends the scope that owns URL, or the scope given by --scope, so that the prefix at
+URL can be used without s3fence. This can't be undone, so leave asks for confirmation
+unless you pass --yes.
 
-With -r it ends every exclusive scope that owns nothing outside URL, such as one for each
-day, after one question and with one wait. It changes nothing while any of them is in use,
-but a job with a --number holds no lease, and so is seen only while it writes.
-To own the folder again, in one piece or with another kind of numbers, run init --scope URL.
+Leave makes all of the scope's tokens permanently stale, and waits until its owners'
+requests have expired. It then removes the scope's staged uploads, and its tombstones (the
+placeholders for deleted objects) under the prefix. It never changes a live object, and it
+prints what remains.
 
-Stop the scope's jobs and their schedules first, including processes that are only
-paused: in a shared scope, a create that was about to be sent has no time limit. Give
-the --root that they use. Start other writers only when leave has finished.
+First stop the scope's jobs and their schedules. Stop paused processes too: in a shared
+scope, a pending request to create an object never expires. Pass the --root that the jobs
+use. Start other writers only after leave has finished.
 
-A shared scope takes five minutes. Repeat the command if it was interrupted, and for
-each further folder of the scope; it then waits only for what is left of that time.
+Leaving a shared scope takes five minutes. Repeat the command if it was interrupted, and
+for each additional prefix that the scope wrote to. A repeated command waits only for the
+rest of the five minutes.
 
-Nothing is changed if a job holds the lease or is writing in an exclusive scope (exit
-code 17), or if the folder has nothing of the scope (14). A lease that is held is watched
-for up to its TTL, to see whether its owner is alive.`,
-		Example: `  # 1. what would happen?
+Leave changes nothing if a job holds the lease or is writing in an exclusive scope (exit
+code 17), or if nothing under the prefix belongs to the scope (exit code 14). If the lease
+is held, leave watches it for up to one TTL to see whether the holder is alive.
+
+With -r, leave ends every exclusive scope that lies entirely under URL, such as one scope
+for each day. It asks once and waits once. It changes nothing while any of those scopes is
+in use. However, a job that uses --number holds no lease, so leave detects it only while
+it is writing.
+
+To use the prefix with s3fence again, for example as one combined scope or with a
+different kind of numbering, run "s3fence init --scope URL".`,
+		Example: `  # 1. preview the changes
   s3fence leave --dryrun s3://bucket/reports/
 
-  # 2. do it, from a script
+  # 2. end a scope without being asked for confirmation
   s3fence leave --yes s3://bucket/reports/
 
-  # 3. which scopes would have to end for one job to own all the days?
+  # 3. list the daily scopes that must end before one job can own all of days/
   s3fence run s3://bucket/days/monday/ -- true
   s3fence leave -r --dryrun s3://bucket/days/
 
-  # 4. a shared scope
+  # 4. end a shared scope
   s3fence leave --yes --scope nightly/logs --root s3://bucket s3://bucket/logs/`,
 		Args:              atMostOneURL,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	})
 	c.Flags().BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
-	c.Flags().BoolVarP(&o.recursive, "recursive", "r", false, "end every scope that owns nothing outside URL")
+	c.Flags().BoolVarP(&o.recursive, "recursive", "r", false, "end every scope that lies entirely under URL")
 	c.dryRunFlag(&o.dryRun)
 	o.wait.add(c)
 	c.RunE = func(c *cobra.Command, args []string) error {

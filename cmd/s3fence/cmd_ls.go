@@ -20,33 +20,35 @@ func newLsCommand(a *app) *command {
 	c := a.declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
 		Use:   "ls URL",
 		Short: "List objects with their tokens",
-		Long: `Ls lists the objects whose keys begin with URL's key, one level deep, as aws s3 ls
-does. Each folder below is shown once, as PRE, even if only tombstones are left in
-it, since finding that out would take a listing of each folder. -r lists all levels
-and shows no folders. The columns are: modified (UTC), bytes, token (48.3 is
-the third write under token 48), scope, state if it is not live (deleted,
-unfenced, corrupt), and the key after URL's last slash, or with -r the whole key. A
-dash stands for a value that does not apply. Control characters in keys are
-escaped; --json prints keys exactly.
+		Long: `Ls lists the objects whose keys begin with the prefix in URL, one level deep, like aws s3
+ls. Each common prefix is shown once, as PRE. A prefix is shown even if it contains only
+tombstones (the placeholders for deleted objects), because checking would take another
+listing. With -r, ls lists the objects at all levels and shows no prefixes.
 
-It exits with 1 if nothing matches, unless URL is only a bucket. The state of the
-objects does not change the exit code. s3fence's own objects are hidden unless URL
-is under .s3fence/. If the store's listing has no metadata, ls makes one request
-per object.`,
-		Example: `  # 1. one level
+The columns are the modification time (UTC), size in bytes, token, scope, state and key. A
+token of 48.3 means the third write with token 48. The state appears only for an object
+that is deleted, unfenced (has no token metadata) or corrupt. The key is relative to the
+last slash in URL; with -r, it is the whole key. A dash means that a value does not apply.
+Control characters in keys are escaped; --json prints the exact keys.
+
+Ls exits with code 1 if nothing matches, unless URL names only a bucket. The state of the
+objects does not affect the exit code. s3fence's own objects are hidden unless URL is
+under .s3fence/. If the store's listings don't include metadata, ls makes one request per
+object.`,
+		Example: `  # 1. list one level
   s3fence ls s3://bucket/reports/
 
-  # 2. everything, including deleted objects
+  # 2. list everything, including deleted objects
   s3fence ls -r --all s3://bucket
 
-  # 3. what is not fenced?
+  # 3. list the objects that have no token metadata
   s3fence ls -r --json s3://bucket | jq -r 'select(.outcome == "unfenced").url'`,
 		Args:              nargs("URL"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 	})
 	f := c.Flags()
 	f.BoolVarP(&recursive, "recursive", "r", false, "list all levels")
-	f.BoolVar(&all, "all", false, "include tombstones")
+	f.BoolVar(&all, "all", false, "include tombstones, the placeholders for deleted objects")
 	c.RunE = func(c *cobra.Command, args []string) error { return runLs(c.Context(), a, args[0], recursive, all) }
 	return c
 }

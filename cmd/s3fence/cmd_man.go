@@ -13,10 +13,10 @@ import (
 func newManCommand(a *app) *command {
 	return a.declare(traits.Command{}, &cobra.Command{
 		Use:   "man DIR",
-		Short: "Write the manual pages into a folder",
+		Short: "Write the manual pages into a directory",
 		Long: `Man writes a manual page for each command into DIR: s3fence.1, s3fence-put.1 and so
-on. The folder is created if it does not exist. Releases already include the pages.`,
-		Example: `  # 1. for this user; man finds them if ~/.local/bin is in PATH
+on. The directory is created if it does not exist. Releases already include the pages.`,
+		Example: `  # 1. install the pages for this user; man finds them if ~/.local/bin is in PATH
   s3fence man ~/.local/share/man/man1 && man s3fence-put`,
 		Args: nargs("DIR"),
 		RunE: func(c *cobra.Command, args []string) error { return writeManPages(c.Root(), args[0]) },

@@ -14,12 +14,15 @@ import (
 func newMvCommand(a *app) *command {
 	return newCopyCommand(a, true, &cobra.Command{
 		Use:   "mv SRC DST",
-		Short: "Move an object to another key under a fencing token",
-		Long: `Mv is cp, followed by rm of SRC under the same token. SRC is deleted only if it is
-still the object that was copied, and in a shared scope gets a tombstone. If the token
-may not delete SRC, nothing is copied. If the deletion fails later, both objects remain, and mv reports it.
-Within a bucket, DST keeps the KMS key of SRC unless --sse is given.`,
-		Example: `  # 1. to another key
+		Short: "Move an object to another key, using a fencing token",
+		Long: `Mv copies SRC to DST as cp does, and then deletes SRC with the same token. SRC is deleted
+only if it has not changed since it was copied. In a shared scope, it is replaced with a
+tombstone (see "s3fence help rm").
+
+If the token is not allowed to delete SRC, nothing is copied. If the delete fails after
+the copy, both objects remain and mv reports the error. Within a bucket, DST keeps the KMS
+key of SRC unless you pass --sse.`,
+		Example: `  # 1. rename an object
   s3fence mv --scope s3://bucket/reports/ s3://bucket/reports/today.csv s3://bucket/reports/2026-12-10.csv`,
 	})
 }

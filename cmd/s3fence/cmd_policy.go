@@ -40,72 +40,77 @@ func newPolicyCommand(a *app) *command {
 	var p policyFlags
 	c := a.declare(traits.Command{}, &cobra.Command{
 		Use:   "policy URL",
-		Short: "Print policies that prevent writes that bypass the guard",
-		Long: `Policy prints policies for the guarded keys: all that begin with URL's key, and
-s3fence's own objects. It sends nothing and changes nothing.
+		Short: "Print IAM and bucket policies that keep writers from bypassing s3fence",
+		Long: `Policy prints access policies for the keys that begin with the prefix in URL, and for
+s3fence's own objects. It sends no requests and changes nothing.
 
-    bucket   for the bucket. Nobody may write without a condition. Only --admin-arn
-             may delete, copy, replicate into it or change its settings
-    table    for the DynamoDB table; needs --region and --account
-    writer   may write under the guard and take tokens of --scope from --issuer
-    reader   may read
-    admin    may init, adopt, prove, audit and delete
+Select the policies with --role:
 
-For a job that owns a folder, give its URL as --scope, which also covers the scopes below it.
-For an exclusive scope with a name, give each of its prefixes with --exclusive, as for init.
-Writers may then delete there, but never s3fence's own objects. URL may be left out.
+    bucket   bucket policy: denies unconditional writes, and lets only --admin-arn
+             delete, copy, replicate into the bucket or change its settings
+    table    policy for the DynamoDB table; needs --region and --account
+    writer   allows guarded writes, and getting tokens for --scope from --issuer
+    reader   allows reads
+    admin    allows init, adopt, prove, audit and deletes
 
-The bucket's policy also hides .s3fence/, which names users and hosts, from anonymous readers
-and from CloudFront. A bucket that serves a site needs at least these statements, whose names
-begin with Hide. For MinIO, --role reader --for minio prints the statement in a note.
+For a job that owns a prefix, pass the prefix's URL as --scope. This also covers the
+scopes under that prefix. For a named exclusive scope, pass each of its prefixes with
+--exclusive, as for init. In both cases you can omit the URL argument, and writers may
+delete objects under the prefixes, but never s3fence's own objects.
 
-With --lifecycle it prints lifecycle rules instead, for buckets that keep versions. They
-remove the old versions of s3fence's own objects: with an issuer in S3, each token leaves
-one, and so does each heartbeat of a lease whose holder may not delete versions. A
-bucket's rules are replaced as a whole, so add these to the existing ones.
+The objects under .s3fence/ contain user and host names, so the bucket policy hides them
+from anonymous readers and from CloudFront. A bucket that serves a website needs at least
+these statements, whose Sids begin with Hide. For MinIO, --role reader --for minio prints
+the statement in a note.
 
-If --root or the counters of --issuer s3://BUCKET/PREFIX are in another bucket,
-that bucket has a policy of its own. The policy of one role is printed alone.
-Several policies are printed as one object, by name.
-Notes about what is not enforced go to standard error. MinIO (--for minio) has no
-policy conditions on If-Match: there, policies can deny only deletes and settings.`,
-		Example: `  # 1. the policy of a job that owns this folder, or folders below it
+With --lifecycle, policy instead prints lifecycle rules that expire noncurrent versions of
+s3fence's own objects in a versioned bucket. If the counter is in S3, each token leaves
+such a version, and so does each lease heartbeat if the holder may not delete versions. S3
+replaces a bucket's lifecycle configuration as a whole, so merge these rules with your
+existing ones.
+
+If --root or --issuer s3://BUCKET/PREFIX is in another bucket, that bucket gets a separate
+policy. A single policy is printed as it is. Several policies are printed as one JSON
+object, keyed by name. Notes about what the policies don't enforce go to standard error.
+MinIO (--for minio) has no policy condition for If-Match, so its policies can deny only
+deletes and changes to settings.`,
+		Example: `  # 1. print the policy for a job that owns this prefix, or prefixes under it
   s3fence policy --scope s3://bucket/reports/ --role writer > writer.json
 
-  # 2. apply the bucket's policy; this replaces the existing one
+  # 2. apply the bucket policy; this replaces the existing one
   s3fence policy --scope s3://bucket/reports/ --role bucket \
     --admin-arn arn:aws:iam::111122223333:role/admin > policy.json
   aws s3api put-bucket-policy --bucket bucket --policy file://policy.json
 
-  # 3. only the statements that keep a site from serving .s3fence/, to add to its policy
+  # 3. print only the statements that hide .s3fence/, to add to a website's bucket policy
   s3fence policy -q --scope s3://www/ --role bucket --admin-arn arn:aws:iam::111122223333:role/admin |
     jq '[.Statement[] | select(.Sid | startswith("Hide"))]'
 
-  # 4. remove the old versions of scope fences and counters
+  # 4. expire the noncurrent versions of scope fences and counters
   s3fence policy s3://bucket/reports/ --lifecycle > lifecycle.json
   aws s3api put-bucket-lifecycle-configuration --bucket bucket --lifecycle-configuration file://lifecycle.json
 
-  # 5. the policy of a job in an exclusive scope with a name
+  # 5. print the policy for a job in a named exclusive scope
   s3fence policy --exclusive s3://bucket/reports/ --role writer --scope nightly > writer.json
 
-  # 6. all policies of a shared scope, for Terraform
+  # 6. print all policies for a shared scope, as Terraform resources
   s3fence policy s3://bucket/reports/ --scope nightly --region eu-central-1 --account 111122223333 \
     --admin-arn arn:aws:iam::111122223333:role/admin --format terraform > s3fence.tf
 
-  # 7. a job's policy on MinIO, which also holds the counters
+  # 7. create a job's policy on a MinIO server that also stores the counters
   s3fence policy s3://bucket/reports/ --role writer --scope nightly --issuer s3://bucket/team --for minio > writer.json
   mc admin policy create minio nightly writer.json`,
 		Args: atMostOneURL,
 	})
 	f := c.Flags()
-	f.StringSliceVar(&p.roles, "role", []string{"all"}, "bucket, table, writer, reader, admin or all, or a comma-separated list")
-	f.BoolVar(&p.lifecycle, "lifecycle", false, "print lifecycle rules for old versions of s3fence's own objects, and no policies")
-	f.BoolVar(&p.numbered, "numbered", false, "for numbered scopes, which need no issuer")
-	f.StringVar(&p.format, "format", "json", "json or terraform")
+	f.StringSliceVar(&p.roles, "role", []string{"all"}, "policies to print: bucket, table, writer, reader, admin, all, or a comma-separated list")
+	f.BoolVar(&p.lifecycle, "lifecycle", false, "instead of policies, print lifecycle rules that expire noncurrent versions of s3fence's own objects")
+	f.BoolVar(&p.numbered, "numbered", false, "print policies for numbered scopes, which need no token issuer")
+	f.StringVar(&p.format, "format", "json", "output format: json or terraform")
 	f.StringVar(&p.dialect, "for", string(policy.AWS), "the server to print policies for: aws or minio")
 	// This replaces the persistent flag, which names the one scope to take a token for.
-	f.StringArrayVar(&p.scopes, "scope", nil, "a writer may take tokens of this `SCOPE` or URL, or of all scopes with a prefix (SCOPE*); may be repeated [S3FENCE_SCOPE]")
-	f.StringArrayVar(&p.exclusive, "exclusive", nil, "an exclusive scope owns the folder at `URL`, so writers may delete there; may be repeated")
+	f.StringArrayVar(&p.scopes, "scope", nil, "let writers get tokens for this `SCOPE`, a name or URL; SCOPE* matches all scopes that begin with SCOPE; may be repeated [S3FENCE_SCOPE]")
+	f.StringArrayVar(&p.exclusive, "exclusive", nil, "`URL` of a prefix that an exclusive scope owns, where writers may delete objects; may be repeated")
 	f.StringArrayVar(&p.admins, "admin-arn", nil, "`ARN` of a role or user who may delete and change settings; may be repeated")
 	f.StringArrayVar(&p.writers, "writer-arn", nil, "`ARN` of a writer in another account to allow in the bucket's policy; may be repeated")
 	f.StringArrayVar(&p.readers, "reader-arn", nil, "`ARN` of a reader in another account to allow in the bucket's policy; may be repeated")

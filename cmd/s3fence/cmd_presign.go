@@ -33,12 +33,14 @@ func newPresignCommand(a *app) *command {
 	c := a.declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
 		Use:   "presign URL",
 		Short: "Print an HTTPS URL for temporary read access to an object without credentials",
-		Long: `Presign prints a URL that lets anyone read the object until --expires has
-elapsed or the signing credentials expire, whichever is sooner. Presign checks the object
-first: a deleted object (a tombstone) is not found. The URL returns the object as it is at
-the time of the request: a newer version, or the tombstone if it has since been deleted.
-A presigned URL can't write, because that would bypass the guard.`,
-		Example: `  # 1. for an hour
+		Long: `Presign prints a URL that lets anyone read the object until --expires has elapsed or the
+signing credentials expire, whichever is sooner. It does not create URLs for writing,
+because those writes would bypass s3fence.
+
+Presign checks the object first, and reports a tombstone (the placeholder that a delete
+leaves in a shared scope) as not found. The URL returns whatever the key holds when the
+URL is used, which may be a newer version or a tombstone.`,
+		Example: `  # 1. print a URL that is valid for an hour
   s3fence presign --endpoint-url https://s3.example.com s3://bucket/reports/today.csv`,
 		Args:              nargs("URL"),
 		ValidArgsFunction: cobra.NoFileCompletions,

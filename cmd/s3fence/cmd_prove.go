@@ -34,25 +34,25 @@ func newProveCommand(a *app) *command {
 	var plain, all bool
 	c := a.declare(traits.Command{}, &cobra.Command{
 		Use:   "prove URL [CLAIM...]",
-		Short: "Check the guarantees on your own store, within a minute",
-		Long: `Prove runs the scenarios of docs/internals/verification.md, or only those named. In each
-one, two owners send real requests that would break a guarantee. The output calls each
-guarantee a claim.
+		Short: "Check s3fence's guarantees on your own store, within a minute",
+		Long: `Prove runs the scenarios in docs/internals/verification.md, or only those that you name.
+In each scenario, two owners send real requests that try to break a guarantee. The output
+calls each guarantee a claim. This is not the store test, which doctor and init run.
 
-Prove writes to a new folder with a random name below URL, and deletes it at the end, even
-after Ctrl-C. A bucket with versioning keeps the old versions. Prove takes no number from a
-counter and touches no other object. It sends about 200 requests, two of them with 16 MiB.
-A store other than AWS needs s3fence init first. On a store that can't hold exclusive scopes,
-their scenarios are left out with a warning.
+Prove writes under a new, randomly named prefix below URL, and deletes its objects at the
+end, even after Ctrl-C. A versioned bucket keeps their old versions. Prove takes no number
+from a counter and touches no other object. It sends about 200 requests, two of which
+carry 16 MiB. On a store other than AWS, run "s3fence init" first. If the store does not
+support exclusive scopes, their scenarios are skipped with a warning.
 
-With --plain, the requests are ordinary PUTs without the guard, and every scenario except
-"together" fails. This shows that the checks can fail.
+With --plain, prove sends ordinary PUTs that bypass s3fence, and every scenario except
+"together" fails. This shows that the checks can detect a violation.
 
-Exit code 0 means that all guarantees hold, 1 that one fails or could not be checked.`,
-		Example: `  # 1. all claims
+The exit code is 0 if all guarantees hold, and 1 if any fails or could not be checked.`,
+		Example: `  # 1. check all guarantees
   s3fence prove s3://bucket/some/prefix
 
-  # 2. the paused writer only
+  # 2. run only the paused-writer scenarios
   s3fence prove s3://bucket paused same-bytes`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -77,8 +77,8 @@ Exit code 0 means that all guarantees hold, 1 that one fails or could not be che
 			return proveClaims(c.Context(), a, args[0], args[1:], plain)
 		},
 	})
-	c.Flags().BoolVar(&plain, "plain", false, "run the scenarios with plain PUTs, without the guard, to see the claims break")
-	c.Flags().BoolVar(&all, "all", false, "check every claim; the default if none is named")
+	c.Flags().BoolVar(&plain, "plain", false, "run the scenarios with plain PUTs that bypass s3fence, to see them fail")
+	c.Flags().BoolVar(&all, "all", false, "run every scenario; this is the default if you name none")
 	return c
 }
 

@@ -33,25 +33,24 @@ func newPublishCommand(a *app) *command {
 	var p publishFlags
 	c := a.declare(traits.Command{Writes: true, Destination: traits.Argument(1), Shape: traits.Dataset, Scope: traits.TakesToken}, &cobra.Command{
 		Use:   "publish DIR DATASET",
-		Short: "Publish a folder as a set of files in one atomic commit",
-		Long: `Publish makes the files in DIR the current set of DATASET, s3://BUCKET/PREFIX, in
-one step. Readers find the previous set or the whole new one, never a mix. An owner
-with an older token is refused, wherever it was paused.
+		Short: "Publish a directory as a set of files in one atomic commit",
+		Long: `Publish atomically replaces the set of files in DATASET (s3://BUCKET/PREFIX) with the
+files in DIR. Readers see either the previous set or the complete new one, never a mix. An
+owner with an older token is refused, no matter at which step it was paused.
 
-The files first go to DATASET/data/NUMBER-WRITEID/NAME, where nothing refers to
-them yet. Then one guarded write replaces DATASET/manifest.json. If a file fails,
-publish stops and commits nothing. When it is repeated with the same token and
---write-id, it does not resend files. With --append, the files of the
-previous set stay in the new one, unless a file of the same name is published.
+Publish first uploads the files to DATASET/data/NUMBER-WRITEID/NAME, where nothing refers
+to them yet. It then commits them by replacing DATASET/manifest.json in one guarded write.
+If an upload fails, publish stops and commits nothing. If you retry with the same token
+and --write-id, it skips the files that were already uploaded. With --append, the new set
+also keeps the previous set's files, except those replaced by a file of the same name.
 
-A set has at most 100,000 files, and its manifest is smaller than 32 MiB. Publish
-takes all files in DIR, including hidden ones, and follows links. --include and
---exclude work as in put -r. If DIR has the name of one of the commands below, write
-it as ./get.`,
+A set can have at most 100,000 files, and its manifest must be smaller than 32 MiB.
+Publish includes hidden files and follows symbolic links. --include and --exclude work as
+in put -r. If DIR has the same name as a subcommand, write it as a path, such as ./get.`,
 		Example: `  # 1. replace yesterday's set with tonight's
   s3fence publish --scope s3://bucket/reports/ out s3://bucket/reports
 
-  # 2. list the set, and download it to a folder
+  # 2. list the set, and download it to a directory
   s3fence publish resolve s3://bucket/reports
   s3fence publish get s3://bucket/reports copy
 
@@ -71,8 +70,8 @@ it as ./get.`,
 		f.Lookup(name).Usage = strings.TrimPrefix(f.Lookup(name).Usage, "with -r: ")
 	}
 	f.BoolVar(&p.NoFollow, "no-follow-symlinks", false, "skip symbolic links")
-	f.IntVar(&p.Concurrency, "concurrency", defaultConcurrency, "how many files at once")
-	partSizeFlag(f, &p.PartSize, guard.MinPart, "part size of large files", "8MiB; 16MiB for files of 256MiB or more")
+	f.IntVar(&p.Concurrency, "concurrency", defaultConcurrency, "number of files to upload concurrently")
+	partSizeFlag(f, &p.PartSize, guard.MinPart, "part size for multipart uploads", "8MiB; 16MiB for files of 256MiB or more")
 	c.sseFlags(&p.SSE, &p.SSEKMSKeyID)
 	c.writeIDFlag(&p.WriteID)
 	sequenceFlag(f, &p.Sequence)

@@ -46,35 +46,36 @@ func newPublishGCCommand(a *app) *command {
 	c := a.declare(traits.Command{Scope: traits.Reads, NeedsExistingStore: true}, &cobra.Command{
 		Use:   "gc DATASET",
 		Short: "Remove files that no set refers to any more",
-		Long: `Gc removes the files of DATASET that the current set does not refer to and that
-were sent with a lower number than the set's. They belong to replaced sets, or to
-publishes that failed or came too late. Gc does not touch files with the set's own
-number or a higher one: their publish may still be running, or may have committed
-although its answer was lost. Gc takes no token and can run at any time, even while
-others publish. In an exclusive scope it joins the current owner and deletes under a
-permit; if the scope's root is not the bucket, name it with --root or --scope.
+		Long: `Gc removes the files in DATASET that are not in the current set and were uploaded with a
+lower token number than that set. Such files belong to replaced sets, or to publishes that
+failed or were stale. Gc keeps files with the same number or a higher one, because their
+publish may still be running, or may have committed even though the response was lost.
 
-Files stay as long as they, or the current set, are younger than --keep, for readers
-that have resolved an older set. So --keep must be shorter than the time between two
-publishes, or nothing is ever removed. If a set is published every day, run gc just
-before that.
+Gc needs no new token and can run at any time, even during a publish. In an exclusive
+scope, it deletes with the current owner's token and records when its requests expire,
+like any other writer. If that scope's root is not the top level of the bucket, pass
+--root or --scope.
 
-The files leave no tombstones, since no key is used twice. Gc needs s3:DeleteObject,
-which the policies of s3fence policy grant only to the administrator, unless the
-scope is exclusive. If the bucket keeps versions, the bytes stay until a lifecycle
-rule for noncurrent versions removes them.`,
-		Example: `  # 1. what would be removed?
+To protect readers that are still using an older set, gc removes a file only when both the
+file and the current set are older than --keep. --keep must therefore be shorter than the
+interval between publishes, or nothing is ever removed. If you publish daily, run gc just
+before publishing.
+
+Gc leaves no tombstones, because no key is used twice. It needs s3:DeleteObject, which
+"s3fence policy" grants only to the administrator unless the scope is exclusive. In a
+versioned bucket, the data remains until a lifecycle rule expires the noncurrent versions.`,
+		Example: `  # 1. preview what would be removed
   s3fence publish gc --dryrun s3://bucket/reports
 
-  # 2. a nightly job
+  # 2. in a nightly job, clean up before publishing
   s3fence publish gc -q s3://bucket/reports
   s3fence publish --scope s3://bucket/reports/ out s3://bucket/reports`,
 		Args:              nargs("DATASET"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 	})
 	f := c.Flags()
-	f.DurationVar(&p.keep, "keep", publish.DefaultKeep, "how long files stay for readers that have resolved an older set; 0 keeps none")
-	f.IntVar(&p.concurrency, "concurrency", defaultConcurrency, "how many files at once")
+	f.DurationVar(&p.keep, "keep", publish.DefaultKeep, "how long to keep files for readers that are still using an older set; 0 keeps none")
+	f.IntVar(&p.concurrency, "concurrency", defaultConcurrency, "number of files to remove concurrently")
 	c.dryRunFlag(&p.dryRun)
 	f.Lookup("dryrun").Usage = "show what would be removed, and remove nothing"
 	waits.add(c)

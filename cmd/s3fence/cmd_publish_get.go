@@ -65,14 +65,14 @@ func newPublishResolveCommand(a *app) *command {
 	c := a.declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
 		Use:   "resolve DATASET",
 		Short: "List the files of the current set",
-		Long: `Resolve prints the size and the name of each file of the set, sorted by name. With
---json it prints one object per file, with the URL to read it from, and one for the
-set. A dataset that was never published or was deleted is not found. With
---min-token, a set with a lower token is refused; see s3fence help get.`,
-		Example: `  # 1. what is in it?
+		Long: `Resolve prints the size and name of each file in the current set, sorted by name. With
+--json, it prints one JSON object for each file, including the file's URL, and one for the
+set. A dataset that was never published or was deleted is reported as not found. With
+--min-token, a set with a lower token is refused; see "s3fence help get".`,
+		Example: `  # 1. list the files
   s3fence publish resolve s3://bucket/reports
 
-  # 2. the URLs, for a tool that reads the objects itself
+  # 2. print the URLs, for a tool that reads the objects directly
   s3fence publish resolve --json s3://bucket/reports | jq -r 'select(.name).url'`,
 		Args:              nargs("DATASET"),
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -125,22 +125,24 @@ func newPublishGetCommand(a *app) *command {
 	c := a.declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
 		Use:   "get DATASET DIR",
 		Short: "Download the current set",
-		Long: `Get downloads the files of the set into the folder DIR, and verifies the checksum
-that each was published with. If DIR does not exist, it appears with all files or
-not at all. If DIR exists, nothing in it changes until all files have arrived. Then
-the files are moved into place one after the other; if the machine fails meanwhile,
-run get again. Other files in DIR stay. Nothing is written outside DIR.`,
-		Example: `  # 1. a separate folder for each set
+		Long: `Get downloads the files of the current set into the directory DIR, and verifies each file
+against the checksum that it was published with. Nothing is written outside DIR.
+
+If DIR does not exist, it appears with all of the files or not at all. If DIR exists,
+nothing in it changes until all files have been downloaded. They are then moved into place
+one at a time, so run get again if the machine crashes during that step. Other files in
+DIR are kept.`,
+		Example: `  # 1. download each day's set to a separate directory
   s3fence publish get s3://bucket/reports reports-$(date +%F)
 
-  # 2. only a set that was published with token 2 or later
+  # 2. download the set only if it was published with token 2 or later
   s3fence publish get --min-token 2 s3://bucket/reports copy`,
 		Args: nargs("DATASET", "DIR"),
 	})
 	f := c.Flags()
 	floorFlag(c.Command, &floor)
-	f.IntVar(&o.Concurrency, "concurrency", defaultConcurrency, "how many files at once")
-	partSizeFlag(f, &o.PartSize, minDownloadPart, "size of the parts in which large files are read", "16MiB")
+	f.IntVar(&o.Concurrency, "concurrency", defaultConcurrency, "number of files to download concurrently")
+	partSizeFlag(f, &o.PartSize, minDownloadPart, "part size for downloading large files", "16MiB")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		m := manyFlags{recursive: true, concurrency: o.Concurrency}
 		if err := m.check(f); err != nil {

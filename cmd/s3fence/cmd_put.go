@@ -49,65 +49,63 @@ func newPutCommand(a *app) *command {
 	var metadata, tags usage.Pairs
 	c := a.declare(traits.Command{Writes: true, Destination: p.destination, Scope: traits.TakesToken}, &cobra.Command{
 		Use:   "put SRC DST",
-		Short: "Upload a file, a folder or a stream under a fencing token",
-		Long: `Put uploads SRC, a file or - for standard input, to DST, s3://BUCKET/KEY. The write
-is refused unless the token is higher than the one that the object holds.
+		Short: "Upload a file, a directory or a stream, using a fencing token",
+		Long: `Put uploads SRC (a file, or - for standard input) to DST (s3://BUCKET/KEY). The write is
+refused unless its fencing token is higher than the one in the existing object's metadata.
 
-If DST ends in a slash or names only the bucket, the file's name is appended.
-Large files are sent in parts; the object appears whole or not at all. A file that
-changes meanwhile is an error, even if the object was already written. Standard
-input can have any length and is sent as it arrives.
+If DST ends in a slash or names only a bucket, the file's name is appended. Large files
+use a multipart upload, and the object appears complete or not at all. If the file changes
+during the upload, put reports an error, even if the object was already written. Standard
+input can have any length and is uploaded as it arrives.
 
-A pipe ends the same way whether its writer finished or died, so put - can't detect
-truncated output. Use --from-command instead: it runs the command, and writes
-nothing if the command fails. An empty input replaces an object only with
---allow-empty, and absent standard input is an error. In a script with a pipe,
-set -o pipefail reports the failure, but only after the object was written.
+When it reads from a pipe, put can't tell whether the producer finished or crashed, so it
+may upload truncated output. With set -o pipefail, a script sees the failure only after
+the object was written. Use --from-command instead: it runs the command, and writes
+nothing if the command fails. Empty input replaces an existing object only with
+--allow-empty. It is an error if standard input is absent (closed, or the null device).
 
-With --state FILE, put remembers the ETags of the keys, and the next run writes
-them with one request each.
+With --state FILE, put caches the objects' ETags, so that the next run needs only one
+request for each write.
 
-With -r, SRC is a folder, and all files in it go under DST/. Hidden files are
-included, but not the leftovers of a killed get, named .s3fence- and 26 letters and
-digits. All files use one token and one --sequence. A file that is refused or fails
-does not stop the others. Files that can't be read are named at the end, and the
-exit code is 20 if nothing worse happened. Anything that is neither a file nor a
-folder is skipped. Links are followed; a link to a folder that contains it is an
-error.
+With -r, SRC is a directory, and put uploads all files in it under DST/, with one token
+and one --sequence. Hidden files are included, except temporary files from a killed get
+(named .s3fence- followed by 26 letters and digits). Special files, such as sockets, are
+skipped. Symbolic links are followed, and a link to a directory that contains the link is
+an error. If one file is refused or fails, put continues with the others. Unreadable files
+are listed at the end, and the exit code is then 20 unless there was a more serious error.
 
---include and --exclude match the name below SRC; * matches any text, including
-slashes, and **/ any folders or none. A pattern that names a folder covers everything
-in it. The last pattern that matches decides. A name that matches none is included
-unless the first pattern is an --include. A folder in which nothing can be included
-is not read.
+--include and --exclude match the path relative to SRC. In a pattern, * matches any text,
+including slashes, and **/ matches zero or more directories. A pattern that matches a
+directory covers everything in it. The last matching pattern wins. A path that matches no
+pattern is included, unless the first pattern is an --include. Put does not read a
+directory in which nothing can be included.
 
-With --resume FILE, an interrupted run continues under its own token when it is
-started again for the same folder, URL, globs and headers. Each file that was done
-and has not changed takes one request, to check that it is still there. With
---scope, the run continues only while its token is the newest of the scope. Once
-another owner has taken one, the run starts over under a fresh token and writes all
-files again. With --token, it always uses that token.`,
-		Example: `  # 1. as the new owner of the folder, with a fresh token
+With --resume FILE, an interrupted upload continues with its original token when you start
+it again with the same directory, URL, patterns and headers. Each unchanged file that was
+already uploaded takes one request, to check that the object is still there. With --scope,
+the upload resumes only if its token is still the scope's newest. Otherwise, it starts
+over with a new token and writes all files again. With --token, it always uses that token.`,
+		Example: `  # 1. become the owner of the prefix with a new token, and upload a file
   s3fence put --scope s3://bucket/reports/ report.csv s3://bucket/reports/today.csv
 
-  # 2. with the token that was taken before the work
+  # 2. upload with a token that was issued before the work began
   s3fence put --token "$TOKEN" report.csv s3://bucket/reports/today.csv
 
-  # 3. the output of a command, or of a pipe, only if it succeeds
+  # 3. upload the output of a command or pipeline, but only if it succeeds
   s3fence put --scope s3://bucket/dumps/ --from-command s3://bucket/dumps/db.dump -- pg_dump db
   s3fence put --scope s3://bucket/dumps/ --from-command s3://bucket/dumps/db.gz -- \
     bash -o pipefail -c 'pg_dump db | gzip'
 
-  # 4. a folder, every night, and again after a crash
+  # 4. upload a directory every night, resuming after a crash
   s3fence put -r --state up.db --resume up.db --scope s3://bucket/reports/ out s3://bucket/reports
 
-  # 5. a folder without hidden files
+  # 5. upload a directory without its hidden files
   s3fence put -r --exclude '**/.*' --scope s3://bucket/reports/ out s3://bucket/reports
 
-  # 6. in a shared scope
+  # 6. upload in a shared scope
   s3fence put --scope nightly/logs report.csv s3://bucket/logs/today.log
 
-  # 7. in a scope of its own, beside the uploads of other scripts
+  # 7. give the file its own scope, so that other scripts can upload to the prefix concurrently
   s3fence put --scope s3://bucket/up/report.csv report.csv s3://bucket/up/report.csv`,
 	})
 	c.Args = func(c *cobra.Command, args []string) error {
@@ -127,15 +125,15 @@ files again. With --token, it always uses that token.`,
 	f := c.Flags()
 	p.manyFlags.add(f)
 	p.stateFlags.add(f)
-	f.Lookup("recursive").Usage = "SRC is a folder: all files in it"
-	adaptiveConcurrency(f, fmt.Sprintf("without -r, how many parts of the file at once, %d if not given; with -r, how many files", guard.DefaultConcurrency))
+	f.Lookup("recursive").Usage = "upload all files in the directory SRC"
+	adaptiveConcurrency(f, fmt.Sprintf("how many parts to upload concurrently (%d by default) or, with -r, how many files", guard.DefaultConcurrency))
 	walkFlags(f, &p.Walk)
 	p.writeFlags(c, &metadata, &tags)
 	c.writeIDFlag(&p.WriteID)
-	f.BoolVar(&p.Stage, "stage", false, "send large files and streams to an internal staging key first, and have the store copy them: for keys that older owners still write")
-	f.BoolVar(&p.CreateOnly, "if-absent", false, "refuse if the object exists")
+	f.BoolVar(&p.Stage, "stage", false, "upload large files and streams to a staging key first, then copy them server-side; use this for keys that older owners are still writing")
+	f.BoolVar(&p.CreateOnly, "if-absent", false, "refuse the upload if the object already exists")
 	c.dryRunFlag(&p.DryRun)
-	f.BoolVar(&p.allowEmpty, "allow-empty", false, "let an empty standard input or an empty output replace an object")
+	f.BoolVar(&p.allowEmpty, "allow-empty", false, "allow empty standard input or command output to replace an existing object")
 	f.BoolVar(&p.fromCommand, "from-command", false, "upload the output of the command after --, if it succeeds")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := p.addPairs(metadata, tags); err != nil {
@@ -184,23 +182,23 @@ func walkFlags(f *pflag.FlagSet, w *transfer.Walk) {
 	f.Var(&parsed[bool]{value: &w.NoFollow, kind: "bool", text: "true", parse: func(s string) (bool, error) {
 		follow, err := strconv.ParseBool(s)
 		return !follow, err
-	}}, "follow-symlinks", "with -r: follow symbolic links; the last of the two flags wins")
+	}}, "follow-symlinks", "with -r: follow symbolic links; if --no-follow-symlinks is also given, the last one wins")
 	f.Lookup("follow-symlinks").NoOptDefVal = "true"
 }
 
 // writeFlags set how each object is written.
 func (p *putFlags) writeFlags(c *command, metadata, tags *usage.Pairs) {
 	f := c.Flags()
-	partSizeFlag(f, &p.PartSize, guard.MinPart, "part size of large files", "8MiB; 16MiB for files of 256MiB or more")
-	f.StringVar(&p.ContentType, "content-type", "", "content type (default: by the file extension)")
+	partSizeFlag(f, &p.PartSize, guard.MinPart, "part size for multipart uploads", "8MiB; 16MiB for files of 256MiB or more")
+	f.StringVar(&p.ContentType, "content-type", "", "content type (default: guessed from the file extension)")
 	f.StringVar(&p.ContentEncoding, "content-encoding", "", "content encoding, for example gzip")
 	f.StringVar(&p.ContentDisposition, "content-disposition", "", "content disposition, for example attachment")
 	f.StringVar(&p.ContentLanguage, "content-language", "", "content language, for example en")
-	f.StringVar(&p.CacheControl, "cache-control", "", "cache control header")
-	f.Var(&parsed[string]{value: &p.Expires, kind: "date", parse: httpDate}, "expires", "expires header, for example 2026-12-02T10:00:00Z or Wed, 02 Dec 2026 10:00:00 GMT")
-	f.StringVar(&p.WebsiteRedirect, "website-redirect", "", "where a website's bucket redirects readers of this key")
-	f.Var(metadata, "metadata", "user metadata, `KEY=VALUE`, may be repeated; or one JSON object")
-	f.Var(tags, "tags", "object tag, `KEY=VALUE`, may be repeated; or one JSON object")
+	f.StringVar(&p.CacheControl, "cache-control", "", "value of the Cache-Control header")
+	f.Var(&parsed[string]{value: &p.Expires, kind: "date", parse: httpDate}, "expires", "value of the Expires header, for example 2026-12-02T10:00:00Z or Wed, 02 Dec 2026 10:00:00 GMT")
+	f.StringVar(&p.WebsiteRedirect, "website-redirect", "", "where to redirect requests for this object, if the bucket hosts a website")
+	f.Var(metadata, "metadata", "user metadata, as `KEY=VALUE` (may be repeated) or as one JSON object")
+	f.Var(tags, "tags", "object tags, as `KEY=VALUE` (may be repeated) or as one JSON object")
 	f.StringVar(&p.StorageClass, "storage-class", "", "storage class, for example STANDARD_IA")
 	c.sseFlags(&p.SSE, &p.SSEKMSKeyID)
 	sequenceFlag(f, &p.Sequence)

@@ -51,59 +51,66 @@ func newReconcileCommand(a *app) *command {
 	var o reconcileFlags
 	c := a.declare(traits.Command{Scope: traits.Repairs, NeedsExistingStore: true}, &cobra.Command{
 		Use:   "reconcile",
-		Short: "Repair a counter that went back: raise it above every number in use",
-		Long: `Reconcile repairs a counter that no longer issues tokens: its table was restored
-from a backup or recreated, its object was copied or deleted, or it issued a number
-that was already claimed. Do not run any of the scope's writers meanwhile.
+		Short: "Repair a lost or rolled-back counter, so that new tokens exceed all those in use",
+		Long: `Reconcile repairs a counter that has stopped issuing tokens. That happens when its
+DynamoDB table was restored from a backup or recreated, when its S3 object was copied or
+deleted, or when it issued a number that was already claimed. Stop all of the scope's
+writers first.
 
-It reads the scope's fence (under --root, by default at the top of each --scan
-URL's bucket) and, with --scan, the fence records of all objects under URL. It
-prints what it found and what it would do, and asks for confirmation, unless --yes
-is given. One conditional write raises the counter to the highest number found,
-never lowers it, restores the issuer id of the fence, or of the objects if there is
-no fence, and binds the counter to its current place.
+Reconcile reads the scope's fence, the object that records the highest claimed token. The
+fence is under --root, which defaults to the top level of each --scan bucket. With --scan
+URL, reconcile also reads the token of every object under URL. It prints its findings and
+its plan, and asks for confirmation unless you pass --yes.
 
-A counter that had another issuer id, or was restored or copied, takes over the id
-of its predecessor. The predecessor must be permanently gone: its table or object
-deleted, or the scope's item removed from the table. Two live counters with one id
-issue equal tokens. Reconcile can't find out whether the predecessor still exists.
-If it does, don't reconcile: point --issuer at it.
+One conditional write then raises the counter to the highest number found; the counter is
+never lowered. The same write binds the counter to its current location and restores its
+issuer id, the id that identifies the counter in tokens. That id is taken from the fence
+or, if there is no fence, from the objects.
 
-Scan every place that the scope writes to: a number that was issued but not claimed
-is only in objects, and a number that was not written yet is nowhere, so stop every
-job that holds a token of the scope. Without --scan, numbers in use may be issued
-again. Objects of another issuer id are reported but not counted.
+A counter that had a different issuer id, or was restored or copied, takes over the id of
+the original counter. The original must be permanently gone: its table or object deleted,
+or the scope's item removed from the table. Otherwise, two counters with the same id would
+issue identical tokens. Reconcile can't check this. If the original still exists, point
+--issuer at it instead of reconciling.
 
-The counter of an exclusive scope is restored as exclusive, and the prefixes that the
-scope owns are always scanned. A fence that is lost, edited, restored or wrongly dated
-is rebuilt under a fresh token; the next owner then waits for up to 13 minutes. If the
-fence no longer says which prefixes the scope owns, name them with --exclusive.
+Scan every location that the scope writes to, because a number that was issued but never
+claimed is recorded only in objects. Without --scan, numbers in use may be issued again. A
+number that has not been used for a write yet can't be found at all, so stop every job
+that holds one of the scope's tokens. Objects with another issuer id are reported but not
+counted.
 
-If the counter and the fence are both lost, and the objects don't show the scope's kind,
-reconcile asks for it: give --exclusive for each prefix, or --shared. A scope that is
-given as a URL needs neither, and its store is proven again if the profile is lost too.
+An exclusive scope stays exclusive, and the prefixes that it owns are always scanned. If
+its fence was lost, edited or restored, or has wrong timestamps, reconcile rebuilds the
+fence with a new token. The next owner then waits for up to 13 minutes. If the fence no
+longer lists the scope's prefixes, pass them with --exclusive.
 
---all does this for every scope that has a counter, a fence or a scanned object, and for
-the scope of the stores' profiles. It reads each object once, and asks once. It skips a
-scope of which it finds nothing, or whose counter would get another issuer id, and then
-exits with 1: reconcile those one by one.`,
-		Example: `  # 1. somebody has deleted .s3fence/: what would be done?
+If both the counter and the fence are lost, the objects may not show whether the scope was
+exclusive or shared. In that case, pass --exclusive for each prefix, or --shared. A scope
+given as a URL needs neither flag, and its store is tested again if the saved test result
+(the profile) is also lost.
+
+--all reconciles every scope that has a counter, a fence or a scanned object, and the
+internal scope that guards store profiles. It reads each object once and asks for
+confirmation once. It skips a scope if it finds no fence or object for it, or if the
+counter's issuer id would change, and then exits with code 1. Reconcile those scopes
+individually.`,
+		Example: `  # 1. preview the repair after someone deleted .s3fence/
   s3fence token reconcile --dryrun --scope s3://bucket/reports/
 
-  # 2. the table of a shared scope was restored; repair it from a script
+  # 2. repair a shared scope from a script, after its table was restored
   s3fence token reconcile --yes --scope nightly/logs --scan s3://bucket/logs/
 
-  # 3. the fence of an exclusive scope with a name was deleted
+  # 3. rebuild the deleted fence of a named exclusive scope
   s3fence token reconcile --yes --scope nightly/sales --exclusive s3://bucket/sales/
 
-  # 4. every scope of a restored table
+  # 4. repair every scope in a restored table
   s3fence token reconcile --all --scan s3://bucket --scan s3://other-bucket`,
 		Args: cobra.NoArgs,
 	})
 	f := c.Flags()
-	f.StringArrayVar(&o.scan, "scan", nil, "read all objects whose keys begin with `URL`'s key; may be repeated")
-	f.StringArrayVar(&o.owns, "exclusive", nil, "a prefix that the exclusive scope owns, as `URL`, if its fence is rebuilt; may be repeated")
-	f.BoolVar(&o.shared, "shared", false, "a scope that has lost its counter, and has no fence, was shared")
+	f.StringArrayVar(&o.scan, "scan", nil, "read the tokens of all objects whose keys begin with the prefix in `URL`; may be repeated")
+	f.StringArrayVar(&o.owns, "exclusive", nil, "`URL` of a prefix that the exclusive scope owns, for rebuilding its fence; may be repeated")
+	f.BoolVar(&o.shared, "shared", false, "treat a scope as shared if it has lost its counter and has no fence")
 	f.BoolVar(&o.all, "all", false, "reconcile every scope, instead of --scope")
 	f.BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
 	c.dryRunFlag(&o.dryRun)

@@ -18,28 +18,30 @@ func newRmCommand(a *app) *command {
 	var wait waitFlags
 	c := a.declare(traits.Command{Deletes: true, Destination: traits.Argument(0), Scope: traits.TakesToken}, &cobra.Command{
 		Use:   "rm URL",
-		Short: "Delete under a fencing token",
-		Long: `Rm deletes the object, unless a newer owner has come. In an exclusive scope, such as that
-of a URL, it really deletes, fenced or not. In a bucket that keeps versions, older versions stay.
+		Short: "Delete objects, using a fencing token",
+		Long: `Rm deletes the object at URL, unless a newer owner has taken over. In an exclusive scope,
+such as one given as a URL, this is a real S3 delete, whether or not s3fence wrote the
+object. In a versioned bucket, older versions remain.
 
-In a shared scope, rm replaces the object with a tombstone if the token is higher than the
-one that the object holds. Readers that use s3fence then find no object, and an older owner's
-writes are still refused: a plain delete would remove the number with the object.
-An object that is not fenced is refused there; adopt it first.
+In a shared scope, a real delete would also remove the object's token, so an older owner
+could recreate the object. Instead, if its token is higher than the object's, rm replaces
+the object with a tombstone: a small placeholder that holds the token. Readers that use
+s3fence treat a tombstone as not found. In a shared scope, rm refuses an object that has
+no token metadata, so run "s3fence adopt" on it first.
 
-With -r it deletes the object at URL and all objects under URL/: for s3://b/dir these
-are dir and dir/x, but not dir2. A URL that ends in a slash means only the objects
-under it; a bucket URL means all of them. s3fence's own objects under
-.s3fence/ are never deleted. All objects use one token and one --sequence. An object
-that is refused or fails does not stop the others. The order is undefined. --dryrun
-shows what would be deleted.`,
-		Example: `  # 1. one object
+With -r, rm deletes the object at URL and all objects under URL/. For example, s3://b/dir
+covers dir and dir/x, but not dir2. A URL that ends in a slash covers only the objects
+under it, and a bucket URL covers the whole bucket. s3fence's own objects under .s3fence/
+are never deleted. All deletes use one token and one --sequence, and run in no particular
+order. If one is refused or fails, rm continues with the others. --dryrun shows what would
+be deleted.`,
+		Example: `  # 1. delete one object
   s3fence rm --scope s3://bucket/reports/ s3://bucket/reports/today.csv
 
-  # 2. with the token that was taken before the work, even if there is no object yet
+  # 2. delete with a token that was issued earlier, even if the object does not exist yet
   s3fence rm --absent --token "$TOKEN" s3://bucket/reports/today.csv
 
-  # 3. everything under reports/2024/, after a dry run
+  # 3. delete everything under reports/2024/, after a dry run
   s3fence rm -r --dryrun --scope s3://bucket/reports/ s3://bucket/reports/2024/
   s3fence rm -r --scope s3://bucket/reports/ s3://bucket/reports/2024/`,
 		Args:              nargs("URL"),

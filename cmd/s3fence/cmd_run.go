@@ -44,23 +44,25 @@ func newRunCommand(a *app) *command {
 	c := a.declare(traits.Command{Hosts: traits.Child, Scope: traits.TakesToken}, &cobra.Command{
 		Use:   "run URL [FLAGS] -- CMD ARG...",
 		Short: "Run a command as the only owner of a prefix or a scope",
-		Long: `Run makes CMD the only owner of the prefix at URL: it holds a lease, and guards CMD's
-writes through the S3 endpoint in AWS_ENDPOINT_URL_S3 and S3FENCE_ENDPOINT. A client
-with another endpoint bypasses the guard.
+		Long: `Run starts CMD as the only owner of the prefix at URL. It acquires a lease (an expiring
+lock) and a fencing token, and starts a gateway: a local S3 endpoint that adds the token
+to CMD's writes and refuses stale ones. CMD finds the gateway through AWS_ENDPOINT_URL_S3
+or S3FENCE_ENDPOINT. A client that uses another endpoint bypasses s3fence.
 
-A URL implies --guard-s3 and --fail-on-refused. For a scope with a name, give --scope NAME
-instead. Without --guard-s3, only s3fence commands in CMD are guarded. With --token or
---number, run takes no lease.
+A URL implies --guard-s3 and --fail-on-refused. For a named scope, pass --scope NAME
+instead of a URL. Without --guard-s3, only the s3fence commands that CMD runs are guarded.
+With --token or --number, run does not acquire a lease.
 
-Run exits with CMD's code, with 17 if another owner has the lease, and with 10 after a
-late write. See docs/run.md and docs/reference/run.md.`,
-		Example: `  # 1. a program in any language, one at a time
+Run normally exits with CMD's exit code. It exits with 17 if another owner holds the
+lease, and with 10 if a write was refused as stale. See docs/run.md and
+docs/reference/run.md.`,
+		Example: `  # 1. run a program in any language, one instance at a time
   s3fence run s3://bucket/nightly/ -- python nightly.py
 
-  # 2. replace last night's job if it still hangs, and do not hang for ever
+  # 2. take over if last night's job is still running, and stop after six hours
   s3fence run s3://bucket/nightly/ --take-over --max-runtime 6h -- python nightly.py
 
-  # 3. needs no server and no account
+  # 3. try it locally, without a server or an account
   s3fence run --local ./demo s3://demo/nightly/ -- sh -c 'echo done | s3fence put - s3://demo/nightly/status'`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -72,14 +74,14 @@ late write. See docs/run.md and docs/reference/run.md.`,
 	c.host = &r.hostFlags
 	f := c.Flags()
 	f.SetInterspersed(false) // what follows CMD is CMD's
-	f.DurationVar(&r.ttl, "ttl", issuer.DefaultLeaseTTL, "how long the lease outlives its last heartbeat")
-	f.DurationVar(&r.wait, "wait", 0, "how long to wait for another owner's lease, or for an outage to end; if negative, check once")
-	f.DurationVar(&r.grace, "grace", 10*time.Second, "time between TERM and KILL, and for the processes that CMD leaves")
+	f.DurationVar(&r.ttl, "ttl", issuer.DefaultLeaseTTL, "how long the lease remains valid after its last heartbeat")
+	f.DurationVar(&r.wait, "wait", 0, "how long to wait for another owner's lease to become free, or for an outage to end; if negative, try only once")
+	f.DurationVar(&r.grace, "grace", 10*time.Second, "time between SIGTERM and SIGKILL, and time allowed for background processes after CMD exits")
 	f.DurationVar(&r.timeout, "timeout", 0, "give up if CMD has not started within this time (default: no limit)")
-	f.DurationVar(&r.maxRuntime, "max-runtime", 0, "stop CMD when it has run this long, and exit with 124 (default: no limit)")
-	f.BoolVar(&r.takeOver, "take-over", false, "take the lease from its holder at once, which stops its command")
-	f.BoolVar(&r.singleChild, "single-child", false, "pass signals on to CMD alone, for a program that manages its own workers")
-	f.BoolVar(c.noWait, "no-wait", false, "exit with 17 instead of waiting until a former owner's requests have expired")
+	f.DurationVar(&r.maxRuntime, "max-runtime", 0, "stop CMD when it has run this long, and exit with code 124 (default: no limit)")
+	f.BoolVar(&r.takeOver, "take-over", false, "take the lease immediately, which stops the current holder's command")
+	f.BoolVar(&r.singleChild, "single-child", false, "forward signals only to CMD and not to its children, for a program that manages its own workers")
+	f.BoolVar(c.noWait, "no-wait", false, "exit with code 17 instead of waiting for a previous owner's requests to expire")
 	r.guard.add(f)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if err := r.guard.check(a.resolvedName != ""); err != nil {

@@ -49,48 +49,52 @@ func newServeCommand(a *app) *command {
 	var f serveFlags
 	c := a.declare(traits.Command{Hosts: traits.Clients, Scope: traits.TakesToken}, &cobra.Command{
 		Use:   "serve [URL...]",
-		Short: "Serve an S3 endpoint on this machine that guards what programs write",
-		Long: `Serve is an S3 endpoint on this machine that guards every write to the URLs given.
-Programs in any language write through it under a fencing token: serve takes a fresh one
-and claims the scope, so that older owners are refused. Everything else in the buckets is
-read-only.
+		Short: "Run a local S3 gateway that guards other programs' writes",
+		Long: `Serve runs a gateway: a local S3 endpoint that adds a fencing token to every write under
+the given URLs, for programs in any language. It gets a new token and claims the scope, so
+that older owners' writes are refused. Everything else in the buckets is read-only.
 
-One URL without --scope or --token is its own scope, as for run. For a scope with a name,
-give --scope. If that is exclusive, it needs no URL: serve guards what the scope owns, and
-never more. If the former owner of an exclusive scope died while it was writing, serve first
-waits for 3 minutes, or 13 on MinIO. It is not ready meanwhile, and holds all S3 requests.
+If you pass one URL without --scope or --token, that URL is the scope, as for run. For a
+named scope, pass --scope. A named exclusive scope needs no URL, because serve guards the
+prefixes that the scope owns, and never more. If the previous owner of an exclusive scope
+crashed while writing, serve first waits 3 minutes (13 on MinIO) for that owner's requests
+to expire. During the wait, serve reports that it is not ready and delays all S3 requests.
 
-Programs need the endpoint in AWS_ENDPOINT_URL_S3 or in a setting of their own. They sign
-with the same credentials as serve, or with those in --credentials-file, which programs
-find through AWS_SHARED_CREDENTIALS_FILE. Serve creates the file if it doesn't exist, and
-only its owner can read it.
+Point programs at the gateway with AWS_ENDPOINT_URL_S3 or their own endpoint setting. They
+sign requests with the same credentials as serve, or with those in --credentials-file,
+which they find through AWS_SHARED_CREDENTIALS_FILE. If that file doesn't exist, serve
+creates it, readable only by the current user.
 
-A credentials file belongs to one token, which is kept in the folder FILE.tokens. A
-restarted serve resumes that token. If a newer owner has claimed the scope since, it refuses
-every write. To start anew, stop the programs and remove that folder.
+A credentials file is tied to one token, which is saved in the directory FILE.tokens.
+After a restart, serve continues with that token, and refuses every write if a newer owner
+has claimed the scope in the meantime. To start over with a new token, stop the programs
+and remove that directory.
 
-With --lease, serve takes the lease of the scope and renews it, as run does. If the lease
-is lost, serve aborts writes in progress, refuses later ones and exits with 17. With
---token, serve joins the owner of that token, as the gateways of a cluster do.
+With --lease, serve acquires and renews the scope's lease (an expiring lock), as run does.
+If it loses the lease, it aborts the writes in flight, refuses later ones, and exits with
+code 17. With --token, serve writes with an existing owner's token, for example on each
+machine of a cluster.
 
---attached is for a program that starts serve for itself, as the Python package does. The
-first line of JSON has the token and new credentials, and serve runs until its standard
-input closes, even if the lease is lost, or for --grace after a signal. The program can read
-all buckets. If a write was stale, serve exits with 10.
+--attached is for a program that starts serve as a child process, as the Python package
+does. The first line of JSON output contains the token and new credentials. Serve then
+runs until its standard input closes, even if it loses the lease, or until --grace has
+elapsed after a signal. The program can read all buckets. If a write was stale, serve
+exits with code 10.
 
-/-/healthy answers 200 while serve runs, and /-/ready while it accepts writes, which ends
-when a newer owner claims the scope and serve notices it at a write. /-/metrics
-has metrics for Prometheus. After TERM, requests in progress have --grace to finish.`,
-		Example: `  # 1. a sidecar, for the programs of one pod
+/-/healthy returns 200 while serve is running. /-/ready returns 200 while serve accepts
+writes, that is, until a write reveals that a newer owner has claimed the scope.
+/-/metrics returns Prometheus metrics. After SIGTERM, requests in flight have the --grace
+period to finish.`,
+		Example: `  # 1. run as a sidecar for the programs in one pod
   s3fence serve --lease --credentials-file shared/credentials s3://bucket/reports/
 
-  # 2. on each machine of a cluster, under the token of the run that started the job
+  # 2. run on each machine of a cluster, with the token of the run that started the job
   s3fence serve --token "$TOKEN" --credentials-file credentials
 
-  # 3. two shared scopes in one bucket
+  # 3. serve two shared scopes in one bucket
   s3fence serve --scope nightly/logs --credentials-file shared/logs --also nightly/totals=s3://bucket/totals/ s3://bucket/logs/
 
-  # 4. needs no server and no account
+  # 4. try it locally, without a server or an account
   s3fence serve --local ./demo --credentials-file ./demo-credentials s3://demo/nightly/`,
 		RunE: func(c *cobra.Command, args []string) error { return runServe(c.Context(), a, args, f) },
 	})
@@ -104,21 +108,21 @@ has metrics for Prometheus. After TERM, requests in progress have --grace to fin
 	fs := c.Flags()
 	f.addListen(fs, "127.0.0.1:9443")
 	fs.StringVar(&f.credentials, "credentials-file", "", "`FILE` with the credentials that programs sign with, in the format of ~/.aws/credentials; created if it does not exist")
-	fs.StringVar(&f.sequences, "sequence-file", "", "`FILE` that keeps the sequence of --token, so that it rises across restarts")
-	fs.BoolVar(&f.lease, "lease", false, "take the lease of --scope, and renew it")
+	fs.StringVar(&f.sequences, "sequence-file", "", "`FILE` that stores the write sequence number of --token, so that it keeps increasing across restarts")
+	fs.BoolVar(&f.lease, "lease", false, "acquire and renew the lease of --scope")
 	fs.BoolVar(&f.attached, "attached", false, "with --json: print new credentials, and run until standard input closes")
-	fs.BoolVar(&f.checking, "check-bypass", false, "with --attached: make the check for writes around the guard complete")
+	fs.BoolVar(&f.checking, "check-bypass", false, "with --attached: check every object, without limits, for writes that bypassed s3fence")
 	_ = fs.MarkHidden("check-bypass") // it is only how the Python package passes check_bypass on
 	fs.BoolVar(&f.file, "file", false, "with --attached: --scope is the URL of one file, followed by a slash")
 	_ = fs.MarkHidden("file") // it is only how the Python package passes file on
-	fs.BoolVar(&f.takeOver, "take-over", false, "with --attached and --lease: displace the lease's holder")
+	fs.BoolVar(&f.takeOver, "take-over", false, "with --attached and --lease: take the lease from its current holder")
 	_ = fs.MarkHidden("take-over") // a sidecar would do that again at each restart
-	fs.DurationVar(&f.ttl, "ttl", issuer.DefaultLeaseTTL, "with --lease: how long the lease outlives its last heartbeat")
-	fs.DurationVar(&f.wait, "wait", 0, "how long to wait at the start for an outage to end and, with --lease, for a lease that another owner holds")
-	fs.BoolVar(c.noWait, "no-wait", false, "in an exclusive scope: exit with 17 instead of waiting for the requests of a former owner")
+	fs.DurationVar(&f.ttl, "ttl", issuer.DefaultLeaseTTL, "with --lease: how long the lease remains valid after its last heartbeat")
+	fs.DurationVar(&f.wait, "wait", 0, "how long to wait at startup for an outage to end and, with --lease, for another owner's lease to become free")
+	fs.BoolVar(c.noWait, "no-wait", false, "in an exclusive scope: exit with code 17 instead of waiting for a previous owner's requests to expire")
 	fs.DurationVar(&f.timeout, "timeout", 0, "give up if serve is not ready after this long (default: no limit)")
-	fs.DurationVar(&f.grace, "grace", 30*time.Second, "time for requests in progress to finish after TERM")
-	fs.StringArrayVar(&f.also, "also", nil, "`SCOPE=URL`: write keys under URL with a token of another scope; a URL alone is its own scope; may be repeated")
+	fs.DurationVar(&f.grace, "grace", 30*time.Second, "time allowed for requests in flight to finish after SIGTERM")
+	fs.StringArrayVar(&f.also, "also", nil, "serve an additional scope, as `SCOPE=URL`: keys under URL are written with a token of SCOPE; a URL alone is its own scope; may be repeated")
 	f.add(fs)
 	return c
 }

@@ -45,18 +45,20 @@ type statJSON struct {
 func newStatCommand(a *app) *command {
 	return a.declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
 		Use:   "stat URL",
-		Short: "Show the fence state of one object",
-		Long: `Stat shows which token wrote the object, its headers, and what else the guard knows.
-If that token was one of the last 100 to claim its scope, stat names its owner: the user,
-the host, the start and the label from --owner. They are kept under the scope's --root.
+		Short: "Show an object's fencing token, writer and headers",
+		Long: `Stat shows an object's headers and its fence record, the metadata that says which token
+wrote it. If that token is one of the last 100 that claimed the scope, stat also shows the
+owner's user, host, start time and --owner label. This history is stored under the scope's
+--root.
 
-It exits with 13 if the object is not fenced or its record is corrupt, and with 1
-if there is no object. A tombstone is shown as deleted. For the fence of an exclusive
-scope it also shows the prefixes, the permits and any wait.`,
-		Example: `  # 1. who wrote it last?
+Stat exits with code 13 if the fence record is missing or corrupt, and with code 1 if the
+object does not exist. A tombstone is shown as deleted. If URL is the fence object of an
+exclusive scope, stat also shows the scope's prefixes, its permits (records of when each
+writer's requests expire), and any wait for those requests.`,
+		Example: `  # 1. show who last wrote the object
   s3fence stat s3://bucket/reports/today.csv
 
-  # 2. only the number
+  # 2. print only the token's number
   s3fence stat --json s3://bucket/reports/today.csv | jq .token`,
 		Args: nargs("URL"),
 		RunE: func(c *cobra.Command, args []string) error { return runStat(c.Context(), a, args[0]) },

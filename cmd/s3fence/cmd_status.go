@@ -41,32 +41,36 @@ type statusJSON struct {
 func newStatusCommand(a *app) *command {
 	return a.declare(traits.Command{Scope: traits.Inspects, NeedsExistingStore: true}, &cobra.Command{
 		Use:   "status [URL]",
-		Short: "List the scopes, who has them, and what is wrong",
-		Long: `Status prints each scope's kind, counter, claim, lease, running wait and last owners,
-and anything that stops its writers: a counter that is behind its fence, restored or
-missing, a damaged fence, a store that is not proven. It also compares the records of up to
-1,000 objects under URL with the scopes, and so notices a scope that has lost both its fence
-and its counter. Like a writer, it checks whether the store has changed since its proof, and it
-writes only the tiny objects of that check. Audit checks every object.
+		Short: "List scopes, their owners and any problems",
+		Long: `Status prints each scope's kind, counter, claim, lease and recent owners, and any wait in
+progress. It also reports problems that block writers. It exits with code 1 if it finds a
+problem or can't read something.
 
-It lists the counters of the issuer, and the fences under --root, by default at the top
-of URL's bucket. Without either, it reads only the fences of exclusive scopes that have
-a counter. If one side can't be read, it shows the other and says so. With --scope it
-needs no permission to list, and prints all known owners instead of the last three,
-and always the key of the fence.
-Of the scopes that are named after URLs, it lists those above and below URL. A scope that
-has no fence here, and that this role may not read, is taken for another team's.
-Idle scopes and left ones come last, and more than 20 of a kind are only counted, unless
-you give --json.
+These problems include a damaged fence (the object that records the highest claimed
+token), a counter that is missing, restored or behind the fence, and a store that has not
+passed the store test. Status also compares the tokens of up to 1,000 objects under URL
+with the scopes, to detect a scope that has lost both its fence and its counter. To check
+every object, use "s3fence audit". Like a writer, status checks whether the store has
+changed since it was tested. The tiny objects for that check are all that it writes.
 
-It exits with 1 if something is wrong or could not be read.`,
-		Example: `  # 1. all scopes
+Status lists the token issuer's counters and the fences under --root, which defaults to
+the top level of the bucket in URL. Without URL or --root, the only fences that it reads
+are those of exclusive scopes with a counter. If it can read only the counters or only the
+fences, it shows those and says so. With --scope, it needs no list permission, prints all
+known owners instead of the last three, and always prints the fence's key.
+
+A scope that is identified by a URL is listed if it contains URL or lies under it. If a
+scope has no fence under this root and your role may not read it, status assumes that it
+belongs to another team. Idle scopes and scopes that were ended with leave come last. If
+there are more than 20 of either kind, status prints only their count unless you pass
+--json.`,
+		Example: `  # 1. show all scopes
   s3fence status s3://bucket
 
-  # 2. one scope, with its last 100 owners
+  # 2. show one scope, with its last 100 owners
   s3fence status --scope s3://bucket/reports/
 
-  # 3. who holds a lease?
+  # 3. list the current lease holders
   s3fence status --json s3://bucket | jq -r 'select(.lease.held) | "\(.scope) \(.lease.owner)"'`,
 		Args:              atMostOneURL,
 		ValidArgsFunction: cobra.NoFileCompletions,

@@ -37,44 +37,50 @@ func newSyncCommand(a *app) *command {
 	var metadata, tags usage.Pairs
 	c := a.declare(traits.Command{Writes: true, Destination: traits.Argument(1), Shape: traits.Mirror, Scope: traits.TakesToken}, &cobra.Command{
 		Use:   "sync SRC DST",
-		Short: "Mirror a folder to a prefix under one token, or a prefix to a folder",
-		Long: `Sync makes DST equal to SRC. One of them is a folder, the other s3://BUCKET/PREFIX.
-Sync sends each file that is missing or different in DST, all under one token. It
-compares the bytes of files that have the size of their object, since an older owner's
-late upload has a newer time. --state remembers the result, so that unchanged files are
-not read again. See docs/reference/sync.md for the cost in requests.
+		Short: "Mirror a directory to a prefix using one token, or a prefix to a directory",
+		Long: `Sync makes DST match SRC. One of them must be a local directory, and the other
+s3://BUCKET/PREFIX. Sync transfers each file that is missing or different in DST. All
+uploads use one fencing token.
 
-A deploy needs only its build's --number: DST is then the scope, and an older build is
-refused. Without build numbers, give DST as --scope too, or call sync inside s3fence run.
+If a file and its object have the same size, sync compares their content. Timestamps are
+not enough, because an older owner's delayed upload has a newer timestamp. --state caches
+the result, so that unchanged files are not read again. See docs/reference/sync.md for the
+number of requests.
 
-With --delete, sync deletes from DST what SRC does not have. In an exclusive scope and in a
-folder that leaves nothing; in a shared scope it leaves a tombstone. Deletions start after
-everything was sent without an error. If there would be more than --max-delete, nothing
-is deleted. An empty SRC is refused without --allow-empty-source, since the disk may
-not be mounted. If a file can't be read, nothing is deleted. Files that --exclude skips
-stay. In the store, objects of another scope and those that were written after they were
-listed stay too, and in a shared scope unfenced ones; sync says so, even with --quiet. An
-exclusive scope does delete the objects of a scope that was left or that owns other prefixes,
-such as copies. In a folder, anything stays that is not a regular file or that changed
-meanwhile. Nothing outside DST is touched.
+For a deploy, just pass the build number as --number. DST is then the scope, and older
+builds are refused. If you have no build numbers, also pass DST as --scope, or call sync
+inside "s3fence run".
 
---include and --exclude work as in put -r. Uploads follow links; downloads never write
-through a link. A file that can't be read does not stop the others: it is named at the
-end, and the exit code is 20 if nothing worse happened. To continue an interrupted run,
-start it again.`,
-		Example: `  # 1. a pipeline's deploy, unless a later build has deployed; give the build's own number
+With --delete, sync deletes anything in DST that is not in SRC. In a shared scope, each
+delete leaves a tombstone (see "s3fence help rm"); in an exclusive scope or a directory,
+it leaves nothing. Deletes start only after all transfers have succeeded. Nothing is
+deleted if a file can't be read, or if there would be more than --max-delete deletes. An
+empty SRC may be an unmounted disk, so it is refused unless you pass --allow-empty-source.
+
+--delete never touches excluded files or anything outside DST. In a directory, it keeps
+anything that is not a regular file or that changed during the sync. In a bucket, it keeps
+objects that belong to another scope, objects that were written after they were listed
+and, in a shared scope, objects without token metadata. Sync reports such objects even
+with --quiet. However, an exclusive scope does delete another scope's objects if that
+scope was ended with leave or owns different prefixes, as is the case for copied objects.
+
+--include and --exclude work as in put -r. Uploads follow symbolic links, but downloads
+never write through one. If a file can't be read, sync continues with the others and lists
+it at the end. The exit code is then 20 unless there was a more serious error. To continue
+an interrupted sync, run it again.`,
+		Example: `  # 1. deploy unless a later build has already deployed; pass your build number
   s3fence sync --delete --number 1 out s3://www/
 
-  # 2. without build numbers: what would be sent and deleted?
+  # 2. preview the uploads and deletes, without using build numbers
   s3fence sync --dryrun --delete --scope s3://bucket/site/ out s3://bucket/site/
 
-  # 3. every night, but never more than 100 deletions
+  # 3. sync every night, but delete nothing if there would be more than 100 deletes
   s3fence sync --delete --max-delete 100 --state up.db --scope s3://bucket/site/ out s3://bucket/site/
 
   # 4. skip temporary files
   s3fence sync --exclude '*.tmp' --scope s3://bucket/site/ out s3://bucket/site/
 
-  # 5. mirror the prefix to a folder
+  # 5. mirror the prefix to a directory
   s3fence sync --delete s3://bucket/site/ copy`,
 		Args: nargs("SRC", "DST"),
 	})
@@ -85,19 +91,19 @@ start it again.`,
 		return s3text.Folder(args[1]) // it is a folder, even if it is named like a file
 	}
 	f := c.Flags()
-	f.BoolVar(&p.Delete, "delete", false, "delete from DST what SRC does not have, after everything was sent")
-	f.IntVar(&p.maxDelete, "max-delete", 0, "delete nothing if there would be more than `N` deletions (default: any number)")
+	f.BoolVar(&p.Delete, "delete", false, "after all transfers have succeeded, delete anything in DST that is not in SRC")
+	f.IntVar(&p.maxDelete, "max-delete", 0, "delete nothing if there would be more than `N` deletions (default: no limit)")
 	f.BoolVar(&p.AllowEmptySource, "allow-empty-source", false, "mirror SRC even if it is empty")
-	f.BoolVar(&p.Checksum, "checksum", false, "compare the bytes of all files with the same size, whatever their times and --state say")
+	f.BoolVar(&p.Checksum, "checksum", false, "compare the content of all files whose sizes match, ignoring timestamps and --state")
 	f.BoolVar(&p.SizeOnly, "size-only", false, "compare only the sizes")
-	f.StringVar(&p.state, "state", "", "remember what was sent in `FILE`, so that the next run knows what changed and writes with one request each")
+	f.StringVar(&p.state, "state", "", "record the uploads in `FILE`, so that the next run knows what changed and needs only one request for each write")
 	walkFlags(f, &p.Walk)
 	f.IntVar(&p.concurrency, "concurrency", defaultConcurrency, "")
-	adaptiveConcurrency(f, "how many files at once")
-	f.BoolVar(&p.failFast, "fail-fast", false, "start no more files after the first one that is refused or fails")
+	adaptiveConcurrency(f, "number of files to transfer concurrently")
+	f.BoolVar(&p.failFast, "fail-fast", false, "stop starting new transfers as soon as one is refused or fails")
 	c.dryRunFlag(&p.DryRun)
-	f.Lookup("dryrun").Usage = "show what would be sent and deleted; change nothing and take no number; also --dry-run"
-	f.Bool("exact-timestamps", false, "has no effect: downloads always compare times this way; accepted as in aws s3 sync")
+	f.Lookup("dryrun").Usage = "show what would be transferred and deleted, without changing anything or using up a token number; alias: --dry-run"
+	f.Bool("exact-timestamps", false, "accepted for compatibility with aws s3 sync; has no effect, because downloads always compare exact timestamps")
 	f.BoolVar(&a.quiet, "only-show-errors", false, "the same as --quiet")
 	common := append(flagNames(f), "part-size", "timeout")
 	p.writeFlags(c, &metadata, &tags)

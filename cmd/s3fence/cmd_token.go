@@ -34,44 +34,47 @@ func newTokenJSON(op string, t guard.Token) tokenJSON {
 func newTokenCommand(a *app) *command {
 	c := a.declare(traits.Command{}, &cobra.Command{
 		Use:   "token",
-		Short: "Take a fencing token, show one, or repair a counter",
-		Long: `A fencing token is a number of one scope, higher than every number that was issued
-for the scope before. Take it before the work begins, so that the writes of older
-owners can be refused.`,
-		Example: `  # 1. one token for a whole job
+		Short: "Issue or inspect a fencing token, or repair a counter",
+		Long: `A fencing token belongs to one scope, and has a higher number than every token issued for
+that scope before it. Get the token before the work begins, so that s3fence can refuse the
+writes of jobs that started earlier.`,
+		Example: `  # 1. use one token for a whole job
   export S3FENCE_TOKEN=$(s3fence token issue --scope s3://bucket/reports/)`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	})
 	c.add("", a.declare(traits.Command{Scope: traits.TakesToken}, &cobra.Command{
 		Use:   "issue",
-		Short: "Take a new token of --scope and print its text",
-		Long: `Issue takes the next number of --scope. If that is a URL, it also claims the scope, and
-prints the token when the former owner can't write any more. In a numbered scope it claims
-the scope with --number, and needs --root if the scope has a name.
+		Short: "Issue a new token for --scope and print it",
+		Long: `Issue prints a token with the next number from the counter of --scope. If the scope is a
+URL, issue also claims it, and prints the token once the previous owner can no longer
+write. In a numbered scope, issue claims the scope with --number; a named numbered scope
+also needs --root.
 
-An exclusive scope knows its own root, and issues no number while its lease is held.
-Inside s3fence run, the run's own scope means the run's token, and no number is taken.
+An exclusive scope's counter records the scope's root, and issues no token while the lease
+is held. Inside "s3fence run", asking for the run's own scope returns the run's token
+instead of a new one.
 
-An owner has started when its token has claimed the scope. Until then older tokens still
-write, so in a scope with a name, run s3fence claim with the token before you read anything.
-With --root or S3FENCE_ROOT, issue compares the number with the scope's fence there, and
-refuses a counter that went back.`,
-		Example: `  # 1. keep it in a variable: from a shared file, an older run would read a newer run's token
+Older tokens can still write until the new token has claimed the scope. In a named scope,
+therefore, run "s3fence claim" with the token before you read any data. With --root or
+S3FENCE_ROOT, issue compares the new number with the highest token claimed under that
+root, and fails if the counter was rolled back.`,
+		Example: `  # 1. keep the token in a variable; in a shared file, an older run could read a newer run's token
   TOKEN=$(s3fence token issue --scope s3://bucket/reports/)
 
-  # 2. one token for all steps of a build; give the build's own number
+  # 2. use one token for all steps of a build; pass your build number
   TOKEN=$(s3fence token issue --scope s3://www/ --number 1)
 
-  # 3. of a shared scope
+  # 3. issue a token for a shared scope
   s3fence token issue --scope nightly/logs`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return tokenIssue(c.Context(), a) },
 	}), a.declare(traits.Command{}, &cobra.Command{
 		Use:   "show TOKEN",
 		Short: "Print the number, scope and issuer of a token",
-		Long:  `Show checks a token, or the token in @FILE, and prints its number, scope and issuer.`,
-		Example: `  # 1. whose is it?
+		Long: `Show validates a token, given directly or as @FILE, and prints its number, scope and
+issuer.`,
+		Example: `  # 1. inspect a token
   s3fence token show "$S3FENCE_TOKEN"`,
 		Args: nargs("TOKEN"),
 		RunE: func(_ *cobra.Command, args []string) error {

@@ -81,10 +81,10 @@ func newVersionCommand(a *app) *command {
 		Long: `Version prints the version, the revision of the source and whether it was modified,
 the Go version, and the platform. A build with -buildvcs=false, or from a tagged
 module instead of a checkout, has no revision.`,
-		Example: `  # 1. for a bug report
+		Example: `  # 1. print the version for a bug report
   s3fence version
 
-  # 2. for a script
+  # 2. print it as JSON for a script
   s3fence version --json`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {

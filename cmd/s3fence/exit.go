@@ -53,27 +53,28 @@ var exitCodes = []struct {
 // exitCodesHelp is indented so that the manual page keeps its lines.
 const exitCodesHelp = `Exit codes:
 
-      0  done
-      1  failed: network, I/O, not found
+      0  success
+      1  failure, such as a network error, an I/O error or a missing object
       2  usage error
      10  stale: a newer owner has written
      11  replayed: another write has already used this number
      12  token missing or malformed
-     13  object not fenced, or its fence record damaged or lost
+     13  the object has no fence record (token metadata), or its record is damaged or lost
      14  token belongs to another scope or issuer
-     15  store not safe, or the replacement would get an ETag that can come back
+     15  the store is not safe, or the new object would get an ETag that can repeat
      16  outcome unknown: the request was sent, and no response arrived
      17  another owner holds the lease, or the lease was lost
      18  the issuer refuses to issue a token
      19  the object exists, and --if-absent was given
-     20  some source files could not be read; the others were sent, but sync has deleted nothing
-     21  the command bypassed the guard, and --require-guarded or --check-bypass was given
-     22  the guard refused writes of the command, and run was given a URL or --fail-on-refused
+     20  some source files could not be read; the others were uploaded, but sync deleted nothing
+     21  the command bypassed s3fence, and --require-guarded or --check-bypass was given
+     22  s3fence refused some of the command's writes, and run was given a URL or --fail-on-refused
     124  the command ran for longer than --max-runtime
     130  interrupted
     141  broken pipe: the reader closed the output
 
-For several objects the worst result decides: 16, then 10, then the first error, and 20 last.`
+If a command handles several objects, the most serious result sets the exit code:
+16, then 10, then the first other error, and finally 20.`
 
 // outcomeOf returns the JSON reason for err, the exit code, and whether it is a refusal.
 func outcomeOf(err error) (reason string, exit int, refused bool) {

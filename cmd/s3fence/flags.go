@@ -95,7 +95,7 @@ func (c *command) writeIDFlag(id *guard.WriteID) {
 			err = fmt.Errorf("all digits are zero, which is not an id")
 		}
 		return id, err
-	}}, "write-id", "id of this write, 32 `hex` digits: a repeated write with the same id is recognised")
+	}}, "write-id", "idempotency key for this write (32 `hex` digits); a retry with the same id is not applied twice")
 }
 
 func sequenceFlag(f *pflag.FlagSet, n *int64) {
@@ -105,19 +105,19 @@ func sequenceFlag(f *pflag.FlagSet, n *int64) {
 			return 0, fmt.Errorf("writes are numbered from 1 to %d", int64(guard.MaxSequence))
 		}
 		return n, nil
-	}}, "sequence", "number of this write under the token")
+	}}, "sequence", "sequence number of this write; increase it to write the same key again with the same token")
 }
 
 func (c *command) dryRunFlag(dry *bool) {
 	c.dryRun = dry
-	c.Flags().BoolVar(dry, "dryrun", false, "show what would be done; write nothing and take no number")
+	c.Flags().BoolVar(dry, "dryrun", false, "show what would be done, without writing anything or using up a token number")
 }
 
 func (c *command) sseFlags(sse, key *string) {
 	c.sse = sse
 	c.sseKey = key
 	f := c.Flags()
-	f.StringVar(sse, "sse", "", "encryption: AES256, aws:kms or aws:kms:dsse (default: the bucket's)")
+	f.StringVar(sse, "sse", "", "server-side encryption: AES256, aws:kms or aws:kms:dsse (default: the bucket's setting)")
 	f.StringVar(key, "sse-kms-key-id", "", "KMS key for --sse aws:kms")
 	fixed(f, "sse", "AES256", "aws:kms", "aws:kms:dsse")
 }
@@ -163,9 +163,9 @@ func checkConcurrency(n int) error {
 }
 
 func (m *manyFlags) add(f *pflag.FlagSet) {
-	f.BoolVarP(&m.recursive, "recursive", "r", false, "the object and everything under URL/")
-	f.IntVar(&m.concurrency, "concurrency", defaultConcurrency, "with -r: how many objects at once")
-	f.BoolVar(&m.failFast, "fail-fast", false, "with -r: start no more objects after the first one that is refused or fails")
+	f.BoolVarP(&m.recursive, "recursive", "r", false, "process the object at URL and all objects under URL/")
+	f.IntVar(&m.concurrency, "concurrency", defaultConcurrency, "with -r: number of objects to process concurrently")
+	f.BoolVar(&m.failFast, "fail-fast", false, "with -r: stop starting on new objects as soon as one is refused or fails")
 }
 
 // check validates the flags. only lists the flags that require -r, by default

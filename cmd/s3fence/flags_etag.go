@@ -18,8 +18,8 @@ type etagFlags struct {
 }
 
 func (e *etagFlags) add(c *command, accept *bool) {
-	c.Flags().BoolVar(accept, "accept-repeatable-etag", false, "only for stores that can't refuse late requests: replace anyway, although a paused older writer's If-Match could match the same bytes again")
-	c.Flags().BoolVar(&e.strict, "strict-etag", false, "replace only if the new ETag can't come back: no time-limited requests")
+	c.Flags().BoolVar(accept, "accept-repeatable-etag", false, "only for stores that can't reject expired requests: replace objects anyway, at the risk that a paused older writer's If-Match succeeds when identical content is written again")
+	c.Flags().BoolVar(&e.strict, "strict-etag", false, "replace an object only if its new ETag can never repeat, instead of relying on request expiry")
 	e.waitFlags.add(c)
 }
 

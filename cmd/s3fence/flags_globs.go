@@ -16,8 +16,8 @@ func globFlags(f *pflag.FlagSet, rules *transfer.Rules) {
 		name, usage string
 		rule        func(pattern string) (transfer.Rule, error)
 	}{
-		{"include", "with -r: include names that match `GLOB`; the last pattern that matches decides", transfer.Include},
-		{"exclude", "with -r: skip the files and folders that match `GLOB`", transfer.Exclude},
+		{"include", "with -r: include paths that match `GLOB`; the last matching pattern wins", transfer.Include},
+		{"exclude", "with -r: skip the files and directories that match `GLOB`", transfer.Exclude},
 	} {
 		f.Var(&parsed[transfer.Rules]{value: rules, kind: "glob", parse: func(s string) (transfer.Rules, error) {
 			rule, err := r.rule(s)
@@ -30,7 +30,7 @@ func globFlags(f *pflag.FlagSet, rules *transfer.Rules) {
 			err = f.SetAnnotation("exclude-from", "empty", []string{name})
 		}
 		return append(*rules, more...), err
-	}}, "exclude-from", "with -r: --exclude each line of `FILE`, except # comments; a .gitignore also excludes what git ignores")
+	}}, "exclude-from", "with -r: read --exclude patterns from `FILE`, one per line, ignoring # comments; a file named .gitignore also excludes what git ignores")
 }
 
 // readExcludes reads the file of --exclude-from.

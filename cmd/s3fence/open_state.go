@@ -20,8 +20,8 @@ type stateFlags struct {
 }
 
 func (l *stateFlags) add(f *pflag.FlagSet) {
-	f.StringVar(&l.state, "state", "", "remember the ETags of the keys in `FILE`, so that the next run's writes take one request each")
-	f.StringVar(&l.resume, "resume", "", "with -r: continue the unfinished run recorded in FILE, if there is one; may be the `FILE` of --state")
+	f.StringVar(&l.state, "state", "", "cache the objects' ETags in `FILE`, so that the next run needs only one request for each write")
+	f.StringVar(&l.resume, "resume", "", "with -r: resume the unfinished upload recorded in `FILE`, if there is one; can be the same file as --state")
 }
 
 // openState opens the files and returns the one with the journal, or nil. They are

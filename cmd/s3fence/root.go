@@ -19,23 +19,25 @@ func newRootCommand(a *app) *cobra.Command {
 	a.commands = make(map[*cobra.Command]*command)
 	root := a.declare(traits.Command{}, &cobra.Command{
 		Use:   "s3fence",
-		Short: "Write to object storage under fencing tokens, so that late writers do no harm",
-		Long: `s3fence keeps a job that was paused, and wakes after a newer one has started, from
-overwriting the newer one's data in S3, MinIO, Ceph or SeaweedFS.
+		Short: "Protect object storage from stale writes with fencing tokens",
+		Long: `s3fence prevents a job that pauses, and resumes after a newer job has started, from
+overwriting the newer job's data in S3, MinIO, Ceph or SeaweedFS.
 
-Give it the URL of the folder that a job writes. That folder is the job's scope, which has
-one owner at a time and needs no set-up. Each owner gets a fencing token: a number that
-only rises. Each object holds the number it was last written with, and a write with a
-number that is not higher is refused.
+Give s3fence the URL of the prefix that a job writes to. That prefix is the job's scope:
+it has one owner at a time and needs no setup. Each owner gets a fencing token, a number
+from a monotonically increasing counter. s3fence stores the token in each object's
+metadata, and uses conditional writes to refuse a write that is not newer than the
+object's last one.
 
-For several folders under one owner, or for workers that share a scope, see s3fence help init.`,
-		Example: `  # 1. guard a job that writes under one folder, in any language
+To give one owner several prefixes, or to let workers share a scope, see
+"s3fence help init".`,
+		Example: `  # 1. guard a job, in any language, that writes under one prefix
   s3fence run s3://bucket/nightly/ -- python nightly.py
 
-  # 2. deploy a site, unless a later build has; give the build's own number
+  # 2. deploy a site unless a later build has already deployed; pass your build number
   s3fence sync --delete --number 1 out s3://www/
 
-  # 3. who owns what, and is anything wrong?
+  # 3. list the scopes, their owners and any problems
   s3fence status s3://bucket
 
   # 4. upload a file; --local needs no server and no account
@@ -57,7 +59,7 @@ For several folders under one owner, or for workers that share a scope, see s3fe
 	a.flags.BoolVar(&a.json, "json", false, "print one JSON object per line")
 	a.flags.BoolVarP(&a.quiet, "quiet", "q", false, "print only errors")
 	a.flags.BoolVarP(&a.verbose, "verbose", "v", false, "log guarded operations, and some of their requests, to standard error")
-	a.flags.StringVar(&a.logFmt, "log-format", "", "text or json [S3FENCE_LOG]")
+	a.flags.StringVar(&a.logFmt, "log-format", "", "log format: text or json [S3FENCE_LOG]")
 	fixed(a.flags, "addressing", "auto", "path", "virtual")
 	fixed(a.flags, "log-format", "text", "json")
 	fixed(a.flags, "request-payer", "requester")

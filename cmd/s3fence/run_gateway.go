@@ -32,16 +32,16 @@ type guardFlags struct {
 }
 
 func (g *guardFlags) add(all *pflag.FlagSet) {
-	all.BoolVar(&g.on, "guard-s3", false, "give CMD an S3 endpoint that guards every write")
+	all.BoolVar(&g.on, "guard-s3", false, "send CMD's S3 requests through a local gateway that guards every write")
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
-	f.StringArrayVar(&g.buckets, "guard-bucket", nil, "what CMD may write, s3://`BUCKET/PREFIX`; may be repeated")
-	f.BoolVar(&g.only, "only-s3", false, "replace CMD's credentials with ones that only the endpoint accepts")
-	f.BoolVar(&g.require, "require-guarded", false, "exit with 21 if CMD succeeds without a guarded write")
-	f.BoolVar(&g.checking, "check-bypass", false, "at the end, exit with 21 if any object was written around the guard")
-	f.BoolVar(&g.failRefused, "fail-on-refused", false, "exit with 22 if CMD succeeds although a write was refused")
+	f.StringArrayVar(&g.buckets, "guard-bucket", nil, "location that CMD may write to, as s3://`BUCKET/PREFIX`; may be repeated")
+	f.BoolVar(&g.only, "only-s3", false, "replace CMD's credentials with ones that only the gateway accepts")
+	f.BoolVar(&g.require, "require-guarded", false, "exit with code 21 if CMD succeeds without making a guarded write")
+	f.BoolVar(&g.checking, "check-bypass", false, "after CMD finishes, exit with code 21 if any object was written without s3fence")
+	f.BoolVar(&g.failRefused, "fail-on-refused", false, "exit with code 22 if CMD succeeds although a write was refused")
 	g.gatewayFlags.add(f)
 	g.addListen(f, "127.0.0.1:0")
-	f.Lookup("listen").Usage = "the endpoint's `HOST:PORT`; hosts other than loopback require TLS"
+	f.Lookup("listen").Usage = "`HOST:PORT` for the gateway to listen on; addresses other than loopback require TLS"
 	all.AddFlagSet(f)
 	g.all = all
 	g.dependent = f

@@ -21,18 +21,18 @@ type gatewayFlags struct {
 }
 
 func (f *gatewayFlags) add(fs *pflag.FlagSet) {
-	fs.BoolVar(&f.adopt, "adopt", false, "also overwrite unfenced or expired objects, which brings them under the guard")
-	fs.BoolVar(&f.bucketChanges, "allow-bucket-changes", false, "forward changes to a bucket and to tags, ACLs and retention, which no token covers")
+	fs.BoolVar(&f.adopt, "adopt", false, "also allow writes to objects that have no token metadata or have expired; s3fence guards them from then on")
+	fs.BoolVar(&f.bucketChanges, "allow-bucket-changes", false, "forward changes to buckets, tags, ACLs and retention, although fencing tokens don't protect them")
 	fs.StringArrayVar(&f.reads, "read-bucket", nil, "another bucket that programs may read, s3://`BUCKET`; may be repeated")
-	fs.BoolVar(&f.repeatable, "accept-repeatable-etag", false, "replace objects even if a paused older writer could pass its If-Match on the same bytes")
-	fs.DurationVar(&f.maxWait, "max-wait", gateway.DefaultMaxWait, "maximum time that a write waits if the object recently had the same bytes")
+	fs.BoolVar(&f.repeatable, "accept-repeatable-etag", false, "replace objects even if identical content could let a paused older writer's If-Match succeed")
+	fs.DurationVar(&f.maxWait, "max-wait", gateway.DefaultMaxWait, "maximum time that a write waits if the object recently had identical content")
 }
 
 // addListen adds the flags that say where the gateway listens.
 func (f *gatewayFlags) addListen(fs *pflag.FlagSet, usual string) {
-	fs.StringVar(&f.listen.At, "listen", usual, "`HOST:PORT` on loopback, or unix:PATH; other interfaces require TLS")
-	fs.StringVar(&f.listen.CertFile, "tls-cert", "", "certificate `FILE`, for TLS")
-	fs.StringVar(&f.listen.KeyFile, "tls-key", "", "key `FILE` of the certificate")
+	fs.StringVar(&f.listen.At, "listen", usual, "address to listen on: `HOST:PORT` or unix:PATH; addresses other than loopback require TLS")
+	fs.StringVar(&f.listen.CertFile, "tls-cert", "", "`FILE` with the gateway's TLS certificate")
+	fs.StringVar(&f.listen.KeyFile, "tls-key", "", "`FILE` with the private key for --tls-cert")
 }
 
 // options returns the gateway's options, still without buckets, scopes and keys.

@@ -139,8 +139,8 @@ type waitFlags struct {
 
 func (w *waitFlags) add(c *command) {
 	c.noWait = &w.noWait
-	c.Flags().BoolVar(&w.noWait, "no-wait", false, "if older requests may still arrive, refuse and print when the write is possible instead of waiting")
-	c.Flags().DurationVar(&w.timeout, "timeout", 0, "stop after this long, waiting included, as Ctrl-C would (default: no limit)")
+	c.Flags().BoolVar(&w.noWait, "no-wait", false, "instead of waiting for older requests to expire, refuse the write and print when it will be possible")
+	c.Flags().DurationVar(&w.timeout, "timeout", 0, "stop after this long, including any waits, as if interrupted by Ctrl-C (default: no limit)")
 }
 
 // start starts the clock of --timeout.
