@@ -1,36 +1,36 @@
-# The GitHub Action. docs/pipelines.md has workflows that use it, and the folder action its scripts.
+# The GitHub Action. docs/pipelines.md has workflows that use it, and its scripts are in action/.
 name: s3fence sync
-description: Deploy to S3, unless a newer run of the workflow has deployed already.
+description: Deploy to S3, unless a newer run of the workflow has already deployed.
 branding:
   icon: shield
   color: blue
 
 inputs:
   source:
-    description: The folder to mirror. Not needed with run.
+    description: The local directory to upload. Not needed if you set the run input.
     default: ""
   destination:
-    description: Where it goes, such as s3://www/.
+    description: The S3 URL of the bucket or prefix to deploy to, such as s3://www/.
     required: true
   run:
-    description: A Bash script that deploys in place of s3fence sync. Its writes to the destination are guarded.
+    description: A Bash script to run instead of s3fence sync. Its writes to the destination go through the s3fence gateway, which refuses them once a newer run has taken over.
     default: ""
   args:
-    description: More arguments for s3fence sync, such as --delete, or with run for s3fence run. Quote them as in a shell.
+    description: Additional arguments for s3fence sync, such as --delete. If you set the run input, they are passed to s3fence run instead. Quote them as in a shell.
     default: ""
   scope:
-    description: A scope that was made with s3fence init --numbered. By default, the destination is its own scope.
+    description: A scope that you created with s3fence init --numbered. By default, the destination URL is the scope.
     default: ""
   number:
-    description: The number of this deploy, N or N.A. By default, that of the run, or of the run that triggered it.
+    description: The number that orders this deploy among the others, as N or N.A (build number and attempt). By default, N is this workflow's run number or, for a workflow_run event, the triggering run's number.
     default: auto
   offset:
-    description: Added to N. Raise it when the numbering restarts.
+    description: A value to add to the build number N. Increase it if the workflow's run numbers restart, so that new deploys still get higher numbers.
     default: "0"
 
 outputs:
   deployed:
-    description: true, or false after a dry run or if a newer run has superseded this one.
+    description: Whether this run deployed (true or false). It is false after a dry run, or if a newer run has superseded this one.
     value: ${{ steps.sync.outputs.deployed }}
 
 runs:

@@ -47,7 +47,7 @@ trim offset "$INPUT_OFFSET"
 
 if [ "$number" = auto ] && [ -n "$INPUT_TRIGGER" ]; then
 	# Runs of this workflow are numbered as the builds finish. A build's own number follows its commit,
-	# and the attempt rises whichever of the two runs is repeated.
+	# and the attempt increases whichever of the two runs is repeated.
 	number=$INPUT_TRIGGER.$((GITHUB_RUN_NUMBER * 1000 + GITHUB_RUN_ATTEMPT))
 elif [ "$number" = auto ]; then
 	number=$GITHUB_RUN_NUMBER.$GITHUB_RUN_ATTEMPT
@@ -82,7 +82,7 @@ for arg in "${args[@]}"; do
 done
 [ -z "$help" ] || deployed=false
 
-# The flags in args that lead to the scope's fence, for the commands that read it after the deploy.
+# The flags in args that locate the scope's fence, for the commands that read it after the deploy.
 store=() previous=''
 valued='^--(endpoint-url|region|profile|ca-bundle|addressing|local|root|request-payer|expected-bucket-owner)'
 for arg in "${args[@]}"; do
@@ -108,7 +108,7 @@ runs=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/actions/runs/
 export S3FENCE_OWNER=${S3FENCE_OWNER:-$runs$GITHUB_RUN_ID}
 
 # A shell runs no trap while it waits for a command in the foreground. One in the background ignores INT.
-# Once s3fence has TERM, it stops and releases its permit, so that the next deploy need not wait.
+# On TERM, s3fence stops and releases its permit, so that the next deploy need not wait.
 stop() {
 	interrupted=1 cancelled=1
 	[ -z "$child" ] || kill -TERM "$child" 2>/dev/null || true
@@ -124,7 +124,7 @@ while [ -n "$interrupted" ]; do
 done
 child=
 
-# The script may have a 10 of its own. Only the fence can tell.
+# The script may exit with 10 for its own reasons. Only the fence shows whether this run is stale.
 if [ "$code" = 10 ] && [ -n "$script" ]; then
 	verdict=0
 	"$INPUT_PROGRAM" claim --dryrun "${root[@]}" "${store[@]}" "${owner[@]}" >/dev/null 2>&1 || verdict=$?
@@ -139,7 +139,7 @@ case $code in
 	if [[ $claim != *"$runs"* ]]; then
 		has='could not be read,' held='"number":"([0-9.]+)"'
 		[[ ! $claim =~ $held ]] || has="has number ${BASH_REMATCH[1]},"
-		echo "::warning title=Superseded by another owner::The destination's owner $has and is not known as a run of this repository. No run deploys until its number is higher. If that is a mistake, such as a try by hand, raise the input offset above the owner's number."
+		echo "::warning title=Superseded by another owner::The destination's owner $has and is not known as a run of this repository. No run deploys until its number is higher. If that is a mistake, such as a manual test deploy, raise the input offset above the owner's number."
 	fi
 	;;
 *) exit "$code" ;;

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
 # Finds s3fence for action.yml. The outputs are:
 #   program    its path
-#   key        if it is not there yet: the key in the cache for its folder
-#   folder
+#   key        if it is not there yet: the cache key for its directory
+#   folder     if it is not there yet: that directory
 #   toolchain  if it is not there yet: the GOTOOLCHAIN for its build
 #   go         if it is not there yet, and no Go here can build it: the version to install
 
@@ -12,8 +12,8 @@ can_build() { GOTOOLCHAIN=$1 GOWORK=off GOFLAGS='' go list -m >/dev/null 2>&1; }
 # newest_patch prints a version such as go1.26.8 for 1.26. It asks outside our module, which an older Go refuses.
 newest_patch() { GOTOOLCHAIN=local GOWORK=off GOFLAGS='' go -C "$RUNNER_TEMP" list -m -f 'go{{.Version}}' "go@$1" 2>/dev/null; }
 
-# choose_go prints the outputs toolchain and go. An older Go fetches the newest patch, where by itself
-# it would fetch the first. Installing Go comes last, because that changes the job's later steps.
+# choose_go prints the outputs toolchain and go. An older Go is told to fetch the newest patch release, since
+# by default it would fetch the first. Installing Go is the last resort, because that affects the job's later steps.
 choose_go() {
 	local version newest
 	version=$(sed -n 's/^go \([0-9]*\.[0-9]*\).*/\1/p' go.mod)
@@ -32,8 +32,8 @@ if program=$(command -v s3fence); then
 	return
 fi
 
-# A branch or a tag of the action may move, so its sources name the build. Only those count that
-# a build needs, which .dockerignore lists: a workflow may write into the action's folder.
+# A branch or a tag of the action may move, so the cache key is a hash of the sources. It covers only the
+# files that a build needs, which .dockerignore lists, because a workflow may write into the action's directory.
 cd "$GITHUB_ACTION_PATH" || exit
 sha256=sha256sum
 command -v sha256sum >/dev/null || sha256='shasum -a 256'
