@@ -2,14 +2,14 @@ package guard
 
 import "context"
 
-// AdoptOptions refine an Adopt. The zero value of each field means its default.
+// AdoptOptions configure an Adopt. The zero value of each field means its default.
 type AdoptOptions struct {
 	// From takes over an object written under this counter, whatever its number. The counter
 	// belongs to another scope or to a retired issuer. The caller must ensure that its tokens
 	// are no longer used for writes.
 	From IssuerID
-	// Recover adopts an object in a versioned bucket that was deleted or rolled back without
-	// the guard. The token must be higher than the highest number in any version. A deleted
+	// Recover adopts an object in a versioned bucket that was deleted or rolled back by a request that
+	// bypassed s3fence. The token must be higher than the highest number in any version. A deleted
 	// object is restored from its newest version.
 	Recover bool
 	// Sequence and WriteID are as in [PutOptions]. With a WriteID, the object also gets the
@@ -24,15 +24,15 @@ type AdoptOptions struct {
 	// StrictETag and Wait are as in [PutOptions].
 	StrictETag bool
 	Wait       func(Waiting)
-	// DryRun observes and decides, and does not write.
+	// DryRun reports what would happen, without writing.
 	DryRun bool
 }
 
-// Adopt brings an unguarded object under the guard. It adds the fence record and keeps the
-// bytes, content headers, user metadata, tags and storage class. The store copies the bytes
-// itself, except for a small object (less than 6 MiB) whose ETag a copy would not change: its
-// bytes go through this process. An object already fenced by the token's counter is left
-// alone: [AlreadyFenced]. An ETag that was the MD5 of the bytes is kept as the metadata [MD5Key].
+// Adopt adds a fence record to an object that has none, so that s3fence protects it. It keeps the
+// content, content headers, user metadata, tags and storage class. The copy is server-side, except for
+// a small object (less than 6 MiB) whose ETag such a copy would not change: its content passes through
+// this process. An object already fenced by the token's counter is left alone, with the outcome
+// [AlreadyFenced]. If the old ETag was the MD5 of the content, it is kept as the metadata [MD5Key].
 //
 // An adoption is an ordinary guarded write. Both the write and the copy are conditional on the
 // observed ETag. The ETag changes, so a writer that saw the object earlier can't mistake it
@@ -52,7 +52,7 @@ func (g *Guard) Adopt(ctx context.Context, tok Token, key string, opts *AdoptOpt
 	})
 }
 
-// adoptSpec writes the object's own bytes again.
+// adoptSpec describes an adoption, which rewrites the object with its own content.
 func adoptSpec(o AdoptOptions) writeSpec {
 	return writeSpec{
 		op: OpAdopt, verb: "adopt", outcome: Adopted,

@@ -6,20 +6,19 @@ import (
 	"time"
 )
 
-// age returns how long ago t was. The monotonic clock may stand still while a process is frozen,
-// and the time of day may be set, so the one that has moved further counts. A wrong time of day
-// only makes something expire early.
+// age returns how long ago t was. The monotonic clock may stand still while a process is frozen, and
+// the wall clock may be adjusted, so age uses whichever has moved further. A wrong wall clock can only
+// make a cached value expire early.
 func age(t time.Time) time.Duration { return max(time.Since(t), time.Since(t.Round(0)).Abs()) }
 
-// factMaxAge is how long a fact is relied on.
+// factMaxAge is how long a fact is cached.
 const factMaxAge = time.Minute
 
-// A fact about the store is fetched when a decision depends on it, and again once it is older
-// than factMaxAge. Reading the last value takes no lock, so it never waits for another write's
-// request.
+// A fact is a cached property of the store. It is fetched when a decision depends on it, and again once it is
+// older than factMaxAge. Reading the last value takes no lock, so it never waits for another write's request.
 type fact[T any] struct {
 	known  atomic.Pointer[T]
-	at     atomic.Pointer[time.Time] // when known was asked for
+	at     atomic.Pointer[time.Time] // when the fetch of known began
 	asking gate
 }
 

@@ -5,8 +5,8 @@ import (
 	"io"
 )
 
-// A Body is the bytes of a write. It can be read any number of times, since a
-// write whose answer was lost is sent again.
+// A Body is the content of a write. It can be read any number of times, because a write is sent again
+// if its response is lost.
 type Body struct {
 	r    io.ReaderAt
 	size int64
@@ -15,9 +15,9 @@ type Body struct {
 // Bytes is a Body held in memory. The caller must not modify b until the write is done.
 func Bytes(b []byte) Body { return Body{bytes.NewReader(b), int64(len(b))} }
 
-// Hashed is an optional interface for the source of a [Body] or a part. It provides the
-// SHA-256 of all the bytes, so a store need not compute it to sign the request. The store
-// refuses the request if the bytes don't match. The hash is nil if it is unknown.
+// Hashed is an optional interface for the source of a [Body] or a part. It provides the SHA-256 of all
+// the bytes, so a store need not compute it to sign the request. The store rejects the request if the
+// bytes don't match. The hash is nil if it is unknown.
 type Hashed interface{ SHA256() []byte }
 
 // HashOf returns the hash that r provides, or nil.

@@ -4,15 +4,15 @@ import (
 	"context"
 )
 
-// Change makes a request that changes the tags or the ACL of the object at key, in an exclusive
-// scope. send must sign it with the limit and send it once, and returns errors as a [Store] does.
-// It is called again if that helps. Its context outlasts ctx, so that the request is answered, and
-// Change waits for it. Errors are those of [Guard.Delete].
+// Change sends a request that changes the tags or the ACL of the object at key, in an exclusive scope. send
+// must sign the request with the given time limit, send it once, and return errors as a [Store] does. Change
+// calls send again after a retryable error. Cancelling ctx does not cancel send's context, so that the request
+// can get a final response, and Change waits for send to return. Errors are those of [Guard.Delete].
 func (g *Guard) Change(ctx context.Context, tok Token, key string, send func(context.Context, Limit) error) error {
 	return g.ChangeWith(ctx, tok, key, send, ChangeOptions{})
 }
 
-// ChangeOptions refine a Change. The zero value of each field means its default.
+// ChangeOptions configure a Change. The zero value of each field means its default.
 type ChangeOptions struct {
 	// Overtake is as in [PutOptions].
 	Overtake bool

@@ -5,31 +5,31 @@ import (
 	"time"
 )
 
-// ClaimOptions refine a Claim.
+// ClaimOptions configure a Claim.
 type ClaimOptions struct {
-	// WriteID makes a repeated claim recognisable, as in PutOptions. Default: random.
+	// WriteID is the claim's idempotency key, as in [PutOptions]. Default: random.
 	WriteID WriteID
-	// DryRun decides and does not write.
+	// DryRun reports what would happen, without writing.
 	DryRun bool
 }
 
-// Claim raises the scope fence to tok's number: from then on a guarded write with a lower
-// number of the scope is refused as [ErrStale], even at keys that the new owner never touched.
-// A claim that is not higher than the last one is refused, with the errors of [Guard.Put]. So
-// is a claim on a store whose profile fails, because the writes under it would be refused too.
+// Claim raises the scope fence to tok's number: from then on a guarded write with a lower number of
+// the scope is refused as [ErrStale], even at keys that the new owner never touched. A claim that is
+// not higher than the last one is refused, with the errors of [Guard.Put]. So is a claim on a store
+// that failed the store test, because the token's writes would be refused too.
 //
-// Limitation: a write reads the scope fence and then sends its request, and S3 can't make the
-// two atomic. A reading may be as old as Options.FenceMaxAge. A writer that is paused after
-// the reading can still write a key that the new owner has not touched. Keys that the new
-// owner has written are never overwritten.
+// In a shared scope, a claim has a limitation. A write reads the scope fence and then sends its
+// request, and S3 can't make the two atomic. The read is also cached for up to Options.FenceMaxAge. So
+// a writer that is paused after the read can still write a key that the new owner has not touched. It
+// can never overwrite a key that the new owner has written.
 //
-// Workers that share a scope in parallel must not claim it: the newest would shut all the
-// others out. For them, only the objects' records decide.
+// Workers that share a scope concurrently must not claim it, because the newest would fence out all
+// the others. Their writes are ordered by the objects' fence records alone.
 //
-// An exclusive scope has no such limitation. There Claim returns only when no request of a former
+// An exclusive scope has no such limitation. There Claim returns only when no request of a previous
 // owner can be applied any more (see Options.Waiting), so call it before reading or listing. A
-// former owner that is alive gives way in about a second. A claim with the owner's number joins the
-// owner: it is [AlreadyApplied].
+// previous owner that is still running hands over in about a second. A claim with the current owner's
+// number joins that owner, with the outcome [AlreadyApplied].
 func (g *Guard) Claim(ctx context.Context, tok Token, opts *ClaimOptions) (Result, error) {
 	var o ClaimOptions
 	if opts != nil {
@@ -76,7 +76,7 @@ func (g *Guard) claimExclusive(ctx context.Context, tok Token, dryRun bool) (res
 	return res, nil
 }
 
-// claimSpec writes a scope fence, for g.
+// claimSpec describes the write of a shared scope's fence on behalf of g.
 func claimSpec(g *Guard, scope string) writeSpec {
 	return writeSpec{
 		op: OpClaim, verb: "claim scope " + scope + " at", outcome: Claimed,
@@ -85,8 +85,8 @@ func claimSpec(g *Guard, scope string) writeSpec {
 	}
 }
 
-// Claimed returns the scope fence's record, or nil if the scope was never claimed. It always
-// reads from the store, however recent the last reading is.
+// Claimed returns the scope fence's record, or nil if the scope was never claimed. It always reads
+// from the store, never from the cache.
 func (g *Guard) Claimed(ctx context.Context, scope string) (*Record, error) {
 	if err := CheckScope(scope); err != nil {
 		return nil, err

@@ -8,7 +8,7 @@ import (
 	"io"
 )
 
-// CopyOptions refine a Copy. The zero value of each field means its default.
+// CopyOptions configure a Copy. The zero value of each field means its default.
 type CopyOptions struct {
 	// PutOptions are as for [Guard.Put]. Headers and Tags apply only if they replace the source's.
 	PutOptions
@@ -17,12 +17,11 @@ type CopyOptions struct {
 	ReplaceHeaders, ReplaceTags bool
 }
 
-// Copy writes the bytes of another object to key, as [Guard.Put] does: with the fence record
-// of tok, under a condition. The store copies objects of 6 MiB or more itself, in parts. The
-// bytes of smaller objects, and those from another bucket, go through this process. The copy
-// is pinned to one source ETag: if the source is replaced meanwhile, the error is
-// [ErrPreconditionFailed]. A tombstone is [ErrNotFound]. The source need not be fenced.
-// Its annotations are not copied.
+// Copy writes the bytes of another object to key, as [Guard.Put] does: with the fence record of tok, under
+// a condition. Objects of 6 MiB or more are copied server-side, in parts. The bytes of smaller objects,
+// and those from another bucket, go through this process. The copy is pinned to one source ETag: if the
+// source is replaced meanwhile, the error is [ErrPreconditionFailed]. If the source is a tombstone, the
+// error is [ErrNotFound]. The source need not be fenced. Its annotations are not copied.
 //
 // Errors are those of [Guard.Put], and those of reading the source.
 func (g *Guard) Copy(ctx context.Context, tok Token, key string, from CopyFrom, opts *CopyOptions) (Result, error) {
@@ -35,7 +34,7 @@ func (g *Guard) Copy(ctx context.Context, tok Token, key string, from CopyFrom, 
 		return Result{Key: key, URL: g.store.URL(key)}, naming("copy", src.url(g), err)
 	}
 	err := CheckKey(from.Key)
-	if err == nil && tok.home != "" && !o.DryRun { // a former owner may still write the source
+	if err == nil && tok.home != "" && !o.DryRun { // a previous owner may still write the source
 		if err := CheckKey(key); err != nil {
 			return fail(err)
 		}
@@ -47,7 +46,7 @@ func (g *Guard) Copy(ctx context.Context, tok Token, key string, from CopyFrom, 
 	if err != nil {
 		return fail(err)
 	}
-	staged := IsOwn(from.Key) // nobody has chosen its storage class, or verified its metadata
+	staged := IsOwn(from.Key) // a staged object's storage class was not chosen, nor its metadata verified
 	if !o.ReplaceHeaders {
 		class := o.StorageClass
 		if !staged {

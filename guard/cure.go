@@ -9,17 +9,17 @@ import (
 	"github.com/s3fence/s3fence/internal/storefault"
 )
 
-// A Cure is one remedy for an error. It is data: each program turns it into an action for its
-// users, and the command line turns it into a command. String describes it in this library's
-// terms, without naming any program's commands or flags.
+// A Cure is one suggested fix for an error. It is structured data, so that each program can present it
+// in its own way: the command line prints it as a hint with a command. String describes it in this
+// library's terms, without naming any program's commands or flags.
 //
-// The fields other than Kind identify its subject, as far as it is known.
+// The fields other than Kind identify what the fix applies to, as far as that is known.
 type Cure struct {
 	Kind CureKind
 	// URL is the object or the bucket.
 	URL string
-	// Root is the location of the guard's own objects, if it is not the top of the bucket,
-	// or the home of an exclusive scope.
+	// Root is the location of .s3fence/, if that is not the top level of the bucket, or the home of an
+	// exclusive scope.
 	Root string
 	// Region is the bucket's region.
 	Region string
@@ -36,14 +36,15 @@ type Cure struct {
 	TTL time.Duration
 	// Until is when a wait ends, by the store's clock.
 	Until time.Time
-	// Advice, with [CureOtherStore] or [CureReconcile], names a known fault of stores that may be the cause, and what works.
+	// Advice, with [CureOtherStore] or [CureReconcile], names a known fault of stores that may be the
+	// cause, and a configuration that works.
 	Advice string
 }
 
-// A CureKind says what a [Cure] is. Its text never changes.
+// A CureKind identifies the fix that a [Cure] suggests. Its values never change.
 type CureKind string
 
-// The cures. An error lists its cures in the order in which to try them.
+// The kinds of fix. An error lists its fixes in the order in which to try them.
 const (
 	// CureStop: a newer owner has written, or claimed the scope with Fence.
 	CureStop CureKind = "stop"
@@ -76,14 +77,14 @@ const (
 	CureOwnScope CureKind = "own-scope"
 	// CureOwnCounter: take tokens from the counter that issued Fence, whose id is Issuer.
 	CureOwnCounter CureKind = "own-counter"
-	// CureUndo: undo the change to the guard's own object at URL.
+	// CureUndo: undo the change to s3fence's own object at URL.
 	CureUndo CureKind = "undo"
 	// CureReadAgain: read URL again later.
 	CureReadAgain CureKind = "read-again"
 
 	// CureEncrypt: encrypt with SSE-KMS.
 	CureEncrypt CureKind = "encrypt"
-	// CureGiveKMS: configure KMS on the store and prove it again.
+	// CureGiveKMS: configure KMS on the store and test the store again.
 	CureGiveKMS CureKind = "give-kms"
 	// CureUniqueETags: use a store whose ETags are unique.
 	CureUniqueETags CureKind = "unique-etags"
@@ -91,17 +92,17 @@ const (
 	CureNewKey CureKind = "new-key"
 	// CureAcceptRepeatable: accept the repeatable ETag.
 	CureAcceptRepeatable CureKind = "accept-repeatable-etag"
-	// CureNotStrict: leave out StrictETag, since the store refuses late requests.
+	// CureNotStrict: leave out StrictETag, since the store rejects expired requests.
 	CureNotStrict CureKind = "not-strict"
-	// CureWriteLater: let the write wait until Until, when the same bytes are allowed again.
+	// CureWriteLater: let the write wait until Until, when identical content is allowed again.
 	CureWriteLater CureKind = "write-later"
 	// CureOnePart: send the body in one part.
 	CureOnePart CureKind = "one-part"
-	// CureProve: prove the store of the bucket at URL.
+	// CureProve: run the store test on the bucket at URL.
 	CureProve CureKind = "prove"
-	// CureOtherStore: the store failed its proof; use another one, or repair it and prove it again.
+	// CureOtherStore: the store failed its test; use another store, or repair it and test it again.
 	CureOtherStore CureKind = "other-store"
-	// CureVouch: write without a proof.
+	// CureVouch: assume that the store is safe, and write without testing it.
 	CureVouch CureKind = "vouch"
 
 	// CureReconcile: raise Scope's counter above all of its numbers.
@@ -186,7 +187,7 @@ const (
 	CureFreshWriteID CureKind = "fresh-write-id"
 )
 
-// cureWords holds the text of every cure. Braces mark a field of the Cure.
+// cureWords holds the text of every kind of fix. Braces mark a field of the Cure.
 var cureWords = map[CureKind]string{
 	CureStop:        "a newer owner has written: stop",
 	CureFreshToken:  "if your data is still current, start over under a fresh token",
@@ -265,7 +266,7 @@ var cureWords = map[CureKind]string{
 // CureKinds returns all kinds, sorted.
 func CureKinds() []CureKind { return slices.Sorted(maps.Keys(cureWords)) }
 
-// String describes the cure.
+// String describes the fix.
 func (c Cure) String() string {
 	words, ok := cureWords[c.Kind]
 	if !ok {
@@ -290,8 +291,8 @@ func (c Cure) Token() (Token, error) {
 	return tok.Exclusive(c.Root)
 }
 
-// overtaken returns the cures for when a newer owner has written, or has claimed the scope
-// with claim. In a numbered scope the newer owner's data is newer too, so nothing starts over.
+// overtaken returns the fixes for when a newer owner has written, or has claimed the scope with claim.
+// In a numbered scope the newer owner's data is newer too, so starting over is not suggested.
 func overtaken(offered Record, claim Fence) []Cure {
 	if offered.Issuer.Numbered() {
 		return []Cure{{Kind: CureStop, Issuer: offered.Issuer, Fence: claim}}
@@ -299,11 +300,11 @@ func overtaken(offered Record, claim Fence) []Cure {
 	return []Cure{{Kind: CureStop, Fence: claim}, {Kind: CureFreshToken, Scope: offered.Scope}}
 }
 
-// undo returns the cures for one of the guard's own objects that was changed without the
-// guard. A deleted object is recreated with a higher number.
+// undo returns the fixes for one of s3fence's own objects that another tool has changed. A deleted
+// object is recreated with a higher number.
 func undo(url string) []Cure { return []Cure{{Kind: CureUndo, URL: url}} }
 
-// otherCounter returns the cures for a scope claimed with another counter's number.
+// otherCounter returns the fixes for a scope claimed with another counter's number.
 func otherCounter(claim Record) []Cure {
 	if claim.Issuer.Numbered() {
 		return nil // there is no counter to use or restore
@@ -311,7 +312,7 @@ func otherCounter(claim Record) []Cure {
 	return []Cure{counterOf(claim), {Kind: CureReconcileNew, Scope: claim.Scope, Issuer: claim.Issuer}}
 }
 
-// counterOf returns the cure of using the counter that issued r's number.
+// counterOf returns the fix of using the counter that issued r's number.
 func counterOf(r Record) Cure {
 	return Cure{Kind: CureOwnCounter, Scope: r.Scope, Issuer: r.Issuer, Fence: r.Fence()}
 }

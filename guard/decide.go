@@ -18,18 +18,18 @@ type proposal struct {
 	unordered bool
 	// from is the counter whose objects an adoption may take over.
 	from IssuerID
-	// recover lets an adoption take an object that was deleted or rolled back without the guard.
+	// recover lets an adoption take an object that was deleted or rolled back without s3fence.
 	recover bool
 
 	// The other fields are zero in an exclusive scope.
 
-	// repeatableETag is set if the same bytes would get the same ETag again.
+	// repeatableETag is set if identical content would get the same ETag again.
 	repeatableETag bool
 	// accepted is set if the caller accepts a repeatable ETag.
 	accepted bool
-	// bounds is set if the store refuses requests that arrive after their limit.
+	// bounds is set if the store rejects expired requests.
 	bounds *timeBounds
-	// unprovenBounds is set if that has not been tested.
+	// unprovenBounds is set if the store has not been tested for that.
 	unprovenBounds *timeBounds
 	// forms are the ETags that the bytes can get, the preferred one first. Without
 	// any, an ETag must be unique.
@@ -41,10 +41,10 @@ type proposal struct {
 	bytesSince time.Time
 }
 
-// takesUnfenced reports whether an object that is not fenced may be replaced.
+// takesUnfenced reports whether an object without a fence record may be replaced.
 func (o proposal) takesUnfenced() bool { return o.intent == adopting || o.adopts }
 
-// mayRepeat reports whether the ETag could come back with no known protection.
+// mayRepeat reports whether the ETag could recur with no known protection.
 func (o proposal) mayRepeat() bool {
 	timeLimited := o.bounds != nil && len(o.forms) > 0
 	return o.repeatableETag && !o.accepted && !o.newBytes && !timeLimited
@@ -68,7 +68,7 @@ const (
 	adopting
 )
 
-// An observation is what was seen at the key.
+// An observation is the state of a key, usually from a HEAD request.
 type observation struct {
 	exists bool
 	etag   string
@@ -76,17 +76,17 @@ type observation struct {
 	record string
 	// differs is set if the object's bytes are known to differ from the proposal's.
 	differs bool
-	// orphan is set, in an exclusive scope, if the record is of a scope that can't write the key.
+	// orphan is set, in an exclusive scope, if the record belongs to a scope that can't write the key.
 	orphan bool
-	// object is the store's full answer, and date its date. Both are zero if the observation is
-	// only an assumption.
+	// object is the store's full response, and date is its Date header. Both are zero if the state was
+	// assumed without a request.
 	object Object
 	date   time.Time
 
 	// The other fields are zero in an exclusive scope.
 
-	// lostRecord is set if the object was deleted or rolled back without the guard. It is the
-	// highest record that the key is known to have had.
+	// lostRecord is set if the object was deleted or rolled back without s3fence. It is the highest
+	// record that the key is known to have had.
 	lostRecord *Record
 	// expired is set, for a write that adopts, if a delete marker hides lostRecord. object is then the
 	// version with the highest number.
@@ -119,20 +119,20 @@ const (
 	alreadyApplied
 	// missing: there is no object to act on.
 	missing
-	// alreadyFenced: the object to adopt is under the guard already.
+	// alreadyFenced: the object to adopt already has a fence record of this counter.
 	alreadyFenced
-	// wait: an earlier request that is still alive could undo the write, or its bytes could not be made.
+	// wait: an earlier request could still be applied and undo the write, or computing the write's
+	// body failed.
 	wait
 )
 
-// A verdict is what to do: refuse for a reason, write under a condition, or
-// nothing, because there is nothing left to do.
+// A verdict is the write rule's decision, such as to refuse, to write under a condition, or to do nothing.
 type verdict struct {
 	action action
 	reason Reason  // for refuse
 	etag   string  // the ETag that replace must match
 	held   *Record // the object's record, if any
-	// permitted: the request gets its limit from a permit, when it is sent.
+	// permitted: the request gets its time limit from a permit, when it is sent.
 	permitted bool
 
 	// The other fields are zero in an exclusive scope.
@@ -143,10 +143,10 @@ type verdict struct {
 	form          int       // index of the proposal's form to write the bytes in
 	writes        string    // the resulting ETag, if the rule depends on it
 	ledger        *ledger   // the ledger that the write carries, or nil
-	accepted      bool      // the caller accepts an ETag that can come back
+	accepted      bool      // the caller accepts an ETag that can recur
 	until         time.Time // when the wait ends, by the store's clock
 	recreates     bool      // the key has expired, and the write creates it again
-	failure       error     // for wait: why the bytes could not be made, if that is the cause
+	failure       error     // for wait: the error from computing the body, if that is the cause
 }
 
 // followsObject reports whether the write follows an object whose ETag an older request may still name.
@@ -163,7 +163,7 @@ func (v verdict) condition() Condition {
 	return IfAbsent()
 }
 
-// limited reports whether a rule relies on the request having a limit and a short life.
+// limited reports whether safety relies on the request having a time limit and finishing quickly.
 func (v verdict) limited() bool { return v.permitted || !v.timeLimit.IsZero() }
 
 // shutsOut is the rule of the scope fence, in shared and exclusive scopes. It returns why the
@@ -178,8 +178,8 @@ func shutsOut(scopeFence, writer Record) Reason {
 	return ""
 }
 
-// decide is the write rule: given what was observed at the key, what to do. No guarded write is
-// sent without its verdict.
+// decide is the write rule: it compares the proposal with the observed state of the key. No guarded
+// write is sent without its verdict.
 func decide(o proposal, s observation) verdict {
 	no := func(r Reason) verdict { return verdict{action: refuse, reason: r} }
 	switch {
@@ -210,7 +210,7 @@ func decideFenced(o proposal, s observation, held Record) verdict {
 	foreign := !held.sameCounter(o.record)
 	switch {
 	case s.orphan, foreign && o.intent == adopting && held.Issuer == o.from:
-		order = +1 // numbers from two counters can't be compared, but the other one's no longer write here
+		order = +1 // two counters can't be compared, but the other counter's tokens no longer write here
 	case held.Scope != o.record.Scope:
 		return no(ErrScopeMismatch)
 	case held.Issuer != o.record.Issuer:

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// DeleteOptions refine a Delete. The zero value of each field means its default.
+// DeleteOptions configure a Delete. The zero value of each field means its default.
 type DeleteOptions struct {
 	// SSE, SSEKMSKeyID, Sequence and WriteID are as in [PutOptions].
 	SSE, SSEKMSKeyID string
@@ -21,21 +21,21 @@ type DeleteOptions struct {
 	IfETag string
 	// Adopt and Overtake are as in [PutOptions]. With Adopt, an expired key gets a tombstone.
 	Adopt, Overtake bool
-	// DryRun observes and decides, and does not write.
+	// DryRun reports what would happen, without writing.
 	DryRun bool
-	// Hook is as in [PutOptions]. The tombstone gets its entry.
+	// Hook is as in [PutOptions]. The tombstone gets the hook's metadata entry.
 	Hook *WriteHook
 }
 
-// Delete replaces the object at key with a tombstone, if tok's number is higher than the one
-// the object holds. Reads through the guard then find nothing, and writers need an even higher
-// number. A plain delete would remove the high-water mark with the object.
+// Delete replaces the object at key with a tombstone, if tok's number is higher than the one the
+// object holds. Reads through the Guard then find nothing, and writers need an even higher number. A
+// plain delete would remove the high-water mark with the object.
 //
 // The tombstone is a small JSON object that carries the write id, so the ETag rule holds on
 // every store. A versioned bucket keeps the older versions.
 //
-// In an exclusive scope it really deletes, and leaves no tombstone. There, Absent makes a missing
-// object a success, and removes a tombstone from before the scope was converted.
+// In an exclusive scope, Delete removes the object and leaves no tombstone. There, Absent makes
+// deleting a missing object succeed, and removes a tombstone written before the scope was converted.
 //
 // Errors are those of [Guard.Put], and ErrNotFound if there is nothing to delete. In a shared
 // scope, an object that is not fenced is refused as [ErrUnfenced]: adopt it first.
@@ -56,7 +56,7 @@ func (g *Guard) Delete(ctx context.Context, tok Token, key string, opts *DeleteO
 	})
 }
 
-// deleteSpec leaves a tombstone.
+// deleteSpec describes a delete that writes a tombstone.
 func deleteSpec(o DeleteOptions) writeSpec {
 	return writeSpec{
 		op: OpDelete, verb: "delete", outcome: Removed, state: Deleted,

@@ -1,20 +1,20 @@
-// Package guard makes late writers to object storage harmless.
+// Package guard protects objects in S3 from stale writes, using fencing tokens and conditional requests.
 //
-// If your program is a job that owns a folder, start with [github.com/s3fence/s3fence.Own] instead.
-// It takes the lease and a token, and returns an S3 client whose writes are guarded. If it handles
-// the events of a queue or a stream, start with [github.com/s3fence/s3fence/worker]. This package
-// is the layer below both, for programs that handle tokens themselves.
+// If your program is a job that owns a prefix, start with [github.com/s3fence/s3fence.Own] instead. It
+// takes the lease and a token, and returns an S3 client whose writes are guarded. If it handles the
+// events of a queue or a stream, start with [github.com/s3fence/s3fence/worker]. This package is the
+// layer below both, for programs that handle tokens themselves.
 //
-// A lock or a lease prevents two writers at once. It does not stop a former holder: paused
-// in the middle of a write, it wakes up after a new owner has written, and overwrites the
-// newer data. A fencing token prevents this. Before it touches a resource, an owner takes a
-// number from an [Issuer]. Every write carries the number, and is refused if the object
-// already holds the same number or a higher one.
+// A lock or a lease keeps two writers from running concurrently, but it can't stop a previous holder. A
+// process that pauses in the middle of a write can resume after a new owner has written, and overwrite the
+// newer data. A fencing token prevents this stale write. Before it touches a resource, a writer (the owner)
+// takes a monotonically increasing number from an [Issuer]. Every write carries that number, and is refused if
+// the object already holds a higher one. Writes with the same number are ordered by a sequence: see [Fence].
 //
-// The guard keeps the number in the object's metadata, as a fence [Record], and writes by
-// compare-and-swap: If-None-Match if there was no object, If-Match on the ETag if there was one.
-// So bytes and number change together in one request, and the high-water mark can't be lost
-// without the data.
+// A [Guard] stores the number in the object's metadata, as a fence [Record], and writes by
+// compare-and-swap: with If-None-Match if there was no object, and with If-Match on the ETag if there
+// was one. The content and the number therefore change in one request, and the key's highest number
+// (its high-water mark) can't be lost without the data.
 //
 //	g := s3store.New(client, "bucket", nil).Guard(nil) // writes only to a store that is known to be safe
 //	defer g.Release(ctx)
@@ -32,12 +32,12 @@
 //
 // # What a program needs
 //
-// Most programs need only the first four lines:
+// Most programs need only the first four items:
 //
 //   - Set up: the method Guard of a store from package s3store, or [New].
 //   - Become the owner: [Guard.OpenSession], and [Guard.Release] at the end.
 //   - Write: [Session.Put] with a [Body], and [Session.Delete]. A [Session] may write a key many times.
-//   - Handle errors: errors.Is finds a [Reason], and errors.As a [Refusal] with its [Cure] values.
+//   - Handle errors: errors.Is finds a [Reason], and errors.As a [Refusal] with suggested fixes ([Cure]).
 //   - Read: [Guard.Get], [Guard.Download], [Guard.Stat], [Guard.Walk].
 //   - Handle a [Token] yourself: [Guard.Issue], [Guard.Claim], [Guard.ResumeSession]. For your own
 //     numbers, such as a CI run's, use [Guard.ClaimNumber].
@@ -51,11 +51,11 @@
 //
 //   - Inspect scopes: [Guard.ScopeState], [Guard.Claimed], [Guard.ExclusiveScope],
 //     [Guard.ExclusiveScopes], [Guard.Owners], [Guard.OwnerOf].
-//   - Make and end a scope: [Guard.MakeExclusive], [Guard.MakeNumbered], [Guard.Leave].
+//   - Create and end a scope: [Guard.MakeExclusive], [Guard.MakeNumbered], [Guard.Leave].
 //   - Adopt and repair: [Guard.Adopt], [Guard.Lost], [Guard.CheckRebuild], [Guard.RebuildFence].
 //   - Check and save a store's [Profile]: [Guard.CheckStore], [Guard.ProfileToken], [Guard.SaveProfile].
 //
-// # Plumbing
+// # Lower-level API
 //
 // The rest is exported for this module's other packages. It stays compatible, but you can skip it:
 //
@@ -69,52 +69,54 @@
 //
 // # Two kinds of scope
 //
-// A scope is the name of a resource, such as a job's output. Only numbers of one scope are compared.
+// A scope is a protected resource, such as a job's output, with its own series of tokens. Numbers are
+// compared only within a scope. The scope fence is an object that records the highest number with
+// which the scope was claimed.
 //
-// An exclusive scope has one owner at a time, such as a batch job. An owner records in the scope
-// fence until when its requests are valid, the store enforces that time, and the next owner waits
-// for it unless the former one hands over, which it does by itself while it is alive, or has called
-// [Guard.Release]. Deletes are real, and a late writer is
-// harmless at every key. Package issuer's InitExclusive makes such a scope, and its tokens then
-// need no other calls.
+// An exclusive scope has one owner at a time, such as a batch job. The owner records in the scope fence
+// when its requests expire, and the store rejects them after that time. This record is called a permit.
+// The next owner waits until those requests can no longer be applied, unless the previous owner releases
+// its permit. An owner that is still running does so automatically, and so does [Guard.Release]. Deletes
+// remove the object, and a previous owner is fenced out at every key. Create such a scope with
+// InitExclusive in package issuer; its tokens then work with the same methods as any other.
 //
-// A shared scope, the default, has many writers with tokens of their own, such as queue workers.
-// Each key defends itself: a delete leaves a tombstone, which readers without the guard see as
-// data, and the ETag rule below applies.
+// A shared scope, the default, has many concurrent writers with tokens of their own, such as queue
+// workers. Each key is protected by its own fence record. So a delete leaves a tombstone, a small object
+// that keeps the record and that other S3 clients see as data. The ETag rule below also applies.
 //
-// # What is promised
+// # Guarantees
 //
-// For one key: once a write with number N is in the object, no write with a lower number ever
-// becomes the object, whatever pauses, retries, restarts, duplicated requests or lost answers
-// happen, as long as every writer goes through the guard and the store honours conditional writes.
-// In a shared scope, the writes of one number are ordered in the same way by their sequence. In an
-// exclusive scope, no write of a former owner lands on any key once the new owner's wait is over.
+// Once an object holds a write with number N, no write with a lower number ever replaces it, despite
+// pauses, retries, restarts, duplicated requests and lost responses. This holds as long as every
+// writer goes through s3fence and the store honours conditional writes. In a shared scope, the writes
+// of one number are ordered in the same way by their sequence. In an exclusive scope, no write of a
+// previous owner is applied to any key once the new owner's wait is over.
 //
 // Exclusive scopes, and the time-limited writes of shared scopes, also assume that the store's clocks
 // are steady and that it finishes a request in time. docs/guarantees.md lists the assumptions.
 //
-// # What is not promised
+// # Limitations
 //
-// The guard can't detect these in advance: writers and deletes that bypass it, a bucket that is
+// A Guard can't detect these in advance: writers and deletes that bypass s3fence, a bucket that is
 // restored or copied and then written on both sides, and a store that ignores conditions.
 //
-// A Guard from package s3store writes only to AWS, or to a store that has passed a proof. A Guard
-// from [New] writes to any store, unless it is given [Options.Profile].
+// A Guard from package s3store writes only to AWS, or to a store that has passed the store test, whose saved
+// result is a [Profile]. A Guard from [New] writes to any store, unless it is given [Options.Profile].
 //
 // # The ETag rule of shared scopes
 //
-// On most stores the ETag of a plain object is the MD5 of its bytes, without the metadata.
-// If a writer is paused after it observed the object, and others write meanwhile so that the
-// bytes are the same again (an empty marker file, an unchanged report), its If-Match would
-// still match: the ABA problem. So a write that replaces an object must do one of two things, or
-// it is refused with [ErrRepeatableETag]:
+// On most stores, the ETag of a plain object is the MD5 of its content and does not depend on its
+// metadata. Suppose that a writer pauses after reading an object's ETag, and a newer owner then writes
+// identical content, such as an empty marker file or an unchanged report. The paused writer's If-Match
+// would still match. This is the ABA problem. So a write that replaces an object must meet one of two
+// conditions, or it is refused with [ErrRepeatableETag]:
 //
-//   - It gets an ETag that can't come back: from SSE-KMS, from random part boundaries (6 MiB or
+//   - It gets an ETag that can't recur: from SSE-KMS, from random part boundaries (6 MiB or
 //     more), or from a store whose ETags are unique.
-//   - It is time-limited: the store refuses the request if it arrives late, and an ETag comes back
-//     only after every request that saw it has expired. This needs a [Profile] that proves it.
-//     The third write of the same bytes within minutes must wait ([PutOptions.Wait]). Bytes that
-//     contain a new [Stamp] never do.
+//   - It is time-limited: the store rejects the request once it has expired, and an ETag recurs
+//     only after every request that saw it has expired. The store's [Profile] must show that it
+//     enforces time limits. The third write of identical content within minutes must wait
+//     ([PutOptions.Wait]). Content that contains a new [Stamp] never waits.
 //
 // A write that creates a key may get any ETag.
 package guard

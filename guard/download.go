@@ -10,18 +10,16 @@ import (
 	"sync/atomic"
 )
 
-// DownloadOptions refine a Download. The zero value of each field means its
-// default.
+// DownloadOptions configure a Download. The zero value of each field means its default.
 type DownloadOptions struct {
 	// Floor is as in [GetOptions].
 	Floor Floor
 	// PartSize is how many bytes one request reads, at most [MaxObject]. Default: twice
 	// [DefaultPartSize].
 	PartSize int64
-	// Concurrency is how many requests run at once. Default: [DefaultConcurrency].
+	// Concurrency is how many requests run concurrently. Default: [DefaultConcurrency].
 	Concurrency int
-	// Progress, if set, is called with the number of bytes as they arrive, by many
-	// goroutines at once.
+	// Progress, if set, is called with the number of bytes as they arrive. It may be called concurrently.
 	Progress func(n int64)
 }
 
@@ -31,13 +29,12 @@ type ReadWriterAt interface {
 	io.WriterAt
 }
 
-// Download reads key into to, which must be empty. Large objects are read in several parts at
-// once, all pinned to one write by its ETag. An object that is replaced meanwhile is read
-// again from the start. The bytes are verified with the store's full-object checksum, if it
-// keeps one and the client is not configured to skip it. After an error, the content of to is
-// not the object.
+// Download reads key into to, which must be empty. Large objects are read in several parts
+// concurrently, all pinned to one write by its ETag. An object that is replaced meanwhile is read
+// again from the start. The bytes are verified with the store's full-object checksum, if it keeps one
+// and the client is not configured to skip it. After an error, the content of to is not the object.
 //
-// Errors are those of [Guard.Get]. A checksum mismatch is an error without a reason.
+// Errors are those of [Guard.Get]. A checksum mismatch is an error without a [Reason].
 func (g *Guard) Download(ctx context.Context, key string, to ReadWriterAt, opts *DownloadOptions) (Info, error) {
 	var o DownloadOptions
 	if opts != nil {
@@ -71,8 +68,8 @@ type download struct {
 
 func (d *download) run(ctx context.Context, info *Info) error {
 	for {
-		// The first answer shows whether more requests are needed. If not, it has
-		// everything, verified with the store's checksum.
+		// The first response shows whether more requests are needed. If not, it has everything,
+		// verified with the store's checksum.
 		body, err := d.get(ctx, d.key, d.o.Floor, ReadOptions{}, info)
 		if err != nil {
 			return err
@@ -89,7 +86,7 @@ func (d *download) run(ctx context.Context, info *Info) error {
 			return err
 		}
 		if err != errAgain {
-			// Replaced meanwhile: these bytes are a mix.
+			// The object was replaced during the download, so the bytes may come from two writes.
 			if err := d.pause(ctx, err); err != nil {
 				return err
 			}
@@ -98,12 +95,12 @@ func (d *download) run(ctx context.Context, info *Info) error {
 	}
 }
 
-// whole stores a body that comes in one answer.
+// whole stores a body that comes in one response.
 func (d *download) whole(ctx context.Context, info *Info, body io.ReadCloser) error {
 	n, err := d.store(0, info.Size, body, nil)
 	switch {
 	case err == nil:
-		if info.Size < 0 { // the store did not say
+		if info.Size < 0 { // the response had no length
 			info.Size = n
 		}
 		return nil
@@ -232,8 +229,8 @@ func (d *download) store(at, size int64, body io.ReadCloser, h hash.Hash) (done 
 	}
 }
 
-// compare verifies the downloaded bytes against the checksum from the first answer. A SHA
-// can't be computed in parts, so the bytes are read back for it.
+// compare verifies the downloaded bytes against the checksum from the first response. A SHA can't be
+// computed in parts, so the bytes are read back for it.
 func (d *download) compare(ctx context.Context, info Info) (err error) {
 	var same, known bool
 	if d.sum != nil {

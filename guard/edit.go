@@ -7,15 +7,15 @@ import (
 	"io"
 )
 
-// EditOptions refine an Edit. The zero value of each field means its default.
+// EditOptions configure an Edit. The zero value of each field means its default.
 type EditOptions struct {
-	// PutOptions are as for [Guard.Put]. The bytes are sent in one part.
+	// PutOptions are as for [Guard.Put]. The content is sent in one part.
 	PutOptions
-	// Op is what observers see. Default: OpPut.
+	// Op is the operation reported to an [Observer]. Default: OpPut.
 	Op Op
-	// UniqueBytes declares that the bytes carry the write id of [Editing.Record], and that no
-	// other write's bytes are ever the same. The ETag rule then holds on every store. Bytes
-	// without the write id are [ErrInvalid].
+	// UniqueBytes declares that the content includes the write id of [Editing.Record], and that no
+	// other write ever has identical content. The ETag rule then holds on every store. Content without
+	// the write id is refused with [ErrInvalid].
 	UniqueBytes bool
 }
 
@@ -23,9 +23,8 @@ type EditOptions struct {
 type Editing struct {
 	// Record is the fence record that the write carries.
 	Record Record
-	// Replaces is the record of the live object that the write replaces. It is nil if the
-	// object is missing or a tombstone. For an unfenced object, which Adopt lets the write
-	// replace, it has only its State.
+	// Replaces is the record of the live object that the write replaces. It is nil if the object is missing or
+	// a tombstone. For an unfenced object, which Adopt lets the write replace, only State is set.
 	Replaces *Record
 
 	w    *write
@@ -47,14 +46,14 @@ func (e *Editing) Open(ctx context.Context) (Object, io.ReadCloser, error) {
 	return obj, body, nil
 }
 
-// Edit is a Put whose bytes depend on the object that they replace. edit computes them from
-// the observed object, and they are written only if it is unchanged. If another write
+// Edit is a read-modify-write: a Put whose content depends on the object that it replaces. edit
+// computes the new content, which is written only if the object is still unchanged. If another write
 // intervenes, edit is called again.
 //
-// Errors are those of [Guard.Put]. An error from edit means that nothing was sent. It ends the
-// write if it is a [*Refusal] or a permanent Store error. After any other error, edit is
-// called again, as often as MaxAttempts allows: by default ten times, in about seven seconds. So to end
-// the write at once with an error of your own, wrap [ErrInvalid] in it.
+// Errors are those of [Guard.Put]. An error from edit means that nothing was sent. It ends the write
+// if it is a [*Refusal] or a permanent Store error. After any other error, edit is called again, as
+// often as MaxAttempts allows: by default ten times, in about seven seconds. So to end the write
+// immediately with an error of your own, wrap [ErrInvalid] in it.
 func (g *Guard) Edit(ctx context.Context, tok Token, key string, edit func(context.Context, *Editing) ([]byte, error), opts *EditOptions) (Result, error) {
 	var o EditOptions
 	if opts != nil {
@@ -73,7 +72,7 @@ func (g *Guard) Edit(ctx context.Context, tok Token, key string, edit func(conte
 // An editSender sends bytes computed from the object that they replace.
 type editSender struct {
 	edit func(context.Context, *Editing) ([]byte, error)
-	// made is set if the write's body was computed for over.
+	// made is set if the write's body was computed from the observation in over.
 	made bool
 	over observation
 	// undecided is set if the body was computed, and the write has yet to be decided again.
@@ -98,7 +97,7 @@ func (e *editSender) prepare(ctx context.Context, w *write, v verdict, seen obse
 	if err := e.dryRun(ctx, w, v, seen); err != nil {
 		return ready, err
 	}
-	if v.permitted { // large bytes need parts
+	if v.permitted { // a large body needs a multipart upload
 		_, err := e.upload.prepare(ctx, w, v, seen, recheck)
 		return ready, err
 	}
@@ -137,7 +136,7 @@ func (e *editSender) dryRun(ctx context.Context, w *write, _ verdict, seen obser
 	}
 	e.made = true
 	e.over = seen
-	e.undecided = !w.spec.reserved // the guard's own edits take no time
+	e.undecided = !w.spec.reserved // s3fence's own edits take no time
 	w.res.Bytes = int64(len(b))
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 type etagFacts struct {
 	// allUnique: every write gets an ETag of its own, whatever its bytes.
 	allUnique bool
-	// kmsRepeats: the store accepted KMS encryption, yet gave the same bytes the same ETag.
+	// kmsRepeats: the store accepted KMS encryption, yet gave identical content the same ETag.
 	kmsRepeats bool
 	// sse is the bucket's default encryption.
 	sse string
@@ -42,9 +42,9 @@ func (e etagFacts) kind(f etagForm) ETagKind {
 	return ETagRepeatable // most likely the MD5 of the bytes
 }
 
-// IsFolderMarker reports whether an object is an empty one whose key ends in a slash. Programs
-// write such markers again and again, and a late write has no bytes to change. So they are the
-// one case where [PutOptions.AcceptRepeatableETag] applies even on a store with time limits.
+// IsFolderMarker reports whether an object is an empty one whose key ends in a slash. Programs write
+// such markers repeatedly, and a stale write has no content to change. So they are the one case where
+// [PutOptions.AcceptRepeatableETag] applies even on a store with time limits.
 func IsFolderMarker(key string, size int64) bool { return size == 0 && strings.HasSuffix(key, "/") }
 
 // isKMS reports whether an encryption uses KMS.
@@ -70,11 +70,11 @@ func (e etagFacts) looksUnique(o Object) bool {
 	return e.kms(o.SSE) || probablySalted
 }
 
-// A judgement is what an ETag turned out to be.
+// A judgement classifies the ETag that a write actually received.
 type judgement struct {
 	kind ETagKind
-	// lasting: the next write may rely on this ETag. An ETag that can come back may belong to
-	// another write by then.
+	// lasting: the next write may rely on this ETag. An ETag that can recur may belong to another
+	// write by then.
 	lasting bool
 	// notUnique: it was believed to be unique, and is the MD5 of the bytes, or the ETag that it replaced.
 	notUnique bool

@@ -29,12 +29,12 @@ const (
 // requestLifetime (Q in the protocol) is how long after its observation a write can still be applied.
 func (t timeBounds) requestLifetime() time.Duration { return t.T + 2*t.B + t.S }
 
-// quarantine (H in the protocol) is how long an ETag must not come back after a time-limited
-// write replaced it. This is the defence against the ABA problem.
+// quarantine (H in the protocol) is how long an ETag must not recur after a time-limited write
+// replaced it. This is the defence against the ABA problem.
 func (t timeBounds) quarantine() time.Duration { return 2*t.T + 3*t.B + 2*t.S }
 
-// A ledger says what may not be written to a key yet. The zero ledger allows
-// everything.
+// A ledger lists a key's recently replaced ETags, which may not be written again yet. The zero ledger
+// allows everything.
 type ledger struct {
 	// base, if set, stands for every ETag that is not listed: the key may have had it
 	// up to then.
@@ -70,8 +70,8 @@ func (l ledger) possible(etag string, t timeBounds) (from time.Time) {
 	return last.Add(t.quarantine() + time.Second) // later than H, in the whole seconds of a Date
 }
 
-// next returns the ledger for a write that observed the object at now and replaces it. l is
-// the object's ledger. etag is the replaced ETag, or "" if it can't come back.
+// next returns the ledger for a write that observed the object at now and replaces it. l is the
+// object's ledger. etag is the replaced ETag, or "" if it can't recur.
 func (l ledger) next(etag string, now time.Time, t timeBounds) ledger {
 	var n ledger
 	old := func(d time.Time) bool { return now.After(d.Add(t.quarantine())) }
@@ -227,8 +227,8 @@ func parseLedger(text string, r Record) (ledger, error) {
 	return l, nil
 }
 
-// CheckLedger validates the text under [RecentKey] of an object with record r. An empty text
-// is valid: objects in other stores have no ledger.
+// CheckLedger validates the text under [RecentKey] of an object with record r. An empty text is valid:
+// objects in stores without time limits have no ledger.
 func CheckLedger(text string, r Record) error {
 	if text == "" {
 		return nil

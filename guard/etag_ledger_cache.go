@@ -8,7 +8,7 @@ import (
 // A firstSeen records when an object was first seen in its current state.
 type firstSeen struct {
 	etag, version, record string
-	// modified is set for an object without a record. It tells two writes of the same bytes apart.
+	// modified is set for an object without a record. It tells two writes of identical content apart.
 	modified time.Time
 	date     time.Time
 }
@@ -18,11 +18,11 @@ func (l firstSeen) same(o firstSeen) bool {
 	return sameETag(l.etag, o.etag) && l.version == o.version && l.record == o.record && l.modified.Equal(o.modified)
 }
 
-// ledgerCache keeps the ledgers of objects that were uploaded in parts. Their own ledger was
-// written before it was known what they replace, so it forbids every ETag up to each writer's
-// first observation of the object. A Guard that completed the upload knows the true ledger,
-// and a Guard that observed the object earlier knows that date. Without this, a small write
-// that is refused and retried later would restart its wait each time. The same goes for an
+// ledgerCache keeps the ledgers of objects that were uploaded in parts. Such an object's ledger is
+// written when its upload starts, before the ETag that it will replace is known, so it forbids every
+// ETag up to each writer's first observation of the object. A Guard that completed the upload knows
+// the true ledger, and a Guard that observed the object earlier knows that date. Without this, a small
+// write that is refused and retried later would restart its wait each time. The same goes for an
 // object without a fence record, which has no ledger.
 type ledgerCache struct {
 	mu sync.Mutex
@@ -55,7 +55,7 @@ func (u *ledgerCache) changed(key string, now firstSeen) {
 	}
 }
 
-// earliest returns the date when the Guard first saw the object without a record that o saw at key.
+// earliest returns the date when the Guard first saw the unfenced object that o identifies at key.
 func (u *ledgerCache) earliest(key string, o firstSeen) time.Time {
 	if l := u.ledger(key, o); l != nil && !l.base.IsZero() {
 		return l.base

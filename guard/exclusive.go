@@ -11,7 +11,7 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-// ExclusiveOptions describe the scope that [Guard.MakeExclusive] makes.
+// ExclusiveOptions describe the scope that [Guard.MakeExclusive] creates.
 type ExclusiveOptions struct {
 	// Issuer is the id of the scope's counter, and Number the last number that it has issued. A new
 	// numbered scope refuses all numbers up to Number, which is as in [Token.Number].
@@ -20,28 +20,30 @@ type ExclusiveOptions struct {
 	// Owns are the URLs of the prefixes that the scope's tokens may write. A slash is added
 	// where it is missing.
 	Owns []string
-	// DryRun checks, and does not write.
+	// DryRun runs the checks without writing.
 	DryRun bool
 }
 
 // maxOwned is how many prefixes a scope may own.
 const maxOwned = 100
 
-// MakeExclusive writes the fence of an exclusive scope under the Guard's root. The scope's
-// counter must then record [Guard.Home], so that its tokens carry it. Repeating the call changes
-// nothing, except that it adds prefixes. A new scope that has left [Guard.Traces] has lost its
-// fence ([ErrFenceLost]): see [Guard.RebuildFence].
+// MakeExclusive writes the fence of an exclusive scope under the Guard's root. The scope's counter
+// must then record [Guard.Home], so that its tokens carry it. Repeating the call changes nothing,
+// except that it adds prefixes. If a scope appears to be new but has [Guard.Traces] of earlier use, it
+// has lost its fence, and the error is [ErrFenceLost]: see [Guard.RebuildFence].
 //
-// A scope that has issued tokens is converted. Its writers must have been stopped, because their
-// creates have no time limit. Its first owner waits 285 seconds for their other requests, and ten
-// minutes more on a store that may keep writes waiting behind readers, as MinIO does.
+// A shared scope that has issued tokens is converted to an exclusive one. Its writers must have been
+// stopped, because their creates have no time limit. Its first owner waits 285 seconds for their other
+// requests, and ten minutes more on a store that may keep writes waiting behind readers, as MinIO does.
 //
-// A prefix that overlaps one of another exclusive scope is [ErrScopeMismatch]: see [Guard.Overlapping].
-// For scopes under other roots to see this one, it leaves a sign at the top of each prefix's bucket.
-// It logs a warning if it may not look or sign there, or if it can't open that bucket
-// (Options.OpenBucket).
-// A store that is not proven to refuse expired creates and deletes is [ErrStoreUnsafe]. If it reads
-// keys as paths, a new prefix with a backslash is [ErrInvalid].
+// A prefix that overlaps another exclusive scope is refused with [ErrScopeMismatch]: see
+// [Guard.Overlapping]. So that scopes under other roots can find this one, MakeExclusive writes a
+// sign, a small object that points to the fence, under .s3fence/ in each prefix's bucket. It logs a
+// warning if it may not read or write there, or can't open that bucket (Options.OpenBucket).
+//
+// If the store's profile does not show that it rejects expired creates and deletes, the error is
+// [ErrStoreUnsafe]. If the store treats keys as paths, a new prefix with a backslash is refused with
+// [ErrInvalid].
 func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOptions) (*ExclusiveScope, error) {
 	if _, err := NewToken(o.Issuer, scope, max(o.Number, 1)); err != nil {
 		return nil, err
@@ -66,12 +68,12 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 			if err := g.checkNewPrefixes(ctx, f, owns); err != nil {
 				return false, err
 			}
-			// Once the scope has had an owner, only a rival with a number can contest an owned prefix.
+			// Once the scope has had an owner, its existing prefixes conflict only with claimed scopes.
 			more := slices.DeleteFunc(slices.Clone(owns), func(url string) bool { return !f.neverOwned() && slices.Contains(f.Owns, url) })
 			if err := h.checkAlone(ctx, more, anyRival); err != nil {
 				return false, err
 			}
-			// The signs come before the fence, so that a scope is never there without them.
+			// Write the signs before the fence, so that a scope never exists without them.
 			look := h.checkAlone
 			if !o.DryRun {
 				look = h.confirmAlone
@@ -79,7 +81,8 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 					return false, err
 				}
 			}
-			// An earlier call may have met such a rival too late. A writer need not read other fences.
+			// An earlier call may have added a prefix before it found the overlap with a claimed
+			// scope. ErrDenied is ignored, because a writer needs no permission to read other fences.
 			if len(contested) == 0 && len(more) < len(owns) {
 				if err := look(ctx, owns, claimedRival); err != nil && !errors.Is(err, ErrDenied) {
 					return false, err
@@ -97,7 +100,7 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 	case o.DryRun:
 		return made, nil
 	}
-	if err := h.confirmAlone(ctx, contested, anyRival); err != nil { // a rival was made meanwhile
+	if err := h.confirmAlone(ctx, contested, anyRival); err != nil { // an overlapping scope was created meanwhile
 		return nil, errors.Join(err, h.disown(ctx, f, added))
 	}
 	return f.clone(), nil
@@ -112,8 +115,8 @@ func (s *ExclusiveScope) own(urls []string) (added []string, err error) {
 	return added, err
 }
 
-// disown takes back prefixes that were just added to f, unless its first claim would be refused
-// anyway, or they are all that it has.
+// disown removes prefixes that were just added to f, unless f's first claim would be refused anyway,
+// or they are its only prefixes.
 func (h *holder) disown(ctx context.Context, f *ExclusiveScope, added []string) error {
 	_, err := h.update(ctx, f, h.read, func(f *ExclusiveScope, _ int) (bool, error) {
 		before := len(f.Owns)
@@ -123,15 +126,15 @@ func (h *holder) disown(ctx context.Context, f *ExclusiveScope, added []string) 
 	return err
 }
 
-// convertible reads the fence for MakeExclusive. One that is missing or shared is returned as
-// the exclusive one that replaces it, without prefixes.
+// convertible reads the fence for MakeExclusive. If the fence is missing or shared, it returns the
+// exclusive fence that will replace it, without prefixes.
 func (h *holder) convertible(ctx context.Context, o ExclusiveOptions, owns []string) (*ExclusiveScope, error) {
 	obj, body, err := h.current(ctx)
 	// A numbered scope always has a fence, so without one there is nothing to convert.
 	unused := o.Number == 0 || o.Issuer.Numbered()
 	if err == nil && obj.ETag == "" && unused {
 		if traced := h.g.checkNew(ctx, h.scope, owns); traced != nil {
-			if obj, body, err = h.current(ctx); err == nil && obj.ETag == "" { // or a rival has just made it
+			if obj, body, err = h.current(ctx); err == nil && obj.ETag == "" { // unless another process has just created it
 				err = traced
 			}
 		}
@@ -151,7 +154,7 @@ func (h *holder) convertible(ctx context.Context, o ExclusiveOptions, owns []str
 	switch {
 	case f.Number == 0:
 	case obj.ETag == "" && unused:
-		f.WaitsFor = beforeRebuild // so that its first claim looks for overlaps, as that of a fence at 0 does
+		f.WaitsFor = beforeRebuild // so that the first claim checks for overlaps, as for a fence at 0
 	default:
 		f.quietAfter(obj.Date.Add(h.bounds.requestLifetime()+h.g.lockWait()), "its shared writers")
 	}
@@ -177,24 +180,25 @@ func (h *holder) current(ctx context.Context) (Object, []byte, error) {
 	return obj, body, nil
 }
 
-// RebuildFence replaces the fence of tok's exclusive scope, whether it is missing, damaged,
-// restored or wrongly dated. tok must be freshly issued, from a counter that is above every
-// number in use. It becomes the owner, and every owner waits, as after a crash, for the
-// permits that the lost fence may have held.
+// RebuildFence replaces the fence of tok's exclusive scope, whether it is missing, damaged, restored
+// or wrongly dated. tok must be freshly issued, from a counter that is above every number in use. tok
+// becomes the owner. The lost fence may have held permits, so no owner can write until the
+// request-expiry wait is over, as after a crash.
 //
 // owns are the scope's prefixes, as in [ExclusiveOptions]. They are added to those of a fence
 // that can still be read, and required otherwise ([ErrInvalid]). If such a fence has a number
 // that is not below tok's, the error is [ErrStale].
 //
-// A prefix that overlaps one of another claimed scope is [ErrScopeMismatch]. If that shows only once
-// the fence is written, the fence stays, and refuses its owners until one of the two scopes is left.
-// The highest possible number ends the scope, as [Guard.Leave] does, and no overlap refuses it.
+// A prefix that overlaps another claimed scope is refused with [ErrScopeMismatch]. If the overlap is
+// found only after the fence is written, the fence stays, and refuses its owners until one of the two
+// scopes is left. A rebuild with the highest possible number ends the scope, as [Guard.Leave] does,
+// and is never refused because of an overlap.
 func (g *Guard) RebuildFence(ctx context.Context, tok Token, owns []string) (*ExclusiveScope, error) {
 	return g.rebuildFence(ctx, tok, owns, false)
 }
 
-// CheckRebuild returns the refusal that [Guard.RebuildFence] would meet, and writes nothing. tok need
-// not have been issued.
+// CheckRebuild returns the refusal that [Guard.RebuildFence] would return, and writes nothing. tok
+// need not have been issued.
 func (g *Guard) CheckRebuild(ctx context.Context, tok Token, owns []string) error {
 	_, err := g.rebuildFence(ctx, tok, owns, true)
 	return err
@@ -219,14 +223,14 @@ func (g *Guard) rebuildFence(ctx context.Context, tok Token, owns []string, dryR
 			return h.accept(nil, obj, body)
 		case f == nil:
 			f = &ExclusiveScope{Scope: h.scope, Date: obj.Date, etag: obj.ETag}
-		case err != nil: // its dates mean nothing
+		case err != nil: // the fence's dates can't be trusted
 			f.Quiet = time.Time{}
 			f.Permits = nil
 			f.SharedUntil = time.Time{}
 		}
 		return f, nil
 	}
-	// contested returns the prefixes in which a rival would refuse the rebuild.
+	// contested returns the prefixes that must not overlap another scope.
 	contested := func(f *ExclusiveScope) []string {
 		if tok.number == leftNumber {
 			return nil
@@ -236,7 +240,7 @@ func (g *Guard) rebuildFence(ctx context.Context, tok Token, owns []string, dryR
 	swapped := false
 	f, err := h.update(ctx, nil, read, func(f *ExclusiveScope, _ int) (bool, error) {
 		if f.Issuer == tok.issuer && f.Number >= tok.number {
-			if swapped && f.Number == tok.number { // the answer was lost
+			if swapped && f.Number == tok.number { // the response was lost
 				return false, nil
 			}
 			return false, &Refusal{Reason: ErrStale, Key: h.key, URL: h.url, Claim: f.Claim(), Offered: tok.record(), Cures: []Cure{{Kind: CureReconcile, Scope: tok.scope}}}
@@ -259,13 +263,13 @@ func (g *Guard) rebuildFence(ctx context.Context, tok Token, owns []string, dryR
 		f.Issuer = tok.issuer
 		swapped = true
 		f.applyClaim(tok.number, h.bounds)
-		f.former = nil // nobody can vouch for the permits that were lost
+		f.former = nil // lost permits are unknown, so no release may shorten the wait
 		f.floor = nil
 		f.quietAfter(h.bounds.deadAfter(h.newLimit().end().Add(g.lockWait())), "")
 		f.WaitsFor = beforeRebuild
 		return true, nil
 	})
-	if err == nil && swapped { // a rival may have been claimed meanwhile
+	if err == nil && swapped { // an overlapping scope may have been claimed meanwhile
 		err = h.confirmAlone(ctx, contested(f), claimedRival)
 	}
 	if err != nil {
@@ -274,8 +278,8 @@ func (g *Guard) rebuildFence(ctx context.Context, tok Token, owns []string, dryR
 	return f.clone(), nil
 }
 
-// mayOwn checks the store and the prefixes for a scope under home, and returns them with their
-// slashes. A scope that is leaving writes nowhere, so it may name a folder that holds its own.
+// mayOwn checks the store and the prefixes for a scope under home, and returns the prefixes with
+// trailing slashes. A scope that is leaving writes nowhere, so it may name a parent of its own prefix.
 func (g *Guard) mayOwn(ctx context.Context, home, scope string, urls []string, leaving bool) (h *holder, owns []string, err error) {
 	for _, url := range urls {
 		url = strings.TrimSuffix(url, "/") + "/"
@@ -303,9 +307,9 @@ func (g *Guard) mayOwn(ctx context.Context, home, scope string, urls []string, l
 	return h, owns, err
 }
 
-// ExclusiveScope reads the fence of the exclusive scope whose tokens have this home. A fence that
-// is missing or damaged is refused. With an empty home it looks under the Guard's root, and
-// returns nil if the scope is not exclusive there. A claim that follows needs no reading of its own.
+// ExclusiveScope reads the fence of the exclusive scope whose tokens have this home. A fence that is
+// missing or damaged is refused. With an empty home it looks under the Guard's root, and returns nil
+// if the scope is not exclusive there. A claim that follows can reuse this read.
 func (g *Guard) ExclusiveScope(ctx context.Context, home, scope string) (*ExclusiveScope, error) {
 	if err := CheckScope(scope); err != nil {
 		return nil, err

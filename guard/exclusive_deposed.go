@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// checkOwner refuses tok before an upload to key begins or gets another part, if a reading of the
-// fence within Options.FenceMaxAge shows that it has lost its scope. That only saves work, since
-// the completion would be refused, so a fence that can't be read is no error.
+// checkOwner refuses tok before an upload to key begins or gets another part, if a read of the fence
+// within Options.FenceMaxAge shows that tok is fenced out. That only saves work, since the completion
+// would be refused, so a fence that can't be read is no error.
 func (g *Guard) checkOwner(ctx context.Context, tok Token, key string) error {
 	var claim *Record
 	if tok.home == "" {
@@ -33,8 +33,8 @@ func (g *Guard) checkOwner(ctx context.Context, tok Token, key string) error {
 	return r
 }
 
-// whileOwner makes the request for a part, unless [Guard.checkOwner] refuses tok before or meanwhile.
-// A part commits nothing, so it can be cancelled.
+// whileOwner sends the request for a part, unless [Guard.checkOwner] refuses tok before or during the
+// request. A part commits nothing, so it can be cancelled.
 func (g *Guard) whileOwner(ctx context.Context, tok Token, key string, do func(context.Context) (Part, error)) (Part, error) {
 	if err := g.checkOwner(ctx, tok, key); err != nil {
 		return Part{}, err
@@ -55,8 +55,8 @@ func (g *Guard) whileOwner(ctx context.Context, tok Token, key string, do func(c
 	return part, cmp.Or(<-deposed, err)
 }
 
-// awaitNewerOwner sleeps for d. In an exclusive scope it returns the fence as soon as any reading
-// of the Guard has shown a number above tok's.
+// awaitNewerOwner sleeps for d. In an exclusive scope it returns the fence as soon as any of the
+// Guard's reads of it has shown a number above tok's.
 func (g *Guard) awaitNewerOwner(ctx context.Context, tok Token, d time.Duration) (*ExclusiveScope, error) {
 	h, err := g.holderOf(tok.home, tok.scope)
 	if tok.home == "" || err != nil {

@@ -14,7 +14,7 @@ import (
 
 // enterOptions say how a token enters its scope.
 type enterOptions struct {
-	// dryRun changes nothing, and finds the wait that would begin.
+	// dryRun changes nothing, and reports the wait that would begin.
 	dryRun bool
 	// withPermit says that a write follows, so a claim that need not wait takes the permit in the
 	// same swap.
@@ -44,8 +44,8 @@ func (g *Guard) enterWith(ctx context.Context, tok Token, url string, o enterOpt
 	if h, err = g.holderOf(tok.home, tok.scope); err != nil {
 		return nil, false, nil, err
 	}
-	// An old reading will do, since a swap fails if it is out of date. But a dry run makes no swap,
-	// and a prefix may have been added since.
+	// A cached fence is enough, because a swap fails if it is out of date. But read it again for a dry
+	// run, which sends no swap, and for a key outside its prefixes, since one may have been added.
 	f := h.last()
 	readBefore := f != nil
 	if !readBefore || checkOwned(f, tok, url) != nil || (o.dryRun && h.age() > DefaultFenceMaxAge) {
@@ -53,7 +53,7 @@ func (g *Guard) enterWith(ctx context.Context, tok Token, url string, o enterOpt
 			return nil, false, nil, err
 		}
 	}
-	// A key outside the scope is refused before the claim, which would depose the owner.
+	// A key outside the scope is refused before the claim, which would fence out the current owner.
 	if err := checkOwned(f, tok, url); err != nil {
 		return nil, false, nil, err
 	}
@@ -61,7 +61,7 @@ func (g *Guard) enterWith(ctx context.Context, tok Token, url string, o enterOpt
 		claimed, wait, err = h.previewEntry(ctx, f, tok)
 		return h, claimed, wait, err
 	}
-	// A claim by itself tells its caller that tok is the owner now, which no old reading can show.
+	// An explicit claim promises that tok is the owner now, which a cached fence can't show.
 	recheck := url == "" && readBefore
 	if claimed, err = h.enter(ctx, tok, recheck, o); err != nil {
 		return h, claimed, nil, err
@@ -69,7 +69,7 @@ func (g *Guard) enterWith(ctx context.Context, tok Token, url string, o enterOpt
 	return h, claimed, nil, checkOwned(h.last(), tok, url) // f may be from before a rebuild with other prefixes
 }
 
-// requireExclusiveProven refuses a store that is not known to refuse late creates and deletes.
+// requireExclusiveProven refuses a store that is not known to reject expired creates and deletes.
 func (g *Guard) requireExclusiveProven(ctx context.Context) error {
 	if err := g.requireProven(ctx, &call{g: g}); err != nil {
 		return err
@@ -105,23 +105,23 @@ func checkOwned(f *ExclusiveScope, tok Token, url string) error {
 	}
 }
 
-// checkEntry says whether tok may enter the scope. [holder.admit] must accept it. And the first claim
-// of a new or rebuilt fence looks for scopes that overlap this one: of two that were made at once,
-// each has its fence by then, so at least one finds the other.
+// checkEntry returns an error unless tok may enter the scope. [holder.admit] must accept tok. The
+// first claim of a new or rebuilt fence also checks for overlapping scopes. If two were created
+// concurrently, each has its fence before its first claim, so at least one finds the other.
 func (h *holder) checkEntry(ctx context.Context, f *ExclusiveScope, tok Token) error {
 	if err := h.admit(f, tok); err != nil {
 		return err
 	}
 	var rivals rivalry
 	switch {
-	case tok.number == leftNumber: // leaving is the way out of an overlap
+	case tok.number == leftNumber: // leaving a scope is how an overlap is resolved
 		return nil
 	case f.neverOwned():
 		rivals = intactRival
 	case f.WaitsFor == beforeRebuild:
 		rivals = claimedRival
 	case f.Issuer.Numbered() && f.Number < tok.number && h.lacksSign(ctx, f.Owns):
-		rivals = claimedRival // it may be a copy, and no counter says where the real fence is
+		rivals = claimedRival // the fence may be a copy, and no counter says where the real fence is
 	default:
 		return nil
 	}
@@ -129,7 +129,8 @@ func (h *holder) checkEntry(ctx context.Context, f *ExclusiveScope, tok Token) e
 	if err == nil {
 		return nil
 	}
-	// The writers of a named scope need no right to read other fences. Its maker has looked twice.
+	// The writers of a named scope need no permission to read other fences. The scope's creation has
+	// already checked for overlaps twice.
 	if _, ofURL := scopename.Bucket(h.scope); !ofURL && errors.Is(err, ErrDenied) {
 		return nil
 	}
@@ -152,10 +153,9 @@ func (h *holder) previewEntry(ctx context.Context, f *ExclusiveScope, tok Token)
 	return claims, h.quietWait(f), nil
 }
 
-// enter claims the scope for tok, unless tok's number has it already, and waits until no request
-// of a former owner can be committed. Without an error, claimed reports whether this call raised the
-// fence. With recheck, it reads the fence even if tok is known to have owned it. The fence must have been
-// read before.
+// enter claims the scope for tok, unless the fence already has tok's number, and waits until no request of a
+// previous owner can be committed. Without an error, claimed reports whether this call raised the fence. With
+// recheck, it reads the fence even if tok is known to have owned it. The fence must have been read before.
 func (h *holder) enter(ctx context.Context, tok Token, recheck bool, o enterOptions) (claimed bool, err error) {
 	if !recheck && h.entered(tok) {
 		return false, nil
@@ -171,11 +171,11 @@ func (h *holder) enter(ctx context.Context, tok Token, recheck bool, o enterOpti
 	}
 
 	c := &claimer{holder: h, tok: tok, withPermit: o.withPermit, lockWait: h.g.lockWait()}
-	f, err := c.claimAndRecord(ctx, recheck, o.background) // before the wait, so that the former owner's refusals can name its successor
+	f, err := c.claimAndRecord(ctx, recheck, o.background) // before the wait, so that the previous owner's refusals can name its successor
 	if err != nil {
 		return c.raised, err
 	}
-	if h.entered(tok) { // it has waited before, perhaps in a call that held fenceLock just now
+	if h.entered(tok) { // tok has waited before, perhaps in a call that held fenceLock just now
 		return c.raised, nil
 	}
 
@@ -210,7 +210,7 @@ type claimer struct {
 	tok        Token
 	withPermit bool
 
-	// raised is set when a swap with the claim is sent, and cleared if another process with this
+	// raised is set when a swap containing the claim is sent, and cleared if another process with this
 	// token turns out to have been first.
 	raised bool
 	// lostRacesBefore counts the races that were lost before that swap.
@@ -222,7 +222,8 @@ type claimer struct {
 	lockWait time.Duration
 }
 
-// claimAndRecord is [claimer.claim]. If that raises the fence, it adds the owner to the list in the background.
+// claimAndRecord is [claimer.claim]. If that raises the fence, it adds the owner to the list of owners
+// in the background.
 func (c *claimer) claimAndRecord(ctx context.Context, recheck bool, background *sync.WaitGroup) (*ExclusiveScope, error) {
 	read := c.g.readOwners
 	stop := func() {}
@@ -264,7 +265,7 @@ func (c *claimer) claim(ctx context.Context, recheck bool) (*ExclusiveScope, err
 	})
 }
 
-// raise makes the claim in f, which is about to be swapped in.
+// raise applies the claim to f, which is about to be swapped in.
 func (c *claimer) raise(f *ExclusiveScope, lostRaces int) {
 	f.applyClaim(c.tok.number, c.bounds)
 	if c.tok.issuer.Numbered() && c.tok.number != leftNumber {
@@ -289,7 +290,7 @@ func (c *claimer) findClaimant(f *ExclusiveScope, lostRaces int) error {
 		c.raised = lostRaces == c.lostRacesBefore
 		return nil
 	default:
-		// In a numbered scope, it is a rival that has brought the same number.
+		// In a numbered scope, the other process is a different owner with the same number.
 		return &Refusal{Reason: ErrReplayed, Key: c.key, URL: c.url, Offered: c.tok.record(), Held: f.Claim()}
 	}
 }
@@ -307,15 +308,15 @@ func (h *holder) quietWait(f *ExclusiveScope) *Waiting {
 	return &Waiting{Key: h.key, URL: h.url, Until: until, For: until.Sub(f.Date), Why: why}
 }
 
-// How soon a waiting owner first looks whether the former one has handed over. Only one process makes
-// the claim, but a whole fleet may join it, so those look less often.
+// The initial intervals at which a waiting owner polls the fence for a hand-over. Only one process
+// makes the claim, but a whole fleet may join it, so joining processes poll less often.
 const (
 	claimantsPause = 250 * time.Millisecond
 	joinersPause   = time.Second
 )
 
-// awaitQuiet returns when a reading of the fence is dated after its Quiet, which moves back when a
-// former owner releases its entry. This is the new owner's part of a hand-over. It fails if a still
+// awaitQuiet returns when a read of the fence is dated after its Quiet, which moves earlier when a
+// previous owner releases its entry. This is the new owner's part of a hand-over. It fails if a still
 // newer owner claims the scope meanwhile.
 func (h *holder) awaitQuiet(ctx context.Context, f *ExclusiveScope, tok Token, claimed bool) error {
 	look := func() (*Waiting, error) {
@@ -341,7 +342,7 @@ func (h *holder) awaitQuiet(ctx context.Context, f *ExclusiveScope, tok Token, c
 	return h.wait(ctx, w, func() time.Duration { return h.quietPause(f, shortest, time.Since(begun)) }, look)
 }
 
-// quietPause returns the pause before the next look at f. It grows with the time waited.
+// quietPause returns the pause before the next read of f. It grows with the time waited.
 func (h *holder) quietPause(f *ExclusiveScope, shortest, waited time.Duration) time.Duration {
 	if f.floor == nil { // no release can shorten the wait
 		return pollInterval
@@ -356,8 +357,8 @@ func (h *holder) quietPause(f *ExclusiveScope, shortest, waited time.Duration) t
 // pollInterval is how often a waiting write checks for a newer owner.
 const pollInterval = 30 * time.Second
 
-// wait announces w, if there is one, and sleeps until look finds nothing left to wait for. pause
-// says how long to sleep before the next look.
+// wait announces w, if there is one, and sleeps until look finds nothing left to wait for. pause says
+// how long to sleep before the next call of look.
 func (h *holder) wait(ctx context.Context, w *Waiting, pause func() time.Duration, look func() (*Waiting, error)) error {
 	if w == nil {
 		return nil

@@ -14,8 +14,8 @@ import (
 	"github.com/s3fence/s3fence/internal/storefault"
 )
 
-// A holder is a permit holder: it makes a Guard's requests to the fence of one exclusive scope, and
-// keeps what they show in its [permit].
+// A holder is a permit holder: it sends a Guard's requests to the fence of one exclusive scope, and
+// keeps the results in its [permit].
 type holder struct {
 	*permit
 	g *Guard
@@ -23,20 +23,20 @@ type holder struct {
 	at              *Guard
 	scope, key, url string
 	refreshLock     gate
-	// jitter, from 0.5 to 1.5, keeps holders that start together from coming to the fence together.
+	// jitter, from 0.5 to 1.5, keeps holders that start together from accessing the fence in lockstep.
 	jitter float64
-	// belowObject is the refusal of a token that met a higher number in an object than in the fence.
+	// belowObject is the refusal of a token that found a higher number in an object than in the fence.
 	belowObject atomic.Pointer[Refusal]
 }
 
-// Home returns the URL of the Guard's root. It is the home of the exclusive scopes that the
-// Guard makes: see [Token.Home].
+// Home returns the URL of the Guard's root. It is the home of the exclusive scopes that the Guard
+// creates: see [Token.Home].
 func (g *Guard) Home() string {
 	return strings.TrimSuffix(g.rootGuard.store.URL(RootKey(g.root, "")), OwnPrefix)
 }
 
-// holderOf returns the holder for the scope whose fence is under home, the root that the scope's tokens
-// name. A Guard that was given a root accepts only that one. Any other accepts each root in its bucket.
+// holderOf returns the holder for the scope whose fence is under home, the root that the scope's tokens name.
+// A Guard that was given a root accepts only that one. Any other Guard accepts every root in its bucket.
 func (g *Guard) holderOf(home, scope string) (*holder, error) {
 	root, reached := strings.CutPrefix(home, g.rootGuard.store.URL(""))
 	rooted := g.root != "" || g.rootGuard != g
@@ -100,11 +100,11 @@ func (h *holder) read(ctx context.Context) (*ExclusiveScope, error) {
 	return h.accept(before, obj, body)
 }
 
-// refreshTimeout is how long a reading that nothing depends on may take.
+// refreshTimeout bounds a read of the fence on which safety does not depend.
 const refreshTimeout = 5 * time.Second
 
-// refresh reads the fence, unless the last reading is younger than maxAge. Calls share a reading.
-// It only serves to notice a newer owner early, so a failure is left to the next one.
+// refresh reads the fence, unless the last read is younger than maxAge. Concurrent calls share one
+// read. Its only purpose is to notice a newer owner early, so a failure is just logged.
 func (h *holder) refresh(ctx context.Context, maxAge time.Duration) {
 	if h.age() < maxAge {
 		return
@@ -124,7 +124,8 @@ func (h *holder) refresh(ctx context.Context, maxAge time.Duration) {
 	}
 }
 
-// accept checks and records a reading. before is what was known when its request was sent.
+// accept validates and records the result of a GET of the fence. before is the fence that was known
+// when the GET was sent.
 func (h *holder) accept(before *ExclusiveScope, obj Object, body []byte) (*ExclusiveScope, error) {
 	if obj.Date.IsZero() || obj.ETag == "" {
 		return nil, h.undated()
@@ -134,7 +135,7 @@ func (h *holder) accept(before *ExclusiveScope, obj Object, body []byte) (*Exclu
 	case errors.Is(err, errNewerFence):
 		r := h.broken(ErrCorruptRecord, err.Error())
 		r.Cures = []Cure{{Kind: CureNewerVersion}}
-		r.sentinel = nil // it is not broken
+		r.sentinel = nil // the fence is not broken
 		return nil, r
 	case err != nil:
 		return nil, h.broken(ErrCorruptRecord, err.Error())
@@ -146,7 +147,8 @@ func (h *holder) accept(before *ExclusiveScope, obj Object, body []byte) (*Exclu
 	return f, nil
 }
 
-// broken stops signing, and refuses a fence that only a rebuild repairs. how continues the words "the fence".
+// broken stops signing, and refuses a fence that only a rebuild repairs. how completes a sentence that
+// begins with "the fence".
 func (h *holder) broken(reason Reason, how string) *Refusal {
 	h.stopSigning()
 	return &Refusal{
@@ -159,27 +161,26 @@ func (h *holder) undated() *Refusal {
 	return &Refusal{Reason: ErrStoreUnsafe, Key: h.key, URL: h.url, Detail: "its answers lack a Date or an ETag, which permits need"}
 }
 
-// maxRaces bounds how often one change of the fence may lose to others.
+// maxRaces is how many races one change of the fence may lose before it fails.
 const maxRaces = 50
 
-// A change edits a copy of the fence, and reports whether to swap it in. It is called again, with a
-// new reading, after each swap that was not confirmed. lostRaces counts the swaps that others have won
-// so far.
+// A change edits a copy of the fence, and reports whether to swap it in. It is called again, with a freshly
+// read fence, after each swap that was not confirmed. lostRaces counts the swaps that others have won so far.
 type change func(f *ExclusiveScope, lostRaces int) (swap bool, err error)
 
 // A fenceReader supplies the fence that a change starts from.
 type fenceReader func(context.Context) (*ExclusiveScope, error)
 
-// The highest step of Options.Backoff that a change reaches after lost races. That of a release is
-// lower, so that it goes first: it makes room for others, and has little time.
+// The highest step of Options.Backoff that a change reaches after lost races. A release backs off less
+// so that it wins: it makes room for other holders, and has a short timeout.
 const (
 	ordinaryBackoff = 5
 	releaseBackoff  = 3
 )
 
-// update applies a change by compare-and-swap, and returns the fence as it then is. It starts
-// from f, or from what read returns if f is nil. A swap without an answer is never taken for
-// applied: the change is offered the fence again.
+// update applies a change by compare-and-swap, and returns the fence as it then is. It starts from f,
+// or from what read returns if f is nil. A swap without a final response is never assumed to have been
+// applied: update reads the fence and calls edit again.
 func (h *holder) update(ctx context.Context, f *ExclusiveScope, read fenceReader, edit change) (*ExclusiveScope, error) {
 	return h.updateWithBackoff(ctx, f, read, ordinaryBackoff, edit)
 }
@@ -231,7 +232,7 @@ func (h *holder) backOff(ctx context.Context, cause error, lostRaces, maxStep in
 	if lostRaces >= maxRaces {
 		return &gaveUp{lostRaces, cause}
 	}
-	if lostRaces == 1 { // the first only shows that a reading was old
+	if lostRaces == 1 { // the first loss only shows that the cached fence was out of date
 		return nil
 	}
 	if err := sleep(ctx, h.g.backoff(min(lostRaces, maxStep))); err != nil {
@@ -240,8 +241,8 @@ func (h *holder) backOff(ctx context.Context, cause error, lostRaces, maxStep in
 	return nil
 }
 
-// swap stores f over the version that it was read as. The request is time-limited, so that a
-// fence which was stored later than that is known to be a copy.
+// swap stores f, on the condition that the fence has not changed since f was read. The request has a
+// time limit, so a fence that was stored after that limit is known to be a copy.
 func (h *holder) swap(ctx context.Context, f *ExclusiveScope) error {
 	nonce, err := h.g.NewWriteID()
 	if err != nil {

@@ -12,44 +12,46 @@ import (
 	"time"
 )
 
-// An ExclusiveScope is one reading of the fence of a scope that has one owner at a time. All
-// times are the store's. The rule is in docs/internals/protocol.md.
+// An ExclusiveScope is a snapshot of the fence of a scope that has one owner at a time. All times are
+// by the store's clock. docs/internals/protocol.md describes the protocol.
 type ExclusiveScope struct {
 	Scope  string
 	Issuer IssuerID
-	// Number is the owner's: the highest that has claimed the scope, 0 if none has.
+	// Number is the owner's number: the highest that has claimed the scope, or 0 if none has.
 	Number int64
-	// URL is the fence's own.
+	// URL is the location of the fence.
 	URL string
 	// Owns are the URLs of the prefixes that the scope's tokens may write. Each ends in a slash.
 	Owns []string
-	// Quiet is when the last request of a former owner is dead, and WaitsFor names that owner.
-	// Both are zero if former owners have left no permit. Quiet moves back when one gives way.
+	// Quiet is the time after which no request of a previous owner can be applied, and WaitsFor names
+	// that owner. Both are zero if previous owners left no permit. Quiet moves earlier when a previous
+	// owner releases its permit.
 	Quiet    time.Time
 	WaitsFor string
-	// Permits are those of the owner's processes. SharedUntil is the end of the permit that any
-	// of them may use, zero if none has.
+	// Permits are those of the owner's processes. SharedUntil is the end of the permit that all of
+	// them may share, or zero if there is none.
 	Permits     []Permit
 	SharedUntil time.Time
-	// Date is the store's date at the reading.
+	// Date is the store's date when the fence was read.
 	Date time.Time
 
-	// former are the entries of former owners, which their holders may still release.
+	// former are the entries of previous owners, which their holders may still release.
 	former []Permit
-	// floor is the floor entry. Its Until covers what no holder can release, such as a former owner's
-	// shared permit, so Quiet may move back that far and no further. If there is no floor entry, Quiet
-	// must not move back at all, since it may cover requests that no entry shows.
+	// floor is the floor entry. Its Until covers what no holder can release, such as a previous
+	// owner's shared permit, so Quiet may be lowered that far and no further. If there is no floor
+	// entry, Quiet must not be lowered at all, since it may cover requests that no entry shows.
 	floor *Permit
 
-	// etag is that of the reading, and so the condition of a swap. It is empty if there is no fence yet.
+	// etag is the fence's ETag when it was read, and so the condition of a swap. It is empty if there
+	// is no fence yet.
 	etag string
 	// claimant is the holder that claimed Number, in a numbered scope. Two processes may bring
 	// the same number there. If a swap is not confirmed, this shows which of them has won.
 	claimant string
 }
 
-// A Permit says until when the requests of one process are valid. On a store that may keep writes
-// waiting behind readers, as MinIO does, Until includes ten minutes for that.
+// A Permit records when the requests of one process expire. On a store that may keep writes waiting
+// behind readers, as MinIO does, Until includes ten minutes for that.
 type Permit struct {
 	// Holder is a random id. Name is the process's Options.Holder.
 	Holder string    `json:"holder"`
@@ -57,8 +59,8 @@ type Permit struct {
 	Until  time.Time `json:"until"`
 }
 
-// Covers reports whether the scope owns the object at url. A prefix includes its own name
-// without the slash, which programs delete when they replace a folder.
+// Covers reports whether the scope owns the object at url. A prefix includes its own name without the
+// slash, because programs delete that key when they replace everything under the prefix.
 func (s *ExclusiveScope) Covers(url string) bool {
 	return slices.ContainsFunc(s.Owns, func(prefix string) bool { return strings.HasPrefix(url+"/", prefix) })
 }
@@ -79,7 +81,7 @@ func (s *ExclusiveScope) clone() *ExclusiveScope {
 	return &c
 }
 
-// quietAfter moves Quiet to at, for the sake of who, unless it is later already.
+// quietAfter raises Quiet to at and records who causes the wait, unless Quiet is already later.
 func (s *ExclusiveScope) quietAfter(at time.Time, who string) {
 	if at.After(s.Quiet) {
 		s.Quiet = at
@@ -88,14 +90,15 @@ func (s *ExclusiveScope) quietAfter(at time.Time, who string) {
 }
 
 // floorHolder is the holder id of the floor. The floor is stored as a permit because versions of
-// s3fence that know no hand-over keep other holders' permits, and drop them all when they claim.
+// s3fence without hand-over support keep other holders' permits, and drop them all when they claim.
 const floorHolder = "floor"
 
-// applyClaim makes number the owner. It must wait until every permit is released or dead.
+// applyClaim makes number the owner. The new owner must wait until every permit is released, or its
+// requests can no longer be applied.
 func (s *ExclusiveScope) applyClaim(number int64, t timeBounds) {
 	formerOwner := "token " + s.Issuer.Label(s.Number)
 
-	// What nobody could release before, and the shared permit, make up the new floor.
+	// The new floor covers what nobody can release: the old floor and the shared permit.
 	floor := s.currentFloor(t)
 	if s.SharedUntil.After(floor.Until) {
 		floor.Name = "the many processes of " + formerOwner
@@ -103,7 +106,7 @@ func (s *ExclusiveScope) applyClaim(number int64, t timeBounds) {
 		s.quietAfter(t.deadAfter(floor.Until), floor.Name)
 	}
 
-	// The entries become former ones, and Quiet covers each of them.
+	// The entries now belong to a previous owner, and Quiet covers each of them.
 	for _, p := range s.Permits {
 		if p.Name != "" {
 			p.Name = " (" + p.Name + ")"
@@ -114,7 +117,7 @@ func (s *ExclusiveScope) applyClaim(number int64, t timeBounds) {
 	}
 	s.former = s.withoutDead(s.former, t)
 
-	// A floor entry is needed only while a release can move Quiet back.
+	// A floor entry is needed only while a release can lower Quiet.
 	s.floor = nil
 	if len(s.former) > 0 {
 		s.floor = &floor
@@ -129,7 +132,7 @@ func (s *ExclusiveScope) applyClaim(number int64, t timeBounds) {
 	s.claimant = ""
 }
 
-// currentFloor returns the floor entry. If there is none, it makes one that is dead exactly at Quiet.
+// currentFloor returns the floor entry. If there is none, it returns one whose deadAfter is exactly Quiet.
 func (s *ExclusiveScope) currentFloor(t timeBounds) Permit {
 	if s.floor != nil {
 		return *s.floor
@@ -145,13 +148,13 @@ func (s *ExclusiveScope) clearQuiet() {
 	s.WaitsFor = ""
 }
 
-// withoutDead removes the entries that are dead at the date of the reading.
+// withoutDead removes the entries whose requests can no longer be applied at s.Date.
 func (s *ExclusiveScope) withoutDead(permits []Permit, t timeBounds) []Permit {
 	return slices.DeleteFunc(permits, func(p Permit) bool { return s.Date.After(t.deadAfter(p.Until)) })
 }
 
-// lowerQuiet moves Quiet back to when the floor entry and the remaining former entries are dead. A
-// reader may rely on that without a swap, since no former owner can add an entry or extend one.
+// lowerQuiet lowers Quiet to the latest deadAfter of the floor entry and the remaining entries of previous
+// owners. A reader may rely on that without a swap, since no previous owner can add an entry or extend one.
 func (s *ExclusiveScope) lowerQuiet(t timeBounds) {
 	if s.floor == nil {
 		return
@@ -174,8 +177,8 @@ func (s *ExclusiveScope) lowerQuiet(t timeBounds) {
 	}
 }
 
-// cutEntry is a release: it cuts a holder's entry down to until, or removes it if until is zero. It
-// never extends one. It reports whether s has changed.
+// cutEntry applies a release: it shortens a holder's entry to until, or removes it if until is zero.
+// It never extends one. It reports whether s has changed.
 func (s *ExclusiveScope) cutEntry(holder string, until time.Time, t timeBounds) (changed bool) {
 	for _, list := range []*[]Permit{&s.Permits, &s.former} {
 		own := permitOf(*list, holder)
@@ -193,15 +196,15 @@ func (s *ExclusiveScope) cutEntry(holder string, until time.Time, t timeBounds) 
 	return changed
 }
 
-// dropDead removes the dead entries. Only an owner that has finished its wait may call it, since it
-// takes the floor entry and all former entries for dead.
+// dropDead removes the entries whose requests can no longer be applied. Only an owner that has finished
+// its wait may call it, because it always drops the floor entry and the entries of previous owners.
 func (s *ExclusiveScope) dropDead(t timeBounds) {
 	s.Permits = s.withoutDead(s.Permits, t)
 	s.former = nil
 	s.floor = nil
 }
 
-// permitOf returns the place of a holder's permit, -1 if it has none.
+// permitOf returns the index of a holder's permit, -1 if it has none.
 func permitOf(permits []Permit, holder string) int {
 	return slices.IndexFunc(permits, func(p Permit) bool { return p.Holder == holder })
 }
@@ -215,8 +218,8 @@ func (s *ExclusiveScope) entries() []Permit {
 	return all
 }
 
-// setEntries sorts the stored entries into their kinds. One that is dead by Quiet is a former one,
-// because an owner takes its own permits only after Quiet.
+// setEntries sorts the stored entries into their kinds. An entry whose deadAfter is not later than
+// Quiet belongs to a previous owner, because an owner takes its own permits only after Quiet.
 func (s *ExclusiveScope) setEntries(all []Permit, t timeBounds) {
 	for _, p := range all {
 		switch {
@@ -231,20 +234,20 @@ func (s *ExclusiveScope) setEntries(all []Permit, t timeBounds) {
 	s.lowerQuiet(t)
 }
 
-// exclusiveKey is the user metadata key that marks an exclusive fence. Its value is the check of
+// exclusiveKey is the user metadata key that marks an exclusive fence. Its value is the checksum of
 // the fence's bytes.
 const exclusiveKey = "fence-exclusive"
 
-// IsExclusiveFence reports whether an object with this user metadata is the fence of an
-// exclusive scope. The fence record of such an object holds the highest possible number, so
-// that versions without permits find every token stale. [Guard.ExclusiveScope] has the owner's.
+// IsExclusiveFence reports whether an object with this user metadata is the fence of an exclusive scope.
+// The fence record of such an object holds the highest possible number, so that s3fence versions without
+// permits find every token stale. [Guard.ExclusiveScope] returns the owner's real number.
 func IsExclusiveFence(metadata map[string]string) bool { return metadata[exclusiveKey] != "" }
 
 const (
 	exclusiveFormat = 2
 	// maxFence is the maximum number of bytes read from a fence.
 	maxFence = 1 << 20
-	// farAhead is more than any writer records beyond the store's date.
+	// farAhead is further beyond the store's date than any time that a writer records.
 	farAhead = time.Hour
 )
 
@@ -260,7 +263,7 @@ type exclusiveJSON struct {
 	WaitsFor string    `json:"waits_for,omitempty"`
 	Permits  []Permit  `json:"permits,omitempty"`
 	Shared   time.Time `json:"shared_until,omitzero"`
-	// Expires is the limit of the request that wrote these bytes.
+	// Expires is when the request that wrote this fence expires.
 	Expires time.Time `json:"expires"`
 	Nonce   string    `json:"nonce"`
 }
@@ -273,7 +276,7 @@ func (s *ExclusiveScope) request(l Limit, nonce WriteID) PutRequest {
 		Expires: l.end().UTC(), Nonce: nonce.String(),
 	})
 	if err != nil {
-		panic(err) // strings, numbers and the store's dates
+		panic(err) // strings, numbers and the store's dates always marshal
 	}
 	b = append(b, '\n')
 	highest := Record{Issuer: s.Issuer, Scope: s.Scope, Number: math.MaxInt64, Sequence: 1, WriteID: nonce, State: Live}
@@ -289,8 +292,8 @@ func (s *ExclusiveScope) request(l Limit, nonce WriteID) PutRequest {
 
 var errNewerFence = errors.New("was written by a newer version of s3fence")
 
-// parseExclusive reads the fence of scope. Its errors continue the words "the fence". With an
-// error, the fence is returned too if only its dates are wrong.
+// parseExclusive reads the fence of scope. Its errors complete a sentence that begins with "the
+// fence". With an error, the fence is returned too if only its dates are wrong.
 func parseExclusive(scope string, obj Object, body []byte, t timeBounds) (*ExclusiveScope, error) {
 	var j exclusiveJSON
 	err := json.Unmarshal(body, &j)
@@ -324,12 +327,12 @@ func parseExclusive(scope string, obj Object, body []byte, t timeBounds) (*Exclu
 	return s, nil
 }
 
-// beforeRebuild is whom a rebuilt fence waits for. It also marks that fence for [holder.checkEntry],
+// beforeRebuild is the WaitsFor of a rebuilt fence. It also marks that fence for [holder.checkEntry],
 // until a claim after the wait clears it. Stored fences have these words, so they must not change.
 const beforeRebuild = "the owners before the fence was rebuilt"
 
-// neverOwned reports whether the scope has had no owner. A fence that starts at an inherited number
-// has the mark of a rebuilt one, and nobody to wait for.
+// neverOwned reports whether the scope has had no owner. A fence that starts at an inherited number is
+// marked with beforeRebuild, but has no Quiet.
 func (s *ExclusiveScope) neverOwned() bool {
 	return s.Number == 0 || (s.WaitsFor == beforeRebuild && s.Quiet.IsZero())
 }

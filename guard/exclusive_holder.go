@@ -22,13 +22,13 @@ func (h *holder) admit(f *ExclusiveScope, tok Token) error {
 	return r
 }
 
-// sign opens a, an attempt of tok, and returns the limit to sign it with. It takes or renews the
-// permit if that is needed. [permit.end] must follow.
+// sign opens the attempt a under tok, and returns the time limit to sign it with. It takes or renews
+// the permit if necessary. The caller must call [permit.end] afterwards.
 func (h *holder) sign(ctx context.Context, tok Token, a *attempt) (Limit, error) {
 	if l, ok := h.begin(tok, a, false); ok {
 		return l, nil
 	}
-	// A deposed token need not queue for fenceLock, which a newer token of this Guard may hold for
+	// A fenced-out token need not queue for fenceLock, which a newer token of this Guard may hold for
 	// its whole wait.
 	if err := h.admit(h.last(), tok); err != nil {
 		return Limit{}, err
@@ -38,7 +38,7 @@ func (h *holder) sign(ctx context.Context, tok Token, a *attempt) (Limit, error)
 		return Limit{}, err
 	}
 	defer unlock()
-	justRenewed := false // another write may have renewed it meanwhile
+	justRenewed := false // another write may have renewed the permit meanwhile
 	for {
 		if l, ok := h.begin(tok, a, justRenewed); ok {
 			return l, nil
@@ -50,8 +50,8 @@ func (h *holder) sign(ctx context.Context, tok Token, a *attempt) (Limit, error)
 	}
 }
 
-// renew takes a permit for tok, which has entered. The permit covers the extra time of a.
-// The caller holds fenceLock.
+// renew takes a permit for tok, which has entered the scope. The permit covers a.extra(). The caller
+// holds fenceLock.
 func (h *holder) renew(ctx context.Context, tok Token, a *attempt) error {
 	f := h.last()
 	if f.Number == tok.number && !f.SharedUntil.IsZero() {
@@ -78,7 +78,8 @@ func (h *holder) renew(ctx context.Context, tok Token, a *attempt) error {
 			}
 			recordedUntil = f.SharedUntil
 			signUntil = recordedUntil.Add(-a.extra())
-			// Holders come back at different times, so that one extends it and the others only read.
+			// Holders renew at different times, so that one extends the shared permit and the others
+			// only read it.
 			renewBefore = time.Duration(h.jitter * float64(renewBefore))
 			return extend, nil
 		}
@@ -92,8 +93,8 @@ func (h *holder) renew(ctx context.Context, tok Token, a *attempt) error {
 	return nil
 }
 
-// A holder turns to the shared permit if the fence has this many entries, or if it has lost
-// this many races for one. Nobody can release that permit, so it is the last resort.
+// A holder switches to the shared permit if the fence has this many entries, or if it has lost this
+// many races to add its own. Nobody can release that permit, so it is the last resort.
 const (
 	maxHolders   = 32
 	crowdedAfter = maxRaces - 5

@@ -10,23 +10,23 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-// An orphan is an object whose record is of a scope that can't write its key: that scope was left and
-// is quiet, or it is exclusive and owns other prefixes, as after a copy. No owner's work is at stake
-// there, so the owner of an exclusive scope treats an orphan like an unfenced object.
+// An orphan is an object whose fence record belongs to a scope that can't write its key. Either that scope
+// was left and its wait is over, or it is exclusive and owns other prefixes, as after a copy. No owner's
+// work is at stake, so the owner of an exclusive scope treats an orphan like an unfenced object.
 //
-// A record does not say where its scope's fence is. Whatever is not certain makes the object no orphan.
+// A record does not say where its scope's fence is. In any doubt, the object is not an orphan.
 
-// How long a look at a scope answers for its other objects. A refusal is reconsidered sooner, since
-// somebody may be leaving that scope. Every token looks anew.
+// How long the lookup of another scope is cached for that scope's other objects. A result that causes
+// a refusal expires sooner, because somebody may be leaving that scope. Lookups are cached per token,
+// so a new token reads the fences again.
 const (
 	orphanMaxAge  = time.Minute
 	refusalMaxAge = 5 * time.Second
-	// maxLooks bounds the looks that are kept.
+	// maxLooks bounds the number of cached lookups.
 	maxLooks = 4096
 )
 
-// isOrphan reports whether obj, the object at key, is an orphan for tok.
-// Its error is that of ctx.
+// isOrphan reports whether obj, the object at key, is an orphan for tok. It fails only if ctx ends.
 func (g *Guard) isOrphan(ctx context.Context, tok Token, key string, obj Object) (bool, error) {
 	r, err := ParseRecord(obj.Metadata[RecordKey])
 	if foreign := err == nil && !r.sameCounter(tok.record()); !foreign {
@@ -56,8 +56,9 @@ func (g *Guard) isOrphan(ctx context.Context, tok Token, key string, obj Object)
 	return look.orphans(r, key, shared), nil
 }
 
-// lookAt seeks the fence of a scope: where its name says, or else under the token's root and at the top
-// of the Guard's bucket. For an ambiguous scope it also follows signs, and must see all that it seeks.
+// lookAt searches for the fence of a scope: in the bucket that the scope's name contains, or else
+// under the token's root and at the top level of the Guard's bucket. For an ambiguous scope it also
+// follows signs, and returns no fences if any read fails.
 func (g *Guard) lookAt(ctx context.Context, scope otherScope) otherLook {
 	homes := []string{scope.by.home, g.store.URL("")}
 	if bucket, ofURL := scopename.Bucket(scope.name); ofURL {
@@ -107,7 +108,8 @@ func (g *Guard) signedHomes(ctx context.Context, scope otherScope) (homes []stri
 	return homes, nil
 }
 
-// readOther returns the fence under home, if it may be that of the scope and says what that can write.
+// readOther reads the fence under home. If the fence may belong to scope, it returns which keys that
+// scope can write.
 func (g *Guard) readOther(ctx context.Context, scope otherScope, home string) (*otherFence, error) {
 	there, err := g.under(ctx, home)
 	if err != nil {
@@ -141,7 +143,7 @@ func (g *Guard) readOther(ctx context.Context, scope otherScope, home string) (*
 
 // prefixesHere returns the key prefixes that f, a fence under home, may own in the Guard's bucket. A
 // bucket can have a second name, such as an access point's alias, so a prefix in another bucket counts
-// unless that is known to be another.
+// unless that bucket is known to be a different one.
 func (g *Guard) prefixesHere(ctx context.Context, f *ExclusiveScope, home string, tok Token) (prefixes []string) {
 	keyOf := func(url string) string { return strings.TrimPrefix(url, scopename.Top(url)) }
 	apart := map[string]bool{g.store.URL(""): false}

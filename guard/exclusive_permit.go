@@ -2,11 +2,11 @@ package guard
 
 // Permits
 //
-// Before a process signs a request that changes an object, it records in the scope fence when that
-// request expires. That record is its entry. The next owner claims the fence, and then waits until
-// each entry is released or dead. An entry, like a request, is dead when the store's date is more
-// than B + S past its expiry: the store can then no longer commit the request. docs/internals/protocol.md has
-// the argument, under "Exclusive scopes".
+// Before a process signs a request that changes an object, it records in the scope fence when that request
+// expires. That record is its entry. The next owner claims the fence, and then waits until each entry is
+// released or its requests can no longer be applied. That is the case once the store's date is more than B
+// + S past their expiry (timeBounds.deadAfter). B bounds the store's handling of one request, and S the
+// skew between its clocks. docs/internals/protocol.md has the argument, under "Exclusive scopes".
 //
 // Some requests can stay inside the store for longer than B. Their expiry is as short as any other,
 // but the entry records a later time, so that the next owner needs no rule for them: see attempt.extra.
@@ -16,42 +16,42 @@ package guard
 //	exclusive_permit.go   what one process knows of its permit and its requests; it sends nothing
 //	exclusive_format.go   the stored fence, and what a claim and a release do to it
 //	exclusive_fence.go    reading the fence, and changing it by compare-and-swap (a "swap")
-//	exclusive_enter.go    claiming the scope, and waiting for its former owners
+//	exclusive_enter.go    claiming the scope, and waiting for its previous owners
 //	exclusive_holder.go   taking a permit, and signing under it
-//	exclusive_release.go  giving the permit up, which is the former owner's part of a hand-over
+//	exclusive_release.go  releasing the permit, which is the previous owner's part of a hand-over
 //
 // For one token, a permit is in one of these states:
 //
-//	state    how to tell                      it ends when
-//	outside  owner is another token, or none  the fence has the token's number: waiting
-//	waiting  the same, inside holder.enter    a response is dated after the fence's Quiet: idle,
-//	                                          or signing if the claim's swap took the permit too
-//	idle     owner is the token, and          a write needs a permit, and the fence is confirmed to
-//	         signUntil is zero                record one (holder.renew): signing
-//	signing  signUntil is set                 a release begins, the store calls the permit expired,
-//	                                          or the fence is damaged: idle
-//	deposed  the fence has a higher number,   never. Any state leads here as soon as a reading shows
-//	         or another issuer                that. Signing stops, and no renewal can succeed
+//	state       how to tell                      it ends when
+//	outside     owner is another token, or none  the fence has the token's number: waiting
+//	waiting     the same, inside holder.enter    a response is dated after the fence's Quiet: idle,
+//	                                             or signing if the claim's swap took the permit too
+//	idle        owner is the token, and          a write needs a permit, and the fence is confirmed to
+//	            signUntil is zero                record one (holder.renew): signing
+//	signing     signUntil is set                 a release begins, the store rejects a request as expired,
+//	                                             or the fence is damaged: idle
+//	fenced out  the fence has a higher number,   never. Any state leads here as soon as a read shows
+//	            or another issuer                that. Signing stops, and no renewal can succeed
 //
 // The entry can outlast the state signing, because requests that were signed may still be committed.
-// So hasEntry is apart from these states. Setting it starts holder.upkeep on a timer, which reads the
-// fence about once a second, and releases the entry when permit.releaseDue says so. A release keeps
-// as much of the entry as the open attempts need, and so is safe at any moment.
+// So hasEntry is independent of these states. Setting it starts holder.upkeep on a timer, which reads
+// the fence about once a second, and releases the entry when permit.releaseDue says so. A release
+// keeps as much of the entry as the open attempts need, and so is safe at any moment.
 //
-// Every request that changes an object is an attempt (see exclusiveWrite.commit). It is open from
-// permit.begin on, and in flight until permit.end. If it was answered by then, it is closed. Otherwise
-// it stays open until a response's date shows that it is dead.
+// Every request that changes an object is an attempt (see exclusiveWrite.commit). It is open from permit.begin
+// on, and in flight until permit.end. If it has a final response by then, after which the store can't apply
+// it, it is closed. Otherwise it stays open until a response's date shows that it can no longer be applied.
 //
-// Safety does not depend on noticing a newer owner. A deposed process may still sign, because it
-// has read nothing, or because its renewal was confirmed just before the claim. But such requests expire
-// within its entry, which the newer owner waits out. To extend the entry it needs a swap, and that fails
-// because the fence has changed.
+// Safety does not depend on noticing a newer owner. A process that is fenced out may still sign,
+// because it has not read the fence since, or because its renewal was confirmed just before the claim.
+// But such requests expire within its entry, which the newer owner waits out. To extend the entry it
+// needs a swap, and that fails because the fence has changed.
 //
 // The locks, in the order in which they are taken:
 //
 //	fenceLock    is held for a whole claim with its wait, a whole renewal, and a whole release, so
 //	             these never interleave. Only they set owner and hasEntry, or allow signing.
-//	refreshLock  lets concurrent calls of holder.refresh share one reading. It guards no data, and no
+//	refreshLock  lets concurrent calls of holder.refresh share one read. It guards no data, and no
 //	             call holds both it and fenceLock.
 //	mu           guards every field below it, and the attempts in open. It is never held during a
 //	             request. Under it alone, signing can be stopped, and an attempt can begin or end.
@@ -70,12 +70,13 @@ type permit struct {
 	fenceLock gate
 
 	mu sync.Mutex
-	// fence is the reading or confirmed swap that arrived last, at fenceAt. Its number never falls.
+	// fence is the result of the latest read or confirmed swap, which arrived at fenceAt. Its number
+	// never decreases.
 	fence   *ExclusiveScope
 	fenceAt time.Time
 	// ownerChanged is closed, and replaced, when fence gets a higher number or another issuer.
 	ownerChanged chan struct{}
-	// date is from the store's response that arrived last, at dateAt.
+	// date is the Date of the store's latest response, which arrived at dateAt.
 	date, dateAt time.Time
 
 	// owner is the token that has claimed the scope and finished its wait.
@@ -94,12 +95,12 @@ type permit struct {
 	upkeepTimer *time.Timer
 	// lastUsed is when the entry was last put into a swap, or an attempt ended.
 	lastUsed time.Time
-	// longAnswered is set when a long completion is answered, so that the entry's extra time is no
-	// longer needed.
+	// longAnswered is set when a long completion gets a final response, so that the entry's extra time
+	// is no longer needed.
 	longAnswered bool
-	// unansweredSwap is the ETag of the fence that the last swap without an answer may still replace.
+	// unansweredSwap is the ETag of the fence that the last swap without a final response may still replace.
 	unansweredSwap string
-	// warnedUntil is the latest expiry of an unanswered attempt that the user was warned about.
+	// warnedUntil is the latest expiry for which holder.warnOfUnanswered has logged a warning.
 	warnedUntil time.Time
 
 	// open are the attempts that may still be committed.
@@ -114,7 +115,8 @@ type attempt struct {
 	// effect is what it does if it is committed, and etag the ETag that it requires, if any.
 	effect effect
 	etag   string
-	// long marks a long completion: one of so many parts that the store may need [longCommit] more.
+	// long marks a long completion: that of an upload with so many parts that the store may need
+	// [longCommit] more.
 	long bool
 	// lockWait is how long the store may keep it waiting for the lock of its key.
 	lockWait time.Duration
@@ -124,8 +126,8 @@ type attempt struct {
 	// Neither says whether it was committed, or still can be.
 	inFlight bool
 	ended    chan struct{}
-	// unanswered is set once its write has gone on without an answer. A cancelled write does that while
-	// the attempt is still in flight, and then an answer may yet come.
+	// unanswered is set once its write has stopped waiting without a final response. A cancelled write
+	// does that while the attempt is still in flight, so a response may yet arrive.
 	unanswered bool
 }
 
@@ -170,14 +172,13 @@ func (p *permit) age() (d time.Duration) {
 	return d
 }
 
-// entered reports whether tok has claimed the scope and waited. It may have been deposed since.
+// entered reports whether tok has claimed the scope and waited. It may have been fenced out since.
 func (p *permit) entered(tok Token) (yes bool) {
 	p.locked(func() { yes = p.owner == tok })
 	return yes
 }
 
-// noteFence records a reading or a confirmed swap of the fence. If that shows another owner, signing
-// stops.
+// noteFence records a read or a confirmed swap of the fence. If that shows another owner, signing stops.
 func (p *permit) noteFence(f *ExclusiveScope) {
 	p.noteDate(f.Date)
 	p.mu.Lock()
@@ -186,7 +187,7 @@ func (p *permit) noteFence(f *ExclusiveScope) {
 	case p.fence == nil || p.fence.Issuer != f.Issuer || p.fence.Number < f.Number:
 		close(p.ownerChanged)
 		p.ownerChanged = make(chan struct{})
-	case p.fence.Number > f.Number: // a later reading has overtaken this one
+	case p.fence.Number > f.Number: // a newer fence is already recorded
 		return
 	}
 	p.fence = f
@@ -201,7 +202,7 @@ func (p *permit) deposed() bool {
 	return p.fence.Issuer != p.owner.issuer || p.fence.Number > p.owner.number
 }
 
-// noteDate records the date of a response, and closes the attempts that it shows to be dead.
+// noteDate records the date of a response, and closes the attempts that can no longer be applied at that date.
 func (p *permit) noteDate(date time.Time) {
 	if date.IsZero() {
 		return
@@ -220,15 +221,15 @@ func (p *permit) noteDate(date time.Time) {
 // The caller holds mu.
 func (p *permit) now() time.Time { return p.date.Add(time.Since(p.dateAt)).Truncate(time.Second) }
 
-// estimate is now for callers that do not hold mu.
+// estimate is [permit.now] for callers that do not hold mu.
 func (p *permit) estimate() (date time.Time) {
 	p.locked(func() { date = p.now() })
 	return date
 }
 
-// limitTo returns the time limit that ends at until. A store refuses a request whose limit has not
-// begun, and our estimate of its date may be ahead. So the limit begins before the last date that the
-// store has really given, unless that is T old: a policy may deny an old signature. The caller holds mu.
+// limitTo returns the time limit that ends at until. A store rejects a request whose limit has not begun,
+// and our estimate of its date may be ahead. So the limit begins before the last date that the store has
+// really given, unless that is T old, because a policy may deny an old signature. The caller holds mu.
 func (p *permit) limitTo(until time.Time) Limit {
 	from := until.Add(-p.bounds.T)
 	if p.date.Before(from) && from.Sub(p.date) < p.bounds.T {
@@ -237,7 +238,7 @@ func (p *permit) limitTo(until time.Time) Limit {
 	return Limit{From: from.Add(-limitLeadTime), For: until.Sub(from) + limitLeadTime}
 }
 
-// newLimit returns the time limit of a swap or a permit that is made now. It ends T from now.
+// newLimit returns the time limit of a swap or a permit that starts now. It ends T from now.
 func (p *permit) newLimit() (l Limit) {
 	p.locked(func() { l = p.limitTo(p.now().Add(p.bounds.T)) })
 	return l
@@ -257,7 +258,7 @@ func (p *permit) stopSigning() {
 	p.locked(func() { p.signUntil = time.Time{} })
 }
 
-// noteExpired records that the store refused a request with limit l as too late. That ends the permit
+// noteExpired records that the store rejected a request with limit l as expired. That ends the permit
 // under which it was signed, but not a later one.
 func (p *permit) noteExpired(l Limit) {
 	p.mu.Lock()
@@ -267,8 +268,9 @@ func (p *permit) noteExpired(l Limit) {
 	}
 }
 
-// begin opens a, an attempt of tok, if the permit covers it, and returns the limit to sign it with.
-// A permit that is due for renewal is good enough only if it was justRenewed. [permit.end] must follow.
+// begin opens the attempt a under tok, if the permit covers it, and returns the time limit to sign it
+// with. A permit that is due for renewal is good enough only if it was justRenewed. The caller must
+// call [permit.end] afterwards.
 //
 // The check and the opening are one step under mu. So once signing has stopped, open has every
 // attempt that was signed.
@@ -291,7 +293,8 @@ func (p *permit) begin(tok Token, a *attempt, justRenewed bool) (l Limit, ok boo
 	return p.limitTo(p.signUntil), true
 }
 
-// end records that a is no longer in flight. Only its own complete response answers it.
+// end records that a is no longer in flight. answered means that a itself got a final response; a
+// later HEAD or retry does not count.
 func (p *permit) end(a *attempt, answered bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

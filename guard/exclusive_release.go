@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// upkeepInterval is how often a holder with an entry looks for a newer owner.
+	// upkeepInterval is how often a holder with an entry checks for a newer owner.
 	upkeepInterval = time.Second
-	// releaseTimeout bounds a release: its wait for fenceLock, its readings and its swaps.
+	// releaseTimeout bounds a release: its wait for fenceLock, its reads and its swaps.
 	releaseTimeout = 10 * time.Second
 )
 
@@ -38,7 +38,7 @@ func (h *holder) mayHaveEntry() (yes bool) {
 	return yes
 }
 
-// upkeep looks for a newer owner, releases the entry if that is due, and schedules its own next call.
+// upkeep checks for a newer owner, releases the entry if that is due, and schedules its own next call.
 // It runs on a timer, so a Guard needs no closing.
 func (h *holder) upkeep() {
 	ctx := context.Background()
@@ -55,17 +55,17 @@ func (h *holder) upkeep() {
 			h.g.log.DebugContext(ctx, "the permit was not released", "scope", h.scope, "error", err)
 		}
 	}
-	next := upkeepInterval - h.age()%upkeepInterval // counted from the last reading
+	next := upkeepInterval - h.age()%upkeepInterval // counted from the last read
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	giveUp := err != nil && time.Since(h.lastUsed) >= h.bounds.T+h.g.lockWait() // the entry dies by itself
+	giveUp := err != nil && time.Since(h.lastUsed) >= h.bounds.T+h.g.lockWait() // the entry expires by itself
 	if h.hasEntry && !giveUp {
 		h.upkeepTimer.Reset(next)
 	}
 }
 
 // drain stops signing, and waits until the attempts that are in flight now have ended. Each has a
-// timeout. Those that are answered need not be waited out by the next owner.
+// timeout. The next owner need not wait for those that get a final response.
 func (h *holder) drain(ctx context.Context) error {
 	h.stopSigning()
 	slow := time.AfterFunc(time.Second, func() {
@@ -82,7 +82,7 @@ func (h *holder) drain(ctx context.Context) error {
 	return nil
 }
 
-// release is [holder.releaseEntry] for a caller that does not hold fenceLock. It goes on even if ctx
+// release is [holder.releaseEntry] for a caller that does not hold fenceLock. It continues even if ctx
 // has ended, for at most releaseTimeout.
 func (h *holder) release(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
@@ -95,14 +95,14 @@ func (h *holder) release(ctx context.Context) error {
 	return h.releaseEntry(ctx)
 }
 
-// releaseEntry stops signing, and cuts the holder's entry down to what the open attempts need. If none
-// is open, it removes the entry. A holder without one, such as a user of the shared permit, has nothing
-// to release. The caller holds fenceLock.
+// releaseEntry stops signing, and shortens the holder's entry to what the open attempts need. If none
+// is open, it removes the entry. A holder without an entry, such as a user of the shared permit, has
+// nothing to release. The caller holds fenceLock.
 func (h *holder) releaseEntry(ctx context.Context) error {
 	if !h.mayHaveEntry() {
 		return nil
 	}
-	// longAnswered is cleared first, so that an answer during the swap makes another release due.
+	// longAnswered is cleared first, so that a response during the swap makes another release due.
 	var longAnswered bool
 	var unansweredSwap string
 	h.locked(func() {
@@ -114,12 +114,12 @@ func (h *holder) releaseEntry(ctx context.Context) error {
 
 	f := h.last()
 	if !f.clone().cutEntry(h.id, needed, h.bounds) {
-		f = nil // read it again: a swap without an answer may have added or extended the entry
+		f = nil // read it again: a swap without a final response may have added or extended the entry
 	}
 	f, err := h.updateWithBackoff(ctx, f, h.read, releaseBackoff, func(f *ExclusiveScope, _ int) (bool, error) {
 		changed := f.cutEntry(h.id, needed, h.bounds)
-		// If an unanswered swap still matches the fence, it could add the entry after this release.
-		// So swap even without a change: the new ETag makes that one fail.
+		// If a swap without a final response still matches the fence, it could add the entry after
+		// this release. So swap even without a change: the new ETag makes that one fail.
 		return changed || f.etag == unansweredSwap, nil
 	})
 	if err != nil {
@@ -127,14 +127,15 @@ func (h *holder) releaseEntry(ctx context.Context) error {
 		return err
 	}
 
-	// An attempt in flight may yet be answered, and then more can be released. What is left for the
-	// other attempts stays in the fence until it is dead.
+	// An attempt in flight may yet get a final response, and then more can be released. The rest of
+	// the entry stays in the fence until the other attempts can no longer be applied.
 	h.locked(func() { h.hasEntry = inFlight })
 	h.warnOfUnanswered(ctx, f.Date)
 	return nil
 }
 
-// warnOfUnanswered tells the user, once, that an attempt which is not dead at date delays the next owner.
+// warnOfUnanswered logs one warning if an attempt without a final response can still be applied at
+// date, and so delays the next owner.
 func (h *holder) warnOfUnanswered(ctx context.Context, date time.Time) {
 	until := latestExpiry(h.openAttempts(func(a attempt) bool { return !a.inFlight }))
 	var warn bool
@@ -150,18 +151,19 @@ func (h *holder) warnOfUnanswered(ctx context.Context, date time.Time) {
 	}
 }
 
-// Release gives up the Guard's permits in exclusive scopes, so that the next owner need not
-// wait. Call it before the process ends, even if the writes failed or ctx has ended. It makes no
-// request if the Guard holds no permit, and a later write takes a new one.
+// Release releases the Guard's permits in exclusive scopes, so that the next owner need not wait. Call
+// it before the process ends, even if the writes failed or ctx has ended. It makes no request if the
+// Guard holds no permit, and a later write takes a new permit.
 //
-// It first waits for the requests in flight, those of cancelled writes included: each for at most
-// a minute, or 16 for the completion of more than 256 parts. Only a deadline of ctx that is still
-// ahead ends that wait early. It then takes at most ten seconds per scope. In any kind of
-// scope, it finally waits up to three seconds for the other writes that are still out: see [Drainer].
+// Release first waits for the requests in flight, including those of cancelled writes. Each takes at
+// most a minute, or 16 minutes for the completion of more than 256 parts. Cancelling ctx does not end
+// that wait; only a deadline that had not yet passed at the call does. Releasing then takes at most
+// ten seconds per scope. Finally, in either kind of scope, Release waits up to three seconds for any
+// other writes in flight: see [Drainer].
 //
-// After an error, or if a request had no answer, the next owner waits as after a crash. Nothing is
-// lost, and after an error another call may still succeed. A Guard releases a permit by itself when a
-// newer owner claims the scope, and after seven seconds without a write.
+// After an error, or if a request got no final response, the next owner waits as after a crash.
+// Nothing is lost, and after an error another call may still succeed. A Guard releases a permit
+// automatically when a newer owner claims the scope, and after seven seconds without a write.
 func (g *Guard) Release(ctx context.Context) error {
 	deadline, _ := ctx.Deadline()
 	ctx = context.WithoutCancel(ctx)

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// undoneBy reports whether a, an unanswered attempt of an earlier write to the key, could undo
-// this write if it were committed later.
+// undoneBy reports whether a could undo this write if it were applied later. a is an attempt of an
+// earlier write to the key that got no final response.
 func (w *write) undoneBy(ctx context.Context, a attempt) bool {
 	mine := w.effect(false)
 	switch a.effect {
@@ -23,7 +23,8 @@ func (w *write) undoneBy(ctx context.Context, a attempt) bool {
 	if mine != replaces || w.g.etagFacts().allUnique {
 		return false
 	}
-	// It needs its ETag back. Only that of a small body in one PUT is known in advance.
+	// The If-Match of a can succeed only if this write gives the object that ETag again. The new ETag
+	// is known in advance only for a small body in one PUT.
 	sum := md5.New()
 	if w.body.Size() >= minSalted || !w.spec.comparesBytes || isMultipart(a.etag) {
 		return true
@@ -43,8 +44,8 @@ func (w *write) effect(absent bool) effect {
 	return replaces
 }
 
-// undoing returns the holder's unanswered attempts of earlier writes that could undo w, and that
-// w must wait for. A write with [PutOptions.Overtake] waits for none.
+// undoing returns the attempts that w must wait for: those of the holder's earlier writes that got no
+// final response and could undo w. A write with [PutOptions.Overtake] waits for none.
 func (h *holder) undoing(ctx context.Context, w *write) []attempt {
 	if w.opts.Overtake {
 		return nil
@@ -53,11 +54,11 @@ func (h *holder) undoing(ctx context.Context, w *write) []attempt {
 	return slices.DeleteFunc(earlier, func(a attempt) bool { return !w.undoneBy(ctx, a) })
 }
 
-// awaitUndoing waits until each attempt that could undo w is answered or dead.
+// awaitUndoing waits until each attempt that could undo w has a final response or can no longer be applied.
 func (h *holder) awaitUndoing(ctx context.Context, w *write) error {
 	var earlier []attempt
 	pace := func() time.Duration {
-		if slices.ContainsFunc(earlier, isInFlight) { // it may yet be answered
+		if slices.ContainsFunc(earlier, isInFlight) { // a response may yet arrive
 			return upkeepInterval
 		}
 		return pollInterval

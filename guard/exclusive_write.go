@@ -12,14 +12,14 @@ import (
 
 // An exclusiveWrite is the [protocol] of an exclusive scope. The scope fence is the high-water mark,
 // and every committing request expires with a permit that the next owner waits out. So a write needs
-// no memory, no ledger and no unique ETag.
+// no [Memory], no ledger and no unique ETag.
 type exclusiveWrite struct {
 	*write
 	// holder is set once the token has entered the scope.
 	holder *holder
 }
 
-// enter claims the scope, and waits until the requests of former owners are dead.
+// enter claims the scope, and waits until the requests of previous owners can no longer be applied.
 func (w *exclusiveWrite) enter(ctx context.Context) (leave func(), err error) {
 	background := new(sync.WaitGroup)
 	if w.opts.StrictETag {
@@ -34,7 +34,7 @@ func (w *exclusiveWrite) enter(ctx context.Context) (leave func(), err error) {
 }
 
 // unlessApplied returns the refusal of a token at the fence, unless the write repeats one that was
-// applied before the newer owner came. A delete leaves no write id that could show this.
+// applied before the newer owner claimed the scope. A delete leaves no write id that could show this.
 func (w *exclusiveWrite) unlessApplied(ctx context.Context, refusal error) error {
 	if !w.again || w.res.Record.State == Deleted || ReasonOf(refusal) != ErrStale {
 		return refusal
@@ -99,15 +99,16 @@ func (w *exclusiveWrite) wait(ctx context.Context, _ verdict, seen observation) 
 	return w.look(ctx)
 }
 
-// cancelGrace is how long a write whose context has ended waits for the answer to its committing
+// cancelGrace is how long a write whose context has ended waits for the response to its committing
 // request, so that it can report the outcome.
 const cancelGrace = 3 * time.Second
 
 // commit sends the request under the holder's permit. long allows the store more time than
 // [timeBounds] B.
 //
-// ctx does not cancel the request: without an answer, the next owner would wait for it to die. So do
-// may outlast the write, and must use nothing that the write changes or gives back.
+// ctx does not cancel the request, because without a final response the next owner would have to wait
+// until the request can no longer be applied. So do may outlive the write, and must use nothing that
+// the write changes or releases.
 func (w *exclusiveWrite) commit(ctx context.Context, v verdict, long bool, do committer) (PutResult, error) {
 	if _, err := w.noteStamp(ctx, time.Time{}); err != nil {
 		return PutResult{}, err
@@ -133,7 +134,7 @@ func (w *exclusiveWrite) commit(ctx context.Context, v verdict, long bool, do co
 	case <-done:
 	case <-ctx.Done():
 		grace := time.After(cancelGrace)
-		if a.effect == alters { // do is the caller's
+		if a.effect == alters { // do is the caller's function, and must not outlive the call
 			grace = nil
 		}
 		select {
@@ -144,12 +145,12 @@ func (w *exclusiveWrite) commit(ctx context.Context, v verdict, long bool, do co
 		}
 	}
 	if long {
-		h.upkeep() // the process may end next
+		h.upkeep() // release the extra time now, since the process may exit next
 	}
 	return res, err
 }
 
-// send makes and ends an attempt.
+// send sends an attempt and records its end.
 func (h *holder) send(ctx context.Context, a *attempt, c Condition, do committer) (PutResult, error) {
 	patience := h.bounds.B / 2
 	if a.long {
@@ -170,16 +171,16 @@ func (h *holder) send(ctx context.Context, a *attempt, c Condition, do committer
 	return res, err
 }
 
-// deposed refuses the write if the last reading of the fence shows a newer owner.
+// deposed refuses the write if the last read of the fence shows a newer owner.
 func (w *exclusiveWrite) deposed() error {
 	return w.nameInRefusal(w.holder.admit(w.holder.last(), w.tok))
 }
 
-// failed notes the date after which none of the write's unanswered attempts can be applied.
+// failed notes the date after which none of the write's open attempts can be applied.
 func (w *exclusiveWrite) failed(_ context.Context, _ observation, cause error) (goOn bool) {
 	if classify(cause) == unknown {
 		until := latestExpiry(w.holder.openAttempts(func(a attempt) bool { return a.write == w.res.Record }))
-		if until.IsZero() && errors.Is(cause, sentinel.ErrAnswered) { // it has ended by now
+		if until.IsZero() && errors.Is(cause, sentinel.ErrAnswered) { // the store has finished with the request
 			until = w.holder.estimate()
 		}
 		w.unansweredDeadAt = until
@@ -190,16 +191,16 @@ func (w *exclusiveWrite) failed(_ context.Context, _ observation, cause error) (
 	return false
 }
 
-// disproves reports that no refusal shows an unanswered attempt to have failed. A delete leaves no
-// record, so the attempt may have been applied and deleted before the refusing object was written.
+// disproves returns false: no refusal shows that an attempt with a lost response failed. A delete leaves no
+// record, so the attempt may have been applied, and its object deleted, before the current object was written.
 func (*exclusiveWrite) disproves(Reason) bool { return false }
 
-// succeeded remembers nothing, since a key may lose its number.
+// succeeded remembers nothing, since a delete removes the key's number.
 func (*exclusiveWrite) succeeded(context.Context, verdict, observation, PutResult, judgement) {}
 
-// checkNewer finds out what it means that the object holds a higher number than the write's. In an
-// exclusive scope only the fence makes a token stale, so the answer is nil if that has a higher number
-// too. Otherwise the record is foreign, or the fence went back, and the token writes no more.
+// checkNewer handles an object that holds a higher number than the write's. In an exclusive scope only the
+// fence makes a token stale, so checkNewer returns nil if the fence has a higher number too. Otherwise the
+// object was copied from elsewhere or the fence was rolled back, and the token's further writes are refused.
 func (w *exclusiveWrite) checkNewer(ctx context.Context, held *Record) (err error) {
 	h := w.holder
 	f := h.last()
@@ -213,7 +214,8 @@ func (w *exclusiveWrite) checkNewer(ctx context.Context, held *Record) (err erro
 		Reason: ErrFenceLost, Key: w.key, URL: w.res.URL, Offered: w.res.Record, Held: held,
 		Detail: "that is above the scope's fence, so no newer owner wrote it; if the object was copied from elsewhere, delete it with another tool; otherwise an older fence was restored, and must be rebuilt",
 	}
-	// Above a copied object's number, a numbered scope would refuse all of its next owners.
+	// Don't suggest rebuilding a numbered scope above a copied object's number: the scope would then
+	// refuse all of its next owners.
 	if !held.Issuer.Numbered() || w.g.OwnerOf(ctx, w.tok.home, *held) != nil {
 		r.Cures = []Cure{{Kind: CureRebuildFence, Scope: w.tok.scope, URL: h.url, Issuer: held.Issuer, Fence: held.Fence()}}
 	}
@@ -231,8 +233,8 @@ func (w *exclusiveWrite) checkNotBelow() error {
 	return &again
 }
 
-// nameInRefusal makes a refusal of the token name the write. One that is about the fence or the root
-// keeps its URL.
+// nameInRefusal adds the write's record, key and URL to a refusal of the token. A refusal that is
+// about the fence or the root keeps its URL.
 func (w *exclusiveWrite) nameInRefusal(err error) error {
 	var r *Refusal
 	if !errors.As(err, &r) {

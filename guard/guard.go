@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Options of a Guard. The zero value of each field means its default.
+// Options configure a Guard. The zero value of each field means its default.
 type Options struct {
 	// Logger receives each attempt and operation at debug level, refusals at info level, and
 	// warnings when a store does not behave as expected. It never receives bodies or
@@ -20,49 +20,52 @@ type Options struct {
 	Logger *slog.Logger
 	// Observer is notified of each operation. Default: none.
 	Observer Observer
-	// MaxAttempts is the number of transient errors (no answer, 5xx, conflict) after which a
-	// call gives up. Default: 10. [ErrThrottled] has a budget of its own.
+	// MaxAttempts is the number of transient errors (no response, 5xx, conflict) after which a call
+	// gives up. Default: 10. [ErrThrottled] has a separate retry budget.
 	MaxAttempts int
 	// Backoff returns how long to wait after the n-th such error, n from 1.
 	// Default: a random time up to 50 ms doubled each time, at most 5 s.
 	Backoff func(n int) time.Duration
-	// Rand is where write ids come from. Default: crypto/rand.
+	// Rand is the source of write ids. Default: crypto/rand.
 	Rand io.Reader
-	// Profile reports what was proven about the store. It is called before the first write,
-	// not by New, and again when its result is a minute old. The Guard does not write to a store
-	// that it does not vouch for ([ErrStoreUnsafe]). Its requests are not counted in a Result.
-	// Default: none; the caller vouches for the store. Over a Store of package s3store, the owner of
-	// an exclusive scope then allows for MinIO, so the wait after its crash is 13 minutes, not 3.
+	// Profile supplies the saved result of the store test. It is called before the first write, not by
+	// New, and again when its result is a minute old. Unless the profile shows that the store is safe,
+	// writes are refused with [ErrStoreUnsafe]. Its requests are not counted in a Result.
+	//
+	// Default: none, so the caller is responsible for choosing a safe store. With a Store from package
+	// s3store, the owner of an exclusive scope then assumes that the store may be MinIO, so the
+	// request-expiry wait after a crash is 13 minutes instead of 3.
 	Profile ProfileSource
-	// Root is the prefix of s3fence's own objects: <root>/.s3fence/. Everyone who writes under
-	// one scope must use the same root. Default: none, the top of the bucket.
+	// Root is the prefix of s3fence's own objects: <root>/.s3fence/. Everyone who writes under one
+	// scope must use the same root. Default: none, the top level of the bucket.
 	Root string
 	// RootStore is the bucket that Root is in. Default: the guarded one.
 	RootStore Store
 	// OpenBucket opens another bucket of the same store, given a URL such as s3://bucket/. The Guard
-	// looks there for scopes that overlap, and leaves the signs of its own: see [Guard.MakeExclusive].
-	// Calls may overlap. Default: it reaches only the guarded bucket and that of Root.
+	// checks there for overlapping scopes, and writes the signs that point to its own scopes: see
+	// [Guard.MakeExclusive]. It may be called concurrently. Default: the Guard reaches only the
+	// guarded bucket and that of Root.
 	OpenBucket func(ctx context.Context, url string) (Store, error)
-	// FenceMaxAge is how old a reading of the scope fence may be when a write
-	// relies on it. Default: [DefaultFenceMaxAge].
-	// [EveryWrite] reads it before each write.
+	// FenceMaxAge is how long writes may rely on a cached read of the scope fence. Default:
+	// [DefaultFenceMaxAge]. [EveryWrite] reads the fence before each write.
 	FenceMaxAge time.Duration
 	// Memory remembers the last write to each key, across runs if it outlives the process. It
 	// must belong to the guarded bucket. Default: an in-process memory of about 65,000 keys.
 	Memory Memory
-	// Waiting is called when a claim or a write in an exclusive scope begins to wait for requests
-	// that may still be on their way. The wait may end early. It should inform the user
-	// and return at once. If the context ends meanwhile, the error is a [*WaitError]. Default: none.
+	// Waiting is called when a claim or a write in an exclusive scope begins to wait for requests that
+	// may still be in flight. The wait may end early. The function should inform the user and return
+	// immediately. If the context ends meanwhile, the error is a [*WaitError]. Default: none.
 	Waiting func(Waiting)
-	// NoWait refuses such a call as [ErrLeaseHeld], with the time in [Refusal.PossibleFrom]. The
-	// claim stands. Default: it waits.
+	// NoWait makes such a call fail with [ErrLeaseHeld] instead of waiting. [Refusal.PossibleFrom]
+	// holds the end of the wait, and the claim remains in effect. Default: the call waits.
 	NoWait bool
-	// Holder names this process to the next owner of an exclusive scope, if that one has to wait
-	// for it. Default: none.
+	// Holder is the name of this process that the next owner of an exclusive scope sees if it has to
+	// wait. Default: none.
 	Holder string
-	// Owner says who uses the Guard; its User, Host and Label count. Each claim then adds it to
-	// the scope's list of [Guard.Owners], for two more requests, and a stale [Refusal] names the
-	// newer owner. No claim or write depends on that list. Default: it is not used.
+	// Owner identifies who uses the Guard. Only its User, Host and Label are used. If it is set, each
+	// claim adds it to the scope's list of [Guard.Owners], which costs two more requests, and the
+	// [Refusal] of a stale write names the newer owner. No claim or write depends on that list.
+	// Default: the list is not used.
 	Owner Owner
 }
 
@@ -101,8 +104,8 @@ type Guard struct {
 
 	// noUploadChecksum: the store accepts multipart uploads only without a checksum.
 	noUploadChecksum atomic.Bool
-	// sawMD5 and sawKMSMD5: an ETag that should have been unique was the MD5 of the bytes, or the
-	// very ETag that its write replaced. In the second case, that write was under KMS.
+	// sawMD5 and sawKMSMD5: an ETag that should have been unique was the MD5 of the bytes, or the very
+	// ETag that its write replaced. sawKMSMD5 is used if that write was under KMS.
 	sawMD5, sawKMSMD5 atomic.Bool
 	// keepsStaged: the user was warned that the versions of staged objects stay.
 	keepsStaged atomic.Bool

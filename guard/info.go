@@ -19,7 +19,8 @@ type Info struct {
 	reading *reading
 }
 
-// A reading is the answer to the HEAD beside a GET. It is kept where no caller can change it.
+// A reading is the result of the HEAD that was sent concurrently with a GET. It is unexported so that
+// callers can't change it.
 type reading struct {
 	// by is the Guard that sent the HEAD.
 	by     any
@@ -27,15 +28,17 @@ type reading struct {
 	object Object
 	// before is what the Guard remembered of the key before the HEAD.
 	before Remembered
-	// at is when the answer came.
+	// at is when the response came.
 	at time.Time
 }
 
-// readingMaxAge is how long a HEAD counts while the caller makes the bytes. Its slow work must not use up the
-// request's time limit, or hide that the key was deleted and created again with the same bytes.
+// readingMaxAge is how long a HEAD result stays usable while the caller computes the new content. A
+// slow caller must not use up the request's time limit, or miss that the key was deleted and created
+// again with identical content.
 const readingMaxAge = time.Second
 
-// An ETagKind says whether an object's ETag can come back.
+// An ETagKind says whether an object's ETag can recur, that is, whether a later write to the key can
+// get the same ETag.
 type ETagKind string
 
 // The kinds. An empty one means unknown.
@@ -44,9 +47,8 @@ const (
 	ETagUnique ETagKind = "unique"
 	// ETagSalted: a multipart ETag made unique by its part boundaries.
 	ETagSalted ETagKind = "salted"
-	// ETagLimited: it can come back, but only when no request that saw it earlier can be
-	// applied any more.
+	// ETagLimited: it can recur, but only when no request that saw it earlier can be applied any more.
 	ETagLimited ETagKind = "limited"
-	// ETagRepeatable: the same bytes get the same ETag.
+	// ETagRepeatable: identical content gets the same ETag.
 	ETagRepeatable ETagKind = "repeatable"
 )

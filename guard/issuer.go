@@ -5,17 +5,17 @@ import (
 	"fmt"
 )
 
-// An Issuer is the one durable source of numbers for its scopes: never a
-// clock, never memory. The package issuertest holds the suite that every
-// implementation must pass.
+// An Issuer is the source of tokens for its scopes. Each scope's numbers must come from a single
+// durable counter, never from a clock or from process memory. The package issuertest holds the
+// conformance suite that every implementation must pass.
 type Issuer interface {
-	// Issue takes the next number of scope: higher than every number that the scope ever
-	// issued to anyone, whatever crashed in between. A lost answer or a retry leaves a gap and
-	// never a repeat.
+	// Issue takes the next number of scope: higher than every number that the scope ever issued to
+	// anyone, whatever crashed in between. A lost response or a retry leaves a gap in the numbers, but
+	// never repeats one.
 	//
-	// A scope that has no counter, or whose counter can't be trusted (rolled back, recreated,
-	// counted in two regions), is ErrIssuerRefuses. Any other error is a failure to reach the
-	// counter; any token that was taken is never used.
+	// If the scope has no counter, or its counter can't be trusted (rolled back, recreated, counted in
+	// two regions), the error is ErrIssuerRefuses. Any other error is a failure to reach the counter;
+	// any token that was taken is never used.
 	Issue(ctx context.Context, scope string) (Token, error)
 }
 
@@ -38,10 +38,10 @@ type ClaimedIssuer interface {
 	IssueAfter(ctx context.Context, claim Record) (Token, error)
 }
 
-// Issue takes a token for scope from iss and checks it against the scope fence, which holds a
-// number that the counter issued earlier. A token at or below that number is
-// [ErrIssuerRefuses], and a token from another counter is [ErrIssuerMismatch]. A numbered
-// scope is [ErrMissingToken]. Other errors come from the issuer or from reading the scope fence.
+// Issue takes a token for scope from iss and checks it against the scope fence, which holds a number
+// that the counter issued earlier. The error is [ErrIssuerRefuses] if the token is at or below that
+// number, [ErrIssuerMismatch] if it is from another counter, and [ErrMissingToken] if the scope is
+// numbered. Other errors come from the issuer or from reading the scope fence.
 func (g *Guard) Issue(ctx context.Context, iss Issuer, scope string) (Token, error) {
 	return g.issuing(ctx, scope, func(ctx context.Context) (Token, error) { return g.issue(ctx, iss, scope) })
 }
@@ -52,7 +52,7 @@ func (g *Guard) IssueFor(ctx context.Context, iss EventIssuer, scope, event stri
 	return g.issuing(ctx, scope, func(ctx context.Context) (Token, error) { return iss.IssueFor(ctx, scope, event) })
 }
 
-// issuing runs issue as an operation.
+// issuing runs issue and reports it to the observer.
 func (g *Guard) issuing(ctx context.Context, scope string, issue func(context.Context) (Token, error)) (Token, error) {
 	ctx, ended := g.Observe(ctx, Operation{Op: OpIssue, Scope: scope})
 	tok, err := issue(ctx)
@@ -95,8 +95,9 @@ func (g *Guard) issue(ctx context.Context, iss Issuer, scope string) (Token, err
 			Cures:  []Cure{{Kind: CureMakeExclusive, Scope: scope, Root: g.Home()}, {Kind: CureReconcile, Scope: scope}},
 		}
 	case tok.home != "" && (tok.home != g.Home() || !exclusiveHere):
-		// The fence is elsewhere, or lost. Read now, it may hold a later number, which makes
-		// the token stale. It can't hold this one, unless the counter went back.
+		// The fence is under another root, or lost. It is read after the token was issued, so it may
+		// hold a higher number, which makes the token stale. It can't hold this token's number unless
+		// the counter was rolled back.
 		f, err := g.readExclusive(ctx, tok.home, scope)
 		if err == nil {
 			err = CheckLeft(f.Claim())

@@ -10,14 +10,14 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-// Leave ends a scope for good: it claims the scope with the highest possible number, so that every
-// token is stale, and returns when the requests of its owners are dead. id is the issuer id of its
-// tokens, and home is as for [Guard.ScopeState]. It can be repeated, and then waits only for what
-// is left of the time. Package admin has the whole procedure, which first checks for running jobs.
+// Leave ends a scope permanently. It claims the scope with the highest possible number, so that every
+// token is stale, and returns when the requests of its owners can no longer be applied. id is the issuer
+// id of its tokens, and home is as for [Guard.ScopeState]. Leave is idempotent: a repeated call waits only
+// for the remaining time. Package admin has the whole procedure, which first checks for running jobs.
 //
-// An exclusive scope waits as any new owner does. A shared scope waits 287 seconds, and has the
-// limitation of [Guard.Claim]: a writer that was paused after it read the fence can still send one
-// request that has no time limit, such as a create. Errors are those of Claim.
+// In an exclusive scope, Leave waits as any new owner does. In a shared scope it waits 287 seconds,
+// and has the limitation of [Guard.Claim]: a writer that was paused after it read the fence can still
+// send one request that has no time limit, such as a create. Errors are those of Claim.
 func (g *Guard) Leave(ctx context.Context, home, scope string, id IssuerID) (*LeftScope, error) {
 	last, err := NewToken(id, scope, leftNumber)
 	if err != nil {
@@ -42,7 +42,7 @@ func (g *Guard) Leave(ctx context.Context, home, scope string, id IssuerID) (*Le
 		return nil, err
 	}
 	if s.Exclusive != nil {
-		if !id.Numbered() { // otherwise a scope that follows must find this one, for its last number
+		if !id.Numbered() { // a numbered scope keeps its signs, so that a successor finds its last number
 			h.removeSigns(ctx, s.Exclusive.Owns)
 		}
 		return &LeftScope{g, last}, nil
@@ -58,8 +58,8 @@ func (g *Guard) Leave(ctx context.Context, home, scope string, id IssuerID) (*Le
 	return &LeftScope{g, last}, nil
 }
 
-// removeSigns tries to delete the signs of a scope that was left. One that stays stops only those
-// who may not read the fence, and they are told to delete it.
+// removeSigns tries to delete the signs of a scope that was left. A leftover sign blocks only callers
+// without permission to read the fence, and their error says to delete it.
 func (h *holder) removeSigns(ctx context.Context, owns []string) {
 	for _, s := range h.signs(owns) {
 		var obj Object
@@ -74,17 +74,18 @@ func (h *holder) removeSigns(ctx context.Context, owns []string) {
 	}
 }
 
-// A LeftScope is a scope whose owners are gone, so that its tombstones keep nobody out any more.
+// A LeftScope is a scope that [Guard.Leave] has ended. Its owners are gone, so its tombstones are no
+// longer needed.
 type LeftScope struct {
 	g    *Guard
 	last Token
 }
 
-// Remove really deletes the object at key if it is a tombstone or a staged object of the scope,
+// Remove sends a DELETE for the object at key if it is a tombstone or a staged object of the scope,
 // and reports whether it was. A versioned bucket gets a delete marker.
 //
-// The request names the ETag that was observed, and expires after 30 seconds. A store that ignores
-// both, or lacks them, also deletes what a client without the guard writes there at that moment.
+// The request is conditional on the observed ETag, and expires after 30 seconds. A store that enforces
+// neither could also delete an object that a client bypassing s3fence writes to the key at that moment.
 func (l *LeftScope) Remove(ctx context.Context, key string) (removed bool, err error) {
 	c := call{g: l.g}
 	for sent := false; ; {
@@ -113,7 +114,7 @@ func (l *LeftScope) leftover(key string, obj Object) bool {
 	if IsOwn(key) {
 		return strings.Contains(key, OwnPrefix+stagingName)
 	}
-	// A client that keeps the metadata may have put other bytes there.
+	// A client that keeps the metadata may have overwritten the tombstone with real content.
 	return r.State == Deleted && obj.Size == int64(len(reservedBytes("s3fence_tombstone", r)))
 }
 

@@ -19,16 +19,15 @@ type WalkOptions struct {
 	Tombstones bool
 	// Own lists s3fence's own objects under .s3fence/ too. Default: they are hidden.
 	Own bool
-	// Listed yields only what the listing has, and observes no object. If the store's
-	// listing has no metadata, the Metadata of an Info is nil, and the Info does not show
-	// whether there is a fence record. Default: objects without metadata in the listing
-	// are observed.
+	// Listed yields only what the listing has, and sends no HEAD requests. If the store's listing has
+	// no metadata, the Metadata of an Info is nil, and the Info does not show whether there is a fence
+	// record. Default: each object without metadata in the listing is read with a HEAD.
 	Listed bool
 	// NoMetadata does not ask for metadata in the listing, which takes MinIO three times as long.
 	// Default: it is asked for.
 	NoMetadata bool
-	// Concurrency is how many objects are observed at once, if the listing does not have
-	// their fence records. Default: 16.
+	// Concurrency is how many HEAD requests run concurrently, if the listing does not have the fence
+	// records. Default: 16.
 	Concurrency int
 }
 
@@ -76,8 +75,9 @@ func (g *Guard) Walk(ctx context.Context, prefix string, opts *WalkOptions) iter
 	}
 }
 
-// CheckListed is for a caller who has written keys below name+"/" although name is an object or
-// a tombstone. It returns [ErrUnsupported] if the store lists none of them, as MinIO does.
+// CheckListed checks that the store lists the keys under name+"/". Call it after writing such keys
+// when name itself is an object or a tombstone. It returns [ErrUnsupported] if the store lists none of
+// them, as MinIO does.
 func (g *Guard) CheckListed(ctx context.Context, name string) error {
 	for _, err := range g.Walk(ctx, name+"/", &WalkOptions{Delimiter: "/", Listed: true, Tombstones: true, Own: true}) {
 		if ReasonOf(err) == ErrCorruptRecord {
@@ -161,7 +161,7 @@ func (g *Guard) walk(ctx context.Context, prefix string, o WalkOptions, queue ch
 		if err == nil {
 			return
 		}
-		if from > before { // progress renews the attempts
+		if from > before { // progress resets the retry budget
 			c = &call{g: g}
 		}
 		if err := c.pause(ctx, err); err != nil {

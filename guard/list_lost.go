@@ -5,12 +5,11 @@ import (
 	"iter"
 )
 
-// Lost yields the keys that begin with prefix and were deleted without the guard, in a
-// bucket that keeps versions: those whose newest version is a delete marker. [Guard.Adopt]
-// with Recover restores those that were fenced. s3fence's own objects are skipped. In a
-// bucket without versions it yields nothing.
+// Lost yields the keys that begin with prefix and were deleted without s3fence, in a bucket that keeps
+// versions: those whose newest version is a delete marker. [Guard.Adopt] with Recover restores those
+// that were fenced. s3fence's own objects are skipped. In a bucket without versions it yields nothing.
 //
-// An error ends it: the store's, or the context's.
+// An error from the store or the context ends the iteration.
 func (g *Guard) Lost(ctx context.Context, prefix string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		c := &call{g: g}

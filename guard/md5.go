@@ -5,14 +5,14 @@ import (
 	"encoding/base64"
 )
 
-// MD5Key is the metadata in which rclone keeps the MD5 of an object, in base64, if its ETag is none.
-// Without it, rclone --checksum compares only sizes. The guard adds it to an object that it writes in
+// MD5Key is the metadata in which rclone keeps the MD5 of an object, in base64, if its ETag is not that
+// MD5. Without it, rclone --checksum compares only sizes. The Guard adds it to an object that it writes in
 // parts, if it knows the MD5: from [PutOptions.KnownMD5], or from the source of a copy or an adoption.
 //
-// Programs carry an object's metadata over to new bytes, and rclone believes this entry even against
-// the ETag. So the guard corrects one that comes with bytes which it sends itself, and stages a stream
-// to do so. It never downloads an object for that: with [Parts], and in a large copy of a source whose
-// ETag is no MD5, the entry may be stored as it was given.
+// Programs may reuse an object's metadata for new content, and rclone trusts this entry even if the
+// ETag contradicts it. So a Guard corrects the entry whenever it sends the content itself, and stages
+// a stream in order to do so. It never downloads an object for this purpose. With [Parts], and in a
+// large copy of a source whose ETag is not an MD5, the entry may therefore be stored as it was given.
 const MD5Key = "md5chksum"
 
 // isEncodedMD5 reports whether text is an MD5 in base64. rclone ignores any other value of MD5Key.
@@ -21,7 +21,7 @@ func isEncodedMD5(text string) bool {
 	return err == nil && len(sum) == md5.Size
 }
 
-// doubtsMD5 reports whether the metadata has an MD5 that may be that of other bytes.
+// doubtsMD5 reports whether the metadata has an MD5 that may be that of different content.
 func (o PutOptions) doubtsMD5() bool {
 	return !isEncodedMD5(o.KnownMD5) && isEncodedMD5(o.Metadata[MD5Key])
 }

@@ -2,17 +2,15 @@ package guard
 
 import "sync"
 
-// A Memory keeps the last write to each key of one bucket: the ETag, so that writing the key
-// again takes one request, and the number, so that the guard detects an object that was
-// deleted or reverted without it. A Memory may outlive the process; package guard/state has
-// one.
+// A Memory caches the last write to each key of one bucket: the ETag, so that writing the key again
+// takes one request, and the number, so that the Guard detects an object that was deleted or reverted
+// by another tool. A Memory may outlive the process; package guard/state has one.
 //
-// Forgetting is always safe, and so are outdated entries: the store refuses the ETag, and
-// the object is observed. An ETag with the record of another write is not safe, so a Memory
-// that can be damaged must detect this, and forget.
+// Forgetting is always safe, and so are outdated entries: the store rejects the ETag, and the Guard
+// reads the object's state again. An ETag with the record of another write is not safe, so a Memory
+// that can be damaged must detect this, and drop the entry.
 //
-// Its methods are called at every write, from many goroutines. Their errors are logged and
-// fail no write.
+// Its methods are called at every write, from many goroutines. Their errors are logged and never fail a write.
 type Memory interface {
 	// Recall returns the entry for key, or the zero Remembered if there is none.
 	Recall(key string) (Remembered, error)
@@ -24,8 +22,8 @@ type Memory interface {
 // Remembered is what is known about a key that was written.
 type Remembered struct {
 	Record Record
-	// ETag is the one that the next write may use, in the store's form; empty if it could
-	// have become another write's.
+	// ETag is the ETag that the next write may use as its condition, as the store returned it. It is
+	// empty if another write could get the same ETag.
 	ETag string
 }
 

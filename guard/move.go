@@ -8,7 +8,7 @@ import (
 	"io"
 )
 
-// MoveOptions refine a Move. The zero value of each field means its default.
+// MoveOptions configure a Move. The zero value of each field means its default.
 type MoveOptions struct {
 	// CopyOptions are those of the copy. Sequence, DryRun and the encryption apply to the delete too.
 	CopyOptions
@@ -22,9 +22,9 @@ type MoveOptions struct {
 // the object that was copied. Within a bucket, the copy keeps the source's KMS key unless opts
 // names an encryption.
 //
-// If there is an error and copied has an Outcome, only the delete failed, and both objects exist.
-// To finish such a move, repeat it with the same WriteID. That fails with [ErrReplayed] if source
-// has other bytes by then.
+// If there is an error and copied has an Outcome, only the delete failed, and both objects exist. To
+// finish such a move, repeat it with the same WriteID. That fails with [ErrReplayed] if source has
+// different content by then.
 func (g *Guard) Move(ctx context.Context, tok Token, key, source string, opts *MoveOptions) (copied, deleted Result, err error) {
 	var o MoveOptions
 	if opts != nil {
@@ -43,7 +43,7 @@ func (g *Guard) Move(ctx context.Context, tok Token, key, source string, opts *M
 		return copied, deleted, err
 	}
 	origin := CopyFrom{Key: source, ETag: info.ETag}
-	if from != g { // another bucket may be out of the KMS key's reach
+	if from != g { // the KMS key may not be usable in another bucket
 		origin.Store = from.store
 	} else if o.SSE == "" && isKMS(info.SSE) {
 		o.SSE = info.SSE
@@ -63,8 +63,8 @@ func (g *Guard) Move(ctx context.Context, tok Token, key, source string, opts *M
 	return copied, deleted, err
 }
 
-// sourceOfMove observes the source. In an exclusive scope it first waits for the former owner,
-// which may still write it.
+// sourceOfMove observes the source. In an exclusive scope it first waits for the previous owner, which
+// may still write it.
 func (g *Guard) sourceOfMove(ctx context.Context, tok Token, key string, from *Guard, source string, dryRun bool) (Info, error) {
 	url := g.store.URL(key)
 	sourceURL := from.store.URL(source)
@@ -78,7 +78,7 @@ func (g *Guard) sourceOfMove(ctx context.Context, tok Token, key string, from *G
 		return Info{}, err
 	}
 	if tok.home != "" && !dryRun {
-		// A source outside the scope is refused before the claim, which would depose the owner.
+		// A source outside the scope is refused before the claim, which would fence out the current owner.
 		if _, _, err := from.enter(ctx, tok, sourceURL, true); err != nil {
 			return Info{}, err
 		}

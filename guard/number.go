@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// NumberedIssuer returns the issuer id of every numbered scope: one that has no counter, because
-// its owners bring their own numbers. See [Guard.ClaimNumber].
+// NumberedIssuer returns the issuer id of every numbered scope: one that has no counter, because its
+// owners supply their own numbers. See [Guard.ClaimNumber].
 func NumberedIssuer() IssuerID { return IssuerID([]byte("numbered")) }
 
 // Numbered reports whether id is [NumberedIssuer].
 func (id IssuerID) Numbered() bool { return id == NumberedIssuer() }
 
-// A Number is what an owner of a numbered scope brings: the number of a build, a release or a
-// term of office, and of the attempt at it. Numbers are ordered by Run, then by Attempt.
+// A Number is supplied by the owner of a numbered scope. It is the number of a build, a release or a
+// leader's term, and of the attempt at it. Numbers are ordered by Run, then by Attempt.
 type Number struct {
 	// Run is from 1 to 10^14-1.
 	Run int64
@@ -26,8 +26,8 @@ type Number struct {
 	Attempt int64
 }
 
-// A token holds a Number as one integer of the same order, which can be read in decimal. Both
-// parts may be long, though not at once, so high runs have a range of their own above the others.
+// A token encodes a Number as one integer that sorts the same way and is readable in decimal. Either
+// part may be long, but not both, so high runs have a separate range above the others.
 const (
 	lowRuns, lowAttempts   = 8e6, 1e12
 	highRuns, highAttempts = 1e14, 1e4
@@ -63,7 +63,7 @@ func numberOf(stored int64) Number {
 	return Number{(stored - highBase) / highAttempts, stored % highAttempts}
 }
 
-// String writes 41.2, or 41 if the attempt is 0.
+// String returns a text such as 41.2, or 41 if the attempt is 0.
 func (n Number) String() string {
 	if n.Attempt == 0 {
 		return strconv.FormatInt(n.Run, 10)
@@ -71,9 +71,12 @@ func (n Number) String() string {
 	return fmt.Sprintf("%d.%d", n.Run, n.Attempt)
 }
 
-// ParseNumber reads N or N.A, two decimal integers: 41.10 is above 41.9. An empty text is
-// [ErrMissingToken]. Any other that is not a Number is [ErrMalformedToken], and so is a Unix time
-// within a day of now, in seconds or a finer unit, or as YYYYMMDDhhmm[ss]: a clock orders owners by when they start.
+// ParseNumber parses N or N.A, where N and A are decimal integers, so 41.10 is above 41.9. The error
+// is [ErrMissingToken] for an empty text, and [ErrMalformedToken] for any other invalid text.
+//
+// A timestamp within a day of now is also [ErrMalformedToken], whether it is a Unix time in seconds or
+// a finer unit, or YYYYMMDDhhmm[ss]. A clock would order owners by their start time, so an old build
+// that starts late would win.
 func ParseNumber(s string, now time.Time) (Number, error) {
 	if s == "" {
 		return Number{}, fmt.Errorf("%w: the number is empty: is its variable set?", ErrMissingToken)
@@ -124,8 +127,8 @@ func isTimestamp(digits string, now time.Time) bool {
 	})
 }
 
-// Label writes a fencing number of this issuer for people: 48 for a counter, and the [Number]
-// that the owner brought, such as 41.2, in a numbered scope.
+// Label formats a fencing number of this issuer for display: 48 for a counter, and the [Number] that
+// the owner supplied, such as 41.2, in a numbered scope.
 func (id IssuerID) Label(number int64) string {
 	if n := numberOf(number); id.Numbered() && n.Run < highRuns {
 		return n.String()
@@ -133,11 +136,11 @@ func (id IssuerID) Label(number int64) string {
 	return strconv.FormatInt(number, 10)
 }
 
-// Label writes the token's number for people, as [IssuerID.Label] does.
+// Label formats the token's number for display, as [IssuerID.Label] does.
 func (t Token) Label() string { return t.issuer.Label(t.number) }
 
-// Label writes the record's number and sequence for people, as [Fence.String] does. In a numbered
-// scope the dot is taken, so the third write of 41.2 is 41.2#3.
+// Label formats the record's number and sequence for display, as [Fence.String] does. In a numbered
+// scope the dot already separates the attempt, so the third write of 41.2 is 41.2#3.
 func (r Record) Label() string {
 	switch {
 	case !r.Issuer.Numbered():

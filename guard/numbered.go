@@ -10,14 +10,14 @@ import (
 // hold 0, and this is below every [Number].
 const unclaimed = 1
 
-// MakeNumbered writes the fence of a numbered scope under the Guard's root, and reports whether
-// the scope is new. The fence is all of the scope's state: it has no counter and no lease. With
-// owns, which are as in [ExclusiveOptions], the scope is exclusive. Repeating the call changes
-// nothing, except that it adds prefixes. A scope that has left traces has lost its fence
-// ([ErrFenceLost]): rebuild it with [Number.Token], and [Guard.RebuildFence] or [Guard.Claim].
+// MakeNumbered writes the fence of a numbered scope under the Guard's root, and reports whether the
+// scope is new. The fence is all of the scope's state: it has no counter and no lease. With owns,
+// which are as in [ExclusiveOptions], the scope is exclusive. Repeating the call changes nothing,
+// except that it adds prefixes. If a scope has no fence but has traces of earlier use, the error is
+// [ErrFenceLost]: rebuild the fence with [Number.Token], and [Guard.RebuildFence] or [Guard.Claim].
 //
-// A scope that a counter has claimed is [ErrIssuerMismatch]. A shared one can't be given prefixes
-// ([ErrInvalid]). Other errors are those of [Guard.MakeExclusive] and [Guard.Claim].
+// If the scope was claimed with a counter's token, the error is [ErrIssuerMismatch]. A shared scope can't
+// be given prefixes ([ErrInvalid]). Other errors are those of [Guard.MakeExclusive] and [Guard.Claim].
 func (g *Guard) MakeNumbered(ctx context.Context, scope string, owns ...string) (created bool, err error) {
 	s, err := g.numberedState(ctx, scope)
 	if err != nil {
@@ -56,14 +56,15 @@ func (n Number) Token(scope, home string) (Token, error) {
 	return tok.Exclusive(home)
 }
 
-// ClaimNumber makes the caller the owner of a numbered scope, whose fence is under the Guard's
-// root, and returns the token to write with. A number below the owner's is [ErrStale], and changes
-// nothing. The owner's own is [ErrReplayed]: each number is claimed once, and further processes
-// of that owner use its token. Start a [Session] with SessionOptions.NoClaim.
+// ClaimNumber makes the caller the owner of a numbered scope, whose fence is under the Guard's root,
+// and returns the token to write with. A number below the current owner's is refused with [ErrStale],
+// and changes nothing. An equal number is refused with [ErrReplayed], because each number can be
+// claimed only once. Other processes of the same owner must share its token. To start a [Session] with
+// the token, set SessionOptions.NoClaim.
 //
-// A scope without a fence, or one that was left, is [ErrIssuerRefuses]. A counter's scope is
-// [ErrIssuerMismatch]. Other errors are those of [Guard.Claim]. If only the wait for a former
-// owner was refused or interrupted, n has been claimed, and the token comes with the error.
+// The error is [ErrIssuerRefuses] if the scope has no fence or was left, and [ErrIssuerMismatch] if it
+// uses a counter. Other errors are those of [Guard.Claim]. If only the wait for a previous owner was
+// refused or interrupted, n has been claimed, and the token is returned with the error.
 func (g *Guard) ClaimNumber(ctx context.Context, scope string, n Number, opts *ClaimOptions) (tok Token, res Result, err error) {
 	if tok, err = n.Token(scope, ""); err != nil {
 		return Token{}, res, err
@@ -111,8 +112,7 @@ func (g *Guard) numberedState(ctx context.Context, scope string) (ScopeState, er
 	return s, err
 }
 
-// refuseNumbered refuses to ask a counter for a numbered scope. claim is from the reading of its
-// fence that has just been made.
+// refuseNumbered refuses to ask a counter for a numbered scope. claim was just read from the scope's fence.
 func (g *Guard) refuseNumbered(scope string, claim *Record) error {
 	key := ScopeFenceKey(g.root, scope)
 	if g.knownExclusive(scope) { // it may never have been claimed
@@ -128,9 +128,9 @@ func (g *Guard) refuseNumbered(scope string, claim *Record) error {
 	}
 }
 
-// ProfileToken returns a token for [Guard.SaveProfile] that needs no counter: the one after that of
-// the profile under root. saved reports whether there is a profile. If a counter's token saved it,
-// only that counter can replace it, and the token is zero.
+// ProfileToken returns a token for [Guard.SaveProfile] that needs no counter. Its number is one above
+// that of the profile under root. saved reports whether there is a profile. If a counter's token saved
+// it, only that counter can replace it, and the token is zero.
 func (g *Guard) ProfileToken(ctx context.Context, root string) (tok Token, saved bool, err error) {
 	obj, err := (&call{g: g}).head(ctx, RootKey(root, profileName), HeadOptions{})
 	if saved = err == nil; !saved && !errors.Is(err, ErrNotFound) {

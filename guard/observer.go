@@ -25,7 +25,7 @@ const (
 	OpLeaseAcquire Op = "lease.acquire"
 	OpLeaseRenew   Op = "lease.renew"
 	OpLeaseRelease Op = "lease.release"
-	// OpLeaseLost ends at once. It reports that a lease was lost, for whatever reason.
+	// OpLeaseLost ends immediately. It reports that a lease was lost, for whatever reason.
 	OpLeaseLost Op = "lease.lost"
 )
 
@@ -35,15 +35,14 @@ const (
 	Acquired Outcome = "acquired"
 	Renewed  Outcome = "renewed"
 	Released Outcome = "released"
-	// Refused is an outcome and not an error: the purpose of a fence is to refuse late
-	// writers.
+	// Refused is an outcome and not an error: the purpose of a fence is to refuse stale writers.
 	Refused Outcome = "refused"
 	// Failed: it was not done, or it is unknown whether it was.
 	Failed Outcome = "failed"
 )
 
-// An Observer observes each operation, to measure and trace it. Its methods are called by
-// many goroutines at once, and delay the operation.
+// An Observer observes each operation, to measure and trace it. Its methods are called concurrently,
+// and the operation waits for them.
 //
 // Dry runs and reads are not observed.
 type Observer interface {
@@ -58,7 +57,7 @@ type Operation struct {
 	Scope string
 	// URL of the object; empty if there is none, as for a token.
 	URL string
-	// Token that it uses, zero if it takes one.
+	// Token is the token that the operation uses, or zero if the operation obtains one.
 	Token Token
 }
 
@@ -67,7 +66,7 @@ type Completion struct {
 	Outcome Outcome
 	// Reason is the word for what went wrong (see [Explain]), empty if nothing did.
 	Reason string
-	// Token that it used or took.
+	// Token is the token that the operation used or obtained.
 	Token Token
 	// Result of a write; zero for other operations.
 	Result Result

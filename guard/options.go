@@ -5,54 +5,54 @@ import "time"
 const (
 	// DefaultPartSize is the approximate size of a part, in bytes.
 	DefaultPartSize = 8 << 20
-	// DefaultConcurrency is how many parts are sent at once.
+	// DefaultConcurrency is how many parts are sent concurrently.
 	DefaultConcurrency = 8
 )
 
-// PutOptions refine a Put. The zero value of each field means its default.
+// PutOptions configure a Put. The zero value of each field means its default.
 type PutOptions struct {
 	Headers
 	Tags map[string]string
-	// SSE requests encryption: AES256, aws:kms or aws:kms:dsse. Default: the bucket's.
-	// SSEKMSKeyID selects a key for the kms ones.
+	// SSE requests encryption: AES256, aws:kms or aws:kms:dsse. Default: the bucket's. SSEKMSKeyID
+	// selects a key for the last two.
 	SSE, SSEKMSKeyID string
 	// Sequence numbers the writes under one token: 1, 2, 3, counted by the
 	// token's holder. Default: 1.
 	Sequence int64
-	// WriteID makes a repeated write recognisable: with the same id, token and sequence it
-	// is already applied instead of replayed.
-	// Default: random.
+	// WriteID is the write's idempotency key. Repeating a write with the same id, token and sequence
+	// gives [AlreadyApplied] instead of [ErrReplayed]. Default: random.
 	WriteID WriteID
 	// CreateOnly refuses with ErrExists if there is a live object.
 	CreateOnly bool
-	// IfETag, if set, replaces the object only if it has this ETag, as the caller saw it. A
-	// different or missing object is [ErrPreconditionFailed].
+	// IfETag, if set, replaces the object only if it has this ETag, as the caller saw it. If the
+	// object is different or missing, the error is [ErrPreconditionFailed].
 	IfETag string
-	// Read spares a write with IfETag its HEAD, in a shared scope. It is what this Guard's Get of the key has
-	// returned within the last second, with [GetOptions.ToReplace]. Any other Info is ignored.
+	// Read lets a write with IfETag skip its HEAD request, in a shared scope. Pass the Info that this Guard's
+	// Get of the key returned within the last second, with [GetOptions.ToReplace]. Any other Info is ignored.
 	Read *Info
-	// Adopt allows overwriting an unfenced object without adopting it first, so a writer that
-	// bypasses the guard goes unnoticed. In a bucket that keeps versions, it also allows creating a
-	// key again that has expired or was deleted without the guard, even with CreateOnly. That may
-	// have to wait, like a replacement. In both cases the token must be higher than that of every
-	// version. Default: such keys are [ErrUnfenced] and [ErrFenceLost].
+	// Adopt allows overwriting an unfenced object without adopting it first, so a writer that bypasses
+	// s3fence goes unnoticed. In a bucket that keeps versions, it also allows creating a key again
+	// that has expired or was deleted without s3fence, even with CreateOnly. That may have to wait,
+	// like a replacement. In both cases the token must be higher than that of every version. Default:
+	// such keys are refused with [ErrUnfenced] and [ErrFenceLost].
 	Adopt bool
-	// ExpectAbsent is a hint that does no harm if wrong: in a bucket without versions, the
-	// first request is the write itself, so that a new key takes one request.
+	// ExpectAbsent is a hint that the key does not exist, and does no harm if wrong. In a bucket
+	// without versions, the first request is the write itself, so that a new key takes one request.
 	ExpectAbsent bool
-	// Overtake sends the write although an earlier request of this Guard for the key got no answer,
-	// and could still undo it, as on S3 itself. The next owner waits for that request regardless.
-	// Default: in an exclusive scope, the write waits until that request can no longer land.
+	// Overtake sends the write even if an earlier request of this Guard for the key got no final
+	// response. That request could still be applied and undo the write, as it could without s3fence.
+	// The next owner waits for that request regardless. Default: in an exclusive scope, the write
+	// waits until that request can no longer be applied.
 	Overtake bool
 	// KnownMD5 is the MD5 of the bytes in base64, if the caller is sure of it. It is not verified. An
 	// object that is written in parts gets it as the metadata [MD5Key], if there is room.
 	KnownMD5 string
-	// PartSize is the approximate part size for a large body, in bytes: the salt makes the
-	// parts up to a quarter smaller, or up to 1 MiB larger than [MinPart]. Default:
+	// PartSize is the approximate part size for a large body, in bytes. To make the ETag unique, the
+	// actual size is random: up to a quarter smaller, or up to 1 MiB larger than [MinPart]. Default:
 	// [DefaultPartSize], and twice that for a Body of 256 MiB or more. It grows if more than
 	// [MaxParts] parts would be needed.
 	PartSize int64
-	// Concurrency is how many parts are sent at once. Default: [DefaultConcurrency].
+	// Concurrency is how many parts are sent concurrently. Default: [DefaultConcurrency].
 	Concurrency int
 	// Stage sends a body in parts to a key under .s3fence/staging/ first, and then has the
 	// store copy it, so that the upload at the key itself begins and ends within moments. AWS
@@ -60,52 +60,50 @@ type PutOptions struct {
 	// body that can be read again is then resent through staging; a stream can't be. Default:
 	// a stream is staged if the object was written by another owner less than a minute ago.
 	Stage bool
-	// AcceptRepeatableETag disables the ETag rule for this write: a writer that was paused
-	// before it can then overwrite it, if the bytes are the same as those that it saw. This
-	// is logged, and the result says repeatable. It has no effect where the store refuses
-	// late requests, except for an empty object whose key ends in a slash.
+	// AcceptRepeatableETag disables the ETag rule for this write. An older writer that was paused can
+	// then overwrite it, if the content is identical to what that writer saw. This is logged, and the
+	// result's ETagKind is [ETagRepeatable]. The option has no effect on a store that rejects expired
+	// requests, except for a folder marker: an empty object whose key ends in a slash.
 	AcceptRepeatableETag bool
-	// StrictETag requires an ETag that can't come back, even if the store refuses late
-	// requests; otherwise replacing is ErrRepeatableETag.
+	// StrictETag requires an ETag that can't recur, even if the store rejects expired requests. A
+	// replacement that can't get such an ETag is refused with ErrRepeatableETag.
 	StrictETag bool
-	// Wait, if set, is called before the write waits, up to about 8 minutes, because the
-	// object had, or may have had, the same bytes a short while ago. It should inform the user
-	// and return at once. While it waits, the write checks the object every 30 seconds, with
-	// one HEAD, so that it ends soon if a newer owner has written. If ctx ends meanwhile, the
-	// error is a [*WaitError]. Default: the write does not wait, and is refused as
-	// ErrRepeatableETag, with the time in [Refusal.PossibleFrom].
+	// Wait, if set, allows the write to wait for up to about 8 minutes when the object recently had, or may
+	// have had, identical content. It is called before the wait, and should inform the user and return
+	// immediately. While it waits, the write checks the object every 30 seconds, with one HEAD, so that it
+	// ends soon if a newer owner has written. If ctx ends meanwhile, the error is a [*WaitError]. Default: the
+	// write does not wait, and is refused as ErrRepeatableETag, with the time in [Refusal.PossibleFrom].
 	Wait func(Waiting)
-	// Stamp spares a small body that wait, and the refusal, if the body contains the stamp's text. The
-	// body is searched for it, and any other is treated as without a Stamp. It has no effect with
+	// Stamp lets a small body avoid that wait or refusal, if the body contains the stamp's text. The
+	// Guard searches the body, and ignores the Stamp if the text is missing. It has no effect with
 	// StrictETag, or on [Guard.NewParts]. An exclusive scope does not need it.
 	Stamp *Stamp
-	// DryRun observes and decides, but does not write: the result has the outcome that the
-	// write would have had.
+	// DryRun runs the checks, but does not write: the result has the outcome that the write would have had.
 	DryRun bool
-	// Hook, if set, takes part in the write. It is [ErrInvalid] in an exclusive scope, and for
-	// [Guard.NewParts].
+	// Hook, if set, can add metadata to the write and veto it. It is refused with [ErrInvalid] in an
+	// exclusive scope, and for [Guard.NewParts].
 	Hook *WriteHook
 }
 
-// A WriteHook adds an entry to the metadata of a write, and may refuse that write because of the metadata
-// that it would replace. It can't allow what the tokens in the store refuse. Package worker uses it to keep
-// the order of a stream.
+// A WriteHook adds an entry to the metadata of a write, and may refuse that write because of the
+// metadata that it would replace. It can't allow a write that the stored fencing numbers refuse.
+// Package worker uses it to keep the order of a stream.
 type WriteHook struct {
-	// Name and Value are the entry.
+	// Name and Value are the metadata entry.
 	Name, Value string
-	// Allows gets the metadata of each observation that the write decides on, which is empty if there
-	// is no object. Under a delete marker, it is that of a hidden version. If Allows returns false, the
-	// write is [ErrStale]. It may be called from any goroutine. It must be set, unless the hook has
-	// only Forgets.
+	// Allows is called with the object's metadata each time the write is decided. The metadata is
+	// empty if there is no object. Under a delete marker, it is that of a hidden version. If Allows
+	// returns false, the write is refused with [ErrStale]. It may be called from any goroutine. It
+	// must be set, unless the hook has only Forgets.
 	Allows func(metadata map[string]string) bool
-	// NoRoom, if set, is called if the metadata has no room for the entry, and the write goes on
+	// NoRoom, if set, is called if the metadata has no room for the entry, and the write continues
 	// without it. Default: the write fails like any other with too much metadata.
 	NoRoom func()
-	// Forgets, if set, narrows what the Guard's [Memory] refuses at a key that was deleted or set back without
-	// the guard. A write above the remembered one passes, even in a bucket with versions. For any other write,
-	// Forgets gets the remembered record. If it returns true, the write is decided as in a process that
-	// remembers nothing. Otherwise, what only the memory refuses is [ErrFenceLost], even with Adopt. Forgets may
-	// be called from any goroutine.
+	// Forgets, if set, relaxes the refusals that are based on the Guard's [Memory], at a key that was deleted
+	// or rolled back without s3fence. A write with a higher fencing number than the remembered one is allowed,
+	// even in a versioned bucket. For any other write, Forgets is called with the remembered record. If it
+	// returns true, the write is decided as if nothing were remembered. If it returns false, a write that only
+	// the Memory refuses fails with [ErrFenceLost], even with Adopt. Forgets may be called from any goroutine.
 	Forgets func(remembered Record) bool
 }
 
@@ -132,9 +130,9 @@ func (o PutOptions) concurrency() int {
 	return o.Concurrency
 }
 
-// A Waiting describes a write that waits: the object had the same bytes a short while ago, or
-// may have had them, and an older writer's request, which may still be in flight, could
-// mistake the new object for the earlier one.
+// A Waiting describes a wait for earlier requests that may still be in flight. In a shared scope, a
+// write waits if the object recently had, or may have had, identical content, because an older
+// writer's If-Match could then match the new object. For exclusive scopes, see [Options.Waiting].
 type Waiting struct {
 	Key, URL string
 	// For is how long it waits; Until is when that ends, by the store's clock.
@@ -168,18 +166,18 @@ const (
 	Created        Outcome = "created"
 	Replaced       Outcome = "replaced"
 	AlreadyApplied Outcome = "already-applied"
-	// Removed: a tombstone is there now.
+	// Removed: the object was deleted. In a shared scope, a tombstone has replaced it.
 	Removed Outcome = "deleted"
-	// Adopted: the object is under the guard now.
+	// Adopted: the object now has a fence record.
 	Adopted Outcome = "adopted"
-	// AlreadyFenced: the object to adopt was under the guard already.
+	// AlreadyFenced: the object to adopt already had a fence record of the token's counter.
 	AlreadyFenced Outcome = "already-fenced"
 	// Claimed: the token now owns the scope.
 	Claimed Outcome = "claimed"
 )
 
-// A Result is the result of a write. With an error it has what is known: the offered record
-// and the number of requests.
+// A Result is the result of a write. After an error it holds what is known: the offered record and the
+// number of requests.
 type Result struct {
 	Key, URL string
 	Outcome  Outcome
@@ -190,7 +188,7 @@ type Result struct {
 	ETag      string
 	ETagKind  ETagKind
 	VersionID string
-	// SSE is the encryption that the store reported in its answer to the write, if any.
+	// SSE is the encryption that the store reported in its response to the write, if any.
 	SSE string
 	// SSESimulated: the store only simulated the encryption that it reported.
 	SSESimulated bool
@@ -200,9 +198,9 @@ type Result struct {
 	// It is never set for a body with a [Stamp], or under KMS.
 	NearWait string
 	Bytes    int64
-	// Requests made to the store, including failed ones, but not those for the scope fence
-	// or the store's profile, which many writes share, or those by which an adapter finds
-	// out why the store refused one.
+	// Requests made to the store, including failed ones, but not those for the scope fence or the
+	// store's profile, which many writes share, or those by which an adapter finds out why the store
+	// rejected a request.
 	Requests int
 }
 

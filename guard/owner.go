@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// An Owner says who claimed a scope with a number. It is for people: no write depends on it.
-// Its texts are whatever the claimant stored, so escape them for display.
+// An Owner says who claimed a scope with a number. It is informational: no write depends on it. Its
+// texts are whatever the claimant stored, so escape them for display.
 type Owner struct {
 	Issuer IssuerID
 	Number int64
@@ -46,9 +46,9 @@ func (o Owner) bounded() Owner {
 	return o
 }
 
-// knownOwners are a Guard's last readings of lists of owners, by home and scope.
+// knownOwners caches the lists of owners that a Guard has read, by home and scope.
 type knownOwners struct {
-	mu    sync.Mutex // held during a reading, which all refusals then share
+	mu    sync.Mutex // held during a read, so that concurrent refusals share it
 	lists map[[2]string]ownersReading
 }
 

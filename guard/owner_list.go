@@ -20,7 +20,7 @@ const (
 	ownersFormat   = 1
 	// ownersTimeout limits how long the list of owners may delay a claim or a refusal.
 	ownersTimeout = 5 * time.Second
-	// ownersMaxAge is how long a reading of the list answers for numbers that it lacks.
+	// ownersMaxAge is how long a cached list is used before a missing number causes another read.
 	ownersMaxAge = time.Second
 )
 
@@ -105,8 +105,8 @@ func (g *Guard) Owners(ctx context.Context, home, scope string) ([]Owner, error)
 type ownersReader func(ctx context.Context, key string) (ownersJSON, Object, error)
 
 // readOwnersAhead begins to read the list while tok claims its scope. The first call of read returns
-// that reading. It may be out of date by then, which only makes the list's compare-and-swap fail. stop
-// ends the reading, and must be called.
+// the result. It may be out of date by then, which only makes the list's compare-and-swap fail. stop
+// cancels the request, and must be called.
 func (g *Guard) readOwnersAhead(ctx context.Context, tok Token) (read ownersReader, stop func()) {
 	key, err := g.ownersKey(tok.home, tok.scope)
 	if err != nil || g.owner == (Owner{}) {
@@ -154,8 +154,9 @@ func (g *Guard) recordOwner(ctx context.Context, tok Token, read ownersReader) {
 	g.log.Log(ctx, level, "the scope is claimed, but its owner was not recorded", "url", g.rootGuard.store.URL(key), "error", err)
 }
 
-// keepLastNumber makes sure that the list has the last number of a numbered scope that is about to be left.
-// The fence forgets it, and the scope that follows must start there. A role need not have the right to.
+// keepLastNumber makes sure that the list has the last number of a numbered scope that is about to be
+// left. Leaving overwrites that number in the fence, and a successor scope must start from it. If
+// access is denied, it only logs a warning.
 func (g *Guard) keepLastNumber(ctx context.Context, home string, f *ExclusiveScope) error {
 	if f == nil || !f.Issuer.Numbered() || f.Number == 0 || f.Number == leftNumber {
 		return nil
@@ -180,7 +181,7 @@ func (g *Guard) addOwner(ctx context.Context, key string, tok Token, who Owner, 
 	if err != nil && !errors.Is(err, errDamagedOwners) {
 		return err
 	}
-	if obj.Date.IsZero() { // a store need not date the error of a Get
+	if obj.Date.IsZero() { // the error response to a GET may have no Date
 		head, _ := g.rootGuard.store.Head(ctx, key, HeadOptions{})
 		obj.Date = head.Date
 	}

@@ -24,20 +24,19 @@ import (
 // gateway. Its fence record, and so its fencing number, is fixed when it begins. It is safe
 // for concurrent use and need not be closed. Another process can reopen it by its [Parts.ID].
 //
-// A store may permanently refuse to complete an upload if the object at its key was written or
-// deleted since the upload began, as AWS does. The parts can't be requested again from the
-// program. So where the store is not known to complete such an upload
-// ([Profile.CompletesAfterChange]), and where ETags can come back, the parts are staged: they
-// become an object under .s3fence/staging/, which the store then copies to the key in a
-// separate, short-lived upload. That takes about four extra requests, one more per 128 MiB,
-// and temporary space for a second copy.
+// A store may permanently refuse to complete an upload if the object at its key was written or deleted
+// since the upload began, as AWS does. The parts can't be requested again from the program. So where
+// the store is not known to complete such an upload ([Profile.CompletesAfterChange]), and where ETags
+// can recur, the parts are staged: they become an object under .s3fence/staging/, which the store then
+// copies to the key in a separate, short-lived upload. That takes about four extra requests, one more
+// per 128 MiB, and temporary space for a second copy.
 type Parts struct {
 	g   *Guard
 	key string
 	partsState
 }
 
-// partsState is what an id carries.
+// partsState is the state that is encoded in an upload id.
 type partsState struct {
 	Key        string `json:"k"` // hash of the key
 	Upload     string `json:"u"`
@@ -56,16 +55,16 @@ type partsState struct {
 	Class string `json:"l,omitempty"`
 	ACL   string `json:"z,omitempty"`
 	// Tags, in the form of a URL's query, are for the copy too. Reading them from the staged object
-	// takes a permission that setting them does not. An id from an older release has only Tagged.
+	// requires a permission that setting them does not. An id from an older release has only Tagged.
 	Tags string `json:"q,omitempty"`
 	// KnownMD5 is that of the options, for the copy.
 	KnownMD5 string `json:"d,omitempty"`
 }
 
-// NewParts begins a multipart write of key. It observes the object and refuses whatever
-// [Guard.Put] would refuse now. It ignores opts.PartSize and opts.Concurrency. With opts.Stage
-// the parts are staged on any store. With opts.DryRun there is no upload to return, so a write that
-// would not be refused is [ErrInvalid].
+// NewParts begins a multipart write of key. It observes the object and refuses whatever [Guard.Put]
+// would refuse now. It ignores opts.PartSize and opts.Concurrency. With opts.Stage the parts are
+// staged on any store. With opts.DryRun there is no upload to return, so a write that would not be
+// refused fails with [ErrInvalid].
 func (g *Guard) NewParts(ctx context.Context, tok Token, key string, opts *PutOptions) (*Parts, error) {
 	var o PutOptions
 	if opts != nil {
@@ -107,7 +106,7 @@ func (g *Guard) OpenParts(key, id string) (*Parts, error) {
 	if subtle.ConstantTimeCompare(b[:partsCheck], checkOf(text)) != 1 || json.Unmarshal(text, &p.partsState) != nil || p.Key != hashKey(key) {
 		return nil, bad
 	}
-	// A store may overlook such an id, and take an abort for a delete, or a part for the object.
+	// A store may ignore such an id, and treat an abort as a delete, or a part as the whole object.
 	if p.Upload == "" || strings.ContainsFunc(p.Upload, unicode.IsControl) {
 		return nil, bad
 	}
@@ -147,7 +146,7 @@ func (p *Parts) ID() string {
 	return base64.RawURLEncoding.EncodeToString(append(checkOf(text), text...))
 }
 
-// BegunWith reports whether the write is one of tok, and adopts an object or accepts a repeatable
+// BegunWith reports whether the write was begun with tok, and adopts an object or accepts a repeatable
 // ETag only if opts do. opts may be nil.
 func (p *Parts) BegunWith(tok Token, opts *PutOptions) bool {
 	opts = cmp.Or(opts, &PutOptions{})
@@ -241,7 +240,7 @@ func (p *Parts) send(ctx context.Context, number int, r io.Reader, size int64) (
 	return p.sendHeld(ctx, number, bytes.NewReader(b), size, HashOf(r))
 }
 
-// whileOwner ends the request for a part when the write's token has lost its scope.
+// whileOwner cancels the request for a part when the write's token is fenced out.
 func (p *Parts) whileOwner(ctx context.Context, do func(context.Context) (Part, error)) (Part, error) {
 	tok, err := p.token()
 	if err != nil {
@@ -274,7 +273,7 @@ func (p *Parts) CopyPart(ctx context.Context, number int, src CopySource) (Part,
 	})
 }
 
-// retry is [Guard.Retry], but gives up at once if the upload is gone, or the source of a copy is
+// retry is [Guard.Retry], but gives up immediately if the upload is gone, or the source of a copy is
 // gone or has changed.
 func (p *Parts) retry(ctx context.Context, do func(context.Context) error) error {
 	return p.g.Retry(ctx, func(ctx context.Context) error {
@@ -297,12 +296,12 @@ func (p *Parts) unstage(ctx context.Context) error {
 	return (&call{g: p.g}).unstage(ctx, p.partsState.Staged)
 }
 
-// Complete commits the parts in numerical order, unless the write is too late by then.
-// Otherwise it behaves like [Guard.Put]. Repeating it after success gives [AlreadyApplied].
-// opts may be nil. Only Wait, Overtake, CreateOnly and IfETag are used; the last two apply in addition
-// to those given to NewParts. A staged write also takes a Sequence and a WriteID, in place of
-// those that it began with. Repeating it with other parts is [ErrNoUpload], if the ETag shows that
-// or the WriteID differs. DryRun is [ErrInvalid].
+// Complete commits the parts in numerical order, unless the write is stale by then. Otherwise it
+// behaves like [Guard.Put]. Repeating it after success gives [AlreadyApplied]. opts may be nil. Only
+// Wait, Overtake, CreateOnly and IfETag are used; the last two apply in addition to those given to
+// NewParts. A staged write also takes a Sequence and a WriteID, in place of those that it began with.
+// Repeating it with other parts fails with [ErrNoUpload], if the ETag shows that or the WriteID
+// differs. DryRun is refused with [ErrInvalid].
 func (p *Parts) Complete(ctx context.Context, parts []Part, opts *PutOptions) (Result, error) {
 	tok, err := p.token()
 	if err != nil {
@@ -338,7 +337,7 @@ func (p *Parts) Complete(ctx context.Context, parts []Part, opts *PutOptions) (R
 		return res, err
 	}
 	k := putSpec(o)
-	k.unordered = true // its sequence dates from its beginning
+	k.unordered = true // the sequence was assigned when the upload began
 	s := &partsSender{}
 	s.up = &Upload{Key: p.key, ID: p.Upload}
 	s.parts = parts
@@ -352,8 +351,8 @@ func (p *Parts) Complete(ctx context.Context, parts []Part, opts *PutOptions) (R
 
 var errOtherParts = fmt.Errorf("%w: it was completed with other parts", ErrNoUpload)
 
-// ofOtherParts reports whether the ETag of the upload at key shows that it does not consist of
-// parts. A unique ETag shows only their number.
+// ofOtherParts reports whether the ETag of the upload at key shows that it does not consist of the
+// given parts. A unique ETag shows only their number.
 func (g *Guard) ofOtherParts(ctx context.Context, key, etag string, parts []Part) bool {
 	if _, n, ok := strings.Cut(strings.Trim(etag, `"`), "-"); !ok || n != strconv.Itoa(len(parts)) {
 		return ok
@@ -376,7 +375,7 @@ func (p *Parts) completeStaged(ctx context.Context, tok Token, parts []Part, o P
 		return res, p.naming("put together", unsent(err))
 	}
 	if again {
-		// The object shows whether that call went on to write it, under whichever sequence.
+		// The object shows whether the earlier call went on to write it, under whichever sequence.
 		switch info, err := g.Stat(ctx, p.key); {
 		case err != nil && !errors.Is(err, ErrNotFound) && !errors.Is(err, ErrCorruptRecord):
 			return res, unsent(err)
@@ -424,7 +423,7 @@ func encodeTags(tags map[string]string) string {
 }
 
 func decodeTags(text string) map[string]string {
-	query, _ := url.ParseQuery(text) // the id's check covers it
+	query, _ := url.ParseQuery(text) // the id's checksum covers it
 	tags := make(map[string]string)
 	for name := range query {
 		tags[name] = query.Get(name)
@@ -482,9 +481,9 @@ func (b *beginUploadSender) prepare(ctx context.Context, w *write, v verdict, _ 
 		if err != nil {
 			return ready, err
 		}
-		// So is the ledger, before it is known what the completion replaces. It would have to
-		// forbid every ETag, which would make the next job wait. No write waits in a bucket
-		// that encrypts with KMS.
+		// The ledger is also fixed now, before it is known what the completion replaces. It would have
+		// to forbid every ETag, which would make the next job wait. No write waits in a bucket that
+		// encrypts with KMS.
 		direct = v.ledger == nil || (usual == ETagUnique && (w.opts.SSE == "" || isKMS(w.opts.SSE)))
 	}
 	p := b.p
@@ -496,7 +495,7 @@ func (b *beginUploadSender) prepare(ctx context.Context, w *write, v verdict, _ 
 	req.Checksum = ""
 	if !direct || w.opts.Stage {
 		b.aside = w.newStagingKey()
-		// An object of a cold class can't be copied, or is billed for months.
+		// An object in a cold storage class can't be copied, or is billed for months.
 		p.partsState.Staged = b.aside
 		p.Class = req.Headers.StorageClass
 		p.ACL = req.Headers.ACL

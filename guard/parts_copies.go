@@ -7,12 +7,13 @@ import (
 	"time"
 )
 
-// A stagedCopy is the call that puts a staged upload together and copies it to its key. Neither an abort of the
-// upload nor a delete of the staged object is sure to stop it: the object may not be there yet, or was read already.
+// A stagedCopy is the call that assembles a staged upload and copies it to its key. Neither an abort
+// of the upload nor a delete of the staged object is sure to stop it: the object may not be there yet,
+// or was read already.
 type stagedCopy struct {
 	// record has the token and the sequence that the copy writes with.
 	record Record
-	// failed is set once the copy can't land.
+	// failed is set once the copy can no longer be applied.
 	failed atomic.Bool
 }
 
@@ -21,10 +22,11 @@ func (c *stagedCopy) endedBy(held *Record) bool {
 	return held != nil && held.Issuer == c.record.Issuer && held.Scope == c.record.Scope && held.Fence().Compare(c.record.Fence()) >= 0
 }
 
-// copyDoubt is how long a copy without an outcome is remembered. A store may take minutes for a large one.
+// copyDoubt is how long a copy with an unknown outcome is remembered. A store may take minutes for a
+// large one.
 const copyDoubt = 15 * time.Minute
 
-// stagedCopies has the copies of a Guard that are running, or have lately ended without an outcome.
+// stagedCopies has the copies of a Guard that are running, or recently ended with an unknown outcome.
 type stagedCopies struct {
 	stagingKeys sync.Map // by *stagedCopy
 }

@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// A store that reads keys as paths ([Profile.KeysArePaths]) resolves ".." and takes a backslash for a
-// slash. There, a key's text does not show which folder, or even which bucket, the object is in.
+// A store that reads keys as paths ([Profile.KeysArePaths]) resolves ".." and treats a backslash as a
+// slash. There, a key's text does not show which prefix, or even which bucket, the object is in.
 
-// CheckPath refuses a key that leads somewhere else on a store that reads keys as paths: one with a
-// part "..", between slashes or backslashes, or one that reaches .s3fence/ through a backslash. The
-// error is [ErrInvalid], or that of Options.Profile, which is asked only about such a key.
+// CheckPath refuses a key that resolves to another location on a store that reads keys as paths: one with
+// a segment "..", between slashes or backslashes, or one that reaches .s3fence/ through a backslash. The
+// error is [ErrInvalid], or that of Options.Profile, which is called only for such a key.
 //
 // Every write makes this check. Call it before a request that changes an object without the Guard.
 func (g *Guard) CheckPath(ctx context.Context, key string) error {
@@ -37,8 +37,8 @@ func (g *Guard) checkDistinct(ctx context.Context, url, source string) error {
 	return g.ifPaths(ctx, invalid("this store reads keys as paths, so %s and %s are the same object", source, url))
 }
 
-// checkNewPrefixes refuses to add a prefix with a backslash to f. Nothing would show that it overlaps
-// the same folder with a slash.
+// checkNewPrefixes refuses to add a prefix with a backslash to f. The overlap check would miss the
+// same prefix written with a slash.
 func (g *Guard) checkNewPrefixes(ctx context.Context, f *ExclusiveScope, urls []string) error {
 	for _, url := range urls {
 		if url != withSlashes(url) && !slices.Contains(f.Owns, url) {

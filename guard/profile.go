@@ -15,15 +15,14 @@ import (
 	"github.com/s3fence/s3fence/internal/storefault"
 )
 
-// A Profile records what was proven about one bucket at one endpoint, so that a guard need not
-// trust a store that it has never seen. The probe (s3store/probe, the command doctor) produces
-// it, [Guard.SaveProfile] keeps it in the store, and [StoredProfile] reads it back.
+// A Profile is the saved result of the store test for one bucket at one endpoint, so that a Guard need
+// not trust an unknown store. The test (package s3store/probe, or s3fence doctor) produces it,
+// [Guard.SaveProfile] keeps it in the store, and [StoredProfile] reads it back.
 type Profile struct {
-	// Endpoint is the host that the store was reached at, with its port if it
-	// has one. Bucket is the bucket that was proven.
+	// Endpoint is the host that the store was reached at, with its port if it has one. Bucket is the
+	// bucket that was tested.
 	Endpoint, Bucket string
-	// AlsoEndpoints are other hosts that the bucket was proven at. [Guard.SaveProfile]
-	// keeps them.
+	// AlsoEndpoints are other hosts at which the bucket passed the test. [Guard.SaveProfile] keeps them.
 	AlsoEndpoints []string
 	// Pass reports whether the store has every property that plain guarded PUTs need.
 	Pass bool
@@ -37,10 +36,10 @@ type Profile struct {
 	UniqueETags bool
 	// ETagKinds per encryption: none, AES256, aws:kms. Unsupported ones are absent.
 	ETagKinds map[string]ETagKind
-	// TimeLimited: the store refuses requests that arrive after their [Limit], and meets every
-	// other requirement for replacing an object whose ETag may come back. TimeLimitedFailed
-	// lists the requirements that it fails. If neither is set, the profile comes from a run
-	// that did not test them all, or from an older probe.
+	// TimeLimited: the store rejects requests that arrive after their [Limit], and meets every other
+	// requirement for replacing an object whose ETag may recur. TimeLimitedFailed lists the
+	// requirements that it fails. If neither is set, the profile comes from a run that did not test
+	// them all, or from an older version of the test.
 	TimeLimited       bool
 	TimeLimitedFailed []string
 	// TimeLimitedProven is when those two were determined, if they come from an earlier run
@@ -49,7 +48,7 @@ type Profile struct {
 	// CompletesAfterChange: the store completes a multipart upload under a condition that
 	// holds, even if the object was written after the upload began. AWS does not.
 	CompletesAfterChange bool
-	// LimitedWrites: the store also refuses creates and deletes that arrive after their [Limit].
+	// LimitedWrites: the store also rejects creates and deletes that arrive after their [Limit].
 	// Exclusive scopes need that.
 	LimitedWrites bool
 	// LimitedWritesFailed lists the requirements of LimitedWrites that the store fails. If
@@ -57,16 +56,16 @@ type Profile struct {
 	LimitedWritesFailed []string
 	// ConditionalDelete: the store honours If-Match on a delete.
 	ConditionalDelete bool
-	// WritesPassReaders: a download does not keep a write to its key waiting. Without it, the wait
-	// after an owner's crash is ten minutes longer.
+	// WritesPassReaders: a download does not keep a write to its key waiting. Without it, the
+	// request-expiry wait after an owner's crash is ten minutes longer.
 	WritesPassReaders bool
 	// KeysArePaths: the store resolves ".." in a key, or reads a backslash as a slash, as SeaweedFS does.
 	// Some keys are then refused ([Guard.CheckPath]), and so is a new prefix with a backslash.
 	KeysArePaths bool
-	// Probe is the version of the probe, Quick whether it made a quick run.
+	// Probe is the version of the store test. Quick is set if it was a quick run.
 	Probe int
 	Quick bool
-	// Proven is when the store was proven. It is informational only.
+	// Proven is when the store was tested. It is informational only.
 	Proven time.Time
 	// WriteID identifies the write that saved it. It makes the bytes unique, so that the
 	// profile can be replaced on every store.
@@ -103,8 +102,8 @@ type profileText struct {
 	Previous     json.RawMessage     `json:"previous,omitempty"`
 }
 
-// Formats of a profile's text. Writers that predate [Limit] must not write to a store where
-// others replace objects under limits, so they must not be able to read its profile.
+// Formats of a profile's text. Writers that predate [Limit] must not write to a store where others
+// replace objects under time limits, so they must not be able to read its profile.
 const (
 	profileFormat        = 1
 	profileFormatLimited = 2
@@ -190,17 +189,16 @@ func (p Profile) Check(endpoint, bucket string) error {
 
 func (p Profile) endpoints() []string { return append([]string{p.Endpoint}, p.AlsoEndpoints...) }
 
-// at reports whether the bucket was proven at endpoint.
+// at reports whether the bucket was tested at endpoint.
 func (p Profile) at(endpoint string) bool {
 	return slices.ContainsFunc(p.endpoints(), func(n string) bool { return strings.EqualFold(n, endpoint) })
 }
 
-// alsoAt adds the endpoints at which old proved the bucket, provided that p claims no more
-// than was found there. A failed endpoint is left out, because a proxy in front of it may have
-// caused the failure.
+// alsoAt adds the endpoints at which the bucket passed according to old, provided that p claims no more than
+// was found there. A failed endpoint is left out, because a proxy in front of it may have caused the failure.
 func (p Profile) alsoAt(old Profile) Profile {
 	gained := func(is, was bool) bool { return is && !was }
-	// Older probes did not test creates and deletes.
+	// Older versions did not test creates and deletes.
 	limitedWrites := old.LimitedWrites || (old.TimeLimited && len(old.LimitedWritesFailed) == 0)
 	claimsMore := gained(p.UniqueETags, old.UniqueETags) || gained(p.TimeLimited, old.TimeLimited) ||
 		gained(p.CompletesAfterChange, old.CompletesAfterChange) || gained(p.LimitedWrites, limitedWrites)
@@ -221,8 +219,8 @@ func (p Profile) alsoAt(old Profile) Profile {
 	for _, name := range old.endpoints() {
 		if !p.at(name) {
 			p.AlsoEndpoints = append(p.AlsoEndpoints, name)
-			p.ConditionalDelete = p.ConditionalDelete && old.ConditionalDelete // nothing needs it
-			// Nor does anything need this, and a proxy at p's endpoint may have hidden the lock.
+			p.ConditionalDelete = p.ConditionalDelete && old.ConditionalDelete // optional, so it is safe to drop
+			// This is optional too, and a proxy at p's endpoint may have hidden the lock.
 			p.WritesPassReaders = p.WritesPassReaders && old.WritesPassReaders
 			p.KeysArePaths = p.KeysArePaths || old.KeysArePaths // such a proxy may have hidden this too
 		}
@@ -269,7 +267,7 @@ const ProfileScope = "s3fence/profile"
 const profileName = "profile.json"
 
 // ProfileRoot returns the prefix in rootBucket under which the profile of bucket is saved, given
-// [Options.Root]. A root in another bucket serves several buckets, so it has a folder for each.
+// [Options.Root]. A root in another bucket serves several buckets, so it has a prefix for each.
 func ProfileRoot(bucket, rootBucket, root string) string {
 	if rootBucket == bucket {
 		return root
@@ -280,15 +278,15 @@ func ProfileRoot(bucket, rootBucket, root string) string {
 // maxProfile is the maximum number of bytes read from a profile object.
 const maxProfile = 64 << 10
 
-// A ProfileSource reports what was proven about a store. If the store is unproven, or is not
-// the one that was proven, it returns a [*Refusal] with [ErrStoreUnsafe]. Other errors may be
-// transient and are retried like request errors.
+// A ProfileSource returns a store's profile. If the store was never tested, or is not the one that was
+// tested, it returns a [*Refusal] with [ErrStoreUnsafe]. Other errors may be transient and are retried
+// like request errors.
 type ProfileSource func(context.Context) (Profile, error)
 
-// StoredProfile reads the profile that was saved under root, a prefix in store, and checks
-// that it describes bucket at endpoint and passes. It retries for 1.2 seconds before it
-// concludes that a profile is missing. It only reads, so unlike the sources of package s3store
-// it does not notice a store that has changed since its proof.
+// StoredProfile reads the profile that was saved under root, a prefix in store, and checks that it
+// describes bucket at endpoint and passes. It retries for 1.2 seconds before it concludes that a
+// profile is missing. It only reads, so unlike the sources of package s3store it does not notice a
+// store that has changed since it was tested.
 func StoredProfile(store Store, root, endpoint, bucket string) ProfileSource {
 	return storedProfile(store, root, endpoint, bucket, true)
 }
@@ -299,10 +297,10 @@ func GlanceProfile(store Store, root, endpoint, bucket string) ProfileSource {
 	return storedProfile(store, root, endpoint, bucket, false)
 }
 
-// VouchedProfile is the source for a caller that vouches for the store: it refuses no store. It
-// keeps the findings of saved, usually a [GlanceProfile], so that this writer uses the same
-// time limits as those that require the proof. Of a profile that was made for another bucket or
-// endpoint, as a copied bucket has one, it keeps only the defects.
+// VouchedProfile is the source for a caller that assumes the store to be safe: it refuses no store. It
+// keeps the findings of saved, usually a [GlanceProfile], so that this writer uses the same time
+// limits as writers that require the store test. If the profile describes another bucket or endpoint,
+// as it does in a copied bucket, only its defects are kept.
 func VouchedProfile(saved ProfileSource) ProfileSource {
 	return func(ctx context.Context) (Profile, error) {
 		p, err := saved(ctx)
@@ -351,8 +349,8 @@ func storedProfile(store Store, root, endpoint, bucket string, again bool) Profi
 	}
 }
 
-// notFoundWaits are the delays between retries when an object that must exist is not found. A
-// MinIO that has lost its quorum answers 404 for half a second for keys that exist.
+// notFoundWaits are the delays between retries when an object that must exist is not found. A MinIO
+// that has lost its quorum responses 404 for half a second for keys that exist.
 var notFoundWaits = []time.Duration{200 * time.Millisecond, 400 * time.Millisecond, 600 * time.Millisecond}
 
 // retryNotFound calls look while err, the previous result, is ErrNotFound.
@@ -384,7 +382,7 @@ func readProfile(ctx context.Context, store Store, root, bucket string) (Profile
 	p, err := ParseProfile(text)
 	if err != nil {
 		refusal := unproven(bucket, fmt.Sprintf("%s: %v", store.URL(key), err))
-		if _, err := ParseRecord(obj.Metadata[RecordKey]); err != nil { // a new proof could not replace it
+		if _, err := ParseRecord(obj.Metadata[RecordKey]); err != nil { // a new store test could not replace it
 			refusal.Detail += "; it was overwritten without the guard"
 			refusal.Cures = slices.Insert(refusal.Cures, 0, Cure{Kind: CureUndo, URL: store.URL(key)})
 		}

@@ -6,25 +6,26 @@ import (
 	"slices"
 )
 
-// SaveProfile writes p to <root>/.s3fence/profile.json, a guarded object like any other, with
-// a token of [ProfileScope]. It needs no passing profile, and no settings for unique ETags:
-// its bytes carry its write id, so its ETag can't come back. Errors are those of [Guard.Put],
-// and of reading the existing profile. One that has expired is made again, even over a delete marker.
+// SaveProfile writes p to <root>/.s3fence/profile.json, a guarded object like any other, with a token
+// of [ProfileScope]. It needs no passing profile, and no settings for unique ETags: its bytes carry
+// its write id, so its ETag can't recur. Errors are those of [Guard.Put], and of reading the existing
+// profile. An expired profile is created again, even over a delete marker.
 //
 // The replaced profile becomes p.Previous. If both have the same verdict, its Previous is kept
 // instead. Its endpoints are kept in p.AlsoEndpoints if p's findings also held there: a load
 // balancer and a node are two names for one store.
 //
-// If p does not say whether the store is time-limited, it inherits that finding and its date
-// from the replaced profile, provided that profile comes from the same probe version and
-// p.Endpoint is one of its endpoints. The same goes for LimitedWrites.
+// If p does not say whether the store is time-limited, it inherits that finding and its date from the
+// replaced profile, provided that profile comes from the same version of the store test and p.Endpoint
+// is one of its endpoints. The same goes for LimitedWrites.
 func (g *Guard) SaveProfile(ctx context.Context, tok Token, root string, p Profile) (Result, error) {
 	p.Limits = slices.Sorted(slices.Values(p.Limits))
 	p.ETagKinds = maps.Clone(p.ETagKinds)
 	return g.write(ctx, tok, RootKey(root, profileName), saveProfileSpec(p), Body{}, PutOptions{Headers: reservedHeaders})
 }
 
-// saveProfileSpec writes p with its write id and the fields inherited from the replaced profile.
+// saveProfileSpec describes the write of p with its write id and the fields inherited from the
+// replaced profile.
 func saveProfileSpec(p Profile) writeSpec {
 	edit := func(ctx context.Context, e *Editing) ([]byte, error) {
 		q := p
@@ -74,9 +75,9 @@ func (p Profile) keeping(text []byte) Profile {
 	return p
 }
 
-// limitedAs returns p with old's time-limited findings if p has none: a quick run must not
-// discard what a full one has proven. Another endpoint may be a proxy that holds requests for
-// longer, so what was not proven there is not kept.
+// limitedAs returns p with old's time-limited findings if p has none: a quick run must not discard
+// what a full one has found. Another endpoint may be a proxy that holds requests for longer, so what
+// was not tested there is not kept.
 func (p Profile) limitedAs(old Profile) Profile {
 	if p.Probe != old.Probe || !old.at(p.Endpoint) {
 		return p

@@ -31,10 +31,9 @@ func (g *Guard) Stat(ctx context.Context, key string) (Info, error) {
 	return info, nil
 }
 
-// Get reads key. Bytes, ETag and record come from the same write. A tombstone is ErrNotFound.
-// An object that is not fenced is returned with a nil Record: the caller decides whether to
-// trust it. The caller closes the reader, and has every byte only after a Read that ended with
-// io.EOF.
+// Get reads key. Bytes, ETag and record come from the same write. For a tombstone, the error is
+// ErrNotFound. An object that is not fenced is returned with a nil Record: the caller decides whether to
+// trust it. The caller closes the reader, and has every byte only after a Read that ended with io.EOF.
 //
 // Other errors: ErrCorruptRecord (it is unknown whether the object is a tombstone); a
 // [*Refusal] if the object is below opts.Floor; ErrNoBucket; ErrDenied; the context's. opts
@@ -65,19 +64,19 @@ func (g *Guard) Get(ctx context.Context, key string, opts *GetOptions) (Info, io
 	return info, body, nil
 }
 
-// GetOptions refine a Get.
+// GetOptions configure a Get.
 type GetOptions struct {
-	// Floor is the minimum that the reader accepts.
+	// Floor is the minimum fencing number that the reader accepts.
 	Floor Floor
 	// Offset and Size request a byte range, as in [ReadOptions]. The Info, including the size,
 	// still describes the whole object. A range has no checksum.
 	Offset, Size int64
-	// Resume makes the reader continue with another request, by the ETag, if an answer is
-	// interrupted. The context must last until the reader is closed. If the object was
-	// replaced meanwhile, the Read ends with [ErrPreconditionFailed].
+	// Resume makes the reader continue with another request, conditional on the ETag, if a response is
+	// interrupted. The context must last until the reader is closed. If the object was replaced
+	// meanwhile, the Read ends with [ErrPreconditionFailed].
 	Resume bool
-	// ToReplace sends a HEAD beside the GET, for [PutOptions.Read]. Another writer then has less time to
-	// come between the read and the write.
+	// ToReplace sends a HEAD concurrently with the GET, for [PutOptions.Read]. Another writer then has
+	// less time to come between the read and the write.
 	ToReplace bool
 }
 
@@ -86,11 +85,11 @@ type resumingBody struct {
 	call
 	ctx  context.Context
 	info Info
-	body io.ReadCloser // of the last answer
+	body io.ReadCloser // of the last response
 	sum  hash.Hash     // of the bytes read; nil if there is no checksum to compare
 	n    int64         // bytes read
-	cut  bool          // there was more than one answer
-	err  error         // returned together with bytes by the last answer
+	cut  bool          // there was more than one response
+	err  error         // returned together with bytes by the last response
 	end  error         // the final error
 }
 
@@ -112,7 +111,7 @@ func (b *resumingBody) Read(p []byte) (n int, err error) {
 		}
 		if n > 0 {
 			b.n += int64(n)
-			b.call = call{g: b.g} // progress renews the attempts
+			b.call = call{g: b.g} // progress resets the retry budget
 			if b.sum != nil {
 				b.sum.Write(p[:n])
 			}
@@ -248,7 +247,7 @@ func (c *call) get(ctx context.Context, key string, floor Floor, part ReadOption
 	}
 }
 
-// fill sets the record and the kind of the ETag from the store's answer.
+// fill sets the record and the kind of the ETag from the store's response.
 func (i *Info) fill() error {
 	i.ETagKind = guessETagKind(i.ETag)
 	if isKMS(i.SSE) {

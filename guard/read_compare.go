@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// Compare reports whether the object at key has the same bytes as body, without downloading
-// it. It uses the stored checksum, or the ETag if that is the MD5 of the bytes. known is false
-// if neither is conclusive: the checksum may be a composite of the parts, or the caller may
-// lack permission to read it. An object encrypted with a KMS key requires an extra permission.
+// Compare reports whether the object at key has content identical to body, without downloading it. It
+// uses the stored checksum, or the ETag if that is the MD5 of the bytes. known is false if neither is
+// conclusive: the checksum may be a composite of the parts, or the caller may lack permission to read
+// it. An object encrypted with a KMS key requires an extra permission.
 //
 // The Info and the errors are as for [Guard.Stat]. A tombstone is returned as a tombstone.
 func (g *Guard) Compare(ctx context.Context, key string, body Body) (info Info, same, known bool, err error) {

@@ -5,20 +5,19 @@ import (
 	"fmt"
 )
 
-// A Reason says why the guard did not write, or could not say whether it did.
-// Each is a sentinel: test for one with errors.Is. Its text is the word that
-// the command line prints as "reason" in JSON, so it never changes.
+// A Reason says why the Guard did not write, or could not say whether it did. Each is a sentinel: test for one
+// with errors.Is. Its text is the word that the command line prints as "reason" in JSON, so it never changes.
 type Reason string
 
-// The reasons. Those up to [ErrRepeatableETag] mean that this call changed
-// nothing in the store, unless the [Refusal] that carries the reason says
-// MayHaveApplied.
+// The reasons. Those up to [ErrRepeatableETag] mean that this call changed nothing in the store,
+// unless the [Refusal] that carries the reason has MayHaveApplied set.
 const (
 	// ErrMissingToken: no token was given. It is never read as zero.
 	ErrMissingToken Reason = "missing-token"
 	// ErrMalformedToken: the text is not a token: truncated, edited, or something else.
 	ErrMalformedToken Reason = "malformed-token"
-	// ErrStale: the object was already written with a higher fencing number.
+	// ErrStale: the object was already written with a higher fencing number, or a newer owner has
+	// claimed the scope.
 	ErrStale Reason = "stale"
 	// ErrReplayed: the object was already written with the same fencing number, by another write.
 	ErrReplayed Reason = "replayed"
@@ -28,24 +27,22 @@ const (
 	ErrUnfenced Reason = "unfenced"
 	// ErrCorruptRecord: the object's fence record does not parse.
 	ErrCorruptRecord Reason = "corrupt-record"
-	// ErrFenceLost: the object was deleted without the guard, and its
-	// high-water mark with it.
+	// ErrFenceLost: the object was deleted without s3fence, and its high-water mark with it.
 	ErrFenceLost Reason = "fence-lost"
 	// ErrIssuerMismatch: the object's number came from another counter.
 	ErrIssuerMismatch Reason = "issuer-mismatch"
 	// ErrScopeMismatch: the object's number belongs to another scope.
 	ErrScopeMismatch Reason = "scope-mismatch"
-	// ErrStoreUnsafe: the store lacks something that the guard relies on.
+	// ErrStoreUnsafe: the store lacks something that the Guard relies on.
 	ErrStoreUnsafe Reason = "store-unsafe"
-	// ErrRepeatableETag: replacing the object would give it an ETag that can
-	// come back with the same bytes, so that a paused older writer could
-	// still pass its If-Match (the ETag rule).
+	// ErrRepeatableETag: replacing the object would give it an ETag that can recur with identical
+	// content, so that a paused older writer could still pass its If-Match (the ETag rule).
 	ErrRepeatableETag Reason = "repeatable-etag"
 	// ErrOutcomeUnknown: the write was sent and it could not be determined
 	// whether the store applied it.
 	ErrOutcomeUnknown Reason = "outcome-unknown"
-	// ErrIssuerRefuses: the issuer would not issue a number: its counter was rolled back, is
-	// not in the table that it was created in, or is used in two regions at once.
+	// ErrIssuerRefuses: the issuer would not issue a number: its counter was rolled back, is not in
+	// the table that it was created in, or is used in two regions concurrently.
 	ErrIssuerRefuses Reason = "issuer-refuses"
 	// ErrLeaseHeld: another owner holds the lease.
 	ErrLeaseHeld Reason = "lease-held"

@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// A Refusal is the error of a write that the guard did not make, or whose
-// outcome it could not settle. errors.Is finds its Reason and, where there is
-// one, the store's own error behind it.
+// A Refusal is the error of a write that the Guard declined, or whose outcome it could not determine.
+// errors.Is finds its Reason and, where there is one, the store's own error behind it.
 type Refusal struct {
 	Reason Reason
 	// Key is the key passed to the call; URL is the key prefixed with the store's name.
@@ -19,8 +18,8 @@ type Refusal struct {
 	Offered Record
 	// Held is the object's fence record, when one was seen.
 	Held *Record
-	// Adopted reports that Held is the record of an adoption, whose bytes may be older than those of
-	// lower numbers. Recovered reports that such numbers had written the key before it.
+	// Adopted reports that Held was written by an adoption, so the object's content may be older than that of
+	// writes with lower numbers. Recovered reports that such writes had reached the key before the adoption.
 	Adopted, Recovered bool
 	// Claim is the scope fence's record, when that is what refused the write.
 	Claim *Record
@@ -29,8 +28,8 @@ type Refusal struct {
 	// Below reports, for a read, whether the object holds a lower number than Offered, which
 	// the reader has seen.
 	Below bool
-	// MayHaveApplied reports whether one of this call's requests may have reached the object
-	// before it was superseded: its answer was lost.
+	// MayHaveApplied reports whether one of this call's requests may have reached the object before it
+	// was superseded: its response was lost.
 	MayHaveApplied bool
 	// PossibleFrom is when a write refused as ErrRepeatableETag becomes possible, by the
 	// store's clock. It is zero if waiting does not help.
@@ -45,7 +44,7 @@ type Refusal struct {
 	SettledFrom time.Time
 	// Detail explains this particular refusal.
 	Detail string
-	// Cures is what the caller can do about it.
+	// Cures are the suggested fixes.
 	Cures []Cure
 	// Err is the error behind the refusal, if any.
 	Err error
@@ -169,9 +168,9 @@ var explanations = []struct {
 // Unexplained is the word for an error that has no specific word.
 const Unexplained = "failed"
 
-// Explain returns the word that the command line prints as "reason" in JSON for an error from
-// this module, and whether the error means that the guard, an issuer or a lease refused. The
-// word is [Unexplained] for any other error.
+// Explain returns the word that the command line prints as "reason" in JSON for an error from this
+// module, and whether the error means that the Guard, an issuer or a lease refused. The word is
+// [Unexplained] for any other error.
 func Explain(err error) (word string, refused bool) {
 	for _, e := range explanations {
 		if !errors.Is(err, e.err) {
@@ -187,8 +186,8 @@ func Explain(err error) (word string, refused bool) {
 
 const wasLeft = "was left, and takes no more writes; to guard its keys again, make a new scope"
 
-// CheckLeft refuses to give out a token, as [ErrIssuerRefuses], if claim is that of a scope that
-// was left.
+// CheckLeft returns a refusal with [ErrIssuerRefuses] if claim shows that its scope was left, so that
+// no token may be issued.
 func CheckLeft(claim *Record) error {
 	if !IsLeft(claim) {
 		return nil

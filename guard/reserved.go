@@ -14,9 +14,8 @@ func IsOwn(key string) bool {
 	return strings.HasPrefix(key, OwnPrefix) || strings.Contains(key, "/"+OwnPrefix)
 }
 
-// RootKey returns the key of one of s3fence's own objects under a root:
-// <prefix>/.s3fence/<name>. A trailing slash in the prefix is not doubled; an empty prefix is
-// the top of the bucket.
+// RootKey returns the key of one of s3fence's own objects under a root: <prefix>/.s3fence/<name>. A
+// trailing slash in the prefix is not doubled; an empty prefix is the top level of the bucket.
 func RootKey(prefix, name string) string {
 	if prefix != "" && !strings.HasSuffix(prefix, "/") {
 		prefix += "/"
@@ -28,9 +27,9 @@ func RootKey(prefix, name string) string {
 // <root>/.s3fence/scopes/<scope>.json, as [ScopeKey] writes it.
 func ScopeFenceKey(root, scope string) string { return ScopeKey(root, "scopes", scope) }
 
-// ScopeKey returns the key of a scope's object in one of s3fence's folders under a root:
-// <root>/.s3fence/<folder>/<scope>.json. A path segment that is empty, "." or ".." is escaped
-// with %, since not every store supports such keys.
+// ScopeKey returns the key of a scope's object under one of s3fence's own prefixes:
+// <root>/.s3fence/<folder>/<scope>.json. A path segment that is empty, "." or ".." is escaped with %,
+// since not every store supports such keys.
 func ScopeKey(root, folder, scope string) string {
 	parts := strings.Split(scope, "/")
 	for i, p := range parts[:len(parts)-1] { // the last one gets a .json suffix
@@ -42,8 +41,8 @@ func ScopeKey(root, folder, scope string) string {
 	return RootKey(root, folder+"/"+strings.Join(parts, "/")+".json")
 }
 
-// reservedJSON is what all of the guard's own objects hold. The write id makes their bytes unique
-// to one write, so that their ETag can't come back on any store.
+// reservedJSON is what all of s3fence's own objects hold. The write id makes their bytes unique to one
+// write, so that their ETag can't recur on any store.
 type reservedJSON struct {
 	Scope    string `json:"scope"`
 	Issuer   string `json:"issuer"`
@@ -56,14 +55,14 @@ func newReservedJSON(r Record) reservedJSON {
 	return reservedJSON{r.Scope, r.Issuer.String(), r.Number, r.Sequence, r.WriteID.String()}
 }
 
-// reservedHeaders are the headers of all the guard's own objects.
+// reservedHeaders are the headers of all s3fence's own objects.
 var reservedHeaders = Headers{ContentType: "application/json"}
 
-// reservedBytes are the bytes of one of the guard's own objects.
+// reservedBytes are the bytes of one of s3fence's own objects.
 func reservedBytes(kind string, r Record) []byte {
 	b, err := json.Marshal(newReservedJSON(r))
 	if err != nil {
-		panic(err) // strings and numbers
+		panic(err) // strings and numbers always marshal
 	}
 	return append([]byte(`{"`+kind+`":1,`), append(b[1:], '\n')...)
 }

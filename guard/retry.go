@@ -9,19 +9,20 @@ import (
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
-// ErrThrottled is part of a [Store]'s error if the store asks for fewer requests. It does not
-// say whether the request was applied. Such errors have a budget of their own: 60 attempts,
-// about two minutes with the default Backoff, unless Options.MaxAttempts is below its default.
+// ErrThrottled is part of a [Store]'s error if the store asks for fewer requests. It does not say
+// whether the request was applied. Such errors have a separate retry budget: 60 attempts, about two
+// minutes with the default Backoff, unless Options.MaxAttempts is below its default.
 var ErrThrottled = errors.New("throttled by the store")
 
 const throttledAttempts = 60
 
-// silentAttempts is the budget for requests on which the store stays silent, each for minutes.
+// silentAttempts is the retry budget for requests that time out without a response, which takes
+// minutes each time.
 const silentAttempts = 2
 
-// A Patience lets calls outlast an outage. If a [Store] implements it, every Guard over that store
-// asks it before it gives up, unless Options.MaxAttempts is below its default. It is not asked if the
-// request that commits an object's write gets [ErrUnreachable]: that write fails at once.
+// A Patience lets calls keep retrying through an outage. If a [Store] implements it, every Guard over that
+// store asks it before it gives up, unless Options.MaxAttempts is below its default. It is not asked if
+// the request that commits an object's write gets [ErrUnreachable]: that write fails immediately.
 type Patience interface {
 	// Outlasts reports whether to try once more, after Options.Backoff. cause is a transient error that has
 	// used up a call's attempts, or is [ErrUnreachable]. It must be safe for concurrent use.
@@ -60,13 +61,13 @@ func classify(err error) errorClass {
 	return unknown
 }
 
-// isPutOff reports whether err is that of an abort which the store will send later: see [Drainer].
+// isPutOff reports whether err says that the Store has deferred an abort: see [Drainer].
 func isPutOff(err error) bool {
 	_, ok := errors.AsType[*sentinel.AbortPutOff](err)
 	return ok
 }
 
-// isFinalAnswer reports whether err is a final answer from the store, as opposed to exhausted retries.
+// isFinalAnswer reports whether err is a permanent error from the store, as opposed to exhausted retries.
 func isFinalAnswer(err error) bool {
 	var over *gaveUp
 	return classify(err) == final && !errors.As(err, &over)
@@ -79,9 +80,9 @@ type call struct {
 	failures int
 	// throttles are the failures with ErrThrottled, if they have their own budget.
 	throttles int
-	// silences are the failures on a silent store.
+	// silences are the failures in which the store did not respond in time.
 	silences int
-	// unstagedLater is a staging key whose delete has been put off, until the answer to its completion.
+	// unstagedLater is a staging key whose delete is deferred until its completion gets a response.
 	unstagedLater string
 }
 
@@ -129,9 +130,9 @@ func (c *call) budget(cause error) (n *int, most int) {
 	return &c.failures, c.g.maxAttempts
 }
 
-// Pause is one step of [Guard.Retry], for a loop that counts its own failures, such as a
-// listing that goes on where it broke off. It waits after the n-th failure, n from 1, and returns
-// nil if the request should be repeated. Otherwise its error wraps cause.
+// Pause is one step of [Guard.Retry], for a loop that counts its own failures, such as a listing that
+// resumes where it failed. It waits after the n-th failure, n from 1, and returns nil if the request
+// should be repeated. Otherwise its error wraps cause.
 func (g *Guard) Pause(ctx context.Context, n int, cause error) error {
 	c := &call{g: g}
 	before, _ := c.budget(cause)

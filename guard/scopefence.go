@@ -10,7 +10,7 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-// latestScopeFence reads the scope fence from the store, however recent the last reading is.
+// latestScopeFence reads the scope fence from the store, bypassing the cache.
 func (g *Guard) latestScopeFence(ctx context.Context, scope string) (*Record, error) {
 	if !g.knownExclusive(scope) {
 		begun := time.Now()
@@ -29,13 +29,13 @@ func (g *Guard) latestScopeFence(ctx context.Context, scope string) (*Record, er
 	return f.Claim(), nil
 }
 
-// cachedScopeFence returns the scope's fence, read now if the last reading is too old.
+// cachedScopeFence returns the scope's fence, read now if the last read is too old.
 func (g *Guard) cachedScopeFence(ctx context.Context, c *call, scope string) (*Record, error) {
 	return g.scopeFences.get(ctx, scope, func() (*Record, error) { return g.readScopeFence(ctx, c, scope) })
 }
 
-// prefetchScopeFence begins a reading that claim will wait for. The returned function ends
-// it, and returns when it has ended.
+// prefetchScopeFence starts reading the scope fence in the background, for a later cachedScopeFence.
+// stop cancels the read and waits for it to end.
 func (g *Guard) prefetchScopeFence(ctx context.Context, scope string) (stop func()) {
 	if g.scopeFences.maxAge < 0 {
 		return func() {} // it has to be read just before the write

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// DefaultFenceMaxAge is how old a reading of the scope fence may be.
+	// DefaultFenceMaxAge is how long a read of the scope fence is cached by default.
 	DefaultFenceMaxAge = time.Second
 	// EveryWrite is an Options.FenceMaxAge that reads the scope fence before each write.
 	EveryWrite time.Duration = -1
@@ -22,14 +22,14 @@ type scopeFenceCache struct {
 	m  map[string]*scopeFenceReading
 }
 
-// maxScopes bounds the readings that are kept; a worker may see many scopes.
+// maxScopes bounds the size of the cache; a worker may see many scopes.
 const maxScopes = 1 << 12
 
 // A scopeFenceReading is the last value read from one scope's fence.
 type scopeFenceReading struct {
 	busy  gate
 	mu    sync.Mutex
-	at    time.Time // when that reading began
+	at    time.Time // when that read began
 	claim *Record
 }
 
@@ -65,7 +65,7 @@ func (f *scopeFenceCache) claimed(scope string) bool {
 	return r.claim != nil
 }
 
-// known returns the last reading, if a write may rely on it.
+// known returns the cached claim, if a write may rely on it.
 func (f *scopeFenceCache) known(scope string) (*Record, bool) { return f.of(scope).fresh(f.maxAge) }
 
 // note records the result of a read or claim that started at begun.
@@ -73,13 +73,13 @@ func (f *scopeFenceCache) note(scope string, begun time.Time, claim *Record) {
 	f.of(scope).note(begun, claim)
 }
 
-// get returns the last reading, or makes one if that is too old.
+// get returns the cached claim, or calls read if that is too old.
 func (f *scopeFenceCache) get(ctx context.Context, scope string, read func() (*Record, error)) (*Record, error) {
 	r := f.of(scope)
 	if claim, ok := r.fresh(f.maxAge); ok {
 		return claim, nil
 	}
-	if f.maxAge >= 0 { // otherwise no call can use another's reading
+	if f.maxAge >= 0 { // otherwise no call can use another's read
 		unlock, err := r.busy.lock(ctx)
 		if err != nil {
 			return nil, err

@@ -12,18 +12,19 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-// Scopes yields the scopes that have an object in a folder under the Guard's root, as [ScopeKey]
-// names them. Those of the folder "scopes" have a fence. An error ends it.
+// Scopes yields the scopes that have an object under <root>/.s3fence/<folder>/, as [ScopeKey] names
+// them. Pass "scopes" for those that have a fence. An error ends the iteration.
 func (g *Guard) Scopes(ctx context.Context, folder string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) { g.listScopes(ctx, g.root, folder, "", "", yield) }
 }
 
-// listScopes yields the scopes whose keys in a folder begin with dir, and reports whether it reached
-// their end. It never lists the folder of names skip, which is the reserved one, the one above it, or "".
+// listScopes yields the scopes whose keys under .s3fence/<folder>/ begin with dir, and reports whether
+// it reached their end. It never lists the name prefix skip, which is scopename.Reserved,
+// aboveReserved, or "" for none.
 func (g *Guard) listScopes(ctx context.Context, root, folder, dir, skip string, yield func(string, error) bool) bool {
 	prefix := RootKey(root, folder+"/")
 	o := WalkOptions{Own: true, Listed: true, Tombstones: true}
-	if skip != "" && strings.HasPrefix(scopename.Reserved, dir) { //nolint:gocritic // dir is above the reserved folder
+	if skip != "" && strings.HasPrefix(scopename.Reserved, dir) { //nolint:gocritic // dir is above the reserved prefix
 		o.Delimiter = "/"
 	}
 	unescape := strings.NewReplacer("%2E2E/", "../", "%2E/", "./", "%/", "/")
@@ -43,14 +44,14 @@ func (g *Guard) listScopes(ctx context.Context, root, folder, dir, skip string, 
 	return true
 }
 
-// scopesNear yields the scopes of a folder that may own a part of the prefixes at urls: those named
-// after a folder above one, all with names of their own, and those named after a folder below one.
-// The first kind is computed, and need not exist. Later generations are among the second.
+// scopesNear yields the scopes under .s3fence/<folder>/ that may overlap the prefixes at urls: the scopes of
+// enclosing prefixes, then all named scopes, then the scopes of nested prefixes. The first group's names are
+// computed, so those scopes need not exist. Later generations of a URL's scope are in the second group.
 func (g *Guard) scopesNear(ctx context.Context, root, folder string, urls []string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		var above, heads []string
 		for _, url := range urls {
-			// Such scopes have their fences at the top of their own bucket.
+			// Such scopes have their fences at the top level of their own bucket.
 			if CheckScope(scopename.Of(url)) != nil || root != "" || !strings.HasPrefix(url, g.rootGuard.store.URL("")) {
 				continue
 			}
@@ -89,15 +90,15 @@ func (g *Guard) scopesNear(ctx context.Context, root, folder string, urls []stri
 	}
 }
 
-// aboveReserved is the folder of names that holds [scopename.Reserved].
+// aboveReserved is the parent prefix of [scopename.Reserved].
 const aboveReserved = "s3fence/"
 
 // A finder reads from the store, and yields what it finds. Once yield returns false, ctx ends, and
 // further results are dropped.
 type finder[T any] func(ctx context.Context, yield func(T, error) bool)
 
-// together yields the results of one finder after another, but starts them all at once. So none may
-// depend on what another has read. Each waits with its first result until its turn. An error ends them all.
+// together runs the finders concurrently, and yields their results in the finders' order. So none may
+// depend on what another has read. Each blocks on its first result until its turn. An error ends them all.
 func together[T any](ctx context.Context, finders ...finder[T]) iter.Seq2[T, error] {
 	type result struct {
 		found T
@@ -137,8 +138,8 @@ func together[T any](ctx context.Context, finders ...finder[T]) iter.Seq2[T, err
 	}
 }
 
-// eachScope applies do to 16 scopes at a time, and yields the results that are not nil, in the
-// scopes' order. An error ends it.
+// eachScope applies do to 16 scopes at a time, and yields the results that are not nil, in the scopes'
+// order. An error ends the iteration.
 func eachScope[T any](scopes iter.Seq2[string, error], do func(scope string) (*T, error)) iter.Seq2[*T, error] {
 	return func(yield func(*T, error) bool) {
 		var results [16]*T
@@ -208,7 +209,8 @@ func (g *Guard) ExclusiveScopes(ctx context.Context) (scopes []*ExclusiveScope, 
 	return scopes, nil
 }
 
-// overlapping yields the exclusive scopes under root, but for one, that own a part of the prefixes at urls.
+// overlapping yields the exclusive scopes under root, other than the scope except, that own a part of
+// the prefixes at urls.
 func (g *Guard) overlapping(ctx context.Context, root, except string, urls []string, skipDamaged bool) iter.Seq2[*ExclusiveScope, error] {
 	return eachScope(g.scopesNear(ctx, root, "scopes", urls), func(scope string) (*ExclusiveScope, error) {
 		if scope == except {
@@ -225,7 +227,7 @@ func (g *Guard) overlapping(ctx context.Context, root, except string, urls []str
 	})
 }
 
-// overlap returns the first pair of prefixes of which one holds the other, if there is one.
+// overlap returns the first pair of prefixes of which one contains the other, if there is one.
 func overlap(these, those []string) (this, that string) {
 	for _, that := range those {
 		for _, this := range these {

@@ -13,11 +13,11 @@ import (
 
 // Overlapping yields the exclusive scopes that own the prefix at url, or one above or below it, even
 // if they were left. Those under the Guard's root come first. Then come those that have their fence or
-// a sign at the top of url's bucket, if the caller may look there.
+// a sign at the top level of url's bucket, if the caller has permission to read there.
 //
-// Errors are those of [Guard.ExclusiveScopes], and end it. If a sign points to a fence that is lost
-// or can't be read, the error is [ErrFenceLost] or [ErrScopeMismatch]. Scopes that are named after
-// other URLs cost no request.
+// Errors are those of [Guard.ExclusiveScopes], and end the iteration. If a sign points to a fence that
+// is lost or can't be read, the error is [ErrFenceLost] or [ErrScopeMismatch]. Scopes that are named
+// after other URLs cost no request.
 func (g *Guard) Overlapping(ctx context.Context, url string) iter.Seq2[*ExclusiveScope, error] {
 	return search{g: g, home: g.Home(), urls: []string{url}, denied: slog.LevelDebug}.all(ctx)
 }
@@ -27,27 +27,29 @@ type rivalry int
 
 const (
 	// anyRival also refuses a fence that is damaged, or that a sign points to and that can't be read,
-	// since it is unknown what that one owns.
+	// since it is unknown what its scope owns.
 	anyRival rivalry = iota
-	// intactRival ignores such a fence. A damaged one admits no writer, and meets ours when it is rebuilt.
+	// intactRival ignores such a fence. A damaged fence admits no writer, and is checked against ours
+	// when it is rebuilt.
 	intactRival
-	// claimedRival also ignores a scope that has had no owner, which meets ours at its first claim.
+	// claimedRival also ignores a scope that has had no owner, which is checked against ours at its
+	// first claim.
 	claimedRival
 )
 
-// A search is one look for the scopes that overlap the prefixes at urls.
+// A search is one check for the scopes that overlap the prefixes at urls.
 type search struct {
 	g *Guard
 	// home is the URL of the searcher's root, and self its scope there, if it has one.
 	home, self string
 	urls       []string
 	counts     rivalry
-	// denied is the level at which to log a place outside the root that can't be looked at.
+	// denied is the level at which to log a place outside the root that can't be read.
 	denied slog.Level
 }
 
-// all yields the scopes under the searcher's root, and then those at the top of each prefix's bucket.
-// An error ends it.
+// all yields the scopes under the searcher's root, and then those at the top level of each prefix's
+// bucket. An error ends the iteration.
 func (s search) all(ctx context.Context) iter.Seq2[*ExclusiveScope, error] {
 	return together(ctx, s.underRoot, s.atTops)
 }
@@ -58,7 +60,7 @@ func (s search) underRoot(ctx context.Context, yield func(*ExclusiveScope, error
 	s.g.overlapping(ctx, root, s.self, s.urls, s.counts != anyRival)(yield)
 }
 
-// atTops is the [finder] of the scopes at the top of each prefix's bucket.
+// atTops is the [finder] of the scopes at the top level of each prefix's bucket.
 func (s search) atTops(ctx context.Context, yield func(*ExclusiveScope, error) bool) {
 	var tops []string
 	for _, url := range s.urls {
@@ -82,14 +84,14 @@ func (s search) atTops(ctx context.Context, yield func(*ExclusiveScope, error) b
 	}
 }
 
-// atTop returns the scopes of other roots that have their fence or a sign at the top of a bucket. With
-// an error it returns those that it has found. It goes on after it was denied something.
+// atTop returns the scopes of other roots that have their fence or a sign at the top level of a
+// bucket. With an error it returns those that it has found. It continues after an access-denied error.
 func (s search) atTop(ctx context.Context, url string) (found []*ExclusiveScope, denied error) {
 	top, err := s.g.under(ctx, url)
 	if err != nil {
 		return nil, err
 	}
-	// note keeps what was found, and returns an error that ends the look.
+	// note keeps what was found, and returns an error that ends the search.
 	note := func(f *ExclusiveScope, err error) error {
 		if f != nil {
 			found = append(found, f)
@@ -165,7 +167,8 @@ func (h *holder) checkAlone(ctx context.Context, owns []string, counts rivalry) 
 	return h.look(ctx, owns, counts, slog.LevelDebug)
 }
 
-// confirmAlone is [holder.checkAlone] for the look after the signs were left. It warns if it is incomplete.
+// confirmAlone is [holder.checkAlone] for the check after the signs were written. It warns if the
+// check is incomplete.
 func (h *holder) confirmAlone(ctx context.Context, owns []string, counts rivalry) error {
 	return h.look(ctx, owns, counts, slog.LevelWarn)
 }

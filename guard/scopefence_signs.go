@@ -13,11 +13,11 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-// Scopes under different roots meet at the top of the bucket in which they own a prefix. A scope
-// whose fence is not there has a sign there for each such prefix. A sign never changes, and only says
-// where the fence is: the fence decides what the scope owns, and whether it still does.
+// Scopes under different roots find each other at the top level of the bucket in which they own a prefix.
+// A scope whose fence is not there has a sign there for each such prefix. A sign never changes, and only
+// says where the fence is: the fence decides what the scope owns, and whether it still does.
 
-// A sign is the JSON at a bucket's top that points to a fence under another root.
+// A sign is a JSON object, under .s3fence/ at a bucket's top level, that points to a fence under another root.
 type sign struct {
 	Format int    `json:"s3fence_sign"`
 	Scope  string `json:"scope"`
@@ -37,7 +37,8 @@ func (s sign) key() string {
 	return RootKey("", scopename.SignFolder+scopename.Sign(s.Prefix, s.Home, s.Scope))
 }
 
-// errOutOfReach is about a bucket that is neither the Guard's nor its root's, without Options.OpenBucket.
+// errOutOfReach is the error for a bucket that is neither the Guard's nor its root's, without
+// Options.OpenBucket.
 var errOutOfReach = errors.New("this Guard can't open its bucket")
 
 // under returns a Guard for s3fence's own objects under the root at url.
@@ -82,7 +83,7 @@ func (h *holder) lacksSign(ctx context.Context, owns []string) bool {
 	})
 }
 
-// putSigns leaves the signs for these prefixes. It warns if it may not.
+// putSigns writes the signs for these prefixes. If it has no access, it logs a warning.
 func (h *holder) putSigns(ctx context.Context, owns []string) error {
 	for _, s := range h.signs(owns) {
 		top, err := h.g.under(ctx, scopename.Top(s.Prefix))
@@ -100,7 +101,7 @@ func (h *holder) putSigns(ctx context.Context, owns []string) error {
 	return nil
 }
 
-// putSign creates s, unless it exists. g is for the top of its bucket.
+// putSign creates s, unless it exists. g's root is the top level of the sign's bucket.
 func (g *Guard) putSign(ctx context.Context, s sign) error {
 	body, _ := json.Marshal(s) // strings and a number
 	err := g.Retry(ctx, func(ctx context.Context) error {
@@ -111,16 +112,16 @@ func (g *Guard) putSign(ctx context.Context, s sign) error {
 		return err
 	})
 	if errors.Is(err, ErrDenied) {
-		if _, missing := (&call{g: g}).head(ctx, s.key(), HeadOptions{}); missing == nil { // another role has left it
+		if _, missing := (&call{g: g}).head(ctx, s.key(), HeadOptions{}); missing == nil { // another role has written it
 			return nil
 		}
 	}
 	return err
 }
 
-// readSigns yields the signs for prefixes that overlap those at urls. g is for the top of their
-// bucket. Other signs cost no request of their own. A damaged one is [ErrCorruptRecord], and only
-// other errors end it.
+// readSigns yields the signs for prefixes that overlap those at urls. g's root is the top level of
+// their bucket. Other signs cost no request of their own. A damaged one is [ErrCorruptRecord], and
+// only other errors end the iteration.
 func (g *Guard) readSigns(ctx context.Context, urls []string) iter.Seq2[sign, error] {
 	return func(yield func(sign, error) bool) {
 		folder := RootKey("", scopename.SignFolder)
@@ -159,7 +160,7 @@ func (g *Guard) readSign(ctx context.Context, key string) (s sign, err error) {
 	if err != nil {
 		return s, fmt.Errorf("read %s: %w", s.url, err)
 	}
-	// The key has hashes of all that the sign says.
+	// The key contains hashes of the sign's fields, so it serves as a checksum.
 	if json.Unmarshal(body, &s) != nil || s.key() != key {
 		return s, &Refusal{
 			Reason: ErrCorruptRecord, Key: key, URL: s.url,

@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// A ScopeState is one reading of the fence of a scope of any kind.
+// A ScopeState is a snapshot of the fence of a scope of any kind.
 type ScopeState struct {
-	// URL is the fence's, whether it exists or not.
+	// URL is the location of the fence, whether it exists or not.
 	URL string
 	// Issuer is zero if there is no fence.
 	Issuer IssuerID
 	// Claim is as from [Guard.Claimed].
 	Claim *Record
-	// Exclusive is nil unless the scope is.
+	// Exclusive is nil unless the scope is exclusive.
 	Exclusive *ExclusiveScope
-	// Waiting is the wait for the requests of former owners, nil if they are dead.
+	// Waiting is the wait for the requests of previous owners, or nil if those can no longer be applied.
 	Waiting *Waiting
 }
 
@@ -56,8 +56,8 @@ func (g *Guard) ScopeState(ctx context.Context, home, scope string) (s ScopeStat
 	return s, nil
 }
 
-// sharedWait returns the wait for the writers of a shared scope that was left, nil if it is over.
-// They may have relied on a reading of the fence from just before it was written.
+// sharedWait returns the wait for the writers of a shared scope that was left, nil if it is over. They
+// may have relied on a read of the fence from just before it was written.
 func (h *holder) sharedWait(ctx context.Context) (*Waiting, error) {
 	obj, err := (&call{g: h.at}).head(ctx, h.key, HeadOptions{})
 	switch {
@@ -70,8 +70,8 @@ func (h *holder) sharedWait(ctx context.Context) (*Waiting, error) {
 	return h.quietWait(&ExclusiveScope{Date: obj.Date, Quiet: quiet, WaitsFor: "its writers"}), nil
 }
 
-// CheckStore returns the refusal ([ErrStoreUnsafe]) that every write of a shared or an exclusive
-// scope would get, because Options.Profile does not vouch for the store. It writes nothing.
+// CheckStore returns the refusal ([ErrStoreUnsafe]) that every write of a shared or an exclusive scope
+// would get, because Options.Profile does not show that the store is safe. It writes nothing.
 func (g *Guard) CheckStore(ctx context.Context, exclusive bool) error {
 	if exclusive {
 		return g.requireExclusiveProven(ctx)

@@ -11,7 +11,7 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-// A Trace is something that a scope in use has left behind, and that outlasts its fence.
+// A Trace is evidence that a scope was used, which remains even if the scope's fence is lost.
 type Trace struct {
 	// Record has the scope, and the issuer and the number if they are known.
 	Record
@@ -19,15 +19,15 @@ type Trace struct {
 	URL string
 }
 
-// The look at a prefix lists tracedKeys objects. If the listing has no records, it reads those of
-// the newest tracedHeads.
+// The search of a prefix for traces lists tracedKeys objects. If the listing has no records, it reads
+// those of the newest tracedHeads.
 const tracedKeys, tracedHeads = 1000, 64
 
-// Traces yields what shows that the prefix at url is not new: each list of owners without a fence,
-// of a scope that may have owned a part of it, and the fence records on its objects. Of those it
-// reads the first 1,000, or the newest 64 among them if the store's listing has no metadata. The
-// object that is named like the prefix counts too, since a scope owns that key. The prefix must be
-// in the Guard's bucket. An error ends it.
+// Traces yields evidence that the prefix at url was used before. It finds the list of owners of each scope
+// that has no fence and may have overlapped the prefix, and the fence records of the objects under the
+// prefix. It reads the records of the first 1,000 objects, or of the newest 64 among them if the store's
+// listing has no metadata. The object whose key is the prefix without its slash counts too, since a scope
+// owns that key. The prefix must be in the Guard's bucket. An error ends the iteration.
 func (g *Guard) Traces(ctx context.Context, url string) iter.Seq2[*Trace, error] {
 	return together(ctx, g.lostFences(url), g.records(url))
 }
@@ -86,7 +86,8 @@ func (g *Guard) lostFence(ctx context.Context, scope string) (*Trace, error) {
 	return t, nil
 }
 
-// records finds the fence records of a bounded look at the objects under url, and at the one of its name.
+// records finds the fence records in a bounded sample of the objects under url, and on the object at
+// url without its slash.
 func (g *Guard) records(url string) finder[*Trace] {
 	return func(ctx context.Context, yield func(*Trace, error) bool) {
 		prefix, ok := strings.CutPrefix(url, g.store.URL(""))
@@ -129,7 +130,7 @@ func (g *Guard) records(url string) finder[*Trace] {
 				return &Trace{*info.Record, info.URL}, nil
 			case errors.Is(err, ErrNotFound), ReasonOf(err) == ErrCorruptRecord:
 				return nil, nil
-			case key == namesake && errors.Is(err, ErrDenied): // a role for the folder may not read that key
+			case key == namesake && errors.Is(err, ErrDenied): // a role limited to the prefix can't read that key
 				return nil, nil
 			default:
 				return nil, err
@@ -138,9 +139,9 @@ func (g *Guard) records(url string) finder[*Trace] {
 	}
 }
 
-// checkNew refuses to make the first fence of a scope that has left traces under the root, or in
+// checkNew refuses to create the first fence of a scope that has left traces under the root, or in
 // those of its prefixes that are in the Guard's bucket. Its lost fence may have held permits, and
-// kept out numbers that a new one would admit.
+// fenced out numbers that a new one would admit.
 func (g *Guard) checkNew(ctx context.Context, scope string, owns []string) error {
 	underRoot := func(ctx context.Context, yield func(*Trace, error) bool) { yield(g.lostFence(ctx, scope)) }
 	inPrefixes := func(ctx context.Context, yield func(*Trace, error) bool) {

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// WatchClaim reads the fence of tok's scope once per interval, and returns when a higher number
-// has claimed the scope. The error is then a [*Refusal] of [ErrStale], and otherwise ctx's. It
-// also returns the Refusal of an exclusive fence that is lost or damaged, since no write can succeed
-// then. Any other reading that fails is left to the next one.
+// WatchClaim reads the fence of tok's scope once per interval, and returns when a higher number has
+// claimed the scope. The error is then a [*Refusal] of [ErrStale], and otherwise ctx's. It also
+// returns the Refusal of an exclusive fence that is lost or damaged, since no write can succeed then.
+// Any other failed read is retried at the next interval.
 //
 // It lets an owner that is idle, or hangs, stop its work. Writes don't need it: they are refused
 // in any case. A Guard that writes in an exclusive scope reads the fence every second, and the
@@ -31,7 +31,7 @@ func (g *Guard) WatchClaim(ctx context.Context, tok Token, interval time.Duratio
 		}
 		if claim != nil && shutsOut(*claim, tok.record()) == ErrStale {
 			r := &Refusal{Reason: ErrStale, URL: url, Claim: claim, Offered: tok.record()}
-			// An owner is recorded just after its claim, so this reading may have come between the two.
+			// An owner is recorded just after its claim, so this read may have come between the two.
 			g.nameOwner(ctx, tok, r)
 			if r.Owner == nil && g.owner != (Owner{}) && sleep(ctx, ownersMaxAge) == nil {
 				g.nameOwner(ctx, tok, r)
@@ -41,11 +41,11 @@ func (g *Guard) WatchClaim(ctx context.Context, tok Token, interval time.Duratio
 	}
 }
 
-// minWatchTimeout is the least time that a reading gets before it is given up.
+// minWatchTimeout is the minimum timeout for one read of the fence.
 const minWatchTimeout = 5 * time.Second
 
-// claimFor reads the claim in the fence that applies to tok, and returns it with the fence's URL.
-// A known fence needs no reading.
+// claimFor reads the claim in the fence that applies to tok, and returns it with the fence's URL. If
+// known is set, it makes no request.
 func (g *Guard) claimFor(ctx context.Context, tok Token, known *ExclusiveScope, timeout time.Duration) (claim *Record, url string, err error) {
 	if known != nil {
 		return known.Claim(), known.URL, nil

@@ -54,7 +54,7 @@ const (
 	MinPart = 5 << 20
 	// MaxParts is how many parts an upload may have.
 	MaxParts = 10_000
-	// MaxObject is the largest object that the guard writes, in bytes. S3 itself takes larger ones.
+	// MaxObject is the largest object that the Guard writes, in bytes. S3 itself takes larger ones.
 	MaxObject = 5 << 40
 	// minCuts is how many part sizes a salted upload chooses from, at least.
 	minCuts = 1 << 20

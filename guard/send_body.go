@@ -12,8 +12,7 @@ import (
 )
 
 const (
-	// recheckEvery is the number of parts between checks of the object, which end a late upload
-	// early.
+	// recheckEvery is the number of parts between checks of the object, which end a stale upload early.
 	recheckEvery = 32
 	// growEvery is the number of parts after which a stream's part size doubles, so that
 	// MaxObject fits into MaxParts whatever the initial size.
@@ -43,7 +42,7 @@ func (u *bodySender) form(w *write, seen observation) etagForm {
 
 func (u *bodySender) candidateETags(ctx context.Context, w *write, _ observation) ([]string, error) {
 	if u.stream != nil || w.body.Size() >= minSalted {
-		return nil, nil // such a request could live too long inside the store
+		return nil, nil // such a request could stay too long inside the store
 	}
 	sum := md5.New()
 	if err := hashBody(ctx, sum, w.body); err != nil {
@@ -72,7 +71,7 @@ func (u *bodySender) inParts(ctx context.Context, w *write, v verdict) (bool, er
 	case size > MaxSinglePart, size >= 2*w.opts.partSize() && w.g.multipartDefect() == "":
 		return true, w.multipartSafe()
 	case v.limited():
-		return true, w.multipartSafe() // one request of that size could live too long inside the store
+		return true, w.multipartSafe() // one request of that size could stay too long inside the store
 	case !v.followsObject() || v.accepted || w.g.multipartDefect() != "":
 		return false, nil
 	}

@@ -31,7 +31,7 @@ func (w *write) withFenceRecord(h Headers, l *ledger) (Headers, error) {
 	return h, nil
 }
 
-// extractKey is the metadata that has MinIO unpack the body of a PUT over other keys, without a condition.
+// extractKey is the metadata that makes MinIO unpack the body of a PUT over other keys, without a condition.
 const extractKey = "snowball-auto-extract"
 
 // putOnce sends req as one PUT.
@@ -49,7 +49,7 @@ func (w *write) putOnce(ctx context.Context, v verdict, req PutRequest) (PutResu
 		return PutResult{}, err
 	}
 	w.placeMD5(req.Headers.Metadata, false)
-	// A request that outlasts the write finds its body sealed.
+	// A request that outlives the write can't read any more of the body, which is then sealed.
 	res, err := source.outcome(w.protocol.commit(ctx, v, false, func(ctx context.Context, c Condition) (PutResult, error) {
 		req.Condition = c
 		res, err := w.g.store.Put(ctx, w.key, req)
@@ -63,8 +63,8 @@ func (w *write) putOnce(ctx context.Context, v verdict, req PutRequest) (PutResu
 	return res, err
 }
 
-// A racedPut is the ErrConflict of a PUT, which may win its next race. An upload may never: on AWS it
-// loses to any write since it began.
+// A racedPut is the ErrConflict of a PUT, which may succeed on a retry. A multipart upload may never
+// succeed: on AWS it conflicts with any write made since it began.
 type racedPut struct{ error }
 
 func (r racedPut) Unwrap() error { return r.error }
@@ -84,15 +84,15 @@ func (w *write) completeUpload(ctx context.Context, v verdict, up Upload, parts 
 	})
 }
 
-// watchedBody tracks how far it was read and whether a read failed. A store can't apply a
-// request whose body was not read to the end, whatever happened to the answer. So the body is
-// sealed after a failure, and the unread bytes are never sent.
+// watchedBody tracks how far it was read and whether a read failed. A store can't apply a request
+// whose body was not read to the end, whatever happened to the response. So the body is sealed after a
+// failure, and the unread bytes are never sent.
 type watchedBody struct {
 	r      io.ReaderAt
 	size   int64
 	sha256 []byte // nil if it is unknown
-	// breakOff, unless nil, may give a reason to seal the body. It is asked only in the middle, where
-	// that is known to keep the request from being applied.
+	// breakOff, unless nil, may give a reason to seal the body. It is called only while the body is
+	// partly read, when sealing is known to keep the request from being applied.
 	breakOff func() error
 
 	mu             sync.Mutex

@@ -20,7 +20,7 @@ type copySender struct {
 	// own bytes.
 	origin  *copyOrigin
 	source  Object // the object being copied
-	version string // by which requests name source: see versionOf
+	version string // the version id that requests use for source: see versionOf
 	request UploadRequest
 	planned bool // request was planned for source
 	multipart
@@ -60,7 +60,7 @@ func (a *copySender) from(seen observation) Object {
 }
 
 // versionOf returns the version by which requests name the object to copy. It is "" for the newest,
-// which its ETag pins: naming a version takes permissions that a role seldom has.
+// which its ETag pins: naming a version requires permissions that a role seldom has.
 func (a *copySender) versionOf(seen observation) string {
 	switch {
 	case a.origin != nil:
@@ -137,7 +137,7 @@ func (a *copySender) take(ctx context.Context, w *write, seen observation) error
 	if err != nil {
 		return err
 	}
-	if a.origin == nil { // an adoption keeps the MD5 that the old ETag was
+	if a.origin == nil { // an adoption keeps the old ETag's MD5 as metadata
 		if w.opts.KnownMD5, err = w.md5Of(ctx, src); err != nil {
 			return err
 		}
@@ -199,7 +199,7 @@ func (a *copySender) encryption(w *write, src Object) (sse, key string) {
 	return src.SSE, src.SSEKMSKeyID
 }
 
-// userMetadata returns m without the guard's entries.
+// userMetadata returns m without s3fence's entries.
 func userMetadata(m map[string]string) map[string]string {
 	m = maps.Clone(m)
 	delete(m, RecordKey)
@@ -268,8 +268,8 @@ func (a *copySender) read(ctx context.Context, w *write, src Object, req UploadR
 	return &PutRequest{Body: Bytes(b), Headers: req.Headers, Tags: req.Tags, SSE: req.SSE, SSEKMSKeyID: req.SSEKMSKeyID}, nil
 }
 
-// copyPart is the size of a copied part, in bytes. It is far below S3's 5 GiB limit, so
-// several parts are in flight at once and each finishes quickly.
+// copyPart is the size of a copied part, in bytes. It is far below S3's 5 GiB limit, so several parts
+// are in flight concurrently and each finishes quickly.
 const copyPart = 128 << 20
 
 const copiesAtOnce = 8
@@ -360,7 +360,7 @@ func (s *copyOrigin) observe(ctx context.Context, g *Guard) error {
 	return nil
 }
 
-// headers returns the origin's headers without the guard's metadata.
+// headers returns the origin's headers without s3fence's metadata.
 func (s *copyOrigin) headers() Headers {
 	h := s.object.Headers
 	h.Metadata = userMetadata(h.Metadata)

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// CarryMD5 gives o, the options of a copy, the MD5 of its source, which is an object of the Guard's bucket.
-// That is the ETag if it is surely an MD5, and otherwise the metadata [MD5Key], if o keeps that entry.
+// CarryMD5 sets o.KnownMD5 for a copy of src, an object in the Guard's bucket. It uses the source's
+// ETag if that is certainly an MD5, and otherwise the metadata [MD5Key], if o keeps that entry.
 // CarryMD5 may read the bucket's settings.
 func (g *Guard) CarryMD5(ctx context.Context, src Object, o *PutOptions) error {
 	sum, err := (&call{g: g}).md5Of(ctx, src)
@@ -46,7 +46,7 @@ func isDirectoryBucket(s Store) bool {
 	return strings.HasSuffix(bucket, "--x-s3") || strings.HasSuffix(bucket, "--xa-s3")
 }
 
-// learnMD5 makes the MD5 of the write's body known.
+// learnMD5 sets KnownMD5 to the MD5 of the write's body.
 func (w *write) learnMD5(ctx context.Context) error {
 	sum := md5.New()
 	if err := hashBody(ctx, sum, w.body); err != nil {
@@ -56,8 +56,8 @@ func (w *write) learnMD5(ctx context.Context) error {
 	return nil
 }
 
-// hashStream hashes what is read of s from now on, if the metadata has an MD5 that may be that of other
-// bytes. Once s has ended, learn makes its MD5 known.
+// hashStream hashes what is read of s from now on, if the metadata has an MD5 that may be that of
+// different content. Once s has ended, learn sets KnownMD5.
 func (w *write) hashStream(s *stream) (learn func()) {
 	if !w.opts.doubtsMD5() {
 		return func() {}
@@ -67,7 +67,7 @@ func (w *write) hashStream(s *stream) (learn func()) {
 	return func() { w.opts.KnownMD5 = base64.StdEncoding.EncodeToString(sum.Sum(nil)) }
 }
 
-// placeMD5 settles the entry MD5Key in the final metadata of an object. The entry is the known MD5, or
+// placeMD5 sets the entry MD5Key in the final metadata of an object. The entry is the known MD5, or
 // else the given one. It takes only the room that everything else has left.
 func (w *write) placeMD5(metadata map[string]string, inParts bool) {
 	sum, has := metadata[MD5Key]

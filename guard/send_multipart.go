@@ -35,8 +35,8 @@ type multipart struct {
 	partRequests atomic.Int64
 }
 
-// begin starts the upload that req describes, without a checksum if the store rejects one. If
-// the answer is lost, the upload is left to the bucket's lifecycle rules and the audit.
+// begin starts the upload that req describes, without a checksum if the store rejects one. If the
+// response is lost, the upload is left to the bucket's lifecycle rules and the audit.
 func (m *multipart) begin(ctx context.Context, w *write, req UploadRequest) (err error) {
 	refused := error(nil) // with a checksum
 	if w.g.noUploadChecksum.Load() {
@@ -215,7 +215,7 @@ func (m *multipart) stuck() bool { return m.up != nil && m.conflicts > 1 }
 const (
 	// abortTimeout bounds a clean-up.
 	abortTimeout = 10 * time.Second
-	// overtime is how long a clean-up may go on after the caller's deadline.
+	// overtime is how long a clean-up may continue after the caller's deadline.
 	overtime = 250 * time.Millisecond
 )
 

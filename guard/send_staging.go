@@ -44,8 +44,8 @@ func (w *write) completesAfterChange(ctx context.Context) (bool, error) {
 	return s.CompletesAfterChange, err
 }
 
-// completeStaged turns an upload into the object at its staging key. earlier reports that another
-// call had done so, or an attempt whose answer was lost.
+// completeStaged turns an upload into the object at its staging key. earlier reports that another call
+// had done so, or an attempt whose response was lost.
 func (c *call) completeStaged(ctx context.Context, up Upload, parts []Part) (earlier bool, err error) {
 	for {
 		c.requests++
@@ -82,8 +82,8 @@ func (c *call) unstage(ctx context.Context, key string) error {
 	})
 }
 
-// unstageLater reports whether abortErr says that the completion of a staged upload is still out. If so, the
-// staged object is deleted after the answer. An earlier delete would miss it.
+// unstageLater reports whether abortErr says that the completion of a staged upload is still in
+// flight. If so, the staged object is deleted after the response. An earlier delete would miss it.
 func (g *Guard) unstageLater(up Upload, abortErr error) bool {
 	putOff, ok := errors.AsType[*sentinel.AbortPutOff](abortErr)
 	return ok && putOff.Then(func(ctx context.Context) {
@@ -93,7 +93,7 @@ func (g *Guard) unstageLater(up Upload, abortErr error) bool {
 	})
 }
 
-// lifecycleCommand prints the lifecycle rules that cover the Guard's staging keys.
+// lifecycleCommand returns the command that prints the lifecycle rules that cover the Guard's staging keys.
 func (g *Guard) lifecycleCommand() string {
 	command := "s3fence policy --lifecycle " + g.store.URL("")
 	if g.root != "" && g.rootGuard == g {

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// An uplink queues the bodies of time-limited requests. Such a request is cancelled after a minute, so
-// on a slow link those that start together would all be cancelled together, again and again. It lets
-// as many bytes go at once as the link has lately carried in uplinkTarget, and always one body.
+// An uplink queues the bodies of time-limited requests. Such a request is cancelled after a minute, so on a
+// slow link those that start together would all be cancelled together, again and again. The bytes in flight
+// are limited to what the link has recently carried within uplinkTarget. One body is always allowed.
 type uplink struct {
-	// patience is when a request is cancelled.
+	// patience is the timeout of a request.
 	patience time.Duration
 	// first is held by the head of the queue, which freed wakes.
 	first gate
@@ -19,10 +19,11 @@ type uplink struct {
 
 	mu      sync.Mutex
 	sending int64
-	// carried is what the link had carried at the time at. It fades within about uplinkTarget.
+	// carried estimates the bytes recently sent, as of the time at. It decays exponentially, with the
+	// time constant uplinkTarget.
 	carried float64
 	at      time.Time
-	// least is what may go at once without evidence. It is 0 once a request was too slow.
+	// least is how many bytes may be in flight without a measurement. It is 0 once a request has timed out.
 	least int64
 	// tooSlow is the size from which a body is not expected to arrive in time, or 0.
 	tooSlow int64
@@ -30,9 +31,10 @@ type uplink struct {
 
 const (
 	uplinkTarget = 15 * time.Second
-	// unqueued is the size up to which a body is no more than its headers.
+	// unqueued is the size up to which a body skips the queue, since it costs no more than its headers.
 	unqueued = 4 << 10
-	// neverTooSlow is the size below which only the store or the network can be to blame.
+	// neverTooSlow is the size below which a timeout is blamed on the store or the network, not on the
+	// body's size.
 	neverTooSlow = 64 << 10
 )
 
@@ -79,8 +81,8 @@ func (u *uplink) learn(size int64, took time.Duration, arrived bool) {
 	}
 }
 
-// outlasts reports whether a body would probably be cancelled before it has arrived. It can go as
-// the one part of an upload instead, which has no limit.
+// outlasts reports whether a body would probably be cancelled before it has arrived. It can go as the
+// one part of an upload instead, which has no time limit.
 func (u *uplink) outlasts(size int64) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -94,7 +96,7 @@ type turn struct {
 	begun time.Time
 }
 
-// await returns when size bytes may be sent, at once if it is the write's turn already. queued
+// await returns when size bytes may be sent, immediately if it is the write's turn already. queued
 // reports that this took a while.
 func (t *turn) await(ctx context.Context, size int64) (queued bool, err error) {
 	if t.size > 0 || size <= unqueued || ctx.Err() != nil {

@@ -7,16 +7,16 @@ import (
 	"sync"
 )
 
-// SessionOptions refine a Session. The zero value of each field means its default.
+// SessionOptions configure a Session. The zero value of each field means its default.
 type SessionOptions struct {
-	// NoClaim does not claim the scope: for workers that share a scope in parallel.
-	// An exclusive scope is claimed regardless. Default: the session claims the scope.
+	// NoClaim skips the claim. Set it for workers that share a scope concurrently. An exclusive scope
+	// is claimed regardless. Default: the session claims the scope.
 	NoClaim bool
 	// LastSequence is the sequence of the last earlier write under the token. Default: 0,
 	// there was none.
 	LastSequence int64
-	// Next, if set, counts the sequence in place of the session, for writers of several
-	// processes under one token. Each call must return a higher number than every earlier call.
+	// Next, if set, supplies the sequence numbers instead of the session, so that several processes
+	// can write under one token. Each call must return a higher number than every earlier call.
 	Next func(context.Context) (int64, error)
 }
 
@@ -37,10 +37,10 @@ type Session struct {
 
 // OpenSession takes a token of scope from iss and claims the scope with it.
 //
-// The scope fence is read before the token is taken. If the counter then issues a number at
-// or below the fence's, it went back (it was restored from a backup, or recreated), and the
-// error is [ErrIssuerRefuses]. If a newer owner claims first, it is [ErrStale]. Other errors
-// are those of the issuer and of [Guard.Claim].
+// The scope fence is read before the token is taken. If the counter then issues a number at or below
+// the fence's, it was rolled back (it was restored from a backup, or recreated), and the error is
+// [ErrIssuerRefuses]. If a newer owner claims first, it is [ErrStale]. Other errors are those of the
+// issuer and of [Guard.Claim].
 func (g *Guard) OpenSession(ctx context.Context, iss Issuer, scope string, opts *SessionOptions) (*Session, error) {
 	tok, err := g.Issue(ctx, iss, scope)
 	if err != nil {
@@ -49,8 +49,8 @@ func (g *Guard) OpenSession(ctx context.Context, iss Issuer, scope string, opts 
 	return g.ResumeSession(ctx, tok, opts)
 }
 
-// ResumeSession is OpenSession with a token that the caller already holds. If that token has
-// claimed a shared scope before, set NoClaim: a second claim is [ErrReplayed].
+// ResumeSession is OpenSession with a token that the caller already holds. If that token has claimed a
+// shared scope before, set NoClaim: a second claim fails with [ErrReplayed].
 func (g *Guard) ResumeSession(ctx context.Context, tok Token, opts *SessionOptions) (*Session, error) {
 	var o SessionOptions
 	if opts != nil {
@@ -80,8 +80,7 @@ func (s *Session) LastSequence() int64 {
 	return s.last
 }
 
-// Put is [Guard.Put] with the session's token and its next sequence; opts must
-// not name another.
+// Put is [Guard.Put] with the session's token and its next sequence; opts.Sequence must be 0.
 func (s *Session) Put(ctx context.Context, key string, body Body, opts *PutOptions) (Result, error) {
 	var o PutOptions
 	if opts != nil {
@@ -95,8 +94,7 @@ func (s *Session) Put(ctx context.Context, key string, body Body, opts *PutOptio
 	return res, err
 }
 
-// Delete is [Guard.Delete] with the session's token and its next sequence;
-// opts must not name another.
+// Delete is [Guard.Delete] with the session's token and its next sequence; opts.Sequence must be 0.
 func (s *Session) Delete(ctx context.Context, key string, opts *DeleteOptions) (Result, error) {
 	var o DeleteOptions
 	if opts != nil {
@@ -110,8 +108,7 @@ func (s *Session) Delete(ctx context.Context, key string, opts *DeleteOptions) (
 	return res, err
 }
 
-// Adopt is [Guard.Adopt] with the session's token and its next sequence; opts
-// must not name another.
+// Adopt is [Guard.Adopt] with the session's token and its next sequence; opts.Sequence must be 0.
 func (s *Session) Adopt(ctx context.Context, key string, opts *AdoptOptions) (Result, error) {
 	var o AdoptOptions
 	if opts != nil {

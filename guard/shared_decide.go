@@ -26,8 +26,8 @@ func decideShared(o proposal, s observation) verdict {
 	return v
 }
 
-// decideLost is the rule for an object that was deleted, rolled back or overwritten without the
-// guard. Only an adoption passes, and only with a number above the lost one.
+// decideLost is the rule for an object that was deleted, rolled back or overwritten without s3fence.
+// Only an adoption passes, and only with a number above the lost one.
 func decideLost(o proposal, s observation) verdict {
 	unfenced := s.exists && s.record == ""
 	if repairs := o.recover || unfenced; !repairs || !o.takesUnfenced() {
@@ -60,12 +60,12 @@ func decideExpired(o proposal, s observation) verdict {
 	return verdict{action: create, held: v.held, recreates: true}
 }
 
-// decideInTime adds the time-dependent parts to a verdict: the limit within which the store
-// must accept the request, the form of the bytes, and the key's new ledger.
+// decideInTime adds the time-dependent parts to a verdict: the time limit within which the store must
+// accept the request, the ETag form (one PUT or a one-part upload), and the key's new ledger.
 func decideInTime(o proposal, s observation, v verdict) verdict {
 	if o.bounds == nil {
-		// The store may be proven while this write is delayed, and other writers then rely on
-		// limits. So this write carries a limit already.
+		// The store may pass its test while this write is delayed, and other writers then rely on time
+		// limits. So this write carries one already.
 		if o.unprovenBounds != nil && v.action == replace && !s.date.IsZero() && !s.uniqueETag {
 			v.optionalLimit = s.timeLimit(*o.unprovenBounds)
 		}
@@ -76,7 +76,7 @@ func decideInTime(o proposal, s observation, v verdict) verdict {
 		v.ledger = &ledger{}
 		return v
 	case v.action == create && !v.recreates && !s.date.IsZero():
-		v.ledger = &ledger{base: s.date} // it may have had any ETag
+		v.ledger = &ledger{base: s.date} // the key may have had any ETag
 		return v
 	case !v.followsObject():
 		return v
@@ -105,7 +105,7 @@ func decideInTime(o proposal, s observation, v verdict) verdict {
 		}
 		return v
 	}
-	// The current ETag already counts as replaced, so the same bytes take the other form.
+	// The current ETag already counts as replaced, so identical content takes the other form.
 	relevant := after.since(o.bytesSince)
 	for i, etag := range o.forms {
 		from := relevant.possible(etag, *o.bounds)
@@ -131,10 +131,10 @@ func (s observation) timeLimit(t timeBounds) Limit {
 	return Limit{From: s.date.Add(-limitLeadTime), For: limitLeadTime + t.T}
 }
 
-// ledger returns the object's ledger. If that is missing, damaged, from another write or
-// restored without the guard, the result says only that any ETag may have been replaced until
-// the object or its delete marker appeared. quiet means that no writer bypasses the guard while the
-// object is replaced, so its date can be trusted.
+// ledger returns the object's ledger. If that is missing, damaged, from another write or restored
+// without s3fence, the result says only that any ETag may have been replaced until the object or its
+// delete marker appeared. quiet means that no writer bypasses s3fence while the object is replaced, so
+// its date can be trusted.
 func (s observation) ledger(quiet bool) ledger {
 	if r, err := ParseRecord(s.record); err == nil && s.lostRecord == nil {
 		if s.cachedLedger != nil {
@@ -148,8 +148,8 @@ func (s observation) ledger(quiet bool) ledger {
 	if e := s.expired; e != nil && !e.by.IsZero() && e.by.Before(base) {
 		base = e.by
 	}
-	// An upload's LastModified may be its start time, and an object written without the guard
-	// may have been replaced under the same ETag since.
+	// An upload's LastModified may be its start time, and an object written without s3fence may have
+	// been replaced under the same ETag since.
 	undisturbed := s.record != "" || quiet
 	trusted := undisturbed && s.lostRecord == nil && !isMultipart(s.etag)
 	if m := s.object.LastModified; trusted && !m.IsZero() && m.Before(base) {

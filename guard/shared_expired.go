@@ -12,7 +12,7 @@ import (
 // create is a replacement: its number must be above those of all versions, and a paused writer's If-Match
 // may still name any ETag that the key had before the marker.
 
-// observeExpired adds to the observation of a delete marker what the key's versions say. known is the
+// observeExpired adds the key's version history to the observation of a delete marker. known is the
 // remembered record.
 func (w *sharedWrite) observeExpired(ctx context.Context, seen *observation, known Record) error {
 	h, err := w.underMarker(ctx)
@@ -25,7 +25,8 @@ func (w *sharedWrite) observeExpired(ctx context.Context, seen *observation, kno
 	case !h.last.sameCounter(w.res.Record): // another counter has taken the key over
 		seen.lostRecord = h.last
 	case w.hookMayForget() && w.isNotAbove(known):
-		// A worker drops a stale write, so only the versions may make it one.
+		// A worker discards a stale write, so only the stored versions, not the Memory, may make a
+		// write stale.
 		if h.highest.olderThan(w.res.Record) {
 			return w.refusal(ErrFenceLost, &known, nil)
 		}
@@ -36,7 +37,8 @@ func (w *sharedWrite) observeExpired(ctx context.Context, seen *observation, kno
 	seen.object = h.highestObject
 	// The listing may show a later marker than the HEAD did, so only a date from after the listing will do.
 	seen.date = h.highestObject.Date
-	// Hidden bytes are not compared. They count as this write's only if this call may have sent them.
+	// The hidden version's content is not compared. It counts as this write's only if this call may
+	// have sent it.
 	seen.differs = w.unanswered == nil
 	w.seenAdopted = h.highestObject.Metadata[adoptedKey]
 	return nil
@@ -58,7 +60,7 @@ func (w *sharedWrite) markedBy(marker Version) time.Time {
 	return date
 }
 
-// couldAdopt reports whether the write has met an expired key, and has the option to adopt it.
+// couldAdopt reports whether the write has found an expired key, and has the option to adopt it.
 func (w *sharedWrite) couldAdopt(seen observation) bool {
 	hidden := !seen.exists && seen.object.VersionID != ""
 	return hidden && !w.spec.reserved && !w.spec.wants.takesUnfenced()

@@ -2,8 +2,8 @@ package guard
 
 import "context"
 
-// assume starts from the caller's reading, from the remembered last write, or from the caller's hint that
-// there is no object.
+// assume starts from the caller's HEAD result, from the remembered last write, or from the caller's
+// hint that there is no object.
 func (w *sharedWrite) assume(ctx context.Context) (observation, error) {
 	if r := w.callersReading(); r != nil { // the write is like one that was paused after that HEAD
 		s, err := w.addPast(ctx, w.found(r.object), r.before)
@@ -22,7 +22,7 @@ func (w *sharedWrite) assume(ctx context.Context) (observation, error) {
 	if w.res.Record.olderThan(last.Record) { // a create would pass if that newer write has been deleted
 		return w.observe(ctx)
 	}
-	if w.opts.ExpectAbsent && !w.hookJudges() && w.opts.IfETag == "" { // those two judge the real object
+	if w.opts.ExpectAbsent && !w.hookJudges() && w.opts.IfETag == "" { // a hook and IfETag need the real object
 		// A second write of stamped bytes needs a date from before the first.
 		if _, stamped, _ := w.opts.Stamp.find(ctx, w.body); stamped {
 			return w.observe(ctx)
@@ -37,15 +37,15 @@ func (w *sharedWrite) assume(ctx context.Context) (observation, error) {
 	return w.observe(ctx)
 }
 
-// wouldReplace reports whether s leads to a request that the store refuses if s is out of date. An old
+// wouldReplace reports whether s leads to a request that the store rejects if s is out of date. An old
 // observation may be used for nothing else.
 func (w *sharedWrite) wouldReplace(ctx context.Context, s observation) bool {
 	_, v, err := w.propose(ctx, s)
 	return err == nil && v.action == replace
 }
 
-// callersReading returns the reading in [PutOptions.Read], if it is recent, and of the object that the write wants to
-// replace. Where ETags may come back, only a late HEAD notices a newer write of the same bytes.
+// callersReading returns the HEAD result in [PutOptions.Read], if it is recent, and of the object that the
+// write wants to replace. Where ETags may recur, only a fresh HEAD notices a newer write of identical content.
 func (w *sharedWrite) callersReading() *reading {
 	if w.opts.Read == nil || w.opts.DryRun || w.acceptsRepeatableETag() {
 		return nil
@@ -66,7 +66,7 @@ func (w *sharedWrite) observe(ctx context.Context) (observation, error) {
 	return w.addPast(ctx, seen, before)
 }
 
-// addPast adds to what a HEAD has seen what the memory, the ledger and the versions say about the key.
+// addPast adds the key's history, from the Memory, the ledger and the versions, to the result of a HEAD.
 func (w *sharedWrite) addPast(ctx context.Context, seen observation, before Remembered) (_ observation, err error) {
 	if w.hookMayForget() && w.isNotAbove(before.Record) && w.opts.Hook.Forgets(before.Record) {
 		before = Remembered{}
@@ -89,7 +89,7 @@ func (w *sharedWrite) addPast(ctx context.Context, seen observation, before Reme
 		seen.object = h.newest
 	case !seen.exists:
 		if w.isNotAbove(before.Record) {
-			seen.lostRecord = &before.Record // the bucket forgot this number; we did not
+			seen.lostRecord = &before.Record // the object is gone, but the Memory still has its number
 		}
 	case w.spec.claimant != nil && IsExclusiveFence(seen.object.Metadata):
 		err = sharedToken(w.tok.scope, w.key, w.res.URL)
@@ -130,7 +130,7 @@ func (w *sharedWrite) addLedger(seen *observation, last Remembered) {
 }
 
 // remembersUnfenced reports whether the Guard keeps the date when it first saw the object, which has no
-// fence record or has expired, so that a refused write does not begin its wait anew when it is repeated.
+// fence record or has expired, so that a refused write does not restart its wait when it is repeated.
 func (w *sharedWrite) remembersUnfenced(seen observation) bool {
 	return w.spec.wants.adopts && seen.record == "" && !seen.object.LastModified.IsZero()
 }

@@ -7,8 +7,7 @@ import (
 // An editError is the failure of an edit whose bytes a verdict needs.
 type editError struct{ error }
 
-// decideWithScopeFence decides with a fresh reading of the scope fence. See [Guard.Claim] for the
-// limitations.
+// decideWithScopeFence decides with a fresh read of the scope fence. See [Guard.Claim] for the limitations.
 func (w *sharedWrite) decideWithScopeFence(ctx context.Context, seen observation) (verdict, error) {
 	o, v, err := w.propose(ctx, seen)
 	if err != nil || w.spec.reserved {
@@ -32,15 +31,15 @@ func (w *sharedWrite) scopeFence(ctx context.Context) (*Record, error) {
 		}
 		if IsLeft(claim) {
 			left := *claim
-			left.Issuer = w.tok.issuer // it ends the scopes of all sources
+			left.Issuer = w.tok.issuer // leaving the parent ends all derived scopes
 			return &left, nil
 		}
 	}
 	return w.g.cachedScopeFence(ctx, &w.call, w.res.Record.Scope)
 }
 
-// unlessLeft returns v, unless it blames a write or a delete without the guard although the scope
-// was left. Those are normal then, and adopting the object would not help.
+// unlessLeft replaces a verdict of ErrFenceLost or ErrUnfenced with ErrStale if the scope was left.
+// Writes and deletes that bypass s3fence are normal then, and adopting the object would not help.
 func (w *sharedWrite) unlessLeft(ctx context.Context, v verdict) verdict {
 	if v.reason != ErrFenceLost && v.reason != ErrUnfenced {
 		return v
@@ -51,9 +50,9 @@ func (w *sharedWrite) unlessLeft(ctx context.Context, v verdict) verdict {
 	return v
 }
 
-// propose returns the input to the write rule and its verdict. Whether the ETag could come back
-// matters only if the key has had an object. The bucket's settings may say that it can't; they are
-// read only if the write would otherwise need a second form, wait, or be refused.
+// propose returns the input to the write rule and its verdict. Whether the ETag could recur matters
+// only if the key has had an object. The bucket's settings may say that it can't; they are read only
+// if the write would otherwise need a second form, wait, or be refused.
 func (w *sharedWrite) propose(ctx context.Context, seen observation) (proposal, verdict, error) {
 	unique := w.spec.wants
 	unique.record = w.res.Record
@@ -71,7 +70,7 @@ func (w *sharedWrite) propose(ctx context.Context, seen observation) (proposal, 
 	}
 	o := unique
 	o.repeatableETag = true
-	if f.sse == "" && isKMS(w.g.etagFacts().sse) { // it was the default when last read
+	if f.sse == "" && isKMS(w.g.etagFacts().sse) { // KMS was the default when last read
 		if kind, err := w.etagKind(ctx, f); err != nil || kind != ETagRepeatable {
 			return unique, ifUnique, err
 		}

@@ -13,16 +13,16 @@ func (g *Guard) recall(ctx context.Context, key string) Remembered {
 		return Remembered{}
 	}
 	if isMultipart(r.ETag) {
-		r.ETag = "" // a state file may hold that of an upload without salt
+		r.ETag = "" // a state file may hold the ETag of an upload with fixed part sizes
 	}
 	if g.sawMD5.Load() {
-		r.ETag = "" // it may have been taken for unique, like the one that was not
+		r.ETag = "" // one supposedly unique ETag was not, so this one may not be either
 	}
 	return r
 }
 
-// takeReading observes key for a later write. A GET can't serve for that, since a cache may answer it with an
-// old record under a new date. After an error the reading is nil, and the write sends its own HEAD.
+// takeReading observes key for a later write. A GET can't serve for that, since a cache may return an
+// old record under a new date. After an error the result is nil, and the write sends its own HEAD.
 func (g *Guard) takeReading(ctx context.Context, key string) *reading {
 	before := g.recall(ctx, key) // recall first: a memory newer than the observation proves nothing
 	obj, err := g.store.Head(ctx, key, HeadOptions{})

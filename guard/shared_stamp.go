@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// addStamp tells the write rule what a stamp in the body shows about the key's past. It must follow the
+// addStamp adds to o what a stamp in the body shows about the key's history. It must follow the
 // observation: bytes that are unsent now were unsent then, and the condition covers the time in between.
 func (w *sharedWrite) addStamp(ctx context.Context, o *proposal, seen observation) error {
 	sum, found, err := w.opts.Stamp.find(ctx, w.body)
-	if !found || w.opts.StrictETag { // a copy of the bytes can bring their ETag back
+	if !found || w.opts.StrictETag { // a copy of the content can make its ETag recur
 		return err
 	}
 	first, sent := w.opts.Stamp.sentByAnother(sum, w.identity())
@@ -26,7 +26,8 @@ func (w *sharedWrite) addStamp(ctx context.Context, o *proposal, seen observatio
 }
 
 // noteStamp records a stamped body before its committing request is sent. From then on anybody may
-// read it, whatever the answer and the kind of scope. observed is an earlier date of the store, or zero.
+// read it, whatever the response and the kind of scope. observed is a date from the store that
+// precedes the request, or zero.
 func (w *write) noteStamp(ctx context.Context, observed time.Time) (stamped bool, err error) {
 	sum, found, err := w.opts.Stamp.find(ctx, w.body)
 	if found {

@@ -2,14 +2,15 @@ package guard
 
 import "context"
 
-// A sharedWrite is the [protocol] of a shared scope, and of the guard's own objects. Each key defends
-// itself: its record is the high-water mark, and its ETag must not come back while an older writer's
-// request could still match it.
+// A sharedWrite is the [protocol] of a shared scope, and of s3fence's own objects. Each key is
+// protected separately: its record is the high-water mark, and its ETag must not recur while an older
+// writer's request could still match it.
 type sharedWrite struct {
 	*write
-	// unansweredETag is the ETag that an unanswered request without a limit can still replace.
+	// unansweredETag is the ETag that can still be replaced by a request that had no time limit and
+	// whose response was lost.
 	unansweredETag string
-	// sentLimit: the last committing request had a limit. limitRefused: one was not allowed.
+	// sentLimit: the last committing request had a time limit. limitRefused: one was not allowed.
 	sentLimit, limitRefused bool
 	// firstSeen is the first observation of the object in its current state.
 	firstSeen firstSeen
@@ -26,7 +27,7 @@ func (w *sharedWrite) bounds() *timeBounds {
 	return &w.g.bounds
 }
 
-// unprovenBounds returns the bounds for a store whose support for limits is unknown. It may
+// unprovenBounds returns the bounds for a store whose support for time limits is unknown. It may
 // enforce them, and they do no harm if it ignores them.
 func (w *sharedWrite) unprovenBounds() *timeBounds {
 	p := w.g.profile.known.Load()
@@ -37,8 +38,8 @@ func (w *sharedWrite) unprovenBounds() *timeBounds {
 	return &w.g.bounds
 }
 
-// acceptsRepeatableETag reports whether the ETag may come back. If the store refuses late requests, that
-// would endanger other writes, which rely on the rule. The only exception is a folder marker.
+// acceptsRepeatableETag reports whether the ETag may recur. If the store rejects expired requests,
+// that would endanger other writes, which rely on the rule. The only exception is a folder marker.
 func (w *sharedWrite) acceptsRepeatableETag() bool {
 	harmless := IsFolderMarker(w.key, w.body.Size()) || w.bounds() == nil
 	return w.opts.AcceptRepeatableETag && harmless

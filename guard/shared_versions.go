@@ -10,8 +10,8 @@ import (
 )
 
 // rolledBackFrom returns the highest record that the key is known to have had, if that is higher than
-// the one it has: an older version was restored without the guard. known is the remembered
-// record. The versions are searched only for a recovery.
+// the one it has: an older version was restored without s3fence. known is the remembered record. The
+// versions are searched only for a recovery.
 func (w *sharedWrite) rolledBackFrom(ctx context.Context, seen observation, known Record) (*Record, error) {
 	var highest *Record
 	if known.sameCounter(w.res.Record) {
@@ -19,7 +19,7 @@ func (w *sharedWrite) rolledBackFrom(ctx context.Context, seen observation, know
 	}
 	held, err := ParseRecord(seen.record)
 	if err != nil && !w.spec.wants.recover {
-		return nil, nil // overwritten without the guard, which is a separate refusal
+		return nil, nil // overwritten without s3fence, which is a separate refusal
 	}
 	if w.spec.wants.recover {
 		h, err := w.history(ctx)
@@ -53,7 +53,7 @@ func (w *sharedWrite) rolledBackFrom(ctx context.Context, seen observation, know
 	return nil, nil
 }
 
-// A keyHistory is what the versions of a key say.
+// A keyHistory summarises the versions of a key.
 type keyHistory struct {
 	// marker is the newest delete marker, and newest the newest version that is an object.
 	marker Version
@@ -94,7 +94,7 @@ func (w *sharedWrite) underMarker(ctx context.Context) (keyHistory, error) {
 	return h, err
 }
 
-// history returns what the key's versions say, and retries transient errors.
+// history returns the key's version history, and retries transient errors.
 func (w *sharedWrite) history(ctx context.Context) (keyHistory, error) {
 	for {
 		h, err := w.searchVersions(ctx)
@@ -107,7 +107,7 @@ func (w *sharedWrite) history(ctx context.Context) (keyHistory, error) {
 	}
 }
 
-// versionsAtOnce is how many versions of a key are read side by side.
+// versionsAtOnce is how many versions of a key are read concurrently.
 const versionsAtOnce = 32
 
 // searchVersions reads the key's versions. It stops at the first fenced one if that is enough to refuse.
@@ -141,15 +141,15 @@ func (w *sharedWrite) searchVersions(ctx context.Context) (h keyHistory, err err
 		}
 	}
 	if !listed {
-		// Not even the marker: MinIO lists nothing for a key with a leading
-		// slash. Not seeing a fenced version does not prove that there is none.
+		// Not even the delete marker was listed: MinIO lists nothing for a key with a leading slash.
+		// Not seeing a fenced version does not prove that there is none.
 		return h, w.refusal(ErrFenceLost, nil, errors.New("the store lists no versions of it"))
 	}
 	err = w.readVersions(ctx, &h, unread)
 	return h, err
 }
 
-// readVersions reads the versions with these ids side by side, and adds them to h in their order.
+// readVersions reads the versions with these ids concurrently, and adds them to h in their order.
 func (w *sharedWrite) readVersions(ctx context.Context, h *keyHistory, ids []string) error {
 	reads := make([]struct {
 		call

@@ -19,9 +19,8 @@ func (w *sharedWrite) mayWait(ctx context.Context, v verdict, seen observation) 
 	return nil
 }
 
-// wait waits until the ETag may come back, then observes the object again. It ends early if
-// the object changes, or if the write would now be refused. After a failed edit, it waits as after
-// a failed request.
+// wait waits until the ETag may recur, then observes the object again. It ends early if the object
+// changes, or if the write would now be refused. After a failed edit, it waits as after a failed request.
 func (w *sharedWrite) wait(ctx context.Context, v verdict, seen observation) (observation, error) {
 	if v.failure != nil {
 		return w.afterFailure(ctx, seen, v.failure)
@@ -65,7 +64,7 @@ func (w *sharedWrite) observeWhileWaiting(ctx context.Context, before observatio
 		return now, false
 	}
 	v, err := w.decideWithScopeFence(ctx, now)
-	now.scopeFence = v.scopeFence // if that refuses the write, the decision needs no further reading
+	now.scopeFence = v.scopeFence // if that refuses the write, the decision needs no further read
 	unchanged := v.action == wait && now.etag == before.etag
 	return now, err == nil && !unchanged
 }

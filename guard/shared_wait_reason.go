@@ -47,7 +47,7 @@ func (w *sharedWrite) tooEarly(v verdict, seen observation) *Refusal {
 	return r
 }
 
-// checkDates warns if the answer to a write is dated before the observation that it relies on.
+// checkDates warns if the response to a write is dated before the observation that it relies on.
 func (w *sharedWrite) checkDates(ctx context.Context, observed, answered time.Time) {
 	if t := w.bounds(); t != nil && !answered.IsZero() && observed.Sub(answered) > t.S {
 		w.g.log.WarnContext(ctx, "the store's Date jumped back during this write; time-limited replacement is unsafe until its clocks agree",
@@ -120,7 +120,7 @@ func ledgerRoom(m map[string]string) int {
 
 func minutes(d time.Duration) string { return fmt.Sprintf("%g", d.Minutes()) }
 
-// repeatable refuses a write whose ETag could come back.
+// repeatable refuses a write whose ETag could recur.
 func (w *sharedWrite) repeatable(held *Record) *Refusal {
 	r := w.refusal(ErrRepeatableETag, held, nil)
 	r.Detail = "the same bytes would get the same ETag again, and a paused older writer could pass its If-Match"
@@ -140,13 +140,13 @@ func (w *sharedWrite) repeatable(held *Record) *Refusal {
 		r.Cures = append(r.Cures, Cure{Kind: CureNotStrict})
 	}
 	if p != nil && !p.TimeLimited && len(p.TimeLimitedFailed) == 0 && !w.opts.StrictETag {
-		// Where the caller vouches for the store, p names no bucket.
+		// If the caller assumes that the store is safe, p names no bucket.
 		r.Cures = append([]Cure{{Kind: CureProve, URL: strings.TrimSuffix(w.g.store.URL(""), "/")}}, r.Cures...)
 	}
 	return r
 }
 
-// kmsCure returns the cure that leads to unique ETags on this store.
+// kmsCure returns the fix that leads to unique ETags on this store.
 func (w *sharedWrite) kmsCure() CureKind {
 	p := w.g.profile.known.Load()
 	switch {

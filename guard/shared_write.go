@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// enter reads the scope fence while the object is observed, if a reading is due.
+// enter reads the scope fence while the object is observed, if the cached fence is too old.
 func (w *sharedWrite) enter(ctx context.Context) (leave func(), err error) {
 	if w.spec.reserved {
 		return func() {}, nil
@@ -44,7 +44,7 @@ func (w *sharedWrite) decide(ctx context.Context, seen observation) (verdict, er
 	return v, err
 }
 
-// replayed refuses a fencing number that another write has used. A higher sequence is no cure if a
+// replayed refuses a fencing number that another write has used. A higher sequence does not help if a
 // newer owner is known to have claimed the scope.
 func (w *sharedWrite) replayed(v verdict) *Refusal {
 	r := w.refused(v)
@@ -80,7 +80,7 @@ func (w *sharedWrite) commit(ctx context.Context, v verdict, _ bool, do committe
 	return res, err
 }
 
-// deposed lets a body be sent to its end. The object's condition decides.
+// deposed returns nil: a body is always sent to its end, and the request's condition decides.
 func (*sharedWrite) deposed() error { return nil }
 
 func (w *sharedWrite) failed(ctx context.Context, before observation, cause error) (goOn bool) {
@@ -97,8 +97,8 @@ func (w *sharedWrite) failed(ctx context.Context, before observation, cause erro
 	return false
 }
 
-// dropLimit reports whether a write that failed with cause should go on without a limit. Where a
-// policy or the client allows no limits, no guard replaces objects with ETags that can come back,
+// dropLimit reports whether a write that failed with cause should continue without a time limit. Where
+// a policy or the client allows no time limits, no Guard replaces objects with ETags that can recur,
 // so an ETag that looks unique needs none.
 func (w *sharedWrite) dropLimit(before observation, cause error) bool {
 	refused := errors.Is(cause, ErrDenied) || errors.Is(cause, ErrUnsupported)
@@ -110,7 +110,7 @@ func (w *sharedWrite) dropLimit(before observation, cause error) bool {
 	return true
 }
 
-// disproves names the states that could not have arisen on top of the write.
+// disproves reports whether reason describes a state that could not have followed this write.
 func (*sharedWrite) disproves(reason Reason) bool {
 	return reason == ErrReplayed || reason == ErrExists || reason == ErrRepeatableETag
 }
@@ -145,7 +145,8 @@ func (w *sharedWrite) succeeded(ctx context.Context, v verdict, seen observation
 	w.remember(ctx, now)
 }
 
-// checkETag warns if the write got another ETag than the rule counted on, or one that can come back.
+// checkETag warns if the write got a different ETag from the one that the rule expected, or one that
+// can recur.
 func (w *sharedWrite) checkETag(ctx context.Context, v verdict, answer PutResult, j judgement) {
 	res := w.res
 	if v.writes != "" {

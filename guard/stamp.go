@@ -9,17 +9,17 @@ import (
 	"time"
 )
 
-// A Stamp is a random text for the bytes of a write, such as a JSON field or a comment. Nobody else can
-// have written bytes that contain it, so their ETag is new to every key, and their write need not wait
-// for older requests to expire. See [PutOptions.Stamp].
+// A Stamp is a random string to include in the content of a write, for example in a JSON field or a
+// comment. Nobody else can have written content that contains it, so the ETag is new to every key, and
+// the write need not wait for older requests to expire. See [PutOptions.Stamp].
 //
-// That ends once the bytes have been sent, since another writer may copy them. So a Stamp remembers what
-// was sent with it. A second write of the same bytes, to any key, waits if the key may have had them since.
-// Give the Stamp to every write of bytes that contain it, and don't pass such bytes on in another way
-// before they are written.
+// That is no longer true once the content has been sent, because another writer may copy it. So a
+// Stamp remembers what was sent with it. A second write of identical content, to any key, waits if the
+// key may have held that content in the meantime. Pass the Stamp to every write whose content contains
+// it, and don't share such content in any other way before it is written.
 //
-// The zero value is ready for use. A Stamp is safe for concurrent use, and must not be copied. Make a new
-// one for each piece of work: it keeps about 300 bytes for each write.
+// The zero value is ready for use. A Stamp is safe for concurrent use, and must not be copied. Create
+// a new one for each unit of work, because it keeps about 300 bytes for each write.
 type Stamp struct {
 	mu   sync.Mutex
 	text string
@@ -44,7 +44,7 @@ type firstSend struct {
 	repeated bool
 }
 
-// moments orders what happens in this process, without a clock.
+// moments is a logical clock that orders events in this process.
 var moments atomic.Uint64
 
 // String returns the text: 128 random bits in hexadecimal, the same at each call. It is safe to publish.

@@ -16,7 +16,7 @@ func (s *Stamp) find(ctx context.Context, body Body) (sum [md5.Size]byte, found 
 	s.mu.Lock()
 	text := s.text
 	s.mu.Unlock()
-	if text == "" { // nobody has asked for it
+	if text == "" { // String was never called, so no body can contain the stamp
 		return sum, false, nil
 	}
 	search := &textSearch{Hash: md5.New(), text: []byte(text)}

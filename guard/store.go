@@ -7,12 +7,11 @@ import (
 	"time"
 )
 
-// A Store is one bucket of an object store, as far as the protocol needs it.
-// The package storetest holds the suite that every implementation must pass.
+// A Store is one bucket of an object store, as far as the protocol needs it. The package storetest
+// holds the conformance suite that every implementation must pass.
 //
-// Every method makes one attempt per request and never retries: the guard must see the
-// outcome of each attempt. A method returns promptly when its context ends. All methods are
-// safe for concurrent use.
+// Every method makes one attempt per request and never retries: the Guard must see the outcome of each
+// attempt. A method returns promptly when its context ends. All methods are safe for concurrent use.
 type Store interface {
 	// Head observes an object: its ETag and metadata, both from the same write. A missing
 	// object is ErrNotFound; the returned Object still has DeleteMarker set if the newest
@@ -26,15 +25,14 @@ type Store interface {
 	// is ErrPreconditionFailed; bytes beyond its end are ErrRejected.
 	Get(ctx context.Context, key string, opts ReadOptions) (Object, io.ReadCloser, error)
 
-	// Put writes a complete object, data and metadata in one atomic step, if the store
-	// finds that req.Condition holds. It refuses a request without a condition. Any error
-	// that is not in store_errors.go means that the outcome is unknown if the Body was read to
-	// its end. If it was not, the store can't have the object, since the Body can't be read
-	// after Put has returned.
+	// Put writes a complete object, data and metadata in one atomic step, if the store finds that
+	// req.Condition holds. It rejects a request without a condition. Any error that is not in
+	// store_errors.go means that the outcome is unknown if the Body was read to its end. If it was
+	// not, the store can't have the object, since the Body can't be read after Put has returned.
 	Put(ctx context.Context, key string, req PutRequest) (PutResult, error)
 
-	// List yields the bucket's entries in the byte order of their keys, and requests pages
-	// as needed. An error ends it, including that of an ended context.
+	// List yields the bucket's entries in the byte order of their keys, and requests pages as needed.
+	// An error ends the iteration, as does the end of ctx.
 	List(ctx context.Context, opts ListOptions) iter.Seq2[Listed, error]
 
 	// Tags returns the tags of an object, of its newest version if versionID is "".
@@ -51,11 +49,10 @@ type Store interface {
 	// matches src; if not, it is ErrPreconditionFailed.
 	CopyPart(ctx context.Context, up Upload, number int, src CopySource) (Part, error)
 
-	// CompleteUpload makes the upload the object, data and metadata in one atomic step, if
-	// the store finds that req.Condition holds. It refuses a request without a condition.
-	// Errors are those of Put, and ErrNoUpload. If the store allows it, an upload whose
-	// completion was refused with ErrPreconditionFailed can be completed under another
-	// condition.
+	// CompleteUpload makes the upload the object, data and metadata in one atomic step, if the store
+	// finds that req.Condition holds. It rejects a request without a condition. Errors are those of
+	// Put, and ErrNoUpload. If the store allows it, an upload whose completion was rejected with
+	// ErrPreconditionFailed can be completed under another condition.
 	CompleteUpload(ctx context.Context, up Upload, req CompleteRequest) (PutResult, error)
 
 	// AbortUpload discards the upload and its parts. A missing upload is ErrNoUpload.
@@ -70,8 +67,8 @@ type Store interface {
 	// would remove the high-water mark.
 	Delete(ctx context.Context, key string) error
 
-	// Settings reads the bucket's settings, as far as the caller's permissions allow. The
-	// guard calls it only if a decision depends on it, and relies on the answer for a minute.
+	// Settings reads the bucket's settings, as far as the caller's permissions allow. The Guard calls
+	// it only if a decision depends on it, and caches the result for a minute.
 	Settings(ctx context.Context) (Settings, error)
 
 	// URL names an object in messages: s3://bucket/key.
@@ -87,20 +84,20 @@ type VersionDeleter interface {
 
 // A LimitedDeleter is a [Store] whose deletes can be time-limited. Exclusive scopes need one.
 type LimitedDeleter interface {
-	// DeleteWithin is Delete in one request, which the store refuses outside req.Limit
-	// ([ErrExpired], [ErrNotYetValid]). Errors are those of Put. The result has the Date, and
-	// the VersionID of the delete marker, if any.
+	// DeleteWithin is Delete in one request, which the store rejects outside req.Limit ([ErrExpired],
+	// [ErrNotYetValid]). Errors are those of Put. The result has the Date, and the VersionID of the
+	// delete marker, if any.
 	DeleteWithin(ctx context.Context, key string, req DeleteRequest) (PutResult, error)
 }
 
-// A Drainer is a [Store] that does not hang up on a write. If the context of a request that changes an
-// object ends after the last byte was sent, the method returns, and the request goes on. If that request
-// completes an upload, AbortUpload waits up to three seconds for the answer. Without one its error is
-// [ErrConflict], and the upload is aborted later unless the completion succeeds.
+// A Drainer is a [Store] that does not disconnect during a write. If the context of a request that changes
+// an object ends after the last byte was sent, the method returns, and the request stays in flight. If
+// that request completes an upload, AbortUpload waits up to three seconds for the response. Without one
+// its error is [ErrConflict], and the upload is aborted later unless the completion succeeds.
 type Drainer interface {
-	// Drain waits for the answers to the writes that have been sent, so that the program can end. However
-	// often it is called, it waits at most three seconds for each, and for all at once. It then waits for
-	// the clean-ups that follow those answers. ctx ends the wait early.
+	// Drain waits for the responses to the writes that have been sent, so that the program can end.
+	// However often it is called, it waits at most three seconds for each write, and those waits run
+	// concurrently. It then waits for the clean-ups that follow those responses. ctx ends the wait early.
 	Drain(ctx context.Context)
 }
 
@@ -112,7 +109,7 @@ type DeleteRequest struct {
 	ETag string
 }
 
-// ReadOptions refine a Get. The zero value reads the newest version whole.
+// ReadOptions configure a Get. The zero value reads the newest version whole.
 type ReadOptions struct {
 	// VersionID asks for this version instead of the newest.
 	VersionID string
@@ -125,7 +122,7 @@ type ReadOptions struct {
 // Whole reports whether all bytes are requested.
 func (o ReadOptions) Whole() bool { return o.Offset == 0 && o.Size == 0 }
 
-// HeadOptions refine a Head.
+// HeadOptions configure a Head.
 type HeadOptions struct {
 	// VersionID asks for this version instead of the newest.
 	VersionID string
@@ -141,13 +138,13 @@ type Object struct {
 	Size         int64
 	VersionID    string
 	LastModified time.Time
-	// Date is the store's own clock when it answered, in whole seconds: the Date header, even
-	// with ErrNotFound. Zero if the answer had none.
+	// Date is the store's own clock when it responded, in whole seconds: the Date header, even with
+	// ErrNotFound. Zero if the response had none.
 	Date time.Time
 	// DeleteMarker comes with ErrNotFound: the newest version is a delete marker.
 	DeleteMarker bool
-	// SSE is the encryption that the store reports: "", AES256, aws:kms, aws:kms:dsse,
-	// and SSEKMSKeyID the key of the kms ones.
+	// SSE is the encryption that the store reports: "", AES256, aws:kms, aws:kms:dsse, and SSEKMSKeyID
+	// the key for the last two.
 	SSE, SSEKMSKeyID string
 	// SSESimulated: the store reports encryption but stores the bytes unencrypted.
 	SSESimulated bool
@@ -187,13 +184,13 @@ type PutRequest struct {
 	Tags             map[string]string
 }
 
-// A PutResult is the store's answer to a successful write.
+// A PutResult is the store's response to a successful write.
 type PutResult struct {
 	ETag      string
 	VersionID string
 	// Date is as in [Object].
 	Date time.Time
-	// SSE is the encryption that the answer reports, if any.
+	// SSE is the encryption that the response reports, if any.
 	SSE string
 	// SSESimulated is as in [Object].
 	SSESimulated bool
@@ -294,8 +291,7 @@ type Version struct {
 // Versioning says whether a bucket keeps versions.
 type Versioning int
 
-// The zero value is unknown: the guard then does nothing that would be unsafe in a bucket
-// that keeps versions.
+// The zero value is unknown: the Guard then does nothing that would be unsafe in a bucket that keeps versions.
 const (
 	VersioningUnknown Versioning = iota
 	VersioningOff
@@ -315,6 +311,6 @@ type Settings struct {
 	// CompletesAfterChange reports whether the store completes a multipart upload under a
 	// condition that holds, even if the object was written or deleted since the upload began.
 	CompletesAfterChange bool
-	// Requests that Settings made.
+	// Requests is the number of requests that Store.Settings made.
 	Requests int
 }

@@ -24,9 +24,9 @@ func (l Limit) IsZero() bool { return l == Limit{} }
 
 func (l Limit) end() time.Time { return l.From.Add(l.For) }
 
-// Check returns a store's answer to a request with this limit when the store's clock reads
-// now: [ErrNotYetValid], [ErrExpired], or nil within the limit. A non-S3 store, which checks
-// no signature, calls it when it evaluates the condition.
+// Check returns the error that a store gives a request with this limit when the store's clock reads
+// now: [ErrNotYetValid], [ErrExpired], or nil within the limit. A non-S3 store, which checks no
+// signature, calls it when it evaluates the condition.
 func (l Limit) Check(now time.Time) error {
 	switch end := l.end(); {
 	case l.IsZero():
@@ -56,8 +56,8 @@ type timeBounds struct {
 	// T is how long a permit lasts. In a shared scope it bounds the time from the store's date of
 	// an observation to the acceptance of a request based on it.
 	T time.Duration
-	// B bounds how long one request lives inside the store: from its acceptance to
-	// its commit, and from the reading of an object to the date of the answer.
+	// B bounds how long one request stays inside the store: from its acceptance to its commit, and
+	// from reading an object to the date of the response.
 	B time.Duration
 	// S bounds the clock skew between any two nodes of a store.
 	S time.Duration
@@ -74,8 +74,8 @@ func (t timeBounds) deadAfter(until time.Time) time.Time { return until.Add(t.B 
 // do not agree to the second.
 const limitLeadTime = 5 * time.Second
 
-// A Condition is the condition of a write. The zero value is no condition, and a Store
-// refuses to write without one.
+// A Condition is the condition of a write. The zero value is no condition, and a Store rejects a write
+// without one.
 type Condition struct {
 	ifAbsent bool
 	etag     string
@@ -88,8 +88,8 @@ func IfAbsent() Condition { return Condition{ifAbsent: true} }
 // IfMatch is the condition If-Match: etag, with an ETag as the store gave it.
 func IfMatch(etag string) Condition { return Condition{etag: etag} }
 
-// Within returns the condition with a limit. A Store that can't make sure that the request
-// is refused after the limit must return [ErrUnsupported] and send nothing.
+// Within returns the condition with a time limit. A Store that can't make sure that the request is
+// rejected after the limit must return [ErrUnsupported] and send nothing.
 func (c Condition) Within(l Limit) Condition {
 	c.limit = l
 	return c

@@ -2,8 +2,8 @@ package guard
 
 import "errors"
 
-// The errors of a [Store]. The guard understands only these; any other error from a Put means
-// that its outcome is unknown. Wrap them, so that the store's own error stays available.
+// The errors of a [Store]. The Guard understands only these; any other error from a Put means that its
+// outcome is unknown. Wrap them, so that the store's own error stays available.
 var (
 	// ErrNotFound: no such object. From Put with IfMatch: it is gone; nothing changed.
 	ErrNotFound = errors.New("not found")
@@ -15,7 +15,7 @@ var (
 	// ErrNoUpload: the multipart upload does not exist: it was completed or aborted. This
 	// request changed nothing; an earlier completion may have.
 	ErrNoUpload = errors.New("no such multipart upload")
-	// ErrConflict: another request was under way (409); this one changed nothing.
+	// ErrConflict: another request was in progress (409); this one changed nothing.
 	ErrConflict = errors.New("conflict")
 	// ErrNotSent: nothing left this machine, for example because the connection was
 	// refused. It may be repeated, unless the error is also a final one, such as

@@ -25,7 +25,7 @@ func (g *Guard) bucketSettings(ctx context.Context, c *call) (Settings, error) {
 	return *s, nil
 }
 
-// requireProven queries the profile source, unless it has vouched for the store in the last minute.
+// requireProven queries the profile source, unless that has returned a passing profile in the last minute.
 func (g *Guard) requireProven(ctx context.Context, c *call) error {
 	if g.source == nil {
 		return nil
@@ -40,8 +40,8 @@ func (g *Guard) requireProven(ctx context.Context, c *call) error {
 	return err
 }
 
-// curesForRefusedCondition returns the cures for a store that keeps refusing a condition that holds on
-// the object at key. missing reports whether it answers 404, although the object is there.
+// curesForRefusedCondition returns the fixes for a store that keeps rejecting a condition that holds
+// on the object at key. missing reports whether the store returns 404, although the object is there.
 func (g *Guard) curesForRefusedCondition(key string, missing bool) (cures []Cure) {
 	for _, advice := range storefault.ForRefusal(g.store.URL(key), missing) {
 		cures = append(cures, Cure{Kind: CureOtherStore, URL: strings.TrimSuffix(g.store.URL(""), "/"), Advice: advice})
@@ -50,10 +50,10 @@ func (g *Guard) curesForRefusedCondition(key string, missing bool) (cures []Cure
 }
 
 // maxLockWait is how long MinIO lets a write wait for the lock of its key, which a download holds to
-// its last byte. It checks the write's expiry before that wait, and not again.
+// its last byte. MinIO checks the write's expiry before that wait, and not again.
 const maxLockWait = 10 * time.Minute
 
-// A provable is a Store that reaches a server which may be of any make, and so has a profile.
+// A provable is a Store whose server may be any S3 implementation, and which therefore has a profile.
 type provable interface {
 	Profile(rootStore Store, root string) ProfileSource
 }
@@ -61,8 +61,8 @@ type provable interface {
 // lockWait returns how much longer than [timeBounds] B a write may stay inside the store. That is
 // [maxLockWait] unless the store is known not to keep writes waiting. It makes no request.
 //
-// It holds for every key, however small. Another process may put a large object there while the
-// write is on its way, and other requests than downloads hold the lock too.
+// The wait applies to every key, however small its object. Another process may put a large object
+// there while the write is in flight, and requests other than downloads hold the lock too.
 func (g *Guard) lockWait() time.Duration {
 	_, mayLock := g.store.(provable)
 	if p := g.profile.known.Load(); p != nil {

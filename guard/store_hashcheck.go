@@ -9,11 +9,10 @@ import (
 	"strings"
 )
 
-// ChecksHashes tests whether the store refuses a part whose bytes don't match the SHA-256 from
-// their source ([Hashed]). If it does, a caller that forwards parts with a hash signed by
-// someone else need not compute that hash. The test takes up to five requests: it starts an
-// upload under .s3fence/staging/, sends one-byte parts and aborts the upload. If a request
-// fails in another way, it returns false and the error.
+// ChecksHashes tests whether the store rejects a part whose bytes don't match the SHA-256 from their source
+// ([Hashed]). If it does, a caller that forwards parts with a hash signed by someone else need not compute
+// that hash. The test takes up to five requests: it starts an upload under .s3fence/staging/, sends one-byte
+// parts and aborts the upload. If a request fails in another way, it returns false and the error.
 func (g *Guard) ChecksHashes(ctx context.Context) (bool, error) {
 	id, err := g.NewWriteID()
 	if err != nil {
@@ -30,7 +29,7 @@ func (g *Guard) ChecksHashes(ctx context.Context) (bool, error) {
 			g.log.InfoContext(ctx, "an upload was left behind, for the bucket's lifecycle rule", "url", g.store.URL(up.Key), "error", err)
 		}
 	}()
-	// Sending a correct part first shows that the wrong one is refused because of its hash.
+	// Sending a correct part first shows that the wrong one is rejected because of its hash.
 	if _, err := g.store.UploadPart(ctx, up, 1, ReaderAt(fixedHashSource("a"), 1)); err != nil {
 		return false, fmt.Errorf("test whether the store checks hashes: %w", err)
 	}

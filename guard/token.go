@@ -43,8 +43,8 @@ func ParseIssuerID(s string) (IssuerID, error) {
 // String returns 16 lower-case hex digits.
 func (id IssuerID) String() string { return hex.EncodeToString(id[:]) }
 
-// A WriteID names one logical write: 128 bits, random unless the caller gives one so that a
-// repeated write is recognised.
+// A WriteID is the idempotency key of one logical write: 128 bits, random unless the caller gives one
+// so that a repeated write is recognised.
 type WriteID [16]byte
 
 // NewWriteID reads a fresh id from rand.
@@ -90,8 +90,8 @@ func CheckScope(s string) error {
 	return nil
 }
 
-// A Token is the right to write with one number of one scope, from an issuer. The zero
-// Token is no token: every write with it is refused.
+// A Token is a fencing token: a scope, a number, and the id of the issuer that the number came from.
+// The zero Token is no token: every write with it is refused.
 type Token struct {
 	issuer IssuerID
 	scope  string
@@ -213,7 +213,7 @@ func (t Token) IsZero() bool { return t.number == 0 }
 // Issuer returns the id of the counter that the number came from.
 func (t Token) Issuer() IssuerID { return t.issuer }
 
-// Scope returns the name of the sequence of numbers.
+// Scope returns the name of the token's scope.
 func (t Token) Scope() string { return t.scope }
 
 // Number returns the number, for display. Writes take the Token, never a bare number.
@@ -238,8 +238,8 @@ func checkDigits(s string) string {
 	return hex.EncodeToString(binary.BigEndian.AppendUint32(nil, crc32.Checksum([]byte(s), castagnoli)))
 }
 
-// splitChecked verifies the check before anything is read from the fields: a
-// truncated 48 is still a number, but not one with a valid check.
+// splitChecked verifies the checksum before anything is read from the fields: a truncated 48 is still
+// a number, but not one with a valid checksum.
 func splitChecked(s, kind string, fields int) ([]string, error) {
 	f := strings.Split(s, ":")
 	if f[0] != kind {

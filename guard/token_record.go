@@ -18,7 +18,7 @@ func (f Fence) Compare(g Fence) int {
 	return cmp.Or(cmp.Compare(f.Number, g.Number), cmp.Compare(f.Sequence, g.Sequence))
 }
 
-// String writes 48, or 48.3 for the third write under token 48.
+// String returns a text such as 48, or 48.3 for the third write under token 48.
 func (f Fence) String() string {
 	if f.Sequence == 1 {
 		return strconv.FormatInt(f.Number, 10)
@@ -43,8 +43,8 @@ func (s State) String() string {
 	return "live"
 }
 
-// A Record is the fence record that the guard keeps in an object's metadata, so that bytes
-// and high-water mark change in one request.
+// A Record is the fence record that the Guard keeps in an object's metadata, so that bytes and
+// high-water mark change in one request.
 type Record struct {
 	Issuer   IssuerID
 	Scope    string
@@ -54,13 +54,13 @@ type Record struct {
 	State    State
 }
 
-// RecordKey is the user metadata key that holds the fence record; on the wire
-// it is the header x-amz-meta-fence-token. One header, not several: a proxy
-// that drops one of several would leave a half-fenced object.
+// RecordKey is the user metadata key that holds the fence record; on the wire it is the header
+// x-amz-meta-fence-token. The record is a single header, because a proxy that drops one of several
+// would leave a half-fenced object.
 const RecordKey = "fence-token"
 
-// RecentKey is the user metadata key of the ledger: the key's recent ETags that can come
-// back. The rule is in docs/internals/protocol.md.
+// RecentKey is the user metadata key of the ledger: the key's recent ETags that can recur. The rule is
+// in docs/internals/protocol.md.
 const RecentKey = "fence-recent"
 
 // ParseRecord reads a fence record's text. Any text that is not exactly what String writes
@@ -119,7 +119,7 @@ func (r Record) sameCounter(o Record) bool { return r.Issuer == o.Issuer && r.Sc
 // olderThan reports whether both records are from one counter, and r comes first.
 func (r Record) olderThan(o Record) bool { return r.sameCounter(o) && r.Fence().Compare(o.Fence()) < 0 }
 
-// record returns t's number as a record without a write.
+// record returns t's number as a record without a write id.
 func (t Token) record() Record {
 	return Record{Issuer: t.issuer, Scope: t.scope, Number: t.number, Sequence: 1, State: Live}
 }

@@ -67,7 +67,7 @@ const (
 	maxTagValue = 256
 )
 
-// checkTags reports tags that S3 refuses.
+// checkTags reports tags that S3 rejects.
 func checkTags(tags map[string]string) error {
 	if len(tags) > maxTags {
 		return invalid("%d tags; an object can have at most %d", len(tags), maxTags)

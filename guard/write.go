@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// write makes the write that spec describes: every guarded write goes through here.
+// write performs the write that spec describes: every guarded write goes through here.
 func (g *Guard) write(ctx context.Context, tok Token, key string, spec writeSpec, body Body, opts PutOptions) (Result, error) {
 	w := g.newWrite(tok, key, spec, body, opts)
 	if opts.DryRun {

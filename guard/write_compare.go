@@ -13,11 +13,11 @@ import (
 // whether the object was replaced since it was observed, in which case its bytes say nothing about
 // the earlier write. Bytes that can't be compared are an error.
 func (w *write) differs(ctx context.Context, obj Object) (differs, replaced bool, err error) {
-	if obj.Size >= 0 && obj.Size != w.body.Size() { // a store may not say
+	if obj.Size >= 0 && obj.Size != w.body.Size() { // a store may not report the size
 		return true, false, nil
 	}
 	now, err := w.head(ctx, w.key, HeadOptions{Checksum: true})
-	if isFinalAnswer(err) { // under KMS, the checksum takes a further permission
+	if isFinalAnswer(err) { // under KMS, the checksum requires an extra permission
 		now = obj
 		err = nil
 	}

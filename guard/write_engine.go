@@ -81,11 +81,12 @@ func (w *write) attempt(ctx context.Context, v verdict, seen observation) (obser
 	return seen, nil
 }
 
-// afterBytes returns the observation for a write whose caller has just made its bytes. Meanwhile the key may
-// have been written and deleted, or deleted and created with its former ETag. No condition would fail for that.
+// afterBytes returns the observation for a write whose caller has just produced the content. Meanwhile
+// the key may have been written and deleted, or deleted and created with its previous ETag. The
+// request's condition would detect neither.
 func (w *write) afterBytes(ctx context.Context, seen observation) (observation, error) {
 	switch {
-	case w.lookedAt.IsZero(): // is the assumption still enough?
+	case w.lookedAt.IsZero(): // check that the assumed state is still usable
 		return w.protocol.assume(ctx)
 	case !seen.exists, !seen.uniqueETag && age(w.lookedAt) > readingMaxAge:
 		return w.protocol.observe(ctx)
@@ -134,7 +135,7 @@ func (w *write) afterFailure(ctx context.Context, before observation, cause erro
 	}
 	seen, err := w.protocol.observe(ctx)
 	changed := seen.etag != before.etag
-	if changed && errors.As(cause, new(racedPut)) { // a lost race, for which other stores answer 412
+	if changed && errors.As(cause, new(racedPut)) { // a lost race, for which other stores return 412
 		w.failures = failures
 	}
 	if err != nil || class != moved || changed {
@@ -167,7 +168,8 @@ func (w *write) recheck(ctx context.Context) error {
 	return err
 }
 
-// requireProven refuses to write to a store that the profile source does not vouch for.
+// requireProven refuses to write to a store unless its profile source, if there is one, returns a
+// passing profile.
 func (w *write) requireProven(ctx context.Context) error {
 	g := w.g
 	if w.spec.reserved {

@@ -4,8 +4,8 @@ import (
 	"context"
 )
 
-// etagKind is the kind of ETag that the write gets if it is sent in form f. It reads the
-// bucket's settings if they could show that the ETag can't come back.
+// etagKind is the kind of ETag that the write gets if it is sent in form f. It reads the bucket's
+// settings if they could show that the ETag can't recur.
 //
 // The default encryption may change at any time. So a write that relies on it requests it from
 // then on, and the store enforces it.

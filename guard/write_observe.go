@@ -8,8 +8,8 @@ import (
 )
 
 // look observes the object with a HEAD. If the object has this write's record, it also compares the
-// bytes, since the caller may have used the write id for others. If an exclusive scope meets the
-// record of another, it finds out whether that one can write the key.
+// bytes, since the caller may have used the write id for different content. In an exclusive scope, if
+// the record belongs to another scope, look checks whether that scope can write the key.
 func (w *write) look(ctx context.Context) (seen observation, err error) {
 	obj, err := w.head(ctx, w.key, HeadOptions{})
 	w.lookedAt = time.Now()

@@ -28,7 +28,7 @@ func (w *write) missing(v verdict) error {
 	return ErrNotFound
 }
 
-// refusal is the error for reason, with its cures.
+// refusal is the error for reason, with its fixes.
 func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
 	r := &Refusal{Reason: reason, Key: w.key, URL: w.res.URL, Offered: w.res.Record, Held: held, Err: err}
 	switch reason {
@@ -80,13 +80,13 @@ func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
 	return r
 }
 
-// takeOver returns the cure that adopts an object from another counter.
+// takeOver returns the fix that adopts an object from another counter.
 func (w *write) takeOver(held Record) Cure {
 	return Cure{Kind: CureTakeOver, URL: w.res.URL, Issuer: held.Issuer, Scope: w.res.Record.Scope}
 }
 
-// blameDate names the store's Date if a write gave up because its limits, which are counted
-// from that Date, were refused.
+// blameDate names the store's Date if a write gave up because its time limits, which are counted from
+// that Date, were rejected.
 func (w *write) blameDate(err error) error {
 	outsideLimit := errors.Is(err, ErrExpired) || errors.Is(err, ErrNotYetValid)
 	if !outsideLimit || !errors.As(err, new(*gaveUp)) {

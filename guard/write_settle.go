@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// settle determines a write's final error. After a lost answer, only the object can show what
-// happened. Either newer numbers prove that our write can no longer land (and show whether it
-// may have landed earlier), or the outcome is unknown.
+// settle determines a write's final error. After a lost response, only the object can show what
+// happened. Either newer numbers prove that our write can no longer be applied (and show whether it
+// may have been applied earlier), or the outcome is unknown.
 func (w *write) settle(err error) error {
 	if err == nil || w.unanswered == nil {
 		return err
@@ -18,7 +18,7 @@ func (w *write) settle(err error) error {
 	if errors.As(err, &r) {
 		switch {
 		case r.Claim != nil:
-			// The scope fence says nothing about the object, where our write may still land.
+			// The scope fence says nothing about the object, where our write may still be applied.
 		case r.Reason == ErrStale:
 			r.MayHaveApplied = true
 			return r
@@ -44,8 +44,8 @@ func (w *write) done(ctx context.Context, v verdict, seen observation, answer Pu
 	res.VersionID = answer.VersionID
 	res.SSESimulated = answer.SSESimulated
 	res.SSE = answer.SSE
-	// Look at what came back, not only at what was asked: a store that ignores the
-	// encryption header answers with the MD5 of the bytes.
+	// Check the response, not only the request: a store that ignores the encryption header returns the
+	// MD5 of the content.
 	known := w.g.etagFacts()
 	asked := w.sender.sentForm(w)
 	asked.uniqueBytes = w.spec.uniqueBytes

@@ -29,15 +29,15 @@ type writeSpec struct {
 	// comparesBytes: two processes may use one write id for different bytes, so bytes stored under
 	// the caller's write id are compared with the body.
 	comparesBytes bool
-	// reserved: one of the guard's own objects. No scope fence covers it, and it can't be
-	// adopted. Only claimant's store needs to be proven.
+	// reserved: one of s3fence's own objects. No scope fence covers it, and it can't be adopted. Only
+	// claimant's store needs a passing profile.
 	reserved bool
 	claimant *Guard
 	// mayExpire: no token relies on the object's number, so a delete marker counts as no object.
 	mayExpire bool
 }
 
-// A write is one logical write on its way through the engine.
+// A write is the state of one logical write in the engine.
 type write struct {
 	call
 	spec     writeSpec
@@ -51,45 +51,45 @@ type write struct {
 	again bool
 	// turn is the write's share of the uplink.
 	turn turn
-	// unanswered is the error of a request whose outcome is unknown. It stays set:
-	// such a request may still land later.
+	// unanswered is the error of a request whose outcome is unknown. It stays set: such a request may
+	// still be applied later.
 	unanswered error
-	// unansweredDeadAt is the store's date from which no unanswered request can be applied.
-	// It is zero if that is never certain.
+	// unansweredDeadAt is the store's date from which no such request can be applied. It is zero if
+	// that is never certain.
 	unansweredDeadAt time.Time
 	// seenAdopted is the metadata adoptedKey of the last observation.
 	seenAdopted string
-	// lookedAt is when the write's last HEAD was answered. It is zero if the write has sent none.
+	// lookedAt is when the write's last HEAD returned. It is zero if the write has sent none.
 	lookedAt time.Time
 	// res is the result so far. The write has succeeded once it has an Outcome.
 	res *Result
 }
 
-// A protocol keeps the requests of older owners from landing. It is all that the engine knows about
-// the kind of a scope: see [exclusiveWrite] and [sharedWrite].
+// A protocol keeps the requests of older owners from being applied. It is all that the engine knows
+// about the kind of a scope: see [exclusiveWrite] and [sharedWrite].
 type protocol interface {
-	// enter precedes the first observation. leave must follow, even after an error. It gives the
-	// write its outcome if the token is stale, but this very write was applied earlier.
+	// enter precedes the first observation. leave must follow, even after an error. enter sets the
+	// write's outcome if the token is stale but this same write was applied earlier.
 	enter(ctx context.Context) (leave func(), err error)
-	// assume returns what the write starts from, which may spare it an observation.
+	// assume returns the write's first observation, which may be assumed to save a HEAD request.
 	assume(ctx context.Context) (observation, error)
 	observe(ctx context.Context) (observation, error)
 	// decide applies the write rule. Its error may be a refusal.
 	decide(ctx context.Context, seen observation) (verdict, error)
-	// wait follows the verdict of that name, and returns the next observation.
+	// wait carries out a wait verdict, and returns the next observation.
 	wait(ctx context.Context, v verdict, seen observation) (observation, error)
-	// commit has do send the committing request, under v's condition and a time limit. long marks
+	// commit calls do to send the committing request, under v's condition and a time limit. long marks
 	// the completion of many parts.
 	commit(ctx context.Context, v verdict, long bool, do committer) (PutResult, error)
-	// deposed returns the refusal that ends a body halfway, if there is one. It makes no request.
+	// deposed returns a refusal if the token is known to be fenced out and a partly sent body should
+	// be abandoned. It makes no request.
 	deposed() error
-	// failed notes a request that failed. It reports whether the write has found a way around a
-	// final error.
+	// failed notes a request that failed. It reports whether the write can continue despite a permanent error.
 	failed(ctx context.Context, before observation, cause error) (goOn bool)
-	// disproves reports whether a refusal shows that the write's unanswered requests were never
-	// applied, and never will be.
+	// disproves reports whether a refusal shows that the write's requests with lost responses were
+	// never applied, and never will be.
 	disproves(reason Reason) bool
-	// succeeded notes a write that was applied: now, with this answer, or earlier.
+	// succeeded notes a write that was applied: now, with this response, or earlier.
 	succeeded(ctx context.Context, v verdict, seen observation, answer PutResult, j judgement)
 }
 
@@ -99,8 +99,8 @@ type committer func(context.Context, Condition) (PutResult, error)
 // A sender makes a write's requests. The last request commits the write if the verdict's
 // condition holds.
 type sender interface {
-	// form returns how the sender would replace seen, as far as it can choose. salted means
-	// that it can salt, and will if the ETag could otherwise come back.
+	// form returns how the sender would replace seen, as far as it can choose. salted means that it
+	// can choose random part boundaries, and will if the ETag could otherwise recur.
 	form(w *write, seen observation) etagForm
 	// candidateETags returns the repeatable ETags that the replacement of seen can get, indexed by
 	// form. It returns none if they can't be computed.
@@ -113,7 +113,7 @@ type sender interface {
 	// changed ([notSentYet]). A slow prepare calls recheck periodically and stops if that returns
 	// an error.
 	prepare(ctx context.Context, w *write, v verdict, seen observation, recheck func(context.Context) error) (prepared, error)
-	// send returns the answer to the last request, or its error.
+	// send returns the response to the last request, or its error.
 	send(ctx context.Context, w *write, v verdict, seen observation) (PutResult, error)
 	// close discards anything that was prepared but not committed.
 	close(ctx context.Context, w *write)
@@ -125,7 +125,7 @@ type prepared int
 const (
 	// ready to send.
 	ready prepared = iota
-	// decideAgain: the bytes, which the caller may have been slow to make, are known only now.
+	// decideAgain: the bytes, which the caller may have been slow to produce, are known only now.
 	decideAgain
 	// observeAgain: preparing took so long that the object should be observed again.
 	observeAgain
