@@ -350,7 +350,7 @@ func storedProfile(store Store, root, endpoint, bucket string, again bool) Profi
 }
 
 // notFoundWaits are the delays between retries when an object that must exist is not found. A MinIO
-// that has lost its quorum responses 404 for half a second for keys that exist.
+// that has lost its quorum returns 404 for half a second for keys that exist.
 var notFoundWaits = []time.Duration{200 * time.Millisecond, 400 * time.Millisecond, 600 * time.Millisecond}
 
 // retryNotFound calls look while err, the previous result, is ErrNotFound.
