@@ -14,14 +14,14 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// This file gives the calls of [Owner.Client] what they would have had with the caller's own client:
-// its middleware, and the values of their contexts.
+// This file applies the middleware of the caller's own client, and the values of each call's context, to the
+// calls of [Owner.Client].
 //
-// The guard sends its requests with the caller's client, so the middleware sees each request of a
-// write or a listing there. Other reads are forwarded without the SDK, so for those it runs in
-// Owner.Client. No request passes it twice.
+// The Guard sends writes and listings with the caller's client, so the middleware sees those requests there.
+// The gateway forwards other reads without the SDK, so for those the middleware runs in Owner.Client instead.
+// No request passes through it twice.
 
-// forReads returns an API option that applies options to the operations that are forwarded reads.
+// forReads returns an API option that applies options only to the reads that the gateway forwards.
 func forReads(options []func(*middleware.Stack) error) func(*middleware.Stack) error {
 	return func(stack *middleware.Stack) error {
 		name := stack.ID()
@@ -38,7 +38,7 @@ func forReads(options []func(*middleware.Stack) error) func(*middleware.Stack) e
 	}
 }
 
-// forwarderOf returns what forwards requests to a bucket in place of client.
+// forwarderOf returns the transport with which the gateway forwards requests to a bucket, using client's settings.
 func forwarderOf(client *s3.Client, bucket string, opts *s3store.Options) http.RoundTripper {
 	f := s3store.NewForwarder(client, bucket, opts)
 	if len(client.Options().APIOptions) == 0 {
@@ -47,7 +47,8 @@ func forwarderOf(client *s3.Client, bucket string, opts *s3store.Options) http.R
 	return noListings{f}
 }
 
-// noListings refuses the gateway's shortcut for a listing. The gateway then lists through the guard.
+// noListings refuses to forward listings. The gateway then lists through the Guard, so that the caller's
+// middleware sees the requests.
 type noListings struct{ *s3store.Forwarder }
 
 // RoundTrip implements http.RoundTripper.
@@ -58,21 +59,22 @@ func (f noListings) RoundTrip(r *http.Request) (*http.Response, error) {
 	return f.Forwarder.RoundTrip(r)
 }
 
-// callHeader names the call that a request in the pipes belongs to.
+// callHeader identifies the call to which a request in the in-memory pipes belongs.
 const callHeader = "S3fence-Call"
 
-// contexts takes the context of each call past the pipes, which carry only bytes.
+// contexts passes each call's context to the gateway, because the pipes carry only bytes.
 type contexts struct{ byID sync.Map }
 
-// callerKey is the key under which a call's context holds the one that the program has given.
-// The SDK adds its own traces to the former, and those must not see the requests to the store.
+// callerKey is the context key for the context that the program passed to a call. The SDK adds its own traces
+// to the context that it derives, and those traces must not see the requests to the store.
 type callerKey struct{}
 
 func keepCaller(ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler) (middleware.InitializeOutput, middleware.Metadata, error) {
 	return next.HandleInitialize(context.WithValue(ctx, callerKey{}, ctx), in)
 }
 
-// keep returns r with the id under which its caller's context is kept until forget is called.
+// keep stores the context of r's caller until forget is called, and returns a copy of r that
+// carries the context's id.
 func (c *contexts) keep(r *http.Request) (_ *http.Request, forget func()) {
 	id := rand.Text()
 	c.byID.Store(id, r.Context().Value(callerKey{}))

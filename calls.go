@@ -20,16 +20,16 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// pipeHost is the host that [Owner.Client] addresses. Nothing outside the process answers there.
+// pipeHost is the host that [Owner.Client] addresses. Requests to it never leave the process.
 const pipeHost = "localhost"
 
-// calls stands between the program and the gateway of [Owner.Client]. It keeps every request in the
-// pipes, keeps their address out of every result, and gives a late write the error that says so.
+// calls sits between the program and the gateway of [Owner.Client]. It keeps every request in the in-memory pipes,
+// hides their address from results, and explains the error of a write that fails because ownership has ended.
 type calls struct {
 	door     *door
 	pipes    http.RoundTripper
 	contexts contexts
-	// buckets has the URL in the store of each bucket that may be written.
+	// buckets maps each writable bucket to its URL in the store.
 	buckets map[string]url.URL
 }
 
@@ -43,7 +43,7 @@ func dialNothing(context.Context, string, string) (net.Conn, error) {
 
 // install is the client's API option. It runs for each call.
 func (c *calls) install(stack *middleware.Stack) error {
-	if len(stack.Deserialize.List()) == 0 { // a call that expects no answer
+	if len(stack.Deserialize.List()) == 0 { // only a presigning call expects no response
 		return fmt.Errorf("%w: the owner's client can't presign, since only this process reaches its endpoint: "+
 			"presign reads with the client that was given to Own", guard.ErrUnsupported)
 	}
@@ -63,7 +63,7 @@ func checkEndpoint(ctx context.Context, in middleware.FinalizeInput, next middle
 
 func writes(r *http.Request) bool { return r.Method != http.MethodGet && r.Method != http.MethodHead }
 
-// nameLateWrite adds why the owner has ended to the error of a write, if it has.
+// nameLateWrite adds the reason why ownership has ended, if it has, to the error of a write.
 func (c *calls) nameLateWrite(ctx context.Context, in middleware.BuildInput, next middleware.BuildHandler) (middleware.BuildOutput, middleware.Metadata, error) {
 	out, metadata, err := next.HandleBuild(ctx, in)
 	r, ok := in.Request.(*smithyhttp.Request)
@@ -75,7 +75,7 @@ func (c *calls) nameLateWrite(ctx context.Context, in middleware.BuildInput, nex
 	switch {
 	case late.why == nil:
 		return out, metadata, err
-	case !answered: // as when the owner's context has cancelled the call
+	case !answered: // for example, the owner's context has cancelled the call
 		late.error = fmt.Errorf("%s: %w", late.why.Error(), err)
 	case answer.ErrorCode() == "PreconditionFailed" && mayHaveCondition(ctx, r.Header):
 		late.error = &smithy.GenericAPIError{Code: "WriteRefused", Message: answer.ErrorMessage(), Fault: smithy.FaultClient}
@@ -83,8 +83,9 @@ func (c *calls) nameLateWrite(ctx context.Context, in middleware.BuildInput, nex
 	return out, metadata, late
 }
 
-// mayHaveCondition reports whether the program could take PreconditionFailed for the failure of a
-// condition of its own. An upload has its condition in its last request, and DeleteObjects in its body.
+// mayHaveCondition reports whether the program could mistake PreconditionFailed for the failure of its own
+// condition. The headers don't always show that: a multipart upload has its condition in its last request,
+// and DeleteObjects in its body.
 func mayHaveCondition(ctx context.Context, h http.Header) bool {
 	switch middleware.GetOperationName(ctx) {
 	case "PutObject", "CopyObject", "DeleteObject":
@@ -99,8 +100,8 @@ func mayHaveCondition(ctx context.Context, h http.Header) bool {
 	return false
 }
 
-// A lateError is the error of a write that also matches why the owner has ended. It does not wrap
-// that, which may hold an answer of the store to another request.
+// A lateError is a write's error that also matches the reason why ownership has ended. It does not wrap that
+// reason, which may contain the store's response to another request.
 type lateError struct {
 	error
 	why error
@@ -108,7 +109,7 @@ type lateError struct {
 
 func (e lateError) Unwrap() error { return e.error }
 
-// Is matches the cause of the owner's end.
+// Is matches the reason why ownership has ended.
 func (e lateError) Is(target error) bool { return errors.Is(e.why, target) }
 
 // RoundTrip implements http.RoundTripper.
@@ -119,7 +120,8 @@ func (c *calls) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil || !writes(r) {
 		return resp, err
 	}
-	// The answer to a write is short. It can arrive before the gateway has deposed the owner.
+	// A refusal can arrive before the gateway has ended the owner's context, so look for one here. The
+	// response to a write is short enough to buffer.
 	body, err := io.ReadAll(resp.Body)
 	if err = errors.Join(err, resp.Body.Close()); err != nil {
 		return nil, err

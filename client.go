@@ -24,21 +24,21 @@ import (
 	"github.com/s3fence/s3fence/internal/site"
 )
 
-// A door is a gateway, and a client that reaches it through pipes in memory.
+// A door is a gateway, and a client that reaches it through in-memory pipes.
 type door struct {
 	stopper *owner.Stopper
 	server  *http.Server
 	client  *s3.Client
 
 	held   *owner.Owner
-	scope  string // as it was given
+	scope  string // as passed to Own
 	closed atomic.Bool
 }
 
 // errClosed is the error of a write after [Owner.Close]. Another owner may have started since.
 var errClosed = fmt.Errorf("%w: %w", ErrLeaseLost, owner.ErrClosed)
 
-// late returns why it is too late to write, or nil.
+// late returns the reason why the owner may no longer write, or nil.
 func (d *door) late() error {
 	if cause := context.Cause(d.held.Context()); cause != nil && !errors.Is(cause, owner.ErrClosed) {
 		return show(cause, d.scope)
@@ -49,7 +49,8 @@ func (d *door) late() error {
 	return nil
 }
 
-// sequence returns the counter of a session's writes. It ends the session when the door closes.
+// sequence returns the function that numbers a session's writes. The function fails once the door is closed,
+// which ends the session.
 func (d *door) sequence() func(context.Context) (int64, error) {
 	var last atomic.Int64
 	return func(context.Context) (int64, error) {
@@ -60,7 +61,7 @@ func (d *door) sequence() func(context.Context) (int64, error) {
 	}
 }
 
-// openDoor claims the scope, and returns the door to its prefixes and the session of the first.
+// openDoor claims the scope, and returns a door for its prefixes and the session for its first prefix.
 func openDoor(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owner, scope string) (*door, *guard.Session, error) {
 	d := &door{held: held, scope: scope}
 	c := &calls{door: d, buckets: make(map[string]url.URL)}
@@ -105,7 +106,7 @@ func openDoor(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.
 	go func() { _ = d.server.Serve(l) }() // it ends only when it is closed
 
 	c.pipes = &http.Transport{DialTLSContext: l.dial, DialContext: dialNothing, DisableCompression: true}
-	// The SDK sends a stream only over what it takes for TLS.
+	// The SDK sends an unseekable body only over TLS, so the pipes pose as an https endpoint.
 	client := s3.Options{
 		Region: "us-east-1", BaseEndpoint: aws.String("https://" + pipeHost), UsePathStyle: true,
 		Credentials: credentials.NewStaticCredentialsProvider(key.Access, key.Secret, ""),
@@ -126,7 +127,7 @@ func openDoor(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.
 // enter opens one of the scope's buckets for the gateway.
 func (d *door) enter(ctx context.Context, s *owner.Scope, name string) (gateway.Bucket, *guard.Session, error) {
 	b, err := s.Site.Bucket(ctx, name)
-	g := d.held.Guard // which watches the fence
+	g := d.held.Guard // this Guard watches the fence
 	if err == nil && g.Store().URL("") != b.Store.URL("") {
 		g, err = s.Guard(ctx, name)
 	}
@@ -137,7 +138,7 @@ func (d *door) enter(ctx context.Context, s *owner.Scope, name string) (gateway.
 	return served(b, name, g), session, err
 }
 
-// locate returns the URL of a bucket in its store. The embedded store has no other than s3://.
+// locate returns the URL of a bucket in its store. The embedded store has only s3:// URLs.
 func locate(ctx context.Context, s *owner.Scope, name string) (url.URL, error) {
 	b, err := s.Site.Bucket(ctx, name)
 	if err != nil || b.Client == nil {
@@ -155,7 +156,7 @@ func served(b site.Bucket, name string, g *guard.Guard) gateway.Bucket {
 
 // refuse aborts the writes in progress, and refuses later ones.
 func (d *door) refuse(ctx context.Context, why error) {
-	_ = d.stopper.Stop(ctx, why) // closing the owner waits for the requests that are left
+	_ = d.stopper.Stop(ctx, why) // closing the owner waits for the remaining requests
 }
 
 func (d *door) close(ctx context.Context) {
@@ -181,7 +182,7 @@ func (l *pipes) dial(context.Context, string, string) (net.Conn, error) {
 	}
 }
 
-// A finalError is one that a retry does not help.
+// A finalError is an error that the SDK must not retry.
 type finalError struct{ error }
 
 func (e finalError) Unwrap() error { return e.error }

@@ -18,7 +18,7 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// embedded opens a store in a temporary folder. A real program passes its *s3.Client to Own instead.
+// embedded opens a store in a temporary directory. A real program passes its *s3.Client to Own instead.
 func embedded() (store *localstack.Local, remove func()) {
 	dir, err := os.MkdirTemp("", "s3fence-example-")
 	must(err)
@@ -72,7 +72,7 @@ func ExampleOwn() {
 	}
 }
 
-// A job hangs, and another takes over. The first one's write is refused.
+// A job hangs, and another job takes over. The first job's stale write is refused.
 func ExampleOwn_takeOver() {
 	ctx := context.Background()
 	store, remove := embedded()
@@ -93,7 +93,7 @@ func ExampleOwn_takeOver() {
 	// deposed: true
 }
 
-// Builds bring their own numbers, so an older one can't deploy after a newer one.
+// Each build supplies its own number, so an older build can't deploy after a newer one.
 func ExampleOwn_number() {
 	ctx := context.Background()
 	store, remove := embedded()
@@ -114,7 +114,7 @@ func ExampleOwn_number() {
 	// build 41 is superseded
 }
 
-// A scope with a name can own several prefixes, and keep its counter apart from the data. With
+// A named scope can own several prefixes, and keep its counter apart from the data. With
 // DynamoDB, the issuer comes from [issuer.OpenDynamoDB].
 func ExampleOwn_named() {
 	ctx := context.Background()

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 )
 
-// onlyWarnings drops the line that a gateway logs for each request.
+// onlyWarnings drops log records below the warning level, such as the line that a gateway logs for each request.
 type onlyWarnings struct{ slog.Handler }
 
 // Enabled implements slog.Handler.

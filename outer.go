@@ -8,10 +8,10 @@ import (
 	"github.com/s3fence/s3fence/internal/site"
 )
 
-// ownersKey is the key of the open Owners from whose contexts a context is derived.
+// ownersKey is the context key for the Owners from whose contexts a context is derived.
 type ownersKey struct{}
 
-// ownersOf returns those Owners, without the ones that were closed since.
+// ownersOf returns the Owners from which ctx is derived, except those that have been closed.
 func ownersOf(ctx context.Context) (open []*Owner) {
 	all, _ := ctx.Value(ownersKey{}).([]*Owner)
 	for _, o := range all {
@@ -22,16 +22,16 @@ func ownersOf(ctx context.Context) (open []*Owner) {
 	return open
 }
 
-// within returns a context in which calls of [Own] know that they are steps of this owner.
+// within returns a context that marks calls of [Own] as nested inside this owner.
 func (o *Owner) within(ctx context.Context) context.Context {
 	return context.WithValue(ctx, ownersKey{}, append(ownersOf(ctx), o))
 }
 
-// surrounding returns the owners that a call of [Own] is a step of: those of its context, and the
-// runs around the program. at is the call's own site.
+// surrounding returns the owners inside which a call of [Own] is nested: the Owners of ctx, and the s3fence
+// run commands that started the program. at is the call's own site.
 func surrounding(ctx context.Context, at site.Site) (outer []*owner.Outer) {
 	for _, o := range ownersOf(ctx) {
-		// A new site, so that the outer owner does not keep a Guard for each of its steps.
+		// Use a new site, so that the outer owner does not accumulate a Guard for each nested call.
 		outer = append(outer, &owner.Outer{Token: o.held.Token, Site: site.New(*o.site)})
 	}
 	for _, run := range owner.ParseRuns(os.Getenv(owner.RunsVariable)).All() {

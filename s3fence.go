@@ -1,6 +1,8 @@
-// Package s3fence makes a program the one owner of a prefix in S3, MinIO or another store that
-// speaks S3. Once a newer owner has started, the store refuses this one's writes, even those that
-// were already on their way.
+// Package s3fence makes a Go program the only owner of a prefix in Amazon S3, MinIO or another S3-compatible
+// store. Once a newer owner has started, the previous owner's writes can no longer be applied, even those
+// that were already in flight.
+//
+// Call [Own], write with the S3 client that the [Owner] provides, and then close the Owner:
 //
 //	owner, err := s3fence.Own(ctx, client, "s3://bucket/reports/", nil)
 //	if err != nil {
@@ -9,8 +11,22 @@
 //	err = job(owner.Context(), owner.Client())
 //	return errors.Join(err, owner.Close())
 //
-// The command s3fence and the Python package do the same, so they can take turns with a Go program.
-// For many writers at once, see the packages [github.com/s3fence/s3fence/worker] and [guard].
+// # How it works
+//
+// The protected prefix is called a scope. Each owner gets a fencing token, whose number is higher than that
+// of every previous owner, and records the number in the scope's fence, an object under .s3fence/. This
+// fences out the previous owners. Their write requests are signed with an expiry time, so the new owner can
+// wait until none of them can be applied. Each object stores its writer's token in its metadata, and is
+// written with a conditional request.
+//
+// By default, an owner also holds a lease, which is a lock that expires unless it is renewed. The lease keeps
+// two jobs from running concurrently, but safety does not depend on it. Writes that bypass s3fence, such as
+// those that you send with the original client, are not guarded.
+//
+// # Related tools
+//
+// The s3fence command and the Python package use the same protocol, so they can take turns with a Go program in
+// one scope. For many concurrent writers, see the packages [github.com/s3fence/s3fence/worker] and [guard].
 package s3fence
 
 import (
@@ -38,84 +54,99 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// The errors that every program should expect. Package [guard] has the others.
+// Every program should expect these errors. Test for them with [errors.Is]. Package [guard] defines the others.
 const (
-	// ErrLeaseHeld means that another owner is alive, so this program did not start.
+	// ErrLeaseHeld means that another owner is still running and holds the lease, so this program did not
+	// become the owner.
 	ErrLeaseHeld = guard.ErrLeaseHeld
-	// ErrLeaseLost means that another owner has taken over, or may do so at any moment.
+	// ErrLeaseLost means that this owner no longer holds the lease. Another owner has taken over, or may do
+	// so at any moment.
 	ErrLeaseLost = guard.ErrLeaseLost
-	// ErrStale means that a newer owner has started, and refuses this one's number or write.
+	// ErrStale means that a write or an [Options.Number] was refused because a newer owner has started.
 	ErrStale = guard.ErrStale
 )
 
-// Options refine [Own]. The zero value of each field means its default.
+// Options configure [Own]. The zero value of each field selects its default.
 type Options struct {
-	// File says that the URL names one file, new or existing, instead of a folder. The owners of other
-	// files in its folder then work side by side. The scope is that of s3fence put --scope FILE.
+	// File specifies that the URL names a single object, new or existing, instead of a prefix. Other objects under
+	// the same prefix can be owned concurrently. The scope is the same one that "s3fence put --scope FILE" uses.
 	//
-	// The key is taken literally: it is not percent-encoded, and * is no wildcard. A key that ends in a
-	// slash is [guard.ErrInvalid], and so is the first use of one that has objects below it.
+	// The key is taken literally: it is not percent-encoded, and * is not a wildcard. Own returns
+	// [guard.ErrInvalid] if the key ends in a slash, or if there are objects under "KEY/" when the
+	// scope is first used.
 	File bool
-	// Wait is how long to wait for another owner that is alive. Even without it, Own watches a lease
-	// that is held until it is renewed, which takes up to half of its TTL, or until it expires. With
-	// a negative Wait, Own does not watch.
+	// Wait is how long Own waits for a running owner to release the lease.
+	//
+	// Even if Wait is zero, Own watches a held lease to find out whether its holder is still running. It
+	// watches until the holder renews the lease, which takes up to half of the lease's TTL, or until the
+	// lease expires. If Wait is negative, Own does not watch the lease.
 	Wait time.Duration
-	// TakeOver displaces such an owner at once.
+	// TakeOver seizes the lease immediately, even if its holder is still running. Own still waits until that
+	// owner's in-flight requests can no longer be applied.
 	TakeOver bool
-	// TTL is how long others wait for this owner if it dies, from [issuer.MinLeaseTTL] to
-	// [issuer.MaxLeaseTTL]. An owner with a Number looks for a higher one three times per TTL.
-	// Default: [issuer.DefaultLeaseTTL].
+	// TTL is the lease's time to live: how long other owners wait for the lease if this owner crashes. It
+	// must be between [issuer.MinLeaseTTL] and [issuer.MaxLeaseTTL], and defaults to
+	// [issuer.DefaultLeaseTTL]. An owner with a Number has no lease, and instead checks for a higher number
+	// three times per TTL.
 	TTL time.Duration
-	// Number is this owner's own, such as a build's number and attempt. The scope then has neither a
-	// counter nor a lease, and the highest number owns it. Default: the counter's next number.
+	// Number is a token number that you supply, such as a CI build's number and attempt. The scope then has
+	// neither a counter nor a lease, and belongs to the owner with the highest number. Number can't be
+	// combined with Wait or TakeOver. By default, Own takes the next number from the scope's counter.
 	Number guard.Number
-	// Issuer has the counter of a scope with a name, such as an [*issuer.DynamoDB]. A scope that a
-	// URL has made does not use it, and counts in its bucket.
+	// Issuer is the source of tokens for a named scope, such as an [*issuer.DynamoDB]. A scope that was
+	// created from a URL does not use it, and keeps its counter in its own bucket.
 	Issuer issuer.ExclusiveIssuer
-	// Root is the URL under which a scope with a name has its fence. Default: where its counter
-	// says, or the top of the URL's bucket.
+	// Root is the URL of the bucket or prefix under which a named scope keeps its fence. It defaults to the
+	// root that the scope's counter records or, if Own is given a URL, to the top level of that bucket.
 	Root string
-	// Label tells other owners about this one, for example with the URL of a CI job.
+	// Label describes this owner to other owners. For example, it can be the URL of a CI job.
 	Label string
-	// Store has the options of every bucket.
+	// Store holds the options that apply to every bucket that the owner uses.
 	Store *s3store.Options
-	// Logger is told of waits and of a first use, and gets warnings. By default [slog.Default] gets
-	// the warnings, and is told of a first use and of each wait. The rest is dropped.
+	// Logger receives warnings, and messages about waits and about a scope's first use. If Logger is nil,
+	// those go to [slog.Default], and all other messages are dropped.
 	Logger *slog.Logger
-	// Embedded, a [github.com/s3fence/s3fence/localstack.Local], takes the place of the client and
-	// the Issuer in tests.
+	// Embedded replaces the client and the Issuer in tests. Set it to a
+	// [github.com/s3fence/s3fence/localstack.Local], which keeps its data in a local directory.
 	Embedded interface {
 		issuer.ExclusiveIssuer
 		Store(bucket string) guard.Store
 	}
 }
 
-// An Owner owns a scope until it is closed or deposed. It is safe for concurrent use.
+// An Owner owns a scope until it is closed, loses its lease, or is fenced out by a newer owner. It is safe
+// for concurrent use.
 type Owner struct {
 	held    *owner.Owner
 	ctx     context.Context
 	session *guard.Session
 	door    *door
-	scope   string     // as it was given
+	scope   string     // as passed to Own
 	site    *site.Site // a pointer keeps Owner comparable
 	closed  atomic.Bool
 }
 
-// Own makes the caller the owner of a scope. scope is the URL of a prefix, that of a file with
-// [Options.File], or the name of an exclusive scope. opts may be nil. The Owner must be closed.
+// Own makes the caller the owner of a scope. The scope argument is the URL of a prefix, the URL of an object
+// if [Options.File] is set, or the name of an exclusive scope that was created with "s3fence init". opts may
+// be nil. The caller must close the Owner.
 //
-// The first use of a URL makes its scope, whose state is kept under .s3fence/ in the bucket. On a
-// store other than AWS it first proves that late writes are refused, which takes up to two minutes.
+// The first use of a URL creates its scope, whose state is kept under .s3fence/ in the bucket. On a store
+// other than Amazon S3, Own first tests that the store rejects stale writes. That test takes up to two
+// minutes, and its result is saved for the bucket.
 //
-// Own returns when no request of a former owner can be applied any more, so read only after it. If
-// another owner is alive, the error is [ErrLeaseHeld]. A Number that is too low is [ErrStale], and
-// one that was used before is [guard.ErrReplayed].
+// Own returns only when no request of a previous owner can be applied any more. Until then the scope's
+// objects can still change, so read them only after Own has returned. If the previous owner crashed while
+// writing, this request-expiry wait takes minutes. If ctx ends during the wait, the error matches both
+// ctx.Err() and a [*guard.WaitError], which says when the wait will be over.
 //
-// After an owner that died while it wrote, Own waits for minutes. If ctx ends first, the error matches
-// that of ctx and a [*guard.WaitError], which says when the wait is over.
+// Other errors to expect are:
+//   - [ErrLeaseHeld], if another owner is still running.
+//   - [ErrStale], if [Options.Number] is too low.
+//   - [guard.ErrReplayed], if that number has already been used.
 //
-// If ctx comes from [Owner.Context], or the program was started by s3fence run, and that owner was
-// replaced, the error is [ErrStale] too: a fresh token would get ahead of the successor's work.
+// A call is nested inside another owner if ctx derives from [Owner.Context], or if "s3fence run" started the
+// program. If that outer owner has been fenced out, Own also returns [ErrStale]. Otherwise the stale job
+// would get a new, higher token, and could overwrite its successor's output.
 func Own(ctx context.Context, client *s3.Client, scope string, opts *Options) (_ *Owner, err error) {
 	o := *cmp.Or(opts, &Options{})
 	var waits waitReport
@@ -212,33 +243,36 @@ func (o Options) site(client *s3.Client, scope string) site.Site {
 	return site.New(s)
 }
 
-// Context ends when the owner is deposed or closed, and with the context of [Own]. Its
-// [context.Cause] is [ErrLeaseLost] or [ErrStale] if the owner was deposed. Work that ignores it
-// is still safe, since its late writes are refused.
+// Context returns a context that ends when the owner loses the scope or is closed, or when the context passed
+// to [Own] ends. If the owner has lost its lease or was fenced out, the [context.Cause] is [ErrLeaseLost] or
+// [ErrStale]. Work that ignores the context is still safe, because its stale writes are refused.
 func (o *Owner) Context() context.Context { return o.ctx }
 
-// Client returns a client whose writes are guarded, in this process. It may write under the scope's
-// prefixes, and read everywhere.
+// Client returns an S3 client whose writes go through s3fence, inside this process. The client can write only
+// under the scope's prefixes, but can read anywhere.
 //
-// Once the owner is deposed or closed, the error of a write matches [ErrStale] or [ErrLeaseLost], or
-// whatever else is the cause of [Owner.Context]. A late PutObject, CopyObject or DeleteObject without
-// a condition also has the code PreconditionFailed. Any other late write has the code WriteRefused,
-// so that the program can't take it for the failure of its own condition.
+// Once the owner has lost the scope or is closed, writes fail with an error that matches [ErrStale],
+// [ErrLeaseLost], or whichever other cause ended [Owner.Context]. A stale PutObject, CopyObject or
+// DeleteObject without a condition has the S3 error code PreconditionFailed. Any other stale write has the
+// code WriteRefused, so that your program can't mistake it for the failure of its own condition.
 //
-// The client can't presign URLs ([guard.ErrUnsupported]), and a call can't name another endpoint
-// ([guard.ErrInvalid]).
+// Presigning a URL fails with [guard.ErrUnsupported]. A call that overrides the client's endpoint fails with
+// [guard.ErrInvalid].
 func (o *Owner) Client() *s3.Client { return o.door.client }
 
-// Session returns the session for the bucket of the scope's first prefix. It is the most direct way
-// to write, and its errors say the most. Its token lets other processes join this owner. After
-// [Owner.Close] its writes fail with [ErrLeaseLost], or with what had deposed the owner.
+// Session returns the session for the bucket of the scope's first prefix. A session writes more directly than
+// [Owner.Client], and returns more detailed errors. Other processes can use the session's token to write as
+// part of this owner.
+//
+// After [Owner.Close], the session's writes fail with [ErrLeaseLost] or, if the owner had already lost the
+// scope, with the reason for that loss.
 func (o *Owner) Session() *guard.Session { return o.session }
 
-// Close gives the scope back, so that the next owner can start at once. Call it when the writes
-// are done, even if they failed: it waits for the requests that are still on their way.
+// Close waits for the requests that are still in flight and releases the scope, so that the next owner can
+// start immediately. Call it when your writes have finished, even if they failed.
 //
-// If the owner has learned that it was deposed, Close returns why, because the work may be
-// incomplete. Any other error only means that the next owner has to wait.
+// If the owner has detected that it lost the scope, Close returns the reason, because the work may be
+// incomplete. Any other error means only that the next owner has to wait.
 func (o *Owner) Close() error {
 	o.closed.Store(true)
 	ctx := context.WithoutCancel(o.ctx)
@@ -250,7 +284,8 @@ func (o *Owner) Close() error {
 	return show(err, o.scope)
 }
 
-// shownError is an error with another text, such as one that has URLs in place of the names of their scopes.
+// shownError replaces the text of an error, for example to show URLs instead of the internal names
+// of their scopes.
 type shownError struct {
 	error
 	text string
@@ -269,7 +304,7 @@ func show(err error, url string) error {
 	return err
 }
 
-// withWayOut adds the option or the commands that lead past a refusal, if there are any.
+// withWayOut adds a hint to a refusal, if there is an option or a series of commands that resolves it.
 func withWayOut(err error, numbered bool) error {
 	if errors.As(err, new(scope.FileError)) {
 		return fmt.Errorf("%w; to own only this file, set Options.File", err)
@@ -280,7 +315,8 @@ func withWayOut(err error, numbered bool) error {
 	return err
 }
 
-// withPathStyle adds the cure if a client has put the bucket before the host of its own endpoint.
+// withPathStyle suggests UsePathStyle if a DNS lookup failed for a client that uses virtual-hosted-style
+// addressing with a custom endpoint.
 func withPathStyle(err error, client *s3.Client) error {
 	dns, ok := errors.AsType[*net.DNSError](err)
 	if !ok || !dns.IsNotFound || client == nil || client.Options().BaseEndpoint == nil || client.Options().UsePathStyle {

@@ -10,19 +10,20 @@ import (
 	"github.com/s3fence/s3fence/internal/owner"
 )
 
-// A waitReport tells the user why an owner waits for requests that may still land.
+// A waitReport tells the user why an owner waits for requests that may still be applied.
 type waitReport struct {
 	note func(line string)
 	last atomic.Pointer[guard.Waiting]
 }
 
-// begin is a [guard.Options.Waiting].
+// begin is the callback for [guard.Options.Waiting].
 func (r *waitReport) begin(w guard.Waiting) {
 	r.last.Store(&w)
 	r.note(fmt.Sprintf("waiting up to %v: %s", w.For, w.Why))
 }
 
-// explain adds the scope to the error of a context that has ended, and the cause of the wait that it cut short.
+// explain adds the scope to the error of a context that has ended. If that interrupted a wait, it also adds
+// the reason for the wait.
 func (r *waitReport) explain(ctx context.Context, err error, scope string) error {
 	cut, waited := errors.AsType[*guard.WaitError](err)
 	switch w := r.last.Load(); {
