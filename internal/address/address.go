@@ -22,7 +22,7 @@ type Client interface {
 	HeadObject(context.Context, *s3.HeadObjectInput, ...func(*s3.Options)) (*s3.HeadObjectOutput, error)
 }
 
-// Standard reports whether the SDK's own rules choose the endpoint, so that BaseEndpoint tells all.
+// Standard reports whether the SDK's own rules choose the endpoint, so that BaseEndpoint alone determines it.
 func Standard(o s3.Options) bool {
 	return o.EndpointResolver == nil && StandardRules(o.EndpointResolverV2) //nolint:staticcheck // deprecated, and still in use
 }
@@ -61,7 +61,7 @@ func ask(ctx context.Context, c Client, bucket string) (options s3.Options, to u
 		options = *o
 		o.Retryer = aws.NopRetryer{}
 		o.Credentials = nil
-		o.ExpressCredentials = nil // a directory bucket's, which would be made of the others
+		o.ExpressCredentials = nil // for directory buckets; they would be derived from Credentials
 		o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
 			to = url.URL{Scheme: r.URL.Scheme, Host: r.URL.Host, Path: strings.TrimSuffix(r.URL.Path, key)}
 			return nil, errors.ErrUnsupported

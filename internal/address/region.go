@@ -18,9 +18,9 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
-// Regions makes clients that find their bucket's region, as the AWS CLI does. That costs no request
-// if the region is the configured one, and the first request for the bucket is a read. The zero value
-// is ready for use, and is safe for concurrent use.
+// Regions creates clients that find their bucket's region, as the AWS CLI does. That costs no request if the
+// region is the configured one, and the first request for the bucket is a read. The zero value is ready for
+// use, and is safe for concurrent use.
 type Regions struct {
 	mu      sync.Mutex
 	buckets map[string]*region
@@ -29,11 +29,11 @@ type Regions struct {
 // maxBuckets is how many buckets a Regions remembers.
 const maxBuckets = 1024
 
-// FirstRegion is where a client without a region asks first, as boto3 does.
+// FirstRegion is the region that a client without a region tries first, as in boto3.
 const FirstRegion = "us-east-1"
 
-// Client returns a client like base for one bucket. All calls must have the same base, or its like.
-// A client with a resolver of its own is returned as it is.
+// Client returns a copy of base for one bucket. All calls must pass the same base, or an equivalent client. A
+// client with a custom resolver is returned unchanged.
 func (all *Regions) Client(base *s3.Client, bucket string) *s3.Client {
 	if !Standard(base.Options()) {
 		return base
@@ -87,7 +87,7 @@ type region struct {
 	base               *s3.Client
 	bucket, configured string
 	rules              s3.EndpointResolverV2
-	// found is set once, by the first answer that shows the region.
+	// found is set once, by the first response that shows the region.
 	found atomic.Pointer[string]
 }
 
@@ -106,7 +106,8 @@ func (r *region) ResolveEndpoint(ctx context.Context, p s3.EndpointParameters) (
 	return r.rules.ResolveEndpoint(ctx, p)
 }
 
-// install adds r where the SDK has its retries, which choose the endpoint and sign anew.
+// install adds r to the step in which the SDK retries, so that a repeated request resolves its endpoint and
+// is signed again.
 func (r *region) install(stack *middleware.Stack) error {
 	if r.found.Load() != nil {
 		return nil
@@ -118,8 +119,8 @@ func (r *region) install(stack *middleware.Stack) error {
 // temporarily, until DNS knows its region.
 var misdirections = []int{http.StatusMovedPermanently, http.StatusFound, http.StatusTemporaryRedirect, http.StatusBadRequest}
 
-// send repeats a read that went to the wrong region. It never repeats any other request, so the
-// region must be known before that is sent.
+// send repeats a read that went to the wrong region. It never repeats any other request, so the region must
+// be known before such a request is sent.
 func (r *region) send(ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler) (
 	middleware.FinalizeOutput, middleware.Metadata, error,
 ) {
@@ -164,7 +165,8 @@ func (r *region) ask(ctx context.Context) {
 
 var regionName = regexp.MustCompile(`^[a-zA-Z0-9-]+$`)
 
-// settle takes name for the region. If it can't be part of a host name, the configured one stays.
+// settle records name as the bucket's region. If name is not valid in a host name, it records the
+// configured region.
 func (r *region) settle(name string) {
 	if !regionName.MatchString(name) {
 		name = r.configured

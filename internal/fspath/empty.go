@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// EmptyFolder reports whether name in dir is a folder that holds nothing but such folders. A download
-// that has failed leaves one, and so does a mirror that has deleted its files.
+// EmptyFolder reports whether name in dir is a directory tree without any files. A failed download leaves
+// such a tree, and so does a mirror that has deleted its files.
 func EmptyFolder(dir *os.Root, name string) bool { return len(emptyFolders(dir, name)) > 0 }
 
 // RemoveEmptyFolder makes room for a file, if name in dir is an [EmptyFolder].
@@ -22,8 +22,8 @@ func RemoveEmptyFolder(dir *os.Root, name string) error {
 	return nil
 }
 
-// emptyFolders returns name and the folders below it, parents first. It returns nil if it finds
-// anything else, or can't tell. It follows no link.
+// emptyFolders returns name and the directories below it, parents first. It returns nil if it finds anything
+// else, or can't tell. It follows no link.
 func emptyFolders(dir *os.Root, name string) []string {
 	if fi, err := dir.Lstat(name); err != nil || fi.Mode().Type() != fs.ModeDir {
 		return nil

@@ -1,5 +1,5 @@
-// Package fspath reads local paths as the operating system does. Package filepath removes
-// "link/.." as text, but the system follows the link first and arrives in another folder.
+// Package fspath reads local paths as the operating system does. Package filepath removes "link/.." as text,
+// but the system follows the link first and arrives in another directory.
 package fspath
 
 import (
@@ -8,9 +8,8 @@ import (
 	"strings"
 )
 
-// Resolve returns a path for the same file that is safe to pass to filepath.Join, Dir and
-// Clean. It follows the links before the last "..". A path without "..", or one that leads
-// nowhere, is returned unchanged.
+// Resolve returns a path for the same file that is safe to pass to filepath.Join, Dir and Clean. It follows
+// the links before the last "..". A path without "..", or one that can't be resolved, is returned unchanged.
 func Resolve(path string) string {
 	end := strings.LastIndex("/"+path+"/", "/../") + len("..")
 	if end < len("..") || runtime.GOOS == "windows" { // Windows removes ".." as text, too

@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 )
 
-// Foreign reports whether old, the file or link of this name, is another user's in a sticky folder such as /tmp.
-// Anybody may have put it there, so its successor gets only [PermOver], and must not [Inherit].
-// A file of the folder's owner is not foreign. stat is [os.Stat] or [os.Root.Stat].
+// Foreign reports whether old, the file or link at name, belongs to another user and is in a sticky directory
+// such as /tmp. Anybody may have put it there, so its replacement gets only [PermOver], and must not
+// [Inherit]. A file of the directory's owner is not foreign. stat is [os.Stat] or [os.Root.Stat].
 func Foreign(stat func(string) (fs.FileInfo, error), name string, old fs.FileInfo) bool {
 	if old == nil || ours(old) {
 		return false
@@ -17,8 +17,8 @@ func Foreign(stat func(string) (fs.FileInfo, error), name string, old fs.FileInf
 	return err != nil || (folder.Mode()&fs.ModeSticky != 0 && !sameOwner(old, folder))
 }
 
-// PermOver returns the permissions with which to create a file that will take the place of old, which may
-// be nil. The successor of a private file is private from the start. They are never wider than the default,
+// PermOver returns the permissions with which to create a file that will replace old, which may be nil. The
+// replacement of a private file is private from the start. The permissions are never wider than the default,
 // and let the owner read and write.
 func PermOver(old fs.FileInfo) fs.FileMode {
 	if old == nil || !old.Mode().IsRegular() {
@@ -27,8 +27,8 @@ func PermOver(old fs.FileInfo) fs.FileMode {
 	return old.Mode().Perm()&0o666 | 0o600
 }
 
-// Inherit gives f the owner, group and permissions of old, whose place it will take, if that is a regular
-// file. It leaves out what this process may not do, or the file system can't.
+// Inherit gives f the owner, group and permissions of old, which f will replace, if old is a regular file. It
+// skips changes that this process may not make, or that the file system does not support.
 func Inherit(f *os.File, old fs.FileInfo) {
 	if old != nil && old.Mode().IsRegular() {
 		inherit(f, old)

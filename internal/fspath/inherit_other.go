@@ -7,10 +7,10 @@ import (
 	"os"
 )
 
-// ours takes every file for the user's own where no folder is sticky.
+// ours treats every file as the user's own, because these systems have no sticky directories.
 func ours(fs.FileInfo) bool { return true }
 
 func sameOwner(_, _ fs.FileInfo) bool { return true }
 
-// inherit does nothing where a file gets its permissions from its folder.
+// inherit does nothing, because on these systems a file gets its permissions from its directory.
 func inherit(*os.File, fs.FileInfo) {}

@@ -39,7 +39,8 @@ func inherit(f *os.File, old fs.FileInfo) {
 	if f.Chmod(perm) != nil || is.Uid == was.Uid || f.Chown(int(was.Uid), -1) != nil {
 		return
 	}
-	// A container may let root give a file away, but not change another's. The caller could not set its time then.
+	// A container may let root chown a file, but not modify another user's file. The caller could then not
+	// set the modification time, so undo the chown.
 	if f.Chmod(perm) != nil {
 		_ = f.Chown(os.Geteuid(), -1)
 	}

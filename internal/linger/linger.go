@@ -1,17 +1,17 @@
-// Package linger keeps a program from hanging up on a write. A MinIO with several drives may damage an
-// object if the client disconnects while the store replaces it.
+// Package linger keeps a program from disconnecting in the middle of a write. A MinIO server with several
+// drives may damage an object if the client disconnects while the object is being replaced.
 //
 // A request is in one of these states:
 //
-//   - unsent: it has no connection yet, or a part of its body is unread. The end of its caller's context
-//     cuts it.
-//   - sent: the transport has its last byte. If the caller's context ends now, the caller returns at once,
-//     and the request is left behind.
-//   - left: it goes on without its caller and its body, until it is answered or has run out of time. If it
-//     asks for another connection or for its body again, it is unsent, and is cut.
-//   - over: it was answered or cut.
+//   - unsent: it has no connection yet, or part of its body is unread. It is cancelled if its caller's
+//     context ends.
+//   - sent: the transport has its last byte. If the caller's context ends now, the caller returns
+//     immediately, and the request is left to finish in the background.
+//   - left: it continues in the background, without access to its body, until it gets a response or times
+//     out. If it asks for another connection or reads its body again, it becomes unsent, and is cancelled.
+//   - over: it got a response, or was cancelled.
 //
-// A program waits for its sent and left requests before it ends: see [Set.Drain] and [Exit].
+// A program waits for its sent and left requests before it exits: see [Set.Drain] and [Exit].
 package linger
 
 import (
@@ -27,20 +27,20 @@ import (
 )
 
 const (
-	// grace is how long a program waits for a request, in all, once its caller has left or the first
-	// wait has begun.
+	// grace is the total time for which a program waits for a request. It counts from when the caller returns
+	// or the first wait begins.
 	grace = 3 * time.Second
-	// lifetime is how long a request may be left behind. It is the B/2 of docs/internals/protocol.md.
+	// lifetime is how long a request may continue in the background. It is B/2 in docs/internals/protocol.md.
 	lifetime = time.Minute
-	// followUpTimeout bounds an abort or a clean-up that has waited for a completion.
+	// followUpTimeout limits an abort or a clean-up that was deferred until a multipart upload's completion ended.
 	followUpTimeout = 10 * time.Second
 )
 
 // A Write describes a request that changes an object.
 type Write struct {
-	// Name begins the error of a caller that leaves.
+	// Name is the prefix of the error that the caller gets if it returns before the response.
 	Name string
-	// Body is that of a PUT.
+	// Body is the body of a PUT.
 	Body guard.Body
 	// Upload is the id of the upload that the request completes, if any.
 	Upload string
@@ -60,9 +60,9 @@ type Set struct {
 // process holds the requests of all stores.
 var process Set
 
-// Send calls send, which makes the request with the context and the body that it is given, and passes that
-// context to [Watch]. Send returns promptly when ctx ends, and never reads w.Body afterwards. But send may
-// still be running then, so it must use nothing else that the caller may change.
+// Send calls send, which must make the request with the context and body that it is given, and pass that
+// context to [Watch]. Send returns promptly when ctx ends, and never reads w.Body afterwards. Because send
+// may still be running then, it must not use anything else that the caller may change.
 func (s *Set) Send(ctx context.Context, w Write, send func(context.Context, guard.Body) (guard.PutResult, error)) (guard.PutResult, error) {
 	r := newRequest(ctx, w)
 	body := guard.ReaderAt(r, w.Body.Size())
@@ -106,21 +106,24 @@ func growStack(i int) byte {
 	return frame[len(frame)-1-i]
 }
 
-// PutOffAbort reports whether a completion of the upload was left behind. If so, abort is called once that
-// is over, unless it has succeeded. An abort would take the parts away while the store puts them in place.
+// PutOffAbort reports whether a request to complete the upload is running in the background. If so, abort is
+// called when that request ends, unless it succeeds. An earlier abort would remove the parts while the store
+// is assembling them.
 func (s *Set) PutOffAbort(ctx context.Context, upload string, abort func(context.Context) error) bool {
 	later := followUp(ctx, func(ctx context.Context) {
-		_ = abort(ctx) // the audit and the bucket's lifecycle rule find what stays
+		_ = abort(ctx) // the audit and the bucket's lifecycle rule find leftover uploads
 	})
 	return s.follow(upload, func(r *request) { r.abort = later })
 }
 
-// Abort calls abort, and returns its error. If completions of the upload were left behind, it first waits three
-// seconds for their answers, and returns [guard.ErrNoUpload] if one has succeeded. If an answer is still out,
-// the abort is put off, and the error has a [sentinel.AbortPutOff]. name begins Abort's own errors.
+// Abort calls abort, and returns its error. If completions of the upload are running in the background, it
+// first waits up to three seconds for their responses, and returns [guard.ErrNoUpload] if one succeeds. If a
+// response is still outstanding, the abort is deferred, and the error wraps a [sentinel.AbortPutOff]. name is
+// the prefix of Abort's own errors.
 func (s *Set) Abort(ctx context.Context, name, upload string, abort func(context.Context) error) error {
 	completed := s.awaitCompletions(ctx, upload)
-	// A program that has repeated its completion may have left several, and the abort must follow the last.
+	// A program that retried its completion may have several in the background, and the abort must
+	// follow the last one.
 	var later func(context.Context) error
 	later = func(ctx context.Context) error {
 		if s.PutOffAbort(ctx, upload, later) {
@@ -144,8 +147,8 @@ func (s *Set) Abort(ctx context.Context, name, upload string, abort func(context
 	return err
 }
 
-// awaitCompletions waits three seconds in all for the completions of an upload that were left behind. It
-// reports whether one has succeeded.
+// awaitCompletions waits up to three seconds in total for an upload's background completions. It reports
+// whether one has succeeded.
 func (s *Set) awaitCompletions(ctx context.Context, upload string) bool {
 	ctx, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()
@@ -164,8 +167,8 @@ func (s *Set) awaitCompletions(ctx context.Context, upload string) bool {
 	return false
 }
 
-// follow calls set for each completion of the upload that was left behind and has no answer yet. It reports
-// whether there was one.
+// follow calls set for each background completion of the upload that has no response yet. It reports whether
+// there was one.
 func (s *Set) follow(upload string, set func(*request)) (found bool) {
 	for _, r := range s.all() {
 		if r.upload == upload && r.followWith(set) {
@@ -175,10 +178,10 @@ func (s *Set) follow(upload string, set func(*request)) (found bool) {
 	return found
 }
 
-// followUpKey is in the context of the requests that clean up after a completion. [Exit] lets them leave.
+// followUpKey marks the context of requests that clean up after a completion. [Exit] still lets them be sent.
 type followUpKey struct{}
 
-// followUp returns a call of do that has the values of ctx, and a time of its own.
+// followUp returns a function that calls do with the values of ctx, but with its own timeout.
 func followUp(ctx context.Context, do func(context.Context)) func() {
 	return func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), followUpTimeout)
@@ -187,8 +190,8 @@ func followUp(ctx context.Context, do func(context.Context)) func() {
 	}
 }
 
-// Drain waits for the answers to the requests that have been sent, and then for what was put
-// off until those. However often it is called, it waits three seconds for a request. ctx ends the wait early.
+// Drain waits for the responses to the sent requests, and then for their deferred aborts and clean-ups. However
+// often it is called, it waits at most three seconds in total for each response. ctx ends the wait early.
 func (s *Set) Drain(ctx context.Context) {
 	deadlines := make(map[*request]time.Time)
 	for _, r := range s.all() {
@@ -213,8 +216,8 @@ func (s *Set) Drain(ctx context.Context) {
 	}
 }
 
-// Exit prepares the end of the process, which closes all connections. It lets no further write leave,
-// waits as [Set.Drain] does for those of all stores, and makes the aborts and clean-ups that were put off.
+// Exit prepares for the end of the process, which closes all connections. It stops further writes from being
+// sent, waits as [Set.Drain] does for the requests of all stores, and runs the deferred aborts and clean-ups.
 func Exit() { process.close() }
 
 func (s *Set) close() {

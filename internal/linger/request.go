@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// A request is one call of [Set.Send]. It is the context and the body that the SDK gets, and so it sees
-// how far the SDK has come. As a context it has the caller's values, and ends when the request is cut.
+// A request is one call of [Set.Send]. It serves as both the context and the body that the SDK gets, so it can
+// track the SDK's progress. As a context it has the caller's values, and ends when the request is cancelled.
 type request struct {
 	context.Context
 	caller  context.Context
@@ -22,21 +22,21 @@ type request struct {
 
 	cut       chan struct{} // closed when err is set
 	answered  chan struct{} // closed when the SDK has returned
-	cleanedUp chan struct{} // closed after the abort and the clean-up, if they follow
+	cleanedUp chan struct{} // closed after any deferred abort and clean-up
 
 	mu        sync.Mutex
-	body      io.ReaderAt // nil once the caller has left
+	body      io.ReaderAt // nil once the caller has returned early
 	connected bool
 	unread    bool
 	disowned  bool // the process is ending
 	err       error
-	expiry    *time.Timer // set when the caller leaves
+	expiry    *time.Timer // set when the caller returns early
 	graceEnd  time.Time
 
 	// These no longer change once answered is closed.
 	succeeded bool
-	abort     func() // follows a failure
-	cleanUp   func() // follows any answer, and the abort
+	abort     func() // runs if the request fails
+	cleanUp   func() // runs after any outcome, and after abort
 }
 
 func newRequest(ctx context.Context, w Write) *request {
@@ -61,11 +61,12 @@ func (r *request) Value(key any) any {
 // Done implements context.Context.
 func (r *request) Done() <-chan struct{} { return r.cut }
 
-// Err implements context.Context. A request that was cut has the error of its caller's context.
+// Err implements context.Context. A cancelled request has the error of its caller's context.
 func (r *request) Err() error { return r.update(func() {}) }
 
-// update changes the request, and returns its error. If nobody wants the request any more, and it is unsent
-// before or after the change, it is cut. So nothing becomes sent after its caller's context has ended.
+// update calls change under the lock, and returns the request's error. If the caller's context has ended or
+// the process is exiting, it cancels a request that is unsent before or after the change. So no request
+// becomes sent after its caller's context has ended.
 func (r *request) update(change func()) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -89,18 +90,19 @@ func (r *request) end() {
 	}
 }
 
-// giveUp cuts the request, even if it was sent.
+// giveUp cancels the request, even if it was sent.
 func (r *request) giveUp() { _ = r.update(r.end) }
 
-// disown cuts the request unless it was sent, as if its caller's context had ended. It spares a clean-up.
+// disown cancels the request unless it was sent, as if its caller's context had ended. Clean-up
+// requests are exempt.
 func (r *request) disown() {
 	if r.Value(followUpKey{}) == nil {
 		_ = r.update(func() { r.disowned = true })
 	}
 }
 
-// Watch returns the context for the HTTP request of a [Set.Send]. Other contexts are returned unchanged. A
-// transport that does not report to the context's trace never seems to have sent a request.
+// Watch returns the context for the HTTP request of a [Set.Send]. Other contexts are returned unchanged. If
+// the transport does not call the context's httptrace hooks, the request never counts as sent.
 func Watch(ctx context.Context) context.Context {
 	r, ok := ctx.Value(requestKey{}).(*request)
 	if !ok {
@@ -115,8 +117,8 @@ func Watch(ctx context.Context) context.Context {
 // SHA256 implements guard.Hashed.
 func (r *request) SHA256() []byte { return r.sha256 }
 
-// maxLastRead is how many bytes a transport may get together with the last one. HTTP/2 would take half a
-// megabyte at once, which is far from sent on a slow link.
+// maxLastRead limits the size of the read that includes the body's last byte. HTTP/2 would take half a
+// megabyte in one read, so on a slow link the request would count as sent far too early.
 const maxLastRead = 32 << 10
 
 // ReadAt reads the body. It is called only by the Read of an io.SectionReader, so it may read less than
@@ -140,8 +142,8 @@ func (r *request) ReadAt(p []byte, off int64) (int, error) {
 	return n, readErr
 }
 
-// leave is called when the caller's context has ended. It reports whether the request goes on alone.
-// Otherwise it is over, or has been cut.
+// leave is called when the caller's context has ended. It reports whether the request continues in the
+// background. Otherwise the request has finished or has been cancelled.
 func (r *request) leave() (left bool) {
 	_ = r.update(func() {
 		remaining := lifetime
@@ -166,7 +168,7 @@ func (r *request) isLeft() bool {
 	return r.expiry != nil
 }
 
-// beginGrace returns until when the program waits for the answer, if the request has been sent.
+// beginGrace starts the grace period of a sent request, unless it has already started, and returns its end.
 func (r *request) beginGrace() (end time.Time, sent bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -176,8 +178,8 @@ func (r *request) beginGrace() (end time.Time, sent bool) {
 	return r.graceEnd, r.sent()
 }
 
-// followWith reports whether the request was left behind, and has no answer yet. If so, it calls set,
-// which may set what follows the answer.
+// followWith reports whether the request is in the background and has no response yet. If so, it calls set,
+// which may set the request's abort or cleanUp.
 func (r *request) followWith(set func(*request)) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

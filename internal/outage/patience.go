@@ -1,5 +1,5 @@
-// Package outage decides how long a program waits for a server that is away. A [Patience] says for how
-// long failed requests are repeated, and a [Client] ends a request on which the server has fallen silent.
+// Package outage decides how long a program waits for an unavailable server. A [Patience] says how long
+// failed requests are retried, and a [Client] times out a request to an unresponsive server.
 package outage
 
 import (
@@ -16,9 +16,9 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// A Patience is the time for which a program repeats requests that have used up their attempts. All
-// requests share it, so one outage is waited for only once. A new one has no time, and a nil one never
-// has any. It is safe for concurrent use.
+// A Patience is the time budget for retrying requests that have used up their normal attempts. All requests
+// share it, so the program waits only once for each outage. A new Patience has no budget yet, and a nil one
+// never has any. It is safe for concurrent use.
 type Patience struct {
 	log *slog.Logger
 
@@ -49,7 +49,7 @@ func (p *Patience) set(deadline time.Time, perOutage time.Duration) {
 	p.failedAt = time.Time{}
 }
 
-// Hurry ends p for good, because somebody is waiting for the program to end.
+// Hurry makes p stop retrying permanently, because somebody is waiting for the program to end.
 func (p *Patience) Hurry() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -65,8 +65,8 @@ func (p *Patience) isHurried() bool {
 	return p.hurried
 }
 
-// recovery is the time without a failure after which an outage is over. It is longer than any call
-// takes to use up its attempts on a silent server.
+// recovery is the time without a failure after which an outage is over. It is longer than any call takes to
+// use up its attempts on an unresponsive server.
 const recovery = 3*MaxSilence + time.Minute
 
 // Outlasts implements [guard.Patience].
@@ -110,8 +110,8 @@ func (p *Patience) Pause(ctx context.Context, cause error) bool {
 	return true
 }
 
-// MayPass reports whether err may be that of an outage. A host without a name may come back, as a
-// stopped container does.
+// MayPass reports whether err may be caused by a temporary outage. That includes a host name that does not
+// resolve, such as the name of a stopped container.
 func MayPass(err error) bool {
 	answers := []error{guard.ErrDenied, guard.ErrNoBucket, guard.ErrRejected, guard.ErrUnsupported, guard.ErrInvalid, guard.ErrIssuerRefuses, sentinel.ErrOutOfOrder}
 	if err == nil || errors.As(err, new(*guard.Refusal)) {

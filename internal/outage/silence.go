@@ -19,21 +19,21 @@ import (
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
-// MaxSilence is how long a server may keep a request waiting without taking or sending a byte. It is
+// MaxSilence is how long a server may keep a request waiting without accepting or sending a byte. It is
 // longer than S3 takes to store 5 GiB.
 const MaxSilence = 2 * time.Minute
 
-// tick is the unit in which silence is counted. However long this process is frozen, that counts as one.
+// tick is the unit in which silence is counted. However long this process is frozen, that counts as one tick.
 const tick = 15 * time.Second
 
 func silentFor(d time.Duration) error { return fmt.Errorf("%w for %v", sentinel.ErrSilent, d) }
 
-// A Client ends a request whose response does not begin or go on for [MaxSilence]. Only the time in
-// which the caller waits for the server counts. A request's own body is bounded by [Conn].
+// A Client cancels a request whose response does not begin, or stalls, for [MaxSilence]. Only the time in
+// which the caller waits for the server counts. [Conn] provides the timeout for sending the request's body.
 type Client struct {
 	Next aws.HTTPClient
-	// Patience, once it is hurried, cuts that time to 15 seconds for a read. A write keeps its time, since
-	// one without an answer makes the next owner wait.
+	// Patience shortens the timeout of reads to 15 seconds after [Patience.Hurry]. Writes keep the full
+	// timeout, because a write without a final response makes the next owner wait.
 	Patience *Patience
 	// Log gets a warning if a read has had to wait for 15 seconds.
 	Log *slog.Logger
@@ -129,7 +129,7 @@ func (s *stopwatch) stop() {
 	}
 }
 
-// close stops s for good. A server may answer before the request has been written.
+// close stops s permanently. A server may respond before the request has been written.
 func (s *stopwatch) close() {
 	s.mu.Lock()
 	s.closed = true
@@ -137,14 +137,15 @@ func (s *stopwatch) close() {
 	s.stop()
 }
 
-// A Conn fails a write of which the server takes no byte for [MaxSilence]. Above the connection, a slow
-// link could not be told from a dead one, since a body is read in large blocks.
+// A Conn fails a write if the server accepts none of its bytes for [MaxSilence]. A higher layer could not
+// distinguish a slow link from a broken one, because a body is read in large blocks.
 type Conn struct {
 	net.Conn
 	hasDeadline atomic.Bool
 }
 
-// SetWriteDeadline implements net.Conn. A deadline, such as TLS sets for closing, replaces the bound.
+// SetWriteDeadline implements net.Conn. A deadline, such as the one that TLS sets for closing,
+// replaces the timeout.
 func (c *Conn) SetWriteDeadline(t time.Time) error {
 	c.hasDeadline.Store(!t.IsZero())
 	return c.Conn.SetWriteDeadline(t)
@@ -156,7 +157,7 @@ func (c *Conn) Write(p []byte) (written int, _ error) {
 		return c.Conn.Write(p)
 	}
 	for silence := time.Duration(0); silence < MaxSilence; {
-		_ = c.Conn.SetWriteDeadline(time.Now().Add(tick)) // if it is closed, the write says so
+		_ = c.Conn.SetWriteDeadline(time.Now().Add(tick)) // if the connection is closed, Write reports it
 		n, err := c.Conn.Write(p[written:])
 		written += n
 		if !errors.Is(err, os.ErrDeadlineExceeded) {

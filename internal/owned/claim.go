@@ -2,8 +2,8 @@ package owned
 
 import "github.com/s3fence/s3fence/guard"
 
-// Claimed reports whether f shows tok as the owner, with nobody to wait for. If f was just read, a claim
-// on a proven store would only read it again. f may be nil.
+// Claimed reports whether f shows tok as the owner, with no previous owner to wait for. If f was just read, a
+// claim on a tested store would only read it again. f may be nil.
 func Claimed(f *guard.ExclusiveScope, tok guard.Token) bool {
 	if f == nil || f.Issuer != tok.Issuer() || f.Number != tok.Number() {
 		return false

@@ -1,5 +1,5 @@
-// Package owned says which keys an exclusive scope owns, for callers that have only its prefixes.
-// The rule itself is [guard.ExclusiveScope.Covers], which the guard applies to each write.
+// Package owned says which keys an exclusive scope owns, for callers that have only its prefixes. The rule
+// itself is [guard.ExclusiveScope.Covers], which a Guard applies to each write.
 package owned
 
 import (
@@ -9,13 +9,13 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// Covers reports whether a scope with these prefixes owns the object at name. They are all URLs, or
+// Covers reports whether a scope with these prefixes owns the object at name. The arguments are all URLs, or
 // all keys of one bucket.
 func Covers(prefixes []string, name string) bool {
 	return (&guard.ExclusiveScope{Owns: prefixes}).Covers(name)
 }
 
-// Within reports whether one of the prefixes is folder, or lies below it.
+// Within reports whether one of the prefixes equals the given prefix, or lies below it.
 func Within(prefixes []string, folder string) bool {
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(prefix, folder) })
 }
@@ -26,7 +26,7 @@ func Reaches(prefixes []string, url string) bool {
 	return Covers(prefixes, url) || (strings.HasSuffix(url, "/") && Within(prefixes, url))
 }
 
-// Check refuses a url that the scope does not reach. Its fence is under home.
+// Check refuses a url for which [Reaches] is false. home is the root of the scope's fence.
 func Check(scope, home string, prefixes []string, url string) error {
 	if Reaches(prefixes, url) {
 		return nil

@@ -12,7 +12,7 @@ import (
 	"github.com/s3fence/s3fence/internal/scope"
 )
 
-// pretend makes the scope in a draft, so that a dry run can show what its first owner would do.
+// pretend creates the scope in an in-memory draft, so that a dry run can show what its first owner would do.
 func (o *Owner) pretend(ctx context.Context, found scope.Scope) (err error) {
 	s := o.scope
 	if _, ok := s.Site.Options.RootStore.(*draft); !ok {

@@ -7,7 +7,7 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// An eventRecorder keeps the tokens of a worker's events.
+// An eventRecorder stores the tokens of a worker's events.
 type eventRecorder interface {
 	HasEvents(ctx context.Context, scope string) (bool, error)
 }
@@ -24,10 +24,10 @@ func recorderOf(iss guard.Issuer) (recorder eventRecorder, ok bool) {
 	return recorder, ok
 }
 
-// HasEvents reports whether the scope, of which tok is a token, is known to have numbered a worker's events.
-// It only serves a warning, so it reports false if it can't tell.
+// HasEvents reports whether the scope, of which tok is a token, is known to have issued tokens for a worker's
+// events. The result is used only for a warning, so errors count as false.
 func (s *Scope) HasEvents(ctx context.Context, tok guard.Token) bool {
-	mayLackIssuer := !s.Token.IsZero() && s.Site.IssuerIsImplicit // a token that was given needs none
+	mayLackIssuer := !s.Token.IsZero() && s.Site.IssuerIsImplicit // a supplied token needs no issuer
 	if tok.Home() != "" || tok.Issuer().Numbered() || mayLackIssuer {
 		return false
 	}

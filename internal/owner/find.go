@@ -1,6 +1,6 @@
-// Package owner makes a program the owner of a scope. [Find] locates the scope. [Scope.Take] gets
-// a token, from the counter, with the lease, or for a number. [Owner.Claim] shuts the former owner
-// out and waits for it, and [Owner.Close] gives everything back.
+// Package owner makes a program the owner of a scope. [Find] locates the scope. [Scope.Take] gets a token:
+// from the counter alone, together with the lease, or from a supplied number. [Owner.Claim] fences out the
+// previous owner and waits for its requests, and [Owner.Close] releases the permits and the lease.
 package owner
 
 import (
@@ -21,13 +21,13 @@ import (
 // A Scope is a scope that was found, and how this program gets its token.
 type Scope struct {
 	Name string
-	// URL is the prefix with its slash, if the scope was given as one. It need not exist yet.
+	// URL is the prefix with a trailing slash, if the scope was given as a URL. The scope need not exist yet.
 	URL string
 	// Site has the scope's counter, and its Home if the scope is exclusive.
 	Site site.Site
-	// Number, unless it is zero, is the one that the program brings to a numbered scope.
+	// Number, unless it is zero, is the number that the program supplies for a numbered scope.
 	Number guard.Number
-	// Token, unless it is zero, is that of an owner which the program joins.
+	// Token, unless it is zero, is the token of an existing owner that the program joins.
 	Token guard.Token
 	// Outer are the runs that surround the program.
 	Outer []*Outer
@@ -36,7 +36,7 @@ type Scope struct {
 	prefix prefix
 }
 
-// readings are what was read while the scope was found. Taking a token need not repeat them.
+// readings caches what was read while finding the scope, so that taking a token need not read it again.
 type readings struct {
 	at     time.Time
 	bucket string
@@ -45,7 +45,7 @@ type readings struct {
 	lease  *issuer.LeaseRecord
 }
 
-// recent returns the readings, without those that are too old to rely on.
+// recent returns the cached reads, without those that are too old to rely on.
 func (s *Scope) recent() readings {
 	if time.Since(s.seen.at) > peekTimeout {
 		s.seen.fence = nil
@@ -54,7 +54,7 @@ func (s *Scope) recent() readings {
 	return s.seen
 }
 
-// peekTimeout limits a reading that only improves a message.
+// peekTimeout limits a read that only improves a message. It is also the maximum age of cached reads.
 const peekTimeout = 5 * time.Second
 
 // A Query says which scope to find.
@@ -64,15 +64,16 @@ type Query struct {
 	Number guard.Number
 	// File says that Name must be the URL of one file.
 	File bool
-	// Near is the bucket that the program works in, if that is known. Without a root, the fence of a
-	// numbered scope is at its top.
+	// Near is the bucket that the program works in, if that is known. Without a root, the fence of a numbered
+	// scope is at the top level of this bucket.
 	Near string
-	// Writes reports whether the program is about to take a token and write to Near. All that this
-	// takes is then read at once.
+	// Writes reports whether the program is about to take a token and write to Near. Find then prefetches,
+	// concurrently, what those steps need.
 	Writes bool
-	// Leases reports whether that token comes with the lease, so that [Scope.NoteLease] needs no reading.
+	// Leases reports whether that token will be taken with the lease. The lease then need not be prefetched
+	// for [Scope.NoteLease].
 	Leases bool
-	// DryRun is that of [Options.Claim].
+	// DryRun is the DryRun field of [Options.Claim].
 	DryRun bool
 }
 
@@ -81,8 +82,8 @@ func Of(at site.Site, tok guard.Token) *Scope {
 	return &Scope{Name: tok.Scope(), Site: at.For(tok.Scope()).At(tok.Home()), Token: tok, prefix: prefix{configured: at}}
 }
 
-// Find finds out whether a scope is exclusive, and where its fence is. It changes nothing. A counter
-// that can't be used counts as a shared scope's, since taking a number reports what is wrong with it.
+// Find determines whether a scope is exclusive, and where its fence is. It changes nothing. If the counter is
+// unusable, the scope is treated as shared, and taking a number reports the problem later.
 func Find(ctx context.Context, at site.Site, q Query) (*Scope, error) {
 	if q.File || scope.IsURL(q.Name) {
 		s, err := findURL(ctx, at, q)
@@ -104,14 +105,14 @@ func Find(ctx context.Context, at site.Site, q Query) (*Scope, error) {
 	return s, nil
 }
 
-// Numbered reports whether the program brings a number, so that no counter is asked.
+// Numbered reports whether the program supplies its own number instead of using a counter.
 func (s *Scope) Numbered() bool { return s.Number != guard.Number{} }
 
 // Exclusive reports whether the scope is known to be exclusive.
 func (s *Scope) Exclusive() bool { return s.Site.Home != "" }
 
-// findCounted asks the counter for the scope's home. For a writer it reads the fence, the profile
-// and the lease meanwhile, where they most likely are.
+// findCounted reads the scope's home from its counter. For a writer, it concurrently prefetches the fence,
+// the profile and the lease from their most likely locations.
 func (s *Scope) findCounted(ctx context.Context, q Query) error {
 	var ahead sync.WaitGroup
 	defer ahead.Wait()
@@ -165,7 +166,7 @@ func (s *Scope) findNumbered(ctx context.Context, near string) error {
 	g, state, err := s.nearbyFence(ctx, near)
 	isRepair := func(c guard.Cure) bool { return c.Kind == guard.CureRebuildFence || c.Kind == guard.CureUndo }
 	if r, ok := errors.AsType[*guard.Refusal](err); ok && slices.ContainsFunc(r.Cures, isRepair) {
-		r.Cures = nil // they count on a counter
+		r.Cures = nil // those fixes need a counter
 		r.Detail += "; if the scope is shared, undo that or remove the fence; " + rebuildNumbered
 	}
 	switch {
@@ -184,7 +185,8 @@ func (s *Scope) findNumbered(ctx context.Context, near string) error {
 
 const rebuildNumbered = "to rebuild a lost fence, repeat the scope's init --numbered with a --number above every one used so far"
 
-// unlessNumbered returns the error of an issuer that can't be reached, unless the scope needs none.
+// unlessNumbered returns issuerErr, the error of an unreachable issuer. If the scope is numbered and so needs
+// no issuer, it returns the Guard's refusal instead.
 func (s *Scope) unlessNumbered(ctx context.Context, near string, issuerErr error) error {
 	if errors.Is(issuerErr, usage.Err) {
 		return issuerErr
@@ -198,7 +200,8 @@ func (s *Scope) unlessNumbered(ctx context.Context, near string, issuerErr error
 	return issuerErr
 }
 
-// nearbyFence reads the fence without asking an issuer where it is. The Guard is nil if nothing says so.
+// nearbyFence reads the fence without asking an issuer where it is. The Guard is nil if neither the site nor
+// near gives a location.
 func (s *Scope) nearbyFence(ctx context.Context, near string) (g *guard.Guard, state guard.ScopeState, err error) {
 	if g, err = s.Site.RootGuard(ctx, near); g != nil {
 		state, err = g.ScopeState(ctx, "", s.Name)
@@ -206,8 +209,8 @@ func (s *Scope) nearbyFence(ctx context.Context, near string) (g *guard.Guard, s
 	return g, state, err
 }
 
-// Guard returns a Guard for the scope's writes to bucket. Where it can, that is the one which has
-// read the fence already.
+// Guard returns a Guard for the scope's writes to bucket. If possible, it reuses the Guard that has already
+// read the fence.
 func (s *Scope) Guard(ctx context.Context, bucket string) (*guard.Guard, error) {
 	if s.seen.guard != nil && s.seen.bucket == bucket {
 		return s.seen.guard, nil
@@ -224,8 +227,8 @@ func (s *Scope) RootGuard(ctx context.Context) (*guard.Guard, error) {
 	return s.Guard(ctx, bucket)
 }
 
-// Fence returns a recent reading of an exclusive scope's fence through g, and nil for a shared
-// scope. A fence that is lost or damaged, or that g would look for under another root, is refused.
+// Fence returns an exclusive scope's fence, as recently read through g, and nil for a shared scope. A fence
+// that is lost or damaged, or that g would look for under another root, is refused.
 func (s *Scope) Fence(ctx context.Context, g *guard.Guard) (*guard.ExclusiveScope, error) {
 	if !s.Exclusive() {
 		return nil, nil
@@ -246,7 +249,7 @@ func (s *Scope) Fence(ctx context.Context, g *guard.Guard) (*guard.ExclusiveScop
 	return fence, err
 }
 
-// Owns returns the prefixes of an exclusive scope, as [Scope.Fence] has them, and nil for a shared scope.
+// Owns returns the prefixes of an exclusive scope, from [Scope.Fence], and nil for a shared scope.
 func (s *Scope) Owns(ctx context.Context, g *guard.Guard) ([]string, error) {
 	if s.prefix.missing {
 		return []string{s.URL}, nil

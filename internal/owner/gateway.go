@@ -46,8 +46,8 @@ func OpenSessions(o *gateway.Options, places []Place, open func(bucket string) (
 	return nil
 }
 
-// Loss returns why a gateway's event ends the work of the scope's owner, or nil: a write was late,
-// the store has changed, or an exclusive scope has lost its fence.
+// Loss returns why a gateway's event ends the work of the scope's owner, or nil: a write was stale, the store
+// has changed, or an exclusive scope has lost its fence.
 func (s *Scope) Loss(e gateway.Event) error {
 	if s.Exclusive() {
 		return cmp.Or(e.Stale, e.Changed, e.Lost)
@@ -68,8 +68,8 @@ type Stopper struct {
 // NewStopper returns the Stopper of g.
 func NewStopper(g *gateway.Gateway) *Stopper { return &Stopper{g, make(chan struct{}, 1)} }
 
-// Stop is [gateway.Gateway.Stop] within [StopTimeout], also if ctx has ended. A second call waits
-// for the first, so that a program does not end while its uploads are being aborted.
+// Stop calls [gateway.Gateway.Stop] with a timeout of [StopTimeout], even if ctx has ended. A second call
+// waits for the first, so that a program does not exit while its uploads are being aborted.
 func (s *Stopper) Stop(ctx context.Context, reason error) error {
 	s.turn <- struct{}{}
 	defer func() { <-s.turn }()

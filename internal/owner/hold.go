@@ -12,18 +12,18 @@ import (
 
 // A Hold says how a program keeps its scope while it works.
 type Hold struct {
-	// TTL is that of the lease, and zero means the default. The owner of a numbered scope has no
-	// lease, and looks for a higher number three times per TTL.
+	// TTL is the lease's time to live, and zero means the default. The owner of a numbered scope has no
+	// lease, and checks for a higher number three times per TTL.
 	TTL time.Duration
-	// Wait is how long to wait for a lease that is held. TakeOver displaces its holder instead.
+	// Wait is how long to wait for a lease that is held. TakeOver seizes the lease instead.
 	Wait     time.Duration
 	TakeOver bool
 }
 
-// Plan returns the options of [Scope.Take] for a program that holds the scope: it takes the lease,
-// or watches the fence of a numbered scope. A program that joins an owner does neither.
+// Plan returns the options of [Scope.Take] for a program that holds the scope: it takes the lease, or watches
+// the fence of a numbered scope. A program that joins an owner does neither.
 //
-// Plan writes nothing, so a wrong TTL makes no scope and uses no number. A take-over may change the
+// Plan writes nothing, so an invalid TTL creates no scope and uses no number. A takeover may change the
 // scope's root: see [Scope.Holder].
 func (s *Scope) Plan(ctx context.Context, h Hold) (opts Options, err error) {
 	ttl := cmp.Or(h.TTL, issuer.DefaultLeaseTTL)

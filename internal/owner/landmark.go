@@ -9,10 +9,10 @@ import (
 	"github.com/s3fence/s3fence/internal/site"
 )
 
-// A Landmark is the state by which a scope is known again. With other credentials the same names may
-// lead to other state, such as the bucket of another tenant or the table of another account.
+// A Landmark identifies a scope's stored state, so that it can be recognised later. With other credentials,
+// the same names may refer to other state, such as another tenant's bucket or another account's table.
 type Landmark struct {
-	// Site is the scope's. Give it another Bucket and Table to look with other credentials.
+	// Site is the scope's site. Replace its Bucket and Table to check with other credentials.
 	Site site.Site
 
 	scope   string
@@ -21,8 +21,8 @@ type Landmark struct {
 	counted bool           // whether the owner uses the counter
 }
 
-// Landmark returns what is known of the scope now. g is that of [Scope.Take], and tok is zero until
-// the owner has a token. It sends no request.
+// Landmark returns what is known of the scope now. g is the Guard passed to [Scope.Take], and tok is zero
+// until the owner has a token. It sends no request.
 func (s *Scope) Landmark(g *guard.Guard, tok guard.Token) Landmark {
 	l := Landmark{Site: s.Site, scope: s.Name, issuer: tok.Issuer(), counted: s.Token.IsZero() && !s.Numbered()}
 	if tok.IsZero() && s.seen.fence != nil {
@@ -34,8 +34,8 @@ func (s *Scope) Landmark(g *guard.Guard, tok guard.Token) Landmark {
 	return l
 }
 
-// Check reads the scope's fence and its counter, as far as the owner uses them, and fails unless they
-// are this scope's. A newer owner does not make it fail, so that the old one can learn of it.
+// Check reads the scope's fence and counter, if the owner uses them, and fails unless they belong to this
+// scope. A newer owner is not an error, so that the previous owner can still learn that it was fenced out.
 func (l Landmark) Check(ctx context.Context) error {
 	at := site.New(l.Site)
 	at.Memory = nil

@@ -42,7 +42,7 @@ func LeaseHolder(suffix string) string {
 	return who[max(0, len(who)-issuer.MaxLeaseOwner):]
 }
 
-// Identify makes Guards name this process, with a label, to the owners before and after it.
+// Identify sets the options with which Guards describe this process and its label to previous and later owners.
 func Identify(o *guard.Options, label string) {
 	o.Owner = Me()
 	o.Holder = fmt.Sprintf("%s pid %d", Me().Host, os.Getpid())
@@ -105,7 +105,7 @@ func (o *Owner) releaseLease(ctx context.Context) error {
 	}
 }
 
-// claimOnFence reads the claim on the scope's fence. The first call uses a recent reading.
+// claimOnFence reads the claim on the scope's fence. The first call may use a cached read.
 func (o *Owner) claimOnFence(ctx context.Context, name string) (*guard.Record, error) {
 	if !o.scope.Exclusive() {
 		return o.Guard.Claimed(ctx, name)
@@ -121,8 +121,8 @@ func (o *Owner) claimOnFence(ctx context.Context, name string) (*guard.Record, e
 	return fence.Claim(), nil
 }
 
-// NoteLease precedes taking a number without the lease. If the lease of an exclusive scope is in
-// the way, it says what the issuer will wait for, or refuses to wait. In a shared scope it only warns.
+// NoteLease is called before taking a number without the lease. If an exclusive scope's lease is held, it tells
+// the user what the issuer will wait for, or returns an error if NoWait is set. In a shared scope it only warns.
 func (s *Scope) NoteLease(ctx context.Context, leases issuer.LeaseStore) error {
 	r := s.recent().lease
 	if r == nil {
@@ -132,7 +132,7 @@ func (s *Scope) NoteLease(ctx context.Context, leases issuer.LeaseStore) error {
 	case r == nil || r.Free():
 	case !s.Exclusive():
 		s.Site.Options.Logger.WarnContext(ctx, "the scope's lease is held, and this command takes a newer token, which can make the holder's writes stale", "scope", s.Name, "holder", r.String())
-	case time.Until(r.Expiry()) <= 0: // the issuer will end it at once
+	case time.Until(r.Expiry()) <= 0: // expired: the issuer will end it immediately
 	case s.Site.Options.NoWait:
 		return &issuer.LeaseError{
 			Reason: issuer.ErrLeaseHeld, Scope: s.Name, Holder: *r, Detail: "held by " + r.String(),
@@ -144,8 +144,8 @@ func (s *Scope) NoteLease(ctx context.Context, leases issuer.LeaseStore) error {
 	return nil
 }
 
-// Holder reads the lease in order to displace its holder. A claim under another root would not fence
-// the holder, so its root becomes the scope's.
+// Holder reads the lease for a takeover. The scope switches to the holder's root, because a claim under
+// another root would not fence out the holder.
 func (s *Scope) Holder(ctx context.Context) (issuer.LeaseRecord, error) {
 	leases, err := s.Site.Issuer(ctx)
 	if err != nil {
@@ -166,7 +166,7 @@ func (s *Scope) Holder(ctx context.Context) (issuer.LeaseRecord, error) {
 // toDisplace returns the token of the lease's holder for [Lease.TakeOver], zero if there is none.
 // See [Scope.Holder].
 func (s *Scope) toDisplace(ctx context.Context) (guard.Token, error) {
-	if s.prefix.unsettled { // it has had no owner, and may have no counter yet
+	if s.prefix.unsettled { // the scope has had no owner, and may have no counter yet
 		return guard.Token{}, nil
 	}
 	held, err := s.Holder(ctx)

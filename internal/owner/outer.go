@@ -10,14 +10,13 @@ import (
 	"github.com/s3fence/s3fence/internal/site"
 )
 
-// An Outer is the owner of a run that surrounds the program. Once that run is replaced, the program
-// must get no token of any scope, since a fresh one would be ahead of those that the successor's
-// steps have taken.
+// An Outer is the owner of a run that surrounds the program. Once that run is fenced out, the program must not get
+// a token for any scope, because a new token would be higher than those that the successor's steps have taken.
 //
-// So its fence is read at three points:
-//   - before a lease or a token is taken, which could displace a step of the successor;
-//   - when the token is taken and has not claimed yet. If the run owns its scope even then, every
-//     token that a successor takes is higher;
+// So the run's fence is read at three points:
+//   - before taking a lease or a token, which could displace a step of the successor;
+//   - between taking the token and claiming with it. If the run still owns its scope then, every token that a
+//     successor takes is higher;
 //   - after the claim, which may have waited for minutes.
 type Outer struct {
 	Token guard.Token
@@ -27,17 +26,18 @@ type Outer struct {
 	// the fence. Only a newer owner is an error then.
 	Foreign bool
 
-	unreadable bool // a warning has said so
+	unreadable bool // the fence can't be read, and a warning was logged
 }
 
-// RunsVariable lists the runs that surround a program, as a URL's query whose names are their tokens.
+// RunsVariable is the environment variable that lists the runs that surround a program. Its value is a URL
+// query string whose keys are their tokens.
 const RunsVariable = "S3FENCE_RUNS"
 
-// RunVariables names the variables that make a program a part of a run, with spaces between them.
+// RunVariables is the space-separated list of the environment variables that make a program part of a run.
 const RunVariables = RunsVariable + " S3FENCE_RUN S3FENCE_TOKEN S3FENCE_SCOPE S3FENCE_SEQUENCE"
 
-// ForeignRun returns the owner of a surrounding run of which only the token is known, and the root
-// that the run has passed on. Its fence is looked for in the store of at.
+// ForeignRun returns the owner of a surrounding run when only its token and the root that it passed on are
+// known. The run's fence is read from the store of the site at.
 func ForeignRun(tok guard.Token, root string, at site.Site) *Outer {
 	at.Memory = nil
 	at.Root = cmp.Or(tok.Home(), root)
@@ -47,7 +47,7 @@ func ForeignRun(tok guard.Token, root string, at site.Site) *Outer {
 // A ReplacedError means that a newer owner has claimed the scope of a surrounding run.
 type ReplacedError struct {
 	error
-	// Token is that run's.
+	// Token is that run's token.
 	Token guard.Token
 }
 
@@ -60,7 +60,8 @@ func (s *Scope) CheckOuter(ctx context.Context) error { return s.checkOuter(ctx,
 // checkOuter is [Scope.CheckOuter] for a program that has taken the token own.
 func (s *Scope) checkOuter(ctx context.Context, own guard.Token) error {
 	for _, run := range s.Outer {
-		// In its own scope the program would find its own claim. Another store may have a scope of that name.
+		// Skip the program's own scope, where it would find its own claim. Compare the issuer too, because
+		// another store may have a scope with the same name.
 		sameScope := run.Token.Scope() == own.Scope() && run.Token.Issuer() == own.Issuer()
 		if run.unreadable || sameScope {
 			continue
@@ -80,8 +81,8 @@ func (s *Scope) checkOuter(ctx context.Context, own guard.Token) error {
 	return nil
 }
 
-// checkOuter is [Scope.CheckOuter] for a program that has taken its token. One that joins an owner
-// has taken none.
+// checkOuter is [Scope.CheckOuter] for a program that has taken its token. It skips a program that joins an
+// owner, which takes no token.
 func (o *Owner) checkOuter(ctx context.Context) error {
 	if !o.Nested() {
 		return nil

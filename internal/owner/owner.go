@@ -14,11 +14,11 @@ import (
 // An Owner is a program's hold on a scope: a token, and perhaps the lease.
 type Owner struct {
 	Token guard.Token
-	// Fresh reports whether the token was taken just now. Counter has issued it, unless it came with
-	// the lease or for a number.
+	// Fresh reports whether the token was taken just now. Counter is its issuer, unless the token came with
+	// the lease or from a supplied number.
 	Fresh   bool
 	Counter issuer.ExclusiveIssuer
-	// Guard is the one that was given to [Scope.Take].
+	// Guard is the Guard that was passed to [Scope.Take].
 	Guard *guard.Guard
 	// Claimed is the result of the claim, once one was tried.
 	Claimed guard.Result
@@ -36,11 +36,11 @@ type Owner struct {
 // with [Owner.Close]. Its cause says which. The end of the context of [Scope.Take] does not end it.
 func (o *Owner) Context() context.Context { return o.ctx }
 
-// Depose ends the owner's context, because a write was refused as late.
+// Depose ends the owner's context, because a write was refused as stale.
 func (o *Owner) Depose(why error) { o.end(why) }
 
-// Claim claims the scope, or joins the owner of an exclusive scope. There it returns when no request
-// of a former owner can be applied any more, so read and list only after it.
+// Claim claims the scope, or joins the owner of an exclusive scope. In an exclusive scope it returns only
+// when no request of a previous owner can be applied any more, so read and list only afterwards.
 func (o *Owner) Claim(ctx context.Context) error {
 	if o.Claimed.Outcome != "" {
 		return nil
@@ -51,8 +51,8 @@ func (o *Owner) Claim(ctx context.Context) error {
 	})
 }
 
-// ClaimUnlessOwner is [Owner.Claim] in an exclusive scope, for a caller whose next step reads the fence
-// again and claims by itself, as a transfer does. It spares a reading if [Scope.Take] saw the token as the owner.
+// ClaimUnlessOwner is [Owner.Claim] in an exclusive scope, for a caller whose next step reads the fence again
+// and claims by itself, as a transfer does. It saves a read if [Scope.Take] saw the token as the owner.
 func (o *Owner) ClaimUnlessOwner(ctx context.Context) error {
 	if o.Token.Home() == "" {
 		return nil
@@ -63,12 +63,12 @@ func (o *Owner) ClaimUnlessOwner(ctx context.Context) error {
 	return o.Claim(ctx)
 }
 
-// Session claims the scope through g, unless this token has, and returns the session for writes
-// through g. next, unless nil, counts their sequence.
+// Session claims the scope through g, unless this token has already claimed it, and returns the session for
+// writes through g. next, unless nil, returns the sequence number of each write.
 func (o *Owner) Session(ctx context.Context, g *guard.Guard, next func(context.Context) (int64, error)) (s *guard.Session, err error) {
 	err = o.claiming(ctx, func(ctx context.Context) (err error) {
 		opts := guard.SessionOptions{Next: next}
-		// A lease's fresh token can't have claimed the scope, unless its counter went back.
+		// A lease's fresh token can't have claimed the scope, unless its counter was rolled back.
 		mayHave := !o.Fresh || o.lease == nil || g != o.Guard
 		if s, err = g.ResumeSession(ctx, o.Token, &opts); mayHave && errors.Is(err, guard.ErrReplayed) {
 			opts.NoClaim = true
@@ -79,7 +79,7 @@ func (o *Owner) Session(ctx context.Context, g *guard.Guard, next func(context.C
 	return s, err
 }
 
-// claiming runs a step that claims the scope, and that its loss cuts short.
+// claiming runs a step that claims the scope, and cancels the step if the owner loses the scope.
 func (o *Owner) claiming(ctx context.Context, step func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -97,9 +97,9 @@ func (o *Owner) claiming(ctx context.Context, step func(context.Context) error) 
 // ErrClosed is the cause of the context of an Owner that was closed.
 var ErrClosed = errors.New("the owner is closed")
 
-// Close waits for the requests in flight of the site's Guards, and gives up their permits and then
-// the lease: a standby that found the permits would wait. It works even if ctx has ended, and may be
-// called again, also concurrently. An error costs the next owner a wait, and nothing else.
+// Close waits for the in-flight requests of the site's Guards, releases their permits, and then releases the
+// lease. In the other order, a standby would find the permits and wait. Close works even if ctx has ended,
+// and may be called repeatedly or concurrently. An error means only that the next owner has to wait.
 func (o *Owner) Close(ctx context.Context) error {
 	o.end(ErrClosed)
 	err := o.scope.Site.Release(ctx)

@@ -13,7 +13,7 @@ type Run struct {
 	Token guard.Token
 	// Sequence is the file that counts the writes under the token.
 	Sequence string
-	// Place is nil if the run is an older s3fence's, which does not say where its fence is.
+	// Place is nil if the run was started by an older release, which does not say where its fence is.
 	Place *RunPlace
 }
 
@@ -25,7 +25,7 @@ type RunPlace struct {
 	URL   string // of the scope, for messages
 }
 
-// A StoreAddress is the folder of an embedded store, or the endpoint and the region of any other.
+// A StoreAddress is the directory of an embedded store, or the endpoint and the region of any other store.
 type StoreAddress struct{ Local, Endpoint, Region string }
 
 // Runs are the contents of [RunsVariable]: for each run's token, its sequence file and its place.
@@ -71,7 +71,7 @@ func (runs Runs) Of(scope string) (newest Run) {
 // Sequence returns the sequence file of the run with this token, or "".
 func (runs Runs) Sequence(tok guard.Token) string { return url.Values(runs).Get(tok.String()) }
 
-// With returns runs and one more. A run that joins a surrounding one leaves that one's place.
+// With returns a copy of runs with run added. If run joins a surrounding run, the existing place is kept.
 func (runs Runs) With(run Run) Runs {
 	all := Runs{}
 	maps.Copy(all, runs)

@@ -17,20 +17,20 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// Options say how a token is taken. With none of them, it is the counter's next one.
-// Lease and Watch come from [Scope.Plan].
+// Options say how a token is taken. By default, it is the counter's next token. Lease and Watch
+// come from [Scope.Plan].
 type Options struct {
-	// Writes is the URL of the object, or of the prefix with its slash, that the program is about to
-	// write. If an exclusive scope does not own it, no number is taken and nobody is deposed. The
-	// refusal of a late claim names it.
+	// Writes is the URL of the object, or of the prefix with a trailing slash, that the program is about to
+	// write. If an exclusive scope does not own it, no number is taken and nobody is fenced out. The refusal
+	// of a stale claim names this URL.
 	Writes string
-	// Lease, unless nil, has the token taken with the scope's lease. A numbered scope has none.
+	// Lease, unless nil, takes the token together with the scope's lease. A numbered scope has no lease.
 	Lease *Lease
-	// Watch, unless zero, is how often an owner without a lease looks for a newer one.
+	// Watch, unless zero, is how often an owner without a lease checks for a newer owner.
 	Watch time.Duration
-	// Resume, unless zero, is the token of an earlier process to go on with.
+	// Resume, unless zero, is the token of an earlier process that this process continues to use.
 	Resume guard.Token
-	// Claim refines the claim. A dry run uses the number that would be next, and takes none.
+	// Claim holds the options of the claim. A dry run uses the number that would be next, and takes none.
 	Claim guard.ClaimOptions
 }
 
@@ -40,9 +40,10 @@ type OutsideError struct{ error }
 func (e OutsideError) Unwrap() error { return e.error }
 
 // Take gets the token. g is the Guard that will claim the scope; it may be nil for a shared scope
-// that is not claimed. A number is claimed at once, as by [Owner.Claim]. The first use of a URL makes its scope.
+// that is not claimed. A supplied number is claimed immediately, as by [Owner.Claim]. The first use
+// of a URL creates its scope.
 //
-// The Owner is never nil, and must be closed also after an error. It then has a Token if one is used up.
+// The Owner is never nil, and must be closed even after an error. It then has a Token if a number was consumed.
 func (s *Scope) Take(ctx context.Context, g *guard.Guard, opts Options) (*Owner, error) {
 	o := &Owner{Token: s.Token, Guard: g, scope: s, opts: opts}
 	o.ctx, o.end = context.WithCancelCause(context.WithoutCancel(ctx))
@@ -76,7 +77,7 @@ func (o *Owner) take(ctx context.Context) (err error) {
 	}
 	fence := s.seen.fence
 	switch {
-	case !o.Token.IsZero(): // that of a dry run's first use
+	case !o.Token.IsZero(): // prepare has made up a token for a dry run's first use
 		return nil
 	case !o.opts.Resume.IsZero():
 		return o.resume(ctx)
@@ -97,22 +98,22 @@ func (o *Owner) take(ctx context.Context) (err error) {
 	return scope.OtherKind(err, s.URL, fence, s.Numbered())
 }
 
-// Owned refuses the URL of an object or a prefix that is outside an exclusive scope, or that the store
-// may take for one that is.
+// Owned refuses the URL of an object or a prefix that is outside an exclusive scope, or that the store may
+// interpret as a key outside it.
 func (s *Scope) Owned(ctx context.Context, g *guard.Guard, url string) error {
 	owns, err := s.Owns(ctx, g)
 	if owns == nil {
 		return err
 	}
-	// A first use has nobody to depose, and may have yet to prove the store.
+	// A first use skips the path check: it fences nobody out, and the store may not have been tested yet.
 	if err := owned.Check(s.Name, s.Site.Home, owns, url); err != nil || s.prefix.missing {
 		return err
 	}
-	_, key, _ := s3text.ParseURL(url) // the scope owns it
+	_, key, _ := s3text.ParseURL(url) // valid, since the scope owns it
 	if err := g.CheckPath(ctx, key); errors.Is(err, guard.ErrInvalid) {
 		return err
 	}
-	return nil // the write reports a store that is not proven
+	return nil // the write itself reports an untested store
 }
 
 func (o *Owner) claimNumber(ctx context.Context) (err error) {
@@ -132,7 +133,7 @@ func (f issueFunc) Issue(ctx context.Context, _ string) (guard.Token, error) { r
 // issue takes the counter's next number, and compares it with the fence.
 func (o *Owner) issue(ctx context.Context) (err error) {
 	s := o.scope
-	fence, err := s.Fence(ctx, o.Guard) // Issue would take a damaged one for a shared scope's
+	fence, err := s.Fence(ctx, o.Guard) // Issue would mistake a damaged fence for a shared scope's
 	if err != nil {
 		return err
 	}
@@ -146,14 +147,14 @@ func (o *Owner) issue(ctx context.Context) (err error) {
 	} else if err := s.NoteLease(ctx, counter); err != nil {
 		return err
 	}
-	if after, ok := iss.(guard.ClaimedIssuer); ok && inUse(fence) { // no second reading of the fence
+	if after, ok := iss.(guard.ClaimedIssuer); ok && inUse(fence) { // avoids a second read of the fence
 		tok, err := after.IssueAfter(ctx, *fence.Claim())
 		if err != nil || (tok.Home() == s.Site.Home && tok.Issuer() == fence.Issuer && tok.Number() > fence.Number) {
 			o.Token = tok
 			o.Counter = counter
 			return err
 		}
-		iss = issueFunc(func(context.Context) (guard.Token, error) { return tok, nil }) // for the Guard's refusal
+		iss = issueFunc(func(context.Context) (guard.Token, error) { return tok, nil }) // let the Guard build the refusal
 	}
 	if o.Guard == nil {
 		o.Token, err = iss.Issue(ctx, s.Name)
@@ -164,12 +165,12 @@ func (o *Owner) issue(ctx context.Context) (err error) {
 	return err
 }
 
-// counter opens the issuer for taking a number. If its bucket is not proven and the scope has no
-// counter there, the refusal has the cures for the counter, since making the scope proves the bucket.
+// counter opens the issuer for taking a number. If the issuer's bucket is untested and the scope has no counter
+// there, the refusal carries the fixes for the missing counter, because creating the scope also tests the bucket.
 func (s *Scope) counter(ctx context.Context) (issuer.ExclusiveIssuer, error) {
 	proven, err := s.Site.ProvenIssuer(ctx)
 	if r, ok := errors.AsType[*guard.Refusal](err); ok && provable(r) {
-		iss, _ := s.Site.Issuer(ctx) // it is open
+		iss, _ := s.Site.Issuer(ctx) // already open
 		_, _, peekErr := iss.Peek(ctx, s.Name)
 		if missing, ok := errors.AsType[*issuer.Error](peekErr); ok {
 			r.Cures = missing.Cures
@@ -179,7 +180,7 @@ func (s *Scope) counter(ctx context.Context) (issuer.ExclusiveIssuer, error) {
 	return proven, err
 }
 
-// provable reports whether r refuses a store that a proof may make usable.
+// provable reports whether r refuses a store that may become usable by passing the store test.
 func provable(r *guard.Refusal) bool {
 	return errors.Is(r, sentinel.ErrUnproven)
 }
@@ -217,7 +218,7 @@ type ResumeError string
 
 func (e ResumeError) Error() string { return string(e) }
 
-// resume goes on with the token of an earlier process, if that has claimed the scope.
+// resume continues with the token of an earlier process, if that token holds the scope's current claim.
 func (o *Owner) resume(ctx context.Context) error {
 	tok := o.opts.Resume
 	claim, err := o.claimOnFence(ctx, tok.Scope())
@@ -247,7 +248,7 @@ func (o *Owner) resume(ctx context.Context) error {
 	return err
 }
 
-// naming makes the refusal of a late claim name what the program wanted to write, instead of the fence.
+// naming makes the refusal of a stale claim name what the program wanted to write, instead of the fence.
 func (o *Owner) naming(err error) error {
 	r, ok := errors.AsType[*guard.Refusal](err)
 	if url := cmp.Or(o.opts.Writes, o.scope.URL); ok && url != "" && slices.Contains([]guard.Reason{guard.ErrStale, guard.ErrReplayed, guard.ErrMissingToken}, r.Reason) {

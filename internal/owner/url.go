@@ -22,13 +22,13 @@ import (
 type prefix struct {
 	bucket     string
 	configured site.Site
-	// unsettled: the scope has had no owner, or was left. missing: it has no fence that can be read.
+	// unsettled means that the scope has had no owner, or was left. missing means that it has no readable fence.
 	unsettled, missing bool
 	likeFile           bool // the URL was given without a slash, and ends in a known extension
 	file               bool // copied from Query.File
 }
 
-// findURL finds the scope that owns a prefix, or the one that its first use would make.
+// findURL finds the scope that owns a prefix, or the one that its first use would create.
 func findURL(ctx context.Context, at site.Site, q Query) (_ *Scope, err error) {
 	s := &Scope{Number: q.Number, seen: readings{at: time.Now()}, prefix: prefix{configured: at.At(""), file: q.File}}
 	if q.File {
@@ -56,7 +56,7 @@ func findURL(ctx context.Context, at site.Site, q Query) (_ *Scope, err error) {
 	if iss, err := at.For(likely).Issuer(ctx); err == nil && q.Writes {
 		ahead.Go(func() { s.prefix.configured.PrefetchProfile(reading, s.prefix.bucket) })
 		if !s.Numbered() {
-			ahead.Go(func() { _, _ = iss.Home(guessing, likely) }) // the next token needs no reading then
+			ahead.Go(func() { _, _ = iss.Home(guessing, likely) }) // saves a read when the next token is taken
 		}
 		if !s.Numbered() && !q.Leases {
 			ahead.Go(func() { s.seen.lease = peekLease(guessing, iss, likely) })
@@ -112,10 +112,11 @@ func (s *Scope) Exists(ctx context.Context) error {
 	return fmt.Errorf("%w: no scope owns %s", guard.ErrNotFound, s.URL)
 }
 
-// errProven ends an attempt whose Guard has seen the profile from before the proof.
+// errProven ends an attempt whose Guard read the profile before the store test, so that the caller retries
+// with a new Guard.
 var errProven = errors.New("the store has just been proven")
 
-// use makes the scope of a URL if this is its first use, after it has proven the store if necessary.
+// use creates the scope of a URL if this is its first use. It tests the store first if necessary.
 func (o *Owner) use(ctx context.Context) error {
 	s := o.scope
 	file := s.prefix.file || o.opts.Writes+"/" == s.URL
@@ -157,7 +158,7 @@ func (o *Owner) use(ctx context.Context) error {
 	}
 }
 
-// noteUnusedIssuer tells a user who has named an issuer that the new scope of a URL does not count there.
+// noteUnusedIssuer tells a user who has specified an issuer that the new URL scope keeps its counter elsewhere.
 func (s *Scope) noteUnusedIssuer() {
 	at := s.prefix.configured
 	if at.IssuerIsImplicit || at.Embedded || strings.TrimSuffix(at.Counters, "/") == "s3://"+s.prefix.bucket {
@@ -166,7 +167,8 @@ func (s *Scope) noteUnusedIssuer() {
 	at.Notef("its counter is in the bucket too, and not at the given issuer: only a scope with a name counts at an issuer such as DynamoDB")
 }
 
-// notFolder refuses the first use of a URL that looks like a file's. Its scope would block the folder above.
+// notFolder refuses the first use of a URL that looks like a file name. Its scope would keep the parent
+// prefix from becoming a scope.
 func (s *Scope) notFolder() error {
 	given := strings.TrimSuffix(s.URL, "/")
 	above := given[:strings.LastIndex(given, "/")+1]
@@ -177,12 +179,13 @@ func (s *Scope) notFolder() error {
 		"name %s, or if it is a folder, add the slash: %s", guard.ErrInvalid, given, s3text.ShellWord(given), above, s.URL)
 }
 
-// prove proves the scope's bucket, unless it is known to fail, and returns errProven.
+// prove runs the store test on the scope's bucket, unless the bucket is known to fail it. It returns
+// errProven on success.
 func (s *Scope) prove(ctx context.Context) error {
 	at := s.prefix.configured
 	url := "s3://" + s.prefix.bucket
 	unproven := s.checkStore(ctx)
-	if unproven == nil { // a rival has proven it
+	if unproven == nil { // another process has tested the store
 		return errProven
 	}
 	r, ok := errors.AsType[*guard.Refusal](unproven)
@@ -190,23 +193,23 @@ func (s *Scope) prove(ctx context.Context) error {
 		return unproven
 	}
 	store, err := at.WithCounterAtHome(ctx, url, guard.ProfileScope, guard.IssuerID{}).Proof(ctx, s.prefix.bucket)
-	if err != nil || store.Endpoint == site.AWS { // a client's own resolver hides where it sends
+	if err != nil || store.Endpoint == site.AWS { // a custom resolver hides the client's real endpoint
 		return cmp.Or(err, unproven)
 	}
 	store.Numbered = true
 	store.HoldsCounter = false
-	if errors.Is(r, sentinel.ErrOtherEndpoint) { // the proof admits this endpoint for all of the bucket's scopes
+	if errors.Is(r, sentinel.ErrOtherEndpoint) { // passing the test allows this endpoint for all of the bucket's scopes
 		at.Options.Logger.WarnContext(ctx, r.Detail+"; if this is a replica, stop now and write only at the first site, since each would have an owner of its own", "url", url)
 	}
 	announce(ctx, at, "first use of "+url+": testing once that this store refuses late writes, which takes up to two minutes")
-	for { // a proof can't repeat a single request, since that would change what it shows
+	for { // restart the whole test: retrying a single request would change its result
 		_, err = store.Ensure(ctx, s.URL, probe.Options{}, true)
 		if errors.Is(err, probe.ErrRetention) || !at.Patience.Pause(ctx, err) {
 			break
 		}
 	}
 	switch {
-	case err == nil, errors.Is(err, guard.ErrStale), errors.Is(err, guard.ErrReplayed): // a rival has saved its proof first
+	case err == nil, errors.Is(err, guard.ErrStale), errors.Is(err, guard.ErrReplayed): // another process saved its profile first
 		return errProven
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return fmt.Errorf("the first use of %s tests the store, which takes up to two minutes, so give it a later deadline: %w", url, err)
@@ -215,7 +218,7 @@ func (s *Scope) prove(ctx context.Context) error {
 			Reason: guard.ErrStoreUnsafe, URL: url, Err: err, Cures: []guard.Cure{{Kind: guard.CureProve, URL: url}},
 			Detail: "it is not proven, and these credentials may not prove it: that takes a role which may write under " + guard.OwnPrefix,
 		}
-	case errors.Is(err, probe.ErrRetention): // as it seems to any role that may not delete versions
+	case errors.Is(err, probe.ErrRetention): // also returned for any role that may not delete versions
 		return &guard.Refusal{
 			Reason: guard.ErrStoreUnsafe, URL: url, Err: err, Cures: []guard.Cure{{Kind: guard.CureProve, URL: url}},
 			Detail: "it is not proven, and in a bucket that keeps versions that takes a role which may delete them under " + guard.OwnPrefix,

@@ -10,8 +10,8 @@ import (
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
-// findLost makes s the newest generation of its URL, if that has lost its fence. A program that shows or
-// repairs a scope must meet that one. A writer is told when it tries to make the scope.
+// findLost switches s to the newest generation of its URL, if that generation has lost its fence. A program that
+// shows or repairs a scope needs that generation. A writer learns of the loss when it tries to create the scope.
 func (s *Scope) findLost(ctx context.Context) error {
 	g := s.seen.guard
 	usable := s.seen.fence != nil && !guard.IsLeft(s.seen.fence.Claim())
@@ -25,13 +25,13 @@ func (s *Scope) findLost(ctx context.Context) error {
 	if err == nil {
 		s.become(ctx, found, g)
 	}
-	if errors.Is(err, guard.ErrDenied) { // an operator need not see the data
+	if errors.Is(err, guard.ErrDenied) { // an operator may lack read access to the data
 		return nil
 	}
 	return err
 }
 
-// prepare makes the scope of a URL at its first use, and proves its store again if the profile is gone.
+// prepare creates the scope of a URL at its first use, and tests its store again if the profile is gone.
 func (o *Owner) prepare(ctx context.Context) error {
 	s := o.scope
 	if s.prefix.unsettled {
@@ -46,7 +46,7 @@ func (o *Owner) prepare(ctx context.Context) error {
 	if s.URL == "" || o.Guard == nil || o.opts.Claim.DryRun {
 		return nil
 	}
-	// The Guard keeps the answer for its first write, which reports any other error.
+	// The Guard caches the result for its first write, which reports any other error.
 	err := o.Guard.CheckStore(ctx, true)
 	if !errors.Is(err, sentinel.ErrUnproven) || errors.Is(err, sentinel.ErrOtherEndpoint) {
 		return nil
@@ -54,11 +54,11 @@ func (o *Owner) prepare(ctx context.Context) error {
 	if err := s.prove(ctx); !errors.Is(err, errProven) {
 		return err
 	}
-	s.readCounter(ctx) // the last reading is from before the proof
+	s.readCounter(ctx) // the last read was before the store test
 	return nil
 }
 
-// afterFirstUse warns of the bucket's settings, and meanwhile reads what the first token needs.
+// afterFirstUse warns about the bucket's settings, and concurrently reads what the first token needs.
 func (o *Owner) afterFirstUse(ctx context.Context) error {
 	s := o.scope
 	var reading sync.WaitGroup
@@ -73,7 +73,7 @@ func (o *Owner) afterFirstUse(ctx context.Context) error {
 	return err
 }
 
-// readCounter reads a counter in a bucket, so that taking a token need not. That reports any error.
+// readCounter prefetches an S3 counter, which saves a read when the token is taken. Errors are reported then.
 func (s *Scope) readCounter(ctx context.Context) {
 	if s.Numbered() || s.Site.Counters == "" {
 		return
@@ -83,8 +83,8 @@ func (s *Scope) readCounter(ctx context.Context) {
 	}
 }
 
-// SecondPrefix returns the steps by which the owner of a URL's scope could also write at outside. owns
-// are the scope's prefixes. It returns nil if a scope with a name need only add one, and for a nil Owner.
+// SecondPrefix returns the steps that would let the owner of a URL scope also write to the URL outside. owns lists
+// the scope's prefixes. It returns nil for a named scope, which only needs another prefix, and for a nil Owner.
 func (o *Owner) SecondPrefix(owns []string, outside string) []scope.Step {
 	if o == nil {
 		return nil
@@ -92,8 +92,8 @@ func (o *Owner) SecondPrefix(owns []string, outside string) []scope.Step {
 	return o.secondPrefix(o.ctx, &guard.ExclusiveScope{Issuer: o.Token.Issuer(), Owns: owns}, outside)
 }
 
-// A wayOut has the steps that [Owner.SecondPrefix] has last returned. They cost requests, and a job may
-// try many writes in one folder.
+// A wayOut caches the last result of [Owner.SecondPrefix]. Computing it costs requests, and a job may try
+// many writes under one prefix.
 type wayOut struct {
 	folder string
 	steps  []scope.Step
@@ -124,7 +124,8 @@ func (o *Owner) secondPrefix(ctx context.Context, f *guard.ExclusiveScope, outsi
 	return way.steps
 }
 
-// NoLease returns err, from the counter that would have the scope's lease, unless the scope is numbered.
+// NoLease returns err, an error from the counter that would hold the scope's lease. If the scope is numbered,
+// it returns a refusal that explains why there is no lease.
 func (s *Scope) NoLease(ctx context.Context, err error) error {
 	if !errors.Is(err, guard.ErrIssuerRefuses) {
 		return err

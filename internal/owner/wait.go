@@ -13,22 +13,22 @@ import (
 func announce(ctx context.Context, at site.Site, line string) {
 	if at.Note != nil {
 		at.Note(line)
-	} else { // somebody may be waiting behind a program that reads JSON
+	} else { // even with JSON output, a person may be waiting
 		at.Options.Logger.WarnContext(ctx, line)
 	}
 }
 
-// A leaseWait follows one wait for a scope's lease, in order to say what is being waited for.
+// A leaseWait tracks one wait for a scope's lease, in order to say what is being waited for.
 type leaseWait struct {
 	scope *Scope
-	// patience is how long a living holder is waited for.
+	// patience is how long to wait for a holder that is still running.
 	patience time.Duration
-	// holder is "" until the wait begins. Its lease expires then, unless it is renewed.
+	// holder is "" until the wait begins. expires is when its lease ends, unless it is renewed.
 	holder  string
 	expires time.Time
 }
 
-// note is told of each pause of the wait, and announces the first.
+// note is called at each pause of the wait, and announces the first.
 func (w *leaseWait) note(ctx context.Context, held issuer.LeaseRecord) {
 	w.expires = held.Expiry()
 	if w.holder == "" {

@@ -11,16 +11,19 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// A Wait is the time in which the requests of a former owner may still land, so that no new owner starts.
+// A Wait is a request-expiry wait: the time in which a previous owner's requests may still be applied, so
+// that no new owner starts.
 type Wait struct {
-	// Holder is the lease's holder if that is who waits, and its heartbeat is not overdue. Otherwise it is "".
+	// Holder is the lease's holder if that holder is the one waiting, and its heartbeat is not overdue.
+	// Otherwise it is "".
 	Holder string
-	// For names the former owner. Its requests are dead after Quiet, and the wait ends at Until, both by the store's clock.
+	// For names the previous owner. Its requests can't be applied after Quiet, and the wait ends at Until.
+	// Both times are by the store's clock.
 	For          string
 	Quiet, Until time.Time
 }
 
-// WaitOf returns the wait that a reading of an exclusive scope shows, or nil. lease may be zero.
+// WaitOf returns the wait that the state of an exclusive scope shows, or nil. lease may be zero.
 func WaitOf(state guard.ScopeState, lease issuer.LeaseRecord) *Wait {
 	f := state.Exclusive
 	if f == nil || state.Waiting == nil || guard.IsLeft(state.Claim) {
@@ -33,8 +36,8 @@ func WaitOf(state guard.ScopeState, lease issuer.LeaseRecord) *Wait {
 	return w
 }
 
-// String is the one sentence in which commands show the wait. Unless a run is known to be in
-// it, somebody may have to start the job again.
+// String returns the sentence with which all commands describe the wait. It says that no action is needed
+// only if a run is known to be waiting. Otherwise somebody may have to restart the job.
 func (w *Wait) String() string {
 	if w.Holder == "" {
 		return w.describe("every new owner")
@@ -46,18 +49,19 @@ func (w *Wait) describe(who string) string {
 	return fmt.Sprintf("%s waits until %s for the last writes of %s to expire, and then starts by itself", who, TimeOfDay(w.Until), w.For)
 }
 
-// TimeOfDay writes the end of a wait.
+// TimeOfDay formats the end of a wait.
 func TimeOfDay(t time.Time) string { return t.UTC().Format(time.TimeOnly) + " UTC" }
 
-// Expired reports whether a lease that was just read is known to have gone without a heartbeat for its
-// whole TTL. The store's dates can show that, and so can this process's own watch; no writer's clock does.
+// Expired reports whether a lease that was just read is known to have gone without a heartbeat for its whole
+// TTL. It relies on the store's dates or on this process's own observation, never on a writer's clock.
 func Expired(r issuer.LeaseRecord) bool { return !r.Free() && time.Until(r.Expiry()) <= 0 }
 
-// Overdue reports whether a held lease's last heartbeat seems older than its TTL. That compares two
-// clocks, so it only chooses words.
+// Overdue reports whether a held lease's last heartbeat seems older than its TTL. That compares two clocks,
+// so the result is used only for messages.
 func Overdue(r issuer.LeaseRecord) bool { return !r.Released && time.Since(r.Beat) > r.TTL }
 
-// Wait reads the scope's fence for [WaitOf]. It only explains, so it returns nil if the fence can't be read.
+// Wait reads the scope's fence for [WaitOf]. The result is used only for messages, so it returns nil if the
+// fence can't be read.
 func (s *Scope) Wait(ctx context.Context, lease issuer.LeaseRecord) *Wait {
 	if !s.Exclusive() {
 		return nil
@@ -73,8 +77,8 @@ func (s *Scope) Wait(ctx context.Context, lease issuer.LeaseRecord) *Wait {
 	return WaitOf(state, lease)
 }
 
-// explainHeld makes the error about a held lease say so if its holder is still waiting. Such a holder
-// only looks hung, and to displace it would shorten nothing.
+// explainHeld adds an explanation to ErrLeaseHeld if the lease's holder is in its request-expiry wait. Such a
+// holder only appears to hang, and a takeover would not shorten the wait.
 func (s *Scope) explainHeld(ctx context.Context, err error) error {
 	held, ok := errors.AsType[*issuer.LeaseError](err)
 	if !ok || held.Reason != issuer.ErrLeaseHeld {

@@ -8,21 +8,20 @@ import (
 	"time"
 )
 
-// Run calls do for each item, up to n at once, and yields the results in order of
-// completion; nth is the item's index in the sequence, from 0. An item's slot is free
-// again when the consumer has taken its result, so no more than n results are held, and
-// with n of 1 no item starts until the previous result is handled.
+// Run calls do for each item, up to n concurrently, and yields the results in order of completion; nth is the
+// item's index in the sequence, from 0. An item's slot is free again when the consumer has taken its result,
+// so no more than n results are held, and with n of 1 no item starts until the previous result is handled.
 //
-// more is called before each item. When it returns false or the consumer stops, Run
-// starts no more items and waits for those in progress. An error from items, or the end
-// of ctx, is yielded with a zero result, and ends the sequence in the same way.
+// more is called before each item. When it returns false or the consumer stops, Run starts no more items and
+// waits for those in progress. An error from items, or the end of ctx, is yielded with a zero result, and
+// ends the sequence in the same way.
 func Run[T, R any](ctx context.Context, n int, items iter.Seq2[T, error], more func() bool, do func(ctx context.Context, nth int, item T) R) iter.Seq2[R, error] {
 	return RunSized(ctx, n, items, func(T) int64 { return 0 }, more, do)
 }
 
-// RunSized is [Run] for items that transfer size bytes, or an unknown number if that is negative.
-// If n is 0, it chooses how many run at once: from [Start] up to [Most] while they are small and
-// quick, and fewer after [SlowDown] or if their HTTP client keeps too few connections.
+// RunSized is [Run] for items that transfer size bytes, or an unknown number if that is negative. If n is 0,
+// it chooses how many run concurrently: from [Start] up to [Most] while they are small and quick, and fewer
+// after [SlowDown] or if their HTTP client keeps too few connections.
 func RunSized[T, R any](
 	ctx context.Context, n int, items iter.Seq2[T, error], size func(T) int64, more func() bool, do func(ctx context.Context, nth int, item T) R,
 ) iter.Seq2[R, error] {

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// The rules of an adaptive window. Small objects take a round trip each whatever their size, so
-// only many at once fill the time. Large ones fill it with their parts.
+// These constants govern an adaptive window. A small object takes one round trip whatever its size, so
+// throughput depends on running many concurrently. A large object gets its concurrency from its parts.
 const (
 	// Start is how many items run at first. Only a throttling store makes it fewer.
 	Start = 16
@@ -17,19 +17,19 @@ const (
 	Most = 256
 	// fewest is how many items run however much the store throttles.
 	fewest = 4
-	// An item of large bytes or more counts as large bytes, and those in progress may have room
-	// bytes together. That bounds memory, and the time that a request spends on a slow link.
+	// large caps the size with which an item is counted, and room limits the total size of the items in
+	// progress. That bounds memory, and the time that a request spends on a slow link.
 	large = 1 << 20
 	room  = Start * large
 	// An item that takes longer than slow shrinks the window: requests are queueing somewhere, and
 	// time-limited ones must not expire there.
 	slow = 2 * time.Second
-	// calm is how long the window stays as it is after a cut. Throttling in that time is about
+	// calm is how long the window keeps its size after it was halved. Throttling in that time is caused by
 	// earlier requests.
 	calm = time.Second
 )
 
-// A window admits items. One goroutine enters, and any may leave.
+// A window limits the items in progress. Only one goroutine may call enter, but any may call leave.
 type window struct {
 	adapts bool
 	left   chan struct{} // signals that an item has left
@@ -125,7 +125,7 @@ func (w *window) watch(ctx context.Context) context.Context {
 	}})
 }
 
-// Runs reports whether ctx is that of an item.
+// Runs reports whether ctx belongs to an item that a pool is running.
 func Runs(ctx context.Context) bool { return ctx.Value(windowKey{}) != nil }
 
 // SlowDown halves the adaptive window in which the item of ctx runs, if there is one. A store's

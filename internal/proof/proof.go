@@ -1,5 +1,5 @@
-// Package proof runs the probe on a bucket, saves what it found as the bucket's profile, and
-// puts the result into words.
+// Package proof runs the store test (package probe) on a bucket, saves the result as the bucket's profile,
+// and formats it for users.
 package proof
 
 import (
@@ -25,30 +25,31 @@ import (
 
 // A Store is a bucket, and the place where its profile is kept.
 type Store struct {
-	// Bucket and Endpoint name it as a profile does.
+	// Bucket and Endpoint identify the bucket as a profile does.
 	Bucket, Endpoint string
 	Store            guard.Store
 	// Client and Options are those of Store. The embedded store has Remove instead.
 	Client  *s3.Client
 	Options *s3store.Options
 	Remove  func(ctx context.Context, key string) error
-	// RootStore, in RootBucket, and Root are those of [guard.Options]. All may be left out for the
-	// top of Bucket.
+	// RootStore, in RootBucket, and Root are those of [guard.Options]. All may be omitted if the root is the
+	// top level of Bucket.
 	RootStore        guard.Store
 	RootBucket, Root string
 
-	// Issuer opens the issuer whose token saves the profile. With Numbered, it is needed only if a
-	// counter's token has saved the present one.
+	// Issuer opens the issuer whose token saves the profile. With Numbered, it is needed only if a counter's
+	// token has saved the current profile.
 	Issuer   func(context.Context) (Issuer, error)
 	Numbered bool
-	// MayLackIssuer saves a first profile as with Numbered if Issuer fails, since nobody has named one.
+	// MayLackIssuer means that the user specified no issuer. If Issuer then fails, a first profile is saved
+	// as with Numbered.
 	MayLackIssuer bool
 	// HoldsCounter reports whether that issuer keeps its counters in Bucket.
 	HoldsCounter bool
 	// Passed, unless nil, gets each profile that allows writes. It is called before Issuer if
 	// HoldsCounter is set.
 	Passed func(guard.Profile)
-	// Profile, unless nil, is the source of the store's writers, which notices a store that has changed.
+	// Profile, unless nil, is the profile source that writers use. It detects a store that has changed.
 	Profile guard.ProfileSource
 	Log     *slog.Logger
 }
@@ -59,15 +60,15 @@ type Issuer interface {
 	CreateScope(ctx context.Context, scope string) (id guard.IssuerID, created bool, err error)
 }
 
-// Ensure proves the store and saves its profile, unless the saved one answers the question. url is
-// what will be guarded. how.Quick leaves out the time limits, which exclusive scopes need.
-// If the Result has a Verdict, it is valid even together with an error.
+// Ensure tests the store and saves its profile, unless the saved profile already has the required results.
+// url is what will be guarded. how.Quick leaves out the time limits, which exclusive scopes need. If the
+// Result has a Verdict, it is valid even together with an error.
 func (s Store) Ensure(ctx context.Context, url string, how probe.Options, exclusive bool) (Result, error) {
 	how.TimeLimited = !how.Quick
 	how.Quick = true
-	// An error counts as no profile, because the proof will hit the same error.
+	// An error counts as no profile, because the store test will hit the same error.
 	p, err := s.read(ctx, guard.GlanceProfile)
-	// Under KMS no ETag repeats, so the replacement of small objects can't be tested.
+	// With SSE-KMS no ETag repeats, so the replacement of small objects can't be tested.
 	kms := p.ETagKinds["none"] == guard.ETagUnique || (s.Options != nil && strings.HasPrefix(s.Options.SSE, "aws:kms"))
 	late := p.LimitedWrites || len(p.LimitedWritesFailed) > 0
 	small := !how.TimeLimited || p.UniqueETags || p.TimeLimited || len(p.TimeLimitedFailed) > 0 || (kms && late)
@@ -80,13 +81,13 @@ func (s Store) Ensure(ctx context.Context, url string, how probe.Options, exclus
 		return r, nil
 	}
 	r, err := s.Prove(ctx, url, how, true)
-	if exclusive && len(r.Failed) == 0 && len(r.LimitedWritesFailed) > 0 { // the profile keeps only the names
+	if exclusive && len(r.Failed) == 0 && len(r.LimitedWritesFailed) > 0 { // the profile stores only the names of the failed properties
 		s.log().WarnContext(ctx, "exclusive scopes are not possible here", "fails", r.seen(r.LimitedWritesFailed))
 	}
 	if len(r.Failed) > 0 || guard.ReasonOf(err) != guard.ErrIssuerMismatch {
 		return r, err
 	}
-	// The profile is another issuer's. It will do if it agrees on ETags.
+	// Another issuer saved the existing profile. It is good enough if it agrees on ETags.
 	switch p, perr := s.read(ctx, guard.StoredProfile); {
 	case perr != nil && guard.ReasonOf(perr) != guard.ErrStoreUnsafe:
 		return Result{}, errors.Join(perr, err)
@@ -97,15 +98,15 @@ func (s Store) Ensure(ctx context.Context, url string, how probe.Options, exclus
 	return r, err
 }
 
-// Prove tests the store and, with save, saves its profile. url is what will be guarded. A store
-// that fails is an error, after the profile was saved.
+// Prove tests the store and, with save, saves its profile. url is what will be guarded. If the store fails
+// the test, Prove saves the profile first and then returns an error.
 func (s Store) Prove(ctx context.Context, url string, how probe.Options, save bool) (Result, error) {
 	r := Result{URL: url, Endpoint: s.Endpoint, Quick: how.Quick, Probe: probe.Version}
 	_, guarded, err := s3text.ParseURL(url)
 	if err != nil {
 		return r, err
 	}
-	if save && !s.HoldsCounter { // a bucket with the counter must be proven first
+	if save && !s.HoldsCounter { // a counter in this bucket is usable only after the test
 		if _, err := s.tokens(ctx); err != nil {
 			return r, fmt.Errorf("--save takes a number from the issuer (s3fence init creates it, --issuer names another): %w", err)
 		}
@@ -133,7 +134,7 @@ func (s Store) Prove(ctx context.Context, url string, how probe.Options, save bo
 		s.log().WarnContext(ctx, "the store has failed the proof, of which some tests could not be run", "error", err)
 	}
 	if report.Verdict == probe.Pass && s.mayBeProven(ctx) {
-		// The proof's objects are all new, so it misses a fault that only older ones show.
+		// The store test uses only new objects, so it misses faults that affect only older ones.
 		if err := s.checkAsWriter(ctx); recheck.IsFault(err) {
 			r.failWritersCheck(err, how.Checked)
 			return r, err
@@ -145,7 +146,7 @@ func (s Store) Prove(ctx context.Context, url string, how probe.Options, save bo
 	return r, r.failure("")
 }
 
-// failWritersCheck reports the fault of a writer's check as one more property. checked may be nil.
+// failWritersCheck records a fault from the writers' store check as a failed property. checked may be nil.
 func (r *Result) failWritersCheck(fault error, checked func(probe.Check)) {
 	c := probe.Check{
 		Property: "unchanged-since-proof", Why: "every writer checks that",
@@ -169,7 +170,7 @@ func (s Store) checkAsWriter(ctx context.Context) error {
 	return guard.New(s.Store, &guard.Options{Profile: s.Profile, Logger: s.Log}).CheckStore(ctx, false)
 }
 
-// failure returns the error for a store that fails, with more at the end of its text, or nil.
+// failure returns the error for a store that failed the test, or nil. It appends the text more to the message.
 func (r *Result) failure(more string) error {
 	if r.Verdict == string(probe.Pass) {
 		return nil
@@ -182,7 +183,7 @@ func (r *Result) failure(more string) error {
 
 // save saves p, and adds to r what the saved profile keeps of earlier runs.
 func (s Store) save(ctx context.Context, p guard.Profile, r *Result) (err error) {
-	before, _ := s.read(ctx, guard.GlanceProfile) // it comes with the refusal of another endpoint
+	before, _ := s.read(ctx, guard.GlanceProfile) // the profile is returned even if it is refused as another endpoint's
 	if p.Pass {
 		s.passed(p)
 	}
@@ -238,7 +239,7 @@ func (s Store) write(ctx context.Context, p guard.Profile) (string, error) {
 	return res.URL, nil
 }
 
-// tokens returns the source of the token that saves the profile. A profile stays with the kind of
+// tokens returns the source of the token that saves the profile. A profile is always saved with the kind of
 // token that it was first saved with.
 func (s Store) tokens(ctx context.Context) (func() (guard.Token, error), error) {
 	store, root := s.home()
@@ -262,11 +263,11 @@ func (s Store) tokens(ctx context.Context) (func() (guard.Token, error), error) 
 	}, err
 }
 
-// CureSaveAgain is the cure for a profile that another run has saved at the same time.
+// CureSaveAgain is the fix for a profile that another run has saved concurrently.
 const CureSaveAgain guard.CureKind = "save-again"
 
-// cure sets the cures of a refused write of the profile. They concern its counter, whose scope is
-// never claimed. own is the URL of s3fence's own folder.
+// cure sets the fixes for a refused write of the profile. They concern the profile's counter, whose scope is
+// never claimed. own is the URL of the .s3fence/ prefix.
 func cure(r *guard.Refusal, own string) {
 	switch r.Reason {
 	case guard.ErrStale, guard.ErrReplayed:

@@ -10,18 +10,19 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// A sharedBucket is what the writers of a shared scope know about their bucket besides its proof.
+// A sharedBucket is what the writers of a shared scope know about their bucket besides the result
+// of the store test.
 type sharedBucket struct {
-	// encryption is that of a write which asks for none.
+	// encryption is the bucket's default server-side encryption.
 	encryption string
-	// documented is the profile of a bucket on AWS, where writers read no saved one.
+	// documented is the built-in profile of a bucket on AWS, where writers read no saved profile.
 	documented *guard.Profile
 }
 
 // ForSharedScope returns r with a text that says which limits a shared scope has in this bucket. Like the
-// writers, it goes by the bucket's present settings, which may have changed since the proof.
+// writers, it uses the bucket's current settings, which may have changed since the store test.
 func (s Store) ForSharedScope(ctx context.Context, r Result) Result {
-	settings, _ := s.Store.Settings(ctx) // a writer that can't read them does without KMS too
+	settings, _ := s.Store.Settings(ctx) // a writer that can't read them also assumes no SSE-KMS
 	r.shared = &sharedBucket{encryption: settings.DefaultSSE}
 	if p, err := s3store.AWSProfile(s.Bucket)(ctx); err == nil && p.Endpoint == s.Endpoint {
 		r.shared.documented = &p

@@ -13,7 +13,7 @@ import (
 	"github.com/s3fence/s3fence/s3store/probe"
 )
 
-// A Result is what is known about a store after a proof, in the form that doctor prints.
+// A Result is what is known about a store after the store test, in the form that doctor prints.
 type Result struct {
 	URL               string                    `json:"-"`
 	Verdict           string                    `json:"verdict,omitempty"` // pass, fail
@@ -31,7 +31,8 @@ type Result struct {
 	// Previous is the newest profile with the opposite verdict, kept beside what was saved.
 	Previous *Previous `json:"previous,omitempty"`
 	Millis   int64     `json:"ms"`
-	// Reused reports whether nothing was tested, since the profile from the time Earlier will do.
+	// Reused reports whether the test was skipped because a saved profile was sufficient. Earlier is that
+	// profile's date.
 	Reused  bool      `json:"-"`
 	Earlier time.Time `json:"-"`
 
@@ -40,7 +41,7 @@ type Result struct {
 	shared     *sharedBucket // set by [Store.ForSharedScope]
 }
 
-// seen names properties that have failed, and says what the proof saw of the first three.
+// seen lists failed properties, with what the store test observed for the first three.
 func (r *Result) seen(properties []string) string {
 	var saw []string
 	for _, c := range r.checks {
@@ -69,8 +70,8 @@ func (r *Result) take(p guard.Profile) {
 	r.TimeLimits = timeLimitsOf(p)
 }
 
-// TimeLimits is what a proof found about time-limited requests. Both fields are absent if some
-// of the tests did not run. TimeLimitedProven is set if they were kept from an earlier run.
+// TimeLimits is what the store test found about time-limited requests. Both fields are absent if some of the
+// tests did not run. TimeLimitedProven is set if they were kept from an earlier run.
 type TimeLimits struct {
 	TimeLimited       bool      `json:"time_limited,omitempty"`
 	TimeLimitedFailed []string  `json:"time_limited_failed,omitempty"`

@@ -13,14 +13,14 @@ import (
 	"github.com/s3fence/s3fence/s3store/probe"
 )
 
-// run runs the probe, under the root if that is in the bucket.
+// run runs the store test. It works under the root if the root is in the tested bucket.
 func (s Store) run(ctx context.Context, guarded string, how probe.Options) (probe.Report, error) {
 	if s.RootStore == nil || s.RootBucket == s.Bucket {
 		how.Prefix = s.Root
 	}
 	t := probe.Target{Store: s.Store, Bucket: s.Bucket, Guarded: guarded, Remove: s.Remove}
 	if s.Client == nil {
-		how.Overwrites = 10 // no write to the embedded store depends on this proof
+		how.Overwrites = 10 // no write to the embedded store depends on this test
 		return probe.Run(ctx, t, &how)
 	}
 	client := s3.New(s.Client.Options(), s3.WithAPIOptions(s.logRequests, s.addHeaders))
@@ -28,14 +28,14 @@ func (s Store) run(ctx context.Context, guarded string, how probe.Options) (prob
 	t.Store = t.Open(client)
 	t.S3 = client
 	r, err := probe.Run(ctx, t, &how)
-	if s.Options != nil && s.Options.SSE != "" { // nothing was written without it, as other writers may do
+	if s.Options != nil && s.Options.SSE != "" { // the test wrote nothing without SSE, but other writers may
 		r.UniqueETags = false
 		delete(r.ETagKinds, "none")
 	}
 	return r, err
 }
 
-// addHeaders gives the headers of s.Options to the writes that the probe sends past the store.
+// addHeaders adds the headers of s.Options to the writes that the store test sends directly with the SDK.
 func (s Store) addHeaders(stack *middleware.Stack) error {
 	if s.Options == nil || !slices.Contains([]string{"PutObject", "CreateMultipartUpload", "CopyObject"}, stack.ID()) {
 		return nil
@@ -55,7 +55,7 @@ func (s Store) addHeaders(stack *middleware.Stack) error {
 	}), middleware.After)
 }
 
-// logRequests logs each request, as a guard logs its own.
+// logRequests logs each request, as a Guard logs its own.
 func (s Store) logRequests(stack *middleware.Stack) error {
 	return stack.Deserialize.Add(middleware.DeserializeMiddlewareFunc("s3fence:log", func(
 		ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler,

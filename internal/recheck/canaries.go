@@ -8,11 +8,13 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// The canaries give the signal for a second pool. MinIO draws a pool for each write, and answers an
-// impossible If-Match with 404 if the object is in the other one. So with two equal pools, all eight
-// are found once in 256 checks. They are eight objects because writes to one would wait for each other.
+// canaries are the objects that signal a second MinIO server pool. MinIO picks a random pool for each write,
+// and responds to an impossible If-Match with 404 if the object is in the other pool. So with two equal
+// pools, only one check in 256 finds all eight. They are separate objects because writes to one key would
+// wait for each other.
 //
-// An object that is in both pools gives no signal. So they are only created, and only after a passed test.
+// An object that is in both pools gives no signal. So canaries are never replaced, and are created only after
+// the store has passed a race test.
 var canaries = []string{"1", "2", "3", "4", "5", "6", "7", "8"}
 
 const impossibleETag = `"00000000000000000000000000000000"`
@@ -35,7 +37,7 @@ func (s scratch) missesCanary(ctx context.Context) (bool, error) {
 	return missed.Load(), err
 }
 
-// createCanaries creates those that are missing.
+// createCanaries creates the canaries that are missing.
 func (s scratch) createCanaries(ctx context.Context) error {
 	return eachCanary(ctx, func(name string) error {
 		_, err := s.putEmpty(ctx, name, guard.IfAbsent())
@@ -46,7 +48,7 @@ func (s scratch) createCanaries(ctx context.Context) error {
 	})
 }
 
-// eachCanary calls do for all at once, and repeats the calls that fail.
+// eachCanary calls do for all canaries concurrently, and retries the calls that fail.
 func eachCanary(ctx context.Context, do func(name string) error) error {
 	var calls []func() error
 	for _, name := range canaries {

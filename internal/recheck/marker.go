@@ -10,15 +10,16 @@ import (
 	"github.com/s3fence/s3fence/internal/storefault"
 )
 
-// A marker is a reading of the object that gives the signal for versioning, and remembers a passed test.
-// Many roles may not ask for a bucket's versioning, but the answer to a write tells it. So each check
-// writes the marker, until that has a version. The zero value is a missing one.
+// A marker is the observed state of the object that signals versioning and records a passed race test. Many
+// roles may not read a bucket's versioning setting, but the response to a write reveals it. So each check
+// rewrites the marker, until the marker has a version id. The zero value is a missing marker.
 type marker struct {
 	etag      string
 	versioned bool
 	// tested is the kind of bucket in which the store has passed, if it has.
 	tested string
-	// stuck is set if the store has refused to replace the marker under the ETag that it has just shown.
+	// stuck is set if the store rejected a write of the marker that was conditional on the ETag that it had
+	// just returned.
 	stuck bool
 }
 
@@ -26,7 +27,7 @@ const (
 	markerName = "tested"
 	testedKey  = "tested" // in its metadata
 
-	// markerPause is the time between two looks at a marker whose write is late, or was refused.
+	// markerPause is the time between two HEAD requests for a marker whose write is delayed or was rejected.
 	markerPause = 300 * time.Millisecond
 )
 
@@ -61,9 +62,9 @@ func (s scratch) touch(ctx context.Context, m marker) (marker, error) {
 	return s.writeMarker(ctx, m, "no")
 }
 
-// remember records that the store has passed a test.
+// remember records that the store has passed a race test.
 func (s scratch) remember(ctx context.Context, m marker, missedCanary bool) (err error) {
-	if m.stuck { // or else every process would meet it, and test the store again
+	if m.stuck { // or every process would find it stuck, and repeat the race test
 		s.remove(ctx, markerName, "")
 		m.etag = ""
 	}
@@ -76,7 +77,8 @@ func (s scratch) remember(ctx context.Context, m marker, missedCanary bool) (err
 	return err
 }
 
-// writeMarker replaces old, and returns the new marker. If another process was first, it returns that one's.
+// writeMarker replaces old, and returns the new marker. If another process was first, it returns that
+// process's marker.
 func (s scratch) writeMarker(ctx context.Context, old marker, tested string) (now marker, err error) {
 	err = persist(ctx, func() (err error) {
 		now, err = s.tryMarker(ctx, old, tested)
@@ -85,7 +87,7 @@ func (s scratch) writeMarker(ctx context.Context, old marker, tested string) (no
 	return now, err
 }
 
-// tryMarker is writeMarker up to the first request that fails.
+// tryMarker is one attempt of writeMarker. It stops at the first request that fails.
 func (s scratch) tryMarker(ctx context.Context, old marker, tested string) (marker, error) {
 	var streak storefault.Streak
 	for {
@@ -105,7 +107,7 @@ func (s scratch) tryMarker(ctx context.Context, old marker, tested string) (mark
 		case !streak.Refused(now.etag):
 		case now.versioned: // as on a Ceph whose versioning is suspended
 			return now, &fault{did: storefault.RefusesDetail, advice: storefault.Refuses}
-		default: // a signal too: a write that was cut off may have split the marker over MinIO's drives
+		default: // a signal too: an interrupted write may have split the marker over MinIO's drives
 			now.stuck = true
 			return now, nil
 		}
@@ -117,12 +119,12 @@ func (s scratch) tryMarker(ctx context.Context, old marker, tested string) (mark
 	}
 }
 
-// swapMarker sends one write. All processes write this key, and SeaweedFS answers those that lose one
-// a second. So while the answer is late, it looks for the winner's marker, which serves as well.
+// swapMarker sends one write. All processes write this key, and SeaweedFS responds to the losers at a rate of one
+// per second. So while the response is delayed, swapMarker polls for the winner's marker, which is just as good.
 func (s scratch) swapMarker(ctx context.Context, old marker, tested string) (marker, error) {
 	req := guard.PutRequest{
 		Condition: guard.IfAbsent(),
-		Body:      guard.Bytes([]byte(rand.Text())), // so that no ETag comes back
+		Body:      guard.Bytes([]byte(rand.Text())), // so that no ETag recurs
 		Headers:   guard.Headers{Metadata: map[string]string{testedKey: tested}},
 	}
 	if old.etag != "" {

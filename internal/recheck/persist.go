@@ -8,18 +8,18 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A check sends more requests at once than a rate limit may allow, so starting it over would never help.
-// It repeats what has failed instead, for as long as it makes progress.
+// A check sends more concurrent requests than a rate limit may allow, so restarting it would never help.
+// Instead it retries only the failed requests, for as long as it makes progress.
 const (
 	retryPause = 500 * time.Millisecond
 	patience   = 2 * time.Second
 )
 
-// A pacer spaces rounds of requests, and ends them when they get nowhere.
+// A pacer spaces rounds of requests, and ends them when they make no progress.
 type pacer struct{ lastProgress time.Time }
 
-// next reports whether another round may follow one that has ended with err, which may be nil. It
-// pauses first if that one has made no progress, or was throttled.
+// next reports whether another round may follow one that has ended with err, which may be nil. It pauses
+// first if that round has made no progress, or was throttled.
 func (p *pacer) next(ctx context.Context, progress bool, err error) bool {
 	if progress {
 		p.lastProgress = time.Now()
@@ -40,7 +40,7 @@ func (p *pacer) next(ctx context.Context, progress bool, err error) bool {
 	}
 }
 
-// persist makes the calls at once, and repeats those that fail.
+// persist makes the calls concurrently, and retries those that fail.
 func persist(ctx context.Context, calls ...func() error) error {
 	pace := pacer{time.Now()}
 	for {

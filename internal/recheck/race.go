@@ -14,24 +14,24 @@ import (
 )
 
 const (
-	// racers are few, since some stores make each loser wait for a lock.
+	// racers is the number of writers in a race. It is small, since some stores make each loser wait for a lock.
 	racers      = 4
 	racesAtOnce = 4
 	// losersNeeded takes three waves of races. The later ones find their connections open, and so start closer together.
 	losersNeeded = 3 * racesAtOnce * (racers - 1)
 )
 
-// errNoRace means that one racer has won, and all others were throttled. A proxy may have kept them
-// from the store, so that shows nothing.
+// errNoRace means that one racer has won, and all others were throttled. A proxy may have kept them from the
+// store, so the race is inconclusive.
 var errNoRace = errors.New("all but one of the writers to a key were throttled")
 
-// errNoWinner means that the store has refused all racers for a new key.
+// errNoWinner means that the store has rejected all racers for a new key.
 var errNoWinner = errors.New("no writer could create a new object")
 
-// test returns a fault if races have two winners, and nil if the store passes.
+// test runs the race test. It returns a fault if races have two winners, and nil if the store passes.
 //
-// A clean-up that deletes the object in mid-race makes a second winner too, so the fault must show again.
-// It gets more races for that, since a pass is remembered.
+// A clean-up that deletes the object in mid-race also produces a second winner, so the fault must be
+// reproduced. The second attempt runs more races, because a wrong pass would be recorded in the store.
 func (s scratch) test(ctx context.Context) error {
 	first := s.raceUntil(ctx, losersNeeded)
 	if !IsFault(first) {
@@ -45,7 +45,7 @@ func (s scratch) test(ctx context.Context) error {
 }
 
 // raceUntil lets writers race to create objects, until one race has two winners or enough writers have lost.
-// A request without an answer shows nothing, and is made up for.
+// A request without a response does not count, so more races are run.
 func (s scratch) raceUntil(ctx context.Context, enough int64) error {
 	var losers atomic.Int64
 	atOnce := racesAtOnce
@@ -60,7 +60,7 @@ func (s scratch) raceUntil(ctx context.Context, enough int64) error {
 			return err
 		}
 		if err != nil {
-			atOnce = 1 // so that the few requests which a rate limit lets through meet each other
+			atOnce = 1 // so that the few requests which a rate limit lets through race with each other
 		}
 	}
 	return nil
@@ -99,7 +99,7 @@ func (s scratch) race(ctx context.Context) (losers int64, failure error) {
 	case winners > 1:
 		return 0, &fault{did: fmt.Sprintf("it has let %d writers create the same object", winners), advice: advice}
 	case winners == 0:
-		if errors.Is(errors.Join(errs...), guard.ErrPreconditionFailed) { // the winner's answer was lost
+		if errors.Is(errors.Join(errs...), guard.ErrPreconditionFailed) { // the winner's response was lost
 			s.remove(ctx, name, "")
 		}
 		return 0, cmp.Or(failure, fmt.Errorf("%w: %v", errNoWinner, errs[0]))
@@ -109,7 +109,7 @@ func (s scratch) race(ctx context.Context) (losers int64, failure error) {
 	return losers, failure
 }
 
-// lostRace reports whether the store has refused a write because of another write to its key: with 412 or 409.
+// lostRace reports whether the store has rejected a write because of another write to its key: with 412 or 409.
 func lostRace(err error) bool {
 	return errors.Is(err, guard.ErrPreconditionFailed) || errors.Is(err, guard.ErrConflict)
 }

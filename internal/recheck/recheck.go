@@ -1,11 +1,12 @@
-// Package recheck notices that a store has stopped honouring conditions since its proof, as MinIO does
-// when it gets a second pool, and Ceph when a bucket gets versioning.
+// Package recheck detects that a store has stopped honouring conditions since the store test, as MinIO does
+// when it gets a second server pool, and Ceph when a bucket gets versioning.
 //
-// A check looks for signals, in one round trip. A signal calls for a test, and only a fault that the
-// store has shown refuses it. A passed test is remembered in the store, where it ends the signals.
+// A check takes one round trip to look for signals, which are inexpensive indications of a change. A signal
+// triggers a race test, and the store is refused only if it actually shows a fault. A passed race test is
+// recorded in the store, which clears the signals.
 //
-// Such a store may apply any write, so all of them go to objects of this package. Those are in the
-// staging folder, where every writer's role may write, and they may vanish at any time.
+// A faulty store may apply any write, so the check writes only its own objects. They are under the staging
+// prefix, where every writer's role may write, and they may be deleted at any time.
 package recheck
 
 import (
@@ -22,10 +23,10 @@ import (
 	"github.com/s3fence/s3fence/internal/storefault"
 )
 
-// Folder holds the objects of the checks, under .s3fence/.
+// Folder is the prefix of the check's objects, under .s3fence/.
 const Folder = "staging/check/"
 
-// maxAge is how long a result serves all who ask. A Guard asks once a minute.
+// maxAge is how long a result is cached for all callers. A Guard asks once a minute.
 const maxAge = 30 * time.Second
 
 // A Checker checks one bucket. It is safe for concurrent use.
@@ -34,12 +35,12 @@ type Checker struct {
 	log    *slog.Logger
 	warned sync.Once
 
-	turn  chan struct{} // held for the fields below
+	turn  chan struct{} // locks the fields below
 	at    time.Time     // of the last result, zero if there is none
 	fault *fault        // that result, unless the store was accepted
 }
 
-// New returns a Checker for the bucket whose staging folder is under root. log may be nil.
+// New returns a Checker for the bucket whose staging prefix is under root. log may be nil.
 func New(store guard.Store, root string, log *slog.Logger) *Checker {
 	return &Checker{
 		scratch: scratch{store: store, folder: guard.RootKey(root, Folder)},
@@ -48,10 +49,10 @@ func New(store guard.Store, root string, log *slog.Logger) *Checker {
 	}
 }
 
-// Profile returns what source does, unless the store has a fault by now. It writes nothing to a store
-// that source refuses. Its errors are those of a [guard.ProfileSource].
+// Profile returns the result of source, unless the check finds a fault in the store. It writes nothing to a
+// store that source refuses. Its errors are those of a [guard.ProfileSource].
 //
-// A check goes on after ctx has ended, since a test may take longer than any one caller waits.
+// A check continues after ctx has ended, since a race test may take longer than any one caller waits.
 func (c *Checker) Profile(ctx context.Context, source guard.ProfileSource) (guard.Profile, error) {
 	select {
 	case c.turn <- struct{}{}:
@@ -94,7 +95,7 @@ func (c *Checker) Profile(ctx context.Context, source guard.ProfileSource) (guar
 	}
 }
 
-// check returns a *fault, nil for a sound store, or why it can't tell.
+// check returns a *fault, nil for a sound store, or the error that prevented a result.
 func (c *Checker) check(ctx context.Context, seen marker) error {
 	var both sync.WaitGroup
 	var markerErr error
@@ -104,7 +105,7 @@ func (c *Checker) check(ctx context.Context, seen marker) error {
 	if err := gravest(err, markerErr); err != nil {
 		return err
 	}
-	// The signals can miss a fault, so only a test clears one.
+	// The signals can miss a fault, so only a race test clears a known fault.
 	if !missed && seen.passed() && c.fault == nil {
 		return nil
 	}
@@ -141,7 +142,7 @@ func (c *Checker) conclude(ctx context.Context, err error) error {
 		})
 	case c.at.IsZero():
 		return cutShort(err)
-	default: // a running job goes by the last result
+	default: // a running job keeps using the last result
 		c.log.WarnContext(ctx, "the check of the store was cut short, and will be repeated", "error", err)
 	}
 	c.at = time.Now().Round(0) // the monotonic clock may stand still in a frozen process
@@ -160,8 +161,8 @@ func (c *Checker) refusal() error {
 	}
 }
 
-// cutShort returns the error of a check without a result. Callers must not take it for a missing object
-// or a deadline of their own.
+// cutShort returns the error of a check without a result. Callers must not mistake it for a missing object or
+// a deadline of their own.
 func cutShort(err error) error {
 	const doing = "check whether the store has changed since its proof"
 	if errors.Is(err, guard.ErrNotFound) || errors.Is(err, context.DeadlineExceeded) {

@@ -14,7 +14,7 @@ import (
 // requestTimeout ends a request that hangs. A job's writes wait for the check.
 const requestTimeout = 20 * time.Second
 
-// A scratch is the folder of a check's objects.
+// A scratch is the prefix that holds a check's objects.
 type scratch struct {
 	store  guard.Store
 	folder string
@@ -30,7 +30,8 @@ func (s scratch) put(ctx context.Context, name string, req guard.PutRequest) (gu
 	return s.store.Put(ctx, s.folder+name, req)
 }
 
-// remove deletes what one write has stored, as far as the role may. The folder's lifecycle rule does the rest.
+// remove deletes what one write has stored, if the role is allowed to. The staging prefix's lifecycle rule
+// does the rest.
 func (s scratch) remove(ctx context.Context, name, version string) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -46,7 +47,7 @@ func (s scratch) remove(ctx context.Context, name, version string) {
 // isVersion reports whether an object with this version id was written under versioning.
 func isVersion(id string) bool { return id != "" && id != "null" }
 
-// together makes n calls at once, and returns the error of each.
+// together makes n calls concurrently, and returns the error of each.
 func together(n int, do func(i int) error) []error {
 	errs := make([]error, n)
 	start := make(chan struct{})
@@ -73,7 +74,7 @@ func IsFault(err error) bool {
 	return errors.As(err, &shown)
 }
 
-// forbidden reports whether a policy or a quota stands in the check's way, so that a retry won't help.
+// forbidden reports whether a policy or a quota blocks the check, so that a retry won't help.
 func forbidden(err error) bool {
 	return errors.Is(err, guard.ErrDenied) || errors.Is(err, guard.ErrRejected) || errors.Is(err, guard.ErrUnsupported)
 }

@@ -1,4 +1,4 @@
-// Package s3text reads and spells URLs, folders and ETags as S3 does, and gives a file's name the same
+// Package s3text parses and formats URLs, prefixes and ETags as S3 does, and gives a file's name the same
 // Content-Type on every machine.
 package s3text
 

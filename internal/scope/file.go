@@ -11,8 +11,8 @@ import (
 	"github.com/s3fence/s3fence/internal/site"
 )
 
-// The scope of a file is that of the folder with the file's name, since a scope owns that key too.
-// Nothing that is stored tells the two apart.
+// The scope of the file KEY is the scope of the prefix KEY/, because a scope also owns its prefix's key
+// without the slash. The stored state does not distinguish the two.
 
 // File checks the URL of one file that a scope is to own, and returns it with a slash. A file's name
 // comes from data, so unlike [Folder] it takes every character literally.
@@ -32,8 +32,8 @@ func File(url string) (string, error) {
 	return url + "/", ownable(url + "/")
 }
 
-// Given is [Folder], but it also accepts what only [File] does if that file or its scope exists. So every
-// command can show, repair and end the scope of a file with a * in its name.
+// Given is like [Folder], but also accepts a URL that only [File] allows, if that file or its scope exists.
+// So every command can show, repair and leave the scope of a file with a * in its name.
 func Given(ctx context.Context, at site.Site, url string) (string, error) {
 	folder, mistake := Folder(url)
 	if mistake == nil {
@@ -61,13 +61,14 @@ func Given(ctx context.Context, at site.Site, url string) (string, error) {
 	return "", mistake
 }
 
-// A FileError refuses the first use of a URL as a folder's, since a file seems to be meant.
+// A FileError refuses the first use of a URL as a prefix, since a file seems to be meant.
 type FileError struct{ Err error }
 
 func (e FileError) Error() string { return e.Err.Error() }
 func (e FileError) Unwrap() error { return e.Err }
 
-// checkNothingBelow refuses a file that is a folder too. Its scope would keep every file there from getting its own.
+// checkNothingBelow refuses a file whose key is also the prefix of other objects. Its scope would keep each
+// of those from getting its own.
 func (s *Scope) checkNothingBelow(ctx context.Context, g *guard.Guard) error {
 	if !s.asked.onlyFile {
 		return nil

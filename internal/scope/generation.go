@@ -10,12 +10,12 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-// A URL has one scope after another: see [scopename.Nth]. Only [Init] makes a later generation, and only
-// when the one before it was left. So the newest generation that has left any trace is the URL's scope,
-// whatever has become of the fences of the others. Calls of Init that race choose the same name.
+// A URL can have a series of scopes, called generations: see [scopename.Nth]. Only [Init] creates a later
+// generation, and only after the previous one was left. So the newest generation of which any trace exists is the
+// URL's scope, whatever has happened to the fences of the others. Concurrent calls of Init choose the same name.
 
-// lastListed returns the newest of the URL's later generations that has an object in one of s3fence's
-// folders, or 0.
+// lastListed returns the newest of the URL's later generations that has an object under the given prefix of
+// .s3fence/, or 0.
 func (s *Scope) lastListed(ctx context.Context, g *guard.Guard, folder string) (n int, err error) {
 	dir := guard.RootKey("", folder+"/")
 	for info, err := range g.Walk(ctx, dir+scopename.Stem(s.URL), &guard.WalkOptions{Own: true, Listed: true, NoMetadata: true}) {
@@ -27,8 +27,8 @@ func (s *Scope) lastListed(ctx context.Context, g *guard.Guard, folder string) (
 	return n, nil
 }
 
-// FindLost goes on after [Find] has found no scope for the URL, or one that was left. If a newer
-// generation has left traces and lost its fence, s becomes that one.
+// FindLost continues the search after [Find] has found no scope for the URL, or one that was left. If a newer
+// generation has traces but has lost its fence, s becomes that generation.
 func (s *Scope) FindLost(ctx context.Context, g *guard.Guard) error {
 	if !s.mayBeNamedAfterURL(g) || s.broken != nil || (s.Fence != nil && !guard.IsLeft(s.Fence.Claim())) {
 		return nil
@@ -63,7 +63,7 @@ func (s *Scope) FindLost(ctx context.Context, g *guard.Guard) error {
 	}
 }
 
-// noteLost makes s the generation that has left t, if that is the newest so far. t may be nil.
+// noteLost switches s to the generation of the trace t, if that is the newest so far. t may be nil.
 func (s *Scope) noteLost(t *guard.Trace) {
 	if t == nil {
 		return
@@ -78,7 +78,7 @@ func (s *Scope) noteLost(t *guard.Trace) {
 	}
 }
 
-// counterTrace returns the last number that the counter of a URL's scope has issued, nil if it shows none.
+// counterTrace returns the last number that the counter of a URL scope has issued, nil if it shows none.
 func counterTrace(ctx context.Context, g *guard.Guard, name string) (*guard.Trace, error) {
 	id, last, err := Counter(g.Store()).Peek(ctx, name)
 	if errors.Is(err, guard.ErrIssuerRefuses) {

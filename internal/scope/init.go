@@ -16,48 +16,52 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// A Setup says what [Init] makes. All its functions are required.
+// A Setup says what [Init] creates. All its functions are required.
 type Setup struct {
-	// Name is the scope's name or URL. Without one, Init only makes the issuer and proves the stores.
+	// Name is the scope's name or URL. Without one, Init only creates the issuer and tests the stores.
 	Name string
-	// Owns are the URLs of the prefixes of an exclusive scope, and Stores further ones to prove.
+	// Owns are the URLs of the prefixes of an exclusive scope, and Stores are further URLs whose
+	// buckets are tested.
 	Owns, Stores []string
-	// Numbered makes a scope without a counter. It refuses all numbers up to Number, unless that is zero.
+	// Numbered creates a scope without a counter. The scope refuses all numbers up to Number, unless that is zero.
 	Numbered bool
 	Number   guard.Number
-	// FromZero says that a zero Number was given: the scope is to inherit none.
+	// FromZero means that Number was explicitly zero, so the scope inherits no number from previous scopes.
 	FromZero bool
 	// Holder names this process while it holds the scope's lease, and IssuerName the issuer in errors.
 	Holder, IssuerName string
 
 	// MakeIssuer creates the table of a site's issuer, if that needs one.
 	MakeIssuer func(context.Context, site.Site) error
-	// MayHaveIssuer reports false if it is no use asking the issuer.
+	// MayHaveIssuer reports false if there is no point in contacting the issuer.
 	MayHaveIssuer func(context.Context) bool
-	// Prove makes sure that a bucket of the site is proven. An error with a verdict means that it fails.
+	// Prove makes sure that a bucket of the site has passed the store test. An error with verdict set means
+	// that the bucket failed the test.
 	Prove func(ctx context.Context, at site.Site, store proof.Store, url string, exclusive bool) (verdict bool, err error)
 	// Confirm returns nil if all writers of a shared scope have been stopped for its conversion.
 	Confirm func(ctx context.Context, name string) error
-	// ConfirmLower returns nil if a numbered scope may take numbers below last, which has written in its prefixes.
+	// ConfirmLower returns nil if a numbered scope may accept numbers below last, the highest number already
+	// used under its prefixes.
 	ConfirmLower func(ctx context.Context, last *guard.Trace) error
-	// Made is told about the scope, in its turn among the proofs.
+	// Made is called with the scope as soon as it exists, which may be before or after the store tests.
 	Made func(Made)
 }
 
 func (s Setup) hasNumber() bool { return s.FromZero || s.Number != guard.Number{} }
 
-// Made is a scope that [Init] has made or found.
+// Made is a scope that [Init] has created or found.
 type Made struct {
 	Name   string
 	Issuer guard.IssuerID
-	// Home is that of an exclusive scope. Root is where the fence of a numbered one is.
+	// Home is set for an exclusive scope, and Root for a numbered scope. Both are the root of the fence.
 	Home, Root         string
 	Owns               []string
 	Created, Converted bool
 	Tombstones         int64
-	// Follows reports whether the scope of a URL was made where one had been left.
+	// Follows reports whether a URL scope was created where a previous scope had been left.
 	Follows bool
-	// Last, unless nil, has the last number of the numbered scopes that had the prefixes of a new one.
+	// Last, unless nil, has the highest number of the numbered scopes that previously owned a new
+	// scope's prefixes.
 	Last *guard.Trace
 	// Quiet is when the next owner can begin, if it has to wait.
 	Quiet time.Time
@@ -70,24 +74,25 @@ type maker struct {
 	ofURL          bool
 	found          Scope    // zero unless the scope was given as a URL
 	past           past     // of the prefixes that a numbered scope gains
-	given          []string // Setup.Stores, as it was
-	unsafe         error    // the verdict on a store that has failed its proof
+	given          []string // the original Setup.Stores
+	unsafe         error    // the error for a store that has failed the store test
 }
 
-// peekTimeout limits a reading whose errors are left for a later step.
+// peekTimeout limits a read whose errors a later step will report.
 const peekTimeout = 5 * time.Second
 
-// Init makes the issuer, proves the stores, and makes or converts the scope. Repeating it adds
-// prefixes and finishes an interrupted call. It never resets a counter.
+// Init creates the issuer, tests the stores, and creates or converts the scope. Repeating it adds prefixes
+// and finishes an interrupted call. It never resets a counter.
 func Init(ctx context.Context, at site.Site, s Setup) error {
 	raced, err := initOnce(ctx, at, s)
-	if raced { // it ends as if it had come second
+	if raced { // retry, to get the same result as if this call had started second
 		_, err = initOnce(ctx, at, s)
 	}
 	return err
 }
 
-// initOnce also reports whether it was refused because a rival has made the scope with the other kind of numbers.
+// initOnce is one attempt of Init. raced reports whether it was refused because another process concurrently
+// created the scope as the other kind: numbered instead of with a counter, or the reverse.
 func initOnce(ctx context.Context, at site.Site, s Setup) (raced bool, err error) {
 	m := maker{Setup: s, configured: at, at: at.For(s.Name), given: s.Stores}
 	if m.Owns, err = Folders(s.Owns); err != nil {
@@ -112,7 +117,7 @@ func initOnce(ctx context.Context, at site.Site, s Setup) (raced bool, err error
 		err = m.counted(ctx)
 	}
 	if m.unsafe != nil || guard.ReasonOf(err) == "" {
-		return false, cmp.Or(m.unsafe, err) // an unsafe store is the reason for what failed after it
+		return false, cmp.Or(m.unsafe, err) // an unsafe store explains any later error
 	}
 	now := m.existingFence(ctx).Exclusive
 	wasNew := before.Exclusive == nil || (IsURL(s.Name) && m.found.Fence == nil)
@@ -162,14 +167,14 @@ func (m *maker) resolve(ctx context.Context) error {
 	return nil
 }
 
-// succeed makes s the URL's next generation, after [Find] has found no scope that can be used. If the
-// newest has lost its fence or has a damaged one, s becomes that, so that making it is refused.
+// succeed switches s to the URL's next generation, after [Find] has found no usable scope. If the newest
+// generation's fence is lost or damaged, s becomes that generation instead, so that creating it is refused.
 func (s *Scope) succeed(ctx context.Context, g *guard.Guard) error {
 	switch {
 	case !s.mayBeNamedAfterURL(g):
 		return usage.Errorf("a scope is named after a URL only at the top of a bucket; leave out the root, or %s", s.byName())
 	case s.broken != nil:
-		return nil //nolint:nilerr // making the scope reports it, with its cure
+		return nil //nolint:nilerr // creating the scope reports it, with its fix
 	case s.rival != nil:
 		return s.overlaps()
 	}
@@ -183,13 +188,13 @@ func (s *Scope) succeed(ctx context.Context, g *guard.Guard) error {
 	case t == nil:
 		s.Name = scopename.Nth(s.URL, s.generation+1)
 		s.Fence = nil
-	case guard.IsLeft(&t.Record): // a rebuild would undo that
+	case guard.IsLeft(&t.Record): // rebuilding the fence would revive a scope that was left
 		return s.lost(t.Record, t.URL+" shows")
 	}
 	return s.checkRivals(ctx, g)
 }
 
-// checkBuckets refuses a bucket that does not exist, before another one is proven or anything is created.
+// checkBuckets refuses a bucket that does not exist, before another bucket is tested or anything is created.
 func (m *maker) checkBuckets(ctx context.Context) error {
 	urls := slices.Concat(m.Owns, m.Stores)
 	if s3text.IsURL(m.at.Root) && len(urls) > 0 {
@@ -227,7 +232,7 @@ func (m *maker) existingFence(ctx context.Context) (s guard.ScopeState) {
 	return s
 }
 
-// counted makes a scope that has a counter.
+// counted creates a scope that has a counter.
 func (m *maker) counted(ctx context.Context) error {
 	if err := m.MakeIssuer(ctx, m.at); err != nil {
 		return err
@@ -241,7 +246,7 @@ func (m *maker) counted(ctx context.Context) error {
 		m.at.Home = cmp.Or(m.at.Home, "s3://"+bucketOf(m.Owns[0])+"/")
 		err = m.addStores(ctx, counters)
 	}
-	if err == nil && (exclusive || counters != "") { // the scope needs the store
+	if err == nil && (exclusive || counters != "") { // creating the scope writes to the store
 		err = m.prove(ctx)
 	}
 	if err != nil || (exclusive && m.unsafe != nil) {
@@ -254,7 +259,7 @@ func (m *maker) counted(ctx context.Context) error {
 	case exclusive:
 		return m.exclusive(ctx, iss)
 	case m.Name != "":
-		// A scope that needs a repair needs the proof too.
+		// Test the store even if the scope is refused, because its repair needs a tested store.
 		if err = m.shared(ctx, iss); !errors.As(err, new(*guard.Refusal)) && err != nil {
 			return err
 		}
@@ -271,12 +276,12 @@ func (m *maker) findHome(ctx context.Context) error {
 	home, err := iss.Home(ctx, m.Name)
 	m.at.Home = cmp.Or(m.at.Home, home)
 	if errors.Is(err, guard.ErrIssuerRefuses) {
-		return nil // making the scope reports it
+		return nil // creating the scope reports it
 	}
 	return err
 }
 
-// addStores adds the buckets of the prefixes, the root and the counters to those that are proven.
+// addStores adds the buckets of the prefixes, the root and the counters to the stores to test.
 func (m *maker) addStores(ctx context.Context, counters string) error {
 	if m.at.NoProof {
 		return nil
@@ -313,11 +318,11 @@ func (m *maker) addStores(ctx context.Context, counters string) error {
 	return nil
 }
 
-// prove proves the stores that are left, until one fails.
+// prove tests the remaining stores, until one fails.
 func (m *maker) prove(ctx context.Context) error {
 	for ; len(m.Stores) > 0 && m.unsafe == nil; m.Stores = m.Stores[1:] {
 		at := m.at
-		if m.ofURL { // a profile stays with the issuer that has saved it
+		if m.ofURL { // only the issuer that saved a profile can replace it
 			at = m.configured.At(at.Home).WithCounterAtHome(ctx, at.Home, guard.ProfileScope, guard.IssuerID{})
 		}
 		store, err := at.Proof(ctx, bucketOf(m.Stores[0]))
@@ -336,7 +341,7 @@ func (m *maker) prove(ctx context.Context) error {
 	return nil
 }
 
-// traced returns a trace of the scope under one of the URLs, nil if a bounded look finds none.
+// traced returns a trace of the scope under one of the URLs, nil if a bounded search finds none.
 func (m *maker) traced(ctx context.Context, urls []string) (*guard.Trace, error) {
 	for _, url := range urls {
 		bucket, prefix, _ := s3text.ParseURL(url)
@@ -381,8 +386,8 @@ func (m *maker) exclusive(ctx context.Context, iss issuer.ExclusiveIssuer) error
 	return nil
 }
 
-// sameRoot refuses to convert a scope under a default root that nothing shows to be its own. Its
-// old tokens are refused only at the fence that their writers read.
+// sameRoot refuses to convert a shared scope under the default root, unless a fence there shows that the
+// scope uses that root. Its old tokens are refused only by the fence that their writers read.
 func (m *maker) sameRoot(ctx context.Context, g *guard.Guard) error {
 	if m.at.Root != "" {
 		return nil

@@ -15,25 +15,26 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-// A numbered scope starts at the last number of the numbered scopes that had its prefixes before, or an
-// older build that is still queued would win. The exception is a scope with a name that follows another:
-// the old builds name the old scope, and a new name is the released way to begin with lower numbers.
+// A numbered scope starts at the highest number of the numbered scopes that previously owned its prefixes.
+// Otherwise an older build that is still queued could overwrite newer output. The exception is a named scope
+// that follows another named scope: old builds use the old name, and users of released versions rely on a new
+// name to restart with lower numbers.
 
 // An opener is a [guard.Options.OpenBucket].
 type opener = func(ctx context.Context, url string) (guard.Store, error)
 
-// A past is what is known about the scopes that had some prefixes before.
+// A past is what is known about the scopes that previously owned some prefixes.
 type past struct {
 	// left reports whether the fence of a scope that was left is there.
 	left bool
-	// last has the highest number of the numbered ones, nil if there is none.
+	// last has the highest number of the numbered scopes, nil if there is none.
 	last *guard.Trace
-	// renamed has the highest number of earlier scopes with names, which last leaves out: a new scope
-	// with a name need not start above it.
+	// renamed has the highest number of previous named scopes, which last excludes: a new named scope need
+	// not start above it.
 	renamed *guard.Trace
 }
 
-// note takes in a number that another scope has used in the prefixes of the scope name.
+// note records a number that another scope has used under the prefixes of the scope called name.
 func (p *past) note(name string, t *guard.Trace) {
 	_, newOfURL := Bucket(name)
 	_, oldOfURL := Bucket(t.Scope)
@@ -52,8 +53,9 @@ func higher(a, b *guard.Trace) *guard.Trace {
 	return a
 }
 
-// add adds the past of url, which the scope name is about to own. A left fence no longer has its number,
-// so that is taken from the list of owners and from the objects. g is for the URL's bucket and the scope's root.
+// add adds the history of url, which the scope called name is about to own. Leaving a scope overwrites the
+// number in its fence, so the number comes from the list of owners and from the objects. g is for the URL's
+// bucket and the scope's root.
 func (p *past) add(ctx context.Context, g *guard.Guard, open opener, name, url string) error {
 	former, err := p.formerNumbered(ctx, g, name, url)
 	if err != nil || len(former) == 0 {
@@ -76,7 +78,7 @@ func (p *past) add(ctx context.Context, g *guard.Guard, open opener, name, url s
 		for _, o := range owners {
 			note(guard.Record{Issuer: o.Issuer, Scope: s.name, Number: o.Number}, s.home+guard.ScopeKey("", "claims", s.name))
 		}
-		if errors.Is(err, guard.ErrRejected) { // the list is damaged, and repeating this would not mend it
+		if errors.Is(err, guard.ErrRejected) { // the list is damaged, and a retry would not help
 			return nil
 		}
 		return err
@@ -95,14 +97,14 @@ func (p *past) add(ctx context.Context, g *guard.Guard, open opener, name, url s
 	return nil
 }
 
-// ownedObjects yields the objects and tombstones that the scope of url owns: the one that is named like the
-// folder, and those in the folder.
+// ownedObjects yields the objects and tombstones that the scope of url owns: the key that equals the prefix
+// without its slash, and all keys under the prefix.
 func ownedObjects(ctx context.Context, g *guard.Guard, url string) iter.Seq2[guard.Info, error] {
 	return func(yield func(guard.Info, error) bool) {
 		_, prefix, _ := s3text.ParseURL(url) // g was opened for it
 		if key := strings.TrimSuffix(prefix, "/"); key != "" {
 			info, err := g.Stat(ctx, key)
-			unseen := errors.Is(err, guard.ErrNotFound) || errors.Is(err, guard.ErrDenied) // a role for the folder may not read that key
+			unseen := errors.Is(err, guard.ErrNotFound) || errors.Is(err, guard.ErrDenied) // a role limited to the prefix may not read that key
 			if !unseen && !yield(info, err) {
 				return
 			}
@@ -130,9 +132,9 @@ func (s formerScope) owners(ctx context.Context, g *guard.Guard, open opener) ([
 	return guard.New(store, nil).Owners(ctx, s.home, s.name)
 }
 
-// formerNumbered returns the scopes that may have had numbers for a part of url: those that are numbered
-// and were left or can't be found, and its earlier generations, whose fences may be lost.
-// It notes what their fences show.
+// formerNumbered returns the scopes that may have used supplied numbers under part of url: numbered scopes
+// that were left or can't be found, and the URL's earlier generations, whose fences may be lost. It records
+// in p what their fences show.
 func (p *past) formerNumbered(ctx context.Context, g *guard.Guard, name, url string) (map[formerScope]bool, error) {
 	former := make(map[formerScope]bool)
 	for n := 1; n < scopename.Generation(name, url); n++ {
@@ -148,11 +150,11 @@ func (p *past) formerNumbered(ctx context.Context, g *guard.Guard, name, url str
 			if f.Issuer.Numbered() {
 				former[formerScope{f.Scope, homeOf(f)}] = true
 			}
-		case f.Issuer.Numbered() && f.Number > 0 && f.Scope != name: // it is in the way, unless it is being left just now
+		case f.Issuer.Numbered() && f.Number > 0 && f.Scope != name: // this scope blocks the new one, unless it is being left right now
 			p.note(name, &guard.Trace{Record: *f.Claim(), URL: f.URL})
 		}
 	}
-	// A shared scope names no prefixes, so only its objects lead to it.
+	// A shared scope lists no prefixes, so it can be found only through its objects.
 	seen := map[string]bool{name: true}
 	for t, err := range g.Traces(ctx, url) {
 		if err != nil {
@@ -174,8 +176,8 @@ func (p *past) formerNumbered(ctx context.Context, g *guard.Guard, name, url str
 	return former, nil
 }
 
-// checkAbove refuses a first use whose number is not above the past. No newer build has superseded it,
-// and only the user knows whether it is an old build, or one of a new pipeline.
+// checkAbove refuses a first use whose number is not above those of previous scopes. The refusal is not
+// ErrStale, because only the user knows whether this is an old build or a build of a new pipeline.
 func (s *Scope) checkAbove(p past) error {
 	if s.asked.number == (guard.Number{}) {
 		return nil
@@ -193,8 +195,8 @@ func (s *Scope) checkAbove(p past) error {
 		Step{"if this pipeline counts anew, and no build of the old one is queued, make a scope that takes every number", append(s.initArgs(true), "--number", "0", "--yes")})
 }
 
-// makeAt makes a numbered scope whose fence has a number from the start, or an older build could claim
-// it first. The number is as a record has it, and may be 0.
+// makeAt creates a numbered scope whose fence has a number from the start, so that an older build can't claim
+// it first. number is encoded as in a fence record, and may be 0.
 func makeAt(ctx context.Context, g *guard.Guard, name string, owns []string, number int64) (created bool, err error) {
 	if number == 0 {
 		return g.MakeNumbered(ctx, name, owns...)
@@ -203,7 +205,7 @@ func makeAt(ctx context.Context, g *guard.Guard, name string, owns []string, num
 	return err == nil, err
 }
 
-// number returns the last number as a record has it, or 0.
+// number returns the last number, encoded as in a fence record, or 0.
 func (p *past) number() int64 {
 	if p.last == nil {
 		return 0

@@ -10,7 +10,7 @@ import (
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
-// numbered makes a scope without an issuer: it proves the stores, and writes the scope's fence.
+// numbered creates a scope without an issuer: it tests the stores, and writes the scope's fence.
 func (m *maker) numbered(ctx context.Context) error {
 	g, err := m.rootGuard(ctx)
 	switch {
@@ -19,7 +19,7 @@ func (m *maker) numbered(ctx context.Context) error {
 	case g == nil:
 		return usage.Errorf("a numbered scope is kept in a bucket: give its URL, --exclusive URL or --root")
 	case m.Name != "":
-		err = m.checkUncounted(ctx, g) // before the proof, which takes a minute
+		err = m.checkUncounted(ctx, g) // before the store test, which takes a minute
 	}
 	if len(m.Owns) > 0 {
 		m.at.Home = g.Home()
@@ -62,15 +62,15 @@ func (m *maker) numbered(ctx context.Context) error {
 	return nil
 }
 
-// checkUncounted refuses a scope that has a counter. A shared one may have no fence, so this also
-// asks the issuer, if there seems to be one. No answer counts as no counter.
+// checkUncounted refuses a scope that has a counter. A shared scope may have no fence, so this also asks the
+// issuer, if there seems to be one. If the issuer does not respond, the scope is assumed to have no counter.
 func (m *maker) checkUncounted(ctx context.Context, g *guard.Guard) error {
-	s, _ := g.ScopeState(ctx, "", m.Name) // making the scope reports a damaged fence
+	s, _ := g.ScopeState(ctx, "", m.Name) // creating the scope reports a damaged fence
 	if s.Issuer.Numbered() {
 		return nil
 	}
 	if s.Issuer != (guard.IssuerID{}) {
-		_, err := g.MakeNumbered(ctx, m.Name) // for its refusal
+		_, err := g.MakeNumbered(ctx, m.Name) // called only for its refusal
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
@@ -83,15 +83,15 @@ func (m *maker) checkUncounted(ctx context.Context, g *guard.Guard) error {
 	if err == nil {
 		_, last, err = iss.Peek(ctx, m.Name)
 	}
-	if err != nil || (m.ofURL && last == 0) { // as a first use that did not finish leaves it
+	if err != nil || (m.ofURL && last == 0) { // an unfinished first use leaves a counter at 0
 		m.at.Options.Logger.DebugContext(ctx, "found no counter", "scope", m.Name, "error", err)
 		return nil
 	}
 	return &guard.Refusal{Reason: guard.ErrIssuerMismatch, URL: m.IssuerName, Detail: "scope " + m.Name + " has a counter there, so it can't be numbered: choose another name"}
 }
 
-// makeNumbered writes the fence, at the given number if there is one. A fence that is lost, damaged or
-// below the objects needs a number above all that were used.
+// makeNumbered writes the fence, at the given number if there is one. A fence that is lost, damaged or lower
+// than the objects' numbers needs a number above all that were used.
 func (m *maker) makeNumbered(ctx context.Context, g *guard.Guard) (created bool, err error) {
 	state, broken := g.ScopeState(ctx, "", m.Name)
 	rebuildable := slices.Contains([]guard.Reason{guard.ErrFenceLost, guard.ErrCorruptRecord, guard.ErrUnfenced}, guard.ReasonOf(broken))
@@ -110,7 +110,8 @@ func (m *maker) makeNumbered(ctx context.Context, g *guard.Guard) (created bool,
 	}
 	var top *guard.Trace
 	if !intact && broken == nil {
-		// A shared scope's maker need not see its data, and its objects keep older numbers out.
+		// Whoever creates a shared scope may lack read access to its data. That is safe, because each
+		// object's fence record still keeps older numbers out.
 		if top, err = m.traced(ctx, places); err != nil && (len(owns) > 0 || !errors.Is(err, guard.ErrDenied)) {
 			return false, err
 		}
@@ -123,8 +124,9 @@ func (m *maker) makeNumbered(ctx context.Context, g *guard.Guard) (created bool,
 	if err := m.findPast(ctx, state.Exclusive); err != nil {
 		return false, err
 	}
-	// A number for a missing exclusive fence says that it may have been lost, with or without traces.
-	// But the fence of a scope that was left there would have been lost with it.
+	// If the user gives a number and the exclusive fence is missing, assume that the fence was lost, even
+	// without traces. The exception is when the fence of a scope that was left is still there, since it would
+	// have been lost too.
 	lost := !intact && (top != nil || broken != nil || (atNumber && len(owns) > 0 && !m.past.left))
 	wentBack := intact && top != nil && (state.Claim == nil || top.Number > state.Claim.Number)
 	if lost || wentBack {
@@ -146,7 +148,7 @@ func (m *maker) makeNumbered(ctx context.Context, g *guard.Guard) (created bool,
 	return created, err
 }
 
-// findPast looks at the prefixes that the scope gains. Its fence f may be nil.
+// findPast reads the history of the prefixes that the scope gains. f is the scope's fence, and may be nil.
 func (m *maker) findPast(ctx context.Context, f *guard.ExclusiveScope) error {
 	for _, url := range m.Owns {
 		if f != nil && slices.Contains(f.Owns, url) {
@@ -163,8 +165,8 @@ func (m *maker) findPast(ctx context.Context, f *guard.ExclusiveScope) error {
 	return nil
 }
 
-// start returns the number up to which the scope will refuse builds, as a record has it. That is the
-// given one or the fence's. A new scope without either starts at the last number of its prefixes.
+// start returns the number up to which the scope will refuse builds, encoded as in a fence record. That is the
+// given number or the fence's. A new scope without either starts at the last number used under its prefixes.
 func (m *maker) start(ctx context.Context, g *guard.Guard, state guard.ScopeState) (number int64, err error) {
 	if m.Number != (guard.Number{}) {
 		tok, err := m.Number.Token(m.Name, "")
@@ -184,7 +186,7 @@ func (m *maker) start(ctx context.Context, g *guard.Guard, state guard.ScopeStat
 	if number >= m.past.number() {
 		return number, nil
 	}
-	// Nobody is asked about a scope that would be refused anyway.
+	// Don't ask the user to confirm a scope that would be refused anyway.
 	if _, err := g.MakeExclusive(ctx, m.Name, guard.ExclusiveOptions{Issuer: guard.NumberedIssuer(), Owns: m.Owns, DryRun: true}); err != nil {
 		return 0, err
 	}
@@ -197,7 +199,7 @@ func (m *maker) rebuild(ctx context.Context, g *guard.Guard, owns []string, top 
 	if len(owns) == 0 {
 		home = ""
 	}
-	if m.ofURL && top != nil && top.Number > 0 { // it has had this prefix, and may have been told to begin lower
+	if m.ofURL && top != nil && top.Number > 0 { // the scope already owned this prefix, and may have started lower on purpose
 		m.past.last = nil
 	}
 	tok, err := m.Number.Token(m.Name, home)
@@ -259,7 +261,7 @@ func (m *maker) highest(ctx context.Context, root *guard.Guard, urls []string, k
 			}
 		}
 	}
-	if top != nil && (!top.Issuer.Numbered() || guard.IsLeft(&top.Record)) { // its number is no bound
+	if top != nil && (!top.Issuer.Numbered() || guard.IsLeft(&top.Record)) { // this number is not a valid lower bound
 		top = &guard.Trace{URL: top.URL}
 	}
 	return top, nil

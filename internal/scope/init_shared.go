@@ -9,7 +9,7 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// shared creates the counter of a shared scope, or finds that of a scope of any kind.
+// shared creates the counter of a shared scope, or finds the existing counter of a scope of any kind.
 func (m *maker) shared(ctx context.Context, iss issuer.ExclusiveIssuer) error {
 	if err := m.checkKind(ctx, iss); err != nil {
 		return err
@@ -21,8 +21,8 @@ func (m *maker) shared(ctx context.Context, iss issuer.ExclusiveIssuer) error {
 	return err
 }
 
-// checkKind refuses to make a shared scope of one that was exclusive, or may have been, and to call
-// an exclusive one ready that has no fence. The caller need not be allowed to read the store.
+// checkKind refuses to recreate as shared a scope that was, or may have been, exclusive. It also refuses an
+// exclusive scope that has no fence. The caller does not need read access to the store.
 func (m *maker) checkKind(ctx context.Context, iss issuer.ExclusiveIssuer) error {
 	if m.at.Home != "" {
 		return m.checkFence(ctx)
@@ -51,8 +51,8 @@ func (m *maker) checkKind(ctx context.Context, iss issuer.ExclusiveIssuer) error
 	}
 }
 
-// checkFence refuses an exclusive scope whose fence is lost or damaged. Its counter exists, so nothing
-// is made, and a store that can't be read is no reason to fail.
+// checkFence refuses an exclusive scope whose fence is lost or damaged. Its counter exists, so nothing is
+// created, and a store that can't be read is no reason to fail.
 func (m *maker) checkFence(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()

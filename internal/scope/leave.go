@@ -16,7 +16,7 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// LeaveOptions refine [LeaveAll].
+// LeaveOptions configure [LeaveAll].
 type LeaveOptions struct {
 	// DryRun checks, and changes nothing.
 	DryRun bool
@@ -25,25 +25,26 @@ type LeaveOptions struct {
 	Confirm func(context.Context, Departure) error
 }
 
-// A Departure says what [LeaveAll] did, or would do. Its fences are as they were before.
+// A Departure says what [LeaveAll] did, or would do. Its fences are as they were before the call.
 type Departure struct {
-	// Folder is the URL, with its slash.
+	// Folder is the URL of the prefix, with a trailing slash.
 	Folder string
 	// Ended are the scopes that it ends, and Earlier counts those that were left before.
 	Ended   []*guard.ExclusiveScope
 	Earlier int64
-	// Staying are the scopes that own a part of the folder, and something outside it.
+	// Staying are the scopes that own part of the prefix, but also something outside it.
 	Staying []*guard.ExclusiveScope
 	// Tombstones and Staged count the objects that were removed.
 	Tombstones, Staged int64
 }
 
-// LeaveAll ends every exclusive scope that owns nothing outside the folder at url, and removes their
-// tombstones and staged objects. It claims all scopes before it waits for any. The scope of a URL whose
-// fence is lost is ended too, as is any whose fence was restored. Repeating it finishes an interrupted call.
+// LeaveAll permanently ends every exclusive scope that owns nothing outside the prefix at url, and removes
+// their tombstones and staged objects. It claims all scopes before it waits for any. It also ends a URL scope
+// whose fence is lost, and any scope whose fence was restored. Repeating it finishes an interrupted call.
 //
-// It changes nothing if a job uses one of them ([guard.ErrLeaseHeld]). A folder that has no such scope
-// is [guard.ErrNotFound], or [guard.ErrScopeMismatch] if a larger scope owns a part of it.
+// If a job is using one of the scopes, LeaveAll changes nothing and returns [guard.ErrLeaseHeld].
+// If there is no such scope, it returns [guard.ErrNotFound], or [guard.ErrScopeMismatch] if a
+// larger scope owns part of the prefix.
 func LeaveAll(ctx context.Context, at site.Site, url string, o LeaveOptions) (_ Departure, err error) {
 	l := leaving{at: at.At(""), roots: make(map[string]root)}
 	if l.Folder, err = Given(ctx, l.at, url); err != nil {
@@ -67,7 +68,7 @@ func LeaveAll(ctx context.Context, at site.Site, url string, o LeaveOptions) (_ 
 		err = l.clear(ctx)
 	}
 	if w, ok := errors.AsType[*guard.WaitError](err); ok {
-		err = w.Err // its message says that nothing was written
+		err = w.Err // a WaitError would wrongly say that nothing was written
 	}
 	if err != nil {
 		err = fmt.Errorf("some scopes under %s may have been left; repeat this to finish: %w", l.Folder, err)
@@ -83,21 +84,21 @@ type leaving struct {
 	members []*member
 }
 
-// A root has Guards over the folder's bucket, for the scopes whose fences are under one root.
+// A root has Guards for the prefix's bucket, for the scopes whose fences are under one root.
 type root struct {
 	site site.Site
 	// hasty refuses to wait, and patient does as the user has asked.
 	hasty, patient *guard.Guard
 }
 
-// A member is a scope that owns nothing outside the folder.
+// A member is a scope that owns nothing outside the prefix.
 type member struct {
 	root
 	fence *guard.ExclusiveScope
 	// broken is set if the fence is lost or damaged, so that it has to be rebuilt.
 	broken bool
 	lease  LeaseWatch
-	// quiet is when its wait ends, and left is set once that is over.
+	// quiet is when the scope's request-expiry wait ends, and left is set once the wait is over.
 	quiet time.Time
 	left  *guard.LeftScope
 }
@@ -142,7 +143,7 @@ func (l *leaving) find(ctx context.Context) error {
 	return nil
 }
 
-// nothing refuses a folder without members. The user's root is home.
+// nothing returns the error for a prefix without members. home is the user's root.
 func (l *leaving) nothing(home string) error {
 	if len(l.Staying) == 0 {
 		return fmt.Errorf("%w: no exclusive scope owns a part of %s; to leave a shared scope, name it with --scope instead of -r", guard.ErrNotFound, l.Folder)
@@ -203,7 +204,7 @@ func (m *member) checkLease(ctx context.Context) error {
 		id, _, err = leases.Peek(ctx, f.Scope)
 	}
 	switch _, ofURL := Bucket(f.Scope); {
-	case ofURL && errors.Is(err, guard.ErrIssuerRefuses): // its lease can't be anywhere else
+	case ofURL && errors.Is(err, guard.ErrIssuerRefuses): // a URL scope without a counter has no lease
 		return nil
 	case err != nil:
 		return fmt.Errorf("look at the lease of scope %s: %w", f.Scope, err)
@@ -213,7 +214,7 @@ func (m *member) checkLease(ctx context.Context) error {
 	return m.lease.Check(ctx, leases, f.Scope)
 }
 
-// end claims all members, and then waits for the one whose former owners take longest.
+// end claims all members, and then waits for the one with the longest request-expiry wait.
 func (l *leaving) end(ctx context.Context) error {
 	if err := each(ctx, l.members, func(ctx context.Context, m *member) error { return m.claim(ctx) }); err != nil {
 		return err
@@ -223,7 +224,7 @@ func (l *leaving) end(ctx context.Context) error {
 		return nil
 	}
 	slices.SortFunc(waiting, func(a, b *member) int { return b.quiet.Compare(a.quiet) })
-	for _, m := range waiting { // after the first, one waits only if that has handed over early
+	for _, m := range waiting { // later members wait only if a hand-over shortened the first wait
 		if err := m.leave(ctx, m.patient); err != nil {
 			return err
 		}
@@ -243,7 +244,7 @@ func (m *member) claim(ctx context.Context) error {
 		m.quiet = r.PossibleFrom
 		return nil
 	}
-	if m.wasLeft() && errors.Is(err, sentinel.ErrBrokenFence) { // a copy of a left fence refuses every token too
+	if m.wasLeft() && errors.Is(err, sentinel.ErrBrokenFence) { // even a restored copy of such a fence refuses every token
 		return nil
 	}
 	return err
@@ -266,7 +267,7 @@ func (l *leaving) clear(ctx context.Context) error {
 				left[m.fence.Scope] = m.left
 			}
 		}
-		if named { // only such a scope can have been shared
+		if named { // only a named scope can have been shared
 			if err := l.removeTombstones(ctx, r.hasty, left); err != nil {
 				return err
 			}

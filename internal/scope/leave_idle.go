@@ -14,7 +14,7 @@ import (
 
 const stopIt = ", so nothing was changed: stop that job and its schedule first"
 
-// A LeaseWatch looks at the lease of one scope. It remembers a dead one, so that a second look takes no time.
+// A LeaseWatch checks the lease of one scope. It remembers an expired lease, so that a second check does not wait.
 type LeaseWatch struct{ dead guard.WriteID }
 
 // Check refuses a lease that is being renewed. It watches one that is held, for at most its TTL.

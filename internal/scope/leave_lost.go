@@ -14,8 +14,8 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-// findLost returns the scopes of URLs in the folder that have traces, and are not among those that are
-// fenced. Each gets a fence in memory, with what the traces say.
+// findLost returns the URL scopes under the prefix that have traces, but are not listed in fenced. Each gets
+// an in-memory fence that is built from its traces.
 func (l *leaving) findLost(ctx context.Context, fenced map[string]bool) (members []*member, err error) {
 	top := scopename.Top(l.Folder)
 	at := l.at.At(top)
@@ -35,7 +35,7 @@ func (l *leaving) findLost(ctx context.Context, fenced map[string]bool) (members
 			return
 		}
 		if lost[t.Scope] == nil {
-			// Its own folder may be unknown, since a name does not show every character.
+			// The scope's own prefix may be unknown, since a name does not preserve every character of its URL.
 			lost[t.Scope] = &guard.ExclusiveScope{Scope: t.Scope, Owns: []string{l.Folder}, URL: top + guard.ScopeFenceKey("", t.Scope)}
 		}
 		if ok {
@@ -49,7 +49,7 @@ func (l *leaving) findLost(ctx context.Context, fenced map[string]bool) (members
 		}
 		note(t)
 	}
-	// The folder's own scope may have only a counter or a delete marker, which Traces does not show.
+	// The prefix's own scope may have only a counter or a delete marker, which Traces does not show.
 	own := Scope{Name: scopename.Of(l.Folder), URL: l.Folder, Home: top}
 	for name := range fenced {
 		own.generation = max(own.generation, scopename.Generation(name, l.Folder))
@@ -67,7 +67,7 @@ func (l *leaving) findLost(ctx context.Context, fenced map[string]bool) (members
 	}
 	for _, name := range slices.Sorted(maps.Keys(lost)) {
 		f := lost[name]
-		if f.Issuer == (guard.IssuerID{}) { // a fence refuses the tokens of another counter as well
+		if f.Issuer == (guard.IssuerID{}) { // any id will do: a fence also refuses another counter's tokens
 			if f.Issuer, err = guard.NewIssuerID(rand.Reader); err != nil {
 				return nil, err
 			}

@@ -11,7 +11,7 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// A Lookup reads the counters and the fences of the scopes that an audit of one bucket meets.
+// A Lookup reads the counters and the fences of the scopes that an audit of one bucket encounters.
 type Lookup struct {
 	at site.Site
 	g  *guard.Guard
@@ -19,7 +19,7 @@ type Lookup struct {
 	issuer func() issuer.ExclusiveIssuer
 }
 
-// NewLookup returns the Lookup for g's bucket. An issuer that was named must exist. The default one
+// NewLookup returns the Lookup for g's bucket. An issuer that the user specified must exist. The default one
 // need not, and is opened only when a scope needs it.
 func NewLookup(ctx context.Context, at site.Site, g *guard.Guard, named bool) (l Lookup, err error) {
 	if named {
@@ -57,8 +57,8 @@ func (l Lookup) Counter(ctx context.Context, name string) (guard.IssuerID, int64
 	return guard.IssuerID{}, 0, errors.ErrUnsupported
 }
 
-// Exclusive reads the fence of a scope if it is exclusive: where its name or its counter says, or
-// else under the root.
+// Exclusive reads the fence of a scope if it is exclusive. It looks in the home that the scope's name or
+// counter gives, or else under the root.
 func (l Lookup) Exclusive(ctx context.Context, name string) (*guard.ExclusiveScope, error) {
 	near, nearErr := l.g.ScopeState(ctx, "", name)
 	if near.Issuer.Numbered() || name == guard.ProfileScope {

@@ -9,7 +9,7 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-// Ownable refuses a folder that no scope can own. A hint must not offer one.
+// Ownable refuses a prefix that no scope can own. A hint must not suggest such a prefix.
 func Ownable(url string) error {
 	url, err := Folder(url)
 	if err != nil {
@@ -18,7 +18,7 @@ func Ownable(url string) error {
 	return ownable(url)
 }
 
-// ownable is [Ownable] for a URL that has its slash, and whose characters are all meant.
+// ownable is [Ownable] for a URL that ends in a slash, and whose characters are all literal.
 func ownable(url string) error {
 	switch prefix := strings.TrimPrefix(url, scopename.Top(url)); {
 	case prefix == "":
@@ -34,7 +34,8 @@ func ownable(url string) error {
 	}
 }
 
-// PastUnownable returns the only way out if url is or is in a folder that no scope can own, and otherwise nil.
+// PastUnownable returns the only fix if url is, or is under, a prefix that no scope can own.
+// Otherwise it returns nil.
 func PastUnownable(url string) []Step {
 	_, key, _ := s3text.ParseURL(url)
 	if !strings.Contains(key, "/") {
@@ -43,7 +44,7 @@ func PastUnownable(url string) []Step {
 	return pastUnownable(Ownable(url[:strings.LastIndex(url, "/")+1]))
 }
 
-// pastUnownable returns the way out of an error of [Ownable], which may be nil.
+// pastUnownable returns the fix for an error of [Ownable], which may be nil.
 func pastUnownable(err error) []Step {
 	if err == nil {
 		return nil

@@ -7,9 +7,9 @@ import (
 	"github.com/s3fence/s3fence/internal/site"
 )
 
-// These look-ups only choose a hint. They take what they can't read for absent.
+// These lookups are used only to choose a hint, so they treat anything that they can't read as absent.
 
-// WasLeft reports whether a scope that has written in bucket is known to take no more writes.
+// WasLeft reports whether a scope that has written in bucket is known to have been left.
 func WasLeft(ctx context.Context, at site.Site, bucket, name string) bool {
 	g, err := at.For(name).Guard(ctx, bucket)
 	if err != nil {
@@ -19,7 +19,7 @@ func WasLeft(ctx context.Context, at site.Site, bucket, name string) bool {
 	return guard.IsLeft(state.Claim)
 }
 
-// OwnerOf returns an exclusive scope that is known to own a folder or a part of it, or nil.
+// OwnerOf returns an exclusive scope that is known to own a prefix or a part of it, or nil.
 func OwnerOf(ctx context.Context, at site.Site, folder string) *guard.ExclusiveScope {
 	g, err := at.Guard(ctx, bucketOf(folder))
 	if err != nil {
@@ -33,8 +33,8 @@ func OwnerOf(ctx context.Context, at site.Site, folder string) *guard.ExclusiveS
 	return nil
 }
 
-// SharedAt returns a scope with a name that has written in a folder which no exclusive scope owns, or ""
-// if it finds none. It looks only at the folder's [guard.Guard.Traces].
+// SharedAt returns a named scope that has written under a prefix which no exclusive scope owns, or "" if it
+// finds none. It looks only at the prefix's [guard.Guard.Traces].
 func SharedAt(ctx context.Context, at site.Site, folder string) string {
 	g, err := at.Guard(ctx, bucketOf(folder))
 	if err != nil {

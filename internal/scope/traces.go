@@ -12,7 +12,7 @@ import (
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
-// checkFirstUse refuses to give a scope to a URL that is a likely mistake, or that is not new.
+// checkFirstUse refuses to create a scope for a URL that is a likely mistake, or that is not new.
 func (s *Scope) checkFirstUse(ctx context.Context, g *guard.Guard) error {
 	top := g.Store().URL("")
 	switch {
@@ -33,7 +33,7 @@ func (s *Scope) checkFirstUse(ctx context.Context, g *guard.Guard) error {
 	if err := ownable(s.URL); err != nil {
 		return err
 	}
-	// No check depends on another, so they read at once. Their order chooses the refusal.
+	// The checks are independent, so they run concurrently. Their order decides which refusal is returned.
 	checks := []func(context.Context, *guard.Guard) error{s.checkTraces, s.checkCounter, s.checkBucketName, s.checkFolder, s.checkNothingBelow}
 	errs := make([]error, len(checks))
 	var checking sync.WaitGroup
@@ -51,14 +51,14 @@ func (s *Scope) checkFirstUse(ctx context.Context, g *guard.Guard) error {
 	return nil
 }
 
-// checkTraces refuses a folder in which a scope has written, or which a lost fence may have owned.
+// checkTraces refuses a prefix under which a scope has written, or which a scope with a lost fence may own.
 func (s *Scope) checkTraces(ctx context.Context, g *guard.Guard) error {
 	var own, other *guard.Trace
 	for t, err := range g.Traces(ctx, s.URL) {
 		switch {
 		case err != nil:
 			return err
-		case s.asked.file && t.URL+"/" == s.URL && wasLeft(ctx, g, t.Scope): // or each file of a former folder would need an init
+		case s.asked.file && t.URL+"/" == s.URL && wasLeft(ctx, g, t.Scope): // allowed, or each file of a scope that was left would need an init
 		case t.Scope == s.Name && (own == nil || t.Number > own.Number):
 			own = t
 		case t.Scope != s.Name && other == nil:
@@ -73,7 +73,7 @@ func (s *Scope) checkTraces(ctx context.Context, g *guard.Guard) error {
 	case guard.IsOwn(other.URL):
 		return s.lostRival(other)
 	}
-	if s.asked.numbered { // the init below would inherit the last number too
+	if s.asked.numbered { // the init that the hint suggests would inherit the last number too
 		var before past
 		if err := before.add(ctx, g, s.asked.open, s.Name, s.URL); err != nil {
 			return err
@@ -95,13 +95,13 @@ func (s *Scope) checkTraces(ctx context.Context, g *guard.Guard) error {
 		s.pastOutput(ctx, g, other)...)
 }
 
-// wasLeft reports whether a scope is known to take no more writes.
+// wasLeft reports whether a scope is known to have been left.
 func wasLeft(ctx context.Context, g *guard.Guard, name string) bool {
 	state, _ := g.ScopeState(ctx, "", name)
 	return guard.IsLeft(state.Claim)
 }
 
-// lostRival refuses a folder that a scope without a fence may own.
+// lostRival refuses a prefix that a scope without a fence may own.
 func (s *Scope) lostRival(t *guard.Trace) error {
 	r := &guard.Refusal{
 		Reason: guard.ErrFenceLost, URL: s.URL,
@@ -113,17 +113,17 @@ func (s *Scope) lostRival(t *guard.Trace) error {
 	if url, ok := scopename.URL(t.Scope, s.URL); ok {
 		return WithSteps(r, EndLost(url), s.anew(s.asked.numbered))
 	}
-	if !strings.HasSuffix(t.URL, guard.ScopeFenceKey("", t.Scope)) { // which would be a delete marker
+	if !strings.HasSuffix(t.URL, guard.ScopeFenceKey("", t.Scope)) { // a trace at the fence's key is a delete marker
 		r.Detail += ", or if it has ended, delete that object"
 	}
 	return r
 }
 
-// checkRivals refuses a folder above or below the URL of a scope that has lost its fence. That one's
-// owner may still be writing, and its fence could not be rebuilt.
+// checkRivals refuses a prefix above or below the URL of a scope that has lost its fence. That scope's owner
+// may still be writing, and its fence could not be rebuilt once a new scope overlaps it.
 func (s *Scope) checkRivals(ctx context.Context, g *guard.Guard) error {
 	for t, err := range g.Traces(ctx, s.URL) {
-		if err != nil || !guard.IsOwn(t.URL) { // the records follow
+		if err != nil || !guard.IsOwn(t.URL) { // the remaining traces are the fence records of data objects
 			return err
 		}
 		if _, ofURL := Bucket(t.Scope); ofURL && scopename.Generation(t.Scope, s.URL) == 0 {
@@ -152,8 +152,8 @@ func (s *Scope) lost(r guard.Record, evidence string) error {
 	return refusal
 }
 
-// checkCounter refuses a counter that has issued a number, or that was deleted or damaged. One at 0
-// is that of an unfinished creation.
+// checkCounter refuses a counter that has issued a number, or that was deleted or damaged. A counter at 0 is
+// allowed, because it comes from an unfinished creation.
 func (s *Scope) checkCounter(ctx context.Context, g *guard.Guard) error {
 	id, last, err := Counter(g.Store()).Peek(ctx, s.Name)
 	if errors.Is(err, sentinel.ErrNoCounter) {
@@ -165,8 +165,8 @@ func (s *Scope) checkCounter(ctx context.Context, g *guard.Guard) error {
 	return err
 }
 
-// checkBucketName refuses a bucket that has scopes under another name, as through an access point's
-// alias. Those would own the same objects.
+// checkBucketName refuses a bucket that has scopes under another name, such as an access point's alias. Those
+// scopes would own the same objects.
 func (s *Scope) checkBucketName(ctx context.Context, g *guard.Guard) error {
 	own, _ := Bucket(s.Name)
 	reserved := guard.RootKey("", "scopes/"+scopename.Reserved)
@@ -192,7 +192,7 @@ func (s *Scope) checkFolder(ctx context.Context, g *guard.Guard) error {
 	}
 	info, err := g.Stat(ctx, key)
 	switch {
-	case errors.Is(err, guard.ErrNotFound), errors.Is(err, guard.ErrDenied): // a role for the folder may not read that key
+	case errors.Is(err, guard.ErrNotFound), errors.Is(err, guard.ErrDenied): // a role limited to the prefix may not read that key
 		return nil
 	case err != nil:
 		return err

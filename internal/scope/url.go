@@ -1,5 +1,5 @@
-// Package scope finds the scope that a URL stands for, and makes scopes: at the first use of a URL
-// ([Use]), or when asked to ([Init]). It never takes a scope that has lost its fence for a new one.
+// Package scope finds the scope that a URL stands for, and creates scopes: at the first use of a URL ([Use]),
+// or explicitly ([Init]). It never mistakes a scope that has lost its fence for a new one.
 package scope
 
 import (
@@ -19,30 +19,30 @@ import (
 // IsURL reports whether s is meant as a URL. A scope's name has no colon.
 func IsURL(s string) bool { return strings.Contains(s, "://") }
 
-// Bucket returns the bucket of a scope that is named after a URL. Its fence and its counter are at
-// the top of that bucket, whatever root and issuer are configured.
+// Bucket returns the bucket of a URL scope. Its fence and its counter are at the top level of that bucket,
+// whatever root and issuer are configured.
 func Bucket(name string) (bucket string, ok bool) { return scopename.Bucket(name) }
 
-// Counter returns the issuer of the scopes that are named after URLs in the bucket of store.
+// Counter returns the issuer of the URL scopes in the bucket of store.
 func Counter(store guard.Store) *issuer.S3 { return issuer.NewS3(store, "") }
 
 func invalid(format string, args ...any) error {
 	return fmt.Errorf("%w: "+format, append([]any{guard.ErrInvalid}, args...)...)
 }
 
-// Folder checks the URL of a prefix that a scope is to own, and returns it with its slash.
+// Folder checks the URL of a prefix that a scope is to own, and returns it with a trailing slash.
 func Folder(url string) (string, error) {
 	_, prefix, _ := s3text.ParseURL(url) // withSlash reports the error
 	switch {
 	case strings.Contains(prefix, "*"):
 		return "", invalid("%q: a prefix has no wildcards; name the folder", url)
-	case strings.ContainsFunc(prefix, unicode.IsControl): // as from a variable in a file from Windows
+	case strings.ContainsFunc(prefix, unicode.IsControl): // such as a carriage return from a Windows file
 		return "", invalid("%+q has an invisible character: type it again", url)
 	}
 	return withSlash(url)
 }
 
-// withSlash is [Folder] for a URL whose characters are all meant.
+// withSlash is [Folder] for a URL whose characters are all literal.
 func withSlash(url string) (string, error) {
 	bucket, prefix, err := s3text.ParseURL(url)
 	if err != nil {
@@ -62,22 +62,22 @@ func Folders(urls []string) (folders []string, err error) {
 	return folders, nil
 }
 
-// A Scope is the one that a URL stands for.
+// A Scope is the scope to which a URL resolves.
 type Scope struct {
-	// Name is the scope's, or the one that it would get. URL has its slash.
+	// Name is the scope's name, or the name that it would get. URL ends in a slash.
 	Name, URL string
 	// Home is the root that has the fence, or would have it.
 	Home string
 	// Fence is nil if there is none, or if it is damaged. It may be that of a scope that was left.
 	Fence *guard.ExclusiveScope
-	// Created reports whether [Use] has made the scope.
+	// Created reports whether [Use] has created the scope.
 	Created bool
 
 	asked request
 	survey
 }
 
-// A request has the arguments of [Use] that a first use and the ways out depend on.
+// A request has the arguments of [Use] that a first use and the hints depend on.
 type request struct {
 	numbered bool         // copied from UseOptions.Numbered
 	number   guard.Number // copied from UseOptions.Number
@@ -86,23 +86,23 @@ type request struct {
 	onlyFile bool         // copied from UseOptions.OnlyFile
 }
 
-// A survey is what [Find] and [Scope.FindLost] have met on their way to the scope.
+// A survey is what [Find] and [Scope.FindLost] have learned while searching for the scope.
 type survey struct {
-	rival   *guard.ExclusiveScope   // overlaps a scope that has had no owner
-	rivals  []*guard.ExclusiveScope // those that a way out must end
+	rival   *guard.ExclusiveScope   // another scope that overlaps this one, which has had no owner
+	rivals  []*guard.ExclusiveScope // the overlapping scopes that the user would have to leave
 	broken  error                   // why the scope's fence can't be used, if it is damaged
 	follows bool                    // a scope that was left has owned a part of the URL
-	// generation is the URL's newest that has a fence, or 0. FindLost may raise it to a generation
+	// generation is the URL's newest generation that has a fence, or 0. FindLost may raise it to a generation
 	// whose fence is gone; trace then holds the evidence.
 	generation int
 	trace      *guard.Trace
 }
 
-// Find returns the scope under g's root that owns exactly the folder at url, whatever its name. It
-// changes nothing. g must be for the URL's bucket.
+// Find returns the scope under g's root that owns exactly the prefix at url, whatever its name. It changes
+// nothing. g must be for the URL's bucket.
 //
-// A scope that is named after url and has had an owner costs one request, whose answer g keeps for
-// a claim. A folder that only overlaps an owned one is [guard.ErrScopeMismatch].
+// Finding a URL scope that has had an owner costs one request, whose response g caches for a claim. If the
+// prefix only overlaps an owned prefix, the error is [guard.ErrScopeMismatch].
 func Find(ctx context.Context, g *guard.Guard, url string) (s Scope, err error) {
 	if s.URL, err = withSlash(url); err != nil {
 		return s, err
@@ -118,13 +118,13 @@ func Find(ctx context.Context, g *guard.Guard, url string) (s Scope, err error) 
 	if err := s.read(ctx, g, 1); err != nil || s.Fence != nil {
 		return s, err
 	}
-	// A later generation can't be there if the first has never been, unless all of that was lost.
+	// Without a first generation there is no later one, unless the first one's state was lost.
 	if s.generation == 0 {
 		if err = s.search(ctx, g); guard.ReasonOf(err) != guard.ErrCorruptRecord {
 			return s, err
 		}
 	}
-	if n, _ := s.lastListed(ctx, g, "scopes"); n > 0 { // the search reports what is wrong with listing
+	if n, _ := s.lastListed(ctx, g, "scopes"); n > 0 { // search reports any listing error
 		if err := s.read(ctx, g, n); err != nil {
 			return s, err
 		}
@@ -135,7 +135,7 @@ func Find(ctx context.Context, g *guard.Guard, url string) (s Scope, err error) 
 	return s, s.search(ctx, g)
 }
 
-// read reads the fence of a generation, and makes it the scope if it is in use or damaged.
+// read reads the fence of a generation, and switches s to that generation if it is in use or damaged.
 func (s *Scope) read(ctx context.Context, g *guard.Guard, generation int) error {
 	name := scopename.Nth(s.URL, generation)
 	f, err := g.ExclusiveScope(ctx, "", name)
@@ -162,8 +162,8 @@ func (s *Scope) mayBeNamedAfterURL(g *guard.Guard) bool {
 // inUse reports whether f has had an owner, and was not left.
 func inUse(f *guard.ExclusiveScope) bool { return f.Number > 0 && !guard.IsLeft(f.Claim()) }
 
-// search finds the scope among all that overlap its URL. One that has had an owner comes before one
-// that has not, and that before one that was left.
+// search finds the scope among all that overlap its URL. It prefers a scope that has had an owner, then one
+// that has not, and then one that was left.
 func (s *Scope) search(ctx context.Context, g *guard.Guard) error {
 	for f, err := range g.Overlapping(ctx, s.URL) {
 		if err != nil {
@@ -174,7 +174,7 @@ func (s *Scope) search(ctx context.Context, g *guard.Guard) error {
 			generation = scopename.Generation(f.Scope, s.URL)
 		}
 		left := guard.IsLeft(f.Claim())
-		// A scope that was left after it had lost its fence may name a folder that holds its own.
+		// A scope that was left after it had lost its fence may list a parent of its real prefix.
 		exact := (slices.Contains(f.Owns, s.URL) && homeOf(f) == s.Home) || (left && generation > 0)
 		newest := generation > 0 && generation >= s.generation
 		s.generation = max(s.generation, generation)
@@ -194,7 +194,8 @@ func (s *Scope) search(ctx context.Context, g *guard.Guard) error {
 		if left && !f.Date.After(f.Quiet) && s.rival == nil {
 			s.rival = f
 		}
-		// Scopes with names come first. Those of URLs may be very many, and one step ends them all.
+		// Overlapping yields named scopes first. There may be very many URL scopes, and one leave -r ends
+		// them all, so stop at the first.
 		if inUse(f) && (f.Covers(s.URL) || strings.HasPrefix(f.Scope, scopename.Reserved)) {
 			break
 		}
@@ -205,9 +206,10 @@ func (s *Scope) search(ctx context.Context, g *guard.Guard) error {
 	return nil
 }
 
-// addRival makes f the rival that a refusal names, unless that is one in use already.
+// addRival records the overlapping scope f. A refusal will name f, unless a rival that is in use
+// was already found.
 func (s *Scope) addRival(f *guard.ExclusiveScope) {
-	// One step ends all that lie inside the URL.
+	// One leave -r ends all scopes inside the URL, so record only one of them.
 	inside := func(f *guard.ExclusiveScope) bool { return within(f, s.URL) }
 	if !inside(f) || !slices.ContainsFunc(s.rivals, inside) {
 		s.rivals = append(s.rivals, f)
@@ -217,7 +219,7 @@ func (s *Scope) addRival(f *guard.ExclusiveScope) {
 	}
 }
 
-// overlaps refuses the scope's URL, with that of its rival.
+// overlaps returns the refusal for a URL that overlaps s.rival.
 func (s *Scope) overlaps() error {
 	theirs := touching(s.rival, s.URL)
 	_, ofURL := Bucket(s.rival.Scope)
@@ -254,32 +256,34 @@ func homeOf(f *guard.ExclusiveScope) string {
 	return strings.TrimSuffix(f.URL, guard.ScopeFenceKey("", f.Scope))
 }
 
-// UseOptions refine [Use].
+// UseOptions configure [Use].
 type UseOptions struct {
-	// Numbered makes a new scope one whose owners bring their numbers.
+	// Numbered creates a new scope as a numbered scope, whose owners supply their own numbers.
 	Numbered bool
-	// Number, unless it is zero, is the caller's. No scope is made that would refuse it from the start.
+	// Number, unless it is zero, is the caller's number. Use creates no scope that would refuse it from the start.
 	Number guard.Number
-	// OpenBucket is that of the Guard. The scope that had the folder before may be in another bucket.
+	// OpenBucket is the Guard's option of that name. The prefix's previous scope may keep its state in
+	// another bucket.
 	OpenBucket opener
-	// File says that the caller is about to write the object that the URL names, but for its slash. The
-	// scope owns that key too, so it can be the scope of a single file, which may exist already.
+	// File says that the caller is about to write the object that the URL names without its trailing slash.
+	// The scope owns that key too, so it can be the scope of a single file, which may exist already.
 	File bool
-	// OnlyFile refuses to make the scope of such a file if there are objects below its name.
+	// OnlyFile refuses to create the scope of such a file if there are objects below its name.
 	OnlyFile bool
-	// DryRun makes the checks of a first use, and creates nothing. The Scope then has no Fence.
+	// DryRun runs the checks of a first use, and creates nothing. The Scope then has no Fence.
 	DryRun bool
-	// Prove is called before a scope is created on a store that is not proven. The Guard must see
-	// the new profile afterwards. Default: such a store is [guard.ErrStoreUnsafe].
+	// Prove is called before a scope is created on an untested store. The Guard must see the new profile
+	// afterwards. If Prove is nil, such a store is refused with [guard.ErrStoreUnsafe].
 	Prove func(context.Context) error
 }
 
-// Use is [Find] for a caller that is about to take a token. If nothing has ever owned the folder, it
-// creates an exclusive scope at the top of the bucket. Calls that race create one scope, and any
-// call finishes what an interrupted one has begun.
+// Use is [Find] for a caller that is about to take a token. If no scope has ever owned the prefix, it creates
+// an exclusive scope whose root is the top level of the bucket. Concurrent calls create only one scope, and
+// any call finishes an interrupted creation.
 //
-// Traces of an earlier scope refuse that, as [guard.ErrFenceLost] or [guard.ErrScopeMismatch]. A
-// scope that was left is [guard.ErrIssuerRefuses]: only [Init] gives its URL another.
+// If there are traces of an earlier scope, Use returns [guard.ErrFenceLost] or [guard.ErrScopeMismatch]
+// instead. For a scope that was left it returns [guard.ErrIssuerRefuses], because only [Init] can give that
+// URL a new scope.
 func Use(ctx context.Context, g *guard.Guard, url string, o UseOptions) (Scope, error) {
 	s, err := Find(ctx, g, url)
 	s.asked = request{numbered: o.Numbered, number: o.Number, open: o.OpenBucket, file: o.File, onlyFile: o.OnlyFile}
@@ -299,15 +303,15 @@ func Use(ctx context.Context, g *guard.Guard, url string, o UseOptions) (Scope, 
 	if err != nil {
 		return s, err
 	}
-	// Only a refusal can come from a rival. After any other error the scope may be unfinished.
+	// Only a refusal can be caused by a concurrent first use. After any other error the scope may be unfinished.
 	if err = s.create(ctx, g); guard.ReasonOf(err) != "" {
 		return s.afterRace(ctx, g, url, err)
 	}
 	return s, err
 }
 
-// afterRace ends a first use that has failed with err. What looks like a trace, or like a fence of the
-// wrong kind, may be the work of a rival that has just made the scope.
+// afterRace ends a first use that has failed with err. What looks like a trace, or like a fence of the wrong
+// kind, may be the work of another process that has just created the scope.
 func (s *Scope) afterRace(ctx context.Context, g *guard.Guard, url string, err error) (Scope, error) {
 	if now, nerr := Find(ctx, g, url); nerr == nil && now.Fence != nil {
 		return now, now.usable(nil)
@@ -316,7 +320,8 @@ func (s *Scope) afterRace(ctx context.Context, g *guard.Guard, url string, err e
 	return *s, err
 }
 
-// unlessLost returns err, unless that is a refusal, and a later generation of the scope has lost its fence.
+// unlessLost returns err. If err is a refusal and a later generation of the scope has lost its fence, it
+// reports that loss instead.
 func (s *Scope) unlessLost(ctx context.Context, g *guard.Guard, err error) error {
 	if guard.ReasonOf(err) == "" || s.rival != nil || s.FindLost(ctx, g) != nil || s.trace == nil || s.generation == 1 {
 		return err
@@ -324,7 +329,7 @@ func (s *Scope) unlessLost(ctx context.Context, g *guard.Guard, err error) error
 	return s.lost(s.trace.Record, s.trace.URL+" shows")
 }
 
-// usable returns why the scope that Find returned with err gives no token.
+// usable returns the reason why no token can be taken for the scope, or nil. err is the error from Find.
 func (s *Scope) usable(err error) error {
 	switch {
 	case err != nil:
@@ -339,7 +344,7 @@ func (s *Scope) usable(err error) error {
 	return nil
 }
 
-// byName is the cure for a URL that can't get a scope by being used.
+// byName returns the hint for a URL whose first use can't create a scope.
 func (s *Scope) byName() string {
 	args := []string{"init", "--scope", "NAME", "--exclusive", s.URL}
 	if s.asked.numbered {
@@ -361,7 +366,8 @@ func (s *Scope) create(ctx context.Context, g *guard.Guard) (err error) {
 	return err
 }
 
-// CreateNumbered makes the fence, at the last number of the scopes that have written at the URL and were left.
+// CreateNumbered creates the fence of a numbered scope. It starts at the highest number of the scopes that
+// wrote under the URL and were left.
 func (s *Scope) CreateNumbered(ctx context.Context, g *guard.Guard) (created bool, err error) {
 	var before past
 	if err := before.add(ctx, g, s.asked.open, s.Name, s.URL); err != nil {

@@ -13,13 +13,14 @@ import (
 	"github.com/s3fence/s3fence/internal/site"
 )
 
-// A scope can't change its size or its kind of numbers. The way out of each refusal that comes from this
-// is the same: end the old scope, and make the new one.
+// A scope can't be resized, or switch between a counter and supplied numbers. Every refusal that results from
+// this has the same fix: leave the old scope, and create a new one.
 
-// A Step is a part of such a way out.
+// A Step is one step of the fix for a refusal.
 type Step struct {
 	Words string
-	// Args are those of an s3fence command, or see [Step.Repeats]. They are nil if the step is only advice.
+	// Args are the arguments of an s3fence command, or only flags (see [Step.Repeats]). They are nil if the
+	// step is only advice.
 	Args []string
 }
 
@@ -60,8 +61,8 @@ func addSteps(steps []Step, more ...Step) []Step {
 	return steps
 }
 
-// An obstacle is a refusal that has a way out. That depends on whether the job brings numbers, which
-// not every function that refuses knows.
+// An obstacle is a refusal that has a fix. The steps are computed later, because they depend on whether the
+// job supplies a number, which the refusing function may not know.
 type obstacle struct {
 	error
 	steps func(numbered bool) []Step
@@ -69,7 +70,7 @@ type obstacle struct {
 
 func (o obstacle) Unwrap() error { return o.error }
 
-// WayOut returns the steps that lead past err, if it has any. numbered says whether the job brings numbers.
+// WayOut returns the steps that fix err, if it has any. numbered says whether the job supplies a number.
 func WayOut(err error, numbered bool) []Step {
 	if o, ok := errors.AsType[obstacle](err); ok {
 		return o.steps(numbered)
@@ -77,12 +78,13 @@ func WayOut(err error, numbered bool) []Step {
 	return nil
 }
 
-// WithSteps gives err a way out.
+// WithSteps attaches the steps of a fix to err.
 func WithSteps(err error, steps ...Step) error {
 	return obstacle{err, func(bool) []Step { return steps }}
 }
 
-// initArgs returns the command that gives the URL a scope. Under another root, that needs a name.
+// initArgs returns the command that creates a scope for the URL. A root other than the bucket's top level
+// requires a named scope.
 func (s *Scope) initArgs(numbered bool) []string {
 	args := []string{"init"}
 	if numbered {
@@ -94,7 +96,7 @@ func (s *Scope) initArgs(numbered bool) []string {
 	return append(args, "--scope", s.URL)
 }
 
-// successor is the step that gives the URL a scope where another has been.
+// successor returns the step that creates a scope for a URL that had one before.
 func (s *Scope) successor(words string, numbered bool) Step {
 	if numbered {
 		words += "; it refuses the numbers of earlier scopes there, so for a pipeline that counts anew, add --number 0"
@@ -102,7 +104,7 @@ func (s *Scope) successor(words string, numbered bool) Step {
 	return Step{words, s.initArgs(numbered)}
 }
 
-// anew is the step that follows the end of the old scope.
+// anew returns the step that creates the new scope after the old one was left.
 func (s *Scope) anew(numbered bool) Step {
 	return s.successor("then make the new scope, which rewrites no object", numbered)
 }
@@ -137,8 +139,8 @@ func within(f *guard.ExclusiveScope, url string) bool {
 	return !slices.ContainsFunc(f.Owns, func(theirs string) bool { return !strings.HasPrefix(theirs, url) })
 }
 
-// pastRival returns the steps that get f out of the way of a scope for url. The user's root is home.
-// made says that this scope has a fence already, which the steps must not end.
+// pastRival returns the steps that keep the scope f from blocking a new scope for url. home is the user's
+// root. made means that the new scope already has a fence, so the steps must not end it.
 func pastRival(f *guard.ExclusiveScope, url, home string, made, numbered bool) (steps []Step) {
 	theirs := touching(f, url)
 	end := Step{Args: leaveArgs(f, theirs, home)}
@@ -169,8 +171,8 @@ func pastRival(f *guard.ExclusiveScope, url, home string, made, numbered bool) (
 	return append(steps, end)
 }
 
-// PastRival gives err its way out, if it refuses the scope own because another one owns a part of its
-// prefixes. Only the name and the prefixes of own count, and made says whether it has a fence.
+// PastRival attaches a fix to err, if err refuses the scope own because another scope overlaps it. Only the
+// name and prefixes of own are used, and made says whether it has a fence.
 func PastRival(ctx context.Context, at site.Site, err error, own *guard.ExclusiveScope, made, numbered bool) error {
 	if guard.ReasonOf(err) != guard.ErrScopeMismatch {
 		return err
@@ -184,7 +186,8 @@ func PastRival(ctx context.Context, at site.Site, err error, own *guard.Exclusiv
 			if unread != nil || f.Scope == own.Scope || !inTheWay(f) {
 				continue
 			}
-			// Nobody may have meant to make the scope of a URL, and two that block each other have no other way on.
+			// Suggest leaving a URL scope, which may have been created by accident, or one of two scopes that
+			// block each other, for which there is no other fix.
 			if _, ofURL := Bucket(f.Scope); ofURL || made {
 				return WithSteps(err, append(pastRival(f, url, g.Home(), made, numbered), Step{Words: "then repeat this command"})...)
 			}
@@ -193,12 +196,12 @@ func PastRival(ctx context.Context, at site.Site, err error, own *guard.Exclusiv
 	return err
 }
 
-// inTheWay reports whether f keeps other scopes from its prefixes.
+// inTheWay reports whether f keeps other scopes from owning its prefixes.
 func inTheWay(f *guard.ExclusiveScope) bool {
 	return !guard.IsLeft(f.Claim()) || !f.Date.After(f.Quiet)
 }
 
-// pastOverlap gives err, a refusal because of the scope's rival, its way out, which begins with the steps first.
+// pastOverlap attaches a fix to err, a refusal caused by s.rival. The fix begins with the steps in first.
 func (s *Scope) pastOverlap(err error, first ...Step) error {
 	return obstacle{err, func(numbered bool) []Step {
 		steps := pastUnownable(ownable(s.URL))
@@ -213,7 +216,7 @@ func (s *Scope) pastOverlap(err error, first ...Step) error {
 	}}
 }
 
-// again gives err, which says that the URL's scope was left, its way out.
+// again attaches a fix to err, which says that the URL's scope was left.
 func (s *Scope) again(err error) error {
 	if s.rival != nil && !guard.IsLeft(s.rival.Claim()) {
 		return s.pastOverlap(err)
@@ -223,8 +226,9 @@ func (s *Scope) again(err error) error {
 	}}
 }
 
-// OtherKind gives err its way out, if it refuses a job because f, the scope of url, has the other kind
-// of numbers. numbered says whether the job brings one. url is empty if the job has named its scope.
+// OtherKind attaches a fix to err, if err refuses a job that supplies a number to a scope with a counter, or
+// none to a numbered scope. f is the scope's fence, and numbered says whether the job supplies a number. url
+// is empty if the job gave its scope by name.
 func OtherKind(err error, url string, f *guard.ExclusiveScope, numbered bool) error {
 	if url == "" || f == nil || f.Issuer.Numbered() == numbered || guard.ReasonOf(err) == "" {
 		return err
@@ -245,7 +249,7 @@ func EndLost(url string) Step {
 	return Step{"if the jobs of " + url + " have ended, end its scope, and every other one in that folder", []string{"leave", "-r", url}}
 }
 
-// PastLostSign gives err its way out, if it says that the scope with the fence f lacks a sign.
+// PastLostSign attaches a fix to err, if err says that the scope with the fence f lacks a sign.
 func PastLostSign(err error, f *guard.ExclusiveScope) error {
 	r, ok := errors.AsType[*guard.Refusal](err)
 	if !ok || !errors.Is(r, sentinel.ErrNoSign) {

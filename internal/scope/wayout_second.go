@@ -13,17 +13,18 @@ import (
 // otherURL stands for a prefix that the user must name.
 const otherURL = "OTHER-URL"
 
-// SecondFolder returns the prefix that a job of the scope of url needs for writing at outside too.
+// SecondFolder returns the additional prefix that a job in the scope of url needs in order to write
+// to the URL outside.
 func SecondFolder(url, outside string) string {
 	folder := outside[:strings.LastIndex(outside, "/")+1]
 	if strings.Count(folder, "/") <= len("///") || strings.HasPrefix(url, folder) {
-		return otherURL // a bucket, or a folder that holds the scope's own, is for the user to name
+		return otherURL // never suggest a whole bucket, or a parent of the scope's own prefix
 	}
 	return folder
 }
 
-// SecondPrefix returns the steps by which a job that has the scope f of a URL can write in folder too, which
-// is from [SecondFolder]. Unless that scope exists, f only says what it would be.
+// SecondPrefix returns the steps that let a job in the URL scope f also write under a second prefix, which
+// comes from [SecondFolder]. If exists is false, f only describes the scope that would be created.
 func SecondPrefix(ctx context.Context, at site.Site, f *guard.ExclusiveScope, exists bool, folder string) []Step {
 	url := f.Owns[0]
 	steps, err := vacate(ctx, at, folder) // these come first, so that f stays if one of them fails
@@ -50,7 +51,7 @@ func SecondPrefix(ctx context.Context, at site.Site, f *guard.ExclusiveScope, ex
 	return steps
 }
 
-// vacate returns the steps that end the scopes which own a part of folder.
+// vacate returns the steps that end the scopes which own part of a prefix.
 func vacate(ctx context.Context, at site.Site, folder string) (steps []Step, err error) {
 	if folder == otherURL {
 		return nil, nil

@@ -8,8 +8,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// pastOutput returns the steps by which the URL gets a scope, although another scope has written the
-// object of t. A worker's scope owns no prefix, so its objects are all that shows it.
+// pastOutput returns the steps by which the URL gets a scope, although another scope has written the object
+// of t. A worker's scope owns no prefix, so its objects are the only evidence of it.
 func (s *Scope) pastOutput(ctx context.Context, g *guard.Guard, t *guard.Trace) (steps []Step) {
 	parent := guard.ParentScope(t.Scope)
 	theirs := cmp.Or(parent, t.Scope)
@@ -32,7 +32,8 @@ func (s *Scope) pastOutput(ctx context.Context, g *guard.Guard, t *guard.Trace) 
 	if parent == "" || s.asked.numbered {
 		return steps
 	}
-	// A derived scope has no fence that could show a write that it has ended.
+	// A derived scope has no fence from which a writer could learn that it has ended, so its
+	// objects must be adopted.
 	adopt := []string{"adopt", "--scope", s.URL, "--from-issuer", t.Issuer.String()}
 	if ofFile {
 		adopt = append(adopt, t.URL)
@@ -47,6 +48,6 @@ func mayBeShared(ctx context.Context, g *guard.Guard, name string) bool {
 	if _, ofURL := Bucket(name); ofURL {
 		return false
 	}
-	state, _ := g.ScopeState(ctx, "", name) // it only chooses a hint
+	state, _ := g.ScopeState(ctx, "", name) // used only to choose a hint
 	return state.Exclusive == nil && !guard.IsLeft(state.Claim)
 }

@@ -9,9 +9,9 @@ import (
 // The fence of a scope that was left stays, so a URL that gets a scope again needs another name. Its
 // scopes are numbered as generations, and the first has the name from [Of].
 
-// Later begins the names of all later generations. They are outside [Reserved], because release 0.4.0
-// looks there only for names that it can compute, and reads the fences of all other scopes. It is as
-// long as Reserved, so the same parts of a folder have room.
+// Later is the prefix of the names of all later generations. They are outside [Reserved], because release
+// 0.4.0 looks there only for names that it can compute, and reads the fences of all other scopes. It is as
+// long as Reserved, so the same path segments fit in a name.
 const Later = "s3fence/gen/"
 
 // AnyGeneration is the pattern of a policy that matches both Reserved and Later.
@@ -62,7 +62,7 @@ func Lineage(name string) (lineage string, generation int) {
 	return rest[:hashAt+laterHash], generation
 }
 
-// Beside reports whether name shows that its scope is that of a URL which does not overlap url.
+// Beside reports whether name alone shows that it belongs to a URL scope that does not overlap url.
 func Beside(name, url string) bool {
 	rest, ok := afterReserved(name)
 	if !ok || strings.HasPrefix(Reserved+rest, Head(url)) {
@@ -76,15 +76,15 @@ func Beside(name, url string) bool {
 	return true
 }
 
-// Inside reports whether name shows that its scope is that of url, or of a folder below it. The names of
-// very deep folders don't show that.
+// Inside reports whether name alone shows that it belongs to the scope of url, or of a prefix below url. The
+// names of very deep prefixes don't show that.
 func Inside(name, url string) bool {
 	rest, ok := afterReserved(name)
 	mirrored := strings.Count(Head(url), "/") == strings.Count(url, "/")
 	return ok && mirrored && strings.HasPrefix(Reserved+rest, Head(url))
 }
 
-// afterReserved returns the name of a URL's scope from its bucket on.
+// afterReserved returns a URL scope's name without the leading [Reserved] or [Later].
 func afterReserved(name string) (rest string, ok bool) {
 	if strings.HasPrefix(name, Later) {
 		return name[len(Later):], laterName.MatchString(name)

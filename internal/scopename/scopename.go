@@ -1,9 +1,9 @@
-// Package scopename derives the name of a scope from the URL of the folder that it owns. The
-// names are a stored format.
+// Package scopename derives the name of a scope from the URL of the prefix that it owns. The names are a
+// stored format.
 //
-// A name is Reserved, the bucket, one part for each of the folder's first parts, and a hash of the
-// URL. So the scopes above a folder can be computed, and those below it share the beginning of
-// its name. Every URL here ends in a slash.
+// A name consists of Reserved, the bucket, one part for each of the prefix's leading path segments, and a
+// hash of the URL. So the names of the scopes above a prefix can be computed, and those below it begin like
+// its own name. Every URL here ends in a slash.
 package scopename
 
 import (
@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// Reserved begins the name of every scope that is named after a URL.
+// Reserved is the prefix of the names of first-generation URL scopes.
 const Reserved = "s3fence/url/"
 
 // Signpost is the issuer id of a fence that only says that its scope is exclusive, and has its real
@@ -22,18 +22,18 @@ const Signpost = "exclusiv"
 
 const (
 	maxName = 128
-	// Parts can be read up to this length of a name. Further ones are short hashes.
+	// Path segments stay readable until the name reaches this length. Later segments become short hashes.
 	readable = 76
 	maxPart  = 32
-	// A part's hash only keeps listings short. The URL's tells scopes apart.
+	// A segment's hash only keeps listings short. The URL's hash is what distinguishes scopes.
 	partHash, urlHash = 4, 12
 )
 
-// Of returns the name for the folder at url.
+// Of returns the name for the prefix at url.
 func Of(url string) string { return Head(url) + hash(url, urlHash) }
 
-// Head returns the beginning, with its slash, that the names of url and of all folders below it
-// share. Other names rarely have it, unless url is more than seven folders deep.
+// Head returns the beginning, with its slash, that the names of url and of all prefixes below it share. Other
+// names rarely have it, unless url is more than seven path segments deep.
 func Head(url string) string {
 	_, rest, _ := strings.Cut(url, "://")
 	bucket, prefix, _ := strings.Cut(rest, "/")
@@ -48,9 +48,11 @@ func Head(url string) string {
 	return head
 }
 
-// mirror returns part if it has room and suits a name. Otherwise a hash follows what is left of it.
+// mirror returns part if it fits in room and is valid in a name. Otherwise it returns as much of a sanitised
+// part as fits, followed by a hash.
 func mirror(part string, room int) string {
-	// A folder with a fence's suffix, or a hidden one, could collide with s3fence's own objects.
+	// A segment that ends in .json, as a fence does, or begins with a dot could collide with
+	// s3fence's own objects.
 	odd := strings.HasPrefix(part, ".") || strings.HasSuffix(part, ".json")
 	plain := strings.Map(func(r rune) rune {
 		if ('A' <= r && r <= 'Z') || ('a' <= r && r <= 'z') || ('0' <= r && r <= '9') || r == '_' || (r == '.' && !odd) {
@@ -72,7 +74,7 @@ func hash(s string, digits int) string {
 	return strings.ToLower(base32.StdEncoding.EncodeToString(sum[:])[:digits])
 }
 
-// Bucket returns the bucket of a scope that is named after a URL, in any generation.
+// Bucket returns the bucket of a URL scope, in any generation.
 func Bucket(name string) (bucket string, ok bool) {
 	rest, reserved := afterReserved(name)
 	if bucket, _, ok = strings.Cut(rest, "/"); !reserved || !ok || bucket == "" {
@@ -81,7 +83,7 @@ func Bucket(name string) (bucket string, ok bool) {
 	return bucket, true
 }
 
-// Folders yields the URL of each folder that holds url, or is url, beginning with the bucket.
+// Folders yields the URL of each prefix that contains url, or is url, beginning with the bucket.
 func Folders(url string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for i := strings.Index(url, "://") + len("://"); i < len(url); i++ {
@@ -92,8 +94,8 @@ func Folders(url string) iter.Seq[string] {
 	}
 }
 
-// URL returns the folder that name was derived from, given the URL of anything in it. A name
-// that mirrors all of its folder needs none.
+// URL returns the prefix from which name was derived. inside is the URL of anything under that prefix, and is
+// not needed if the name spells out the whole prefix.
 func URL(name, inside string) (url string, ok bool) {
 	rest, ok := afterReserved(name)
 	if !ok {

@@ -18,14 +18,14 @@ var (
 	anyURL   = regexp.MustCompile(`s3://\S+`)
 )
 
-// Show replaces the names in a message by their URLs, as far as it can tell them from the URLs in
-// the message and in known. It does the same with a fence that stands for its scope, unless the fence
-// itself is among known.
+// Show replaces the names of URL scopes in a message with their URLs, if it can derive those from the URLs in
+// the message and in known. It also replaces a fence's URL where that stands for the scope, unless the fence
+// itself is in known.
 func Show(message string, known ...string) string {
 	if !strings.Contains(message, Reserved) && !strings.Contains(message, Later) {
 		return message
 	}
-	// A name that mirrors all of its folder needs no URL, hence the empty one.
+	// A name that spells out its whole prefix needs no URL, hence the empty one.
 	inside := slices.Concat(anyURL.FindAllString(message, -1), known, []string{""})
 	message = fenceKey.ReplaceAllStringFunc(message, func(text string) string {
 		m := fenceKey.FindStringSubmatch(text)
@@ -50,7 +50,7 @@ func Show(message string, known ...string) string {
 	})
 }
 
-// Title returns the URL of a scope if [Show] could tell it from known, or else its name.
+// Title returns the URL of a scope if [Show] could derive it from known, or else its name.
 func Title(name string, known ...string) string {
 	if url, ok := printableURL(name, slices.Concat(known, []string{""})); ok {
 		return url

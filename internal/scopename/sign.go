@@ -2,19 +2,18 @@ package scopename
 
 import "strings"
 
-// SignFolder is the folder under .s3fence/, at the top of a bucket, that has the signs of the scopes
-// which own a prefix in the bucket and have their fence elsewhere. The policies of earlier releases
-// already keep writers from deleting what begins with p.
+// SignFolder is the prefix, in a bucket's top-level .s3fence/, that holds signs. A sign points to the fence
+// of a scope that owns a prefix in this bucket but has another root. The policies of earlier releases already
+// keep writers from deleting keys there that begin with "p".
 const SignFolder = "prefixes/"
 
-// Sign returns the name in SignFolder of the sign that the scope under home has for the folder at
-// url. It begins like the name of that folder's own scope, so a listing shows which signs matter.
+// Sign returns the name in SignFolder of the sign that the scope under home has for the prefix at url. It
+// begins like the name of that prefix's own scope, so a listing shows which signs matter.
 func Sign(url, home, scope string) string {
 	return strings.TrimPrefix(Of(url), Reserved) + "-" + hash(home+" "+scope, urlHash) + ".json"
 }
 
-// SignNear reports whether the sign with this name may be for the folder at url, or for one above or
-// below it.
+// SignNear reports whether the sign with this name may be for the prefix at url, or for one above or below it.
 func SignNear(name, url string) bool {
 	name = Reserved + name
 	for above := range Folders(url) {
@@ -33,5 +32,5 @@ func Top(url string) string {
 	return url
 }
 
-// Overlap reports whether one of two prefixes holds the other.
+// Overlap reports whether one of two prefixes contains the other.
 func Overlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }

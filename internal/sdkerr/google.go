@@ -6,8 +6,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// GoogleRefusal returns the reason why a bucket at endpoint, a host with its port, can't be proven
-// if that is Google Cloud Storage, and nil otherwise.
+// GoogleRefusal explains why a bucket in Google Cloud Storage can't pass the store test. It returns nil for
+// any other endpoint. endpoint is a host with its port.
 func GoogleRefusal(endpoint, bucket string) error {
 	if host, _, _ := strings.Cut(endpoint, ":"); !strings.HasSuffix(host, ".googleapis.com") {
 		return nil

@@ -1,4 +1,4 @@
-// Package sdkerr words the errors of the AWS SDK, and of the stores that it talks to.
+// Package sdkerr formats the errors of the AWS SDK, and of the stores that it talks to.
 package sdkerr
 
 import (
@@ -11,10 +11,10 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
-// ErrNoETag is the error for an answer that the SDK accepts, although it lacks the ETag.
+// ErrNoETag is the error for a response that the SDK accepts, although it lacks the ETag.
 var ErrNoETag = errors.New("the store answered without an ETag")
 
-// Worded returns an error that wraps err, and has only text as its text.
+// Worded returns an error that wraps err, but whose message is only text.
 func Worded(text string, err error) error { return &worded{text, err} }
 
 type worded struct {
@@ -28,7 +28,7 @@ func (w *worded) Unwrap() error { return w.err }
 // QuotaCodes are the codes of MinIO and of Ceph for a write that a quota does not allow.
 var QuotaCodes = []string{"XMinioAdminBucketQuotaExceeded", "QuotaExceeded"}
 
-// Code returns the error code that a server answered with, or "".
+// Code returns the error code in a server's response, or "".
 func Code(err error) string {
 	if api, ok := errors.AsType[smithy.APIError](err); ok {
 		return api.ErrorCode()
@@ -36,8 +36,8 @@ func Code(err error) string {
 	return ""
 }
 
-// Brief returns err with a text in which a failed SDK call says only what the server answered, or
-// why it was not reached. A failure before the request, as of the credentials, stays as it is.
+// Brief shortens the message of a failed SDK call to the server's response, or the reason why the server was
+// not reached. A failure before the request, such as an error in getting credentials, is not shortened.
 func Brief(err error) error {
 	err = WithoutKeys(err)
 	op, ok := errors.AsType[*smithy.OperationError](err)

@@ -2,11 +2,11 @@ package sentinel
 
 import "context"
 
-// An AbortPutOff is part of the error of an abort that was not sent, since the upload's completion has no
-// answer yet. The abort follows that answer by itself, so it need not be repeated.
+// An AbortPutOff is part of the error of an abort that was deferred because the upload's completion has no
+// response yet. The abort follows that response automatically, so the caller need not retry it.
 type AbortPutOff struct {
-	// Then sets a clean-up that follows the answer and the abort. A program that ends waits for it as it
-	// does for the abort. If the answer has come meanwhile, Then returns false and drops the clean-up.
+	// Then registers a clean-up that runs after the response and the abort. An exiting program waits for it as it
+	// does for the abort. If the response has already arrived, Then returns false and drops the clean-up.
 	Then func(cleanUp func(context.Context)) bool
 }
 

@@ -1,15 +1,16 @@
-// Package sentinel has the errors by which this module's packages learn what an error means, where
-// its exported reason is too coarse. Test for them with [errors.Is]. An error's cures and its text
-// are advice for people, and decide nothing.
+// Package sentinel has the errors by which this module's packages learn what an error means, where its
+// exported reason is too coarse. Test for them with [errors.Is]. An error's fixes and its text are advice for
+// people, and code must not depend on them.
 package sentinel
 
 import "errors"
 
 // A *guard.Refusal or an *issuer.Error carries at most one of these. It never prints their text.
 var (
-	// ErrUnproven: the store is refused, and a proof may change that. It has not failed one.
+	// ErrUnproven: the store is refused, but has not failed the store test, so running the test may
+	// make it usable.
 	ErrUnproven = errors.New("the store is not proven")
-	// ErrOtherEndpoint: the store's profile was made at another endpoint. It is also [ErrUnproven].
+	// ErrOtherEndpoint: the store's profile was saved for another endpoint. It is also [ErrUnproven].
 	ErrOtherEndpoint = errors.Join(errors.New("the profile is of another endpoint"), ErrUnproven)
 	// ErrBrokenFence: an exclusive scope's fence is missing, damaged or restored, and only a rebuild repairs it.
 	ErrBrokenFence = errors.New("the exclusive scope's fence is broken")
@@ -21,6 +22,6 @@ var (
 	ErrNotDynamoDB = errors.New("the server is not DynamoDB")
 )
 
-// ErrAnswered is part of a store's error if the store is done with the request, although it does not say
-// whether it applied it. So the request can't land later, but only the object shows whether it has landed.
+// ErrAnswered is part of a store's error if the response is final, but does not say whether the request was
+// applied. The request can't be applied later, and only reading the object shows whether it already was.
 var ErrAnswered = errors.New("the store is done with the request")

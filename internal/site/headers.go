@@ -8,8 +8,8 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// WriteHeaders returns what writes carry unless they name their own: the text of --write-headers,
-// and the encryption of the command's --sse and key if that text has none.
+// WriteHeaders returns the default headers of writes. text is the value of --write-headers. If it sets no
+// encryption, the command's --sse and KMS key apply.
 func WriteHeaders(text string, sse, key string) (o s3store.Options, err error) {
 	for item := range strings.SplitSeq(text, ",") {
 		name, value, _ := strings.Cut(item, "=")
@@ -30,7 +30,7 @@ func WriteHeaders(text string, sse, key string) (o s3store.Options, err error) {
 	case !validSSE(o.SSE, o.SSEKMSKeyID):
 		return o, usage.Errorf("--write-headers or S3FENCE_WRITE_HEADERS needs sse=AES256, or sse=aws:kms or sse=aws:kms:dsse, which may have a key")
 	}
-	if o.SSE == "" && validSSE(sse, key) { // the write refuses an invalid one
+	if o.SSE == "" && validSSE(sse, key) { // the write refuses an invalid value
 		o.SSE = sse
 		o.SSEKMSKeyID = key
 	}

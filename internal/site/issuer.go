@@ -22,8 +22,8 @@ func (s Site) CounterBucket() (bucket, prefix string, err error) {
 	return bucket, strings.TrimRight(prefix, "/"), nil
 }
 
-// WithCounterAtHome returns the site whose counters are under home, if nobody has named an issuer and the
-// counter of scope is there. It must have the id, unless that is zero. Otherwise it returns s.
+// WithCounterAtHome returns a site whose counters are under home, if the user specified no issuer and the
+// scope's counter is there. The counter must have the given id, unless id is zero. Otherwise it returns s.
 func (s Site) WithCounterAtHome(ctx context.Context, home, scope string, id guard.IssuerID) Site {
 	if !s.IssuerIsImplicit {
 		return s
@@ -66,8 +66,8 @@ func (s Site) Issuer(ctx context.Context) (iss issuer.ExclusiveIssuer, err error
 	return iss, nil
 }
 
-// ProvenIssuer is [Site.Issuer] for taking numbers. The bucket of the counters must be proven, like
-// every bucket that is written to.
+// ProvenIssuer is [Site.Issuer] for taking numbers. The bucket of the counters must have passed the store
+// test, like every bucket that is written to.
 func (s Site) ProvenIssuer(ctx context.Context) (issuer.ExclusiveIssuer, error) {
 	iss, err := s.Issuer(ctx)
 	if err != nil || s.Counters == "" {

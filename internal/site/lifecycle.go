@@ -13,7 +13,7 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-// settingTimeout limits the reading of a setting of the bucket, which nothing depends on.
+// settingTimeout limits the read of a bucket setting that is used only for a warning.
 const settingTimeout = 5 * time.Second
 
 // WarnOfExpiry logs a warning for each lifecycle rule that expires the fences or the counters under the

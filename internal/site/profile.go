@@ -16,13 +16,13 @@ type profileKey struct{ endpoint, bucket, rootBucket, root string }
 
 func (p place) key() profileKey { return profileKey{p.Endpoint, p.name, p.rootBucket, p.root} }
 
-// A keptProfile spares the Guards that start together a reading each.
+// A keptProfile is a cached profile. It saves a read for each of the Guards that start together.
 type keptProfile struct {
 	profile guard.Profile
 	at      time.Time
 }
 
-// keptFor is how long a keptProfile serves. A Guard that first asks later must check the store again.
+// keptFor is how long a keptProfile is valid. A Guard that first asks later must check the store again.
 const keptFor = 30 * time.Second
 
 // Profile returns the source of the bucket's profile, or nil if none is needed.
@@ -34,8 +34,8 @@ func (s Site) Profile(ctx context.Context, bucket string) (guard.ProfileSource, 
 	return s.profile(p), nil
 }
 
-// profile returns a source whose first answer is a profile that the site has just read, if it has one.
-// A Guard that asks again wants a new reading.
+// profile returns a source whose first call may return the site's cached profile. Later calls skip that
+// cache, because a Guard asks again only to refresh its profile.
 func (s Site) profile(p place) guard.ProfileSource {
 	store, remote := p.Store.(*s3store.Store)
 	if !remote {
@@ -81,21 +81,21 @@ func (s Site) sharedSource(p place, store *s3store.Store) guard.ProfileSource {
 	return s.sources[p.key()]
 }
 
-// forget drops the profile that was kept.
+// forget drops the cached profile.
 func (s Site) forget(p place) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.profiles, p.key())
 }
 
-// keep keeps a profile that allows writes.
+// keep caches a profile that allows writes.
 func (s Site) keep(p place, passed guard.Profile) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.profiles[p.key()] = keptProfile{passed, time.Now().Round(0)} // the monotonic clock may stand still in a frozen process
 }
 
-// Proof opens a bucket for a proof.
+// Proof opens a bucket for the store test.
 func (s Site) Proof(ctx context.Context, bucket string) (proof.Store, error) {
 	p, err := s.open(ctx, bucket)
 	if err != nil {

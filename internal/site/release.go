@@ -10,14 +10,14 @@ import (
 )
 
 const (
-	// repeatReleaseFor is how long after its first failure a release is begun again without a Patience. A
-	// permit that stays behind costs the next owner minutes, but a program whose store is gone should end soon.
+	// repeatReleaseFor is how long a failed release is retried without a Patience. An unreleased permit costs
+	// the next owner minutes, but a program whose store is unavailable should exit soon.
 	repeatReleaseFor = 20 * time.Second
 	releasePause     = time.Second
 )
 
-// Release waits for the requests of all Guards, and gives up their permits. It tries again while the
-// store does not answer. Calls share the time for that, until one succeeds.
+// Release waits for the requests of all Guards, and releases their permits. It retries while the store does
+// not respond. All calls share one time budget for retries, until one succeeds.
 func (s Site) Release(ctx context.Context) error {
 	if s.opened == nil {
 		return nil
@@ -33,7 +33,7 @@ func (s Site) Release(ctx context.Context) error {
 			return fmt.Errorf("the next owner has to wait: %w", err)
 		}
 		s.Options.Logger.WarnContext(ctx, "the permit is not released yet; still trying, so that the next owner need not wait")
-		time.Sleep(releasePause) // like a release, this outlasts ctx
+		time.Sleep(releasePause) // like a release, this continues after the end of ctx
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
-// WarnOfReplication warns of a bucket that is replicated, if the role may ask. Conditions hold within
-// one site, so writers at two sites can both own a scope.
+// WarnOfReplication warns if a bucket is replicated and the role may read that setting. Conditions hold only
+// within one replica, so writers at two replicas can both own a scope.
 func (s Site) WarnOfReplication(ctx context.Context, bucket string) {
 	b, err := s.Bucket(ctx, bucket)
 	if err != nil || b.Client == nil {

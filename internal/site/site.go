@@ -34,12 +34,12 @@ type Site struct {
 	IssuerIsImplicit bool
 	// Embedded reports whether the store and the issuer are the embedded ones.
 	Embedded bool
-	// Root is the URL under which s3fence keeps its own objects. Without it they are under Home,
-	// which is that of an exclusive scope, and without that at the top of each bucket.
+	// Root is the URL under which s3fence keeps its own objects. If it is empty they are under Home, the root
+	// of an exclusive scope. If both are empty they are at the top level of each bucket.
 	Root, Home string
-	// NoProof vouches for the stores.
+	// NoProof allows writes to stores that have not been tested.
 	NoProof bool
-	// DryRun goes by the saved profiles alone, since it takes writes to check whether a store has changed.
+	// DryRun relies on the saved profiles alone, since it takes writes to check whether a store has changed.
 	DryRun bool
 	// Options are those of each Guard, except for its root, buckets, profile and memory. The Logger is required.
 	Options guard.Options
@@ -47,8 +47,8 @@ type Site struct {
 	Memory func(endpoint, bucket string) (guard.Memory, error)
 	// Note, unless nil, tells the user about a step that takes time, or that creates something.
 	Note func(line string)
-	// Patience, unless nil, is that of the buckets. A proof or a release that an outage has ended is begun
-	// again while it lasts.
+	// Patience, unless nil, is the buckets' time budget for outages. While it lasts, a store test or a
+	// release that failed in an outage is restarted.
 	Patience *outage.Patience
 
 	*opened
@@ -77,13 +77,13 @@ func New(s Site) Site {
 	return s
 }
 
-// The endpoints whose buckets need no proof.
+// The endpoints whose buckets need no store test.
 const (
 	AWS   = "aws"
 	Local = "local"
 )
 
-// A Bucket is an open bucket, with everything that is needed to prove it.
+// A Bucket is an open bucket, with everything that is needed to test it.
 type Bucket struct {
 	Store guard.Store
 	// Endpoint is the store's host, [AWS] or [Local].
@@ -94,7 +94,7 @@ type Bucket struct {
 	Remove  func(ctx context.Context, key string) error
 }
 
-// NeedsProof reports whether the bucket must be proven before it is written to.
+// NeedsProof reports whether the bucket must pass the store test before it is written to.
 func (b Bucket) NeedsProof() bool { return b.Endpoint != AWS && b.Endpoint != Local }
 
 // Remote opens a bucket at the client's endpoint.
@@ -120,8 +120,8 @@ func (s Site) At(home string) Site {
 	return s
 }
 
-// For returns the site of a scope, still without a home. One that is named after a URL has its fence
-// and its counter at the top of that bucket, whatever is configured.
+// For returns the site of a scope. A named scope's site has no home yet. A URL scope has its fence and its
+// counter at the top level of its bucket, whatever is configured.
 func (s Site) For(scope string) Site {
 	bucket, ofURL := scopename.Bucket(scope)
 	s.Home = ""
@@ -180,7 +180,7 @@ func (s Site) Store(ctx context.Context, url string) (guard.Store, error) {
 	return b.Store, err
 }
 
-// Guard returns a new Guard over bucket. [Site.Release] gives up its permits.
+// Guard returns a new Guard for bucket. [Site.Release] releases its permits.
 func (s Site) Guard(ctx context.Context, bucket string) (*guard.Guard, error) {
 	p, err := s.open(ctx, bucket)
 	if err != nil {

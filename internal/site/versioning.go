@@ -11,8 +11,9 @@ import (
 	"github.com/s3fence/s3fence/internal/storefault"
 )
 
-// WarnOfSuspension warns of suspended versioning in a bucket that may be Ceph's, if the role may ask.
-// Only objects from the time of versioning show that fault, so a test with new ones can't.
+// WarnOfSuspension warns about suspended versioning in a bucket that may be on Ceph, if the role may read
+// that setting. Ceph's fault affects only objects written while versioning was enabled, so a test with new
+// objects can't find it.
 func (s Site) WarnOfSuspension(ctx context.Context, bucket string) {
 	b, err := s.Bucket(ctx, bucket)
 	if err != nil || b.Client == nil || !b.NeedsProof() {

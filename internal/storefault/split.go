@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// healable matches as much of a key as mc admin heal can find. It sends other characters, such as a
-// space, in an escaped form that MinIO takes literally, and then heals nothing.
+// healable matches as much of a key as mc admin heal can find. mc sends other characters, such as a space, in
+// an escaped form that MinIO takes literally, and then heals nothing.
 var healable = regexp.MustCompile(`^[A-Za-z0-9/_.~=-]*`)
 
-// Split is the advice for the object at url, if MinIO's drives may hold different writes of it. A read
-// goes by the first drives that answer, and a condition by all. So the store may serve the object, and
-// yet answer 404 or 412 to its If-Match.
+// Split is the advice for the object at url, if MinIO's drives may hold different writes of it. A read uses
+// the first drives that respond, but a condition is checked against all drives. So the store may serve the
+// object, and yet return 404 or 412 for an If-Match with its ETag.
 func Split(url string) string {
 	object := "ALIAS/" + strings.TrimPrefix(url, "s3://")
 	if prefix := healable.FindString(object); prefix != object {
@@ -20,8 +20,8 @@ func Split(url string) string {
 	return "MinIO does this if an interrupted write has split the object over its drives; heal it, with your alias for the store: mc admin heal " + object
 }
 
-// ForRefusal returns the advice, the likelier first, for a store that keeps refusing a condition that
-// holds on the object at url. missing reports whether it answers 404 to an If-Match.
+// ForRefusal returns the advice, likeliest cause first, for a store that keeps rejecting a condition that
+// holds on the object at url. missing reports whether the store returns 404 for an If-Match.
 func ForRefusal(url string, missing bool) []string {
 	if missing {
 		return []string{Split(url), "if healing does not help: " + Refuses}

@@ -1,5 +1,5 @@
-// Package storefault knows the faults of the stores that people run, and what cures each. A proxy hides
-// a store's make, so the advice goes by what the store did, and names the make that is known for it.
+// Package storefault describes the known faults of common stores, and the fix for each. A proxy hides which
+// product a store is, so the advice depends on what the store did, and names the product that is known to do that.
 package storefault
 
 import "slices"
@@ -10,7 +10,7 @@ const (
 	Races = "MinIO does this once it has a second pool, and Ceph once the bucket has versioning: " + whatWorks
 	// Pools is Races for a bucket that keeps no versions.
 	Pools = "MinIO does this once it has a second pool: use a MinIO with one pool"
-	// Refuses is for a store that keeps refusing a condition that holds.
+	// Refuses is for a store that keeps rejecting a condition that holds.
 	Refuses = "Ceph does this once the bucket's versioning is suspended, and MinIO once it has a second pool: " + whatWorks
 
 	whatWorks = "use a MinIO with one pool, or a Ceph bucket that never had versioning"
@@ -19,7 +19,7 @@ const (
 // Suspended is the warning for a bucket whose versioning is suspended.
 const Suspended = "versioning is suspended: if this store is Ceph, jobs fail at every object that was written while it was on, so use a bucket that never had versioning"
 
-// Advice returns what to do about a store that has failed these properties of its proof, or "".
+// Advice returns what to do about a store that has failed these properties of the store test, or "".
 func Advice(failed []string) string {
 	switch {
 	case slices.Contains(failed, "create-race"), slices.Contains(failed, "replace-race"):
@@ -35,18 +35,18 @@ func Advice(failed []string) string {
 // RefusesDetail is the fault that a [Streak] shows.
 const RefusesDetail = "it refuses a condition that holds"
 
-// A Streak counts how often in a row a store has refused a condition that holds. The zero value is ready.
+// A Streak counts how often in a row a store has rejected a condition that holds. The zero value is ready.
 type Streak struct {
 	state string
 	n     int
 }
 
-// longStreak is more refusals than a race or a short outage explains, given a pause after each.
+// longStreak is more rejections than a race or a short outage explains, given a pause after each.
 const longStreak = 8
 
-// Refused notes that a write was refused although it named the state that the object had just been
-// read in. It reports whether that shows a fault. No state may ever come back, except for "", which
-// is that of a missing object and shows nothing.
+// Refused records that the store rejected a write that was conditional on state, in which the object had just
+// been read. It reports whether the streak is long enough to show a fault. States must never recur, except
+// for "", which stands for a missing object and never shows a fault.
 func (s *Streak) Refused(state string) bool {
 	if state != s.state {
 		*s = Streak{state: state}
@@ -55,8 +55,8 @@ func (s *Streak) Refused(state string) bool {
 	return state != "" && s.n >= longStreak
 }
 
-// Answered is [Streak.Refused] for a refusal that may be a 404. No race explains that answer to an
-// object that is still there, so it counts even if the state changes, as that of a [Split] object does.
+// Answered is [Streak.Refused] for a rejection that may be a 404. No race explains a 404 for an object that
+// is still there, so it counts even if the state changes, as that of a [Split] object does.
 func (s *Streak) Answered(state string, missing bool) bool {
 	if missing && state != "" {
 		state = "missing"

@@ -37,7 +37,7 @@ func Sweep(ctx context.Context, g *guard.Guard, prefix string, ours func(guard.R
 		r.removed, r.err = remove(ctx, key)
 		return r
 	}
-	// On MinIO a tombstone hides the folder of its name, so each pass may uncover more.
+	// On MinIO a tombstone hides the objects whose prefix is its key, so each pass may uncover more.
 	for before := int64(-1); before != removed; {
 		before = removed
 		for r, err := range pool.Run(ctx, atOnce, Keys(ctx, g, prefix, ours), always, do) {
@@ -52,12 +52,12 @@ func Sweep(ctx context.Context, g *guard.Guard, prefix string, ours func(guard.R
 	return removed, nil
 }
 
-// Keys yields the keys of the tombstones in the folder prefix whose records are ours.
+// Keys yields the keys of the tombstones under prefix whose fence records satisfy ours.
 func Keys(ctx context.Context, g *guard.Guard, prefix string, ours func(guard.Record) bool) iter.Seq2[string, error] {
-	// Where the listing has no records, only objects of a tombstone's size are looked at.
+	// If the listing has no fence records, only objects of a tombstone's size get a HEAD request.
 	listed := func(yield func(guard.Info, error) bool) {
 		if name := strings.TrimSuffix(prefix, "/"); name != "" && !yield(guard.Info{Key: name}, nil) {
-			return // a folder includes its own name
+			return // a prefix also covers its own key without the slash
 		}
 		for info, err := range g.Walk(ctx, prefix, &guard.WalkOptions{Tombstones: true, Listed: true}) {
 			if guard.ReasonOf(err) != guard.ErrCorruptRecord && (err != nil || guard.MayBeTombstone(info.Size)) && !yield(info, err) {

@@ -12,7 +12,7 @@ func ParseSince(text string) (time.Time, error) {
 		t, err := time.Parse(layout, iso)
 		switch {
 		case err != nil:
-		case time.Until(t) > 24*time.Hour: // more than a time zone
+		case time.Until(t) > 24*time.Hour: // more than a time zone can explain
 			return t, Errorf("%s is in the future, and would excuse every write until then", t.Format(time.RFC3339))
 		default:
 			return t, nil
