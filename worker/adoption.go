@@ -2,8 +2,9 @@ package worker
 
 import "github.com/s3fence/s3fence/guard"
 
-// Release 0.4.0 let an event that had waited for an adoption write as a stand-in: under the adoption's
-// number, with a sequence that encodes the event's own number and sequence. Such records are only read.
+// In release 0.4.0, an event that was pending when its key was adopted could write as a "stand-in": it
+// used the adoption's number, with a sequence that encodes the event's own number and sequence. Such
+// fence records are still read, but no longer written.
 const (
 	// standInMark follows the eventBytes in a stand-in's write id.
 	standInMark = "\x57\xa2\xd1\x40"
@@ -12,8 +13,8 @@ const (
 	standInFloor  = guard.MaxSequence / 2
 )
 
-// ownFence returns the number and the sequence that the writer of r had itself. They differ from
-// those in r if it was a stand-in.
+// ownFence returns the original number and sequence of the event that wrote r. They differ from those
+// in r if the write was a stand-in.
 func ownFence(r *guard.Record) guard.Fence {
 	if r.Sequence <= standInFloor || string(r.WriteID[eventBytes:][:len(standInMark)]) != standInMark {
 		return r.Fence()
@@ -22,8 +23,8 @@ func ownFence(r *guard.Record) guard.Fence {
 	return guard.Fence{Number: r.Number - behind, Sequence: r.Sequence - guard.MaxSequence + behind*standInWrites}
 }
 
-// hidesOrder reports whether r, a refusal as stale, is due to an adoption's number alone. The key may
-// then hold older bytes than the event's.
+// hidesOrder reports whether the stale refusal r is caused only by an adoption's number. The key may
+// then hold older content than the event's.
 func hidesOrder(r *guard.Refusal) bool {
 	own := ownFence(r.Held)
 	if own == r.Held.Fence() {

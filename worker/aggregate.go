@@ -3,9 +3,9 @@ package worker
 // For enhanced fan-out, Lambda unpacks an aggregated Kinesis record into its user records, and may give
 // them all the same event id.
 //
-// They stay one event with one token. With ids of their own, the later ones would get their tokens only
-// when they are reached, and an old event that is delivered again could replace newer output. Instead,
-// each user record writes with higher sequences than those before it.
+// The user records remain one event with one token. If each had its own id, the later ones would get
+// their tokens only when they are reached, and an old event that is delivered again could replace newer
+// output. Instead, each user record writes with higher sequences than those before it.
 
 // sequencesPerUserRecord leaves room for a million user records.
 const sequencesPerUserRecord = 10_000
@@ -13,8 +13,8 @@ const sequencesPerUserRecord = 10_000
 // userRecord returns the index of the user record that writes with this sequence.
 func userRecord(sequence int64) int64 { return (sequence - 1) / sequencesPerUserRecord }
 
-// follow makes j the job of the user record after previous, unless that is nil. The offset does not
-// depend on what the earlier ones have written, since a handler may skip those at the next delivery.
+// follow makes j the job of the user record after previous, unless previous is nil. The offset does not
+// depend on what earlier user records wrote, because a handler may skip them in the next delivery.
 func (j *Job) follow(previous *Job) {
 	if previous != nil {
 		j.previous = previous

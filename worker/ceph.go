@@ -14,11 +14,13 @@ import (
 
 const cephSource = "ceph:s3"
 
-// cephPrefix puts Ceph's reordered sequencers above the unchanged ones, which releases up to 0.7.0 have stored.
+// cephPrefix makes Ceph's byte-swapped sequencers sort above the raw ones that releases up to 0.7.0
+// stored.
 const cephPrefix = "01"
 
-// risingSequencer returns a notification's sequencer as a number that rises from one event to the next.
-// Ceph's is a time: four bytes of seconds and four of nanoseconds, each with its lowest byte first.
+// risingSequencer returns a notification's sequencer as a number that increases from one event to the
+// next. Ceph's sequencer is a timestamp: four bytes of seconds and four of nanoseconds, each
+// little-endian.
 func risingSequencer(r events.S3EventRecord) string {
 	b, err := hex.DecodeString(r.S3.Object.Sequencer)
 	if r.EventSource != cephSource || err != nil || len(b) != 8 {
@@ -29,8 +31,9 @@ func risingSequencer(r events.S3EventRecord) string {
 	return cephPrefix + hex.EncodeToString(b)
 }
 
-// respectingOldCephPlaces returns do, but for an event of Ceph it first looks at the key. Every such event has a
-// higher token than the output of a release up to 0.7.0, even if that is its own or a later event's.
+// respectingOldCephPlaces wraps do so that a Ceph event first reads the key's fence record. The check
+// is needed because every such event has a higher token than any output of a release up to 0.7.0, even
+// the output of the same or a later event.
 func (j *Job) respectingOldCephPlaces(ctx context.Context, key string, do writeFunc) writeFunc {
 	if !j.fromCeph {
 		return do
@@ -51,21 +54,21 @@ func (j *Job) respectingOldCephPlaces(ctx context.Context, key string, do writeF
 	}
 }
 
-// outcomeAtOldCephPlace returns [Kept] or [Superseded] if held, which may be nil, has the unchanged sequencer of
-// this event or of a later one. Otherwise it returns "".
+// outcomeAtOldCephPlace returns [Kept] or [Superseded] if held, which may be nil, has the raw sequencer
+// of this event or of a later one. Otherwise it returns "".
 func (j *Job) outcomeAtOldCephPlace(held *guard.Record) guard.Outcome {
 	if held == nil || held.Issuer != j.tok.Issuer() || held.Scope != j.tok.Scope() {
 		return ""
 	}
 	stored := storedSequencer(*held)
-	if !stored.IsUint64() { // it has the prefix
+	if !stored.IsUint64() { // it starts with cephPrefix
 		return ""
 	}
 	seconds := bits.ReverseBytes32(uint32(stored.Uint64() >> 32))
 	nanoseconds := bits.ReverseBytes32(uint32(stored.Uint64()))
 	theirs := uint64(seconds)<<32 | uint64(nanoseconds)
 	ours := storedSequencer(guard.Record{Number: j.tok.Number(), Sequence: j.sequence})
-	ours.SetBit(ours, 64, 0) // drops the prefix
+	ours.SetBit(ours, 64, 0) // drops cephPrefix
 	switch {
 	case nanoseconds >= 1e9, theirs < ours.Uint64():
 		return ""

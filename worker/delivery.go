@@ -8,15 +8,17 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A delivery is one call of a handler for one event. The handler's job shares it with its fresh jobs.
+// A delivery is one call of a handler for one event. The handler's job shares it with the "fresh jobs"
+// that [Job.Fresh] returns.
 type delivery struct {
 	w          *Worker
 	eventToken guard.Token
-	// formerEvent is the id that earlier releases gave the event, if that was another.
+	// formerEvent is the id that earlier releases gave the event, if it was different.
 	formerEvent string
-	// sequence is the write sequence from the event's place, or 0 if there is none.
+	// sequence is the write sequence derived from the event's position in its source, or 0 if there is
+	// none.
 	sequence int64
-	// sequencer reports whether the place is an S3 sequencer.
+	// sequencer reports whether that position is an S3 sequencer.
 	sequencer bool
 	// fromCeph reports whether that sequencer is Ceph's.
 	fromCeph bool
@@ -24,7 +26,7 @@ type delivery struct {
 	inStream bool
 	// position is set for a record of a stream whose token is from the issuer.
 	position *streamPosition
-	// previous is the job of the batch's last record with the same event id, if there was one.
+	// previous is the job of the batch's preceding record with the same event id, if there was one.
 	previous *Job
 	// offset is added to the sequences of the writes, so that they follow those of previous.
 	offset int64
@@ -32,7 +34,8 @@ type delivery struct {
 	overtaken atomic.Pointer[error]
 	// secondToken is the token for such writes, once the record is handled again.
 	secondToken guard.Token
-	// keptKey is set once a write with the event's token was kept, and changedKey once one was applied.
+	// keptKey is set once a write with the event's token has the outcome Kept, and changedKey once such a
+	// write is applied.
 	keptKey, changedKey atomic.Bool
 
 	mu   sync.Mutex
@@ -41,9 +44,9 @@ type delivery struct {
 
 // A keyUse is what the jobs of a delivery have done at one key.
 type keyUse struct {
-	// fresh is set if they write it with new tokens, and not with the event's.
+	// fresh is set if the jobs write the key with new tokens instead of the event's token.
 	fresh bool
-	// number and sequence are the highest of their writes.
+	// number and sequence are the highest that those writes have used.
 	number, sequence int64
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/s3fence/s3fence/worker"
 )
 
-// An event that is delivered again writes nothing twice, and replaces nothing newer.
+// A redelivered event does not write twice, and does not overwrite newer output.
 func ExampleWorker_Begin() {
 	local, remove := embedded()
 	defer remove()
@@ -55,7 +55,8 @@ func ExampleWorker_SQS_failures() {
 	// Output: [{without a key}] <nil>
 }
 
-// With the source's order, the notification of an older upload can't win by arriving last.
+// With OrderBySource, the notification of an older upload cannot overwrite newer output, even if it
+// arrives last.
 func ExampleWorker_S3() {
 	local, remove := embedded()
 	defer remove()
@@ -143,8 +144,8 @@ func ExampleWorker_EventBridge() {
 	// <nil>
 }
 
-// embedded opens the embedded store, which is an issuer too, in a temporary folder. The examples
-// leave out the errors of their preparation.
+// embedded opens the embedded store, which is also an issuer, in a temporary directory. The examples
+// omit error handling in their setup code.
 func embedded() (local *localstack.Local, remove func()) {
 	dir, err := os.MkdirTemp("", "s3fence-example-*")
 	if err == nil {

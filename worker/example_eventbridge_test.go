@@ -11,7 +11,8 @@ import (
 	"github.com/s3fence/s3fence/worker"
 )
 
-// EventBridge has another form for a bucket's events, so the handler makes a record of each.
+// EventBridge delivers a bucket's events in a different format, so the handler converts each one to an
+// S3 record.
 func ExampleWorker_BeginS3_eventBridge() {
 	local, remove := embedded()
 	defer remove()
@@ -45,7 +46,8 @@ func ExampleWorker_BeginS3_eventBridge() {
 		`{"key": ".s3fence/profile.json", "sequencer": "0062E99A88DC407450"}`,
 		`{"key": "cat.jpg", "sequencer": "0062E99A88DC407462"}`,
 		`{"key": "cat.jpg", "sequencer": "0062E99A88DC407461"}`,
-		// The sample event of Lambda's console outranks all real ones. Never give it a real key.
+		// The Lambda console's sample event has a higher sequencer than real events. Never send it for a
+		// real key.
 		`{"key": "cat.jpg", "sequencer": "0A1B2C3D4E5F678901"}`,
 		`{"key": "cat.jpg", "sequencer": "0062E99A88DC407463"}`,
 	} {

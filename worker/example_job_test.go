@@ -34,7 +34,7 @@ func ExampleJob_Fresh() {
 	// DONE replaced <nil>
 }
 
-// S3 notifications that come through a queue need no table either.
+// With OrderBySource, S3 notifications that arrive through an SQS queue need no DynamoDB table.
 func ExampleWorker_SQSEach() {
 	local, remove := embedded()
 	defer remove()

@@ -7,21 +7,23 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// Fresh returns a job for the same event with a new token. Call it just before you read what the output
-// is made of, and write with the job that it returns. The output of the latest reading then wins, and a
-// retry replaces what a failed delivery wrote. For a status, call it before each write.
+// Fresh returns a job for the same event with a new token. Call it immediately before you read the
+// input, and write the output with the returned job. The handler that started reading last then wins,
+// and a retry replaces what a failed delivery wrote. To write a status, call Fresh before each write.
 //
-// Never use it for a message's own data at a key that other events write: a late message would replace
-// newer output. Nor does it suit a handler that deletes its input, since a redelivery would find none.
-// A key that a fresh job or [Job.Update] writes must not also be written with the events'
-// own tokens. Within one call of a handler, that is [guard.ErrInvalid].
+// Never use Fresh to write data from the message itself to a key that other events also write, because
+// a delayed message would overwrite newer output. Do not use it in a handler that deletes its input,
+// because a redelivery would find no input. A key that a fresh job or [Job.Update] writes must not also
+// be written with an event's own token. Mixing the two within one call of a handler returns
+// [guard.ErrInvalid].
 //
-// Every delivery writes again, so small outputs need KMS or the fresh job's own [Job.Stamp]. The records
-// of a stream keep their order, as [Worker.Kinesis] describes it.
+// Every delivery rewrites the output, so small outputs need SSE-KMS or the fresh job's own [Job.Stamp].
+// Stream records keep their order, as described for [Worker.Kinesis].
 //
-// CreateOnly over the event's own object is [Kept]. Otherwise a write with CreateOnly or IfETag that meets
-// a higher token is not [Superseded], but fails as [guard.ErrStale], and also as [guard.ErrExists] or
-// [guard.ErrPreconditionFailed]. Call Fresh again before you repeat it.
+// A write with CreateOnly has the outcome [Kept] if the same event wrote the existing object.
+// Otherwise, a write with CreateOnly or IfETag that finds a higher token is not [Superseded]. It fails
+// with an error that matches [guard.ErrStale] and either [guard.ErrExists] or
+// [guard.ErrPreconditionFailed]. Call Fresh again before you retry the write.
 //
 // Fresh returns [guard.ErrInvalid] if the event's token is not from the worker's counter, and
 // [guard.ErrStale] if the scope was claimed after the event got its token. Other errors are those of
@@ -36,10 +38,11 @@ func (j *Job) Fresh(ctx context.Context) (*Job, error) {
 
 func (j *Job) isFresh() bool { return j.tok != j.eventToken }
 
-// resendCure is the way on for an event that can take no new token, because of a claim.
+// resendCure is the hint for an event that cannot take a new token because the scope has been claimed.
 const resendCure = "if its work is still wanted, send it again as a new event, or give a stream's worker a new Options.Replay"
 
-// newToken takes another token for the event. ifClaimed is the cure if a claim has shut the event out.
+// newToken takes another token for the event. ifClaimed is the hint to give if a claim has fenced out
+// the event.
 func (j *Job) newToken(ctx context.Context, ifClaimed string) (guard.Token, error) {
 	w := j.w
 	own := j.eventToken
@@ -55,7 +58,7 @@ func (j *Job) newToken(ctx context.Context, ifClaimed string) (guard.Token, erro
 	case tok.Number() <= own.Number():
 		return guard.Token{}, counterWentBack(tok, "event "+j.event, own.Number())
 	}
-	// The new token would pass a claim that has shut out the event's own.
+	// A new token must not let the event evade a claim that has fenced out its original token.
 	claim, err := w.g.Claimed(ctx, w.scope)
 	if err != nil {
 		return guard.Token{}, err
@@ -72,7 +75,8 @@ func (j *Job) notFromCounter() error {
 		"give the worker an issuer, and call Fresh or Update on a job from Worker.Begin", guard.ErrInvalid, j.event)
 }
 
-// counterWentBack is the error of a new token that is not above the number that holder had before.
+// counterWentBack returns the error for a rolled-back counter: the new token is not above the number
+// that holder already had.
 func counterWentBack(tok guard.Token, holder string, number int64) error {
 	return &guard.Refusal{
 		Reason: guard.ErrIssuerRefuses, URL: "scope " + tok.Scope(),
@@ -82,12 +86,14 @@ func counterWentBack(tok guard.Token, holder string, number int64) error {
 	}
 }
 
-// lostRace reports whether r refuses a fresh job for a higher token, which its next token will pass.
+// lostRace reports whether r refuses a fresh job because the object has a higher token. The job's next
+// token will exceed that one.
 func (j *Job) lostRace(r *guard.Refusal) bool {
 	return j.isFresh() && r.Reason == guard.ErrStale && r.Held.Number > r.Offered.Number
 }
 
-// failCondition makes a lost race the error that the write's condition has without the guard.
+// failCondition makes the refusal of a lost race also match failed, the error that the write's
+// condition would cause without s3fence.
 func failCondition(r *guard.Refusal, failed error) {
 	r.Err = fmt.Errorf("%w: call job.Fresh and read again, or use job.Update", failed)
 	r.Cures = nil

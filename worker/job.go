@@ -9,8 +9,8 @@ import (
 	"github.com/s3fence/s3fence/guard/publish"
 )
 
-// A Job is the work on one event in one delivery. It is safe for concurrent use, except
-// for concurrent writes to one key.
+// A Job writes the output of one delivery of an event. It is safe for concurrent use, except for
+// concurrent writes to one key.
 type Job struct {
 	*delivery
 	tok   guard.Token
@@ -20,32 +20,35 @@ type Job struct {
 	written map[string]int64
 }
 
-// Token returns the token of the job's writes. It is the event's, unless the job is from [Job.Fresh].
+// Token returns the token of the job's writes. This is the event's token, unless the job was returned
+// by [Job.Fresh].
 func (j *Job) Token() guard.Token { return j.tok }
 
 // Event returns the event's id.
 func (j *Job) Event() string { return j.event }
 
-// Put is [guard.Guard.Put] with the job's token and a write id derived from the event and the
-// key. opts must not set a write id, a stamp or a hook. [Superseded] and [Kept] are outcomes and not
-// errors, so a handler can continue with its other keys. If events write the key again and again, put
-// [Job.Stamp] into the body.
+// Put calls [guard.Guard.Put] with the job's token and a write id derived from the event and the key.
+// opts must not set WriteID, Stamp or Hook. [Superseded] and [Kept] are outcomes, not errors, so a
+// handler can continue with its other keys. If events rewrite the key frequently, include [Job.Stamp]
+// in the body.
 //
-// The first write of an event stays, and a superseded write is dropped even if it has IfETag or
-// CreateOnly. If the output depends on more than the event, use [Job.Fresh] or [Job.Update].
+// A redelivery does not replace what the event first wrote, and a superseded write is dropped even if
+// it has IfETag or CreateOnly. If the output depends on more than the event, use [Job.Fresh] or
+// [Job.Update].
 //
-// A job writes a key once. A handler that writes it several times, such as a status,
-// numbers its writes with the Sequence, the same way at each delivery. A write with a
-// sequence that is not above the job's last one is [guard.ErrInvalid]. So is a write with
-// a sequence if the event's source determines it ([OrderBySource]). After an error the
-// write can be repeated.
+// By default, a job can write each key once. To write a key several times, for example a status, number
+// the writes with opts.Sequence, in the same way in every delivery. Put returns [guard.ErrInvalid] if
+// the sequence is not above the job's last one for the key, or if you set a sequence when the event's
+// source determines it ([OrderBySource]). A write that failed can be retried.
 //
-// If an output is deleted without the guard from a bucket without versions, a redelivery or a stream's
-// record writes it again. Any other older event fails as [guard.ErrFenceLost] in the process that wrote it.
+// If a delete that bypasses s3fence removes an output from an unversioned bucket, a redelivery or a
+// stream record writes the output again. Any other older event fails with [guard.ErrFenceLost] in the
+// process that wrote the deleted output.
 //
-// A write that the scope fence refuses is an error: the scope has been claimed, and the output
-// was not written. To replace existing objects, set Adopt in opts. An event that is older than
-// the key's adoption fails as [guard.ErrStale], until the key has been written with a newer token.
+// If the scope has been claimed with a higher token, a write that the scope fence refuses returns an
+// error, and the output is not written. To replace objects that were written without s3fence, set Adopt
+// in opts. An event that got its token before the key was adopted fails with [guard.ErrStale] until the
+// key has been written with a newer token.
 func (j *Job) Put(ctx context.Context, key string, body guard.Body, opts *guard.PutOptions) (guard.Result, error) {
 	return j.write(ctx, key, orZero(opts), func(tok guard.Token, o guard.PutOptions) (guard.Result, error) {
 		return j.w.namingCures(ctx, j.stampCure(), o, func(o *guard.PutOptions) (guard.Result, error) {
@@ -54,8 +57,9 @@ func (j *Job) Put(ctx context.Context, key string, body guard.Body, opts *guard.
 	})
 }
 
-// Delete wraps [guard.Guard.Delete] in the same way that Put wraps [guard.Guard.Put]. It
-// always leaves a tombstone, as with Absent: an older event may have yet to write the key.
+// Delete wraps [guard.Guard.Delete] in the same way that Put wraps [guard.Guard.Put]. It writes a
+// tombstone even if the key does not exist, as the Absent option does, because an older event may still
+// try to create the key.
 func (j *Job) Delete(ctx context.Context, key string, opts *guard.DeleteOptions) (guard.Result, error) {
 	o := orZero(opts)
 	o.Absent = true
@@ -68,9 +72,9 @@ func (j *Job) Delete(ctx context.Context, key string, opts *guard.DeleteOptions)
 	})
 }
 
-// Publish is [publish.Publisher.Publish] with the job's token. The outcome is [Superseded] if a newer
-// event has published the dataset, and [Kept] if another delivery of this one has. opts are as for
-// [Job.Put], and must not set Append: the files of a superseded event would be missing.
+// Publish calls [publish.Publisher.Publish] with the job's token. The outcome is [Superseded] if a
+// newer event has published the dataset, and [Kept] if another delivery of this event has. opts are as
+// for [Job.Put], and must not set Append, because the files of a superseded event would be missing.
 func (j *Job) Publish(ctx context.Context, dataset string, files []publish.File, opts *publish.Options) (set publish.Published, err error) {
 	o := orZero(opts)
 	if o.Append {
@@ -82,7 +86,8 @@ func (j *Job) Publish(ctx context.Context, dataset string, files []publish.File,
 		o.WriteID = filled.WriteID
 		o.Hook = filled.Hook
 		o.Stamp = filled.Stamp
-		// Each delivery needs a folder of its own: an interrupted one may have sent other bytes.
+		// Each delivery needs its own prefix, because an interrupted delivery may have uploaded different
+		// content.
 		rand.Read(o.WriteID[eventBytes+len(standInMark):])
 		set, err = publish.New(j.w.g).Publish(ctx, tok, dataset, files, &o)
 		return set.Result, err

@@ -19,14 +19,15 @@ import (
 // The event source mapping must have ReportBatchItemFailures among its function
 // response types: without it, Lambda continues after the failed records.
 //
-// The event is the record, identified by its stream, shard and sequence number. Records of one batch
-// that share these, because Lambda has unpacked an aggregated record, share a token too. Each of them
-// replaces the output of those before it. Tumbling windows are not supported.
+// Each record is an event, identified by its stream, shard and sequence number. Records of one batch
+// that share these values, because Lambda has unpacked an aggregated record, share a token too. Each of
+// them replaces the output of those before it. Tumbling windows are not supported.
 //
-// Each output holds its record's position, so a key that one partition key of one shard writes ends with
-// the last record's output, even if the mapping is moved back. If an earlier record has written a key with
-// a higher token, the write returns [guard.ErrStale], and handle is called again at once for the same
-// record. That call can write the key.
+// Each output stores its record's position in the stream. A key that is written only from one partition
+// key of one shard therefore ends up with the last record's output, even if the event source mapping is
+// rewound. If an earlier record has written a key with a higher token, the write returns
+// [guard.ErrStale], and handle is immediately called again for the same record. That second call can
+// write the key.
 func (w *Worker) Kinesis(handle func(context.Context, *Job, events.KinesisEventRecord) error) func(context.Context, events.KinesisEvent) (events.KinesisEventResponse, error) {
 	return func(ctx context.Context, e events.KinesisEvent) (events.KinesisEventResponse, error) {
 		ctx, cancel := withReserve(ctx)
@@ -49,8 +50,8 @@ func (w *Worker) Kinesis(handle func(context.Context, *Job, events.KinesisEventR
 	}
 }
 
-// DynamoDB is [Worker.Kinesis] for a DynamoDB stream. The event is the record, identified by its
-// stream and its id.
+// DynamoDB is like [Worker.Kinesis], but for a DynamoDB stream. Each record is an event, identified by
+// its stream and its event id.
 func (w *Worker) DynamoDB(handle func(context.Context, *Job, events.DynamoDBEventRecord) error) func(context.Context, events.DynamoDBEvent) (events.DynamoDBEventResponse, error) {
 	return func(ctx context.Context, e events.DynamoDBEvent) (events.DynamoDBEventResponse, error) {
 		ctx, cancel := withReserve(ctx)
@@ -70,10 +71,12 @@ func (w *Worker) DynamoDB(handle func(context.Context, *Job, events.DynamoDBEven
 // record no other record of its partition is tried, and the error makes Lambda redeliver the
 // batch.
 //
-// token returns a record's token from its place in the log (issuer.Position); nil takes tokens
-// from the worker's issuer, and keeps a partition's order as [Worker.Kinesis] keeps a partition key's.
-// The event is the record, identified by its cluster, topic, partition, offset and timestamp. A
-// self-managed cluster has no lasting name, so the record's key and value take its place.
+// The token function derives a record's token from its position in the log (see issuer.Position). If
+// token is nil, tokens come from the worker's issuer, and the records of a partition keep their order
+// as those of a partition key do in [Worker.Kinesis].
+//
+// Each record is an event, identified by its cluster, topic, partition, offset and timestamp. A
+// self-managed cluster has no stable name, so the record's key and value are used instead.
 func (w *Worker) Kafka(token func(events.KafkaRecord) (guard.Token, error), handle func(context.Context, *Job, events.KafkaRecord) error) func(context.Context, events.KafkaEvent) error {
 	return func(ctx context.Context, e events.KafkaEvent) error {
 		ctx, cancel := withReserve(ctx)
@@ -124,7 +127,8 @@ func (w *Worker) issued(ctx context.Context, event string, p *streamPosition, ha
 	return w.run(ctx, event, func() (*Job, error) { return w.beginRecord(ctx, event, p) }, handle)
 }
 
-// partScope hashes names, which may contain characters that are not allowed in a scope.
+// partScope returns the name of a scope below scope. It hashes names, because they may contain
+// characters that are not allowed in a scope.
 func partScope(scope, kind string, names ...string) string {
 	return scope + "/" + kind + "-" + digest(names...)
 }
@@ -134,8 +138,8 @@ func digest(parts ...string) string {
 	return fmt.Sprintf("%x", sum[:16])
 }
 
-// The ids below are "" if their parts are missing. Issuers refuse this id: if two events
-// shared an id, the second one's output would not be written.
+// The ids below are "" if their parts are missing. Issuers refuse the empty id: if two events shared an
+// id, the second one's output would not be written.
 
 func sqsID(m events.SQSMessage) string { return eventID("sqs", m.MessageId) }
 

@@ -8,17 +8,18 @@ import (
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
-// Outcomes of a write of a [Job], besides the guard's own. They leave the key unchanged.
+// Outcomes that a [Job]'s write can have, in addition to those of package guard. Both leave the key
+// unchanged.
 const (
-	// Superseded: a newer event, or a later write of this event, wrote the key.
+	// Superseded means that a newer event, or a later write of this event, wrote the key.
 	Superseded guard.Outcome = "superseded"
-	// Kept: another delivery of the event wrote the key, with bytes that are different or can't be
-	// compared, or published the dataset.
+	// Kept means that another delivery of the same event has already published the dataset, or has
+	// written the key with content that is different or cannot be compared.
 	Kept guard.Outcome = "kept"
 )
 
-// judge turns a refusal by the output of this event or a newer one into an outcome, since every later
-// delivery would get the same refusal.
+// judge turns a refusal that is caused by the output of this event or a newer one into an outcome,
+// since every later delivery would get the same refusal.
 func (j *Job) judge(key string, o guard.PutOptions, outcome guard.Outcome, err error) (guard.Outcome, error) {
 	r, ok := errors.AsType[*guard.Refusal](err)
 	switch {
@@ -46,24 +47,25 @@ func (j *Job) judge(key string, o guard.PutOptions, outcome guard.Outcome, err e
 }
 
 // createdBefore reports whether key, whose write id is held, has this job's own output under a lower
-// number or sequence. A write with CreateOnly would otherwise fail at every delivery. The number is lower
-// for a fresh job. The sequence is lower if a user record had an earlier place in another batch, or if
-// release 0.5.0 wrote it.
+// number or sequence. A write with CreateOnly would otherwise fail at every delivery. The number is
+// lower for a fresh job. The sequence is lower if a user record had an earlier position in another
+// batch, or if release 0.5.0 wrote it.
 func (j *Job) createdBefore(key string, held guard.WriteID) bool {
 	return (j.isFresh() || j.previous != nil) && j.wrote(key, held) && j.lastSequence(key) == 0
 }
 
-// explain adds a worker's cure to the refusal of a key that the worker can't write at all. It returns err.
+// explain adds a worker-specific hint to err if it refuses a key that the worker cannot write at all.
+// It returns err.
 func explain(key string, err error) error {
 	r, ok := errors.AsType[*guard.Refusal](err)
 	switch {
 	case !ok || r.Key != key:
 	case r.Reason == guard.ErrUnfenced:
 		r.Detail += "; set PutOptions.Adopt, DeleteOptions.Adopt or publish.Options.Adopt to let events replace it"
-		r.Cures = nil // an adoption would shut out the events that are waiting
+		r.Cures = nil // adopting the key would fence out pending events
 	case errors.Is(r, sentinel.ErrUnderMarker):
 		r.Detail += ": set Adopt in PutOptions, DeleteOptions or publish.Options"
-		r.Cures = nil // a recovery would bring the deleted bytes back
+		r.Cures = nil // recovering the key would restore the deleted content
 	case r.Reason == guard.ErrFenceLost && r.Held != nil:
 		r.Detail += "; only this process remembers that number, so restart it if the event should write the key; delete outputs only through the guard, as job.Delete does"
 	case r.Reason == guard.ErrScopeMismatch && r.Held != nil:
@@ -74,7 +76,8 @@ func explain(key string, err error) error {
 	return err
 }
 
-// otherScope says why a key holds a token of another scope than the offered one, and what to do.
+// otherScope explains why a key's token belongs to a different scope than the write's token, and what
+// to do.
 func otherScope(held, offered string) string {
 	heldParent := guard.ParentScope(held)
 	offeredParent := guard.ParentScope(offered)
@@ -89,7 +92,8 @@ func otherScope(held, offered string) string {
 		"if it has changed, give worker.New the former one, and otherwise write to other keys"
 }
 
-// warnOfLoss warns, once for each worker, of the outcomes that show a handler to need Fresh or Update.
+// warnOfLoss warns, once per worker, about outcomes which indicate that the handler should use Fresh or
+// Update.
 func (j *Job) warnOfLoss(ctx context.Context, o guard.PutOptions, res guard.Result) {
 	w := j.w
 	if res.Outcome == Superseded && o.IfETag != "" && w.warnedOfIfETag.CompareAndSwap(false, true) {

@@ -15,11 +15,12 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// positionKey is the metadata in which an output holds the position of the record that wrote it.
+// positionKey is the metadata key under which an output stores the position of the record that wrote
+// it.
 const positionKey = "fence-position"
 
-// A streamPosition says where a record is in its stream. Tokens can't say that, because they follow
-// the order of first delivery, and a consumer may be moved back to records that it has never seen.
+// A streamPosition says where a record is in its stream. Tokens can't say that, because they follow the
+// order of first delivery, and a consumer may be rewound to records that it has never seen.
 type streamPosition struct {
 	// stream is a hash of the stream's name.
 	stream string
@@ -69,8 +70,8 @@ func dynamoDBPosition(r events.DynamoDBEventRecord) *streamPosition {
 	return newPosition(r.EventSourceArn, "", string(item), r.Change.ApproximateCreationDateTime.Time, r.Change.SequenceNumber)
 }
 
-// kafkaPosition takes each partition for a stream of its own. Partitions never succeed each other as
-// shards do, and the producers choose the times.
+// kafkaPosition treats each partition as a separate stream, because partitions never succeed each other
+// as shards do, and producers choose the timestamps.
 func kafkaPosition(clusterARN string, r events.KafkaRecord) *streamPosition {
 	partition := fmt.Sprintf("%s %s %d", clusterARN, r.Topic, r.Partition)
 	p := newPosition(partition, "0", "", r.Timestamp.Time, strconv.FormatInt(r.Offset, 10))
@@ -91,8 +92,8 @@ func (p *streamPosition) compareNumbers(q *streamPosition) int {
 	return cmp.Or(compareDecimals(p.shard, q.shard), compareDecimals(p.sequence, q.sequence))
 }
 
-// sameRecord reports whether p and q are one place in one stream. It ignores the keys, in which the user
-// records of an aggregate may differ.
+// sameRecord reports whether p and q are the same position in the same stream. It ignores the keys, in
+// which the user records of an aggregate may differ.
 func (p *streamPosition) sameRecord(q *streamPosition) bool {
 	return p.stream == q.stream && p.compareNumbers(q) == 0 && p.millis == q.millis
 }
@@ -100,8 +101,9 @@ func (p *streamPosition) sameRecord(q *streamPosition) bool {
 func (p *streamPosition) sameKey(q *streamPosition) bool { return p.key != "" && p.key == q.key }
 
 // sameLane reports whether Lambda delivers the two records in order. A lane is one partition key in one
-// Kinesis shard, one DynamoDB item, or one Kafka partition. A shard is none, because it may be handled in
-// parallel. Nor is a partition key, because an explicit hash key may send its records to any shard.
+// Kinesis shard, one DynamoDB item, or one Kafka partition. A whole shard is not a lane, because its
+// records may be handled concurrently. Nor is a partition key alone, because an explicit hash key may
+// send its records to any shard.
 func (p *streamPosition) sameLane(q *streamPosition) bool {
 	return p.stream == q.stream && p.shard == q.shard && (p.sameKey(q) || p.oneLane || q.oneLane)
 }
@@ -112,8 +114,8 @@ func (p *streamPosition) surelyAfter(q *streamPosition) bool {
 	return p.sameLane(q) && p.compareNumbers(q) > 0 && p.millis >= q.millis
 }
 
-// timeSlack is how far the times in one shard may go back. If they go back further, the higher number
-// is taken for that of a former stream with the same name.
+// timeSlack is how far the timestamps in one shard may go backwards. Beyond that, the higher sequence
+// number is assumed to come from a previous stream with the same name.
 const timeSlack = 5 * time.Second
 
 // likelyAfter reports whether p follows q in their stream, as far as their positions show. Records that
@@ -130,8 +132,8 @@ func (p *streamPosition) likelyAfter(q *streamPosition) bool {
 	return p.millis > q.millis
 }
 
-// text returns the stored form for a write with this id. The check covers the id, so that a position
-// is void once a copy or an adoption has carried it into another write.
+// text returns the stored form for a write with this id. The checksum covers the id, so that a position
+// becomes invalid once a copy or an adoption has carried it into another write.
 func (p *streamPosition) text(id guard.WriteID) string {
 	text := fmt.Sprintf("p1:%s:%s:%s:%d:%s:", p.stream, p.shard, p.key, p.millis, p.sequence)
 	check := crc32.Checksum(append([]byte(text), id[:eventBytes]...), crc32.MakeTable(crc32.Castagnoli))

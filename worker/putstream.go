@@ -10,17 +10,18 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// PutStream is [Job.Put] for a body of unknown length, as in [guard.Guard.PutStream]. Its bytes can't be
-// compared with those of another delivery, so a redelivery is [Kept]. After a lost answer, so is the write
-// of this delivery.
+// PutStream is like [Job.Put], but for a body of unknown length (see [guard.Guard.PutStream]). The
+// content cannot be compared with that of another delivery, so a redelivery has the outcome [Kept].
+// This delivery's own write also reports Kept if its response was lost.
 //
-// Unless it fails or is a dry run, it reads r to its end, even if it leaves the key unchanged. So the
-// writer of a pipe ends, and a hash of what was read is complete.
+// Unless it fails or is a dry run, PutStream reads r to the end, even if it leaves the key unchanged. A
+// goroutine that writes to a pipe can therefore finish, and a hash of the data that was read is
+// complete.
 func (j *Job) PutStream(ctx context.Context, key string, r io.Reader, opts *guard.PutOptions) (guard.Result, error) {
 	body := &onceReader{r: r}
 	o := orZero(opts)
 	res, err := j.attempt(ctx, key, &o, func(tok guard.Token, o guard.PutOptions) (guard.Result, error) {
-		if body.begun.Load() { // by the try with the event's token: see writeInOrder
+		if body.begun.Load() { // by the attempt with the event's token: see writeInOrder
 			url := j.w.g.Store().URL(key)
 			return guard.Result{Key: key, URL: url}, j.overtake(url)
 		}
@@ -65,7 +66,7 @@ func (b *onceReader) Read(p []byte) (n int, _ error) {
 	return n, b.err
 }
 
-// Size passes the body's length on to the guard. It is -1 if that is unknown.
+// Size passes the body's length on to the Guard. It is -1 if that is unknown.
 func (b *onceReader) Size() int64 {
 	if sized, ok := b.r.(interface{ Size() int64 }); ok {
 		return sized.Size()

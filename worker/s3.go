@@ -17,10 +17,10 @@ import (
 	"github.com/s3fence/s3fence/issuer/position"
 )
 
-// S3 returns a Lambda handler that runs handle for each bucket notification in turn. The error
-// of a failed record makes Lambda redeliver all of them. The event is identified by [S3ID], and
-// its token comes from [Worker.BeginS3]. Notifications about s3fence's own objects are skipped.
-// A record of a queue or a topic is [guard.ErrInvalid]. A payload without records is logged and ignored.
+// S3 returns a Lambda handler that runs handle for each bucket notification in turn. If one record
+// fails, Lambda redelivers all of them. The event is identified by [S3ID], and its token comes from
+// [Worker.BeginS3]. Notifications about s3fence's own objects are skipped. An SQS or SNS record fails
+// with [guard.ErrInvalid]. A payload without records is logged and ignored.
 func (w *Worker) S3(handle func(context.Context, *Job, events.S3EventRecord) error) func(context.Context, events.S3Event) error {
 	return func(ctx context.Context, e events.S3Event) error {
 		if e.Records == nil { // no error, since it may be S3's test event or a warm-up call
@@ -39,9 +39,10 @@ func (w *Worker) S3(handle func(context.Context, *Job, events.S3EventRecord) err
 	}
 }
 
-// BeginS3 begins the work on an S3 notification, including one that came through a queue or a
-// topic. It is Begin with [S3ID], unless the order is [OrderBySource] and the notification has a sequencer.
-// That is then its place, so a restore counts as another delivery of its object's upload.
+// BeginS3 returns the job for an S3 notification, including one that arrived through SQS or SNS. It
+// calls [Worker.Begin] with [S3ID], unless the order is [OrderBySource] and the notification has a
+// sequencer. In that case the token is derived from the sequencer. A restore event repeats the
+// sequencer of the object's upload, so it then counts as a redelivery of that upload's event.
 func (w *Worker) BeginS3(ctx context.Context, r events.S3EventRecord) (*Job, error) {
 	if r.S3.Bucket.Name == "" && S3ID(r) == "" {
 		return nil, foreignRecord(r.EventSource)
@@ -54,7 +55,8 @@ func (w *Worker) BeginS3(ctx context.Context, r events.S3EventRecord) (*Job, err
 	if err != nil {
 		return nil, err
 	}
-	// Events at one place need one id, or the second would fail as replayed at every delivery.
+	// Events with the same sequencer need the same id, or the second would be refused as replayed in
+	// every delivery.
 	id := sequencerID(r)
 	if removesAllVersions(r.EventName) { // after the newest version, and before the next sequencer
 		place.Sequence++
@@ -113,10 +115,13 @@ func S3Scope(scope string, r events.S3EventRecord) string {
 	return partScope(scope, "s3", r.S3.Bucket.Name, r.S3.Object.Key)
 }
 
-// S3ID returns the id of an S3 notification for [Worker.Begin]: bucket, key, version and sequencer, or
-// the request id if S3 gives no sequencer, as for tags. An event without a sequencer of its own, such as a
-// restore, or MinIO's change of tags or expiry of all versions, also has its name and time in the id. S3 may send
-// one event in two messages of a queue or a topic, and this id makes them one event. [Worker.BeginS3] calls it.
+// S3ID returns the id of an S3 notification, for use with [Worker.Begin]. S3 may send one event in two
+// SQS or SNS messages, and both get the same id. [Worker.BeginS3] calls S3ID for you.
+//
+// The id consists of the bucket, key, version and sequencer. If there is no sequencer, as in a tagging
+// event, the request id is used instead. The id also includes the event's name and time if the event
+// has no sequencer of its own. Examples are a restore and, on MinIO, a change of tags or the expiry of
+// all versions.
 func S3ID(r events.S3EventRecord) string {
 	o := r.S3.Object
 	if o.Sequencer != "" && hasOwnSequencer(r.EventName) && !removesAllVersions(r.EventName) {
@@ -132,8 +137,9 @@ func sequencerID(r events.S3EventRecord) string {
 	return eventID("s3", o.Sequencer, r.S3.Bucket.Name, o.Key, o.VersionID)
 }
 
-// hasOwnSequencer reports whether an event creates or removes an object, by its name on AWS, MinIO or Ceph.
-// Other events may repeat the sequencer of the upload. One without a name is taken for a creation.
+// hasOwnSequencer reports whether an event creates or removes an object, by its name on AWS, MinIO or
+// Ceph. Other events may repeat the sequencer of the upload. An event without a name is treated as a
+// creation.
 func hasOwnSequencer(name string) bool {
 	inName := func(word string) bool { return strings.Contains(name, word) }
 	if slices.ContainsFunc([]string{"Tagging", "Retention", "LegalHold"}, inName) { // MinIO lists these among the creations
@@ -142,8 +148,9 @@ func hasOwnSequencer(name string) bool {
 	return name == "" || slices.ContainsFunc([]string{"ObjectCreated", "ObjectRemoved", "ObjectSynced", "Expiration"}, inName)
 }
 
-// removesAllVersions reports whether an event is that of a lifecycle rule of MinIO which removes a key with all
-// its versions. It repeats the sequencer and the id of the newest version, which may be a delete marker.
+// removesAllVersions reports whether an event comes from a MinIO lifecycle rule that removes a key with
+// all its versions. Such an event repeats the sequencer and the id of the newest version, which may be
+// a delete marker.
 func removesAllVersions(name string) bool {
 	return strings.Contains(name, "DeleteAllVersions") || strings.Contains(name, "DelMarkerExpiration")
 }
@@ -154,8 +161,9 @@ func storedSequencer(r guard.Record) *big.Int {
 	return n.Lsh(n, 9).Add(n, big.NewInt((r.Sequence-1)>>24))
 }
 
-// mayBeRightPadded reports whether held may be from an older event than offered, whose sequencer an
-// early release padded to 18 digits with zeros on the right. That made it at least 16 times too high.
+// mayBeRightPadded reports whether held may belong to an older event than offered, despite its higher
+// number. An early release right-padded sequencers with zeros to 18 digits, which made them at least 16
+// times too high.
 func mayBeRightPadded(held, offered guard.Record) bool {
 	unpadded := storedSequencer(held)
 	unpadded.Rsh(unpadded, unpadded.TrailingZeroBits()/4*4)

@@ -8,17 +8,17 @@ import (
 	"github.com/s3fence/s3fence/issuer/position"
 )
 
-// SQS returns a Lambda handler that runs handle for each queue message in turn. It reports
-// failed messages, so that only these are redelivered. In a FIFO queue it also reports those
-// after them. All others are done. In a standard queue, a message that others follow gets half of
-// the time that is left. With [Options.Concurrency], all this holds for each part of the batch.
+// SQS returns a Lambda handler that runs handle for each queue message in turn. It reports the failed
+// messages, so that only these are redelivered. In a FIFO queue, it also reports the messages after a
+// failed one. In a standard queue, every message but the last gets half of the remaining time. With
+// [Options.Concurrency], these rules apply to each part of the batch separately.
 //
 // The event source mapping must have ReportBatchItemFailures among its function
 // response types: without it, Lambda deletes the failed messages.
 //
-// The event is the message, identified by its id. A message that a producer sends twice is two
-// events, and so is one that is moved back from a dead-letter queue. With [OrderBySource] the
-// token of a FIFO queue's message is its sequence number.
+// Each message is an event, identified by its message id. A message therefore counts as a new event if
+// the producer sends it again, or if it is redriven from a dead-letter queue. With [OrderBySource], the
+// token of a FIFO message is derived from its sequence number.
 func (w *Worker) SQS(handle func(context.Context, *Job, events.SQSMessage) error) func(context.Context, events.SQSEvent) (events.SQSEventResponse, error) {
 	return w.SQSEach(func(ctx context.Context, m events.SQSMessage) error {
 		job, err := w.beginSQS(ctx, m)
@@ -29,12 +29,12 @@ func (w *Worker) SQS(handle func(context.Context, *Job, events.SQSMessage) error
 	})
 }
 
-// SQSEach is [Worker.SQS] for a handler that begins its own jobs. It takes no token, so the worker needs
-// an issuer only if those jobs do.
+// SQSEach is like [Worker.SQS], but for a handler that begins its own jobs. It takes no token, so the
+// worker needs an issuer only if those jobs do.
 //
 // For the S3 notifications inside a message, call [Worker.BeginS3]. For a message that carries the
-// version of its entity, make the token from that version, and call [Worker.BeginWith]. An older version
-// then never replaces a newer one, even if it returns from a dead-letter queue.
+// version of its entity, derive the token from that version, and call [Worker.BeginWith]. An older
+// version then never replaces a newer one, even if it is redriven from a dead-letter queue.
 func (w *Worker) SQSEach(handle func(context.Context, events.SQSMessage) error) func(context.Context, events.SQSEvent) (events.SQSEventResponse, error) {
 	return func(ctx context.Context, e events.SQSEvent) (events.SQSEventResponse, error) {
 		ctx, cancel := withReserve(ctx)
@@ -51,7 +51,7 @@ func (w *Worker) SQSEach(handle func(context.Context, events.SQSMessage) error) 
 	}
 }
 
-// beginSQS begins the work on a message.
+// beginSQS returns the job for a message.
 func (w *Worker) beginSQS(ctx context.Context, m events.SQSMessage) (*Job, error) {
 	group := m.Attributes["MessageGroupId"]
 	number := m.Attributes["SequenceNumber"]

@@ -21,8 +21,8 @@ type sqsBatch struct {
 	done []bool
 }
 
-// run handles the parts of the batch side by side. It raises a handler's panic again, because Lambda's
-// runtime recovers only in its own goroutine.
+// run handles the parts of the batch concurrently. It re-raises a handler's panic in the calling
+// goroutine, because Lambda's runtime recovers only in its own goroutine.
 func (b *sqsBatch) run(ctx context.Context) {
 	parts := b.divide(max(b.w.atOnce, 1))
 	if len(parts) == 1 {
@@ -88,7 +88,8 @@ func (b *sqsBatch) inTurn(ctx context.Context, part []int) {
 	}
 }
 
-// inHalfTheTime handles a message that must leave half of the time to those after it.
+// inHalfTheTime handles a message within half of the remaining time, which leaves the rest for later
+// messages.
 func (b *sqsBatch) inHalfTheTime(ctx context.Context, m events.SQSMessage) error {
 	deadline, ok := ctx.Deadline()
 	if !ok {

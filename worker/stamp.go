@@ -9,23 +9,24 @@ import (
 	"github.com/s3fence/s3fence/internal/storefault"
 )
 
-// Stamp returns a short text for the handler to put into its output: as a JSON field, in a comment, or
-// in a file's metadata. It is random, new for each job, and safe to publish.
+// Stamp returns a short random string that gives the output a unique ETag. Include it in the content,
+// for example as a JSON field, in a comment, or in the file format's own metadata. Each job has a new
+// stamp, and it is safe to publish.
 //
-// Without KMS, [Job.Put] fails for minutes if a small object keeps getting the same bytes, even if that is only
-// every five minutes, or if it is replaced a few hundred times in 7.5 minutes.
-// Bytes that contain the job's stamp have no such limit. Put searches
-// them for it, so it must be in a part that is not compressed, such as the name in a gzip header.
-// Since each delivery has another stamp, a redelivery is [Kept], and not [guard.AlreadyApplied].
+// Without SSE-KMS, [Job.Put] fails for several minutes if a small object is repeatedly written with
+// identical content, even only every five minutes, or is replaced a few hundred times in 7.5 minutes.
+// Content that contains the job's stamp has no such limit. Put searches the content for the stamp, so
+// the stamp must be in an uncompressed part, such as the name in a gzip header. Because each delivery
+// has a different stamp, a redelivery has the outcome [Kept] instead of [guard.AlreadyApplied].
 //
-// If a job puts the same bytes twice, at one key or at two, the second put can still fail: see
-// [guard.Stamp]. Don't hand stamped bytes to another writer before the job has put them.
+// If a job puts identical content twice, to the same key or to different keys, the second put can still
+// fail: see [guard.Stamp]. Do not pass stamped content to another writer before the job has put it.
 func (j *Job) Stamp() string { return j.stamp.String() }
 
-// kmsCure is the second cure for a write that must wait.
+// kmsCure is the second part of the hint for a write that must wait.
 const kmsCure = ", or encrypt with KMS (" + storefault.KMSReaders + ")"
 
-// stampCure is the first cure for a put that must wait.
+// stampCure returns the first part of the hint for a write that must wait.
 func (j *Job) stampCure() string {
 	const cure = "put job.Stamp() into the bytes, and let each put of a job have other bytes"
 	if j.isFresh() {
@@ -34,7 +35,8 @@ func (j *Job) stampCure() string {
 	return cure
 }
 
-// namingCures calls put with o. Wherever the write must wait, or later ones soon will, it names the cures.
+// namingCures calls put with o. If the write must wait, or later writes soon will, it adds hints on how
+// to avoid that.
 func (w *Worker) namingCures(ctx context.Context, stampCure string, o guard.PutOptions, put func(*guard.PutOptions) (guard.Result, error)) (guard.Result, error) {
 	if wait := o.Wait; wait != nil {
 		o.Wait = func(waiting guard.Waiting) {

@@ -9,18 +9,18 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// When a stream's consumer is moved back, earlier records get higher tokens than later ones. Two rules
+// When a stream's consumer is rewound, earlier records get higher tokens than later ones. Two rules
 // keep each key in the order of the stream:
 //
-//   - A record does not replace the output of one that surely follows it in its lane, whatever their
-//     tokens. See [streamPosition.sameLane].
+//   - A record does not replace the output of a record that certainly follows it in its lane, whatever
+//     their tokens. See [streamPosition.sameLane].
 //   - If an earlier record has written with a higher token, the later record is overtaken. Its handler
 //     runs again with a fresh token, which replaces only such outputs. If that token is too low as
 //     well, and the two records are in different lanes, the tokens decide. A lane that lags could
 //     otherwise make the record fail for as long as it writes the key.
 //
 // The first rule drops a write, so it needs certainty: a record that follows in another lane may have
-// been handled first. The second only repeats a write, as a consumer without the guard would.
+// been handled first. The second only repeats a write, as a consumer without s3fence would.
 
 // inReplay returns the id that a record has under [Options.Replay]. A missing id stays missing.
 func (w *Worker) inReplay(event string) string {
@@ -48,7 +48,7 @@ type streamWrite struct {
 	nth int64
 }
 
-// storedWrite returns the write that made an object. It is nil if the object has no position.
+// storedWrite returns the write that produced an object. It is nil if the object has no position.
 func storedWrite(metadata map[string]string) *streamWrite {
 	r, err := guard.ParseRecord(metadata[guard.RecordKey])
 	p := parsePosition(metadata[positionKey], r.WriteID)
@@ -69,7 +69,7 @@ func (w streamWrite) follows(held *streamWrite) bool {
 	return w.likelyAfter(held.streamPosition)
 }
 
-// writeInOrder makes a write under the two rules, if the job has a position.
+// writeInOrder performs a write under the two rules at the top of this file, if the job has a position.
 func (j *Job) writeInOrder(ctx context.Context, key string, o guard.PutOptions, do writeFunc) (guard.Result, error) {
 	if j.position == nil {
 		return do(j.tok, o)
@@ -120,8 +120,9 @@ func (j *Job) positionHook(ctx context.Context, key string, p *streamPosition, a
 	return &guard.WriteHook{Name: positionKey, Value: p.text(writeID(j.event, key)), NoRoom: warn, Allows: allows, Forgets: j.forgets(key)}
 }
 
-// keepPosition lets an update store the later of its own place and held, which may be nil. No position
-// refuses an update, but the key must go on refusing the puts and deletes of earlier records.
+// keepPosition makes an update store the later of its own position and held, which may be nil. An
+// update is never refused because of a position, but the key must continue to refuse the puts and
+// deletes of earlier records.
 func (j *Job) keepPosition(ctx context.Context, key string, held *streamWrite, o *guard.PutOptions) {
 	last := held
 	if j.position != nil {

@@ -19,21 +19,24 @@ const (
 	maxStandstill = 5
 )
 
-// Update reads key, passes its bytes to change, and writes the result if the object is still the one
-// that it read. Otherwise it waits for a random time and starts again, until ctx ends. Each attempt takes
-// a new token before it reads, so the outcome is never [Superseded] or [Kept], and a late record of a
-// stream is applied too.
+// Update performs a read-modify-write of key. It reads the object, passes its content to change, and
+// writes the result if the object has not changed in the meantime. Otherwise it retries after a random
+// delay, until ctx ends. Each attempt takes a new token before it reads, so the outcome is never
+// [Superseded] or [Kept], and the change of a delayed stream record is also applied.
 //
-// old is nil if the object is missing or a tombstone. stamp is new for each attempt: put it into the
-// bytes in place of [Job.Stamp], unless the bucket has KMS. Bytes that are unchanged are written all the
-// same. An error from change ends Update, and is returned as it is.
+// old is nil if the object is missing or is a tombstone. stamp is new for each attempt: include it in
+// the content instead of [Job.Stamp], unless the bucket uses SSE-KMS. The result is written even if it
+// equals old. If change returns an error, Update stops and returns that error unchanged.
 //
-// A change can be applied twice, and after a newer one. So Update suits a set or a map, but no sum. If
-// entries change, keep a version in each. The object is held in memory, and may have up to 64 MiB before and after.
+// The change must be idempotent and commutative, because it can be applied twice, and after a newer
+// change. Adding to a set or a map is safe; incrementing a total is not. If entries can change, store a
+// version in each entry. The object is held in memory, and is limited to 64 MiB both before and after
+// the change.
 //
-// opts are as for [Job.Put], and must not set IfETag or CreateOnly. With Adopt, change gets the bytes of
-// an unfenced object. The key must not also be written with the events' own tokens. The errors are those of
-// [Job.Fresh] and [guard.Guard.Put], and [guard.ErrIssuerRefuses] if the counter is behind the key.
+// opts are as for [Job.Put], and must not set IfETag or CreateOnly. With Adopt, change receives the
+// content of an object that was written without s3fence. The key must not also be written with an
+// event's own token. The errors are those of [Job.Fresh] and [guard.Guard.Put], and
+// [guard.ErrIssuerRefuses] if the counter is behind the object's token.
 func (j *Job) Update(ctx context.Context, key string, change func(old []byte, stamp string) ([]byte, error), opts *guard.PutOptions) (guard.Result, error) {
 	u := update{job: j, key: key, change: change, opts: orZero(opts), res: guard.Result{Key: key, URL: j.w.g.Store().URL(key)}}
 	err := u.run(ctx)
@@ -48,10 +51,11 @@ type update struct {
 	change func(old []byte, stamp string) ([]byte, error)
 	opts   guard.PutOptions
 
-	// etag and held are the key's ETag and number at the last reading. held is 0 unless it is from our counter.
+	// etag and held are the key's ETag and number at the last read. held is 0 unless the number is from
+	// our counter.
 	etag string
 	held int64
-	// stored is the write of a stream's record that the last reading found, or nil.
+	// stored is the write of a stream's record that the last read found, or nil.
 	stored *streamWrite
 
 	res      guard.Result
@@ -88,8 +92,8 @@ func (u *update) run(ctx context.Context) error {
 	}
 }
 
-// backoff returns the wait after the n-th attempt. Its limit is low, so that an unlucky update is not
-// left far behind the newcomers.
+// backoff returns the wait after the n-th attempt. The cap is low, so that newer updates do not starve
+// one that has lost several races.
 func backoff(n int) time.Duration { return rand.N(50 * time.Millisecond << min(n, 5)) }
 
 // attempt takes a token, reads and writes. raced reports whether its error is due to another writer.
@@ -99,7 +103,7 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if tok.Number() <= u.held { // further attempts would count a restored counter past the key
+	if tok.Number() <= u.held { // further attempts would advance a restored counter past the key's number
 		return false, counterWentBack(tok, u.res.URL, u.held)
 	}
 	if _, err := j.useKey(u.key, true, u.opts.DryRun); err != nil {
@@ -124,7 +128,7 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 	} else {
 		o.IfETag = u.etag
 	}
-	// Unchanged bytes are written too, or a paused writer with an older token could still replace them.
+	// Write unchanged content too, or a paused writer with an older token could still replace it.
 	body, err := u.change(old, o.Stamp.String())
 	if err != nil {
 		return false, err
@@ -169,7 +173,7 @@ func (u *update) read(ctx context.Context, tok guard.Token) ([]byte, error) {
 	case info.Size > maxUpdate:
 		return nil, u.tooLarge()
 	}
-	old, err := io.ReadAll(io.LimitReader(body, maxUpdate+1)) // a store may not say the size
+	old, err := io.ReadAll(io.LimitReader(body, maxUpdate+1)) // a store may not report the size
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", info.URL, err)
 	}
@@ -193,8 +197,8 @@ func isRace(err error) bool {
 	return r.Claim == nil && (isOutranked(r) || r.Reason == guard.ErrExists)
 }
 
-// isOutranked reports whether r is due to a higher number: one in the store, or that of a deleted output
-// which only this process remembers. A new token passes both.
+// isOutranked reports whether r is due to a higher number: one in the store, or that of a deleted
+// output which only this process remembers. A new token exceeds both.
 func isOutranked(r *guard.Refusal) bool {
 	remembered := r.Reason == guard.ErrFenceLost && r.Held != nil && !errors.Is(r, sentinel.ErrUnderMarker)
 	return r.Reason == guard.ErrStale || remembered

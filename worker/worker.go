@@ -19,45 +19,46 @@ type Options struct {
 	// Order selects how events are ordered. Default: [OrderByIssuer].
 	Order Order
 	// Replay names a replay of a stream, such as one after a bug fix. It becomes part of the id of each
-	// Kinesis, DynamoDB or Kafka record whose token is from the issuer. With a new name, records get new
-	// tokens and replace their earlier output. Stop the old consumers first, and keep the name until the
-	// next replay. Default: the ids have no such part.
+	// Kinesis, DynamoDB or Kafka record whose token comes from the issuer. With a new name, records get
+	// new tokens and replace their earlier output. Stop the old consumers first, and keep the name until
+	// the next replay. Default: none.
 	Replay string
-	// Concurrency divides each batch of [Worker.SQS] and [Worker.SQSEach] as if among that many processes,
-	// which work side by side. The handler must then be safe for concurrent use. If it panics, the panic is
-	// raised again in the caller, once the other parts of the batch have ended.
+	// Concurrency is the number of parts into which [Worker.SQS] and [Worker.SQSEach] split each batch.
+	// The parts are handled concurrently, as if by separate processes, so above 1 the handler must be
+	// safe for concurrent use. If the handler panics, the panic is re-raised in the caller after the
+	// other parts have finished.
 	//
-	// Only the messages of one FIFO group keep their order. So messages need keys of their own, versions or
-	// FIFO groups: of those that write one key from a standard queue, any may win. Other sources ignore
-	// Concurrency. For a Kinesis or DynamoDB stream, set the trigger's ParallelizationFactor. Default: 1.
+	// Only messages in the same FIFO group keep their order. If several messages from a standard queue
+	// write one key, any of them may win, so use separate keys, message versions or FIFO groups. Other
+	// sources ignore Concurrency. For a Kinesis or DynamoDB stream, set the trigger's
+	// ParallelizationFactor instead. Default: 1.
 	Concurrency int
 }
 
-// An Order selects the source of event numbers.
+// An Order selects where the numbers of the events' tokens come from.
 type Order int
 
 const (
-	// OrderByIssuer numbers events in the order in which their handlers first begin.
-	// An event that a source delivers after a newer one replaces the newer output.
+	// OrderByIssuer numbers events in the order in which their handlers first begin. If the source first
+	// delivers an older event after a newer one, the older event overwrites the newer output.
 	OrderByIssuer Order = iota
 	// OrderBySource takes the number from the event itself if its source orders events:
 	// the sequencer of an S3 notification, and the sequence number of a message of an SQS
 	// FIFO queue. It makes no request, and an older event never replaces a newer one,
 	// however late it arrives.
 	//
-	// Such events are ordered per S3 object key, or per message group, and each of these
-	// has its own scope under the worker's ([S3Scope], [GroupScope]). So a key must be
-	// written only from the events of one object key, or of one group: a write from
-	// another is [guard.ErrScopeMismatch]. A job writes each key once, since the source
-	// determines the sequence.
+	// Such events are ordered per S3 object key, or per message group, and each of these has its own
+	// scope under the worker's ([S3Scope], [GroupScope]). So a key must be written only from the events
+	// of one object key, or of one group: a write from any other fails with [guard.ErrScopeMismatch]. A
+	// job writes each key once, since the source determines the sequence.
 	//
 	// Events of other sources, and events without an order (AWS's notification about tags, a
 	// message of a standard queue), get their numbers from the issuer.
 	OrderBySource
 )
 
-// A Worker creates the handlers for one scope. It is safe for concurrent use. Create one per
-// process, with its guard and clients; creating it makes no request.
+// A Worker creates the handlers for one scope. It is safe for concurrent use. Create one per process,
+// with its Guard and clients; creating it makes no request.
 type Worker struct {
 	g      *guard.Guard
 	iss    guard.EventIssuer
@@ -90,11 +91,11 @@ var errNoID = fmt.Errorf("%w: the event has no id, so it is probably not from th
 	"use the method of Worker that matches the function's trigger. A schedule with a constant input sends no id: "+
 	"remove the input, or call Worker.Begin with the scheduled time or with Lambda's request id", guard.ErrInvalid)
 
-// Begin begins the work on an event, and takes its token. event is its id, which must be
-// the same at each delivery and unique in the scope. An empty id is [guard.ErrInvalid]. Other errors
-// are the issuer's.
+// Begin takes the token of an event, and returns a job that writes with it. event is the event's id,
+// which must be the same in every delivery and unique within the scope. Begin returns
+// [guard.ErrInvalid] if the id is empty. Other errors come from the issuer.
 //
-// The handlers of this package call it. Call it for other sources of events.
+// The handlers of this package call Begin for you. Call it directly for other event sources.
 func (w *Worker) Begin(ctx context.Context, event string) (*Job, error) {
 	tok, err := w.eventToken(ctx, event)
 	switch {
@@ -113,26 +114,26 @@ func (w *Worker) eventToken(ctx context.Context, event string) (guard.Token, err
 	return w.g.IssueFor(ctx, w.iss, w.scope, event)
 }
 
-// BeginWith is Begin for an event whose token is already known, for example from its place
-// in a log (issuer.Position). The token must be the same at each delivery.
+// BeginWith is like [Worker.Begin], but for an event whose token is already known, for example from its
+// position in a log (issuer.Position). The token must be the same in every delivery.
 func (w *Worker) BeginWith(tok guard.Token, event string) *Job {
 	d := &delivery{w: w, eventToken: tok, keys: make(map[string]keyUse)}
 	return d.newJob(tok, event)
 }
 
-// BeginAt is BeginWith for an event whose place in its source is known
-// (issuer.Position). Its writes take their sequence from the place.
+// BeginAt is like [Worker.BeginWith], but for an event whose position in its source (issuer.Position)
+// determines both a token and a sequence. The job's writes use that sequence.
 func (w *Worker) BeginAt(tok guard.Token, sequence int64, event string) *Job {
 	j := w.BeginWith(tok, event)
 	j.sequence = sequence
 	return j
 }
 
-// reserve is how long before its deadline a handler stops work: enough for the guard's clean-ups
-// and for the response.
+// reserve is how long before its deadline a handler stops work: enough for the Guard's cleanup and for
+// the response.
 const reserve = time.Second
 
-// withReserve returns the context for the events of one invocation. A short invocation keeps a third
+// withReserve returns the context for the events of one invocation. A short invocation reserves a third
 // of its time.
 func withReserve(ctx context.Context) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()

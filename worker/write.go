@@ -8,10 +8,11 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A writeFunc makes one write of a job. The options have the job's sequence, write id, stamp and hook.
+// A writeFunc performs one write of a job. The options have the job's sequence, write id, stamp and
+// hook.
 type writeFunc func(guard.Token, guard.PutOptions) (guard.Result, error)
 
-// write makes a write with the job's token, and notes it. o are the handler's options.
+// write performs a write with the job's token, and records it. o are the handler's options.
 func (j *Job) write(ctx context.Context, key string, o guard.PutOptions, do writeFunc) (guard.Result, error) {
 	res, err := j.attempt(ctx, key, &o, do)
 	if err == nil {
@@ -20,7 +21,8 @@ func (j *Job) write(ctx context.Context, key string, o guard.PutOptions, do writ
 	return res, err
 }
 
-// attempt checks a write, fills in its options, makes it, and judges its refusal.
+// attempt validates a write, fills in its options, performs it, and converts a refusal to an outcome
+// where possible.
 func (j *Job) attempt(ctx context.Context, key string, o *guard.PutOptions, do writeFunc) (res guard.Result, err error) {
 	res.Key = key
 	if err := j.checkWrite(key, *o); err != nil {
