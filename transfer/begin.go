@@ -24,29 +24,30 @@ type BeginOptions struct {
 	// Token, if set, is the token to use: an unfinished run continues if it has this token,
 	// even if a newer one has been issued since.
 	Token guard.Token
-	// Scope is the scope of the token to write with, if Token is not set. An unfinished
-	// run continues if it has this scope and its token is the newest that Counter issued.
+	// Scope is the scope of the token to write with, if Token is not set. An unfinished run continues if
+	// it has this scope and its token is the newest one that Counter issued.
 	Scope string
 	// Counter opens the counter. It is required without Token, but called only if there is an
 	// unfinished run.
 	Counter func(context.Context) (Counter, error)
-	// Take takes the token of a run that starts over. It returns Token if that is set.
+	// Take obtains the token for a run that starts from the beginning. It must return Token if that is
+	// set.
 	Take func(context.Context) (guard.Token, error)
 	// DryRun reads the journal, but does not start one.
 	DryRun bool
 }
 
-// Begin continues the unfinished run in b.File, or starts a new one. It returns the journal's
-// token to write with. In a dry run that starts over, the journal is nil. why is the reason that an
-// unfinished run was not continued, and is otherwise "".
+// Begin continues the unfinished run in b.File, or starts a new one. It returns the token to write
+// with, and the run's journal. In a dry run that starts over, the journal is nil. why is the reason
+// that an unfinished run was not continued, and is otherwise "".
 //
-// The unfinished run continues only under its own token, and, unless Token is set, only
-// while that is the newest of the scope: another owner may have written since, and then
-// each later run would be refused. A run that starts over writes all files again: if a
-// key holds an older number, the owner in between could still overwrite it.
+// An unfinished run continues only with its original token. Unless Token is set, that token must also
+// still be the scope's newest: otherwise another owner may have written since, and every later attempt
+// would be refused. A run that starts over rewrites all files, because that other owner could still
+// overwrite any key that keeps an older number.
 //
-// Errors are those of [state.File.Resume], of the counter, and of Take. A different
-// unfinished run of the same scope is an error only while it could be continued.
+// Errors are those of [state.File.Resume], of the counter, and of Take. If the journal holds a
+// different unfinished run of the same scope, Begin fails only if that run could still be continued.
 func Begin(ctx context.Context, b BeginOptions) (tok guard.Token, j *state.Journal, why string, err error) {
 	if b.File == nil || b.Take == nil || (b.Counter == nil && b.Token.IsZero()) {
 		return tok, nil, "", fmt.Errorf("%w: a run needs File, Take, and either Token or Counter", guard.ErrInvalid)
@@ -112,7 +113,7 @@ func (b BeginOptions) whyRestart(ctx context.Context, tok guard.Token) (why stri
 		return "", err
 	}
 	switch id, last, err := c.Peek(ctx, b.Scope); {
-	case errors.Is(err, guard.ErrIssuerRefuses): // taking a token says what is wrong, if anything is
+	case errors.Is(err, guard.ErrIssuerRefuses): // taking a token will report the problem, if there is one
 		return "had its token from a counter that is gone", nil
 	case err != nil:
 		return "", fmt.Errorf("find out whether the unfinished run's token %d is still the newest: %w", tok.Number(), err)

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// Counted calls add with the number of bytes read from r, which has size bytes. Parts may
-// be read in any order. Bytes that are read again, because a part is sent again, are not
+// Counted returns a reader that calls add with the number of bytes read from r, which has size bytes.
+// Parts may be read in any order. Bytes that are read again, because a part is sent again, are not
 // counted again. If add is nil, Counted returns r.
 func Counted(r io.ReaderAt, size int64, add func(n int64)) io.ReaderAt {
 	if add == nil {

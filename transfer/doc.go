@@ -1,12 +1,12 @@
-// Package transfer uploads, downloads and mirrors trees of files through a
-// [guard.Guard]: under one token, several files at once, with a result for each file.
+// Package transfer uploads, downloads and mirrors trees of files through a [guard.Guard]. It transfers
+// several files concurrently, writes them all with one token, and reports a result for each file.
 //
-// [Upload] writes the files of a folder, or of any [io/fs.FS], to the keys under a prefix.
-// [Download] writes the objects under a prefix into a folder, and never outside it.
-// [SyncUp] and [SyncDown] send only what changed, and optionally delete what is gone.
-// All return a sequence of results. Nothing happens before the caller ranges over it, and
-// leaving the loop ends it. Memory use does not grow with the tree, except where the
-// documentation says so.
+// [Upload] writes the files of a directory, or of any [io/fs.FS], to the keys under a prefix.
+// [Download] writes the objects under a prefix into a directory, and never outside it. [SyncUp] and
+// [SyncDown] transfer only the files that have changed, and can delete those that the source no longer
+// has. All four return an iterator over the results. The transfer starts when the caller ranges over
+// the iterator, and stops when the caller exits the loop. Memory use does not grow with the tree,
+// except where the documentation says so.
 //
 // With a journal, a run can continue after a crash: see [Begin]. With the [guard.Memory]
 // of package guard/state in the Guard's options, writing the same keys again takes one
@@ -14,5 +14,5 @@
 //
 // The package reads no environment and no configuration, and depends on no SDK.
 //
-// Each loop over a sequence is a new run.
+// Each loop over an iterator starts a new transfer.
 package transfer

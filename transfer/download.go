@@ -25,7 +25,7 @@ type DownloadOptions struct {
 	Rules Rules
 	// Get says how to read each object.
 	Get guard.DownloadOptions
-	// Concurrency is how many objects to download at once. Default: see [DefaultConcurrency].
+	// Concurrency is how many objects to download concurrently. Default: see [DefaultConcurrency].
 	Concurrency int
 	// FailFast starts no more objects after the first that is refused or fails.
 	// Default: the others continue.
@@ -34,24 +34,24 @@ type DownloadOptions struct {
 	DryRun bool
 }
 
-// Download writes the object at key, unless key is empty or ends in a slash, and all
-// objects under key/ into the folder dir, which is created when the first file arrives.
-// Each file appears only when it is complete, and its checksum is verified if the store
-// keeps one. Download yields the result of each object, in the order of completion.
+// Download downloads all objects under key/ into the directory dir, which is created when the first
+// file arrives. It also downloads the object at key itself, unless key is empty or ends in a slash.
+// Each file appears only when it is complete, and its checksum is verified if the store keeps one.
+// Download yields the result of each object, in order of completion.
 //
-// Nothing is written outside dir: it is an error if a key can't be the name of a file
-// below dir, if its folder leads out of dir through a symbolic link, or if another object
-// has the same file name. A key that ends in a slash is a folder.
+// Nothing is written outside dir: it is an error if a key can't be the name of a file below dir, if its
+// directory leads out of dir through a symbolic link, or if another object has the same file name. A
+// folder marker (a key that ends in a slash) becomes a directory.
 //
 // An error with a Result concerns that object and does not stop the others. It comes from
-// [guard.Guard.Download] or from writing the file. An object that was deleted after it was
-// listed is [NotFound], which is not an error. An error with the zero Result ends the
-// sequence. It comes from the listing, from creating dir or from the context, or is
-// [guard.ErrNotFound] if there is nothing under key.
+// [guard.Guard.Download] or from writing the file. An object that was deleted after it was listed has
+// the outcome [NotFound], which is not an error. An error with the zero Result ends the sequence. It
+// comes from the listing, from creating dir or from the context, or is [guard.ErrNotFound] if there is
+// nothing under key.
 //
-// When the consumer leaves the loop, Download starts no more objects and waits for those in
-// progress; cancel ctx to stop them. Memory use is bounded by Concurrency, except on a file
-// system that ignores case, where it holds the names of all objects.
+// When the caller exits the loop, Download starts no more objects and waits for those in progress;
+// cancel ctx to stop them. Memory use is bounded by Concurrency, except on a case-insensitive file
+// system, where Download holds the names of all objects.
 func Download(ctx context.Context, g *guard.Guard, key, dir string, opts *DownloadOptions) iter.Seq2[Result, error] {
 	return func(yield func(Result, error) bool) {
 		d := newDownloader(g, key, dir, opts)
@@ -75,7 +75,7 @@ func Download(ctx context.Context, g *guard.Guard, key, dir string, opts *Downlo
 	}
 }
 
-// A downloader downloads objects into one folder.
+// A downloader downloads objects into one directory.
 type downloader struct {
 	g     *guard.Guard
 	dst   string
@@ -84,7 +84,8 @@ type downloader struct {
 	names names
 	over  atomic.Bool
 
-	// mirror: the files get the times of their objects, and no folder may be a link.
+	// mirror is set if files get the modification times of their objects, and no directory may be a
+	// symbolic link.
 	mirror  bool
 	links   linkChecks
 	fetched func(object, guard.Info) // called after each download, if set
@@ -100,7 +101,8 @@ func newDownloader(g *guard.Guard, key, dir string, opts *DownloadOptions) *down
 
 func (d *downloader) more() bool { return !d.over.Load() }
 
-// walkers is how many objects are checked for tombstones at once, if the listing does not tell.
+// walkers is how many objects are checked for tombstones concurrently, if the listing does not identify
+// them.
 const walkers = 64
 
 // objects yields the objects to download.
@@ -131,7 +133,7 @@ func (d *downloader) objects(ctx context.Context, key string) iter.Seq2[object, 
 	}
 }
 
-// open creates the folder if necessary, and finds out whether it ignores case.
+// open creates the directory if necessary, and finds out whether it ignores case.
 func (d *downloader) open() error {
 	err := os.MkdirAll(d.dst, 0o777)
 	if err == nil {
@@ -238,13 +240,13 @@ func (d *downloader) makeDir(name string) error {
 	return nil
 }
 
-// DownloadFile downloads key to the file name in dir. The file appears only when it is
-// complete, and an existing file stays until then. The new file gets the old one's owner, group and
-// mode, as far as this process may give them. Another user's file in a sticky folder only narrows the default mode,
-// unless that user owns the folder.
+// DownloadFile downloads key to the file name in dir. The file appears only when it is complete, and an
+// existing file stays until then. The new file gets the old one's owner, group and mode, as far as this
+// process is permitted to set them. If the old file is in a sticky directory and belongs to another
+// user who does not own that directory, it can only make the default mode more restrictive.
 //
-// It is an error if name exists and is not a regular file, a link or an empty folder. Other errors are those of
-// [guard.Guard.Download], and of writing the file.
+// It is an error if name exists and is not a regular file, a link or an empty directory. Other errors
+// are those of [guard.Guard.Download], and of writing the file.
 func DownloadFile(ctx context.Context, g *guard.Guard, key string, dir *os.Root, name string, opts *guard.DownloadOptions) (guard.Info, error) {
 	return downloadFile(ctx, g, key, dir, name, false, opts)
 }

@@ -18,9 +18,9 @@ type EndOptions struct {
 	DryRun bool
 }
 
-// End closes the journal that [Begin] returned, which may be nil. A run that failed can be
-// continued, unless its token was refused as stale or replayed. It would be refused again, so
-// the run is abandoned, and the next one takes a fresh token and writes all files again.
+// End closes the journal that [Begin] returned, which may be nil. A run that failed can be continued,
+// unless its token was refused as stale or replayed. That token would be refused again, so the run is
+// abandoned, and the next one takes a fresh token and writes all files again.
 func End(j *state.Journal, e EndOptions) (abandoned bool, err error) {
 	if j == nil {
 		return false, nil

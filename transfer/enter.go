@@ -7,10 +7,10 @@ import (
 	"github.com/s3fence/s3fence/internal/owned"
 )
 
-// Owned reads the fence of the exclusive scope that has this home ([guard.Token.Home]), and
-// checks that the scope may write at url, which names an object or ends in a slash. It is enough
-// that the scope owns some of the keys under such a prefix. Call it before taking a token to
-// avoid wasting one.
+// Owned reads the fence of the exclusive scope from the root home (see [guard.Token.Home]), and checks
+// that the scope may write at url, which names an object or ends in a slash. It is enough that the
+// scope owns some of the keys under such a prefix. Call Owned before taking a token to avoid wasting
+// one.
 //
 // Errors are those of [guard.Guard.ExclusiveScope], and [guard.ErrScopeMismatch].
 func Owned(ctx context.Context, g *guard.Guard, home, scope, url string) (*guard.ExclusiveScope, error) {
@@ -24,13 +24,14 @@ func Owned(ctx context.Context, g *guard.Guard, home, scope, url string) (*guard
 	return f, nil
 }
 
-// enter claims an exclusive scope and waits for its former owner, who could otherwise still
-// create what a listing has missed. A wrong prefix deposes nobody.
+// enter claims an exclusive scope and waits for its previous owner, which could otherwise still create
+// objects that a listing has missed. It checks the prefix first, so that a wrong prefix does not fence
+// out the current owner.
 func (u *uploader) enter(ctx context.Context) (err error) {
 	if u.tok.Home() == "" {
 		return nil
 	}
-	if err := u.g.CheckStore(ctx, true); err != nil { // first, since the reading below must be fresh
+	if err := u.g.CheckStore(ctx, true); err != nil { // first, since the read below must be fresh
 		return err
 	}
 	u.exclusive, err = Owned(ctx, u.g, u.tok.Home(), u.tok.Scope(), u.g.Store().URL(u.prefix))

@@ -21,7 +21,7 @@ func check(err error) {
 	}
 }
 
-// embedded returns a temporary folder, and an embedded store in it, which is an issuer too.
+// embedded returns a temporary directory, and an embedded store in it, which is an issuer too.
 func embedded() (dir string, local *localstack.Local, remove func()) {
 	dir, err := os.MkdirTemp("", "s3fence")
 	check(err)
@@ -30,7 +30,8 @@ func embedded() (dir string, local *localstack.Local, remove func()) {
 	return dir, local, func() { check(local.Close()); check(os.RemoveAll(dir)) }
 }
 
-// A site is mirrored on two nights, in an exclusive scope, so that its deletions are real.
+// A site is mirrored on two nights, in an exclusive scope, where deletes remove objects instead of
+// writing tombstones.
 func ExampleSyncUp() {
 	_, local, remove := embedded()
 	defer remove()
@@ -47,7 +48,7 @@ func ExampleSyncUp() {
 		check(err)
 		var o transfer.SyncUpOptions
 		o.Delete = true
-		o.Concurrency = 1 // for the order of the lines; leave it out
+		o.Concurrency = 1 // only to keep the example's output in order
 		for res, err := range transfer.SyncUp(ctx, g, token, transfer.FS(site), "site", &o) {
 			check(err)
 			fmt.Println(res.Outcome, res.Key)
@@ -62,7 +63,7 @@ func ExampleSyncUp() {
 	// deleted site/monday.html
 }
 
-// A prefix is mirrored to a folder twice. Reading needs no token.
+// A prefix is mirrored to a directory twice. Reading needs no token.
 func ExampleSyncDown() {
 	dir, local, remove := embedded()
 	defer remove()

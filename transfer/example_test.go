@@ -47,7 +47,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	up := &transfer.UploadOptions{Concurrency: 1} // for the order of the lines; leave it out
+	up := &transfer.UploadOptions{Concurrency: 1} // only to keep the example's output in order
 	up.Rules = transfer.Rules{noTemporary}
 	for res, err := range transfer.Upload(ctx, g, token, transfer.Dir(out), "reports", up) {
 		if err != nil {

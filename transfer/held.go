@@ -9,8 +9,8 @@ import (
 	"github.com/s3fence/s3fence/internal/pool"
 )
 
-// A heldFile can't be written yet, because its object had the same bytes a short while
-// ago ([guard.Waiting]). It is written after all others, so that they need not wait.
+// A heldFile can't be written yet, because its object recently had identical content ([guard.Waiting]).
+// It is written after all others, so that they need not wait.
 type heldFile struct {
 	Entry
 	done       // of the first attempt
@@ -30,9 +30,9 @@ func (u *uploader) hold(f heldFile) {
 	u.held = append(u.held, f)
 }
 
-// writeHeld writes the files that were held, and waits for each as long as it takes. Call
-// it when all others are done. It reports whether yield wants more. If ctx ends, those that
-// had not begun are yielded, too.
+// writeHeld writes the files that were held, and waits for each as long as it takes. Call it when all
+// other files are done. It reports whether yield wants more. If ctx ends, it also yields the files that
+// had not started.
 func (u *uploader) writeHeld(ctx context.Context, yield func(Result, error) bool) bool {
 	held := u.held
 	u.held = nil

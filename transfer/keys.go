@@ -9,10 +9,10 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// Keys yields the keys of a recursive operation on key: key itself, unless it is empty
-// or ends in a slash, and all keys under key/. With lost, it also yields keys that were
-// deleted without the guard. A corrupt record is not an error here: the operation on the
-// key reports it. Other errors are those of [guard.Guard.Walk], and end the sequence.
+// Keys yields the keys of a recursive operation on key: key itself, unless it is empty or ends in a
+// slash, and all keys under key/. If lost is true, it also yields keys that were deleted without
+// s3fence. A corrupt fence record is not an error here: the operation on the key reports it. Other
+// errors are those of [guard.Guard.Walk], and end the sequence.
 func Keys(ctx context.Context, g *guard.Guard, key string, o guard.WalkOptions, lost bool) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		for k, err := range sizedKeys(ctx, g, key, o, lost) {

@@ -12,27 +12,26 @@ import (
 type object struct {
 	key    string
 	bytes  int64  // as listed by Download; negative if unknown
-	name   string // below the folder, with slashes
+	name   string // below the directory, with slashes
 	local  string // the same in the system's syntax
-	folder bool   // the object represents a folder
+	folder bool   // the object is a folder marker
 	err    error  // why it can't be downloaded
-	first  string // the key that already has its name, if that is why
+	first  string // the key that already has this file name, if that caused err
 }
 
-// names maps the keys of a listing, in its order, to the names of files in a folder.
+// names maps the keys of a listing, in its order, to the names of files in a directory.
 type names struct {
 	prefix string // of the keys, with its slash
-	// taken holds the files whose names the last listed key, or a later one, may need as
-	// folders. Each of their keys is a prefix of the next.
+	// taken holds the files whose names the last listed key, or a later one, may need as directories.
+	// Each of their keys is a prefix of the next.
 	taken []object
 	// folded maps each lower-case file name to its key if the file system ignores case.
 	// Otherwise it is nil.
 	folded map[string]string
 }
 
-// below returns the name of key below the prefix, with slashes, and whether it
-// represents a folder. The URL's own key, which is not below the prefix, gets its last
-// part as the name.
+// below returns the name of key below the prefix, with slashes, and whether it is a folder marker. The
+// URL's own key, which is not below the prefix, gets its last part as the name.
 func (n *names) below(key string) (name string, folder bool) {
 	if key == n.prefix {
 		return ".", true
@@ -44,8 +43,8 @@ func (n *names) below(key string) (name string, folder bool) {
 	return strings.CutSuffix(name, "/")
 }
 
-// object returns the object of a key. It can't be a file if its name would change, would
-// be outside the folder, or is taken.
+// object returns the object of a key. It can't be a file if its name would change, would be outside the
+// directory, or is taken.
 func (n *names) object(key string) object {
 	o := object{key: key}
 	o.name, o.folder = n.below(key)
@@ -75,7 +74,7 @@ func (n *names) free(key string) {
 	maps.DeleteFunc(n.folded, func(_, k string) bool { return k == key })
 }
 
-// clash returns the key whose file has the same name as o or one of its parent folders.
+// clash returns the key whose file has the same name as o or one of its parent directories.
 func (n *names) clash(o object) (key string, found bool) {
 	for len(n.taken) > 0 && !strings.HasPrefix(o.key, n.taken[len(n.taken)-1].key) {
 		n.taken = n.taken[:len(n.taken)-1]

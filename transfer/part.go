@@ -14,9 +14,9 @@ import (
 	"github.com/s3fence/s3fence/internal/fspath"
 )
 
-// appear creates the file name in dir with the bytes that fill writes. The file appears
-// only when it is complete. It replaces a file, a link or an empty folder, and nothing else.
-// It gets the time that fill returns, unless it is zero, and the owner and mode of a file that it replaces.
+// appear creates the file name in dir with the bytes that fill writes. The file appears only when it is
+// complete. It replaces a file, a link or an empty directory, and nothing else. It gets the time that
+// fill returns, unless it is zero, and the owner and mode of a file that it replaces.
 func appear(dir *os.Root, name string, fill func(*os.File) (time.Time, error)) (err error) {
 	old, err := replaceable(dir, name)
 	if err != nil {
@@ -53,7 +53,8 @@ func appear(dir *os.Root, name string, fill func(*os.File) (time.Time, error)) (
 	return dir.Rename(part, name)
 }
 
-// replaceable returns an error if a file can't take the name, and otherwise what has the name now, or nil.
+// replaceable returns an error if a file can't take the name, and otherwise the entry that currently
+// has the name, or nil.
 func replaceable(dir *os.Root, name string) (fs.FileInfo, error) {
 	fi, err := dir.Lstat(name)
 	switch {
@@ -69,8 +70,8 @@ func replaceable(dir *os.Root, name string) (fs.FileInfo, error) {
 
 const partPrefix = ".s3fence-"
 
-// newPart returns a name for an incomplete file. It is unique, so that two downloads into
-// one folder don't collide.
+// newPart returns a name for an incomplete file. It is unique, so that two downloads into one directory
+// don't collide.
 func newPart() string { return partPrefix + rand.Text() }
 
 var partText = regexp.MustCompile(`^[A-Z2-7]{26}$`)

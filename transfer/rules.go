@@ -17,9 +17,9 @@ import (
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
-// Rules select files of a tree by their names below its root, with slashes. The last rule
-// that matches a name decides. A name that no rule matches is included, unless the first
-// rule is an Include. The zero Rules include everything.
+// Rules select files of a tree by their slash-separated paths relative to its root. The last rule that
+// matches a name decides. A name that no rule matches is included, unless the first rule is an Include.
+// The zero Rules include everything.
 type Rules []Rule
 
 // A Rule includes or excludes names. The zero Rule excludes nothing.
@@ -28,28 +28,28 @@ type Rule struct {
 	text    string
 	pattern *glob.Pattern
 	include bool
-	folders bool // a folder that matches stands for everything in it
+	folders bool // matching a directory matches everything in it
 	bare    bool // it has no slash, except at its end
 	seen    *seen
-	log     *slog.Logger // of Rules.WithWarnings
-	file    string       // of Rules.FromFile
+	log     *slog.Logger // set by Rules.WithWarnings
+	file    string       // set by Rules.FromFile
 	git     *ignoreFile  // in place of a pattern, for a whole .gitignore
 }
 
-// Include returns a Rule that includes the names that match pattern, and [Exclude] one that
-// excludes them. In a pattern, * matches any text including slashes, ? one character, [a-z] one
-// character of a class, {a,b} either alternative, and \ quotes the next character. In an Exclude, **/
-// matches any folders or none.
+// Include returns a Rule that includes the names that match pattern, and [Exclude] one that excludes
+// them. In a pattern, * matches any text including slashes, ? one character, [a-z] one character of a
+// class, {a,b} either alternative, and \ escapes the next character. In an Exclude, **/ matches zero or
+// more directories.
 //
-// A pattern that matches a folder covers everything in it, and one that ends in a slash matches only
-// folders. An Include whose last part has a wildcard, such as *.csv, matches only files.
+// A pattern that matches a directory covers everything in it, and one that ends in a slash matches only
+// directories. An Include whose last part has a wildcard, such as *.csv, matches only files.
 //
-// A malformed pattern is an error, and so is a class with a range and anything else: write
-// {[a-z],[0-9]} for [a-z0-9]. So is a URL, a pattern in quotes, and white space at either end
-// that is not quoted: it would hardly ever match.
+// A malformed pattern is an error. So is a character class that combines a range with anything else:
+// write {[a-z],[0-9]} instead of [a-z0-9]. A URL, a pattern in quotes, and a pattern with unescaped
+// white space at either end are also errors, because they would almost never match.
 func Include(pattern string) (Rule, error) { return newRule(pattern, true) }
 
-// Exclude is described with [Include].
+// Exclude returns a Rule that excludes the names that match pattern. See [Include] for the syntax.
 func Exclude(pattern string) (Rule, error) {
 	rule, err := newRule(pattern, false)
 	rule.given = pattern // even after an error, for Rules.FromFile
@@ -67,7 +67,7 @@ func newRule(pattern string, include bool) (Rule, error) {
 		pattern += "*"
 	}
 	expanded := pattern
-	if !include { // only a pattern that protects may cover more than it does in aws-cli
+	if !include { // only an exclusion, which protects files, may match more than it does in aws-cli
 		expanded = anyFolders.ReplaceAllString(pattern, "${1}{,*/}")
 	}
 	p, err := glob.Compile(expanded)
@@ -83,7 +83,7 @@ func newRule(pattern string, include bool) (Rule, error) {
 
 var inQuotes = regexp.MustCompile(`^["'‘“].*["'’”]$`)
 
-// canMatch refuses the slips that leave a pattern valid and useless.
+// canMatch refuses common mistakes that leave a pattern valid but unlikely to match anything.
 func canMatch(pattern string) error {
 	trimmed := usage.Trim(pattern)
 	switch _, after, _ := strings.Cut(pattern, trimmed); {
@@ -99,8 +99,8 @@ func canMatch(pattern string) error {
 
 var noName = regexp.MustCompile(`^/|//|(^|/)\.\.?(/|$)`)
 
-// checkLocal refuses patterns that no local file's name can match, though a key might. In aws-cli
-// and rsync they protect files. Here those would be sent or deleted.
+// checkLocal refuses patterns that no local file's name can match, though a key might. In aws-cli and
+// rsync such patterns protect files, which here would be sent or deleted.
 func (r Rules) checkLocal() error {
 	for _, rule := range r {
 		if noName.MatchString(rule.text) || filepath.IsAbs(rule.text) {
@@ -110,7 +110,7 @@ func (r Rules) checkLocal() error {
 	return nil
 }
 
-// endsInQuote reports whether a character after the pattern would be quoted.
+// endsInQuote reports whether a character after the pattern would be escaped.
 func endsInQuote(pattern string) bool {
 	return (len(pattern)-len(strings.TrimRight(pattern, `\`)))%2 == 1
 }
@@ -164,7 +164,7 @@ func (r Rules) Take(name string) bool {
 	return take
 }
 
-// match reports whether the rule applies to the named file. wider is that of [ignoreFile.excludes].
+// match reports whether the rule applies to the named file. For wider, see [ignoreFile.excludes].
 func (r Rule) match(name string) (matches bool, wider *Rule) {
 	if r.git != nil {
 		return r.git.excludes(name)
@@ -172,7 +172,7 @@ func (r Rule) match(name string) (matches bool, wider *Rule) {
 	return r.pattern != nil && r.covers(name), nil
 }
 
-// covers reports whether the rule matches name, or a folder that stands for it.
+// covers reports whether the rule matches name, or one of its parent directories if r.folders is set.
 func (r Rule) covers(name string) bool {
 	for !r.pattern.Match(name) {
 		i := strings.LastIndexByte(name, '/')
@@ -184,16 +184,16 @@ func (r Rule) covers(name string) bool {
 	return true
 }
 
-// Unmatched returns the rules that have matched no name and no folder so far. After a transfer
-// they are probably mistakes.
+// Unmatched returns the rules that have matched no name and no directory so far. After a transfer they
+// are probably mistakes.
 func (r Rules) Unmatched() Rules {
 	return slices.DeleteFunc(slices.Clone(r), func(rule Rule) bool { return rule.pattern == nil || rule.seen.matched.Load() })
 }
 
 func (r Rules) byDefault() bool { return len(r) == 0 || !r[0].include }
 
-// Enter reports whether any file in the named folder may be included. If not, the folder need
-// not be read.
+// Enter reports whether any file in the named directory may be included. If not, the directory need not
+// be read.
 func (r Rules) Enter(folder string) bool {
 	for i, rule := range slices.Backward(r) {
 		if rule.include && rule.mayMatchBelow(folder+"/") {
@@ -211,7 +211,8 @@ func (r Rules) Enter(folder string) bool {
 	return r.byDefault()
 }
 
-// excludesAllIn reports whether the rule certainly excludes everything in folder. wider is that of [ignoreFile.excludes].
+// excludesAllIn reports whether the rule certainly excludes everything in folder. For wider, see
+// [ignoreFile.excludes].
 func (r Rule) excludesAllIn(folder string) (excluded bool, wider *Rule) {
 	if r.git != nil {
 		return r.git.excludesAllIn(folder)

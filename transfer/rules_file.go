@@ -6,17 +6,19 @@ import (
 	"github.com/s3fence/s3fence/internal/fspath"
 )
 
-// FromFile returns the rules as lines of the named file, which may have been written for a tool that applies
-// a pattern such as .env in every folder. With [Rules.WithWarnings], the warning about a name in a deeper
-// folder is therefore logged whatever the logger's level.
+// FromFile returns a copy of the rules, marked as read from the named file. That file may have been
+// written for a tool that applies a pattern such as .env in every directory. With [Rules.WithWarnings],
+// the warning about a name in a deeper directory is therefore logged regardless of the logger's level.
 //
-// The exclusions of a file named .gitignore become one Rule, which also excludes what git would ignore if the
-// file lay at the top of the tree. A line that begins with ! takes back only lines of that file. Git accepts
-// every line, so pass on the Rule of [Exclude] even if it came with an error. Names that git treats
-// differently are logged whatever the logger's level, and lines that match nothing are not reported.
+// If the file is named .gitignore, its exclusions are merged into one Rule, which also excludes what
+// git would ignore if the file were at the root of the tree. A line that begins with ! negates only
+// lines of that file. Git accepts every line, so keep the Rule that [Exclude] returns even if it also
+// returns an error. Names that git treats differently are logged regardless of the logger's level, and
+// lines that match nothing are not reported.
 //
-// If the file lies above or inside a mirror's local folder, [SyncOptions.Delete] also spares what git ignores
-// from there, unless a later rule includes it. A line that covers the whole folder spares nothing.
+// If the .gitignore is in a parent or a subdirectory of a mirror's local directory,
+// [SyncOptions.Delete] also keeps the names that git ignores relative to that location, unless a later
+// rule includes them. A line that covers the whole mirrored directory has no such effect.
 func (r Rules) FromFile(name string) Rules {
 	r = slices.Clone(r)
 	for i := range r {

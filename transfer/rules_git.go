@@ -9,16 +9,18 @@ import (
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
-// An ignoreFile is a .gitignore. It excludes what git ignores, and also what its lines match as patterns of
-// [Exclude]. Jobs rely on that wider reading to keep files from being sent or deleted.
+// An ignoreFile is a .gitignore. It excludes what git ignores, and also what its lines match as
+// patterns of [Exclude]. Jobs rely on that wider interpretation to keep files from being sent or
+// deleted.
 type ignoreFile struct {
 	text  string
 	git   *gitignore.Matcher
 	lines []ignoreLine
-	check *gitCheck // in a survey
+	check *gitCheck // set during Walk.survey
 }
 
-// An ignoreLine is a line in the wider reading. Its Rule has no pattern if only git can read the line.
+// An ignoreLine is a line in the wider interpretation. Its Rule has no pattern if only git can parse
+// the line.
 type ignoreLine struct {
 	Rule
 	takesBack *gitignore.Matcher // nil unless the line begins with !
@@ -30,7 +32,7 @@ func joinForGit(lines Rules) Rules {
 	var text strings.Builder
 	for _, line := range lines {
 		text.WriteString(line.given + "\n")
-		for part := range strings.SplitSeq(line.given, "\r") { // for git, a carriage return ends no line
+		for part := range strings.SplitSeq(line.given, "\r") { // for git, a carriage return does not end a line
 			if pattern := usage.Pattern(part); pattern != "" {
 				f.lines = append(f.lines, newIgnoreLine(pattern))
 			}
@@ -54,14 +56,14 @@ func newIgnoreLine(pattern string) ignoreLine {
 	return line
 }
 
-// gitMatcher reads text as the .gitignore of a folder, which is "" for the top of the tree.
+// gitMatcher reads text as the .gitignore of a directory, which is "" for the root of the tree.
 func gitMatcher(text, folder string) *gitignore.Matcher {
 	m := gitignore.New("") // without a root, it reads no file and no settings
 	m.AddPatterns([]byte(text), folder)
 	return m
 }
 
-// String returns the lines as [Rules.String] does. A journal knows its run by that text.
+// String returns the lines as [Rules.String] does. A journal identifies its run by that text.
 func (f *ignoreFile) String() string {
 	var lines Rules
 	for _, line := range f.lines {
@@ -70,7 +72,8 @@ func (f *ignoreFile) String() string {
 	return lines.String()
 }
 
-// excludes reports whether the named file is excluded. If git would not ignore it, wider is the line that does.
+// excludes reports whether the named file is excluded. If git would not ignore it, wider is the line
+// that excludes it.
 func (f *ignoreFile) excludes(name string) (excluded bool, wider *Rule) {
 	if f.git.Match(name) {
 		return true, f.onlyFromTop(name)
@@ -86,10 +89,10 @@ func (f *ignoreFile) excludes(name string) (excluded bool, wider *Rule) {
 	return false, nil
 }
 
-// anyName is a name in a folder that only a * matches, as in logs/*.
+// anyName is a name in a directory that only a * matches, as in logs/*.
 const anyName = "/\x00any name\x00"
 
-// excludesAllIn is excludes for everything that a folder may hold.
+// excludesAllIn is like excludes, but for everything that a directory may hold.
 func (f *ignoreFile) excludesAllIn(folder string) (excluded bool, wider *Rule) {
 	if f.git.Match(folder + "/") {
 		return true, f.onlyFromTop(folder + "/")
@@ -110,7 +113,7 @@ func (f *ignoreFile) excludesAllIn(folder string) (excluded bool, wider *Rule) {
 	return false, nil
 }
 
-// matchesOnTheWay reports whether a line of m matches name or one of its folders.
+// matchesOnTheWay reports whether a line of m matches name or one of its directories.
 func matchesOnTheWay(m *gitignore.Matcher, name string) bool {
 	for i, c := range name {
 		if c == '/' && m.MatchDetail(name[:i+1]).Matched {
@@ -120,9 +123,10 @@ func matchesOnTheWay(m *gitignore.Matcher, name string) bool {
 	return m.MatchDetail(name).Matched
 }
 
-// matchesPartOf reports whether a line without a folder matches the last part of name, or that of one of its folders.
+// matchesPartOf reports whether a line without a directory matches the last part of name, or that of
+// one of its directories.
 func (l *ignoreLine) matchesPartOf(name string) bool {
-	if !l.bare || strings.HasPrefix(l.text, "*") { // a leading * reaches every folder by itself
+	if !l.bare || strings.HasPrefix(l.text, "*") { // a leading * reaches every directory by itself
 		return false
 	}
 	for part := range strings.SplitAfterSeq(name, "/") {

@@ -8,14 +8,15 @@ import (
 	"github.com/s3fence/s3fence/internal/fspath"
 )
 
-// An ignorePlace is where a .gitignore lies. The zero value is the top of the tree.
+// An ignorePlace is the location of a .gitignore relative to the tree. The zero value is the tree's
+// root.
 type ignorePlace struct {
 	top    string // the path from a file above the tree to the tree, with its slash
-	folder string // the folder of a file inside the tree, with its slash
+	folder string // the directory of a file inside the tree, with its slash
 }
 
-// placesOf returns where a file lies above or below the top of the local folder dir. Links may give it several
-// places. The one without links, which git knows, comes first.
+// placesOf returns the locations of a file that is in a parent or a subdirectory of the local directory
+// dir. Symbolic links may give it several. The location without links, which git uses, comes first.
 func placesOf(file, dir string) (places []ignorePlace) {
 	if dir == "" {
 		return nil
@@ -33,7 +34,8 @@ func placesOf(file, dir string) (places []ignorePlace) {
 
 func homeOf(file string) string { return filepath.Dir(fspath.Resolve(file)) }
 
-// pathDown returns the path from the folder outer to a folder inside it, with a slash after each part, or else "".
+// pathDown returns the path from the directory outer to a directory inside it, with a slash after each
+// part, or else "".
 func pathDown(outer, inner string) string {
 	down, err := filepath.Rel(outer, inner)
 	if err != nil || down == "." || !filepath.IsLocal(down) {
@@ -42,8 +44,8 @@ func pathDown(outer, inner string) string {
 	return filepath.ToSlash(down) + "/"
 }
 
-// withoutWholeTree returns a file's text without the lines that cover the whole tree, such as dist or dist/*.
-// Whoever names the tree dist means to mirror it, although git ignores it.
+// withoutWholeTree returns a file's text without the lines that cover the whole tree, such as dist or
+// dist/*. A user who names dist as the tree intends to mirror it, although git ignores it.
 func (at ignorePlace) withoutWholeTree(text string) string {
 	if at.folder != "" {
 		return text

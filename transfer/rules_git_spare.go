@@ -8,13 +8,14 @@ import (
 )
 
 // A spareList has the names that a mirror does not delete although its rules include them: those that a
-// .gitignore of the rules ignores from where it lies. It is safe for concurrent use.
+// .gitignore of the rules ignores relative to its own location. It is safe for concurrent use.
 type spareList struct {
 	files  []displaced
 	warned sync.Once
 }
 
-// A displaced is a .gitignore that lies above or below the top of the tree, as git reads it there.
+// A displaced is a .gitignore above or below the root of the tree, interpreted as git does at that
+// location.
 type displaced struct {
 	ignorePlace
 	rule  Rule
@@ -22,7 +23,7 @@ type displaced struct {
 	git   *gitignore.Matcher
 }
 
-// sparedIn returns the spareList for a mirror from or to the local folder dir.
+// sparedIn returns the spareList for a mirror from or to the local directory dir.
 func (r Rules) sparedIn(dir string) *spareList {
 	l := new(spareList)
 	for i, rule := range r {

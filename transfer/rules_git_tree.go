@@ -9,21 +9,22 @@ import (
 	"github.com/git-pkgs/gitignore"
 )
 
-// A gitTree tells what git ignores in a tree, by the .gitignore files of the rules, those inside the tree, and those
-// in between. It holds only the files on the way to one name, so ask it for names roughly in order.
+// A gitTree determines what git ignores in a tree, by the .gitignore files of the rules, those inside
+// the tree, and those in between. It holds only the files along the path to one name, so query names
+// roughly in order.
 //
-// Its folders count from root, and end in a slash.
+// Its directory names are relative to root, and end in a slash.
 type gitTree struct {
-	root  string // the local folder of the highest file, or "" for an FS
-	top   string // the folder of the tree
+	root  string // the local directory of the highest file, or "" for an FS
+	top   string // the directory of the tree
 	given []gitText
 	way   []gitFolder // from root to the latest name
 }
 
-// A gitText is a .gitignore in its folder.
+// A gitText is a .gitignore in its directory.
 type gitText struct{ folder, file, text string }
 
-// A gitFolder is a folder with the files that apply in it.
+// A gitFolder is a directory with the files that apply in it.
 type gitFolder struct {
 	name  string
 	texts []gitText
@@ -52,7 +53,7 @@ func newGitTree(rules Rules, dir string) *gitTree {
 	return t
 }
 
-// match returns the line that decides on a name of the tree. A folder's name ends in a slash.
+// match returns the line that decides on a name of the tree. A directory's name ends in a slash.
 func (t *gitTree) match(name string) gitignore.MatchResult {
 	return t.folderOf(name).git.MatchDetail(t.top + name)
 }
@@ -62,7 +63,7 @@ func (t *gitTree) hasExceptions(name string) bool {
 	return slices.ContainsFunc(t.folderOf(name).texts, func(f gitText) bool { return strings.Contains(f.text, "!") })
 }
 
-// folderOf moves to the folder that holds a name of the tree.
+// folderOf moves to the directory that holds a name of the tree.
 func (t *gitTree) folderOf(name string) gitFolder {
 	name = t.top + strings.TrimSuffix(name, "/")
 	t.way = slices.DeleteFunc(t.way, func(f gitFolder) bool { return !strings.HasPrefix(name, f.name) })
@@ -76,7 +77,7 @@ func (t *gitTree) folderOf(name string) gitFolder {
 	}
 }
 
-// read adds the files of a folder to those of its parent.
+// read adds the files of a directory to those of its parent.
 func (t *gitTree) read(folder string, parent gitFolder) gitFolder {
 	own := t.onDisk(folder)
 	for _, f := range t.given {
@@ -91,7 +92,7 @@ func (t *gitTree) read(folder string, parent gitFolder) gitFolder {
 	for _, f := range in.texts {
 		in.git.AddPatternsWithSource([]byte(f.text), strings.TrimSuffix(f.folder, "/"), f.file)
 	}
-	for depth := range strings.Count(t.top, "/") { // look inside the tree, even if git ignores its folder
+	for depth := range strings.Count(t.top, "/") { // look inside the tree, even if git ignores its directory
 		in.git.AddPatterns([]byte("!/"+strings.Repeat("*/", depth+1)), "")
 	}
 	return in
@@ -100,7 +101,8 @@ func (t *gitTree) read(folder string, parent gitFolder) gitFolder {
 // maxIgnoreBytes limits the size of a file that is read only for warnings.
 const maxIgnoreBytes = 1 << 20
 
-// onDisk returns the .gitignore of a folder, if it has a readable one. Like git, it follows no link to the file.
+// onDisk returns the .gitignore of a directory, if it has a readable one. Like git, it follows no link
+// to the file.
 func (t *gitTree) onDisk(folder string) []gitText {
 	name := filepath.FromSlash(folder + ".gitignore")
 	if t.root == "" || !filepath.IsLocal(name) { // a key may lead out of the tree

@@ -12,7 +12,7 @@ func (r Rule) warnOfWider(line *Rule, name string) {
 	}
 }
 
-// takeAsGit is [Rules.Take] without its warnings, and without the wider reading of a .gitignore.
+// takeAsGit is [Rules.Take] without its warnings, and without the wider interpretation of a .gitignore.
 func (r Rules) takeAsGit(name string) bool {
 	for _, rule := range slices.Backward(r) {
 		if matches, wider := rule.match(name); matches && wider == nil {
@@ -28,14 +28,16 @@ type gitCheck struct {
 	*gitTree
 	rules  Rules // from the first .gitignore on
 	spared *spareList
-	warned map[string]bool  // the lines that git heeds and the rules don't
+	warned map[string]bool  // the lines that git applies and the rules don't
 	wider  map[string]*Rule // the lines that have excluded more than git
 }
 
-// maxWarnedLines limits the warnings about lines that only git heeds, of which a tree may have any number.
+// maxWarnedLines limits the warnings about lines that only git applies, of which a tree may have any
+// number.
 const maxWarnedLines = 100
 
-// checkAgainstGit returns the check for the local folder dir, or nil if no .gitignore of the rules warns.
+// checkAgainstGit returns the check for the local directory dir, or nil if no .gitignore of the rules
+// warns.
 func (r Rules) checkAgainstGit(dir string) *gitCheck {
 	first := slices.IndexFunc(r, func(rule Rule) bool { return rule.git != nil && rule.log != nil })
 	if first < 0 {
@@ -69,7 +71,8 @@ func (f *ignoreFile) onlyFromTop(name string) *Rule {
 	return c.wider[line]
 }
 
-// warnIfIgnored reports, once for each line, an included name that git ignores, unless a later rule asks for it.
+// warnIfIgnored reports, once for each line, an included name that git ignores, unless a later rule
+// explicitly includes it.
 func (c *gitCheck) warnIfIgnored(name string) {
 	if c == nil {
 		return

@@ -11,13 +11,13 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// WithWarnings returns rules that tell log about their likely mistakes, each once: a pattern that
-// matches nothing, an exclusion that a later rule takes back, and a name such as api/.env when
-// only .env is excluded.
+// WithWarnings returns rules that log a warning, once each, about likely mistakes: a pattern that
+// matches nothing, an exclusion that a later rule overrides, and a name such as api/.env when only .env
+// is excluded.
 //
-// A transfer with such rules looks at the names before it sends or deletes anything. That takes one
-// more walk of the local folder. If a pattern has matched nothing there, a download or a mirror that
-// deletes also lists the objects until it does.
+// A transfer with such rules checks the names before it sends or deletes anything, which takes an extra
+// walk of the local directory. If a pattern matches nothing there, a download, or a mirror that
+// deletes, also lists objects until the pattern matches one.
 func (r Rules) WithWarnings(log *slog.Logger) Rules {
 	r = slices.Clone(r)
 	for i := range r {
@@ -28,8 +28,8 @@ func (r Rules) WithWarnings(log *slog.Logger) Rules {
 
 // seen is what has happened to a rule so far.
 type seen struct {
-	matched atomic.Bool // a name
-	heeded  atomic.Bool // a name that it matched was treated as it says
+	matched atomic.Bool // the rule has matched a name
+	heeded  atomic.Bool // a name that it matched was treated as the rule says
 	deeper  atomic.Bool // a name that it matches only at another depth, or that git does not ignore, was reported
 }
 
@@ -58,7 +58,8 @@ func (r Rules) warnOfDepth(name string) {
 	}
 }
 
-// coversDeeper reports whether the rule would cover name if its tree began at one of name's folders.
+// coversDeeper reports whether the rule would cover name if its tree began at one of name's
+// directories.
 func (r Rule) coversDeeper(name string) bool {
 	for i, c := range name {
 		if c == '/' && r.covers(name[i+1:]) {
@@ -91,8 +92,9 @@ func (r Rules) idle() Rules {
 	})
 }
 
-// survey shows the rules the local files, if there are any, and then the objects under prefix, if g is
-// not nil. It warns of the rules that have had no effect. sent checks the files of an upload, and is nil otherwise.
+// survey applies the rules to the local files, if there are any, and then to the objects under prefix,
+// if g is not nil. It warns of the rules that have had no effect. sent checks the files of an upload,
+// and is nil otherwise.
 func (w Walk) survey(ctx context.Context, local Source, sent *gitCheck, g *guard.Guard, prefix string) error {
 	if !w.Rules.warns() {
 		return nil
@@ -132,7 +134,7 @@ func (w Walk) survey(ctx context.Context, local Source, sent *gitCheck, g *guard
 	return nil
 }
 
-// takeListed shows the rules the objects that the idle rules may match, until none is idle.
+// takeListed applies the rules to the listed objects that the idle rules may match, until none is idle.
 func (r Rules) takeListed(ctx context.Context, g *guard.Guard, prefix string) error {
 	idle := r.idle()
 	if len(idle) == 0 {
@@ -164,7 +166,7 @@ func (r Rules) sharedStart() string {
 	return start
 }
 
-// sharedFolder returns the deepest folder that a and b begin with, with its slash, or "".
+// sharedFolder returns the deepest directory that a and b begin with, with its slash, or "".
 func sharedFolder(a, b string) string {
 	n := 0
 	for n < min(len(a), len(b)) && a[n] == b[n] {

@@ -14,8 +14,8 @@ import (
 	"github.com/s3fence/s3fence/internal/tombstone"
 )
 
-// sameBytes is [guard.Guard.Compare] for a listed object of body's size. It takes no request if
-// the ETag is made of the body's MD5: as it is, or hashed again for an upload in one part.
+// sameBytes is [guard.Guard.Compare] for a listed object of body's size. It needs no request if the
+// ETag is the body's MD5, or the hash of that MD5, as for a multipart upload with one part.
 func sameBytes(ctx context.Context, g *guard.Guard, listed guard.Info, body guard.Body) (info guard.Info, same, known bool, err error) {
 	if etag, onePart := strings.CutSuffix(s3text.Unquote(listed.ETag), "-1"); len(etag) == 2*md5.Size {
 		h := md5.New()
@@ -38,7 +38,7 @@ func sameBytes(ctx context.Context, g *guard.Guard, listed guard.Info, body guar
 	return info, same, known, err
 }
 
-// readsAs downloads an object, and reports whether it has body's bytes.
+// readsAs downloads an object, and reports whether its content is identical to body.
 func readsAs(ctx context.Context, g *guard.Guard, object guard.Info, body guard.Body) (bool, error) {
 	got, r, err := g.Get(ctx, object.Key, &guard.GetOptions{Resume: true})
 	if err != nil {
@@ -56,7 +56,7 @@ func readsAs(ctx context.Context, g *guard.Guard, object guard.Info, body guard.
 	return err == nil && bytes.Equal(theirs.Sum(nil), ours.Sum(nil)), err
 }
 
-// A cancellable ends when its context does.
+// A cancellable is a reader that fails once its context is done.
 type cancellable struct {
 	ctx context.Context
 	r   io.Reader

@@ -20,11 +20,11 @@ import (
 // A Source is a tree of files to upload: a [Dir] or an [FS].
 type Source struct {
 	fsys fs.FS
-	dir  string // the local folder, if any
+	dir  string // the local directory, if any
 }
 
-// Dir is the tree in a local folder. Symbolic links in it are followed wherever they lead,
-// unless [Walk.NoFollow] is set. An empty path is invalid; the working directory is ".".
+// Dir returns the Source for the tree in a local directory. Symbolic links in it are followed wherever
+// they lead, unless [Walk.NoFollow] is set. An empty path is invalid; the working directory is ".".
 func Dir(path string) Source {
 	if path == "" {
 		return Source{}
@@ -33,9 +33,9 @@ func Dir(path string) Source {
 	return Source{dirFS(path), path}
 }
 
-// FS is the tree in any file system: [os.Root.FS] for one that no link leads out of,
-// an embed.FS, a zip archive. Files that can't be read at an offset are sent as a
-// stream, and count as changed wherever bytes are compared.
+// FS returns the Source for the tree in any file system, such as an embed.FS, a zip archive, or
+// [os.Root.FS], which keeps symbolic links from escaping a directory. Files that cannot be read at an
+// offset are sent as streams, and count as changed whenever content is compared.
 func FS(fsys fs.FS) Source { return Source{fsys: fsys} }
 
 // path is the name of a file in messages.
@@ -46,7 +46,7 @@ func (s Source) path(name string) string {
 	return filepath.Join(s.dir, filepath.FromSlash(name))
 }
 
-// check returns an error if the source is not a readable folder.
+// check returns an error if the source is not a readable directory.
 func (s Source) check() error {
 	if s.fsys == nil {
 		return fmt.Errorf("%w: the source names no folder", guard.ErrInvalid)
@@ -60,7 +60,7 @@ func (s Source) check() error {
 	return nil
 }
 
-// watch returns a function that fails if the source is no longer the same folder, for example
+// watch returns a function that fails if the source is no longer the same directory, for example
 // because its disk was unmounted.
 func (s Source) watch() (unchanged func() error) {
 	was, err := os.Stat(s.dir)
@@ -108,11 +108,12 @@ type File struct {
 	time       time.Time
 	stamp      time.Time
 	failed     atomic.Bool // a read failed
-	// strict: a change fails the next read, so that nothing is written.
+	// If strict is set, a change to the file fails the next read and sets changed, so that nothing is
+	// written.
 	strict, changed atomic.Bool
 }
 
-// OpenFile opens a local file. A folder is an error that wraps [guard.ErrInvalid].
+// OpenFile opens a local file. For a directory, it returns an error that wraps [guard.ErrInvalid].
 func OpenFile(path string) (*File, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -160,7 +161,7 @@ func newFile(f fs.File, name, path string) (*File, error) {
 	return file, nil
 }
 
-// Size is the file's size, -1 if it is unknown before the file is read.
+// Size returns the file's size, or -1 if the size is unknown until the file has been read.
 func (f *File) Size() int64 {
 	if f.at == nil {
 		return -1
@@ -168,22 +169,22 @@ func (f *File) Size() int64 {
 	return f.size
 }
 
-// ModTime is when the file was last changed.
+// ModTime returns the file's modification time.
 func (f *File) ModTime() time.Time { return f.time }
 
-// Path is the name of the file in messages.
+// Path returns the name of the file as it appears in messages.
 func (f *File) Path() string { return f.path }
 
-// ReaderAt reads the file. It is nil for a stream.
+// ReaderAt returns a random-access reader for the file, or nil if the file is a stream.
 func (f *File) ReaderAt() io.ReaderAt { return f.at }
 
 // Close implements io.Closer.
 func (f *File) Close() error { return f.f.Close() }
 
-// Put uploads the file. If the file changes meanwhile, Put returns [ErrChanged] along with the
-// Result; if the write had to wait, nothing is written. A failed read returns [ErrUnreadable].
-// Other errors come from [guard.Guard.Put]. If o has no content type, the file extension
-// decides. progress, if not nil, is called concurrently with the number of bytes read. Bytes
+// Put uploads the file. If the file changes during the upload, Put returns [ErrChanged] along with the
+// Result. If the write had to wait first, a changed file is not written. A failed read returns
+// [ErrUnreadable]. Other errors come from [guard.Guard.Put]. If o has no content type, the file
+// extension decides. progress, if not nil, is called concurrently with the number of bytes read. Bytes
 // that are read again are not counted again.
 func (f *File) Put(ctx context.Context, g *guard.Guard, tok guard.Token, key string, progress func(n int64), o guard.PutOptions) (guard.Result, error) {
 	if o.ContentType == "" {

@@ -10,12 +10,12 @@ import (
 	"time"
 )
 
-// stamp returns what a state file keeps as a file's time: a value that changes whenever the bytes do.
-// It is zero if there is none.
+// stamp returns what a state file keeps as a file's time: a value that changes whenever the content
+// does, or zero if there is no such value. It is unrelated to [guard.Stamp].
 //
-// The modification time alone is no such value, since reproducible builds give all files the same one.
-// So a stamp also covers the inode and its time of change, which no program can set. Where the system
-// has only a time in whole seconds, that may be a fixed one.
+// The modification time alone is not enough, because reproducible builds give all files the same one. A
+// stamp therefore also covers the inode number and ctime, which no program can set. A time in whole
+// seconds is not trusted, because it may be a fixed value.
 func stamp(fi fs.FileInfo) time.Time {
 	changed, id := inode(fi)
 	if z, ok := fi.Sys().(*zip.FileHeader); ok {
@@ -24,12 +24,12 @@ func stamp(fi fs.FileInfo) time.Time {
 		return time.Time{}
 	}
 	h := fnv.New64a()
-	_, _ = fmt.Fprint(h, fi.ModTime().UnixNano(), changed.UnixNano(), id) // a hash takes every write
+	_, _ = fmt.Fprint(h, fi.ModTime().UnixNano(), changed.UnixNano(), id) // writing to a hash never fails
 	return time.Unix(0, int64(h.Sum64()>>1))
 }
 
-// inode returns the time of change and the number of a file's inode, or else its modification time and 0.
-// It reads them by name, since each system has its own syscall.Stat_t.
+// inode returns the ctime and the number of a file's inode, or else its modification time and 0. It
+// finds the fields by reflection, since each system has its own syscall.Stat_t.
 func inode(fi fs.FileInfo) (changed time.Time, number uint64) {
 	if sys := reflect.Indirect(reflect.ValueOf(fi.Sys())); sys.Kind() == reflect.Struct {
 		for _, name := range []string{"Ctim", "Ctimespec"} {

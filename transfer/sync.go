@@ -13,36 +13,36 @@ import (
 	"github.com/s3fence/s3fence/internal/s3text"
 )
 
-// Outcomes of a mirror besides those of uploads and downloads. Deletions are
+// Outcomes of a mirror besides those of uploads and downloads. Deletions have the outcome
 // [guard.Removed].
 const (
-	// Unchanged: the destination already has it, and nothing was sent.
+	// Unchanged means that the destination already has the file, so nothing was sent.
 	Unchanged guard.Outcome = "unchanged"
-	// Kept: the source does not have it, but it was not deleted. Why has the reason:
-	// [guard.ErrUnfenced], [guard.ErrScopeMismatch], or [guard.ErrPreconditionFailed] if
-	// it changed after it was listed.
+	// Kept means that a file or object is missing from the source, but was not deleted. [Result.Why]
+	// gives the reason: [guard.ErrUnfenced], [guard.ErrScopeMismatch], or [guard.ErrPreconditionFailed]
+	// if it changed after it was listed.
 	Kept guard.Outcome = "kept"
 )
 
 // Errors that end a mirror before any deletion.
 var (
-	// ErrEmptySource: with Delete, the source has no file that the rules include.
+	// ErrEmptySource means that Delete is set, but the source has no file that the rules include.
 	ErrEmptySource = errors.New("the source is empty")
-	// ErrTooManyDeletions: there would be more than MaxDelete deletions.
+	// ErrTooManyDeletions means that there would be more than MaxDelete deletions.
 	ErrTooManyDeletions = errors.New("too many deletions")
-	// ErrNotDeleted: not everything was sent, so nothing was deleted. It comes after the
-	// errors for the files that were not sent.
+	// ErrNotDeleted means that not everything was sent, so nothing was deleted. It comes after the errors
+	// for the files that were not sent.
 	ErrNotDeleted = errors.New("nothing was deleted, since not everything was transferred")
 )
 
-// ErrOutdated means that a file changed, but not in size, just as its upload ended. Its object
-// has the earlier bytes. The next run sends the file, unless it has SizeOnly. It comes with
-// [ErrChanged].
+// ErrOutdated means that a file's content changed, but not its size, just as its upload ended, so the
+// object has the earlier content. The next run uploads the file again, unless SizeOnly is set. The
+// error also matches [ErrChanged].
 var ErrOutdated = errors.New("has the earlier bytes")
 
-// A DeletionsError is [ErrTooManyDeletions] with the numbers.
+// A DeletionsError wraps [ErrTooManyDeletions] and adds the counts.
 type DeletionsError struct {
-	// Would is how many deletions there would be, Most how many are allowed.
+	// Would is the number of deletions that the mirror needs, and Most is the limit.
 	Would, Most int
 }
 
@@ -60,19 +60,20 @@ const NoDeletions = -1
 // SyncOptions say what counts as unchanged, and what to delete. The zero value of each
 // field means its default.
 type SyncOptions struct {
-	// Checksum compares the bytes of every file that has the size of its object, whatever Mirror
-	// remembers. It reads the file and takes one request for the store's checksum, or none if the
-	// ETag is the MD5 of the bytes. If the store keeps no checksum, a download fetches the
-	// object. Default: see [SyncUp] and [SyncDown].
+	// Checksum compares the content of every file that has the same size as its object, ignoring what
+	// Mirror has recorded. It reads the file and makes one request for the store's checksum, or none if
+	// the ETag is the content's MD5. If the store keeps no checksum, SyncDown downloads the object.
+	// Default: see [SyncUp] and [SyncDown].
 	Checksum bool
-	// SizeOnly compares only the sizes. Default: the bytes are compared too.
+	// SizeOnly compares only the sizes. Default: the content is compared too.
 	SizeOnly bool
-	// Mirror remembers which files and objects had the same bytes, so that unchanged files need
-	// not be read. It must belong to this folder and bucket. Default: none.
+	// Mirror remembers which files and objects had identical content, so that unchanged files need not be
+	// read. It must belong to this directory and bucket. Default: none.
 	Mirror *state.Mirror
-	// Delete deletes what the source does not have, after everything was sent without an
-	// error: with a tombstone in a shared scope, permanently elsewhere. Files that Rules
-	// exclude stay; see also [Rules.FromFile]. Default: nothing is deleted.
+	// Delete removes from the destination whatever the source does not have, once everything has been
+	// transferred without error. In a shared scope, objects are replaced with tombstones. Other deletions
+	// are permanent. Files that Rules exclude are kept; see also [Rules.FromFile]. Default: nothing is
+	// deleted.
 	Delete bool
 	// MaxDelete is how many deletions are allowed. If there would be more, nothing is
 	// deleted. Default: any number. [NoDeletions] allows none.
@@ -98,11 +99,12 @@ func (o SyncOptions) tooMany(n int) error {
 	return nil
 }
 
-// compared precedes the ETag in a Mirror's entries. An entry without it, from an earlier release,
-// may rest on times alone, and is ignored.
+// compared precedes the ETag in a Mirror's entries. An entry without it, from an earlier release, may
+// be based on timestamps alone, and is ignored.
 const compared = "="
 
-// recalled compares with what was remembered. known is false if nothing was.
+// recalled compares a file and an ETag with the Mirror's entry for key. known is false if there is no
+// usable entry.
 func (o SyncOptions) recalled(key string, file fs.FileInfo, stamp func(fs.FileInfo) time.Time, etag string) (same, known bool) {
 	if o.Mirror == nil || o.Checksum {
 		return false, false
@@ -143,7 +145,7 @@ func (c *candidates) add(l listed) {
 	c.n++
 }
 
-// all yields them in the order in which they were added.
+// all yields the candidates in the order in which they were added.
 func (c *candidates) all(yield func(listed) bool) {
 	b := c.b
 	last := ""

@@ -23,38 +23,36 @@ type SyncDownOptions struct {
 	// DownloadOptions are those of [Download].
 	DownloadOptions
 	SyncOptions
-	// Leave are paths of local files and folders that are never part of the mirror, such as a
+	// Leave lists the paths of local files and directories that are never part of the mirror, such as a
 	// command's own files. Default: none.
 	Leave []string
 }
 
-// SyncDown makes the folder dir a mirror of the objects under prefix: it downloads those
-// that are missing or different in dir, as [Download] does. With Delete it then deletes
-// the files that have no object, after all downloads succeeded. A prefix that is not
-// empty and does not end in a slash gets one: the object with the prefix itself as its
-// key is not part of the mirror.
+// SyncDown makes the directory dir a mirror of the objects under prefix: it downloads those that are
+// missing or different in dir, as [Download] does. With Delete it then deletes the files that have no
+// object, after all downloads succeeded. A slash is appended to a non-empty prefix that lacks one, so
+// the object whose key is the prefix itself is not part of the mirror.
 //
-// A file gets the time at which its object was written. It is unchanged if it has the object's
-// size, its bytes and, to the second, this time. If neither the ETag nor a checksum of the store
-// tells the bytes, size and time decide. With Mirror, files that have not changed are not read.
+// A file's modification time is set to the time at which its object was written. A file counts as
+// unchanged if its size, content and modification time (to the second) match the object's. If neither
+// the ETag nor a stored checksum identifies the content, only size and time are compared. With Mirror,
+// unchanged files are not read.
 //
-// Nothing outside dir is touched, and only regular files are deleted. A file replaces a link
-// of the same name. A key that leads through a link is an error, even if the link leads to a
-// folder in dir.
-// Unfinished downloads, of this or another process, stay. So do files that the rules
-// exclude, files that appeared or changed during the run, and folders that become empty.
+// Nothing outside dir is touched, and only regular files are deleted. A file replaces a link of the
+// same name. A key that leads through a link is an error, even if the link leads to a directory in dir.
+// Unfinished downloads, of this or another process, are kept. So are files that the rules exclude,
+// files that appeared or changed during the run, and directories that become empty.
 //
-// It yields the result of each object and each deletion, as Download does, with its errors. An
-// error with the zero Result ends the sequence. It is a listing error, [guard.ErrNotFound] if
+// SyncDown yields a result for each object and each deletion, with the same errors as Download. An
+// error with the zero Result ends the sequence. That error is a listing error, [guard.ErrNotFound] if
 // there is nothing under prefix, unless AllowEmptySource is set, or one of [ErrEmptySource],
-// [ErrTooManyDeletions] and [ErrNotDeleted]. With DryRun, the outcomes are those of a real
-// run.
+// [ErrTooManyDeletions] and [ErrNotDeleted]. With DryRun, the outcomes are those of a real run.
 //
-// It takes one request per thousand listed objects, plus those for the downloads. If the
-// store's listing has no metadata (as in most stores), it takes one more for each tombstone.
-// Each compared file whose MD5 is not the ETag takes one, too.
-// Memory holds the names of all entries of each folder that is being read, and with Delete
-// eight bytes for each file and a few hundred for each file to delete.
+// SyncDown takes one request per thousand listed objects, plus those for the downloads. If the store's
+// listing has no metadata (as in most stores), it takes one more for each tombstone. Each compared file
+// whose MD5 is not the ETag takes one, too. Memory holds the names of all entries of each directory
+// that is being read, and with Delete eight bytes for each file and a few hundred for each file to
+// delete.
 func SyncDown(ctx context.Context, g *guard.Guard, prefix, dir string, opts *SyncDownOptions) iter.Seq2[Result, error] {
 	var o SyncDownOptions
 	if opts != nil {
@@ -83,16 +81,16 @@ func SyncDown(ctx context.Context, g *guard.Guard, prefix, dir string, opts *Syn
 	}
 }
 
-// A syncDown is a mirror of one prefix in a folder.
+// A syncDown is a mirror of one prefix in a directory.
 type syncDown struct {
 	*downloader
 	SyncOptions
-	real   string // the folder's path, without links
+	real   string // the directory's path, without links
 	leave  []string
 	spared *spareList
-	git    *gitCheck // of the files that have an object, and then of those to delete
+	git    *gitCheck // checks the files that have an object, and then those to delete
 	gone   []Entry
-	taken  int // objects
+	taken  int // number of objects included
 	nth    int
 }
 
@@ -129,7 +127,7 @@ func (s *syncDown) empty() error {
 	return fmt.Errorf("%w: there is nothing under %q, and everything in %s would be deleted", ErrEmptySource, s.names.prefix, s.dst)
 }
 
-// openIfExists opens the folder if it exists. Otherwise the first download creates it.
+// openIfExists opens the directory if it exists. Otherwise the first download creates it.
 func (s *syncDown) openIfExists() error {
 	fi, err := os.Stat(s.dst)
 	switch {
@@ -249,7 +247,7 @@ func (s *syncDown) one(ctx context.Context, nth int, p pair) paired {
 	switch {
 	case d.err == nil:
 	case p.key != "" && mayBeTombstone(p.info) && s.isGone(ctx, p.key):
-		// Even if something was in the way of its file.
+		// The object counts as deleted even if its file's path was blocked.
 		return paired{local: p.local, gone: true}
 	case s.o.FailFast:
 		s.over.Store(true)
@@ -280,7 +278,7 @@ func (s *syncDown) isGone(ctx context.Context, key string) bool {
 	return errors.Is(err, guard.ErrNotFound) || (err == nil && tombstone.Is(info.Record))
 }
 
-// compare reports whether an object of the file's size has its bytes, or, with SizeOnly,
+// compare reports whether an object of the file's size has identical content, or, with SizeOnly,
 // whether it is not a tombstone.
 func (s *syncDown) compare(ctx context.Context, p pair) (same bool, err error) {
 	if s.SizeOnly {
@@ -289,7 +287,7 @@ func (s *syncDown) compare(ctx context.Context, p pair) (same bool, err error) {
 	}
 	f, err := s.dir.Open(p.object.local)
 	if err != nil {
-		return false, nil // it is replaced
+		return false, nil // the download replaces it
 	}
 	defer f.Close()
 	fi, err := f.Stat()
@@ -334,14 +332,14 @@ func (s *syncDown) remove(e Entry) error {
 	return nil
 }
 
-// linkChecks remembers folders that are not reached through a link.
+// linkChecks remembers directories that are not reached through a link.
 type linkChecks struct {
 	mu   sync.Mutex
 	last string
 }
 
-// throughLink returns an error if the folder name, with slashes, or one of its parents is
-// a symbolic link: a file written through it would have two names.
+// throughLink returns an error if the directory name, with slashes, or one of its parents is a symbolic
+// link: a file written through it would have two names.
 func (c *linkChecks) throughLink(dir *os.Root, name string) error {
 	c.mu.Lock()
 	known := c.last == name

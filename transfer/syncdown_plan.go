@@ -19,10 +19,11 @@ import (
 type pair struct {
 	object
 	info  guard.Info // as listed
-	local Entry      // with an info if there is a file
+	local Entry      // its info is set if the file exists
 	do    action
-	under string // a folder of the file that has the name of a tombstone
-	// changed: the Mirror knows the file and the object, and one of them is not as it was.
+	under string // a parent directory of the file that has the same name as a tombstone
+	// changed is set if the Mirror has an entry for the file and the object, and either has changed
+	// since.
 	changed bool
 }
 
@@ -45,7 +46,7 @@ type downMerge struct {
 	pull    func() (Entry, error, bool)
 	file    Entry // the first one that has no pair yet
 	hasFile bool
-	covered []string // the folders that have the name of a tombstone
+	covered []string // the directories that have the name of a tombstone
 }
 
 func (m *downMerge) merge(ctx context.Context) error {
@@ -83,7 +84,7 @@ func (m *downMerge) nextFile() (err error) {
 	}
 }
 
-// noteCovered remembers a folder that has the name of this object, if that may be a tombstone.
+// noteCovered remembers a directory that has the name of this object, if that may be a tombstone.
 func (m *downMerge) noteCovered(info guard.Info) {
 	name, folder := m.names.below(info.Key)
 	if m.Delete && !folder && (tombstone.Is(info.Record) || mayBeTombstone(info)) && m.isFolder(name) {
@@ -91,7 +92,7 @@ func (m *downMerge) noteCovered(info guard.Info) {
 	}
 }
 
-// leavesOut reports whether an object is no part of the mirror.
+// leavesOut reports whether an object is not part of the mirror.
 func (s *syncDown) leavesOut(info guard.Info) bool {
 	name, folder := s.names.below(info.Key)
 	if tombstone.Is(info.Record) || (!folder && !s.o.Rules.Take(name)) {
@@ -142,7 +143,7 @@ func (m *downMerge) takeFile(name string) (Entry, error) {
 
 // passFile advances past a file that has no object.
 func (m *downMerge) passFile() error {
-	if m.Delete { // otherwise not even an unreadable folder matters, such as lost+found
+	if m.Delete { // otherwise not even an unreadable directory matters, such as lost+found
 		if err := m.emit(m.deletion(m.file)); err != nil {
 			return err
 		}
@@ -163,7 +164,7 @@ func (m *downMerge) deletion(file Entry) pair {
 	return p
 }
 
-// isFolder reports whether the mirror has a folder of this name.
+// isFolder reports whether the mirror has a directory of this name.
 func (s *syncDown) isFolder(name string) bool {
 	if s.dir == nil {
 		return false
@@ -172,8 +173,7 @@ func (s *syncDown) isFolder(name string) bool {
 	return err == nil && fi.IsDir()
 }
 
-// name returns the file of an object. If a tombstone has taken the name, the object gets
-// it.
+// name maps an object to its local file name. If a tombstone has taken the name, the object gets it.
 func (s *syncDown) name(ctx context.Context, info guard.Info) (object, error) {
 	for {
 		o := s.names.object(info.Key)
@@ -192,7 +192,7 @@ func (s *syncDown) name(ctx context.Context, info guard.Info) (object, error) {
 	}
 }
 
-// files yields the files in the folder, without links.
+// files yields the files in the directory, without links.
 func (s *syncDown) files(ctx context.Context) iter.Seq2[Entry, error] {
 	if s.dir == nil {
 		return func(func(Entry, error) bool) {}
@@ -201,7 +201,7 @@ func (s *syncDown) files(ctx context.Context) iter.Seq2[Entry, error] {
 	return local.entries(ctx, walk, sorted)
 }
 
-// local returns the folder, or the zero Source if there is none yet, and how to walk it.
+// local returns the directory, or the zero Source if there is none yet, and how to walk it.
 func (s *syncDown) local() (local Source, w Walk) {
 	if s.dir != nil {
 		local = Source{s.dir.FS(), s.dst}
@@ -209,9 +209,9 @@ func (s *syncDown) local() (local Source, w Walk) {
 	return local, Walk{Rules: s.o.Rules, NoFollow: true, Leave: s.leave}
 }
 
-// snapshot walks the folder before the listing starts, and returns whether a file is still as
-// it was then. Only those files may be deleted: a later one may belong to an object that is
-// newer than the listing.
+// snapshot walks the directory before the listing starts, and returns a function that reports whether a
+// file is unchanged since then. Only those files may be deleted: a newer file may belong to an object
+// that is newer than the listing.
 func (s *syncDown) snapshot(ctx context.Context) (wasThere func(Entry) bool, err error) {
 	type identity struct {
 		name       string

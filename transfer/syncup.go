@@ -16,47 +16,49 @@ import (
 
 // SyncUpOptions configure a SyncUp. The zero value of each field means its default.
 type SyncUpOptions struct {
-	// UploadOptions are those of [Upload]. Journal must be nil: to continue an interrupted
-	// mirror, run it again; files that were sent are then unchanged. Tombstones get the
-	// encryption and the Sequence of Put. If Total is set, it and Progress count unchanged
-	// files too.
+	// UploadOptions are those of [Upload]. Journal must be nil: to continue an interrupted mirror, run it
+	// again; files that were already uploaded then count as unchanged. Tombstones get the encryption and
+	// the Sequence of Put. If Total is set, it and Progress count unchanged files too.
 	UploadOptions
 	SyncOptions
 }
 
-// SyncUp makes the keys under prefix a mirror of src, all under tok: it uploads the files
-// that are missing or different in the store. With Delete it then deletes
-// the objects that have no file, after all uploads succeeded.
+// SyncUp makes the keys under prefix a mirror of src, using tok for every write. It uploads the files
+// that are missing or different in the store. With Delete it then deletes the objects that have no
+// file, after all uploads succeeded.
 //
-// A file is unchanged if its object has the same bytes, or if Mirror remembers that it had and
-// neither has changed since. Without Mirror, SyncUp reads every file that has the size of its
-// object, and compares it with the ETag or the store's checksum. If neither tells, the file is
-// sent; where that would be refused, the object is read instead. A file that changes while it is
-// read is not written ([ErrChanged]); see also [ErrOutdated].
+// A file is unchanged if its object has identical content, or if Mirror has recorded a match and
+// neither has changed since. Without Mirror, SyncUp reads every file that has the same size as its
+// object, and compares it with the ETag or the store's checksum. If neither identifies the content, the
+// file is uploaded. If that upload would be refused, SyncUp downloads the object to compare it instead.
+// A file that changes while it is read is not written ([ErrChanged]); see also [ErrOutdated].
 //
-// Only objects of tok's scope are deleted. Objects that are unfenced or belong to another
-// scope are [Kept], and so are objects that were written after they were listed: the tombstone
-// is conditional on the listed ETag. Whatever exists in the source but is not sent counts as
-// present: an unreadable file, one that vanished meanwhile, a link that is not followed and
-// whatever may be behind it, a socket, and files that the rules exclude. Objects whose keys
-// end in a slash have no file and stay. If SyncUp sees that a newer owner of the scope has
-// written under prefix, with Delete it yields [guard.ErrStale] and starts no more deletions.
+// Only objects of tok's scope are deleted. Objects that have no fence record or belong to another scope
+// are [Kept]. So are objects that were written after they were listed, because the tombstone is
+// conditional on the listed ETag. Folder markers are never deleted. With Delete, if SyncUp sees that a
+// newer owner of the scope has written under prefix, it yields [guard.ErrStale] and starts no more
+// deletions.
 //
-// In an exclusive scope, SyncUp claims and waits as [Upload] does, before it lists. Deletions are
-// real, and include unfenced objects under the scope's prefixes. With Delete, it also deletes the
-// objects that it has just created if the store does not list them, since no later run would find them.
+// Anything that exists in the source but is not uploaded counts as present, so its object is not
+// deleted. This covers unreadable files, files that vanish during the run, links that are not followed
+// and anything behind them, sockets, and files that the rules exclude.
 //
-// It yields the result of each file and each deletion, as Upload does, with its errors. An
-// error with the zero Result ends the sequence. It comes from the listing, or from
-// [guard.Guard.CheckListed] if a file has become a folder, or is one of [ErrEmptySource],
-// [ErrTooManyDeletions] and [ErrNotDeleted], or [ErrChanged] if the folder src was replaced
+// In an exclusive scope, SyncUp claims and waits as [Upload] does, before it lists. Deletions remove
+// objects instead of writing tombstones, and include unfenced objects under the scope's prefixes. With
+// Delete, SyncUp also deletes the objects that it has just created if the store does not list them,
+// since no later run would find them.
+//
+// SyncUp yields a result for each file and each deletion, with the same errors as Upload. An error with
+// the zero Result ends the sequence. That error comes from the listing, or from
+// [guard.Guard.CheckListed] if a file has become a directory, or is one of [ErrEmptySource],
+// [ErrTooManyDeletions] and [ErrNotDeleted], or [ErrChanged] if the directory src was replaced
 // meanwhile. With DryRun, the outcomes are those of a real run.
 //
-// It takes one request per thousand listed objects, plus those for the writes, and one for each
-// compared file whose MD5 is not the ETag. If the store's listing has no metadata (as in most
-// stores), or the scope is exclusive, Delete takes one more for each object without a file. New
-// folders are listed once more at the end. Memory holds the names of all entries of each folder that
-// is being read, and about fifty bytes for each object to delete and each file in a new folder.
+// SyncUp takes one request per thousand listed objects, plus those for the writes, and one for each
+// compared file whose MD5 is not the ETag. If the store's listing has no metadata (as in most stores),
+// or the scope is exclusive, Delete takes one more for each object without a file. New prefixes are
+// listed once more at the end. Memory holds the names of all entries of each directory that is being
+// read, and about fifty bytes for each object to delete and each file under a new prefix.
 func SyncUp(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, prefix string, opts *SyncUpOptions) iter.Seq2[Result, error] {
 	var o SyncUpOptions
 	if opts != nil {
@@ -99,17 +101,17 @@ type syncUp struct {
 	spared  *spareList
 	git     *gitCheck
 	gone    candidates
-	taken   int // files
+	taken   int // number of files included
 	nth     int
 	made    newFolders
-	last    []task // new files that may have the name of a folder of objects
+	last    []task // new files whose names may also be prefixes of existing objects
 	// newer is an object that a newer owner wrote, if one was seen.
 	newer atomic.Pointer[listed]
 }
 
-// Check reports what [SyncUp] refuses without a request: [guard.ErrInvalid], and
-// [ErrEmptySource], for which it looks for a first file. Call it before taking a token to
-// avoid wasting one.
+// Check returns the errors that [SyncUp] can detect without a request: [guard.ErrInvalid] and
+// [ErrEmptySource]. For the latter, it walks the source until it finds a file. Call Check before taking
+// a token to avoid wasting one.
 func (o *SyncUpOptions) Check(ctx context.Context, scope string, src Source, prefix string) error {
 	if o.Journal != nil {
 		return fmt.Errorf("%w: a mirror has no journal", guard.ErrInvalid)
@@ -179,13 +181,14 @@ func (s *syncUp) run(ctx context.Context, yield func(Result, error) bool) {
 		yield(Result{}, err)
 		return
 	}
-	if !wrote && !failed && s.exclusive != nil { // so no write has asked whether there is a newer owner
+	if !wrote && !failed && s.exclusive != nil { // so no write has checked whether there is a newer owner
 		if err := s.stillOwns(ctx); err != nil {
 			yield(Result{}, err)
 			return
 		}
 	}
-	// Deleting an object uncovers the folder of its name, unless that leaves a tombstone or a delete marker.
+	// Deleting an object makes the keys below its name visible in listings, unless the delete leaves a
+	// tombstone or a delete marker.
 	uncovers := s.Delete && s.exclusive != nil && !s.made.versioned
 	if (!uncovers || blocked()) && !s.checkListed(ctx, yield, !uncovers) {
 		return
@@ -231,8 +234,8 @@ func (s *syncUp) one(ctx context.Context, nth int, t task) planned {
 	return planned{done: s.upload(ctx, nth, t.Entry), inNewFolder: t.inNewFolder}
 }
 
-// written remembers which file an object was made from, and reports if the name has other bytes
-// by now.
+// written records which file an object was uploaded from, and returns [ErrOutdated] if that file has
+// since been modified without changing size.
 func (s *syncUp) written(f *File, res guard.Result, err error) error {
 	s.remember(res.Key, f.size, f.stamp, res.ETag)
 	if now, serr := fs.Stat(s.src.fsys, f.name); serr == nil && f.at != nil && now.Size() == f.size && !now.ModTime().Equal(f.time) {
@@ -248,7 +251,7 @@ func (s *syncUp) unchanged(nth int, t task) done {
 	return done{Result: Result{Name: t.Name, File: t.Path, Key: t.object.Key, URL: t.object.URL, Outcome: Unchanged, Bytes: t.Size, Nth: nth}}
 }
 
-// compare reports whether an object of the file's size has its bytes, or, with SizeOnly,
+// compare reports whether an object of the file's size has identical content, or, with SizeOnly,
 // whether it is not a tombstone.
 func (s *syncUp) compare(ctx context.Context, t task) (same bool, err error) {
 	if s.SizeOnly {
@@ -290,8 +293,8 @@ func (s *syncUp) compare(ctx context.Context, t task) (same bool, err error) {
 	return same, nil
 }
 
-// owns reports whether the object is in the token's exclusive scope, where one that is not fenced
-// is older than every token.
+// owns reports whether the object is in the token's exclusive scope, where an unfenced object counts as
+// older than every token.
 func (s *syncUp) owns(info guard.Info) bool {
 	return s.exclusive != nil && s.exclusive.Covers(info.URL)
 }

@@ -22,13 +22,13 @@ func (s *syncUp) sparePresent() {
 	s.gone = left
 }
 
-// deleteGone deletes the objects without a file, unless something forbids all deletions. It
-// reports whether the sequence goes on.
+// deleteGone deletes the objects without a file, unless something forbids all deletions. It reports
+// whether the sequence continues.
 func (s *syncUp) deleteGone(ctx context.Context, failed bool, yield func(Result, error) bool) bool {
 	o := guard.DeleteOptions{Sequence: s.o.Put.Sequence, DryRun: s.o.Put.DryRun}
 	if newer := s.newer.Load(); newer != nil && !failed {
 		failed = true
-		// The guard's refusal explains why.
+		// A dry-run delete produces the refusal that explains why.
 		if d := s.remove(ctx, s.nth, *newer, guard.DeleteOptions{Sequence: o.Sequence, DryRun: true}); d.err != nil && !yield(d.Result, d.err) {
 			return false
 		}
@@ -118,8 +118,8 @@ func (s *syncUp) look(ctx context.Context, nth int, t task) planned {
 	return p
 }
 
-// mayDelete reports false if the guard refuses to delete an object of another scope. An exclusive scope
-// deletes it if that scope can't write the key. Any other error is left for the real delete.
+// mayDelete reports false if the Guard refuses to delete an object of another scope. An exclusive scope
+// deletes it if the other scope can't write the key. Any other error is left for the real delete.
 func (s *syncUp) mayDelete(ctx context.Context, key string) bool {
 	if s.exclusive == nil {
 		return false

@@ -11,12 +11,13 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// MinIO lists nothing below a key that has an object, a tombstone or a delete marker. No later mirror
-// could find an object there to delete it. So a mirror lists the folders that it has made, and sends a
-// file that takes the place of a folder only once it has listed that folder and may delete its objects.
+// MinIO lists nothing below a key that has an object, a tombstone or a delete marker, so no later
+// mirror could find and delete an object there. A mirror therefore lists the prefixes that it has
+// created. It also uploads a file that replaces a directory only after it has listed that prefix and
+// knows that it may delete the objects under it.
 
 // mayHide reports whether there may be objects below key, judging by the next key of the listing.
-func mayHide(key, next string) bool { return key < next && next < key+"0" } // 0 follows the slash
+func mayHide(key, next string) bool { return key < next && next < key+"0" } // '0' is the byte after '/'
 
 // lastTasks yields the files that waited for the end of the listing. If the deletions are blocked, it
 // leaves out those that would hide an object from the next mirror.
@@ -40,16 +41,17 @@ func (s *syncUp) lastTasks(blocked bool) iter.Seq2[task, error] {
 	}
 }
 
-// newFolders are the folders that had nothing in a mirror's listing, and what it wrote there.
+// newFolders tracks the prefixes that were empty in a mirror's listing, and what the mirror wrote under
+// them.
 type newFolders struct {
 	found     bool
-	under     string     // the deepest folder that has them all
+	under     string     // their longest common prefix
 	written   candidates // with the ETags of those that were created
-	versioned bool       // a write was given a version
+	versioned bool       // a write returned a version id
 }
 
-// has reports whether key is in a new folder, and notes that. before and after are its neighbours
-// in the listing of prefix, or "".
+// has reports whether key is under a new prefix, and notes that. before and after are its neighbours in
+// the listing of prefix, or "".
 func (n *newFolders) has(prefix, key, before, after string) bool {
 	known := max(len(sharedFolder(key, before)), len(sharedFolder(key, after)))
 	folder := prefix
@@ -68,7 +70,7 @@ func (n *newFolders) has(prefix, key, before, after string) bool {
 	return true
 }
 
-// wrote notes the result of a file in a new folder.
+// wrote notes the result of a file under a new prefix.
 func (n *newFolders) wrote(d done) {
 	l := listed{key: d.Key}
 	if d.Outcome == guard.Created {
@@ -80,9 +82,10 @@ func (n *newFolders) wrote(d done) {
 	n.versioned = n.versioned || d.Write.VersionID != ""
 }
 
-// checkListed looks for what the mirror wrote into new folders, and reports whether the sequence goes on.
-// A mirror with real deletions deletes the hidden objects that it created. They end the sequence with an
-// error if they are hidden for good, and not just until the deletions that this run had to skip.
+// checkListed checks that the objects written under new prefixes appear in a listing, and reports
+// whether the sequence continues. With Delete in an exclusive scope, it deletes the hidden objects that
+// the mirror created. Hidden objects end the sequence with an error if forGood is set, which means that
+// they are hidden permanently, not just until this run's skipped deletions happen.
 func (s *syncUp) checkListed(ctx context.Context, yield func(Result, error) bool, forGood bool) bool {
 	if s.made.written.n == 0 || s.o.Put.DryRun || s.over.Load() || ctx.Err() != nil {
 		return true
@@ -116,7 +119,7 @@ func (s *syncUp) checkListed(ctx context.Context, yield func(Result, error) bool
 	return true
 }
 
-// keysUnder lists a folder, and returns whether it has a key.
+// keysUnder lists a prefix, and returns a function that reports whether a key was in the listing.
 func (s *syncUp) keysUnder(ctx context.Context, folder string) (has func(key string) bool, err error) {
 	seed := maphash.MakeSeed()
 	var all []uint64
@@ -133,7 +136,7 @@ func (s *syncUp) keysUnder(ctx context.Context, folder string) (has func(key str
 	}, nil
 }
 
-// whyUnlisted returns an error that names the folder that hides key, or nil if key has been deleted.
+// whyUnlisted returns an error that names the prefix that hides key, or nil if key has been deleted.
 func (s *syncUp) whyUnlisted(ctx context.Context, key string) error {
 	switch _, err := s.g.Stat(ctx, key); {
 	case errors.Is(err, guard.ErrNotFound):

@@ -27,8 +27,7 @@ const (
 	deleting
 )
 
-// isPresent reports whether the name, or a folder that may contain it, exists but is not
-// sent.
+// isPresent reports whether the name, or a directory that may contain it, exists but is not sent.
 func (s *syncUp) isPresent(name string) bool {
 	if len(s.present) == 0 {
 		return false
@@ -48,7 +47,7 @@ func (s *syncUp) isPresent(name string) bool {
 // tasks merges the files and the objects, which both come in the order of their names.
 func (s *syncUp) tasks(ctx context.Context) iter.Seq2[task, error] {
 	return emitted(func(emit func(task) error) error {
-		// Metadata shows a newer owner before anything is deleted. In an exclusive scope, the fence does.
+		// Metadata reveals a newer owner before anything is deleted. In an exclusive scope, the fence does.
 		bare := s.exclusive != nil || (!s.Delete && !s.SizeOnly)
 		walk := &guard.WalkOptions{Listed: true, Tombstones: true, NoMetadata: bare, Concurrency: listAhead}
 		objects, stop := iter.Pull2(s.g.Walk(ctx, s.prefix, walk))
@@ -90,7 +89,7 @@ func (m *upMerge) merge(ctx context.Context) error {
 
 func (m *upMerge) objectName() string { return strings.TrimPrefix(m.object.Key, m.prefix) }
 
-// nextObject advances to the next object that is no folder, and that the rules take.
+// nextObject advances to the next object that is not a folder marker, and that the rules include.
 func (m *upMerge) nextObject() (err error) {
 	m.before = m.object.Key
 	for {
@@ -160,8 +159,8 @@ func (m *upMerge) passObject() error {
 	return m.nextObject()
 }
 
-// decide decides what to do about a file from the listing. The object's time says nothing about
-// its bytes: an older owner may have uploaded them after the file was written.
+// decide decides what to do about a file from the listing. The object's time says nothing about its
+// content: an older owner may have uploaded it after the file was written.
 func (s *syncUp) decide(t task) action {
 	o := t.object
 	if t.Err != nil || o.Key == "" || o.Size != t.Size || tombstone.Is(o.Record) {

@@ -10,9 +10,9 @@ import (
 	"github.com/s3fence/s3fence/internal/pool"
 )
 
-// DefaultConcurrency is how many files or objects are transferred at once at first, unless the
-// options give a number. Files of less than 1 MiB are then sent up to 256 at once, as long as each
-// takes less than two seconds. If a store of package s3store throttles, the number is halved.
+// DefaultConcurrency is the initial number of concurrent transfers if the options do not set one. For
+// files smaller than 1 MiB, the number then grows to at most 256, as long as each takes less than two
+// seconds. It is halved when a store from package s3store is throttled.
 const DefaultConcurrency = pool.Start
 
 // listAhead is how many listed objects may wait to be handled, so that the next page is fetched
@@ -21,23 +21,24 @@ const listAhead = 1000
 
 // Outcomes besides those of writes, which are in package guard.
 const (
-	// Fetched: the object is the local file now.
+	// Fetched means that the object was downloaded to the local file.
 	Fetched guard.Outcome = "fetched"
-	// NotFound: the object was deleted after it was listed.
+	// NotFound means that the object was deleted after it was listed.
 	NotFound guard.Outcome = "not-found"
-	// Vanished: the file or folder was removed before it could be read.
+	// Vanished means that the file or directory was removed before it could be read.
 	Vanished guard.Outcome = "vanished"
 )
 
 // Errors of a [Result], besides those of package guard.
 var (
-	// ErrUnreadable: a file or folder of the source can't be read. The others continue.
+	// ErrUnreadable means that a file or directory of the source can't be read. The transfer continues
+	// with the other files.
 	ErrUnreadable = errors.New("the source can't be read")
-	// ErrBadLink: a symbolic link is broken or leads to a folder that contains it. It comes
-	// with ErrUnreadable. [Walk.NoFollow] skips all links.
+	// ErrBadLink means that a symbolic link is broken or leads to a directory that contains it. The error
+	// also matches ErrUnreadable. [Walk.NoFollow] skips all links.
 	ErrBadLink = errors.New("can't follow the symbolic link")
-	// ErrChanged: the file changed while it was read, so a mix of old and new bytes may
-	// have been sent.
+	// ErrChanged means that the file changed while it was read, so a mix of old and new bytes may have
+	// been sent.
 	ErrChanged = errors.New("changed while it was read")
 )
 
@@ -47,15 +48,14 @@ type Result struct {
 	Name string
 	// File is the path of the local file, for messages. For an [FS] it is the Name.
 	File string
-	// Key of the object. URL is the same with the store's name before it, if a request
-	// was made.
+	// Key is the object's key. URL is its full URL, which is set only if a request was made.
 	Key, URL string
 	// Outcome is defined in this package or in package guard. It may be set together with an
 	// error: then the object was written although something failed.
 	Outcome guard.Outcome
 	// Bytes is the size of the file.
 	Bytes int64
-	// Write is the guard's result of a write, zero if there was none.
+	// Write is the result of the guarded write, or zero if there was none.
 	Write guard.Result
 	// Why is the reason for [Kept].
 	Why error
@@ -67,9 +67,9 @@ type Result struct {
 }
 
 // Settle determines the outcome of a write that was interrupted by the end of ctx. If err is
-// [guard.ErrOutcomeUnknown], it waits up to three seconds for an answer that is still out
-// (see [guard.Drainer]), and observes the object once more, for at most five seconds. res
-// must be the write's result; its outcome becomes [guard.AlreadyApplied] if the object is this
+// [guard.ErrOutcomeUnknown], it waits up to three seconds for the response to a request that is still
+// in flight (see [guard.Drainer]), and observes the object once more, for at most five seconds. res
+// must be the write's result; its outcome becomes [guard.AlreadyApplied] if the object holds this
 // write. Any other error, or any error while ctx has not ended, is returned unchanged.
 func Settle(ctx context.Context, g *guard.Guard, res *guard.Result, err error) error {
 	switch {

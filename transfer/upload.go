@@ -26,7 +26,7 @@ type UploadOptions struct {
 	// Upload guesses from the previous keys. With DryRun nothing is written, and nothing is
 	// recorded in the Journal.
 	Put guard.PutOptions
-	// Concurrency is how many files to upload at once. Default: see [DefaultConcurrency].
+	// Concurrency is how many files to upload concurrently. Default: see [DefaultConcurrency].
 	Concurrency int
 	// FailFast starts no more files after the first that is refused or fails.
 	// Default: the others continue.
@@ -34,36 +34,35 @@ type UploadOptions struct {
 	// Journal is the journal of this run, from [Begin], so that an interrupted run can
 	// continue. Upload records each file in it. Default: none.
 	Journal *state.Journal
-	// Progress, if set, is called with the number of bytes read from files, without those
-	// that are sent again. It is called by many goroutines at once.
+	// Progress, if set, is called with the number of bytes read from files, not counting bytes that are
+	// sent again. It is called concurrently from many goroutines.
 	Progress func(n int64)
-	// Total, if set, is called once with the number of files and their bytes, while they
-	// are being sent. It takes one more walk.
+	// Total, if set, is called once with the number of files and their total size, while they are being
+	// sent. Counting takes an extra walk of the tree.
 	Total func(files, bytes int64)
 }
 
-// Upload writes the files of src to the keys under prefix, by their names below the root, all
-// with tok and one sequence, since numbers are compared per object. A prefix that is not empty
-// and does not end in a slash gets one. It yields the result of each file, in the order of
+// Upload writes each file of src to a key that consists of prefix and the file's relative path. A slash
+// is appended to a non-empty prefix that lacks one. All writes use tok and the same sequence, because
+// fencing numbers are compared per object. Upload yields the result of each file, in order of
 // completion.
 //
 // An error with a Result concerns that file and does not stop the others. It comes from
-// [guard.Guard.Put], or is [ErrUnreadable] or [ErrChanged]. A file or folder that was removed before it
-// could be read is [Vanished], which is not an error. An error with the zero Result ends the
-// sequence. It comes from [UploadOptions.Check], the root of the tree or the context. No more
-// files are started once a newer owner's claim has refused one, or the Journal can't be written any
-// more ([state.ErrGivenUp]).
+// [guard.Guard.Put], or is [ErrUnreadable] or [ErrChanged]. A file or directory that was removed before
+// it could be read has the outcome [Vanished], which is not an error. An error with the zero Result
+// ends the sequence. It comes from [UploadOptions.Check], the root of the tree or the context. No more
+// files are started once a write has been refused because of a newer owner's claim, or the Journal
+// can't be written any more ([state.ErrGivenUp]).
 //
-// If Put.Wait is set, files that must wait ([guard.Waiting]) are written after all others, at
-// the cost of one more observation each. Wait is called only then.
+// If Put.Wait is set, files that must wait ([guard.Waiting]) are written after all others, at the cost
+// of one more HEAD request each. Wait is called only then.
 //
-// In an exclusive scope, Upload first claims the scope and waits for the former owner, as
-// [guard.Guard.Claim] does; its errors and those of [Owned] end the sequence. Call
+// In an exclusive scope, Upload first claims the scope and waits for the previous owner, as
+// [guard.Guard.Claim] does. Errors from Claim and from [Owned] end the sequence. Call
 // [guard.Guard.Release] when all writes are done.
 //
-// When the consumer leaves the loop, Upload starts no more files and waits for those in
-// progress; cancel ctx to stop them. Upload holds only those files open, and keeps
-// nothing about finished files.
+// When the caller exits the loop, Upload starts no more files and waits for those in progress; cancel
+// ctx to stop them. Upload holds only those files open, and keeps nothing about finished files.
 func Upload(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, prefix string, opts *UploadOptions) iter.Seq2[Result, error] {
 	return func(yield func(Result, error) bool) {
 		u := newUploader(g, tok, src, prefix, opts)
@@ -91,9 +90,9 @@ func Upload(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, pr
 	}
 }
 
-// Check reports what [Upload] refuses without a request, as [guard.ErrInvalid]: a prefix or
-// options with which no token of scope can write any file. Call it before taking a token to
-// avoid wasting one.
+// Check returns the errors that [Upload] can detect without a request. It returns [guard.ErrInvalid]
+// for a prefix or options with which no token of scope could write any file. Call Check before taking a
+// token to avoid wasting one.
 func (o *UploadOptions) Check(scope, prefix string) error {
 	if !o.Put.WriteID.IsZero() {
 		return fmt.Errorf("%w: a write id names one write, and an upload has many", guard.ErrInvalid)
@@ -115,14 +114,14 @@ type uploader struct {
 	src    Source
 	prefix string
 	o      UploadOptions
-	// exclusive is the fence of tok's scope, nil if that is shared.
+	// exclusive is the fence of tok's scope, or nil for a shared scope.
 	exclusive *guard.ExclusiveScope
 	// created is set if the latest write created its key, so that the next key may be new too. A
 	// new key then takes one request, and an existing one two; a wrong guess takes one more.
 	created atomic.Bool
 	over    atomic.Bool // no more files
-	// sent is set by a mirror. It is called after each file that was written, with the write's
-	// error, and returns the file's.
+	// sent is set by a mirror. It is called after each file that was written, with the write's error, and
+	// returns the error to report for the file.
 	sent func(f *File, res guard.Result, err error) error
 
 	// wait is Put.Wait until all files were tried without waiting; held are those that
@@ -137,7 +136,7 @@ func newUploader(g *guard.Guard, tok guard.Token, src Source, prefix string, opt
 	if opts != nil {
 		u.o = *opts
 	}
-	if !u.o.Put.DryRun { // which does not wait
+	if !u.o.Put.DryRun { // a dry run never waits
 		u.wait = u.o.Put.Wait
 		u.o.Put.Wait = nil
 	}
@@ -146,7 +145,7 @@ func newUploader(g *guard.Guard, tok guard.Token, src Source, prefix string, opt
 
 func (u *uploader) more() bool { return !u.over.Load() }
 
-// upload uploads one file, or holds it.
+// upload uploads one file, or sets it aside as a [heldFile].
 func (u *uploader) upload(ctx context.Context, nth int, e Entry) done {
 	return u.uploadFile(ctx, nth, e, 0)
 }
@@ -179,7 +178,7 @@ func (u *uploader) uploadFile(ctx context.Context, nth int, e Entry, known int64
 // ended records the result of a file.
 func (u *uploader) ended(err error) {
 	r, refused := errors.AsType[*guard.Refusal](err)
-	fenceLost := refused && r.Reason == guard.ErrFenceLost && u.tok.Home() != "" // for every key
+	fenceLost := refused && r.Reason == guard.ErrFenceLost && u.tok.Home() != "" // this affects every key
 	if deposed := refused && r.Claim != nil; deposed || fenceLost || (err != nil && u.o.FailFast) || errors.Is(err, state.ErrGivenUp) {
 		u.over.Store(true)
 	}
@@ -199,7 +198,7 @@ func (u *uploader) put(ctx context.Context, r *Result, listed expectation, progr
 		return unreadableError{err}
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	// A mirror's next run would take a mix of old and new bytes for unchanged.
+	// A mirror's next run would mistake a mix of old and new bytes for an unchanged file.
 	f.strict.Store(u.sent != nil)
 	res, err := u.step(ctx, r.Key, f, func(o guard.PutOptions) (guard.Result, error) {
 		put := func(expectAbsent bool) (guard.Result, error) {
@@ -229,9 +228,9 @@ func (u *uploader) put(ctx context.Context, r *Result, listed expectation, progr
 	return err
 }
 
-// step writes a file as write does, and records it in the journal. If an earlier start of
-// the run wrote the file, step only checks the object, with one request: a newer owner
-// may have written it since, or somebody may have deleted it.
+// step writes a file by calling write, and records it in the journal. If an earlier start of the run
+// wrote the file, step only checks the object, with one request: a newer owner may have written it
+// since, or somebody may have deleted it.
 func (u *uploader) step(ctx context.Context, key string, f *File, write func(guard.PutOptions) (guard.Result, error)) (guard.Result, error) {
 	o := u.o.Put
 	j := u.o.Journal
@@ -274,7 +273,7 @@ func (u *uploader) step(ctx context.Context, key string, f *File, write func(gua
 }
 
 // applied reports whether the object is the latest write that an earlier start of the run began, and
-// has the file's bytes. Those are compared if the file has been touched since.
+// has the file's content. The content is compared if the file has been touched since.
 func (u *uploader) applied(ctx context.Context, key string, f *File, step *state.Step, earlier int64) (res guard.Result, ok bool) {
 	mine := guard.Record{Issuer: u.tok.Issuer(), Scope: u.tok.Scope(), Number: u.tok.Number(), Sequence: earlier + step.Sequence, WriteID: step.WriteID, State: guard.Live}
 	var info guard.Info

@@ -19,16 +19,15 @@ import (
 
 // A Walk selects the files of a tree. The zero value of each field means its default.
 type Walk struct {
-	// Rules select names. A folder that they exclude completely is not read.
-	// Default: everything.
+	// Rules select names. A directory that they exclude completely is not read. Default: everything.
 	Rules Rules
 	// NoFollow skips symbolic links. Default: they are followed.
 	NoFollow bool
-	// Leave are paths of local files and folders that are never part of the tree, such as a
-	// command's own. Default: none.
+	// Leave lists the paths of local files and directories that are never part of the tree, such as a
+	// command's own files. Default: none.
 	Leave []string
-	// LeftOut, if set, is called with whatever is neither a file nor a folder, and is
-	// therefore skipped. Default: it is skipped silently.
+	// LeftOut, if set, is called for each entry that is neither a file nor a directory, and is therefore
+	// skipped. Default: it is skipped silently.
 	LeftOut func(path string, mode fs.FileMode)
 }
 
@@ -38,11 +37,11 @@ type Entry struct {
 	Path string // local path; for an [FS] it is Name
 	Size int64
 	Time time.Time // modification time
-	// Err is why the file, or the folder of this name, can't be read.
+	// Err is why the file, or the directory of this name, can't be read.
 	Err error
-	// left: this name exists but is not sent, and neither is anything below it.
+	// left is set if this name exists but is not sent, and neither is anything below it.
 	left bool
-	// vanished: this folder is left because it was removed after it was listed.
+	// vanished is set if this directory is skipped because it was removed after it was listed.
 	vanished bool
 	info     fs.FileInfo
 	// listed is what a listing said about its object.
@@ -61,9 +60,9 @@ const (
 )
 
 // Files yields the files of the source that w selects, in no particular order. It never yields
-// unfinished downloads, of this or another process. The error of a file or a folder is in its
-// Entry; an error from the root or the context ends the sequence. A file or a folder that
-// was removed during the walk has the Size -1.
+// unfinished downloads, of this or another process. The error of a file or a directory is in its Entry;
+// an error from the root or the context ends the sequence. A file or a directory that was removed
+// during the walk has the Size -1.
 func (s Source) Files(ctx context.Context, w Walk) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		if err := w.survey(ctx, s, w.Rules.checkAgainstGit(s.dir), nil, ""); err != nil {
@@ -88,16 +87,16 @@ func (s Source) files(ctx context.Context, w Walk) iter.Seq2[Entry, error] {
 	}
 }
 
-// entriesAtOnce limits how many entries of a folder are held, and so how many are sorted
-// by name: a memory reads its keys ahead in that order.
+// entriesAtOnce limits how many entries of a directory are held, and so how many are sorted by name.
+// Sorting helps because a state.Memory prefetches keys in that order.
 const entriesAtOnce = 1 << 14
 
-// sorted, when passed as atOnce, reads each folder completely.
+// sorted, when passed as atOnce, reads each directory completely.
 const sorted = -1
 
-// entries yields the files and everything else. If sorted, they come in the byte order of
-// their names; then the entries of a folder and its parents are held while they are visited, a
-// few hundred bytes each.
+// entries yields the files and everything else. If sorted, they come in the byte order of their names;
+// then the entries of a directory and its parents are held while they are visited, a few hundred bytes
+// each.
 func (s Source) entries(ctx context.Context, w Walk, atOnce int) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		if err := cmp.Or(w.Rules.checkLocal(), s.check()); err != nil {
@@ -128,7 +127,7 @@ type walk struct {
 	over   bool
 }
 
-// A child is an entry of a folder.
+// A child is an entry of a directory.
 type child struct {
 	name   string
 	mode   fs.FileMode // of the target, for a link
@@ -136,12 +135,11 @@ type child struct {
 	info   fs.FileInfo // of the target, for a link
 	link   bool
 	folder bool
-	left   bool  // not taken
+	left   bool  // skipped
 	err    error // why it can't be read
 }
 
-// order is the sort key of the entries in one folder, which matches the order of all names
-// in them.
+// order is the sort key of the entries in one directory, which matches the order of all names in them.
 func (t child) order() string {
 	if t.folder {
 		return t.name + "/"
@@ -152,7 +150,7 @@ func (t child) order() string {
 // maxDepth ends a walk in a loop that can't be detected otherwise.
 const maxDepth = 512
 
-// folder walks one folder; above are its parents.
+// folder walks one directory; above are its parents.
 func (w *walk) folder(t child, above []fs.FileInfo) {
 	open := t.name
 	if open == "" {
@@ -214,8 +212,8 @@ func (w *walk) folder(t child, above []fs.FileInfo) {
 	}
 }
 
-// look finds out what an entry of a folder is, and whether any of it may be selected. It
-// does not examine entries that are excluded by name.
+// look finds out what an entry of a directory is, and whether any of it may be selected. It does not
+// examine entries that are excluded by name.
 func (w *walk) look(e fs.DirEntry, in string) (t child, ok bool) {
 	t = child{name: e.Name(), entry: e, mode: e.Type(), folder: e.IsDir()}
 	if in != "" {
@@ -227,7 +225,7 @@ func (w *walk) look(e fs.DirEntry, in string) (t child, ok bool) {
 		return t, false
 	}
 	if t.mode&fs.ModeSymlink == 0 {
-		t.left = isPart(e.Name()) && !t.folder // of a killed or running download
+		t.left = isPart(e.Name()) && !t.folder // the temporary file of a killed or running download
 		return t, true
 	}
 	if w.NoFollow {
@@ -243,7 +241,7 @@ func (w *walk) look(e fs.DirEntry, in string) (t child, ok bool) {
 	case err == nil:
 		t.info = info
 		t.mode = info.Mode()
-	case !takes: // it may stand for a folder of included files, which a mirror must not delete
+	case !takes: // it may stand for a directory of included files, which a mirror must not delete
 		t.left = true
 		return t, true
 	default:
@@ -267,7 +265,7 @@ func (w *walk) file(t child) {
 	if info == nil {
 		var err error
 		if info, err = t.entry.Info(); err != nil {
-			if errors.Is(err, fs.ErrNotExist) { // removed after the folder was read
+			if errors.Is(err, fs.ErrNotExist) { // removed after the directory was read
 				w.found(Entry{Name: t.name, Path: w.path(t.name), Size: -1})
 				return
 			}
@@ -289,7 +287,8 @@ func (w *walk) file(t child) {
 	}
 }
 
-// isLeft compares identities too: through a link, the same file has another path.
+// isLeft reports whether Leave covers a file. It compares file identities as well as paths, because a
+// link gives the same file another path.
 func (w *walk) isLeft(path string, info fs.FileInfo) bool {
 	return (w.dir != "" && within(w.Leave, path)) || slices.ContainsFunc(w.leave, func(l fs.FileInfo) bool { return os.SameFile(l, info) })
 }
@@ -316,7 +315,8 @@ func absolute(paths []string) (all []string) {
 
 func (w *walk) leaveOut(t child) { w.found(Entry{Name: t.name, Path: w.path(t.name), left: true}) }
 
-// failFolder yields a folder that can't be opened or read. One that was removed after it was listed is no error.
+// failFolder yields a directory that can't be opened or read. One that was removed after it was listed
+// is not an error.
 func (w *walk) failFolder(t child, err error) {
 	if errors.Is(err, fs.ErrNotExist) && t.name != "" && !t.link {
 		w.found(Entry{Name: t.name, Path: w.path(t.name), Size: -1, left: true, vanished: true})
