@@ -1,5 +1,5 @@
-// Package admin is for the operator of scopes: it shows their state ([Site.Status]), repairs
-// counters and fences after a restore ([Site.PlanRepair]), and ends a scope for good
+// Package admin provides administrative operations on scopes. It shows their state ([Site.Status]),
+// repairs counters and fences after a restore ([Site.PlanRepair]), and ends a scope permanently
 // ([Site.Leave]).
 package admin
 
@@ -20,13 +20,14 @@ import (
 type Site struct {
 	// Issuer keeps the counters and leases. It may be nil, since numbered scopes have neither.
 	Issuer issuer.ExclusiveIssuer
-	// IssuerName names it in errors, such as dynamodb://s3fence.
+	// IssuerName names the issuer in errors, such as dynamodb://s3fence.
 	IssuerName string
-	// DefaultIssuer reports that nobody has chosen Issuer, so that a counter beside a scope's fence
-	// comes first. A scope that is named after a URL has its counter there in any case.
+	// DefaultIssuer indicates that the user did not choose Issuer explicitly. An S3 counter under the
+	// same root as a scope's fence then takes precedence. A URL scope always has its counter there.
 	DefaultIssuer bool
-	// Guard returns a Guard for the bucket of url, with the root that the writers use. home, unless
-	// it is empty, is the root of the exclusive scope that the Guard is for. Calls don't overlap.
+	// Guard returns a Guard for the bucket of url, with the root that the writers use. home, unless it is
+	// empty, is the root of the exclusive scope that the Guard is for. The function is never called
+	// concurrently.
 	Guard func(ctx context.Context, url, home string) (*guard.Guard, error)
 }
 
@@ -46,7 +47,7 @@ func (s Site) open(ctx context.Context, url, home string) (g *guard.Guard, key s
 	return nil, "", fmt.Errorf("%w: %q is not in %s, the bucket that Site.Guard opened for it", guard.ErrInvalid, url, bucket)
 }
 
-// store opens the bucket at top, for the look at other scopes.
+// store opens the bucket whose URL is top, to check it for other scopes.
 func (s Site) store(ctx context.Context, top string) (guard.Store, error) {
 	g, err := s.Guard(ctx, top, "")
 	if err != nil {
@@ -55,7 +56,8 @@ func (s Site) store(ctx context.Context, top string) (guard.Store, error) {
 	return g.Store(), nil
 }
 
-// of returns the site that has the counter of scope. near, unless empty, is in the bucket that it writes.
+// of returns the site that has the counter of scope. near, unless empty, is a URL in the bucket that
+// the scope writes to.
 func (s Site) of(ctx context.Context, scope, near string) (Site, error) {
 	var home string
 	if bucket, ofURL := scopename.Bucket(scope); ofURL {
@@ -71,7 +73,8 @@ func (s Site) of(ctx context.Context, scope, near string) (Site, error) {
 	return s.beside(ctx, scope, g.Store(), cmp.Or(home, g.Home())), nil
 }
 
-// beside returns the site with the counters under home, which is in store, if that of scope is there.
+// beside returns the site that uses the S3 counters under home, a root in store, if the counter of
+// scope is there. Otherwise it returns s.
 func (s Site) beside(ctx context.Context, scope string, store guard.Store, home string) Site {
 	prefix, inBucket := strings.CutPrefix(home, store.URL(""))
 	counters := issuer.NewS3(store, prefix)
@@ -88,7 +91,7 @@ func (s Site) beside(ctx context.Context, scope string, store guard.Store, home 
 	return s
 }
 
-// home returns the home that the counter of scope records. A counter that can't be used has none.
+// home returns the home that the counter of scope records. It returns "" for an unusable counter.
 func (s Site) home(ctx context.Context, scope string) (string, error) {
 	if s.Issuer == nil {
 		return "", nil
@@ -100,14 +103,15 @@ func (s Site) home(ctx context.Context, scope string) (string, error) {
 	return home, err
 }
 
-// counters yields the scopes that have a counter at the issuer, and those under the roots that are
-// named after a URL. A scope may come twice.
+// counters yields the scopes that have a counter at the issuer, and the URL scopes that have one under
+// the roots. A scope may be yielded twice.
 func (s Site) counters(ctx context.Context, roots ...*guard.Guard) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		for _, g := range roots {
 			for _, folder := range []string{scopename.Later, scopename.Reserved} {
 				for scope, err := range g.Scopes(ctx, "counters/"+strings.TrimSuffix(folder, "/")) {
-					// A role that may not list them has been told so about the fences, or has no such scopes.
+					// A role that may not list these counters has already had that error for the fences, or has
+					// no such scopes.
 					if !errors.Is(err, guard.ErrDenied) && !yield(folder+scope, err) {
 						return
 					}
@@ -131,7 +135,8 @@ func (s Site) refuse(scope, detail string, cures ...guard.CureKind) *issuer.Erro
 	return e
 }
 
-// otherCounter returns the error for a counter that has the id own, where the buckets show used.
+// otherCounter returns the error for a counter whose issuer id (own) differs from the id found in the
+// buckets (used).
 func (s Site) otherCounter(scope string, own, used guard.IssuerID) error {
 	return &guard.Refusal{
 		Reason: guard.ErrIssuerMismatch, URL: "scope " + scope,

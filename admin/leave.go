@@ -13,41 +13,41 @@ import (
 	"github.com/s3fence/s3fence/internal/tombstone"
 )
 
-// LeaveOptions refine [Site.Leave].
+// LeaveOptions configure [Site.Leave].
 type LeaveOptions struct {
 	// DryRun checks and counts, and changes nothing.
 	DryRun bool
-	// Confirm is called with what would be done, before a scope is ended. An error stops Leave. It
-	// is not called for a scope that was left already. Default: Leave goes on.
+	// Confirm is called with what would be done, before a scope is ended. An error stops Leave. It is not
+	// called for a scope that was left already. Default: Leave proceeds without confirmation.
 	Confirm func(context.Context, Departure) error
 }
 
 // A Departure says what [Site.Leave] did, or would do.
 type Departure struct {
-	// Folder is the URL that is cleared, with its slash.
+	// Folder is the URL of the prefix that is cleaned up, with a trailing slash.
 	Folder string
-	// Fence is the scope's fence as it was before.
+	// Fence is the scope's fence as it was before the call.
 	Fence guard.ScopeState
-	// Counter reports whether the issuer has a counter of the scope. It stays.
+	// Counter reports whether the issuer has a counter for the scope. The counter is not deleted.
 	Counter    bool
 	IssuerName string
 	// Tombstones and Staged count the objects that are removed.
 	Tombstones, Staged int64
-	// Uploads counts the unfinished uploads in the folder and for staging. They stay, since nothing
-	// shows whose they are. It is 0 if they can't be listed.
+	// Uploads counts the incomplete multipart uploads under the prefix and under the staging prefix. They
+	// are not aborted, because nothing identifies their scope. The count is 0 if they cannot be listed.
 	Uploads int64
-	// Versioned reports whether the bucket is known to keep versions, which stay.
+	// Versioned reports whether the bucket is known to be versioned. Older versions are not deleted.
 	Versioned bool
 }
 
-// Leave ends scope for good with [guard.Guard.Leave], which takes minutes, and then removes its
-// tombstones in the folder at url, and its staged objects in that bucket. It never touches a live
-// object. Repeat it after an interruption, and for each further folder of the scope.
+// Leave permanently ends scope with [guard.Guard.Leave], which takes minutes. It then removes the
+// scope's tombstones under the prefix url, and its staged objects in that bucket. It never touches a
+// live object. Call it again after an interruption, and for each additional prefix of the scope.
 //
-// It changes nothing if a job is running ([guard.ErrLeaseHeld]), if the folder has nothing of the
-// scope ([guard.ErrScopeMismatch]), or if the issuer is not the scope's ([guard.ErrIssuerRefuses],
-// [guard.ErrIssuerMismatch]). It sees a job by its permit in an exclusive scope, or by its lease,
-// which it watches for up to its TTL.
+// Leave changes nothing if a job is running ([guard.ErrLeaseHeld]), if nothing under the prefix belongs
+// to the scope ([guard.ErrScopeMismatch]), or if the issuer is not the scope's
+// ([guard.ErrIssuerRefuses], [guard.ErrIssuerMismatch]). It detects a running job by its permit in an
+// exclusive scope, or by its lease, which Leave watches for up to the lease's TTL.
 //
 // The Guard must have the root that the scope's writers use, or their tokens stay valid.
 func (s Site) Leave(ctx context.Context, scope, url string, o LeaveOptions) (Departure, error) {
@@ -65,15 +65,15 @@ func (s Site) Leave(ctx context.Context, scope, url string, o LeaveOptions) (Dep
 		if err := o.Confirm(ctx, l.Departure); err != nil {
 			return l.Departure, err
 		}
-		if err := l.checkIdle(ctx); err != nil { // a job may have started while the question was open
+		if err := l.checkIdle(ctx); err != nil { // a job may have started while Confirm was waiting
 			return l.Departure, err
 		}
 	}
 	left, err := l.g.Leave(ctx, l.home, scope, l.id)
 	if w, ok := errors.AsType[*guard.WaitError](err); ok {
-		return l.Departure, l.unfinished(w.Err) // its message says that nothing was written
+		return l.Departure, l.unfinished(w.Err) // the WaitError's message would say that nothing was written
 	}
-	if errors.Is(err, guard.ErrLeaseHeld) { // the Guard may not wait
+	if errors.Is(err, guard.ErrLeaseHeld) { // the Guard is not allowed to wait
 		return l.Departure, l.unfinished(err)
 	}
 	if err == nil {
@@ -112,7 +112,7 @@ func (l *leaving) find(ctx context.Context, url string) (err error) {
 	}
 	l.Departure.IssuerName = l.Site.IssuerName
 	l.home, err = l.Site.home(ctx, l.scope)
-	unreadable := err // a numbered scope does without the issuer
+	unreadable := err // a numbered scope needs no issuer
 	l.Folder = strings.TrimSuffix(url, "/") + "/"
 	if l.g, l.prefix, err = l.open(ctx, l.Folder, l.home); err != nil {
 		return err
@@ -149,7 +149,7 @@ func (l *leaving) find(ctx context.Context, url string) (err error) {
 	return nil
 }
 
-// rehearse counts what would be removed, and refuses to end a scope that should not be.
+// rehearse counts what would be removed, and returns an error if the scope must not be ended.
 func (l *leaving) rehearse(ctx context.Context, already bool) error {
 	for _, err := range tombstone.Keys(ctx, l.g, l.prefix, l.ours) {
 		if err != nil {
@@ -174,8 +174,8 @@ func (l *leaving) rehearse(ctx context.Context, already bool) error {
 	return l.checkIdle(ctx)
 }
 
-// checkFolder refuses a folder that nothing connects with the scope: the user has mistaken one of
-// the two, and leaving can't be undone.
+// checkFolder refuses a prefix that has no connection with the scope. The user has probably mistyped
+// one of the two, and leaving cannot be undone.
 func (l *leaving) checkFolder(ctx context.Context) error {
 	if l.Tombstones > 0 {
 		return nil
@@ -189,7 +189,7 @@ func (l *leaving) checkFolder(ctx context.Context) error {
 		refusal.Detail = "exclusive scope " + l.scope + " owns only " + strings.Join(f.Owns, ", ") + ", so nothing was changed"
 		return refusal
 	}
-	if l.prefix == "" && l.Fence.Claim != nil { // it may have no object at all
+	if l.prefix == "" && l.Fence.Claim != nil { // the scope may have no object at all
 		return nil
 	}
 	for info, err := range l.g.Walk(ctx, l.prefix, nil) {
@@ -235,7 +235,8 @@ func (l *leaving) clear(ctx context.Context, left *guard.LeftScope) (err error) 
 	})
 }
 
-// staging returns the folder of staged objects: under the root, or at the top of any other bucket.
+// staging returns the prefix of staged objects: under the root, or at the top level of any other
+// bucket.
 func (l *leaving) staging() string {
 	root, inBucket := strings.CutPrefix(cmp.Or(l.home, l.g.Home()), l.g.Store().URL(""))
 	if !inBucket {

@@ -16,68 +16,74 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// RepairOptions say where to look for the numbers that are in use.
+// RepairOptions say where to look for the token numbers that are in use.
 type RepairOptions struct {
-	// Scan are the URLs of the prefixes whose objects are read: every place that the scope writes
-	// to. A number that was never claimed is only there. The prefixes of an exclusive scope are
-	// always read.
+	// Scan lists the URLs of the prefixes whose objects are read. Include every prefix that the scope
+	// writes to, because a number that was never claimed is recorded only in the objects. The prefixes of
+	// an exclusive scope are always read.
 	Scan []string
-	// Roots are URLs in further buckets whose fences are read, besides those of Scan and Owns.
+	// Roots lists URLs in additional buckets whose fences are read, besides those of Scan and Owns.
 	Roots []string
-	// Owns are the prefixes of an exclusive scope, if its fence no longer names them. If its counter is
-	// lost too, they say that the scope was exclusive, and Shared says that it was not.
+	// Owns lists the prefixes of an exclusive scope whose fence no longer records them. If the counter is
+	// also lost, setting Owns declares that the scope was exclusive, and setting Shared declares that it
+	// was shared.
 	Owns   []string
 	Shared bool
 	// Progress is called with the number of objects read so far.
 	Progress func(objects int64)
 }
 
-// The errors of a repair that needs other options.
+// Errors that indicate that a repair needs different options.
 var (
-	// ErrNoEvidence: neither a fence nor a scan shows which numbers are in use.
+	// ErrNoEvidence means that neither a fence nor a scan shows which numbers are in use.
 	ErrNoEvidence = errors.New("it is unknown which numbers it issued")
-	// ErrNoPrefixes: the fence must be rebuilt, which needs RepairOptions.Owns.
+	// ErrNoPrefixes means that the fence must be rebuilt, which needs RepairOptions.Owns.
 	ErrNoPrefixes = errors.New("nothing says which prefixes the scope owns")
-	// ErrNotExclusive: RepairOptions.Owns was given for a scope that is shared, or was never used.
+	// ErrNotExclusive means that RepairOptions.Owns was given for a scope that is shared, or was never
+	// used.
 	ErrNotExclusive = errors.New("neither a counter nor a fence shows that it is exclusive")
-	// ErrUnknownKind: the counter and the fence are lost, so RepairOptions.Owns or Shared must be given.
+	// ErrUnknownKind means that the counter and the fence are lost, so RepairOptions.Owns or Shared must
+	// be given.
 	ErrUnknownKind = errors.New("nothing shows whether it was exclusive or shared")
 )
 
-// errUnfinished is the answer for a URL whose next use makes its scope.
+// errUnfinished is the error for a URL scope that has no fence yet. The next use of the URL creates the
+// scope.
 var errUnfinished = fmt.Errorf("%w: it has no fence, and was never used", guard.ErrNotFound)
 
 // A Repair is the plan for one scope. [Repair.Apply] carries it out.
 type Repair struct {
 	Scope string
-	// Counter is what becomes of the counter. It is zero for a scope that is numbered or was left.
+	// Counter describes the change to the counter. It is zero for a scope that is numbered or was left.
 	Counter        issuer.Reconciled
 	Numbered, Left bool
 	// Fences and Objects are the highest numbers found, by issuer id. Only those with the id of
-	// Counter.After are counted.
+	// Counter.After affect the repair.
 	Fences, Objects []Peak
-	// Scanned reports whether objects were read. Corrupt counts those whose record does not parse.
+	// Scanned reports whether objects were read. Corrupt counts those whose fence record does not parse.
 	Scanned bool
 	Corrupt int64
 	// Empty are the prefixes of RepairOptions.Scan that have no object, perhaps by mistake.
 	Empty []string
-	// Rebuild says why the fence of an exclusive scope must be rebuilt, "" if it is intact. It
-	// then gets the prefixes Owns, and Apply sets Quiet to when its next owner can begin. That of a
-	// numbered scope needs a number from its user instead: see [guard.Guard.MakeNumbered].
+	// Rebuild says why the fence of an exclusive scope must be rebuilt, or is "" if the fence is intact.
+	// The rebuilt fence gets the prefixes in Owns, and Apply sets Quiet to the time at which the next
+	// owner can begin. Apply does not rebuild the fence of a numbered scope, which needs a number from
+	// the user: see [guard.Guard.MakeNumbered].
 	Rebuild string
 	Owns    []string
 	Quiet   time.Time
-	// Assumes says what the plan takes for granted, if neither counter nor fence shows the scope's kind.
+	// Assumes states what the plan assumes if neither counter nor fence shows whether the scope is
+	// exclusive or shared.
 	Assumes string
-	// IssuerName names the place of the scope's counter.
+	// IssuerName says where the scope's counter is stored.
 	IssuerName string
 	// Err is set by [Site.PlanRepairs] for a scope that it can't plan.
 	Err error
 
 	site    Site
 	options issuer.ReconcileOptions
-	home    *guard.Guard // of an exclusive scope
-	written int64        // the highest number in its objects
+	home    *guard.Guard // the Guard for an exclusive scope's root
+	written int64        // the highest number in the scope's objects
 }
 
 // Needed reports whether Apply would change anything.
@@ -85,12 +91,14 @@ func (r *Repair) Needed() bool {
 	return r.Err == nil && !r.Numbered && (r.Counter.Changed || r.Rebuild != "")
 }
 
-// PlanRepair finds what the counter of scope must be restored to: the issuer id of its fence, or
-// without one of its objects, and the highest number of that id. It also finds whether the fence of
-// an exclusive scope must be rebuilt. It changes nothing.
+// PlanRepair determines the issuer id and the number to which the counter of scope must be restored.
+// The id comes from the scope's fence or, if there is no fence, from its objects. The number is the
+// highest one found with that id. PlanRepair also determines whether the fence of an exclusive scope
+// must be rebuilt. It changes nothing.
 //
-// Fences or objects of several counters are [guard.ErrIssuerMismatch]. A counter that can't be
-// repaired is [guard.ErrIssuerRefuses]. With an error the Repair holds what was found so far.
+// It returns [guard.ErrIssuerMismatch] if the fences or objects belong to several counters, and
+// [guard.ErrIssuerRefuses] if the counter cannot be repaired. After an error, the Repair holds what was
+// found so far.
 func (s Site) PlanRepair(ctx context.Context, scope string, o RepairOptions) (*Repair, error) {
 	r := &Repair{Scope: scope, IssuerName: s.IssuerName}
 	if err := guard.CheckScope(scope); err != nil {
@@ -111,8 +119,8 @@ func (s Site) noEvidence(scope, why string) error {
 	return &issuer.Error{Source: s.IssuerName, Scope: scope, Detail: why, Err: ErrNoEvidence}
 }
 
-// plan reads the scope's fences and the objects under scan, and fills in r. It gives s the scope's
-// issuer.
+// plan reads the scope's fences and the objects under scan, and fills in r. It switches s to the
+// scope's issuer.
 func (s *survey) plan(ctx context.Context, r *Repair, scan []string) (err error) {
 	urls := slices.Concat(s.Roots, s.Owns, s.Scan)
 	if s.Site, err = s.Site.of(ctx, r.Scope, cmp.Or(urls...)); err != nil {
@@ -152,7 +160,7 @@ func (s *survey) plan(ctx context.Context, r *Repair, scan []string) (err error)
 	if r.Left {
 		return nil
 	}
-	if home == "" && e.missing && e.home != "" { // the scan has met its fence
+	if home == "" && e.missing && e.home != "" { // the scan found the scope's fence
 		e.objects = peaks{}
 		s.corrupt = 0
 		s.empty = nil
@@ -161,7 +169,8 @@ func (s *survey) plan(ctx context.Context, r *Repair, scan []string) (err error)
 	var own issuer.Counter
 	var counted bool
 	if s.Issuer != nil {
-		// With an id to restore, a counter that is missing or has a damaged id is a plan instead of an error.
+		// Given an id to restore, Reconcile returns a plan instead of an error for a counter that is
+		// missing or has a damaged id.
 		read, err := s.Issuer.Reconcile(ctx, r.Scope, issuer.ReconcileOptions{Issuer: guard.IssuerID{1}, DryRun: true})
 		if err != nil && !errors.Is(err, guard.ErrIssuerRefuses) {
 			return err
@@ -200,7 +209,8 @@ func (s *survey) plan(ctx context.Context, r *Repair, scan []string) (err error)
 			return err
 		}
 	case !ofURL && !homed && fence == nil:
-		// A counter that is behind may be from before a conversion, if a fence was lost since.
+		// A counter that is behind may predate a conversion to an exclusive scope, if a fence was lost
+		// since.
 		knows := counted && cmp.Or(own.Issuer, id) == id && (!e.hadFence || own.Number >= e.highest(id))
 		if err := s.keepKind(ctx, r, roots[0], knows || id == guard.IssuerID{}); err != nil {
 			return fmt.Errorf("scope %s: %w", r.Scope, err)
@@ -213,9 +223,9 @@ func (s *survey) plan(ctx context.Context, r *Repair, scan []string) (err error)
 	return err
 }
 
-// expired returns an issuer id for the scope of a URL that has left nothing but a delete marker in place of
-// its fence, as a lifecycle rule does. The new fence refuses the tokens of any other id. own is that of
-// its counter, if it has one.
+// expired returns an issuer id for a URL scope of which only the fence's delete marker remains, as
+// after a lifecycle rule has expired everything. The new fence refuses tokens with any other id. own is
+// the id of the scope's counter, if it has one.
 func (r *Repair) expired(ctx context.Context, own guard.IssuerID) (guard.IssuerID, error) {
 	fence, err := r.home.Stat(ctx, guard.ScopeFenceKey("", r.Scope))
 	switch {
@@ -235,8 +245,8 @@ func (s *survey) keepKind(ctx context.Context, r *Repair, root *guard.Guard, kno
 	e := s.of(r.Scope)
 	_, inBucket := s.Issuer.(*issuer.S3)
 	tombstone := e.newest.Record != nil && e.newest.Record.State == guard.Deleted
-	// One wipe takes both the fence and a counter in a bucket. It may follow a conversion, which
-	// removes the tombstones but not the ledgers.
+	// Wiping .s3fence/ deletes both the fence and an S3 counter. That may happen after a conversion,
+	// which removes the tombstones but not the ledgers.
 	ledger := e.newest.Metadata[guard.RecentKey] != "" && !inBucket
 	switch {
 	case !e.missing || r.Scope == guard.ProfileScope:
@@ -255,7 +265,8 @@ func (s *survey) keepKind(ctx context.Context, r *Repair, root *guard.Guard, kno
 	return nil
 }
 
-// hasFenceFrom reports whether a fence under g's root is older than t, so that there was no wipe since.
+// hasFenceFrom reports whether a fence under g's root is older than t, which shows that the root has
+// not been wiped since t.
 func hasFenceFrom(ctx context.Context, g *guard.Guard, t time.Time) bool {
 	root, inBucket := strings.CutPrefix(g.Home(), g.Store().URL(""))
 	if !inBucket {
@@ -269,7 +280,8 @@ func hasFenceFrom(ctx context.Context, g *guard.Guard, t time.Time) bool {
 	return false
 }
 
-// weighOwners counts the last owner of a scope whose fence is lost. Its number may be in no object.
+// weighOwners adds the last owner of a scope whose fence is lost to the evidence, because that owner's
+// number may not appear in any object.
 func (s *survey) weighOwners(ctx context.Context, r *Repair, roots []*guard.Guard, counter guard.IssuerID) error {
 	e := s.of(r.Scope)
 	if len(e.fences) > 0 {
@@ -303,7 +315,7 @@ func (s *survey) readFences(ctx context.Context, r *Repair, roots []*guard.Guard
 			if guard.ReasonOf(err) == guard.ErrFenceLost {
 				break
 			}
-			all, _ := g.ExclusiveScopes(ctx) // it has this one if only its dates are wrong
+			all, _ := g.ExclusiveScopes(ctx) // includes this fence if only its dates are wrong
 			if i := slices.IndexFunc(all, func(f *guard.ExclusiveScope) bool { return f.Scope == r.Scope }); i >= 0 {
 				f = all[i]
 				state.Claim = all[i].Claim()
@@ -327,7 +339,7 @@ func (s *survey) readFences(ctx context.Context, r *Repair, roots []*guard.Guard
 			}
 			continue
 		}
-		clear(e.fences) // shared ones under other roots no longer count
+		clear(e.fences) // shared fences under other roots no longer count
 		e.missing = guard.ReasonOf(err) == guard.ErrFenceLost
 		r.home = g
 		r.Owns = s.Owns
@@ -365,8 +377,8 @@ func needsRebuild(err error) string {
 	return ""
 }
 
-// weigh adds an exclusive fence to the evidence, unless the objects show that it is wrong. counter
-// is the id of the scope's counter, and homed reports whether that is exclusive.
+// weigh adds an exclusive fence to the evidence, unless the objects show that it is wrong. counter is
+// the id of the scope's counter, and homed reports whether the counter is exclusive.
 func (r *Repair) weigh(ctx context.Context, f *guard.ExclusiveScope, e *evidence, counter guard.IssuerID, homed bool) (err error) {
 	if r.Rebuild == "" && e.objects[f.Issuer].Number > f.Number { // an owner may have begun during the scan
 		if f, err = r.home.ExclusiveScope(ctx, r.home.Home(), r.Scope); err != nil {
@@ -387,8 +399,8 @@ func (r *Repair) weigh(ctx context.Context, f *guard.ExclusiveScope, e *evidence
 // Apply repairs the counter with one conditional write, and then rebuilds the fence under a fresh
 // token if that is planned. It updates r with what it did.
 //
-// The scope's writers must be stopped. If the counter takes over an issuer id or was moved, its
-// predecessor must be gone for good: two live counters with one id issue equal tokens.
+// Stop the scope's writers first. If the counter takes over an issuer id or was moved, the previous
+// counter must be permanently gone, because two live counters with the same id issue duplicate tokens.
 func (r *Repair) Apply(ctx context.Context) error {
 	if !r.Needed() {
 		return r.Err
@@ -406,7 +418,7 @@ func (r *Repair) Apply(ctx context.Context) error {
 	if r.Rebuild == "" {
 		return nil
 	}
-	// Somebody else may have rebuilt it while the question was open, and a job may be running.
+	// Somebody else may have rebuilt the fence since the repair was planned, and a job may be running.
 	if f, err := r.home.ExclusiveScope(ctx, r.home.Home(), r.Scope); err == nil && f.Issuer == done.After.Issuer && f.Number >= r.written {
 		r.Rebuild = ""
 		return nil
@@ -422,8 +434,9 @@ func (r *Repair) Apply(ctx context.Context) error {
 	return err
 }
 
-// rehearse returns the error that the rebuild would meet. If the scope's real fence is under another
-// root, a counter that was made before that refusal would be a second one with the same issuer id.
+// rehearse returns the error with which the rebuild would fail. It runs before the counter is repaired:
+// if the scope's real fence is under another root, the repair would otherwise create a second counter
+// with the same issuer id.
 func (r *Repair) rehearse(ctx context.Context) error {
 	if r.Rebuild == "" {
 		return nil

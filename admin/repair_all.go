@@ -13,14 +13,16 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-// PlanRepairs is [Site.PlanRepair] for every scope that has a counter, a fence or a scanned object,
-// [guard.ProfileScope] included, in the order of their names. It reads each object once.
+// PlanRepairs plans a repair, as [Site.PlanRepair] does, for every scope that has a counter, a fence or
+// a scanned object, [guard.ProfileScope] included, in the order of their names. It reads each object
+// once.
 //
-// It takes fewer risks, since it was not told which scopes are this issuer's and where they write.
-// A counter is not changed if nothing of its scope was found ([ErrNoEvidence]), or if it would get
-// another issuer id ([guard.ErrIssuerMismatch]). A scope that is named after a URL is not repaired
-// from copies in another bucket, and lost scopes that overlap are not rebuilt ([guard.ErrScopeMismatch]).
-// Such errors are in [Repair.Err]. A prefix to scan that has no object is taken for a mistake ([guard.ErrNotFound]).
+// It is more cautious than PlanRepair, because it does not know which scopes belong to this issuer or
+// where they write. A counter is not changed if nothing of its scope was found ([ErrNoEvidence]), or if
+// it would get another issuer id ([guard.ErrIssuerMismatch]). A URL scope is not repaired from copies
+// in another bucket, and lost scopes that overlap are not rebuilt ([guard.ErrScopeMismatch]). Such
+// errors are in [Repair.Err]. A prefix to scan that has no object is treated as a mistake
+// ([guard.ErrNotFound]).
 //
 // If the counters can't be listed, it returns that error with the plans for the other scopes.
 func (s Site) PlanRepairs(ctx context.Context, o RepairOptions) (repairs []*Repair, unlisted error) {
@@ -110,7 +112,7 @@ func refuseOverlaps(repairs []*Repair) {
 		}
 	}
 	slices.SortFunc(prefixes, func(a, b prefix) int { return strings.Compare(a.url, b.url) })
-	var top prefix // the last one that is inside no other
+	var top prefix // the last prefix that is not inside another
 	for _, p := range prefixes {
 		if top.of == nil || !strings.HasPrefix(p.url, top.url) {
 			top = p
@@ -162,7 +164,7 @@ func (s *survey) planOneOfAll(ctx context.Context, scope string) *Repair {
 	return r
 }
 
-// ofOtherBucket refuses a scope that is named after a URL, of which only copies were found.
+// ofOtherBucket refuses a URL scope of which only copies were found.
 func (s *survey) ofOtherBucket(scope string) error {
 	bucket, _ := scopename.Bucket(scope)
 	name, ok := scopename.URL(scope, "")
@@ -176,8 +178,8 @@ func (s *survey) ofOtherBucket(scope string) error {
 	}
 }
 
-// profiles returns the URLs of the profiles of these buckets. A root in another bucket has a folder
-// for each.
+// profiles returns the URLs of the profiles of these buckets. A root in another bucket has a prefix for
+// each bucket.
 func (s Site) profiles(ctx context.Context, urls []string, home string) (profiles []string, err error) {
 	for _, url := range urls {
 		g, _, err := s.open(ctx, url, home)

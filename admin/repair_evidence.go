@@ -13,11 +13,11 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-// A Peak is the highest number that was found of one counter.
+// A Peak is the highest number found for one counter.
 type Peak struct {
 	Issuer guard.IssuerID
 	Number int64
-	// URL is where it is, and Objects counts all objects of that counter.
+	// URL is where that number was found, and Objects counts all objects of that counter.
 	URL     string
 	Objects int64
 }
@@ -44,19 +44,19 @@ func (p peaks) sorted() []Peak {
 // evidence is what the buckets show of one scope.
 type evidence struct {
 	fences, objects peaks
-	// left is set if a fence shows that the scope was left, and home if a scan met an exclusive one.
+	// left is set if a fence shows that the scope was left, and home if a scan found an exclusive fence.
 	left bool
 	home string
 	// missing is set if the scope has no fence, and hadFence if its list of owners shows that it had one.
 	missing, hadFence bool
-	// copy is an object of a scope that is named after a URL in another bucket.
+	// copy is the URL of an object that was copied from a URL scope in another bucket.
 	copy string
 	// newest is the object with the highest number.
 	newest guard.Info
 }
 
-// issuer returns the id that the counter must get: the fence's id, without which no write
-// succeeds, otherwise the objects' id, or zero if there is neither. own is the id that it has now.
+// issuer returns the id that the counter must get: the fence's id, without which no write succeeds,
+// otherwise the objects' id, or zero if there is neither. own is the id that the counter has now.
 func (e *evidence) issuer(own guard.IssuerID) (guard.IssuerID, error) {
 	from := e.fences
 	what := "the scope's fences"
@@ -117,7 +117,7 @@ func (s *survey) roots(ctx context.Context, urls []string, home string) (roots [
 	return roots, nil
 }
 
-// scan reads the records under the URLs: those of one scope, or with "" of all.
+// scan reads the fence records of scope under the URLs. If scope is "", it reads those of all scopes.
 func (s *survey) scan(ctx context.Context, urls []string, home, scope string) error {
 	for _, url := range urls {
 		g, prefix, err := s.open(ctx, url, home)
@@ -148,13 +148,13 @@ func (s *survey) scan(ctx context.Context, urls []string, home, scope string) er
 	return nil
 }
 
-// ownable yields the objects under prefix. For a folder, the object of that name comes first, since the
-// folder's scope owns it too. It is all that the scope of a single file has written.
+// ownable yields the objects under prefix. For a prefix such as a/, it first yields the object a, which
+// the prefix's scope also owns. That is the only object that a single-file scope writes.
 func ownable(ctx context.Context, g *guard.Guard, prefix string) iter.Seq2[guard.Info, error] {
 	return func(yield func(guard.Info, error) bool) {
 		if key, isFolder := strings.CutSuffix(prefix, "/"); isFolder && key != "" {
 			switch info, err := g.Stat(ctx, key); {
-			case errors.Is(err, guard.ErrNotFound), errors.Is(err, guard.ErrDenied): // a role for the folder may not read that key
+			case errors.Is(err, guard.ErrNotFound), errors.Is(err, guard.ErrDenied): // a role limited to the prefix may not read that key
 			case !yield(info, err):
 				return
 			}
@@ -163,7 +163,8 @@ func ownable(ctx context.Context, g *guard.Guard, prefix string) iter.Seq2[guard
 	}
 }
 
-// copied reports whether scope is named after a URL in another bucket than url. It never wrote there.
+// copied reports whether scope is a URL scope of a different bucket than url, so that its objects at
+// url must be copies.
 func copied(scope, url string) bool {
 	bucket, ofURL := scopename.Bucket(scope)
 	return ofURL && !strings.HasPrefix(url+"/", "s3://"+bucket+"/")

@@ -6,17 +6,17 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// behind reports whether a counter has gone back: it is at last, and an object or a fence holds a
-// higher number of it. The counter must have been read after held.
+// behind reports whether a counter has been rolled back: its value is last, but an object or a fence
+// holds a higher number with the same issuer id. The counter must have been read after held.
 func behind(id guard.IssuerID, last int64, held *guard.Record) bool {
 	return held != nil && held.Issuer == id && held.Number > last && !guard.IsLeft(held)
 }
 
-// A RollbackCheck tells why a fresh token was refused as stale or replayed: a newer owner has
-// written, or the counter went back, so that no token helps until it is repaired. It is not safe
-// for concurrent use.
+// A RollbackCheck determines why a newly issued token was refused as stale or replayed. Either a newer
+// owner has written, or the counter was rolled back, in which case it must be repaired before new
+// tokens work. A RollbackCheck is not safe for concurrent use.
 type RollbackCheck struct {
-	// Token is the one that the caller has just taken from Counter.
+	// Token is the token that the caller has just taken from Counter.
 	Token   guard.Token
 	Counter interface {
 		Peek(ctx context.Context, scope string) (guard.IssuerID, int64, error)
@@ -27,8 +27,8 @@ type RollbackCheck struct {
 	failed   bool
 }
 
-// WentBack reports whether held, the record that refused the token, has a number that the counter
-// can't have issued since. It reads the counter only if earlier readings don't answer that, and
+// WentBack reports whether held, the fence record that caused the refusal, has a number that the
+// counter can't have issued since. It reads the counter only if earlier reads are inconclusive, and
 // never again after an error.
 func (c *RollbackCheck) WentBack(ctx context.Context, held *guard.Record) (bool, error) {
 	tok := c.Token

@@ -18,11 +18,11 @@ import (
 
 // StatusOptions select the scopes of [Site.Status].
 type StatusOptions struct {
-	// URL is in the bucket whose root has the fences. The [guard.Guard.Traces] under it are compared
-	// with them, and scopes that are named after URLs beside it are left out. Default: only the fences
-	// of exclusive scopes are read, where their counters say.
+	// URL is a location in the bucket whose root holds the fences. Status compares the
+	// [guard.Guard.Traces] under URL with the fences, and omits URL scopes that are unrelated to URL.
+	// Default: only the fences of exclusive scopes are read, from the roots that their counters record.
 	URL string
-	// Scope selects one scope, which needs no permission to list. Default: all that have a fence
+	// Scope selects one scope, which needs no permission to list. Default: all scopes that have a fence
 	// or a counter.
 	Scope string
 }
@@ -36,25 +36,27 @@ type ScopeStatus struct {
 	Fence guard.ScopeState
 	// Lease is zero if the scope was never leased.
 	Lease issuer.LeaseRecord
-	// Owners are the last that claimed the scope, newest first.
+	// Owners lists the most recent owners that claimed the scope, newest first.
 	Owners []guard.Owner
-	// Problems are what stops the scope's writers or lets a second owner in, and what could not be read.
+	// Problems lists anything that blocks the scope's writers or would admit a second owner, and any read
+	// errors.
 	Problems []error
 	// Foreign reports that the scope has no fence under the root, and that the caller may not read the
-	// rest of it. That is no problem, since several teams may share an issuer.
+	// rest of its state. This does not count as a problem, since several teams may share an issuer.
 	Foreign bool
 }
 
 // ErrUnlisted means that the fences or the counters could not be listed.
 var ErrUnlisted = errors.New("scopes may be missing")
 
-// Status yields the state of each scope: first those with a fence, in the order of its key, then
-// those that only have a counter, then those that have lost both. [guard.ProfileScope] is left out
-// unless it has a problem or is selected. Status changes nothing, and holds 16 scopes at a time, besides
-// the names of all.
+// Status yields the state of each scope: first those with a fence, in the order of the fences' keys,
+// then those that only have a counter, then those that have lost both. [guard.ProfileScope] is left out
+// unless it has a problem or is selected. Status changes nothing, and keeps in memory only the names of
+// all scopes and the state of 16 at a time.
 //
-// An error is about the whole site: a store that is not proven, [ErrUnlisted], or a selected
-// scope that does not exist ([guard.ErrNotFound]). Status goes on with what it can still read.
+// A yielded error concerns the whole site: a store that has not passed the store test, [ErrUnlisted],
+// or a selected scope that does not exist ([guard.ErrNotFound]). Status continues with what it can
+// still read.
 func (s Site) Status(ctx context.Context, o StatusOptions) iter.Seq2[ScopeStatus, error] {
 	return func(yield func(ScopeStatus, error) bool) {
 		in := &inspection{
@@ -92,14 +94,14 @@ type inspection struct {
 	buckets map[string]guard.Store
 }
 
-// traces are those of one scope. Either may be nil.
+// traces holds one scope's list of owners and its highest-numbered object. Either may be nil.
 type traces struct{ owners, highest *guard.Trace }
 
 // A home is a root that has fences.
 type home struct {
 	store    guard.Store
 	prefix   string
-	unproven error // for exclusive scopes
+	unproven error // why the store is not accepted for exclusive scopes
 }
 
 // reader returns a Guard for one scope, since a Guard remembers every fence that it has read.
@@ -107,7 +109,7 @@ func (in *inspection) reader(h home) *guard.Guard {
 	return guard.New(h.store, &guard.Options{Root: h.prefix, OpenBucket: in.bucket})
 }
 
-// bucket opens the bucket at top, once.
+// bucket opens the bucket whose URL is top, and caches it.
 func (in *inspection) bucket(ctx context.Context, top string) (guard.Store, error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -133,8 +135,9 @@ func (in *inspection) begin(ctx context.Context) (err error) {
 	}
 	in.unproven = in.root.CheckStore(ctx, false)
 	in.folder = strings.TrimSuffix(in.URL, "/") + "/"
-	// They are read before the fences, which can't be below them later. A role need not see the data,
-	// and other errors come again with the fences.
+	// Read the traces before the fences, so that an intact fence cannot be below them. Errors are
+	// ignored: the role need not have access to the data, and other errors recur when the fences are
+	// read.
 	for t, err := range in.root.Traces(ctx, in.folder) {
 		if err != nil || t == nil || guard.ParentScope(t.Scope) != "" || isCopy(t) {
 			continue
@@ -227,7 +230,8 @@ func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bo
 	}) {
 		return
 	}
-	// The record of any other scope shows a loss, unless its fence is under another root.
+	// A fence record of any other scope shows that its fence and counter were lost, unless the fence is
+	// under another root.
 	delete(seen, guard.ProfileScope)
 	wiped := listed && len(seen) == 0
 	for scope, t := range in.traces {
@@ -261,7 +265,7 @@ func (in *inspection) fencedElsewhere(ctx context.Context, of traces) bool {
 	return false
 }
 
-// wanted reports false for a scope that is named after a URL which has nothing to do with the folder.
+// wanted reports false for a URL scope that is unrelated to the selected prefix.
 func (in *inspection) wanted(scope string) bool {
 	if _, ofURL := scopename.Bucket(scope); !ofURL || in.root == nil {
 		return true
@@ -321,7 +325,7 @@ func (in *inspection) at(ctx context.Context, url string) (home, error) {
 		return home{}, err
 	}
 	h := home{store: g.Store(), prefix: prefix}
-	// Under another root the Guard would read another profile than the scope's writers.
+	// Under another root the Guard would read a different profile than the scope's writers.
 	if reported := url == in.rootURL() && in.unproven != nil; g.Home() == url && !reported {
 		h.unproven = g.CheckStore(ctx, true)
 	}
@@ -329,8 +333,8 @@ func (in *inspection) at(ctx context.Context, url string) (home, error) {
 	return h, nil
 }
 
-// inspect reads one scope. missing reports that it has no counter. With expected, a record of a scope
-// that has neither fence nor counter shows that both were lost.
+// inspect reads one scope. missing reports that it has no counter. If expected is set, a fence record
+// of a scope that has neither fence nor counter shows that both were lost.
 func (in *inspection) inspect(ctx context.Context, scope string, expected bool) (st ScopeStatus, missing bool) {
 	st.Scope = scope
 	root := in.rootURL()
@@ -348,7 +352,8 @@ func (in *inspection) inspect(ctx context.Context, scope string, expected bool) 
 		s = s.beside(ctx, scope, h.store, root)
 	}
 	home, unreadable := s.home(ctx, scope)
-	// The fence is read first: a counter that is read later can't be below it, unless it went back.
+	// The fence is read first: a counter that is read later can't be below it, unless the counter was
+	// rolled back.
 	used := in.readFence(ctx, &st, home, cmp.Or(home, root))
 	if missing = st.Fence.Issuer.Numbered() || s.Issuer == nil; !missing && unreadable == nil {
 		missing, unreadable = s.readCounter(ctx, &st, used)
@@ -396,8 +401,9 @@ func lost(last *guard.Trace, all traces, root string) error {
 	return &guard.Refusal{Reason: guard.ErrFenceLost, URL: "scope " + cure.Scope, Cures: cures, Detail: detail}
 }
 
-// unfinished words the missing fence of a scope that has never issued a number. Its creation may have been
-// interrupted, or have lost a race for its prefix. The next use of a URL finishes it, so that is no problem.
+// unfinished adjusts the problem reported for the missing fence of a scope that has never issued a
+// number. The scope's creation may have been interrupted, or have lost a race for its prefix. The next
+// use of a URL finishes creating a URL scope, so no problem is reported for one.
 func (st *ScopeStatus) unfinished(ofURL bool) {
 	i := slices.IndexFunc(st.Problems, func(err error) bool { return errors.Is(err, guard.ErrFenceLost) })
 	switch {
@@ -449,7 +455,7 @@ func (in *inspection) readFence(ctx context.Context, st *ScopeStatus, home, url 
 	return st.Fence.Claim
 }
 
-// checkExclusive returns what the next owner of an intact fence would meet.
+// checkExclusive returns the error that the next owner would get, given an intact fence.
 func (in *inspection) checkExclusive(ctx context.Context, g *guard.Guard, f *guard.ExclusiveScope) error {
 	if t := in.traces[f.Scope].highest; t != nil && t.Issuer == f.Issuer && t.Number > f.Number && f.Covers(t.URL) {
 		r := &guard.Refusal{
@@ -469,9 +475,9 @@ func (in *inspection) checkExclusive(ctx context.Context, g *guard.Guard, f *gua
 		next, err = next.Exclusive(g.Home())
 	}
 	if err == nil {
-		_, err = g.Claim(ctx, next, &guard.ClaimOptions{DryRun: true}) // the first one looks for overlaps
+		_, err = g.Claim(ctx, next, &guard.ClaimOptions{DryRun: true}) // the first claim checks for overlaps
 	}
-	if errors.Is(err, guard.ErrStale) { // owners have come since f was read
+	if errors.Is(err, guard.ErrStale) { // a newer owner has claimed the scope since f was read
 		return nil
 	}
 	return err
@@ -479,7 +485,7 @@ func (in *inspection) checkExclusive(ctx context.Context, g *guard.Guard, f *gua
 
 // readCounter reads the counter and the lease, and compares them with the fence.
 func (s Site) readCounter(ctx context.Context, st *ScopeStatus, used *guard.Record) (missing bool, err error) {
-	// With an id to restore, a missing counter is a plan instead of an error.
+	// Given an id to restore, Reconcile returns a plan instead of an error for a missing counter.
 	plan, err := s.Issuer.Reconcile(ctx, st.Scope, issuer.ReconcileOptions{Issuer: guard.IssuerID{1}, Create: true, DryRun: true})
 	if err != nil || plan.Before == nil {
 		return err == nil, err

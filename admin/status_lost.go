@@ -10,10 +10,10 @@ import (
 	"github.com/s3fence/s3fence/internal/tombstone"
 )
 
-// A record of a scope that has neither a fence nor a counter here may show that both were lost. But the
-// object may also be a copy, or be from a shared scope that never needed a fence.
+// A fence record of a scope that has neither a fence nor a counter here may show that both were lost.
+// But the object may also be a copy, or be from a shared scope that never needed a fence.
 
-// isCopy reports whether t is an object outside the folder that its scope is named after.
+// isCopy reports whether t is an object outside the prefix that its scope is named after.
 func isCopy(t *guard.Trace) bool {
 	if _, ofURL := scopename.Bucket(t.Scope); !ofURL || guard.IsOwn(t.URL) {
 		return false
@@ -48,7 +48,7 @@ func (in *inspection) seemsExclusive(ctx context.Context, t *guard.Trace, fenced
 	if t == nil {
 		return false
 	}
-	info, _ := in.root.Stat(ctx, strings.TrimPrefix(t.URL, in.root.Store().URL(""))) // then it shows nothing
+	info, _ := in.root.Stat(ctx, strings.TrimPrefix(t.URL, in.root.Store().URL(""))) // after an error, the zero Info gives no evidence
 	switch {
 	case info.Metadata[guard.RecentKey] != "", tombstone.Is(info.Record):
 		return false

@@ -10,7 +10,8 @@ import (
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
-// checkSigns notes each prefix of an exclusive scope that the scopes of other roots would take for free.
+// checkSigns notes each prefix of an exclusive scope that the scopes of other roots would consider
+// unowned, because its sign is missing.
 func (in *inspection) checkSigns(ctx context.Context, st *ScopeStatus) {
 	f := st.Fence.Exclusive
 	if f == nil || guard.IsLeft(f.Claim()) {

@@ -11,9 +11,10 @@ import (
 	"github.com/s3fence/s3fence/internal/storefault"
 )
 
-// checkSplit notes a fence or a counter that no writer can replace, since it is split over MinIO's
-// drives. issuerName is that of the scope's counter. This problem comes first, because the reads of such
-// an object may show either half, and so other problems that are none.
+// checkSplit reports a fence or a counter that no writer can replace, because MinIO's drives disagree
+// about its content. issuerName is the location of the scope's counter. This problem is listed first,
+// because reads of such an object may return either version, and so cause false reports of other
+// problems.
 func (in *inspection) checkSplit(ctx context.Context, st *ScopeStatus, issuerName string) {
 	if guard.IsLeft(st.Fence.Claim) {
 		return
@@ -35,9 +36,10 @@ func (in *inspection) checkSplit(ctx context.Context, st *ScopeStatus, issuerNam
 	}
 }
 
-// isSplit reports whether a read of the object at url contradicts the listings before and after it. MinIO
-// lists an object as it finds it for a condition. A write would show the same, but a faulty store may
-// apply it. It reports false if it can't tell, as when the role may not list.
+// isSplit reports whether a read of the object at url contradicts the listings before and after it.
+// MinIO lists the version against which it evaluates conditions. A test write would reveal the split
+// too, but a faulty store might apply it. isSplit reports false if it can't tell, as when the role may
+// not list.
 func (in *inspection) isSplit(ctx context.Context, url string) bool {
 	store, err := in.bucket(ctx, scopename.Top(url))
 	if err != nil {
@@ -54,7 +56,7 @@ func (in *inspection) isSplit(ctx context.Context, url string) bool {
 		return false
 	}
 	after, err := listed(ctx, store, key)
-	return err == nil && after.ETag == before.ETag // no ETag of a fence or a counter comes back
+	return err == nil && after.ETag == before.ETag // the ETag of a fence or a counter never recurs
 }
 
 // listed returns the entry that a listing has for key. It is zero if there is none.
