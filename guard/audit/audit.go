@@ -1,9 +1,9 @@
-// Package audit checks the objects of a bucket, and finds what the guard can't prevent: writes
-// and deletes that bypassed it, numbers that went down, counters that were rolled back,
-// abandoned uploads.
+// Package audit checks the objects of a bucket, and finds what s3fence cannot prevent: writes and
+// deletes that bypassed it, token numbers that decreased, counters that were rolled back, and abandoned
+// uploads.
 //
-// It reads listings and metadata, never bytes, and changes nothing except to abort uploads
-// on request. Its memory use is bounded, however many objects and versions there are.
+// It reads listings and metadata, never object content, and changes nothing except to abort uploads on
+// request. Its memory use is bounded, however many objects and versions there are.
 package audit
 
 import (
@@ -20,46 +20,46 @@ type Kind string
 
 // The kinds of findings. They are violations unless stated otherwise.
 const (
-	// Unfenced: an object that has no fence record. For an older version it is a warning if a
-	// fenced version precedes it, and otherwise info: the key was adopted. It is also info for
-	// s3fence's own objects that need no record.
+	// Unfenced is an object that has no fence record. For an older version it is a warning if a fenced
+	// version precedes it, and otherwise info: the key was adopted. It is also info for s3fence's own
+	// objects that need no record.
 	Unfenced Kind = "unfenced"
-	// CorruptRecord: a fence record that does not parse.
+	// CorruptRecord is a fence record that does not parse.
 	CorruptRecord Kind = "corrupt-record"
-	// WentDown: a version that has a lower number than an older one.
+	// WentDown is a version that has a lower number than an older one.
 	WentDown Kind = "number-went-down"
-	// SameNumber: two versions from different writes with the same number and sequence. If
-	// both are the same write, the object was copied, and it is a warning.
+	// SameNumber means that two versions from different writes have the same number and sequence. If both
+	// are the same write, the object was copied, and it is a warning.
 	SameNumber Kind = "same-number"
-	// MixedIssuer: versions of one key with numbers from different issuers, or a newest
-	// version that is not from its scope's current counter. An adoption can cause this, so it
-	// is a warning unless a replaced issuer reappears.
+	// MixedIssuer means that versions of one key have numbers from different issuers, or that the newest
+	// version is not from its scope's current counter. An adoption can cause this, so it is a warning
+	// unless a replaced issuer reappears.
 	MixedIssuer Kind = "mixed-issuer"
 	// MixedScope is like MixedIssuer, but for scopes. It also covers, as a violation, a scope
 	// fence that belongs to another scope.
 	MixedScope Kind = "mixed-scope"
-	// AboveCounter: a number that the scope's counter has not issued yet. Reported once for
-	// each key and counter, at the newest version.
+	// AboveCounter is a number that the scope's counter has not issued yet. Reported once for each key
+	// and counter, at the newest version.
 	AboveCounter Kind = "above-counter"
-	// NoCounter: a scope whose counter could not be read, so its numbers could not be checked.
-	// A warning, reported once for each scope.
+	// NoCounter is a scope whose counter could not be read, so its numbers could not be checked. A
+	// warning, reported once for each scope.
 	NoCounter Kind = "no-counter"
-	// FenceLost: a delete marker over a fenced version. It is a warning if the key has been
-	// rewritten since, and info for a file of a published set, whose key is not written again
+	// FenceLost is a delete marker over a fenced version. It is a warning if the key has been rewritten
+	// since, and info for a file of a published set, whose key is not written again
 	// ([publish.Publisher.Discard]).
 	FenceLost Kind = "fence-lost"
-	// Unreadable: a version that the store lists but does not return, for example because it
-	// needs a customer-provided key. A warning.
+	// Unreadable is a version that the store lists but does not return, for example because it needs a
+	// customer-provided key. A warning.
 	Unreadable Kind = "unreadable"
-	// Upload: a multipart upload that is older than Options.OlderThan. A warning.
+	// Upload is a multipart upload that is older than Options.OlderThan. A warning.
 	Upload Kind = "leftover-upload"
-	// Tombstone: a guarded delete. Info.
+	// Tombstone is the object that a guarded delete leaves in a shared scope. Its severity is info.
 	Tombstone Kind = "tombstone"
-	// CorruptLedger: the newest version has a ledger that does not parse, or belongs to
-	// another write. A warning: it only makes a writer wait.
+	// CorruptLedger means that the newest version has a ledger that does not parse, or belongs to another
+	// write. A warning: it only makes a writer wait.
 	CorruptLedger Kind = "corrupt-ledger"
-	// AboveFence: the highest number of a scope is above its scope fence, so it
-	// was written without a claim. Info.
+	// AboveFence means that the highest number of a scope is above its scope fence, so it was written
+	// without a claim. Its severity is info.
 	AboveFence Kind = "above-scope-fence"
 )
 
@@ -107,7 +107,7 @@ type Finding struct {
 	UploadID  string
 	Initiated time.Time
 	Aborted   bool
-	// Record is the version's record, if it has a valid one.
+	// Record is the version's fence record, if it has a valid one.
 	Record *guard.Record
 	// Other is the record it was compared with, from the next older fenced version, the newer
 	// version with the same counter, or the scope fence.
@@ -127,7 +127,7 @@ func (f Finding) String() string {
 	return s + ": " + f.Detail
 }
 
-// maxConcurrency bounds the queue of pending versions, which is allocated at once.
+// maxConcurrency bounds the queue of pending versions, which is allocated up front.
 const maxConcurrency = 4096
 
 // nullVersion is the version id in an unversioned bucket.
@@ -144,7 +144,7 @@ type Options struct {
 	StartAfter string
 	// NewestOnly skips older versions. Default: they are checked if the bucket keeps them.
 	NewestOnly bool
-	// Concurrency is how many versions are requested at once if the listing omits their fence
+	// Concurrency is how many versions are requested concurrently if the listing omits their fence
 	// records, at most 4,096. Default: 32.
 	Concurrency int
 	// Counter returns the issuer of a scope and the last number it issued. It is called once
@@ -156,14 +156,15 @@ type Options struct {
 	// [guard.Guard.Claimed] does. Default: scope fences are not checked.
 	Fence func(ctx context.Context, scope string) (*guard.Record, error)
 	// Exclusive returns the fence of a scope if it is exclusive, and nil if it is shared, as
-	// [guard.Guard.ExclusiveScope] does. Under its prefixes a delete marker is no fault, and the
+	// [guard.Guard.ExclusiveScope] does. Under its prefixes a delete marker is not a violation, and the
 	// writes of one token may come in any order. Default: all scopes count as shared.
 	Exclusive func(ctx context.Context, scope string) (*guard.ExclusiveScope, error)
-	// ExclusiveScopes is called at the first object that was never fenced. Under the prefixes of
-	// these scopes such an object is a warning, since it needs no adoption. Default: none.
+	// ExclusiveScopes lists the exclusive scopes. It is called when the audit finds the first object that
+	// was never fenced. Under the prefixes of these scopes such an object is a warning, since it needs no
+	// adoption. Default: none.
 	ExclusiveScopes func(context.Context) ([]*guard.ExclusiveScope, error)
-	// Since is when all writers began to use the guard. An object that was never fenced is info if
-	// the store dates it earlier, and otherwise a violation, even in an exclusive scope. Default: its
+	// Since is when all writers began to use s3fence. An object that was never fenced is info if it was
+	// last modified before that time, and otherwise a violation, even in an exclusive scope. Default: its
 	// age does not matter.
 	Since time.Time
 	// OlderThan is how old an upload must be to count as abandoned, by this machine's clock
@@ -250,7 +251,7 @@ type auditor struct {
 	visit func(Finding) error
 	begun time.Time
 	sum   Summary
-	// retries applies the guard's retry policy. It writes nothing.
+	// retries applies the Guard's retry policy. It writes nothing.
 	retries *guard.Guard
 
 	keepsVersions guard.Versioning

@@ -11,7 +11,7 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// An audit finds an object that was written without the guard.
+// An audit finds an object that was written without s3fence.
 func ExampleRun() {
 	local, remove := embedded()
 	defer remove()
@@ -70,8 +70,8 @@ func ExampleNewTable() {
 	// <nil>
 }
 
-// embedded opens the embedded store, which is an issuer too, in a temporary folder. The examples
-// leave out the errors of their preparation.
+// embedded opens the embedded store, which is also an issuer, in a temporary directory. The examples
+// omit error handling in their setup code.
 func embedded() (local *localstack.Local, remove func()) {
 	dir, err := os.MkdirTemp("", "s3fence-example-*")
 	if err == nil {

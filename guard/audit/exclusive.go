@@ -10,14 +10,15 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// isExclusiveFence reports whether r is the record of the fence of an exclusive scope, or of one that
-// was left. No counter issued its number. A table has no other metadata to tell by.
+// isExclusiveFence reports whether r is the record of the fence of an exclusive scope, or of a scope
+// that was left. No counter issued its number. The number identifies it, because a Table has no other
+// metadata.
 func (k *keyState) isExclusiveFence(r guard.Record) bool {
 	return r.Number == math.MaxInt64 && strings.HasPrefix(k.own, "scopes/")
 }
 
 // exclusive returns the fence of a scope, nil if the scope is shared. A fence that is missing or
-// damaged is reported once, and nil too.
+// damaged is reported once, and also yields nil.
 func (a *auditor) exclusive(ctx context.Context, name string) (*guard.ExclusiveScope, error) {
 	s := a.scope(name)
 	if s.asked || guard.ParentScope(name) != "" || a.o.Exclusive == nil {
@@ -29,7 +30,7 @@ func (a *auditor) exclusive(ctx context.Context, name string) (*guard.ExclusiveS
 	if r, ok := errors.AsType[*guard.Refusal](err); ok {
 		if kind, ok := fenceFaults[r.Reason]; ok {
 			s.broken = true
-			key := a.key // the finding is not about it
+			key := a.key // the finding is not about the current key
 			defer func() { a.key = key }()
 			a.key = nil
 			return nil, a.found(Finding{Kind: kind, Severity: Violation, Key: r.Key, URL: r.URL, Detail: r.Detail + "; token reconcile rebuilds it"})
@@ -53,7 +54,7 @@ func (a *auditor) ownerOf(ctx context.Context) (string, error) {
 	if !a.listedOwners {
 		var err error
 		a.listedOwners = true
-		// Without them the finding is only more severe.
+		// If the listing fails, the finding is only more severe.
 		a.owners, err = a.o.ExclusiveScopes(ctx)
 		if ctx.Err() != nil {
 			return "", ctx.Err()
@@ -69,8 +70,8 @@ func (a *auditor) ownerOf(ctx context.Context) (string, error) {
 	return "", nil
 }
 
-// wentBack reports an exclusive fence that is below a number in the objects. Every writer claims
-// there, so an older fence was restored.
+// wentBack reports an exclusive fence that is below a number in the objects. Every writer in an
+// exclusive scope claims it first, so an older fence was restored.
 func (a *auditor) wentBack(ctx context.Context, name string, s *scopeState) error {
 	below := func(f *guard.ExclusiveScope) bool {
 		return f != nil && f.Issuer == s.highest.Issuer && f.Number < s.highest.Number
@@ -78,7 +79,7 @@ func (a *auditor) wentBack(ctx context.Context, name string, s *scopeState) erro
 	if !below(s.exclusive) {
 		return nil
 	}
-	s.asked = false // an owner may have begun since it was read
+	s.asked = false // an owner may have begun since the fence was read
 	f, err := a.exclusive(ctx, name)
 	if err != nil || !below(f) {
 		return err

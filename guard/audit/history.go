@@ -32,7 +32,7 @@ type Version struct {
 	LastModified        time.Time
 	// Found are the findings at this version.
 	Found []Mark
-	// Skipped versions are left out between this one and the next newer one.
+	// Skipped is the number of versions omitted between this one and the next newer one.
 	Skipped int64
 
 	keep bool

@@ -40,7 +40,7 @@ type fenced struct {
 	record    guard.Record
 	version   string
 	above     bool // already reported as above its counter
-	exclusive bool // its scope is, and owns the key
+	exclusive bool // its scope is exclusive, and owns the key
 }
 
 // A run is a series of similar versions.
@@ -195,7 +195,7 @@ func (a *auditor) compare(f *fenced) error {
 	return nil
 }
 
-// order checks that the numbers of one counter rise.
+// order checks that the numbers of one counter increase from one version to the next.
 func (a *auditor) order(newer, older *fenced) error {
 	n := newer.record
 	o := older.record
@@ -204,7 +204,7 @@ func (a *auditor) order(newer, older *fenced) error {
 	case order > 0:
 		return nil
 	case n.Number == o.Number && n != o && (newer.exclusive || a.key.isExclusiveFence(n)):
-		return nil // gateways don't order by sequence, and a real delete forgets it
+		return nil // gateways don't order by sequence, and a delete without a tombstone loses the sequence
 	case order < 0:
 		t = a.about(newer.version, WentDown, Violation, "the number went down: %s was written after %s (scope %s)", n.Label(), o.Label(), n.Scope)
 	case n == o:
@@ -238,7 +238,7 @@ func (a *auditor) closeRuns(ctx context.Context, under *fenced) error {
 		other = &under.record
 		beneath = fmt.Sprintf("token %s (scope %s)", other.Label(), other.Scope)
 	}
-	// Whoever has left a scope deletes and writes its keys without the guard.
+	// After a scope has been left, its keys are expected to be written and deleted without s3fence.
 	left := other != nil && u.n+d.n > 0 && k.own == "" && a.wasLeft(ctx, other.Scope)
 	if d.n > 0 && under != nil && !under.exclusive && !left {
 		t := a.about(d.last, FenceLost, Violation, "it was deleted without the guard, and the number with it: %s", beneath)
@@ -258,7 +258,8 @@ func (a *auditor) closeRuns(ctx context.Context, under *fenced) error {
 			return err
 		}
 	}
-	// Each claimed scope has a list of owners, and each proven store the objects of its check.
+	// A scope's list of owners, and the objects used to detect a changed store, have no fence records by
+	// design.
 	if u.n == 0 || strings.HasPrefix(k.own, "claims/") || strings.HasPrefix(k.own, recheck.Folder) {
 		return nil
 	}

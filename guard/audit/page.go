@@ -25,9 +25,9 @@ type PageOptions struct {
 // DefaultMaxKeys is how many keys a page draws.
 const DefaultMaxKeys = 1000
 
-// A Page draws an audit: the findings, and for each key the timeline of its owners and
-// numbers. It is one HTML file that loads nothing and runs no script. It holds a bounded
-// number of keys. It is not safe for concurrent use.
+// A Page renders an audit report: the findings, and for each key the timeline of its owners and
+// numbers. It is one HTML file that loads nothing and runs no script. It holds a bounded number of
+// keys. It is not safe for concurrent use.
 type Page struct {
 	o     PageOptions
 	url   string

@@ -22,7 +22,7 @@ type scopeState struct {
 	issuer guard.IssuerID
 	number int64
 
-	asked     bool                  // whether it is exclusive
+	asked     bool                  // Options.Exclusive has been called
 	exclusive *guard.ExclusiveScope // nil for a shared scope
 	broken    bool                  // the scope is exclusive, and its bad fence has been reported
 

@@ -15,8 +15,8 @@ import (
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
-// A Table lists versions that a query engine has selected from S3's own tables of a
-// bucket: CSV with a line of column names, as Athena and DuckDB write it.
+// A Table lists versions that a query engine has selected from S3's own tables of a bucket: CSV with a
+// header row, as Athena and DuckDB write it.
 //
 // The columns are named as in those tables: key, and optionally version_id, is_delete_marker,
 // size, last_modified_date, e_tag and bucket. fence_token and fence_recent hold the user
@@ -162,7 +162,7 @@ func (t *Table) read() (err error) {
 	}
 }
 
-// failed explains an error of reading.
+// failed explains a read error.
 func (t *Table) failed(err error) error {
 	var bad *csv.ParseError
 	switch {

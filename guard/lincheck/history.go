@@ -52,9 +52,9 @@ type History struct {
 	// LosesRecords declares that the store under test may drop metadata: a read without a
 	// record then only has to have the right content.
 	LosesRecords bool
-	// HidesAnswers declares that an intermediary may send a request twice and pass on the
-	// second answer only. A 412 may then be the answer to a write that was applied. A writer
-	// that was refused as stale, or could not observe the object again, can't know.
+	// HidesAnswers declares that an intermediary may send a request twice and pass on the second response
+	// only. A 412 may then be the response to a write that was applied. A writer that was refused as
+	// stale, or could not observe the object again, can't know.
 	HidesAnswers bool
 
 	mu    sync.Mutex
@@ -213,7 +213,7 @@ func short(r guard.Record) string { return fmt.Sprintf("%s/%.6s", r.Fence(), r.W
 
 func (st step) String() string { return string(st.effect) + ": " + st.op.String() }
 
-// String describes the op and its answer in one line.
+// String describes the op and its result in one line.
 func (o *Op) String() string {
 	switch {
 	case o.Kind == "put" && o.Err == nil:

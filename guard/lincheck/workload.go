@@ -181,7 +181,7 @@ func (w *Workload) write(ctx context.Context, h *History, s *shared, client int)
 		w.Sleep(Pause(r)) // an owner that is slow to begin
 		for range 3 {
 			done := w.put(ctx, h, r, client, op, own)
-			// Keep the id that identifies the write, even if the guard generated it.
+			// Keep the id that identifies the write, even if the Guard generated it.
 			s.mu.Lock()
 			own.opts.WriteID = done.Offered.WriteID
 			s.mu.Unlock()

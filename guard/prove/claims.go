@@ -136,7 +136,7 @@ func sameBytes(ctx context.Context, s *stage) error {
 		}
 		err := newer.put(ctx, "before", 2)
 		if errors.Is(err, guard.ErrRepeatableETag) {
-			return "other", nil // the guard refuses the earlier bytes for now, which is also safe
+			return "other", nil // s3fence refuses the earlier content for now, which is also safe
 		}
 		return "before", err
 	})

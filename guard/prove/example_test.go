@@ -10,7 +10,7 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// A claim holds with the guard, and breaks without it.
+// A guarantee holds with s3fence, and breaks without it.
 func ExampleRun() {
 	local, remove := embedded()
 	defer remove()
@@ -29,8 +29,8 @@ func ExampleRun() {
 	// without the guard: true, holds: false, broken: true
 }
 
-// embedded opens the embedded store, which is an issuer too, in a temporary folder. The examples
-// leave out the errors of their preparation.
+// embedded opens the embedded store, which is also an issuer, in a temporary directory. The examples
+// omit error handling in their setup code.
 func embedded() (local *localstack.Local, remove func()) {
 	dir, err := os.MkdirTemp("", "s3fence-example-*")
 	if err == nil {

@@ -32,9 +32,10 @@ func (t Target) allowsExclusive(ctx context.Context) bool {
 type withholding struct {
 	guard.Store
 	guard.LimitedDeleter
-	// on keeps back every request that changes an object other than a fence.
+	// on makes the store withhold every request that changes an object other than a fence.
 	on bool
-	// late send those requests, as if they had been signed that long ago.
+	// late holds a function for each withheld request, which sends it as if it had been signed the given
+	// duration ago.
 	late []func(ago time.Duration) error
 }
 
@@ -72,8 +73,8 @@ func (w *withholding) DeleteWithin(ctx context.Context, key string, req guard.De
 	return guard.PutResult{}, errLost
 }
 
-// inExclusive runs a scenario with two owners of an exclusive scope that owns prefix, below the
-// stage's folder. Neither waits. The older one sends its requests through the withholding store.
+// inExclusive runs a scenario with two owners of an exclusive scope that owns prefix, below the stage's
+// prefix. Neither waits. The older one sends its requests through the withholding store.
 func inExclusive(ctx context.Context, s *stage, prefix string, scenario func(old, newer *owner, w *withholding) error) (err error) {
 	old, newer, err := s.owners()
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// held wraps a store. It can hold the next deciding request until others have written, as if
-// the process were paused, or drop its response.
+// held wraps a store. It can hold the next committing request until others have written, as if the
+// process were paused, or drop its response.
 type held struct {
 	guard.Store
 	mu sync.Mutex

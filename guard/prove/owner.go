@@ -11,7 +11,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A stage is where one claim is tested. It has its own folder, scope fence and counter.
+// A stage is where one claim is tested. It has its own prefix, scope fence and counter.
 type stage struct {
 	store   *held
 	folder  string
@@ -69,7 +69,7 @@ func (o *owner) put(ctx context.Context, body string, sequence int64) error {
 	return err
 }
 
-// write puts the object, with the guard or, on a plain stage, without.
+// write puts the object through the Guard or, on a plain stage, directly.
 func (o *owner) write(ctx context.Context, tok guard.Token, body string, opts guard.PutOptions) (guard.Outcome, error) {
 	if !o.plain {
 		res, err := o.guard.Put(ctx, tok, o.key(), guard.Bytes([]byte(body)), &opts)
@@ -77,7 +77,7 @@ func (o *owner) write(ctx context.Context, tok guard.Token, body string, opts gu
 	}
 	req := guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(body))}
 	if !tok.IsZero() {
-		// The checks read this record. A real program without the guard would not write it.
+		// The checks read this record. A real program without s3fence would not write it.
 		req.Headers.Metadata = map[string]string{guard.RecordKey: guard.Record{
 			Issuer: tok.Issuer(), Scope: tok.Scope(), Number: tok.Number(), Sequence: max(opts.Sequence, 1),
 			WriteID: opts.WriteID, State: guard.Live,
@@ -97,7 +97,7 @@ func (o *owner) remove(ctx context.Context) error {
 
 func (o *owner) claim(ctx context.Context) error {
 	if o.plain {
-		return nil // there are no claims without the guard
+		return nil // there are no claims without s3fence
 	}
 	_, err := o.guard.Claim(ctx, o.tok, nil)
 	return err

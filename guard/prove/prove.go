@@ -1,5 +1,5 @@
-// Package prove tests the guard's guarantees on your own store. Each claim is a short scenario
-// with two owners that uses real requests to try to break the guarantee.
+// Package prove tests s3fence's guarantees on your own store. Each guarantee, called a claim here, is
+// tested by a short scenario with two owners that uses real requests to try to break it.
 package prove
 
 import (
@@ -16,7 +16,7 @@ import (
 	"github.com/s3fence/s3fence/internal/s3text"
 )
 
-// A Claim is one sentence of the guarantee.
+// A Claim is one guarantee that [Run] can test. It is unrelated to claiming a scope.
 type Claim struct {
 	// Name identifies the claim on the command line.
 	Name string
@@ -48,12 +48,12 @@ type Target struct {
 	Store guard.Store
 	// Profile is as in [guard.Options].
 	Profile guard.ProfileSource
-	// Prefix is where the objects go: under a random folder below it, which is removed at the
-	// end. In a bucket that keeps versions, the versions stay.
+	// Prefix is where the test objects are written. Run uses a random prefix below it, and deletes the
+	// objects at the end. In a versioned bucket, their versions remain.
 	Prefix string
 	Logger *slog.Logger
-	// Plain runs the scenarios without the guard, so writes overwrite whatever is there. The
-	// failures that the guard prevents then occur, and the claims break.
+	// Plain runs the scenarios without s3fence, so writes overwrite whatever is there. The failures that
+	// s3fence prevents then occur, and the claims break.
 	Plain bool
 	// Exclusive adds [ExclusiveClaims] to a run of all claims. If the store can't have exclusive
 	// scopes, they are left out with a warning.
@@ -131,7 +131,7 @@ const (
 	settleTime = time.Second
 )
 
-// CleanUp calls remove with its own timeout, since ctx may have ended. If it has, remove is
+// CleanUp calls remove with its own timeout, since ctx may have ended. If ctx has ended, remove is
 // called again a little later: a request that the interrupt cut off may still reach the store.
 func CleanUp(ctx context.Context, remove func(context.Context) error) error {
 	interrupted := ctx.Err() != nil
@@ -148,7 +148,7 @@ func CleanUp(ctx context.Context, remove func(context.Context) error) error {
 	return err
 }
 
-// remove removes everything below the folder, uploads too.
+// remove deletes all objects and incomplete uploads under a prefix.
 func remove(ctx context.Context, store guard.Store, folder string) error {
 	var errs []error
 	for l, err := range store.List(ctx, guard.ListOptions{Prefix: folder}) {

@@ -9,8 +9,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A scratch store hides the folder at the top of its bucket in which scopes find each other. The scope
-// of a scenario may lie inside a prefix that a real one owns, and must leave no sign behind.
+// A scratch store hides the bucket's top-level .s3fence/ prefix, through which scopes find each other.
+// A scenario's scope may be inside a prefix that a real scope owns, and must not write a sign there.
 type scratch struct{ guard.Store }
 
 func hidden(key string) bool { return strings.HasPrefix(key, guard.OwnPrefix) }

@@ -18,20 +18,21 @@ import (
 type DownloadOptions struct {
 	// PartSize is as in [guard.DownloadOptions].
 	PartSize int64
-	// Concurrency is how many files are read at once. Default: 16.
+	// Concurrency is how many files are read concurrently. Default: 16.
 	Concurrency int
 	// Progress is as in [guard.DownloadOptions], but covers all files together.
 	Progress func(n int64)
 }
 
-// Download downloads the files of a set into the folder dir. Nothing is ever
-// written outside it, whatever names the manifest has.
+// Download downloads the files of a set into the directory dir. Nothing is ever written outside it,
+// whatever names the manifest has.
 //
-// All files are first downloaded next to their destination, and verified with the manifest's
-// checksums. Then, if dir does not exist, it appears with all files or not at all. If it
-// exists, the files are moved into place one by one. A mix remains only if the process ends or
-// the file system fails during this step, and the next download repairs it. Other files in dir
-// stay. A file gets the owner, group and mode of the one that it replaces, as far as this process may give them.
+// All files are first downloaded next to their destination, and verified with the manifest's checksums.
+// Then, if dir does not exist, it appears with all files or not at all. If it exists, the files are
+// moved into place one by one. A mix of old and new files remains only if the process ends or the file
+// system fails during this step, and the next download repairs it. Other files in dir stay. A file gets
+// the owner, group and mode of the one that it replaces, as far as this process is permitted to set
+// them.
 //
 // Errors are those of [guard.Guard.Get] and of the file system. ErrNotFound means that the
 // set's files were removed after it was resolved.
@@ -71,7 +72,7 @@ type setDownload struct {
 	o     DownloadOptions
 	names []string // local file names
 	root  *os.Root
-	stage string // the folder in root that they are downloaded to
+	stage string // the directory in root that they are downloaded to
 }
 
 // localize computes the local file names.
@@ -86,8 +87,8 @@ func (d *setDownload) localize() error {
 	return nil
 }
 
-// open creates the staging folder in dir, or next to dir if dir does not exist. into is the
-// name that the folder is later renamed to, or "" if the files move into dir one by one.
+// open creates the staging directory in dir, or next to dir if dir does not exist. into is the name
+// that the directory is later renamed to, or "" if the files move into dir one by one.
 func (d *setDownload) open(dir string) (into string, err error) {
 	dir = filepath.Clean(fspath.Resolve(dir))
 	fi, err := os.Stat(dir)
@@ -121,8 +122,8 @@ func (d *setDownload) fetch(ctx context.Context, into string) error {
 	})
 }
 
-// file downloads one file to the staging folder. replaces says whether the root is the destination, and so
-// may have a file of that name.
+// file downloads one file to the staging directory. replaces says whether the root is the destination,
+// and so may have a file of that name.
 func (d *setDownload) file(ctx context.Context, f SetFile, name string, replaces bool) (err error) {
 	var old fs.FileInfo
 	if replaces {
@@ -162,7 +163,7 @@ func (d *setDownload) file(ctx context.Context, f SetFile, name string, replaces
 	return to.Sync()
 }
 
-// place moves the files into place. If it fails, it leaves no empty folder of its own, which would
+// place moves the files into place. If it fails, it leaves no empty directory of its own, which would
 // be in the way of a later set's file.
 func (d *setDownload) place(into string) (err error) {
 	if into != "" {
@@ -172,7 +173,7 @@ func (d *setDownload) place(into string) (err error) {
 	defer func() {
 		if err != nil {
 			for _, folder := range slices.Backward(made) {
-				_ = d.root.Remove(folder) // it stays if a file has arrived
+				_ = d.root.Remove(folder) // fails if a file has been moved into it
 			}
 		}
 	}()
@@ -194,7 +195,7 @@ func (d *setDownload) place(into string) (err error) {
 	return nil
 }
 
-// missingFolders returns those of folder and its parents that don't exist, parents first.
+// missingFolders returns the directories along the given path that don't exist, parents first.
 func (d *setDownload) missingFolders(folder string) []string {
 	if _, err := d.root.Lstat(folder); folder == "." || !errors.Is(err, fs.ErrNotExist) {
 		return nil

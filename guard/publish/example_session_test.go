@@ -54,8 +54,8 @@ func ExamplePublisher_Resolve() {
 	// Output: sales.csv: berlin,3
 }
 
-// embedded opens the embedded store, which is an issuer too, in a temporary folder. The examples
-// leave out the errors of their preparation.
+// embedded opens the embedded store, which is also an issuer, in a temporary directory. The examples
+// omit error handling in their setup code.
 func embedded() (local *localstack.Local, remove func()) {
 	dir, err := os.MkdirTemp("", "s3fence-example-*")
 	if err == nil {

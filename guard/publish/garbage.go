@@ -24,22 +24,22 @@ type GarbageOptions struct {
 // Garbage is a file that no manifest refers to or ever will.
 type Garbage struct {
 	Key, URL string
-	// Number of the publish that sent it.
+	// Number is the token number of the publish that uploaded the file.
 	Number       int64
 	Size         int64
 	LastModified time.Time
-	// Kept is how much longer it stays for readers; 0 if it may be removed.
+	// Kept is how much longer the file should be kept for readers, or 0 if it may be removed.
 	Kept time.Duration
 
-	// owner is the current token of the dataset's scope, if that is exclusive.
+	// owner is the current token of the dataset's scope, if the scope is exclusive.
 	owner guard.Token
 }
 
-// Garbage yields the unused files of a dataset: those that its manifest doesn't refer to
-// and whose number is below the manifest's. Their owners have published something else
-// since, or can't publish any more. Files with the manifest's number or a higher one are
-// not garbage: their publish may be running, or may have committed although its answer was
-// lost. This stays true while Garbage runs, since the manifest's number only rises.
+// Garbage yields the unused files of a dataset: those that its manifest doesn't refer to and whose
+// number is below the manifest's. Their owners have published something else since, or can't publish
+// any more. Files with the manifest's number or a higher one are not garbage: their publish may be
+// running, or may have committed although its response was lost. This stays true while Garbage runs,
+// since the manifest's number never decreases.
 //
 // A file may be removed when both it and the manifest are older than Keep, so readers that
 // resolved the previous manifest had that long to read. Keep must therefore be shorter than
@@ -47,9 +47,9 @@ type Garbage struct {
 // tombstone counts as the manifest; if there is neither, the error is ErrNotFound. An error
 // from [Publisher.Resolve] or the listing ends the sequence.
 //
-// Another counter that takes the dataset over can begin lower: by an adoption, or as the new owner of
-// a copy or of what a scope has left. So unless the manifest is that of the dataset's exclusive owner,
-// a file of another counter is never garbage.
+// A different counter can take over the dataset with lower numbers, either through an adoption, or as
+// the new owner of a copy or of the data of a scope that was left. A file from another counter is
+// therefore never garbage, unless the manifest belongs to the exclusive scope that owns the dataset.
 func (p *Publisher) Garbage(ctx context.Context, dataset string, opts *GarbageOptions) iter.Seq2[Garbage, error] {
 	keep := DefaultKeep
 	if opts != nil && opts.Keep != 0 {
@@ -83,7 +83,7 @@ func (p *Publisher) garbage(ctx context.Context, dataset string, keep time.Durat
 				return err
 			}
 			path := l.Key[len(dataPrefix(dataset)):]
-			number, _, ok := inFolder(path) // other folders may hold other datasets
+			number, _, ok := inFolder(path) // other prefixes may hold other datasets
 			garbage := ok && number < m.Record.Number && !used[l.Key]
 			if garbage && owner.IsZero() {
 				folder, _, _ := strings.Cut(path, "/")
@@ -104,13 +104,13 @@ func (p *Publisher) garbage(ctx context.Context, dataset string, keep time.Durat
 	})
 }
 
-// A counterCheck finds out whether the numbers of a dataset's folders can be compared with its manifest's.
-// One publish has written each folder, so one file answers for those that follow it there.
+// A counterCheck determines whether the numbers in a dataset's data prefixes can be compared with its
+// manifest's number. Each prefix was written by one publish, so checking one of its files is enough.
 type counterCheck struct {
 	g        *guard.Guard
 	manifest guard.Record
 
-	folder string // the last one that was asked about
+	folder string // the prefix that was checked last
 	same   bool
 }
 
@@ -149,7 +149,8 @@ func (p *Publisher) owner(ctx context.Context, scope string, issuer guard.Issuer
 	return tok.Exclusive(p.g.Home())
 }
 
-// discardAsOwner removes a file under a permit. A newer owner makes it no less garbage.
+// discardAsOwner removes a file under a permit. After a takeover the file is still garbage, so the
+// delete is retried with the new owner's token.
 func (p *Publisher) discardAsOwner(ctx context.Context, f Garbage) (requests int, err error) {
 	for tok := f.owner; ; {
 		res, err := p.g.Delete(ctx, tok, f.Key, &guard.DeleteOptions{Absent: true})
@@ -168,15 +169,14 @@ func (p *Publisher) discardAsOwner(ctx context.Context, f Garbage) (requests int
 // Discard removes a file that [Publisher.Garbage] has yielded, even one with Kept set, and
 // returns how many requests it took.
 //
-// It is a plain delete, and needs no token. No tombstone is
-// needed: the key contains the number and the write id of its only publish, so no other
-// publish writes it. If a late owner writes it again, no manifest accepts its number any more,
-// and the file is garbage again. So removed files leave nothing behind. If the bucket keeps
-// versions, the bytes stay under a delete marker until a lifecycle rule removes them. Errors
-// come from the store or the context.
+// Discard sends a plain delete, and needs no token. No tombstone is needed: the key contains the number
+// and the write id of its only publish, so no other publish writes it. If a stale owner writes it
+// again, no manifest accepts its number any more, and the file is garbage again. So removed files leave
+// nothing behind. If the bucket keeps versions, the bytes stay under a delete marker until a lifecycle
+// rule removes them. Errors come from the store or the context.
 //
-// In an exclusive scope under the Guard's root, it joins the current owner, whom it does not
-// depose, and deletes under a permit. Call [guard.Guard.Release] after the last file.
+// In an exclusive scope under the Guard's root, Discard deletes under a permit with the current owner's
+// token, so it does not fence out that owner. Call [guard.Guard.Release] after the last file.
 func (p *Publisher) Discard(ctx context.Context, f Garbage) (requests int, err error) {
 	if number, _, ok := DataKey(f.Key); !ok || number != f.Number {
 		return 0, invalid("%q is not garbage", f.Key)

@@ -28,8 +28,8 @@ const (
 type SetFile struct {
 	// Name is the path within the set, with slashes.
 	Name string
-	// Folder is the file's folder below <dataset>/data/: the <number>-<write id> of the
-	// publish that sent it.
+	// Folder is the path segment below <dataset>/data/ that contains the file: the <number>-<write id> of
+	// the publish that uploaded it.
 	Folder string
 	Size   int64
 	// Checksum of the bytes, always CRC32C.
@@ -47,7 +47,7 @@ func (f SetFile) Key(dataset string) string { return dataPrefix(dataset) + f.Fol
 
 const numberDigits = 20
 
-// setFolder is the folder that a publish sends its files to.
+// setFolder returns the path segment under which a publish uploads its files.
 func setFolder(number int64, id guard.WriteID) string {
 	return fmt.Sprintf("%0*d-%s", numberDigits, number, id)
 }
@@ -81,7 +81,7 @@ func DataKey(key string) (number int64, id guard.WriteID, ok bool) {
 	}
 }
 
-// inFolder is DataKey for a path that begins with the folder of a publish.
+// inFolder is DataKey for a path that begins with a segment from setFolder.
 func inFolder(path string) (number int64, id guard.WriteID, ok bool) {
 	folder, name, _ := strings.Cut(path, "/")
 	number, id, err := parseFolder(folder)
@@ -179,8 +179,9 @@ func (m manifestJSON) check() (err error) {
 	return err
 }
 
-// parseManifest reads an untrusted manifest, and refuses one that a writer would not have
-// written. Its writer is also in the object's record, unless it was adopted since.
+// parseManifest reads an untrusted manifest, and refuses one that a writer would not have written. It
+// returns only the files: the object's fence record also identifies the writer, unless the object has
+// since been adopted.
 func parseManifest(dataset string, b []byte) ([]SetFile, error) {
 	if !utf8.Valid(b) {
 		return nil, errors.New("it is not UTF-8")

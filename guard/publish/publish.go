@@ -1,5 +1,5 @@
-// Package publish commits files that belong together as one set: readers find the previous
-// set or the new one, never a mix.
+// Package publish atomically commits a set of related files: readers find the previous set or the new
+// one, never a mix.
 //
 // It uses only what package guard exports: files are put like any others, and the manifest
 // that makes them a set is one guarded write, [guard.Guard.Edit].
@@ -42,8 +42,8 @@ type File struct {
 	// Name is the relative path within the set, with slashes. No element may be empty, "." or "..".
 	Name        string
 	ContentType string
-	// Open returns the bytes, which must not change, and a function that releases them, or nil;
-	// its error fails the publish. Open is called when the file is sent.
+	// Open returns the file's content, which must not change, and an optional function that releases it.
+	// An error from either function fails the publish. Open is called when the file is uploaded.
 	Open func() (body guard.Body, done func() error, err error)
 }
 
@@ -52,9 +52,10 @@ type Options struct {
 	// Append keeps the files of the current set, except those whose names are published
 	// again. Default: the new set replaces it.
 	Append bool
-	// Adopt is as in [guard.PutOptions], for the manifest alone. It publishes a dataset again whose manifest has
-	// expired, or was deleted without the guard. It also replaces an unfenced manifest.json, whatever that holds.
-	// It is [guard.ErrInvalid] with Append, since the files of the former set would be missing.
+	// Adopt is as in [guard.PutOptions], but applies only to the manifest. Set it to republish a dataset
+	// whose manifest has expired or was deleted without s3fence. It also replaces a manifest.json that
+	// has no fence record, whatever its content. Combining Adopt with Append returns [guard.ErrInvalid],
+	// because the files of the previous set would be missing.
 	Adopt bool
 	// SSE, SSEKMSKeyID, Sequence and WriteID are as in [guard.PutOptions], for all files and
 	// the manifest. With the same token, WriteID and files, an interrupted publish sends only the
@@ -64,16 +65,17 @@ type Options struct {
 	WriteID          guard.WriteID
 	// PartSize is as in [guard.PutOptions].
 	PartSize int64
-	// Concurrency is how many files are sent at once. Default: 16.
+	// Concurrency is how many files are sent concurrently. Default: 16.
 	Concurrency int
-	// Sent is called for each file that is stored, and for the one whose error ends the
-	// publish. It is called by many goroutines at once.
+	// Sent is called for each file that is stored, and for the one whose error ends the publish. It is
+	// called concurrently from many goroutines.
 	Sent func(f SetFile, res guard.Result, err error)
-	// DryRun observes and decides but does not write.
+	// DryRun makes the same checks as a real publish, but writes nothing.
 	DryRun bool
-	// Hook is as in [guard.PutOptions], for the manifest alone.
+	// Hook is as in [guard.PutOptions], but applies only to the manifest.
 	Hook *guard.WriteHook
-	// Stamp is as in [guard.PutOptions]. No file waits, but the Stamp must learn which bytes were sent.
+	// Stamp is as in [guard.PutOptions]. Published files never have to wait, but the Stamp must record
+	// which content was sent.
 	Stamp *guard.Stamp
 }
 
@@ -87,15 +89,14 @@ type Published struct {
 	Files []SetFile
 }
 
-// Publish makes files the current set of a dataset in one step: readers that resolve it
+// Publish atomically makes files the current set of a dataset: readers that resolve it
 // ([Publisher.Resolve]) get the previous set or this one, never a mix.
 //
-// The files are sent first, to keys that no other publish writes,
-// <dataset>/data/<number>-<write id>/<name>. Nothing refers to them until the manifest,
-// <dataset>/manifest.json, is replaced by one guarded write. So the manifest of a late older
-// owner is refused, wherever it was paused, and the files that it sent are never seen. The
-// manifest contains the write id, so the ETag rule holds on every store. Where possible,
-// Publish detects that the manifest would be refused before it sends anything.
+// The files are sent first, to keys that no other publish writes, <dataset>/data/<number>-<write
+// id>/<name>. Nothing refers to them until the manifest, <dataset>/manifest.json, is replaced by one
+// guarded write. A stale owner's manifest is therefore refused, no matter when that owner was paused,
+// and readers never see its files. The manifest contains the write id, so its ETag is unique on every
+// store. Where possible, Publish detects that the manifest would be refused before it sends anything.
 //
 // If a file fails, Publish stops and commits nothing. The files that were sent stay until
 // the same publish is repeated with its WriteID, or until they are [Publisher.Garbage]. An
@@ -103,9 +104,9 @@ type Published struct {
 //
 // In an exclusive scope, call [guard.Guard.Release] after the last publish.
 //
-// A set has at most [MaxFiles] files and its manifest less than [MaxManifest]
-// bytes. Errors are those of [guard.Guard.Put]. [guard.ErrOutcomeUnknown] is about the
-// manifest, never about a file. The same WriteID with different files is [guard.ErrReplayed].
+// A set has at most [MaxFiles] files and its manifest less than [MaxManifest] bytes. Errors are those
+// of [guard.Guard.Put]. [guard.ErrOutcomeUnknown] is about the manifest, never about a file. Reusing a
+// WriteID with different files returns [guard.ErrReplayed].
 func (p *Publisher) Publish(ctx context.Context, tok guard.Token, dataset string, files []File, opts *Options) (Published, error) {
 	run := publication{Publisher: p, tok: tok, dataset: dataset, files: files}
 	if opts != nil {
@@ -126,9 +127,9 @@ func (p *Publisher) Publish(ctx context.Context, tok guard.Token, dataset string
 	return set, err
 }
 
-// Check reports what [Publisher.Publish] refuses without a request, as [guard.ErrInvalid]:
-// names and options that no token of scope can publish. Call it before taking a token to avoid
-// wasting one.
+// Check returns the errors that [Publisher.Publish] can detect without a request. It returns
+// [guard.ErrInvalid] for names and options that no token of scope could publish. Call Check before
+// taking a token to avoid wasting one.
 func Check(scope, dataset string, files []File, opts *Options) error {
 	run := publication{dataset: dataset, files: files}
 	if opts != nil {
@@ -160,8 +161,8 @@ func (p *publication) check(scope string, number int64) error {
 	return checkSet(p.dataset, p.set)
 }
 
-// PublishIn is Publish with a session's token and its next sequence; opts must not
-// name another.
+// PublishIn is like [Publisher.Publish], but uses a session's token and its next sequence. opts must
+// not set Sequence.
 func (p *Publisher) PublishIn(ctx context.Context, s *guard.Session, dataset string, files []File, opts *Options) (set Published, err error) {
 	var o Options
 	if opts != nil {
@@ -186,7 +187,7 @@ type publication struct {
 	files    []File
 	o        Options
 	again    bool // possibly a retry: the caller supplied the write id
-	observed bool // by the manifest's write
+	observed bool // the manifest's write reports to the Observer
 
 	// set holds the files' manifest entries. Values that are unknown until a file is sent have
 	// placeholders.

@@ -21,9 +21,9 @@ type Manifest struct {
 // Resolve reads the manifest of a dataset, which is its current set. The files are complete
 // until they are removed as [Publisher.Garbage].
 //
-// Errors are those of [guard.Guard.Get], with ErrNotFound for a dataset that was never
-// published or was deleted; [guard.ErrUnfenced] for a manifest that was written without the
-// guard; [guard.ErrCorruptRecord] for an invalid manifest. opts may be nil.
+// Errors are those of [guard.Guard.Get], with ErrNotFound for a dataset that was never published or was
+// deleted; [guard.ErrUnfenced] for a manifest that was written without s3fence;
+// [guard.ErrCorruptRecord] for an invalid manifest. opts may be nil.
 func (p *Publisher) Resolve(ctx context.Context, dataset string, opts *guard.GetOptions) (Manifest, error) {
 	var o guard.GetOptions
 	if opts != nil {

@@ -35,9 +35,9 @@ func Create(name string) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// InFile returns a function for [guard.SessionOptions.Next] that counts in the named file. It
-// is safe for concurrent use. A file that is missing or damaged is an error, since a count that
-// began again would repeat sequences. After [guard.MaxSequence] the error is [guard.ErrInvalid].
+// InFile returns a function for [guard.SessionOptions.Next] that counts in the named file. It is safe
+// for concurrent use. A file that is missing or damaged is an error, since a count that restarted would
+// repeat sequences. After [guard.MaxSequence] the error is [guard.ErrInvalid].
 func InFile(name string) func(context.Context) (int64, error) {
 	var mu sync.Mutex // the file's lock is polled, which is slow among goroutines
 	return func(ctx context.Context) (int64, error) {

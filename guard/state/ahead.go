@@ -3,16 +3,16 @@ package state
 import "time"
 
 const (
-	// minAhead and maxAhead bound how many keys are read at once.
+	// minAhead and maxAhead bound how many keys are read in one query.
 	minAhead, maxAhead = 4, 256
 	// aheadAge is how long rows that were read ahead stay valid: another process may have the
 	// file open.
 	aheadAge = time.Second
 )
 
-// A stretch is a range of keys read from the file at once: uploads visit keys in order, and a
-// query costs more than its rows. It also knows which keys are absent. The File's lock
-// protects all its fields.
+// A stretch is a range of keys read from the file in one query: uploads visit keys in order, and a
+// query costs more than its rows. It also knows which keys are absent. The File's lock protects all its
+// fields.
 type stretch struct {
 	bucket     int64
 	from, to   string // both included

@@ -13,8 +13,8 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// With a state file, the next run replaces a key with one request instead of two, if its ETag
-// can't come back.
+// With a state file, the next run replaces a key with one request instead of two, if its ETag can't
+// recur.
 func ExampleFile_Memory() {
 	local, remove := embedded()
 	defer remove()
@@ -38,8 +38,8 @@ func ExampleFile_Memory() {
 	// tuesday replaced 1 <nil>
 }
 
-// A run is interrupted after its first file, and continues with the second. Package transfer
-// does this for folders.
+// A run is interrupted after its first file, and continues with the second. Package transfer does this
+// for directories.
 func ExampleFile_Resume() {
 	local, remove := embedded()
 	defer remove()
@@ -97,8 +97,8 @@ func ExampleFile_Mirror() {
 	// Output: 5 5d41402a true
 }
 
-// embedded opens the embedded store, which is an issuer too, in a temporary folder. The examples
-// leave out the errors of their preparation.
+// embedded opens the embedded store, which is also an issuer, in a temporary directory. The examples
+// omit error handling in their setup code.
 func embedded() (local *localstack.Local, remove func()) {
 	dir, err := os.MkdirTemp("", "s3fence-example-*")
 	if err == nil {

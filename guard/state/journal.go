@@ -33,7 +33,7 @@ func (e *OtherRunError) Error() string { return e.text }
 // A Run identifies one run of a command over many files. Runs with the same four fields are
 // the same run.
 type Run struct {
-	// Op is the command, Source the folder, Target the URL that it writes to.
+	// Op is the command, Source the directory, Target the URL that it writes to.
 	Op, Source, Target string
 	// Options are the other options that decide what is written where, by their names on
 	// the command line. Options that only decide how, such as the encryption or the part
@@ -50,9 +50,9 @@ func (r Run) options() string {
 	return string(b)
 }
 
-// A Journal records for each file of one run whether it was written, and with which sequence
-// and write id. If a run was interrupted while a file was being written, the file is written
-// again with the same ones, so the guard finds out whether it was applied. A Journal is safe
+// A Journal records for each file of one run whether it was written, and with which sequence and write
+// id. If a run was interrupted while a file was being written, the file is written again with the same
+// sequence and write id, so that the Guard can detect whether the write was applied. A Journal is safe
 // for concurrent use, but not for the same key.
 //
 // A crash of the process may lose the latest entries, which does no harm. If a file's
@@ -69,7 +69,7 @@ type Journal struct {
 	again bool // the run was resumed
 }
 
-// Begin starts the journal of run with token, and drops the one in the file, finished or
+// Begin starts the journal of run with token, and discards any journal already in the file, finished or
 // not. It is an error if the journal is open, in this process or another.
 func (f *File) Begin(run Run, token guard.Token) (*Journal, error) {
 	if token.IsZero() {
@@ -224,10 +224,10 @@ type Step struct {
 	begun *batch
 }
 
-// Plan returns the step for the file that is written to key. size and mtime must be those of
-// the bytes that are sent: read them from the open file, before its bytes. mtime may be any value
-// that changes with the bytes. Plan does not wait for the start entry to be saved, so that files
-// can be planned ahead.
+// Plan returns the step for the file that is written to key. size and mtime must be those of the
+// content that is sent: read them from the open file, before reading the content. mtime may be any
+// value that changes with the content. Plan does not wait for the start entry to be saved, so that
+// files can be planned ahead.
 //
 // Plan returns an error if the entry is damaged or can't be read or recorded.
 func (j *Journal) Plan(key string, size int64, mtime time.Time) (*Step, error) {

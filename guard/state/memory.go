@@ -11,10 +11,9 @@ import (
 // Memory returns the [guard.Memory] of one bucket. endpoint distinguishes buckets of the
 // same name: it is only compared, and must not be empty.
 //
-// An entry is visible at once in this File, and in others at most a second after it is in the
-// file. When the file can't be read or written any more, the first call that notices returns
-// the error, and nothing more is remembered. A damaged entry is also an error, until it is
-// replaced.
+// An entry is visible immediately in this File, and in other Files at most a second after it is written
+// to disk. When the file can't be read or written any more, the first call that notices returns the
+// error, and nothing more is remembered. A damaged entry is also an error, until it is replaced.
 func (f *File) Memory(endpoint, bucket string) (guard.Memory, error) {
 	if endpoint == "" || bucket == "" {
 		return nil, f.failed("use", fmt.Errorf("endpoint %q and bucket %q don't name a bucket", endpoint, bucket))

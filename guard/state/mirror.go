@@ -24,8 +24,8 @@ CREATE TABLE IF NOT EXISTS mirror (
 	PRIMARY KEY (bucket, key)
 ) STRICT, WITHOUT ROWID;`
 
-// Mirrored records which file an object was made from, or which object a file was made
-// from: while neither has changed, they have the same bytes.
+// Mirrored records which file an object was made from, or which object a file was made from: while
+// neither has changed, they have identical content.
 type Mirrored struct {
 	Size int64
 	Time time.Time // the file's modification time, or another value that changes with its bytes
@@ -37,13 +37,13 @@ func (m Mirrored) same(o Mirrored) bool {
 	return m.Size == o.Size && m.Time.Equal(o.Time) && m.ETag == o.ETag
 }
 
-// A Mirror remembers what was [Mirrored] between one folder and one bucket. It is only a
-// cache: a damaged entry is ignored, and after a file error, which [Mirror.Close] reports, it
-// is not used any more. It is safe for concurrent use.
+// A Mirror remembers what was [Mirrored] between one directory and one bucket. It is only a cache: a
+// damaged entry is ignored, and after a file error, which [Mirror.Close] reports, it is not used any
+// more. It is safe for concurrent use.
 type Mirror struct {
 	f      *File
 	bucket int64
-	name   string // of folder and bucket
+	name   string // of directory and bucket
 
 	mu      sync.Mutex
 	err     error
@@ -59,11 +59,11 @@ type mirrorRow struct {
 }
 
 const (
-	mirrorPage  = 512 // read at once, since keys are requested in order
-	mirrorBatch = 512 // written at once
+	mirrorPage  = 512 // rows per query, since keys are requested in order
+	mirrorBatch = 512 // rows per transaction
 )
 
-// Mirror opens the file's entries for a folder and a bucket. endpoint distinguishes buckets
+// Mirror opens the file's entries for a local directory and a bucket. endpoint distinguishes buckets
 // with the same name. folder and endpoint are only compared, never accessed.
 func (f *File) Mirror(endpoint, bucket, folder string) (*Mirror, error) {
 	name := fmt.Sprintf("mirror of %q in %s", folder, endpoint)

@@ -103,11 +103,11 @@ type File struct {
 	path string
 	w, r *sql.DB // one connection writes
 	recall, noted,
-	remember, note *sql.Stmt // closed with them
+	remember, note *sql.Stmt // closed with w and r
 
 	reading  sync.Mutex // held while reading ahead
 	mu       sync.Mutex
-	room     *sync.Cond // in next
+	room     *sync.Cond // signals that next has room
 	next     *batch     // being gathered
 	taken    *batch     // being written
 	writing  bool       // a goroutine is writing batches
@@ -269,7 +269,7 @@ func isBusy(err error) bool {
 	return ok && e.Code()&0xff == busy
 }
 
-// failed adds the file name to err, and a cure if there is one.
+// failed adds the file name to err, and a hint if there is one.
 func (f *File) failed(doing string, err error) error {
 	if err == nil {
 		return nil

@@ -113,8 +113,7 @@ func (b below) Delete(ctx context.Context, key string) error {
 // URL implements guard.Store.
 func (b below) URL(key string) string { return b.Store.URL(b.prefix + key) }
 
-// key maps a key to the underlying store's key. An empty key stays empty, so that the store
-// refuses it.
+// key maps a key to the underlying store's key. An empty key stays empty, so that the store rejects it.
 func (b below) key(key string) string {
 	if key == "" {
 		return ""

@@ -58,8 +58,8 @@ const racers = 16
 
 func (h Harness) rounds() int { return h.size(10, 2) }
 
-// race has racers write to key at once under the same condition, and checks that one of them
-// won and that key holds the winner's write.
+// race has racers write to key concurrently under the same condition, and checks that one of them won
+// and that key holds the winner's write.
 func (h Harness) race(t *testing.T, s guard.Store, key string, c guard.Condition, round int) written {
 	t.Helper()
 	writers := h.size(racers, 8)

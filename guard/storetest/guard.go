@@ -14,8 +14,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// These sub-tests check the guard's guarantee on the store under test. They write only through
-// guards. Each writer has its own guard, as separate processes would.
+// These sub-tests check s3fence's guarantee on the store under test. They write only through Guards.
+// Each writer has its own Guard, as separate processes would.
 
 // tokens creates tokens from one counter, in any order the test wants.
 func tokens(t *testing.T) func(n int64) guard.Token {
@@ -33,8 +33,8 @@ func tokens(t *testing.T) func(n int64) guard.Token {
 	}
 }
 
-// replaceable returns options under which the store lets a guard replace objects, or nil, false
-// when it has none.
+// replaceable returns options under which the store lets a Guard replace objects, or nil, false when it
+// has none.
 func (h Harness) replaceable() (*guard.PutOptions, bool) {
 	return &guard.PutOptions{SSE: h.SSE}, h.SSE != "" || h.UniqueETags
 }
@@ -145,8 +145,8 @@ func pausedPut(t *testing.T, s guard.Store, tok guard.Token, key, body string, o
 	}
 }
 
-// sameBytes tests the gap that the ETag rule closes: between the late writer's read and its
-// request the object changed, and came back to the same bytes. It returns how the guarantee was
+// sameBytes tests the gap that the ETag rule closes: between the stale writer's read and its request
+// the object changed, and then returned to its earlier content. It returns how the guarantee was
 // broken, or nil if it held.
 func (h Harness) sameBytes(t *testing.T, bodies []string, opts *guard.PutOptions) error {
 	t.Helper()
@@ -199,7 +199,7 @@ func (h Harness) sameBytesAll(t *testing.T) {
 	if h.UniqueETags {
 		return
 	}
-	// Show that the test can fail: on this store, with the rule off, the stale write lands.
+	// Show that the test can fail: on this store, with the rule off, the stale write is applied.
 	if h.sameBytes(t, []string{"A", "A"}, &guard.PutOptions{AcceptRepeatableETag: true}) == nil {
 		t.Error("with the ETag rule off, the stale write was not caught")
 	}
@@ -222,7 +222,7 @@ func (h Harness) sameBytesParts(t *testing.T) {
 	}
 }
 
-// foreign: an object written without the guard is never overwritten.
+// foreign: an object written without s3fence is never overwritten.
 func (h Harness) foreign(t *testing.T) {
 	s := h.Open(t)
 	tok := tokens(t)
@@ -243,7 +243,7 @@ func (h Harness) foreign(t *testing.T) {
 	}
 }
 
-// fenceLost: case 17, a plain delete without the guard in a versioned bucket.
+// fenceLost tests a plain delete that bypasses s3fence in a versioned bucket.
 func (h Harness) fenceLost(t *testing.T) {
 	if h.Versioned == nil {
 		t.Skip("left out: the store keeps no versions")

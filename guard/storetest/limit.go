@@ -157,7 +157,7 @@ func (h Harness) limit(t *testing.T) {
 	}
 }
 
-// limitExpired: a late request changes nothing, though its condition holds.
+// limitExpired: an expired request changes nothing, though its condition holds.
 func (h Harness) limitExpired(t *testing.T) {
 	h.outOfTime(t, "LimitExpired", -time.Hour, guard.ErrExpired)
 }

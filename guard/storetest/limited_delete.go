@@ -36,7 +36,7 @@ func (h Harness) limitDelete(t *testing.T) {
 		absent(t, s, key)
 	}
 
-	// A store may ignore If-Match, but its answer must say what it did.
+	// A store may ignore If-Match, but its response must say what it did.
 	old := put(t, s, key, guard.IfAbsent().Within(now), "two", meta())
 	w = put(t, s, key, guard.IfMatch(old.res.ETag), "three", meta())
 	switch _, err = d.DeleteWithin(t.Context(), key, guard.DeleteRequest{Limit: now, ETag: old.res.ETag}); {
@@ -54,8 +54,8 @@ func (h Harness) limitDelete(t *testing.T) {
 	absent(t, s, key)
 }
 
-// limitDeleteMarker: in a bucket that keeps versions it leaves a marker, and a create within
-// its limit goes over that.
+// limitDeleteMarker: in a versioned bucket, a time-limited delete leaves a delete marker, over which a
+// time-limited create succeeds.
 func (h Harness) limitDeleteMarker(t *testing.T) {
 	if h.Versioned == nil {
 		t.Skip("the store keeps no versions")

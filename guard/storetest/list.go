@@ -50,8 +50,8 @@ func lists(t *testing.T, s guard.Store, opts guard.ListOptions, want ...string) 
 	return ls
 }
 
-// Keys to list, unsorted. Their byte order differs from UTF-16 order, locale order, folder
-// order and the order of their encoded forms.
+// Keys to list, unsorted. Their byte order differs from UTF-16 order, locale order, directory order and
+// the order of their encoded forms.
 var unsorted = []string{
 	"b", "a/x", "a-b", "a.b", "a+b", "a b", "a%20b", "a&b", "a<b", `a"b`, "a?b", "a#b", "a=b",
 	"B", "\U0001F600", "\uFF5E", "caf\u00e9", "cafe\u0301", "a/y/z", "ab", "a0",
@@ -289,7 +289,7 @@ func (h Harness) listPages(t *testing.T) {
 	if h.Versioned != nil {
 		s, remove = h.Versioned(t)
 	}
-	// Each folder has four keys, and a page must end in the middle of one.
+	// Each prefix has four keys, and a page must end in the middle of one.
 	var keys, folders []string
 	for i := range h.PageSize + 5 {
 		keys = append(keys, fmt.Sprintf("a b+%04d/%d%%", i/4, i))

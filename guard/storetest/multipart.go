@@ -46,8 +46,8 @@ func (h Harness) multipart(t *testing.T) {
 		s := h.Open(t)
 		assemble(t, s, "k", meta("n", "1"), nil).become(t, s, guard.IfAbsent())
 	})
-	// The use of parts and their boundaries make a multipart ETag unique. The guard relies on
-	// this to replace objects.
+	// The use of parts and their boundaries make a multipart ETag unique. s3fence relies on this to
+	// replace objects.
 	h.run(t, "Multipart/boundary", func(t *testing.T) {
 		s := h.Open(t)
 		one := assemble(t, s, "one", meta(), whole[:partSize], whole[partSize:]).become(t, s, guard.IfAbsent())

@@ -11,8 +11,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// settled retries a refused completion under a condition that holds. Either the upload becomes
-// the object, or it is gone and the key still holds before.
+// settled retries a rejected completion under a condition that holds. Either the upload becomes the
+// object, or it is gone and the key still holds before.
 func settled(t *testing.T, s guard.Store, a assembled, c guard.Condition, before *written) {
 	t.Helper()
 	res, err := a.complete(t, s, c)
@@ -72,8 +72,8 @@ func (h Harness) multipartConditions(t *testing.T) {
 
 func (h Harness) multipartRounds() int { return h.size(2, 1) }
 
-// contest has writers write to key at once, and checks that one of them won and that key holds
-// the winner's write. A loser's upload may be gone.
+// contest has writers write to key concurrently, and checks that one of them won and that key holds the
+// winner's write. A loser's upload may be gone.
 func contest(t *testing.T, s guard.Store, key string, writers []func() (written, error)) written {
 	t.Helper()
 	var (
@@ -141,7 +141,7 @@ func (h Harness) multipartRace(t *testing.T) {
 			w = contest(t, s, "k", completions(t, s, "k", guard.IfMatch(w.res.ETag), round, completers))
 		}
 	})
-	// Several callers complete one upload at once, as with a duplicated request.
+	// Several callers complete one upload concurrently, as with a duplicated request.
 	h.run(t, "MultipartRace/one-upload", func(t *testing.T) {
 		s := h.Open(t)
 		for round := range h.multipartRounds() {

@@ -60,7 +60,7 @@ func (h Harness) copyPart(t *testing.T) {
 		if _, err = s.CopyPart(t.Context(), a.up, 1, guard.CopySource{Key: "src"}); err == nil {
 			t.Error("a copy of no particular ETag was made")
 		}
-		// A copy that was refused leaves the part as it was.
+		// A copy that was rejected leaves the part as it was.
 		a.become(t, s, guard.IfAbsent())
 	})
 	// Recreate an object from its own bytes, as adopt does.

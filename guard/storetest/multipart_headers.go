@@ -47,8 +47,8 @@ func (h Harness) multipartHeaders(t *testing.T) {
 		if h.SSE == "" {
 			continue
 		}
-		// With the encryption that the harness names, the same parts get a different ETag, as
-		// the same bytes do in a single PUT.
+		// With the encryption that the harness names, the same parts get a different ETag, as identical
+		// content does in a single PUT.
 		up = begin(t, s, key, req)
 		a = assembled{up, []guard.Part{send(t, s, up, 1, []byte("body"))}, []byte("body"), req.Headers}
 		if again := a.become(t, s, guard.IfMatch(w.res.ETag)); again.res.ETag == obj.ETag {

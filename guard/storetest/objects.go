@@ -22,7 +22,7 @@ func (h Harness) metadataReplaced(t *testing.T) {
 	stands(t, s, "k", w)
 }
 
-// metadata: an entry is refused, or returned unchanged but for the encoding of RFC 2047.
+// metadata: an entry is rejected, or returned unchanged but for the encoding of RFC 2047.
 func (h Harness) metadata(t *testing.T) {
 	for name, kv := range map[string][2]string{
 		"header-name":     {"content-type", "not the header of that name"},
@@ -103,7 +103,7 @@ var keys = []struct {
 	{"longest-segment", strings.Repeat("k", 1024), []string{strings.Repeat("k", 255)}},
 }
 
-// keys: a key is returned unchanged or is refused. It never ends up as a different key.
+// keys: a key is returned unchanged or is rejected. It never ends up as a different key.
 func (h Harness) keys(t *testing.T) {
 	for _, k := range keys {
 		h.run(t, "Keys/"+k.name, func(t *testing.T) {
@@ -149,7 +149,7 @@ func (h Harness) keys(t *testing.T) {
 	}
 }
 
-// sameBytes writes the same bytes over themselves, and returns the ETags.
+// sameBytes overwrites an object with identical content, and returns the ETags.
 func sameBytes(t *testing.T, s guard.Store, sse string) (a, b guard.PutResult) {
 	t.Helper()
 	req := request(guard.IfAbsent(), []byte("same"), meta("n", "1"))

@@ -1,5 +1,5 @@
-// Package storetest holds the suite that every [guard.Store] must pass. Run it
-// on a store of your own:
+// Package storetest holds the conformance suite that every [guard.Store] must pass. Run it on a store
+// of your own:
 //
 //	func TestConformance(t *testing.T) {
 //		storetest.Run(t, storetest.Harness{Open: openMyStore})
@@ -24,22 +24,21 @@ type Harness struct {
 	// Open returns a Store over an empty bucket, or an unused prefix of one. It is called once
 	// for each sub-test. Required.
 	Open func(t *testing.T) guard.Store
-	// UniqueETags reports whether every write gets a unique ETag without encryption. Default
-	// false: the same bytes get the same ETag.
+	// UniqueETags reports whether every write gets a unique ETag without encryption. Default false:
+	// identical content gets the same ETag.
 	UniqueETags bool
 	// SSE is an encryption setting under which every write gets a unique ETag, such as
 	// "aws:kms". Default "": there is none.
 	SSE string
-	// Versioned, if set, returns a Store over an empty bucket that keeps versions, and a
-	// function that deletes the newest version of a key without the guard, which leaves a
-	// delete marker.
+	// Versioned, if set, returns a Store over an empty bucket that keeps versions, and a function that
+	// deletes the newest version of a key without s3fence, which leaves a delete marker.
 	Versioned func(t *testing.T) (s guard.Store, remove func(t *testing.T, key string))
 	// ListsMetadata reports whether List returns user metadata on request. Default false: any
 	// metadata that it does return must still be correct.
 	ListsMetadata bool
-	// Limits reports whether the store refuses a request that arrives outside its limit
-	// ([guard.Condition.Within]). Default false: then it must return [guard.ErrUnsupported] and
-	// change nothing.
+	// Limits reports whether the store rejects a request that arrives outside its time limit
+	// ([guard.Condition.Within]). Default false: then it must return [guard.ErrUnsupported] and change
+	// nothing.
 	Limits bool
 	// ConditionalDelete reports whether a [guard.LimitedDeleter] honours the ETag of a delete.
 	// Default false: it may ignore it.
@@ -183,7 +182,7 @@ func (h Harness) notFound(t *testing.T) {
 	for v, err := range guard.Versions(t.Context(), s, "missing") {
 		t.Errorf("versions of a missing key: %v %v", v, err)
 	}
-	// A key is not a folder: keys below it don't make it exist.
+	// A key is not a directory: keys below it don't make it exist.
 	put(t, s, "a/b", guard.IfAbsent(), "x", meta())
 	absent(t, s, "a")
 	absent(t, s, "a/")

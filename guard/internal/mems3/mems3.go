@@ -29,11 +29,11 @@ type Store struct {
 	// Bucket is returned by Settings and controls the bucket's behaviour.
 	Bucket guard.Settings
 
-	// SmallParts allows any part to be smaller than S3's 5 MiB. Otherwise such parts are
-	// refused on completion.
+	// SmallParts allows any part to be smaller than S3's 5 MiB. Otherwise such parts are rejected on
+	// completion.
 	SmallParts bool
-	// ForgetRefused throws away an upload whose completion was refused by its
-	// condition, as AWS does after some conflicts. Otherwise it stays.
+	// ForgetRefused throws away an upload whose completion was rejected because of its condition, as AWS
+	// does after some conflicts. Otherwise it stays.
 	ForgetRefused bool
 	// ConflictsAfterChange permanently refuses to complete an upload, with ErrConflict, once
 	// the object was written or deleted since the upload began, as AWS does.
@@ -50,11 +50,10 @@ type Store struct {
 	// IgnoresLimits accepts requests past their limit, like stores that check no signatures.
 	IgnoresLimits bool
 
-	// Before is called with each request ("head", "get", "put", "list", "tags",
-	// "create-upload", "upload-part", "copy-part", "complete", "abort",
-	// "uploads", "delete") before it is decided; an error is the answer. After is
-	// called once a put, a delete or a request of an upload was applied; an error
-	// replaces the answer. The key of a "list" or "uploads" is the prefix.
+	// Before is called with each request ("head", "get", "put", "list", "tags", "create-upload",
+	// "upload-part", "copy-part", "complete", "abort", "uploads", "delete") before it is decided; an
+	// error is the response. After is called once a put, a delete or a request of an upload was applied;
+	// an error replaces the response. The key of a "list" or "uploads" is the prefix.
 	Before, After func(op, key string) error
 
 	// Puts and Heads count the requests, those that failed included.
@@ -412,7 +411,7 @@ func (s *Store) DeleteWithin(ctx context.Context, key string, req guard.DeleteRe
 	return res, nil
 }
 
-// Remove deletes without the guard.
+// Remove deletes an object, bypassing s3fence.
 func (s *Store) Remove(key string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -14,12 +14,12 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// An upload is a multipart upload under way.
+// An upload is a multipart upload in progress.
 type upload struct {
 	guard.Upload
 	req   guard.UploadRequest
 	parts map[int]part
-	// changed: the object was written or deleted since.
+	// changed is set if the object was written or deleted after the upload began.
 	changed bool
 }
 
@@ -57,7 +57,7 @@ func (s *Store) CreateUpload(ctx context.Context, key string, req guard.UploadRe
 	return u.Upload, nil
 }
 
-// under returns the upload under way. The mutex is held.
+// under returns the upload in progress. The mutex is held.
 func (s *Store) under(up guard.Upload) (*upload, error) {
 	for _, u := range s.uploads {
 		if u.ID == up.ID && u.Key == up.Key {
@@ -140,8 +140,8 @@ func (s *Store) addPart(up guard.Upload, number int, bytes func() ([]byte, error
 	}
 	hashed := b
 	if len(b) >= minPart && (number > 1 || len(b) >= minPart+1<<20) {
-		// The guard computes only the ETag of an only part under 6 MiB. For any other part, a
-		// faster hash of the bytes will do.
+		// s3fence predicts a part's ETag only if it is the sole part and is under 6 MiB. For any other
+		// part, a faster hash of the bytes will do.
 		hashed = fmt.Append(nil, checksum("CRC32C", b), len(b))
 	}
 	_, sum := s.sum(u.req.SSE, hashed)

@@ -14,7 +14,7 @@ func (s *Store) changed(key string) {
 	}
 }
 
-// Overwrite writes without the guard.
+// Overwrite writes an object, bypassing s3fence.
 func (s *Store) Overwrite(key, body string, metadata map[string]string) {
 	s.mu.Lock()
 	cond := guard.IfAbsent()
@@ -58,8 +58,8 @@ func (s *Store) Newest(key string) Written {
 	return v.Written
 }
 
-// SetMetadata changes one entry of the object's metadata without the guard, and nothing
-// else; an empty value removes it.
+// SetMetadata changes one entry of the object's metadata without s3fence, and nothing else; an empty
+// value removes it.
 func (s *Store) SetMetadata(key, name, value string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
