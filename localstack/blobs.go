@@ -45,7 +45,7 @@ func (b blobs) shard(name string) string {
 
 func (b blobs) settled(name string) string { return filepath.Join(b.shard(name), name) }
 
-// makeFolders creates all folders at once, so that a move into one needs no sync of its parent.
+// makeFolders creates all directories up front, so that a move into one needs no sync of its parent.
 func (b blobs) makeFolders() error {
 	if err := os.MkdirAll(filepath.Join(b.dir, incomingDir), 0o700); err != nil {
 		return err
@@ -145,8 +145,7 @@ func unlessMissing(err error) error {
 	return err
 }
 
-// syncDir makes a folder's entries durable. Windows has no such call and
-// needs none.
+// syncDir makes a directory's entries durable. Windows has no such call and needs none.
 func syncDir(dir string) error {
 	if runtime.GOOS == "windows" {
 		return nil
@@ -158,7 +157,7 @@ func syncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// A contextReader ends when its context does.
+// A contextReader is a reader that fails once its context is done.
 type contextReader struct {
 	ctx context.Context
 	r   io.Reader

@@ -2,7 +2,8 @@ package localstack
 
 import "context"
 
-// Buckets returns the names of the folder's buckets that have an object, for a gateway's list of buckets.
+// Buckets returns the names of the directory's buckets that have an object, for a gateway's list of
+// buckets.
 func (s *store) Buckets(ctx context.Context) (names []string, err error) {
 	rows, err := s.l.r.QueryContext(ctx, "SELECT DISTINCT bucket FROM objects")
 	if err != nil {

@@ -35,7 +35,7 @@ func (s *store) completeUpload(ctx context.Context, up guard.Upload, req guard.C
 	}
 	defer s.l.calls.Done()
 
-	// A completion that will be refused anyway need not copy its bytes.
+	// A completion that will be rejected anyway need not copy its bytes.
 	u, parts, err := s.completionNow(ctx, up, req.Parts)
 	if err == nil || errors.Is(err, guard.ErrConflict) { // a failed condition comes before a conflict
 		_, failed := s.decide(ctx, s.l.r, up.Key, req.Condition)
@@ -265,8 +265,8 @@ func (j *joined) Read(p []byte) (int, error) {
 	return 0, io.EOF
 }
 
-// open starts part i. If its file is missing, the same bytes may have been sent again.
-// Otherwise the upload's state explains why.
+// open starts part i. If its file is missing, the part may have been uploaded again with identical
+// content. Otherwise the upload's state explains why.
 func (j *joined) open() (err error) {
 	known := true
 	find := func() (string, error) {

@@ -15,7 +15,7 @@ type encryption struct {
 	KMSKeyID string `json:"sse-kms-key-id,omitempty"`
 }
 
-// newEncryption refuses what S3 refuses.
+// newEncryption rejects the settings that S3 rejects.
 func newEncryption(sse, keyID string) (encryption, error) {
 	e := encryption{sse, keyID}
 	switch {

@@ -28,9 +28,9 @@ var _ guard.EventIssuer = (*Local)(nil)
 // machine's clock, and is valid as long as it is stored. An event that is redelivered after
 // that is a new event.
 //
-// An event whose token came from a counter that has since been recreated or gone back is
-// [guard.ErrIssuerRefuses], and so is one whose token was tampered with, and any event of an
-// exclusive scope. An empty event is [guard.ErrInvalid]. Other errors are as for [Local.Issue].
+// IssueFor returns [guard.ErrIssuerRefuses] if the event's token came from a counter that has since
+// been recreated or rolled back, if the stored token was tampered with, or if the scope is exclusive.
+// It returns [guard.ErrInvalid] for an empty event id. Other errors are as for [Local.Issue].
 func (l *Local) IssueFor(ctx context.Context, scope, event string) (guard.Token, error) {
 	if err := issuer.CheckEvent(scope, event); err != nil {
 		return guard.Token{}, err
@@ -65,8 +65,8 @@ func (l *Local) IssueFor(ctx context.Context, scope, event string) (guard.Token,
 	return token, nil
 }
 
-// HasEvents reports whether the token of any event of scope is recorded in the store's folder. It serves
-// package internal/owner, and is not part of the API.
+// HasEvents reports whether the token of any event of scope is recorded in the store's directory. It
+// serves package internal/owner, and is not part of the API.
 func (s *store) HasEvents(ctx context.Context, scope string) (has bool, err error) {
 	l := s.l
 	if err := l.enter(); err != nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// With S3's ETags, a test meets the ETag rule of shared scopes.
+// With MD5 ETags, as on S3, a test is subject to the restrictions that shared scopes place on ETags
+// that can recur.
 func ExampleOptions() {
 	dir, _ := os.MkdirTemp("", "s3fence-example-*")
 	defer os.RemoveAll(dir)

@@ -18,9 +18,9 @@ var (
 // Issue implements [guard.Issuer]: it takes the next number of scope, durably.
 // A scope that has no counter gets one, with a fresh issuer id.
 //
-// A counter that has reached 2^63-1 or was tampered with is [guard.ErrIssuerRefuses]; an
-// invalid scope is [guard.ErrInvalid]. After any other error, including a cancelled context,
-// the numbers have a gap at worst. For an exclusive scope, see [issuer.ExclusiveIssuer].
+// It returns [guard.ErrIssuerRefuses] if the counter has reached 2^63-1 or was tampered with, and
+// [guard.ErrInvalid] for an invalid scope. After any other error, including a cancelled context, the
+// numbers have a gap at worst. For an exclusive scope, see [issuer.ExclusiveIssuer].
 func (l *Local) Issue(ctx context.Context, scope string) (guard.Token, error) {
 	return l.issue(ctx, scope, guard.Record{})
 }
@@ -99,9 +99,9 @@ func (l *Local) CreateScope(ctx context.Context, scope string) (id guard.IssuerI
 	return id, created, nil
 }
 
-// Peek returns the issuer id of the scope's counter and the last number that it issued, 0 for
-// none. It takes no number and creates no counter: a scope that has none is
-// [guard.ErrIssuerRefuses]. Other errors are as for [Local.Issue].
+// Peek returns the issuer id of the scope's counter and the last number that it issued, 0 for none. It
+// takes no number and creates no counter: for a scope without one, it returns [guard.ErrIssuerRefuses].
+// Other errors are as for [Local.Issue].
 func (l *Local) Peek(ctx context.Context, scope string) (guard.IssuerID, int64, error) {
 	c, err := l.peek(ctx, scope, wholeCounter)
 	if err == nil && c == nil {
@@ -136,12 +136,12 @@ func (l *Local) peek(ctx context.Context, scope string, read func(context.Contex
 	return read(ctx, l.r, scope)
 }
 
-// Reconcile implements [issuer.Reconciler]. It can't distinguish a copied folder from the
-// original, so it never sets Moved.
+// Reconcile implements [issuer.Reconciler]. It can't distinguish a copied directory from the original,
+// so it never sets Moved.
 //
-// A counter that is gone, or whose issuer id was tampered with, is [guard.ErrIssuerRefuses] if
-// o names no id; so is one whose number was tampered with. Other errors are as for
-// [Local.Issue].
+// It returns [guard.ErrIssuerRefuses] if the counter's number was tampered with. Unless o gives an
+// issuer id, it also does so if the counter is missing or its issuer id was tampered with. Other errors
+// are as for [Local.Issue].
 func (l *Local) Reconcile(ctx context.Context, scope string, o issuer.ReconcileOptions) (r issuer.Reconciled, err error) {
 	if err := o.Check(scope); err != nil {
 		return r, err

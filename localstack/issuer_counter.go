@@ -12,9 +12,10 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// homeMark separates the issuer id from the home in the row of an exclusive scope. Such a row
-// also holds the complement of its number, which is negative. Versions without permits find both
-// damaged, so they can neither use nor repair it, and still use the folder's shared scopes.
+// homeMark separates the issuer id from the home in the row of an exclusive scope. Such a row also
+// holds the complement of its number, which is negative. Releases that predate permits consider both
+// values damaged, so they can neither use nor repair the counter, but can still use the directory's
+// shared scopes.
 const homeMark = " exclusive "
 
 type rowQuerier interface {

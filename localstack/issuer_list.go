@@ -30,7 +30,7 @@ func (l *Local) Scopes(ctx context.Context) iter.Seq2[string, error] {
 	}
 }
 
-// scopeAfter reads one name at a time, so that the caller holds no connection between two.
+// scopeAfter reads one name at a time, so that the caller holds no connection between names.
 func (l *Local) scopeAfter(ctx context.Context, scope string) (next string, err error) {
 	if err := l.enter(); err != nil {
 		return "", err

@@ -1,14 +1,14 @@
-// Package localstack is the embedded object store and issuer: a [guard.Store] and a
-// [guard.Issuer] in one folder, without a server or a network. It is for getting started,
-// tests, and machines without an object store.
+// Package localstack is the embedded object store and issuer: a [guard.Store] and a [guard.Issuer] in
+// one directory, without a server or a network. It is for getting started, tests, and machines without
+// an object store. It is unrelated to the LocalStack product.
 //
-// Writes are durable when the call returns: a body is a file, synced before the row that names
-// it is committed, and the rows (metadata, conditions, counters) are in SQLite with full
-// syncing. Any number of processes on one machine may use a folder at once. The next [Open]
-// cleans up everything that a killed process leaves behind.
+// Writes are durable when the call returns: a body is a file, synced before the row that names it is
+// committed, and the rows (metadata, conditions, counters) are in SQLite with full syncing. Any number
+// of processes on one machine may use a directory concurrently. The next [Open] cleans up everything
+// that a killed process leaves behind.
 //
-// The folder must be on a local disk: SQLite's log and the locks used here
-// don't work over network file systems.
+// The directory must be on a local disk: SQLite's log and the locks used here don't work over network
+// file systems.
 package localstack
 
 import (
@@ -30,8 +30,8 @@ import (
 )
 
 const (
-	// format is the version of the folder's layout and tables, kept in the database's
-	// user_version. Open upgrades an older folder.
+	// format is the version of the directory's layout and tables, kept in the database's user_version.
+	// Open upgrades an older directory.
 	format = 4
 	// lockWait is how long to wait for another process: for its transaction,
 	// or for its Open.
@@ -90,20 +90,19 @@ var errClosed = errors.New("the embedded store is closed")
 // Options configure [Open]. The zero value is right for everything except tests and
 // demonstrations.
 type Options struct {
-	// MD5ETags gives each object the MD5 of its bytes as ETag, in hex, as S3
-	// does for plain objects: the same bytes get the same ETag again. The
-	// default is false: every write gets an ETag of its own.
+	// MD5ETags uses the hex MD5 of each object's content as its ETag, as S3 does without SSE-KMS, so
+	// identical content gets the same ETag. By default, every write gets a unique ETag.
 	MD5ETags bool
 	// ConflictAsAWS makes a write or delete invalidate the open multipart uploads of its key,
 	// as on AWS: completing them always returns [guard.ErrConflict]. The default is false: they
 	// can be completed under a condition that holds, as on MinIO.
 	ConflictAsAWS bool
-	// Now is the clock for dates and limits. Default: the machine's.
+	// Now is the clock for dates and time limits. Default: the machine's.
 	Now func() time.Time
 }
 
-// A Local is the embedded store and issuer of one folder. It is safe for concurrent use,
-// including by several processes.
+// A Local is the embedded store and issuer of one directory. It is safe for concurrent use, including
+// by several processes.
 type Local struct {
 	dir   string
 	opts  Options
@@ -120,10 +119,10 @@ type Local struct {
 	calls   sync.WaitGroup
 }
 
-// Open opens the embedded store and issuer in dir. On first use it creates dir, readable only
-// by its owner. It also cleans up after processes that died: it removes bodies that were never
-// committed, and keeps committed ones and multipart uploads with their parts. It converts a
-// folder created by an older s3fence, which can't open the folder after that. opts may be nil.
+// Open opens the embedded store and issuer in dir. On first use it creates dir, readable only by its
+// owner. It also cleans up after processes that crashed: it removes bodies that were never committed,
+// and keeps committed ones and multipart uploads with their parts. It converts a directory created by
+// an older s3fence, which can't open the directory after that. opts may be nil.
 //
 // It fails if dir is a file, can't be written, or was created by a newer s3fence, or if
 // another process has been opening dir for 30 seconds.
@@ -145,7 +144,7 @@ func Open(dir string, opts *Options) (*Local, error) {
 	return l, nil
 }
 
-// Paths returns the files and folders that the store in dir consists of. dir may hold others.
+// Paths returns the files and directories that the store in dir consists of. dir may hold others.
 func Paths(dir string) (all []string) {
 	if abs, err := filepath.Abs(dir); err == nil {
 		dir = abs
@@ -173,8 +172,8 @@ func (l *Local) open(dir string) error {
 		return err
 	}
 
-	// Only one Open runs at a time. So the folder is created once, and no process can be
-	// between starting and taking its lock in procs while another looks for dead processes.
+	// Only one Open runs at a time. So the directory is created once, and no process can be between
+	// starting and taking its lock in procs while another looks for dead processes.
 	ctx, cancel := context.WithTimeout(context.Background(), lockWait)
 	defer cancel()
 	opening := flock.New(filepath.Join(dir, openLock), flock.SetPermissions(0o600))
@@ -225,7 +224,7 @@ func (l *Local) openDatabase(ctx context.Context) error {
 	case version == format:
 		return nil
 	}
-	// The folders must be on disk before the database refers to them.
+	// The directories must be on disk before the database refers to them.
 	if err := l.blobs.makeFolders(); err != nil {
 		return err
 	}

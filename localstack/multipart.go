@@ -94,8 +94,8 @@ func (s *store) upload(ctx context.Context, q querier, up guard.Upload) (u uploa
 	return u, nil
 }
 
-// overtake invalidates the open uploads of key, if the options ask for that. The mark goes into
-// the headers, which no object will get. A new column would change the format of every folder.
+// overtake invalidates the open uploads of key, if the options ask for that. The mark goes into the
+// headers, which no object will get. A new column would change the format of every directory.
 func (s *store) overtake(ctx context.Context, tx *sql.Conn, key string) error {
 	if !s.l.opts.ConflictAsAWS {
 		return nil

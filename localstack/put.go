@@ -42,7 +42,7 @@ func (s *store) put(ctx context.Context, key string, req guard.PutRequest) (res 
 		return res, err
 	}
 
-	// A write that will be refused anyway need not send its bytes.
+	// A write that will be rejected anyway need not send its bytes.
 	if _, err := s.decide(ctx, s.l.r, key, req.Condition); err != nil {
 		return res, err
 	}
@@ -118,8 +118,7 @@ func (s *store) replace(ctx context.Context, tx *sql.Conn, key string, c guard.C
 	return old, err
 }
 
-// decide returns the body that a write under c would replace, or the reason why the write is
-// refused.
+// decide returns the body that a write under c would replace, or the reason why the write is rejected.
 func (s *store) decide(ctx context.Context, q querier, key string, c guard.Condition) (blob string, err error) {
 	if err := c.Limit().Check(s.l.now()); err != nil {
 		return "", err
@@ -138,8 +137,8 @@ func (s *store) decide(ctx context.Context, q querier, key string, c guard.Condi
 	return w.blob, nil
 }
 
-// encode returns headers and tags as JSON. JSON would replace invalid UTF-8, so encode refuses
-// it: stored values must be returned exactly.
+// encode returns headers and tags as JSON. JSON would replace invalid UTF-8, so encode rejects it:
+// stored values must be returned exactly.
 func encode(h guard.Headers, crypt encryption, tags map[string]string) (headers, encodedTags string, err error) {
 	texts := []string{
 		h.ContentType, h.ContentEncoding, h.ContentDisposition, h.ContentLanguage, h.CacheControl,

@@ -32,9 +32,9 @@ func (s *store) DeleteWithin(ctx context.Context, key string, req guard.DeleteRe
 	return guard.PutResult{Date: s.l.date()}, nil
 }
 
-// Remove deletes an object without the guard, and its high-water mark with it. Use it only
-// for objects that were never guarded, such as the probe's. A missing object is
-// [guard.ErrNotFound].
+// Remove deletes an object, bypassing s3fence, so the object's fence record is lost with it. Use it
+// only for objects that were never guarded, such as those of the store test. It returns
+// [guard.ErrNotFound] if the object does not exist.
 func (l *Local) Remove(ctx context.Context, bucket, key string) error {
 	s := &store{l, bucket}
 	return s.fail(ctx, "remove", key, s.remove(ctx, key, guard.DeleteRequest{}))

@@ -81,8 +81,8 @@ func (a answer) write(w http.ResponseWriter) {
 	_, _ = w.Write(a.body)
 }
 
-// writeTruncated writes half of the body, or half of the headers of an answer
-// without one, and ends the connection.
+// writeTruncated writes half of the body, or half of the headers of a response without one, and ends
+// the connection.
 func (a answer) writeTruncated(w http.ResponseWriter) {
 	var text bytes.Buffer
 	fmt.Fprintf(&text, "HTTP/1.1 %d %s\r\n", a.status, http.StatusText(a.status))

@@ -21,34 +21,33 @@ const (
 	// Hold reads the complete request and forwards it when it is released, whether or not the
 	// client is still waiting, like a packet that was delayed for a long time.
 	Hold Kind = "hold"
-	// HoldAnswer keeps the server's answer until it is released.
+	// HoldAnswer keeps the server's response until it is released.
 	HoldAnswer Kind = "hold-answer"
 	// DuplicateLater keeps a copy that [Proxy.SendDuplicates] sends again.
 	DuplicateLater Kind = "duplicate-later"
-	// StripHeaders removes headers before forwarding. A server that checks
-	// signatures refuses the request (403) if a signed header is missing, and every x-amz-
-	// header is signed: use it with servers that don't check.
+	// StripHeaders removes headers before forwarding. A server that checks signatures rejects the request
+	// (403) if a signed header is missing, and every x-amz- header is signed: use it with servers that
+	// don't check.
 	StripHeaders Kind = "strip-headers"
 )
 
-// These decide the answer, so later rules don't apply.
+// These decide the response, so later rules don't apply.
 const (
 	// Reset resets the client's connection; the server sees nothing.
 	Reset Kind = "reset"
-	// DropAnswer forwards, reads the whole answer, and resets the client's connection without
-	// sending any of it.
+	// DropAnswer forwards, reads the whole response, and resets the client's connection without sending
+	// any of it.
 	DropAnswer Kind = "drop-answer"
-	// TruncateAnswer forwards and ends the client's connection in the middle
-	// of the answer's body, or of its headers when it has no body.
+	// TruncateAnswer forwards and ends the client's connection in the middle of the response's body, or
+	// of its headers when it has no body.
 	TruncateAnswer Kind = "truncate-answer"
-	// EmptyAnswer forwards and returns the answer's status and headers with an empty body,
-	// well formed.
+	// EmptyAnswer forwards and returns the response's status and headers with an empty body, well formed.
 	EmptyAnswer Kind = "empty-answer"
-	// Status answers with a status and an error body in S3's (or DynamoDB's) format; the server
-	// sees nothing.
+	// Status responds with a status and an error body in S3's (or DynamoDB's) format; the server sees
+	// nothing.
 	Status Kind = "status"
-	// ErrorIn200 answers 200 with an error in its body, as
-	// CompleteMultipartUpload and CopyObject may; the server sees nothing.
+	// ErrorIn200 responds with 200 with an error in its body, as CompleteMultipartUpload and CopyObject
+	// may; the server sees nothing.
 	ErrorIn200 Kind = "error-in-200"
 )
 
@@ -140,7 +139,7 @@ func (f Fault) only() Fault {
 	return g
 }
 
-// decides reports whether the fault settles the answer.
+// decides reports whether the fault settles the response.
 func (f Fault) decides() bool {
 	switch f.Kind {
 	case Delay, Hold, HoldAnswer, DuplicateLater, StripHeaders:

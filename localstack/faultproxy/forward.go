@@ -95,9 +95,9 @@ func (p *Proxy) forward(ctx context.Context, o *outgoing) (*http.Response, error
 	return p.transport.RoundTrip(req)
 }
 
-// SendDuplicates resends the requests that DuplicateLater kept, in order, each once, and
-// returns the server's statuses. It stops at the first that gets no answer; those after it are
-// kept. The requests are logged as duplicates.
+// SendDuplicates resends the requests that DuplicateLater kept, in order, each once, and returns the
+// server's statuses. It stops at the first that gets no response; those after it are kept. The requests
+// are logged as duplicates.
 func (p *Proxy) SendDuplicates(ctx context.Context) ([]int, error) {
 	var statuses []int
 	for {

@@ -21,8 +21,8 @@ type Injection struct {
 	freed   chan struct{}
 }
 
-// Add appends a rule. Rules apply in order, up to the first whose fault decides the answer.
-// Add panics if the rule doesn't pass [Rule.Check].
+// Add appends a rule. Rules apply in order, up to the first whose fault decides the response. Add
+// panics if the rule doesn't pass [Rule.Check].
 func (p *Proxy) Add(rule Rule) *Injection {
 	if err := rule.Check(); err != nil {
 		panic(fmt.Sprintf("faultproxy: rule %q: %v", rule.String(), err))
@@ -87,9 +87,9 @@ func (in *Injection) Fired() int {
 	return in.fired
 }
 
-// Reached is closed when the fault first takes effect. With Hold, the complete request has
-// arrived, but the server has not seen it. With HoldAnswer, DropAnswer, TruncateAnswer and
-// EmptyAnswer, the server has answered.
+// Reached is closed when the fault first takes effect. With Hold, the complete request has arrived, but
+// the server has not seen it. With HoldAnswer, DropAnswer, TruncateAnswer and EmptyAnswer, the server
+// has responded.
 func (in *Injection) Reached() <-chan struct{} { return in.reached }
 
 // Release releases everything that the rule holds, now and later.
@@ -147,11 +147,10 @@ func (p *Proxy) waitAll(held []firedFault) bool {
 	return true
 }
 
-// ConflictAsAWS makes the proxy answer 409 to every completion of an upload whose key was
-// written or deleted through the proxy since the upload began, as AWS does and MinIO does not.
-// A completion whose condition fails goes to the server instead, since 412 and 404 come first.
-// It relies on the log, and assumes that an upload is the last one created at its key before
-// its first part.
+// ConflictAsAWS makes the proxy respond with 409 to every completion of an upload whose key was written
+// or deleted through the proxy since the upload began, as AWS does and MinIO does not. A completion
+// whose condition fails goes to the server instead, since 412 and 404 come first. It relies on the log,
+// and assumes that an upload is the last one created at its key before its first part.
 func (p *Proxy) ConflictAsAWS() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -1,7 +1,6 @@
-// Package faultproxy is a reverse proxy between an SDK and a server that injects faults:
-// answers are lost after the server applied the request, and requests are delayed,
-// duplicated, or answered by the proxy. It exists for this project's own tests; other programs
-// should not build on it.
+// Package faultproxy is a reverse proxy between an SDK and a server that injects faults: responses are
+// lost after the server applied the request, and requests are delayed, duplicated, or failed by the
+// proxy itself. It exists for this project's own tests; other programs should not build on it.
 //
 // Faults are data with a text form. Each counts how often it occurred, so that a test can
 // assert that all of them did.
@@ -12,12 +11,11 @@
 //	... use p.URL() as the endpoint ...
 //	if lost.Fired() != 1 { ... }
 //
-// Without a rule it forwards requests unchanged, so signatures stay valid: the path and the
-// query reach the server byte for byte, and the Host header, the other headers, body, chunks
-// and trailers are the client's. Only the per-connection headers (Connection, Keep-Alive) are
-// the proxy's own. It never sends a request twice by itself. If the server can't be reached or
-// does not answer, it resets the client's connection, since a 502 would be an answer that no
-// server gave.
+// Without a rule it forwards requests unchanged, so signatures stay valid: the path and the query reach
+// the server byte for byte, and the Host header, the other headers, body, chunks and trailers are the
+// client's. Only the per-connection headers (Connection, Keep-Alive) are the proxy's own. It never
+// sends a request twice by itself. If the server can't be reached or does not respond, it resets the
+// client's connection, since a 502 would be a response that no server gave.
 package faultproxy
 
 import (
@@ -69,12 +67,12 @@ type Request struct {
 	Faults []Fault // the faults applied to it
 	// Upstream is the server's status; 0 when the server wasn't contacted or did not respond.
 	Upstream int
-	// Status is what the client got; 0 when it got no answer.
+	// Status is what the client got; 0 when it got no response.
 	Status    int
 	Duplicate bool  // sent by SendDuplicates
-	Err       error // why the server gave no answer
+	Err       error // why the server gave no response
 
-	etag string // in the server's answer
+	etag string // in the server's response
 }
 
 // New starts a proxy on a free port of 127.0.0.1. The target is a server's
@@ -254,7 +252,7 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 	p.mu.Unlock()
 	defer p.working.Done()
 
-	// After an early answer, net/http must not read the body while the transport does.
+	// After an early response, net/http must not read the body while the transport does.
 	_ = http.NewResponseController(w).EnableFullDuplex()
 	q, faults := p.arrive(r)
 	out := newOutgoing(r)

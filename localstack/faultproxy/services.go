@@ -46,7 +46,7 @@ func sendsBytes(q *Request, query url.Values) bool {
 	return q.Method == http.MethodPut && q.Key != "" && q.Header.Get("X-Amz-Copy-Source") == "" && !query.Has("tagging") && !query.Has("acl")
 }
 
-// ObjectLockAsAWS makes the proxy refuse objects and parts that have neither Content-MD5 nor a
+// ObjectLockAsAWS makes the proxy reject objects and parts that have neither Content-MD5 nor a
 // checksum, as AWS does in a bucket with a default retention, and MinIO does not.
 func (p *Proxy) ObjectLockAsAWS() {
 	p.enforce(func(q *Request, query url.Values) *refusal {
@@ -62,8 +62,8 @@ func (p *Proxy) ObjectLockAsAWS() {
 	})
 }
 
-// ThrottleKMS makes the proxy answer the next n objects and parts as AWS does when the key's
-// request quota is used up.
+// ThrottleKMS makes the proxy respond to the next n uploads of objects or parts as AWS does when the
+// key's request quota is used up.
 func (p *Proxy) ThrottleKMS(n int) {
 	p.enforce(func(q *Request, query url.Values) *refusal {
 		if n == 0 || !sendsBytes(q, query) {

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// aptSettings keep apt's state in one folder, and turn off the system's hooks.
+// aptSettings keep apt's state in one directory, and turn off the system's hooks.
 const aptSettings = `#clear APT::Update;
 #clear DPkg;
 #clear Acquire::IndexTargets::deb::DEP-11;
@@ -23,7 +23,7 @@ Dir::Cache "%[1]s";
 Dir::Log "%[1]s";
 `
 
-// fromDebian unpacks the current packages of a Debian suite into a folder, with all their libraries.
+// fromDebian unpacks the current packages of a Debian suite into a directory, with all their libraries.
 // The system's packages stay as they are.
 func fromDebian(name, suite string, packages ...string) way {
 	return way{
@@ -52,7 +52,7 @@ func fromDebian(name, suite string, packages ...string) way {
 	}
 }
 
-// downloadDebs fetches packages and their dependencies into the folder archives of state.
+// downloadDebs fetches packages and their dependencies into the directory archives of state.
 func downloadDebs(ctx context.Context, progress io.Writer, state, suite string, packages []string) error {
 	mirror, err := debianMirror(ctx)
 	if err != nil {

@@ -16,8 +16,7 @@ import (
 
 // DynaliteOptions configure [StartDynalite]; nil means all defaults.
 type DynaliteOptions struct {
-	// Dir is created if absent and holds the tables. Default: a temporary folder that Stop
-	// removes.
+	// Dir is created if absent and holds the tables. Default: a temporary directory that Stop removes.
 	Dir string
 }
 
@@ -53,7 +52,7 @@ func StartDynalite(ctx context.Context, opts *DynaliteOptions) (*Server, error) 
 	if err != nil {
 		return nil, err
 	}
-	// Dynalite creates its own folder, but not the parent folders.
+	// Dynalite creates its own directory, but not the parent directories.
 	if err := os.MkdirAll(filepath.Join(s.dir, "data"), 0o700); err != nil {
 		_ = s.removeTemp()
 		return nil, fmt.Errorf("servers: dynalite: %w", err)
@@ -82,8 +81,8 @@ func listsTables(ctx context.Context, s *Server, printed string) error {
 	return answers200(s.probe, req)
 }
 
-// probe keeps no connection: a server that answers one request at a time
-// would wait for the next one on it.
+// probe keeps no connection: a server that handles one request at a time would wait for the next one on
+// it.
 var probe = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
 func answers200(probe *http.Client, req *http.Request) error {

@@ -88,7 +88,7 @@ func findMinIO(ctx context.Context, progress io.Writer) (string, error) {
 	return filepath.Join(dir, executable("minio")), nil
 }
 
-// goInstall builds a program of a Go module into a folder.
+// goInstall builds a program of a Go module into a directory.
 func goInstall(ctx context.Context, progress io.Writer, dir, name, module string) error {
 	goTool, err := exec.LookPath("go")
 	if err != nil {
@@ -110,7 +110,7 @@ func goInstall(ctx context.Context, progress io.Writer, dir, name, module string
 	return run(cmd, dir, progress)
 }
 
-// npmInstall installs the packages that a lock file pins into a folder.
+// npmInstall installs the packages that a lock file pins into a directory.
 func npmInstall(ctx context.Context, progress io.Writer, dir, name string, manifest, lock []byte) error {
 	npm, err := exec.LookPath("npm")
 	if err != nil {
@@ -187,9 +187,8 @@ func findMoto(ctx context.Context, progress io.Writer) (string, error) {
 		if err != nil {
 			continue
 		}
-		// The script prints the real interpreter: the one on PATH may be a shim that starts
-		// slowly. Python imports from the current folder first, so it must be one that only
-		// this user writes to.
+		// The script prints the real interpreter: the one on PATH may be a shim that starts slowly. Python
+		// imports from the current directory first, so it must be one that only this user writes to.
 		cmd := exec.CommandContext(ctx, path, "-c", hasMoto, MotoVersion)
 		cmd.Dir = cache
 		if out, err := cmd.Output(); err == nil {
@@ -214,8 +213,8 @@ func findMoto(ctx context.Context, progress io.Writer) (string, error) {
 		if err := run(exec.CommandContext(ctx, base, "-m", "venv", tmp), tmp, progress); err != nil {
 			return fmt.Errorf("moto needs python3 with its venv module, or with moto[server]==%s: %w", MotoVersion, err)
 		}
-		// Use the interpreter, never the scripts beside it: they embed the folder's path from
-		// before the rename.
+		// Use the interpreter, never the scripts beside it: they embed the directory's path from before the
+		// rename.
 		return run(exec.CommandContext(ctx, filepath.Join(tmp, python), "-m", "pip", "install",
 			"--disable-pip-version-check", "--no-input", "moto[server]=="+MotoVersion), tmp, progress)
 	})
@@ -225,9 +224,9 @@ func findMoto(ctx context.Context, progress io.Writer) (string, error) {
 	return filepath.Join(dir, python), nil
 }
 
-// cached returns the cache folder for name. If it does not exist, build fills a temporary
-// folder that is renamed on success, so a half-built folder is never used. A lock ensures that
-// the test binaries that `go test` runs in parallel build only once.
+// cached returns the cache directory for name. If it does not exist, build fills a temporary directory
+// that is renamed on success, so a half-built directory is never used. A lock ensures that the test
+// binaries that `go test` runs in parallel build only once.
 func cached(ctx context.Context, name string, build func(tmp string) error) (string, error) {
 	cache, err := daemon.CacheDir()
 	if err != nil {

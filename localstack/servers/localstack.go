@@ -53,7 +53,8 @@ func StartLocalStack(ctx context.Context) (*Server, error) {
 	return s.start(ctx)
 }
 
-// findLocalStack returns a python that has LocalStack, which needs a later one than it declares.
+// findLocalStack returns a python that has LocalStack, which needs a later Python version than it
+// declares.
 func findLocalStack(ctx context.Context, progress io.Writer) (string, error) {
 	cache, err := daemon.CacheDir()
 	if err != nil {

@@ -23,12 +23,12 @@ import (
 
 // MinIOOptions configure [StartMinIO]; nil means all defaults.
 type MinIOOptions struct {
-	// Dir holds the data and is created if absent. Its credentials.json, readable only by its
-	// owner, holds the root user's keys and the KMS key, so encrypted data stays readable
-	// across starts. Default: a temporary folder that Stop removes.
+	// Dir holds the data and is created if absent. Its credentials.json, readable only by its owner,
+	// holds the root user's keys and the KMS key, so encrypted data stays readable across starts.
+	// Default: a temporary directory that Stop removes.
 	Dir string
-	// NoKMS leaves the key service off: aws:kms is refused, so every
-	// single-part ETag is an MD5. Default: on, with a key named s3fence-key.
+	// NoKMS leaves the key service off: aws:kms is rejected, so every single-part ETag is an MD5.
+	// Default: on, with a key named s3fence-key.
 	NoKMS bool
 	// NoCompat runs it with --no-compat, where every write gets a unique ETag. Default: the
 	// same ETags as S3.
@@ -43,9 +43,9 @@ type MinIOOptions struct {
 	TLS bool
 }
 
-// StartMinIO starts MinIO, building it first if it is neither on PATH nor in the cache, which
-// takes minutes. ctx bounds the start only: the server runs until Stop. Credentials are random
-// for each new data folder.
+// StartMinIO starts MinIO, building it first if it is neither on PATH nor in the cache, which takes
+// minutes. ctx bounds the start only: the server runs until Stop. Credentials are random for each new
+// data directory.
 func StartMinIO(ctx context.Context, opts *MinIOOptions) (*Server, error) {
 	if opts == nil {
 		opts = &MinIOOptions{}
@@ -69,7 +69,7 @@ func StartMinIO(ctx context.Context, opts *MinIOOptions) (*Server, error) {
 			}
 			args = append(args,
 				"--address", s.ports[0].Address(), "--console-address", s.ports[1].Address(),
-				// The default is in the home folder, and a certificate there turns TLS on.
+				// The default is in the home directory, and a certificate there turns TLS on.
 				"--certs-dir", filepath.Join(s.dir, "certs"),
 				filepath.Join(s.dir, "data"))
 			cmd := exec.Command(path, args...)
@@ -111,8 +111,8 @@ func StartMinIO(ctx context.Context, opts *MinIOOptions) (*Server, error) {
 	return s.start(ctx)
 }
 
-// minioReady lists the buckets. Only the process that was given the random
-// root password answers that, and only once it can serve.
+// minioReady lists the buckets. Only the process that was given the random root password accepts that
+// request, and only once it can serve.
 func minioReady(ctx context.Context, s *Server) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.URL+"/", nil)
 	if err != nil {
@@ -162,8 +162,8 @@ type minioKeys struct {
 	KMSKey    string `json:"kms_key"`
 }
 
-// loadMinIOKeys reads the folder's keys, or generates them. MinIO encrypts its own settings
-// with the KMS key, so a folder can't be served with another.
+// loadMinIOKeys reads the directory's keys, or generates them. MinIO encrypts its own settings with the
+// KMS key, so a directory can't be served with another.
 func loadMinIOKeys(dir string) (minioKeys, error) {
 	path := filepath.Join(dir, "credentials.json")
 	var keys minioKeys
@@ -190,8 +190,8 @@ func loadMinIOKeys(dir string) (minioKeys, error) {
 	if text, err = json.MarshalIndent(keys, "", "  "); err != nil {
 		return keys, err
 	}
-	// Link the file into place instead of renaming it. If two servers start at once on a new
-	// folder, both use the first one's keys, and one fails because the folder is in use.
+	// Link the file into place instead of renaming it. If two servers start concurrently on a new
+	// directory, both use the first one's keys, and one fails because the directory is in use.
 	f, err := os.CreateTemp(dir, "credentials-*")
 	if err != nil {
 		return keys, err

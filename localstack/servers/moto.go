@@ -14,10 +14,9 @@ var motoLauncher string
 // MotoOptions configure [StartMoto]; nil means all defaults. There are none yet.
 type MotoOptions struct{}
 
-// StartMoto starts moto (S3, DynamoDB and more at one URL), answering one request at a time:
-// with its own threads it gives two callers the same number. It keeps everything in memory, so
-// Restart starts it empty. It accepts any credentials. ctx bounds the start only: the server
-// runs until Stop.
+// StartMoto starts moto (S3, DynamoDB and more at one URL), handling one request at a time: with its
+// own threads it gives two callers the same number. It keeps everything in memory, so Restart starts it
+// empty. It accepts any credentials. ctx bounds the start only: the server runs until Stop.
 func StartMoto(ctx context.Context, _ *MotoOptions) (*Server, error) {
 	python, err := findMoto(ctx, io.Discard)
 	if err != nil {

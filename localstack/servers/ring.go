@@ -8,8 +8,8 @@ import (
 // ringSize is enough for the lines that say why a start failed.
 const ringSize = 32 << 10
 
-// A ring keeps the end of what was written to it, whatever the amount, so
-// that a server that logs for hours costs no more than one that fails at once.
+// A ring keeps the end of what was written to it, whatever the amount, so that a server that logs for
+// hours costs no more than one that fails immediately.
 type ring struct {
 	secrets []string // shown as ***
 

@@ -65,7 +65,7 @@ type spec struct {
 // errPort means that a start failed because something else has the port.
 var errPort = errors.New("port in use")
 
-// newServer creates the data folder, or a temporary one if dir is "".
+// newServer creates the data directory, or a temporary one if dir is "".
 func newServer(sp spec, dir string) (*Server, error) {
 	s := &Server{spec: sp, probe: probe, scheme: "http", dir: dir, out: &ring{}}
 	var err error
@@ -128,7 +128,7 @@ func (s *Server) releasePorts() {
 // launch starts the process and waits until it is ready. When it fails, the
 // process is gone. s.mu is held.
 func (s *Server) launch(ctx context.Context) (err error) {
-	// Not every server locks its own folder, and two MinIOs would corrupt a shared one.
+	// Not every server locks its own directory, and two MinIOs would corrupt a shared one.
 	s.inUse = flock.New(filepath.Join(s.dir, ".lock"))
 	if locked, err := s.inUse.TryLock(); err != nil {
 		return err
@@ -182,9 +182,9 @@ func (s *Server) failed(err error) error {
 	return fmt.Errorf("%w; it printed:\n%s", err, out)
 }
 
-// Stop asks the server to exit, kills it if it hasn't after ten seconds, and returns when the
-// process is gone. It removes the data if no folder was given for it. Stopping a stopped server
-// does nothing.
+// Stop asks the server to exit, kills it if it hasn't after ten seconds, and returns when the process
+// is gone. It removes the data if no directory was given for it. Stopping a stopped server does
+// nothing.
 func (s *Server) Stop() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -201,7 +201,7 @@ func (s *Server) Stop() error {
 	return nil
 }
 
-// removeTemp removes the data unless the caller named its folder.
+// removeTemp removes the data unless the caller named its directory.
 func (s *Server) removeTemp() error {
 	if !s.temp {
 		return nil
@@ -222,10 +222,9 @@ func (s *Server) Kill() error {
 	return s.inUse.Unlock()
 }
 
-// Restart starts the server again on the same data and port, with the same credentials. If the
-// server is still running, Restart first shuts it down as Stop does. It returns when the server
-// answers. Restart after Stop is an error. A failed Restart can be retried. ctx bounds the
-// start only.
+// Restart starts the server again on the same data and port, with the same credentials. If the server
+// is still running, Restart first shuts it down as Stop does. It returns when the server responds.
+// Restart after Stop is an error. A failed Restart can be retried. ctx bounds the start only.
 func (s *Server) Restart(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout+s.spec.slower)
 	defer cancel()

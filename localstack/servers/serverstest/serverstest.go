@@ -75,9 +75,9 @@ func (onlyPanics) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// Main runs a package's tests, stops the shared servers and returns the exit code. It prints a
-// line that names the servers whose tests were left out. Like all output of a package that
-// passed, `go test` shows it with -v or when it is run in the package's own folder.
+// Main runs a package's tests, stops the shared servers and returns the exit code. It prints a line
+// that names the servers whose tests were left out. Like all output of a package that passed, `go test`
+// shows it with -v or when it is run in the package's own directory.
 func Main(m *testing.M) int {
 	mu.Lock()
 	inMain = true
@@ -306,8 +306,8 @@ func Until(t testing.TB, what string, done func() bool) {
 	}
 }
 
-// Seeds runs a subtest for each seed from 1 to n, or just for the seed in only if it is not 0.
-// It runs several at once, since a history on a real server mostly waits.
+// Seeds runs a subtest for each seed from 1 to n, or just for the seed in only if it is not 0. It runs
+// several concurrently, since a history on a real server mostly waits.
 func Seeds(t *testing.T, n int, only uint64, run func(t *testing.T, seed uint64)) {
 	t.Helper()
 	first := uint64(1)
