@@ -5,10 +5,9 @@
 //	o, err := otels3fence.New(nil)
 //	g := store.Guard(&guard.Options{Observer: o})
 //
-// Each operation is a span named "s3fence put", "s3fence issue" and so on, which encloses
-// the spans of the SDK's own instrumentation. Refusing a late writer is a normal outcome:
-// its span has no error status, and no metric counts it as a failure.
-// docs/reference/observability.md lists all the names.
+// Each operation is a span named "s3fence put", "s3fence issue" and so on, which encloses the spans of
+// the SDK's own instrumentation. Refusing a stale write is a normal outcome: its span has no error
+// status, and no metric counts it as a failure. docs/reference/observability.md lists all the names.
 package otels3fence
 
 import (

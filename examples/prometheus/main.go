@@ -3,9 +3,9 @@
 //
 //	go run -C examples/prometheus . -once
 //
-// A job takes the lease of its scope and writes an object. A second job takes over, and
-// the first job's late write is refused. Without -once the metrics are served until
-// Ctrl-C, at the printed address; -listen 127.0.0.1:9464 sets the address.
+// A job takes the lease of its scope and writes an object. A second job takes over, and the first job's
+// stale write is refused. Without -once the metrics are served until Ctrl-C, at the printed address;
+// -listen 127.0.0.1:9464 sets the address.
 package main
 
 import (
@@ -83,7 +83,7 @@ func work(ctx context.Context, out io.Writer, observer guard.Observer) (err erro
 	}
 	defer func() { err = errors.Join(err, local.Close()) }()
 
-	// The same observer for the guard and for leases.
+	// Use the same observer for the Guard and for leases.
 	g := guard.New(local.Store("reports"), &guard.Options{Observer: observer})
 	const scope, key = "nightly/report", "today.csv"
 	job := func(owner string) (*guard.Session, error) {
