@@ -78,7 +78,7 @@ because sync --delete can delete any object that has been adopted.`,
 		}
 		switch i := slices.IndexFunc(hint.WalkFlags, f.Changed); {
 		case f.Changed("source") && !isDir(source):
-			return usage.Errorf("--source %q is not a folder", source)
+			return usage.Errorf("--source %q is not a directory", source)
 		case source == "" && i >= 0:
 			return usage.Errorf("--%s requires --source", hint.WalkFlags[i])
 		}
@@ -114,7 +114,7 @@ func warnOfEvents(ctx context.Context, a *app, tok guard.Token) {
 	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()
 	if a.scope.HasEvents(ctx, tok) {
-		a.log.WarnContext(ctx, "a worker uses this scope, and its waiting events fail at an adopted key until you write the right output there with s3fence put; "+
+		a.log.WarnContext(ctx, "a worker uses this scope, and its pending events will fail for an adopted key until you write the right output there with s3fence put; "+
 			"with PutOptions.Adopt, the worker replaces plain objects by itself", "scope", tok.Scope())
 	}
 }

@@ -160,7 +160,7 @@ func runCopy(ctx context.Context, a *app, src, dst string, o copyFlags) error {
 	default:
 		res, err = to.Copy(ctx, who.tok, at.key, version, &o.CopyOptions)
 		if errors.Is(err, sentinel.ErrTagsDenied) { // unlike a move, this leaves them at the source
-			a.log.WarnContext(ctx, "the copy gets no tags, since those of its source may not be read: that takes s3:GetObjectTagging", "url", at.url)
+			a.log.WarnContext(ctx, "the copy gets no tags, because reading the source's tags needs the s3:GetObjectTagging permission", "url", at.url)
 			o.ReplaceTags = true
 			res, err = to.Copy(ctx, who.tok, at.key, version, &o.CopyOptions)
 		}

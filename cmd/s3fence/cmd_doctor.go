@@ -145,16 +145,16 @@ func (con *streams) showProof(how *probe.Options, target string, remote bool) {
 	var bar *console.Progress
 	how.Progress = func(done, total int, property string) {
 		if said.IsZero() {
-			bar = con.terminal.Progress("proving", int64(total), console.Checks)
+			bar = con.terminal.Progress("testing", int64(total), console.Checks)
 			said = time.Now()
 			if lines && !quick {
-				fmt.Fprintf(con.stderr, "s3fence: proving %s takes up to two minutes\n", console.Printable(target))
+				fmt.Fprintf(con.stderr, "s3fence: testing %s takes up to two minutes\n", console.Printable(target))
 			}
 		}
-		bar.Describe("proving " + property)
+		bar.Describe("testing " + property)
 		bar.At(int64(done))
 		if lines && property != "" && time.Since(said) > lineEvery {
-			fmt.Fprintf(con.stderr, "s3fence: proving %s: %d of %d done, now %s\n", console.Printable(target), done, total, property)
+			fmt.Fprintf(con.stderr, "s3fence: testing %s: %d of %d done, now %s\n", console.Printable(target), done, total, property)
 			said = time.Now()
 		}
 	}

@@ -21,10 +21,10 @@ func getMany(ctx context.Context, a *app, url, dst string, p getFlags) error {
 		return err
 	}
 	if dst == "-" {
-		return usage.Errorf("-r needs a folder, not standard output")
+		return usage.Errorf("-r needs a directory, not standard output")
 	}
 	if _, err := os.Stat(dst); err == nil && !isDir(dst) {
-		return usage.Errorf("%s is not a folder; omit -r to download one object", dst)
+		return usage.Errorf("%s is not a directory; omit -r to download one object", dst)
 	}
 	g, err := a.openGuard(ctx, at.bucket)
 	if err != nil {

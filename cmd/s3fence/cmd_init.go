@@ -119,7 +119,7 @@ func runInit(ctx context.Context, a *app, urls []string, f initFlags) (err error
 	}
 	for _, u := range urls {
 		if _, prefix, _ := parseURL(u); prefix != "" && len(f.owns) > 0 && !slices.Contains(f.owns, u) {
-			a.log.WarnContext(ctx, "this URL is only proven; for the scope to own it, give it its own --exclusive", "url", u)
+			a.log.WarnContext(ctx, "this URL is used only for the store test; for the scope to own it, pass it with its own --exclusive", "url", u)
 		}
 	}
 	s := scope.Setup{Owns: f.owns, Stores: urls, Numbered: f.numbered, Number: a.issuing.number, FromZero: a.issuing.fromZero, Holder: owner.LeaseHolder(""), MayHaveIssuer: a.mayHaveIssuer}
@@ -129,7 +129,7 @@ func runInit(ctx context.Context, a *app, urls []string, f initFlags) (err error
 		}
 	}
 	if f.how.Quick && (len(f.owns) > 0 || scope.IsURL(s.Name)) {
-		return usage.Errorf("--quick and --exclusive are mutually exclusive: an exclusive scope needs the proof of time limits")
+		return usage.Errorf("--quick and --exclusive are mutually exclusive: an exclusive scope needs the test of request expiry")
 	}
 	if s.IssuerName, err = a.issuerURL(); err != nil {
 		return err
@@ -183,7 +183,7 @@ func runInit(ctx context.Context, a *app, urls []string, f initFlags) (err error
 	}
 	if err = scope.Init(ctx, a.configured, s); err != nil && unsafe == nil {
 		if j.Saved != "" {
-			a.site.Notef("the proof of %s was saved, and need not be repeated", j.URL)
+			a.site.Notef("the store test of %s was saved, and need not be repeated", j.URL)
 		}
 		return err
 	}

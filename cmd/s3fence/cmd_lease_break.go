@@ -111,7 +111,7 @@ func breakHeld(ctx context.Context, a *app, held issuer.LeaseRecord, yes bool) (
 		return b, 0, err
 	}
 	if opts.Guard == nil {
-		a.log.WarnContext(ctx, "the holder names no root, so it is not fenced and can write until it notices; give --root", "scope", held.Token.Scope())
+		a.log.WarnContext(ctx, "the holder names no root, so it is not fenced out and can write until it notices; give --root", "scope", held.Token.Scope())
 	}
 	if err := a.confirmBreak(ctx, held, yes); err != nil {
 		return b, 0, err

@@ -41,7 +41,7 @@ func runMove(ctx context.Context, a *app, j writeJSON, who heldToken, from, to m
 		case ok && r.URL != source.URL: // under the destination's scope, the source would be refused
 			r.Cures = slices.DeleteFunc(r.Cures, func(c guard.Cure) bool { return c.Kind == guard.CureOwnScope })
 		case !ok && errors.Is(err, guard.ErrReplayed):
-			err = fmt.Errorf("%w: to move these bytes, leave out --write-id", err)
+			err = fmt.Errorf("%w: to move this content, leave out --write-id", err)
 		}
 		err = a.interrupted(ctx, to.bucket, to.key, &copied, err)
 		return a.sayWrite(j, who, copied, err)

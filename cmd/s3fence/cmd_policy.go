@@ -165,7 +165,7 @@ func runPolicy(a *app, url string, p policyFlags) error {
 			notes = append(notes, "these policies allow no deletes, which an exclusive scope needs: name its prefixes with --exclusive")
 		}
 		if i := slices.IndexFunc(p.exclusive, func(url string) bool { return s3text.MediaType(url) != "" }); i >= 0 {
-			notes = append(notes, "these policies take "+p.exclusive[i]+" for a folder, and neither allow nor guard an upload to a file of that name: for a file's scope, name the folder that holds it")
+			notes = append(notes, "these policies take "+p.exclusive[i]+" for a prefix, and neither allow nor guard an upload to a file of that name: for a file's scope, name the prefix that contains it")
 		}
 		for _, n := range notes {
 			fmt.Fprintf(a.stderr, "s3fence: note: %s\n", n)
@@ -196,7 +196,7 @@ func printLifecycle(a *app, url string, c policy.Config) error {
 // policyConfig reads the flags and the environment.
 func policyConfig(a *app, url string, p policyFlags) (c policy.Config, roles []policy.Role, err error) {
 	if a.given.local.fromFlag {
-		return c, nil, usage.Errorf("--local has no policies: whoever can write to its folder can bypass the guard")
+		return c, nil, usage.Errorf("--local has no policies: whoever can write to its directory can bypass s3fence")
 	}
 	if c.Bucket, c.Prefix, err = parseURL(url); err != nil {
 		return c, nil, err

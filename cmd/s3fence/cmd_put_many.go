@@ -37,7 +37,7 @@ func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
 		return usage.Errorf("--write-id names one write; with -r there are many")
 	}
 	if dir == "-" {
-		return usage.Errorf("-r needs a folder, not standard input")
+		return usage.Errorf("-r needs a directory, not standard input")
 	}
 	if p.Walk, err = a.walk(ctx, dir, p.Walk, p.stateFlags, "omit -r to upload one file"); err != nil {
 		return err
@@ -100,10 +100,10 @@ func (a *app) walk(ctx context.Context, dir string, w transfer.Walk, own stateFl
 	case err != nil:
 		return w, fmt.Errorf("read the source: %w", err)
 	case !fi.IsDir():
-		return w, usage.Errorf("%s is not a folder; %s", dir, orElse)
+		return w, usage.Errorf("%s is not a directory; %s", dir, orElse)
 	}
 	w.LeftOut = func(path string, mode fs.FileMode) {
-		a.log.WarnContext(ctx, "skipped, since it is neither a file nor a folder", "file", path, "mode", mode.String())
+		a.log.WarnContext(ctx, "skipped, since it is neither a file nor a directory", "file", path, "mode", mode.String())
 	}
 	w.Leave, err = a.ownPaths(own)
 	return w, err
@@ -129,7 +129,7 @@ func uploadResult(a *app, bucket string, res transfer.Result, err error, dryRun 
 	j.fill(w, err)
 	if res.Outcome == transfer.Vanished {
 		j.Outcome = string(res.Outcome)
-		a.log.Warn("the file or folder was removed before it could be read", "file", res.File)
+		a.log.Warn("the file or directory was removed before it could be read", "file", res.File)
 		return batch.Result{JSON: j, Outcome: j.Outcome, Text: batch.OutcomeText(j.Outcome, false) + " " + console.Printable(res.File)}
 	}
 	e := batch.Result{JSON: j, Outcome: j.Outcome, Err: err, File: res.File}

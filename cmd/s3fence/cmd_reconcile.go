@@ -209,7 +209,7 @@ func proveAgain(ctx context.Context, a *app, url string) error {
 	}
 	store.Numbered = true
 	store.HoldsCounter = false
-	a.site.Notef("s3://%s is not proven: testing that it refuses late writes, which takes up to two minutes", bucket)
+	a.site.Notef("s3://%s has not been tested: checking that it rejects stale writes, which takes up to two minutes", bucket)
 	_, err = store.Ensure(ctx, cmp.Or(url, "s3://"+bucket), probe.Options{}, true)
 	return err
 }

@@ -137,7 +137,7 @@ an interrupted sync, run it again.`,
 		down := s3text.IsURL(args[0])
 		switch {
 		case up && down:
-			return usage.Errorf("SRC or DST must be a folder; to mirror one prefix to another, sync to a folder and back")
+			return usage.Errorf("SRC or DST must be a directory; to mirror one prefix to another, sync to a directory and back")
 		case up:
 			if err := a.fromRun(c, &p.Sequence); err != nil {
 				return err
@@ -276,7 +276,7 @@ func syncDown(ctx context.Context, a *app, src, dir string, p syncFlags) error {
 		return err
 	}
 	if _, err := os.Stat(dir); err == nil && !isDir(dir) {
-		return usage.Errorf("%s is not a folder; s3fence get downloads one object", dir)
+		return usage.Errorf("%s is not a directory; s3fence get downloads one object", dir)
 	}
 	own, err := a.ownPaths(p.stateFlags)
 	if err != nil {

@@ -137,7 +137,7 @@ func TestHintsKnowAWriteByItsTraits(t *testing.T) {
 			},
 		})
 	}
-	if _, out := call(t, nil, withoutFlags, "twin", "--local", t.TempDir(), "-", "s3://demo/a"); !strings.Contains(out, "pipe the same bytes") {
+	if _, out := call(t, nil, withoutFlags, "twin", "--local", t.TempDir(), "-", "s3://demo/a"); !strings.Contains(out, "pipe the same content") {
 		t.Errorf("it said:\n%s", out)
 	}
 }

@@ -74,7 +74,7 @@ func TestWriteInAScopeIsToldThatScope(t *testing.T) {
 				"sync " + filepath.ToSlash(dir) + " " + folder,
 				"rm -r " + folder,
 			} {
-				l.obey(l.exits(12, line, "--scope "+scope+" ", "shut out the earlier ones"))
+				l.obey(l.exits(12, line, "--scope "+scope+" ", "fence out the earlier ones"))
 			}
 		})
 	}

@@ -225,7 +225,7 @@ func (set *settings) checkSettings(c *command) (err error) {
 	case len(g.owner.value) > guard.MaxOwnerLabel:
 		return usage.Errorf("the label of --owner or S3FENCE_OWNER has %d bytes: shorten it to %d", len(g.owner.value), guard.MaxOwnerLabel)
 	case notURL(g.local.value) != nil:
-		return usage.Errorf("the folder of the embedded store is a URL, %s; --endpoint-url names a server", g.local.value)
+		return usage.Errorf("--local needs a directory, but got the URL %s; use --endpoint-url to connect to a server", g.local.value)
 	}
 	// Any prefix is valid, so a stray character would silently select another fence or counter.
 	for _, s := range []setting{g.root, g.issuer} {

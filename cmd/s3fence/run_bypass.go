@@ -42,7 +42,7 @@ func endBypassCheck(ctx context.Context, check *endpoint.BypassCheck, stopped bo
 	j.Bypassed, j.BypassedURLs, err = check.Find(ctx, maxFindings)
 	if err != nil {
 		j.Incomplete = newFailure(err).Error
-		err = fmt.Errorf("the check for writes around the guard is incomplete: %w", err)
+		err = fmt.Errorf("the check for writes that bypassed s3fence is incomplete: %w", err)
 	}
 	return j, err
 }
@@ -54,13 +54,13 @@ func sayBypassed(a *app, j bypassJSON) {
 		return
 	}
 	for _, url := range j.BypassedURLs[:min(len(j.BypassedURLs), shownFindings)] {
-		fmt.Fprintf(a.stderr, "s3fence: written around the guard: %s\n", console.Printable(url))
+		fmt.Fprintf(a.stderr, "s3fence: written without s3fence: %s\n", console.Printable(url))
 	}
 	if j.Bypassed > shownFindings {
 		fmt.Fprintf(a.stderr, "s3fence: and %d more; --json lists up to %d\n", j.Bypassed-shownFindings, maxFindings)
 	}
 	if j.Incomplete != "" && a.quiet { // otherwise a warning says so
-		fmt.Fprintf(a.stderr, "s3fence: the check for writes around the guard is incomplete: %s\n", console.Printable(j.Incomplete))
+		fmt.Fprintf(a.stderr, "s3fence: the check for writes that bypassed s3fence is incomplete: %s\n", console.Printable(j.Incomplete))
 	}
 }
 
@@ -69,5 +69,5 @@ func (j bypassJSON) err() error {
 	if j.Bypassed == 0 {
 		return nil
 	}
-	return &exitError{fmt.Errorf("%s written around the guard: %s", report.Count(j.Bypassed, "object"), whichEndpoint), exitUnguarded}
+	return &exitError{fmt.Errorf("%s written without s3fence: %s", report.Count(j.Bypassed, "object"), whichEndpoint), exitUnguarded}
 }

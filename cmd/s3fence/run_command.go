@@ -46,7 +46,7 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 		return 0, notStarted(cmd, err)
 	}
 	if err := own.dir.Keep(); err != nil {
-		a.log.WarnContext(ctx, "the run's temporary folder can't be restored if it is cleaned", "error", err)
+		a.log.WarnContext(ctx, "the run's temporary directory can't be restored if it is cleaned", "error", err)
 	}
 
 	if e != nil {

@@ -54,7 +54,7 @@ func newRunOwner(a *app) (o *runOwner, err error) {
 		}
 	}
 	if o.dir, err = rundir.Create(); err != nil {
-		return nil, fmt.Errorf("create the run's private folder, see TMPDIR: %w", err)
+		return nil, fmt.Errorf("create the run's private directory, see TMPDIR: %w", err)
 	}
 	if o.sequence = a.env.runs.Sequence(o.token); o.sequence == "" && !a.joined.token.IsZero() {
 		o.sequence = a.sequenceFile()

@@ -26,7 +26,7 @@ func guardedOf(e *endpoint.Endpoint) *guardedJSON { return new(guardedJSON(e.Cou
 
 // String returns the summary printed at the end of a run.
 func (j *guardedJSON) String() string {
-	s := fmt.Sprintf("%s through the guard, %d refused", report.Count(j.Writes, "write"), j.Refused)
+	s := fmt.Sprintf("%s through the gateway, %d refused", report.Count(j.Writes, "write"), j.Refused)
 	if j.Failed > 0 {
 		s += ", " + report.Count(j.Failed, "failed request")
 	}
@@ -76,7 +76,7 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 	exclusive := own.token.Home() != ""
 	if e == nil {
 		if exclusive && !notes.Wrote() && !notes.Synced() {
-			a.log.WarnContext(ctx, "nothing was guarded: without --guard-s3, only s3fence commands write under the run's token, and the command's own writes bypass the guard")
+			a.log.WarnContext(ctx, "nothing was guarded: without --guard-s3, only s3fence commands write under the run's token, and the command's own writes bypass s3fence")
 			if succeeded {
 				a.site.Notef("%s", outsideTheRun)
 			}
@@ -122,7 +122,7 @@ func findWrites(a *app, own *runOwner, e *runEndpoint, j *runJSON) (found findin
 	j.Guarded.Refused += total
 	found.summary = j.Guarded.String()
 	if wrote && *j.Guarded == (guardedJSON{Reads: j.Guarded.Reads}) { // the endpoint does not see their writes
-		found.summary = "the s3fence commands in this run wrote through the guard"
+		found.summary = "the s3fence commands in this run made guarded writes"
 	}
 	if notes.IsNested() { // each of the runs prints a summary
 		found.summary = "scope " + own.scope + ": " + found.summary
@@ -193,7 +193,7 @@ func (found findings) warnOfBypass(ctx context.Context, a *app, f guardFlags) {
 
 // refusedWritesError is the error of --fail-on-refused for n refusals, of which some may have no name.
 func refusedWritesError(n int64, named []nested.Refusal) error {
-	text := "the command succeeded, but the guard refused " + report.Count(n, "write")
+	text := "the command succeeded, but s3fence refused " + report.Count(n, "write")
 	if len(named) > 0 {
 		text += ", first: " + named[0].Error
 	}
@@ -205,4 +205,4 @@ const whichEndpoint = "did the command use another endpoint or another S3 client
 // outsideTheRun is said after a command that has succeeded without any write. No check can find the writes
 // of such commands, because they may come after the run has ended.
 const outsideTheRun = "commands after | or && are outside the run; to guard them, give run the whole line as bash -o pipefail -c 'LINE'; " +
-	"to store the line's output: s3fence run FOLDER_URL -- s3fence put --from-command FILE_URL -- bash -o pipefail -c 'LINE'"
+	"to store the line's output: s3fence run PREFIX_URL -- s3fence put --from-command FILE_URL -- bash -o pipefail -c 'LINE'"

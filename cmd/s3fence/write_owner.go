@@ -89,7 +89,7 @@ func (a *app) needToken() error {
 	case a.bringsNumber(""):
 		return usage.Errorf("--number needs --scope or S3FENCE_SCOPE")
 	}
-	detail := map[traits.Shape]string{traits.Mirror: "for a deploy, give its build's --number, or 1 by hand"}[a.cmd.traits.Shape]
+	detail := map[traits.Shape]string{traits.Mirror: "for a deploy, give its build's --number, or 1 for a manual deploy"}[a.cmd.traits.Shape]
 	return &guard.Refusal{Reason: guard.ErrMissingToken, URL: "this write", Detail: detail, Cures: []guard.Cure{
 		{Kind: guard.CureGiveToken}, {Kind: guard.CureTakeToken},
 	}}
@@ -174,5 +174,5 @@ func (a *app) suggestExclusive(ctx context.Context, what string) {
 // The things that suggestExclusive warns about.
 const (
 	leftTombstone = "a delete in a shared scope leaves a tombstone, which readers without s3fence see as data"
-	hadToWait     = "a write in a shared scope waits if its key has just had the same bytes, unless KMS encrypts it (" + storefault.KMSReaders + ")"
+	hadToWait     = "a write in a shared scope waits if its key recently had identical content, unless KMS encrypts it (" + storefault.KMSReaders + ")"
 )

@@ -33,5 +33,5 @@ func TestWholeBucketAndStopping(t *testing.T) {
 		"s3fence run s3://bucket/other/ -- true && exit 1",
 		`test "$(s3fence cat s3://bucket/reports/k)" = wednesday`,
 	}, "\n")
-	follow(t, strings.ReplaceAll(script, "s3://bucket/", u.url), env, `(?s)it is a whole bucket.*1 write through the guard, 0 refused`)
+	follow(t, strings.ReplaceAll(script, "s3://bucket/", u.url), env, `(?s)it is a whole bucket.*1 write through the gateway, 0 refused`)
 }

@@ -128,7 +128,7 @@ func TestPublishFileChanges(t *testing.T) {
 		{"gone", func(dir string) error { return os.Remove(filepath.Join(dir, "c")) }, "c", "no-such-file", `open "c": read the source: `},
 		{
 			"changed", func(dir string) error { return os.WriteFile(filepath.Join(dir, "b"), []byte("newer"), 0o600) },
-			"b", "failed", "changed while it was read: publish when nothing is writing to the folder",
+			"b", "failed", "changed while it was read: publish when nothing is writing to the directory",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

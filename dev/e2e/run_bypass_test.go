@@ -22,19 +22,19 @@ func TestRunNamesBypassedObjects(t *testing.T) {
 		t.Helper()
 		return u.run(t, code, says, append(append([]string{"run", u.url + "out/"}, flags...), "--", "sh", "-ec", script)...)
 	}
-	const named = "s3fence: written around the guard: "
+	const named = "s3fence: written without s3fence: "
 
 	// An object from just before the first use, and then one that another scope's job has written.
 	u.run(t, 0, "^$", "run", "-q", u.url+"other/", "--", "sh", "-c", "$AROUND put $OUT/before x")
 	run(u, 0, "^"+named+u.url+"out/data\n$", "$JOB put $OUT/_SUCCESS x; echo x | s3fence put -q - $OUT/own; $AROUND put $OUT/data x", "-q", "--require-guarded")
-	run(u, 0, "^s3fence: 0 writes through the guard, 0 refused, 0 reads\ns3fence: commands after .* are outside the run.*\n$", "true")
-	run(u, 3, named+u.url+"out/failed\n.*warning: 1 object written around.*With --check-bypass", "$AROUND put $OUT/failed x; exit 3")
+	run(u, 0, "^s3fence: 0 writes through the gateway, 0 refused, 0 reads\ns3fence: commands after .* are outside the run.*\n$", "true")
+	run(u, 3, named+u.url+"out/failed\n.*warning: 1 object written without s3fence.*With --check-bypass", "$AROUND put $OUT/failed x; exit 3")
 	run(u, 0, `"outcome":"done".*"bypassed":1,"bypassed_urls":\["`+u.url+`out/data"\]}`, "$AROUND put $OUT/data y", "--json")
 
 	blind := u.behind(t, func(r *http.Request) bool { return r.URL.Query().Has("list-type") })
-	run(blind, 0, "warning: the check for writes around the guard is incomplete: .*denied", "true")
+	run(blind, 0, "warning: the check for writes that bypassed s3fence is incomplete: .*denied", "true")
 	run(blind, 0, `"bypass_check_incomplete":"`, "true", "--json")
-	run(blind, 0, "^s3fence: the check for writes around the guard is incomplete: .*denied.*\n$", "true", "-q")
+	run(blind, 0, "^s3fence: the check for writes that bypassed s3fence is incomplete: .*denied.*\n$", "true", "-q")
 	run(blind, 1, "incomplete", "true", "--check-bypass")
 
 	// The complete check also follows a signal that the job has handled.

@@ -82,7 +82,7 @@ func TestRunsBackToBack(t *testing.T) {
 		began := time.Now()
 		r := s.run(fmt.Sprintf(`$JOB rm $OUT/_SUCCESS rm $OUT/part-%d put $OUT/part-%d rows put $OUT/_SUCCESS ""`, night-1, night), "--no-wait")
 		r.end(0)
-		if said := r.stderr(); said != "s3fence: 4 writes through the guard, 0 refused, 0 reads\n" {
+		if said := r.stderr(); said != "s3fence: 4 writes through the gateway, 0 refused, 0 reads\n" {
 			t.Errorf("night %d: it said %q", night, said)
 		}
 		var fence []string

@@ -255,7 +255,7 @@ func TestStoppedRunAwaitsItsWrite(t *testing.T) {
 	r := s.run(`$JOB put $OUT/k slow`)
 	reached(t, held)
 	r.send(syscall.SIGTERM)
-	serverstest.Until(t, "the endpoint has closed", func() bool { return strings.Contains(r.stderr(), "through the guard") })
+	serverstest.Until(t, "the endpoint has closed", func() bool { return strings.Contains(r.stderr(), "through the gateway") })
 	r.send(syscall.SIGTERM)
 	held.Release()
 	r.end(143)

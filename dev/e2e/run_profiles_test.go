@@ -179,7 +179,7 @@ boto3.Session(profile_name="replica").client("s3", endpoint_url=os.environ["REPL
 
 	t.Run("go", func(t *testing.T) {
 		said := s.run(t, 22, "go", "export "+clientVariable+`=1; $CLIENT put $0own x; AWS_PROFILE=replica $CLIENT put $0other x || true`)
-		saysAll(t, said, `profile "replica"`, "1 write through the guard, 1 refused")
+		saysAll(t, said, `profile "replica"`, "1 write through the gateway, 1 refused")
 		s.holds(t, "go", "own", "")
 	})
 

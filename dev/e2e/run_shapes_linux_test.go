@@ -45,7 +45,7 @@ func wantSurvivors(t *testing.T, cmd *exec.Cmd, want string) {
 }
 
 // checkInterrupted is all that a quiet run may add to the output, if it gets a signal.
-var checkInterrupted = regexp.MustCompile(`s3fence: the check for writes around the guard is incomplete: .*canceled\n`)
+var checkInterrupted = regexp.MustCompile(`s3fence: the check for writes that bypassed s3fence is incomplete: .*canceled\n`)
 
 // leftBehind is the report of processes that go on after the run. An outcome has "reported" in its place.
 var leftBehind = regexp.MustCompile(`s3fence: .*processes of the command go on after the run.*`)

@@ -111,7 +111,7 @@ func TestRunFindsItsProcesses(t *testing.T) {
 		s.send("\x03")
 		s.waitFor("saved")
 		s.waitFor("scope s is held by")
-		s.waitFor("1 write through the guard")
+		s.waitFor("1 write through the gateway")
 	})
 	t.Run("the lease is lost", func(t *testing.T) {
 		// cat ends when all of them have.

@@ -112,10 +112,10 @@ func TestGettingStarted(t *testing.T) {
 		})
 	}
 	prints := []string{
-		`(?s)(1 write through the guard, 0 refused.*){3}`, // by hand, from cron, and taking over
+		`(?s)(1 write through the gateway, 0 refused.*){3}`, // by hand, from cron, and taking over
 		`refused: stale token 3 `,
 		`report.txt -\n.*\d\d:\d\d:\d\d`,
-		`(?s)run --scope weekly .*1 write through the guard`,
+		`(?s)run --scope weekly .*1 write through the gateway`,
 	}
 	t.Run("MinIO", func(t *testing.T) {
 		t.Parallel()
@@ -144,7 +144,7 @@ func TestLocalTesting(t *testing.T) {
 	rehearse := func(t *testing.T, bucket, commands string) {
 		const job = "printf '#!/bin/sh\\necho data | aws s3 cp - s3://test/out/k\\n' >job.sh; chmod +x job.sh\n"
 		follow(t, strings.ReplaceAll(job+commands, "s3://test", "s3://"+bucket), nil,
-			`(?s)(1 write through the guard, 0 refused.*){2}0 writes through the guard, 1 refused.*run exited with 10`)
+			`(?s)(1 write through the gateway, 0 refused.*){2}0 writes through the gateway, 1 refused.*run exited with 10`)
 	}
 	// server is the rehearsal as the reference describes it for a store with a server.
 	server := func(url, key, secret string) string {

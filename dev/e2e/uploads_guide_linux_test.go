@@ -188,7 +188,7 @@ func TestInitWith500s(t *testing.T) {
 		Fault: faultproxy.Fault{Kind: faultproxy.Status, Status: http.StatusInternalServerError},
 	}
 	lasting := proxy.Add(rule)
-	u.run(t, 1, "scope uploads was made before the proof", args...)
+	u.run(t, 1, "scope uploads was created before the store test", args...)
 	lasting.Remove()
 	rule.Times = 1
 	once := proxy.Add(rule)

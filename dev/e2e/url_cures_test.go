@@ -57,7 +57,7 @@ func TestCureOfAWipe(t *testing.T) {
 	u, url := wiped(t)
 	repair := commandsIn(t, u.run(t, 13, "not new", "run", url, "--", "true"), 1)[0]
 	u.run(t, 0, "would", append(repair, "--dryrun")...)
-	u.run(t, 0, "(?s)rebuilt the fence.*is not proven: testing", append(repair, "--yes")...)
+	u.run(t, 0, "(?s)rebuilt the fence.*has not been tested: checking", append(repair, "--yes")...)
 	u.run(t, 0, "nothing is wrong", "status", "--scope", url)
 }
 
@@ -100,7 +100,7 @@ func TestCuresOnMinIO(t *testing.T) {
 		}
 		u.run(t, 0, "was left", append(strings.Fields(cures[1]), "--yes")...)
 		u.run(t, 0, "it is exclusive", strings.Fields(cures[2])...)
-		u.run(t, 0, "1 write through the guard", job...)
+		u.run(t, 0, "1 write through the gateway", job...)
 	})
 	t.Run("status", func(t *testing.T) {
 		u := newcomer(t)

@@ -65,7 +65,7 @@ func TestFirstUseOnMinIO(t *testing.T) {
 		old.line("ready")
 		old.send(syscall.SIGSTOP)
 		expireLease(t, u.counters(), scopename.Of(prefix))
-		u.run(t, 0, "1 write through the guard", slices.Concat([]string{"run", prefix, "--"}, job, []string{prefix + "k", "new"})...)
+		u.run(t, 0, "1 write through the gateway", slices.Concat([]string{"run", prefix, "--"}, job, []string{prefix + "k", "new"})...)
 		fmt.Fprintln(old.in)
 		old.send(syscall.SIGCONT)
 		code, _ := old.endsWith() // it learns of its successor from the write

@@ -106,7 +106,7 @@ func TestCluster(t *testing.T) {
 			for _, gateway := range []*process{first, second} {
 				gateway.Process.Signal(syscall.SIGTERM)
 				<-gateway.done
-				gateway.says(`([1-9]\d*) writes? through the guard`)
+				gateway.says(`([1-9]\d*) writes? through the gateway`)
 			}
 			if after := s.objects(guarded); !slices.Equal(after, before) {
 				t.Errorf("the deposed cluster has turned\n%v\ninto\n%v", before, after)

@@ -67,7 +67,7 @@ func warnOfVariables(ctx context.Context, env *Env, o Options) {
 		}
 	}
 	if env.Get("AWS_S3_ENDPOINT") != "" {
-		o.Log.WarnContext(ctx, "AWS_S3_ENDPOINT is set, so GDAL and R's aws.s3 write there, around the guard, unless the command sets it anew: see docs/reference/engines.md")
+		o.Log.WarnContext(ctx, "AWS_S3_ENDPOINT is set, so GDAL and R's aws.s3 write there, bypassing s3fence, unless the command overrides it: see docs/reference/engines.md")
 	}
 }
 

@@ -223,7 +223,7 @@ func (t *Tally) End(summary Result) {
 		t.Out.Report(err)
 	}
 	if more := t.unreadable - len(t.unreadables); more > 0 {
-		t.Out.Report(fmt.Errorf("and %d more files and folders that can't be read", more))
+		t.Out.Report(fmt.Errorf("and %d more files and directories that can't be read", more))
 	}
 }
 

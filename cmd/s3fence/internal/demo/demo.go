@@ -174,7 +174,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	if !errors.Is(lateErr, guard.ErrStale) {
-		return fmt.Errorf("the late write was not refused as stale: %w", lateErr)
+		return fmt.Errorf("the delayed write was not refused as stale: %w", lateErr)
 	}
 	if err := o.Show("The first owner wakes up and finishes its write.", "refused: "+lateErr.Error(), "200 OK"); err != nil {
 		return err

@@ -66,7 +66,7 @@ func NewBypassCheck(ctx context.Context, o gateway.Options) (*BypassCheck, error
 	for _, p := range c.prefixes {
 		date, err := p.clock(ctx)
 		if err != nil {
-			return nil, fmt.Errorf("check for writes around the guard: %w", err)
+			return nil, fmt.Errorf("check for writes that bypassed s3fence: %w", err)
 		}
 		p.since = date.Add(time.Second)
 	}

@@ -23,10 +23,10 @@ func newMetrics() *metrics {
 	m := &metrics{
 		registry: prometheus.NewRegistry(),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "s3fence_requests_total", Help: "Requests answered, by S3 operation name, HTTP status and error code.",
+			Name: "s3fence_requests_total", Help: "Requests served, by S3 operation name, HTTP status and error code.",
 		}, []string{"operation", "status", "code"}),
 		writes: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "s3fence_writes_total", Help: "Guarded writes, by outcome; refused counts writes by a late owner or to objects that belong to others.",
+			Name: "s3fence_writes_total", Help: "Guarded writes, by outcome; refused counts writes by a stale owner or to objects that belong to others.",
 		}, []string{"outcome"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "s3fence_request_seconds", Help: "How long requests took.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),

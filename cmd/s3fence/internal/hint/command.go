@@ -132,9 +132,9 @@ const (
 	insideRun   = "inside s3fence run, "
 	thenWords   = "then run this again as the next write of the token"
 	thenCompare = "then sync once by content, because adoption updates the times of the objects"
-	adoptAll    = "bring the objects that this command writes under the guard, bytes and headers unchanged"
+	adoptAll    = "adopt the objects that this command writes, keeping their content and headers"
 	renumber    = "rebuild the fence with a number above every one that has started (after a move, the bucket may not show them all, so check this one); its next owner then waits for up to 13 minutes"
-	sameBytes   = " (pipe the same bytes in again)"
+	sameBytes   = " (pipe the same content in again)"
 )
 
 func withFlags(words, flags string) string {

@@ -27,9 +27,9 @@ func (h Command) makeOtherKind(c guard.Cure) (words string, args []string) {
 	case !h.choosesKind(c):
 		return "", nil
 	case h.WrittenFile() != "":
-		return "or, if it is new, make it exclusive instead of shared, so that the folder has one owner at a time", h.makeExclusive(c)
+		return "or, if it is new, make it exclusive instead of shared, so that the prefix has one owner at a time", h.makeExclusive(c)
 	}
-	return "or, if it is new, make it shared instead of exclusive, for writers that work side by side", h.makeShared(c)
+	return "or, if it is new, make it shared instead of exclusive, for concurrent writers", h.makeShared(c)
 }
 
 // choosesKind reports whether the missing scope may be shared or exclusive. The scope of a URL is

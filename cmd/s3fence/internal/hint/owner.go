@@ -26,11 +26,11 @@ func (h Command) withOwner() (words string, args []string) {
 	case h.mirrors():
 		return "or, in a pipeline, give the build's number as N, so that no older build can overwrite this one", h.again(nil, "--number", "N")
 	case folder == scopename.Top(folder): // a whole bucket is for the user to name
-		return "to own a folder, write inside one; only if the whole bucket is to have one owner, run s3fence init --scope " + folder + " once, and then give that --scope", nil
+		return "to own a prefix, write under one; only if the whole bucket is to have one owner, run s3fence init --scope " + folder + " once, and then give that --scope", nil
 	case ownableFolder(folder) == "":
 		return "", nil
 	}
-	return "for example, own " + folder + "; it then has one owner at a time, who may replace or delete everything under it, and each new owner shuts out the earlier ones",
+	return "for example, own " + folder + "; it then has one owner at a time, who may replace or delete everything under it, and each new owner fences out the earlier ones",
 		h.again(aboutToken, "--scope", folder)
 }
 
@@ -42,7 +42,7 @@ func (h Command) withFileOwner() (words string, args []string) {
 	}
 	switch f := h.ScopeAt(file + "/"); {
 	case f == nil:
-		return "or give this file a scope of its own, so that uploads of other files can't shut it out; s3fence then keeps three small objects for it, and its folder can't have a scope",
+		return "or give this file a scope of its own, so that uploads of other files can't fence it out; s3fence then keeps three small objects for it, and its parent prefix can't have a scope",
 			h.again(aboutToken, "--scope", file)
 	case holds(f, file) && !holds(f, h.writtenFolder()):
 		return h.asNextOwner(f)
@@ -84,7 +84,7 @@ func (h Command) asNextOwner(f *guard.ExclusiveScope) (words string, args []stri
 		return "this write is in scope " + name + ", which belongs to a pipeline; only in that pipeline, give the build's number as N",
 			h.again(aboutToken, "--scope", name, "--number", "N")
 	}
-	return "this write is in scope " + name + ", which has one owner at a time; become its next owner, and shut out the earlier ones",
+	return "this write is in scope " + name + ", which has one owner at a time; become its next owner, and fence out the earlier ones",
 		h.again(aboutToken, "--scope", name)
 }
 

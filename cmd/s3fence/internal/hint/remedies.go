@@ -73,7 +73,7 @@ var remedies = map[guard.CureKind]remedy{
 	guard.CureSameWriteID: {command: Command.sameWriteID},
 	guard.CureRunAgain:    {command: Command.runAgain},
 	guard.CureGiveToken:   {flags: "--token TOKEN, --token @FILE or S3FENCE_TOKEN"},
-	guard.CureTakeToken:   {words: "or take a fresh one for this command", flags: "--scope URL, with the folder that the job owns, or --scope NAME", then: Command.withOwner},
+	guard.CureTakeToken:   {words: "or take a fresh one for this command", flags: "--scope URL, with the prefix that the job owns, or --scope NAME", then: Command.withOwner},
 	guard.CureAdopt: {flags: "s3fence adopt --scope SCOPE URL", then: Command.afterAdoption, command: func(h Command, c guard.Cure) []string {
 		return h.adopt(c)
 	}},
@@ -125,7 +125,7 @@ var remedies = map[guard.CureKind]remedy{
 		}
 		return h.other("init", append(args, c.URL)...)
 	}},
-	ProveHere: {words: "if this is a replica, write only at the first site, since each would have an owner of its own; if it is the same store, prove it under this name too, once",
+	ProveHere: {words: "if this is a replica, write only at the first site, since each would have an owner of its own; if it is the same store, test it under this name too, once",
 		flags: "s3fence doctor --save s3://BUCKET, then restart s3fence run or serve", command: Command.saveProof},
 	guard.CureOtherStore: {flags: "s3fence doctor --save s3://BUCKET, then restart s3fence run or serve", command: Command.saveProof},
 	guard.CureVouch:      {command: func(h Command, _ guard.Cure) []string { return h.with(nil, "--no-proof") }},
@@ -208,7 +208,7 @@ var remedies = map[guard.CureKind]remedy{
 		return h.retry([]string{"max-delete"}, "--max-delete", strconv.Itoa(h.deletions))
 	}},
 	ResumePublish: {words: "continue with the same token, sequence and write id; files that were sent are not sent again", command: Command.runAgain},
-	LeaveProbe: {words: "prove it anyway, and leave about a hundred small versions there until their retention ends", command: func(h Command, _ guard.Cure) []string {
+	LeaveProbe: {words: "test it anyway, and leave about a hundred small versions there until their retention ends", command: func(h Command, _ guard.Cure) []string {
 		return h.with(nil, "--leave-probe")
 	}},
 	SaveAgain: {words: "another doctor may have saved a profile meanwhile: run it again", command: func(h Command, _ guard.Cure) []string {
@@ -257,10 +257,10 @@ var remedies = map[guard.CureKind]remedy{
 	}},
 	Admin:        {words: "name the administrator's role or user", flags: "--admin-arn ARN, as aws iam get-role or get-user prints it, with its path"},
 	TableARN:     {words: "to include it, name both", flags: "--region REGION --account ACCOUNT"},
-	StartAnew:    {words: "to start anew, stop serve and every program that writes through it, and remove this folder", flags: "FILE.tokens"},
+	StartAnew:    {words: "to start over, stop serve and every program that writes through it, and remove this directory", flags: "FILE.tokens"},
 	TokenFile:    {words: "that is a file; to read the token from it, put @ before its name", flags: "@FILE", command: Command.tokenFromFile},
-	SeveralFiles: {words: "to upload several files under one token, name their folder and select them", flags: "put -r --include GLOB DIR URL", command: Command.asFolderUpload},
-	LeaveShared:  {words: "that folder was written in a shared scope; see what ending the whole scope would do, under the --root that its writers use", command: Command.leaveShared},
+	SeveralFiles: {words: "to upload several files under one token, name their directory and select them", flags: "put -r --include GLOB DIR URL", command: Command.asFolderUpload},
+	LeaveShared:  {words: "that prefix was written in a shared scope; see what ending the whole scope would do, under the --root that its writers use", command: Command.leaveShared},
 	WhichBucket:  {words: "scopes that are named after URLs need no table: name their bucket", flags: "s3fence status s3://BUCKET"},
 	Help: {words: "see the command's arguments and examples", command: func(h Command, _ guard.Cure) []string {
 		return append([]string{"help"}, h.path()...)
@@ -269,7 +269,7 @@ var remedies = map[guard.CureKind]remedy{
 
 // withoutWaits follows the hint for a write that must wait.
 func (Command) withoutWaits() (words string, args []string) {
-	return "no write waits if its scope is a URL: --scope s3://BUCKET/FOLDER/; for a folder that this scope has written, convert the scope instead, as s3fence help init says", nil
+	return "no write waits if its scope is a URL: --scope s3://BUCKET/PREFIX/; for a prefix that this scope has written, convert the scope instead, as s3fence help init says", nil
 }
 
 // Kinds returns the kinds of cure that have a hint.

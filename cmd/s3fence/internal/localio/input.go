@@ -62,7 +62,7 @@ func Open(name string) (Source, error) {
 		f, err := transfer.OpenFile(name)
 		return Source{Closer: f, file: f}, err
 	case fi.IsDir():
-		return Source{}, usage.Errorf("%s is a folder; -r uploads the files in it", name)
+		return Source{}, usage.Errorf("%s is a directory; -r uploads the files in it", name)
 	}
 	f, err := os.Open(name)
 	if err != nil {

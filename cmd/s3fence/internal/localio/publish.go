@@ -57,7 +57,7 @@ func OpenUnchanging(name string, progress func(n int64)) (body guard.Body, done 
 	return guard.ReaderAt(r, f.Size()), func() error {
 		err := f.Unchanged()
 		if errors.Is(err, transfer.ErrChanged) {
-			err = fmt.Errorf("%w: publish when nothing is writing to the folder", err)
+			err = fmt.Errorf("%w: publish when nothing is writing to the directory", err)
 		}
 		return errors.Join(err, f.Close())
 	}, nil

@@ -90,7 +90,7 @@ type Page struct {
 func NewPage(name, url string, maxKeys int) (*Page, error) {
 	fi, err := os.Stat(name)
 	if (err == nil && fi.IsDir()) || strings.HasSuffix(name, "/") {
-		return nil, usage.Errorf("--html %s is a folder: name a file in it", name)
+		return nil, usage.Errorf("--html %s is a directory: name a file in it", name)
 	}
 	if err == nil && !fi.Mode().IsRegular() {
 		return nil, usage.Errorf("--html %s is not a regular file", name)

@@ -62,7 +62,7 @@ func (j *Init) AddIssuer(url string, created bool) {
 	j.Issuer = url
 	j.CreatedTable = created
 	if dir, ok := strings.CutPrefix(url, "local:"); ok {
-		j.Add("folder %s: ready", dir)
+		j.Add("directory %s: ready", dir)
 	} else if table, ok := strings.CutPrefix(url, "dynamodb://"); ok {
 		j.Add("table %s: %s", table, createdOrExists(created))
 	} else {
@@ -87,16 +87,16 @@ func (j *Init) DespiteProof(url string, onAWS bool) (notes []string) {
 	made := j.IssuerID != ""
 	switch {
 	case j.CreatedScope:
-		notes = append(notes, "scope "+name(j.Scope, j.Owns)+" was made before the proof, and stays")
+		notes = append(notes, "scope "+name(j.Scope, j.Owns)+" was created before the store test, and remains")
 	case made:
 		notes = append(notes, "scope "+name(j.Scope, j.Owns)+" exists already, and stays")
 	}
 	if !onAWS {
 		return notes
 	}
-	note := "writers on AWS need no proof, and don't depend on the verdict of this one"
+	note := "writers on AWS need no store test, and don't depend on this result"
 	if j.Scope != "" && !made {
-		note += "; to make the scope without it, leave out the argument " + console.Printable(url)
+		note += "; to create the scope without it, leave out the argument " + console.Printable(url)
 	}
 	return append(notes, note)
 }
@@ -126,7 +126,7 @@ func (j *Init) AddScope(m scope.Made, above guard.Number) {
 		j.Add("scope %s: %s, issuer id %s", name(m.Name, m.Owns), state, m.Issuer)
 	}
 	if m.Home == "" {
-		j.Add("it is shared: many writers may work at once, and a delete leaves a tombstone; for a job that owns a folder, see --exclusive")
+		j.Add("it is shared: many writers may work concurrently, and a delete leaves a tombstone; for a job that owns a prefix, see --exclusive")
 		return
 	}
 	j.Add("it is exclusive: it has one owner at a time, its deletes are real, and it writes only under its own prefixes")

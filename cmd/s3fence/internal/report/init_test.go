@@ -18,11 +18,11 @@ func TestDespiteProof(t *testing.T) {
 			t.Errorf("got  %q\nwant %q", got, want)
 		}
 	}
-	const aws = "writers on AWS need no proof, and don't depend on the verdict of this one"
+	const aws = "writers on AWS need no store test, and don't depend on this result"
 	says(false, "")
-	says(true, aws+"; to make the scope without it, leave out the argument s3://bucket")
+	says(true, aws+"; to create the scope without it, leave out the argument s3://bucket")
 	j.AddScope(scope.Made{Name: "events", Issuer: guard.IssuerID{1}, Created: true}, guard.Number{})
-	says(true, "scope events was made before the proof, and stays. "+aws)
+	says(true, "scope events was created before the store test, and remains. "+aws)
 	j.AddScope(scope.Made{Name: "events", Issuer: guard.IssuerID{1}}, guard.Number{})
 	says(false, "scope events exists already, and stays")
 }

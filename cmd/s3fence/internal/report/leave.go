@@ -27,7 +27,7 @@ func Departure(scope string, d admin.Departure, would bool) string {
 	case would && wasLeft:
 		remove = "would remove"
 	case would:
-		end = "would end scope " + scope + " for good, and wait until the requests of its owners are dead"
+		end = "would end scope " + scope + " permanently, and wait until its owners' requests have expired"
 		remove = "would remove"
 	}
 	switch f := d.Fence.Exclusive; {
@@ -55,7 +55,7 @@ func Departures(d scope.Departure, would bool) string {
 	n := Count(int64(len(d.Ended)), "scope")
 	text := "left " + n + " in " + folder
 	if would {
-		text = "would end " + n + " in " + folder + " for good, and wait until the requests of their owners are dead"
+		text = "would end " + n + " in " + folder + " permanently, and wait until their owners' requests have expired"
 	}
 	if d.Earlier > 0 {
 		text += fmt.Sprintf(" (%d more had been left before)", d.Earlier)
@@ -81,7 +81,7 @@ func Departures(d scope.Departure, would bool) string {
 // Staying lists the scopes that leave -r does not end.
 func Staying(d scope.Departure) (all []string) {
 	for _, f := range d.Staying {
-		all = append(all, console.Printable("scope "+name(f.Scope, f.Owns)+" stays, since it owns more than this folder: "+strings.Join(f.Owns, ", ")))
+		all = append(all, console.Printable("scope "+name(f.Scope, f.Owns)+" stays, since it owns more than this prefix: "+strings.Join(f.Owns, ", ")))
 	}
 	return all
 }
@@ -95,7 +95,7 @@ func Remains(d admin.Departure) (all []string) {
 	}
 	add("the metadata %s and fence-recent on live objects, which other clients ignore", guard.RecordKey)
 	if d.Fence.Exclusive == nil {
-		add("tombstones in other folders and buckets, if the scope wrote there: repeat this for each")
+		add("tombstones under other prefixes and in other buckets, if the scope wrote there: repeat this for each")
 	}
 	if d.Versioned {
 		add("older versions, tombstones among them, under delete markers")

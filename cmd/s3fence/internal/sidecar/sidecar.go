@@ -86,7 +86,7 @@ func (o *Ownership) Bind(ctx context.Context, credentials string, key gateway.Ke
 	}
 	b, err := endpoint.Bind(credentials, key, o.Scope)
 	if err != nil {
-		warn("keep --credentials-file in a folder that serve can write to", "error", err)
+		warn("keep --credentials-file in a directory that serve can write to", "error", err)
 		return nil
 	}
 	o.Binding = b
