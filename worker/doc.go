@@ -1,40 +1,46 @@
-// Package worker is for handlers of events that are delivered at least once, such as AWS Lambda's.
-// It keeps a delivery that is late or repeated from replacing newer output.
+// Package worker guards the writes of handlers whose events are delivered at least once, as on AWS Lambda.
+// It prevents a delayed or repeated delivery from overwriting newer output.
 //
-// Make one [Worker] for each process with [New]. Its methods [Worker.SQS], [Worker.Kinesis],
+// Create one [Worker] per process with [New]. Its methods [Worker.SQS], [Worker.Kinesis],
 // [Worker.DynamoDB], [Worker.Kafka], [Worker.S3] and [Worker.EventBridge] return Lambda handlers, which
-// call yours with a [Job] for each event. For another source, call [Worker.Begin].
+// call your function with a [Job] for each event. For any other source, call [Worker.Begin].
 //
 // # What to use
 //
-// That depends on what your handler does:
+// If your handler reads current state from S3, a database or an API, use
+// [github.com/s3fence/s3fence.OwnForInvocation] instead of this package, and read inside its callback. Do
+// the same to maintain a status or an index, to rewrite a prefix, or to delete objects that ordinary S3
+// clients read. ([Job.Fresh] is a cheaper alternative for handlers that read their input and write
+// millions of files.)
 //
-//   - It writes what the message says: [Job.Put], [Job.PutStream] and [Job.Delete].
-//   - Its message has a version: [Worker.SQSEach], and [Worker.BeginWith] with a token from that version.
-//   - It reads its input, or writes a status of its own: [Job.Fresh], before it reads.
-//   - It adds to one object: [Job.Update].
-//   - It writes files that must agree: [Job.Publish].
-//   - It rewrites a folder, or deletes for readers without s3fence: not this package, but
-//     [github.com/s3fence/s3fence.Own] on the event's folder.
+// Otherwise, choose by what the handler does:
 //
-// In a bucket without KMS, put [Job.Stamp] into each small output.
+//   - To write output derived from the message alone, use [Job.Put], [Job.PutStream] and [Job.Delete].
+//     With SQS, use a FIFO queue and one key per message group.
+//   - To order the messages of a standard queue, put a version in each message. Then use [Worker.SQSEach],
+//     and call [Worker.BeginWith] with a token derived from the version.
+//   - To merge changes into one object, use [Job.Update].
+//   - To commit several files together, use [Job.Publish].
+//
+// In a bucket without SSE-KMS, include [Job.Stamp] in each small output.
 //
 // # The token of an event
 //
-// Every event gets one token, from a [guard.EventIssuer], and every write gets an id made
-// from the event and the key. So a repeated write is recognised as already applied. The
-// late output of an event is refused at a key that a newer event has written. A second
-// delivery with a different result, for example an empty one, does not replace the first
-// result. Each of these is a [guard.Outcome] and not an error, so the event is done.
+// Every event gets one fencing token from a [guard.EventIssuer], and every write gets an ID derived from
+// the event and the key. A repeated write is therefore recognised as already applied, and a write is
+// refused if a newer event has written the key. A redelivery that produces a different result, such as an
+// empty one, does not replace the first result. Each of these cases is a [guard.Outcome] rather than an
+// error, so the event counts as processed.
 //
-// An event gets its token when its handler first begins. So the rest of a batch that died counts as
-// newer than the events that were handled meanwhile, and so does a message that returns from a
-// dead-letter queue. Versions keep the true order. The records of a stream also keep their order at each
-// key, even if the consumer is moved back: see [Worker.Kinesis].
+// An event gets its token when its handler first begins. If a function crashes in mid-batch, the
+// unprocessed messages get higher tokens on redelivery and can overwrite newer output, except within a
+// FIFO message group. A message that is redriven from a dead-letter queue can do so in any queue. Versions
+// prevent both problems. The records of a stream keep their order at each key, even if the consumer is
+// rewound: see [Worker.Kinesis].
 //
-// The handlers stop work up to a second before the invocation's deadline, and report the remaining
-// events as failed, so that Lambda does not redeliver those that are done.
+// The handlers stop work up to a second before the invocation's deadline. They report the remaining
+// events as failed, so that Lambda does not redeliver the completed ones.
 //
-// Never claim the scope (see [guard.Guard.Claim]): events of one scope are handled in parallel,
-// and the newest would fence out all the others. For the same reason an exclusive scope is refused.
+// Never claim the scope (see [guard.Guard.Claim]). The events of a scope are handled concurrently, and the
+// newest would fence out all the others. For the same reason, an exclusive scope is refused.
 package worker

@@ -2,6 +2,7 @@ package worker_test
 
 import (
 	"context"
+	"errors"
 	"log"
 
 	"github.com/aws/aws-lambda-go/events"
@@ -16,8 +17,8 @@ import (
 	"github.com/s3fence/s3fence/worker"
 )
 
-// A Lambda function for an SQS queue. Everything but the handler is set up once, when the
-// process starts.
+// A Lambda function that stores the latest message of each message group of an SQS FIFO queue.
+// Everything except the handler is set up once, when the process starts.
 func ExampleWorker_SQS() {
 	ctx := context.Background()
 	cfg, err := config.LoadDefaultConfig(ctx)
@@ -32,8 +33,12 @@ func ExampleWorker_SQS() {
 	w := worker.New(g, iss, "reports", nil)
 
 	lambda.Start(w.SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
+		if m.Attributes["SequenceNumber"] == "" {
+			return errors.New("this handler requires a FIFO queue")
+		}
+		key := "latest/" + m.Attributes["MessageGroupId"] + ".txt"
 		report := []byte("made from " + m.Body + "\n# " + job.Stamp())
-		_, err := job.Put(ctx, "today.txt", guard.Bytes(report), nil)
+		_, err := job.Put(ctx, key, guard.Bytes(report), nil)
 		return err
 	}))
 }

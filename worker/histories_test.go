@@ -28,6 +28,8 @@ var historiesFlag = flag.Int("worker.histories", 50, "how many seeded histories 
 // historyEvents are the ids and bodies of the messages of a history, in the order in which they are sent.
 var historyEvents = []string{"A", "B", "C", "D", "E", "F"}
 
+const visibilityTimeout = 30 * time.Second
+
 // Twins are a handler under the guard, and the same handler without it.
 type twins struct {
 	name    string
@@ -37,6 +39,8 @@ type twins struct {
 	right func(b *memoryBucket, event string) bool
 	// The guarded handler must end every history right: if deliveries take turns, and if they overlap.
 	rightInTurns, rightInOverlaps bool
+	// needsGuard requires the unguarded twin to end some history wrong under every schedule.
+	needsGuard bool
 }
 
 var unconditional guard.Condition
@@ -100,11 +104,12 @@ var allTwins = []twins{
 		right: func(b *memoryBucket, event string) bool { return b.text("status/"+event) == "DONE" },
 	},
 	{
-		name: "writes what its message says", guarded: writeReport,
-		plain: func(ctx context.Context, event string) error {
-			return plainPut(ctx, "today.txt", "made from "+event, unconditional)
+		// These histories deliver out of order, unlike a FIFO queue, so only the tokens order the messages.
+		name: "writes what its message says", guarded: writeReport, rightInTurns: true, rightInOverlaps: true, needsGuard: true,
+		plain: func(ctx context.Context, event string) error { return plainReport(ctx, fifoMessage("today", event)) },
+		right: func(b *memoryBucket, _ string) bool {
+			return b.text("latest/today.txt") == "made from "+b.begun[len(b.begun)-1]
 		},
-		right: func(b *memoryBucket, _ string) bool { return b.text("today.txt") == "made from F" },
 	},
 	{
 		name: "deletes its input", guarded: consumeInput, rightInTurns: true, rightInOverlaps: true,
@@ -114,6 +119,10 @@ var allTwins = []twins{
 		},
 		right: func(b *memoryBucket, event string) bool { return b.text("done/"+event) == event },
 	},
+}
+
+func plainReport(ctx context.Context, m events.SQSMessage) error {
+	return plainPut(ctx, "latest/"+m.Attributes["MessageGroupId"]+".txt", "made from "+m.Body, unconditional)
 }
 
 func plainExport(ctx context.Context, event string) error {
@@ -171,7 +180,7 @@ func (h twins) endsRight(t *testing.T, seed uint64, guarded bool, s schedule) bo
 			if err != nil {
 				return err
 			}
-			return h.guarded(ctx, job, events.SQSMessage{MessageId: event, Body: event})
+			return h.guarded(ctx, job, fifoMessage("today", event))
 		}
 	}
 	deliver := func(in *invocation, event string) (acknowledged bool) {
@@ -179,6 +188,7 @@ func (h twins) endsRight(t *testing.T, seed uint64, guarded bool, s schedule) bo
 		if in.fault == diesBeforeTheMessage {
 			return false
 		}
+		b.noteBegin(event)
 		err := handle(in.ctx, event)
 		if err != nil && in.fault == kindsOfFaults {
 			t.Errorf("seed %d: event %s has failed without a fault: %v", seed, event, err)
@@ -197,7 +207,6 @@ func (h twins) endsRight(t *testing.T, seed uint64, guarded bool, s schedule) bo
 			continue
 		}
 		running.Go(func() {
-			const visibilityTimeout = 30 * time.Second
 			var acknowledged atomic.Bool
 			for time.Sleep(m.sent); !acknowledged.Load(); time.Sleep(visibilityTimeout) {
 				in := newInvocation(b, m.random, s)
@@ -239,6 +248,9 @@ func TestHistories(t *testing.T) {
 					chance := 2 * math.Sqrt(plain+guarded) // two standard deviations
 					if guarded > plain+chance || (mustEndRight && guarded > 0) {
 						t.Errorf("these seeds end wrong under the guard: %v", wrong[true])
+					}
+					if h.needsGuard && plain == 0 {
+						t.Error("no history ends wrong without the guard, so these histories don't test it")
 					}
 				})
 			})

@@ -27,6 +27,8 @@ type memoryBucket struct {
 	objects map[string]memoryObject
 	counter int64
 	tokens  map[string]guard.Token
+	// begun lists the events in the order in which their handlers first began, with or without a token.
+	begun []string
 }
 
 type memoryObject struct {
@@ -49,6 +51,14 @@ func (b *memoryBucket) IssueFor(ctx context.Context, scope, event string) (_ gua
 		b.tokens[event], err = b.Issue(ctx, scope)
 	}
 	return b.tokens[event], err
+}
+
+func (b *memoryBucket) noteBegin(event string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !slices.Contains(b.begun, event) {
+		b.begun = append(b.begun, event)
+	}
 }
 
 func (b *memoryBucket) URL(key string) string { return "s3://bucket/" + key }

@@ -42,8 +42,12 @@ func TestManualPrintsTheseHandlers(t *testing.T) {
 }
 
 func writeReport(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
+	if m.Attributes["SequenceNumber"] == "" {
+		return errors.New("this handler requires a FIFO queue")
+	}
+	key := "latest/" + m.Attributes["MessageGroupId"] + ".txt"
 	report := []byte("made from " + m.Body + "\n# " + job.Stamp())
-	_, err := job.Put(ctx, "today.txt", guard.Bytes(report), nil)
+	_, err := job.Put(ctx, key, guard.Bytes(report), nil)
 	return err
 }
 

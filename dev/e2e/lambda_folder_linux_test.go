@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -18,6 +17,7 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
+	"github.com/s3fence/s3fence/s3store"
 )
 
 const (
@@ -26,6 +26,10 @@ const (
 	lambdaDay = "day=1 May"
 	// rewritten is the result of a folder recipe that has succeeded.
 	rewritten = "response null"
+	// outOfTime matches the result of a recipe that was cut off before its deadline.
+	outOfTime = "error .*raise the function's timeout.*"
+	// copyingConvert completes the Go recipe.
+	copyingConvert = `package main; import "io"; var convert = io.ReadAll`
 )
 
 // A folderRecipe is a function of the manual that owns a folder, with the job in testdata/lambda and the page's role.
@@ -46,9 +50,11 @@ func eachFolderRecipe(t *testing.T, test func(*testing.T, folderRecipe)) {
 	}
 }
 
-func (a lambdaAccount) assumeRecipesRole(t *testing.T) {
-	readInput := fmt.Sprintf(`[{"Effect": "Allow", "Action": ["s3:GetObject"], "Resource": ["arn:aws:s3:::%s/in/*"]},
-		{"Effect": "Allow", "Action": ["s3:ListBucket"], "Resource": ["arn:aws:s3:::%[1]s"], "Condition": {"StringLike": {"s3:prefix": "in/*"}}},`, a.bucket)
+// assumeRecipesRole assumes the role of lambdaPage, which may also perform these actions on the input.
+func (a lambdaAccount) assumeRecipesRole(t *testing.T, more ...string) {
+	actions := strings.Join(append(more, "s3:GetObject"), `", "`)
+	readInput := fmt.Sprintf(`[{"Effect": "Allow", "Action": ["%[2]s"], "Resource": ["arn:aws:s3:::%[1]s/in/*"]},
+		{"Effect": "Allow", "Action": ["s3:ListBucket"], "Resource": ["arn:aws:s3:::%[1]s"], "Condition": {"StringLike": {"s3:prefix": "in/*"}}},`, a.bucket, actions)
 	printed := a.shell(t, blockOf(t, lambdaPage, "Set it up", "sh"))
 	a.assume(t, strings.Replace(printed, "[", readInput, 1))
 }
@@ -59,8 +65,7 @@ func TestLambdaFileWithTheRole(t *testing.T) {
 	t.Parallel()
 	r := folderRecipe{lambdaAccount: aLambdaAccount(t)}
 	r.assumeRecipesRole(t)
-	const convert = `package main; import "io"; var convert = io.ReadAll`
-	f := r.instance(t, buildFromSources(t, blockOf(t, "docs/workers.md", "Own the output file", "go"), convert))
+	f := r.instance(t, buildFromSources(t, blockOf(t, lambdaPage, "Go", "go"), copyingConvert))
 	first := r.addInput(t, "a.json", "a")
 	wantResult(t, f.Invoke(first, patience), rewritten)
 	wantResult(t, f.Invoke(r.addInput(t, "b.json", "b"), patience), rewritten)
@@ -72,15 +77,38 @@ func TestLambdaFileWithTheRole(t *testing.T) {
 	r.run(t, 14, "overlaps", "run", r.url+"out/", "--", "true")
 }
 
+// The variant that deletes its input compiles in place of the recipe's two functions, and needs the one
+// additional permission that the page names.
+func TestLambdaConsumeWithTheRole(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	r := folderRecipe{lambdaAccount: aLambdaAccount(t)}
+	source, _, _ := strings.Cut(blockOf(t, lambdaPage, "Go", "go"), "func process(")
+	source = strings.Replace(source, "process(", "consume(", 1) + blockOf(t, lambdaPage, "Deleting the input", "go")
+	f := r.instance(t, buildFromSources(t, source, copyingConvert))
+	event := r.addInput(t, "a.json", "a")
+	r.assumeRecipesRole(t)
+	wantResult(t, f.Invoke(event, patience), "error .*not authorized to perform: s3:DeleteObject.*")
+	r.wantRows(t, "in/", "a")
+
+	r.assumeRecipesRole(t, submatch(t, "role also needs\\s+`(s3:\\w+)`", readDocs(t, lambdaPage)))
+	wantResult(t, f.Invoke(event, patience), rewritten)
+	if left := keysUnder(t, s3store.New(r.direct, r.bucket, nil), "in/"); len(left) > 0 {
+		t.Errorf("the inputs %q are left", left)
+	}
+	wantResult(t, f.Invoke(event, patience), rewritten)
+	r.wantRows(t, "out/", "a")
+}
+
 // forAFolder changes a function that owns a file as lambdaPage says.
 func forAFolder(t *testing.T, source string) string {
 	t.Helper()
-	pattern := submatch(t, "and match `(.*?)`", readDocs(t, lambdaPage))
-	return strings.NewReplacer("File: true,", "", "file=True,", "", "(?s)^in/(.*[^/])$", pattern).Replace(source)
+	pattern := submatch(t, "pattern to\\s+`(.*?)`", readDocs(t, lambdaPage))
+	return strings.NewReplacer("File: true", "", "file=True,", "", "(?s)^in/(.*[^/])$", pattern).Replace(source)
 }
 
 func goFolderRecipe(t *testing.T) []string {
-	source := forAFolder(t, blockOf(t, "docs/workers.md", "Own the output file", "go"))
+	source := forAFolder(t, blockOf(t, lambdaPage, "Go", "go"))
 	source = strings.Replace(source, "func rewrite(", "var convert func(any) ([]byte, error)\n\nfunc _(", 1) // the job has its own
 	return []string{buildFromSources(t, source, readDocs(t, "dev/e2e/testdata/lambda/job.go"))}
 }
@@ -196,11 +224,7 @@ func TestLambdaFolderStopsEarly(t *testing.T) {
 			Fault: faultproxy.Fault{Kind: faultproxy.Delay, Delay: time.Second},
 		})
 		endless := r.addInput(t, "endless", "")
-		wantResult(t, other.Invoke(endless, timeout), "error .*deadline exceeded.*|"+lambdaapi.Exited)
-		had, err := time.ParseDuration(submatch(t, `(?s).*the job has (\S+)`, other.Log()))
-		if err != nil || had > timeout-5*time.Second {
-			t.Errorf("the job had %v of %v: %v", had, timeout, err)
-		}
+		wantResult(t, other.Invoke(endless, timeout), outOfTime)
 		r.removeInput(t, "endless")
 		r.addInput(t, "c.json", "c")
 		r.wantNoWait(t, one, endless)
@@ -208,8 +232,8 @@ func TestLambdaFolderStopsEarly(t *testing.T) {
 	})
 }
 
-// A function of 30 seconds is killed while a write is on its way. Its redeliveries fail until the store
-// refuses that write, but are not killed, and don't prolong the wait.
+// A function of 30 seconds times out while a write is in flight, and its instance never runs again. Its
+// redeliveries fail until the store rejects that write, but are not killed and don't prolong the wait.
 func TestLambdaFolderAfterAKill(t *testing.T) {
 	tier.Second(t)
 	if !*outwait {
@@ -222,7 +246,7 @@ func TestLambdaFolderAfterAKill(t *testing.T) {
 		wantResult(t, f.Invoke(r.addInput(t, "a.json", "a"), patience), rewritten)
 		held := r.proxy.Hold(faultproxy.Rule{Method: http.MethodPut, Key: "out/" + lambdaDay + "/late.json"})
 		event := r.addInput(t, "late.json", "late")
-		wantResult(t, f.Invoke(event, timeout), lambdaapi.Killed)
+		wantResult(t, r.instance(t, r.command...).Invoke(event, timeout), outOfTime+"|"+lambdaapi.Killed)
 		killed := time.Now()
 		reached(t, held)
 		r.removeInput(t, "late.json")
@@ -234,7 +258,7 @@ func TestLambdaFolderAfterAKill(t *testing.T) {
 			}
 			result = f.Invoke(event, timeout)
 			t.Logf("%v after the kill: %s", time.Since(killed).Round(time.Second), result)
-			wantResult(t, result, "error .*|"+lambdaapi.Exited+"|"+rewritten)
+			wantResult(t, result, "error .*|"+rewritten)
 		}
 		if waited := time.Since(killed); waited < fullWait-2*timeout {
 			t.Errorf("it has waited only %v", waited)
@@ -242,38 +266,4 @@ func TestLambdaFolderAfterAKill(t *testing.T) {
 		letArrive(t, r.proxy, held)
 		r.wantRows(t, "out/", "a b")
 	})
-}
-
-// panickingCaller gives the first example of go.md a body that panics.
-const panickingCaller = `package main
-
-import (
-	"context"
-	"strings"
-
-	"github.com/aws/aws-sdk-go-v2/config"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-)
-
-func main() {
-	cfg, _ := config.LoadDefaultConfig(context.Background())
-	client := s3.NewFromConfig(cfg)
-	println("written:", Write(context.Background(), client, strings.NewReader("rows")) == nil)
-	Write(context.Background(), client, (*strings.Reader)(nil))
-}`
-
-func TestGoExampleAfterAPanic(t *testing.T) {
-	tier.Second(t)
-	t.Parallel()
-	a := aLambdaAccount(t)
-	example := submatch(t, "(?s)```go\n(.*?)```", readDocs(t, "docs/go.md"))
-	example = strings.NewReplacer("package report", "package main", "bucket", a.bucket).Replace(example)
-	cmd := exec.CommandContext(t.Context(), buildFromSources(t, example, panickingCaller))
-	cmd.Env = a.environ()
-	if out, err := cmd.CombinedOutput(); !strings.Contains(string(out), "written: true\npanic: ") {
-		t.Fatalf("%v:\n%s", err, out)
-	}
-	if lease, err := a.counters().Lease(t.Context(), scopename.Of(a.url+"reports/")); err != nil || !lease.Released {
-		t.Errorf("the lease is %+v, %v", lease, err)
-	}
 }

@@ -33,6 +33,9 @@ type lambdaStack struct {
 			Policies          []struct{ PolicyDocument json.RawMessage }
 		}
 	}
+	Queue, DeadLetters struct {
+		Properties struct{ FifoQueue bool }
+	}
 	DeadLettersAlarm struct {
 		Properties struct {
 			Dimensions   []struct{ Value string }
@@ -99,6 +102,9 @@ func TestLambdaTemplate(t *testing.T) {
 	if !slices.Contains(stack.Function.Properties.Events["Messages"].Properties.FunctionResponseTypes, "ReportBatchItemFailures") {
 		t.Error("Lambda would drop the messages that fail")
 	}
+	if !stack.Queue.Properties.FifoQueue || !stack.DeadLetters.Properties.FifoQueue {
+		t.Error("the handler requires a FIFO queue, whose dead-letter queue must be FIFO too")
+	}
 	if !stack.Function.Metadata.SkipBuild {
 		t.Error("sam build would try to build the function")
 	}
@@ -130,17 +136,18 @@ func TestLambdaDeployed(t *testing.T) {
 	program := buildFromSources(t, readDocs(t, "examples/lambda/main.go"))
 	one := a.instance(t, program)
 	other := a.instance(t, program)
-	for _, id := range []string{"1", "2", "3", "3"} {
-		wantResult(t, one.Invoke(lambdaapi.Message(id, "same"), patience), lambdaapi.Done)
+	group := submatch(t, `--message-group-id (\S+)`, readDocs(t, "examples/lambda/README.md"))
+	for _, id := range []int{1, 2, 3, 3} {
+		wantResult(t, one.Invoke(lambdaapi.FIFOMessage(group, id, "same"), patience), lambdaapi.Done)
 	}
 	a.wantRows(t, "reports/", "same")
 
 	// A message is delivered again after a newer one. In the long run, which can afford a real deadline, it
 	// has run out of time, and its write arrives late too.
-	older := lambdaapi.Message("4", "older")
-	newer := lambdaapi.Message("5", "newer")
+	older := lambdaapi.FIFOMessage(group, 4, "older")
+	newer := lambdaapi.FIFOMessage(group, 5, "newer")
 	if *outwait {
-		held := a.proxy.Hold(faultproxy.Rule{Method: http.MethodPut, Key: "reports/latest.json"})
+		held := a.proxy.Hold(faultproxy.Rule{Method: http.MethodPut, Key: "reports/" + group + ".json"})
 		wantResult(t, one.Invoke(older, 15*time.Second), `response .*"itemIdentifier":"4".*`)
 		reached(t, held)
 		wantResult(t, other.Invoke(newer, patience), lambdaapi.Done)
@@ -162,4 +169,8 @@ func TestLambdaDeployed(t *testing.T) {
 	if err != nil || !*ttl.Enabled || expiring.Count != 5 {
 		t.Errorf("the table's TTL should cover the records of five events: %+v, %v", expiring, err)
 	}
+
+	wantResult(t, one.Invoke(lambdaapi.FIFOMessage("other", 6, "separate"), patience), lambdaapi.Done)
+	wantResult(t, one.Invoke(lambdaapi.Message("7", "standard"), patience), `response .*"itemIdentifier":"7".*`)
+	a.wantRows(t, "reports/", "newer separate")
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -75,7 +76,7 @@ func main() {
 // dynamoSource writes that program for a bucket, and returns its file.
 func dynamoSource(t *testing.T, bucket string) string {
 	t.Helper()
-	source := fmt.Sprintf(dynamoProgram, blockOf(t, "README.md", "Guard a worker", "go"), blockOf(t, "docs/go.md", "Count in DynamoDB", "go"))
+	source := fmt.Sprintf(dynamoProgram, blockOf(t, "README.md", "Guard a worker", "go"), blockOf(t, "docs/go.md", "Keep the counter in DynamoDB", "go"))
 	name := filepath.Join(t.TempDir(), "main.go")
 	if err := os.WriteFile(name, []byte(strings.ReplaceAll(source, `"bucket"`, `"`+bucket+`"`)), 0o600); err != nil {
 		t.Fatal(err)
@@ -91,8 +92,8 @@ func TestDynamoDBExamplesCompile(t *testing.T) {
 	}
 }
 
-// lambdaRuntime returns the address of a stand-in for Lambda that delivers these SQS messages, each
-// as ID:BODY. Then it answers 410, which ends the function.
+// lambdaRuntime returns the address of a stand-in for Lambda that delivers these SQS events.
+// Then it answers 410, which ends the function.
 func lambdaRuntime(t *testing.T, messages ...string) string {
 	queue := make(chan string, len(messages))
 	for _, m := range messages {
@@ -113,10 +114,9 @@ func lambdaRuntime(t *testing.T, messages ...string) string {
 			w.WriteHeader(http.StatusGone)
 			return
 		}
-		id, body, _ := strings.Cut(m, ":")
-		w.Header().Set("Lambda-Runtime-Aws-Request-Id", id)
+		w.Header().Set("Lambda-Runtime-Aws-Request-Id", "request")
 		w.Header().Set("Lambda-Runtime-Deadline-Ms", fmt.Sprint(time.Now().Add(time.Hour).UnixMilli()))
-		fmt.Fprintf(w, `{"Records":[{"eventSource":"aws:sqs","eventSourceARN":"arn:queue","messageId":%q,"body":%q}]}`, id, body)
+		fmt.Fprint(w, m)
 	}))
 	return strings.TrimPrefix(url, "http://")
 }
@@ -132,11 +132,12 @@ func TestUsesInOneBucket(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", program, dynamoSource(t, bucket)).CombinedOutput(); err != nil {
 		t.Fatalf("%v:\n%s", err, out)
 	}
-	messages := []string{"first:monday"}
+	first := lambdaapi.FIFOMessage("day", 1, "monday")
+	messages := []string{first}
 	for n := range 240 {
-		messages = append(messages, fmt.Sprint(n, ":tuesday"))
+		messages = append(messages, lambdaapi.FIFOMessage("day", n+2, "tuesday"))
 	}
-	messages = append(messages, "first:monday")
+	messages = append(messages, first)
 	env := []string{"PROGRAM=" + program, "RUNTIME=" + lambdaRuntime(t, messages...)}
 	settings := serverEnv(m, serverstest.Dynalite(t, nil))
 	// At an IP address, the SDK puts the bucket in the path by itself. At a host name, the examples must ask for that.
@@ -151,9 +152,9 @@ func TestUsesInOneBucket(t *testing.T) {
 
 		blockOf(t, "README.md", "Guard a worker", "sh"),
 		`AWS_LAMBDA_RUNTIME_API=$RUNTIME "$PROGRAM" work || true`,
-		`test "$(s3fence cat s3://bucket/latest.txt | sed -n 1p)" = tuesday`,
+		`test "$(s3fence cat s3://bucket/latest/day.txt | sed -n 1p)" = tuesday`,
 
-		blockOf(t, "docs/go.md", "Count in DynamoDB", "sh"),
+		blockOf(t, "docs/go.md", "Keep the counter in DynamoDB", "sh"),
 		`"$PROGRAM" own; "$PROGRAM" own`,
 		"s3fence put --scope totals report.csv s3://bucket/totals/k",
 	}, "\n")

@@ -36,6 +36,7 @@ const handlerTest = `package handler
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"testing"

@@ -165,13 +165,9 @@ func (a *account) instances(n int, handler string) (all []instance) {
 	return all
 }
 
-// slowRelease matches the result of a Go function whose work is done, and whose only error is that the store has
-// taken over five seconds to release the lease. Whether that happens depends on the machine's speed.
-var slowRelease = regexp.MustCompile(`^error \{"errorMessage":"the lease was not released.*context deadline exceeded`)
-
 // succeeded reports whether an invocation has done its work.
 func succeeded(result string) bool {
-	return slices.Contains([]string{"response null", lambdaapi.Done}, result) || slowRelease.MatchString(result)
+	return slices.Contains([]string{"response null", lambdaapi.Done}, result)
 }
 
 func (f instance) succeeds(events ...string) {

@@ -59,11 +59,10 @@ func example(t *testing.T, page, words string) string {
 // sources returns the files of the functions, by their names.
 func sources(t *testing.T) map[string]string {
 	files := map[string]string{
-		"owner.go": strings.NewReplacer("func main(", "func ownerMain(", "func own(", "func printedOwn(", "left / 2", "wait(left / 2)").
-			Replace(example(t, "docs/workers.md", "s3fence.Own(")),
+		"owner.go":   strings.Replace(example(t, "docs/recipes/lambda.md", "func main("), "func main(", "func ownerMain(", 1),
 		"worker.go":  strings.Replace(example(t, "docs/workers.md", "worker.New("), "func main(", "func workerMain(", 1),
 		"parquet.py": example(t, "docs/recipes/lambda.md", "s3fence.guard("),
-		"block.py": fmt.Sprintf("import os, s3fence\nfrom job import convert\ndef handler(*_): exec(%q.replace('bucket', os.environ['BUCKET']))",
+		"block.py": fmt.Sprintf("import os, s3fence\nfrom job import convert\nexec(%q.replace('bucket', os.environ['BUCKET']))",
 			example(t, "README.md", "s3fence.guard(")),
 	}
 	place := regexp.MustCompile(`// (\S+\.md) prints (.*)`)
@@ -72,6 +71,9 @@ func sources(t *testing.T) map[string]string {
 			m := place.FindStringSubmatch(comment)
 			return example(t, m[1], m[2])
 		})
+	}
+	for _, name := range []string{"owner.go", "owners.go"} {
+		files[name] = strings.ReplaceAll(files[name], "s3fence.OwnForInvocation(", "own(")
 	}
 	names := regexp.MustCompile(`"(bucket|reports|events|s3fence)"`) // of buckets, scopes and tables
 	for _, name := range []string{"worker.go", "workers.go"} {

@@ -3,7 +3,6 @@ package handlers
 import (
 	"encoding/csv"
 	"fmt"
-	"net/http"
 	"strings"
 	"testing"
 
@@ -93,47 +92,4 @@ func TestVersionInTheFile(t *testing.T) {
 	atOnce(instances, func(n int) string { return order(5 - n) })
 	instances[0].succeeds(order(1))
 	a.wantIn("out/order.json", "event-5")
-}
-
-// An input goes only once its output is safe, and later deliveries change nothing.
-func TestDeletingTheInput(t *testing.T) {
-	t.Parallel()
-	w := newTwins(t, "consume")
-	wantInputs := func(a *account, want int) {
-		t.Helper()
-		if got := len(a.files("in/")); got != want {
-			t.Fatalf("%d inputs are left, want %d", got, want)
-		}
-	}
-	w.both("a failure at each step, and duplicates", 1, func(a *account, f instance) {
-		e := changePhoto(a, "a.jpg", 1)
-		for _, step := range []faultproxy.Rule{{Key: "in/a.jpg"}, putOf("out/a.jpg"), {Method: http.MethodDelete, Key: "in/a.jpg"}} {
-			f.failsAt(a.s3, step, e)
-			wantInputs(a, 1)
-		}
-		f.succeeds(e, e, e)
-		wantInputs(a, 0)
-	})
-	w.both("two at once, and a reprocessing", 2, func(a *account, _ instance) {
-		e := changePhoto(a, "b.jpg", 2)
-		atOnce(a.instances(2, "consume"), func(int) string { return e })
-		a.instance("consume", "FIXED=1").succeeds(e)
-		wantInputs(a, 0)
-	})
-
-	a := w.guarded
-	resume := w.guardedF.pausedAt(holdAnswer(readsObject(a)), changePhoto(a, "c.jpg", 3))
-	a.displace("out/c.jpg")
-	if succeeded(resume()) {
-		t.Error("the displaced owner has reported success")
-	}
-	wantInputs(a, 1)
-
-	resume = w.guardedF.pausedAt(holdAnswer(a.s3, putOf("out/c.jpg")), a.notification("in/c.jpg"))
-	_, err := a.s3.AddText("PUT prefix=.s3fence/ times=all status=403")
-	check(t, err)
-	if succeeded(resume()) {
-		t.Error("it has ignored the error of Close")
-	}
-	wantInputs(a, 1)
 }

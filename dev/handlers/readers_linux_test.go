@@ -251,6 +251,31 @@ func TestHeldLeaseFailsTheEvent(t *testing.T) {
 	}
 }
 
+// Completed work succeeds even if the store never responds to the release of the lease.
+func TestStalledReleaseIsOnlyLogged(t *testing.T) {
+	t.Parallel()
+	a := newAccount(t)
+	f := a.instance("thumbnail")
+	resume := f.pausedAt(holdAnswer(a.s3, putOf("out/a.jpg")), changePhoto(a, "a.jpg", 1))
+	release := a.s3.Hold(faultproxy.Rule{Method: http.MethodPut, Prefix: ".s3fence/counters/", Times: faultproxy.Forever})
+	defer release.Remove()
+	if result := resume(); !succeeded(result) {
+		t.Error(result)
+	}
+	if !strings.Contains(f.Log(), "the lease was not released") {
+		t.Error("the failed release was not logged")
+	}
+}
+
+// The other tests run the recipe's program, so they also cover the guide's excerpt.
+func TestGuideShowsPartOfTheRecipe(t *testing.T) {
+	t.Parallel()
+	excerpt := example(t, "docs/workers.md", "s3fence.OwnForInvocation(")
+	if !strings.Contains(example(t, "docs/recipes/lambda.md", "func main("), excerpt) {
+		t.Errorf("the recipe's program lacks:\n%s", excerpt)
+	}
+}
+
 func TestPythonBlockOfTheREADME(t *testing.T) {
 	t.Parallel()
 	w := newTwins(t, "block.handler")

@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
@@ -19,7 +20,7 @@ func workersAccount(t *testing.T) *account {
 	return a
 }
 
-func message(n int) string { return lambdaapi.Message(fmt.Sprint(n), fmt.Sprint("event-", n)) }
+func message(n int) string { return lambdaapi.FIFOMessage("today", n, fmt.Sprint("event-", n)) }
 
 func kafkaRecord(n int) string {
 	return fmt.Sprintf(`{"eventSourceArn": "arn:cluster", "records": {"orders-0": [{"topic": "orders", "offset": %d, "timestamp": %[1]d}]}}`, n)
@@ -38,11 +39,11 @@ func TestWorkerExamples(t *testing.T) {
 		event        func(n int) string
 		want         string
 	}{
-		{"put", "today.txt", message, "made from event-3"},
-		{"readme", "latest.txt", message, "event-3"},
+		{"put", "latest/today.txt", message, "made from event-3"},
+		{"readme", "latest/today.txt", message, "event-3"},
 		{"version", "orders/7", order, "event-3"},
 		{"update", "seen.json", message, `{"event-1":true,"event-2":true,"event-3":true}`},
-		{"sequence", "today.txt", message, "fixed event-3"},
+		{"sequence", "latest/today.txt", message, "fixed event-3"},
 		{"eventbridge", "today.txt", func(n int) string { return `{"detail": ` + objectChange(n) + `}` }, "Sequencer:A0003"},
 		{"by source", "today.txt", func(n int) string { return `{"Records": [{"s3": ` + objectChange(n) + `}]}` }, "Sequencer:A0003"},
 		{"position", "today.txt", kafkaRecord, "Offset:3"},
@@ -65,20 +66,39 @@ func TestWorkerExamples(t *testing.T) {
 	}
 }
 
+// The FIFO examples write one key per group. They reject a message of a standard queue, even if it has a group.
+func TestFIFOExamples(t *testing.T) {
+	t.Parallel()
+	for _, handler := range []string{"put", "readme"} {
+		t.Run(handler, func(t *testing.T) {
+			t.Parallel()
+			a := workersAccount(t)
+			f := a.instance(handler)
+			f.succeeds(message(1), lambdaapi.FIFOMessage("other", 2, "event-2"))
+			f.fails(strings.NewReplacer(`"SequenceNumber":"3",`, "", ".fifo", "").Replace(message(3)))
+			if !strings.Contains(f.Log(), "requires a FIFO queue") {
+				t.Error("the log does not say why the message was rejected")
+			}
+			a.wantIn("latest/today.txt", "event-1")
+			a.wantIn("latest/other.txt", "event-2")
+		})
+	}
+}
+
 // A higher sequence replaces an event's own output, and never that of a newer event.
 func TestReprocessingWithASequence(t *testing.T) {
 	t.Parallel()
 	a := workersAccount(t)
 	buggy := a.instance("put")
 	fixed := a.instance("sequence")
-	buggy.succeeds(message(1), message(2), lambdaapi.Message("2", "kept"))
+	buggy.succeeds(message(1), message(2), lambdaapi.FIFOMessage("today", 2, "kept"))
 	fixed.succeeds(message(1))
-	a.wantIn("today.txt", "made from event-2")
+	a.wantIn("latest/today.txt", "made from event-2")
 	fixed.succeeds(message(2), message(1))
 	buggy.succeeds(message(2)) // a lowered sequence can't write again
-	a.wantIn("today.txt", "fixed event-2")
+	a.wantIn("latest/today.txt", "fixed event-2")
 	fixed.succeeds(message(0)) // the table has no record of it, as after an expiry
-	a.wantIn("today.txt", "fixed event-0")
+	a.wantIn("latest/today.txt", "fixed event-0")
 }
 
 func TestReprocessingWithAReplay(t *testing.T) {

@@ -1,10 +1,12 @@
-// Lambda is a function that writes each message of a queue to reports/latest.json. A message that is
-// delivered again can't replace the output of a newer one. README.md says how to deploy it.
+// Lambda is a function that stores the latest message of each message group of an SQS FIFO queue in
+// reports/GROUP.json. A redelivered message cannot overwrite the output of a newer one. README.md explains
+// how to deploy the function.
 package main
 
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"log"
 	"os"
 
@@ -36,11 +38,16 @@ func main() {
 }
 
 func handle(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
+	// In a standard queue, a crash in mid-batch would let older messages overwrite newer output.
+	if m.Attributes["SequenceNumber"] == "" {
+		return errors.New("this handler requires a FIFO queue")
+	}
+	key := "reports/" + m.Attributes["MessageGroupId"] + ".json"
 	report, err := json.Marshal(map[string]string{"message": m.Body, "stamp": job.Stamp()})
 	if err != nil {
 		return err
 	}
-	res, err := job.Put(ctx, "reports/latest.json", guard.Bytes(report), nil)
+	res, err := job.Put(ctx, key, guard.Bytes(report), nil)
 	if err != nil {
 		return err
 	}

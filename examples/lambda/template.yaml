@@ -1,14 +1,14 @@
 AWSTemplateFormatVersion: "2010-09-09"
 Transform: AWS::Serverless-2016-10-31
-Description: An s3fence worker that writes the messages of a queue to a bucket
+Description: An s3fence worker that writes the messages of a FIFO queue to a bucket
 
 Parameters:
   Bucket:
     Type: String
-    Description: The name of an existing bucket. The function writes its folder reports/.
+    Description: The name of an existing bucket. The function writes under the prefix reports/.
   Email:
     Type: String
-    Description: The address that is told of dead letters.
+    Description: The address that is notified when messages reach the dead-letter queue.
 
 Outputs:
   Table:
@@ -22,7 +22,7 @@ Resources:
   Function:
     Type: AWS::Serverless::Function
     Metadata:
-      SkipBuild: true # go build has made build/bootstrap, and sam build would look for a Makefile
+      SkipBuild: true # go build has created build/bootstrap, and sam build would look for a Makefile
     Properties:
       CodeUri: build/
       Handler: bootstrap
@@ -43,9 +43,11 @@ Resources:
             # Without this, Lambda drops the messages that fail.
             FunctionResponseTypes: [ReportBatchItemFailures]
 
+  # Deploying this over a stack with standard queues replaces both queues and deletes their messages.
   Queue:
     Type: AWS::SQS::Queue
     Properties:
+      FifoQueue: true
       VisibilityTimeout: 180 # six times the function's timeout
       RedrivePolicy:
         deadLetterTargetArn: !GetAtt DeadLetters.Arn
@@ -54,6 +56,7 @@ Resources:
   DeadLetters:
     Type: AWS::SQS::Queue
     Properties:
+      FifoQueue: true
       MessageRetentionPeriod: 1209600 # 14 days
 
   DeadLettersAlarm:
@@ -80,7 +83,7 @@ Resources:
         - Protocol: email
           Endpoint: !Ref Email
 
-  # The bucket's objects have numbers from this table's counter, so the table outlives the stack.
+  # The bucket's objects carry tokens from this table's counter, so the table outlives the stack.
   Table:
     Type: AWS::DynamoDB::Table
     DeletionPolicy: Retain

@@ -1,12 +1,12 @@
-// Worker is a Lambda function for an SQS queue, run here on the embedded store
+// Worker is a Lambda function for an SQS FIFO queue, run here on the embedded store
 // and issuer, with no AWS account and no server:
 //
 //	go run ./examples/worker
 //
 // A queue delivers each message at least once. The example delivers one message three
-// times at once, an older one again after a newer one, and one whose work produces
+// times concurrently, an older one again after a newer one, and one whose work produces
 // nothing on redelivery. It shows the outcome of each delivery and what the object holds
-// afterwards. Then it delivers 300 equal messages, which needs the stamp in a bucket without KMS.
+// afterwards. Then it delivers 300 identical messages, which requires the stamp in a bucket without SSE-KMS.
 package main
 
 import (
@@ -53,14 +53,18 @@ func run(ctx context.Context) (err error) {
 	}
 	g := guard.New(local.Store("reports"), &guard.Options{Profile: profile})
 	w := worker.New(g, local, "reports", &worker.Options{Logger: slog.New(slog.DiscardHandler)})
-	const key = "today.txt"
+	const group = "today"
+	const key = group + ".txt"
 
 	// The handler is the only code specific to a function. This one turns the message
-	// into a report. Its last line is the stamp, so that no two reports have the same bytes.
+	// into its group's report. The last line is the stamp, so that no two reports are identical.
 	out := io.Writer(os.Stdout)
 	handler := w.SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
+		if m.Attributes["SequenceNumber"] == "" {
+			return errors.New("this handler requires a FIFO queue")
+		}
 		report := m.Body + "\n# " + job.Stamp()
-		res, err := job.Put(ctx, key, guard.Bytes([]byte(report)), nil)
+		res, err := job.Put(ctx, m.Attributes["MessageGroupId"]+".txt", guard.Bytes([]byte(report)), nil)
 		if err == nil {
 			fmt.Fprintf(out, "  message %s, token %d: %s\n", m.MessageId, job.Token().Number(), res.Outcome)
 		}
@@ -68,11 +72,12 @@ func run(ctx context.Context) (err error) {
 	})
 
 	deliver := func(id, body string, times int) error {
+		m := events.SQSMessage{MessageId: id, Body: body, Attributes: map[string]string{"MessageGroupId": group, "SequenceNumber": id}}
 		var wg sync.WaitGroup
 		failed := make(chan error, times)
 		for range times {
 			wg.Go(func() {
-				resp, err := handler(ctx, events.SQSEvent{Records: []events.SQSMessage{{MessageId: id, Body: body}}})
+				resp, err := handler(ctx, events.SQSEvent{Records: []events.SQSMessage{m}})
 				if len(resp.BatchItemFailures) > 0 {
 					err = fmt.Errorf("message %s failed", id)
 				}

@@ -5,11 +5,12 @@ package main
 import (
 	"context"
 	"os"
-	"time"
 
 	"github.com/aws/aws-lambda-go/lambda"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/s3fence/s3fence"
 )
 
 var (
@@ -33,18 +34,14 @@ func main() {
 	}
 }
 
-// own is the guide's function, except in the unguarded twin.
-func own(ctx context.Context, client *s3.Client, url string, work func(context.Context, *s3.Client) error) error {
+// own replaces OwnForInvocation in the examples, so that a test can remove the guard, or use up the Wait
+// without a real deadline.
+func own(ctx context.Context, client *s3.Client, url string, opts *s3fence.Options, work func(context.Context, *s3.Client) error) error {
 	if os.Getenv("UNGUARDED") != "" {
 		return work(ctx, client)
 	}
-	return printedOwn(ctx, client, url, work)
-}
-
-// wait lets a test use up the guide's Wait without a real deadline.
-func wait(printed time.Duration) time.Duration {
 	if os.Getenv("IMPATIENT") != "" {
-		return -1
+		opts.Wait = -1
 	}
-	return printed
+	return s3fence.OwnForInvocation(ctx, client, url, opts, work)
 }

@@ -19,6 +19,8 @@ import (
 	item "github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"github.com/s3fence/s3fence"
 )
 
 // owners are the handlers that own their output, besides the guide's.
@@ -53,7 +55,7 @@ func convert(r io.Reader) ([]byte, error) {
 }
 
 func ownKey(ctx context.Context, key string, work func(context.Context, *s3.Client) error) error {
-	return own(ctx, client, "s3://"+bucket+"/"+key, work)
+	return own(ctx, client, "s3://"+bucket+"/"+key, &s3fence.Options{File: true}, work)
 }
 
 func put(ctx context.Context, c *s3.Client, key, body string) error {

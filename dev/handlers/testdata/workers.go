@@ -40,7 +40,7 @@ func startWorker(ctx context.Context, name string) {
 		}))
 	case "sequence":
 		lambda.Start(w.SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
-			key := "today.txt"
+			key := "latest/today.txt"
 			body := guard.Bytes([]byte("fixed " + m.Body + " " + job.Stamp()))
 			// docs/reference/events.md prints Sequence:
 			return err

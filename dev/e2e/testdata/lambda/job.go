@@ -2,10 +2,8 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"net/url"
 	"path"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 )
@@ -13,8 +11,6 @@ import (
 // rewrite is the reader's part of the Lambda recipe, as is job.py. It replaces a day's output with a
 // copy of its input. It crashes after a file named crash, and copies one named endless for ever.
 func rewrite(ctx context.Context, client *s3.Client, bucket, day string) error {
-	deadline, _ := ctx.Deadline()
-	fmt.Printf("the job has %.3fs\n", time.Until(deadline).Seconds())
 	out := "out/" + day
 	old, err := client.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &bucket, Prefix: &out})
 	if err != nil {

@@ -1,11 +1,9 @@
 """The reader's part of the Lambda recipe. It does the same as job.go."""
 
-import signal
 from typing import Any
 
 
 def rewrite(client: Any, bucket: str, day: str) -> None:
-    print(f"the job has {signal.getitimer(signal.ITIMER_REAL)[0]:.3f}s", flush=True)
     out = f"out/{day}"
     for old in client.list_objects_v2(Bucket=bucket, Prefix=out).get("Contents", []):
         client.delete_object(Bucket=bucket, Key=old["Key"])
