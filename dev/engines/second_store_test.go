@@ -12,6 +12,7 @@ import (
 
 // With the option that docs/reference/engines.md names, polars and delta-rs reach a second store from inside a run.
 func TestSecondStore(t *testing.T) {
+	heavy(t)
 	s := newSite(t, "dataframes")
 	var polars, delta atomic.Bool
 	replica := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -140,6 +140,9 @@ func Client(name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if !c.offered() {
+		return "", fmt.Errorf("%s: this mode of ./test does not install it; add it to the mode, or move the test to another mode", name)
+	}
 	if c.anywhere {
 		if path, err := exec.LookPath(name); err == nil {
 			return path, nil
@@ -156,6 +159,12 @@ func Client(name string) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("%s: %w: go run ./localstack/servers/install clients %[1]s", name, ErrNoClient)
+}
+
+// offered reports whether the running mode of ./test, if any, has installed the client.
+func (c client) offered() bool {
+	names := strings.Fields(os.Getenv("S3FENCE_CLIENTS"))
+	return len(names) == 0 || slices.Contains(names, c.name) || (!c.byName && slices.Contains(names, "default"))
 }
 
 func findClient(name string) (client, error) {
