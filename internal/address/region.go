@@ -39,10 +39,10 @@ func (all *Regions) Client(base *s3.Client, bucket string) *s3.Client {
 		return base
 	}
 	if base.Options().Region == "" {
-		base = s3.New(base.Options(), func(o *s3.Options) { o.Region = FirstRegion })
+		base = Clone(base, func(o *s3.Options) { o.Region = FirstRegion })
 	}
 	r := all.of(base, bucket)
-	return s3.New(base.Options(), func(o *s3.Options) {
+	return Clone(base, func(o *s3.Options) {
 		o.EndpointResolverV2 = r
 		if !Settled(r) {
 			o.APIOptions = append(slices.Clip(o.APIOptions), r.install)

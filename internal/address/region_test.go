@@ -171,3 +171,12 @@ func TestWriteToADirectoryBucket(t *testing.T) {
 		}
 	}
 }
+
+func TestClientsShareTheCallersConnections(t *testing.T) {
+	for _, region := range []string{"", "us-west-2"} {
+		base := s3.New(s3.Options{Region: region, DefaultsMode: aws.DefaultsModeInRegion})
+		if new(address.Regions).Client(base, "bucket").Options().HTTPClient != base.Options().HTTPClient {
+			t.Errorf("with the region %q, the client has its own connection pool", region)
+		}
+	}
+}

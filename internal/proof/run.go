@@ -9,6 +9,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/address"
 	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/s3store/probe"
 )
@@ -23,7 +24,7 @@ func (s Store) run(ctx context.Context, guarded string, how probe.Options) (prob
 		how.Overwrites = 10 // no write to the embedded store depends on this proof
 		return probe.Run(ctx, t, &how)
 	}
-	client := s3.New(s.Client.Options(), s3.WithAPIOptions(s.logRequests, s.addHeaders))
+	client := address.Clone(s.Client, s3.WithAPIOptions(s.logRequests, s.addHeaders))
 	t.Open = func(c *s3.Client) guard.Store { return s3store.New(c, s.Bucket, s.Options) }
 	t.Store = t.Open(client)
 	t.S3 = client

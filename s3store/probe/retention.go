@@ -14,6 +14,7 @@ import (
 	"github.com/aws/smithy-go/middleware"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/address"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -122,7 +123,7 @@ func (p *probe) retainBriefly(ctx context.Context, r *retention) (why string, er
 	if p.client == nil {
 		return "it requires the SDK's own client", nil
 	}
-	c := s3.New(p.client.Options(), s3.WithAPIOptions(r.ask))
+	c := address.Clone(p.client, s3.WithAPIOptions(r.ask))
 	p.Store = p.over(c)
 	p.S3 = notedS3{c, &p.left}
 	key := p.key("retained")
