@@ -1,6 +1,9 @@
 package guard
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // Info is the fence state of one object.
 type Info struct {
@@ -16,7 +19,7 @@ type Info struct {
 	Requests int
 
 	// reading is set by a Get with ToReplace.
-	reading *reading
+	reading *pendingReading
 }
 
 // A reading is the answer to the HEAD beside a GET. It is kept where no caller can change it.
@@ -29,6 +32,26 @@ type reading struct {
 	before Remembered
 	// at is when the answer came.
 	at time.Time
+}
+
+// A pendingReading is a HEAD that may still be in flight. Its result is set before done is closed, and
+// is nil if the HEAD failed.
+type pendingReading struct {
+	done   chan struct{}
+	result *reading
+}
+
+// await returns the result. It returns nil if p is nil, or if ctx ends first.
+func (p *pendingReading) await(ctx context.Context) *reading {
+	if p == nil {
+		return nil
+	}
+	select {
+	case <-p.done:
+		return p.result
+	case <-ctx.Done():
+		return nil
+	}
 }
 
 // readingMaxAge is how long a HEAD counts while the caller makes the bytes. Its slow work must not use up the

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash"
 	"io"
-	"sync"
 )
 
 // Stat returns the fence state of key. A tombstone has State Deleted in its record; an
@@ -46,23 +45,42 @@ func (g *Guard) Get(ctx context.Context, key string, opts *GetOptions) (Info, io
 	}
 	c := &call{g: g}
 	info := Info{Key: key, URL: g.store.URL(key)}
-	var head *reading
-	var beside sync.WaitGroup
 	if o.ToReplace && CheckKey(key) == nil {
 		c.requests++
-		beside.Go(func() { head = g.takeReading(ctx, key) })
+		head := &pendingReading{done: make(chan struct{})}
+		info.reading = head
+		go func() {
+			defer close(head.done)
+			head.result = g.takeReading(ctx, key)
+		}()
 	}
 	body, err := c.get(ctx, key, o.Floor, ReadOptions{Offset: o.Offset, Size: o.Size}, &info)
-	beside.Wait()
-	info.reading = head
 	info.Requests = c.requests
 	if err != nil {
+		info.reading.await(ctx)
 		return info, nil, naming("get", info.URL, err)
 	}
 	if o.Resume && o.Offset == 0 && o.Size == 0 {
 		body = g.resuming(ctx, info, body)
 	}
+	if info.reading != nil {
+		body = bodyWithHead{body, info.reading}
+	}
 	return info, body, nil
+}
+
+// A bodyWithHead waits for the concurrent HEAD when it is closed. Get itself must not wait, because in a
+// client with few connections the HEAD may be queued behind the unread body.
+type bodyWithHead struct {
+	io.ReadCloser
+	head *pendingReading
+}
+
+// Close implements io.Closer.
+func (b bodyWithHead) Close() error {
+	err := b.ReadCloser.Close()
+	<-b.head.done
+	return err
 }
 
 // GetOptions refine a Get.

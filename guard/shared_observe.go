@@ -5,7 +5,7 @@ import "context"
 // assume starts from the caller's reading, from the remembered last write, or from the caller's hint that
 // there is no object.
 func (w *sharedWrite) assume(ctx context.Context) (observation, error) {
-	if r := w.callersReading(); r != nil { // the write is like one that was paused after that HEAD
+	if r := w.callersReading(ctx); r != nil { // the write is like one that was paused after that HEAD
 		s, err := w.addPast(ctx, w.found(r.object), r.before)
 		if err != nil || w.wouldReplace(ctx, s) {
 			return s, err
@@ -46,11 +46,11 @@ func (w *sharedWrite) wouldReplace(ctx context.Context, s observation) bool {
 
 // callersReading returns the reading in [PutOptions.Read], if it is recent, and of the object that the write wants to
 // replace. Where ETags may come back, only a late HEAD notices a newer write of the same bytes.
-func (w *sharedWrite) callersReading() *reading {
+func (w *sharedWrite) callersReading(ctx context.Context) *reading {
 	if w.opts.Read == nil || w.opts.DryRun || w.acceptsRepeatableETag() {
 		return nil
 	}
-	r := w.opts.Read.reading
+	r := w.opts.Read.reading.await(ctx)
 	if r == nil || r.by != w.g || r.key != w.key || !sameETag(r.object.ETag, w.opts.IfETag) || age(r.at) > readingMaxAge {
 		return nil
 	}

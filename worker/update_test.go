@@ -233,3 +233,45 @@ func TestUpdateTakesTwoRoundTripsToItsKey(t *testing.T) {
 		}
 	})
 }
+
+// oneConnection is a store behind a client with MaxConnsPerHost = 1, in which a GET always gets the
+// connection first and keeps it until its body is closed.
+type oneConnection struct {
+	guard.Store
+	busy chan struct{}
+}
+
+func (s oneConnection) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+	time.Sleep(time.Millisecond)
+	s.busy <- struct{}{}
+	defer s.Close()
+	return s.Store.Head(ctx, key, o)
+}
+
+func (s oneConnection) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+	object, body, err := s.Store.Get(ctx, key, o)
+	if err != nil {
+		return object, nil, err
+	}
+	defer body.Close()
+	s.busy <- struct{}{}
+	data, err := io.ReadAll(body)
+	return object, struct {
+		io.Reader
+		io.Closer
+	}{strings.NewReader(string(data)), s}, err
+}
+
+func (s oneConnection) Close() error {
+	<-s.busy
+	return nil
+}
+
+func TestUpdateWithOneConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, g, l := open(t)
+		update(t, begin(t, w, "A"), "k", "A", nil)
+		store := oneConnection{g.Store(), make(chan struct{}, 1)}
+		update(t, begin(t, worker.New(guard.New(store, nil), l, "scope", quiet), "B"), "k", "B", nil)
+	})
+}
