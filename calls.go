@@ -113,6 +113,9 @@ func (e lateError) Is(target error) bool { return errors.Is(e.why, target) }
 
 // RoundTrip implements http.RoundTripper.
 func (c *calls) RoundTrip(r *http.Request) (*http.Response, error) {
+	if writes(r) {
+		c.door.refuseIfLate(r.Context())
+	}
 	marked, forget := c.contexts.keep(r)
 	defer forget()
 	resp, err := c.pipes.RoundTrip(marked)

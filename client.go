@@ -33,6 +33,8 @@ type door struct {
 	held   *owner.Owner
 	scope  string // as it was given
 	closed atomic.Bool
+	// cutOff is [invocation.cutOff], or nil for an owner from [Own].
+	cutOff func() error
 }
 
 // errClosed is the error of a write after [Owner.Close]. Another owner may have started since.
@@ -40,6 +42,11 @@ var errClosed = fmt.Errorf("%w: %w", ErrLeaseLost, owner.ErrClosed)
 
 // late returns why it is too late to write, or nil.
 func (d *door) late() error {
+	if d.cutOff != nil {
+		if why := d.cutOff(); why != nil {
+			d.held.Depose(why)
+		}
+	}
 	if cause := context.Cause(d.held.Context()); cause != nil && !errors.Is(cause, owner.ErrClosed) {
 		return show(cause, d.scope)
 	}
@@ -47,6 +54,17 @@ func (d *door) late() error {
 		return errClosed
 	}
 	return nil
+}
+
+// refuseIfLate runs before each write. It ensures that an invocation's writes are refused by the time
+// its work sees a cancelled context, even if the goroutine that stops the gateway has not run yet.
+func (d *door) refuseIfLate(ctx context.Context) {
+	if d.cutOff == nil {
+		return
+	}
+	if why := d.late(); why != nil {
+		d.stopper.Refuse(ctx, why)
+	}
 }
 
 // sequence returns the counter of a session's writes. It ends the session when the door closes.

@@ -31,7 +31,6 @@ import (
 	"github.com/s3fence/s3fence/internal/s3text"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/scopename"
-	"github.com/s3fence/s3fence/internal/sdkerr"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/usage"
 	"github.com/s3fence/s3fence/issuer"
@@ -123,7 +122,7 @@ func Own(ctx context.Context, client *s3.Client, scope string, opts *Options) (_
 		err = waits.explain(ctx, err, scope)
 		err = withPathStyle(err, client)
 		err = withWayOut(err, o.Number != guard.Number{})
-		err = show(sdkerr.ExplainDenial(err, scope), scope)
+		err = show(o.explainDenial(err, scope), scope)
 	}()
 	if err := o.check(client, scope); err != nil {
 		return nil, err

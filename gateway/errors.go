@@ -63,6 +63,7 @@ var answers = []struct {
 	code   string
 }{
 	// No SDK retries these.
+	{sentinel.ErrCutOff, http.StatusForbidden, writeRefused}, // 409 and 412 would mean that another writer won
 	{ErrStopped, http.StatusPreconditionFailed, "PreconditionFailed"},
 	{guard.ErrLeaseLost, http.StatusPreconditionFailed, "PreconditionFailed"},
 	{guard.ErrStale, http.StatusPreconditionFailed, "PreconditionFailed"},
@@ -113,6 +114,9 @@ func (q *request) skips() bool {
 
 // explain converts err into the response to q.
 func (g *Gateway) explain(q *request, err error) *refusal {
+	if cutOff := g.cutOffError(q); cutOff != nil && lateness(err) != "" { // the request began before the cut-off
+		err = cutOff
+	}
 	r := *g.explained(err)
 	r.guarded = r.guarded || failedHere(err)
 	r.message = scopename.Show(r.message, "s3://"+q.bucket+"/"+q.key)
@@ -145,6 +149,9 @@ func (g *Gateway) explain(q *request, err error) *refusal {
 func (g *Gateway) policyFor(q *request) string {
 	if s, ok := g.covering(q.bucket, q.key); ok && s.Session != nil {
 		if url, ok := scopename.URL(s.Session.Token().Scope(), "s3://"+q.bucket+"/"+q.key); ok {
+			if url == "s3://"+q.bucket+"/"+q.key+"/" {
+				url = sdkerr.PolicyPrefix(url)
+			}
 			return ". Hint: " + sdkerr.DenialAdvice(url)
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/s3fence/s3fence/gateway/internal/wire"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/owned"
+	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
 // A Key is a pair of credentials that programs sign their requests with.
@@ -250,7 +251,8 @@ func (g *Gateway) Stop(ctx context.Context, reason error) error {
 	}()
 	select {
 	case <-done:
-		if lateness(reason) != "" {
+		// If ctx is done, the uploads are kept for a later call to abort.
+		if ctx.Err() == nil && (lateness(reason) != "" || errors.Is(reason, sentinel.ErrCutOff)) {
 			g.abandon(ctx, reason, g.uploadsOf("")...)
 		}
 		return nil
@@ -377,6 +379,9 @@ func (g *Gateway) serve(w *writer, q *request) error {
 	q.op = op
 	if unsigned && !q.dropCredentials() {
 		return wire.ErrUnsigned
+	}
+	if err := g.cutOffError(q); err != nil {
+		return err
 	}
 	g.unalias(q.Header, "", q.bucket, q.key)
 	if q.of.ReadOnly && op.name == "CreateBucket" {

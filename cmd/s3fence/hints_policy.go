@@ -1,8 +1,6 @@
 package main
 
 import (
-	"strings"
-
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/s3text"
@@ -25,8 +23,8 @@ func (a *app) offerPolicy(err error) {
 	}
 	h := a.invocation("")
 	url := a.scopeURL()
-	if file := h.WrittenFile(); url == file+"/" { // a policy allows writes only under its URL, and covers the scopes there
-		url = file[:strings.LastIndex(file, "/")+1]
+	if url == h.WrittenFile()+"/" || a.cmd.host.file {
+		url = sdkerr.PolicyPrefix(url)
 	}
 	if url != "" {
 		a.printHint(h.Offer(sdkerr.DenialWords, "policy", "--scope", url, "--role", "writer"))

@@ -3,6 +3,7 @@ package owner
 import (
 	"cmp"
 	"context"
+	"sync"
 	"time"
 
 	"github.com/s3fence/s3fence/gateway"
@@ -76,4 +77,27 @@ func (s *Stopper) Stop(ctx context.Context, reason error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), StopTimeout)
 	defer cancel()
 	return s.gateway.Stop(ctx, reason)
+}
+
+// Refuse makes the gateway refuse all further writes with reason, and cancels the writes in progress
+// without waiting for them.
+func (s *Stopper) Refuse(ctx context.Context, reason error) {
+	ctx, cancel := context.WithCancel(ctx)
+	cancel()
+	_ = s.gateway.Stop(ctx, reason) // its only error is that of ctx
+}
+
+// StopAndRelease stops the gateway and calls release concurrently, so that neither a stalled request
+// body nor the abort of an upload delays the release. release must be safe to call twice.
+func (s *Stopper) StopAndRelease(ctx context.Context, reason error, release func(context.Context) error) error {
+	s.Refuse(ctx, reason)
+	var stopping sync.WaitGroup
+	stopping.Go(func() { _ = s.Stop(ctx, reason) }) // the release waits for the requests in flight
+	err := release(ctx)
+	stopping.Wait()
+	if err != nil {
+		return err
+	}
+	// A write may have taken a permit before it saw its cancellation. If none did, this sends no request.
+	return release(ctx)
 }

@@ -2,7 +2,7 @@ package sdkerr
 
 import (
 	"errors"
-	"fmt"
+	"strings"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/s3text"
@@ -20,15 +20,13 @@ func IsDenial(err error) bool {
 	return code == "AccessDenied" || code == "Forbidden"
 }
 
-// DenialAdvice returns the cure for a denial in the scope of url.
+// DenialAdvice returns the fix for a denial in the scope of url.
 func DenialAdvice(url string) string {
 	return DenialWords + ": s3fence policy --scope " + s3text.ShellWord(url) + " --role writer"
 }
 
-// ExplainDenial adds the cure to err, if that is a denial and scope is a URL.
-func ExplainDenial(err error, scope string) error {
-	if !IsDenial(err) || !s3text.IsURL(scope) {
-		return err
-	}
-	return fmt.Errorf("%w; %s", err, DenialAdvice(scope))
+// PolicyPrefix returns the URL whose policy the owner of a file needs: that of its parent prefix. A policy
+// allows writes only below its URL, and covers the scopes there.
+func PolicyPrefix(file string) string {
+	return file[:strings.LastIndex(strings.TrimSuffix(file, "/"), "/")+1]
 }

@@ -1,0 +1,171 @@
+package s3fence
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/sentinel"
+)
+
+// responseTime is how long before its deadline an invocation stops waiting for the release, so that the
+// handler can still report its result.
+const responseTime = 250 * time.Millisecond
+
+// OwnForInvocation takes ownership of a scope as [Own] does, calls work with the guarded client, and
+// releases the scope. It is for code that is killed at the deadline of ctx, such as a Lambda handler.
+// Return every error to the platform, including [ErrLeaseHeld], so that the event is retried.
+//
+// It reserves a third of the remaining time, between 1 and 5 seconds, for the release. When only the
+// reserve is left, or when ctx is cancelled, the work is cut off: further writes are refused, then the
+// work's context is cancelled, and the scope is released without waiting for work to return. A deferred
+// flush therefore cannot store a truncated object. A write that was already in flight may still be
+// applied, in full. The function's timeout must cover the work plus the reserve, and with a second or
+// less remaining, work is not called.
+//
+// Work that was cut off fails even if it returns nil. The error matches [context.DeadlineExceeded], or
+// the cause of the cancellation. A timeout never matches [ErrStale] or [ErrLeaseLost], which mean that
+// another owner has taken over, or may have.
+//
+// The work's context reports no deadline, because a rate limiter or a nested call would otherwise give up
+// while writes are still accepted. Use that context for everything inside work, including nested calls
+// of OwnForInvocation.
+//
+// This is not a transaction. Completed writes remain, and a writer that is closed after any other error
+// still commits its data, as it does without s3fence.
+//
+// If ctx has a deadline, [Options.Wait] defaults to half of the time until the cut-off. A failed release
+// is only logged. If work panics, the scope is released and the panic continues. OwnForInvocation never
+// returns before work does.
+func OwnForInvocation(ctx context.Context, client *s3.Client, url string, opts *Options, work func(context.Context, *s3.Client) error) error {
+	if work == nil {
+		return fmt.Errorf("%w: the work function is nil", guard.ErrInvalid)
+	}
+	options := *cmp.Or(opts, &Options{})
+	inv := invocation{caller: ctx, limited: ctx}
+	if deadline, ok := ctx.Deadline(); ok {
+		budget := owner.Budget{Start: time.Now(), Deadline: deadline}
+		inv.timeout = budget.Err()
+		inv.mustReturn = time.After(time.Until(deadline) - responseTime)
+		var cancel context.CancelFunc
+		inv.limited, cancel = context.WithDeadlineCause(ctx, budget.CutOff(), inv.timeout)
+		defer cancel()
+		if options.Number == (guard.Number{}) { // a numbered scope has no lease
+			options.Wait = cmp.Or(options.Wait, budget.Wait())
+		}
+	}
+	if why := inv.cutOff(); why != nil {
+		return stoppedError(url, why, nil)
+	}
+	o, err := Own(inv.limited, client, url, &options)
+	if err != nil {
+		return stoppedError(url, inv.cutOff(), err)
+	}
+	return inv.run(o, work)
+}
+
+// An invocation is one call of [OwnForInvocation].
+type invocation struct {
+	// limited is derived from caller, and also ends at the cut-off.
+	caller, limited context.Context
+	// timeout and mustReturn are nil without a deadline.
+	timeout    error
+	mustReturn <-chan time.Time
+}
+
+// cutOff returns why the invocation may no longer write, or nil.
+func (inv invocation) cutOff() error {
+	ctx := inv.limited
+	if ctx.Err() == nil {
+		ctx = inv.caller // a context ends slightly earlier than those derived from it
+	}
+	switch cause := context.Cause(ctx); {
+	case cause == nil || errors.Is(cause, sentinel.ErrCutOff):
+		return cause
+	case inv.timeout != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return inv.timeout
+	case errors.Is(cause, ctx.Err()):
+		return fmt.Errorf("%w: %w", sentinel.ErrCutOff, cause)
+	default:
+		return fmt.Errorf("%w: %w: %w", sentinel.ErrCutOff, ctx.Err(), cause)
+	}
+}
+
+// run calls work. The scope is released as soon as work returns, is cut off, or loses its ownership.
+func (inv invocation) run(o *Owner, work func(context.Context, *s3.Client) error) error {
+	o.door.cutOff = inv.cutOff
+	ctx := context.WithoutCancel(o.ctx)
+	log := o.site.Options.Logger
+	released := make(chan struct{})
+	context.AfterFunc(o.ctx, func() {
+		defer close(released)
+		why := o.door.late()
+		if errors.Is(why, inv.timeout) { // work that ignores its context is killed before it gets the error
+			log.WarnContext(ctx, why.Error(), "scope", o.scope)
+		}
+		if err := o.door.stopper.StopAndRelease(ctx, why, o.held.Close); err != nil {
+			log.WarnContext(ctx, "the release failed", "scope", o.scope, "error", show(err, o.scope))
+		}
+	})
+	defer func() {
+		o.closed.Store(true)
+		o.door.closed.Store(true)
+		o.held.Depose(owner.ErrClosed)
+		_ = o.door.server.Close() // closing pipes can't fail
+		if !inv.await(released) {
+			log.WarnContext(ctx, "the release has not finished, so the next owner may have to wait", "scope", o.scope)
+		}
+	}()
+	if why := o.door.late(); why != nil {
+		return stoppedError(o.scope, why, nil)
+	}
+	err := work(withoutDeadline{o.ctx}, o.Client())
+	return stoppedError(o.scope, o.door.late(), err)
+}
+
+// await waits for done until the invocation must return, and reports whether done is closed.
+func (inv invocation) await(done <-chan struct{}) bool {
+	select {
+	case <-done:
+	case <-inv.mustReturn:
+	}
+	select {
+	case <-done:
+		return true
+	default:
+		return false
+	}
+}
+
+// stoppedError combines the reason why an owner stopped writing with the error of the step that was
+// running. Either may be nil.
+func stoppedError(url string, why, err error) error {
+	switch {
+	case why == nil:
+		return err
+	case err == nil: // the work may have ignored a refusal, or left a loop early
+		return fmt.Errorf("own %s: %w", url, why)
+	}
+	text := err.Error()
+	if !strings.Contains(text, why.Error()) {
+		text = fmt.Sprintf("own %s: %v (last error: %v)", url, why, err)
+	}
+	// After a cut-off, our own release lets the next owner in, which may be handling another event.
+	if errors.Is(why, sentinel.ErrCutOff) && (errors.Is(err, ErrStale) || errors.Is(err, ErrLeaseLost)) {
+		return shownError{why, text}
+	}
+	return shownError{errors.Join(why, err), text}
+}
+
+// withoutDeadline is a context that ends with its parent, but does not say when.
+type withoutDeadline struct{ context.Context }
+
+// Deadline implements context.Context.
+func (withoutDeadline) Deadline() (time.Time, bool) { return time.Time{}, false }
