@@ -3,9 +3,11 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,6 +20,7 @@ import (
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/sentinel"
 	"github.com/s3fence/s3fence/internal/usage"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -120,6 +123,8 @@ has metrics for Prometheus. After TERM, requests in progress have --grace to fin
 	fs.DurationVar(&f.grace, "grace", 30*time.Second, "time for requests in progress to finish after TERM")
 	fs.StringArrayVar(&f.also, "also", nil, "`SCOPE=URL`: write keys under URL with a token of another scope; a URL alone is its own scope; may be repeated")
 	f.add(fs)
+	fs.Var(&f.deadline, "deadline", "with --attached: when the program asked for the scope and when it is killed, in Unix milliseconds")
+	_ = fs.MarkHidden("deadline") // only the Python package passes it
 	return c
 }
 
@@ -134,18 +139,27 @@ type server struct {
 	// These are set with --attached.
 	attached context.Context
 	bypass   *endpoint.BypassCheck
+	// releasing tracks the release that a cut-off has started.
+	releasing sync.WaitGroup
 }
 
 // catchSignals is replaced by a test on the fake clock, where no signal can be caught.
 var catchSignals = supervise.Interruptible
 
 func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
+	limitStart := time.AfterFunc(f.deadline.remaining(), a.interrupt)
+	defer limitStart.Stop()
 	s, err := newServer(ctx, a, urls, f)
 	if err != nil {
 		return a.attachedStartError(err)
 	}
 	defer func() { disown(ctx, a, s.owns) }()
-	if err := startServer(ctx, a, s); err != nil {
+	defer s.releasing.Wait()
+	err = startServer(ctx, a, s)
+	if !limitStart.Stop() {
+		err = cmp.Or(err, f.deadline.budget.Err())
+	}
+	if err != nil {
 		a.phases.end(false)
 		s.Close(ctx, 0)
 		return a.attachedStartError(err)
@@ -168,7 +182,7 @@ func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
 	s3 := a.countingWrites(ctx, s.Endpoint, first.Token, s.gateway)
 	if f.attached {
 		ctx = s.attached
-		s3 = endpoint.CutDownloads(s.attached, s3)
+		s3 = endpoint.CutDownloads(s.attached, s.refusingAfterCutOff(s3))
 	}
 	s.Open(s.gateway, s3, deposed)
 	j.attachedJSON, err = s.attachedJSON(ctx, a)
@@ -185,7 +199,10 @@ func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
 		a.phases.end(err == nil)
 		ctx, _ = catchSignals(context.WithoutCancel(ctx)) // it has ended with the program's work
 	}
-	if s.bypass != nil { // the program reports what was found, and decides whether that fails it
+	if s.bypass != nil && !errors.Is(err, sentinel.ErrCutOff) {
+		ctx, cancel := f.deadline.limitCheck(ctx)
+		defer cancel()
+		// The program reports what was found, and decides whether that fails it.
 		j.bypassJSON, _ = endBypassCheck(ctx, s.bypass, err != nil)
 	}
 	refusals, _ := s.gateway.Refused()
@@ -212,6 +229,12 @@ func newServer(ctx context.Context, a *app, urls []string, f serveFlags) (_ *ser
 	}
 	if f.takeOver && (!f.attached || !f.lease) {
 		return nil, usage.Errorf("--take-over is a flag of run")
+	}
+	if f.deadline.budget != nil && !f.attached {
+		return nil, usage.Errorf("--deadline needs --attached")
+	}
+	if err := f.deadline.err(); err != nil {
+		return nil, err
 	}
 	s := &server{flags: f, Endpoint: endpoint.New(a.log, true)}
 	if s.owns, err = ownerships(ctx, a, urls, f); err != nil {
@@ -338,6 +361,11 @@ func serveUntilDone(ctx context.Context, a *app, s *server) (err error) {
 	f := s.flags
 	select {
 	case <-ctx.Done(): // TERM, INT: graceful shutdown
+		err = f.deadline.err() // a write may have been refused before the timer fired
+	case <-time.After(f.deadline.remaining()):
+		err = f.deadline.budget.Err()
+		s.cutOff(ctx, a, err)
+		<-ctx.Done()
 	case <-own.Owner.Context().Done():
 		err = context.Cause(own.Owner.Context())
 		if own.Binding != nil {
@@ -352,7 +380,7 @@ func serveUntilDone(ctx context.Context, a *app, s *server) (err error) {
 	case serr := <-s.Failed():
 		err = fmt.Errorf("serve: %w", serr)
 	}
-	s.Close(ctx, f.grace)
+	s.Close(ctx, min(f.grace, f.deadline.remaining()))
 	return err
 }
 

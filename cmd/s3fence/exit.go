@@ -12,6 +12,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/sdkerr"
+	"github.com/s3fence/s3fence/internal/sentinel"
 	"github.com/s3fence/s3fence/internal/usage"
 	"github.com/s3fence/s3fence/transfer"
 )
@@ -41,6 +42,7 @@ var exitCodes = []struct {
 	{guard.ErrExists, 19, ""},
 	{guard.ErrInvalid, 2, ""},
 	{usage.Err, 2, "usage"},
+	{sentinel.ErrCutOff, 1, "out-of-time"},
 	{errViolation, 1, "violation"},
 	{connect.ErrRegion, 1, "no-region"},
 	{localio.ErrEmpty, 1, "empty-input"},

@@ -26,6 +26,7 @@ type phases struct {
 type hostFlags struct {
 	wait, timeout  time.Duration
 	attached, file bool
+	deadline       deadlineFlag
 }
 
 // start begins the first phase, before any request is sent. The endpoint may be mistyped, so an outage
@@ -36,6 +37,7 @@ func (p *phases) start(a *app) {
 		return
 	}
 	p.starting.Store(true)
+	a.cmd.host.defaultWait(a.cmd.Flags().Changed("wait"))
 	p.patience.Until(time.Now().Add(a.cmd.host.wait))
 	p.timeout = a.interruptAfter(a.cmd.host.timeout)
 	if a.cmd.host.attached {

@@ -11,6 +11,8 @@ import (
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/sdkerr"
+	"github.com/s3fence/s3fence/internal/sentinel"
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
@@ -71,10 +73,13 @@ func attach(ctx context.Context, a *app, f serveFlags, main *sidecar.Ownership) 
 // program shows only that error, and not the log.
 func (a *app) attachedStartError(err error) error {
 	expired := !a.timeoutAt.IsZero() && !time.Now().Before(a.timeoutAt)
+	cutOff := a.cmd.host.deadline.err()
 	switch {
 	case !a.cmd.host.attached:
 	case errors.As(err, new(scope.FileError)):
 		return fmt.Errorf("%w; to own only this file in Python, give file=True", err)
+	case cutOff != nil && !errors.Is(err, sentinel.ErrCutOff):
+		return fmt.Errorf("%w (last error: %s)", cutOff, sdkerr.Brief(err).Error())
 	case expired && errors.Is(err, context.Canceled):
 		return fmt.Errorf("the --timeout of %v expired before the work could begin, so try again later, or allow more time: %w", a.cmd.host.timeout, err)
 	}

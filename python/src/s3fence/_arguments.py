@@ -6,10 +6,18 @@ import math
 import numbers
 import os
 import re
+import time
 from collections.abc import Iterable, Sequence
-from datetime import timedelta
+from datetime import datetime, timedelta
 
 _LONGEST_WAIT = 100 * 365 * 86400  # a Go duration ends at 292 years
+
+
+class _Default(int):
+    """A default value that can be told apart from an equal argument."""
+
+
+DEFAULT_WAIT = _Default(0)
 
 
 def flags_for(
@@ -25,6 +33,7 @@ def flags_for(
     check_bypass: object,
     take_over: object,
     file: object,
+    deadline: object,
 ) -> list[str]:
     if isinstance(number, float):
         raise TypeError(f'number={number} is a float, in which 41.1 equals 41.10: give an int, or a str such as "41.1"')
@@ -58,9 +67,13 @@ def flags_for(
     if lease and token is None and number is None:
         if take_over:
             flags.append("--take-over")
-        flags += ["--lease", f"--wait={seconds:f}s"]
+        flags.append("--lease")
+        if wait is not DEFAULT_WAIT:
+            flags.append(f"--wait={seconds:f}s")
     elif take_over:
         raise ValueError("take_over takes the lease, so it doesn't go with number, token or lease=False")
+    if deadline is not None:
+        flags.append(f"--deadline={time.time() * 1000:.0f},{_unix_time(deadline) * 1000:.0f}")
     if check_bypass:
         flags.append("--check-bypass")
     options = [_text("an entry of options", option) for option in options]
@@ -79,6 +92,24 @@ def _text(name: str, value: object, wanted: str = "a str") -> str:
     if "\0" in value:
         raise ValueError(f"{name} has a null character")
     return value
+
+
+def _unix_time(deadline: object) -> float:
+    if isinstance(deadline, datetime):
+        if deadline.utcoffset() is None:
+            raise ValueError("deadline has no time zone: use an aware datetime, as from datetime.now(timezone.utc)")
+        return deadline.timestamp()
+    if not hasattr(deadline, "get_remaining_time_in_millis"):
+        raise _wrong_type("deadline", deadline, "Lambda's context or a timezone-aware datetime")
+    return time.time() + min(float(deadline.get_remaining_time_in_millis()) / 1000, _LONGEST_WAIT)
+
+
+def deadline_flags(flags: Iterable[str]) -> list[str]:
+    return [flag for flag in flags if re.fullmatch(r"--deadline=\d+,-?\d+", flag)]
+
+
+def seconds_until(deadline_flag: str) -> float:
+    return int(deadline_flag.rpartition(",")[2]) / 1000 - time.time()
 
 
 def _seconds(wait: object) -> float:

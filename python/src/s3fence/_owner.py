@@ -6,11 +6,11 @@ import inspect
 import os
 import re
 from collections.abc import Callable, Generator, Iterator, Sequence
-from datetime import timedelta
+from datetime import datetime, timedelta
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
 
-from s3fence._arguments import flags_for
+from s3fence._arguments import DEFAULT_WAIT, flags_for
 from s3fence._errors import Error, Stale
 from s3fence._serve import Serve
 
@@ -149,6 +149,10 @@ class _Block(contextlib.AbstractContextManager[Owner]):
         return cast(_F, functools.wraps(function)(generator if inspect.isgeneratorfunction(function) else plain))
 
 
+class _LambdaContext(Protocol):
+    def get_remaining_time_in_millis(self) -> int: ...
+
+
 def guard(
     scope: str,
     *urls: str,
@@ -157,11 +161,12 @@ def guard(
     local: str | os.PathLike[str] | None = None,
     label: str | None = None,
     lease: bool = True,
-    wait: float | timedelta = 0,
+    wait: float | timedelta = DEFAULT_WAIT,
     options: Sequence[str] = (),
     check_bypass: bool = False,
     take_over: bool = False,
     file: bool = False,
+    deadline: _LambdaContext | datetime | None = None,
 ) -> _Block:
     """Own a scope for the length of a `with` block, and guard the writes made through its `Owner`.
 
@@ -174,17 +179,25 @@ def guard(
         label: Names this owner to the writers that it makes stale, such as a task's URL.
         lease: Whether to hold the scope's lease. Without it, the block deposes a running owner.
         wait: How long, or how many seconds, to wait for a lease that another owner holds.
+            With `deadline`, the default is half of the time until the cut-off.
         options: More flags of `s3fence serve`, such as ["--ttl=10s"].
         check_bypass: Whether to look at all objects on leaving, and fail if some were written around the guard.
         take_over: Whether to displace the lease's holder at once, for example because it hangs.
         file: Whether scope names one file, new or existing. Its key is taken literally, and can't end in a slash.
+        deadline: When the program will be killed: Lambda's context, or a timezone-aware datetime. A third of the
+            remaining time, between 1 and 5 seconds, is reserved for the release. When only the reserve is left,
+            the block is cut off: its writes are refused and the scope is released. Your code is not interrupted,
+            but leaving the block then raises `Error` with the reason "out-of-time". This is not a transaction:
+            a file that is closed after any other exception is still stored. Pass it to nested blocks too.
 
     Raises:
         LeaseHeld: On entering, if another owner holds the scope.
         Stale: On entering, or on leaving if a write was too late or the lease was lost.
         Error: If s3fence refuses or fails otherwise, the endpoint dies, or check_bypass finds an object.
     """
-    flags = flags_for(scope, urls, number, token, local, label, lease, wait, options, check_bypass, take_over, file)
+    flags = flags_for(
+        scope, urls, number, token, local, label, lease, wait, options, check_bypass, take_over, file, deadline
+    )
     return _Block(flags)
 
 
@@ -210,6 +223,8 @@ def _owning(args: list[str]) -> Iterator[Owner]:
         # A library's error is often only the symptom. Ctrl-C and the like pass, and so does sys.exit(1).
         succeeded = isinstance(raised, SystemExit) and not raised.code
         explained = isinstance(raised, Stale if isinstance(error, Stale) else Error)
+        if error and error.reason == "out-of-time":
+            explained = False  # a nested block's Stale would suggest that another owner does the work
         symptom = isinstance(raised, Exception) and not explained
         bypass = serve.report_bypass(may_fail=succeeded and not error)
         error = error or bypass

@@ -8,21 +8,25 @@ import logging
 import mmap
 import os
 import re
-import shutil
 import subprocess
 import sys
 import threading
 from collections.abc import Sequence
-from pathlib import Path
 from typing import IO, Any, cast
 
-from s3fence._arguments import with_names, with_url
+from s3fence._arguments import deadline_flags, seconds_until, with_names, with_url
+from s3fence._binary import find_binary
 from s3fence._errors import Error, error_for
 
 log = logging.getLogger("s3fence")
 
 # The final error and its hints are raised, so they need no warning too.
 _WARNING = re.compile(r"^time=\S+ level=(WARN|ERROR) |^s3fence: .*: waiting \d")
+
+# A block stops waiting for the release this many seconds before its deadline, so that the handler can
+# still report its result.
+_RESPONSE_TIME = 0.25
+_EXIT_TIME = 0.1  # the shortest wait, in which serve can exit if the release is already done
 
 _SHOWN = 10  # of the objects that were written around the guard
 
@@ -43,18 +47,6 @@ if sys.platform != "win32":
     )
 
 
-def find_binary() -> str:
-    """Return the command that was installed with this package, or else the one on PATH."""
-    # Every scheme of installation puts it beside one of these folders: --target, --user, a prefix.
-    for folder in Path(__file__).parents[1:5]:
-        for path in (folder / "bin/s3fence", folder / "Scripts/s3fence.exe", folder / "bin/s3fence.exe"):
-            if path.is_file():
-                return str(path)
-    if found := shutil.which("s3fence"):
-        return found
-    raise Error("the s3fence command is neither beside its package nor on PATH: install the wheel again")
-
-
 # The blocks that this thread or task has entered. Some may have ended since.
 _entered: contextvars.ContextVar[tuple["Serve", ...]] = contextvars.ContextVar("s3fence blocks", default=())
 
@@ -69,8 +61,11 @@ class Serve:
         self._log_tail: collections.deque[str] = collections.deque(maxlen=5)
         self._block = ""  # tells the serve of an inner block where to check that this one still owns its scope
         self._outer = tuple(serve for serve in _entered.get() if serve._surrounds())
-        binary = find_binary()
+        self._deadlines = deadline_flags(args)
+        if self._deadlines:  # it is cut off no later than the blocks around it
+            args = [*(flag for serve in self._outer for flag in deadline_flags(serve._args)), *args]
         with _inputs_lock:
+            binary = find_binary()  # a fork during a copy would keep the file open, and so not executable
             try:
                 self._process = subprocess.Popen(
                     [binary, "serve", "--attached", "--json", "--listen=127.0.0.1:0", *args],
@@ -139,10 +134,9 @@ class Serve:
             _inputs.discard(self._stdin)
             self._stdin.close()
         with self._stdout:
-            while self._read():
+            while self._last.get("outcome", "ready") == "ready" and self._read():
                 pass
-            self._process.wait()
-        self._logger.join(timeout=5)
+            self._await_release()
         if "error" in self._last and not (self._begun and self._last["reason"] == "interrupted"):
             # A hint that repeats this command line is of no use to the caller.
             hints = [line for line in self._log_tail if line.startswith("s3fence: hint: ") and "--attached" not in line]
@@ -152,6 +146,22 @@ class Serve:
             return self._died()
         self._released[0] = 1
         return None
+
+    def _await_release(self) -> None:
+        """Wait for serve to exit. If it has reported its result, wait only as long as the deadline allows."""
+        if not self._deadlines or self._last.get("outcome", "ready") == "ready":
+            self._await_exit()
+            return
+        waiter = threading.Thread(target=self._await_exit, name="s3fence release", daemon=True)
+        waiter.start()
+        seconds = max(seconds_until(self._deadlines[0]) - _RESPONSE_TIME, _EXIT_TIME)
+        waiter.join(min(seconds, threading.TIMEOUT_MAX / 2))
+        if self._begun and waiter.is_alive():
+            log.warning("the release has not finished, so the next owner may have to wait")
+
+    def _await_exit(self) -> None:
+        self._process.wait()
+        self._logger.join(timeout=5)
 
     def report_bypass(self, *, may_fail: bool) -> Error | None:
         """Warn of what serve found when it was closed, or return that as an error if check_bypass was given."""

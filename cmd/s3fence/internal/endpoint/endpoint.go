@@ -175,6 +175,17 @@ func (e *Endpoint) Stop(ctx context.Context, reason error) {
 	}
 }
 
+// Refuse is [owner.Stopper.Refuse].
+func (e *Endpoint) Refuse(ctx context.Context, reason error) {
+	e.ready.Store(false)
+	e.stopper.Refuse(ctx, reason)
+}
+
+// StopAndRelease is [owner.Stopper.StopAndRelease].
+func (e *Endpoint) StopAndRelease(ctx context.Context, reason error, release func(context.Context) error) error {
+	return e.stopper.StopAndRelease(ctx, reason, release)
+}
+
 // Close stops listening. The requests in progress have the grace period to finish, also if ctx has
 // ended.
 func (e *Endpoint) Close(ctx context.Context, grace time.Duration) {
