@@ -147,8 +147,6 @@ type server struct {
 var catchSignals = supervise.Interruptible
 
 func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
-	limitStart := time.AfterFunc(f.deadline.remaining(), a.interrupt)
-	defer limitStart.Stop()
 	s, err := newServer(ctx, a, urls, f)
 	if err != nil {
 		return a.attachedStartError(err)
@@ -156,7 +154,7 @@ func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
 	defer func() { disown(ctx, a, s.owns) }()
 	defer s.releasing.Wait()
 	err = startServer(ctx, a, s)
-	if !limitStart.Stop() {
+	if f.attached && !a.phases.cutOff.Stop() {
 		err = cmp.Or(err, f.deadline.budget.Err())
 	}
 	if err != nil {
@@ -200,10 +198,8 @@ func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
 		ctx, _ = catchSignals(context.WithoutCancel(ctx)) // it has ended with the program's work
 	}
 	if s.bypass != nil && !errors.Is(err, sentinel.ErrCutOff) {
-		ctx, cancel := f.deadline.limitCheck(ctx)
-		defer cancel()
 		// The program reports what was found, and decides whether that fails it.
-		j.bypassJSON, _ = endBypassCheck(ctx, s.bypass, err != nil)
+		j.bypassJSON = f.deadline.endBypassCheck(ctx, s.bypass, err != nil)
 	}
 	refusals, _ := s.gateway.Refused()
 	a.passOnRefusals(refusals)

@@ -18,6 +18,7 @@ type phases struct {
 	starting atomic.Bool
 	waited   atomic.Bool // a wait for a former owner was announced
 	timeout  *time.Timer // of --timeout, or nil
+	cutOff   *time.Timer // interrupts the start of an attached serve at its cut-off
 	// detached is closed when the program of an attached serve has closed its standard input.
 	detached chan struct{}
 }
@@ -41,6 +42,7 @@ func (p *phases) start(a *app) {
 	p.patience.Until(time.Now().Add(a.cmd.host.wait))
 	p.timeout = a.interruptAfter(a.cmd.host.timeout)
 	if a.cmd.host.attached {
+		p.cutOff = time.AfterFunc(a.cmd.host.deadline.remaining(), a.interrupt)
 		p.detached = make(chan struct{})
 		go p.awaitProgram(a.stdin)
 	}

@@ -75,7 +75,7 @@ func (a *app) attachedStartError(err error) error {
 	expired := !a.timeoutAt.IsZero() && !time.Now().Before(a.timeoutAt)
 	cutOff := a.cmd.host.deadline.err()
 	switch {
-	case !a.cmd.host.attached:
+	case err == nil || !a.cmd.host.attached:
 	case errors.As(err, new(scope.FileError)):
 		return fmt.Errorf("%w; to own only this file in Python, give file=True", err)
 	case cutOff != nil && !errors.Is(err, sentinel.ErrCutOff):
