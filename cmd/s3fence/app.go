@@ -35,10 +35,10 @@ type app struct {
 	ran       bool                        // a command started: later errors are not necessarily usage errors
 
 	clients    *connect.Clients
-	configured site.Site        // as the settings say
-	site       site.Site        // that of scope, once it is found
-	scope      *owner.Scope     // nil until then
-	resolved   []*owner.Scope   // those that were given as URLs
+	configured site.Site        // the site that the settings describe
+	site       site.Site        // the site of scope, once the scope is found
+	scope      *owner.Scope     // nil until the scope is found
+	resolved   []*owner.Scope   // the scopes that were given as URLs
 	adapt      func(*site.Site) // for tests
 	local      *localstack.Local
 	remembered *state.File // --state
@@ -47,8 +47,8 @@ type app struct {
 	phases    phases
 	issuing   issuing
 	taken     admin.RollbackCheck // the token that this command took, and its counter
-	left      sync.Map            // what [app.wasLeft] has found out
-	suggested sync.Once           // an exclusive scope
+	left      sync.Map            // cached results of [app.wasLeft]
+	suggested sync.Once           // limits the suggestion of an exclusive scope to one
 }
 
 func (a *app) main(ctx context.Context, args []string) int {
@@ -128,7 +128,7 @@ func (a *app) start(c *cobra.Command) error {
 	return a.readNumber()
 }
 
-// checkBeforeOpening makes the checks that keep a mistyped --local from getting a store.
+// checkBeforeOpening runs the checks that keep a mistyped --local from creating a store.
 func (a *app) checkBeforeOpening() error {
 	switch {
 	case a.cmd.checkFirst != nil:

@@ -109,7 +109,7 @@ because sync --delete can delete any object that has been adopted.`,
 	return c
 }
 
-// warnOfEvents warns if a worker uses the scope, since an adoption puts a fresh number on old bytes.
+// warnOfEvents warns if a worker uses the scope, since an adoption puts a new number on old content.
 func warnOfEvents(ctx context.Context, a *app, tok guard.Token) {
 	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()

@@ -132,7 +132,7 @@ func runClaim(ctx context.Context, a *app, bucket string, o *guard.ClaimOptions)
 	if err := a.needToken(); err != nil {
 		return err
 	}
-	if tok := a.scope.Token; !tok.IsZero() && tok == a.joined.token && o.WriteID.IsZero() { // claiming again is then no replay
+	if tok := a.scope.Token; !tok.IsZero() && tok == a.joined.token && o.WriteID.IsZero() { // reuse the write id, so that claiming again is not a replay
 		if r, err := g.Claimed(ctx, tok.Scope()); err == nil && r != nil && r.Number == tok.Number() {
 			o.WriteID = r.WriteID
 		}
@@ -161,7 +161,7 @@ func runClaim(ctx context.Context, a *app, bucket string, o *guard.ClaimOptions)
 		if res.Previous != nil {
 			text += fmt.Sprintf(", previously token %s", res.Previous.Label())
 		}
-		if _, ofURL := scopename.Bucket(tok.Scope()); !ofURL { // the fence of a URL is always at the top of its bucket
+		if _, ofURL := scopename.Bucket(tok.Scope()); !ofURL { // a URL scope's fence is always at the top level of its bucket
 			text += ": " + console.Printable(res.URL)
 		}
 	}

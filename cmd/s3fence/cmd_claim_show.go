@@ -7,8 +7,9 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// showOwner gives the Info of an exclusive scope's fence the owner's number, since the stored
-// one only shuts out older releases. It returns that fence, nil for any other object.
+// showOwner puts the owner's number into info if the object is an exclusive scope's fence. The number
+// in the fence's own record only serves to fence out older releases. showOwner returns the fence, or
+// nil for any other object.
 func showOwner(ctx context.Context, g *guard.Guard, info *guard.Info) (*guard.ExclusiveScope, error) {
 	r := info.Record
 	if r == nil || !guard.IsExclusiveFence(info.Metadata) {

@@ -159,7 +159,7 @@ func runCopy(ctx context.Context, a *app, src, dst string, o copyFlags) error {
 		return runMove(ctx, a, j, who, movedObject{from, source}, movedObject{to, at}, info, o.CopyOptions)
 	default:
 		res, err = to.Copy(ctx, who.tok, at.key, version, &o.CopyOptions)
-		if errors.Is(err, sentinel.ErrTagsDenied) { // unlike a move, this leaves them at the source
+		if errors.Is(err, sentinel.ErrTagsDenied) { // unlike a move, a copy leaves the tags on the source
 			a.log.WarnContext(ctx, "the copy gets no tags, because reading the source's tags needs the s3:GetObjectTagging permission", "url", at.url)
 			o.ReplaceTags = true
 			res, err = to.Copy(ctx, who.tok, at.key, version, &o.CopyOptions)

@@ -94,7 +94,7 @@ type doctorJSON struct {
 }
 
 func runDoctor(ctx context.Context, a *app, target string, how probe.Options, save, wide bool) error {
-	if save { // where the writers of an exclusive --scope look for the profile
+	if save { // save the profile where the writers of an exclusive --scope look for it
 		_ = a.findScope(ctx, "") // an issuer that fails here is reported when the number is taken
 	}
 	var checks []probe.Check
@@ -106,7 +106,7 @@ func runDoctor(ctx context.Context, a *app, target string, how probe.Options, sa
 			}, ""))
 			return
 		}
-		c.Got = console.Printable(console.OneLine(c.Got)) // it may hold the store's own words
+		c.Got = console.Printable(console.OneLine(c.Got)) // it may quote the store's response
 		checks = append(checks, c)
 	}
 	j := doctorJSON{Op: "doctor", URL: target, failure: failure{Outcome: "proven"}, Result: proof.Result{Quick: how.Quick, Probe: probe.Version}}
@@ -136,8 +136,8 @@ func runDoctor(ctx context.Context, a *app, target string, how probe.Options, sa
 
 const lineEvery = 15 * time.Second
 
-// showProof makes a proof of target show its progress. Without a terminal's progress bar, the
-// proof of a remote store says now and then where it is.
+// showProof makes the store test of target show its progress. If there is no terminal for a progress
+// bar, the test of a remote store prints a line periodically.
 func (con *streams) showProof(how *probe.Options, target string, remote bool) {
 	lines := remote && con.terminal == nil && !con.quiet && !con.json
 	quick := how.Quick

@@ -14,7 +14,7 @@ import (
 	"github.com/s3fence/s3fence/transfer"
 )
 
-// getMany downloads all objects under url into the folder dst.
+// getMany downloads all objects under url into the directory dst.
 func getMany(ctx context.Context, a *app, url, dst string, p getFlags) error {
 	at, err := parseTree(url)
 	if err != nil {

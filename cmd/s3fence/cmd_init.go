@@ -200,7 +200,7 @@ func bucketsOf(urls []string) (buckets []string) {
 	return buckets
 }
 
-// makeIssuer creates the issuer's table or folder, if it needs one.
+// makeIssuer creates the issuer's table or directory, if it needs one.
 func (a *app) makeIssuer(ctx context.Context, at site.Site, j *report.Init) error {
 	url, err := a.issuerName(at)
 	created := false
@@ -233,7 +233,7 @@ func (a *app) mayHaveIssuer(ctx context.Context) bool {
 	return err == nil && (store.Options().BaseEndpoint == nil || tables.Options().BaseEndpoint != nil)
 }
 
-// noteVersions prints a note for the issuer's bucket and for the proven bucket if they keep versions.
+// noteVersions prints a note for the issuer's bucket and for the tested bucket if they keep versions.
 func (a *app) noteVersions(ctx context.Context, j *report.Init) {
 	buckets := bucketsOf([]string{j.Issuer, j.URL})
 	for _, bucket := range slices.Compact(slices.Clone(buckets)) {

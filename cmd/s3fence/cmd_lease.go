@@ -15,7 +15,7 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// leaseJSON is what lease show prints, and a part of what lease break does.
+// leaseJSON is what lease show prints, and part of what lease break prints.
 type leaseJSON struct {
 	Op string `json:"op"` // lease-show or lease-break
 	failure
@@ -54,7 +54,7 @@ func needExisting(ctx context.Context, a *app) (scope string, err error) {
 	return scope, err
 }
 
-// unlessNumbered returns the error of a command about a lease, unless its scope can't have one.
+// unlessNumbered returns err, the error of a lease command, unless the scope is numbered and so can't have a lease.
 func (a *app) unlessNumbered(ctx context.Context, err error) error {
 	if a.scope == nil {
 		return err

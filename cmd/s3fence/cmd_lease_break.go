@@ -17,7 +17,7 @@ import (
 // leaseBreakJSON is what lease break prints. The lease is the one that it found.
 type leaseBreakJSON struct {
 	leaseJSON
-	// Claimed is the number that fenced the holder.
+	// Claimed is the number that fenced out the holder.
 	Claimed  int64      `json:"claimed,omitempty"`
 	Possible *time.Time `json:"possible_from,omitempty"`
 }
@@ -100,7 +100,7 @@ func leaseBreak(ctx context.Context, a *app, yes bool) error {
 	return a.say(j, text)
 }
 
-// breakHeld asks, unless yes is set, and breaks the lease. claimed is 0 if no root is known.
+// breakHeld asks for confirmation, unless yes is set, and breaks the lease. claimed is 0 if no root is known.
 func breakHeld(ctx context.Context, a *app, held issuer.LeaseRecord, yes bool) (b issuer.BrokenLease, claimed int64, err error) {
 	opts := issuer.LeaseOptions{Owner: owner.LeaseHolder(" (lease break)"), Logger: a.log}
 	if opts.Guard, err = a.scope.RootGuard(ctx); err != nil {
@@ -126,7 +126,8 @@ func breakHeld(ctx context.Context, a *app, held issuer.LeaseRecord, yes bool) (
 	return b, claimed, err
 }
 
-// confirmBreak asks, unless yes is set. A holder that still waits for a former owner only looks hung.
+// confirmBreak asks for confirmation, unless yes is set. It points out a holder that only appears to
+// hang because it is waiting for a previous owner.
 func (a *app) confirmBreak(ctx context.Context, held issuer.LeaseRecord, yes bool) error {
 	if yes {
 		return nil

@@ -28,7 +28,7 @@ type leaveJSON struct {
 	Tombstones int64    `json:"tombstones_removed"`
 	Staged     int64    `json:"staged_removed"`
 	Remains    []string `json:"remains,omitempty"`
-	// With -r, Scopes are those that it ends, and Earlier counts those that were left before.
+	// With -r, Scopes lists the scopes that leave ends, and Earlier counts those that had already been left.
 	Scopes  []string `json:"scopes,omitempty"`
 	Earlier int64    `json:"left_before,omitempty"`
 }
@@ -166,7 +166,7 @@ func runLeave(ctx context.Context, a *app, url string, o leaveFlags, j *leaveJSO
 }
 
 // warnOfLastNumber prints the last number of a shared numbered scope, before leaving erases it from the fence.
-// Only the scope's objects lead a successor to it, and there may be none.
+// A later scope can find that number only through this scope's objects, and there may be none.
 func warnOfLastNumber(ctx context.Context, a *app, fence guard.ScopeState) {
 	if fence.Exclusive != nil || !fence.Issuer.Numbered() || fence.Claim == nil || fence.Claim.Number == 0 {
 		return
@@ -176,8 +176,8 @@ func warnOfLastNumber(ctx context.Context, a *app, fence guard.ScopeState) {
 		"to keep older builds out, make that scope with: s3fence init --numbered --number "+last+" --scope URL")
 }
 
-// needRoot refuses to end a scope under a default root that nothing shows to be its own. Its tokens
-// are refused only at the fence that their writers read.
+// needRoot refuses to end a scope under the default root if nothing shows that the scope uses that
+// root. The scope's tokens are refused only if leave changes the fence that their writers read.
 func needRoot(a *app, scope string, at location, d admin.Departure) error {
 	if a.given.root.value != "" || d.Fence.Issuer != (guard.IssuerID{}) {
 		return nil

@@ -130,7 +130,7 @@ func lsText(j statJSON, name string) string {
 	case lsUnfenced, lsCorrupt:
 		state = j.Outcome
 	default:
-		id, _ := guard.ParseIssuerID(j.Issuer) // it is a record's
+		id, _ := guard.ParseIssuerID(j.Issuer) // it comes from a valid record
 		token = guard.Record{Issuer: id, Number: j.Token, Sequence: j.Sequence}.Label()
 		if j.State != guard.Live.String() {
 			state = j.State
@@ -145,7 +145,7 @@ func lsText(j statJSON, name string) string {
 	return line(modified, size, token, scopeColumn(j), state)
 }
 
-// scopeColumn returns the scope's URL, or its name if it has none that is one word.
+// scopeColumn returns the scope's URL, or its name if it has no URL or the URL contains a space.
 func scopeColumn(j statJSON) string {
 	if url, ok := scopename.URL(j.Scope, j.URL); ok && !strings.Contains(url, " ") {
 		return console.Printable(url)

@@ -177,7 +177,7 @@ func runPolicy(a *app, url string, p policyFlags) error {
 	return a.answer(j, strings.TrimSuffix(string(policy.JSON(docs)), "\n"))
 }
 
-// printLifecycle prints the rules of one bucket alone, and those of several by name.
+// printLifecycle prints the lifecycle rules. If there are several buckets, the rules are keyed by bucket name.
 func printLifecycle(a *app, url string, c policy.Config) error {
 	all := policy.Lifecycles(c)
 	var v any = all

@@ -175,7 +175,7 @@ func checkCreateOnly(p guard.PutOptions) error {
 	return nil
 }
 
-// walkFlags select the files of a folder.
+// walkFlags adds the flags that select the files in a directory.
 func walkFlags(f *pflag.FlagSet, w *transfer.Walk) {
 	globFlags(f, &w.Rules)
 	f.BoolVar(&w.NoFollow, "no-follow-symlinks", false, "with -r: skip symbolic links")
@@ -186,7 +186,7 @@ func walkFlags(f *pflag.FlagSet, w *transfer.Walk) {
 	f.Lookup("follow-symlinks").NoOptDefVal = "true"
 }
 
-// writeFlags set how each object is written.
+// writeFlags adds the flags that set how each object is written.
 func (p *putFlags) writeFlags(c *command, metadata, tags *usage.Pairs) {
 	f := c.Flags()
 	partSizeFlag(f, &p.PartSize, guard.MinPart, "part size for multipart uploads", "8MiB; 16MiB for files of 256MiB or more")
@@ -276,7 +276,7 @@ func putSource(ctx context.Context, a *app, g *guard.Guard, tok guard.Token, s l
 	return res, err
 }
 
-// openInput opens what put uploads. A command that can't be found fails at once.
+// openInput opens what put uploads. A command that can't be found fails immediately.
 func (con *streams) openInput(ctx context.Context, src string, p putFlags) (localio.Source, error) {
 	switch {
 	case p.fromCommand && len(p.command) == 0:

@@ -93,8 +93,8 @@ func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
 	return t.end()
 }
 
-// walk checks that dir is a folder to upload, and completes the walk that the flags describe. orElse says
-// what to do with a file.
+// walk checks that dir is a directory to upload, and completes the walk that the flags describe. orElse
+// says what to do with a file.
 func (a *app) walk(ctx context.Context, dir string, w transfer.Walk, own stateFlags, orElse string) (_ transfer.Walk, err error) {
 	switch fi, err := os.Stat(dir); {
 	case err != nil:
@@ -140,9 +140,9 @@ func uploadResult(a *app, bucket string, res transfer.Result, err error, dryRun 
 	return e
 }
 
-// run identifies a run by what is written where. How it is written (encryption, parts,
-// concurrency, what is accepted) may change when the run is resumed, and so may the
-// sequence, which rises within s3fence run.
+// run identifies a run by what is written where. How it is written (encryption, parts, concurrency,
+// what is accepted) may change when the run is resumed, and so may the sequence, which increases
+// within s3fence run.
 func (p putFlags) run(dir, dst string) (state.Run, error) {
 	root, err := filepath.Abs(fspath.Resolve(dir))
 	if err != nil {

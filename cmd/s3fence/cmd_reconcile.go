@@ -176,7 +176,7 @@ func planRepair(ctx context.Context, a *app, o reconcileFlags) (s adminSite, r *
 		err = a.followScope(ctx, s.name)
 	}
 	if err == nil && s.Issuer != nil {
-		_, err = a.site.ProvenIssuer(ctx) // a counter's bucket must be proven
+		_, err = a.site.ProvenIssuer(ctx) // a counter's bucket must have passed the store test
 	}
 	if _, ofURL := scope.Bucket(s.name); ofURL && errors.Is(err, sentinel.ErrUnproven) { // the profile was lost with the fence
 		err = nil
@@ -200,7 +200,7 @@ func planRepair(ctx context.Context, a *app, o reconcileFlags) (s adminSite, r *
 	return s, r, err
 }
 
-// proveAgain proves the bucket of the command's scope, as the first use of its URL did.
+// proveAgain runs the store test on the bucket of the command's scope, as the first use of its URL did.
 func proveAgain(ctx context.Context, a *app, url string) error {
 	bucket, _, _ := a.site.CounterBucket() // the issuer has checked it
 	store, err := a.configured.WithCounterAtHome(ctx, "s3://"+bucket, guard.ProfileScope, guard.IssuerID{}).Proof(ctx, bucket)
@@ -241,7 +241,7 @@ func (o reconcileFlags) options(a *app, own string) (opts admin.RepairOptions, e
 }
 
 func applyRepair(ctx context.Context, a *app, s adminSite, r *admin.Repair) error {
-	if r.Needed() && r.Rebuild != "" && r.IssuerName == s.IssuerName { // that takes a token
+	if r.Needed() && r.Rebuild != "" && r.IssuerName == s.IssuerName { // rebuilding the fence takes a token
 		exclusive := owner.Scope{Name: r.Scope, Site: a.site.At(r.Rebuild)}
 		if err := exclusive.NoteLease(ctx, s.Issuer); err != nil {
 			return err
@@ -278,7 +278,7 @@ func repairError(err error) error {
 		return usage.Errorf("%v, since it has neither its counter nor a fence here: add --exclusive URL for each prefix that it owned, or --shared; if its fence is elsewhere, add that --root", err)
 	case errors.Is(err, admin.ErrNoEvidence):
 		counter.Cures = []guard.Cure{{Kind: hint.Scan, Scope: counter.Scope}}
-	case refusal != nil && refusal.Reason == guard.ErrIssuerMismatch && refusal.Err != nil: // of several counters
+	case refusal != nil && refusal.Reason == guard.ErrIssuerMismatch && refusal.Err != nil: // the scan found tokens from several counters
 		refusal.Cures = append([]guard.Cure{{Kind: hint.NarrowScan}}, refusal.Cures...)
 	}
 	return err

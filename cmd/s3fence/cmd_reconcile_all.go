@@ -37,7 +37,7 @@ func runReconcileAll(ctx context.Context, a *app, o reconcileFlags) error {
 	if err == nil && s.Issuer != nil {
 		_, err = a.site.ProvenIssuer(ctx)
 	}
-	if err != nil || (s.noIssuer != nil && !s.DefaultIssuer) { // scopes that are named after URLs need no table
+	if err != nil || (s.noIssuer != nil && !s.DefaultIssuer) { // URL scopes need no table
 		return cmp.Or(err, s.noIssuer)
 	}
 	repairs, unlisted := planRepairs(ctx, a, s, o)
@@ -96,7 +96,7 @@ func planRepairs(ctx context.Context, a *app, s adminSite, o reconcileFlags) ([]
 	if err != nil {
 		return nil, err
 	}
-	if bucket, _, _ := a.issuerBucket(); bucket != "" { // it has a profile too
+	if bucket, _, _ := a.issuerBucket(); bucket != "" { // the issuer's bucket has a profile too
 		opts.Roots = append(opts.Roots, "s3://"+bucket+"/")
 	}
 	bar := a.terminal.Progress("scanning", console.Unknown, console.Objects)
@@ -117,7 +117,7 @@ func plansText(repairs []*admin.Repair) string {
 	return b.String()
 }
 
-// skipError says how to go on with a scope that --all leaves alone.
+// skipError adds instructions to the error of a scope that --all skips.
 func skipError(scope string, err error) error {
 	switch {
 	case errors.Is(err, admin.ErrNoPrefixes):

@@ -97,7 +97,7 @@ docs/reference/run.md.`,
 	return c
 }
 
-// errZeroTTL refuses a --ttl that the library would take for its default.
+// errZeroTTL refuses a --ttl that the library would replace with its default.
 var errZeroTTL = usage.Errorf("--ttl 0 is not between %v and %v", issuer.MinLeaseTTL, issuer.MaxLeaseTTL)
 
 func runJob(ctx context.Context, a *app, args []string, f runFlags) error {
@@ -146,7 +146,7 @@ func runJob(ctx context.Context, a *app, args []string, f runFlags) error {
 	} else if err == nil {
 		j.Exit = &code
 		err = exited(args[0], code)
-		if err != nil { // it gets no report, and so no hints
+		if err != nil { // this error is never reported, so print its hint here
 			a.hintEndedRun(err)
 		}
 	}

@@ -199,10 +199,10 @@ func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
 	if f.attached {
 		err = s.attachedError(err)
 		a.phases.end(err == nil)
-		ctx, _ = catchSignals(context.WithoutCancel(ctx)) // it has ended with the program's work
+		ctx, _ = catchSignals(context.WithoutCancel(ctx)) // the old context ended with the program's work
 	}
 	if s.bypass != nil && !errors.Is(err, sentinel.ErrCutOff) {
-		// The program reports what was found, and decides whether that fails it.
+		// The program reports what was found, and decides whether to fail.
 		j.bypassJSON = f.deadline.endBypassCheck(ctx, s.bypass, err != nil)
 	}
 	refusals, _ := s.gateway.Refused()
@@ -284,7 +284,7 @@ func (s *server) planTakeOver(ctx context.Context) error {
 	if own.Found.Exclusive() {
 		return nil
 	}
-	// The guards are open already, and a claim under another root would not fence the holder.
+	// The guards are open already, and a claim under another root would not fence out the holder.
 	if _, err := own.Found.Holder(ctx); err != nil {
 		return err
 	}
@@ -295,8 +295,8 @@ func (s *server) planTakeOver(ctx context.Context) error {
 	return nil
 }
 
-// startServer listens, takes the tokens, claims the scopes and creates the gateway. In an
-// exclusive scope it returns when no request of a former owner can land any more.
+// startServer listens, takes the tokens, claims the scopes and creates the gateway. In an exclusive
+// scope it returns when no request of a previous owner can still be applied.
 func startServer(ctx context.Context, a *app, s *server) (err error) {
 	first := s.owns[0]
 	if first.Hold == nil { // a standby may want the port of the owner that it waits for
@@ -305,7 +305,7 @@ func startServer(ctx context.Context, a *app, s *server) (err error) {
 		}
 	}
 	for _, own := range s.owns {
-		if s.flags.attached { // its credentials end with it
+		if s.flags.attached { // the credentials of an attached serve don't outlive it
 			break
 		}
 		if err := own.Bind(ctx, s.flags.credentials, s.options.Keys[0], a.log); err != nil {
@@ -346,7 +346,7 @@ func startServer(ctx context.Context, a *app, s *server) (err error) {
 	return cmp.Or(err, a.phases.work(0))
 }
 
-// listen starts to answer on --listen. S3 requests are held until the endpoint is opened.
+// listen starts to accept requests on --listen. S3 requests are held until the endpoint is opened.
 func (s *server) listen(ctx context.Context) error {
 	closed, err := gateway.New(s.options)
 	if err != nil {

@@ -35,7 +35,7 @@ type statusJSON struct {
 
 	digest report.Digest
 	found  int64 // all problems
-	waits  int64 // holders of a lease that wait for a former owner
+	waits  int64 // lease holders that are waiting for a previous owner
 }
 
 func newStatusCommand(a *app) *command {
@@ -89,7 +89,7 @@ func runStatus(ctx context.Context, a *app, args []string) error {
 	}
 	o, root, err := statusOptions(a, s, args)
 	if err == nil && root == "" {
-		// There is no other side. Most users have no table, and need none.
+		// Without a root, only the issuer can be read. Most users have no table, and need none.
 		err = s.noIssuer
 		if err != nil && name == "" && a.site.IssuerIsImplicit {
 			err = curable{err, guard.Cure{Kind: hint.WhichBucket}}
@@ -103,7 +103,7 @@ func runStatus(ctx context.Context, a *app, args []string) error {
 		j.Note = "the fences of shared and numbered scopes were not read: give a URL or --root"
 	}
 	if counters, _, _ := a.site.CounterBucket(); s.Issuer != nil && counters != bucketsOf([]string{o.URL})[0] {
-		_, err := a.site.ProvenIssuer(ctx) // a counter's bucket must be proven too
+		_, err := a.site.ProvenIssuer(ctx) // a counter's bucket must have passed the store test too
 		j.problem(a, err)
 	}
 	if root != "" {
@@ -140,7 +140,7 @@ func runStatus(ctx context.Context, a *app, args []string) error {
 			a.hint(scope.PastLostSign(err, st.Fence.Exclusive))
 		}
 	}
-	// Who has only such scopes has no table, and names none.
+	// A user whose scopes need no table has no table, and names no issuer.
 	switch needless := a.given.issuer.value == "" && complete == j.Scopes; {
 	case s.noIssuer == nil:
 	case needless && (errors.Is(s.noIssuer, sentinel.ErrNotDynamoDB) || a.keysOfOtherStore(s.noIssuer)):
@@ -183,7 +183,7 @@ func newProblem(err error) report.Problem {
 	return report.Problem{Reason: f.Reason, Error: f.Error}
 }
 
-// problem reports one that belongs to no one scope, unless it is nil.
+// problem reports err, unless it is nil, as a problem that belongs to no particular scope.
 func (j *statusJSON) problem(a *app, err error) {
 	if err == nil {
 		return

@@ -16,9 +16,9 @@ import (
 // An adminSite is the command's issuer and buckets, for package admin.
 type adminSite struct {
 	admin.Site
-	// name is that of the command's scope, and url its prefix if it was given as that.
+	// name is the name of the command's scope, and url is its prefix if the scope was given as a URL.
 	name, url string
-	// noIssuer is why the issuer could not be opened. A numbered scope does without.
+	// noIssuer is why the issuer could not be opened. A numbered scope needs no issuer.
 	noIssuer error
 }
 

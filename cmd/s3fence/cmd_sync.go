@@ -88,7 +88,7 @@ an interrupted sync, run it again.`,
 		if !a.given.number.fromFlag || !s3text.IsURL(args[1]) {
 			return ""
 		}
-		return s3text.Folder(args[1]) // it is a folder, even if it is named like a file
+		return s3text.Folder(args[1]) // DST is a prefix, even if it is named like a file
 	}
 	f := c.Flags()
 	f.BoolVar(&p.Delete, "delete", false, "after all transfers have succeeded, delete anything in DST that is not in SRC")
@@ -170,8 +170,8 @@ func isEmptySource(err error) bool {
 	return errors.Is(err, transfer.ErrEmptySource) || errors.As(err, new(emptyPrefixError))
 }
 
-// openMirror opens --state and its memory of a folder and a bucket. The caller must
-// call done before the command ends.
+// openMirror opens --state and its cache for this directory and bucket. The caller must call done
+// before the command ends.
 func openMirror(ctx context.Context, a *app, bucket, dir string, p *syncFlags) (done func(), err error) {
 	done = func() {}
 	if p.state == "" {
@@ -304,7 +304,7 @@ func syncDown(ctx context.Context, a *app, src, dir string, p syncFlags) error {
 		if errors.Is(err, guard.ErrNotFound) && res.Key == "" && res.File == "" {
 			err = fmt.Errorf("sync %s: %w", src, emptyPrefixError{err})
 		}
-		if isEmptySource(err) && strings.Contains(at.key, "*") { // as for s5cmd; allowing it would empty the folder
+		if isEmptySource(err) && strings.Contains(at.key, "*") { // a wildcard, as in s5cmd; --allow-empty-source would empty the directory
 			err = curable{err, guard.Cure{Kind: hint.NoWildcard}}
 		}
 		e := sentDown(ctx, a, at.bucket, res, err, p.DryRun)

@@ -16,11 +16,12 @@ type kept struct {
 	n       int64
 	first   transfer.Result
 	outside bool
-	// issuers are those of the first objects that an adoption would free. Zero stands for unfenced ones.
+	// issuers lists the issuers of the first objects that could be deleted once adopted. The zero id
+	// stands for unfenced objects.
 	issuers []guard.IssuerID
 }
 
-// maxKeptIssuers limits the hints, of which each issuer gets one.
+// maxKeptIssuers limits the number of hints, since each issuer gets one.
 const maxKeptIssuers = 5
 
 func (k *kept) add(res transfer.Result) {
@@ -45,7 +46,7 @@ func (k *kept) add(res transfer.Result) {
 	}
 }
 
-// say reports them, even under -q: the exit code is 0, and the objects are still there for readers.
+// say reports the kept objects, even under -q: the exit code is 0, and the objects are still there for readers.
 func (k *kept) say(a *app, tok guard.Token, folder string, dryRun bool) {
 	if k.n == 0 {
 		return

@@ -112,7 +112,7 @@ func tokenIssue(ctx context.Context, a *app) error {
 	case err != nil, a.scope.Numbered():
 	case a.scope.URL != "":
 		err = o.Claim(ctx)
-	case a.scope.Exclusive(): // a scheduler may take tokens ahead, which must not depose the running owner
+	case a.scope.Exclusive(): // a scheduler may get tokens in advance, which must not fence out the running owner
 		a.site.Notef("%s", a.invocation("").Offer("hint: older tokens still write; before you read, claim the scope", "claim", "--token", o.Token.String()))
 	}
 	if err != nil {

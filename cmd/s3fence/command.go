@@ -9,13 +9,13 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A command is one of cobra's, with what the rest of the program needs to know about it.
+// A command is a cobra command, with what the rest of the program needs to know about it.
 type command struct {
 	*cobra.Command
 	traits traits.Command
 	// scopeArgument returns the argument that stands for a missing --scope, or "". It may be nil.
 	scopeArgument func(args []string) string
-	// checkFirst refuses a call before anything opens the store, which would create that of a mistyped
+	// checkFirst refuses a call before anything opens the store, which would create a store for a mistyped
 	// --local. It may be nil.
 	checkFirst func(args []string) error
 

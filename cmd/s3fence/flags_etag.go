@@ -11,7 +11,7 @@ import (
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
-// etagFlags select what to do if the same bytes get the same ETag again.
+// etagFlags select what to do if identical content gets the same ETag again.
 type etagFlags struct {
 	waitFlags
 	strict bool

@@ -53,7 +53,7 @@ type globalFlags struct {
 
 // environment has the variables that are not the default of a global flag.
 type environment struct {
-	run              nested.Run // the innermost one; it passes each note on to the runs around itself
+	run              nested.Run // the innermost run, which forwards each note to the runs around it
 	runs, blocks     owner.Runs
 	sequence         string
 	storeEndpoint    string // run sets it, because s3Endpoint points to its gateway
@@ -62,7 +62,7 @@ type environment struct {
 	awsFiles         map[string]string // by the variable's name
 	logFormat        string
 
-	onlyS3                 bool // the process has only the credentials of a run's endpoint
+	onlyS3                 bool // the process has only the credentials of a run's gateway
 	noVerify, dumbTerminal bool
 }
 
@@ -94,7 +94,7 @@ func (s setting) forHint() hint.Setting {
 // A toggle is a global flag that takes no value, and its variable.
 type toggle struct {
 	on, fromFlag bool
-	invalid      error // about the variable, unless the flag overrides it
+	invalid      error // the error in the variable's value, unless the flag overrides it
 }
 
 func (t *toggle) add(f *pflag.FlagSet, name, help string) {
@@ -239,7 +239,7 @@ func (set *settings) checkSettings(c *command) (err error) {
 	return nil
 }
 
-// warnOfCarriageReturns names the URLs that a script from Windows has changed. Keys stay exact.
+// warnOfCarriageReturns warns of URLs that end in white space, as in a script from Windows. Keys are never trimmed.
 func (con *streams) warnOfCarriageReturns(c *cobra.Command) {
 	for _, arg := range c.Flags().Args() {
 		if strings.HasPrefix(arg, "s3://") && strings.HasSuffix(arg, "\r") {
@@ -250,7 +250,7 @@ func (con *streams) warnOfCarriageReturns(c *cobra.Command) {
 	}
 }
 
-// needLocalStore refuses a --local folder that has no store, so that a typo creates none.
+// needLocalStore refuses a --local directory that has no store, so that a typo creates none.
 func (set *settings) needLocalStore() error {
 	dir, err := set.localDir()
 	if dir == "" || err != nil {

@@ -56,7 +56,7 @@ func (a *app) wasLeft(name, url string) bool {
 	return left
 }
 
-// scopeAt returns an exclusive scope that is known to own a folder or a part of it, or nil.
+// scopeAt returns an exclusive scope that is known to own a prefix or a part of it, or nil.
 func (a *app) scopeAt(folder string) *guard.ExclusiveScope {
 	ctx, cancel := context.WithTimeout(context.Background(), peekTimeout) // the command may be interrupted
 	defer cancel()
@@ -80,7 +80,7 @@ func (con *streams) printHint(line string) {
 	fmt.Fprintf(con.stderr, "s3fence: hint: %s\n", console.Printable(console.OneLine(line)))
 }
 
-// A curable error has a cure that only the command that encountered it knows.
+// A curable error has a fix that only the command that encountered it knows.
 type curable struct {
 	error
 	cure guard.Cure
@@ -88,7 +88,7 @@ type curable struct {
 
 func (c curable) Unwrap() error { return c.error }
 
-// curesOf returns the cures for an error.
+// curesOf returns the fixes for an error.
 func (a *app) curesOf(err error) []guard.Cure {
 	var r *guard.Refusal
 	var i *issuer.Error
@@ -158,7 +158,7 @@ func (a *app) keysOfOtherStore(err error) bool {
 	return sdkerr.Code(err) == "UnrecognizedClientException" && a.clients.Endpoint+a.env.s3Endpoint != ""
 }
 
-// issuerCures adds what only the command knows to the cures of an issuer.
+// issuerCures adds what only the command knows to the fixes for an issuer's error.
 func (a *app) issuerCures(cures []guard.Cure) (all []guard.Cure) {
 	name := a.ownScope().value
 	for _, c := range cures {
@@ -176,8 +176,8 @@ func (a *app) issuerCures(cures []guard.Cure) (all []guard.Cure) {
 // peekTimeout limits the time spent reading a counter or a fence for a hint.
 const peekTimeout = 5 * time.Second
 
-// counterBack reports whether held has a number that the counter can't have issued since
-// this command took its token there: the counter has gone back, and no fresh token helps.
+// counterBack reports whether held has a number that the counter can't have issued since this command
+// took its token there: the counter was rolled back, so a new token would not help.
 func (a *app) counterBack(held *guard.Record) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), peekTimeout) // the command may be interrupted
 	defer cancel()

@@ -8,7 +8,7 @@ import (
 	"github.com/s3fence/s3fence/internal/sdkerr"
 )
 
-// offerPolicy prints the command for the role's policy, if err is a denial in the scope of a URL.
+// offerPolicy prints the command for the role's policy, if err is a denial in a URL scope.
 func (a *app) offerPolicy(err error) {
 	ofWriters := a.cmd.traits.Scope == traits.TakesToken || a.cmd.traits.Scope == traits.UsesLease
 	if !sdkerr.IsDenial(err) || a.env.onlyS3 || !ofWriters {

@@ -15,7 +15,7 @@ import (
 
 const lookThenYes = "check with --dryrun, then run it with --yes"
 
-// confirm shows what would be done and asks for confirmation. otherwise says how to do without.
+// confirm shows what would be done and asks for confirmation. otherwise says how to proceed without a terminal.
 func (con *streams) confirm(ctx context.Context, text, otherwise string) error {
 	in, ok := con.stdin.(*os.File)
 	if !ok || !console.IsTerminal(in) {

@@ -42,7 +42,7 @@ func parseObject(url string) (location, error) {
 
 var errNoKey = errors.New("the key is empty")
 
-// orRecursive adds the cure that a command with -r has for a URL without a key.
+// orRecursive suggests -r if err is about a URL without a key.
 func orRecursive(err error) error {
 	if errors.Is(err, errNoKey) {
 		return fmt.Errorf("%w; -r takes all objects of the bucket", err)
@@ -83,7 +83,7 @@ func parseURL(s string) (bucket, key string, err error) {
 // s3://. A single letter is a drive.
 var scheme = regexp.MustCompile(`(?i)^([a-z][a-z0-9+.-]+://|s3[an]?:/)`)
 
-// notURL refuses a URL in place of a local path, where it would create a folder named s3:.
+// notURL refuses a URL in place of a local path, where it would create a directory named s3:.
 func notURL(path string) error {
 	if scheme.MatchString(path) {
 		return usage.Errorf("%s is a URL, but a local path is needed here; s3fence cp copies within the store, and ./%[1]s names a local path", path)

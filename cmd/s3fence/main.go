@@ -1,5 +1,5 @@
-// Command s3fence writes to object storage under fencing tokens, so that a
-// writer that wakes up late can't overwrite a newer owner's work.
+// Command s3fence writes to object storage under fencing tokens, so that a writer that resumes after a
+// pause can't overwrite a newer owner's work.
 package main
 
 import (

@@ -23,7 +23,7 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// configure makes the command's clients and its site from the settings. It opens nothing.
+// configure creates the command's clients and its site from the settings. It opens nothing.
 func (a *app) configure() {
 	g := &a.given
 	a.phases.start(a)
@@ -59,7 +59,7 @@ func (a *app) configure() {
 	a.site = a.configured
 }
 
-// localDir returns the folder of the embedded store, "" if it is not used.
+// localDir returns the directory of the embedded store, "" if it is not used.
 func (set *settings) localDir() (string, error) {
 	g := &set.given
 	for _, s := range []setting{g.endpoint, g.tableEndpoint, g.issuer, g.bucketOwner} {
@@ -83,7 +83,7 @@ func (a *app) openLocal() (*localstack.Local, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !a.given.local.fromFlag && a.env.run == "" { // a forgotten export would pass for the real store
+	if !a.given.local.fromFlag && a.env.run == "" { // after a forgotten export, the user could mistake it for the real store
 		a.site.Notef("note: S3FENCE_LOCAL selects the embedded store in %s; unset it to reach a real one", dir)
 	}
 	a.local = l
@@ -130,13 +130,13 @@ func (a *app) openObject(ctx context.Context, url string) (*guard.Guard, locatio
 	return g, at, err
 }
 
-// isDir reports whether name is a folder that exists.
+// isDir reports whether name is an existing directory.
 func isDir(name string) bool {
 	fi, err := os.Stat(name)
 	return err == nil && fi.IsDir()
 }
 
-// proofStore opens the bucket of url for a proof.
+// proofStore opens the bucket of url for the store test.
 func (a *app) proofStore(ctx context.Context, url string) (p proof.Store, err error) {
 	if p.Bucket, _, err = parseURL(url); err == nil {
 		p, err = a.site.Proof(ctx, p.Bucket)

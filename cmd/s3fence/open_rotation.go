@@ -11,7 +11,7 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// rotation returns our credentials if they rest on keys in a file, and otherwise nil.
+// rotation returns our credentials if they derive from keys in a file, and otherwise nil.
 func (a *app) rotation(ctx context.Context) *awsenv.Rotation {
 	if a.configured.Embedded {
 		return nil
@@ -21,7 +21,8 @@ func (a *app) rotation(ctx context.Context) *awsenv.Rotation {
 	return keys
 }
 
-// followKeys makes the command adopt the new keys of its profile, once they have found the landmark.
+// followKeys makes the command switch to new access keys in its AWS profile, after checking that they
+// can find the landmark.
 func (a *app) followKeys(ctx context.Context, landmark owner.Landmark) {
 	keys := a.rotation(ctx)
 	if keys == nil {

@@ -22,7 +22,7 @@ import (
 type issuing struct {
 	given   func() (guard.Token, error)
 	number  guard.Number // from --number, if the command is to claim it
-	claimed guard.Token  // its token, once it is used up
+	claimed guard.Token  // the token for number, once the number is used up
 	// fromZero is set by init --number 0. No owner can have that number.
 	fromZero bool
 }
@@ -70,7 +70,7 @@ func (a *app) find(ctx context.Context, scope, writes string) (s *owner.Scope, e
 		a.resolved[i].Number = q.Number
 		return a.resolved[i], nil
 	}
-	if a.cmd.traits.Hosts != traits.Child { // whose arguments are another program's
+	if a.cmd.traits.Hosts != traits.Child { // the arguments of run belong to another program
 		buckets := bucketsOf(a.cmd.Flags().Args())
 		slices.Reverse(buckets)
 		q.Near = cmp.Or(writes, cmp.Or(buckets...))
@@ -92,7 +92,7 @@ func (a *app) followScope(ctx context.Context, scope string) error {
 	return a.follow(a.find(ctx, scope, ""))
 }
 
-// findScope follows the scope of the command's token, or the one to take a token of. Call it before a
+// findScope follows the scope of the command's token, or the one to get a token for. Call it before a
 // Guard is opened. A token or a scope that is missing or invalid is left for [app.take] to report.
 func (a *app) findScope(ctx context.Context, writes string) error {
 	text, given := a.givenToken()
@@ -122,7 +122,7 @@ func (a *app) needStoreOfToken() error {
 	return nil
 }
 
-// readGiven is readToken, once: the file may be a pipe.
+// readGiven calls readToken only once, because the file may be a pipe.
 func (a *app) readGiven(text string) (guard.Token, error) {
 	if a.issuing.given == nil {
 		a.issuing.given = sync.OnceValues(func() (guard.Token, error) { return readToken(text) })

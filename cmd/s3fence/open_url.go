@@ -73,7 +73,7 @@ func (a *app) impliedScope() (url string, err error) {
 }
 
 // resolveScope gives the command the name of its scope, if that was given as a URL. The commands that
-// make, show, repair and end scopes look it up themselves, and the others need none.
+// create, show, repair and end scopes look it up themselves, and the others need none.
 func (a *app) resolveScope(ctx context.Context) (err error) {
 	if a.impliedURL, err = a.impliedScope(); err != nil {
 		return err
@@ -113,7 +113,7 @@ func (a *app) showURLs() {
 // withURLs is [scopename.Show] with the URLs that the command was given.
 func (con *streams) withURLs(text string) string { return scopename.Show(text, con.urls...) }
 
-// contextWords replaces the words of package context for a cause, which say little to a user.
+// contextWords replaces the error texts of package context, which mean little to a user.
 var contextWords = strings.NewReplacer(
 	": "+context.DeadlineExceeded.Error(), ": timed out",
 	`="`+context.DeadlineExceeded.Error(), `="timed out`,
@@ -121,7 +121,7 @@ var contextWords = strings.NewReplacer(
 	`="`+context.Canceled.Error(), `="canceled`,
 )
 
-// forPeople words a text that is not JSON.
+// forPeople rewrites output other than JSON with scope URLs and plainer error texts.
 func (con *streams) forPeople(text string) string { return contextWords.Replace(con.withURLs(text)) }
 
 // A wordWriter passes each write through [streams.forPeople].

@@ -25,7 +25,7 @@ type streams struct {
 	json, quiet, verbose bool
 	logFmt               string
 	log                  *slog.Logger
-	urls                 []string  // that the command was given
+	urls                 []string  // the URLs that the command was given
 	timeoutAt            time.Time // when --timeout expires, or zero
 
 	terminal *console.Terminal // nil unless a person is watching
@@ -79,7 +79,7 @@ const exitPipe = 128 + 13
 
 // print writes to standard output.
 func (con *streams) print(b []byte) (int, error) {
-	con.said = true // so that a later failure adds nothing to a partial answer
+	con.said = true // so that a later failure adds nothing to partial output
 	n, err := con.stdout.Write(b)
 	if err == nil {
 		return n, nil

@@ -17,8 +17,8 @@ func newerOwner(err error) *report.Owner {
 }
 
 // findOwner returns the owner of a record that g has read in bucket, or nil. The list of owners is
-// under g's root, unless the scope is exclusive and has its home elsewhere. Since a reader may
-// have no issuer, that is asked for the home only if the user has named one.
+// under g's root, unless the scope is exclusive and has its home elsewhere. Since a reader may have no
+// issuer, the issuer is asked for the home only if the user has named one.
 func findOwner(ctx context.Context, a *app, g *guard.Guard, bucket string, r guard.Record) *guard.Owner {
 	if o := g.OwnerOf(ctx, "", r); o != nil {
 		return o

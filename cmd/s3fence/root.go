@@ -98,7 +98,7 @@ func flagError(_ *cobra.Command, err error) error {
 	return usage.Mark(err)
 }
 
-// swallowedFlag refuses a flag that was taken for another's value, as in --state $UNSET --dryrun.
+// swallowedFlag refuses a flag that was parsed as another flag's value, as in --state $UNSET --dryrun.
 func swallowedFlag(f *pflag.FlagSet, args []string) error {
 	lookup := func(arg string) *pflag.Flag {
 		if name, _, _ := strings.Cut(arg, "="); strings.HasPrefix(name, "--") {

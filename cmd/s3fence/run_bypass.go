@@ -11,7 +11,7 @@ import (
 	"github.com/s3fence/s3fence/internal/owner"
 )
 
-// bypassJSON is what the check for writes around the guard has found.
+// bypassJSON is what the check for writes that bypassed s3fence has found.
 type bypassJSON struct {
 	Bypassed     int64    `json:"bypassed,omitempty"`
 	BypassedURLs []string `json:"bypassed_urls,omitempty"`
@@ -31,8 +31,9 @@ func beginBypassCheck(ctx context.Context, a *app, o gateway.Options, complete b
 	return nil, nil
 }
 
-// endBypassCheck looks for the objects, and returns why it is incomplete. A job that was stopped
-// may have written around the guard too, but somebody is waiting for its end.
+// endBypassCheck looks for objects that were written without s3fence. Its error says why the check is
+// incomplete. A job that was stopped may have bypassed s3fence too, but its quick check gets a time
+// limit, because someone is waiting for the run to end.
 func endBypassCheck(ctx context.Context, check *endpoint.BypassCheck, stopped bool) (j bypassJSON, err error) {
 	if check.Quick() && (stopped || ctx.Err() != nil) {
 		var cancel context.CancelFunc

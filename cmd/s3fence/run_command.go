@@ -17,8 +17,8 @@ import (
 	"github.com/s3fence/s3fence/internal/owner"
 )
 
-// runCommand runs the command while the run owns its scope. It returns the command's exit code, or
-// an error if the run was deposed or the command's time was up.
+// runCommand runs the command while the run owns its scope. It returns the command's exit code, or an
+// error if the run was fenced out or the command's time was up.
 func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f runFlags, j *runJSON) (code int, err error) {
 	env, err := childEnv(ctx, a, own)
 	if err != nil {
@@ -63,7 +63,7 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 		Log: a.log, Owning: owning, Lapse: &own.lapse,
 		Writes: func() supervise.Writes { return writesOf(own, e) },
 		Stopping: func(cause error, target string) {
-			// A deposed run refuses writes before it signals the command, which could write once more.
+			// A run that was fenced out refuses writes before it signals the command, which could write once more.
 			// After --max-runtime it still owns the scope, and the command may save its work.
 			if e != nil && owning.Err() != nil {
 				<-e.stopped
@@ -79,7 +79,7 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 			a.log.Log(ctx, level, "processes of the command go on after the run, and lose its endpoint and its lease: let the command wait for them (setsid needs --wait), or give a longer --grace", "processes", names, "grace", f.grace)
 		},
 	})
-	own.dir.Restore() // the command's last step may have cleaned it
+	own.dir.Restore() // the command's last step may have cleaned the temporary directory
 	before := writesOf(own, e)
 	if errors.As(err, new(supervise.StartError)) {
 		err = notRun(err)
@@ -90,19 +90,19 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 		}
 		e.Close(ctx, owner.StopTimeout)
 		if e.Stale() != nil && errors.Is(err, guard.ErrLeaseLost) {
-			err = nil // the write that found the newer owner has also told the lease
+			err = nil // the write that detected the newer owner also marked the lease as lost
 		}
 		err = cmp.Or(err, e.Stale())
 	}
 	loss := context.Cause(owning)
-	if after := writesOf(own, e); code == 0 && (after.Busy || after.Failed > before.Failed) { // it began at the last moment
+	if after := writesOf(own, e); code == 0 && (after.Busy || after.Failed > before.Failed) { // a write began at the last moment
 		err = cmp.Or(err, loss, supervise.ErrCutOff)
 	}
-	if !errors.Is(loss, guard.ErrLeaseLost) && !errors.Is(loss, guard.ErrStale) { // a successor may come once the job is done
+	if !errors.Is(loss, guard.ErrLeaseLost) && !errors.Is(loss, guard.ErrStale) { // a successor may take over once the job is done
 		err = cmp.Or(err, loss)
 	}
 	if err = cmp.Or(err, notes.Late(own.token)); errors.Is(err, guard.ErrStale) {
-		err = &exitError{err, exitCode(guard.ErrStale)} // even if the write may have landed in time
+		err = &exitError{err, exitCode(guard.ErrStale)} // even if the write may have been applied in time
 	}
 	if cmd.Process == nil {
 		return 0, notStarted(cmd, err)
@@ -117,7 +117,7 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 
 // writesOf adds up the writes of the job's s3fence commands, and those through e, which may be nil.
 func writesOf(own *runOwner, e *runEndpoint) (w supervise.Writes) {
-	// An upload ends within a write, so in this order a look sees at least one of the two.
+	// An upload ends during a write, so checking uploads before writes sees at least one of the two.
 	notes := nested.Run(own.dir.Notes)
 	w.Uploading = notes.Sees(own.token, nested.Uploading)
 	w.Connected = notes.Sees(own.token, nested.Connected)
@@ -158,7 +158,7 @@ func notRun(err error) error {
 	return &exitError{fmt.Errorf("run: %w", err), code}
 }
 
-// notStarted words an interruption that kept the command from starting.
+// notStarted describes an interruption that kept the command from starting.
 func notStarted(cmd *exec.Cmd, err error) error {
 	if errors.Is(err, context.Canceled) {
 		return fmt.Errorf("interrupted before the command %q started: %w", cmd.Args[0], err)

@@ -12,15 +12,16 @@ import (
 	"github.com/s3fence/s3fence/internal/owner"
 )
 
-// hintEndedRun follows the error of a command that has the variables of a run which seems to have ended. A
-// daemon that the run's job has started, such as tmux, passes them on for as long as it lives.
+// hintEndedRun prints a hint after the error of a command that has the variables of a run which seems to
+// have ended. A daemon that the run's job has started, such as tmux, passes them on for as long as it
+// lives.
 func (a *app) hintEndedRun(err error) {
 	notes := string(a.env.run)
 	if notes == "" || onlyClosed(err) {
 		return
 	}
 	_, missing := os.Stat(notes)
-	// A run that was killed has left its folder.
+	// A run that was killed leaves its directory behind.
 	joinedTooLate := errors.Is(err, guard.ErrStale) && !a.joined.token.IsZero() && a.cmd.traits.Hosts == traits.Child
 	if !errors.Is(missing, fs.ErrNotExist) && !joinedTooLate {
 		return

@@ -12,7 +12,7 @@ import (
 	"github.com/s3fence/s3fence/internal/owner"
 )
 
-// runVariable has the folder for notes of the innermost run, and so marks its processes.
+// runVariable holds the innermost run's directory for notes, and so also marks that run's processes.
 const runVariable = "S3FENCE_RUN"
 
 // childEnv is the environment of the command: our own, and our flags as variables.
@@ -68,7 +68,7 @@ func childEnv(ctx context.Context, a *app, o *runOwner) (awsenv.Env, error) {
 	return env, err
 }
 
-// pointAt completes o with our own view of AWS, and makes the command use the endpoint.
+// pointAt completes o with our own view of AWS, and makes the command use the gateway.
 func pointAt(ctx context.Context, a *app, env *awsenv.Env, o awsenv.Options) (*awsenv.View, error) {
 	o.Store = connect.OwnEndpoint
 	o.Embedded = a.local != nil

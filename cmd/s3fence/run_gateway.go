@@ -27,8 +27,8 @@ type guardFlags struct {
 	buckets                        []string
 	gatewayFlags
 
-	all       *pflag.FlagSet // of run
-	dependent *pflag.FlagSet // these flags, but for --guard-s3
+	all       *pflag.FlagSet // all flags of run
+	dependent *pflag.FlagSet // the flags that require --guard-s3
 }
 
 func (g *guardFlags) add(all *pflag.FlagSet) {
@@ -47,7 +47,8 @@ func (g *guardFlags) add(all *pflag.FlagSet) {
 	g.dependent = f
 }
 
-// check refuses flags that mean nothing without --guard-s3, and bad URLs. A run of a URL implies two flags.
+// check refuses flags that mean nothing without --guard-s3, and bad URLs. A URL scope implies
+// --guard-s3 and --fail-on-refused.
 func (g *guardFlags) check(ofURL bool) (err error) {
 	if ofURL && g.all.Changed("guard-s3") && !g.on {
 		return usage.Errorf("a run of a URL always guards its command: leave out --guard-s3=false")
@@ -76,13 +77,13 @@ func (g *guardFlags) check(ofURL bool) (err error) {
 	return err
 }
 
-// A runEndpoint is the endpoint of a run.
+// A runEndpoint is the gateway of a run, with its listener.
 type runEndpoint struct {
 	*endpoint.Endpoint
 	gateway *gateway.Gateway
 	view    *awsenv.View
-	bypass  *endpoint.BypassCheck // under a URL, and with --check-bypass
-	stopped chan struct{}         // closed when a deposed run refuses all writes
+	bypass  *endpoint.BypassCheck // set for a URL scope, and with --check-bypass
+	stopped chan struct{}         // closed once a run that was fenced out refuses all writes
 }
 
 // countingWrites counts the write requests to h as the activity of e. The surrounding runs with this token
@@ -102,8 +103,8 @@ func (a *app) countingWrites(ctx context.Context, e *endpoint.Endpoint, tok guar
 	})
 }
 
-// holdingWrites keeps writes from h while the lease has lapsed. They come from what suspension does not
-// reach, such as a container.
+// holdingWrites delays writes to h while the lease has lapsed. Such writes come from processes that run
+// can't suspend, such as those in a container.
 func (e *runEndpoint) holdingWrites(own *runOwner, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		reads := r.Method == http.MethodGet || r.Method == http.MethodHead
@@ -125,7 +126,7 @@ func (o *runOwner) guardedURLs(f guardFlags) []string {
 	return []string{"s3://" + o.bucket}
 }
 
-// hint words a cure for the command. That for a key which is not guarded depends on what is.
+// hint returns the text of a fix for the command. The fix for an unguarded key depends on which prefixes are guarded.
 func (o *runOwner) hint(f guardFlags, c guard.Cure) string {
 	switch {
 	case c.Kind != guard.CureServe:
@@ -167,7 +168,7 @@ func openBuckets(ctx context.Context, a *app, own *runOwner, f guardFlags, o *ga
 	return a.gatewayBuckets().AddReads(ctx, o, f.reads)
 }
 
-// withoutLate drops the gateway's warnings about late writes, which a run reports at its end.
+// withoutLate drops the gateway's warnings about stale writes, which a run reports at its end.
 type withoutLate struct{ slog.Handler }
 
 // Handle implements [slog.Handler].
@@ -180,7 +181,7 @@ func (h withoutLate) Handle(ctx context.Context, r slog.Record) error {
 	return h.Handler.Handle(ctx, r)
 }
 
-// openEndpoint opens the endpoint of a run, and points env at it. depose gets the error of a late write.
+// openEndpoint opens the gateway of a run, and points env at it. depose gets the error of a stale write.
 func openEndpoint(ctx context.Context, a *app, own *runOwner, env *awsenv.Env, flags runFlags, depose func(error)) (_ *runEndpoint, err error) {
 	f := flags.guard
 	e := &runEndpoint{Endpoint: endpoint.New(a.log, false), stopped: make(chan struct{})}
@@ -215,7 +216,7 @@ func openEndpoint(ctx context.Context, a *app, own *runOwner, env *awsenv.Env, f
 	if !f.only {
 		o.OtherBucket = a.gatewayBuckets().Others()
 	}
-	// A run that this one has deposed keeps its port until its command has ended.
+	// A run that this one has fenced out keeps its port until its command has ended.
 	if err := e.ListenWhenFree(ctx, f.listen, flags.grace+owner.StopTimeout); err != nil {
 		return nil, fmt.Errorf("open the S3 endpoint: %w", err)
 	}

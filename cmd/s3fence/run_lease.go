@@ -14,8 +14,8 @@ import (
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
-// A runOwner is what a run has of its scope: a token, and the lease unless it joins an owner or
-// the scope is numbered.
+// A runOwner is what a run holds in its scope: a token, and the lease unless it joins an owner or the
+// scope is numbered.
 type runOwner struct {
 	scope    string
 	token    guard.Token
@@ -32,7 +32,7 @@ type runOwner struct {
 	session *guard.Session
 	owns    []string // the prefixes of an exclusive scope
 
-	formerRoot *string // after a take-over, the former holder's root if that is not ours
+	formerRoot *string // after a takeover, the previous holder's root if it differs from ours
 }
 
 // newRunOwner finds the scope, and the token if the run joins an owner: that of --token, or a
@@ -68,8 +68,8 @@ func newRunOwner(a *app) (o *runOwner, err error) {
 	return o, nil
 }
 
-// becomeOwner acquires the lease, unless the run joins an owner, and claims the scope with the
-// token. In an exclusive scope it returns when no request of a former owner can land any more.
+// becomeOwner acquires the lease, unless the run joins an owner, and claims the scope with the token.
+// In an exclusive scope it returns when no request of a previous owner can still be applied.
 func becomeOwner(ctx context.Context, a *app, o *runOwner, f runFlags) (err error) {
 	opts, err := planOwner(ctx, a, o, f)
 	if err != nil {
@@ -137,8 +137,8 @@ func planOwner(ctx context.Context, a *app, o *runOwner, f runFlags) (opts owner
 	return opts, usage.Errorf("scope %s is not exclusive, so --guard-s3 needs --guard-bucket s3://BUCKET/PREFIX, or --root s3://BUCKET: what may the command write?", o.scope)
 }
 
-// planHold says how the run holds the scope that it has found. After a take-over, the command gets
-// the root of the former holder.
+// planHold says how the run holds the scope that it has found. After a takeover, the command gets the
+// root of the previous holder.
 func planHold(ctx context.Context, a *app, o *runOwner, f runFlags) (owner.Options, error) {
 	hold := owner.Hold{TTL: f.ttl, Wait: f.wait, TakeOver: f.takeOver}
 	if a.scope.Numbered() {

@@ -5,8 +5,8 @@ import (
 	"github.com/s3fence/s3fence/internal/owner"
 )
 
-// surroundingRuns returns the runs around the command, also in a container that has got only the token
-// and the sequence file of its run.
+// surroundingRuns returns the runs around the command, also in a container that was given only the
+// token and the sequence file of its run.
 func (set *settings) surroundingRuns() owner.Runs {
 	if len(set.env.runs) == 0 && set.env.sequence != "" {
 		return owner.Runs{set.given.token.variable: {set.env.sequence}}
@@ -22,8 +22,8 @@ type joinedRun struct {
 	overrides bool
 }
 
-// findRun returns the run whose token and sequence the command's scope stands for. A fresh token
-// would put a deposed run ahead of the new owner.
+// findRun returns the surrounding run of the command's scope, whose token and sequence the command
+// uses. A new token would put a run that was fenced out ahead of the new owner.
 func (set *settings) findRun() (j joinedRun) {
 	scope := set.ownScope()
 	given := set.given.token

@@ -25,8 +25,8 @@ func (a *app) destination() string {
 	return ""
 }
 
-// noteError tells the surrounding runs of an error that the command reports, if their endpoints would
-// have counted it as a refusal. A condition of the command's own that does not hold is none.
+// noteError tells the surrounding runs of an error that the command reports, if their gateways would
+// have counted it as a refusal. The failure of the command's own precondition does not count.
 func (a *app) noteError(err error) {
 	run := a.env.run
 	if replaced, ok := errors.AsType[owner.ReplacedError](err); ok {
@@ -39,8 +39,8 @@ func (a *app) noteError(err error) {
 	}
 	f := newFailure(err)
 	note := nested.Refusal{URL: url, Operation: commandName(a.cmd.Command), Code: f.Reason, Error: a.withURLs(f.Error)}
-	// An error about a folder or a fence is one of the whole command. So is every error of a publish,
-	// since its next try writes other keys.
+	// An error about a prefix or a fence applies to the whole command. So does every error of a publish,
+	// since a retry writes different keys.
 	r, ok := errors.AsType[*guard.Refusal](err)
 	if ok && a.cmd.traits.Shape != traits.Dataset && s3text.IsURL(r.URL) && !strings.HasSuffix(r.URL, "/") && !guard.IsOwn(r.URL) {
 		note.URL = r.URL
@@ -59,7 +59,7 @@ func (a *app) noteEnd(err error) {
 	}
 }
 
-// passOnRefusals tells the surrounding runs of the writes that the command's endpoint has refused.
+// passOnRefusals tells the surrounding runs of the writes that the command's gateway has refused.
 func (a *app) passOnRefusals(writes []gateway.RefusedWrite) {
 	for _, w := range writes {
 		a.env.run.NoteRefusal(refusalOf(w))

@@ -12,11 +12,11 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// phases sets the patience of run and serve as they go from phase to phase. Other commands have none.
+// phases sets how long run and serve wait out an outage in each of their phases. Other commands don't wait.
 type phases struct {
 	patience *outage.Patience
 	starting atomic.Bool
-	waited   atomic.Bool // a wait for a former owner was announced
+	waited   atomic.Bool // a wait for a previous owner was announced
 	timeout  *time.Timer // of --timeout, or nil
 	cutOff   *time.Timer // interrupts the start of an attached serve at its cut-off
 	// detached is closed when the program of an attached serve has closed its standard input.
@@ -48,8 +48,8 @@ func (p *phases) start(a *app) {
 	}
 }
 
-// awaitProgram waits for the end of an attached serve's input. A program that has left before its work
-// began is waiting for serve to end.
+// awaitProgram waits for the end of an attached serve's input. A program that closed the input before
+// its work began is waiting for serve to end.
 func (p *phases) awaitProgram(input io.Reader) {
 	_, _ = io.Copy(io.Discard, input) // an error ends the input too
 	if p.starting.Load() {
@@ -58,15 +58,16 @@ func (p *phases) awaitProgram(input io.Reader) {
 	close(p.detached)
 }
 
-// took notes that the command has its token. One that joins the owner of a shared scope has sent no
-// request yet.
+// took notes that the command has its token. A command that joins the owner of a shared scope has sent
+// no request yet.
 func (p *phases) took(o *owner.Owner) {
 	if o.Fresh || o.Token.Home() != "" {
 		p.own()
 	}
 }
 
-// own notes that the store has shown the scope's fence. The command now waits as long as its lease would.
+// own notes that the store has returned the scope's fence. The command now waits out an outage for as
+// long as a lease may lapse.
 func (p *phases) own() {
 	if p.starting.Load() {
 		p.patience.PerOutage(issuer.MaxLeaseLapse)
@@ -74,7 +75,8 @@ func (p *phases) own() {
 }
 
 // work notes that the job begins, unless --timeout has expired. The requests are now the job's, which
-// decides for itself how long to repeat them. After maxRuntime, unless that is zero, nothing is waited for.
+// decides for itself how long to retry them. After maxRuntime, unless that is zero, outages are no longer
+// waited out.
 func (p *phases) work(maxRuntime time.Duration) error {
 	p.starting.Store(false)
 	p.patience.PerOutage(0)
@@ -87,7 +89,8 @@ func (p *phases) work(maxRuntime time.Duration) error {
 	return nil
 }
 
-// end notes that the job is over. An outage must not spoil its success, nor delay the news of its failure.
+// end notes that the job is over. An outage must not turn a success into a failure, nor delay the
+// report of a failure.
 func (p *phases) end(succeeded bool) {
 	if succeeded {
 		p.patience.PerOutage(issuer.MaxLeaseLapse)
@@ -96,11 +99,11 @@ func (p *phases) end(succeeded bool) {
 	}
 }
 
-// handOverTime is how long a former owner that is alive usually takes to hand over, with a margin.
+// handOverTime is how long a previous owner that is alive usually takes to hand over, with a margin.
 const handOverTime = 3 * time.Second
 
-// waitingForOwner announces the wait for a former owner's requests, which follows the claim. It does so
-// even under -q, unless the wait is soon over, since nothing else explains those minutes.
+// waitingForOwner announces the wait for a previous owner's requests, which follows the claim. It does
+// so even under -q, unless the wait is soon over, since nothing else explains those minutes.
 func (a *app) waitingForOwner(w guard.Waiting) {
 	a.phases.own()
 	if !a.quiet {

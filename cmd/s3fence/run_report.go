@@ -14,7 +14,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// guardedJSON is the summary of the requests to an endpoint.
+// guardedJSON is the summary of the requests to a gateway.
 type guardedJSON struct {
 	Writes  int64 `json:"writes"`
 	Refused int64 `json:"refused"`
@@ -58,16 +58,16 @@ const (
 // findings are what a run has learnt about the writes of its command.
 type findings struct {
 	summary  string
-	refusals []nested.Refusal // those that have a name
+	refusals []nested.Refusal // the refusals whose URL is known
 	refused  int64
-	// noAttempt reports whether the command has not even tried to write through the guard.
+	// noAttempt reports whether the command has not even tried to write through s3fence.
 	noAttempt bool
-	// Each of these is nil unless it is so.
+	// Each of these errors is nil unless its condition was found.
 	bypassed, incomplete, idle error
 }
 
-// reportGuarded reports at the end of a run what went through the endpoint, and what did not.
-// It returns an error if a flag makes that the exit code, which takes a command that has
+// reportGuarded reports at the end of a run what went through the gateway, and what did not. It
+// returns an error if a flag turns a finding into the exit code, which happens only if the command
 // succeeded. stopped is why the run has stopped the command, if it has. e is nil without --guard-s3.
 func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f guardFlags, code int, stopped error, j *runJSON) error {
 	succeeded := stopped == nil && code == 0
@@ -104,7 +104,7 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 	if err := found.verdict(f); err != nil && succeeded {
 		return err
 	}
-	// A command without writes only hints at a bypass, and a check has the answer.
+	// A command without writes only suggests a bypass, and a completed bypass check settles the question.
 	answered := e.bypass != nil && found.incomplete == nil && j.Guarded.Failed == 0
 	deposed := stopped != nil && !errors.Is(stopped, context.DeadlineExceeded)
 	if found.idle != nil && (succeeded || exclusive) && !deposed && !notes.Synced() && !answered {
@@ -113,7 +113,7 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 	return nil
 }
 
-// findWrites collects the counts and the refusals of the endpoint and of the run's s3fence commands, also in j.
+// findWrites collects the counts and the refusals of the gateway and of the run's s3fence commands, also in j.
 func findWrites(a *app, own *runOwner, e *runEndpoint, j *runJSON) (found findings) {
 	notes := nested.Run(own.dir.Notes)
 	wrote := notes.Wrote()
@@ -121,7 +121,7 @@ func findWrites(a *app, own *runOwner, e *runEndpoint, j *runJSON) (found findin
 	j.Guarded = guardedOf(e.Endpoint)
 	j.Guarded.Refused += total
 	found.summary = j.Guarded.String()
-	if wrote && *j.Guarded == (guardedJSON{Reads: j.Guarded.Reads}) { // the endpoint does not see their writes
+	if wrote && *j.Guarded == (guardedJSON{Reads: j.Guarded.Reads}) { // the gateway does not see the writes of s3fence commands
 		found.summary = "the s3fence commands in this run made guarded writes"
 	}
 	if notes.IsNested() { // each of the runs prints a summary
@@ -149,7 +149,7 @@ func findWrites(a *app, own *runOwner, e *runEndpoint, j *runJSON) (found findin
 	return found
 }
 
-// verdict returns the error that the flags make of the findings, for a command that has succeeded.
+// verdict returns the error that the flags require for the findings, for a command that has succeeded.
 func (found findings) verdict(f guardFlags) error {
 	switch {
 	case found.bypassed != nil && f.checking:
@@ -191,7 +191,7 @@ func (found findings) warnOfBypass(ctx context.Context, a *app, f guardFlags) {
 	}
 }
 
-// refusedWritesError is the error of --fail-on-refused for n refusals, of which some may have no name.
+// refusedWritesError is the error of --fail-on-refused for n refusals, some of which may be missing from named.
 func refusedWritesError(n int64, named []nested.Refusal) error {
 	text := "the command succeeded, but s3fence refused " + report.Count(n, "write")
 	if len(named) > 0 {
@@ -202,7 +202,7 @@ func refusedWritesError(n int64, named []nested.Refusal) error {
 
 const whichEndpoint = "did the command use another endpoint or another S3 client? See AWS_ENDPOINT_URL_S3 and S3FENCE_ENDPOINT in its environment"
 
-// outsideTheRun is said after a command that has succeeded without any write. No check can find the writes
-// of such commands, because they may come after the run has ended.
+// outsideTheRun is printed after a command that has succeeded without any write. No check can find the
+// writes of such commands, because they may come after the run has ended.
 const outsideTheRun = "commands after | or && are outside the run; to guard them, give run the whole line as bash -o pipefail -c 'LINE'; " +
 	"to store the line's output: s3fence run PREFIX_URL -- s3fence put --from-command FILE_URL -- bash -o pipefail -c 'LINE'"

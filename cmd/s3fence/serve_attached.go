@@ -44,12 +44,12 @@ func (s *server) attachedJSON(ctx context.Context, a *app) (*attachedJSON, error
 	return &attachedJSON{own.Token.String(), credentialsJSON{key.Access, key.Secret}, block.String()}, nil
 }
 
-// errSignalled ends an attached serve before its program has.
+// errSignalled means that a signal ended an attached serve while its program was still running.
 var errSignalled = fmt.Errorf("a signal ended the endpoint while its program was still running: %w", context.Canceled)
 
-// attach returns the context in which serve answers its program. That ends when standard input
-// closes, which the system sees to if the program is killed. A platform sends its TERM to both, so
-// after a signal the program has --grace to save its work.
+// attach returns the context in which serve handles its program's requests. The context ends when
+// standard input closes, which also happens if the program is killed. A platform sends SIGTERM to both
+// processes, so after a signal the program has --grace to save its work.
 func attach(ctx context.Context, a *app, f serveFlags, main *sidecar.Ownership) (context.Context, error) {
 	switch scope := a.ownScope(); {
 	case !a.json:
@@ -69,8 +69,8 @@ func attach(ctx context.Context, a *app, f serveFlags, main *sidecar.Ownership) 
 	return attached, nil
 }
 
-// attachedStartError adds cause and cure to an error that keeps an attached serve from becoming ready. Its
-// program shows only that error, and not the log.
+// attachedStartError adds the cause and the fix to an error that keeps an attached serve from becoming
+// ready. Its program shows only that error, and not the log.
 func (a *app) attachedStartError(err error) error {
 	expired := !a.timeoutAt.IsZero() && !time.Now().Before(a.timeoutAt)
 	cutOff := a.cmd.host.deadline.err()

@@ -48,7 +48,7 @@ func (a *app) gatewayBuckets() endpoint.Buckets {
 	return endpoint.Buckets{Open: a.openStore, Guard: a.openGuard}
 }
 
-// serveKeys returns the keys that programs sign with. That of --credentials-file is the first.
+// serveKeys returns the keys that programs sign with. The key from --credentials-file is the first.
 func serveKeys(ctx context.Context, a *app, f serveFlags) ([]gateway.Key, error) {
 	switch {
 	case f.attached:

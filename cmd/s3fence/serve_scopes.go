@@ -134,7 +134,7 @@ func openPlaces(ctx context.Context, a *app, owns []*sidecar.Ownership, f gatewa
 	// A bucket has one guard, with one root. It must not move the fence of another scope.
 	if !slices.ContainsFunc(owns, func(own *sidecar.Ownership) bool { return own.Found.Site.Home != owns[0].Found.Site.Home }) {
 		a.site = owns[0].Found.Site
-		buckets.Guard = owns[0].Found.Guard // which has read the fence
+		buckets.Guard = owns[0].Found.Guard // this guard has already read the fence
 	}
 	for _, own := range owns {
 		for _, p := range own.Places {
@@ -157,7 +157,8 @@ func openPlaces(ctx context.Context, a *app, owns []*sidecar.Ownership, f gatewa
 	return buckets.AddReads(ctx, o, f.reads)
 }
 
-// serveHint words a cure for the programs. No further URL helps where an exclusive scope may not write.
+// serveHint returns the text of a fix for serve's clients. Adding a URL does not help outside an
+// exclusive scope's prefixes.
 func serveHint(o *sidecar.Ownership, c guard.Cure) string {
 	if c.Kind == guard.CureServe && o.Owns != nil && !owned.Covers(o.Owns, c.URL) {
 		return hint.Outside(o.Scope, o.Owns, ", then restart serve", o.Owner.SecondPrefix(o.Owns, c.URL)...)
@@ -165,7 +166,7 @@ func serveHint(o *sidecar.Ownership, c guard.Cure) string {
 	return hint.ForClient(c)
 }
 
-// disown gives up what serve holds.
+// disown releases what serve holds.
 func disown(ctx context.Context, a *app, owns []*sidecar.Ownership) {
 	for _, o := range owns {
 		a.released(ctx, o.Close(ctx))

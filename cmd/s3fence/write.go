@@ -41,7 +41,7 @@ type writeJSON struct {
 	Requests   int        `json:"requests,omitempty"`
 }
 
-// newHeld leaves out what equals the offered record.
+// newHeld returns the JSON of r, without the scope and issuer if both match the offered record.
 func newHeld(r *guard.Record, offered guard.Record) *fenceJSON {
 	if r == nil {
 		return nil
@@ -90,7 +90,7 @@ func (j *writeJSON) fill(res guard.Result, err error) {
 // describe describes the result of a write.
 func describe(res guard.Result, dry bool) string {
 	outcome := batch.OutcomeText(string(res.Outcome), dry)
-	if held := res.Previous; res.Outcome == guard.AlreadyFenced && held != nil { // it keeps its own
+	if held := res.Previous; res.Outcome == guard.AlreadyFenced && held != nil { // the object keeps its own record
 		res.Record = *held
 		res.Previous = nil
 		outcome = batch.OutcomeText(string(res.Outcome), false)
@@ -128,7 +128,7 @@ type verb struct {
 	keys     func(ctx context.Context, g *guard.Guard, key string) iter.Seq2[string, error]
 	outcomes []string
 	gone     string
-	// needsKeys: keys yields ErrNotFound if there are none.
+	// needsKeys is set if keys yields ErrNotFound when there are no objects.
 	needsKeys bool
 	recovers  bool // keys yields deleted objects
 }

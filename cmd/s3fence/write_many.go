@@ -10,7 +10,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A tally prints the results of one command's objects. It is the output of its own counts.
+// A tally prints the results of one command's objects. It is the batch.Output of the Tally that it embeds.
 type tally struct {
 	batch.Tally
 	a     *app

@@ -21,7 +21,7 @@ func (a *app) openWriter(ctx context.Context, bucket string) (*guard.Guard, erro
 	if err := a.findScope(ctx, bucket); err != nil {
 		return nil, err
 	}
-	if a.scope == nil || (a.scope.URL != "" && a.remembered != nil) { // a URL is found before --state is opened
+	if a.scope == nil || (a.scope.URL != "" && a.remembered != nil) { // a URL scope is resolved before --state is opened
 		return a.openGuard(ctx, bucket)
 	}
 	return a.scope.Guard(ctx, bucket)
@@ -34,12 +34,12 @@ type heldToken struct {
 }
 
 // owner returns the token for a command that writes at an object, or under a prefix with its slash. In
-// an exclusive scope it also claims the scope and waits for the former owner: read or list only
-// after it. check is called with the scope's name before anything is taken.
+// an exclusive scope it also claims the scope and waits for the previous owner: read or list only
+// after owner returns. check is called with the scope's name before anything is taken.
 func (a *app) owner(ctx context.Context, g *guard.Guard, at location, dryRun bool, check func(scope string) error) (heldToken, error) {
 	o, err := a.takeFor(ctx, g, at, dryRun, check)
 	if err == nil && o.Token.Home() != "" {
-		// The write itself finds out whether it was applied before the newer owner came. A delete can't.
+		// A retried write finds out itself whether it was applied before the newer owner took over. A delete can't.
 		repeated := !o.Fresh && !a.cmd.writeID.IsZero() && (a.cmd.traits.Writes || !a.cmd.traits.Deletes)
 		if err = o.Claim(ctx); errors.Is(err, guard.ErrStale) && repeated {
 			err = nil
@@ -63,8 +63,8 @@ func (a *app) takeFor(ctx context.Context, g *guard.Guard, at location, dryRun b
 	return o, err
 }
 
-// pastOtherFile gives err its way out, if it refuses a write to one file in the scope of another.
-// No scope has to end for that.
+// pastOtherFile adds a fix to err if it refuses a write to one file in another file's scope. The fix
+// does not require ending any scope.
 func (a *app) pastOtherFile(err error) error {
 	ofFile := s3text.MediaType(strings.TrimSuffix(a.scope.URL, "/")) != ""
 	file := a.invocation("").WrittenFile()
@@ -74,8 +74,9 @@ func (a *app) pastOtherFile(err error) error {
 	return scope.WithSteps(err, scope.Step{Words: "each file has a scope of its own, so name the one that you write", Args: []string{"--scope", file}})
 }
 
-// needToken returns why [app.findScope] found no way to a token, if it did not. A flag takes
-// precedence over the environment; in the environment, a token does over a scope.
+// needToken returns the error, if any, that kept [app.findScope] from finding a source for a token. A
+// flag takes precedence over the environment. Within the environment, a token takes precedence over a
+// scope.
 func (a *app) needToken() error {
 	scope := a.ownScope()
 	switch text, given := a.givenToken(); {
@@ -122,9 +123,9 @@ type callError struct{ error }
 
 func (e callError) Unwrap() error { return e.error }
 
-// released warns if permits or a lease were not given up. That costs only a wait, so it does not
-// change the exit code. But it is a failure, and the only sign of why the next owner waits, so -q
-// does not hide it.
+// released warns if permits or a lease were not released. That costs only a wait, so it does not
+// change the exit code. But it is a failure, and the only sign of why the next owner waits, so -q does
+// not hide it.
 func (a *app) released(ctx context.Context, err error) {
 	if err != nil {
 		_ = a.log.Handler().Handle(ctx, slog.NewRecord(time.Now(), slog.LevelWarn, err.Error(), 0)) // whatever the log's level

@@ -11,16 +11,16 @@ import (
 	"github.com/s3fence/s3fence/transfer"
 )
 
-// An unsendableError is the first error of a folder that has files, but none that can be uploaded.
+// An unsendableError is the first error of a directory that has files, but none that can be uploaded.
 type unsendableError struct {
 	error
-	files iter.Seq2[transfer.Result, error] // walks the folder again
+	files iter.Seq2[transfer.Result, error] // walks the directory again
 }
 
 func (e unsendableError) Unwrap() error { return e.error }
 
-// anySendable returns an [unsendableError] or nil. Call it before the claim, which would stop the former
-// owner for nothing.
+// anySendable returns an [unsendableError] or nil. Call it before the claim, which would stop the
+// previous owner for nothing.
 func anySendable(ctx context.Context, dir string, w transfer.Walk, prefix string) error {
 	quiet := w // the next walk warns
 	quiet.Rules = w.Rules.WithWarnings(nil)
@@ -45,7 +45,7 @@ func (t *tally) unsendable(ctx context.Context, err error, failFast bool, result
 		return false
 	}
 	for res, err := range folder.files {
-		if err == nil { // the folder has just changed
+		if err == nil { // the directory has just changed
 			continue
 		}
 		if !t.Transferred(ctx, res, err, result(res, err)) || failFast {

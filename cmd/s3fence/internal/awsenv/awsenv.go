@@ -15,20 +15,20 @@ import (
 
 // Options describe the gateway, and our own view of AWS.
 type Options struct {
-	// URL is the gateway's, and Key one that only the gateway accepts.
+	// URL is the gateway's URL, and Key is a key that only the gateway accepts.
 	URL string
 	Key gateway.Key
 	// Store is the value of S3FENCE_STORE_ENDPOINT. Embedded is set for the embedded store.
 	Store    string
 	Embedded bool
-	// Config is our own. Without credentials in it, the command signs with Key.
+	// Config is our own AWS configuration. Without credentials in it, the command signs with Key.
 	Config aws.Config
 	// Only hides all credentials but Key.
 	Only bool
-	// Dir is a private folder that lasts as long as the command.
+	// Dir is a private directory that lasts as long as the command.
 	Dir string
 	Log *slog.Logger
-	// Observe is told of the requests that are refused before they reach the gateway.
+	// Observe is called for the requests that are refused before they reach the gateway.
 	Observe func(gateway.Event)
 }
 

@@ -70,7 +70,7 @@ func parseConfigFile(variable, text string) configFile {
 		case setting != nil:
 			line.key = strings.ToLower(setting[1])
 			line.value = valueOf(line.key, setting[2])
-			ofService := f.sections[len(f.sections)-1].kind == "services" && line.value != "" && line.indent() != "" // however far, for Go's SDK
+			ofService := f.sections[len(f.sections)-1].kind == "services" && line.value != "" && line.indent() != "" // Go's SDK accepts any indentation here
 			if (below || ofService) && above.value == "" {
 				line.key = above.key + "." + line.key
 			} else {
@@ -92,7 +92,7 @@ func (l configLine) indent() string {
 }
 
 // valueOf returns the value in the text after a key's equals sign. Go's SDK removes a comment and quotes,
-// and boto3 does not. They are removed here unless only boto3's reading can work.
+// and boto3 does not. They are removed here unless only boto3's interpretation can work.
 func valueOf(key, text string) string {
 	value := usage.Trim(comment.ReplaceAllString(text, ""))
 	if key == secretKey && value == "" {
@@ -187,8 +187,8 @@ func (f configFile) with(key string, value func(section) (v string, ok bool)) st
 	for _, s := range f.sections {
 		v, change := value(s)
 		for i, line := range s.lines {
-			// The setting is indented like the next setting or header. If that one were indented
-			// further, Python would take it for a part of the value.
+			// The setting is indented like the next setting or header. If that one were indented further, Python
+			// would treat it as part of the value.
 			if pending != "" && (line.key != "" || i == 0) {
 				for text := range strings.Lines(pending) {
 					out.WriteString(line.indent() + text)

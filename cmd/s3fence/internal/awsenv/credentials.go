@@ -35,8 +35,8 @@ var secretVariables = []string{
 	"AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
 }
 
-// giveCredentials sees to it that the command signs with credentials that the gateway knows:
-// o.Key, or ours. It returns nil unless it lends ours.
+// giveCredentials ensures that the command signs with credentials that the gateway knows: o.Key, or
+// ours. It returns nil unless it lends ours.
 func giveCredentials(ctx context.Context, env *Env, o Options) (*lender, error) {
 	env.Set(o.Key.Access, "S3FENCE_ACCESS_KEY_ID")
 	env.Set(o.Key.Secret, "S3FENCE_SECRET_ACCESS_KEY")
@@ -64,7 +64,7 @@ func giveCredentials(ctx context.Context, env *Env, o Options) (*lender, error) 
 		env.Unset("AWS_DEFAULT_PROFILE") // which boto3 would prefer
 	}
 	if strings.HasPrefix(creds.Source, fileSource) {
-		return l, nil // or in its profile
+		return l, nil // the command finds them in its profile
 	}
 	for _, source := range o.Config.ConfigSources {
 		if profile, ok := source.(config.SharedConfig); ok && creds.Source == processcreds.ProviderName {
@@ -81,7 +81,7 @@ func giveCredentials(ctx context.Context, env *Env, o Options) (*lender, error) 
 	if err := hideProfileCredentials(env, o.Dir); err != nil {
 		return nil, err
 	}
-	// Not at the gateway's address, which may be open to the network, or have TLS.
+	// Don't serve credentials at the gateway's address, which may be open to the network, or have TLS.
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
@@ -92,18 +92,18 @@ func giveCredentials(ctx context.Context, env *Env, o Options) (*lender, error) 
 }
 
 const (
-	// Credentials are renewed renewBefore they expire, so that a client does not begin a request
-	// with some that are about to, but at most once in renewEvery.
+	// Credentials are renewed when they expire within renewBefore, so that a client does not start a
+	// request with nearly expired ones. That happens at most once per renewEvery.
 	renewBefore, renewEvery = 5 * time.Minute, 30 * time.Second
-	// maxLent is how many generations of credentials the endpoint accepts.
+	// maxLent is how many generations of credentials the gateway accepts.
 	maxLent = 256
 )
 
-// A lender serves our credentials to the command, by the protocol of ECS and EKS containers,
-// and remembers them for the endpoint.
+// A lender serves our credentials to the command, by the protocol of ECS and EKS containers, and
+// remembers them for the gateway.
 type lender struct {
-	// source is also that of our own clients, so it must not be invalidated. It renews credentials
-	// before they expire, except those of a credential_process. For these there is early.
+	// source also serves our own clients, so it must not be invalidated. It renews credentials before they
+	// expire, except those from a credential_process, which early renews.
 	source, early aws.CredentialsProvider
 
 	password string
@@ -184,6 +184,6 @@ func (l *lender) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		SecretAccessKey string
 		Token           string // boto3 requires it, even if there is none
 		Expiration      string
-		AccountID       string `json:"AccountId,omitempty"` // DynamoDB's clients refuse an empty one
+		AccountID       string `json:"AccountId,omitempty"` // DynamoDB's clients reject an empty one
 	}{c.AccessKeyID, c.SecretAccessKey, c.SessionToken, c.Expires.UTC().Format(time.RFC3339), c.AccountID})
 }

@@ -23,7 +23,7 @@ func pointAt(env *Env, o Options) {
 	// s3fence commands in CMD write to the store themselves, under the same token.
 	env.Set(store, "S3FENCE_STORE_ENDPOINT")
 
-	if strings.EqualFold(env.Get("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"), "true") { // they must not come into force
+	if strings.EqualFold(env.Get("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"), "true") { // the ignored endpoints must not take effect
 		*env = slices.DeleteFunc(*env, func(kv string) bool { return strings.HasPrefix(kv, "AWS_ENDPOINT_URL") })
 	}
 	// s5cmd reads S3_ENDPOINT_URL, and Rust's object_store (polars, delta-rs) AWS_ENDPOINT.
@@ -47,8 +47,8 @@ func pointAt(env *Env, o Options) {
 	}
 	env.spareFromProxy(local)
 
-	// A profile's region stays with the profile, unless the command can't read that. Some clients need
-	// a region to sign, and any will do. But on AWS a guess would move the command's other services.
+	// A profile's region stays with the profile, unless the command can't read that. Some clients need a
+	// region to sign, and any will do. But on AWS a guess would redirect the command's other services.
 	onAWS := !o.Embedded && storeName(store) == "aws"
 	if o.Only || (region == "" && !onAWS) || (region != "" && env.Get(configVariable) == os.DevNull) {
 		region = cmp.Or(region, "us-east-1")
@@ -82,7 +82,7 @@ func (e *Env) spareFromProxy(local string) {
 	lower := e.Get("no_proxy")
 	upper := e.Get("NO_PROXY")
 	for name, hosts := range map[string]string{"no_proxy": cmp.Or(lower, upper), "NO_PROXY": cmp.Or(upper, lower)} {
-		if hosts != "*" { // which means everything only by itself
+		if hosts != "*" { // * matches all hosts only if it stands alone
 			hosts = strings.TrimPrefix(hosts+","+local, ",")
 		}
 		e.Set(hosts, name)

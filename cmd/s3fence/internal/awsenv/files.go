@@ -50,7 +50,7 @@ func (e Env) Expand(name string) string {
 	return name
 }
 
-// homeOf returns the home folder of a user, or "" if it is unknown. The login "" is ours.
+// homeOf returns the home directory of a user, or "" if it is unknown. The login "" is ours.
 func homeOf(login string) string {
 	if login == "" { // as the SDK finds it, also without HOME
 		return filepath.Dir(filepath.Dir(config.DefaultSharedConfigFilename()))

@@ -19,7 +19,7 @@ import (
 )
 
 // Load is [config.LoadDefaultConfig], but also accepts the settings that only boto3 and the AWS CLI do.
-// If the credentials rest on keys in a file, they are a [*Rotation].
+// If the credentials derive from keys in a file, they are a [*Rotation].
 func Load(ctx context.Context, opts ...func(*config.LoadOptions) error) (aws.Config, error) {
 	var given config.LoadOptions
 	for _, opt := range opts {
@@ -84,7 +84,7 @@ func (l loader) load(ctx context.Context) (aws.Config, error) {
 	return config.LoadDefaultConfig(ctx, append(slices.Clip(l.opts), config.WithSharedConfigFiles(files), config.WithSharedCredentialsFiles(credentialFiles), l.withKeys)...)
 }
 
-// withKeys has the first role of the chain assumed with the chain's keys, whose secrets the SDK's copy lacks.
+// withKeys makes the SDK assume the chain's first role with the chain's keys, whose secrets the SDK's copy lacks.
 func (l loader) withKeys(all *config.LoadOptions) error {
 	given := all.AssumeRoleCredentialOptions
 	all.AssumeRoleCredentialOptions = func(role *stscreds.AssumeRoleOptions) {
@@ -119,7 +119,7 @@ func (l loader) credentials(ctx context.Context, keys aws.Credentials) (aws.Cred
 }
 
 // asFile returns a name under which text can be read once, since the SDK reads settings only from files.
-// Where a pipe has a name it is one, which needs no folder.
+// If the system gives pipes names, it uses a pipe, which needs no writable directory.
 func asFile(text string) (name string, remove func(), err error) {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -163,8 +163,8 @@ func Environ() Env {
 	return os.Environ()
 }
 
-// respellVariables gives the SDK's variables values that it accepts, until restore is called. It reads
-// them itself, and refuses a value even if an option overrides it.
+// respellVariables gives the SDK's variables values that it accepts, until restore is called. The SDK
+// reads them itself, and rejects a value even if an option overrides it.
 func respellVariables() (restore func()) {
 	respelling.Lock()
 	env := Env(os.Environ())

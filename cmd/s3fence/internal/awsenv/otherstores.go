@@ -120,7 +120,7 @@ func storeName(endpoint string) string {
 // password matches what may precede the host in a URL.
 var password = regexp.MustCompile(`[^/]*@`)
 
-// refusalOf is what a program is told that uses a profile of another store.
+// refusalOf returns the message for a program that uses another store's AWS profile.
 func refusalOf(profile, endpoint string) string {
 	return fmt.Sprintf("the AWS profile %q names another store than the one that this s3fence run guards, and the run's endpoint outranks the profile's: "+
 		"to reach that store, give the command --endpoint-url %s, or the client that endpoint; if it is the same store, spell its endpoint as the run does",
@@ -172,7 +172,7 @@ func markOtherStores(env *Env, o Options) (*otherStores, error) {
 		others.byMark[markOf(profile)] = &otherStore{refusal: refusalOf(profile, endpoint)}
 	}
 	edited := p
-	appID := "" // of the variable, which would outrank the marks, and so moves into the other profiles
+	appID := "" // the variable's value would override the marks, so it moves into the other profiles
 	if len(others.byMark) > 0 {
 		appID = strings.Join(strings.Fields(env.Get(appIDVariable)), "-")
 		env.Unset(appIDVariable)
@@ -233,11 +233,11 @@ func (s *otherStores) of(r *http.Request) *otherStore {
 	return s.byMark[anyMark.FindString(r.UserAgent())]
 }
 
-// refuse answers a request for another store, which e identifies. A listing counts as a refused write,
-// since a sync stops there before its first write.
+// refuse responds to a request for another store, which e identifies. A listing counts as a refused
+// write, since a sync stops there before its first write.
 func (s *otherStores) refuse(w http.ResponseWriter, r *http.Request, e gateway.Event, store *otherStore) {
 	const code = "AccessDenied"
-	store.warning.Do(func() { s.log.WarnContext(r.Context(), store.refusal) }) // the answer to a HEAD has no message
+	store.warning.Do(func() { s.log.WarnContext(r.Context(), store.refusal) }) // the response to a HEAD has no message
 	e.Status = http.StatusForbidden
 	e.Code = code
 	if e.Write || strings.HasPrefix(e.Operation, "ListObject") {
@@ -246,12 +246,12 @@ func (s *otherStores) refuse(w http.ResponseWriter, r *http.Request, e gateway.E
 	}
 	s.observe(e)
 
-	_, _ = io.Copy(io.Discard, r.Body) // many clients read the answer only after they have sent everything
-	// botocore misreads the next answer on a connection if an empty PUT got no "100 Continue".
+	_, _ = io.Copy(io.Discard, r.Body) // many clients read the response only after they have sent everything
+	// botocore misreads the next response on a connection if an empty PUT got no "100 Continue".
 	w.Header().Set("Connection", "close")
 	w.Header().Set("Content-Type", "application/xml")
 	w.WriteHeader(e.Status)
-	_ = xml.NewEncoder(w).Encode(struct { // a client that is gone needs no answer
+	_ = xml.NewEncoder(w).Encode(struct { // a client that is gone needs no response
 		XMLName       xml.Name `xml:"Error"`
 		Code, Message string
 	}{Code: code, Message: store.refusal})

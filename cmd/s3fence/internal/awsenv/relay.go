@@ -39,7 +39,7 @@ func fromThisMachine(r *http.Request) bool {
 
 // relayOthers deals with AWS_ENDPOINT_URL, the endpoint of all services. Some S3 clients, such
 // as delta-rs 1.4, prefer it to S3's own variable, so if it is set it must name the gateway too.
-// The returned handler passes requests on to its former value.
+// The returned handler passes requests on to the variable's previous value.
 func relayOthers(env *Env, o Options) (http.Handler, error) {
 	all := env.Get("AWS_ENDPOINT_URL")
 	if all == "" {

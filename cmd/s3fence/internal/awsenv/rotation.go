@@ -20,11 +20,11 @@ import (
 )
 
 const (
-	// lookEvery is how often the files are looked at while no request is made.
+	// lookEvery is how often the files are checked while no request is made.
 	lookEvery = time.Second
 	// trialTimeout limits a trial of keys.
 	trialTimeout = 30 * time.Second
-	// maxPause is the longest time between the trials of keys that are refused.
+	// maxPause is the longest time between the trials of keys that are rejected.
 	maxPause = 15 * time.Second
 )
 
@@ -33,8 +33,8 @@ type Trial func(context.Context, aws.CredentialsProvider) error
 
 // A Rotation provides the credentials of a profile whose keys an agent may replace. The file may be half
 // written, or have the keys of another store, so new keys count only when they have passed a [Trial].
-// They may also be allowed less than ours, which no trial shows. So the job may use them at once, but
-// we sign with ours for as long as those pass the trial too.
+// They may also have fewer permissions than ours, which no trial shows. So the job may use them
+// immediately, but we sign with ours for as long as those pass the trial too.
 //
 // The profile's other settings stay as they were at the start.
 type Rotation struct {
@@ -53,18 +53,18 @@ type generation struct {
 	keys     aws.Credentials
 	appeared time.Time
 	provider aws.CredentialsProvider // nil until the keys have passed
-	// trusted is set for the keys of the start, and for others once the store has accepted a PUT of theirs.
+	// trusted is set for the initial keys, and for others once the store has accepted a PUT signed with them.
 	trusted bool
 	// denied is set if the store has denied them a write.
 	denied bool
 
 	trying chan struct{} // closed when the running trial ends, and nil without one
 	err    error         // of the last trial
-	due    time.Time     // of the next
+	due    time.Time     // when the next trial is due
 	warned bool
 }
 
-// failed reports whether the keys were refused in their last trial.
+// failed reports whether the keys were rejected in their last trial.
 func (g *generation) failed() bool { return g.err != nil && !isOutage(g.err) }
 
 // refused reports whether the gateway refuses the keys.
@@ -76,8 +76,8 @@ func newRotation(ctx context.Context, l loader) (_ *Rotation, err error) {
 	return &Rotation{loader: l, seen: []*generation{first}, current: first}, err
 }
 
-// Follow makes r follow the files from now on. A later call only replaces the trial. Until ctx ends,
-// r also looks at the files between requests, since a job may hold keys that were there only briefly.
+// Follow makes r follow the files from now on. A later call only replaces the trial. Until ctx ends, r
+// also checks the files between requests, since a job may hold keys that were there only briefly.
 func (r *Rotation) Follow(ctx context.Context, trial Trial, log *slog.Logger) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -106,7 +106,7 @@ func pause(ctx context.Context) bool {
 func (r *Rotation) Retrieve(ctx context.Context) (aws.Credentials, error) {
 	used := r.signing()
 	creds, err := used.provider.Retrieve(ctx)
-	if err != nil && !isOutage(err) && r.replace(ctx, used, false) { // STS has refused the keys
+	if err != nil && !isOutage(err) && r.replace(ctx, used, false) { // STS has rejected the keys
 		return r.signing().provider.Retrieve(ctx)
 	}
 	return creds, err
@@ -120,7 +120,7 @@ func (r *Rotation) signing() *generation {
 }
 
 // LookupKey is gateway.Options.LookupKey, for all keys that the files have had and that pass the trial.
-// It waits through an outage, since a client would not repeat a request that is denied.
+// It waits through an outage, since a client would not retry a request that is denied.
 func (r *Rotation) LookupKey(ctx context.Context, access string) (gateway.Key, bool) {
 	if r.loader.assumesRole() {
 		return gateway.Key{}, false
@@ -163,8 +163,8 @@ func (r *Rotation) find(access string) (found *generation) {
 	return found
 }
 
-// look reads the files if their size or time has changed, and with always in any case. It begins a trial
-// of their keys if one is due.
+// look reads the files if their size or time has changed, or if always is set. It begins a trial of
+// their keys if one is due.
 func (r *Rotation) look(always bool) {
 	stamp := ""
 	for _, variable := range []string{configVariable, credentialsVariable} {
@@ -214,7 +214,7 @@ func (r *Rotation) read() {
 	r.seen = append(r.seen, g)
 }
 
-// try begins a trial of g unless one is running, and returns its end. r.mu is held.
+// try begins a trial of g unless one is running, and returns a channel that is closed when it ends. r.mu is held.
 func (r *Rotation) try(g *generation) <-chan struct{} {
 	if g.trying == nil {
 		g.trying = make(chan struct{})
@@ -257,7 +257,7 @@ func (r *Rotation) judge(g *generation, provider aws.CredentialsProvider, trial 
 	}
 }
 
-// isOutage reports whether a trial has failed for want of an answer about the keys.
+// isOutage reports whether a trial failed without showing whether the keys are valid.
 func isOutage(err error) bool {
 	if errors.As(err, new(*smithyhttp.RequestSendError)) {
 		return true

@@ -1,6 +1,6 @@
 package awsenv
 
-// This file decides when a Rotation gives up the keys that it signs with, and repeats the request that showed it.
+// This file decides when a Rotation switches to other signing keys, and retries the request that caused the switch.
 
 import (
 	"cmp"
@@ -16,7 +16,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// replace is called when a request with the keys used has been refused. It changes to the newest keys that pass
+// replace is called when a request signed with used has been rejected. It changes to the newest keys that pass
 // the trial, if the used ones fail it or are known to be unfit. It reports whether we now sign with other keys.
 func (r *Rotation) replace(ctx context.Context, used *generation, unfit bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*trialTimeout)
@@ -34,9 +34,9 @@ func (r *Rotation) replace(ctx context.Context, used *generation, unfit bool) bo
 	return r.signing() != used
 }
 
-// successors returns the keys that may take the place of used, the newest last. Keys that have failed
-// get another trial only while the files have them. Unfit keys give way to older ones too, since somebody
-// may have signed in after the agent's last visit, but not to others that may only read.
+// successors returns the keys that may take the place of used, the newest last. Keys that have failed get
+// another trial only while the files have them. Unfit (read-only) keys can also be replaced by older
+// ones, since somebody may have signed in after the agent's last update, but not by other read-only keys.
 func (r *Rotation) successors(used *generation, unfit bool) (others []*generation) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -64,7 +64,7 @@ func (r *Rotation) change(from, to *generation) {
 	}
 }
 
-// fails reports whether the keys are certainly refused in a trial.
+// fails reports whether the keys are certainly rejected in a trial.
 func (r *Rotation) fails(ctx context.Context, g *generation) bool {
 	return r.verdict(ctx, g) != nil && ctx.Err() == nil
 }
@@ -74,7 +74,7 @@ func (r *Rotation) fails(ctx context.Context, g *generation) bool {
 func (r *Rotation) verdict(ctx context.Context, g *generation) error {
 	for {
 		r.mu.Lock()
-		earlier := g.trying != nil // it may have been answered before the keys expired
+		earlier := g.trying != nil // that trial may have had its response before the keys expired
 		trying := r.try(g)
 		r.mu.Unlock()
 		if earlier && ended(ctx, trying) {
@@ -107,9 +107,9 @@ func ended(ctx context.Context, trying <-chan struct{}) bool {
 	}
 }
 
-// Client returns a client for requests that are signed with r's credentials. If a server refuses a request
-// and that makes r change its keys, the request is repeated. One with a time limit, or with a body that can
-// be read only once, fails with [guard.ErrNotSent] instead, upon which the guard or the SDK repeats it.
+// Client returns a client for requests that are signed with r's credentials. If a server rejects a request
+// and that makes r change its keys, the request is retried. One with a time limit, or with a body that can
+// be read only once, fails with [guard.ErrNotSent] instead, and package guard or the SDK retries it.
 func (r *Rotation) Client(next aws.HTTPClient) aws.HTTPClient { return rotatingClient{r, next} }
 
 type rotatingClient struct {
@@ -117,7 +117,8 @@ type rotatingClient struct {
 	next aws.HTTPClient
 }
 
-// refusals are the statuses with which servers refuse keys, among other things. The answer to a HEAD tells no more.
+// refusals are the statuses with which servers reject keys, among other things. A HEAD response has no
+// further detail.
 var refusals = []int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden}
 
 // signedBy finds the access key id, the region and the service in a signature's header or parameter.
@@ -155,8 +156,8 @@ func (c rotatingClient) Do(r *http.Request) (*http.Response, error) {
 	return c.next.Do(again)
 }
 
-// onlyReads notes the refusal of a request, and reports whether it shows that we have changed to keys that
-// may not write. They would pass every trial, and so keep out all others.
+// onlyReads notes the rejection of a request, and reports whether it shows that we have changed to keys
+// that may not write. They would pass every trial, and so never be replaced.
 func (r *Rotation) onlyReads(used *generation, method string, status int) bool {
 	if method == http.MethodGet || method == http.MethodHead || status != http.StatusForbidden {
 		return false
@@ -210,7 +211,7 @@ func (c rotatingClient) signedAnew(r *http.Request, region, service string) (_ *
 	return again, signer.SignHTTP(r.Context(), creds, again, r.Header.Get("X-Amz-Content-Sha256"), service, region, at) == nil
 }
 
-// keysChanged is the error of a request that was refused, and is worth repeating with the present keys.
+// keysChanged is the error of a request that was rejected, and is worth retrying with the current keys.
 type keysChanged struct{}
 
 func (keysChanged) Error() string { return "the request was refused, and there are newer keys" }

@@ -98,8 +98,7 @@ func (p profiles) chain(name string) (chain []link) {
 	return chain
 }
 
-// dropUnused removes the sources of credentials that boto3 passes over, and for which the SDK would
-// refuse the profile.
+// dropUnused removes the sources of credentials that boto3 ignores, and for which the SDK would reject the profile.
 func (set settings) dropUnused() {
 	if set["role_arn"] == "" || set["web_identity_token_file"] != "" {
 		delete(set, sourceKey)
@@ -153,7 +152,7 @@ func (set settings) write(out *strings.Builder, env Env, kind, name string) {
 	}
 }
 
-// sdkName escapes what the SDK would take for a comment in the name of a section.
+// sdkName escapes what the SDK would read as a comment in the name of a section.
 var sdkName = strings.NewReplacer("#", "%23", ";", "%3B").Replace
 
 // sdkValue returns the SDK's spelling of a value that boto3 accepts. key is that of a profile, or the

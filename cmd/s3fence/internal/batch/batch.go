@@ -65,15 +65,15 @@ type Tally struct {
 	givenUp  bool // the journal can't be written any more
 	deposed  bool // a newer owner has claimed the scope
 
-	unreadable  int     // how many files and folders can't be read
+	unreadable  int     // how many files and directories can't be read
 	unreadables []error // the first of their errors
 }
 
 // maxUnreadable limits how many are named at the end.
 const maxUnreadable = 1000
 
-// Run calls do for all items, several at once. An item that is refused or fails does not stop the
-// others, unless failFast is set. An error from items ends it.
+// Run calls do for all items concurrently. An item that is refused or fails does not stop the others,
+// unless failFast is set. An error from items ends it.
 func Run[T any](ctx context.Context, t *Tally, concurrency int, failFast bool, items iter.Seq2[T, error], do func(context.Context, T) Result) {
 	type numbered struct {
 		Result

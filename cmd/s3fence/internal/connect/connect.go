@@ -1,4 +1,4 @@
-// Package connect makes the SDK's clients from the command's settings.
+// Package connect creates the SDK's clients from the command's settings.
 package connect
 
 import (
@@ -75,8 +75,7 @@ func (c *Clients) Config(ctx context.Context) (aws.Config, error) {
 		config.WithLogger(logging.LoggerFunc(func(class logging.Classification, format string, v ...any) {
 			c.Log.DebugContext(ctx, fmt.Sprintf(format, v...), "sdk", string(class))
 		})),
-		// A server that never answers must not block a command forever. The guard finds out
-		// whether the request was applied.
+		// A server that never responds must not block a command forever. Package guard finds out whether the request was applied.
 		config.WithHTTPClient(awshttp.NewBuildableClient().WithTransportOptions(tune, c.trust)),
 	}
 	if c.CABundle != "" {

@@ -42,12 +42,12 @@ func (c *Clients) DynamoDB(ctx context.Context) (*dynamodb.Client, error) {
 	return client, checkRegion(client.Options().Region, client.Options().BaseEndpoint)
 }
 
-// silentPatience is how long any command repeats a call on which DynamoDB is silent. The issuer ends such
-// attempts early, so the SDK's own retries are soon used up.
+// silentPatience is how long any command retries a call to which DynamoDB does not respond. The issuer
+// ends such attempts early, so the SDK's own retries are soon used up.
 const silentPatience = 3 * outage.MaxSilence
 
-// outlast repeats a call whose attempts the SDK has used up, while the patience lasts. That is as safe as
-// the SDK's own retries.
+// outlast retries a call whose attempts the SDK has used up, for as long as [Clients.Patience] allows.
+// That is as safe as the SDK's own retries.
 func (c *Clients) outlast(ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler) (
 	middleware.InitializeOutput, middleware.Metadata, error,
 ) {

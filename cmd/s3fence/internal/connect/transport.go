@@ -14,7 +14,7 @@ import (
 	"github.com/s3fence/s3fence/internal/outage"
 )
 
-// bounded ends the requests of client on which the server falls silent.
+// bounded cancels the requests of client when the server stops responding.
 func (c *Clients) bounded(client aws.HTTPClient) aws.HTTPClient {
 	return outage.Client{Next: client, Patience: c.Patience, Log: c.Log}
 }
@@ -27,15 +27,15 @@ func rotating(client aws.HTTPClient, credentials aws.CredentialsProvider) aws.HT
 	return client
 }
 
-// answerTimeout is how long other services may take to answer, such as a source of credentials. For S3
-// and DynamoDB, [Clients.bounded] comes first.
+// answerTimeout is how long other services may take to respond, such as a source of credentials. For
+// S3 and DynamoDB, [Clients.bounded] times out first.
 const answerTimeout = outage.MaxSilence + 10*time.Second
 
 // idleConns is how many idle connections are kept: more than any concurrency in use,
 // since a new connection costs a handshake.
 const idleConns = 256
 
-// tune prepares a transport for many requests at once.
+// tune prepares a transport for many concurrent requests.
 func tune(t *http.Transport) {
 	t.ResponseHeaderTimeout = answerTimeout
 	t.MaxIdleConns = idleConns

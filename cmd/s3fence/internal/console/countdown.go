@@ -8,14 +8,14 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A countdown shows on the terminal the remaining time of waiting writes. Many can wait at
-// once; it shows the longest.
+// A countdown shows on the terminal the remaining time of waiting writes. Many can wait concurrently;
+// it shows the longest.
 type countdown struct {
 	mu    sync.Mutex
 	waits map[<-chan struct{}]time.Time // end time of each wait, by its Over channel
 }
 
-// Add registers a wait and reports whether it is the only one.
+// add registers a wait and reports whether it is the only one.
 func (c *countdown) add(w guard.Waiting) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -72,7 +72,7 @@ func (t *Terminal) CountDown(w guard.Waiting) {
 				text = fmt.Sprintf("%d objects waiting %s", n, longest.Round(time.Second))
 			}
 			bar.Describe(text)
-			bar.At(min(int64(time.Since(began)/time.Second), bar.total-1)) // the total would remove it
+			bar.At(min(int64(time.Since(began)/time.Second), bar.total-1)) // reaching the total would remove the bar
 			select {
 			case <-tick.C:
 			case <-over:

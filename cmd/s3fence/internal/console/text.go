@@ -1,4 +1,4 @@
-// Package console is a command's standard streams: its answers, its warnings and its progress.
+// Package console manages a command's standard streams: its results, its warnings and its progress.
 package console
 
 import (

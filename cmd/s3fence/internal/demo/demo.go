@@ -1,4 +1,4 @@
-// Package demo shows what happens to a paused writer, with and without the guard.
+// Package demo shows what happens to a paused writer, with and without s3fence.
 package demo
 
 import (
@@ -18,19 +18,19 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// Options say where the demo runs, and who is told.
+// Options say where the demo runs, and how it reports its steps.
 type Options struct {
-	// Store gets a new folder under Prefix, which is empty or ends in a slash. Default: an embedded store.
+	// Store gets a new prefix under Prefix, which is empty or ends in a slash. Default: an embedded store.
 	Store  guard.Store
 	Prefix string
-	// Show gets each step, and its results with the guard and with plain PUTs.
+	// Show gets each step, and its results with s3fence and with plain PUTs.
 	Show func(what, guarded, plain string) error
-	// Left gets the URL of the folder if the demo may not remove its objects.
+	// Left gets the URL of the prefix if the demo may not remove its objects.
 	Left func(url string)
 	Log  *slog.Logger
 }
 
-// A heldStore is the demo's own folder of a store. Its writes can be held.
+// A heldStore is the demo's own prefix in a store. Its writes can be held.
 type heldStore struct {
 	guard.Store
 	written *sync.Map // keys
@@ -55,8 +55,8 @@ func (s *heldStore) Put(ctx context.Context, key string, req guard.PutRequest) (
 	return s.Store.Put(ctx, key, req)
 }
 
-// Head implements guard.Store. S3 answers 403 instead of 404 to callers without list
-// permission. A new folder contains only what the demo wrote.
+// Head implements guard.Store. S3 returns 403 instead of 404 to callers without list permission. A new
+// prefix contains only what the demo wrote.
 func (s *heldStore) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
 	obj, err := s.Store.Head(ctx, key, opts)
 	if _, ours := s.written.Load(key); !ours && errors.Is(err, guard.ErrDenied) {
@@ -106,7 +106,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	plainKey := folder + "plain.csv"
 	now := &heldStore{Store: store, written: new(sync.Map)}
 	paused := &heldStore{Store: store, written: now.written, reached: make(chan struct{}), release: make(chan struct{})}
-	// The scope's fence would be at the top of the bucket, which may be out of reach.
+	// By default, the scope's fence would be at the top level of the bucket, which the user may not be allowed to access.
 	opts := &guard.Options{Root: strings.TrimSuffix(folder, "/"), Logger: o.Log}
 
 	const scope = "nightly/report"

@@ -64,7 +64,8 @@ func (e *Endpoint) BeginWrite() (end func()) {
 	}
 }
 
-// Announce has begin called whenever while becomes true, and its result when while becomes false.
+// Announce arranges for begin to be called whenever while becomes true, and for the function that
+// begin returns to be called when while becomes false.
 func (e *Endpoint) Announce(while func(Activity) bool, begin func() (end func())) {
 	e.activity.mu.Lock()
 	defer e.activity.mu.Unlock()
@@ -84,7 +85,7 @@ func (a *activity) announce() {
 	}
 }
 
-// observe follows uploads by their keys, so that a second try makes up for an abandoned first one.
+// observe tracks uploads by key, so that a retry replaces an abandoned first attempt.
 func (a *activity) observe(e gateway.Event) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

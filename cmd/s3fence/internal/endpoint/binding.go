@@ -19,8 +19,8 @@ import (
 // credentials outlive a restart of serve, and a fresh token would let them overwrite the work
 // of every owner in between.
 //
-// It is kept in the folder FILE.tokens, in a file named after the scope. That holds one line:
-// "b1", a hash of the access key, and the token. Other credentials are not bound.
+// It is kept in the directory FILE.tokens, in a file named after the scope. That holds one line: "b1",
+// a hash of the access key, and the token. Other credentials are not bound.
 type Binding struct {
 	// Token is zero until the credentials are bound.
 	Token guard.Token
@@ -35,8 +35,8 @@ const bindingVersion = "b1"
 
 func shortHash(s string) string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(s))) }
 
-// Bind returns the binding of a credentials file, which has key, to a token of scope. It fails
-// only if it can't create the folder. [Binding.Read] must follow.
+// Bind returns the binding of a credentials file, which has key, to a token of scope. It fails only if
+// it can't create the directory. [Binding.Read] must follow.
 func Bind(credentials string, key gateway.Key, scope string) (*Binding, error) {
 	dir := credentials + ".tokens"
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -107,7 +107,7 @@ func (b *Binding) StartAnew(err error) error { return SpentError{err, filepath.D
 // A SpentError means that serve can't write for the programs that hold its credentials.
 type SpentError struct {
 	error
-	// Tokens is the folder of the bindings.
+	// Tokens is the directory of the bindings.
 	Tokens string
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
-// A BypassCheck finds the objects that were written around a gateway: those under its prefixes that
+// A BypassCheck finds the objects that were written bypassing a gateway: those under its prefixes that
 // have no fence record, and that the store dates after the start.
 type BypassCheck struct {
 	prefixes []*guardedPrefix
@@ -78,8 +78,8 @@ func NewBypassCheck(ctx context.Context, o gateway.Options) (*BypassCheck, error
 	}
 }
 
-// NewQuickBypassCheck begins a check whose cost is limited. It returns at once, and reads the clocks
-// in the background.
+// NewQuickBypassCheck begins a check whose cost is limited. It returns immediately, and reads the
+// clocks in the background.
 func NewQuickBypassCheck(ctx context.Context, o gateway.Options) *BypassCheck {
 	c := &BypassCheck{prefixes: prefixesOf(o), quick: true}
 	ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
@@ -132,7 +132,7 @@ func fenceTime(ctx context.Context, o gateway.Options, tok guard.Token) time.Tim
 	return time.Time{}
 }
 
-// listedTime returns the time of an object, or zero if it can't be listed. Unlike the answer to a HEAD, a
+// listedTime returns the time of an object, or zero if it can't be listed. Unlike a HEAD response, a
 // listing may have fractions of a second.
 func listedTime(ctx context.Context, g *guard.Guard, key string) time.Time {
 	for l, err := range g.Store().List(ctx, guard.ListOptions{Prefix: key, Delimiter: "/"}) {
@@ -147,8 +147,8 @@ func listedTime(ctx context.Context, g *guard.Guard, key string) time.Time {
 // Quick reports whether the check is that of [NewQuickBypassCheck].
 func (c *BypassCheck) Quick() bool { return c.quick }
 
-// Find counts the objects that were written around the gateway, and names up to limit. An error says
-// why there may be more.
+// Find counts the objects that were written bypassing the gateway, and names up to limit. An error
+// says why there may be more.
 func (c *BypassCheck) Find(ctx context.Context, limit int) (n int64, urls []string, err error) {
 	if c.quick {
 		var cancel context.CancelFunc
@@ -196,7 +196,8 @@ func (p *guardedPrefix) isNew(modified time.Time) bool {
 	return !modified.Before(p.since)
 }
 
-// findFolderName looks at the key out beside the prefix out/, which an exclusive scope owns too.
+// findFolderName checks the key that equals the prefix without its slash, such as "out" for "out/". An
+// exclusive scope owns that key too.
 func (p *guardedPrefix) findFolderName(ctx context.Context, found func(url string)) error {
 	key, isFolder := strings.CutSuffix(p.prefix, "/")
 	if !isFolder || p.token.Home() == "" {
@@ -206,7 +207,7 @@ func (p *guardedPrefix) findFolderName(ctx context.Context, found func(url strin
 	if errors.Is(err, guard.ErrDenied) { // as for a role that is limited to out/*, which can't write it either
 		return nil
 	}
-	latest := info.LastModified.Truncate(time.Second).Add(time.Second - 1) // the answer to a HEAD is rounded down
+	latest := info.LastModified.Truncate(time.Second).Add(time.Second - 1) // the time in a HEAD response is rounded down
 	if unfenced && p.isNew(latest) && p.isNew(cmp.Or(listedTime(ctx, p.guard, key), latest)) {
 		found(info.URL)
 	}
@@ -222,7 +223,7 @@ func (p *guardedPrefix) stat(ctx context.Context, key string) (info guard.Info, 
 	return info, err == nil && info.Record == nil, err
 }
 
-// find looks at the objects under a prefix.
+// find checks the objects under a prefix.
 func (c *BypassCheck) find(ctx context.Context, p *guardedPrefix, found func(url string)) (stopped error) {
 	heads, hctx := errgroup.WithContext(ctx)
 	heads.SetLimit(16)

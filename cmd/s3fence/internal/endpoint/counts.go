@@ -8,7 +8,7 @@ import (
 )
 
 // Counts tally the requests to an endpoint. Failed counts the write requests that failed although
-// the guard did not refuse them.
+// s3fence did not refuse them.
 type Counts struct{ Writes, Refused, Failed, Reads int64 }
 
 type counts struct{ writes, refused, failed, reads atomic.Int64 }

@@ -20,8 +20,8 @@ import (
 	"github.com/s3fence/s3fence/internal/owner"
 )
 
-// An Endpoint answers on a port. It holds S3 requests until it is opened, since a listing must
-// not be answered while a former owner's writes can still land.
+// An Endpoint serves requests on a port. It holds S3 requests until it is opened, since a listing must
+// not be served while a previous owner's writes can still be applied.
 type Endpoint struct {
 	// URL is set by Listen.
 	URL string
@@ -54,7 +54,7 @@ func New(log *slog.Logger, probes bool) *Endpoint {
 // OpenListener returns a listener and its URL. A test on the fake clock replaces it, since a socket stops that clock.
 var OpenListener = listen
 
-// Listen starts to answer on an address that was loaded. checkOrigin decides who may use the probes.
+// Listen starts to accept requests on an address that was loaded. checkOrigin decides who may use the probes.
 func (e *Endpoint) Listen(ctx context.Context, at Address, checkOrigin func(*http.Request) error) error {
 	l, url, err := OpenListener(ctx, at.At, at.tls != nil)
 	if err != nil {
@@ -155,7 +155,7 @@ func (e *Endpoint) Observe(event gateway.Event) {
 	}
 }
 
-// Stale returns the error of the first write that was too late, or nil.
+// Stale returns the error of the first stale write, or nil.
 func (e *Endpoint) Stale() error {
 	if err := e.stale.Load(); err != nil {
 		return *err

@@ -18,7 +18,7 @@ func (h Command) tokenFromFile(c guard.Cure) []string {
 	return h.again([]string{"token"}, "--token", "@"+c.URL)
 }
 
-// leaveShared is a dry run, since the user has named only one folder of the scope.
+// leaveShared returns a dry run, since the user has named only one prefix of the scope.
 func (h Command) leaveShared(c guard.Cure) []string {
 	add := []string{"--dryrun", "--scope", c.Scope}
 	if !h.Root.Given {
@@ -30,7 +30,7 @@ func (h Command) leaveShared(c guard.Cure) []string {
 // maxListed is how many files a hint selects by name.
 const maxListed = 20
 
-// asFolderUpload returns the put -r for a put of several files, if they are in one folder.
+// asFolderUpload returns the put -r for a put of several files, if they are in one directory.
 func (h Command) asFolderUpload(guard.Cure) []string {
 	args := h.Cobra.Flags().Args()
 	files := args[:len(args)-1]

@@ -1,4 +1,4 @@
-// Package hint turns the cures of errors into advice, and into command lines that are ready to paste.
+// Package hint turns the fixes for errors into advice, and into command lines that are ready to paste.
 package hint
 
 import (
@@ -28,12 +28,12 @@ type Command struct {
 	File   string   // the source of the write that failed, if it is one of many
 
 	Token, Scope, Root Setting
-	Claimed            guard.Token // the token that the command made of its --number
+	Claimed            guard.Token // the token that the command derived from its --number
 	InRun              bool        // s3fence run has started the command
-	URLs               []string    // that the command was given; hints show them instead of the names of their scopes
+	URLs               []string    // the URLs that the command was given; hints show them instead of the names of their scopes
 	RootBucket         string      // empty if no root is known
 
-	// ScopeAt asks the store for a scope that owns a folder, or a part of it. It returns nil if it finds none.
+	// ScopeAt asks the store for a scope that owns a prefix, or a part of it. It returns nil if it finds none.
 	ScopeAt func(folder string) *guard.ExclusiveScope
 	// TraitsOf returns the traits of a command that a hint names. It must be set if Cobra is.
 	TraitsOf func(*cobra.Command) traits.Command
@@ -48,13 +48,13 @@ type Setting struct {
 	Variable bool // the variable is set
 }
 
-// hint returns the line for a cure and the line for its follow-up. Either may be empty.
+// hint returns the line for a fix and the line for its follow-up. Either may be empty.
 func (h Command) hint(c guard.Cure) (line, then string) {
 	if _, ofURL := scopename.Bucket(c.Scope); ofURL && c.Kind == guard.CureOwnPrefix {
-		return "", "" // it owns its URL, and nothing else
+		return "", "" // a URL scope can't own another prefix
 	}
 	for _, inside := range append(slices.Clip(h.URLs), "") { // most names need no URL
-		if url, ok := scopename.URL(c.Scope, inside); ok && c.Kind != guard.CureRunAgain { // whose token has the name
+		if url, ok := scopename.URL(c.Scope, inside); ok && c.Kind != guard.CureRunAgain { // CureRunAgain needs the name for its token
 			c.Scope = url
 		}
 	}
@@ -85,7 +85,7 @@ func (h Command) hint(c guard.Cure) (line, then string) {
 	case h.InRun && (c.Kind == guard.CureFreshToken || c.Kind == guard.CureTakeToken):
 		return "", "" // it would bypass the lease
 	case c.Kind == guard.CureFreshToken && h.Traits.Hosts != 0:
-		return "", "" // a deposed owner's programs would get it, or its job would displace the newer one
+		return "", "" // the programs of a fenced-out owner would get the token, or its job would displace the newer one
 	case c.Kind == guard.CureOwnPrefix && h.moves():
 		return withFlags(words, "to leave a source outside the scope where it is, use cp"), ""
 	case c.Kind == StartAnew:
@@ -100,7 +100,7 @@ func (h Command) hint(c guard.Cure) (line, then string) {
 	return "", then
 }
 
-// filled returns a command with placeholders, of which those that the cure knows are filled in.
+// filled returns the command in template, with the placeholders filled in for which c has values.
 func (h Command) filled(template string, c guard.Cure) []string {
 	args := strings.Fields(template)[1:]
 	known := map[string]string{"SCOPE": c.Scope, "URL": c.URL}
@@ -415,8 +415,8 @@ func (h Command) renumber(c guard.Cure) []string {
 	return h.other("init", args...)
 }
 
-// ownFolder adds the folder of a refused write to its exclusive scope. A whole bucket is for the
-// user to name: the scope could replace and delete every unfenced object there.
+// ownFolder adds the parent prefix of a refused write to its exclusive scope. A whole bucket is for
+// the user to name: the scope could replace and delete every unfenced object there.
 func (h Command) ownFolder(c guard.Cure) []string {
 	folder := ownableFolder(c.URL)
 	if folder == "" {
@@ -425,7 +425,7 @@ func (h Command) ownFolder(c guard.Cure) []string {
 	return h.other("init", "--scope", c.Scope, "--exclusive", folder)
 }
 
-// ownableFolder returns the folder of url, or "" if that is a whole bucket or no scope can own it.
+// ownableFolder returns the parent prefix of url, or "" if that is a whole bucket or no scope can own it.
 func ownableFolder(url string) string {
 	bucket, key, err := s3text.ParseURL(url)
 	folder := "s3://" + bucket + "/" + key[:strings.LastIndex(key, "/")+1]

@@ -12,8 +12,8 @@ import (
 	"github.com/s3fence/s3fence/transfer"
 )
 
-// maxHints limits the lines per kind of cure when each object has its own. Hints that
-// settle an unknown outcome are always printed, because nothing else can settle it.
+// maxHints limits the lines per kind of fix when each object has its own. Hints that settle an unknown
+// outcome are always printed, because nothing else can settle it.
 const maxHints = 5
 
 // A List holds the hints for one error or for the errors of many objects, without
@@ -24,21 +24,21 @@ type List struct {
 	more   map[guard.CureKind]int // lines that are left out
 	then   []string
 	advice []string // from an s3store.Cause
-	faults []string // the advice of cures, which is to be tried before their commands
+	faults []string // the advice of fixes, which is to be tried before their commands
 	steps  []scope.Step
 
-	// Cures that one command applies to all objects: the highest sequence, and the objects'
-	// scopes.
+	// Fixes that one command applies to all objects: the highest sequence, and the objects' scopes.
 	sequence guard.Cure
 	scopes   []guard.Cure
 }
 
-// AddError adds the way out of err, or else its cures or, if it has none, those of the underlying store error.
-// A lost lease gets both, since what has failed its heartbeats may fail the next lease too.
+// AddError adds the steps that resolve err, or else its fixes or, if it has none, those of the underlying
+// store error. A lost lease gets both kinds of fix, since whatever made its heartbeats fail may affect the
+// next lease too.
 func (l *List) AddError(h Command, err error, cures []guard.Cure) {
 	if steps := scope.WayOut(err, h.changed("number") || h.changed("numbered")); len(steps) > 0 {
 		l.steps = steps
-		return // the cures know only the scope that is in the way
+		return // the fixes consider only the conflicting scope
 	}
 	if c := s3store.CauseOf(err); c != nil && (len(cures) == 0 || errors.Is(err, guard.ErrLeaseLost)) {
 		cures = slices.Concat(c.Cures, cures)
@@ -60,7 +60,7 @@ func withAdvice(lines []string, line string) []string {
 	return append(lines, line)
 }
 
-// Add adds the cures of one error.
+// Add adds the fixes of one error.
 func (l *List) Add(h Command, cures []guard.Cure) {
 	for _, c := range cures {
 		l.faults = withAdvice(l.faults, c.Advice)
@@ -107,7 +107,7 @@ func (l *List) line(h Command, c guard.Cure) {
 	}
 }
 
-// alternative returns the line for a second way to follow a cure, or "" if there is none.
+// alternative returns the line for a second way to apply a fix, or "" if there is none.
 func (h Command) alternative(c guard.Cure) string {
 	var words string
 	var args []string
@@ -152,14 +152,15 @@ func (l *List) Lines(h Command, sent bool) (lines []string) {
 	return lines
 }
 
-// step words a step of a way out. Its command gets this one's common flags, but for a root that it has itself.
+// step returns the text of one recovery step. The step's command gets this command's common flags,
+// except --root if the step has its own.
 func (h Command) step(s scope.Step) string {
 	if s.Args == nil {
 		return s.Words
 	}
 	if s.Repeats() {
 		replaced := strings.TrimPrefix(s.Args[0], "--")
-		return command(s.Words, h.again([]string{replaced, "wait", "take-over"}, s.Args...)) // a number has no lease
+		return command(s.Words, h.again([]string{replaced, "wait", "take-over"}, s.Args...)) // a numbered scope has no lease
 	}
 	if slices.Contains(s.Args, "--root") {
 		h.Args = h.again([]string{"root"})

@@ -9,8 +9,9 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-// makeScope creates the scope that a command has missed. The writer of one object gets a shared scope,
-// since an exclusive one would refuse it whenever another writes beside it. All others own their folder.
+// makeScope returns the command that creates a missing scope. The writer of one object gets a shared
+// scope, since an exclusive one would refuse it whenever another job writes under the same prefix. All
+// other writers get an exclusive scope for their prefix.
 func (h Command) makeScope(c guard.Cure) []string {
 	switch {
 	case !h.choosesKind(c):
@@ -21,7 +22,7 @@ func (h Command) makeScope(c guard.Cure) []string {
 	return h.makeExclusive(c)
 }
 
-// makeOtherKind creates the kind of scope that [Command.makeScope] does not.
+// makeOtherKind returns the command that creates the kind of scope that [Command.makeScope] does not.
 func (h Command) makeOtherKind(c guard.Cure) (words string, args []string) {
 	switch {
 	case !h.choosesKind(c):
@@ -32,14 +33,14 @@ func (h Command) makeOtherKind(c guard.Cure) (words string, args []string) {
 	return "or, if it is new, make it shared instead of exclusive, for concurrent writers", h.makeShared(c)
 }
 
-// choosesKind reports whether the missing scope may be shared or exclusive. The scope of a URL is
-// exclusive, and a repair starts from a counter.
+// choosesKind reports whether the missing scope may be shared or exclusive. A URL scope is exclusive,
+// and a repair starts from a counter.
 func (h Command) choosesKind(c guard.Cure) bool {
 	_, ofURL := scopename.Bucket(c.Scope)
 	return !ofURL && !s3text.IsURL(c.Scope) && h.Traits.Scope != traits.Repairs
 }
 
-// makeShared also names the bucket, so that init proves it and says which limits it has.
+// makeShared also names the bucket, so that init tests it and says which limits it has.
 func (h Command) makeShared(c guard.Cure) []string {
 	bucket, _, _ := s3text.ParseURL(h.writtenURL(c))
 	return h.other("init", "--scope", cmp.Or(c.Scope, "SCOPE"), "s3://"+cmp.Or(bucket, "BUCKET"))
@@ -53,7 +54,7 @@ func (h Command) makeExclusive(c guard.Cure) []string {
 	return h.ownFolder(c)
 }
 
-// writtenURL returns the last URL among the command's own arguments, or else that of the cure.
+// writtenURL returns the last URL among the command's own arguments, or else that of the fix.
 func (h Command) writtenURL(c guard.Cure) string {
 	url := c.URL
 	for _, arg := range h.Cobra.Flags().Args() {

@@ -11,7 +11,8 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-// withOwner offers a write that names no owner the scope that owns its folder, or else that folder as a new one.
+// withOwner suggests a scope for a write that has no token or scope: the one that owns its prefix, or
+// else a new scope for that prefix.
 func (h Command) withOwner() (words string, args []string) {
 	folder := h.writtenFolder()
 	if h.Token.Given || h.Scope.Given || folder == "" {
@@ -21,7 +22,7 @@ func (h Command) withOwner() (words string, args []string) {
 	switch {
 	case holds(f, folder):
 		return h.asNextOwner(f)
-	case f != nil && h.WrittenFile() != "": // the folder would overlap f, and the file is offered instead
+	case f != nil && h.WrittenFile() != "": // the prefix would overlap f, and the file is offered instead
 		return "", nil
 	case h.mirrors():
 		return "or, in a pipeline, give the build's number as N, so that no older build can overwrite this one", h.again(nil, "--number", "N")
@@ -34,7 +35,8 @@ func (h Command) withOwner() (words string, args []string) {
 		h.again(aboutToken, "--scope", folder)
 }
 
-// withFileOwner offers a write that names no owner the scope of its one file, unless a scope owns its folder.
+// withFileOwner suggests the file's own scope for a single-file write that has no token or scope,
+// unless a scope owns the parent prefix.
 func (h Command) withFileOwner() (words string, args []string) {
 	file := h.WrittenFile()
 	if h.Token.Given || h.Scope.Given || file == "" || scope.Ownable(file) != nil {
@@ -50,7 +52,7 @@ func (h Command) withFileOwner() (words string, args []string) {
 	return "", nil
 }
 
-// holds reports whether f, which may be nil, owns the object or all of the folder at url.
+// holds reports whether f, which may be nil, owns the object or all of the prefix at url.
 func holds(f *guard.ExclusiveScope, url string) bool {
 	return f != nil && f.Covers(strings.TrimSuffix(url, "/"))
 }
@@ -80,7 +82,7 @@ func (h Command) asNextOwner(f *guard.ExclusiveScope) (words string, args []stri
 	if _, ofURL := scopename.Bucket(name); ofURL {
 		name = f.Owns[0]
 	}
-	if f.Issuer.Numbered() { // another pipeline's numbers could shut this one out
+	if f.Issuer.Numbered() { // another pipeline's numbers could fence this one out
 		return "this write is in scope " + name + ", which belongs to a pipeline; only in that pipeline, give the build's number as N",
 			h.again(aboutToken, "--scope", name, "--number", "N")
 	}
@@ -88,7 +90,7 @@ func (h Command) asNextOwner(f *guard.ExclusiveScope) (words string, args []stri
 		h.again(aboutToken, "--scope", name)
 }
 
-// writtenFolder returns the innermost folder that holds all that the command writes, or "" if there is none.
+// writtenFolder returns the longest prefix that contains everything that the command writes, or "" if there is none.
 func (h Command) writtenFolder() string {
 	if !h.Traits.Writes && !h.Traits.Deletes {
 		return ""
@@ -101,7 +103,7 @@ func (h Command) writtenFolder() string {
 	return folder
 }
 
-// folderOf returns the folder that an argument names, or that its object is in.
+// folderOf returns the prefix that an argument names, or that its object is in.
 func (h Command) folderOf(url string) string {
 	bucket, key, err := s3text.ParseURL(url)
 	if err != nil {
@@ -113,7 +115,7 @@ func (h Command) folderOf(url string) string {
 	return "s3://" + bucket + "/" + key[:strings.LastIndex(key, "/")+1]
 }
 
-// commonFolder returns the innermost folder that holds two others, or "" if their buckets differ.
+// commonFolder returns the longest prefix that contains both a and b, or "" if their buckets differ.
 func commonFolder(a, b string) (common string) {
 	for folder := range scopename.Folders(a) {
 		if strings.HasPrefix(b, folder) {

@@ -13,7 +13,7 @@ import (
 	"github.com/s3fence/s3fence/internal/scope"
 )
 
-// Cures for errors that are specific to the command line.
+// Fixes for errors that are specific to the command line.
 const (
 	AllowEmpty       guard.CureKind = "allow-empty"
 	AllowEmptySource guard.CureKind = "allow-empty-source"
@@ -48,7 +48,7 @@ const (
 	Help             guard.CureKind = "help"
 )
 
-// A remedy is the command-line form of a cure. Its words default to the cure's text.
+// A remedy is the command-line form of a fix. Its words default to the fix's text.
 type remedy struct {
 	words string
 	// command returns the arguments after the program name, or nil if no command applies.
@@ -111,8 +111,8 @@ var remedies = map[guard.CureKind]remedy{
 	}},
 	guard.CureOnePart: {flags: advice},
 	guard.CureProve: {flags: "s3fence init s3://BUCKET, then restart s3fence run or serve", command: func(h Command, c guard.Cure) []string {
-		// These commands may be about a scope that was left, which its init would replace. And where
-		// nobody has named an issuer, there may be none.
+		// These commands may be about a scope that was left, which its init would replace. If the user has
+		// named no issuer, none may exist.
 		if h.Traits.Scope == traits.Inspects && !h.Scope.Variable {
 			if h.changed("issuer") {
 				return h.other("init", c.URL)
@@ -272,7 +272,7 @@ func (Command) withoutWaits() (words string, args []string) {
 	return "no write waits if its scope is a URL: --scope s3://BUCKET/PREFIX/; for a prefix that this scope has written, convert the scope instead, as s3fence help init says", nil
 }
 
-// Kinds returns the kinds of cure that have a hint.
+// Kinds returns the kinds of fix that have a hint.
 func Kinds() []guard.CureKind { return slices.Sorted(maps.Keys(remedies)) }
 
 const (
@@ -283,17 +283,17 @@ const (
 // aboutToken lists the flags that select the token and identify the write under it.
 var aboutToken = []string{"token", "scope", "number", "sequence", "write-id"}
 
-// WalkFlags lists the flags that select the files of a folder.
+// WalkFlags lists the flags that select the files of a directory.
 var WalkFlags = []string{"include", "exclude", "exclude-from", "follow-symlinks", "no-follow-symlinks"}
 
-// ForClient formats a cure for a gateway's client. It is never a command: the client must
-// not see the arguments of this process.
+// ForClient formats a fix for a gateway's client. It is never a command: the client must not see the
+// arguments of this process.
 func ForClient(c guard.Cure) string {
 	return withFlags(c.String(), strings.Replace(remedies[c.Kind].flags, "--scope SCOPE", "--scope "+cmp.Or(c.Scope, "SCOPE"), 1))
 }
 
-// Outside tells a gateway's client what its exclusive scope owns. then follows the cure. steps are the
-// way out if the scope can't just get a second prefix.
+// Outside tells a gateway's client what its exclusive scope owns. then is appended to the fix. steps
+// say what to do if the scope can't just get a second prefix.
 func Outside(name string, owns []string, then string, steps ...scope.Step) string {
 	list := "it owns only " + strings.Join(owns, ", ")
 	if _, ofURL := scope.Bucket(name); ofURL || steps != nil {
@@ -302,7 +302,8 @@ func Outside(name string, owns []string, then string, steps ...scope.Step) strin
 	return list + "; " + ForClient(guard.Cure{Kind: guard.CureOwnPrefix, Scope: name}) + then
 }
 
-// saveProof proves the store again, and saves its profile where this command has looked for it.
+// saveProof returns the command that tests the store again, and saves its profile where this command
+// has looked for it.
 func (h Command) saveProof(c guard.Cure) []string {
 	if c.Root != "" && !h.changed("root") { // the home of an exclusive scope
 		return h.other("doctor", "--save", "--root", c.Root, c.URL)

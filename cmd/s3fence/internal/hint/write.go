@@ -66,7 +66,7 @@ func (h Command) nextSequence(c guard.Cure) []string {
 }
 
 func (h Command) sameWriteID(c guard.Cure) []string {
-	if h.many() || strings.HasSuffix(strings.Join(h.given("write-id"), " "), c.WriteID.String()) { // so the bytes differ
+	if h.many() || strings.HasSuffix(strings.Join(h.given("write-id"), " "), c.WriteID.String()) { // the id was already given, so the content differs
 		return nil
 	}
 	return h.with([]string{"write-id"}, "--write-id", c.WriteID.String())

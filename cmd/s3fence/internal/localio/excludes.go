@@ -64,7 +64,7 @@ func gitLines(text string) (rules transfer.Rules) {
 		end = "\r"
 	}
 	for line := range strings.SplitSeq(text, end) {
-		rule, _ := transfer.Exclude(line) // git refuses no line
+		rule, _ := transfer.Exclude(line) // git rejects no line
 		rules = append(rules, rule)
 	}
 	return rules

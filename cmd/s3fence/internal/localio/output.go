@@ -74,8 +74,8 @@ func Copy(ctx context.Context, w io.Writer, g *guard.Guard, key string, r Range,
 	return fmt.Errorf("get %s: %d %s written, but %s: %w", info.URL, n, english.PluralWord(int(n), "byte", ""), lack, err)
 }
 
-// Destination returns the file that dst means for key. A key never chooses the folder:
-// only its last part is used, and only if it is a plain file name.
+// Destination returns the file that dst means for key. A key never chooses the directory: only its
+// last part is used, and only if it is a plain file name.
 func Destination(dst, key string) (string, error) {
 	fi, err := os.Stat(dst)
 	switch {

@@ -15,7 +15,7 @@ import (
 	"github.com/s3fence/s3fence/transfer"
 )
 
-// Set returns the files of a folder that is to be published, sorted by name, and their total size.
+// Set returns the files of a directory that is to be published, sorted by name, and their total size.
 func Set(ctx context.Context, dir string, w transfer.Walk) (files []transfer.Entry, size int64, err error) {
 	for f, err := range transfer.Dir(dir).Files(ctx, w) {
 		if err == nil {

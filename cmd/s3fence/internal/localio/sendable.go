@@ -17,8 +17,8 @@ import (
 	"github.com/s3fence/s3fence/transfer"
 )
 
-// Rehearse yields each file of a folder, with the error that its upload under prefix would have with any token.
-// An error without a file ends it.
+// Rehearse yields each file of a directory, with the error that its upload under prefix would have with any
+// token. An error without a file ends it.
 func Rehearse(ctx context.Context, dir string, w transfer.Walk, prefix string) iter.Seq2[transfer.Result, error] {
 	return func(yield func(transfer.Result, error) bool) {
 		nth := 0

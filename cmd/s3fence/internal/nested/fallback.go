@@ -1,6 +1,6 @@
 package nested
 
-// A job may fall back on an s3fence command for a write that the run's endpoint has refused. The endpoint
+// A job may fall back on an s3fence command for a write that the run's gateway has refused. The gateway
 // does not see that command. So the run leaves a file with the refused operation, which the command marks.
 
 import (
@@ -19,7 +19,7 @@ func (r Run) fallbackFile(url string) string {
 	return r.file(fmt.Sprintf("fallback-%.16x", sha256.Sum256([]byte(url))))
 }
 
-// AwaitFallback notes that the endpoint has refused an operation at url.
+// AwaitFallback notes that the gateway has refused an operation at url.
 func (r Run) AwaitFallback(operation, url string) {
 	name := r.fallbackFile(url)
 	if !exists(name) {
@@ -43,7 +43,7 @@ func (r Run) noteFallback(url string) {
 	_ = f.Close()
 }
 
-// FellBack reports whether a command has written url since the endpoint refused the operation there.
+// FellBack reports whether a command has written url since the gateway refused the operation there.
 func (r Run) FellBack(operation, url string) bool {
 	text, err := os.ReadFile(r.fallbackFile(url))
 	return err == nil && strings.HasPrefix(string(text), operation+".")

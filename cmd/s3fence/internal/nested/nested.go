@@ -1,5 +1,5 @@
-// Package nested lets the s3fence commands inside a run tell it of their writes, which its endpoint
-// does not see. They leave notes in the run's private folder.
+// Package nested lets the s3fence commands inside a run notify it of their writes, which its gateway
+// does not see. They leave notes in the run's private directory.
 package nested
 
 import (
@@ -19,19 +19,18 @@ import (
 	"github.com/s3fence/s3fence/internal/storefault"
 )
 
-// A Run is the private folder of a run, or "" outside of one. A note for it goes to the runs around
-// it too.
+// A Run is the private directory of a run, or "" outside of one. A note for it goes to the runs around it too.
 type Run string
 
 // The names of the notes.
 const (
-	outer  = "outer" // has the folders of the surrounding runs
+	outer  = "outer" // has the directories of the surrounding runs
 	wrote  = "wrote"
 	synced = "wrote-sync"
 	inner  = "inner" // another run has started inside this one
-	// lost follows the name of [late], for a write that the scope's fence could not vouch for.
+	// lost is appended to the name from [late] for a write that found the scope's fence missing or behind an object.
 	lost = "-lost"
-	// changed follows it for a write to a store that has changed since its proof.
+	// changed is appended to that name for a write to a store that has changed since its store test.
 	changed = "-changed"
 )
 
@@ -41,7 +40,7 @@ func late(tok guard.Token) string {
 
 func (r Run) file(name string) string { return filepath.Join(string(r), name) }
 
-// A note is an empty file. One that [Run.Open] prepares holds notYet until it is made.
+// A note is an empty file. One that [Run.Open] prepares holds notYet until the note is set.
 var notYet = []byte("not yet\n")
 
 func exists(name string) bool {
@@ -54,9 +53,9 @@ func (r Run) noted(name string) bool {
 	return err == nil && info.Size() == 0
 }
 
-// Open prepares the folder before the run's command starts. other is the run whose command has started
-// this one, if any. What several commands change is made now, since they may run as several users,
-// and since only what exists now is restored if the folder is cleaned.
+// Open prepares the directory before the run's command starts. other is the run whose command has
+// started this one, if any. Files that several commands change are created now, since the commands may
+// run as different users, and since only what exists now is restored if the directory is cleaned.
 func (r Run) Open(other Run, tok guard.Token) error {
 	other.note(inner)
 	text, _ := json.Marshal(other.withOuter()) // they are strings
@@ -150,8 +149,8 @@ func (r Run) NoteSync() { r.note(synced) }
 func (r Run) Synced() bool { return r.noted(synced) }
 
 // Late returns [guard.ErrStale] if a newer owner has made a command's write under tok fail,
-// [guard.ErrStoreUnsafe] if a change of the store has, and
-// [guard.ErrFenceLost] if the fence of its exclusive scope was missing or below an object.
+// [guard.ErrStoreUnsafe] if a change of the store has, and [guard.ErrFenceLost] if the fence of its
+// exclusive scope was missing or had a lower number than an object.
 func (r Run) Late(tok guard.Token) error {
 	if r.noted(late(tok)) {
 		return fmt.Errorf("%w %s: a write of the command was refused, because scope %s has a newer owner", guard.ErrStale, tok.Label(), tok.Scope())
@@ -168,8 +167,8 @@ func (r Run) Late(tok guard.Token) error {
 // AwaitLate returns the first error of [Run.Late], or nil when ctx ends.
 func (r Run) AwaitLate(ctx context.Context, tok guard.Token) (err error) {
 	const interval = 500 * time.Millisecond
-	// It reports a note at the look after the one that found it, so that a run that has just woken
-	// notices first that its lease is lost.
+	// A note is reported one poll after it is found, so that a run that has just resumed first notices
+	// that its lease is lost.
 	for {
 		select {
 		case <-ctx.Done():

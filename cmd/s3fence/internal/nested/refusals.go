@@ -10,10 +10,11 @@ import (
 	"strings"
 )
 
-// A Refusal is a write that the guard refused.
+// A Refusal is a write that s3fence refused.
 //
 // Its note is a file that is named after the URL, and a later write to that URL removes it. The counters
-// are files that grow by one byte at a time, so that any number of commands can count in them at once.
+// are files that grow by one byte at a time, so that any number of commands can increment them
+// concurrently.
 type Refusal struct {
 	// URL is that of the object, or the destination of a command that was refused as a whole.
 	URL       string
@@ -29,7 +30,7 @@ const (
 	refusalsFolder = "refused"
 	allRefusals    = "refusals"
 	unnamed        = "refusals-unnamed" // those beyond MaxRefusals
-	// These show how many notes there should be, if the folder was cleaned.
+	// These show how many notes there should be, if the directory was cleaned.
 	notesMade    = "refusals-noted"
 	notesSettled = "refusals-settled"
 )
@@ -52,7 +53,7 @@ func (r Run) NoteRefusal(refusal Refusal) {
 	}
 }
 
-// writeNote makes or replaces a refusal's note.
+// writeNote creates or replaces a refusal's note.
 func (r Run) writeNote(name string, text []byte) error {
 	if f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
 		r.count(notesMade)
@@ -69,7 +70,7 @@ func (r Run) settle(name string) {
 }
 
 // hasRoom reports whether the run takes another note. Once it has been full it takes no more, which
-// spares a command with a million refusals from reading the folder for each.
+// spares a command with a million refusals from reading the directory for each.
 func (r Run) hasRoom() bool {
 	if r.counted(allRefusals) <= MaxRefusals {
 		return true

@@ -19,9 +19,9 @@ type State string
 const (
 	// writing means that a write is in progress.
 	writing State = "writers"
-	// Uploading means that the command's endpoint has a multipart upload open.
+	// Uploading means that the command's gateway has a multipart upload open.
 	Uploading State = "uploaders"
-	// Connected means that a client is connected to an endpoint that is Uploading.
+	// Connected means that a client is connected to a gateway that is Uploading.
 	Connected State = "clients"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/s3fence/s3fence/internal/scope"
 )
 
-// Init collects the steps of making a scope.
+// Init collects the steps of creating a scope.
 type Init struct {
 	Op           string   `json:"op"`
 	Issuer       string   `json:"issuer_url"`
@@ -28,13 +28,13 @@ type Init struct {
 	Tombstones   int64    `json:"tombstones_removed,omitempty"`
 	// Quiet is when the next owner can begin, if it has to wait.
 	Quiet time.Time `json:"quiet,omitzero"`
-	// URL and the fields below are set if a store was proven.
+	// URL and the fields below are set if a store was tested.
 	URL     string   `json:"url,omitempty"`
 	Verdict string   `json:"verdict,omitempty"`
 	Limits  []string `json:"limits,omitempty"`
 	proof.TimeLimits
 	Saved string `json:"saved,omitempty"`
-	// Proven is the time of the earlier proof, if the store was not tested again.
+	// Proven is the time of the earlier store test, if the store was not tested again.
 	Proven time.Time `json:"proven,omitzero"`
 	// Notes are about buckets that keep versions.
 	Notes []string `json:"notes,omitempty"`
@@ -82,7 +82,7 @@ func (j *Init) AddProof(url string, r proof.Result) {
 	j.Add("store %s", r.Text())
 }
 
-// DespiteProof returns what holds although the proof of the store at url has not passed.
+// DespiteProof returns notes on what remains true although the store test of url did not pass.
 func (j *Init) DespiteProof(url string, onAWS bool) (notes []string) {
 	made := j.IssuerID != ""
 	switch {

@@ -13,7 +13,7 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-// unseenBuilds is the limit of the look for running jobs.
+// unseenBuilds explains the limit of the check for running jobs.
 const unseenBuilds = "\na build with a --number holds no lease, and is seen only while it writes; one that is still running is refused, and its run ends"
 
 // Departure says what leaving a scope did, or would do.
@@ -49,7 +49,7 @@ func Departure(scope string, d admin.Departure, would bool) string {
 // shownScopes is how many scopes the text of leave -r names.
 const shownScopes = 20
 
-// Departures says what leaving all scopes in a folder did, or would do.
+// Departures says what leaving all scopes under a prefix did, or would do.
 func Departures(d scope.Departure, would bool) string {
 	folder := console.Printable(d.Folder)
 	n := Count(int64(len(d.Ended)), "scope")

@@ -1,4 +1,4 @@
-// Package report puts scopes, and what was done to them, into words and into JSON. The JSON is a
+// Package report formats scopes, and what was done to them, as text and as JSON. The JSON is a
 // contract: see docs/reference/json.md.
 package report
 
@@ -26,7 +26,7 @@ func Number(id guard.IssuerID, number int64) string {
 	return id.Label(number)
 }
 
-// name returns the URL that a scope is named after, if that can be told, and otherwise its name.
+// name returns the URL that a scope is named after, if that can be determined, and otherwise its name.
 func name(scope string, owns []string) string {
 	if url, ok := scopename.URL(scope, cmp.Or(owns...)); ok {
 		return console.Printable(url)
@@ -64,12 +64,12 @@ type Exclusive struct {
 	Owns []string `json:"owns,omitempty"`
 	// Writers are the owner's processes that hold a permit.
 	Writers []string `json:"writers,omitempty"`
-	// WaitsFor is set until the requests of a former owner are dead, at Quiet.
+	// WaitsFor is set until Quiet, when a previous owner's requests can no longer be applied.
 	WaitsFor string     `json:"waits_for,omitempty"`
 	Quiet    *time.Time `json:"quiet,omitempty"`
 }
 
-// NewExclusive describes a reading of a fence.
+// NewExclusive describes a fence as it was read.
 func NewExclusive(f *guard.ExclusiveScope) Exclusive {
 	j := Exclusive{Owns: f.Owns}
 	for _, p := range f.Permits {

@@ -87,7 +87,7 @@ func NewScope(st admin.ScopeStatus, explain func(error) Problem) Scope {
 		j.WaitsFor = "its writers"
 		j.Quiet = When(f.Waiting.Until)
 	}
-	if c := f.Claim; c != nil && !j.Left && c.Label() != "0" { // as the fence of a new numbered scope holds
+	if c := f.Claim; c != nil && !j.Left && c.Label() != "0" { // the fence of a new numbered scope holds 0
 		j.Claim = &claim{Token: c.Number, Number: Number(c.Issuer, c.Number), Issuer: c.Issuer.String()}
 	}
 	if r := st.Lease; !r.Version.IsZero() {

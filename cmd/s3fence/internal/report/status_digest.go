@@ -11,9 +11,9 @@ import (
 const mostListed = 20
 
 // A Digest holds back the scopes that need no attention, so that the text of status can sum up a large
-// number of them. Scopes with names have groups of their own, or the scopes of many files would hide them.
+// number of them. Named scopes have groups of their own, or the scopes of many files would hide them.
 type Digest struct {
-	// URL is the folder that the command names. Its own scope is not held back.
+	// URL is the prefix that the command names. Its own scope is not held back.
 	URL string
 
 	counts map[group]int64

@@ -1,4 +1,4 @@
 package rundir
 
-// isOurFolder is true, since each user has a folder of their own for temporary files.
+// isOurFolder is true, since each user has a directory of their own for temporary files.
 func isOurFolder(string) bool { return true }

@@ -1,9 +1,10 @@
-// Package rundir keeps the temporary folder of a run usable for its command: after the command has
+// Package rundir keeps the temporary directory of a run usable for its command: after the command has
 // dropped root, and after the temporary files were cleaned.
 //
-// A command of root may become any user, so no mode can tell it from a stranger. Its environment
-// can. So root's folder may be entered by everybody but listed by nobody else, and what is in it has
-// names that can't be guessed. The credentials are apart from the rest, whose names appear in messages.
+// A command started by root may become any user, so file modes can't distinguish it from other users'
+// processes. Only its environment can. Everybody may therefore enter root's directory, but nobody else
+// may list it, and its entries have names that can't be guessed. The credentials are kept apart from
+// the other files, whose names appear in messages.
 package rundir
 
 import (
@@ -21,27 +22,27 @@ import (
 	"github.com/s3fence/s3fence/guard/sequence"
 )
 
-// A Dir is the temporary folder of a run. It is safe for concurrent use.
+// A Dir is the temporary directory of a run. It is safe for concurrent use.
 type Dir struct {
-	// Notes is a folder that the command may write. Credentials is one that it may only read.
+	// Notes is a directory that the command may write. Credentials is one that it may only read.
 	Notes, Credentials string
 
 	top string
 
 	mu     sync.Mutex
-	kept   []*entry // folders before their contents
+	kept   []*entry // directories before their contents
 	closed bool
 }
 
-// An entry is a file or a folder that can be restored.
+// An entry is a file or a directory that can be restored.
 type entry struct {
 	name string
 	mode fs.FileMode
-	// content is nil for a folder. An open file outlasts its name, and has all changes until then.
+	// content is nil for a directory. An open file outlasts its name, and has all changes until then.
 	content *os.File
 }
 
-// Create creates a folder among the system's temporary files.
+// Create creates a directory among the system's temporary files.
 func Create() (*Dir, error) {
 	tmp, err := filepath.Abs(os.TempDir()) // the command may change directory
 	if err != nil {
@@ -69,8 +70,8 @@ func letEnter(name string) error {
 	return os.Chmod(name, 0o711)
 }
 
-// Share lets the command write a file or a folder in [Dir.Notes], whichever user it becomes. A folder
-// is sticky, like /tmp, so that the system does not let a link in it mislead root.
+// Share lets the command write a file or a directory in [Dir.Notes], whichever user it becomes. A
+// directory is sticky, like /tmp, so that the system does not let a link in it mislead root.
 func Share(name string) error {
 	info, err := os.Stat(name)
 	switch {
@@ -97,10 +98,10 @@ func (d *Dir) NewSequence() (string, error) {
 	return name, errors.Join(sequence.Create(name), os.WriteFile(lock, nil, 0o600), Share(name), Share(lock))
 }
 
-// lookEvery is how often a folder that is kept is checked.
+// lookEvery is how often a directory that is kept is checked.
 const lookEvery = 100 * time.Millisecond
 
-// Keep restores what is in the folder now whenever it is removed, until [Dir.Remove].
+// Keep restores what is in the directory now whenever it is removed, until [Dir.Remove].
 func (d *Dir) Keep() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -122,25 +123,25 @@ func (d *Dir) Keep() error {
 }
 
 func (d *Dir) watch() {
-	// It acts at the second look, since an rm -r that is still at work would fail at a new file.
+	// Restore only at the second check, since a new file would make an rm -r that is still running fail.
 	damaged := false
 	for open := true; open; {
 		time.Sleep(lookEvery)
 		d.mu.Lock()
 		open = !d.closed
 		if damaged {
-			_ = d.restore() // the next look tries again, and those who miss a file say so
+			_ = d.restore() // the next check retries, and a command that needs a missing file reports it
 		}
 		damaged = !damaged && len(d.missing()) > 0
 		d.mu.Unlock()
 	}
 }
 
-// Restore restores the folder now, instead of at the next look.
+// Restore restores the directory now, instead of at the next check.
 func (d *Dir) Restore() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	_ = d.restore() // those who miss a file say so
+	_ = d.restore() // a command that needs a missing file reports it
 }
 
 // missing returns the entries that are gone. The caller holds mu.
@@ -159,7 +160,7 @@ func (d *Dir) restore() error {
 	if len(gone) == 0 {
 		return nil
 	}
-	// The folder's name is public, so anybody may have taken it meanwhile.
+	// The directory's name is public, so anybody may have taken it meanwhile.
 	if gone[0].name != d.top && !isOurFolder(d.top) {
 		return fs.ErrExist
 	}
@@ -174,7 +175,7 @@ func (d *Dir) restore() error {
 	return nil
 }
 
-// restore brings e back. A file is written in the folder tmp first.
+// restore brings e back. A file is written in the directory tmp first.
 func (e *entry) restore(tmp string) error {
 	if e.content == nil {
 		if err := os.Mkdir(e.name, 0o700); err != nil {
@@ -198,7 +199,7 @@ func (e *entry) restore(tmp string) error {
 	return former.Close()
 }
 
-// Remove removes the folder for good.
+// Remove removes the directory, and stops restoring it.
 func (d *Dir) Remove() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -223,7 +224,7 @@ func Sequence(name string) func(context.Context) (int64, error) {
 	next := sequence.InFile(name)
 	return func(ctx context.Context) (n int64, err error) {
 		for range patience / lookEvery {
-			if _, err = os.Stat(name); err == nil { // otherwise next would make a lock that only this user can take
+			if _, err = os.Stat(name); err == nil { // otherwise next would create a lock that only this user can take
 				n, err = next(ctx)
 			}
 			if !errors.Is(err, fs.ErrNotExist) {

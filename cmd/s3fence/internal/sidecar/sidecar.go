@@ -1,5 +1,5 @@
-// Package sidecar keeps the scopes that a long-lived endpoint writes under: where it may write, and
-// the token that it resumes after a restart.
+// Package sidecar keeps the scopes that a long-lived gateway writes under: where it may write, and the
+// token that it resumes after a restart.
 package sidecar
 
 import (
@@ -16,12 +16,12 @@ import (
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
-// An Ownership is a scope that the endpoint writes under, and what it writes there.
+// An Ownership is a scope that the gateway writes under, and what it writes there.
 type Ownership struct {
 	Scope  string
 	Places []owner.Place
 	Found  *owner.Scope
-	// Hold, unless nil, has the lease taken with the token.
+	// Hold, unless nil, describes the lease to acquire with the token.
 	Hold *owner.Hold
 	// Token is zero until it is taken, unless it was Given. Next, unless nil, counts its sequence.
 	Token guard.Token
@@ -34,7 +34,7 @@ type Ownership struct {
 	Binding *endpoint.Binding
 	// Owner is set by [Ownership.Take].
 	Owner *owner.Owner
-	// Deposed is why a restarted endpoint can't resume its token.
+	// Deposed is why a restarted gateway can't resume its token.
 	Deposed error
 }
 
@@ -159,7 +159,7 @@ func (o *Ownership) session(ctx context.Context, g *guard.Guard) (*guard.Session
 	return g.ResumeSession(ctx, tok, &guard.SessionOptions{NoClaim: true, Next: o.Next})
 }
 
-// Close gives up what the endpoint holds. Its error is that of [owner.Owner.Close].
+// Close releases what the gateway holds. Its error is that of [owner.Owner.Close].
 func (o *Ownership) Close(ctx context.Context) (err error) {
 	if o.Owner != nil {
 		err = o.Owner.Close(ctx)

@@ -13,8 +13,8 @@ type arrival struct {
 	at     time.Time
 }
 
-// spread is how long a sender may take to get from us to the command's processes. A signal that is
-// for us alone is passed on that much later.
+// spread is how long a sender may take between signalling us and signalling the command's processes. A
+// signal that is for us alone is passed on that much later.
 const spread = 250 * time.Millisecond
 
 // maxWaiting is how many signals can wait for their turn.

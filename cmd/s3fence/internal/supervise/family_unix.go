@@ -21,8 +21,8 @@ type listed struct {
 	variable func(name string) string
 }
 
-// A family is a command's processes. They are told from others by their group, by their ancestors,
-// and by a variable of their environment.
+// A family is a command's processes. They are distinguished from others by their group, by their
+// ancestors, and by a variable of their environment.
 type family struct {
 	pid    int
 	leader int            // of the group in which the command began, unless that is ours
@@ -79,7 +79,7 @@ func (m members) terminate(targets []int) {
 }
 
 // whole returns the targets that are known without a list. Unless the command is in our group, they are
-// the group in which it began, and the one that it may have made since, as timeout and setsid do.
+// the group in which it began, and the one that it may have created since, as timeout and setsid do.
 func (f *family) whole() []int {
 	if f.shared {
 		return []int{f.pid}

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// echo is the time in which a second INT is taken for a copy of the first. Wrappers such as
-// timeout and npm pass on a signal that their command has got already.
+// echo is the time in which a second INT is treated as a copy of the first. Wrappers such as timeout
+// and npm pass on a signal that their command has got already.
 const echo = time.Second
 
 // Interruptible returns a context that ends when the process is asked to stop. The request may
@@ -33,7 +33,7 @@ func Interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
 	return ctx, cancel
 }
 
-// catchFirst cancels at the first interrupt, and stops catching them once its echo is over.
+// catchFirst cancels at the first interrupt, and stops catching them once the [echo] period has passed.
 func catchFirst(interrupts chan os.Signal, cancel func(), stopCatching func(chan<- os.Signal)) {
 	<-interrupts
 	cancel()

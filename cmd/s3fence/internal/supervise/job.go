@@ -54,7 +54,7 @@ type job struct {
 }
 
 const (
-	// lookEvery is how often we look whether processes are left.
+	// lookEvery is how often we check whether processes are left.
 	lookEvery = 50 * time.Millisecond
 	// suspendEvery is how often a suspension is repeated, since anybody may send CONT.
 	suspendEvery = time.Second
@@ -96,7 +96,7 @@ func (j *job) supervise(ctx context.Context) {
 	}
 }
 
-// nextLook fires when it is time to look at the processes again. It is nil if only events matter.
+// nextLook fires when it is time to check the processes again. It is nil if only events matter.
 func (j *job) nextLook() <-chan time.Time {
 	switch {
 	case j.exited && !j.suspended:
@@ -159,7 +159,7 @@ func (j *job) receive(ctx context.Context, a arrival) {
 	case j.state == lingering:
 		if asksToEnd(a.signal) {
 			time.Sleep(spread)
-			j.dropCopies(a.signal) // a copy would pass for a second request, which ends the wait
+			j.dropCopies(a.signal) // a copy would count as a second request, which ends the wait
 			j.hurry(ctx)
 		}
 	case j.suspended && asksToEnd(a.signal):
@@ -186,7 +186,7 @@ func (j *job) dropCopies(s os.Signal) {
 	}
 }
 
-// asksToEnd leaves out HUP, which many programs take for a request to reload.
+// asksToEnd leaves out HUP, which many programs treat as a request to reload.
 func asksToEnd(s os.Signal) bool {
 	return s == syscall.SIGINT || s == syscall.SIGTERM || s == syscall.SIGQUIT
 }
@@ -206,7 +206,7 @@ func (j *job) commandEnded(ctx context.Context) {
 		j.beginLingering(ctx)
 	case j.suspended:
 		j.killSuspended(ctx)
-	default: // they keep the lease and the endpoint while they finish
+	default: // the other processes keep the lease and the gateway while they finish
 		w := j.Writes()
 		if j.process.terminateRest() {
 			j.writesAtTerm = w
@@ -217,7 +217,7 @@ func (j *job) commandEnded(ctx context.Context) {
 
 // stop ends the job for a reason of ours. The first cause counts.
 func (j *job) stop(ctx context.Context, cause error) {
-	j.follow(ctx) // a run that was paused learns of the lapse and the loss at once
+	j.follow(ctx) // a run that was paused learns of the lapse and the loss at the same time
 	again := j.cause != nil
 	j.cause = cmp.Or(j.cause, cause)
 	switch {

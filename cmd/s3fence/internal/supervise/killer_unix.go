@@ -19,8 +19,8 @@ type helper struct {
 	input *os.File
 }
 
-// startHelper returns when the script is deaf to the signals that a job may get. It has files from
-// descriptor 3 on. The result is nil on a system without a shell.
+// startHelper returns when the script ignores the signals that a job may get. The script gets files
+// from descriptor 3 on. The result is nil on a system without a shell.
 func startHelper(script string, attr syscall.SysProcAttr, mark string, files ...*os.File) *helper {
 	stdin, input, err := os.Pipe()
 	if err != nil {
@@ -77,7 +77,7 @@ const canaryScript = `read -r command; read -r end; while sleep 1 && kill -0 $co
 // group, and keeps the killer's input open as we do.
 type tether struct {
 	killer, canary *helper
-	// commandGroup is the target for the group that the command leads or may make, or zero.
+	// commandGroup is the target for the group that the command leads or may create, or zero.
 	commandGroup int
 }
 

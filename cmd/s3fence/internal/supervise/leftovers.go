@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// Writes says how a job's writes stand.
+// Writes is the state of a job's writes.
 type Writes struct {
-	// Progress rises whenever a write begins or ends. Failed rises when one ends without success.
+	// Progress increases whenever a write begins or ends. Failed increases when one ends without success.
 	Progress, Failed int64
 	// Succeeded reports whether any write has succeeded. Until one has, a daemon may be the job itself, as under setsid.
 	Succeeded bool
@@ -21,7 +21,7 @@ type Writes struct {
 	// Uploading reports whether a multipart upload is open. Its writer may be preparing the next part,
 	// or may have died long ago.
 	Uploading bool
-	// Connected reports whether a client has a connection to the endpoint.
+	// Connected reports whether a client has a connection to the gateway.
 	Connected bool
 }
 
@@ -30,7 +30,7 @@ func (w Writes) unfinished() bool { return w.Busy || w.Uploading }
 // ErrCutOff means that the command has succeeded, but a process that it left could not finish its writes.
 var ErrCutOff = errors.New("a background process of the command was cut off before it had finished writing: let the command end it or wait for it, or allow it more time with --grace")
 
-// An overdueLeftover is [Options.Overdue] in other words, for a command that has itself ended in time.
+// An overdueLeftover is [Options.Overdue] with a different message, for a command that has itself ended in time.
 type overdueLeftover struct {
 	overdue    error
 	maxRuntime time.Duration
@@ -78,12 +78,12 @@ type remains struct {
 	// alive reports whether any process is left, and attached whether one of them is still in the
 	// command's session. A daemon detaches itself by leaving that session.
 	alive, attached bool
-	// leaderless reports whether one is in another session, whose leader has ended. Such a process may be no
-	// daemon: su -c makes a session for a whole script.
+	// leaderless reports whether one is in another session, whose leader has ended. Such a process need not
+	// be a daemon: su -c creates a session for a whole script.
 	leaderless bool
 }
 
-// A sighting is what one look at the leftovers has found.
+// A sighting is what one check of the leftovers has found.
 type sighting struct {
 	Writes
 	remains
@@ -129,8 +129,8 @@ func (l *leftovers) judge(s sighting) (over bool, cause error) {
 		l.awake = s.at
 	}
 	haveWritten := !l.wrote.IsZero()
-	// An open upload beside nothing but a silent daemon was abandoned. So was one that a command has
-	// left as it failed, and there is no success to report wrongly then.
+	// An open upload counts as abandoned if only an idle daemon remains. So does one that a failed command
+	// has left, since the run can't then report a false success.
 	uploading := s.Uploading && ((s.attached && !l.failed) || s.Connected || haveWritten)
 	late := s.at.After(l.limit)
 	cause = cmp.Or(s.loss, l.late)
@@ -156,10 +156,10 @@ func (l *leftovers) judge(s sighting) (over bool, cause error) {
 	return l.idle(s.at), nil
 }
 
-// idle reports whether they have run for a whole grace period without a write.
+// idle reports whether the leftovers have run for a whole grace period without a write.
 func (l *leftovers) idle(at time.Time) bool { return at.Sub(later(l.wrote, l.awake)) >= l.grace }
 
-// extended reports whether they have written after their first grace period.
+// extended reports whether the leftovers have written after their first grace period.
 func (l *leftovers) extended() bool { return l.wrote.After(l.since.Add(l.grace)) }
 
 func later(a, b time.Time) time.Time {
@@ -176,7 +176,7 @@ func (j *job) beginLingering(ctx context.Context) {
 	j.Log.DebugContext(ctx, "the command has ended", "exit", j.code)
 }
 
-// hurry answers a signal that tells us to end. The first may be the one that has ended the command.
+// hurry handles a signal that tells us to end. The first may be the one that has ended the command.
 func (j *job) hurry(ctx context.Context) {
 	j.leftovers.ask(time.Now())
 	if j.leftovers.asked == 1 && !j.suspended {
@@ -184,10 +184,9 @@ func (j *job) hurry(ctx context.Context) {
 	}
 }
 
-// linger looks at the leftovers once, and reports whether the job is over.
+// linger checks the leftovers once, and reports whether the job is over.
 func (j *job) linger(ctx context.Context) bool {
-	// In this order, a look sees the last write of a process that has ended, and the loss that has
-	// cancelled a write.
+	// In this order, a check sees the last write of a process that has ended, and the loss that has cancelled a write.
 	s := sighting{at: time.Now(), suspended: j.suspended}
 	s.remains = j.process.left()
 	s.Writes = j.Writes()

@@ -13,7 +13,8 @@ import (
 const usualPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 // LookPath finds a command as a shell does. Unlike [exec.LookPath], it works without PATH, and accepts
-// folders that are relative or begin with ~. The result has a folder, so it is not looked up again.
+// directories that are relative or begin with ~. The result has a directory, so it is not looked up
+// again.
 func LookPath(name string) (string, error) {
 	if filepath.Base(name) != name {
 		return exec.LookPath(name)

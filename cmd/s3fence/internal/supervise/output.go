@@ -19,7 +19,7 @@ type commandSource struct {
 	cancel context.CancelFunc
 	out    io.ReadCloser
 	err    error
-	// wait may be called by Close and by an abandoned Read at once. A second cmd.Wait would hang.
+	// wait may be called by Close and by an abandoned Read concurrently. A second cmd.Wait would hang.
 	wait    func() error
 	started atomic.Bool
 }
@@ -34,9 +34,9 @@ const (
 	busySignalDelay = 10 * time.Second
 )
 
-// Output returns the output of a command, and fails at once if the command can't be found. The
-// command starts at the first Read, so that its input is not older than a token that is taken
-// before. If it fails, the stream ends with an error instead of io.EOF, so that nothing is written.
+// Output returns the output of a command, and fails immediately if the command can't be found. The
+// command starts at the first Read, so that its input is not older than a token that is taken before.
+// If it fails, the stream ends with an error instead of io.EOF, so that nothing is written.
 func Output(ctx context.Context, argv []string, stdin io.Reader, stderr io.Writer) (io.ReadCloser, error) {
 	path, err := LookPath(argv[0])
 	if err != nil {
@@ -87,7 +87,7 @@ func (c *commandSource) Read(p []byte) (int, error) {
 }
 
 // waitForSignal returns how long to wait for a signal of our own once the command has failed. A command
-// that died of INT has most likely had it from the terminal, so ours is on its way.
+// that died of INT has most likely had it from the terminal, so ours is about to arrive.
 func waitForSignal(command *os.ProcessState) time.Duration {
 	if command != nil && command.Sys().(syscall.WaitStatus).Signal() == syscall.SIGINT {
 		return busySignalDelay

@@ -31,7 +31,7 @@ func forwarded() []os.Signal {
 // are strays.
 //
 // The command leads a group of its own if we lead ours, as it would in our place. Only a leader can signal
-// its group as -$$, and only a process that is no leader can call setsid without forking.
+// its group as -$$, and only a process that is not a leader can call setsid without forking.
 type process struct {
 	family
 	command *os.Process
@@ -47,7 +47,7 @@ type process struct {
 
 	termed, asked bool // the command has had TERM; it has had INT, HUP, QUIT or TERM
 	signalled     bool // a signal has ended it; this is set before ended gets its code
-	// These say what the other processes have had, from us or from the signal's sender.
+	// These say which signals the other processes have received, from us or from the signal's sender.
 	groupTermed, straysTermed, groupInterrupted bool
 }
 
@@ -65,8 +65,8 @@ func start(cmd *exec.Cmd, o Options) (*process, error) {
 	group := syscall.SysProcAttr{Setpgid: !p.shared, Pgid: p.leader}
 	cmd.SysProcAttr = &group
 	viaShell(cmd)
-	// The command may stop our group at once, by reading the terminal. A thread of ours that is starting
-	// a process can't stop, so the shell would not see the job as stopped.
+	// The command may stop our group immediately, by reading the terminal. A thread of ours that is
+	// starting a process can't stop, so the shell would not see the job as stopped.
 	p.outside = newWitness(syscall.SysProcAttr{Setpgid: true}, p.mark)
 	if !commandLeads {
 		p.inside = newWitness(group, p.mark)
@@ -82,7 +82,7 @@ func start(cmd *exec.Cmd, o Options) (*process, error) {
 	p.pid = cmd.Process.Pid
 	p.leader = cmp.Or(p.leader, p.pid)
 	p.tether.commandStarted(p.pid)
-	if commandLeads { // its group exists only now, so the witness misses a signal of the first moment
+	if commandLeads { // its group exists only now, so the witness misses a signal sent right after the start
 		p.inside = newWitness(syscall.SysProcAttr{Setpgid: true, Pgid: p.pid}, p.mark)
 	}
 	ended := make(chan int, 1)
@@ -137,7 +137,7 @@ func exitStatus(s syscall.WaitStatus) int {
 }
 
 // signal passes a signal on to the group, and TERM to the strays too. It leaves out those that have
-// got the signal from its sender. settled is called when the sender has had its time.
+// got the signal from its sender. settled is called once the sender has had time to signal the others.
 func (p *process) signal(a arrival, settled func()) {
 	sig := a.signal.(syscall.Signal)
 	switch {
@@ -145,7 +145,7 @@ func (p *process) signal(a arrival, settled func()) {
 	case sig == syscall.SIGCONT && p.suspension != nil:
 	case (sig == syscall.SIGWINCH || sig == syscall.SIGCONT) && p.single:
 		_ = p.command.Signal(sig) // it may have ended
-	case sig == syscall.SIGCONT: // no witness sees this or the next
+	case sig == syscall.SIGCONT: // no witness sees CONT or WINCH
 		m := p.members()
 		m.wake(m.group)
 	case sig == syscall.SIGWINCH:
@@ -179,7 +179,7 @@ func (p *process) signalOnce(sig syscall.Signal, arrived time.Time) {
 	default:
 		p.signalGroup(m, sig, groupGotIt)
 		told = m.group
-		if slices.Contains(m.strays, p.pid) && inOurSession(p.pid) && !allGotIt() { // the command has made a group of its own, as timeout does
+		if slices.Contains(m.strays, p.pid) && inOurSession(p.pid) && !allGotIt() { // the command has created a group of its own, as timeout does
 			send([]int{-p.pid}, sig)
 			told = append(told, -p.pid)
 		}
@@ -287,11 +287,11 @@ func send(targets []int, sig syscall.Signal) {
 	}
 }
 
-// left looks at the processes that the command has left.
+// left checks the processes that the command has left.
 func (p *process) left() remains {
 	p.tether.forgetEmptyGroup()
 	m := p.members()
-	if m.unlisted { // our helpers would pass for processes of the job
+	if m.unlisted { // our helpers would count as processes of the job
 		p.inside.close()
 		p.tether.close()
 		alive := p.members().alive

@@ -22,12 +22,12 @@ type Options struct {
 	// After MaxRuntime, unless that is zero, the job is stopped with the cause Overdue.
 	MaxRuntime time.Duration
 	Overdue    error
-	// Stopping is called before a job that is stopped gets TERM. target is "the command", or words for
-	// what that has left.
+	// Stopping is called before a job that is stopped gets TERM. target is "the command", or a description
+	// of its background processes.
 	Stopping func(cause error, target string)
 	// Lapse says when the processes must be suspended. It must not begin unless [CanSuspend].
 	Lapse *Lapse
-	// Writes says how the job's writes stand.
+	// Writes returns the state of the job's writes.
 	Writes func() Writes
 	// Left is called with the names of the processes that go on after Run. Once the job has written or synced, it is not
 	// called if they are idle and their sessions have living leaders among them, as that of ssh-agent has.

@@ -70,8 +70,8 @@ func stopAndWait(pid int, deadline time.Time) {
 	}
 }
 
-// wakeParents continues the parents that have stopped themselves after a suspension. script does that
-// in any order of the signals, because it still finds the SIGCHLD of its child's stop. A stopped
+// wakeParents continues the parents that have stopped themselves after a suspension. script(1) does
+// that in any order of the signals, because it still finds the SIGCHLD of its child's stop. A stopped
 // process without a child is continued too: it may be such a parent, whose child has ended.
 func (p *process) wakeParents() {
 	send(p.members().stalled, syscall.SIGCONT)

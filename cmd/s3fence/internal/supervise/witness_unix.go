@@ -25,8 +25,8 @@ type witness struct {
 	got    map[syscall.Signal]time.Time
 }
 
-// newWitness returns a witness whose processes have the mark. A surrounding run then takes them for
-// a part of our command, and signals both or neither.
+// newWitness returns a witness whose processes have the mark. A surrounding run then treats them as
+// part of our command, and signals both or neither.
 func newWitness(attr syscall.SysProcAttr, mark string) *witness {
 	w := &witness{attr: attr, mark: mark, got: make(map[syscall.Signal]time.Time)}
 	w.mu.Lock()
@@ -52,7 +52,7 @@ func (w *witness) saw(sig syscall.Signal, at time.Time) bool {
 	return w.replace() == sig
 }
 
-// renew takes note of a signal that is on its way to the witness.
+// renew records a signal that was just sent to the witness.
 func (w *witness) renew() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -66,7 +66,7 @@ func (w *witness) forget(sig syscall.Signal) {
 	delete(w.got, sig)
 }
 
-// replace starts another idle process, ends the former one, and returns the signal that it had got,
+// replace starts another idle process, ends the previous one, and returns the signal that it had got,
 // or -1. The caller holds mu.
 func (w *witness) replace() syscall.Signal {
 	former := w.idler

@@ -4,7 +4,7 @@ package traits
 
 // Command describes a command. The zero value is one that reads, and needs no scope.
 type Command struct {
-	Writes    bool // it puts new bytes at its destination
+	Writes    bool // it writes new content to its destination
 	Deletes   bool // it deletes the objects at its first argument
 	Downloads bool // it copies objects to a local path
 	// Destination returns the argument that names the objects which the command changes. It is nil
@@ -17,14 +17,14 @@ type Command struct {
 	NeedsExistingStore bool
 }
 
-// A Shape says what a command takes its destination for.
+// A Shape says how a command interprets its destination.
 type Shape int
 
 // The shapes of a destination.
 const (
-	Object  Shape = iota // one object, or with -r a folder
-	Mirror               // a folder that is compared with the source; either may be local
-	Dataset              // a folder in which each try writes other keys
+	Object  Shape = iota // one object, or with -r a prefix
+	Mirror               // a prefix or a directory that is compared with the source
+	Dataset              // a prefix under which each attempt writes different keys
 )
 
 // Hosts says whose writes a command guards. A command that hosts programs waits out outages.
@@ -41,7 +41,7 @@ type Scope int
 
 // The uses of a scope. The start-up resolves a URL for the first three. For the others the command does.
 const (
-	TakesToken Scope = iota + 1 // the first use of a URL makes its scope
+	TakesToken Scope = iota + 1 // the first use of a URL creates its scope
 	UsesLease                   // the scope must exist, and the one argument stands for --scope
 	Reads                       // the scope need not exist
 	Makes
@@ -49,7 +49,7 @@ const (
 	Inspects // the scope may have been left
 )
 
-// Argument returns the Destination of a command whose argument at index i is that.
+// Argument returns the Destination of a command that changes the objects at argument i.
 func Argument(i int) func([]string) string {
 	return func(args []string) string {
 		if i >= len(args) {
