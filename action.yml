@@ -7,13 +7,13 @@ branding:
 
 inputs:
   source:
-    description: The local directory to upload. Not needed if you set the run input.
+    description: The local directory to mirror to the destination. Not needed if you set the run input.
     default: ""
   destination:
     description: The S3 URL of the bucket or prefix to deploy to, such as s3://www/.
     required: true
   run:
-    description: A Bash script to run instead of s3fence sync. Its writes to the destination go through the s3fence gateway, which refuses them once a newer run has taken over.
+    description: A Bash script to run instead of s3fence sync. It runs under s3fence run, which refuses its writes to the destination once a newer run has taken over. A client that sets its own S3 endpoint bypasses this protection.
     default: ""
   args:
     description: Additional arguments for s3fence sync, such as --delete. If you set the run input, they are passed to s3fence run instead. Quote them as in a shell.

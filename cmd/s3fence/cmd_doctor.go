@@ -28,9 +28,10 @@ sends many concurrent writes to them, and deletes them. It changes no bucket set
 
 One test stalls a request midway, and the store can take up to two minutes to time it out.
 --quick skips that test, so it can't verify the features that depend on request expiry:
-exclusive scopes and time-limited replacement of small objects. With --save, a quick run
-keeps an earlier result of that test if the result came from the same endpoint. On a slow
-store, each repeating test stops starting new rounds after 15 seconds.
+exclusive scopes and time-limited replacement (overwriting small objects safely without
+SSE-KMS). With --save, a quick run keeps an earlier result of that test if the result came
+from the same endpoint. On a slow store, each repeating test stops starting new rounds
+after 15 seconds.
 
 If the bucket has a default Object Lock retention, doctor requests a 20-second retention
 for its test objects and waits for it to end. If that request is not allowed, pass

@@ -45,8 +45,9 @@ for the URL, with or without --numbered. Old tokens are still refused, but every
 uses the URL can become the owner again.
 
 A name as --scope creates a named scope. Init creates the DynamoDB table and the scope's
-counter, with a new issuer id, unless they already exist. It never resets a counter. With
-the embedded store (--local), init works the same way but is optional.
+counter, with a new issuer id, unless they already exist. With --issuer
+s3://BUCKET/PREFIX, the counter is stored there and no table is created. Init never resets
+a counter. With the embedded store (--local), init works the same way but is optional.
 
 A named scope is shared by concurrent writers, unless you list the prefixes that it owns
 with --exclusive. An exclusive scope has one owner at a time, really deletes objects
@@ -65,13 +66,13 @@ With --numbered, the scope has no counter and init creates no table. Instead, ea
 passes its own --number, such as a build number. The fence is stored under --root, which
 defaults to the top level of the bucket.
 
-If earlier scopes used the same prefixes and were ended with "s3fence leave", a numbered
-scope starts at their last number, so that older builds are still refused. This does not
-apply if the old and the new scope are both named. Init can find an earlier shared scope
-only through its remaining objects, so in that case pass the number that leave printed.
-With --number N, the scope instead refuses all builds up to N, and with --number 0 it
-refuses none. If N is below the earlier scopes' last number, init asks for confirmation
-unless you pass --yes.
+If earlier scopes used the same prefixes and were ended with "s3fence leave", an exclusive
+numbered scope starts at their last number, so that older builds are still refused. This
+does not apply if the old and the new scope are both named. Init can find an earlier
+shared scope only through its live objects, so in that case pass the number that leave
+printed. With --number N, the scope instead refuses all builds up to N, and with --number
+0 it refuses none. If N is below the earlier scopes' last number, init asks for
+confirmation unless you pass --yes.
 
 --number also rebuilds a lost or damaged fence. The number must be above the highest one
 in use, which init prints. The next owner of an exclusive scope then waits for up to 13
@@ -79,13 +80,15 @@ minutes.
 
 With a URL argument, init also runs the store test and saves the result for all writers. A
 store other than AWS needs this once, before the first write. The test takes up to two
-minutes, mostly to check request expiry, which time-limited replacement of small objects
-depends on. --quick skips that check and takes a few seconds. In both cases, init runs the
-short concurrency tests of doctor --quick.
+minutes, mostly to check request expiry, which exclusive scopes and time-limited
+replacement (overwriting small objects safely without SSE-KMS) depend on. --quick skips
+that check and takes a few seconds. In both cases, init runs the short concurrency tests
+of doctor --quick.
 
 Init does not test a store again if the same version of the test has passed at the same
-endpoint. To repeat the test, for example after upgrading the store, run doctor --save. If
-an identical result was saved using another issuer, init keeps it.`,
+endpoint, unless the saved result lacks a check that is now needed. To repeat the test,
+for example after upgrading the store, run doctor --save. If an identical result was saved
+using another issuer, init keeps it.`,
 		Example: `  # 1. create a scope after leave, or for a job whose role may not run the store test
   s3fence init --scope s3://bucket/nightly/
 

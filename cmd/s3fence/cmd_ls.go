@@ -26,10 +26,12 @@ tombstones (the placeholders for deleted objects), because checking would take a
 listing. With -r, ls lists the objects at all levels and shows no prefixes.
 
 The columns are the modification time (UTC), size in bytes, token, scope, state and key. A
-token of 48.3 means the third write with token 48. The state appears only for an object
-that is deleted, unfenced (has no token metadata) or corrupt. The key is relative to the
-last slash in URL; with -r, it is the whole key. A dash means that a value does not apply.
-Control characters in keys are escaped; --json prints the exact keys.
+token of 48.3 means the third write with token 48. In a numbered scope, the dot separates
+the build number from the attempt, so the third write with 41.2 is shown as 41.2#3. The
+state appears only for an object that is deleted, unfenced (has no token metadata) or
+corrupt. The key is relative to the last slash in URL; with -r, it is the whole key. A
+dash means that a value does not apply. Control characters in keys are escaped; --json
+prints the exact keys.
 
 Ls exits with code 1 if nothing matches, unless URL names only a bucket. The state of the
 objects does not affect the exit code. s3fence's own objects are hidden unless URL is

@@ -62,7 +62,8 @@ When it reads from a pipe, put can't tell whether the producer finished or crash
 may upload truncated output. With set -o pipefail, a script sees the failure only after
 the object was written. Use --from-command instead: it runs the command, and writes
 nothing if the command fails. Empty input replaces an existing object only with
---allow-empty. It is an error if standard input is absent (closed, or the null device).
+--allow-empty. Without that flag, it is also an error if standard input is absent (closed,
+or the null device).
 
 With --state FILE, put caches the objects' ETags, so that the next run needs only one
 request for each write.

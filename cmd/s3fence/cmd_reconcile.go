@@ -55,7 +55,7 @@ func newReconcileCommand(a *app) *command {
 		Long: `Reconcile repairs a counter that has stopped issuing tokens. That happens when its
 DynamoDB table was restored from a backup or recreated, when its S3 object was copied or
 deleted, or when it issued a number that was already claimed. Stop all of the scope's
-writers first.
+writers first, and keep them stopped until reconcile has finished.
 
 Reconcile reads the scope's fence, the object that records the highest claimed token. The
 fence is under --root, which defaults to the top level of each --scan bucket. With --scan
@@ -70,8 +70,8 @@ or, if there is no fence, from the objects.
 A counter that had a different issuer id, or was restored or copied, takes over the id of
 the original counter. The original must be permanently gone: its table or object deleted,
 or the scope's item removed from the table. Otherwise, two counters with the same id would
-issue identical tokens. Reconcile can't check this. If the original still exists, point
---issuer at it instead of reconciling.
+issue identical tokens. Reconcile can't check whether the original still exists. If it
+does, point --issuer at it instead of reconciling.
 
 Scan every location that the scope writes to, because a number that was issued but never
 claimed is recorded only in objects. Without --scan, numbers in use may be issued again. A

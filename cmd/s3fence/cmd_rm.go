@@ -24,7 +24,7 @@ such as one given as a URL, this is a real S3 delete, whether or not s3fence wro
 object. In a versioned bucket, older versions remain.
 
 In a shared scope, a real delete would also remove the object's token, so an older owner
-could recreate the object. Instead, if its token is higher than the object's, rm replaces
+could recreate the object. Instead, if your token is higher than the object's, rm replaces
 the object with a tombstone: a small placeholder that holds the token. Readers that use
 s3fence treat a tombstone as not found. In a shared scope, rm refuses an object that has
 no token metadata, so run "s3fence adopt" on it first.

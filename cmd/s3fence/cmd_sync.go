@@ -43,13 +43,14 @@ s3://BUCKET/PREFIX. Sync transfers each file that is missing or different in DST
 uploads use one fencing token.
 
 If a file and its object have the same size, sync compares their content. Timestamps are
-not enough, because an older owner's delayed upload has a newer timestamp. --state caches
-the result, so that unchanged files are not read again. See docs/reference/sync.md for the
-number of requests.
+not enough, because an older owner's delayed upload has a newer timestamp. A download also
+replaces a file whose timestamp differs from its object's. --state caches the result of
+the comparison, so that unchanged files are not read again. See docs/reference/sync.md for
+the number of requests.
 
 For a deploy, just pass the build number as --number. DST is then the scope, and older
-builds are refused. If you have no build numbers, also pass DST as --scope, or call sync
-inside "s3fence run".
+builds are refused. If you have no build numbers, pass DST as --scope instead, or call
+sync inside "s3fence run".
 
 With --delete, sync deletes anything in DST that is not in SRC. In a shared scope, each
 delete leaves a tombstone (see "s3fence help rm"); in an exclusive scope or a directory,
