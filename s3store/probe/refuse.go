@@ -21,7 +21,7 @@ func wantRefused(err error) (finding, error) {
 	case refused, conflict:
 		return found(Pass, "%s", words(err)), nil
 	case unsupported, rejected:
-		return found(Fail, "answered %s", words(err)), nil
+		return found(Fail, "returned %s", words(err)), nil
 	}
 	return finding{}, err
 }
@@ -173,11 +173,11 @@ func (p *probe) checksumRefused(ctx context.Context) (finding, error) {
 	case none, failed:
 		return finding{}, err
 	case unsupported:
-		return found(Warn, "answered %s", words(err)), nil
+		return found(Warn, "returned %s", words(err)), nil
 	}
-	if _, err := p.Store.Head(ctx, key, guard.HeadOptions{}); !errors.Is(err, guard.ErrNotFound) {
-		if err != nil {
-			return finding{}, err
+	if _, headErr := p.Store.Head(ctx, key, guard.HeadOptions{}); !errors.Is(headErr, guard.ErrNotFound) {
+		if headErr != nil {
+			return finding{}, headErr
 		}
 		return found(Warn, "a wrong CRC-32C returns %s, but the object exists", words(err)), nil
 	}
@@ -210,7 +210,7 @@ func (p *probe) conditionalDelete(ctx context.Context) (finding, error) {
 		if a := judge(err); a == none || a == failed {
 			return finding{}, err
 		}
-		return found(Info, "even the right If-Match is answered with %s", words(err)), nil
+		return found(Info, "even the right If-Match gets %s", words(err)), nil
 	}
 	both, rounds, err := p.deleteRace(ctx)
 	if both > 0 {
@@ -278,7 +278,7 @@ func (p *probe) conditionalCopy(ctx context.Context) (finding, error) {
 		if err == nil {
 			word = "ignored"
 		} else if judge(err) != refused {
-			word = "answered " + words(err)
+			word = "returned " + words(err)
 		}
 		got = append(got, fmt.Sprintf("%s %s", c.name, word))
 	}
