@@ -31,7 +31,7 @@ if MINIO:  # the embedded store has no client but s3fence
 
         with s3fence.guard(url):
             own.put_object(Bucket=bucket, Key="reports/data", Body=b"")
-        assert f"written around the guard: '{url}data';" in caplog.text
+        assert f"written without s3fence: '{url}data';" in caplog.text
 
         with pytest.raises(s3fence.Error, match=f"guard: '{url}more';"), s3fence.guard(url, check_bypass=True):
             own.put_object(Bucket=bucket, Key="reports/more", Body=b"")

@@ -1,4 +1,4 @@
-"""Write to S3 under a fencing token, so that a late writer can't overwrite a newer owner's work.
+"""Write to S3 under a fencing token, so that a stale writer can't overwrite a newer owner's work.
 
 with s3fence.guard("s3://bucket/reports/") as owner:
     owner.client().put_object(Bucket="bucket", Key="reports/today.csv", Body=b"...")

@@ -1,4 +1,4 @@
-"""The arguments of `guard`, as flags of `s3fence serve`."""
+"""Conversion of the arguments of `guard` to flags of `s3fence serve`."""
 
 import base64
 import hashlib
@@ -10,11 +10,11 @@ import time
 from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta
 
-_LONGEST_WAIT = 100 * 365 * 86400  # a Go duration ends at 292 years
+_LONGEST_WAIT = 100 * 365 * 86400  # a Go duration is at most 292 years
 
 
 class _Default(int):
-    """A default value that can be told apart from an equal argument."""
+    """A default value that can be distinguished from the same value passed explicitly."""
 
 
 DEFAULT_WAIT = _Default(0)
@@ -127,16 +127,16 @@ _FLAG = re.compile(rf"\bs3fence \w+ .*|(?<![\w/-])--({'|'.join(_NAMES)})(?![\w-]
 
 
 def with_names(message: str) -> str:
-    """Return a message of serve's with the arguments of `guard` in place of flags, except in a command line."""
+    """Replace the flags in a message from serve with the argument names of `guard`, except in command lines."""
     return _FLAG.sub(lambda found: _NAMES[found[1]] if found[1] else found[0], message)
 
 
 def with_url(message: str, flags: Sequence[str]) -> str:
-    """Return a message with the URL that `guard` was given in place of the name that is derived from it."""
+    """Replace a URL scope's internal name in a message with the URL that was passed to `guard`."""
     scope = flags[0].removeprefix("--scope=")
-    # A hash of the folder's URL ends that name, and tells it from others, such as a surrounding run's.
+    # The name ends in a hash of the URL, which distinguishes it from other scopes, such as an enclosing run's.
     folder = os.fsencode(scope.removesuffix("/") + "/")
     end = base64.b32encode(hashlib.sha256(folder).digest())[:12].decode().lower()
     name = rf"s3fence/(url/[\w./-]*/{end}|gen/[\w./-]*/{end[:8]}-\d+)\b"
-    fence = rf"s3://[^/\s]+/\.s3fence/scopes/{name}\.json"  # a refused claim names it
+    fence = rf"s3://[^/\s]+/\.s3fence/scopes/{name}\.json"  # appears in the error for a refused claim
     return re.sub(rf"(?<=scope ){name}|(?<=for ){fence}", lambda _: scope, message)

@@ -1,5 +1,8 @@
 class Error(Exception):
-    """s3fence refused or failed. `reason` is a word from the command's JSON, such as "replayed"."""
+    """s3fence refused an operation, or the operation failed.
+
+    `reason` identifies the cause, such as "replayed", as in the JSON output of the s3fence command.
+    """
 
     __module__ = "s3fence"
 
@@ -9,13 +12,13 @@ class Error(Exception):
 
 
 class Stale(Error):
-    """This owner is late: a newer one has written or claimed the scope, or the lease is lost. Stop."""
+    """A newer owner has written the object or claimed the scope, or the lease was lost. Stop writing."""
 
     __module__ = "s3fence"
 
 
 class LeaseHeld(Error):
-    """Another owner holds the scope. The block has not begun."""
+    """Another owner holds the scope's lease, so the body of the `with` block did not run."""
 
     __module__ = "s3fence"
 

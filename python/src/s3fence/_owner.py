@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from botocore.config import Config
     from types_boto3_s3 import S3Client
 
-_REGION = "us-east-1"  # a client needs a region to sign, and the endpoint accepts any
+_REGION = "us-east-1"  # a client needs a region to sign, and the gateway accepts any
 
 
 class _Secrets(dict[str, Any]):
@@ -29,13 +29,13 @@ class _Secrets(dict[str, Any]):
 
 
 class Owner:
-    """The owner of a scope, for the length of a `guard` block."""
+    """The owner of a scope, for the duration of a `guard` block. It provides clients whose writes are guarded."""
 
     scope: str
     number: str
     """The token's number as messages show it: "48", or "41.2" in a numbered scope."""
     token: str
-    """The token, with which other processes join this owner: `guard(scope, token=...)`."""
+    """The fencing token. Other processes can write as this owner by passing it to `guard(scope, token=...)`."""
     endpoint_url: str
 
     def __init__(self, serve: Serve, ready: dict[str, Any]) -> None:
@@ -49,18 +49,21 @@ class Owner:
 
     @property
     def storage_options(self) -> dict[str, Any]:
-        """The options for s3fs, and so for pandas and dask. They hold the endpoint's credentials."""
+        """Options that make s3fs, pandas and dask write through the gateway. They contain its credentials."""
         return _Secrets(
             endpoint_url=self.endpoint_url,
             key=self._key["access_key_id"],
             secret=self._key["secret_access_key"],
             client_kwargs={"region_name": _REGION},
             config_kwargs=_config(),
-            skip_instance_cache=True,  # or fsspec would keep a file system for every block
+            skip_instance_cache=True,  # otherwise fsspec would keep a file system for every block
         )
 
     def client(self, config: Config | None = None) -> S3Client:
-        """Return a new boto3 client for the endpoint. A write that is too late raises `Stale`."""
+        """Return a new boto3 S3 client that writes through the gateway. Use it only inside the block.
+
+        A write raises `Stale` if a newer owner has taken over or the lease was lost.
+        """
         try:
             from botocore.config import Config
 
@@ -88,7 +91,7 @@ class Owner:
 
 
 def _config() -> dict[str, Any]:
-    """Return botocore's settings for the endpoint. They override HTTP_PROXY and ~/.aws/config."""
+    """Return botocore's settings for the gateway. They override HTTP_PROXY and ~/.aws/config."""
     return {
         "proxies": {},
         "signature_version": "s3v4",
@@ -102,14 +105,14 @@ _F = TypeVar("_F", bound=Callable[..., Any])
 
 
 class _Block(contextlib.AbstractContextManager[Owner]):
-    """What `guard` returns. As a decorator, it opens a block for each call."""
+    """The context manager that `guard` returns. As a decorator, it opens a block for each call."""
 
     def __init__(self, args: list[str]) -> None:
         self._args = args
         self._once = _owning(args)
         self._entered = False
 
-    if not TYPE_CHECKING:  # which must go on to find the mistake itself
+    if not TYPE_CHECKING:  # hidden from type checkers, so that they still report unknown attributes
 
         def __getattr__(self, name: str) -> object:
             raise AttributeError(
@@ -168,32 +171,39 @@ def guard(
     file: bool = False,
     deadline: _LambdaContext | datetime | None = None,
 ) -> _Block:
-    """Own a scope for the length of a `with` block, and guard the writes made through its `Owner`.
+    """Own a scope for the duration of a `with` block, and guard the writes made through its `Owner`.
+
+    A scope is a protected resource, such as an S3 prefix. By default, entering the block takes the scope's
+    lease (an expiring lock) and a fencing token, which shows which of two owners is newer. It also starts the
+    gateway, a local S3 endpoint that refuses your writes once a newer owner has taken over. Write with
+    `Owner.client()` or `Owner.storage_options`, because other clients bypass s3fence.
 
     Args:
-        scope: The prefix to own, as s3://BUCKET/PREFIX/, the URL of a file with `file`, or the name of a scope.
-        urls: What the block may write, if the scope is a name. An exclusive scope with a counter needs none.
-        number: The caller's number in a numbered scope: 41, or "41.2" with an attempt.
-        token: Join the owner of this token instead of taking a token and the lease.
-        local: The folder of the embedded store, in place of S3.
-        label: Names this owner to the writers that it makes stale, such as a task's URL.
-        lease: Whether to hold the scope's lease. Without it, the block deposes a running owner.
-        wait: How long, or how many seconds, to wait for a lease that another owner holds.
-            With `deadline`, the default is half of the time until the cut-off.
-        options: More flags of `s3fence serve`, such as ["--ttl=10s"].
-        check_bypass: Whether to look at all objects on leaving, and fail if some were written around the guard.
-        take_over: Whether to displace the lease's holder at once, for example because it hangs.
-        file: Whether scope names one file, new or existing. Its key is taken literally, and can't end in a slash.
+        scope: What to own: a prefix (s3://BUCKET/PREFIX/), one object's URL (with `file=True`), or a scope's name.
+        urls: For a named scope, the URLs that the block may write to. An exclusive scope with a counter needs none.
+        number: In a numbered scope, your own number, such as a build number: 41, or "41.2" for its second attempt.
+        token: An existing `Owner.token`. The block writes with it, instead of taking a new token and the lease.
+        local: Use the embedded store in this directory instead of S3.
+        label: A description of this owner, such as a task's URL. Writers that it fences out see it in their errors.
+        lease: Whether to hold the scope's lease. Without the lease, the block fences out any running owner.
+        wait: How long to wait if another owner holds the lease, in seconds or as a timedelta.
+            With `deadline`, the default is half of the time until the block is cut off.
+        options: Additional flags for `s3fence serve`, such as ["--ttl=10s"].
+        check_bypass: Whether to check all objects when the block ends, and fail if any was written without s3fence.
+        take_over: Whether to seize the lease immediately, for example because its holder hangs.
+        file: Whether `scope` names one object, new or existing. Its key is taken literally, and can't end in a slash.
         deadline: When the program will be killed: Lambda's context, or a timezone-aware datetime. A third of the
-            remaining time, between 1 and 5 seconds, is reserved for the release. When only the reserve is left,
-            the block is cut off: its writes are refused and the scope is released. Your code is not interrupted,
-            but leaving the block then raises `Error` with the reason "out-of-time". This is not a transaction:
-            a file that is closed after any other exception is still stored. Pass it to nested blocks too.
+            remaining time, between 1 and 5 seconds, is reserved for releasing the scope. When only that time is
+            left, the block is cut off: its writes are refused and the scope is released. Your code is not
+            interrupted, but leaving the block then raises `Error` with the reason "out-of-time". A block is not a
+            transaction: a file that is closed after any other exception is still stored. Pass the deadline to
+            nested blocks too.
 
     Raises:
-        LeaseHeld: On entering, if another owner holds the scope.
-        Stale: On entering, or on leaving if a write was too late or the lease was lost.
-        Error: If s3fence refuses or fails otherwise, the endpoint dies, or check_bypass finds an object.
+        LeaseHeld: On entering the block, if another owner holds the lease.
+        Stale: On entering, if a newer owner exists. On leaving, if a write was stale or the lease was lost.
+        Error: If s3fence refuses or fails for another reason, the gateway exits early, or `check_bypass` finds
+            an object that was written without s3fence.
     """
     flags = flags_for(
         scope, urls, number, token, local, label, lease, wait, options, check_bypass, take_over, file, deadline
@@ -202,7 +212,7 @@ def guard(
 
 
 def _with_url_hint(error: Error, args: list[str]) -> Error:
-    """Return the error of a block that has not begun, with a hint if its scope may be a URL without s3://."""
+    """Return the error of a block that failed to start, with a hint if its scope may be a URL without s3://."""
     scope = args[0].removeprefix("--scope=")
     if type(error) is not Error or "/" not in scope or "://" in scope or args[-1] != "--" or "--file" in args:
         return error
@@ -220,7 +230,7 @@ def _owning(args: list[str]) -> Iterator[Owner]:
             yield Owner(serve, ready)
     except BaseException as raised:
         error = serve.close()
-        # A library's error is often only the symptom. Ctrl-C and the like pass, and so does sys.exit(1).
+        # A library's error is often only a symptom of serve's. Ctrl-C, sys.exit(1) and the like propagate unchanged.
         succeeded = isinstance(raised, SystemExit) and not raised.code
         explained = isinstance(raised, Stale if isinstance(error, Stale) else Error)
         if error and error.reason == "out-of-time":

@@ -20,7 +20,7 @@ from s3fence._errors import Error, error_for
 
 log = logging.getLogger("s3fence")
 
-# The final error and its hints are raised, so they need no warning too.
+# The final error and its hints are raised, so they are not also logged as warnings.
 _WARNING = re.compile(r"^time=\S+ level=(WARN|ERROR) |^s3fence: .*: waiting \d")
 
 # A block stops waiting for the release this many seconds before its deadline, so that the handler can
@@ -28,7 +28,7 @@ _WARNING = re.compile(r"^time=\S+ level=(WARN|ERROR) |^s3fence: .*: waiting \d")
 _RESPONSE_TIME = 0.25
 _EXIT_TIME = 0.1  # the shortest wait, in which serve can exit if the release is already done
 
-_SHOWN = 10  # of the objects that were written around the guard
+_SHOWN = 10  # how many objects written without s3fence a message lists
 
 # serve ends when its standard input closes, so a forked child must not keep that open.
 _inputs: set[IO[bytes]] = set()
@@ -52,7 +52,7 @@ _entered: contextvars.ContextVar[tuple["Serve", ...]] = contextvars.ContextVar("
 
 
 class Serve:
-    """A running serve. Only the process that started it can watch it or end it."""
+    """A running `s3fence serve` process. Only the process that started it can watch it or end it."""
 
     def __init__(self, args: Sequence[str]) -> None:
         self._args, self._parent = args, os.getpid()
@@ -62,7 +62,7 @@ class Serve:
         self._block = ""  # tells the serve of an inner block where to check that this one still owns its scope
         self._outer = tuple(serve for serve in _entered.get() if serve._surrounds())
         self._deadlines = deadline_flags(args)
-        if self._deadlines:  # it is cut off no later than the blocks around it
+        if self._deadlines:  # a nested block is cut off no later than its enclosing blocks
             args = [*(flag for serve in self._outer for flag in deadline_flags(serve._args)), *args]
         with _inputs_lock:
             binary = find_binary()  # a fork during a copy would keep the file open, and so not executable
@@ -88,7 +88,7 @@ class Serve:
         atexit.register(self.close)  # a container may end with the interpreter, before serve has released the scope
 
     def _surrounds(self) -> bool:
-        """Report whether this process still works for the block. A forked child never learns of a loss."""
+        """Report whether this process is still inside the block. A forked child stays inside if the scope was lost."""
         return not self._closed and not self._released[0]
 
     def _forward_log(self) -> None:
@@ -108,7 +108,7 @@ class Serve:
         return True
 
     def ready(self) -> dict[str, Any] | None:
-        """Wait until serve owns the scope and return what it says, or None if it has failed."""
+        """Wait until serve owns the scope and return its "ready" message, or None if it has failed."""
         self._begun = self._read() and self._last["outcome"] == "ready"
         if not self._begun:
             return None
@@ -117,7 +117,7 @@ class Serve:
         return self._last
 
     def check(self) -> None:
-        """Raise an error if the endpoint is gone."""
+        """Raise an error if the gateway is no longer running."""
         if self._closed:
             raise Error("the block has ended, and its endpoint with it: use its clients only inside the block")
         if os.getpid() == self._parent and self._process.poll() is not None:
@@ -129,7 +129,7 @@ class Serve:
             return None
         atexit.unregister(self.close)
         self._closed = True
-        self._outer = ()  # or blocks that overlap in turn would keep all their predecessors alive
+        self._outer = ()  # otherwise a chain of overlapping blocks would keep all earlier ones in memory
         with _inputs_lock:
             _inputs.discard(self._stdin)
             self._stdin.close()
@@ -164,14 +164,14 @@ class Serve:
         self._logger.join(timeout=5)
 
     def report_bypass(self, *, may_fail: bool) -> Error | None:
-        """Warn of what serve found when it was closed, or return that as an error if check_bypass was given."""
+        """Warn about writes that bypassed s3fence, or return them as an error if check_bypass and may_fail are set."""
         found = []
         if count := self._last.get("bypassed", 0):
             urls = self._last["bypassed_urls"][:_SHOWN]
             names = ", ".join(map(repr, urls)) + (f" and {count - len(urls)} more" if count > len(urls) else "")
-            found.append(f"written around the guard: {names}; only the clients of the block's owner are guarded")
+            found.append(f"written without s3fence: {names}; only the clients of the block's owner are guarded")
         if why := self._last.get("bypass_check_incomplete"):
-            found.append(f"the check for writes around the guard is incomplete: {why}")
+            found.append(f"the check for writes that bypassed s3fence is incomplete: {why}")
         if found and may_fail and "--check-bypass" in self._args:
             return Error("\n".join(found))
         for line in found:
@@ -179,7 +179,7 @@ class Serve:
         return None
 
     def error(self, reason: str, message: str) -> Error:
-        """Return the exception for an error of serve's, in the caller's terms."""
+        """Return the exception for an error from serve, naming the scope as the caller did."""
         return error_for(reason, with_url(message, self._args))
 
     def _died(self) -> Error:
