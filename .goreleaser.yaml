@@ -42,7 +42,7 @@ nfpms:
   - id: s3fence
     formats: [deb, rpm]
     file_name_template: "{{ .ConventionalFileName }}"
-    description: Write guard for object storage that makes late writers harmless
+    description: Write guard for object storage that makes stale writers harmless
     homepage: https://github.com/s3fence/s3fence
     maintainer: The s3fence authors
     license: Apache-2.0

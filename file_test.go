@@ -107,7 +107,7 @@ func TestRefusedFileWritesNothing(t *testing.T) {
 		{reports, guard.ErrInvalid, "end in a slash"},
 		{"s3://bucket", guard.ErrInvalid, "not a file"},
 		{"nightly", guard.ErrInvalid, "s3://BUCKET/KEY"},
-		{"s3://bucket/marked", guard.ErrInvalid, "is a folder"},
+		{"s3://bucket/marked", guard.ErrInvalid, "is a prefix"},
 		{"s3://bucket/full", guard.ErrInvalid, "full/sub/a.jpg"},
 		{"s3://bucket/new//a.jpg", guard.ErrInvalid, "empty"},
 		{"s3://bucket/new/..", guard.ErrInvalid, "leave that part out"},
@@ -115,7 +115,7 @@ func TestRefusedFileWritesNothing(t *testing.T) {
 		{"s3://bucket/\xff", guard.ErrInvalid, "UTF-8"},
 		{"s3://bucket/" + strings.Repeat("k", guard.MaxKey), guard.ErrInvalid, "may have 1023"},
 		{reports + "a*.jpg", guard.ErrScopeMismatch, "to take turns with the jobs of " + reports},
-		{reports + "a.jpg", guard.ErrScopeMismatch, "the whole folder, and go on writing the same keys"},
+		{reports + "a.jpg", guard.ErrScopeMismatch, "the whole prefix, and go on writing the same keys"},
 		{"s3://bucket/out/a/b", guard.ErrScopeMismatch, "overlaps"},
 		{"s3://bucket/out", guard.ErrScopeMismatch, "overlaps"},
 	} {

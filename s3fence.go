@@ -208,7 +208,7 @@ func (o Options) check(client *s3.Client, scope string) error {
 	case numbered && (o.TakeOver || o.Wait != 0):
 		why = "a numbered scope has no lease to wait for or to take over: a higher number takes over"
 	case numbered && o.Root == "" && guard.CheckScope(scope) == nil:
-		why = "a numbered scope with a name needs Options.Root, the place of its fence"
+		why = "a named, numbered scope needs Options.Root, the place of its fence"
 	default:
 		return nil
 	}
@@ -233,7 +233,7 @@ func (o Options) site(client *s3.Client, scope string) site.Site {
 		},
 		Table: func(context.Context) (issuer.ExclusiveIssuer, error) {
 			if counters == nil {
-				return nil, fmt.Errorf("%w: a scope with a name needs Options.Issuer, which has its counter", guard.ErrInvalid)
+				return nil, fmt.Errorf("%w: a named scope needs Options.Issuer, which has its counter", guard.ErrInvalid)
 			}
 			return counters, nil
 		},

@@ -118,7 +118,7 @@ func (l *leaving) find(ctx context.Context, url string) (err error) {
 		return err
 	}
 	if guard.IsOwn(l.prefix) || l.scope == guard.ProfileScope {
-		return fmt.Errorf("%w: s3fence's own objects are not a job's: name a scope that writes your data, and its folder", guard.ErrInvalid)
+		return fmt.Errorf("%w: s3fence's own objects are not a job's: name a scope that writes your data, and its prefix", guard.ErrInvalid)
 	}
 	if l.Fence, err = l.g.ScopeState(ctx, l.home, l.scope); err != nil {
 		return err
@@ -197,7 +197,7 @@ func (l *leaving) checkFolder(ctx context.Context) error {
 			return err
 		}
 	}
-	refusal.Detail = "no object there was written in scope " + l.scope + ", so nothing was changed: name a folder that the scope writes to"
+	refusal.Detail = "no object there was written in scope " + l.scope + ", so nothing was changed: name a prefix that the scope writes to"
 	return refusal
 }
 

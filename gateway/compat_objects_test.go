@@ -125,7 +125,7 @@ var objectCases = []compatCase{
 		return steps(kept, fmt.Sprint(a.Metadata, *a.ContentType), replaced, fmt.Sprint(b.Metadata, *b.ContentType))
 	}},
 	{name: "test_object_copy_to_itself", do: func(c *tried) string { c.put("k", "bar"); return steps(c.copy("k", "k"), c.get("k")) }},
-	{name: "test_object_copy_to_itself_with_metadata", differs: "in a shared scope, the same bytes get the ETag of a multipart upload, so the MD5 goes into the metadata", do: func(c *tried) string {
+	{name: "test_object_copy_to_itself_with_metadata", differs: "in a shared scope, identical content gets the ETag of a multipart upload, so the MD5 goes into the metadata", do: func(c *tried) string {
 		c.put("k", "bar")
 		said := c.copy("k", "k", func(in *s3.CopyObjectInput) {
 			in.MetadataDirective, in.Metadata = "REPLACE", map[string]string{"foo": "bar"}

@@ -106,7 +106,7 @@ func (g *Gateway) copyObject(w *writer, q *request) error {
 		}
 		if tagsDenied {
 			g.warnings.tags.Do(func() {
-				g.log.WarnContext(q.Context(), "copies get no tags, since those of their sources may not be read: that takes s3:GetObjectTagging", "first", res.URL)
+				g.log.WarnContext(q.Context(), "copies get no tags, since those of their sources may not be read: that needs s3:GetObjectTagging", "first", res.URL)
 			})
 		}
 		wrote(w.later, res, o.SSE)

@@ -86,6 +86,6 @@ func (g *Gateway) abandon(ctx context.Context, late error, uploads ...begunUploa
 		})
 	}
 	if err := cmp.Or(aborts.Wait(), ctx.Err()); err != nil && len(uploads) > 0 {
-		g.log.WarnContext(ctx, "a late upload was left behind, for the bucket's lifecycle rule", "error", err)
+		g.log.WarnContext(ctx, "a stale upload was left behind, for the bucket's lifecycle rule", "error", err)
 	}
 }

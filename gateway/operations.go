@@ -46,7 +46,7 @@ func init() {
 		{name: "DeleteObject", level: ofObject, method: del, serve: (*Gateway).deleteObject, write: true, does: "guarded delete, which leaves a tombstone in a shared scope; 204 if there is no object"},
 		{name: "DeleteObject (versionId)", level: ofObject, method: del, sub: []string{"versionId"}, serve: (*Gateway).deleteObject, write: true, does: "refused, 403: an older owner's object could come back. In a bucket that never kept versions, the version `null` is deleted as the object itself"},
 		{name: "DeleteObjects", level: ofBucket, method: post, sub: []string{"delete"}, serve: (*Gateway).deleteObjects, write: true, does: "a guarded delete for each key, with a result for each; fails if keys were refused and none was deleted"},
-		{name: "CreateMultipartUpload", level: ofObject, method: post, sub: []string{"uploads"}, serve: (*Gateway).createUpload, write: true, does: "starts a guarded write; refused at once if it is already too late"},
+		{name: "CreateMultipartUpload", level: ofObject, method: post, sub: []string{"uploads"}, serve: (*Gateway).createUpload, write: true, does: "starts a guarded write; refused immediately if the token is already stale"},
 		{name: "UploadPart", level: ofObject, method: put, sub: []string{"partNumber", "uploadId"}, serve: (*Gateway).uploadPart, write: true, does: "a part of a guarded write"},
 		{name: "UploadPartCopy", level: ofObject, method: put, sub: []string{"partNumber", "uploadId"}, header: copySource, serve: (*Gateway).uploadPartCopy, write: true, does: "a part of a guarded write, copied inside the store"},
 		{name: "CompleteMultipartUpload", level: ofObject, method: post, sub: []string{"uploadId"}, serve: (*Gateway).completeUpload, write: true, does: "the guarded write itself"},

@@ -94,7 +94,7 @@ func unanswered(r *http.Request, err error) error {
 	if r.Context().Err() != nil {
 		return err
 	}
-	return fmt.Errorf("%w: the store gave no answer: %w", guard.ErrNotSent, err)
+	return fmt.Errorf("%w: the store did not respond: %w", guard.ErrNotSent, err)
 }
 
 // read forwards an object read, hiding tombstones and s3fence's own data.

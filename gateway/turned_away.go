@@ -134,7 +134,7 @@ func (g *Gateway) turnedAway(q *request, r *refusal) {
 	}
 	// A listing does not count, since nothing shows whether writes would have followed.
 	if r.guarded && strings.HasPrefix(q.name(), "ListObject") && q.key == "" {
-		g.warn(q, "a listing was turned away, so a sync that needs it copies nothing",
+		g.warn(q, "a listing was refused, so a sync that needs it copies nothing",
 			"bucket", q.bucket, "prefix", q.query.Get("prefix"), "code", r.code, "reason", r.message)
 	}
 	if !q.changesObject() {

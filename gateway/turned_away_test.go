@@ -132,7 +132,7 @@ func TestListingThatIsTurnedAwayWarns(t *testing.T) {
 	o.tries(t, false, "GET /bucket?list-type=2", "Origin=http://page.invalid", "")
 	o.tries(t, false, "GET /bucket/k", version2, "")
 	o.tries(t, false, "GET /metrics", "Authorization=Bearer x", "")
-	if said := log.String(); strings.Count(said, "a listing was turned away") != 1 || !strings.Contains(said, "prefix=out/") {
+	if said := log.String(); strings.Count(said, "a listing was refused") != 1 || !strings.Contains(said, "prefix=out/") {
 		t.Errorf("it logged %q", said)
 	}
 	o.hasRefused(t, "after reads", 0)

@@ -110,7 +110,7 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 func (s *ExclusiveScope) own(urls []string) (added []string, err error) {
 	added = slices.DeleteFunc(slices.Clone(urls), func(url string) bool { return slices.Contains(s.Owns, url) })
 	if s.Owns = slices.Compact(slices.Sorted(slices.Values(append(s.Owns, added...)))); len(s.Owns) > maxOwned {
-		err = invalid("a scope may own at most %d prefixes: name a folder that holds them", maxOwned)
+		err = invalid("a scope may own at most %d prefixes: name a parent prefix that contains them", maxOwned)
 	}
 	return added, err
 }

@@ -77,11 +77,11 @@ func (g *Guard) requireExclusiveProven(ctx context.Context) error {
 	url := strings.TrimSuffix(g.store.URL(""), "/")
 	r := &Refusal{Reason: ErrStoreUnsafe, URL: url}
 	if _, ok := g.store.(LimitedDeleter); !ok {
-		r.Detail = "an exclusive scope needs time-limited deletes, and this Store is no LimitedDeleter"
+		r.Detail = "an exclusive scope needs time-limited deletes, and this Store is not a LimitedDeleter"
 		return r
 	}
 	if p := g.profile.known.Load(); p != nil && !p.LimitedWrites {
-		r.Detail = "an exclusive scope needs a store that refuses expired creates and deletes, and its profile does not show that"
+		r.Detail = "an exclusive scope needs a store that rejects expired creates and deletes, and its profile does not show that"
 		r.Cures = []Cure{{Kind: CureProve, URL: url}, {Kind: CureVouch, URL: url}}
 		r.sentinel = sentinel.ErrUnproven
 		if len(p.LimitedWritesFailed) > 0 {
@@ -300,7 +300,7 @@ func (h *holder) quietWait(f *ExclusiveScope) *Waiting {
 	if f.Date.After(f.Quiet) {
 		return nil
 	}
-	why := "in scope " + h.scope + ", requests of " + f.WaitsFor + " may still be on their way"
+	why := "in scope " + h.scope + ", requests of " + f.WaitsFor + " may still be in flight"
 	if f.floor != nil {
 		why += " (the wait ends early only if it is still running and hands over)"
 	}

@@ -158,7 +158,7 @@ func (h *holder) broken(reason Reason, how string) *Refusal {
 }
 
 func (h *holder) undated() *Refusal {
-	return &Refusal{Reason: ErrStoreUnsafe, Key: h.key, URL: h.url, Detail: "its answers lack a Date or an ETag, which permits need"}
+	return &Refusal{Reason: ErrStoreUnsafe, Key: h.key, URL: h.url, Detail: "its responses lack a Date or an ETag, which permits need"}
 }
 
 // maxRaces is how many races one change of the fence may lose before it fails.

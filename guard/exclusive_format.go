@@ -304,7 +304,7 @@ func parseExclusive(scope string, obj Object, body []byte, t timeBounds) (*Exclu
 	case err == nil && j.Format == 1:
 		return nil, errors.New("is that of a shared scope: an older one was restored")
 	case err != nil || !intact || j.Format != exclusiveFormat:
-		return nil, errors.New("was edited or overwritten without the guard")
+		return nil, errors.New("was edited or overwritten without s3fence")
 	case j.Scope != scope:
 		return nil, fmt.Errorf("was overwritten with that of scope %q", j.Scope)
 	}

@@ -367,7 +367,7 @@ func TestUnansweredRequestIsReportedOnce(t *testing.T) {
 			e.is(errors.Join(e.put(s, "out/a", time.Now().String()), g.Release(e.Context()), g.Release(e.Context())), nil)
 			time.Sleep(40 * time.Second)
 		}
-		if n := strings.Count(log.String(), "waits until it is dead"); n != 1 {
+		if n := strings.Count(log.String(), "must wait until that request can no longer be applied"); n != 1 {
 			e.Fatalf("%d times:\n%s", n, &log)
 		}
 	})

@@ -130,7 +130,7 @@ func TestEntryOutlivesAnImpatientRelease(t *testing.T) {
 		e.is(written(), nil)
 		time.Sleep(10 * time.Second)
 		e.fenceLists("token 1")
-		if text := log.String(); !strings.Contains(text, "requests in flight") || strings.Contains(text, "no answer") {
+		if text := log.String(); !strings.Contains(text, "requests in flight") || strings.Contains(text, "no final response") {
 			e.Fatal(text)
 		}
 	})

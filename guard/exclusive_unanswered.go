@@ -70,7 +70,7 @@ func (h *holder) awaitUndoing(ctx context.Context, w *write) error {
 		until := h.bounds.deadAfter(latestExpiry(earlier)).Add(time.Second)
 		return &Waiting{
 			Key: w.key, URL: w.res.URL, Until: until, For: until.Sub(date),
-			Why: "an earlier request for this key had no answer, and could undo this write",
+			Why: "an earlier request for this key got no final response, and could undo this write",
 		}
 	}
 	return h.wait(ctx, left(h.estimate()), pace, func() (*Waiting, error) {

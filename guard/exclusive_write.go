@@ -165,7 +165,7 @@ func (h *holder) send(ctx context.Context, a *attempt, c Condition, do committer
 	case errors.Is(err, ErrExpired), errors.Is(err, ErrNotYetValid):
 		h.noteExpired(c.Limit())
 	case !answered && ctx.Err() != nil:
-		err = fmt.Errorf("no answer within %s: %w", patience, err)
+		err = fmt.Errorf("no response within %s: %w", patience, err)
 	}
 	h.end(a, answered)
 	return res, err

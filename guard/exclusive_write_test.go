@@ -120,7 +120,7 @@ func TestExclusiveRequestIsGivenUp(t *testing.T) {
 			p, sent := e.begunParts(g, "out/k", parts)
 			e.takes(patience, patience, func() {
 				_, err := p.Complete(e.Context(), sent, nil)
-				if e.is(err, guard.ErrOutcomeUnknown); !strings.Contains(err.Error(), "no answer within "+patience.String()) {
+				if e.is(err, guard.ErrOutcomeUnknown); !strings.Contains(err.Error(), "no response within "+patience.String()) {
 					t.Error(err)
 				}
 			})

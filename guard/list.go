@@ -85,7 +85,7 @@ func (g *Guard) CheckListed(ctx context.Context, name string) error {
 		}
 		return err
 	}
-	return fmt.Errorf("no listing shows the folder %s/, because an object, a tombstone or a delete marker has its name (%w): give the folder another name",
+	return fmt.Errorf("no listing shows the prefix %s/, because an object, a tombstone or a delete marker has its name (%w): give the prefix another name",
 		g.store.URL(name), ErrUnsupported)
 }
 

@@ -19,7 +19,7 @@ func (g *Guard) CheckPath(ctx context.Context, key string) error {
 	var why string
 	switch slashed := withSlashes(key); {
 	case slices.Contains(strings.Split(slashed, "/"), ".."):
-		why = "its part .. can lead out of its folder: name the object without that part"
+		why = "its part .. can lead out of its prefix: name the object without that part"
 	case IsOwn(slashed) && !IsOwn(key):
 		why = "it is under " + OwnPrefix + ", which is reserved for s3fence: choose another key"
 	default:
@@ -42,7 +42,7 @@ func (g *Guard) checkDistinct(ctx context.Context, url, source string) error {
 func (g *Guard) checkNewPrefixes(ctx context.Context, f *ExclusiveScope, urls []string) error {
 	for _, url := range urls {
 		if url != withSlashes(url) && !slices.Contains(f.Owns, url) {
-			return g.ifPaths(ctx, invalid("this store reads a backslash as a slash, so the folder %s could get two owners: write the prefix with slashes", url))
+			return g.ifPaths(ctx, invalid("this store reads a backslash as a slash, so the prefix %s could get two owners: write the prefix with slashes", url))
 		}
 	}
 	return nil

@@ -38,7 +38,7 @@ func TestCheckPath(t *testing.T) {
 func TestRefusedPathNamesCauseAndCure(t *testing.T) {
 	inEstate(t, func(e *estate) {
 		for key, why := range map[string]string{
-			`out\..\x`:   "its part .. can lead out of its folder: name the object without that part",
+			`out\..\x`:   "its part .. can lead out of its prefix: name the object without that part",
 			`.s3fence\x`: "it is under .s3fence/, which is reserved for s3fence: choose another key",
 		} {
 			_, err := e.guard(readsPaths()).Put(e.Context(), e.token(1), key, guard.Bytes(nil), nil)

@@ -333,7 +333,7 @@ func storedProfile(store Store, root, endpoint, bucket string, again bool) Profi
 			})
 		}
 		if errors.Is(err, ErrNotFound) {
-			err = unproven(bucket, "nobody has proven that it honours conditional writes: there is no "+store.URL(RootKey(root, profileName)))
+			err = unproven(bucket, "nobody has tested whether it honours conditional writes: there is no "+store.URL(RootKey(root, profileName)))
 		}
 		if err == nil {
 			err = p.Check(endpoint, bucket)
@@ -383,7 +383,7 @@ func readProfile(ctx context.Context, store Store, root, bucket string) (Profile
 	if err != nil {
 		refusal := unproven(bucket, fmt.Sprintf("%s: %v", store.URL(key), err))
 		if _, err := ParseRecord(obj.Metadata[RecordKey]); err != nil { // a new store test could not replace it
-			refusal.Detail += "; it was overwritten without the guard"
+			refusal.Detail += "; it was overwritten without s3fence"
 			refusal.Cures = slices.Insert(refusal.Cures, 0, Cure{Kind: CureUndo, URL: store.URL(key)})
 		}
 		return Profile{}, refusal

@@ -77,7 +77,7 @@ func TestProfileThatIsDamaged(t *testing.T) {
 		cures := []guard.Cure{{Kind: guard.CureUndo, URL: "s3://mem/" + key}, {Kind: guard.CureProve, URL: "s3://mem"}, {Kind: guard.CureVouch, URL: "s3://mem"}}
 		e.overwrite(key, fmt.Sprintf("%65537s", profileWith("")), nil)
 		_, err = read(e.Context())
-		e.refusedWhole(err, guard.Refusal{Reason: guard.ErrStoreUnsafe, URL: "s3://mem", Detail: "overwritten without the guard", Cures: cures})
+		e.refusedWhole(err, guard.Refusal{Reason: guard.ErrStoreUnsafe, URL: "s3://mem", Detail: "overwritten without s3fence", Cures: cures})
 
 		e.overwrite(key, "{", map[string]string{guard.RecordKey: claimRecord(profileToken(e.T, 1)).String()})
 		_, err = read(e.Context())

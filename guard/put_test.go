@@ -687,7 +687,7 @@ func TestBadArguments(t *testing.T) {
 		"sequence 11":    {key: "k", opts: guard.PutOptions{Sequence: guard.MaxSequence + 1}, says: "sequence"},
 		"encryption":     {key: "k", opts: guard.PutOptions{SSE: "rot13"}, says: "rot13"},
 		"key id alone":   {key: "k", opts: guard.PutOptions{SSEKMSKeyID: "x"}, says: "KMS"},
-		"own metadata":   {key: "k", opts: guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: "x"}}}, says: "reserved for the guard"},
+		"own metadata":   {key: "k", opts: guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: "x"}}}, says: "reserved for s3fence"},
 		"metadata name":  {key: "k", opts: guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"A b": "x"}}}, says: "name"},
 		"metadata value": {key: "k", opts: guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"a": "x\ny"}}}, says: "control character"},
 		"metadata space": {key: "k", opts: guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"a": "x "}}}, says: "space"},

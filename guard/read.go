@@ -255,7 +255,7 @@ func (c *call) get(ctx context.Context, key string, floor Floor, part ReadOption
 			if floor.Fence.Number > 0 {
 				// A guarded delete leaves a tombstone.
 				err = &Refusal{Reason: ErrFenceLost, Key: key, URL: info.URL, Err: err,
-					Detail: "the reader requires token " + floor.Fence.String() + " or later, but it was deleted without the guard"}
+					Detail: "the reader requires token " + floor.Fence.String() + " or later, but it was deleted without s3fence"}
 			}
 			return nil, err
 		}

@@ -75,7 +75,7 @@ func (g *Guard) readScopeFence(ctx context.Context, c *call, scope string) (*Rec
 	existed := obj.DeleteMarker || known
 	switch {
 	case errors.Is(err, ErrNotFound) && existed:
-		return nil, refuse(ErrFenceLost, nil, "the fence of scope "+scope+" was deleted without the guard")
+		return nil, refuse(ErrFenceLost, nil, "the fence of scope "+scope+" was deleted without s3fence")
 	case errors.Is(err, ErrNotFound):
 		return nil, nil
 	case err != nil:
@@ -85,12 +85,12 @@ func (g *Guard) readScopeFence(ctx context.Context, c *call, scope string) (*Rec
 	}
 	text := obj.Metadata[RecordKey]
 	if text == "" {
-		return nil, refuse(ErrUnfenced, nil, "the fence of scope "+scope+" was overwritten without the guard")
+		return nil, refuse(ErrUnfenced, nil, "the fence of scope "+scope+" was overwritten without s3fence")
 	}
 	r, err := ParseRecord(text)
 	switch {
 	case err != nil:
-		return nil, refuse(ErrCorruptRecord, err, "the fence of scope "+scope+" was edited without the guard")
+		return nil, refuse(ErrCorruptRecord, err, "the fence of scope "+scope+" was edited without s3fence")
 	case r.Scope != scope:
 		return nil, refuse(ErrCorruptRecord, nil, "it should be the fence of scope "+scope+" but belongs to scope "+r.Scope)
 	case string(r.Issuer[:]) == scopename.Signpost:

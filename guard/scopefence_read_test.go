@@ -37,8 +37,8 @@ func TestScopeFenceRefusals(t *testing.T) {
 		cause  bool
 		cure   guard.Cure
 	}{
-		"":                {guard.ErrUnfenced, "overwritten without the guard", false, undo},
-		"48":              {guard.ErrCorruptRecord, "edited without the guard", true, undo},
+		"":                {guard.ErrUnfenced, "overwritten without s3fence", false, undo},
+		"48":              {guard.ErrCorruptRecord, "edited without s3fence", true, undo},
 		signpost.String(): {guard.ErrMalformedToken, "under another root", true, guard.Cure{Kind: guard.CureFreshToken, Scope: testScope}},
 	} {
 		m := mems3.New()

@@ -37,7 +37,7 @@ const extractKey = "snowball-auto-extract"
 // putOnce sends req as one PUT.
 func (w *write) putOnce(ctx context.Context, v verdict, req PutRequest) (PutResult, error) {
 	if req.Headers.Metadata[extractKey] != "" {
-		return PutResult{}, invalid("with the metadata %s, a store may write other keys without the guard: leave it out", extractKey)
+		return PutResult{}, invalid("with the metadata %s, a store may write other keys without s3fence: leave it out", extractKey)
 	}
 	if v.permitted && req.Body.Size() >= minSalted {
 		return PutResult{}, invalid("a PUT of %d bytes could outlive its permit inside the store: send it in parts", req.Body.Size())

@@ -70,7 +70,7 @@ func (w *sharedWrite) couldAdopt(seen observation) bool {
 func (w *sharedWrite) expiredRefusal(v verdict) *Refusal {
 	r := w.refused(v)
 	r.sentinel = sentinel.ErrUnderMarker
-	r.Detail = "it has expired, or was deleted without the guard; a write that adopts can create it again, without the deleted bytes"
+	r.Detail = "it has expired, or was deleted without s3fence; a write that adopts can create it again, without the deleted bytes"
 	r.Cures = append([]Cure{{Kind: CureAdoptOnWrite, URL: r.URL}}, r.Cures...)
 	return r
 }

@@ -26,7 +26,7 @@ func (w *sharedWrite) waitIsFutile(ctx context.Context, seen observation) bool {
 func (w *sharedWrite) tooEarly(v verdict, seen observation) *Refusal {
 	r := w.repeatable(v.held)
 	r.PossibleFrom = v.until
-	r.Detail = w.whyWait(v, seen) + ", and an older writer's request may still be on its way; possible from " + formatDate(v.until) + " on, by the store's clock"
+	r.Detail = w.whyWait(v, seen) + ", and an older writer's request may still be in flight; possible from " + formatDate(v.until) + " on, by the store's clock"
 	r.Cures = []Cure{{Kind: CureWriteLater, Until: v.until}}
 	if kms := w.kmsCure(); kms != CureUniqueETags {
 		r.Cures = append(r.Cures, Cure{Kind: kms})
@@ -60,7 +60,7 @@ func (w *sharedWrite) checkDates(ctx context.Context, observed, answered time.Ti
 func (w *sharedWrite) whyWait(v verdict, seen observation) string {
 	t := w.bounds()
 	if t == nil || v.ledger == nil || v.ledger.base.IsZero() || !v.until.Equal((ledger{base: v.ledger.base}).possible("", *t)) {
-		return "the object had the same bytes a few minutes ago"
+		return "the object had identical content a few minutes ago"
 	}
 	unknown := func(since string) string {
 		return "s3fence doesn't know what this object contained in the last few minutes (" + since + ")"
@@ -68,9 +68,9 @@ func (w *sharedWrite) whyWait(v verdict, seen observation) string {
 	r, err := ParseRecord(seen.record)
 	switch {
 	case seen.lostRecord != nil:
-		return unknown("it was deleted or set back without the guard")
+		return unknown("it was deleted or set back without s3fence")
 	case err != nil:
-		return unknown("it was written without the guard")
+		return unknown("it was written without s3fence")
 	case isMultipart(seen.etag) && !strings.HasSuffix(strings.Trim(seen.etag, `"`), "-1"):
 		return unknown("it was uploaded in parts")
 	case seen.ledgerText == "":
@@ -90,7 +90,7 @@ func (w *sharedWrite) whyWait(v verdict, seen observation) string {
 func (w *sharedWrite) nearWait(v verdict) string {
 	within := minutes(w.g.bounds.quarantine())
 	if v.form == onePartForm {
-		return fmt.Sprintf("the object got the same bytes again, and one more such write within %s minutes may have to wait", within)
+		return fmt.Sprintf("the object got identical content again, and one more such write within %s minutes may have to wait", within)
 	}
 	size, _ := metadataSize(w.opts.Metadata, w.res.Record)
 	room := min(maxLedger, MaxMetadata-size-len(metadataPrefix)-len(RecentKey))
@@ -123,7 +123,7 @@ func minutes(d time.Duration) string { return fmt.Sprintf("%g", d.Minutes()) }
 // repeatable refuses a write whose ETag could recur.
 func (w *sharedWrite) repeatable(held *Record) *Refusal {
 	r := w.refusal(ErrRepeatableETag, held, nil)
-	r.Detail = "the same bytes would get the same ETag again, and a paused older writer could pass its If-Match"
+	r.Detail = "identical content would get the same ETag again, and a paused older writer could pass its If-Match"
 	p := w.g.profile.known.Load()
 	if p != nil && !p.UniqueETags && !p.TimeLimited {
 		r.Detail += "; time-limited replacement is unavailable: " + p.WhyUnlimited()

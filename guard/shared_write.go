@@ -75,7 +75,7 @@ func (w *sharedWrite) commit(ctx context.Context, v verdict, _ bool, do committe
 	defer cancel()
 	res, err := do(limited, c)
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		err = fmt.Errorf("no answer within %s: %w", patience, err)
+		err = fmt.Errorf("no response within %s: %w", patience, err)
 	}
 	return res, err
 }
@@ -153,7 +153,7 @@ func (w *sharedWrite) checkETag(ctx context.Context, v verdict, answer PutResult
 		if strings.EqualFold(res.ETag, v.writes) {
 			res.ETagKind = ETagLimited
 			if w.opts.AcceptRepeatableETag && !w.acceptsRepeatableETag() {
-				w.g.log.WarnContext(ctx, "no need to accept a repeatable ETag: the store refuses late requests", "url", res.URL)
+				w.g.log.WarnContext(ctx, "no need to accept a repeatable ETag: the store rejects expired requests", "url", res.URL)
 			}
 		} else if !isKMS(answer.SSE) {
 			w.g.log.WarnContext(ctx, "the store returned an ETag that differs from the computed one", "url", res.URL, "etag", res.ETag, "worked_out", v.writes)

@@ -43,7 +43,7 @@ func checkHeaders(h Headers, record Record) error {
 	for _, k := range slices.Sorted(maps.Keys(h.Metadata)) {
 		switch {
 		case k == RecordKey, k == RecentKey:
-			return invalid("metadata %q is reserved for the guard", k)
+			return invalid("metadata %q is reserved for s3fence", k)
 		case k == "" || strings.ContainsFunc(k, func(r rune) bool { return !nameRune(r) }):
 			return invalid("metadata name %q: use a-z 0-9 - _ . only", k)
 		}

@@ -32,7 +32,7 @@ func (w *write) check() error {
 		return invalid("a part size of %d bytes is not between %d and %d", n, int64(MinPart), int64(MaxSinglePart))
 	}
 	if w.opts.Concurrency < 0 {
-		return invalid("%d parts can't be sent at once", w.opts.Concurrency)
+		return invalid("%d parts can't be sent concurrently", w.opts.Concurrency)
 	}
 	switch w.opts.SSE {
 	case "", "AES256", "aws:kms", "aws:kms:dsse":

@@ -19,7 +19,7 @@ func (w *write) look(ctx context.Context) (seen observation, err error) {
 	case err != nil:
 		return seen, fmt.Errorf("observe the object: %w", err)
 	case obj.ETag == "":
-		return seen, w.refusal(ErrStoreUnsafe, nil, errors.New("HEAD answered without an ETag"))
+		return seen, w.refusal(ErrStoreUnsafe, nil, errors.New("HEAD responded without an ETag"))
 	}
 	seen = w.found(obj)
 	if w.spec.comparesBytes && w.again && seen.record == w.res.Record.String() {

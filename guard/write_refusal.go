@@ -13,7 +13,7 @@ func (w *write) refused(v verdict) *Refusal {
 	case r.byLeaving():
 		r.Cures = nil
 	case v.reason == ErrStoreUnsafe:
-		r.Detail = "its answers have no Date, which limits are counted from"
+		r.Detail = "its responses have no Date, which limits are counted from"
 	case v.scopeFence != nil && v.reason == ErrIssuerMismatch:
 		r.Cures = otherCounter(*v.scopeFence)
 	}
@@ -43,7 +43,7 @@ func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
 			r.Cures = append(r.Cures, Cure{Kind: CureSameWriteID, WriteID: held.WriteID})
 		}
 	case ErrUnfenced:
-		r.Detail = "it was written without the guard, or before there was one"
+		r.Detail = "it was written without s3fence, or before s3fence was in use"
 		r.Cures = []Cure{{Kind: CureAdopt, URL: w.res.URL}}
 	case ErrCorruptRecord:
 		r.Detail = "metadata " + RecordKey + " was edited or truncated"
@@ -55,7 +55,7 @@ func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
 			r.Cures = []Cure{counterOf(*held), w.takeOver(*held)}
 		}
 	case ErrFenceLost:
-		r.Detail = "it was deleted or reverted without the guard"
+		r.Detail = "it was deleted or reverted without s3fence"
 		r.Cures = []Cure{{Kind: CureRecover, URL: w.res.URL}}
 	case ErrStoreUnsafe:
 		r.Detail = "nothing was written, because it lacks a feature that this write needs"

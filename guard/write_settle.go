@@ -27,7 +27,7 @@ func (w *write) settle(err error) error {
 		}
 	}
 	if !errors.Is(err, w.unanswered) {
-		err = fmt.Errorf("%w (after a lost answer: %w)", err, w.unanswered)
+		err = fmt.Errorf("%w (after a lost response: %w)", err, w.unanswered)
 	}
 	return w.refusal(ErrOutcomeUnknown, nil, err)
 }

@@ -19,12 +19,12 @@ func TestSettle(t *testing.T) {
 		want    string
 	}{
 		{&Refusal{Reason: ErrStale, Held: held}, true, true, ""},
-		{&Refusal{Reason: ErrStale, Claim: held}, false, false, " (after a lost answer: down)"},
+		{&Refusal{Reason: ErrStale, Claim: held}, false, false, " (after a lost response: down)"},
 		{&Refusal{Reason: ErrReplayed, Held: held}, true, false, ""},
 		{&Refusal{Reason: ErrExists}, true, false, ""},
 		{&Refusal{Reason: ErrRepeatableETag}, true, false, ""},
-		{&Refusal{Reason: ErrUnfenced}, false, false, " (after a lost answer: down)"},
-		{ErrDenied, false, false, " (after a lost answer: down)"},
+		{&Refusal{Reason: ErrUnfenced}, false, false, " (after a lost response: down)"},
+		{ErrDenied, false, false, " (after a lost response: down)"},
 		{&gaveUp{3, errDown}, false, false, ""}, // it names the lost answer itself
 	} {
 		w := begun(&answeringStore{}, nil)
@@ -90,7 +90,7 @@ func TestDone(t *testing.T) {
 		"as worked out": {profile: limited, verdict: verdict{action: replace, writes: strings.ToUpper(md5x)}, answer: plain,
 			want: "replaced " + md5x + " limited ; 5 "},
 		"accepted in vain": {opts: accept, profile: limited, verdict: verdict{action: replace, writes: md5x}, answer: plain,
-			want: "replaced " + md5x + ` limited ; 5  msg="no need to accept a repeatable ETag: the store refuses late requests"`},
+			want: "replaced " + md5x + ` limited ; 5  msg="no need to accept a repeatable ETag: the store rejects expired requests"`},
 		"accepted, as worked out": {opts: accept, verdict: verdict{action: replace, writes: md5x}, answer: plain, want: "replaced " + md5x + " limited ; 5 "},
 		"not as worked out":       {profile: limited, verdict: verdict{action: replace, writes: "f"}, answer: plain, want: "replaced " + md5x + " repeatable ; 5  " + other},
 		"encrypted, so another":   {profile: limited, verdict: verdict{action: replace, writes: "f"}, answer: PutResult{ETag: `"e"`, SSE: "aws:kms"}, want: `replaced e unique ; 5 "e"`},

@@ -116,7 +116,7 @@ func TestWaitWhy(t *testing.T) {
 		"the same bytes": {func(t *testing.T, s *mems3.Store) {
 			put(t, s, 1, "a", nil)
 			put(t, s, 2, "a", nil)
-		}, "the object had the same bytes a few minutes ago"},
+		}, "the object had identical content a few minutes ago"},
 		"adopted": {func(t *testing.T, s *mems3.Store) {
 			if _, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("x"))}); err != nil {
 				t.Fatal(err)

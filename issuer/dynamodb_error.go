@@ -59,7 +59,7 @@ func otherServer(table string, err error) error {
 	if !errors.As(err, new(*smithy.DeserializationError)) || errors.Is(err, io.ErrUnexpectedEOF) { // a truncated response
 		return err
 	}
-	err = sdkerr.Worded("it does not answer in JSON", err)
+	err = sdkerr.Worded("it does not respond in JSON", err)
 	return &Error{
 		Source: "dynamodb://" + table, Detail: "the server at its endpoint is not DynamoDB", Err: err, sentinel: sentinel.ErrNotDynamoDB, own: true,
 		Cures: []guard.Cure{{Kind: guard.CureEndpoint}, {Kind: guard.CureCountInStore}},

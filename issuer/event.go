@@ -201,7 +201,7 @@ func CheckEvent(scope, event string) error {
 func NoEvents(source, scope string) *Error {
 	return &Error{
 		Source: source, Scope: scope, Cures: []guard.Cure{otherScope(scope)},
-		Detail: "it is exclusive, so it has one owner at a time, but events are handled side by side: use a shared scope for them",
+		Detail: "it is exclusive, so it has one owner at a time, but events are handled concurrently: use a shared scope for them",
 	}
 }
 

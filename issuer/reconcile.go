@@ -112,7 +112,7 @@ func (o ReconcileOptions) Plan(before *Counter, moved bool) (Reconciled, error) 
 	case r.After.Issuer != (guard.IssuerID{}):
 		return r, nil
 	case before == nil:
-		return r, errors.New("it has no counter, and its former issuer id is unknown")
+		return r, errors.New("it has no counter, and its previous issuer id is unknown")
 	}
 	return r, errors.New("the counter's issuer id is damaged, and the original id is unknown")
 }

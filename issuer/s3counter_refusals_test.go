@@ -41,7 +41,7 @@ func TestS3RefusalsInFull(t *testing.T) {
 		"gone": {func(f *fakeStore) { f.body = nil },
 			refusal{"it has no counter", append([]guard.Cure{{Kind: guard.CureOtherIssuer}}, cure(guard.CureReconcileGone, guard.CureMakeScope)...)}, gone},
 		"deleted": {func(f *fakeStore) { f.body, f.marker = nil, true },
-			refusal{"its counter was deleted without the guard", []guard.Cure{{Kind: guard.CureRemoveMarker, Scope: "nightly", URL: url}, gone.cures[0]}}, gone},
+			refusal{"its counter was deleted without s3fence", []guard.Cure{{Kind: guard.CureRemoveMarker, Scope: "nightly", URL: url}, gone.cures[0]}}, gone},
 		"damaged": {change: edit(`}`, ``), fresh: refusal{"the counter is damaged: unexpected end of JSON input", restore}},
 		"null": {change: func(f *fakeStore) { f.body = []byte("null") },
 			fresh: refusal{`the counter is damaged: it has no "s3fence_counter"`, restore}},

@@ -211,7 +211,7 @@ func (s *S3) whole(scope string, at counterReading) error {
 	}
 	switch {
 	case at.marker:
-		return s.refuse(scope, nil, "its counter was deleted without the guard",
+		return s.refuse(scope, nil, "its counter was deleted without s3fence",
 			s.about(guard.CureRemoveMarker, scope), recreate(scope))
 	case !at.exists:
 		return noCounter(s.source(), scope)

@@ -195,7 +195,7 @@ func (l *Local) count(ctx context.Context, scope string, fn func(context.Context
 	}
 	err = l.write(ctx, func(ctx context.Context, tx *sql.Conn) error { return fn(ctx, tx, fresh) })
 	if isBusy(err) {
-		err = fmt.Errorf("another process holds the folder %s: %w", l.dir, err)
+		err = fmt.Errorf("another process holds the directory %s: %w", l.dir, err)
 	}
 	return err
 }

@@ -137,7 +137,7 @@ func Open(dir string, opts *Options) (*Local, error) {
 	if err := l.open(dir); err != nil {
 		_ = l.Close()
 		if errors.Is(err, fs.ErrPermission) {
-			return nil, fmt.Errorf("open local store %s: can't write there: choose another folder or change its permissions: %w", dir, err)
+			return nil, fmt.Errorf("open local store %s: can't write there: choose another directory or change its permissions: %w", dir, err)
 		}
 		return nil, fmt.Errorf("open local store %s: %w", dir, err)
 	}
@@ -157,14 +157,14 @@ func Paths(dir string) (all []string) {
 
 func (l *Local) open(dir string) error {
 	if dir == "" {
-		return errors.New("no folder given")
+		return errors.New("no directory given")
 	}
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return err
 	}
 	if st, err := os.Stat(dir); err == nil && !st.IsDir() {
-		return errors.New("it is a file, not a folder: choose another name")
+		return errors.New("it is a file, not a directory: choose another name")
 	}
 	l.dir = dir
 	l.blobs = blobs{dir}
@@ -220,7 +220,7 @@ func (l *Local) openDatabase(ctx context.Context) error {
 	}
 	switch {
 	case version < 0 || version > format:
-		return fmt.Errorf("it has format %d, but this s3fence supports up to %d: use a newer s3fence or another folder", version, format)
+		return fmt.Errorf("it has format %d, but this s3fence supports up to %d: use a newer s3fence or another directory", version, format)
 	case version == format:
 		return nil
 	}

@@ -405,8 +405,8 @@ func TestOpenErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ name, dir, words string }{
-		{"no name", "", "no folder"},
-		{"file", file, "is a file, not a folder"},
+		{"no name", "", "no directory"},
+		{"file", file, "is a file, not a directory"},
 		{"under a file", filepath.Join(file, "x"), "not a directory"},
 		{"newer format", newer, "newer s3fence"},
 		{"no format", tampered, "it has format -1"},

@@ -116,7 +116,7 @@ func (s *Store) page(ctx context.Context, o op, prefix string, metadata *bool, n
 
 // errNoListing means that the server is not a store: a login page, for example, looks like
 // an empty listing.
-var errNoListing = errors.New("the answer is not a listing of a bucket: is the endpoint a store?")
+var errNoListing = errors.New("the response is not a listing of a bucket: is the endpoint a store?")
 
 var errNoMarker = errors.New("the store says that there are more entries, but not where they start")
 

@@ -21,7 +21,7 @@ import (
 	"github.com/s3fence/s3fence/internal/s3text"
 )
 
-var errNoUploadID = errors.New("the store answered without an upload id")
+var errNoUploadID = errors.New("the store responded without an upload id")
 
 // CreateUpload begins a multipart upload, as specified by [guard.Store]. It refuses
 // what Put refuses, before it sends anything. With a Checksum, the object gets a

@@ -208,7 +208,7 @@ var causes = []known{
 	},
 	{
 		codes: []string{"AccessDenied", "Forbidden"}, when: func(a answer) bool { return a.action() == "s3:ListBucket" }, is: guard.ErrDenied,
-		what:   "s3:ListBucket is not allowed{policy}, and without it S3 answers 403 for a key that does not exist",
+		what:   "s3:ListBucket is not allowed{policy}, and without it S3 returns 403 for a key that does not exist",
 		advice: []string{"allow s3:ListBucket on the bucket"},
 	},
 	{

@@ -43,7 +43,7 @@ func (b bucket) ordered(ctx context.Context, opts guard.ListOptions, list lister
 		var all []guard.Listed
 		for l, err := range list(ctx, folder) {
 			if err == nil && len(all) == maxSorted {
-				err = fmt.Errorf("list %s: %w: a directory bucket lists in no order, and over %d keys are too many to sort: name a smaller folder",
+				err = fmt.Errorf("list %s: %w: a directory bucket lists in no order, and over %d keys are too many to sort: name a narrower prefix",
 					b.URL(opts.Prefix), guard.ErrUnsupported, maxSorted)
 			}
 			if err != nil {

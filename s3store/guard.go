@@ -48,9 +48,9 @@ func withProofCure(err error) error {
 	explained := *r
 	switch {
 	case errors.Is(r, sentinel.ErrOtherEndpoint):
-		explained.Detail += "; give the client the profile's endpoint, or if this is the same store and no replica, prove it under this name too, once"
+		explained.Detail += "; give the client the profile's endpoint, or if this is the same store and no replica, test it under this name too, once"
 	case errors.Is(r, sentinel.ErrUnproven):
-		explained.Detail += "; prove the store once, by running init with the bucket's URL and this program's root"
+		explained.Detail += "; test the store once, by running init with the bucket's URL and this program's root"
 	default:
 		return err
 	}

@@ -23,5 +23,5 @@ func inKeyOrder(page []guard.Listed) []guard.Listed {
 }
 
 func (b bucket) outOfOrder(o op, prefix, key, last string) error {
-	return fmt.Errorf("%s %s: %w, %q after %q: name a smaller folder, or rename one of the two", o.verb, b.URL(prefix), sentinel.ErrOutOfOrder, key, last)
+	return fmt.Errorf("%s %s: %w, %q after %q: name a narrower prefix, or rename one of the two", o.verb, b.URL(prefix), sentinel.ErrOutOfOrder, key, last)
 }

@@ -223,8 +223,8 @@ func (s *MinIOStore) getOptions() minio.GetObjectOptions {
 	return o
 }
 
-var errRepeat = errors.New("minio-go got an answer that it wanted to retry; " +
-	"create the client with minio.Options{MaxRetries: 1} to see the answer")
+var errRepeat = errors.New("minio-go got a response that it wanted to retry; " +
+	"create the client with minio.Options{MaxRetries: 1} to see the response")
 
 // once limits a minio-go call to one request. minio-go silently repeats requests without
 // a body of ours, up to the client's MaxRetries; the second request fails here, unsent,

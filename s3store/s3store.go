@@ -105,8 +105,8 @@ type op struct {
 }
 
 var (
-	opHead       = op{"head", "s3:GetObject is not allowed; without s3:ListBucket, S3 gives the same answer for a key that does not exist"}
-	opGet        = op{"get", "s3:GetObject is not allowed; without s3:ListBucket, S3 gives the same answer for a key that does not exist"}
+	opHead       = op{"head", "s3:GetObject is not allowed; without s3:ListBucket, S3 gives the same response for a key that does not exist"}
+	opGet        = op{"get", "s3:GetObject is not allowed; without s3:ListBucket, S3 gives the same response for a key that does not exist"}
 	opPut        = op{"put", "s3:PutObject is not allowed, or s3:GetObject, which If-Match needs too"}
 	opList       = op{"list", "s3:ListBucket is not allowed"}
 	opVersions   = op{"list versions of", "s3:ListBucketVersions is not allowed"}

@@ -221,7 +221,7 @@ func (d *downloader) fetch(ctx context.Context, o object) (guard.Info, error) {
 	defer body.Close()
 	switch {
 	case o.folder && info.Size != 0:
-		return info, fmt.Errorf("its key ends in a slash, which marks a folder, but it has %d bytes: get it separately, with an explicit file name", info.Size)
+		return info, fmt.Errorf("its key ends in a slash, like a folder marker, but it has %d bytes: get it separately, with an explicit file name", info.Size)
 	case d.o.DryRun:
 		return info, nil
 	}
@@ -235,7 +235,7 @@ func (d *downloader) makeDir(name string) error {
 		}
 	}
 	if err := d.dir.MkdirAll(name, 0o777); err != nil {
-		return inDir("create the folder", d.dir, name, err)
+		return inDir("create the directory", d.dir, name, err)
 	}
 	return nil
 }

@@ -88,7 +88,7 @@ func canMatch(pattern string) error {
 	trimmed := usage.Trim(pattern)
 	switch _, after, _ := strings.Cut(pattern, trimmed); {
 	case strings.Contains(pattern, "://"):
-		return fmt.Errorf("the pattern %q is a URL, and matches no file: give the name below the folder, such as logs/*", pattern)
+		return fmt.Errorf("the pattern %q is a URL, and matches no file: give the name below the source, such as logs/*", pattern)
 	case inQuotes.MatchString(pattern):
 		return fmt.Errorf(`the pattern %s is in quotes: remove them, or put \ before the first if the names have them too`, pattern)
 	case trimmed == pattern, strings.HasPrefix(pattern, trimmed) && endsInQuote(trimmed) && utf8.RuneCountInString(after) == 1:
@@ -104,7 +104,7 @@ var noName = regexp.MustCompile(`^/|//|(^|/)\.\.?(/|$)`)
 func (r Rules) checkLocal() error {
 	for _, rule := range r {
 		if noName.MatchString(rule.text) || filepath.IsAbs(rule.text) {
-			return fmt.Errorf("%w: the pattern %q matches no file: give the name below the folder, such as logs/*", guard.ErrInvalid, rule.text)
+			return fmt.Errorf("%w: the pattern %q matches no file: give the name below the source, such as logs/*", guard.ErrInvalid, rule.text)
 		}
 	}
 	return nil

@@ -70,7 +70,7 @@ func (r Rule) coversDeeper(name string) bool {
 }
 
 func (r Rule) warnOfDeeper(name string) {
-	const warning = "a name in a deeper folder is not excluded: put **/ before the pattern, or include the name if this is meant"
+	const warning = "a name in a deeper directory is not excluded: put **/ before the pattern, or include the name if this is meant"
 	if r.file == "" {
 		r.log.Warn(warning, "name", name, "pattern", r.String())
 		return
@@ -120,7 +120,7 @@ func (w Walk) survey(ctx context.Context, local Source, sent *gitCheck, g *guard
 	}
 	log := w.Rules[0].log
 	if none := w.Rules.Unmatched(); len(none) > 0 {
-		log.WarnContext(ctx, "patterns matched nothing; they match the whole name below the folder", "patterns", none.String())
+		log.WarnContext(ctx, "patterns matched nothing; they match the whole name below the source", "patterns", none.String())
 	}
 	const takenBack = "patterns exclude nothing, since a later pattern takes back all that they match"
 	if undone := slices.DeleteFunc(w.Rules.idle(), func(rule Rule) bool { return !rule.seen.matched.Load() }); len(undone) > 0 {

@@ -49,13 +49,13 @@ func (s Source) path(name string) string {
 // check returns an error if the source is not a readable directory.
 func (s Source) check() error {
 	if s.fsys == nil {
-		return fmt.Errorf("%w: the source names no folder", guard.ErrInvalid)
+		return fmt.Errorf("%w: the source names no directory", guard.ErrInvalid)
 	}
 	switch fi, err := fs.Stat(s.fsys, "."); {
 	case err != nil:
 		return fmt.Errorf("read the source: %w", err)
 	case !fi.IsDir():
-		return fmt.Errorf("%w: the source %s is not a folder", guard.ErrInvalid, s.path("."))
+		return fmt.Errorf("%w: the source %s is not a directory", guard.ErrInvalid, s.path("."))
 	}
 	return nil
 }
@@ -134,7 +134,7 @@ func (s Source) open(name string) (*File, error) {
 func newFile(f fs.File, name, path string) (*File, error) {
 	fi, err := f.Stat()
 	if err == nil && fi.IsDir() {
-		err = fmt.Errorf("%w: %s is a folder", guard.ErrInvalid, path)
+		err = fmt.Errorf("%w: %s is a directory", guard.ErrInvalid, path)
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())

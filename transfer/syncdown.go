@@ -134,7 +134,7 @@ func (s *syncDown) openIfExists() error {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err == nil && !fi.IsDir():
-		return fmt.Errorf("%w: %s is not a folder", guard.ErrInvalid, s.dst)
+		return fmt.Errorf("%w: %s is not a directory", guard.ErrInvalid, s.dst)
 	case err == nil && s.o.DryRun:
 		s.dir, err = os.OpenRoot(s.dst)
 	case err == nil:
@@ -352,7 +352,7 @@ func (c *linkChecks) throughLink(dir *os.Root, name string) error {
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
-			return inDir("create the folder", dir, filepath.FromSlash(at), err)
+			return inDir("create the directory", dir, filepath.FromSlash(at), err)
 		case fi.Mode()&fs.ModeSymlink != 0:
 			return fmt.Errorf("%s is a symbolic link, and a mirror does not write through links: move it out of the way", filepath.Join(dir.Name(), filepath.FromSlash(at)))
 		}

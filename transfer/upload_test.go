@@ -111,7 +111,7 @@ func TestUploadUnreadable(t *testing.T) {
 	src := Source{denying{dirFS(dir), []string{"locked", "shut", "skip"}}, dir}
 	want := map[string]string{
 		"a": "a created", "sub/z": "sub/z created", "locked": "permission denied", "shut": "permission denied",
-		"broken": "can't follow the symbolic link", "loop": "it leads to a folder that contains it", "sub/up": "it leads to a folder that contains it",
+		"broken": "can't follow the symbolic link", "loop": "it leads to a directory that contains it", "sub/up": "it leads to a directory that contains it",
 	}
 	o := &UploadOptions{Walk: Walk{Rules: rules(t, "-skip/*")}}
 	for r, err := range Upload(t.Context(), g, issue(t, l, "s"), src, "in", o) {

@@ -172,9 +172,9 @@ func (w *walk) folder(t child, above []fs.FileInfo) {
 	case !ok:
 		err = fmt.Errorf("%s can't be listed", w.path(t.name))
 	case len(above) > maxDepth:
-		err = fmt.Errorf("%s is more than %d folders deep: is there a loop?", w.path(t.name), maxDepth)
+		err = fmt.Errorf("%s is more than %d directories deep: is there a loop?", w.path(t.name), maxDepth)
 	case slices.ContainsFunc(above, func(a fs.FileInfo) bool { return os.SameFile(a, info) }):
-		err = fmt.Errorf("%w %s: it leads to a folder that contains it", ErrBadLink, w.path(t.name))
+		err = fmt.Errorf("%w %s: it leads to a directory that contains it", ErrBadLink, w.path(t.name))
 	}
 	if err != nil {
 		w.fail(t, err)

@@ -67,11 +67,11 @@ func explain(key string, err error) error {
 		r.Detail += ": set Adopt in PutOptions, DeleteOptions or publish.Options"
 		r.Cures = nil // recovering the key would restore the deleted content
 	case r.Reason == guard.ErrFenceLost && r.Held != nil:
-		r.Detail += "; only this process remembers that number, so restart it if the event should write the key; delete outputs only through the guard, as job.Delete does"
+		r.Detail += "; only this process remembers that number, so restart it if the event should write the key; delete outputs only through s3fence, as job.Delete does"
 	case r.Reason == guard.ErrScopeMismatch && r.Held != nil:
 		r.Detail = otherScope(r.Held.Scope, r.Offered.Scope)
 	case r.Reason == guard.ErrIssuerMismatch && r.Claim == nil && guard.ParentScope(r.Offered.Scope) != "":
-		r.Detail = "the queue or the names in NewPosition have changed: go back to the former ones, or write to other keys"
+		r.Detail = "the queue or the names in NewPosition have changed: go back to the previous ones, or write to other keys"
 	}
 	return err
 }
@@ -84,12 +84,12 @@ func otherScope(held, offered string) string {
 	switch {
 	case heldParent == offered, offeredParent == held:
 		return "one token is from the counter and the other from an event's source or version, as after a change of Options.Order or to BeginWith: " +
-			"go back to the former order, or write to other keys"
+			"go back to the previous order, or write to other keys"
 	case heldParent != "" && heldParent == offeredParent:
 		return "the events of another object key, message group or entity have written it: give each of those keys of its own"
 	}
 	return "the worker's scope has changed, or another program writes this key: " +
-		"if it has changed, give worker.New the former one, and otherwise write to other keys"
+		"if it has changed, give worker.New the previous one, and otherwise write to other keys"
 }
 
 // warnOfLoss warns, once per worker, about outcomes which indicate that the handler should use Fresh or

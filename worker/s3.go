@@ -74,7 +74,7 @@ func (w *Worker) beginS3ByIssuer(ctx context.Context, r events.S3EventRecord) (*
 	var why string
 	switch {
 	case errors.Is(err, errNoID):
-		why = "and no request id, so it can't be told from other events: if"
+		why = "and no request id, so it can't be distinguished from other events: if"
 	case w.order == OrderBySource && w.iss == nil:
 		why = "to order it by, and the worker has no issuer: pass one to New, or if"
 	default:

@@ -49,8 +49,8 @@ func TestScopeMismatchNamesItsCause(t *testing.T) {
 	}
 	put(t, begin(t, w, "A"), "by counter", "A", nil, guard.Created)
 	put(t, ofGroup("1"), "by source", "1", nil, guard.Created)
-	failsWith(t, putError(t, ofGroup("1"), "by counter", nil), guard.ErrScopeMismatch, "go back to the former order")
-	failsWith(t, putError(t, begin(t, w, "A"), "by source", nil), guard.ErrScopeMismatch, "go back to the former order")
+	failsWith(t, putError(t, ofGroup("1"), "by counter", nil), guard.ErrScopeMismatch, "go back to the previous order")
+	failsWith(t, putError(t, begin(t, w, "A"), "by source", nil), guard.ErrScopeMismatch, "go back to the previous order")
 	failsWith(t, putError(t, ofGroup("2"), "by source", nil), guard.ErrScopeMismatch, "keys of its own")
 	renamed, err := issuer.NewPosition("shop", "purchases", "").Token(worker.GroupScope("scope", "1"), 2)
 	check(t, err)

@@ -87,7 +87,7 @@ func (u *update) run(ctx context.Context) error {
 		select {
 		case <-time.After(backoff(n)):
 		case <-ctx.Done():
-			return fmt.Errorf("update %s: %w after %d attempts, since other writers came first: run fewer at once, or divide the object", u.res.URL, ctx.Err(), n)
+			return fmt.Errorf("update %s: %w after %d attempts, since other writers came first: run fewer concurrently, or divide the object", u.res.URL, ctx.Err(), n)
 		}
 	}
 }

@@ -50,7 +50,7 @@ func (j *Job) attempt(ctx context.Context, key string, o *guard.PutOptions, do w
 func (j *Job) checkWrite(key string, o guard.PutOptions) error {
 	switch {
 	case j.tok.Home() != "":
-		return fmt.Errorf("%w: scope %s is exclusive, so it has one owner at a time, but events are handled side by side: use a shared scope for them",
+		return fmt.Errorf("%w: scope %s is exclusive, so it has one owner at a time, but events are handled concurrently: use a shared scope for them",
 			guard.ErrInvalid, j.tok.Scope())
 	case o.Stamp != nil:
 		return fmt.Errorf("%w: the stamp of %q is the job's own: do not set it, and put Job.Stamp into the bytes", guard.ErrInvalid, key)

@@ -273,7 +273,7 @@ func TestSiteAtTheTopOfABucket(t *testing.T) {
 	for _, urls := range [][2]string{{"s3://data/", "s3://data/docs/"}, {"s3://data/docs/", "s3://data/"}} {
 		inHistory(t, "first "+urls[0], func(l *life) {
 			l.exits(0, deploy(urls[0], 1))
-			said := l.exits(14, deploy(urls[1], 2), "can't be deployed by two pipelines", "a folder beside the other's")
+			said := l.exits(14, deploy(urls[1], 2), "can't be deployed by two pipelines", "a prefix beside the other's")
 			if strings.Contains(said, "that URL") {
 				l.Error(said)
 			}

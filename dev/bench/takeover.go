@@ -173,7 +173,7 @@ func (r *runner) takeOver(ctx context.Context, t takeover) (took time.Duration, 
 	if err = errors.Join(err, next.Wait()); err != nil {
 		return 0, false, fmt.Errorf("%w: %s", err, &said)
 	}
-	return took, strings.Contains(said.String(), "on their way"), nil
+	return took, strings.Contains(said.String(), "may still be in flight"), nil
 }
 
 // writeThrough writes key again and again through the endpoint that says names, if it names one.

@@ -94,7 +94,7 @@ func TestEveryCommandNoticesASecondPool(t *testing.T) {
 		}
 		return http.StatusOK
 	})
-	const says = `(?s)changed since its proof.*hint: .*second pool.*one pool`
+	const says = `(?s)changed since it was tested.*hint: .*second pool.*one pool`
 	c.put(t, 15, says)
 	c.run(t, 15, says, "run", c.url+"out/", "--", "true")
 	c.run(t, 15, says, "run", c.url+"new/", "--", "true")
@@ -118,7 +118,7 @@ func TestRunEndsWhenItsStoreChanges(t *testing.T) {
 	c.refuse(checkFolder, http.StatusOK)
 	nested.end(15)
 	direct.end(15) // at its next check
-	if log := direct.stderr(); !strings.Contains(log, "changed since its proof") {
+	if log := direct.stderr(); !strings.Contains(log, "changed since it was tested") {
 		t.Error(log)
 	}
 }

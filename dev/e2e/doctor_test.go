@@ -162,7 +162,7 @@ func TestInterruptDoctor(t *testing.T) {
 	}
 	for _, want := range []string{
 		"s3fence: interrupted: removing what was written under s3://interrupt-doctor/.s3fence/probe-",
-		"s3fence: interrupted, nothing was proven: ",
+		"s3fence: interrupted, the store test did not finish: ",
 	} {
 		if strings.Count(stderr, want) != 1 {
 			t.Errorf("said %q, want %q", stderr, want)

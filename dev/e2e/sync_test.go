@@ -91,7 +91,7 @@ func TestSyncOnMinIO(t *testing.T) {
 	write("d1/f001.txt", 1)
 	write("d1/f001/part", 1)
 	exit, _, stderr := run("sync", "--token", nthToken(t, n+1).String(), src, "s3://"+bucket+"/site")
-	if exit != 1 || !strings.Contains(stderr, "no listing shows the folder s3://sync/site/d1/f001/,") {
+	if exit != 1 || !strings.Contains(stderr, "no listing shows the prefix s3://sync/site/d1/f001/,") {
 		t.Errorf("exit code %d: %s", exit, stderr)
 	}
 	// A mirror that has the hidden object's file keeps it.

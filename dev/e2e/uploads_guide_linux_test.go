@@ -61,7 +61,7 @@ func TestUploadsGuide(t *testing.T) {
 		"s3fence put --scope s3://bucket/up/ a.csv s3://bucket/up/a.csv && exit 1",
 		leave,
 		"s3fence put --scope s3://bucket/up/ a.csv s3://bucket/up/a.csv",
-	}, `this bucket does not encrypt with KMS by default: .* third of the same bytes`, `anonymous readers`)
+	}, `this bucket does not encrypt with KMS by default: .* third write of identical content`, `anonymous readers`)
 }
 
 // Two scripts upload different files into one folder at the same time, from their first use on.

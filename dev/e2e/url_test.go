@@ -132,7 +132,7 @@ func TestFirstUseRefused(t *testing.T) {
 		{"Effect":"Allow","Action":["s3:GetObject","s3:ListBucket"],"Resource":["arn:aws:s3:::%s","arn:aws:s3:::%[1]s/*"]},
 		{"Effect":"Allow","Action":["s3:PutObject"],"Resource":["arn:aws:s3:::%[1]s/reports/*"]}]}`, u.bucket))
 	limited := u.with("AWS_ACCESS_KEY_ID", role.AccessKeyID, "AWS_SECRET_ACCESS_KEY", role.SecretAccessKey, "AWS_SESSION_TOKEN", role.SessionToken)
-	limited.run(t, 15, "(?s)may not prove it.*s3fence init --scope "+u.url+"reports/", "run", u.url+"reports/", "--", "true")
+	limited.run(t, 15, "(?s)may not test it.*s3fence init --scope "+u.url+"reports/", "run", u.url+"reports/", "--", "true")
 	limited.run(t, 15, "init --scope "+u.url+"reports/ --numbered s3:", "run", u.url+"reports/", "--number", "1", "--", "true")
 	limited.run(t, 15, "init --numbered s3:", "sync", "--number", "1", "testdata/huge", u.url+"reports/")
 	limited.run(t, 1, "may write under", "run", u.url+"reports/", "--no-proof", "--", "true")

@@ -98,7 +98,7 @@ func TestWorkerAtASecondHostName(t *testing.T) {
 	if !errors.Is(err, guard.ErrStoreUnsafe) {
 		t.Fatalf("got %v, want %v", err, guard.ErrStoreUnsafe)
 	}
-	submatch(t, `(give the client the profile's endpoint.*no replica, prove it under this name)`, err.Error())
+	submatch(t, `(give the client the profile's endpoint.*no replica, test it under this name)`, err.Error())
 	if err := deliver(m); err != nil {
 		t.Errorf("at the profile's endpoint: %v", err)
 	}

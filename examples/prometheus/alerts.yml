@@ -12,14 +12,14 @@ groups:
           unless s3fence_operations_total{s3fence_operation="lease.lost"} offset 10m)
       - alert: S3fenceOutcomeUnknown
         annotations:
-          description: A write may or may not have landed. Repeat it with the same write id, or check the object.
+          description: A write may or may not have been applied. Repeat it with the same write id, or check the object.
         expr: >
           increase(s3fence_operations_total{s3fence_reason="outcome-unknown"}[10m]) > 0
           or (s3fence_operations_total{s3fence_reason="outcome-unknown"}
           unless s3fence_operations_total{s3fence_reason="outcome-unknown"} offset 10m)
       - alert: S3fenceTamperedWith
         annotations:
-          description: Something bypassed the guard or was restored. Run s3fence audit and s3fence doctor.
+          description: Something bypassed s3fence or was restored. Run s3fence audit and s3fence doctor.
         expr: >
           increase(s3fence_operations_total{s3fence_reason=~"fence-lost|corrupt-record|issuer-refuses|issuer-mismatch|store-unsafe"}[10m]) > 0
           or (s3fence_operations_total{s3fence_reason=~"fence-lost|corrupt-record|issuer-refuses|issuer-mismatch|store-unsafe"}

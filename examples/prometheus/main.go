@@ -105,7 +105,7 @@ func work(ctx context.Context, out io.Writer, observer guard.Observer) (err erro
 		return err
 	}
 	if _, err = first.Put(ctx, key, guard.Bytes([]byte("late\n")), nil); !errors.Is(err, guard.ErrStale) {
-		return fmt.Errorf("the late write was not refused: %w", err)
+		return fmt.Errorf("the stale write was not refused: %w", err)
 	}
 	_, err = fmt.Fprintf(out, "# %v\n", err)
 	return err

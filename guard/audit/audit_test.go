@@ -110,7 +110,7 @@ func TestKinds(t *testing.T) {
 		"written over": {
 			plant:  func(m *mems3.Store) { m.Overwrite("k", "x", nil); m.Overwrite("k", "y", nil) },
 			want:   "violation unfenced",
-			detail: "it was overwritten without the guard, and the number is lost: token 49 (scope nightly/report) (2 versions, to 3)",
+			detail: "it was overwritten without s3fence, and the number is lost: token 49 (scope nightly/report) (2 versions, to 3)",
 		},
 		"record edited": {
 			plant: func(m *mems3.Store) {
@@ -155,7 +155,7 @@ func TestKinds(t *testing.T) {
 				m.Overwrite("k", "guarded", ws[len(ws)-1].Metadata)
 			},
 			want:   "warning same-number",
-			detail: "the write with token 49 (scope nightly/report) appears twice: it was copied without the guard",
+			detail: "the write with token 49 (scope nightly/report) appears twice: it was copied without s3fence",
 			newest: "none",
 		},
 		"another issuer": {
@@ -187,13 +187,13 @@ func TestKinds(t *testing.T) {
 		"deleted": {
 			plant:  func(m *mems3.Store) { m.Remove("k") },
 			want:   "violation fence-lost",
-			detail: "it was deleted without the guard, and the number with it: token 49 (scope nightly/report)",
+			detail: "it was deleted without s3fence, and the number with it: token 49 (scope nightly/report)",
 			newest: "none",
 		},
 		"deleted twice": {
 			plant:  func(m *mems3.Store) { m.Remove("k"); m.Remove("k") },
 			want:   "violation fence-lost",
-			detail: "it was deleted without the guard, and the number with it: token 49 (scope nightly/report); 2 delete markers cover it",
+			detail: "it was deleted without s3fence, and the number with it: token 49 (scope nightly/report); 2 delete markers cover it",
 			newest: "none",
 		},
 		"deleted and written again": {

@@ -96,7 +96,7 @@ func (a *auditor) stray(ctx context.Context, f *fenced) (reported bool, err erro
 	var t Finding
 	switch r := f.record; {
 	case r.State == guard.Deleted && a.wasLeft(ctx, r.Scope):
-		t = a.about(f.version, Tombstone, Warning, "scope %s was left, and other readers see this as data; repeat leaving for this folder to remove it", r.Scope)
+		t = a.about(f.version, Tombstone, Warning, "scope %s was left, and other readers see this as data; repeat leaving for this prefix to remove it", r.Scope)
 	case f.exclusive && r.State == guard.Deleted:
 		t = a.about(f.version, Tombstone, Warning, "it is from before scope %s was converted, and other readers see it as data; repeat the conversion to remove it", r.Scope)
 	case f.exclusive:

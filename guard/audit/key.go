@@ -208,7 +208,7 @@ func (a *auditor) order(newer, older *fenced) error {
 	case order < 0:
 		t = a.about(newer.version, WentDown, Violation, "the number went down: %s was written after %s (scope %s)", n.Label(), o.Label(), n.Scope)
 	case n == o:
-		t = a.about(newer.version, SameNumber, Warning, "the write with token %s (scope %s) appears twice: it was copied without the guard", n.Label(), n.Scope)
+		t = a.about(newer.version, SameNumber, Warning, "the write with token %s (scope %s) appears twice: it was copied without s3fence", n.Label(), n.Scope)
 	default:
 		t = a.about(newer.version, SameNumber, Violation, "two writes have token %s (scope %s): %s and %s", n.Label(), n.Scope, o.WriteID, n.WriteID)
 	}
@@ -241,7 +241,7 @@ func (a *auditor) closeRuns(ctx context.Context, under *fenced) error {
 	// After a scope has been left, its keys are expected to be written and deleted without s3fence.
 	left := other != nil && u.n+d.n > 0 && k.own == "" && a.wasLeft(ctx, other.Scope)
 	if d.n > 0 && under != nil && !under.exclusive && !left {
-		t := a.about(d.last, FenceLost, Violation, "it was deleted without the guard, and the number with it: %s", beneath)
+		t := a.about(d.last, FenceLost, Violation, "it was deleted without s3fence, and the number with it: %s", beneath)
 		if d.n > 1 {
 			t.Detail += fmt.Sprintf("; %d delete markers cover it", d.n)
 		}
@@ -270,14 +270,14 @@ func (a *auditor) closeRuns(ctx context.Context, under *fenced) error {
 		t.Detail = "it carries no fence record, and needs none"
 	case left:
 		t.Severity = Info
-		t.Detail = "it was written without the guard over " + beneath + ", and that scope was left"
+		t.Detail = "it was written without s3fence over " + beneath + ", and that scope was left"
 	case u.newest && under != nil:
-		t.Detail = "it was overwritten without the guard, and the number is lost: " + beneath
+		t.Detail = "it was overwritten without s3fence, and the number is lost: " + beneath
 	case u.newest && k.own == "" && !a.o.Since.IsZero() && !u.at.IsZero():
-		t.Detail = "it carries no fence record, and was written at " + u.at.UTC().Format(time.RFC3339) + ", when all writers should use the guard"
+		t.Detail = "it carries no fence record, and was written at " + u.at.UTC().Format(time.RFC3339) + ", when all writers should use s3fence"
 		if u.at.Before(a.o.Since) {
 			t.Severity = Info
-			t.Detail = "it carries no fence record, and is from before the guard: " + u.at.UTC().Format(time.RFC3339)
+			t.Detail = "it carries no fence record, and is from before s3fence was in use: " + u.at.UTC().Format(time.RFC3339)
 		}
 	case u.newest:
 		owner, err := a.ownerOf(ctx)
@@ -286,11 +286,11 @@ func (a *auditor) closeRuns(ctx context.Context, under *fenced) error {
 		}
 		if owner != "" {
 			t.Severity = Warning
-			t.Detail = "it carries no fence record: it is older than exclusive scope " + owner + ", or was written without the guard"
+			t.Detail = "it carries no fence record: it is older than exclusive scope " + owner + ", or was written without s3fence"
 		}
 	case under != nil:
 		t.Severity = Warning
-		t.Detail = "it was overwritten without the guard, and has been fenced again since; the overwrite replaced " + beneath
+		t.Detail = "it was overwritten without s3fence, and has been fenced again since; the overwrite replaced " + beneath
 	default:
 		t.Severity = Info
 		t.Detail = "it is from before the key was adopted"

@@ -238,18 +238,18 @@ func (v view) LastKey() []text { return visible(v.Summary.LastKey) }
 type kindRow struct{ Kind, Count, Means string }
 
 var meanings = map[Kind]string{
-	Unfenced:      "an object without a fence record: the guard did not write it",
+	Unfenced:      "an object without a fence record: s3fence did not write it",
 	CorruptRecord: "a fence record that does not parse: it was edited or truncated",
-	WentDown:      "a lower number was written over a higher one: a late writer got through",
-	SameNumber:    "two writes with one number: a token was used without the guard, or an object copied",
+	WentDown:      "a lower number was written over a higher one: a stale writer got through",
+	SameNumber:    "two writes with one number: a token was used without s3fence, or an object copied",
 	MixedIssuer:   "numbers of two counters, which can't be compared",
 	MixedScope:    "numbers of two scopes, which can't be compared",
 	AboveCounter:  "a number that the counter has not issued: it was rolled back, or the number is made up",
 	NoCounter:     "a counter that could not be read, so its numbers were not checked",
-	FenceLost:     "deleted without the guard: the number is gone with the object",
+	FenceLost:     "deleted without s3fence: the number is gone with the object",
 	Unreadable:    "the store lists it but does not return it",
 	Upload:        "a multipart upload that was never completed: its parts cost money",
-	Tombstone:     "deleted through the guard",
+	Tombstone:     "deleted through s3fence",
 	CorruptLedger: "a ledger that does not parse: small objects wait longer before they are replaced",
 	AboveFence:    "written without claiming the scope",
 }

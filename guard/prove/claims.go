@@ -24,7 +24,7 @@ func init() {
 			"two writes with one token and one sequence", equal},
 		{"missing", "A write without a token is refused. A missing token never counts as zero.",
 			"a write without a token", missing},
-		{"paused", "A writer that is paused between looking at the object and writing is refused if a newer owner wrote meanwhile.",
+		{"paused", "A writer that is paused between checking the object and writing is refused if a newer owner wrote meanwhile.",
 			"the older owner's request is held back until the newer owner has written", paused},
 		{"same-bytes", "The same holds if the object has its earlier bytes again by then.",
 			"as `paused`, but the newer owner writes other bytes and then the earlier ones again", sameBytes},
@@ -46,7 +46,7 @@ func init() {
 			"20 writes while others read", together},
 		{"other-counter", "Numbers of different counters are never compared.",
 			"an owner writes with a higher number from another counter", otherCounter},
-		{"unfenced", "An object that was written without the guard is not overwritten unless the caller asks for it.",
+		{"unfenced", "An object that was written without s3fence is not overwritten unless the caller asks for it.",
 			"an owner writes over an object without a fence record", unfenced},
 	}
 }

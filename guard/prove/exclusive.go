@@ -11,9 +11,9 @@ import (
 var exclusiveClaims = []Claim{
 	{"real-delete", "In an exclusive scope a delete leaves nothing behind, and still an older owner can't bring the object back.",
 		"the older owner writes and finishes, the newer one deletes without a wait, then the older one writes", realDelete},
-	{"takeover", "In an exclusive scope a newer owner waits until the store refuses every request of an older one that is still on its way.",
+	{"takeover", "In an exclusive scope a newer owner waits until the store rejects every request of an older one that is still in flight.",
 		"a delete and a create are held back, the newer owner claims, then both are sent, signed as long ago as they would be after its wait", takeover},
-	{"hand-over", "In an exclusive scope an older owner that is alive gives way within seconds, and writes nothing after that.",
+	{"hand-over", "In an exclusive scope an older owner that is alive hands over within seconds, and writes nothing after that.",
 		"the newer owner claims while the older one keeps writing", handOver},
 	{"owned-keys", "The tokens of an exclusive scope write only under its prefixes.",
 		"an owner writes beside the scope's prefix", ownedKeys},
@@ -86,7 +86,7 @@ func inExclusive(ctx context.Context, s *stage, prefix string, scenario func(old
 	case s.plain:
 		return scenario(old, newer, w)
 	case !ok:
-		return errors.New("an exclusive scope needs time-limited deletes, and this Store is no LimitedDeleter")
+		return errors.New("an exclusive scope needs time-limited deletes, and this Store is not a LimitedDeleter")
 	}
 	o := guard.Options{Profile: s.profile, Root: s.folder, Logger: s.log, NoWait: true}
 	old.guard = guard.New(w, &o)
@@ -190,7 +190,7 @@ func handOver(ctx context.Context, s *stage) error {
 				return err
 			}
 			if time.Since(begun) > patience {
-				return broken("the older owner has not given way after %s: %w", patience, err)
+				return broken("the older owner has not handed over after %s: %w", patience, err)
 			}
 		}
 		if err := newer.remove(ctx); err != nil { // so that only the fence refuses the older owner

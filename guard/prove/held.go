@@ -23,7 +23,7 @@ type held struct {
 	again func() error
 }
 
-var errLost = errors.New("the answer was lost")
+var errLost = errors.New("the response was lost")
 
 func (h *held) pause() {
 	h.mu.Lock()

@@ -242,8 +242,8 @@ var meanwhile = []struct {
 	{"the same owner wrote, with a higher sequence", false, func(ctx context.Context, s *scene) error {
 		return s.put(ctx, writer, 2, "later")
 	}},
-	{"the object was overwritten without the guard", false, func(ctx context.Context, s *scene) error { return s.around(ctx) }},
-	{"the object was deleted without the guard", false, func(ctx context.Context, s *scene) error {
+	{"the object was overwritten without s3fence", false, func(ctx context.Context, s *scene) error { return s.around(ctx) }},
+	{"the object was deleted without s3fence", false, func(ctx context.Context, s *scene) error {
 		return s.store.Delete(ctx, s.key())
 	}},
 }

@@ -77,7 +77,7 @@ func Run(ctx context.Context, t Target, names ...string) (results []Result, err 
 	case t.allowsExclusive(ctx):
 		chosen = slices.Concat(chosen, exclusiveClaims)
 	default:
-		t.Logger.WarnContext(ctx, "the claims of exclusive scopes are not checked: the store is not proven to refuse expired creates and deletes")
+		t.Logger.WarnContext(ctx, "the claims of exclusive scopes are not checked: the store is not proven to reject expired creates and deletes")
 	}
 	var random [8]byte
 	if _, err := rand.Read(random[:]); err != nil {

@@ -94,7 +94,7 @@ func (d *setDownload) open(dir string) (into string, err error) {
 	fi, err := os.Stat(dir)
 	switch {
 	case err == nil && !fi.IsDir():
-		return "", errors.New("it is not a folder")
+		return "", errors.New("it is not a directory")
 	case errors.Is(err, fs.ErrNotExist):
 		into = filepath.Base(dir)
 		dir = filepath.Dir(dir)

@@ -164,7 +164,7 @@ func TestDownloadSetInside(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := publish.New(g).Download(t.Context(), good, file, nil); err == nil || !strings.Contains(err.Error(), "not a folder") {
+	if err := publish.New(g).Download(t.Context(), good, file, nil); err == nil || !strings.Contains(err.Error(), "not a directory") {
 		t.Errorf("into a file: %v", err)
 	}
 }

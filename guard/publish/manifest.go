@@ -125,7 +125,7 @@ func checkSet(dataset string, files []SetFile) error {
 	for _, f := range files {
 		for i, c := range f.Name {
 			if c == '/' && names[f.Name[:i]] {
-				return invalid("%q can't be a file and the folder of %q", f.Name[:i], f.Name)
+				return invalid("%q can't be a file and the directory of %q", f.Name[:i], f.Name)
 			}
 		}
 	}

@@ -81,7 +81,7 @@ func TestParseManifestRefuses(t *testing.T) {
 		{`"name":"a"`, `"name":"b"`, "not sorted"},
 		{`"name":"a"`, `"name":"c"`, "not sorted"},
 		{`"name":"a"`, `"name":"../a"`, "can't be the name of a file"},
-		{`"name":"b"`, `"name":"a/b"`, "the folder of"},
+		{`"name":"b"`, `"name":"a/b"`, "the directory of"},
 		{`"folder":"0`, `"folder":"../0`, "folder"},
 		{`"size":1`, `"size":-1`, "bytes"},
 		{`"crc32c":"AAAAAQ=="`, `"crc32c":"AAAAAQ"`, "crc32c"},

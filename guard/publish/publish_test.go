@@ -264,7 +264,7 @@ func TestPublishAppend(t *testing.T) {
 	// A name can't be both a file and a folder, even across two publishes.
 	puts := m.Puts
 	_, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 3), "ds", toPublish(bodies{"a/x": "3"}), add)
-	if !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), `"a" can't be a file and the folder of "a/x"`) || m.Puts != puts {
+	if !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), `"a" can't be a file and the directory of "a/x"`) || m.Puts != puts {
 		t.Errorf("%v, %d PUTs", err, m.Puts-puts)
 	}
 	mustPublish(t, newGuard(m), 4, bodies{"a/x": "4"}, nil)

@@ -70,7 +70,7 @@ func (p *Publisher) resolve(ctx context.Context, dataset string, floor guard.Flo
 func (m *Manifest) read(b []byte) (err error) {
 	if m.Record == nil {
 		return &guard.Refusal{
-			Reason: guard.ErrUnfenced, Key: m.Key, URL: m.URL, Detail: "the manifest was written without the guard",
+			Reason: guard.ErrUnfenced, Key: m.Key, URL: m.URL, Detail: "the manifest was written without s3fence",
 			Cures: []guard.Cure{{Kind: guard.CureAdopt, URL: m.URL}},
 		}
 	}

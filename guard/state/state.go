@@ -202,7 +202,7 @@ func makeFile(path string) error {
 	defer making.Unlock()
 	switch st, err := os.Stat(path); {
 	case err == nil && st.IsDir():
-		return errors.New("it is a folder: name a file in it")
+		return errors.New("it is a directory: name a file in it")
 	case err == nil && !st.Mode().IsRegular():
 		return errors.New("it is not a regular file: choose another name")
 	case !errors.Is(err, fs.ErrNotExist):

@@ -71,7 +71,7 @@ func TestOpenRefuses(t *testing.T) {
 			if err := os.Mkdir(path, 0o700); err != nil {
 				t.Fatal(err)
 			}
-		}, "it is a folder: name a file in it"},
+		}, "it is a directory: name a file in it"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			path := path(t)

@@ -48,7 +48,7 @@ func (c Client) Do(r *http.Request) (*http.Response, error) {
 		case silence >= MaxSilence, reads && c.Patience.isHurried():
 			cancel(silentFor(silence))
 		case reads && silence == tick:
-			c.Log.WarnContext(ctx, "the server is silent: waiting for its answer", "host", r.URL.Host)
+			c.Log.WarnContext(ctx, "the server is silent: waiting for its response", "host", r.URL.Host)
 		}
 	}
 	headers := &stopwatch{judge: judge}

@@ -120,7 +120,7 @@ func (run *Outer) check(ctx context.Context) error {
 		r.Reason = guard.ErrStale
 		r.Owner = g.OwnerOf(ctx, tok.Home(), *claim)
 		r.Detail = "this command is inside the run that was replaced, and must not get ahead of its successor: end the job. " +
-			"If it is no part of that job, and a daemon such as tmux has only kept the run's variables: unset " + RunVariables
+			"If it is not part of that job, and a daemon such as tmux has only kept the run's variables: unset " + RunVariables
 		return ReplacedError{r, tok}
 	default:
 		return nil

@@ -114,7 +114,7 @@ func (s *Scope) Exists(ctx context.Context) error {
 
 // errProven ends an attempt whose Guard read the profile before the store test, so that the caller retries
 // with a new Guard.
-var errProven = errors.New("the store has just been proven")
+var errProven = errors.New("the store has just been tested")
 
 // use creates the scope of a URL if this is its first use. It tests the store first if necessary.
 func (o *Owner) use(ctx context.Context) error {
@@ -136,7 +136,7 @@ func (o *Owner) use(ctx context.Context) error {
 			opts.Prove = nil
 			continue
 		case errors.Is(err, guard.ErrDenied) && guard.ReasonOf(err) == "":
-			return fmt.Errorf("%w; the first use of %s takes a role that may list the bucket, and may write under %s", err, s.URL, guard.OwnPrefix)
+			return fmt.Errorf("%w; the first use of %s needs a role that may list the bucket, and may write under %s", err, s.URL, guard.OwnPrefix)
 		case err != nil:
 			return err
 		case found.Fence == nil && mistaken:
@@ -164,7 +164,7 @@ func (s *Scope) noteUnusedIssuer() {
 	if at.IssuerIsImplicit || at.Embedded || strings.TrimSuffix(at.Counters, "/") == "s3://"+s.prefix.bucket {
 		return
 	}
-	at.Notef("its counter is in the bucket too, and not at the given issuer: only a scope with a name counts at an issuer such as DynamoDB")
+	at.Notef("its counter is in the bucket too, and not at the given issuer: only a named scope keeps its counter at an issuer such as DynamoDB")
 }
 
 // notFolder refuses the first use of a URL that looks like a file name. Its scope would keep the parent
@@ -173,10 +173,10 @@ func (s *Scope) notFolder() error {
 	given := strings.TrimSuffix(s.URL, "/")
 	above := given[:strings.LastIndex(given, "/")+1]
 	if above == "s3://"+s.prefix.bucket+"/" { // a whole bucket would be refused too
-		above = "a folder to hold it"
+		above = "a prefix to hold it"
 	}
-	return fmt.Errorf("%w: %s looks like a file, and a scope owns a folder (a file gets its own at its first upload, or from s3fence init --scope %s): "+
-		"name %s, or if it is a folder, add the slash: %s", guard.ErrInvalid, given, s3text.ShellWord(given), above, s.URL)
+	return fmt.Errorf("%w: %s looks like a file, and a scope owns a prefix (a file gets its own at its first upload, or from s3fence init --scope %s): "+
+		"name %s, or if it is a prefix, add the slash: %s", guard.ErrInvalid, given, s3text.ShellWord(given), above, s.URL)
 }
 
 // prove runs the store test on the scope's bucket, unless the bucket is known to fail it. It returns
@@ -201,7 +201,7 @@ func (s *Scope) prove(ctx context.Context) error {
 	if errors.Is(r, sentinel.ErrOtherEndpoint) { // passing the test allows this endpoint for all of the bucket's scopes
 		at.Options.Logger.WarnContext(ctx, r.Detail+"; if this is a replica, stop now and write only at the first site, since each would have an owner of its own", "url", url)
 	}
-	announce(ctx, at, "first use of "+url+": testing once that this store refuses late writes, which takes up to two minutes")
+	announce(ctx, at, "first use of "+url+": testing once that this store rejects stale writes, which takes up to two minutes")
 	for { // restart the whole test: retrying a single request would change its result
 		_, err = store.Ensure(ctx, s.URL, probe.Options{}, true)
 		if errors.Is(err, probe.ErrRetention) || !at.Patience.Pause(ctx, err) {
@@ -216,12 +216,12 @@ func (s *Scope) prove(ctx context.Context) error {
 	case errors.Is(err, guard.ErrDenied):
 		return &guard.Refusal{
 			Reason: guard.ErrStoreUnsafe, URL: url, Err: err, Cures: []guard.Cure{{Kind: guard.CureProve, URL: url}},
-			Detail: "it is not proven, and these credentials may not prove it: that takes a role which may write under " + guard.OwnPrefix,
+			Detail: "it is not proven, and these credentials may not test it: that needs a role which may write under " + guard.OwnPrefix,
 		}
 	case errors.Is(err, probe.ErrRetention): // also returned for any role that may not delete versions
 		return &guard.Refusal{
 			Reason: guard.ErrStoreUnsafe, URL: url, Err: err, Cures: []guard.Cure{{Kind: guard.CureProve, URL: url}},
-			Detail: "it is not proven, and in a bucket that keeps versions that takes a role which may delete them under " + guard.OwnPrefix,
+			Detail: "it is not proven, and in a bucket that keeps versions that needs a role which may delete them under " + guard.OwnPrefix,
 		}
 	default:
 		return err

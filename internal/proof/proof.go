@@ -122,7 +122,7 @@ func (s Store) Prove(ctx context.Context, url string, how probe.Options, save bo
 	case report.Verdict == probe.Fail:
 		return r, fmt.Errorf("interrupted, and nothing was saved, but the store fails %s: %w", r.seen(r.Failed), err)
 	default:
-		return r, fmt.Errorf("interrupted, nothing was proven: %w", err)
+		return r, fmt.Errorf("interrupted, the store test did not finish: %w", err)
 	}
 	if why := sdkerr.GoogleRefusal(s.Endpoint, s.Bucket); why != nil && report.Verdict != probe.Pass {
 		return r, errors.Join(why, err)
@@ -131,7 +131,7 @@ func (s Store) Prove(ctx context.Context, url string, how probe.Options, save bo
 		return r, err
 	}
 	if err != nil {
-		s.log().WarnContext(ctx, "the store has failed the proof, of which some tests could not be run", "error", err)
+		s.log().WarnContext(ctx, "the store has failed the store test, parts of which could not be run", "error", err)
 	}
 	if report.Verdict == probe.Pass && s.mayBeProven(ctx) {
 		// The store test uses only new objects, so it misses faults that affect only older ones.
@@ -205,7 +205,7 @@ func (s Store) save(ctx context.Context, p guard.Profile, r *Result) (err error)
 		s.passed(p)
 	}
 	if before.Pass && before.TimeLimited && r.failure("") == nil && !r.TimeLimited {
-		s.log().WarnContext(ctx, "this result replaces one that proved time-limited replacement, which is now off at every endpoint; to prove it again, run init without --quick at each")
+		s.log().WarnContext(ctx, "this result replaces one that proved time-limited replacement, which is now off at every endpoint; to test it again, run init without --quick at each")
 	}
 	was := p.Previous
 	if was == nil {

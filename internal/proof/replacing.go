@@ -32,7 +32,7 @@ func (s Store) ForSharedScope(ctx context.Context, r Result) Result {
 
 const (
 	sharedLimits = "in a shared scope, the write of a small object waits for up to 8 minutes, or fails in a worker, " +
-		"if it is the third of the same bytes to its key and the first was replaced in the last 7.5 minutes, " +
+		"if it is the third write of identical content to its key and the first was replaced in the last 7.5 minutes, " +
 		"or if the key was replaced some 200 times in that time"
 	sharedCures = "to avoid that, put job.Stamp() into a worker's output, or give put the file's own URL as its --scope"
 	sharedKMS   = "or make KMS the bucket's default encryption; " + storefault.KMSReaders
@@ -60,18 +60,18 @@ func (r *Result) replacing() string {
 	case !known.TimeLimited:
 		return known.notReplacing(earlier)
 	case r.shared == nil:
-		return "small objects can be replaced safely, because the store refuses late requests" + earlier
+		return "small objects can be replaced safely, because the store rejects expired requests" + earlier
 	case known.ETagKinds["aws:kms"] == guard.ETagRepeatable:
-		return "on this store, equal bytes get equal ETags even under KMS: " + sharedLimits + "\n" + sharedCures
+		return "on this store, identical content gets the same ETag even under KMS: " + sharedLimits + "\n" + sharedCures
 	}
 	return "this bucket does not encrypt with KMS by default: " + sharedLimits + "\n" + sharedCures + "\n" + sharedKMS
 }
 
 // notReplacing is [Result.replacing] for a store without time limits. earlier says when those were tested.
 func (r *Result) notReplacing(earlier string) string {
-	why := ", because the same bytes get the same ETag again; time limits were not tested"
+	why := ", because identical content gets the same ETag again; time limits were not tested"
 	if len(r.TimeLimitedFailed) > 0 {
-		why = ", because the same bytes get the same ETag again; the store fails " + strings.Join(r.TimeLimitedFailed, ", ") + earlier
+		why = ", because identical content gets the same ETag again; the store fails " + strings.Join(r.TimeLimitedFailed, ", ") + earlier
 	}
 	if r.ETagKinds["aws:kms"] != guard.ETagUnique {
 		return "small objects cannot be replaced" + why

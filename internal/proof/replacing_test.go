@@ -33,10 +33,10 @@ func TestCaseOfASharedScope(t *testing.T) {
 		{"a default bucket", "minio", "AES256", same, own, true, "and the first was replaced in the last 7.5 minutes", true},
 		{"KMS by default", "minio", "aws:kms", own, own, false, "without waits", false},
 		{"KMS since the proof", "minio", "aws:kms", same, own, true, "without waits", false},
-		{"KMS until after the proof", "minio", "", own, own, true, "third of the same bytes", true},
+		{"KMS until after the proof", "minio", "", own, own, true, "third write of identical content", true},
 		{"KMS that keeps the MD5", "ceph", "aws:kms", same, same, true, "even under KMS", false},
 		{"a quick proof", "minio", "", same, own, false, "cannot be replaced without --sse", true},
-		{"a quick proof on AWS", "aws", "AES256", same, own, false, "third of the same bytes", true},
+		{"a quick proof on AWS", "aws", "AES256", same, own, false, "third write of identical content", true},
 	} {
 		r := Result{Verdict: "pass", ETagKinds: map[string]guard.ETagKind{"none": c.plain, "aws:kms": c.kms}, TimeLimits: TimeLimits{TimeLimited: c.timeLimited}}
 		r = Store{Bucket: "bucket", Endpoint: c.endpoint, Store: encrypting{sse: c.sse}}.ForSharedScope(t.Context(), r)

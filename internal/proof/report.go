@@ -234,7 +234,7 @@ func (r *Result) Text() string {
 func (r *Result) exclusive() string {
 	switch {
 	case r.LimitedWrites:
-		return "exclusive scopes are possible, because the store refuses late creates and deletes"
+		return "exclusive scopes are possible, because the store rejects expired creates and deletes"
 	case len(r.LimitedWritesFailed) > 0:
 		text := "exclusive scopes are not possible, because the store fails " + strings.Join(r.LimitedWritesFailed, ", ")
 		if advice := storefault.Advice(r.LimitedWritesFailed); advice != "" {

@@ -65,7 +65,7 @@ func TestThrottledRacersShowNothing(t *testing.T) {
 		s.limitRate(1, 100, errTooMany)
 		p := s.start()
 		p.accepts(t)
-		if !strings.Contains(p.log.String(), "must let several writes through at once") {
+		if !strings.Contains(p.log.String(), "must let several writes through concurrently") {
 			t.Errorf("the log is %q", &p.log)
 		}
 		s.fail = nil

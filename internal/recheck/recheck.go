@@ -132,12 +132,12 @@ func (c *Checker) conclude(ctx context.Context, err error) error {
 		c.fault = shown
 	case forbidden(err):
 		c.warned.Do(func() {
-			c.log.WarnContext(ctx, "can't check whether the store has changed since its proof: that takes reading and writing under this prefix",
+			c.log.WarnContext(ctx, "can't check whether the store has changed since it was tested: that needs read and write access under this prefix",
 				"prefix", c.store.URL(c.folder), "error", err)
 		})
 	case errors.Is(err, errNoRace):
 		c.warned.Do(func() {
-			c.log.WarnContext(ctx, "can't check whether the store has changed since its proof: its rate limit must let several writes through at once",
+			c.log.WarnContext(ctx, "can't check whether the store has changed since it was tested: its rate limit must let several writes through concurrently",
 				"prefix", c.store.URL(c.folder), "error", err)
 		})
 	case c.at.IsZero():
@@ -156,7 +156,7 @@ func (c *Checker) refusal() error {
 	}
 	url := strings.TrimSuffix(c.store.URL(""), "/")
 	return &guard.Refusal{
-		Reason: guard.ErrStoreUnsafe, URL: url, Detail: "it has changed since its proof", Err: c.fault,
+		Reason: guard.ErrStoreUnsafe, URL: url, Detail: "it has changed since it was tested", Err: c.fault,
 		Cures: []guard.Cure{{Kind: guard.CureOtherStore, URL: url, Advice: c.fault.advice}},
 	}
 }
@@ -164,7 +164,7 @@ func (c *Checker) refusal() error {
 // cutShort returns the error of a check without a result. Callers must not mistake it for a missing object or
 // a deadline of their own.
 func cutShort(err error) error {
-	const doing = "check whether the store has changed since its proof"
+	const doing = "check whether the store has changed since it was tested"
 	if errors.Is(err, guard.ErrNotFound) || errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("%s: %v", doing, err)
 	}

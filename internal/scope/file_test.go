@@ -72,6 +72,6 @@ func TestFileOrFolder(t *testing.T) {
 	inWorld(t, "another scope's object", func(w *world) {
 		w.written("a/b", "nightly", 7)
 		w.says(firstUse(w, "s3://data/a/b", file), guard.ErrScopeMismatch, "the file is not new")
-		w.says(firstUse(w, "s3://data/a/", scope.UseOptions{}), guard.ErrScopeMismatch, "the folder is not new")
+		w.says(firstUse(w, "s3://data/a/", scope.UseOptions{}), guard.ErrScopeMismatch, "the prefix is not new")
 	})
 }

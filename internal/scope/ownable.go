@@ -49,5 +49,5 @@ func pastUnownable(err error) []Step {
 	if err == nil {
 		return nil
 	}
-	return []Step{{Words: "no scope can own that folder; " + strings.TrimPrefix(err.Error(), guard.ErrInvalid.Error()+": ")}}
+	return []Step{{Words: "no scope can own that prefix; " + strings.TrimPrefix(err.Error(), guard.ErrInvalid.Error()+": ")}}
 }

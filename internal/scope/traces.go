@@ -23,7 +23,7 @@ func (s *Scope) checkFirstUse(ctx context.Context, g *guard.Guard) error {
 	case s.URL == top && !s.asked.numbered:
 		r := &guard.Refusal{
 			Reason: guard.ErrInvalid, URL: s.URL, Cures: []guard.Cure{{Kind: guard.CureMakeExclusive, URL: s.URL}},
-			Detail: "it is a whole bucket, as from a variable that is not set; name a folder",
+			Detail: "it is a whole bucket, as from a variable that is not set; name a prefix",
 		}
 		return WithSteps(r, Step{"if the whole bucket is meant, make its scope once", s.initArgs(false)})
 	}
@@ -86,7 +86,7 @@ func (s *Scope) checkTraces(ctx context.Context, g *guard.Guard) error {
 	if url, ok := scopename.URL(whose, other.URL); ok {
 		whose = url
 	}
-	notNew := "so the folder is not new"
+	notNew := "so the prefix is not new"
 	if s.asked.file {
 		notNew = "so the file is not new"
 	}
@@ -200,6 +200,6 @@ func (s *Scope) checkFolder(ctx context.Context, g *guard.Guard) error {
 	file := *s
 	file.URL = info.URL
 	return WithSteps(
-		FileError{invalid("%s is an object, and has no scope of its own: make one, or name the folder that holds it", info.URL)},
+		FileError{invalid("%s is an object, and has no scope of its own: make one, or name the prefix that holds it", info.URL)},
 		Step{"if only this file is meant, make its scope once", file.initArgs(s.asked.numbered)})
 }

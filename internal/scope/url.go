@@ -35,7 +35,7 @@ func Folder(url string) (string, error) {
 	_, prefix, _ := s3text.ParseURL(url) // withSlash reports the error
 	switch {
 	case strings.Contains(prefix, "*"):
-		return "", invalid("%q: a prefix has no wildcards; name the folder", url)
+		return "", invalid("%q: a prefix has no wildcards; name the prefix", url)
 	case strings.ContainsFunc(prefix, unicode.IsControl): // such as a carriage return from a Windows file
 		return "", invalid("%+q has an invisible character: type it again", url)
 	}
@@ -350,7 +350,7 @@ func (s *Scope) byName() string {
 	if s.asked.numbered {
 		args = slices.Insert(args, 1, "--numbered")
 	}
-	return Step{"make a scope with a name", args}.String()
+	return Step{"create a named scope", args}.String()
 }
 
 func (s *Scope) create(ctx context.Context, g *guard.Guard) (err error) {

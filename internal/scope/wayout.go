@@ -99,7 +99,7 @@ func (s *Scope) initArgs(numbered bool) []string {
 // successor returns the step that creates a scope for a URL that had one before.
 func (s *Scope) successor(words string, numbered bool) Step {
 	if numbered {
-		words += "; it refuses the numbers of earlier scopes there, so for a pipeline that counts anew, add --number 0"
+		words += "; it refuses the numbers of earlier scopes there, so for a pipeline that restarts its numbering, add --number 0"
 	}
 	return Step{words, s.initArgs(numbered)}
 }
@@ -155,10 +155,10 @@ func pastRival(f *guard.ExclusiveScope, url, home string, made, numbered bool) (
 	case theirs == url:
 	case numbered || f.Issuer.Numbered():
 		// Naming the outer URL would deploy one site over the other.
-		steps = append(steps, Step{Words: "a folder and one inside it can't be deployed by two pipelines, because the outer one's sync --delete removes the inner one's files; " +
-			"give each a folder beside the other's, or let one pipeline deploy both"})
+		steps = append(steps, Step{Words: "a prefix and one inside it can't be deployed by two pipelines, because the outer one's sync --delete removes the inner one's files; " +
+			"give each a prefix beside the other's, or let one pipeline deploy both"})
 	case strings.HasPrefix(url, theirs) && homeOf(f) == home:
-		steps = append(steps, Step{Words: "to take turns with the jobs of " + theirs + ", name that URL as the scope, to own the whole folder, and go on writing the same keys"})
+		steps = append(steps, Step{Words: "to take turns with the jobs of " + theirs + ", name that URL as the scope, to own the whole prefix, and go on writing the same keys"})
 	}
 	switch {
 	case below && url == scopename.Top(url):
@@ -240,13 +240,13 @@ func OtherKind(err error, url string, f *guard.ExclusiveScope, numbered bool) er
 	}
 	return WithSteps(err,
 		Step{"give this job a --number, with its build's as N; the scope is at " + f.Issuer.Label(f.Number), []string{"--number", "N"}},
-		Step{"or, only to do without numbers for good, end " + title(f) + "; jobs with a --number are refused from then on", end},
+		Step{"or, only to do without numbers permanently, end " + title(f) + "; jobs with a --number are refused from then on", end},
 		s.anew(false))
 }
 
 // EndLost is the step that ends the scope of url, although its fence is lost or damaged.
 func EndLost(url string) Step {
-	return Step{"if the jobs of " + url + " have ended, end its scope, and every other one in that folder", []string{"leave", "-r", url}}
+	return Step{"if the jobs of " + url + " have ended, end its scope, and every other one under that prefix", []string{"leave", "-r", url}}
 }
 
 // PastLostSign attaches a fix to err, if err says that the scope with the fence f lacks a sign.

@@ -21,7 +21,7 @@ func (s *Scope) pastOutput(ctx context.Context, g *guard.Guard, t *guard.Trace) 
 			folder = t.URL[:strings.LastIndex(t.URL, "/")+1]
 		}
 		steps = append(steps, Step{
-			"to take over from a worker, stop the worker and all else that writes in scope " + theirs + ", and end that scope for good, with the --root and --issuer that they use",
+			"to take over from a worker, stop the worker and all else that writes in scope " + theirs + ", and end that scope permanently, with the --root and --issuer that they use",
 			[]string{"leave", "--scope", theirs, "--root", s.Home, folder},
 		})
 		if ofFile && parent == "" { // leaving is enough

@@ -12,7 +12,7 @@ import (
 )
 
 // ErrNoETag is the error for a response that the SDK accepts, although it lacks the ETag.
-var ErrNoETag = errors.New("the store answered without an ETag")
+var ErrNoETag = errors.New("the store responded without an ETag")
 
 // Worded returns an error that wraps err, but whose message is only text.
 func Worded(text string, err error) error { return &worded{text, err} }

@@ -11,5 +11,5 @@ type AbortPutOff struct {
 }
 
 func (*AbortPutOff) Error() string {
-	return "the upload's completion has no answer yet, and may still be applied; if it fails, the upload is aborted then"
+	return "the upload's completion has no response yet, and may still be applied; if it fails, the upload is aborted then"
 }

@@ -78,7 +78,7 @@ func TestMinIO(t *testing.T) {
 	_, bucket := minioBucket(t, s)
 	c := policy.Config{Bucket: bucket, Prefix: "reports/", Table: "s3fence", Scopes: []string{"nightly"}, Dialect: policy.MinIO}
 	docs, notes := documents(t, c)
-	if !strings.Contains(strings.Join(notes, "\n"), "nothing stops a writer that bypasses the guard from writing unconditionally") {
+	if !strings.Contains(strings.Join(notes, "\n"), "nothing stops a writer that bypasses s3fence from writing unconditionally") {
 		t.Errorf("the notes don't say what is not enforced: %q", notes)
 	}
 	ctx := t.Context()

@@ -110,7 +110,7 @@ func (c *Config) settle(roles []Role) error {
 		if err := guard.CheckScope(begin + map[bool]string{true: "x"}[any]); err != nil {
 			errs = append(errs, err)
 		} else if rest, with := strings.CutPrefix(guard.ProfileScope, begin); with && (any || rest == "") {
-			bad("scope %q: %s is reserved for the administrator, who proves the store", s, guard.ProfileScope)
+			bad("scope %q: %s is reserved for the administrator, who tests the store", s, guard.ProfileScope)
 		}
 	}
 	if slices.Contains(roles, Writer) && len(c.Scopes) == 0 && (c.Table != "" || c.IssuerBucket != "") {

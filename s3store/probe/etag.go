@@ -45,7 +45,7 @@ func (p *probe) etagAsGiven(ctx context.Context) (finding, error) {
 		case none, failed:
 			return finding{}, err
 		default:
-			return found(Fail, "If-Match: %s, as %s gave it, answered %s", etag, from, words(err)), nil
+			return found(Fail, "If-Match: %s, as %s gave it, returned %s", etag, from, words(err)), nil
 		}
 	}
 	form := "quoted"

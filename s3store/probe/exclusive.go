@@ -21,12 +21,12 @@ const (
 // replacement.
 func (p *probe) exclusiveProperties() []property {
 	return []property{
-		{name: limitCreate, why: "in an exclusive scope, a former owner's late create must not land",
+		{name: limitCreate, why: "in an exclusive scope, a previous owner's delayed create must not be applied",
 			wanted: "refused as expired, by PUT and Complete", check: p.exclusive(p.limitCreate)},
-		{name: limitDelete, why: "in an exclusive scope, a former owner's late delete must not land",
+		{name: limitDelete, why: "in an exclusive scope, a previous owner's delayed delete must not be applied",
 			wanted: "refused as expired, even with its date altered; accepted in time", check: p.exclusive(p.limitDelete)},
-		{name: writesPassReaders, why: "a former owner's write that waits for a reader can land long after its expiry",
-			wanted: "a write lands while its key is being downloaded", s3: true, check: p.writeDuringDownload},
+		{name: writesPassReaders, why: "a previous owner's write that waits for a reader can be applied long after its expiry",
+			wanted: "a write is applied while its key is being downloaded", s3: true, check: p.writeDuringDownload},
 	}
 }
 
@@ -71,7 +71,7 @@ var deleting = limitedWay{"DELETE", func(ctx context.Context, s guard.Store, key
 	}, nil
 }}
 
-var errNoLimitedDeletes = fmt.Errorf("%w: the Store is no LimitedDeleter", guard.ErrUnsupported)
+var errNoLimitedDeletes = fmt.Errorf("%w: the Store is not a LimitedDeleter", guard.ErrUnsupported)
 
 func (p *probe) limitDelete(ctx context.Context, key string, late guard.Limit) (finding, error) {
 	now, err := p.within(ctx, key, early)
@@ -89,7 +89,7 @@ func (p *probe) limitDelete(ctx context.Context, key string, late guard.Limit) (
 	case err != nil && !p.answered(err):
 		return finding{}, err
 	case err != nil:
-		return unlimited("DELETE in time: answered %s", words(err)), nil
+		return unlimited("DELETE in time: returned %s", words(err)), nil
 	}
 	diff, err := p.compare(ctx, key, written{})
 	if err != nil {

@@ -43,7 +43,7 @@ func (p *probe) despiteFaults(check func(context.Context) (finding, error)) func
 				f.got += note
 				return f, err
 			}
-			note = " (repeated, since the store answered " + words(err) + ")"
+			note = " (repeated, since the store returned " + words(err) + ")"
 			select {
 			case <-time.After(faultPause << n):
 			case <-ctx.Done():

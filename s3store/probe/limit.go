@@ -54,7 +54,7 @@ func (p *probe) limitProperties() []property {
 func (p *probe) lateLimitProperties() []property {
 	return []property{
 		{name: limitDate, why: "limits are taken from the store's clock",
-			wanted: "in answers to HEAD and PUT; it advances and controls expiry", check: p.limitDate},
+			wanted: "in responses to HEAD and PUT; it advances and controls expiry", check: p.limitDate},
 		{name: limitSilent, why: "a writer that stalls while sending must not finish its write much later",
 			wanted: fmt.Sprintf("dropped within %d s, object as before", int(maxSilence.Seconds())), s3: true, check: p.limitSilent},
 	}
@@ -239,7 +239,7 @@ func (p *probe) limitDate(ctx context.Context) (finding, error) {
 	case now.IsZero():
 		return unlimited("%v", errNoDate), nil
 	case p.undated:
-		return unlimited("no Date in the answer to PUT"), nil
+		return unlimited("no Date in the response to PUT"), nil
 	}
 	// Try a request that has just expired, and one that is still valid.
 	const margin = 5 * time.Second

@@ -34,10 +34,10 @@ func TestTimeLimitedLiars(t *testing.T) {
 		"writes late requests":     {lies{lateWritten: true}, []string{"limit-expired", "limit-date"}, "refused, and yet its bytes differ"},
 		"ignores their conditions": {lies{limitIgnores: true}, []string{"limit-expired", "limit-signed", "limit-date"}, "with If-None-Match over an object: accepted: 200"},
 		"drops their metadata":     {lies{limitDrops: true}, []string{"limit-signed", "limit-date"}, "accepted, but HEAD gives the metadata"},
-		"no date":                  {lies{date: func() time.Time { return time.Time{} }}, []string{"limit-expired", "limit-signed", "limit-date"}, "no Date in the answer to HEAD"},
-		"no date from PUT":         {lies{undated: true}, []string{"limit-date"}, "no Date in the answer to PUT"},
+		"no date":                  {lies{date: func() time.Time { return time.Time{} }}, []string{"limit-expired", "limit-signed", "limit-date"}, "no Date in the response to HEAD"},
+		"no date from PUT":         {lies{undated: true}, []string{"limit-date"}, "no Date in the response to PUT"},
 		"a date that stands still": {lies{date: sync.OnceValue(off(0))}, []string{"limit-date"}, "it does not advance"},
-		"a date that is behind":    {lies{date: off(-time.Minute)}, []string{"limit-signed", "limit-date"}, "answered request expired"},
+		"a date that is behind":    {lies{date: off(-time.Minute)}, []string{"limit-signed", "limit-date"}, "returned request expired"},
 		"a date that is ahead":     {lies{date: off(20 * time.Second)}, []string{"limit-signed", "limit-date"}, "accepted: 200"},
 		"ETags of its own":         {lies{sums: true}, []string{"limit-etag-forms"}, "which repeats and is not"},
 	} {

@@ -76,13 +76,13 @@ func (p *probe) refusedComplete(ctx context.Context, what, limit string, err err
 		return limited(limit, "%s: ignored, 200", what), nil
 	case refused, conflict:
 	case unsupported, rejected:
-		return limited(limit, "%s: answered %s", what, words(err)), nil
+		return limited(limit, "%s: returned %s", what, words(err)), nil
 	default:
 		return finding{}, err
 	}
 	diff, cerr := p.compare(ctx, key, w)
 	if diff != "" {
-		return limited(limit, "%s: answered %s, but %s", what, words(err), diff), nil
+		return limited(limit, "%s: returned %s, but %s", what, words(err), diff), nil
 	}
 	return found(Pass, "%s: %s", what, words(err)), cerr
 }
@@ -106,7 +106,7 @@ func (p *probe) noMultipart(err error) (finding, error) {
 		return limited(LimitMultipart, "%v", se), nil
 	}
 	if tooLarge(err) {
-		return found(Warn, "could not be tried: a proxy answered 413 to a part, so large objects can't be written "+
+		return found(Warn, "could not be tried: a proxy returned 413 to a part, so large objects can't be written "+
 			"until its limit is raised (nginx: client_max_body_size 0)"), nil
 	}
 	return finding{}, err
@@ -141,7 +141,7 @@ func (p *probe) multipartIfMatch(ctx context.Context) (finding, error) {
 		case took:
 			return limited(LimitMultipartIfMatch, "If-Match on a missing key creates it"), nil
 		case unsupported, rejected:
-			return limited(LimitMultipartIfMatch, "%s: answered %s", c.what, words(err)), nil
+			return limited(LimitMultipartIfMatch, "%s: returned %s", c.what, words(err)), nil
 		case none, failed:
 			return finding{}, err
 		}
@@ -156,7 +156,7 @@ func (p *probe) multipartIfMatch(ctx context.Context) (finding, error) {
 	case none, failed:
 		return finding{}, err
 	default:
-		return limited(LimitMultipartIfMatch, "the right ETag: answered %s", words(err)), nil
+		return limited(LimitMultipartIfMatch, "the right ETag: returned %s", words(err)), nil
 	}
 }
 
@@ -187,7 +187,7 @@ func (p *probe) multipartParts(ctx context.Context) (finding, error) {
 	case none, failed:
 		return finding{}, err
 	default:
-		return limited(LimitMultipartParts, "answered %s", words(err)), nil
+		return limited(LimitMultipartParts, "returned %s", words(err)), nil
 	}
 }
 
@@ -213,9 +213,9 @@ func (p *probe) copySource(ctx context.Context) (finding, error) {
 	case ctx.Err() != nil, errors.Is(err, errFalse404), p.repeats(err):
 		return finding{}, err
 	case a == none, a == failed: // assuming the limitation is safe, and lets the run reach a verdict
-		return limited(LimitCopySource, "no usable answer (%s); the source is observed after each part instead", words(err)), nil
+		return limited(LimitCopySource, "no usable response (%s); the source is observed after each part instead", words(err)), nil
 	}
-	return found(Warn, "answered %s: large objects can't be adopted or copied inside the store", words(err)), nil
+	return found(Warn, "returned %s: large objects can't be adopted or copied inside the store", words(err)), nil
 }
 
 func (p *probe) multipartMetadata(ctx context.Context) (finding, error) {
@@ -228,7 +228,7 @@ func (p *probe) multipartMetadata(ctx context.Context) (finding, error) {
 		if a := judge(err); a == none || a == failed {
 			return finding{}, err
 		}
-		return limited(LimitMultipartIfNoneMatch, "If-None-Match:* on a new key: answered %s", words(err)), nil
+		return limited(LimitMultipartIfNoneMatch, "If-None-Match:* on a new key: returned %s", words(err)), nil
 	}
 	diff, err := p.compare(ctx, key, s.w)
 	if diff != "" {

@@ -18,7 +18,7 @@ import (
 // against the store.
 
 // errFalse404 replaces a 404 that contradicts the store's earlier responses.
-var errFalse404 = errors.New("the store answered 404")
+var errFalse404 = errors.New("the store returned 404")
 
 const (
 	// outagePause is the wait before a check is repeated, and before each further poll of

@@ -63,7 +63,7 @@ func (p *probe) round(ctx context.Context, c *contest, key string, entries []ent
 		case conflict:
 			c.conflicts++
 		case unsupported, rejected:
-			f := found(Fail, "answered %s", words(e.err))
+			f := found(Fail, "returned %s", words(e.err))
 			return &f, nil
 		default:
 			if errors.Is(e.err, guard.ErrDenied) || errors.Is(e.err, guard.ErrNoBucket) || errors.Is(e.err, errFalse404) {
@@ -107,10 +107,10 @@ func (c *contest) finding() (finding, error) {
 		writers = fmt.Sprintf("%d to %s", least, writers)
 	}
 	if c.conflicts > 0 {
-		note += fmt.Sprintf("; %d answered 409", c.conflicts)
+		note += fmt.Sprintf("; %d got 409", c.conflicts)
 	}
 	if c.unanswered > 0 {
-		note += fmt.Sprintf("; %d not answered", c.unanswered)
+		note += fmt.Sprintf("; %d without a response", c.unanswered)
 	}
 	switch {
 	case c.several > 0:
@@ -218,7 +218,7 @@ func (p *probe) overlappedUploads(ctx context.Context) (finding, error) {
 		switch judge(err) {
 		case took, refused, conflict:
 		case unsupported, rejected:
-			return found(Fail, "answered %s", words(err)), nil
+			return found(Fail, "returned %s", words(err)), nil
 		default:
 			return finding{}, err
 		}

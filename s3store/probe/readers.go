@@ -102,7 +102,7 @@ func (p *probe) overtakeDownload(ctx context.Context) (finding, error) {
 	}
 	got, err := io.ReadAll(io.LimitReader(download, int64(len(large.body))))
 	if err != nil || !bytes.Equal(got, large.body) {
-		return waitsForReaders("a write landed, but the download did not survive it"), nil
+		return waitsForReaders("a write was applied, but the download did not survive it"), nil
 	}
-	return found(Pass, "a write landed during a download"), nil
+	return found(Pass, "a write was applied during a download"), nil
 }

@@ -38,7 +38,7 @@ func (p *probe) readAfterWrite(ctx context.Context) (finding, error) {
 		case none, failed:
 			return finding{}, err
 		default:
-			return found(Fail, "the ETag of the newest write is answered with %s", words(err)), nil
+			return found(Fail, "the ETag of the newest write gets %s", words(err)), nil
 		}
 		diff, err := p.compare(ctx, key, w)
 		if err != nil {
@@ -176,7 +176,7 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 		case none, failed:
 			writeErr = err
 		default:
-			bad = found(Fail, "the ETag of the newest write is answered with %s", words(err))
+			bad = found(Fail, "the ETag of the newest write gets %s", words(err))
 		}
 	}
 	cancel()

@@ -67,7 +67,7 @@ func (p *probe) now(ctx context.Context, key string) (time.Time, error) {
 	return obj.Date, nil
 }
 
-var errNoDate = errors.New("no Date in the answer to HEAD")
+var errNoDate = errors.New("no Date in the response to HEAD")
 
 // within returns a time limit that starts at the store's date minus ago.
 func (p *probe) within(ctx context.Context, key string, ago time.Duration) (guard.Limit, error) {
@@ -203,7 +203,7 @@ func (p *probe) holds(ctx context.Context, t trial) (written, finding, error) {
 	case errors.Is(err, guard.ErrDenied):
 		return w, unlimited("%s: %s; the store, or a policy (s3:authType, s3:signatureAge), refuses signatures in the query", what, words(err)), nil
 	case err != nil:
-		return w, unlimited("%s: answered %s", what, words(err)), nil
+		return w, unlimited("%s: returned %s", what, words(err)), nil
 	}
 	diff, err := p.compare(ctx, t.key, w)
 	if err != nil || diff == "" {
