@@ -144,8 +144,8 @@ type Owner struct {
 //   - [guard.ErrReplayed], if that number has already been used.
 //
 // A call is nested inside another owner if ctx derives from [Owner.Context], or if "s3fence run" started the
-// program. If that outer owner has been fenced out, Own also returns [ErrStale]. Otherwise the stale job
-// would get a new, higher token, and could overwrite its successor's output.
+// program. If that outer owner has been fenced out, Own also returns [ErrStale]. Without this check, the
+// stale job would get a new, higher token, and could overwrite its successor's output.
 func Own(ctx context.Context, client *s3.Client, scope string, opts *Options) (_ *Owner, err error) {
 	o := *cmp.Or(opts, &Options{})
 	var waits waitReport

@@ -9,7 +9,8 @@
 // process that pauses in the middle of a write can resume after a new owner has written, and overwrite the
 // newer data. A fencing token prevents this stale write. Before it touches a resource, a writer (the owner)
 // takes a monotonically increasing number from an [Issuer]. Every write carries that number, and is refused if
-// the object already holds a higher one. Writes with the same number are ordered by a sequence: see [Fence].
+// the object already holds a higher one. A second write with the same number is refused too, unless it has a
+// higher sequence: see [Fence].
 //
 // A [Guard] stores the number in the object's metadata, as a fence [Record], and writes by
 // compare-and-swap: with If-None-Match if there was no object, and with If-Match on the ETag if there
@@ -86,7 +87,7 @@
 //
 // # Guarantees
 //
-// Once an object holds a write with number N, no write with a lower number ever replaces it, despite
+// Once a key has been written with number N, no write with a lower number is ever applied to it, despite
 // pauses, retries, restarts, duplicated requests and lost responses. This holds as long as every
 // writer goes through s3fence and the store honours conditional writes. In a shared scope, the writes
 // of one number are ordered in the same way by their sequence. In an exclusive scope, no write of a

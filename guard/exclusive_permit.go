@@ -4,9 +4,9 @@ package guard
 //
 // Before a process signs a request that changes an object, it records in the scope fence when that request
 // expires. That record is its entry. The next owner claims the fence, and then waits until each entry is
-// released or its requests can no longer be applied. That is the case once the store's date is more than B
-// + S past their expiry (timeBounds.deadAfter). B bounds the store's handling of one request, and S the
-// skew between its clocks. docs/internals/protocol.md has the argument, under "Exclusive scopes".
+// released or its requests can no longer be applied. That is the case once the store's date is more than
+// B + S past the entry's expiry (timeBounds.deadAfter). B bounds the store's handling of one request, and S
+// the skew between its clocks. docs/internals/protocol.md has the argument, under "Exclusive scopes".
 //
 // Some requests can stay inside the store for longer than B. Their expiry is as short as any other,
 // but the entry records a later time, so that the next owner needs no rule for them: see attempt.extra.
@@ -28,8 +28,8 @@ package guard
 //	                                             or signing if the claim's swap took the permit too
 //	idle        owner is the token, and          a write needs a permit, and the fence is confirmed to
 //	            signUntil is zero                record one (holder.renew): signing
-//	signing     signUntil is set                 a release begins, the store rejects a request as expired,
-//	                                             or the fence is damaged: idle
+//	signing     signUntil is set                 a release begins, the store rejects a request of this
+//	                                             permit as expired, or the fence is damaged: idle
 //	fenced out  the fence has a higher number,   never. Any state leads here as soon as a read shows
 //	            or another issuer                that. Signing stops, and no renewal can succeed
 //

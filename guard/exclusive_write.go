@@ -191,8 +191,9 @@ func (w *exclusiveWrite) failed(_ context.Context, _ observation, cause error) (
 	return false
 }
 
-// disproves returns false: no refusal shows that an attempt with a lost response failed. A delete leaves no
-// record, so the attempt may have been applied, and its object deleted, before the current object was written.
+// disproves returns false: no refusal shows that an attempt with an unknown outcome failed. A delete
+// leaves no record, so the attempt may have been applied, and its object deleted, before the current object
+// was written.
 func (*exclusiveWrite) disproves(Reason) bool { return false }
 
 // succeeded remembers nothing, since a delete removes the key's number.

@@ -34,7 +34,7 @@ type Options struct {
 	//
 	// Default: none, so the caller is responsible for choosing a safe store. With a Store from package
 	// s3store, the owner of an exclusive scope then assumes that the store may be MinIO, so the
-	// request-expiry wait after a crash is 13 minutes instead of 3.
+	// request-expiry wait after this owner's crash is 13 minutes instead of 3.
 	Profile ProfileSource
 	// Root is the prefix of s3fence's own objects: <root>/.s3fence/. Everyone who writes under one
 	// scope must use the same root. Default: none, the top level of the bucket.
@@ -60,7 +60,7 @@ type Options struct {
 	// holds the end of the wait, and the claim remains in effect. Default: the call waits.
 	NoWait bool
 	// Holder is the name of this process that the next owner of an exclusive scope sees if it has to
-	// wait. Default: none.
+	// wait for this process's requests. Default: none.
 	Holder string
 	// Owner identifies who uses the Guard. Only its User, Host and Label are used. If it is set, each
 	// claim adds it to the scope's list of [Guard.Owners], which costs two more requests, and the

@@ -156,7 +156,7 @@ func (g *Guard) recordOwner(ctx context.Context, tok Token, read ownersReader) {
 
 // keepLastNumber makes sure that the list has the last number of a numbered scope that is about to be
 // left. Leaving overwrites that number in the fence, and a successor scope must start from it. If
-// access is denied, it only logs a warning.
+// access is denied, it only logs a warning, because a role needs no permission for that list.
 func (g *Guard) keepLastNumber(ctx context.Context, home string, f *ExclusiveScope) error {
 	if f == nil || !f.Issuer.Numbered() || f.Number == 0 || f.Number == leftNumber {
 		return nil

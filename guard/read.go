@@ -94,7 +94,8 @@ type GetOptions struct {
 	// meanwhile, the Read ends with [ErrPreconditionFailed].
 	Resume bool
 	// ToReplace sends a HEAD concurrently with the GET, for [PutOptions.Read]. Another writer then has
-	// less time to come between the read and the write.
+	// less time to come between the read and the write. Closing the reader waits for the HEAD. Close it
+	// before you write, because the HEAD may be waiting for the GET's connection.
 	ToReplace bool
 }
 

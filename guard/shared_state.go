@@ -8,7 +8,7 @@ import "context"
 type sharedWrite struct {
 	*write
 	// unansweredETag is the ETag that can still be replaced by a request that had no time limit and
-	// whose response was lost.
+	// whose outcome is unknown.
 	unansweredETag string
 	// sentLimit: the last committing request had a time limit. limitRefused: one was not allowed.
 	sentLimit, limitRefused bool

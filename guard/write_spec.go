@@ -86,7 +86,7 @@ type protocol interface {
 	deposed() error
 	// failed notes a request that failed. It reports whether the write can continue despite a permanent error.
 	failed(ctx context.Context, before observation, cause error) (goOn bool)
-	// disproves reports whether a refusal shows that the write's requests with lost responses were
+	// disproves reports whether a refusal shows that the write's requests with unknown outcomes were
 	// never applied, and never will be.
 	disproves(reason Reason) bool
 	// succeeded notes a write that was applied: now, with this response, or earlier.

@@ -274,9 +274,9 @@ func (b bucket) cause(key string, a answer) *Cause {
 }
 
 // blameProxy returns err, the error of a HEAD with the response a. If the HEAD got 403 but a GET of
-// the same object did not, it adds the likely reason: a proxy turns HEAD into GET. One permission
-// covers both methods, but the method is signed. MinIO returns 400 for the GET if the proxy's cache
-// has also dropped the Range header.
+// the same object succeeded, or got 404 or 416, it adds the likely reason: a proxy turns HEAD into GET.
+// One permission covers both methods, but the method is signed. A 400 AccessDenied counts too: MinIO
+// returns it for the GET if the proxy's cache has also dropped the Range header.
 func (a answer) blameProxy(err error, get answer, getErr error) error {
 	differs := getErr == nil || get.status == http.StatusNotFound || get.status == http.StatusRequestedRangeNotSatisfiable ||
 		(get.status == http.StatusBadRequest && get.code == "AccessDenied")
