@@ -141,10 +141,10 @@ func findWrites(a *app, own *runOwner, e *runEndpoint, j *runJSON) (found findin
 	switch {
 	case wrote || j.Guarded.Writes > 0 || j.Guarded.Refused > 0:
 	case j.Guarded.Failed > 0:
-		found.idle = errors.New("none of the command's writes through the guarded endpoint succeeded")
+		found.idle = errors.New("none of the command's writes through the gateway succeeded")
 	default:
 		found.noAttempt = true
-		found.idle = errors.New("the command wrote nothing through the guarded endpoint: " + whichEndpoint)
+		found.idle = errors.New("the command wrote nothing through the gateway: " + whichEndpoint)
 	}
 	return found
 }

@@ -140,7 +140,7 @@ func TestRunWarnsOfNothingGuarded(t *testing.T) {
 	}{
 		{"--grace=1s", "true", 0, "nothing was guarded: without --guard-s3"},
 		{"--grace=1s", "exit 3", 3, "nothing was guarded: without --guard-s3"},
-		{"--guard-s3", "exit 3", 3, "wrote nothing through the guarded endpoint"},
+		{"--guard-s3", "exit 3", 3, "wrote nothing through the gateway"},
 		{"--grace=1s", "echo x | s3fence put - s3://demo/out/k", 0, ""},
 		{"--grace=1s", "echo x | s3fence run -- s3fence put - s3://demo/out/k", 0, ""},
 		{"--grace=1s", "s3fence run --guard-s3 -- $JOB put s3://demo/out/k x", 0, ""},

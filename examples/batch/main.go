@@ -37,7 +37,7 @@ const (
 )
 
 func main() {
-	dir := flag.String("dir", "", "keep store and issuer in `DIR` (default: a temporary folder)")
+	dir := flag.String("dir", "", "keep store and issuer in `DIR` (default: a temporary directory)")
 	flag.Parse()
 	log := slog.New(slog.NewTextHandler(os.Stderr, nil))
 	if err := run(context.Background(), *dir, log); err != nil {

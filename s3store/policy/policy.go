@@ -105,7 +105,7 @@ type Config struct {
 	Dialect Dialect
 
 	noRoot bool     // RootBucket was not set: each bucket has its profile at its top level
-	ofURLs []string // the scopes that are named after URLs, which are not in Scopes
+	ofURLs []string // the URL scopes, which are not in Scopes
 }
 
 // A Document is one policy, and what it is to be attached to.

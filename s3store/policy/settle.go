@@ -128,7 +128,7 @@ func (c *Config) settle(roles []Role) error {
 	return errors.Join(errs...)
 }
 
-// settleURLs moves the scopes that are named after URLs from c.Scopes to c.ofURLs. Their counters
+// settleURLs moves the URL scopes from c.Scopes to c.ofURLs. Their counters
 // are beside their fences, so without other scopes there is no issuer.
 func (c *Config) settleURLs() error {
 	var named []string

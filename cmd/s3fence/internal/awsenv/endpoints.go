@@ -63,7 +63,7 @@ func warnOfVariables(ctx context.Context, env *Env, o Options) {
 		{"AWS_USE_FIPS_ENDPOINT", "useFipsEndpoint"}, {"AWS_USE_DUALSTACK_ENDPOINT", "useDualstackEndpoint"},
 	} {
 		if strings.EqualFold(env.Get(v.name), "true") {
-			o.Log.WarnContext(ctx, v.name+" is set, so the AWS SDK for JavaScript refuses the guarded endpoint: give its S3Client "+v.option+": false")
+			o.Log.WarnContext(ctx, v.name+" is set, so the AWS SDK for JavaScript refuses the gateway: give its S3Client "+v.option+": false")
 		}
 	}
 	if env.Get("AWS_S3_ENDPOINT") != "" {

@@ -261,7 +261,7 @@ var remedies = map[guard.CureKind]remedy{
 	TokenFile:    {words: "that is a file; to read the token from it, put @ before its name", flags: "@FILE", command: Command.tokenFromFile},
 	SeveralFiles: {words: "to upload several files under one token, name their directory and select them", flags: "put -r --include GLOB DIR URL", command: Command.asFolderUpload},
 	LeaveShared:  {words: "that prefix was written in a shared scope; see what ending the whole scope would do, under the --root that its writers use", command: Command.leaveShared},
-	WhichBucket:  {words: "scopes that are named after URLs need no table: name their bucket", flags: "s3fence status s3://BUCKET"},
+	WhichBucket:  {words: "URL scopes need no table: name their bucket", flags: "s3fence status s3://BUCKET"},
 	Help: {words: "see the command's arguments and examples", command: func(h Command, _ guard.Cure) []string {
 		return append([]string{"help"}, h.path()...)
 	}},
@@ -297,7 +297,7 @@ func ForClient(c guard.Cure) string {
 func Outside(name string, owns []string, then string, steps ...scope.Step) string {
 	list := "it owns only " + strings.Join(owns, ", ")
 	if _, ofURL := scope.Bucket(name); ofURL || steps != nil {
-		return list + "; " + cmp.Or(scope.Text(steps), "a scope with a name can own more")
+		return list + "; " + cmp.Or(scope.Text(steps), "a named scope can own more")
 	}
 	return list + "; " + ForClient(guard.Cure{Kind: guard.CureOwnPrefix, Scope: name}) + then
 }
