@@ -28,6 +28,9 @@ const startTimeout = 4 * time.Minute
 type Function struct {
 	// Freeze stops the program and its descendants between invocations. It works only on Linux.
 	Freeze bool
+	// MayKill, if set, is polled after the deadline, and postpones the kill until it returns true. It lets a
+	// test wait for an event that a slow machine would not reach in time.
+	MayKill func() bool
 
 	t         *testing.T
 	env, args []string
@@ -81,6 +84,10 @@ func (f *Function) Invoke(event string, timeout time.Duration) string {
 			f.stop()
 			return result
 		case <-overdue:
+			if f.MayKill != nil && !f.MayKill() {
+				overdue = time.After(100 * time.Millisecond)
+				continue
+			}
 			f.stop()
 			return Killed
 		}
