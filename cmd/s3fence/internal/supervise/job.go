@@ -142,6 +142,7 @@ func (j *job) follow(ctx context.Context) (changed <-chan struct{}) {
 		}
 	case j.Owning.Err() != nil: // a write may have found a newer owner
 	case j.suspended:
+		j.warnIfUnbuffered(ctx)
 		j.process.resume()
 		j.suspended = false
 		j.resumed = time.Now()

@@ -69,6 +69,8 @@ func (p *process) suspend() {}
 
 func (p *process) resume() {}
 
+func (p *process) settingsOf(string) []string { return nil }
+
 func (p *process) wakeParents() {}
 
 func (p *process) terminateRest() bool { return false }

@@ -4,6 +4,7 @@ package supervise
 
 import (
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -87,4 +88,18 @@ func (p *process) resume() {
 	ours := slices.DeleteFunc(p.members().childrenFirst(), func(pid int) bool { return slices.Contains(s.theirs, pid) })
 	send(ours, syscall.SIGCONT)
 	s.killer.dismiss()
+}
+
+// settingsOf returns the command's environment, followed by the variable name as each of its processes
+// has it, since a script can set a variable for a single step. Each entry is NAME=VALUE or empty.
+func (p *process) settingsOf(name string) []string {
+	settings := p.cmd.Environ()
+	all, _ := list() // without a list, only the command's environment is known
+	for _, pid := range p.members().each {
+		if member, ok := all[pid]; ok {
+			setting, _, _ := strings.Cut(member.variable(name), " ") // ps appends the rest of its line
+			settings = append(settings, setting)
+		}
+	}
+	return settings
 }

@@ -171,3 +171,23 @@ func TestNestedSuspensionOutlastsOurs(t *testing.T) {
 		t.Errorf("the processes %v are held, want %d", held, nested)
 	}
 }
+
+func TestResumingWarnsOfUnbufferedPython(t *testing.T) {
+	t.Setenv("PYTHONUNBUFFERED", "")
+	for value, want := range map[string]bool{"1": true, "yes": true, "0": false, "": false} {
+		t.Run("value "+value, func(t *testing.T) {
+			cmd, mark, said := scripted(t, "PYTHONUNBUFFERED="+value+" sh -c 'echo ready; sleep 600; true' | cat")
+			var log strings.Builder
+			quiet := slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError}))
+			j := &job{process: started(t, cmd, mark), Options: Options{Lapse: new(Lapse), Owning: t.Context(), Log: quiet}}
+			wantLine(t, said, "ready")
+			for _, lapsed := range []bool{true, false} {
+				j.Lapse.Set(lapsed)
+				j.follow(t.Context())
+			}
+			if strings.Contains(log.String(), "PYTHONUNBUFFERED") != want {
+				t.Errorf("the log is %q", &log)
+			}
+		})
+	}
+}
