@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
@@ -106,8 +107,9 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 	}
 	// A command without writes only hints at a bypass, and a check has the answer.
 	answered := e.bypass != nil && found.incomplete == nil && j.Guarded.Failed == 0
-	deposed := stopped != nil && !errors.Is(stopped, context.DeadlineExceeded)
-	if found.idle != nil && (succeeded || exclusive) && !deposed && !notes.Synced() && !answered {
+	// A job that was terminated may not have reached its first write.
+	terminated := stopped != nil || ctx.Err() != nil || code == 128+int(syscall.SIGTERM)
+	if found.idle != nil && (succeeded || exclusive) && !terminated && !notes.Synced() && !answered {
 		a.log.WarnContext(ctx, found.idle.Error())
 	}
 	return nil

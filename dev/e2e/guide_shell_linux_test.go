@@ -21,6 +21,7 @@ func TestPipeInsideBash(t *testing.T) {
 				`printf '#!/bin/sh\necho "$DAY"; [ "$DAY" != broken ]\n' >pg_dump; chmod +x pg_dump`,
 				`export PATH="$PWD:$PATH" S3FENCE_LOCAL="$PWD/store"`,
 				"DAY=monday " + backup,
+				`s3fence stat --json s3://bucket/dumps/shop.gz | grep '"token":1,'`,
 				"DAY=broken " + backup + " && exit 1",
 
 				"mkfifo begun",
@@ -30,7 +31,11 @@ func TestPipeInsideBash(t *testing.T) {
 				`test "$(s3fence cat s3://bucket/dumps/shop.gz | gunzip)" = monday`,
 				"kill $!; wait $! || true",
 			}, "\n")
-			follow(t, script, nil, `created s3://bucket/dumps/shop.gz: token 1 `)
+			var prints []string
+			if !strings.Contains(backup, " -q ") {
+				prints = []string{`created s3://bucket/dumps/shop.gz: token 1 `}
+			}
+			follow(t, script, nil, prints...)
 		})
 	}
 }

@@ -197,7 +197,8 @@ func TestRecipesWithRun(t *testing.T) {
 		deposed int // its exit code
 	}{
 		"cron": {func(t *testing.T) []string {
-			return []string{"sh", "-c", submatch(t, `^(?:\S+ +){5}(.*)`, recipe(t, "## cron", "cron"))}
+			entry := submatch(t, `(?m)^(?:\S+ +){5}(.*)`, recipe(t, "## cron", "cron"))
+			return []string{"sh", "-c", strings.Replace(entry, " -q ", " ", 1)} // the story reads the warnings
 		}, 17},
 		"systemd": {func(t *testing.T) []string {
 			return strings.Fields(submatch(t, `ExecStart=(.*)`, recipe(t, "## systemd", "ini")))
