@@ -3,6 +3,7 @@
 package supervise
 
 import (
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -90,11 +91,13 @@ func (p *process) resume() {
 	s.killer.dismiss()
 }
 
-// settingsOf returns the command's environment, followed by the variable name as each of its processes
-// has it, since a script can set a variable for a single step. Each entry is NAME=VALUE or empty.
-func (p *process) settingsOf(name string) []string {
-	settings := p.cmd.Environ()
-	all, _ := list() // without a list, only the command's environment is known
+// settingsOf returns an environment variable of each process, as NAME=VALUE or "". The processes can
+// differ, because a script can set the variable for a single step.
+func (p *process) settingsOf(name string) (settings []string) {
+	all, err := list()
+	if err != nil {
+		return []string{name + "=" + os.Getenv(name)} // which the command has inherited
+	}
 	for _, pid := range p.members().each {
 		if member, ok := all[pid]; ok {
 			setting, _, _ := strings.Cut(member.variable(name), " ") // ps appends the rest of its line
