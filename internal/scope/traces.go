@@ -12,8 +12,8 @@ import (
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
-// checkFirstUse refuses to create a scope for a URL that is a likely mistake, or that is not new.
-func (s *Scope) checkFirstUse(ctx context.Context, g *guard.Guard) error {
+// checkURL refuses a URL that is a likely mistake, or that needs a named scope. It sends no request.
+func (s *Scope) checkURL(g *guard.Guard) error {
 	top := g.Store().URL("")
 	switch {
 	case s.Home != top:
@@ -30,11 +30,22 @@ func (s *Scope) checkFirstUse(ctx context.Context, g *guard.Guard) error {
 	if _, err := Folder(s.URL); err != nil && !s.asked.file {
 		return err
 	}
-	if err := ownable(s.URL); err != nil {
+	return ownable(s.URL)
+}
+
+// checkFirstUse refuses to create a scope for a URL that is a likely mistake, or that is not new.
+//
+// The refusal of a bucket's second name takes precedence. Most other refusals suggest init, which under that
+// name would give the objects a second owner.
+func (s *Scope) checkFirstUse(ctx context.Context, g *guard.Guard) error {
+	if err := s.checkURL(g); err != nil {
+		if renamed := s.checkBucketName(ctx, g); errors.Is(renamed, guard.ErrScopeMismatch) {
+			return renamed
+		}
 		return err
 	}
 	// The checks are independent, so they run concurrently. Their order decides which refusal is returned.
-	checks := []func(context.Context, *guard.Guard) error{s.checkTraces, s.checkCounter, s.checkBucketName, s.checkFolder, s.checkNothingBelow}
+	checks := []func(context.Context, *guard.Guard) error{s.checkBucketName, s.checkTraces, s.checkCounter, s.checkFolder, s.checkNothingBelow}
 	errs := make([]error, len(checks))
 	var checking sync.WaitGroup
 	for i, check := range checks {

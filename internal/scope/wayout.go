@@ -147,6 +147,8 @@ func pastRival(f *guard.ExclusiveScope, url, home string, made, numbered bool) (
 	below := theirs != url && within(f, url) && !made
 	if below {
 		end.Args = []string{"leave", "-r", url}
+		// A one-off job must not end the scopes that event handlers still use.
+		steps = append(steps, Step{Words: "for a backfill, keep the scopes under " + url + ": replay the events, or write each file or prefix separately in its own scope"})
 	}
 	switch {
 	case guard.IsLeft(f.Claim()):
@@ -164,7 +166,7 @@ func pastRival(f *guard.ExclusiveScope, url, home string, made, numbered bool) (
 	case below && url == scopename.Top(url):
 		end.Words = "only if the whole bucket is meant, end every scope in it; their jobs are refused until they name " + url + " as their scope"
 	case below:
-		end.Words = "to own all of " + url + ", end every scope in it; their jobs are refused until they name " + url + " as their scope"
+		end.Words = "to own all of " + url + " from now on, permanently end every scope in it; their jobs are refused until they name " + url + " as their scope"
 	default:
 		end.Words = "to own " + url + " instead, end " + title(f) + "; its jobs are refused from then on, and the rest of what it owns is no longer guarded"
 	}

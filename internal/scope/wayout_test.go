@@ -1,12 +1,59 @@
 package scope_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/scopename"
 )
+
+const (
+	// onlyAdvice is how wayOutIs shows a step without a command.
+	onlyAdvice = ""
+	backfill   = "for a backfill, keep the scopes under " + reports + ": replay the events, or write each file or prefix separately in its own scope"
+)
+
+func TestBackfillAdviceComesBeforeLeave(t *testing.T) {
+	inWorld(t, "first use and init", func(w *world) {
+		w.plant(planted{"", "owned", reports + "a.csv/"})
+		w.plant(planted{"", "owned", reports + "b.csv/"})
+		_, ofInit := w.initAt(w.site(nil), reports, false)
+		for _, err := range []error{w.firstUse(reports, false), ofInit} {
+			w.wayOutIs(err, onlyAdvice, "leave -r "+reports, initOf[false])
+			w.equal(scope.WayOut(err, false)[0].Words, backfill)
+		}
+	})
+	inWorld(t, "not inside a scope", func(w *world) {
+		w.plant(planted{"", "owned", reports})
+		err := w.firstUse(day, false)
+		w.is(err, guard.ErrScopeMismatch)
+		w.equal(strings.Contains(withWayOut(err).Error(), "backfill"), false)
+	})
+}
+
+// A scope under the bucket's second name would be a second owner of the same objects.
+func TestSecondNameOfABucketIsNotOfferedInit(t *testing.T) {
+	for name, c := range map[string]struct {
+		url, root string
+		options   scope.UseOptions
+	}{
+		"a file":           {url: "s3://alias/reports/out", options: scope.UseOptions{File: true}},
+		"a prefix":         {url: "s3://alias/reports/"},
+		"with a number":    {url: "s3://alias/reports/", options: scope.UseOptions{Numbered: true}},
+		"the whole bucket": {url: "s3://alias/"},
+		"another root":     {url: "s3://alias/reports/", root: "team/"},
+	} {
+		inWorld(t, name, func(w *world) {
+			w.mustOwn(reports, 0)
+			alias := guard.New(renamed{&watched{Store: w.local.Store("data")}, "alias"}, &guard.Options{Root: c.root})
+			_, err := scope.Use(w.Context(), alias, c.url, c.options)
+			w.says(err, guard.ErrScopeMismatch, "under the name data; use that name")
+			w.equal(strings.Contains(withWayOut(err).Error(), "init"), false)
+		})
+	}
+}
 
 // The refusal names one rival, which is in use if any is. Its way out ends them all.
 func TestWayPastSeveralRivals(t *testing.T) {
@@ -24,8 +71,8 @@ func TestWayPastSeveralRivals(t *testing.T) {
 	}{
 		"with names":            {[]planted{{"a", "owned", day}, {"b", "owned", week}}, day, []string{leaveA, leaveB}},
 		"the second is in use":  {[]planted{{"a", "unclaimed", day}, {"b", "owned", week}}, week, []string{leaveA, leaveB}},
-		"of URLs":               {[]planted{{"", "unclaimed", day}, {"", "owned", week}, {"", "owned", year}}, week, []string{inside}},
-		"with and without name": {[]planted{{"a", "owned", day}, {"", "owned", week}}, day, []string{leaveA, inside}},
+		"of URLs":               {[]planted{{"", "unclaimed", day}, {"", "owned", week}, {"", "owned", year}}, week, []string{onlyAdvice, inside}},
+		"with and without name": {[]planted{{"a", "owned", day}, {"", "owned", week}}, day, []string{leaveA, onlyAdvice, inside}},
 	} {
 		inWorld(t, name, func(w *world) {
 			for _, p := range c.scopes {
@@ -40,7 +87,7 @@ func TestWayPastSeveralRivals(t *testing.T) {
 		_, err := w.process(nil).MakeExclusive(w.Context(), "a", guard.ExclusiveOptions{Issuer: counterID, Number: 1, Owns: []string{day}})
 		w.is(err, nil)
 		w.plant(planted{"b", "owned", week})
-		w.wayOutIs(w.firstUse(reports, false), inside, leaveB, initOf[false])
+		w.wayOutIs(w.firstUse(reports, false), onlyAdvice, inside, leaveB, initOf[false])
 	})
 }
 
