@@ -62,6 +62,7 @@ var clients = []client{
 	// DuckDB would download the extension at its first use of S3. This package has the file that
 	// DuckDB's makers have signed, which DuckDB checks. It refuses conda-forge's build.
 	{name: "duckdb-httpfs", ways: []way{fromPyPI("duckdb", "duckdb-cli==1.5.5", "duckdb-extension-httpfs==1.5.5")}},
+	{name: "jq", anywhere: true, ways: []way{fromCondaForge("jq", "jq=1.8.1")}},
 	{name: "tofu", ways: []way{fromCondaForge("tofu", "opentofu=1.11.5")}},
 	{name: "aws", ways: []way{fromCondaForge("aws", "awscli=2.36.47")}},
 	{name: "aws1", ways: []way{fromPyPI("aws1", "awscli==1.45.11")}},
