@@ -32,27 +32,24 @@ func (g *Guard) isOrphan(ctx context.Context, tok Token, key string, obj Object)
 	if foreign := err == nil && !r.sameCounter(tok.record()); !foreign {
 		return false, nil
 	}
-	o := &g.otherScopes
-	unlock, err := o.looking.lock(ctx)
+	scope := otherScope{r.Scope, r.Issuer, tok}
+	cached := g.otherScopes.of(scope)
+	unlock, err := cached.looking.lock(ctx)
 	if err != nil {
 		return false, err
 	}
 	defer unlock()
-	scope := otherScope{r.Scope, r.Issuer, tok}
 	shared := obj.Metadata[RecentKey] != "" || r.State == Deleted // no exclusive scope writes a ledger or a tombstone
-	look, known := o.looks[scope]
+	look := cached.last
 	orphan := look.orphans(r, key, shared)
-	if known && (age(look.at) < refusalMaxAge || (orphan && age(look.at) < orphanMaxAge)) {
+	if age(look.at) < refusalMaxAge || (orphan && age(look.at) < orphanMaxAge) {
 		return orphan, nil
 	}
 	look = g.lookAt(ctx, scope)
 	if err := ctx.Err(); err != nil {
 		return false, err
 	}
-	if o.looks == nil || len(o.looks) >= maxLooks {
-		o.looks = make(map[otherScope]otherLook)
-	}
-	o.looks[scope] = look
+	cached.last = look
 	return look.orphans(r, key, shared), nil
 }
 

@@ -4,6 +4,7 @@ package guard
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/s3fence/s3fence/internal/scopename"
@@ -11,9 +12,28 @@ import (
 
 // otherScopes caches a Guard's lookups of the other scopes whose records it has found.
 type otherScopes struct {
+	mu    sync.Mutex
+	looks map[otherScope]*cachedLook
+}
+
+// A cachedLook is the last lookup of one scope. Before the first, it has the zero time, and so has expired.
+type cachedLook struct {
 	// looking is held during a lookup, so that concurrent writes share its result.
 	looking gate
-	looks   map[otherScope]otherLook
+	last    otherLook
+}
+
+// of returns the entry for scope, and adds it if necessary.
+func (o *otherScopes) of(scope otherScope) *cachedLook {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.looks[scope] == nil {
+		if o.looks == nil || len(o.looks) >= maxLooks {
+			o.looks = make(map[otherScope]*cachedLook)
+		}
+		o.looks[scope] = &cachedLook{looking: make(gate, 1)}
+	}
+	return o.looks[scope]
 }
 
 // An otherScope is the scope of a record, and the token that found the record.

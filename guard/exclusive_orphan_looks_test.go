@@ -16,9 +16,8 @@ func (storeOfNameOnly) URL(key string) string { return "s3://mem/" + key }
 func TestLooksAtOtherScopesAreBounded(t *testing.T) {
 	g := New(storeOfNameOnly{}, nil)
 	tok := Token{issuer: IssuerID{1}, scope: "job", number: 1, home: g.Home()}
-	g.otherScopes.looks = make(map[otherScope]otherLook)
 	for i := range maxLooks - 1 {
-		g.otherScopes.looks[otherScope{name: fmt.Sprint(i)}] = otherLook{}
+		g.otherScopes.of(otherScope{name: fmt.Sprint(i)})
 	}
 	for i, want := range []int{maxLooks, 1} {
 		r := Record{Issuer: IssuerID{2}, Scope: fmt.Sprint(scopename.Reserved, "far/", i), Number: 1, Sequence: 1, State: Live}

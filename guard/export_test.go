@@ -12,5 +12,8 @@ func Exported(r Refusal) Refusal {
 	return r
 }
 
+// ForgetSiblings resets the cache of deep siblings to that of a new process.
+func ForgetSiblings() { deepSiblings = newSiblingCache() }
+
 // StampOf returns a Stamp with this text.
 func StampOf(text string) *Stamp { return &Stamp{text: text} }

@@ -160,7 +160,6 @@ func New(store Store, opts *Options) *Guard {
 		holderName:  fmt.Sprintf("%.100s", o.Holder),
 		owner:       o.Owner.bounded(),
 		scopeFences: newScopeFenceCache(o.FenceMaxAge),
-		otherScopes: otherScopes{looking: make(gate, 1)},
 	}
 	g.rootGuard = g
 	if o.RootStore != nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/s3fence/s3fence/internal/scopename"
 )
@@ -79,9 +80,12 @@ func (g *Guard) scopesNear(ctx context.Context, root, folder string, urls []stri
 			return
 		}
 		below := func(ctx context.Context, yield func(string, error) bool) {
-			unlessAbove := func(name string, err error) bool { return slices.Contains(above, name) || yield(name, err) }
+			unlessKnown := func(name string, err error) bool {
+				skip := slices.Contains(above, name) || deepSiblings.unrelated(name, urls)
+				return skip || yield(name, err)
+			}
 			for _, head := range heads {
-				if !g.listScopes(ctx, root, folder, head, "", unlessAbove) {
+				if !g.listScopes(ctx, root, folder, head, "", unlessKnown) {
 					return
 				}
 			}
@@ -212,6 +216,7 @@ func (g *Guard) ExclusiveScopes(ctx context.Context) (scopes []*ExclusiveScope, 
 // overlapping yields the exclusive scopes under root, other than the scope except, that own a part of
 // the prefixes at urls.
 func (g *Guard) overlapping(ctx context.Context, root, except string, urls []string, skipDamaged bool) iter.Seq2[*ExclusiveScope, error] {
+	var siblings atomic.Int64
 	return eachScope(g.scopesNear(ctx, root, "scopes", urls), func(scope string) (*ExclusiveScope, error) {
 		if scope == except {
 			return nil, nil
@@ -220,10 +225,13 @@ func (g *Guard) overlapping(ctx context.Context, root, except string, urls []str
 		if f == nil {
 			return nil, err
 		}
-		if ours, _ := overlap(urls, f.Owns); ours == "" {
-			return nil, nil
+		if ours, _ := overlap(urls, f.Owns); ours != "" {
+			return f, nil
 		}
-		return f, nil
+		if deepSiblings.add(scope, f.Owns) && siblings.Add(1) == manySiblings {
+			deepSiblings.warn(ctx, g.log, urls[0])
+		}
+		return nil, nil
 	})
 }
 

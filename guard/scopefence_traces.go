@@ -35,24 +35,44 @@ func (g *Guard) Traces(ctx context.Context, url string) iter.Seq2[*Trace, error]
 // lostFences finds the traces of the scopes without a fence that may have owned a part of url.
 func (g *Guard) lostFences(url string) finder[*Trace] {
 	return func(ctx context.Context, yield func(*Trace, error) bool) {
-		fenced := make(map[string]bool)
-		for scope, err := range g.scopesNear(ctx, g.root, "scopes", []string{url}) {
+		eachScope(g.perhapsLost(ctx, url), func(scope string) (*Trace, error) { return g.lostFence(ctx, scope) })(yield)
+	}
+}
+
+// perhapsLost yields the scopes of url and its parent prefixes, and the other scopes near url that have a list
+// of owners but no listed fence. It lists the fences only if it finds such a list.
+func (g *Guard) perhapsLost(ctx context.Context, url string) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
+		computed := make(map[string]bool) // scopesNear yields these whether or not they exist
+		for above := range scopename.Folders(url) {
+			computed[scopename.Of(above)] = true
+		}
+		var fenced map[string]bool
+		for scope, err := range g.scopesNear(ctx, g.root, "claims", []string{url}) {
+			if err == nil && !computed[scope] && fenced == nil {
+				fenced, err = setOfScopes(g.scopesNear(ctx, g.root, "scopes", []string{url}))
+			}
 			if err != nil {
-				yield(nil, err)
+				yield("", err)
 				return
 			}
-			fenced[scope] = true
-		}
-		for above := range scopename.Folders(url) { // these were computed, not listed
-			delete(fenced, scopename.Of(above))
-		}
-		eachScope(g.scopesNear(ctx, g.root, "claims", []string{url}), func(scope string) (*Trace, error) {
-			if fenced[scope] {
-				return nil, nil
+			if !fenced[scope] && !yield(scope, nil) { // the computed names come first, while fenced is still empty
+				return
 			}
-			return g.lostFence(ctx, scope)
-		})(yield)
+		}
 	}
+}
+
+// setOfScopes collects scopes, and fails at the first error.
+func setOfScopes(scopes iter.Seq2[string, error]) (map[string]bool, error) {
+	set := make(map[string]bool)
+	for scope, err := range scopes {
+		if err != nil {
+			return nil, err
+		}
+		set[scope] = true
+	}
+	return set, nil
 }
 
 // lostFence returns a trace if scope has no fence, but a list of owners or a delete marker.

@@ -105,6 +105,10 @@ func TestAnErrorIsNotTakenForNoTrace(t *testing.T) {
 	} {
 		withoutScopes(t, denied[0]+" "+denied[1], func(e *estate) {
 			e.plantRecord("out/k", "other", 1, guard.Live)
+			if denied == [2]string{"list", allFences} { // the fences are listed only if there is a list of owners
+				e.plantOwnerList("other", 1)
+				e.store.Puts = 0
+			}
 			e.denyUnder(denied[0], denied[1])
 			e.deeplyEqual(e.tracesUnder("s3://mem/out/"), []string{"access-denied"})
 			e.is(e.makeScope("job", "out/"), guard.ErrDenied)

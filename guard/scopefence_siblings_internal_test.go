@@ -1,0 +1,37 @@
+package guard
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/s3fence/s3fence/internal/scopename"
+)
+
+func TestSiblingCacheIsBounded(t *testing.T) {
+	const limit = 16384 // as documented
+	c := newSiblingCache()
+	for i := range limit + 2 {
+		url := fmt.Sprint("s3://mem/", i, "/")
+		c.add(scopename.Of(url), []string{url})
+		if len(c.urls) != min(i+1, limit) {
+			t.Fatalf("%d of %d scopes are cached", len(c.urls), i+1)
+		}
+	}
+}
+
+func TestSiblingCacheTakesOnlyTheURLOfTheName(t *testing.T) {
+	const url, other = "s3://mem/a/b/", "s3://mem/z/"
+	name := scopename.Of(url)
+	c := newSiblingCache()
+	for _, owns := range [][]string{nil, {"s3://mem/a/"}, {url, other}} {
+		if c.add(name, owns) || c.unrelated(name, []string{other}) {
+			t.Errorf("a scope that owns %q was cached", owns)
+		}
+	}
+	if c.add(scopename.Nth(url, 2), []string{url}) {
+		t.Error("a later generation was cached, although it can get more prefixes")
+	}
+	if !c.add(name, []string{url}) || !c.unrelated(name, []string{other}) || c.unrelated(name, []string{other, "s3://mem/a/"}) {
+		t.Errorf("the cache has %q", c.urls)
+	}
+}
