@@ -43,6 +43,7 @@ type readings struct {
 	guard  *guard.Guard          // of bucket, with the scope's root
 	fence  *guard.ExclusiveScope // as guard has read it
 	lease  *issuer.LeaseRecord
+	absent *scope.Scope // the result of a search that found no scope for the URL
 }
 
 // recent returns the cached reads, without those that are too old to rely on.
@@ -50,6 +51,7 @@ func (s *Scope) recent() readings {
 	if time.Since(s.seen.at) > peekTimeout {
 		s.seen.fence = nil
 		s.seen.lease = nil
+		s.seen.absent = nil
 	}
 	return s.seen
 }

@@ -74,6 +74,9 @@ func findURL(ctx context.Context, at site.Site, q Query) (_ *Scope, err error) {
 		s.seen.lease = nil
 	}
 	s.become(ctx, found, g)
+	if s.prefix.missing {
+		s.seen.absent = &found
+	}
 	if s.prefix.missing && q.DryRun {
 		s.Site.Options.RootStore = &draft{Store: g.Store()}
 		s.Site.NoProof = true
@@ -130,6 +133,8 @@ func (o *Owner) use(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		opts.Found = s.recent().absent
+		s.seen.absent = nil // another attempt must search again
 		found, err := scope.Use(ctx, g, s.URL, opts)
 		switch {
 		case errors.Is(err, errProven):

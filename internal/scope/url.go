@@ -4,6 +4,7 @@ package scope
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -275,6 +276,9 @@ type UseOptions struct {
 	// Prove is called before a scope is created on an untested store. The Guard must see the new profile
 	// afterwards. If Prove is nil, such a store is refused with [guard.ErrStoreUnsafe].
 	Prove func(context.Context) error
+	// Found, unless nil, is what [Find] has just returned for the URL, so that Use need not search again. A scope
+	// that has appeared since is treated like one that is created concurrently.
+	Found *Scope
 }
 
 // Use is [Find] for a caller that is about to take a token. If no scope has ever owned the prefix, it creates
@@ -284,8 +288,12 @@ type UseOptions struct {
 // If there are traces of an earlier scope, Use returns [guard.ErrFenceLost] or [guard.ErrScopeMismatch]
 // instead. For a scope that was left it returns [guard.ErrIssuerRefuses], because only [Init] can give that
 // URL a new scope.
-func Use(ctx context.Context, g *guard.Guard, url string, o UseOptions) (Scope, error) {
-	s, err := Find(ctx, g, url)
+func Use(ctx context.Context, g *guard.Guard, url string, o UseOptions) (s Scope, err error) {
+	if o.Found != nil {
+		s = *o.Found
+	} else {
+		s, err = Find(ctx, g, url)
+	}
 	s.asked = request{numbered: o.Numbered, number: o.Number, open: o.OpenBucket, file: o.File, onlyFile: o.OnlyFile}
 	if err != nil || s.Fence != nil || s.broken != nil {
 		err = s.unlessLost(ctx, g, s.usable(err))
@@ -360,7 +368,23 @@ func (s *Scope) create(ctx context.Context, g *guard.Guard) (err error) {
 		}
 		return err
 	}
-	r, err := issuer.InitExclusive(ctx, g, Counter(g.Store()), s.Name, issuer.ExclusiveOptions{Owns: []string{s.URL}})
+	counter := Counter(g.Store())
+	owns := []string{s.URL}
+	// InitExclusive begins with a dry run, which would repeat the reads of Find and checkFirstUse. But only that
+	// dry run refuses a backslash, on a store that reads keys as paths, before the counter is created.
+	if !strings.Contains(s.URL, `\`) {
+		id, _ := guard.NewIssuerID(rand.Reader) // this reader never fails
+		c, err := counter.Reconcile(ctx, s.Name, issuer.ReconcileOptions{Create: true, Issuer: id, Home: s.Home})
+		if err != nil {
+			return err
+		}
+		if c.Before == nil { // otherwise another first use has begun, and InitExclusive finishes it
+			s.Fence, err = g.MakeExclusive(ctx, s.Name, guard.ExclusiveOptions{Issuer: id, Owns: owns})
+			s.Created = err == nil
+			return err
+		}
+	}
+	r, err := issuer.InitExclusive(ctx, g, counter, s.Name, issuer.ExclusiveOptions{Owns: owns})
 	s.Fence = r.Fence
 	s.Created = r.Created && err == nil
 	return err
