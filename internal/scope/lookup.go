@@ -60,6 +60,13 @@ func (l Lookup) Counter(ctx context.Context, name string) (guard.IssuerID, int64
 // Exclusive reads the fence of a scope if it is exclusive. It looks in the home that the scope's name or
 // counter gives, or else under the root.
 func (l Lookup) Exclusive(ctx context.Context, name string) (*guard.ExclusiveScope, error) {
+	// A Guard keeps every fence that it reads, so each scope gets its own.
+	opts := &guard.Options{Logger: l.at.Options.Logger}
+	if l.at.For(name).Home == l.g.Store().URL("") { // the intact fence of a URL scope takes one request
+		if f, _ := guard.New(l.g.Store(), opts).ExclusiveScope(ctx, "", name); f != nil {
+			return f, nil
+		}
+	}
 	near, nearErr := l.g.ScopeState(ctx, "", name)
 	if near.Issuer.Numbered() || name == guard.ProfileScope {
 		return near.Exclusive, nil
@@ -80,5 +87,5 @@ func (l Lookup) Exclusive(ctx context.Context, name string) (*guard.ExclusiveSco
 	if err != nil {
 		return nil, err
 	}
-	return guard.New(root.Store, &guard.Options{Logger: l.at.Options.Logger}).ExclusiveScope(ctx, home, name)
+	return guard.New(root.Store, opts).ExclusiveScope(ctx, home, name)
 }
