@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/address"
 	"github.com/s3fence/s3fence/internal/s3text"
 	"github.com/s3fence/s3fence/internal/scopename"
 	"github.com/s3fence/s3fence/internal/storefault"
@@ -39,10 +40,10 @@ func (in *inspection) checkSplit(ctx context.Context, st *ScopeStatus, issuerNam
 // isSplit reports whether a read of the object at url contradicts the listings before and after it.
 // MinIO lists the version against which it evaluates conditions. A test write would reveal the split
 // too, but a faulty store might apply it. isSplit reports false if it can't tell, as when the role may
-// not list.
+// not list. It sends no request to AWS, which does not have this fault.
 func (in *inspection) isSplit(ctx context.Context, url string) bool {
 	store, err := in.bucket(ctx, scopename.Top(url))
-	if err != nil {
+	if err != nil || address.OnAWS(ctx, store) {
 		return false
 	}
 	key := strings.TrimPrefix(url, store.URL(""))

@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/address"
 )
 
 // S3API is the subset of *s3.Client that a [Store] uses.
@@ -42,6 +43,7 @@ var _ S3API = (*s3.Client)(nil)
 // [guard.Store] and is safe for concurrent use.
 type Store struct {
 	bucket
+	*origin
 	client S3API
 	// head and put are the endpoints of the two requests of a small write.
 	head, put   *endpoint
@@ -49,6 +51,9 @@ type Store struct {
 	limits      atomic.Bool           // the client is known to pass on per-call options
 	forMany     *func() s3.HTTPClient // see keepingConnections; a pointer keeps Store comparable
 }
+
+// origin is an alias, so that the embedded field is unexported.
+type origin = address.Origin
 
 var (
 	_ guard.Store          = (*Store)(nil)
@@ -60,6 +65,7 @@ var (
 // The client's retry settings are ignored: each call tells the SDK not to retry.
 func New(client S3API, bucket string, opts *Options) *Store {
 	s := &Store{bucket: newBucket(bucket, opts), client: client, head: fixedEndpoint(client), put: fixedEndpoint(client)}
+	s.origin = address.NewOrigin(s.endpoint)
 	s.annotations, _ = client.(annotationLister)
 	s.forMany = new(sync.OnceValue(func() s3.HTTPClient { return keepingConnections(client) }))
 	if owner := s.opts.ExpectedBucketOwner; owner != "" {
