@@ -221,10 +221,14 @@ func (a *acquisition) claim(ctx context.Context) (guard.Record, error) {
 }
 
 // pause waits until the next read, with jitter, so that the waiters for one lease do not
-// all read at the same time.
+// all read at the same time. Many leases are held only briefly, so the pauses start short and
+// grow with the time waited.
 func (a *acquisition) pause(ctx context.Context, wait time.Duration) error {
-	const shortest, longest = 20 * time.Millisecond, 2 * time.Second
+	const shortest, first, longest = 20 * time.Millisecond, 200 * time.Millisecond, 2 * time.Second
 	d := min(max(cmp.Or(a.seen.TTL, a.opts.TTL)/10, shortest), longest)
+	if a.failures == 0 {
+		d = min(d, first+time.Since(a.begun)/4)
+	}
 	d = d/2 + mathrand.N(d/2)
 	if !a.seen.Free() && a.failures == 0 {
 		d = min(d, time.Until(a.still.Add(a.seen.TTL)))

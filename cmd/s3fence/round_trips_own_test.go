@@ -46,9 +46,9 @@ func TestRoundTripsOfOwning(t *testing.T) {
 		folder string
 		most   int
 	}{
-		{"Own, first use", putAsOwner, "go/", 40},
+		{"Own, first use", putAsOwner, "go/", 25},
 		{"Own, later use", putAsOwner, "go/", 10},
-		{"block, first use", putInBlock, "python/", 41},
+		{"block, first use", putInBlock, "python/", 26},
 		{"block, later use", putInBlock, "python/", 11},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
