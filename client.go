@@ -21,6 +21,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/address"
 	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/sentinel"
 	"github.com/s3fence/s3fence/internal/site"
 )
 
@@ -47,7 +48,9 @@ func (d *door) late() error {
 			d.held.Depose(why)
 		}
 	}
-	if cause := context.Cause(d.held.Context()); cause != nil && !errors.Is(cause, owner.ErrClosed) {
+	// The cause of a cut-off can be that an outer owner was closed.
+	cause := context.Cause(d.held.Context())
+	if errors.Is(cause, sentinel.ErrCutOff) || (cause != nil && !errors.Is(cause, owner.ErrClosed)) {
 		return show(cause, d.scope)
 	}
 	if d.closed.Load() {

@@ -35,8 +35,11 @@ const responseTime = 250 * time.Millisecond
 // another owner has taken over, or may have.
 //
 // The work's context reports no deadline, because a rate limiter or a nested call would otherwise give up
-// while writes are still accepted. Use that context for everything inside work, including nested calls
-// of OwnForInvocation.
+// while writes are still accepted. Use that context for everything inside work.
+//
+// To own a second scope inside work, call OwnForInvocation with the work's context, so that both are cut
+// off together. Do not use [Own], whose writes are not cut off. The nested call sees no deadline, so set
+// its [Options.Wait] yourself. Its release counts as part of the outer work.
 //
 // This is not a transaction. Completed writes remain, and a writer that is closed after any other error
 // still commits its data, as it does without s3fence.
@@ -155,7 +158,7 @@ func stoppedError(url string, why, err error) error {
 	}
 	text := err.Error()
 	if !strings.Contains(text, why.Error()) {
-		text = fmt.Sprintf("own %s: %v (last error: %v)", url, why, err)
+		text = fmt.Sprintf("%v; %v", err, why)
 	}
 	// After a cut-off, our own release lets the next owner in, which may be handling another event.
 	if errors.Is(why, sentinel.ErrCutOff) && (errors.Is(err, ErrStale) || errors.Is(err, ErrLeaseLost)) {

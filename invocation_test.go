@@ -334,6 +334,22 @@ func TestNestedInvocationsAreCutOffTogether(t *testing.T) {
 	})
 }
 
+func TestInvocationWhoseOuterOwnerCloses(t *testing.T) {
+	withFunction(t, func(t *testing.T, f *function) {
+		outer := own(t, s3fence.Options{Embedded: f.Local})
+		err := f.own(outer.Context(), outputKey, func(ctx context.Context, c *s3.Client) error {
+			_ = outer.Close()
+			<-ctx.Done()
+			_ = write("truncated")(ctx, c)
+			return nil
+		})
+		if !errors.Is(err, context.Canceled) || f.output() != "" {
+			t.Errorf("the output is %q: %v", f.output(), err)
+		}
+		f.wantReleased()
+	})
+}
+
 func TestInvocationReleasesAfterAFailure(t *testing.T) {
 	withFunction(t, func(t *testing.T, f *function) {
 		failure := errors.New("bad input")

@@ -79,7 +79,7 @@ func (a *app) attachedStartError(err error) error {
 	case errors.As(err, new(scope.FileError)):
 		return fmt.Errorf("%w; to own only this file in Python, give file=True", err)
 	case cutOff != nil && !errors.Is(err, sentinel.ErrCutOff):
-		return fmt.Errorf("%w (last error: %s)", cutOff, sdkerr.Brief(err).Error())
+		return fmt.Errorf("take ownership: %s; %w", sdkerr.Brief(err).Error(), cutOff)
 	case expired && errors.Is(err, context.Canceled):
 		return fmt.Errorf("the --timeout of %v expired before the work could begin, so try again later, or allow more time: %w", a.cmd.host.timeout, err)
 	}
