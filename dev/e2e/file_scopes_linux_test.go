@@ -23,6 +23,10 @@ func TestFileScopesBackfill(t *testing.T) {
 	if err := os.CopyFS(dir, files); err != nil {
 		t.Fatal(err)
 	}
+	if err := os.Symlink("a", dir+"/link"); err != nil {
+		t.Fatal(err)
+	}
+	files["link"] = files["a"]
 	args := []string{dir, p.bucket, "out"}
 	a := p.url + "out/a"
 	p.handle(0, "created", a)
@@ -193,4 +197,35 @@ func TestFileScopesReturn(t *testing.T) {
 	p.handle(18, "was left", beside)
 	p.run(t, 0, "nothing is wrong", "status", p.url)
 	p.run(t, 0, " 0 violations", "audit", out+"sub/")
+}
+
+func TestFileScopesReturnWithoutFiles(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	p := newFileProcedure(t, "Returning to file scopes", false)
+	out := p.url + "out/"
+	p.handle(0, "created", out+"a")
+	p.run(t, 0, "", "leave", "-r", "--yes", out)
+	p.run(t, 0, "", "init", "--scope", out)
+	p.run(t, 0, "deleted", "rm", "--scope", out, out+"a")
+	p.succeeds(p.bucket, "out")
+	p.handle(0, "created", out+"a")
+}
+
+func TestFileScopesKeepTheStateOfARecreatedFile(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	p := newFileProcedure(t, "Removing a deleted file's state", false)
+	file := p.url + "out/a"
+	const writeBeforeLeave = `s3fence() {
+		[ "$1" != leave ] || echo delayed | command s3fence put --scope "${url%/}" - "${url%/}"
+		command s3fence "$@"
+	}
+	`
+	p.script = writeBeforeLeave + p.script
+	p.handle(0, "created", file)
+	p.run(t, 0, "deleted", "rm", "--scope", file, file)
+	p.fails("cannot confirm", p.bucket, "out/a")
+	p.run(t, 0, "", "init", "--scope", file)
+	p.handle(0, "replaced", file)
 }
