@@ -201,11 +201,11 @@ func TestInvocationReleasesDespiteAStalledBody(t *testing.T) {
 			body, producer := io.Pipe()
 			go func() {
 				defer producer.Close()
-				_, _ = producer.Write(make([]byte, 1<<20))
+				_, _ = producer.Write(make([]byte, 1000))
 				time.Sleep(2*time.Second + time.Millisecond)
 				f.wantReleased()
 			}()
-			_, err := c.PutObject(context.WithoutCancel(ctx), &s3.PutObjectInput{Bucket: new("bucket"), Key: new(outputKey), Body: body, ContentLength: new(int64(20 << 20))})
+			_, err := c.PutObject(context.WithoutCancel(ctx), &s3.PutObjectInput{Bucket: new("bucket"), Key: new(outputKey), Body: io.MultiReader(body), ContentLength: new(int64(2000))})
 			return err
 		})
 		wantTimeout(t, err)

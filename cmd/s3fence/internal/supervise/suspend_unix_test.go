@@ -84,6 +84,7 @@ func TestParentsDoNotSeeASuspension(t *testing.T) {
 
 // A wrapper that stops itself after each suspension is woken, and each suspension has its own lines in the log.
 func TestWrapperStopsItself(t *testing.T) {
+	t.Setenv("PYTHONUNBUFFERED", "") // it would add a line
 	cmd, mark, said := scripted(t, `
 		sleep 600 &
 		for round in 1 2; do
