@@ -22,8 +22,6 @@ import (
 const (
 	orphanMaxAge  = time.Minute
 	refusalMaxAge = 5 * time.Second
-	// maxLooks bounds the number of cached lookups.
-	maxLooks = 4096
 )
 
 // isOrphan reports whether obj, the object at key, is an orphan for tok. It fails only if ctx ends.

@@ -10,6 +10,9 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
+// maxLooks bounds the number of cached lookups.
+const maxLooks = 4096
+
 // otherScopes caches a Guard's lookups of the other scopes whose records it has found.
 type otherScopes struct {
 	mu    sync.Mutex
