@@ -33,7 +33,10 @@ if MINIO:  # the embedded store has no client but s3fence
             own.put_object(Bucket=bucket, Key="reports/data", Body=b"")
         assert f"written without s3fence: '{url}data';" in caplog.text
 
-        with pytest.raises(s3fence.Error, match=f"written without s3fence: '{url}more';"), s3fence.guard(url, check_bypass=True):
+        with (
+            pytest.raises(s3fence.Error, match=f"written without s3fence: '{url}more';"),
+            s3fence.guard(url, check_bypass=True),
+        ):
             own.put_object(Bucket=bucket, Key="reports/more", Body=b"")
 
         # The block's own exception is not hidden.
