@@ -38,6 +38,6 @@ func (b Budget) Wait() time.Duration {
 func (b Budget) Err() error {
 	const precision = 10 * time.Millisecond
 	remaining := max(b.Deadline.Sub(b.Start), 0)
-	return fmt.Errorf("%w (%w): the invocation had %v left, and s3fence reserves the last %v to release the scope; raise the function's timeout",
+	return fmt.Errorf("%w (%w): the invocation had %v left, and s3fence reserves the last %v to release the scope; if this recurs, raise the function's timeout",
 		sentinel.ErrCutOff, context.DeadlineExceeded, remaining.Round(precision), b.Reserve().Round(precision))
 }
