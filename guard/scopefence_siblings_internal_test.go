@@ -3,9 +3,17 @@ package guard
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/s3fence/s3fence/internal/scopename"
 )
+
+// FenceOfURL returns the request that stores a new fence for the scope of url. It lets external tests create
+// hundreds of scopes without an overlap check for each.
+func FenceOfURL(url string) PutRequest {
+	s := ExclusiveScope{Scope: scopename.Of(url), Issuer: IssuerID{1}, Owns: []string{url}}
+	return s.request(Limit{From: time.Now(), For: time.Minute}, WriteID{1})
+}
 
 func TestSiblingCacheIsBounded(t *testing.T) {
 	const limit = 16384 // as documented

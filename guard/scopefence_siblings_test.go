@@ -39,7 +39,8 @@ func TestHundredsOfSiblingsCauseOneWarning(t *testing.T) {
 			parent := fmt.Sprint(i, "/", tooDeep)
 			for n := range tt.siblings {
 				prefix := fmt.Sprint(parent, n, "/")
-				e.plantScope(scopeOfFolder(prefix), 0, prefix)
+				_, err := e.store.Put(e.Context(), guard.ScopeFenceKey("", scopeOfFolder(prefix)), guard.FenceOfURL(memHome+prefix))
+				e.is(err, nil)
 			}
 			var logged strings.Builder
 			e.scopesOverlapping(e.guard(&guard.Options{Logger: slog.New(slog.NewTextHandler(&logged, nil))}), memHome+parent+"new/")

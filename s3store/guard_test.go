@@ -14,6 +14,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/address"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -102,7 +103,11 @@ func TestProfileKnowsTheEndpoint(t *testing.T) {
 			t.Errorf("%s: sent %s", name, r.URL)
 			return nil, errors.ErrUnsupported
 		})
-		p, err := s3store.New(s3.New(c.Options), "bucket", nil).Profile(rootStore, "team")(t.Context())
+		store := s3store.New(s3.New(c.Options), "bucket", nil)
+		if got := address.OnAWS(t.Context(), store); got != (c.want == "aws") {
+			t.Errorf("%s: OnAWS is %v", name, got)
+		}
+		p, err := store.Profile(rootStore, "team")(t.Context())
 		if err != nil || p.Endpoint != c.want {
 			t.Errorf("%s: %q, %v", name, p.Endpoint, err)
 		}

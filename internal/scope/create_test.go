@@ -3,6 +3,7 @@ package scope_test
 import (
 	"context"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
@@ -29,26 +30,47 @@ func TestCreationRepeatsNoSearch(t *testing.T) {
 }
 
 func TestInterruptedCreationIsFinished(t *testing.T) {
-	for _, folder := range []string{"counters", "scopes"} {
-		inWorld(t, folder, func(w *world) {
+	for name, tt := range map[string]struct{ url, denied string }{
+		"at the counter":                 {reports, "counters"},
+		"at the fence":                   {reports, "scopes"},
+		"at the fence, with a backslash": {`s3://data/a\b/`, "scopes"},
+	} {
+		inWorld(t, name, func(w *world) {
 			g := w.process(func(_ int64, verb, key string) error {
-				if verb == "PUT" && strings.HasPrefix(key, ".s3fence/"+folder) {
+				if verb == "PUT" && strings.HasPrefix(key, ".s3fence/"+tt.denied) {
 					return guard.ErrDenied
 				}
 				return nil
 			})
 			for range 2 {
-				s, err := scope.Use(w.Context(), g, reports, scope.UseOptions{})
+				s, err := scope.Use(w.Context(), g, tt.url, scope.UseOptions{})
 				w.is(err, guard.ErrDenied)
 				if s.Created || w.keys(".s3fence/scopes/") != nil {
 					w.Fatalf("a failed creation returned %+v", s)
 				}
 			}
-			if s := w.mustOwn(reports, 0); !s.Created || s.Fence == nil {
+			if s := w.mustOwn(tt.url, 0); !s.Created || s.Fence == nil {
 				w.Errorf("the next use returned %+v", s)
 			}
 		})
 	}
+}
+
+func TestCreationKeepsAConcurrentlyCreatedCounter(t *testing.T) {
+	inWorld(t, "the other process finishes first", func(w *world) {
+		overtake := sync.OnceFunc(func() { w.mustOwn(reports, 0) })
+		g := w.process(func(_ int64, verb, _ string) error {
+			if verb == "PUT" {
+				overtake()
+			}
+			return nil
+		})
+		s, _, err := w.own(g, reports, 0) // this fails if the counter's issuer id is no longer the fence's
+		w.is(err, nil)
+		if s.Created {
+			w.Error("both processes created the scope")
+		}
+	})
 }
 
 func TestRefusedBackslashLeavesNoCounter(t *testing.T) {
