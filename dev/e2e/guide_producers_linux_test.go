@@ -60,7 +60,7 @@ func lineInRunsNote(t *testing.T) string {
 	t.Helper()
 	r := machine{&story{t: t, env: exclusiveEnv(t)}, t.TempDir()}.start("sh", "-c", "s3fence run --guard-s3 -- true")
 	r.end(0)
-	fill := strings.NewReplacer("FOLDER_URL", "s3://bucket/dumps/", "FILE_URL", "s3://bucket/dumps/shop.gz", "LINE", "pg_dump shop | gzip")
+	fill := strings.NewReplacer("PREFIX_URL", "s3://bucket/dumps/", "FILE_URL", "s3://bucket/dumps/shop.gz", "LINE", "pg_dump shop | gzip")
 	return fill.Replace(submatch(t, `are outside the run.*: (s3fence run .*)`, r.stderr()))
 }
 
