@@ -1,13 +1,13 @@
 package s3fence_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -29,9 +29,27 @@ type work = func(context.Context, *s3.Client) error
 type function struct {
 	*localstack.Local
 	t   *testing.T
-	log bytes.Buffer
+	log lockedLog
 	// putTime returns how long a PUT takes. The store applies it after half of that time.
 	putTime func(key string) time.Duration
+}
+
+// A lockedLog can be shared by nested owners, and read while they write to it.
+type lockedLog struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (l *lockedLog) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(p)
+}
+
+func (l *lockedLog) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
 }
 
 // withFunction runs a test in virtual time.
