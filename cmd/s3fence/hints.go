@@ -30,7 +30,7 @@ func (a *app) invocation(file string) hint.Command {
 	return hint.Command{
 		Cobra: a.cmd.Command, Traits: a.cmd.traits, Args: a.args, File: file, Token: a.ownToken().forHint(), Scope: a.ownScope().forHint(),
 		Root: a.given.root.forHint(), Claimed: a.issuing.claimed, InRun: a.sequenceFile() != "", RootBucket: bucket, URLs: a.urls, ScopeAt: a.scopeAt,
-		TraitsOf: a.traitsOf,
+		TraitsOf: a.traitsOf, BucketNameAdvice: a.bucketNameAdvice,
 	}
 }
 
@@ -61,6 +61,17 @@ func (a *app) scopeAt(folder string) *guard.ExclusiveScope {
 	ctx, cancel := context.WithTimeout(context.Background(), peekTimeout) // the command may be interrupted
 	defer cancel()
 	return scope.OwnerOf(ctx, a.configured, folder)
+}
+
+// bucketNameAdvice is [scope.BucketNameAdvice], with one lookup for each bucket.
+func (a *app) bucketNameAdvice(url string) string {
+	bucket := bucketsOf([]string{url})[0]
+	if advice, known := a.renamed.Load(bucket); known {
+		return advice.(string)
+	}
+	advice := scope.BucketNameAdvice(context.Background(), a.configured, url) // the command may be interrupted
+	a.renamed.Store(bucket, advice)
+	return advice
 }
 
 // suggest prints a hint although nothing failed.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,8 +49,8 @@ func (p *process) run(args ...string) (code int, stdout, stderr string) {
 	a.adapt = func(s *site.Site) {
 		s.Counters, s.IssuerIsImplicit = l.counters, false
 		s.Bucket = func(ctx context.Context, name string) (site.Bucket, error) {
-			b, err := a.openStore(ctx, name)
-			b.Store = faulty{b.Store, p}
+			b, err := a.openStore(ctx, cmp.Or(l.aliases[name], name))
+			b.Store = faulty{b.Store, p, name}
 			return b, err
 		}
 	}
@@ -95,8 +96,11 @@ func (p *process) request(send func() error) error {
 // faulty is a bucket as one process sees it. Like S3, it lists no metadata.
 type faulty struct {
 	guard.Store
-	p *process
+	p    *process
+	name string // by which the process reaches the bucket
 }
+
+func (s faulty) URL(key string) string { return "s3://" + s.name + "/" + key }
 
 func (s faulty) Head(ctx context.Context, key string, o guard.HeadOptions) (obj guard.Object, err error) {
 	err = s.p.request(func() (err error) {

@@ -49,6 +49,7 @@ type life struct {
 	*rand.Rand
 	dir, counters string
 	local         *localstack.Local
+	aliases       map[string]string // maps a second name to its bucket
 
 	scope    string // a name or a URL
 	owns     []string

@@ -41,7 +41,7 @@ func TestPutManyReadsItsFenceTwice(t *testing.T) {
 			a.adapt = func(s *site.Site) {
 				s.Bucket = func(ctx context.Context, name string) (site.Bucket, error) {
 					b, err := a.openStore(ctx, name)
-					b.Store = fenceReadings{faulty{b.Store, &process{life: l}}, &readings}
+					b.Store = fenceReadings{faulty{b.Store, &process{life: l}, name}, &readings}
 					return b, err
 				}
 			}

@@ -3,6 +3,7 @@ package owner
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 
 	"github.com/s3fence/s3fence/guard"
@@ -84,7 +85,7 @@ func (s *Scope) readCounter(ctx context.Context) {
 }
 
 // SecondPrefix returns the steps that would let the owner of a URL scope also write to the URL outside. owns lists
-// the scope's prefixes. It returns nil for a named scope, which only needs another prefix, and for a nil Owner.
+// the scope's prefixes. It returns nil for a named scope that only needs another prefix, and for a nil Owner.
 func (o *Owner) SecondPrefix(owns []string, outside string) []scope.Step {
 	if o == nil {
 		return nil
@@ -95,33 +96,46 @@ func (o *Owner) SecondPrefix(owns []string, outside string) []scope.Step {
 // A wayOut caches the last result of [Owner.SecondPrefix]. Computing it costs requests, and a job may try
 // many writes under one prefix.
 type wayOut struct {
-	folder string
+	parent string // the parent prefix of the refused write
 	steps  []scope.Step
 }
 
 // secondPrefix is [Owner.SecondPrefix] for the scope with the fence f, which is nil before its first use.
 func (o *Owner) secondPrefix(ctx context.Context, f *guard.ExclusiveScope, outside string) []scope.Step {
-	s := o.scope
 	if steps := scope.PastUnownable(outside); steps != nil {
 		return steps
+	}
+	parent := outside[:strings.LastIndex(outside, "/")+1]
+	way := o.wayOut.Load()
+	if way == nil || way.parent != parent {
+		way = &wayOut{parent, o.scope.stepsToWrite(ctx, f, outside)}
+		o.wayOut.Store(way)
+	}
+	return way.steps
+}
+
+// stepsToWrite computes the result of [Owner.secondPrefix].
+func (s *Scope) stepsToWrite(ctx context.Context, f *guard.ExclusiveScope, outside string) []scope.Step {
+	if advice := scope.BucketNameAdvice(ctx, s.Site, outside); advice != "" {
+		return []scope.Step{{Words: advice}}
 	}
 	if _, ofURL := scope.Bucket(s.Name); !ofURL {
 		return nil
 	}
+	if s.prefix.file {
+		return []scope.Step{{Words: "this is the scope of one file: correct the key, or own each file separately"}}
+	}
 	exists := f != nil && !guard.IsLeft(f.Claim())
 	if !exists {
+		if advice := scope.BucketNameAdvice(ctx, s.Site, s.URL); advice != "" {
+			return []scope.Step{{Words: advice}}
+		}
 		f = &guard.ExclusiveScope{Owns: []string{s.URL}}
 		if s.Numbered() {
 			f.Issuer = guard.NumberedIssuer()
 		}
 	}
-	folder := scope.SecondFolder(f.Owns[0], outside)
-	way := o.wayOut.Load()
-	if way == nil || way.folder != folder {
-		way = &wayOut{folder, scope.SecondPrefix(ctx, s.prefix.configured, f, exists, folder)}
-		o.wayOut.Store(way)
-	}
-	return way.steps
+	return scope.SecondPrefix(ctx, s.prefix.configured, f, exists, scope.SecondFolder(f.Owns[0], outside))
 }
 
 // NoLease returns err, an error from the counter that would hold the scope's lease. If the scope is numbered,

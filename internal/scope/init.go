@@ -104,6 +104,7 @@ func initOnce(ctx context.Context, at site.Site, s Setup) (raced bool, err error
 	if err := m.checkBuckets(ctx); err != nil {
 		return false, err
 	}
+	m.warnOfOtherNames(ctx)
 	before := m.existingFence(ctx)
 	switch {
 	case guard.IsLeft(before.Claim):

@@ -176,25 +176,6 @@ func (s *Scope) checkCounter(ctx context.Context, g *guard.Guard) error {
 	return err
 }
 
-// checkBucketName refuses a bucket that has scopes under another name, such as an access point's alias. Those
-// scopes would own the same objects.
-func (s *Scope) checkBucketName(ctx context.Context, g *guard.Guard) error {
-	own, _ := Bucket(s.Name)
-	reserved := guard.RootKey("", "scopes/"+scopename.Reserved)
-	for info, err := range g.Walk(ctx, reserved, &guard.WalkOptions{Own: true, Listed: true, Delimiter: "/"}) {
-		if err != nil {
-			return err
-		}
-		if name := strings.TrimSuffix(strings.TrimPrefix(info.Key, reserved), "/"); info.Prefix && name != own {
-			return &guard.Refusal{
-				Reason: guard.ErrScopeMismatch, URL: s.URL,
-				Detail: "this bucket has scopes under the name " + name + "; use that name, or if the bucket is a copy, delete " + info.URL,
-			}
-		}
-	}
-	return nil
-}
-
 // checkFolder refuses a URL that names an object, unless the scope is for that file.
 func (s *Scope) checkFolder(ctx context.Context, g *guard.Guard) error {
 	key := strings.TrimSuffix(strings.TrimPrefix(s.URL, g.Store().URL("")), "/")

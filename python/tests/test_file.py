@@ -6,6 +6,7 @@ from pathlib import Path
 from threading import Barrier
 
 import pytest
+from botocore.exceptions import ClientError
 from conftest import command
 
 import s3fence
@@ -40,6 +41,17 @@ def test_takes_turns_with_put(bucket: str) -> None:
         command("put", "--scope", url, __file__, url)
         owner.client().put_object(Bucket=bucket, Key="top.csv", Body=b"late")
     assert command("cat", url) == Path(__file__).read_text()
+
+
+def test_second_file_needs_its_own_scope(bucket: str) -> None:
+    with s3fence.guard(f"s3://{bucket}/out/a", file=True) as first:
+        with pytest.raises(ClientError, match="own each file separately") as refused:
+            first.client().put_object(Bucket=bucket, Key="out/b", Body=b"b")
+        assert "s3fence leave" not in str(refused.value)
+        first.client().put_object(Bucket=bucket, Key="out/a", Body=b"a")
+    with s3fence.guard(f"s3://{bucket}/out/b", file=True) as second:
+        second.client().put_object(Bucket=bucket, Key="out/b", Body=b"b")
+    assert command("cat", f"s3://{bucket}/out/b") == "b"
 
 
 def test_refusals_write_nothing() -> None:

@@ -35,6 +35,8 @@ type Command struct {
 
 	// ScopeAt asks the store for a scope that owns a prefix, or a part of it. It returns nil if it finds none.
 	ScopeAt func(folder string) *guard.ExclusiveScope
+	// BucketNameAdvice is [scope.BucketNameAdvice]. It must be set if Cobra is.
+	BucketNameAdvice func(url string) string
 	// TraitsOf returns the traits of a command that a hint names. It must be set if Cobra is.
 	TraitsOf func(*cobra.Command) traits.Command
 

@@ -84,6 +84,10 @@ func (l *List) Add(h Command, cures []guard.Cure) {
 }
 
 func (l *List) line(h Command, c guard.Cure) {
+	if advice := h.insteadOfInit(c); advice != "" {
+		l.advice = withAdvice(l.advice, advice)
+		return
+	}
 	line, then := h.hint(c)
 	if line != "" && !slices.Contains(l.lines[c.Kind], line) {
 		if l.lines == nil {

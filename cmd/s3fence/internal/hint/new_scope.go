@@ -9,6 +9,20 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
+// insteadOfInit returns the advice that replaces a fix, if the fix would create or extend a scope under a
+// bucket's second name. Otherwise it returns "".
+func (h Command) insteadOfInit(c guard.Cure) string {
+	switch {
+	case h.Cobra == nil:
+		return ""
+	case c.Kind == guard.CureOwnPrefix && !h.moves(), c.Kind == guard.CureProve && h.Scope.Given:
+		return h.BucketNameAdvice(c.URL)
+	case c.Kind == guard.CureMakeScope:
+		return h.BucketNameAdvice(h.writtenURL(c))
+	}
+	return ""
+}
+
 // makeScope returns the command that creates a missing scope. The writer of one object gets a shared
 // scope, since an exclusive one would refuse it whenever another job writes under the same prefix. All
 // other writers get an exclusive scope for their prefix.

@@ -19,9 +19,11 @@ func (h Command) withOwner() (words string, args []string) {
 		return "", nil
 	}
 	f := h.ScopeAt(folder)
-	switch {
+	switch advice := h.BucketNameAdvice(folder); {
 	case holds(f, folder):
 		return h.asNextOwner(f)
+	case advice != "":
+		return advice, nil
 	case f != nil && h.WrittenFile() != "": // the prefix would overlap f, and the file is offered instead
 		return "", nil
 	case h.mirrors():
@@ -43,7 +45,7 @@ func (h Command) withFileOwner() (words string, args []string) {
 		return "", nil
 	}
 	switch f := h.ScopeAt(file + "/"); {
-	case f == nil:
+	case f == nil && h.BucketNameAdvice(file) == "":
 		return "or give this file a scope of its own, so that uploads of other files can't fence it out; s3fence then keeps three small objects for it, and its parent prefix can't have a scope",
 			h.again(aboutToken, "--scope", file)
 	case holds(f, file) && !holds(f, h.writtenFolder()):

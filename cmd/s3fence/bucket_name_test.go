@@ -1,0 +1,109 @@
+package main
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+const useFirstName = "this bucket has scopes under the name data"
+
+// aliasData gives bucket data a URL scope, and a second name.
+func (l *life) aliasData() {
+	l.exits(0, "put --scope s3://data/out/ - s3://data/out/k")
+	l.aliases = map[string]string{"alias": "data"}
+}
+
+func TestNoHintOffersInitUnderASecondName(t *testing.T) {
+	for name, c := range map[string]struct {
+		line string
+		code int
+	}{
+		"no token":                      {"put - s3://alias/out/k", 12},
+		"no token, at the top level":    {"put - s3://alias/k", 12},
+		"from a URL scope":              {"put --scope s3://data/out/ - s3://alias/out/k", 14},
+		"to the top level":              {"put --scope s3://data/out/ - s3://alias/k", 14},
+		"from a new URL scope":          {"put --scope s3://alias/out/ - s3://data/logs/k", 14},
+		"from a named scope":            {"put --scope job - s3://alias/out/k", 14},
+		"with its token":                {"put --token TOKEN - s3://alias/out/k", 14},
+		"from a missing scope":          {"put --scope new - s3://alias/out/k", 18},
+		"from a missing numbered scope": {"put --scope new --number 3 - s3://alias/out/k", 18},
+	} {
+		inHistory(t, name, func(l *life) {
+			l.aliasData()
+			l.exits(0, "init --scope job --exclusive s3://data/job/")
+			line := strings.Replace(c.line, "TOKEN", l.exits(0, "token issue -q --scope job"), 1)
+			if said := l.exits(c.code, line, useFirstName); strings.Contains(said, "s3fence init") {
+				l.Error(said)
+			}
+			l.exits(0, "put --scope s3://data/out/ - s3://data/out/k")
+
+			l.aliases = nil
+			if said := l.exits(c.code, line); strings.Contains(said, useFirstName) {
+				l.Error(said)
+			}
+		})
+	}
+}
+
+func TestInitWarnsOfASecondName(t *testing.T) {
+	for name, line := range map[string]string{
+		"a URL":    "init --scope s3://BUCKET/BUCKET/",
+		"numbered": "init --numbered --scope s3://BUCKET/BUCKET/",
+		"named":    "init --scope BUCKET --exclusive s3://BUCKET/BUCKET/ --exclusive s3://BUCKET/BUCKET-2/",
+	} {
+		inHistory(t, name, func(l *life) {
+			l.aliasData()
+			for want, bucket := range []string{"data", "alias"} {
+				if said := l.exits(0, strings.ReplaceAll(line, "BUCKET", bucket)); strings.Count(said, useFirstName) != want {
+					l.Errorf("want %d warnings for bucket %s:\n%s", want, bucket, said)
+				}
+			}
+		})
+	}
+}
+
+// These are the steps under "A bucket with two names" in the reference.
+func TestReturningFromASecondName(t *testing.T) {
+	for name, c := range map[string]struct {
+		prefix   string
+		numbered bool
+	}{
+		"owned under both names": {"out/", false},
+		"with a counter":         {"other/", false},
+		"numbered":               {"other/", true},
+	} {
+		inHistory(t, name, func(l *life) {
+			first, second := "s3://data/"+c.prefix, "s3://alias/"+c.prefix
+			in := func(url string, build int) string {
+				if c.numbered {
+					return fmt.Sprint(" --scope ", url, " --number ", build)
+				}
+				return " --scope " + url
+			}
+			job := func(url string, build int) string { return "put - " + url + "report" + in(url, build) }
+			l.aliasData()
+			l.exits(0, "init"+in(second, 1))
+			old := regexp.MustCompile(`x1:\S+`).FindString(l.exits(0, job(second, 5)))
+			l.exits(14, job("s3://data/new/", 1), "under the name alias")
+
+			l.exits(0, "leave --yes -r s3://alias/")
+			for _, kind := range []string{"counters", "claims", "scopes"} {
+				l.wipe("data", kind+"/s3fence/url/alias/")
+			}
+			issuer := regexp.MustCompile(`issuer +(\w+)`).FindStringSubmatch(l.exits(0, "stat "+first+"report"))[1]
+			l.exits(0, "init"+in(first, 5))
+			if c.numbered {
+				l.exits(10, job(first, 4))
+			}
+			l.exits(0, "adopt -r --from-issuer "+issuer+" "+first+in(first, 6))
+
+			l.exits(0, job(first, 7))
+			l.exits(0, job("s3://data/new/", 1))
+			l.exits(13, "put --token "+old+" - "+second+"late")
+			l.exits(14, job(second, 8), useFirstName)
+			l.exits(0, "status s3://data", "nothing is wrong")
+		})
+	}
+}
