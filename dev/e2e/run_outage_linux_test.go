@@ -80,6 +80,22 @@ func TestRunOutlastsAnOutage(t *testing.T) {
 	s.wantObjects("out/after:2 out/before:1")
 }
 
+func TestQuietRunWarnsOfUnbufferedPython(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	s := newNightlyScope(t, "run-unbuffered")
+	r := s.run(`PYTHONUNBUFFERED=1 sh -c 'echo job $$; read go'; $JOB put $OUT/after x`, "-q", "--ttl", briefTTL)
+	pid := number(t, r.line("job"))
+	end := s.outage()
+	wantStopped(t, pid)
+	fmt.Fprintln(r.in)
+	end()
+	r.end(0)
+	if !strings.Contains(r.stderr(), "suspended with PYTHONUNBUFFERED set") {
+		t.Errorf("no warning in:\n%s", r.stderr())
+	}
+}
+
 // A job whose run was paused for longer than its lease goes on, if nobody has taken over.
 func TestRunOutlastsAPause(t *testing.T) {
 	tier.Second(t)
