@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -22,17 +23,20 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
+// writeInFileScope writes out/k as its owner.
+func writeInFileScope(t *testing.T, a account, client *s3.Client) error {
+	t.Helper()
+	return s3fence.OwnForInvocation(t.Context(), client, a.url+"out/k", &s3fence.Options{File: true}, func(ctx context.Context, guarded *s3.Client) error {
+		_, err := guarded.PutObject(ctx, &s3.PutObjectInput{Bucket: &a.bucket, Key: new("out/k"), Body: strings.NewReader("x")})
+		return err
+	})
+}
+
 func TestDeniedFileOwnerGetsAPolicyThatWorks(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	a := anAccount(t, "us-east-1")
-	handler := func() error {
-		return s3fence.OwnForInvocation(t.Context(), serverstest.S3Client(a.front), a.url+"out/k", &s3fence.Options{File: true},
-			func(ctx context.Context, guarded *s3.Client) error {
-				_, err := guarded.PutObject(ctx, &s3.PutObjectInput{Bucket: &a.bucket, Key: new("out/k"), Body: strings.NewReader("x")})
-				return err
-			})
-	}
+	handler := func() error { return writeInFileScope(t, a, serverstest.S3Client(a.front)) }
 	advice := "policy --scope " + a.url + "out/ --role writer"
 	_, policy, _ := runIn(t, a.env, strings.Fields(advice)...)
 	a.assume(t, policy)
@@ -48,6 +52,38 @@ func TestDeniedFileOwnerGetsAPolicyThatWorks(t *testing.T) {
 	a.run(t, 1, advice, "serve", "--attached", "--json", "--lease", "--file", "--scope", a.url+"out/k/") // as Python does
 	if err := handler(); !errors.Is(err, guard.ErrDenied) || strings.Contains(err.Error(), "Options.Store") {
 		t.Errorf("no header can fix a denied read: %v", err)
+	}
+}
+
+// The reference promises this count to teams that raise alarms on denied requests.
+func TestWriterPolicyDeniesOneRequestPerEvent(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	a := anAccount(t, "us-east-1")
+	_, policy, _ := runIn(t, a.env, "policy", "--scope", a.url+"out/", "--role", "writer")
+	a.assume(t, policy)
+	var denied atomic.Int32
+	client := s3.New(serverstest.S3Client(a.front).Options(), func(o *s3.Options) {
+		store := o.HTTPClient
+		o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
+			resp, err := store.Do(r)
+			checksStore := strings.Contains(r.URL.Path, "/.s3fence/staging/check/") // not on AWS, and not per event
+			if err == nil && resp.StatusCode == http.StatusForbidden && !checksStore {
+				denied.Add(1)
+				if r.Method != http.MethodDelete || !strings.Contains(r.URL.Path, "/counters/") {
+					t.Errorf("denied: %s %s", r.Method, r.URL)
+				}
+			}
+			return resp, err
+		})
+	})
+	for event := range 3 {
+		if err := writeInFileScope(t, a, client); err != nil {
+			t.Fatal(err)
+		}
+		if n := denied.Swap(0); n != 1 {
+			t.Errorf("event %d had %d denied requests, want 1", event, n)
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -112,7 +113,7 @@ func (p *fileProcedure) refuses(says string, args ...string) {
 func (p *fileProcedure) refusesEmpty(args ...string) {
 	p.t.Helper()
 	for i := range args {
-		p.refuses("parameter null", slices.Replace(slices.Clone(args), i, i+1, "")...)
+		p.refuses(fmt.Sprintf(`%d: missing \w`, i+1), slices.Replace(slices.Clone(args), i, i+1, "")...)
 	}
 }
 
