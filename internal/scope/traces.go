@@ -176,6 +176,32 @@ func (s *Scope) checkCounter(ctx context.Context, g *guard.Guard) error {
 	return err
 }
 
+// checkBucketName refuses a bucket that has scopes under another name, such as an access point's alias. Those
+// scopes would own the same objects.
+func (s *Scope) checkBucketName(ctx context.Context, g *guard.Guard) error {
+	name, fences, err := otherName(ctx, g)
+	if name == "" {
+		return err
+	}
+	return &guard.Refusal{Reason: guard.ErrScopeMismatch, URL: s.URL, Detail: useOtherName(name, fences)}
+}
+
+// otherName returns a name under which g's bucket has URL scopes, other than g's own, or "" if there is none.
+// fences is the URL of the prefix that holds their fences.
+func otherName(ctx context.Context, g *guard.Guard) (name, fences string, err error) {
+	own := bucketOf(g.Store().URL(""))
+	reserved := guard.RootKey("", "scopes/"+scopename.Reserved)
+	for info, err := range g.Walk(ctx, reserved, &guard.WalkOptions{Own: true, Listed: true, Delimiter: "/"}) {
+		if err != nil {
+			return "", "", err
+		}
+		if name := strings.TrimSuffix(strings.TrimPrefix(info.Key, reserved), "/"); info.Prefix && name != own {
+			return name, info.URL, nil
+		}
+	}
+	return "", "", nil
+}
+
 // checkFolder refuses a URL that names an object, unless the scope is for that file.
 func (s *Scope) checkFolder(ctx context.Context, g *guard.Guard) error {
 	key := strings.TrimSuffix(strings.TrimPrefix(s.URL, g.Store().URL("")), "/")

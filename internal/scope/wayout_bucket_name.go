@@ -3,7 +3,6 @@ package scope
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/scopename"
@@ -12,22 +11,6 @@ import (
 
 // A bucket can have a second name, such as an access point's alias. The overlap checks compare URLs, so scopes
 // under different names could own the same objects.
-
-// otherName returns a name under which g's bucket has URL scopes, other than g's own, or "" if there is none.
-// fences is the URL of the prefix that holds their fences.
-func otherName(ctx context.Context, g *guard.Guard) (name, fences string, err error) {
-	own := bucketOf(g.Store().URL(""))
-	reserved := guard.RootKey("", "scopes/"+scopename.Reserved)
-	for info, err := range g.Walk(ctx, reserved, &guard.WalkOptions{Own: true, Listed: true, Delimiter: "/"}) {
-		if err != nil {
-			return "", "", err
-		}
-		if name := strings.TrimSuffix(strings.TrimPrefix(info.Key, reserved), "/"); info.Prefix && name != own {
-			return name, info.URL, nil
-		}
-	}
-	return "", "", nil
-}
 
 // peekOtherName is [otherName] for a hint or a warning about the bucket of url. It ignores errors.
 func peekOtherName(ctx context.Context, at site.Site, url string) (name, fences string) {
@@ -42,15 +25,6 @@ func peekOtherName(ctx context.Context, at site.Site, url string) (name, fences 
 func useOtherName(name, fences string) string {
 	return "this bucket has scopes under the name " + name + "; use that name for the bucket, or its objects could have two owners; " +
 		"only if the bucket is a copy, delete " + fences
-}
-
-// checkBucketName refuses a first use in a bucket that has scopes under another name.
-func (s *Scope) checkBucketName(ctx context.Context, g *guard.Guard) error {
-	name, fences, err := otherName(ctx, g)
-	if name == "" {
-		return err
-	}
-	return &guard.Refusal{Reason: guard.ErrScopeMismatch, URL: s.URL, Detail: useOtherName(name, fences)}
 }
 
 // BucketNameAdvice returns the advice that must replace any offer to own url, if its bucket is known to have
