@@ -3,9 +3,12 @@ package pool
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/s3fence/s3fence/guard"
 )
 
 // A gauge counts the items in progress.
@@ -67,21 +70,85 @@ func TestWindow(t *testing.T) {
 	}
 }
 
-// A store that throttles above 40 requests at once gets few more than that, and is kept busy.
+// A limitedStore serves a fixed number of concurrent requests, and throttles the rest.
+type limitedStore struct {
+	slots     chan struct{}
+	trip      time.Duration // of a request that is served
+	throttled atomic.Int64
+}
+
+// request lets virtual time pass between its steps. Goroutines run in any order within one instant, so
+// an immediate SlowDown would find the window at an arbitrary point of its growth.
+func (s *limitedStore) request(ctx context.Context) error {
+	const oneWay = time.Millisecond
+	time.Sleep(oneWay)
+	select {
+	case s.slots <- struct{}{}:
+		time.Sleep(s.trip - 2*oneWay)
+		<-s.slots
+		time.Sleep(oneWay)
+		return nil
+	default:
+		s.throttled.Add(1)
+		time.Sleep(oneWay)
+		SlowDown(ctx)
+		return guard.ErrThrottled
+	}
+}
+
+// A store that throttles above 40 concurrent requests gets few more than that once the window has shrunk, and
+// is kept busy. As in a transfer, a throttled item stays in the window while it backs off and retries.
 func TestSlowDown(t *testing.T) {
 	const items, capacity, trip = 20_000, 40, 25 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
-		var throttled gauge
+		store := limitedStore{slots: make(chan struct{}, capacity), trip: trip}
+		g := guard.New(nil, nil) // only for its retry policy
 		begun := time.Now()
-		drive(t, 0, items, 0, func(ctx context.Context, atOnce int) time.Duration {
-			if atOnce > capacity {
-				throttled.add(1)
-				SlowDown(ctx)
+		// The window opens fully before the first SlowDown arrives, and then needs three halvings.
+		time.AfterFunc(3*time.Second, func() { store.throttled.Store(0) })
+		drive(t, 0, items, 0, func(ctx context.Context, _ int) time.Duration {
+			if err := g.Retry(ctx, store.request); err != nil {
+				t.Error(err)
 			}
-			return trip
+			return 0
 		})
-		if took, best := time.Since(begun), items/capacity*trip; throttled.now > items/20 || took > 2*best {
-			t.Errorf("%d of %d items were throttled; they took %s, and could take %s", throttled.now, items, took, best)
+		if took, best := time.Since(begun), items/capacity*trip; took > 2*best {
+			t.Errorf("the items took %s, and could take %s", took, best)
+		}
+		// The window regrows slowly, so it exceeds the capacity by about one request between two halvings.
+		if n := store.throttled.Load(); n == 0 || n > 50 {
+			t.Errorf("%d requests were throttled after the window had shrunk, want 1 to 50", n)
+		}
+	})
+}
+
+// However many requests are throttled, a fully open window is halved immediately and then once a second.
+func TestSlowDownHalvesEverySecond(t *testing.T) {
+	const trip = 100 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		var running atomic.Int64
+		var throttling atomic.Bool
+		var transfer sync.WaitGroup
+		defer transfer.Wait()
+		transfer.Go(func() {
+			drive(t, 0, 4000, 0, func(ctx context.Context, _ int) time.Duration {
+				running.Add(1)
+				defer running.Add(-1)
+				time.Sleep(trip / 2)
+				if throttling.Load() {
+					SlowDown(ctx)
+				}
+				time.Sleep(trip / 2)
+				return 0
+			})
+		})
+		time.Sleep(trip + trip/4) // no item starts, ends or is throttled at this point of a round trip
+		throttling.Store(true)
+		for second, want := range []int64{256, 128, 64, 32, 16, 8, 4, 4} {
+			if got := running.Load(); got != want {
+				t.Errorf("%d items are running after %d s, want %d", got, second, want)
+			}
+			time.Sleep(time.Second)
 		}
 	})
 }
