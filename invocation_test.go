@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/locked"
 	"github.com/s3fence/s3fence/localstack"
 )
 
@@ -29,27 +29,9 @@ type work = func(context.Context, *s3.Client) error
 type function struct {
 	*localstack.Local
 	t   *testing.T
-	log lockedLog
+	log locked.Buffer
 	// putTime returns how long a PUT takes. The store applies it after half of that time.
 	putTime func(key string) time.Duration
-}
-
-// A lockedLog can be shared by nested owners, and read while they write to it.
-type lockedLog struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *lockedLog) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *lockedLog) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
 }
 
 // withFunction runs a test in virtual time.

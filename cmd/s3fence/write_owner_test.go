@@ -6,12 +6,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/locked"
 	"github.com/s3fence/s3fence/localstack"
 )
 
@@ -41,16 +41,16 @@ func TestCommandsOutwaitTheDead(t *testing.T) {
 			}
 			synctest.Test(t, func(t *testing.T) {
 				run := func(ctx context.Context, line string, want int) (output string, took time.Duration) {
-					var out lockedBuffer
+					var out locked.Buffer
 					a := &app{streams: streams{stdin: strings.NewReader(""), stdout: &out, stderr: &out}, settings: settings{getenv: func(string) string { return "" }}}
 					args, began := strings.Fields(line), time.Now()
 					for i := range args {
 						args[i] = strings.Replace(args[i], "DIR", dir, 1)
 					}
 					if got := a.main(ctx, append(args, "--local", store, "--scope", "s")); got != want {
-						t.Errorf("%s: exit code %d, want %d\n%s", line, got, want, out.buf)
+						t.Errorf("%s: exit code %d, want %d\n%s", line, got, want, out.String())
 					}
-					return string(out.buf), time.Since(began)
+					return out.String(), time.Since(began)
 				}
 				withStore := func(do func(context.Context, *localstack.Local) error) {
 					l, err := localstack.Open(store, nil)
@@ -93,17 +93,4 @@ func dieWriting(ctx context.Context, l *localstack.Local) error {
 		_, err = guard.New(l.Store("demo"), &guard.Options{Holder: "the dead job"}).Put(ctx, tok, "out/dead", guard.Bytes(nil), nil)
 	}
 	return err
-}
-
-// A lockedBuffer takes concurrent writes, as a file does.
-type lockedBuffer struct {
-	mu  sync.Mutex
-	buf []byte
-}
-
-func (b *lockedBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.buf = append(b.buf, p...)
-	return len(p), nil
 }
