@@ -19,9 +19,10 @@ func (h Command) withOwner() (words string, args []string) {
 		return "", nil
 	}
 	f := h.ScopeAt(folder)
-	switch advice := h.BucketNameAdvice(folder); {
-	case holds(f, folder):
+	if holds(f, folder) {
 		return h.asNextOwner(f)
+	}
+	switch advice := h.BucketNameAdvice(folder); {
 	case advice != "":
 		return advice, nil
 	case f != nil && h.WrittenFile() != "": // the prefix would overlap f, and the file is offered instead
