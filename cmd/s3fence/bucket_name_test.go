@@ -5,6 +5,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/testsize"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 const useFirstName = "this bucket has scopes under the name data"
@@ -64,46 +67,79 @@ func TestInitWarnsOfASecondName(t *testing.T) {
 	}
 }
 
-// These are the steps under "A bucket with two names" in the reference.
+// returnToFirstName follows the steps under "A bucket with two names" in the reference. step runs one of
+// their commands. It calls line for each attempt, because a build number can be used only once.
+func (l *life) returnToFirstName(prefix string, numbered bool, step func(line func() string)) {
+	first, second := "s3://data/"+prefix, "s3://alias/"+prefix
+	in := func(url string, build int) string {
+		if numbered {
+			return fmt.Sprint(" --scope ", url, " --number ", build)
+		}
+		return " --scope " + url
+	}
+	job := func(url string, build int) string { return "put - " + url + "report" + in(url, build) }
+	build := 5
+	l.aliasData()
+	l.exits(0, "init"+in(second, 1))
+	old := regexp.MustCompile(`x1:\S+`).FindString(l.exits(0, job(second, build)))
+	l.exits(14, job("s3://data/new/", 1), "under the name alias")
+
+	step(func() string { return "leave --yes -r s3://alias/" })
+	for _, kind := range []string{"counters", "claims", "scopes"} {
+		l.wipe("data", kind+"/s3fence/url/alias/")
+	}
+	issuer := regexp.MustCompile(`issuer +(\w+)`).FindStringSubmatch(l.exits(0, "stat "+first+"report"))[1]
+	step(func() string { return "init" + in(first, build) })
+	if numbered {
+		l.exits(10, job(first, build-1))
+	}
+	step(func() string {
+		build++
+		return "adopt -r --from-issuer " + issuer + " " + first + in(first, build)
+	})
+
+	l.exits(0, job(first, build+1))
+	l.exits(0, job("s3://data/new/", 1))
+	l.exits(13, "put --token "+old+" - "+second+"late")
+	l.exits(14, job(second, build+2), useFirstName)
+	l.exits(0, "status s3://data", "nothing is wrong")
+}
+
+var secondNameScopes = map[string]struct {
+	prefix   string
+	numbered bool
+}{
+	"owned under both names": {"out/", false},
+	"with a counter":         {"other/", false},
+	"numbered":               {"other/", true},
+}
+
 func TestReturningFromASecondName(t *testing.T) {
-	for name, c := range map[string]struct {
-		prefix   string
-		numbered bool
-	}{
-		"owned under both names": {"out/", false},
-		"with a counter":         {"other/", false},
-		"numbered":               {"other/", true},
-	} {
+	for name, c := range secondNameScopes {
 		inHistory(t, name, func(l *life) {
-			first, second := "s3://data/"+c.prefix, "s3://alias/"+c.prefix
-			in := func(url string, build int) string {
-				if c.numbered {
-					return fmt.Sprint(" --scope ", url, " --number ", build)
-				}
-				return " --scope " + url
-			}
-			job := func(url string, build int) string { return "put - " + url + "report" + in(url, build) }
-			l.aliasData()
-			l.exits(0, "init"+in(second, 1))
-			old := regexp.MustCompile(`x1:\S+`).FindString(l.exits(0, job(second, 5)))
-			l.exits(14, job("s3://data/new/", 1), "under the name alias")
-
-			l.exits(0, "leave --yes -r s3://alias/")
-			for _, kind := range []string{"counters", "claims", "scopes"} {
-				l.wipe("data", kind+"/s3fence/url/alias/")
-			}
-			issuer := regexp.MustCompile(`issuer +(\w+)`).FindStringSubmatch(l.exits(0, "stat "+first+"report"))[1]
-			l.exits(0, "init"+in(first, 5))
-			if c.numbered {
-				l.exits(10, job(first, 4))
-			}
-			l.exits(0, "adopt -r --from-issuer "+issuer+" "+first+in(first, 6))
-
-			l.exits(0, job(first, 7))
-			l.exits(0, job("s3://data/new/", 1))
-			l.exits(13, "put --token "+old+" - "+second+"late")
-			l.exits(14, job(second, 8), useFirstName)
-			l.exits(0, "status s3://data", "nothing is wrong")
+			l.returnToFirstName(c.prefix, c.numbered, func(line func() string) { l.exits(0, line()) })
 		})
+	}
+}
+
+// Each command is killed at one of its requests, or a second run of it starts there. If it fails, it is repeated.
+func TestReturningFromASecondNameIsRepeatable(t *testing.T) {
+	tier.Second(t)
+	for name, c := range secondNameScopes {
+		for request := 1; request < 60; request += testsize.Pick(7, 1) {
+			for _, kind := range []string{"killed after", "second run"} {
+				inHistory(t, fmt.Sprint(name, "/", kind, "/", request), func(l *life) {
+					l.returnToFirstName(c.prefix, c.numbered, func(line func() string) {
+						m := mishap{kind: kind, at: request}
+						if kind == "second run" {
+							m = mishap{pauses: request, meanwhile: func() { l.try(mishap{}, line()) }}
+						}
+						if code, _ := l.try(m, line()); code != 0 {
+							l.exits(0, line())
+						}
+					})
+				})
+			}
+		}
 	}
 }
