@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -102,6 +103,12 @@ func openDoor(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.
 	owns, err := s.Owns(ctx, held.Guard)
 	if err != nil {
 		return nil, nil, err
+	}
+	o.Hint = func(c guard.Cure) string {
+		if c.Kind == guard.CureServe { // the caller cannot configure this gateway
+			return "this Owner owns only " + strings.Join(owns, ", ") + "; correct the key, or write it through a second Owner"
+		}
+		return c.String()
 	}
 	places, err := owner.Places(owns)
 	if err != nil {

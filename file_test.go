@@ -46,6 +46,28 @@ func contents(t *testing.T, l *localstack.Local) (all []string) {
 	return all
 }
 
+func TestWriteOutsideTheScopeNeedsASecondOwner(t *testing.T) {
+	t.Parallel()
+	l := open(t)
+	first, err := ownFile(t, l, "s3://bucket/out/a")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, bucket := range []string{"bucket", "second"} {
+		_, err := first.Client().PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: new("out/b")})
+		if err == nil || !strings.Contains(err.Error(), "owns only s3://bucket/out/a") || !strings.Contains(err.Error(), "a second Owner") {
+			t.Errorf("a write outside the scope: %v", err)
+		}
+		second, err := ownFile(t, l, "s3://"+bucket+"/out/b")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if code := put(t.Context(), second, bucket, "out/b", "b") + put(t.Context(), first, "bucket", "out/a", "a"); code != "" {
+			t.Errorf("with both owners: %s", code)
+		}
+	}
+}
+
 func TestFilesAreOwnedSideBySide(t *testing.T) {
 	t.Parallel()
 	l := open(t)
