@@ -60,7 +60,7 @@ func example(t *testing.T, page, words string) string {
 func sources(t *testing.T) map[string]string {
 	files := map[string]string{
 		"owner.go":   strings.Replace(example(t, "docs/recipes/lambda.md", "func main("), "func main(", "func ownerMain(", 1),
-		"worker.go":  strings.Replace(example(t, "docs/workers.md", "worker.New("), "func main(", "func workerMain(", 1),
+		"worker.go":  strings.Replace(example(t, "docs/workers.md", "w.SQS("), "func main(", "func workerMain(", 1),
 		"parquet.py": example(t, "docs/recipes/lambda.md", "s3fence.guard("),
 		"block.py": fmt.Sprintf("import os, s3fence\nfrom job import convert\nexec(%q.replace('bucket', os.environ['BUCKET']))",
 			example(t, "README.md", "s3fence.guard(")),
