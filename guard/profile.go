@@ -65,7 +65,8 @@ type Profile struct {
 	// Probe is the version of the store test. Quick is set if it was a quick run.
 	Probe int
 	Quick bool
-	// Proven is when the store was tested. It is informational only.
+	// Proven is when the store was tested. If it is zero, the profile is assumed, as in a bucket from
+	// package fencetest: writers accept it, but commands report that the store was not tested.
 	Proven time.Time
 	// WriteID identifies the write that saved it. It makes the bytes unique, so that the
 	// profile can be replaced on every store.

@@ -18,6 +18,8 @@ import (
 // If p does not say whether the store is time-limited, it inherits that finding and its date from the
 // replaced profile, provided that profile comes from the same version of the store test and p.Endpoint
 // is one of its endpoints. The same goes for LimitedWrites.
+//
+// The result of a store test inherits nothing from an assumed profile (see [Profile.Proven]).
 func (g *Guard) SaveProfile(ctx context.Context, tok Token, root string, p Profile) (Result, error) {
 	p.Limits = slices.Sorted(slices.Values(p.Limits))
 	p.ETagKinds = maps.Clone(p.ETagKinds)
@@ -57,10 +59,11 @@ func replacedProfile(ctx context.Context, e *Editing) ([]byte, error) {
 }
 
 // keeping returns p with the fields that it inherits from the replaced profile in text. It
-// inherits nothing if text is not a profile or describes another bucket.
+// inherits nothing if text is not a profile or describes another bucket. Nor does it inherit
+// assumptions, which p's date would make look like findings.
 func (p Profile) keeping(text []byte) Profile {
 	was, err := ParseProfile(text)
-	if err != nil || was.Bucket != p.Bucket {
+	if err != nil || was.Bucket != p.Bucket || (was.Proven.IsZero() && !p.Proven.IsZero()) {
 		return p
 	}
 	p = p.limitedAs(was).alsoAt(was)

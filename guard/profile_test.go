@@ -373,3 +373,32 @@ func TestProfileOfTwoNames(t *testing.T) {
 		})
 	}
 }
+
+// A store test keeps neither the time limits, nor the endpoint, nor the verdict of an assumed profile.
+func TestSaveProfileOverAnAssumedOne(t *testing.T) {
+	for name, edit := range map[string]func(*guard.Profile){
+		"a quick test":     func(*guard.Profile) {},
+		"another endpoint": func(p *guard.Profile) { p.Endpoint = "minio:9000" },
+		"a failure":        func(p *guard.Profile) { p.Pass = false },
+	} {
+		t.Run(name, func(t *testing.T) {
+			assumed := testProfile()
+			assumed.LimitedWrites = true
+			assumed.Proven = time.Time{}
+			tested := testProfile()
+			tested.TimeLimited = false
+			edit(&tested)
+			s := mems3.New()
+			for i, p := range []guard.Profile{assumed, tested} {
+				if _, err := newGuard(s).SaveProfile(t.Context(), profileToken(t, int64(i+1)), "", p); err != nil {
+					t.Fatal(err)
+				}
+			}
+			got, err := guard.ParseProfile([]byte(s.Body(".s3fence/profile.json")))
+			got.WriteID = tested.WriteID
+			if err != nil || !reflect.DeepEqual(got, tested) {
+				t.Errorf("saved %+v, %v, want %+v", got, err, tested)
+			}
+		})
+	}
+}

@@ -163,7 +163,11 @@ func runInit(ctx context.Context, a *app, urls []string, f initFlags) (err error
 			if at.Root == "" && at.Home != "" {
 				args = append([]string{"--root", at.Home}, args...)
 			}
-			j.Add("%s", a.invocation("").Offer("to test it again", "doctor", args...))
+			purpose := "to test it again"
+			if r.Assumed {
+				purpose = "to test it"
+			}
+			j.Add("%s", a.invocation("").Offer(purpose, "doctor", args...))
 		}
 		unsafe = err
 		return true, err

@@ -76,7 +76,7 @@ func (s Store) Ensure(ctx context.Context, url string, how probe.Options, exclus
 		if err := s.checkAsWriter(ctx); err != nil {
 			return Result{}, err
 		}
-		r := Result{URL: url, Verdict: string(probe.Pass), Earlier: p.Proven, Reused: true}
+		r := Result{URL: url, Verdict: string(probe.Pass), Earlier: p.Proven, Reused: true, Assumed: p.Proven.IsZero()}
 		r.take(p)
 		return r, nil
 	}
@@ -204,7 +204,8 @@ func (s Store) save(ctx context.Context, p guard.Profile, r *Result) (err error)
 	if p.Pass {
 		s.passed(p)
 	}
-	if before.Pass && before.TimeLimited && r.failure("") == nil && !r.TimeLimited {
+	r.overAssumed = before.Pass && before.Proven.IsZero()
+	if before.Pass && before.TimeLimited && !r.overAssumed && r.failure("") == nil && !r.TimeLimited {
 		s.log().WarnContext(ctx, "this result replaces one that proved time-limited replacement, which is now off at every endpoint; to test it again, run init without --quick at each")
 	}
 	was := p.Previous

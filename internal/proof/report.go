@@ -32,13 +32,15 @@ type Result struct {
 	Previous *Previous `json:"previous,omitempty"`
 	Millis   int64     `json:"ms"`
 	// Reused reports whether the test was skipped because a saved profile was sufficient. Earlier is that
-	// profile's date.
+	// profile's date. If it has none, Assumed is set: the store was never tested.
 	Reused  bool      `json:"-"`
 	Earlier time.Time `json:"-"`
+	Assumed bool      `json:"-"`
 
-	keptOthers bool // another issuer's profile was left in place
-	checks     []probe.Check
-	shared     *sharedBucket // set by [Store.ForSharedScope]
+	overAssumed bool // the saved profile has replaced an assumed one
+	keptOthers  bool // another issuer's profile was left in place
+	checks      []probe.Check
+	shared      *sharedBucket // set by [Store.ForSharedScope]
 }
 
 // seen lists failed properties, with what the store test observed for the first three.
@@ -199,6 +201,9 @@ func (r *Result) savedText() string {
 		return ""
 	}
 	s := "\n\nsaved as " + r.Saved
+	if r.overAssumed {
+		s += "; it replaces an assumed profile, and keeps none of its assumptions"
+	}
 	if p := r.Previous; p != nil {
 		s += fmt.Sprintf("; this verdict applies from now on, and the previous one is kept there: %s, proven %s", p.Verdict, p.Proven.Format(time.RFC3339))
 	}
@@ -212,6 +217,9 @@ func (r *Result) Report(checks []probe.Check, wide bool) string {
 
 // Text returns the result as init prints it.
 func (r *Result) Text() string {
+	if r.Assumed {
+		return r.URL + ": not tested; its profile only assumes that it is safe, which is meant for tests"
+	}
 	if r.Reused {
 		return fmt.Sprintf("%s: already proven, %s\n%s", r.URL, r.Earlier.Format(time.RFC3339), r.replacing())
 	}

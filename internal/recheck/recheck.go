@@ -63,7 +63,7 @@ func (c *Checker) Profile(ctx context.Context, source guard.ProfileSource) (guar
 	if time.Since(c.at).Abs() < maxAge {
 		defer endTurn()
 		p, err := source(ctx)
-		return p, cmp.Or(err, c.refusal())
+		return p, cmp.Or(err, c.refusal(p))
 	}
 	checking, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var ahead sync.WaitGroup
@@ -85,7 +85,7 @@ func (c *Checker) Profile(ctx context.Context, source guard.ProfileSource) (guar
 		if checkErr == nil {
 			checkErr = c.check(checking, seen)
 		}
-		result <- c.conclude(checking, checkErr)
+		result <- c.conclude(checking, p, checkErr)
 	}()
 	select {
 	case err := <-result:
@@ -124,8 +124,8 @@ func (c *Checker) check(ctx context.Context, seen marker) error {
 	return err
 }
 
-// conclude records what check has returned, and returns the error for a writer.
-func (c *Checker) conclude(ctx context.Context, err error) error {
+// conclude records what check has returned, and returns the error for a writer whose profile is p.
+func (c *Checker) conclude(ctx context.Context, p guard.Profile, err error) error {
 	shown, _ := errors.AsType[*fault](err)
 	switch {
 	case err == nil, shown != nil:
@@ -146,17 +146,21 @@ func (c *Checker) conclude(ctx context.Context, err error) error {
 		c.log.WarnContext(ctx, "the check of the store was cut short, and will be repeated", "error", err)
 	}
 	c.at = time.Now().Round(0) // the monotonic clock may stand still in a frozen process
-	return c.refusal()
+	return c.refusal(p)
 }
 
-// refusal returns a new error for the last result, since callers add to it.
-func (c *Checker) refusal() error {
+// refusal returns a new error for the last result, since callers add to it. p is the store's profile.
+func (c *Checker) refusal(p guard.Profile) error {
 	if c.fault == nil {
 		return nil
 	}
+	detail := "it has changed since it was tested"
+	if p.Proven.IsZero() {
+		detail = "its profile only assumes that it is safe"
+	}
 	url := strings.TrimSuffix(c.store.URL(""), "/")
 	return &guard.Refusal{
-		Reason: guard.ErrStoreUnsafe, URL: url, Detail: "it has changed since it was tested", Err: c.fault,
+		Reason: guard.ErrStoreUnsafe, URL: url, Detail: detail, Err: c.fault,
 		Cures: []guard.Cure{{Kind: guard.CureOtherStore, URL: url, Advice: c.fault.advice}},
 	}
 }

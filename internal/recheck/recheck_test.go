@@ -273,3 +273,19 @@ func TestOutlastsShortDeadlines(t *testing.T) {
 		})
 	}
 }
+
+// A store with an assumed profile was never tested, so a fault is not a change.
+func TestRefusalSaysWhetherTheStoreWasTested(t *testing.T) {
+	for want, proven := range map[string]time.Time{"changed since it was tested": time.Unix(1, 0), "only assumes that it is safe": {}} {
+		inBubble(t, want, func(t *testing.T, s *store) {
+			s.addPool()
+			c := recheck.New(s, "team", nil)
+			for range 2 { // the second result is cached
+				_, err := c.Profile(t.Context(), func(context.Context) (guard.Profile, error) { return guard.Profile{Pass: true, Proven: proven}, nil })
+				if !errors.Is(err, guard.ErrStoreUnsafe) || !strings.Contains(err.Error(), want) {
+					t.Error(err)
+				}
+			}
+		})
+	}
+}

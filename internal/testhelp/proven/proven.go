@@ -4,6 +4,7 @@ package proven
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/localstack/servers"
@@ -20,6 +21,7 @@ func At(t *testing.T, m *servers.Server, bucket, endpoint string) {
 	if err == nil {
 		_, err = g.SaveProfile(t.Context(), tok, "", guard.Profile{
 			Endpoint: strings.TrimPrefix(endpoint, "http://"), Bucket: bucket, Probe: probe.Version, Pass: true, TimeLimited: true, LimitedWrites: true,
+			Proven: time.Date(2026, 12, 2, 3, 4, 5, 0, time.UTC),
 		})
 	}
 	if err != nil {

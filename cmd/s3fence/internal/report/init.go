@@ -36,6 +36,8 @@ type Init struct {
 	Saved string `json:"saved,omitempty"`
 	// Proven is the time of the earlier store test, if the store was not tested again.
 	Proven time.Time `json:"proven,omitzero"`
+	// Assumed reports that Verdict comes from an assumed profile, and not from a store test.
+	Assumed bool `json:"assumed,omitempty"`
 	// Notes are about buckets that keep versions.
 	Notes []string `json:"notes,omitempty"`
 
@@ -78,6 +80,7 @@ func (j *Init) AddProof(url string, r proof.Result) {
 	j.TimeLimits = r.TimeLimits
 	j.Saved = r.Saved
 	j.Proven = r.Earlier
+	j.Assumed = r.Assumed
 	r.URL = console.Printable(url)
 	j.Add("store %s", r.Text())
 }
