@@ -31,21 +31,6 @@ func limitTo(l guard.Limit, o *s3.Options) {
 	}
 }
 
-// pinned returns a provider for one request, which retrieves credentials from p only once. If
-// they are about to expire, p may return different keys on each call.
-func pinned(p aws.CredentialsProvider) aws.CredentialsProvider {
-	if p == nil || aws.IsCredentialsProvider(p, (*aws.AnonymousCredentials)(nil)) {
-		return p
-	}
-	var got aws.Credentials
-	return aws.CredentialsProviderFunc(func(ctx context.Context) (_ aws.Credentials, err error) {
-		if !got.HasKeys() {
-			got, err = p.Retrieve(ctx)
-		}
-		return got, err
-	})
-}
-
 // limitClient is the HTTP client for one AWS SDK call. It signs a request with its time
 // limit just before sending it. The SDK's own signer would run before the SDK logs the
 // request.
@@ -73,16 +58,21 @@ func (c limitClient) Do(r *http.Request) (*http.Response, error) {
 // connection, and the store's reason would otherwise be lost.
 func (c limitClient) send(r *http.Request) (*http.Response, error) {
 	resp, err := c.next.Do(r)
-	if err != nil || resp.StatusCode < http.StatusBadRequest {
-		return resp, err
+	if err == nil && resp.StatusCode >= http.StatusBadRequest {
+		peek(resp)
 	}
+	return resp, err
+}
+
+// peek buffers the start of a response's body, and returns it. The whole body can still be read.
+func peek(resp *http.Response) []byte {
 	ahead := bufio.NewReader(resp.Body)
-	_, _ = ahead.Peek(ahead.Size()) // the SDK gets the same error when it reads
+	start, _ := ahead.Peek(ahead.Size()) // the body's reader gets the same error
 	resp.Body = struct {
 		io.Reader
 		io.Closer
 	}{ahead, resp.Body}
-	return resp, nil
+	return start
 }
 
 func (c limitClient) sign(r *http.Request) (*http.Request, error) {

@@ -40,11 +40,28 @@ func NewForwarder(client *s3.Client, bucket string, opts *Options) *Forwarder {
 
 // RoundTrip implements http.RoundTripper.
 func (f *Forwarder) RoundTrip(r *http.Request) (*http.Response, error) {
-	out, err := f.signed(r, address.Options(r.Context(), f.client))
+	o := f.options(r.Context())
+	out, err := f.signed(r, o)
 	if err != nil {
 		return nil, err
 	}
-	return f.client.Options().HTTPClient.Do(out)
+	return f.send(f.client.Options().HTTPClient, out, o)
+}
+
+// options returns the client's options for one request.
+func (f *Forwarder) options(ctx context.Context) s3.Options {
+	o := address.Options(ctx, f.client)
+	o.Credentials = pinned(o.Credentials)
+	return o
+}
+
+// send sends a request that was signed with the options o.
+func (f *Forwarder) send(client aws.HTTPClient, r *http.Request, o s3.Options) (*http.Response, error) {
+	resp, err := client.Do(r)
+	if err == nil {
+		invalidateIfExpired(o.Credentials, resp)
+	}
+	return resp, err
 }
 
 var opChange = op{"change", "s3:PutObjectTagging, s3:DeleteObjectTagging or s3:PutObjectAcl is not allowed"}
@@ -61,15 +78,14 @@ func (f *Forwarder) Within(r *http.Request, l guard.Limit) (*http.Response, erro
 	if err := f.checkLimit(opChange, key, l); err != nil {
 		return nil, err
 	}
-	o := address.Options(r.Context(), f.client)
+	o := f.options(r.Context())
 	flight := &flight{host: f.host}
-	o.Credentials = pinned(o.Credentials)
 	out, err := f.signed(r.WithContext(flight.watch(r.Context())), o)
 	if err != nil {
 		return nil, err
 	}
 	a := answer{limited: true, unsigned: unsignedBody(out, l), lost: flight.lost, owner: f.opts.ExpectedBucketOwner}
-	resp, err := limitClient{o.HTTPClient, o.Credentials, l}.Do(out)
+	resp, err := f.send(limitClient{o.HTTPClient, o.Credentials, l}, out, o)
 	if err != nil {
 		return nil, f.fail(opChange, key, err, flight.notSent(err), a, "")
 	}

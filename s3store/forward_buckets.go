@@ -7,14 +7,13 @@ import (
 	"net/http"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/address"
 )
 
 // ListBuckets asks the store of the Forwarder's bucket for its buckets, with the context and the
 // query of r. It returns the response unchanged, whatever its status.
 func (f *Forwarder) ListBuckets(r *http.Request) (*http.Response, error) {
 	ctx := r.Context()
-	o, err := withoutOlderResolver(address.Options(ctx, f.client))
+	o, err := withoutOlderResolver(f.options(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -32,5 +31,5 @@ func (f *Forwarder) ListBuckets(r *http.Request) (*http.Response, error) {
 	if err := f.sign(ctx, o, out, hex.EncodeToString(empty[:])); err != nil {
 		return nil, err
 	}
-	return f.client.Options().HTTPClient.Do(out)
+	return f.send(f.client.Options().HTTPClient, out, o)
 }

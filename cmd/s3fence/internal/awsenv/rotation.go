@@ -112,6 +112,14 @@ func (r *Rotation) Retrieve(ctx context.Context) (aws.Credentials, error) {
 	return creds, err
 }
 
+// InvalidateCredentials renews the session of an assumed role, if a server has rejected it as expired. The SDK
+// calls this method if a provider has it.
+func (r *Rotation) InvalidateCredentials(rejected aws.Credentials) {
+	if cache, ok := r.signing().provider.(*aws.CredentialsCache); ok {
+		cache.InvalidateCredentials(rejected)
+	}
+}
+
 // signing returns the keys that we sign with. Their provider is set, and never changes.
 func (r *Rotation) signing() *generation {
 	r.mu.Lock()

@@ -7,14 +7,17 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/config"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
@@ -166,4 +169,27 @@ func TestRotationOfARolesSource(t *testing.T) {
 		a.uses("role-B")
 		a.accepts("B", "")
 	})
+}
+
+// The SDK reports a session that a server has rejected as expired, and the role must be assumed again.
+func TestRotationRenewsARejectedSession(t *testing.T) {
+	setup{config: "[default]\nrole_arn = r\nsource_profile = default\n" + somePlace, credentials: "[default]\n" + someKeys}.apply(t)
+	var sessions atomic.Int64
+	cfg, err := Load(t.Context(), noNetwork, func(o *config.LoadOptions) error {
+		sts := o.HTTPClient
+		o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
+			sessions.Add(1)
+			return sts.Do(r)
+		})
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	keys := cfg.Credentials.(*Rotation)
+	rejected, _ := keys.Retrieve(t.Context())
+	keys.InvalidateCredentials(rejected)
+	if _, err := keys.Retrieve(t.Context()); err != nil || sessions.Load() != 2 {
+		t.Errorf("%d sessions, want 2: %v", sessions.Load(), err)
+	}
 }
