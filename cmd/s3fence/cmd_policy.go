@@ -116,11 +116,11 @@ deletes and changes to settings.`,
 	f.StringArrayVar(&p.readers, "reader-arn", nil, "`ARN` of a reader in another account to allow in the bucket's policy; may be repeated")
 	f.StringArrayVar(&p.keys, "kms-key", nil, "`ARN` of a KMS key that the objects are encrypted with; may be repeated")
 	f.StringVar(&p.account, "account", "", "the 12-digit ID of the table's AWS account (default: any)")
-	f.StringVar(&p.partition, "partition", "", "aws, aws-cn or aws-us-gov (default: derived from the region or the ARNs)")
+	f.StringVar(&p.partition, "partition", "", "AWS partition, such as aws, aws-cn, aws-us-gov or aws-eusc (default: derived from the region or the ARNs)")
 	fixed(f, "role", "bucket", "table", "writer", "reader", "admin", "all")
 	fixed(f, "format", "json", "terraform")
 	fixed(f, "for", "aws", "minio")
-	fixed(f, "partition", "aws", "aws-cn", "aws-us-gov")
+	fixed(f, "partition", "aws", "aws-cn", "aws-us-gov", "aws-eusc")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if scope := a.ownScope().value; len(p.scopes) == 0 && scope != "" {
 			p.scopes = []string{scope}

@@ -74,7 +74,7 @@ type Config struct {
 	// <IssuerPrefix>/.s3fence/counters/. If IssuerBucket is empty, the tokens come from
 	// Table, or from elsewhere.
 	IssuerBucket, IssuerPrefix string
-	// Partition is aws, aws-cn or aws-us-gov. Default: derived from Region, otherwise
+	// Partition is an AWS partition, such as aws, aws-cn, aws-us-gov or aws-eusc. Default: derived from Region, otherwise
 	// from the first ARN given, otherwise aws.
 	Partition string
 	// Region and Account locate the table. Default: any, in which case there is no table policy.

@@ -537,7 +537,10 @@ func TestCounters(t *testing.T) {
 }
 
 func TestPartitions(t *testing.T) {
-	for region, want := range map[string]string{"": "aws", "eu-central-1": "aws", "cn-north-1": "aws-cn", "us-gov-west-1": "aws-us-gov"} {
+	for region, want := range map[string]string{
+		"": "aws", "eu-central-1": "aws", "cn-north-1": "aws-cn", "us-gov-west-1": "aws-us-gov", "eusc-de-east-1": "aws-eusc",
+		"us-iso-east-1": "aws-iso", "us-isob-east-1": "aws-iso-b", "eu-isoe-west-1": "aws-iso-e", "us-isof-south-1": "aws-iso-f",
+	} {
 		docs, _, err := policy.Documents(policy.Config{Bucket: "bucket", Region: region}, policy.Reader)
 		if err != nil || !strings.Contains(string(docs[0].JSON()), `"arn:`+want+`:s3:::bucket"`) {
 			t.Errorf("region %q: %v, not of %s", region, err, want)

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -163,16 +164,27 @@ func (c *Config) settleURLs() error {
 	return nil
 }
 
+// partitions has the partitions other than aws, by how the names of their Regions begin.
+var partitions = map[string]string{
+	"cn-": "aws-cn", "us-gov-": "aws-us-gov", "eusc-": "aws-eusc",
+	"us-iso-": "aws-iso", "us-isob-": "aws-iso-b", "eu-isoe-": "aws-iso-e", "us-isof-": "aws-iso-f",
+}
+
+// partitionOf returns the partition of a Region, or "" if that is aws or unknown.
+func partitionOf(region string) string {
+	for prefix, name := range partitions {
+		if strings.HasPrefix(region, prefix) {
+			return name
+		}
+	}
+	return ""
+}
+
 func (c *Config) settlePartition(errs *[]error) {
 	of := func(arn string) string { return strings.Split(arn+":", ":")[1] }
 	arns := slices.Concat(c.Admins, c.Writers, c.Readers, c.KMSKeys)
-	switch {
-	case c.Partition != "":
-	case strings.HasPrefix(c.Region, "cn-"):
-		c.Partition = "aws-cn"
-	case strings.HasPrefix(c.Region, "us-gov-"):
-		c.Partition = "aws-us-gov"
-	default:
+	c.Partition = cmp.Or(c.Partition, partitionOf(c.Region))
+	if c.Partition == "" {
 		c.Partition = "aws"
 		// An invalid ARN gets its own error and does not determine the partition.
 		if i := slices.IndexFunc(arns, func(arn string) bool { return partition.MatchString(of(arn)) }); i >= 0 {
@@ -180,7 +192,7 @@ func (c *Config) settlePartition(errs *[]error) {
 		}
 	}
 	if !partition.MatchString(c.Partition) {
-		*errs = append(*errs, fmt.Errorf("partition %q is not one of aws, aws-cn, aws-us-gov", c.Partition))
+		*errs = append(*errs, fmt.Errorf("partition %q is not one of aws, aws-cn, aws-us-gov, aws-eusc, or another AWS partition", c.Partition))
 	}
 	for _, arn := range arns {
 		if p := of(arn); p != c.Partition && partition.MatchString(p) {
