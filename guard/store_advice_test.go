@@ -41,7 +41,7 @@ func TestAdviceWhenAnUnchangedFenceIsRefused(t *testing.T) {
 			e.store.Before = always("put", answer)
 			_, err := e.guard(nil).Claim(e.Context(), e.token(1), nil)
 			e.is(err, answer)
-			r := e.advises(err, storefault.ForRefusal(e.store.URL(estateFence), errors.Is(answer, guard.ErrNotFound))...)
+			r := e.advises(err, storefault.ForRefusal(e.store.URL(estateFence), `"e"`, errors.Is(answer, guard.ErrNotFound))...)
 			e.deeplyEqual([]string{r.Key, r.URL, r.Detail}, []string{estateFence, e.store.URL(estateFence), storefault.RefusesDetail})
 		})
 	}
@@ -52,7 +52,7 @@ func TestAdviceWhenAnUnchangedObjectIsRefused(t *testing.T) {
 		inEstate(t, func(e *estate) {
 			e.store.Before = always("put", answer)
 			_, err := newGuard(e.store).Put(e.Context(), token(e.T, 1), "k", guard.Bytes(nil), nil)
-			e.advises(err, storefault.ForRefusal("s3://mem/k", false)...)
+			e.advises(err, storefault.ForRefusal("s3://mem/k", `"e"`, false)...)
 		})
 	}
 }
@@ -63,7 +63,7 @@ func TestAdviceWhenAReplacementIsRefused(t *testing.T) {
 		mustPut(e.T, newGuard(e.store), 1, "k", "first", nil)
 		e.store.Before = always("put", guard.ErrPreconditionFailed)
 		_, err := newGuard(e.store).Put(e.Context(), token(e.T, 2), "k", guard.Bytes(nil), &guard.PutOptions{AcceptRepeatableETag: true})
-		e.advises(err, storefault.ForRefusal("s3://mem/k", false)...)
+		e.advises(err, storefault.ForRefusal("s3://mem/k", `"e"`, false)...)
 	})
 }
 

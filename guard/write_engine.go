@@ -150,7 +150,7 @@ func (w *write) afterFailure(ctx context.Context, before observation, cause erro
 		return seen, w.blameDate(err)
 	}
 	r := w.refusal(ErrStoreUnsafe, nil, fmt.Errorf("%s: %w", storefault.RefusesDetail, err))
-	r.Cures = w.g.curesForRefusedCondition(w.key, seen.exists && errors.Is(cause, ErrNotFound))
+	r.Cures = w.g.curesForRefusedCondition(w.key, seen.etag, seen.exists && errors.Is(cause, ErrNotFound))
 	return seen, r
 }
 

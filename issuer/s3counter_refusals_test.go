@@ -139,7 +139,7 @@ func TestS3StoreThatContradictsItself(t *testing.T) {
 		want := &guard.Refusal{
 			Reason: guard.ErrStoreUnsafe, Key: key, URL: "s3://fake/" + key, Detail: storefault.RefusesDetail, Err: answer,
 		}
-		for _, advice := range storefault.ForRefusal(want.URL, errors.Is(answer, guard.ErrNotFound)) {
+		for _, advice := range storefault.ForRefusal(want.URL, `"e"`, errors.Is(answer, guard.ErrNotFound)) {
 			want.Cures = append(want.Cures, guard.Cure{Kind: guard.CureOtherStore, URL: "s3://fake", Advice: advice})
 		}
 		if got := issue(answer); !reflect.DeepEqual(got, want) {

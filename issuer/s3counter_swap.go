@@ -101,7 +101,7 @@ func (s *S3) swap(ctx context.Context, scope string, c *s3Scope, change func(cou
 		at = counterReading{}
 		missing := errors.Is(err, guard.ErrNotFound)
 		if (missing || errors.Is(err, guard.ErrPreconditionFailed)) && streak.Answered(from.etag, missing) {
-			return counterState{}, s.contradicts(scope, err)
+			return counterState{}, s.contradicts(scope, from.etag, err)
 		}
 		raced := errors.Is(err, guard.ErrPreconditionFailed) || errors.Is(err, guard.ErrConflict)
 		if raced && !same {
@@ -117,9 +117,9 @@ func (s *S3) swap(ctx context.Context, scope string, c *s3Scope, change func(cou
 }
 
 // contradicts refuses a store that keeps rejecting the counter's current ETag.
-func (s *S3) contradicts(scope string, last error) error {
+func (s *S3) contradicts(scope, etag string, last error) error {
 	r := &guard.Refusal{Reason: guard.ErrStoreUnsafe, Key: s.key(scope), URL: s.store.URL(s.key(scope)), Detail: storefault.RefusesDetail, Err: last}
-	for _, advice := range storefault.ForRefusal(r.URL, errors.Is(last, guard.ErrNotFound)) {
+	for _, advice := range storefault.ForRefusal(r.URL, etag, errors.Is(last, guard.ErrNotFound)) {
 		r.Cures = append(r.Cures, guard.Cure{Kind: guard.CureOtherStore, URL: strings.TrimSuffix(s.store.URL(""), "/"), Advice: advice})
 	}
 	return r

@@ -29,6 +29,8 @@ type changingStore struct {
 	file string
 	// status returns the front's answer to a PUT, or 0 to pass it on.
 	status *atomic.Pointer[func(*http.Request) int]
+	// weak is a part of the paths for which the front makes the ETags of reads weak, as one that compresses does.
+	weak *atomic.Pointer[string]
 }
 
 func aChangingStore(t *testing.T) changingStore {
@@ -42,6 +44,14 @@ func aChangingStore(t *testing.T) changingStore {
 		t.Fatal(err)
 	}
 	through := httputil.NewSingleHostReverseProxy(to)
+	c.weak = new(atomic.Pointer[string])
+	through.ModifyResponse = func(resp *http.Response) error {
+		part, etag := c.weak.Load(), resp.Header.Get("ETag")
+		if part != nil && etag != "" && resp.Request.Method != http.MethodPut && strings.Contains(resp.Request.URL.Path, *part) {
+			resp.Header.Set("ETag", "W/"+etag)
+		}
+		return nil
+	}
 	c.answer(func(*http.Request) int { return 0 })
 	front := listenWith(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		status := 0
@@ -135,6 +145,28 @@ func TestStoreRefusesAnUnchangedETag(t *testing.T) {
 			if part == checkFolder {
 				c.run(t, 15, "fail: unchanged-since-proof", "doctor", "--quick", c.url)
 			}
+		})
+	}
+}
+
+func TestWeakETagsAreBlamedOnAProxy(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	for name, part := range map[string]string{"everything": "/", "counter": "/counters/", "fence": "/scopes/", "object": "/out/k"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := aChangingStore(t)
+			c.weak.Store(&part)
+			const blame = `hint: .*a proxy .* weak \(W/\)`
+			said := c.put(t, 15, blame)
+			if part == "/" {
+				said += c.run(t, 15, blame, "doctor", "--quick", c.url)
+			}
+			if strings.Contains(said, "pool") {
+				t.Errorf("MinIO's pools are blamed too:\n%s", said)
+			}
+			c.weak.Store(nil)
+			c.put(t, 0, "replaced")
 		})
 	}
 }

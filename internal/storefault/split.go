@@ -21,10 +21,13 @@ func Split(url string) string {
 }
 
 // ForRefusal returns the advice, likeliest cause first, for a store that keeps rejecting a condition that
-// holds on the object at url. missing reports whether the store returns 404 for an If-Match.
-func ForRefusal(url string, missing bool) []string {
-	if missing {
+// holds on the object at url, which was read with etag. missing reports whether the store returns 404 for an If-Match.
+func ForRefusal(url, etag string, missing bool) []string {
+	switch {
+	case missing:
 		return []string{Split(url), "if healing does not help: " + Refuses}
+	case strings.HasPrefix(strings.TrimPrefix(etag, `"`), "W/"):
+		return []string{ChangesETags}
 	}
 	return []string{Refuses, "with one pool, " + Split(url)}
 }

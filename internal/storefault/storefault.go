@@ -12,6 +12,8 @@ const (
 	Pools = "MinIO does this once it has a second pool: use a MinIO with one pool"
 	// Refuses is for a store that keeps rejecting a condition that holds.
 	Refuses = "Ceph does this once the bucket's versioning is suspended, and MinIO once it has a second pool: " + whatWorks
+	// ChangesETags is for a store that returns ETags which no If-Match can match.
+	ChangesETags = "a proxy does this if it compresses responses, which makes their ETags weak (W/): turn off its compression, or use the store's own endpoint"
 
 	whatWorks = "use a MinIO with one pool, or a Ceph bucket that never had versioning"
 )
@@ -22,6 +24,8 @@ const Suspended = "versioning is suspended: if this store is Ceph, jobs fail at 
 // Advice returns what to do about a store that has failed these properties of the store test, or "".
 func Advice(failed []string) string {
 	switch {
+	case slices.Contains(failed, "etag-as-given"): // no writer can then win a race to replace an object
+		return ChangesETags
 	case slices.Contains(failed, "create-race"), slices.Contains(failed, "replace-race"):
 		return Races
 	case slices.Contains(failed, "if-match-missing-refused"):
