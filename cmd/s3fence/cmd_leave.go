@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/s3text"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/usage"
 )
@@ -103,7 +105,11 @@ different kind of numbering, run "s3fence init --scope URL".`,
 		if o.recursive {
 			run = runLeaveAll
 		}
-		text, err := run(c.Context(), a, args[0], o, &j)
+		var text string
+		err := checkUntrimmedScope(c.Context(), a, o.recursive)
+		if err == nil {
+			text, err = run(c.Context(), a, args[0], o, &j)
+		}
 		j.Outcome = "left"
 		if err != nil {
 			j.failure = newFailure(err)
@@ -111,6 +117,38 @@ different kind of numbering, run "s3fence init --scope URL".`,
 		return a.sayEnd(j, text, err)
 	}
 	return c
+}
+
+// checkUntrimmedScope refuses a --scope that may mean either of two scopes. The flag is trimmed, but a key can end
+// in white space, and leaving the wrong scope can't be undone.
+func checkUntrimmedScope(ctx context.Context, a *app, recursive bool) error {
+	given := a.given.scope
+	_, space, _ := strings.Cut(given.typed, given.value)
+	if space == "" || !scope.IsURL(given.value) {
+		return nil
+	}
+	at, err := parseLocation(given.value)
+	if err != nil {
+		return err
+	}
+	g, err := a.configured.At("").Guard(ctx, at.bucket)
+	if err != nil {
+		return err
+	}
+	untrimmed := given.value + space + "/"
+	meant := func(owned string) bool {
+		return owned == untrimmed || (recursive && strings.HasPrefix(owned, untrimmed))
+	}
+	for f, err := range g.Overlapping(ctx, untrimmed) {
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(f.Owns, meant) {
+			return usage.Errorf("the scope %q is ambiguous, because s3fence trims white space, but the untrimmed URL has a scope: "+
+				"add a trailing slash, as in --scope %s, or remove the white space", given.typed, s3text.ShellWord(untrimmed))
+		}
+	}
+	return nil
 }
 
 func runLeave(ctx context.Context, a *app, url string, o leaveFlags, j *leaveJSON) (text string, err error) {

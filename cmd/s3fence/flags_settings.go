@@ -72,11 +72,13 @@ type setting struct {
 	value    string // the flag's, or else the variable's
 	fromFlag bool
 	variable string // the variable's value, even if the flag overrides it
+	typed    string // value, before it was trimmed
 }
 
 // Set implements pflag.Value.
 func (s *setting) Set(text string) error {
-	s.value = text
+	s.typed = text
+	s.value = usage.Trim(text)
 	s.fromFlag = true
 	return nil
 }
@@ -107,12 +109,13 @@ func (t *toggle) add(f *pflag.FlagSet, name, help string) {
 // bind reads the environment, and adds the flags that override it to f. The variables that the SDK
 // reads itself, such as AWS_PROFILE, are left to the SDK.
 func (set *settings) bind(f *pflag.FlagSet) {
-	get := func(name string) string {
+	raw := func(name string) string {
 		if set.getenv == nil || name == "" {
 			return ""
 		}
-		return usage.Trim(set.getenv(name))
+		return set.getenv(name)
 	}
+	get := func(name string) string { return usage.Trim(raw(name)) }
 	key := get("S3FENCE_ACCESS_KEY_ID")
 	set.env = environment{
 		run: nested.Run(get(runVariable)), sequence: get("S3FENCE_SEQUENCE"),
@@ -129,7 +132,7 @@ func (set *settings) bind(f *pflag.FlagSet) {
 	g := &set.given
 	text := func(s *setting, flag, variable, help string) {
 		f.Var(s, flag, help) // first, or the help would show the variable's value as the default
-		*s = setting{flag: flag, value: get(variable), variable: get(variable)}
+		*s = setting{flag: flag, value: get(variable), variable: get(variable), typed: raw(variable)}
 		g.texts = append(g.texts, s)
 	}
 	text(&g.endpoint, "endpoint-url", "", "S3 endpoint `URL` (MinIO, Ceph, ...) [AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL]")
@@ -190,6 +193,9 @@ var exactFlags = []string{"start-after"}
 // trimFlags trims the flags that take any text. All others refuse what they can't parse.
 func trimFlags(flags *pflag.FlagSet) (err error) {
 	flags.Visit(func(f *pflag.Flag) {
+		if _, ok := f.Value.(*setting); ok {
+			return // it has trimmed itself
+		}
 		if list, ok := f.Value.(pflag.SliceValue); ok {
 			values := list.GetSlice()
 			for i, v := range values {
