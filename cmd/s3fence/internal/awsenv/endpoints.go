@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/s3fence/s3fence/internal/usage"
 )
 
 // endpointOverrides take precedence over AWS_ENDPOINT_URL_S3 in fsspec, Metaflow, MLflow and awswrangler.
@@ -57,7 +59,8 @@ func pointAt(env *Env, o Options) {
 }
 
 // warnOfVariables names the variables that keep some clients from the gateway, and that must stay as
-// they are: the first two apply to other services too, and R reaches the third only over TLS.
+// they are: the first two apply to other services too, R reaches the third only over TLS, and other programs
+// use the name of the fourth for other purposes.
 func warnOfVariables(ctx context.Context, env *Env, o Options) {
 	for _, v := range []struct{ name, option string }{
 		{"AWS_USE_FIPS_ENDPOINT", "useFipsEndpoint"}, {"AWS_USE_DUALSTACK_ENDPOINT", "useDualstackEndpoint"},
@@ -69,6 +72,17 @@ func warnOfVariables(ctx context.Context, env *Env, o Options) {
 	if env.Get("AWS_S3_ENDPOINT") != "" {
 		o.Log.WarnContext(ctx, "AWS_S3_ENDPOINT is set, so GDAL and R's aws.s3 write there, bypassing s3fence, unless the command overrides it: see docs/reference/engines.md")
 	}
+	if !o.Embedded && namesStore(env.Get("S3_ENDPOINT"), o.Store) {
+		o.Log.WarnContext(ctx, "S3_ENDPOINT names the store, so TensorBoard writes there, bypassing s3fence, unless the command sets it to $S3FENCE_ENDPOINT: see docs/reference/engines.md")
+	}
+}
+
+// namesStore reports whether a variable's value is the endpoint store. Some programs expect it without a scheme.
+func namesStore(value, store string) bool {
+	value = usage.Trim(value)
+	return value != "" && slices.ContainsFunc([]string{"", "http://", "https://"}, func(scheme string) bool {
+		return storeName(scheme+value) == storeName(store)
+	})
 }
 
 // spareFromProxy keeps requests for the local hosts away from the proxy, if there is one.
