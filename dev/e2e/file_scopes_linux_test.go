@@ -2,7 +2,9 @@ package e2e
 
 import (
 	"os"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"testing/fstest"
 
@@ -19,7 +21,7 @@ func TestFileScopesBackfill(t *testing.T) {
 	t.Parallel()
 	p := newFileProcedure(t, "Backfilling", false)
 	dir := t.TempDir()
-	files := fstest.MapFS{"a": {Data: []byte("new")}, awkwardName: {Data: []byte("odd")}, "sub/empty": {}}
+	files := fstest.MapFS{"a": {Data: []byte("new")}, awkwardName: {Data: []byte("odd")}, "sub/empty": {}, "a ": {Data: []byte("space")}}
 	if err := os.CopyFS(dir, files); err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +52,7 @@ func TestFileScopesBackfill(t *testing.T) {
 	p.run(t, 0, "", "audit", p.url+"out/")
 
 	unsupported := t.TempDir()
-	if err := os.CopyFS(unsupported, fstest.MapFS{"star*": {}, "line\nbreak": {}, "space ": {}}); err != nil {
+	if err := os.CopyFS(unsupported, fstest.MapFS{"star*": {}, "line\nbreak": {}}); err != nil {
 		t.Fatal(err)
 	}
 	p.refuses("wildcard", unsupported, p.bucket, "out")
@@ -64,7 +66,7 @@ func TestFileScopesMove(t *testing.T) {
 	args := []string{p.bucket, to, "out"}
 	a := p.url + "out/a"
 	moved := "s3://" + to + "/out/"
-	p.handle(0, "created", a, "--metadata", "team=sales", "--content-type", "text/csv")
+	p.handle(0, "created", a, "--metadata", "team=sales", "--metadata", "tier=gold", "--content-type", "text/csv", "--expires", "2099-01-01")
 	p.handle(0, "created", p.url+"out/"+awkwardName)
 
 	p.refusesEmpty(args...)
@@ -81,6 +83,8 @@ func TestFileScopesMove(t *testing.T) {
 	}
 	if obj := p.has(to, "out/a", "x"); obj.Metadata["team"] != "sales" || *obj.ContentType != "text/csv" {
 		t.Errorf("the copy has the metadata %v and the type %s", obj.Metadata, *obj.ContentType)
+	} else if obj.Metadata["tier"] != "" || obj.ExpiresString != nil {
+		t.Errorf("the page says that tier and Expires are dropped, but the copy has %v and %v", obj.Metadata, obj.ExpiresString)
 	}
 	p.handle(18, "was left", a)
 	p.refusesToken(10, old, a)
@@ -197,6 +201,23 @@ func TestFileScopesReturn(t *testing.T) {
 	p.handle(18, "was left", beside)
 	p.run(t, 0, "nothing is wrong", "status", p.url)
 	p.run(t, 0, " 0 violations", "audit", out+"sub/")
+}
+
+// A key can hold a control sequence for the administrator's terminal.
+func TestFileScopesReturnEscapesKeys(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	p := newFileProcedure(t, "Returning to file scopes", false)
+	const key = "out/red\x1b[31m\u202e"
+	p.putPlain(key) // the command starts a scope for such a name only if the file exists
+	p.handle(0, "replaced", p.url+key)
+	p.run(t, 0, "", "leave", "-r", "--yes", p.url)
+	p.run(t, 0, "", "init", "--scope", p.url+"out/")
+	p.denied.Store(regexp.MustCompile(`^(PUT|POST) /[^/]+/out/red`))
+	code, out := p.execute(p.bucket, "out")
+	if code == 0 || !strings.Contains(out, `not adopted: "`+p.url+`out/red\u001b[31m\u202e"`) || strings.ContainsAny(out, "\x1b\u202e") {
+		t.Errorf("exit code %d: %q", code, out)
+	}
 }
 
 func TestFileScopesReturnWithoutFiles(t *testing.T) {
