@@ -350,32 +350,99 @@ func TestRecipeKubernetes(t *testing.T) {
 	s.wantTuesday()
 }
 
+// A terraformProject is a story whose machines run OpenTofu.
+type terraformProject struct {
+	*story
+	backend string // main.tf without resources
+}
+
+func newTerraformProject(t *testing.T) terraformProject {
+	t.Helper()
+	return terraformProject{newStory(t), recipe(t, "## Terraform", "hcl")}
+}
+
+// apply starts a script on m, in a project whose only resource is named after day.
+func (p terraformProject) apply(m machine, script, day string) *running {
+	p.t.Helper()
+	p.write(filepath.Join(m.dir, "tofu"), fmt.Sprintf("#!/bin/sh\nexec '%s' \"$@\" -no-color -input=false\n", installed.Client(p.t, "tofu")))
+	p.write(filepath.Join(m.dir, "main.tf"), p.backend+fmt.Sprintf(`
+resource "terraform_data" %q {
+  provisioner "local-exec" { command = "touch begun; [ ! -p pause ] || read go <pause" }
+}`, day))
+	return m.startWith([]string{"CHECKPOINT_DISABLE=1", "HOME=" + m.dir}, "sh", "-c", script)
+}
+
+// wantTuesday checks the state at key.
+func (p terraformProject) wantTuesday(key string) {
+	p.t.Helper()
+	if state := s3fenceSays(p.t, p.env, "cat", "s3://bucket/"+key); !strings.Contains(state, "tuesday") || strings.Contains(state, "monday") {
+		p.t.Errorf("%s", state)
+	}
+}
+
 // An apply freezes in a provisioner, and saves its state after a later apply.
 func TestRecipeTerraform(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	tofu := installed.Client(t, "tofu")
-	s, apply := newStory(t), recipe(t, "## Terraform", "sh")
-	begins := func(m machine, day string) *running {
-		s.write(filepath.Join(m.dir, "tofu"), fmt.Sprintf("#!/bin/sh\nexec '%s' \"$@\" -no-color -input=false\n", tofu))
-		s.write(filepath.Join(m.dir, "main.tf"), recipe(t, "## Terraform", "hcl")+fmt.Sprintf(`
-resource "terraform_data" %q {
-  provisioner "local-exec" { command = "[ ! -p pause ] || { touch begun; read go <pause; }" }
-}`, day))
-		return m.startWith([]string{"CHECKPOINT_DISABLE=1", "HOME=" + m.dir}, "sh", "-c", apply)
+	for heading, key := range map[string]string{"## Terraform": "state/terraform.tfstate", "### Workspaces": "env:/staging/state/terraform.tfstate"} {
+		t.Run(strings.Trim(heading, "# "), func(t *testing.T) {
+			t.Parallel()
+			p, script := newTerraformProject(t), recipe(t, heading, "sh")
+			zombie := p.machine(true)
+			first := p.apply(zombie, script, "monday")
+			serverstest.Until(t, "the first apply is under way", func() bool {
+				_, err := os.Stat(filepath.Join(zombie.dir, "begun"))
+				return err == nil
+			})
+			zombie.signal(syscall.SIGSTOP)
+			p.apply(p.machine(false), script, "tuesday").end(0)
+			zombie.signal(syscall.SIGCONT)
+			first.end(17)
+			first.wantHarmless()
+			p.wantTuesday(key)
+		})
 	}
-	zombie := s.machine(true)
-	first := begins(zombie, "monday")
-	serverstest.Until(t, "the first apply is under way", func() bool {
-		_, err := os.Stat(filepath.Join(zombie.dir, "begun"))
-		return err == nil
-	})
-	zombie.signal(syscall.SIGSTOP)
-	begins(s.machine(false), "tuesday").end(0)
-	zombie.signal(syscall.SIGCONT)
-	first.end(17)
-	first.wantHarmless()
-	if state := s3fenceSays(t, s.env, "cat", "s3://bucket/state/terraform.tfstate"); !strings.Contains(state, "tuesday") || strings.Contains(state, "monday") {
-		t.Errorf("%s", state)
+}
+
+// A project with a workspace moves its states under one scope.
+func TestRecipeTerraformWorkspacePrefix(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	p, script := newTerraformProject(t), recipe(t, "## Terraform", "sh")
+	m := p.machine(false)
+	p.apply(m, recipe(t, "### Workspaces", "sh"), "tuesday").end(0)
+	if err := os.Remove(filepath.Join(m.dir, "begun")); err != nil {
+		t.Fatal(err)
+	}
+
+	page := readDocs(t, "docs/recipes/README.md")
+	p.backend = strings.Replace(p.backend, "use_path_style", submatch(t, "`(workspace_key_prefix = .*?)`", page)+"\nuse_path_style", 1)
+	migrate := submatch(t, "`(tofu init -migrate-state)`", page) + " -force-copy" // which answers its question
+	p.apply(m, "export TF_WORKSPACE=staging\n"+strings.Replace(script, "tofu init", migrate, 1), "tuesday").end(0)
+	p.wantTuesday("state/workspaces/staging/state/terraform.tfstate")
+	if _, err := os.Stat(filepath.Join(m.dir, "begun")); err == nil {
+		t.Error("the resource was created again, so its state was not found")
+	}
+}
+
+// systemd stops a job that needs its helper process to save a checkpoint.
+func TestRecipeSystemdSavesACheckpoint(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	s := newStory(t)
+	m := s.machine(false)
+	s.write(filepath.Join(m.dir, "python"), `#!/bin/sh
+sleep 600 &
+helper=$!
+trap 'kill -USR1 $helper; wait $helper; signal=$(kill -l $?); `+clientVariable+`=1 "$CLIENT" put s3://bucket/reports/checkpoint $signal; exit' TERM
+echo begun
+while :; do sleep 0.05; done
+`)
+	run := m.start(strings.Fields(submatch(t, `ExecStart=(.*)`, recipe(t, "## systemd", "ini")))...)
+	run.line("begun")
+	m.signal(syscall.SIGTERM) // KillMode=mixed
+	run.end(0)
+	if signal := s3fenceSays(t, s.env, "cat", "s3://bucket/reports/checkpoint"); signal != "USR1" {
+		t.Errorf("the helper was ended by %s before the job could use it", signal)
 	}
 }
