@@ -62,7 +62,7 @@ Resources:
   DeadLettersAlarm:
     Type: AWS::CloudWatch::Alarm
     Properties:
-      AlarmDescription: Messages have failed five times. They are lost 14 days after they were sent.
+      AlarmDescription: Messages have failed five times. They are lost 14 days after they arrived in the dead-letter queue.
       Namespace: AWS/SQS
       MetricName: ApproximateNumberOfMessagesVisible
       Dimensions:
