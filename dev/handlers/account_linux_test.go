@@ -50,7 +50,12 @@ type account struct {
 func newAccount(t *testing.T) *account {
 	t.Helper()
 	tier.Second(t)
-	a := &account{t: t, bucket: serverstest.Name(t), minio: serverstest.SharedMinIONoKMS(t), dynalite: serverstest.SharedDynalite(t), apiFiles: t.TempDir()}
+	return newAccountOn(t, serverstest.SharedMinIONoKMS(t))
+}
+
+func newAccountOn(t *testing.T, minio *servers.Server) *account {
+	t.Helper()
+	a := &account{t: t, bucket: serverstest.Name(t), minio: minio, dynalite: serverstest.SharedDynalite(t), apiFiles: t.TempDir()}
 	a.direct = serverstest.S3Client(a.minio)
 	_, err := a.direct.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &a.bucket})
 	check(t, err)
@@ -150,12 +155,19 @@ func (a *account) instance(handler string, env ...string) instance {
 	if a.unguarded {
 		env = append(env, "UNGUARDED=1")
 	}
-	env = append(env, "HANDLER="+handler, "BUCKET="+a.bucket, "API="+a.api.URL(), "PATH="+scratch, "HOME="+os.DevNull,
-		"AWS_ENDPOINT_URL="+a.s3.URL(), "AWS_ENDPOINT_URL_DYNAMODB="+a.tables.URL(), "AWS_EC2_METADATA_DISABLED=true",
-		"AWS_ACCESS_KEY_ID="+a.minio.AccessKey, "AWS_SECRET_ACCESS_KEY="+a.minio.SecretKey, "AWS_DEFAULT_REGION="+a.minio.Region)
-	f := lambdaapi.New(a.t, env, command...)
+	env = append(env, "HANDLER="+handler)
+	f := lambdaapi.New(a.t, append(env, a.environ()...), command...)
 	f.Freeze = true
 	return instance{f, a.t}
+}
+
+// environ returns the variables of the account's functions and commands.
+func (a *account) environ() []string {
+	return []string{
+		"BUCKET=" + a.bucket, "API=" + a.api.URL(), "PATH=" + scratch, "HOME=" + os.DevNull,
+		"AWS_ENDPOINT_URL=" + a.s3.URL(), "AWS_ENDPOINT_URL_DYNAMODB=" + a.tables.URL(), "AWS_EC2_METADATA_DISABLED=true",
+		"AWS_ACCESS_KEY_ID=" + a.minio.AccessKey, "AWS_SECRET_ACCESS_KEY=" + a.minio.SecretKey, "AWS_DEFAULT_REGION=" + a.minio.Region,
+	}
 }
 
 func (a *account) instances(n int, handler string) (all []instance) {

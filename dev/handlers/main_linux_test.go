@@ -61,9 +61,10 @@ func sources(t *testing.T) map[string]string {
 	files := map[string]string{
 		"owner.go":   strings.Replace(example(t, "docs/recipes/lambda.md", "func main("), "func main(", "func ownerMain(", 1),
 		"worker.go":  strings.Replace(example(t, "docs/workers.md", "w.SQS("), "func main(", "func workerMain(", 1),
+		"convert.go": convertSource(t),
 		"parquet.py": example(t, "docs/recipes/lambda.md", "s3fence.guard("),
 		"block.py": fmt.Sprintf("import os, s3fence\nfrom job import convert\nexec(%q.replace('bucket', os.environ['BUCKET']))",
-			example(t, "README.md", "s3fence.guard(")),
+			example(t, "docs/workers.md", "s3fence.guard(")),
 	}
 	place := regexp.MustCompile(`// (\S+\.md) prints (.*)`)
 	for _, name := range []string{"main.go", "owners.go", "workers.go", "job.py"} {
@@ -75,11 +76,20 @@ func sources(t *testing.T) map[string]string {
 	for _, name := range []string{"owner.go", "owners.go"} {
 		files[name] = strings.ReplaceAll(files[name], "s3fence.OwnForInvocation(", "own(")
 	}
-	names := regexp.MustCompile(`"(bucket|reports|events|s3fence)"`) // of buckets, scopes and tables
+	names := regexp.MustCompile(`"(reports|s3fence)"`) // of buckets, scopes and tables
 	for _, name := range []string{"worker.go", "workers.go"} {
 		files[name] = names.ReplaceAllString(files[name], "bucket")
 	}
 	return files
+}
+
+// convertSource returns the guide's function that converts uploads. It adds the handler of the twin, which
+// differs only in sending a plain PUT.
+func convertSource(t *testing.T) string {
+	program := strings.NewReplacer("func main(", "func convertMain(", "convert(", "upper(").Replace(example(t, "docs/workers.md", "w.S3("))
+	twin := regexp.MustCompile(`(?ms)^func handler\(.*?^}`).FindString(program)
+	twin = regexp.MustCompile(`_, err = job\.Put\(.*`).ReplaceAllString(twin, `err = put(ctx, client, "out/"+name, string(data))`)
+	return program + strings.Replace(twin, "func handler(", "func twinHandler(", 1)
 }
 
 var building sync.Once

@@ -98,19 +98,78 @@ func TestPrices(t *testing.T) {
 		}
 	})
 
-	rows := regexp.MustCompile(`\| (\d+) for a new file, then (\d+) \| \$(\d+), then \$(\d+) \|\n.*\| (\d+) \| \$(\d+) \|\n.*\| (\d+) \| \$(\d+) \|`)
-	printed := rows.FindStringSubmatch(read(t, "docs/workers.md"))
-	if printed == nil {
-		t.Fatal("the guide has no table of prices")
-	}
-	for i, counted := range []float64{trips[0], trips[1], dollars[0], dollars[1], trips[2], dollars[2], trips[3], dollars[3]} {
-		if n, _ := strconv.ParseFloat(printed[i+1], 64); math.Abs(n-counted) > counted/5 {
-			t.Errorf("the guide says %v, and the test counts %.1f", n, counted)
+	convertTrips, convertDollars := priceOfConvert(t)
+	const row = `.* \| (\d+) \| \$(\d+) \|`
+	for _, tt := range []struct {
+		page, pattern string
+		counted       []float64
+	}{
+		{"docs/workers.md", `unique name` + row, []float64{1, prices["PUT"]}},
+		{"docs/workers.md", `#convert-an-uploaded-object` + row, []float64{convertTrips, convertDollars}},
+		{"docs/workers.md", `(\d+) for a new file, then (\d+) \| \$(\d+), then \$(\d+)`, []float64{trips[0], trips[1], dollars[0], dollars[1]}},
+		{"docs/workers.md", `#write-what-the-message-says` + row, []float64{trips[2], dollars[2]}},
+		{"docs/workers.md", `#add-to-one-object` + row, []float64{trips[3], dollars[3]}},
+		{"docs/workers.md", `\$(\d+) per million new files[^$]*\$(\d+)`, dollars[:2]},
+		{"docs/recipes/lambda.md", `\$(\d+) per million new files[^$]*\$(\d+)[^$]*\$(\d+)`, []float64{dollars[0], dollars[1], convertDollars}},
+	} {
+		printed := regexp.MustCompile(tt.pattern).FindStringSubmatch(read(t, tt.page))
+		if printed == nil {
+			t.Fatalf("%s lacks %s", tt.page, tt.pattern)
+		}
+		for i, counted := range tt.counted {
+			if n, _ := strconv.ParseFloat(printed[i+1], 64); math.Abs(n-counted) > counted/5 {
+				t.Errorf("%s says %v in %q, and the test counts %.1f", tt.page, n, printed[0], counted)
+			}
 		}
 	}
 	before := len(a.files(".s3fence/"))
 	a.instance("thumbnail").succeeds(changePhoto(a, "a.jpg", 1))
 	if kept := len(a.files(".s3fence/")) - before; kept != 3 {
 		t.Errorf("a file keeps %d objects, and the guide says three", kept)
+	}
+}
+
+// priceOfConvert counts the requests of the printed function for a new file, which it sends one after another.
+// It omits the read of the input, and the reads that a process repeats on a timer instead of for each event.
+func priceOfConvert(t *testing.T) (trips, dollars float64) {
+	a := newAccount(t).setUpConvert()
+	f := a.instance("convert")
+	f.succeeds(a.upload("in/cold", "data"))
+	a.s3.ClearRequests()
+	a.tables.ClearRequests()
+	f.succeeds(a.upload("in/counted", "data"))
+	requests := make(map[string]int)
+	for _, q := range append(a.s3.Requests(), a.tables.Requests()...) {
+		kind := kindOf(q)
+		if q.Key == "out/counted" || kind == "PUT" || kind == "UpdateItem" {
+			requests[kind]++
+			trips++
+			dollars += prices[kind]
+		}
+	}
+	t.Logf("convert: $%.2f for a million times %v", dollars, requests)
+	if n := requests["UpdateItem"]; n != 2 {
+		t.Errorf("an event makes %d writes to a partition that allows 1,000 a second, and the guide says 500 events", n)
+	}
+	return trips, dollars
+}
+
+// The first use of a file reads the fence of each named scope four times, and later uses do not read it.
+func TestNamedScopesRaiseThePriceOfANewFile(t *testing.T) {
+	t.Parallel()
+	a := newAccount(t).setUpConvert()
+	a.shell("s3fence init --scope reports --exclusive s3://bucket/reports/")
+	f := a.instance("thumbnail")
+	f.succeeds(changePhoto(a, "cold.jpg", 1))
+	for use, want := range []int{4, 0} {
+		a.s3.ClearRequests()
+		f.succeeds(changePhoto(a, "a.jpg", use+1))
+		reads := make(map[string]int)
+		for _, q := range a.s3.Requests() {
+			reads[q.Key]++
+		}
+		if got := reads[".s3fence/scopes/reports.json"]; got != want {
+			t.Errorf("use %d reads the named scope's fence %d times, want %d", use+1, got, want)
+		}
 	}
 }

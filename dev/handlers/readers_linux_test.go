@@ -276,7 +276,7 @@ func TestGuideShowsPartOfTheRecipe(t *testing.T) {
 	}
 }
 
-func TestPythonBlockOfTheREADME(t *testing.T) {
+func TestPythonBlockOfTheGuide(t *testing.T) {
 	t.Parallel()
 	w := newTwins(t, "block.handler")
 	w.both("a delivery, and a failed one", 1, func(a *account, f instance) {

@@ -40,7 +40,6 @@ func TestWorkerExamples(t *testing.T) {
 		want         string
 	}{
 		{"put", "latest/today.txt", message, "made from event-3"},
-		{"readme", "latest/today.txt", message, "event-3"},
 		{"version", "orders/7", order, "event-3"},
 		{"update", "seen.json", message, `{"event-1":true,"event-2":true,"event-3":true}`},
 		{"sequence", "latest/today.txt", message, "fixed event-3"},
@@ -66,23 +65,18 @@ func TestWorkerExamples(t *testing.T) {
 	}
 }
 
-// The FIFO examples write one key per group. They reject a message of a standard queue, even if it has a group.
-func TestFIFOExamples(t *testing.T) {
+// The FIFO example writes one key per group. It rejects a message of a standard queue, even if that has a group.
+func TestFIFOExample(t *testing.T) {
 	t.Parallel()
-	for _, handler := range []string{"put", "readme"} {
-		t.Run(handler, func(t *testing.T) {
-			t.Parallel()
-			a := workersAccount(t)
-			f := a.instance(handler)
-			f.succeeds(message(1), lambdaapi.FIFOMessage("other", 2, "event-2"))
-			f.fails(strings.NewReplacer(`"SequenceNumber":"3",`, "", ".fifo", "").Replace(message(3)))
-			if !strings.Contains(f.Log(), "requires a FIFO queue") {
-				t.Error("the log does not say why the message was rejected")
-			}
-			a.wantIn("latest/today.txt", "event-1")
-			a.wantIn("latest/other.txt", "event-2")
-		})
+	a := workersAccount(t)
+	f := a.instance("put")
+	f.succeeds(message(1), lambdaapi.FIFOMessage("other", 2, "event-2"))
+	f.fails(strings.NewReplacer(`"SequenceNumber":"3",`, "", ".fifo", "").Replace(message(3)))
+	if !strings.Contains(f.Log(), "requires a FIFO queue") {
+		t.Error("the log does not say why the message was rejected")
 	}
+	a.wantIn("latest/today.txt", "event-1")
+	a.wantIn("latest/other.txt", "event-2")
 }
 
 // A higher sequence replaces an event's own output, and never that of a newer event.

@@ -1,4 +1,4 @@
-// This program is the function that HANDLER names. The tests add the guide's two programs to it, and replace
+// This program is the function that HANDLER names. The tests add the manual's programs to it, and replace
 // each comment "PAGE prints WORDS" with the example on that page that has those words.
 package main
 
@@ -6,6 +6,7 @@ import (
 	"context"
 	"os"
 
+	"github.com/aws/aws-lambda-go/events"
 	"github.com/aws/aws-lambda-go/lambda"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -27,11 +28,25 @@ func main() {
 	switch {
 	case name == "thumbnail":
 		ownerMain()
+	case name == "convert" && os.Getenv("UNGUARDED") != "":
+		lambda.Start(convertUnguarded)
+	case name == "convert":
+		convertMain()
 	case owners[name] != nil:
 		lambda.Start(owners[name])
 	default:
 		startWorker(context.Background(), name)
 	}
+}
+
+// convertUnguarded is the twin of the function "convert".
+func convertUnguarded(ctx context.Context, e events.S3Event) error {
+	for _, r := range e.Records {
+		if err := twinHandler(client)(ctx, nil, r); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // own replaces OwnForInvocation in the examples, so that a test can remove the guard, or use up the Wait

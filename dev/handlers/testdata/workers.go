@@ -10,7 +10,6 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 	"github.com/aws/aws-lambda-go/lambda"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer"
@@ -29,8 +28,6 @@ func startWorker(ctx context.Context, name string) {
 	switch name {
 	case "put":
 		workerMain()
-	case "readme":
-		// README.md prints lambda.Start
 	case "version":
 		w := worker.New(g, nil, bucket, nil)
 		// docs/workers.md prints SQSEach
