@@ -40,7 +40,7 @@ func TestREADME(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first := regexp.MustCompile("(?s)```sh\nCGO_ENABLED=0 go build [^&\n]*&& (\\./s3fence run [^\n]*)\n```\n\n```text\n\\.\\.\\.\n(.*?)```").FindSubmatch(readme)
+	first := regexp.MustCompile("(?s)```sh\nCGO_ENABLED=0 go build [^&\n]*&&\\s+(\\./s3fence run [^`]*)\n```\n\n```text\n\\.\\.\\.\n(.*?)```").FindSubmatch(readme)
 	transcript := regexp.MustCompile("(?s)```console\n(.*?)```").FindSubmatchIndex(readme)
 	if first == nil || transcript == nil {
 		t.Fatal("no first command with the end of its output, or no transcript")

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"crypto/md5"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,7 +14,6 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -26,12 +26,14 @@ func blockOf(t *testing.T, page, title, language string) string {
 	return submatch(t, "(?s)```"+language+"\n(.*?)```", section)
 }
 
-// dynamoProgram is what a reader adds to the README's worker and to the owner of go.md.
+// dynamoProgram is what a reader adds to the README's two Go examples and to the owner of go.md.
 const dynamoProgram = `package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"io"
 	"log"
 	"os"
 	"strings"
@@ -52,7 +54,20 @@ import (
 var ctx = context.Background()
 var cfg, _ = config.LoadDefaultConfig(ctx)
 
-func work() { %s }
+func convert(r io.Reader) ([]byte, error) {
+	text, err := io.ReadAll(r)
+	return bytes.ToUpper(text), err
+}
+
+func work() error {
+	%s
+	%s
+	return nil
+}
+
+func report() error {
+	%s
+}
 
 func own() error {
 	%s
@@ -65,9 +80,7 @@ func own() error {
 }
 
 func main() {
-	if os.Args[1] == "work" {
-		work()
-	} else if err := own(); err != nil {
+	if err := map[string]func() error{"work": work, "report": report, "own": own}[os.Args[1]](); err != nil {
 		log.Fatal(err)
 	}
 }
@@ -76,7 +89,11 @@ func main() {
 // dynamoSource writes that program for a bucket, and returns its file.
 func dynamoSource(t *testing.T, bucket string) string {
 	t.Helper()
-	source := fmt.Sprintf(dynamoProgram, blockOf(t, "README.md", "Guard a worker", "go"), blockOf(t, "docs/go.md", "Keep the counter in DynamoDB", "go"))
+	report := blockOf(t, "README.md", "Guard a Go program", "go")
+	tableAndClient, _, _ := strings.Cut(report, "owner, err :=")
+	source := fmt.Sprintf(dynamoProgram, tableAndClient, blockOf(t, "README.md", "Guard a Lambda function", "go"), report,
+		blockOf(t, "docs/go.md", "Keep the counter in DynamoDB", "go"))
+	source = strings.ReplaceAll(source, "s3://bucket", "s3://"+bucket)
 	name := filepath.Join(t.TempDir(), "main.go")
 	if err := os.WriteFile(name, []byte(strings.ReplaceAll(source, `"bucket"`, `"`+bucket+`"`)), 0o600); err != nil {
 		t.Fatal(err)
@@ -92,7 +109,7 @@ func TestDynamoDBExamplesCompile(t *testing.T) {
 	}
 }
 
-// lambdaRuntime returns the address of a stand-in for Lambda that delivers these SQS events.
+// lambdaRuntime returns the address of a stand-in for Lambda that delivers these events.
 // Then it answers 410, which ends the function.
 func lambdaRuntime(t *testing.T, messages ...string) string {
 	queue := make(chan string, len(messages))
@@ -103,7 +120,7 @@ func lambdaRuntime(t *testing.T, messages ...string) string {
 	url := listenWith(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
 			answer, _ := io.ReadAll(r.Body)
-			if !strings.HasSuffix(r.URL.Path, "/response") || strings.Contains(string(answer), "itemIdentifier") {
+			if !strings.HasSuffix(r.URL.Path, "/response") {
 				t.Errorf("the function has failed: %s", answer)
 			}
 			w.WriteHeader(http.StatusAccepted)
@@ -121,8 +138,14 @@ func lambdaRuntime(t *testing.T, messages ...string) string {
 	return strings.TrimPrefix(url, "http://")
 }
 
-// The README's worker and upload, and the owner of go.md, work as printed in one new bucket without KMS.
-// The worker gets more equal messages than a ledger has room for, and then an old one again.
+// uploadEvent returns the notification for an upload of content.
+func uploadEvent(bucket, key, content string, sequencer int) string {
+	return fmt.Sprintf(`{"Records":[{"eventSource":"aws:s3","eventName":"ObjectCreated:Put","s3":{"bucket":{"name":%q},
+		"object":{"key":%q,"eTag":"%x","sequencer":"%016X"}}}]}`, bucket, key, md5.Sum([]byte(content)), sequencer)
+}
+
+// The README's examples, and the owner of go.md, work as printed in one new bucket without KMS, and all take their
+// tokens from DynamoDB. The function gets a duplicate, the event of an earlier upload, and that of its own output.
 func TestUsesInOneBucket(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIONoKMS(t)
@@ -132,12 +155,12 @@ func TestUsesInOneBucket(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", program, dynamoSource(t, bucket)).CombinedOutput(); err != nil {
 		t.Fatalf("%v:\n%s", err, out)
 	}
-	first := lambdaapi.FIFOMessage("day", 1, "monday")
-	messages := []string{first}
-	for n := range 240 {
-		messages = append(messages, lambdaapi.FIFOMessage("day", n+2, "tuesday"))
+	client := serverstest.S3Client(m)
+	if _, err := client.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: new("in/day"), Body: strings.NewReader("tuesday")}); err != nil {
+		t.Fatal(err)
 	}
-	messages = append(messages, first)
+	upload := uploadEvent(bucket, "in/day", "tuesday", 2)
+	messages := []string{upload, upload, uploadEvent(bucket, "in/day", "monday", 1), uploadEvent(bucket, "out/day", "TUESDAY", 3)}
 	env := []string{"PROGRAM=" + program, "RUNTIME=" + lambdaRuntime(t, messages...)}
 	settings := serverEnv(m, serverstest.Dynalite(t, nil))
 	// At an IP address, the SDK puts the bucket in the path by itself. At a host name, the examples must ask for that.
@@ -145,28 +168,39 @@ func TestUsesInOneBucket(t *testing.T) {
 	for k, v := range settings {
 		env = append(env, k+"="+v)
 	}
-	upload := blockOf(t, "README.md", "Guard an upload", "sh")
+	put := blockOf(t, "README.md", "Guard an upload", "sh")
 	script := strings.Join([]string{
-		"echo first >report.csv", upload,
-		"echo second >report.csv", upload,
+		blockOf(t, "README.md", "Set up DynamoDB", "sh"),
+		`printf '#!/bin/sh\ndate | s3fence put - s3://bucket/reports/date\n' >python; chmod +x python; PATH=$PWD:$PATH`,
+		blockOf(t, "README.md", "Guard a job", "sh"),
+		"echo first >report.csv", put,
+		"echo second >report.csv", put,
+		`"$PROGRAM" report`,
 
-		blockOf(t, "README.md", "Guard a worker", "sh"),
+		blockOf(t, "README.md", "Guard a Lambda function", "sh"),
 		`AWS_LAMBDA_RUNTIME_API=$RUNTIME "$PROGRAM" work || true`,
-		`test "$(s3fence cat s3://bucket/latest/day.txt | sed -n 1p)" = tuesday`,
 
 		blockOf(t, "docs/go.md", "Keep the counter in DynamoDB", "sh"),
 		`"$PROGRAM" own; "$PROGRAM" own`,
 		"s3fence put --scope totals report.csv s3://bucket/totals/k",
 	}, "\n")
 	followWithPath(t, os.Getenv("PATH"), strings.ReplaceAll(script, "s3://bucket", "s3://"+bucket), env,
+		`reports/date: token 1 \(scope reports\)`, `reports/report.csv: token 3 \(scope reports\)`,
 		`status code: 410`, `totals/k: token 3 \(scope totals\).*previously token 2`)
 
-	report, err := serverstest.S3Client(m).GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: new("reports/report.csv")})
-	if err != nil {
-		t.Fatal(err)
+	for key, want := range map[string]string{"reports/report.csv": "second\n", "reports/total": "42", "out/day": "TUESDAY"} {
+		obj, err := client.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &key})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := io.ReadAll(obj.Body)
+		obj.Body.Close()
+		if err != nil || string(got) != want {
+			t.Errorf("a plain reader of %s gets %q, %v", key, got, err)
+		}
 	}
-	defer report.Body.Close()
-	if got, err := io.ReadAll(report.Body); err != nil || string(got) != "second\n" {
-		t.Errorf("a plain reader gets %q, %v", got, err)
+	counters, err := client.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: &bucket, Prefix: new(".s3fence/counters/")})
+	if err != nil || len(counters.Contents) > 0 {
+		t.Errorf("the bucket has counters: %+v, %v", counters, err)
 	}
 }
