@@ -9,8 +9,11 @@ import (
 )
 
 // SQS returns a Lambda handler that runs handle for each queue message in turn. It reports the failed
-// messages, so that only these are redelivered. In a FIFO queue, it also reports the messages after a
-// failed one. In a standard queue, every message but the last gets half of the remaining time. With
+// messages, so that only these are redelivered. In a FIFO queue, it also skips and reports the later
+// messages of a failed message's group. The other groups are still handled.
+//
+// In a standard queue, every message but the last gets half of the remaining time. A FIFO message gets
+// all of it, so if one runs out of time, the later messages of every group fail too. With
 // [Options.Concurrency], these rules apply to each part of the batch separately.
 //
 // The event source mapping must have ReportBatchItemFailures among its function

@@ -53,10 +53,7 @@ func (b *sqsBatch) run(ctx context.Context) {
 func (b *sqsBatch) divide(n int) (parts [][]int) {
 	partOf := make(map[string]int)
 	for i, m := range b.messages {
-		group := m.MessageId
-		if isFIFO(m) {
-			group = m.Attributes["MessageGroupId"]
-		}
+		group := groupOf(m)
 		part, known := partOf[group]
 		if !known {
 			part = len(partOf) % n
@@ -72,18 +69,29 @@ func (b *sqsBatch) divide(n int) (parts [][]int) {
 
 func isFIFO(m events.SQSMessage) bool { return strings.HasSuffix(m.EventSourceARN, ".fifo") }
 
-// inTurn handles the messages of one part. In a FIFO queue it stops at the first that fails.
+// groupOf returns a name that a message shares with those that must stay in order with it.
+func groupOf(m events.SQSMessage) string {
+	if isFIFO(m) {
+		return m.Attributes["MessageGroupId"]
+	}
+	return m.MessageId
+}
+
+// inTurn handles the messages of one part. After a FIFO message has failed, it skips the rest of that
+// message's group.
 func (b *sqsBatch) inTurn(ctx context.Context, part []int) {
+	heldBack := make(map[string]bool)
 	for nth, i := range part {
 		m := b.messages[i]
+		if heldBack[groupOf(m)] {
+			continue
+		}
 		handle := b.handle
 		if !isFIFO(m) && nth < len(part)-1 {
 			handle = b.inHalfTheTime
 		}
 		err := b.w.try(ctx, sqsID(m), func() error { return handle(ctx, m) })
-		if err != nil && isFIFO(m) {
-			return
-		}
+		heldBack[groupOf(m)] = err != nil && isFIFO(m)
 		b.done[i] = err == nil
 	}
 }

@@ -65,8 +65,11 @@ func TestConcurrencyDividesABatch(t *testing.T) {
 		{"q", "a1. a2 a3", 2, 1, "a1. a3"},
 		{"q.fifo", tenMessages, 10, 10, ""},
 		{"q.fifo", "a1 b1 a2! b2 a3 b3", 10, 3, "a2! a3"},
-		{"q.fifo", "a1! b1 c1 b2", 2, 2, "a1! c1"},
-		{"q.fifo", "a1! b1", 1, 1, "a1! b1"},
+		{"q.fifo", "a1! b1 c1 b2", 2, 2, "a1!"},
+		{"q.fifo", "a1! b1", 1, 2, "a1!"},
+		{"q.fifo", "a1! b1 a2 c1 b2! c2 b3 a3", 0, 5, "a1! a2 b2! b3 a3"},
+		{"q.fifo", "a1! b1 a2 c1 b2! c2 b3 a3", 2, 3, "a1! a2 b2! b3 a3"},
+		{"q.fifo", "a1 b1? c1 a2", 1, 3600, "b1? c1 a2"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			handler := worker.New(nil, nil, "scope", atOnce(c.concurrency)).SQSEach(func(ctx context.Context, m events.SQSMessage) error {
