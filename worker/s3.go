@@ -17,6 +17,8 @@ import (
 	"github.com/s3fence/s3fence/issuer/position"
 )
 
+const minioSource = "minio:s3"
+
 // S3 returns a Lambda handler that runs handle for each bucket notification in turn. If one record
 // fails, Lambda redelivers all of them. The event is identified by [S3ID], and its token comes from
 // [Worker.BeginS3]. Notifications about s3fence's own objects are skipped. An SQS or SNS record fails
@@ -49,6 +51,11 @@ func (w *Worker) BeginS3(ctx context.Context, r events.S3EventRecord) (*Job, err
 	}
 	if w.order != OrderBySource || r.S3.Object.Sequencer == "" {
 		return w.beginS3ByIssuer(ctx, r)
+	}
+	if r.EventSource == minioSource && w.warnedOfMinIO.CompareAndSwap(false, true) {
+		w.log.WarnContext(ctx, "MinIO can give overlapping uploads of one key their sequencers in the wrong order, so OrderBySource may keep "+
+			"the output of an overwritten upload: if uploads of a key can overlap, own the output file with s3fence.OwnForInvocation instead",
+			"bucket", r.S3.Bucket.Name)
 	}
 	pos := position.New("s3", r.S3.Bucket.Name, "")
 	place, err := pos.Sequencer(S3Scope(w.scope, r), risingSequencer(r))

@@ -1,11 +1,13 @@
 package worker_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -57,6 +59,30 @@ func TestMinIOsTaggingIsNoRedeliveryOfItsUpload(t *testing.T) {
 		r := afterUpload("s3:ObjectCreated:"+name, i+1)
 		put(t, beginS3(t, w, r), "tags", fmt.Sprint(i), nil, guard.Replaced)
 		put(t, beginS3(t, w, r), "tags", fmt.Sprint(i), nil, guard.AlreadyApplied)
+	}
+}
+
+func TestOrderOfMinIOsSequencersGetsOneWarning(t *testing.T) {
+	_, g, l := open(t)
+	for _, c := range []struct {
+		source   string
+		order    worker.Order
+		warnings int
+	}{
+		{"minio:s3", worker.OrderBySource, 1},
+		{"minio:s3", worker.OrderByIssuer, 0},
+		{"aws:s3", worker.OrderBySource, 0},
+		{"ceph:s3", worker.OrderBySource, 0},
+	} {
+		var log bytes.Buffer
+		w := worker.New(g, l, "scope", &worker.Options{Order: c.order, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		r := s3Record(func(r *events.S3EventRecord) { r.EventSource = c.source })
+		handler := w.S3(func(context.Context, *worker.Job, events.S3EventRecord) error { return nil })
+		check(t, handler(t.Context(), events.S3Event{Records: []events.S3EventRecord{r, r}}))
+		beginS3(t, w, r)
+		if strings.Count(log.String(), "level=WARN") != c.warnings || strings.Count(log.String(), "overlapping uploads") != c.warnings {
+			t.Errorf("%+v: the log is %q", c, &log)
+		}
 	}
 }
 

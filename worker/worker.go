@@ -52,6 +52,9 @@ const (
 	// of one object key, or of one group: a write from any other fails with [guard.ErrScopeMismatch]. A
 	// job writes each key once, since the source determines the sequence.
 	//
+	// MinIO can give overlapping uploads of one key their sequencers in the wrong order. The output of
+	// the overwritten upload then remains. The worker logs one warning if it gets an event from MinIO.
+	//
 	// Events of other sources, and events without an order (AWS's notification about tags, a
 	// message of a standard queue), get their numbers from the issuer.
 	OrderBySource
@@ -68,7 +71,7 @@ type Worker struct {
 	replay string
 	atOnce int
 	// The worker gives each of these warnings once.
-	warnedOfWait, warnedOfIfETag, warnedOfMix atomic.Bool
+	warnedOfWait, warnedOfIfETag, warnedOfMix, warnedOfMinIO atomic.Bool
 }
 
 // New returns a Worker that writes through g with tokens of scope from iss. iss
