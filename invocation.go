@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"runtime/debug"
 	"strings"
 	"time"
 
@@ -15,8 +17,8 @@ import (
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
-// responseTime is how long before its deadline an invocation stops waiting for the release, so that the
-// handler can still report its result.
+// responseTime is how long before its deadline an invocation stops waiting for its start or its release,
+// so that the handler can still report its result.
 const responseTime = 250 * time.Millisecond
 
 // OwnForInvocation takes ownership of a scope as [Own] does, calls work with the guarded client, and
@@ -44,9 +46,13 @@ const responseTime = 250 * time.Millisecond
 // This is not a transaction. Completed writes remain, and a writer that is closed after any other error
 // still commits its data, as it does without s3fence.
 //
-// If ctx has a deadline, [Options.Wait] defaults to half of the time until the cut-off. A failed release
-// is only logged. If work panics, the scope is released and the panic continues. OwnForInvocation never
-// returns before work does.
+// In a Lambda durable function, put the whole call inside one step. If work read its input in one step
+// and wrote in another, a replay would take a new token and store the old, checkpointed input with it.
+//
+// If ctx has a deadline, [Options.Wait] defaults to half of the time until the cut-off. If the store stops
+// responding while the scope is being taken or released, OwnForInvocation returns shortly before the
+// deadline, and the clean-up continues in the background. A failed release is only logged. If work panics,
+// the scope is released and the panic continues. OwnForInvocation never returns before work does.
 func OwnForInvocation(ctx context.Context, client *s3.Client, url string, opts *Options, work func(context.Context, *s3.Client) error) error {
 	if work == nil {
 		return fmt.Errorf("%w: the work function is nil", guard.ErrInvalid)
@@ -55,8 +61,7 @@ func OwnForInvocation(ctx context.Context, client *s3.Client, url string, opts *
 	inv := invocation{caller: ctx, limited: ctx}
 	if deadline, ok := ctx.Deadline(); ok {
 		budget := owner.Budget{Start: time.Now(), Deadline: deadline}
-		inv.timeout = budget.Err()
-		inv.mustReturn = time.After(time.Until(deadline) - responseTime)
+		inv.timeout = &timeoutError{budget.Err(), deadline.Add(-responseTime)}
 		var cancel context.CancelFunc
 		inv.limited, cancel = context.WithDeadlineCause(ctx, budget.CutOff(), inv.timeout)
 		defer cancel()
@@ -67,7 +72,7 @@ func OwnForInvocation(ctx context.Context, client *s3.Client, url string, opts *
 	if why := inv.cutOff(); why != nil {
 		return stoppedError(url, why, nil)
 	}
-	o, err := Own(inv.limited, client, url, &options)
+	o, err := inv.start(client, url, &options)
 	if err != nil {
 		return stoppedError(url, inv.cutOff(), err)
 	}
@@ -78,9 +83,48 @@ func OwnForInvocation(ctx context.Context, client *s3.Client, url string, opts *
 type invocation struct {
 	// limited is derived from caller, and also ends at the cut-off.
 	caller, limited context.Context
-	// timeout and mustReturn are nil without a deadline.
-	timeout    error
-	mustReturn <-chan time.Time
+	// timeout is a [*timeoutError], or nil without a deadline.
+	timeout error
+}
+
+// A timeoutError is the cause of a cut-off at a deadline. It also tells nested invocations, which see no
+// deadline, when they must return.
+type timeoutError struct {
+	error
+	mustReturn time.Time
+}
+
+func (e *timeoutError) Unwrap() error { return e.error }
+
+// start calls [Own], and waits for it until the invocation must return. After the cut-off, Own may need
+// several seconds to undo a request that got no response, and then finishes in the background.
+func (inv invocation) start(client *s3.Client, url string, opts *Options) (*Owner, error) {
+	var o *Owner
+	var err error
+	var panicked any
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer func() {
+			if panicked = recover(); panicked != nil {
+				cmp.Or(opts.Logger, slog.Default()).ErrorContext(inv.caller, "Own panicked", "panic", panicked, "stack", string(debug.Stack()))
+			}
+		}()
+		o, err = Own(inv.limited, client, url, opts)
+	}()
+	if !inv.await(done) {
+		go func() {
+			<-done
+			if o != nil {
+				_ = o.Close() // an error means only that the next owner has to wait
+			}
+		}()
+		return nil, fmt.Errorf("own %s: a request to take ownership got no response in time", url)
+	}
+	if panicked != nil { // Lambda's runtime recovers only in its own goroutine
+		panic(panicked)
+	}
+	return o, err
 }
 
 // cutOff returns why the invocation may no longer write, or nil.
@@ -137,7 +181,12 @@ func (inv invocation) run(o *Owner, work func(context.Context, *s3.Client) error
 func (inv invocation) await(done <-chan struct{}) bool {
 	select {
 	case <-done:
-	case <-inv.mustReturn:
+	case <-inv.limited.Done():
+	}
+	select {
+	case <-done:
+	case <-mustReturn(inv.timeout):
+	case <-mustReturn(inv.cutOff()): // that of an enclosing invocation may be earlier
 	}
 	select {
 	case <-done:
@@ -145,6 +194,15 @@ func (inv invocation) await(done <-chan struct{}) bool {
 	default:
 		return false
 	}
+}
+
+// mustReturn returns a channel that receives at the time that a [*timeoutError] gives. For any other error,
+// the channel is nil.
+func mustReturn(err error) <-chan time.Time {
+	if timeout, ok := errors.AsType[*timeoutError](err); ok {
+		return time.After(time.Until(timeout.mustReturn))
+	}
+	return nil
 }
 
 // stoppedError combines the reason why an owner stopped writing with the error of the step that was

@@ -281,6 +281,71 @@ func TestInvocationWithSlowPuts(t *testing.T) {
 	}
 }
 
+// unresponsiveFrom makes the nth PUT from now take this long, and all later ones too. A cancelled PUT
+// keeps waiting for its response, as it does on a real store.
+func (f *function) unresponsiveFrom(n int64, silence time.Duration) {
+	var puts atomic.Int64
+	f.putTime = func(string) time.Duration {
+		if puts.Add(1) >= n {
+			time.Sleep(silence)
+		}
+		return 0
+	}
+}
+
+// The store stops responding at each PUT of the start in turn.
+func TestInvocationWithASlowStart(t *testing.T) {
+	for _, kind := range []string{"first use", "later use", "nested"} {
+		for n, begun := int64(1), false; !begun; n++ {
+			withFunction(t, func(t *testing.T, f *function) {
+				if kind != "first use" {
+					f.wantReleased()
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+				defer cancel()
+				start := time.Now()
+				slow := func(ctx context.Context, _ *s3.Client) error {
+					f.unresponsiveFrom(n, 8*time.Second)
+					return f.own(ctx, outputKey, func(context.Context, *s3.Client) error {
+						begun = true
+						return nil
+					})
+				}
+				var err error
+				if kind == "nested" {
+					err = s3fence.OwnForInvocation(ctx, nil, reports, &s3fence.Options{Embedded: f.Local, Logger: slog.New(slog.DiscardHandler)}, slow)
+				} else {
+					err = slow(ctx, nil)
+				}
+				if took := time.Since(start); took >= 3*time.Second {
+					t.Errorf("%s, PUT %d: it returned after %v: %v", kind, n, took, err)
+				}
+				if begun {
+					return
+				}
+				wantTimeout(t, err)
+				time.Sleep(time.Hour)
+				if begun {
+					t.Errorf("%s, PUT %d: the work was called after the timeout", kind, n)
+				}
+				f.wantReleased()
+			})
+		}
+	}
+}
+
+func TestInvocationWhoseStartPanics(t *testing.T) {
+	withFunction(t, func(t *testing.T, f *function) {
+		f.putTime = func(string) time.Duration { panic("bug") }
+		defer func() {
+			if p := recover(); p != "bug" || !strings.Contains(f.log.String(), "slowPuts.Put") {
+				t.Errorf("recovered %v, and the log is:\n%s", p, &f.log)
+			}
+		}()
+		_, _ = f.invoke(time.Minute, doNothing)
+	})
+}
+
 func TestInvocationSucceedsWithoutItsRelease(t *testing.T) {
 	for timeout, warning := range map[time.Duration]string{3 * time.Second: "the release has not finished", 10 * time.Minute: "the release failed"} {
 		withFunction(t, func(t *testing.T, f *function) {
