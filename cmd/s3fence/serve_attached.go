@@ -45,7 +45,7 @@ func (s *server) attachedJSON(ctx context.Context, a *app) (*attachedJSON, error
 }
 
 // errSignalled means that a signal ended an attached serve while its program was still running.
-var errSignalled = fmt.Errorf("a signal ended the endpoint while its program was still running: %w", context.Canceled)
+var errSignalled = fmt.Errorf("a signal ended the endpoint while its program was still running (%w)", context.Canceled)
 
 // attach returns the context in which serve handles its program's requests. The context ends when
 // standard input closes, which also happens if the program is killed. A platform sends SIGTERM to both
@@ -89,7 +89,7 @@ func (a *app) attachedStartError(err error) error {
 // attachedError returns why the program of an attached serve must not count its work as done.
 func (s *server) attachedError(err error) error {
 	if errors.Is(context.Cause(s.attached), errSignalled) {
-		err = cmp.Or(err, errSignalled)
+		err = cmp.Or(err, fmt.Errorf("%w: the grace period of %v has expired; to allow more time, raise --grace", errSignalled, s.flags.grace))
 	}
 	return cmp.Or(s.Stale(), err)
 }

@@ -111,3 +111,21 @@ def program() -> Iterator[Callable[..., subprocess.Popen[str]]]:
     for process in started:
         with process:
             process.kill()
+
+
+@pytest.fixture
+def fake_serve(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[[str], None]]:
+    """Replaces serve with a shell script, in which `ready` begins the block and `hang` lasts until the test ends."""
+    serve = tmp_path / "serve"
+
+    def replace(script: str) -> None:
+        serve.write_text(f"""#!/bin/sh
+ready() {{ echo '{{"outcome": "ready", "scope": "s", "token": 1, "text": "", "endpoint": "", "credentials": {{}}}}'; }}
+hang() {{ while [ -e '{serve}' ]; do echo hanging >&2; sleep 0.05; done; }}
+{script}
+""")
+        serve.chmod(0o700)
+        monkeypatch.setattr("s3fence._serve.find_binary", lambda: str(serve))
+
+    yield replace
+    serve.unlink(missing_ok=True)

@@ -1,9 +1,8 @@
 """A block with a deadline. The command's Go tests check the exact times, on a virtual clock."""
 
-import os
 import time
+from collections.abc import Callable
 from datetime import date, datetime, timedelta, timezone
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -56,6 +55,22 @@ def test_naive_datetime() -> None:
 @pytest.mark.parametrize("deadline", [0, 30.0, False, "30s", timedelta(seconds=30), date(2100, 1, 1), {}])
 def test_wrong_type(deadline: Any) -> None:  # noqa: ANN401
     with pytest.raises(TypeError, match="deadline must be Lambda's context or a timezone-aware datetime"):
+        s3fence.guard("s3://bucket/out/", deadline=deadline)
+
+
+class DurableContext:
+    """As in the durable execution SDK, it wraps Lambda's context."""
+
+    lambda_context = Context(86400)
+
+
+class StepContext:
+    """What the durable execution SDK passes to a step. It has no deadline."""
+
+
+@pytest.mark.parametrize("deadline", [DurableContext(), StepContext()])
+def test_durable_function(deadline: Any) -> None:  # noqa: ANN401
+    with pytest.raises(TypeError, match="put the whole block inside one step, and pass .* lambda_context"):
         s3fence.guard("s3://bucket/out/", deadline=deadline)
 
 
@@ -123,18 +138,26 @@ def test_nested_blocks_are_cut_off_together(site: Site, caplog: pytest.LogCaptur
     assert error is stale
 
 
-def test_slow_release(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture) -> None:
-    release, serve = tmp_path / "release", tmp_path / "serve"
-    os.mkfifo(release)
-    serve.write_text(f"""#!/bin/sh
-echo '{{"outcome": "ready", "scope": "s", "token": 1, "text": "", "endpoint": "", "credentials": {{}}}}'
-cat
-echo '{{"outcome": "done"}}'
-cat '{release}'
-""")
-    serve.chmod(0o700)
-    monkeypatch.setattr("s3fence._serve.find_binary", lambda: str(serve))
-    with s3fence.guard("s", deadline=Context(0.5)):
-        pass
-    release.write_text("")
+def test_slow_start(fake_serve: Callable[[str], None]) -> None:
+    fake_serve("trap '' TERM; hang")
+    with pytest.raises(s3fence.Error) as raised, s3fence.guard("s", deadline=Context(0.5)):
+        pytest.fail("the block has begun")
+    assert_out_of_time(raised.value)
+
+
+def test_slow_start_of_a_nested_block(fake_serve: Callable[[str], None], monkeypatch: pytest.MonkeyPatch) -> None:
+    with s3fence.guard("s3://bucket/out/", deadline=Context(900)), monkeypatch.context() as patch:
+        fake_serve("trap '' TERM; hang")
+        patch.setattr("s3fence._serve._RESPONSE_TIME", 900)  # uses up the time of the outer block only
+        with pytest.raises(s3fence.Error) as raised, s3fence.guard("s", deadline=Context(86400)):
+            pytest.fail("the block has begun")
+    assert_out_of_time(raised.value)
+
+
+def test_slow_release(
+    fake_serve: Callable[[str], None], monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    fake_serve("""ready; cat; echo '{"outcome": "done"}'; hang""")
+    with s3fence.guard("s", deadline=Context(900)):
+        monkeypatch.setattr("s3fence._serve._RESPONSE_TIME", 900)
     assert "the release has not finished" in caplog.text

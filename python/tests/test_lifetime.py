@@ -194,11 +194,15 @@ def test_term_to_every_process(site: Site) -> None:
     assert site.is_free()
 
 
-def test_term_ends_the_endpoint(site: Site) -> None:
+@pytest.mark.parametrize("then_write", [False, True])
+def test_term_ends_the_endpoint(site: Site, then_write: bool) -> None:
     with pytest.raises(s3fence.Error, match="signal") as died, site.guard(options=["--grace=10ms"]) as owner:
         owner._serve._process.terminate()
         owner._serve._process.wait(120)
+        if then_write:
+            owner.client().put_object(**site.at("k"), Body=b"")
     assert died.value.reason == "endpoint-died"
+    assert "grace period of 10ms has expired; to allow more time, raise --grace" in str(died.value)
     assert site.is_free()
 
 

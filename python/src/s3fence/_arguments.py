@@ -12,6 +12,11 @@ from datetime import datetime, timedelta
 
 _LONGEST_WAIT = 100 * 365 * 86400  # a Go duration is at most 292 years
 
+_DURABLE_ADVICE = (
+    "In a durable function, put the whole block inside one step, and pass the DurableContext's lambda_context. "
+    "With steps inside the block, a replay would take a new token and store old, checkpointed data with it"
+)
+
 
 class _Default(int):
     """A default value that can be distinguished from the same value passed explicitly."""
@@ -100,7 +105,10 @@ def _unix_time(deadline: object) -> float:
             raise ValueError("deadline has no time zone: use an aware datetime, as from datetime.now(timezone.utc)")
         return deadline.timestamp()
     if not hasattr(deadline, "get_remaining_time_in_millis"):
-        raise _wrong_type("deadline", deadline, "Lambda's context or a timezone-aware datetime")
+        error = _wrong_type("deadline", deadline, "Lambda's context or a timezone-aware datetime")
+        if hasattr(deadline, "lambda_context") or type(deadline).__name__ in ("DurableContext", "StepContext"):
+            raise TypeError(f"{error}. {_DURABLE_ADVICE}")
+        raise error
     return time.time() + min(float(deadline.get_remaining_time_in_millis()) / 1000, _LONGEST_WAIT)
 
 

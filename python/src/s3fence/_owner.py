@@ -197,7 +197,8 @@ def guard(
             left, the block is cut off: its writes are refused and the scope is released. Your code is not
             interrupted, but leaving the block then raises `Error` with the reason "out-of-time". A block is not a
             transaction: a file that is closed after any other exception is still stored. Pass the deadline to
-            nested blocks too.
+            nested blocks too. In a durable function, put the whole block inside one step, and pass
+            `context.lambda_context`.
 
     Raises:
         LeaseHeld: On entering the block, if another owner holds the lease.
@@ -226,7 +227,12 @@ def _with_url_hint(error: Error, args: list[str]) -> Error:
 def _owning(args: list[str]) -> Iterator[Owner]:
     serve = Serve(args)
     try:
-        if ready := serve.ready():
+        ready = serve.start()
+    except BaseException:
+        serve.abort()
+        raise
+    try:
+        if ready:
             yield Owner(serve, ready)
     except BaseException as raised:
         error = serve.close()

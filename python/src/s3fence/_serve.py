@@ -5,12 +5,14 @@ import collections
 import contextvars
 import json
 import logging
+import math
 import mmap
 import os
 import re
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Sequence
 from typing import IO, Any, cast
 
@@ -23,10 +25,13 @@ log = logging.getLogger("s3fence")
 # The final error and its hints are raised, so they are not also logged as warnings.
 _WARNING = re.compile(r"^time=\S+ level=(WARN|ERROR) |^s3fence: .*: waiting \d")
 
-# A block stops waiting for the release this many seconds before its deadline, so that the handler can
-# still report its result.
+# A block stops waiting for its start or its release this many seconds before its deadline, so that the
+# handler can still report its result.
 _RESPONSE_TIME = 0.25
 _EXIT_TIME = 0.1  # the shortest wait, in which serve can exit if the release is already done
+
+_ABORT_TIME = 10.0  # how long serve's clean-up may delay an exception that interrupted a wait
+_SIGNAL_INTERVAL = 0.25
 
 _SHOWN = 10  # how many objects written without s3fence a message lists
 
@@ -52,24 +57,55 @@ _entered: contextvars.ContextVar[tuple["Serve", ...]] = contextvars.ContextVar("
 
 
 class Serve:
-    """A running `s3fence serve` process. Only the process that started it can watch it or end it."""
+    """An `s3fence serve` process. Only the process that started it can watch it or end it.
+
+    A thread starts serve, reads its messages and reaps it, while the program only waits for events. The
+    program's signal handlers can therefore raise an exception in any wait, without losing track of serve.
+    """
+
+    _process: "subprocess.Popen[bytes]"
 
     def __init__(self, args: Sequence[str]) -> None:
         self._args, self._parent = args, os.getpid()
-        self._begun = self._closed = False
+        self._spawned = self._begun = self._closed = False
         self._released = mmap.mmap(-1, 1)  # is 1 once the block has ended as the owner; forked children share it
         self._log_tail: collections.deque[str] = collections.deque(maxlen=5)
         self._block = ""  # tells the serve of an inner block where to check that this one still owns its scope
         self._outer = tuple(serve for serve in _entered.get() if serve._surrounds())
-        self._deadlines = deadline_flags(args)
-        if self._deadlines:  # a nested block is cut off no later than its enclosing blocks
-            args = [*(flag for serve in self._outer for flag in deadline_flags(serve._args)), *args]
+        # A nested block with a deadline is cut off no later than its enclosing blocks.
+        own = deadline_flags(args)
+        self._inherited = [flag for serve in self._outer for flag in deadline_flags(serve._args)] if own else []
+        self._deadlines = [*self._inherited, *own]
+        self._failure: Exception | None = None  # why serve could not be started
+        self._ready: dict[str, Any] | None = None
+        self._result: dict[str, Any] = {}
+        # These are set in this order, even if serve fails or dies.
+        self._started, self._reported, self._exited = threading.Event(), threading.Event(), threading.Event()
+
+    def _surrounds(self) -> bool:
+        """Report whether this process is still inside the block. A forked child stays inside if the scope was lost."""
+        return not self._closed and not self._released[0]
+
+    def _run(self, env: dict[str, str]) -> None:
+        try:
+            if self._spawn(env):
+                self._follow()
+        except Exception as e:  # noqa: BLE001 (start raises it)
+            self._failure = e
+        finally:
+            for event in (self._started, self._reported, self._exited):
+                event.set()
+
+    def _spawn(self, env: dict[str, str]) -> bool:
+        """Start the process, unless the program has already given up."""
         with _inputs_lock:
+            if self._closed:
+                return False
             binary = find_binary()  # a fork during a copy would keep the file open, and so not executable
             try:
                 self._process = subprocess.Popen(
-                    [binary, "serve", "--attached", "--json", "--listen=127.0.0.1:0", *args],
-                    env={**os.environ, "S3FENCE_BLOCKS": "&".join(serve._block for serve in self._outer)},
+                    [binary, "serve", "--attached", "--json", "--listen=127.0.0.1:0", *self._inherited, *self._args],
+                    env=env,
                     stdin=subprocess.PIPE,
                     stdout=subprocess.PIPE,
                     stderr=subprocess.PIPE,
@@ -81,15 +117,25 @@ class Serve:
                 raise Error(f"start {binary}: {e.strerror}") from e
             self._stdin = cast(IO[bytes], self._process.stdin)
             _inputs.add(self._stdin)
-        self._stdout = cast(IO[bytes], self._process.stdout)
-        self._last: dict[str, Any] = {}
-        self._logger = threading.Thread(target=self._forward_log, name="s3fence log", daemon=True)
-        self._logger.start()
-        atexit.register(self.close)  # a container may end with the interpreter, before serve has released the scope
+            self._spawned = True
+        return True
 
-    def _surrounds(self) -> bool:
-        """Report whether this process is still inside the block. A forked child stays inside if the scope was lost."""
-        return not self._closed and not self._released[0]
+    def _follow(self) -> None:
+        """Read serve's "ready" message and its result, and then wait for it to exit."""
+        logger = threading.Thread(target=self._forward_log, name="s3fence log", daemon=True)
+        logger.start()
+        with cast(IO[bytes], self._process.stdout) as stdout:
+            message = _read(stdout)
+            if message.get("outcome") == "ready":
+                self._ready = message
+                self._started.set()
+                message = _read(stdout)
+            self._result = message
+            self._started.set()
+            if message:
+                self._reported.set()
+            self._process.wait()
+        logger.join(timeout=5)
 
     def _forward_log(self) -> None:
         with cast(IO[bytes], self._process.stderr) as stderr:
@@ -98,79 +144,97 @@ class Serve:
                 self._log_tail.append(line)
                 log.log(logging.WARNING if _WARNING.search(line) else logging.INFO, "%s", line)
 
-    def _read(self) -> bool:
-        """Read serve's next line of JSON, if there is one."""
-        line = self._stdout.readline()
-        try:
-            self._last = json.loads(line)
-        except ValueError:
-            return False
-        return True
+    def _time_left(self) -> float:
+        """Return for how many seconds the deadline still allows the program to wait for serve."""
+        return max(min(map(seconds_until, self._deadlines), default=math.inf) - _RESPONSE_TIME, 0)
 
-    def ready(self) -> dict[str, Any] | None:
-        """Wait until serve owns the scope and return its "ready" message, or None if it has failed."""
-        self._begun = self._read() and self._last["outcome"] == "ready"
-        if not self._begun:
-            return None
-        self._block = self._last.get("block", "")  # an older command has none
-        _entered.set((*self._outer, self))
-        return self._last
+    def start(self) -> dict[str, Any] | None:
+        """Start serve, wait until it owns the scope and return its "ready" message, or None if it has failed."""
+        atexit.register(self.close)  # a container may end with the interpreter, before serve has released the scope
+        env = {**os.environ, "S3FENCE_BLOCKS": "&".join(serve._block for serve in self._outer)}
+        threading.Thread(target=self._run, args=[env], name="s3fence serve", daemon=True).start()
+        limit = self._time_left()
+        if not _wait(self._started, limit):  # serve reports a failed start only after its clean-up
+            raise Error(
+                f"could not take ownership in the {limit:.2f}s that were available before the deadline; "
+                "if this recurs, raise the function's timeout",
+                "out-of-time",
+            )
+        if self._failure:
+            raise self._failure
+        if self._ready:
+            self._begun = True
+            self._block = self._ready.get("block", "")  # an older command has none
+            _entered.set((*self._outer, self))
+        return self._ready
 
     def check(self) -> None:
         """Raise an error if the gateway is no longer running."""
         if self._closed:
             raise Error("the block has ended, and its endpoint with it: use its clients only inside the block")
         if os.getpid() == self._parent and self._process.poll() is not None:
+            self._exited.wait()  # its last messages say why
             raise self._died()
+
+    def _detach(self) -> None:
+        """Close serve's input, which tells it to release the scope and exit."""
+        with _inputs_lock:
+            self._closed = True
+            if self._spawned:
+                self._stdin.close()
+                _inputs.discard(self._stdin)
+        atexit.unregister(self.close)
+        self._outer = ()  # otherwise a chain of overlapping blocks would keep all earlier ones in memory
+
+    def abort(self) -> None:
+        """End serve without waiting for its result. If its clean-up is slow, that continues in the background."""
+        if os.getpid() != self._parent:
+            return
+        self._detach()
+        end = time.monotonic() + min(self._time_left(), _ABORT_TIME)
+        while self._spawned:
+            # The signal ends the step that serve is in, such as a check of all objects. serve may be
+            # between two steps, so it is repeated. On Windows, it would kill serve before the release.
+            if sys.platform != "win32":
+                self._process.terminate()
+            if self._exited.wait(min(end - time.monotonic(), _SIGNAL_INTERVAL)) or time.monotonic() >= end:
+                return
 
     def close(self) -> Error | None:
         """End serve, wait until it has released the scope, and return its error."""
         if self._closed or os.getpid() != self._parent:
             return None
-        atexit.unregister(self.close)
-        self._closed = True
-        self._outer = ()  # otherwise a chain of overlapping blocks would keep all earlier ones in memory
-        with _inputs_lock:
-            _inputs.discard(self._stdin)
-            self._stdin.close()
-        with self._stdout:
-            while self._last.get("outcome", "ready") == "ready" and self._read():
-                pass
-            self._await_release()
-        if "error" in self._last and not (self._begun and self._last["reason"] == "interrupted"):
+        try:
+            self._detach()
+            self._reported.wait()
+            exited = _wait(self._exited, max(self._time_left(), _EXIT_TIME))
+        except BaseException:
+            self.abort()
+            raise
+        if self._begun and not exited:
+            log.warning("the release has not finished, so the next owner may have to wait")
+        if "error" in self._result and not self._outlasted_grace():
             # A hint that repeats this command line is of no use to the caller.
-            hints = [line for line in self._log_tail if line.startswith("s3fence: hint: ") and "--attached" not in line]
-            lines = [with_names(self._last["error"]), *(hint.removeprefix("s3fence: ") for hint in hints)]
-            return self.error(self._last["reason"], "\n".join(lines))
-        if self._last.get("outcome") != "done":
+            tail = self._log_tail.copy()
+            hints = [line for line in tail if line.startswith("s3fence: hint: ") and "--attached" not in line]
+            lines = [with_names(self._result["error"]), *(hint.removeprefix("s3fence: ") for hint in hints)]
+            return self.error(self._result["reason"], "\n".join(lines))
+        if self._result.get("outcome") != "done":
             return self._died()
         self._released[0] = 1
         return None
 
-    def _await_release(self) -> None:
-        """Wait for serve to exit. If it has reported its result, wait only as long as the deadline allows."""
-        if not self._deadlines or self._last.get("outcome", "ready") == "ready":
-            self._await_exit()
-            return
-        waiter = threading.Thread(target=self._await_exit, name="s3fence release", daemon=True)
-        waiter.start()
-        seconds = max(seconds_until(self._deadlines[0]) - _RESPONSE_TIME, _EXIT_TIME)
-        waiter.join(min(seconds, threading.TIMEOUT_MAX / 2))
-        if self._begun and waiter.is_alive():
-            log.warning("the release has not finished, so the next owner may have to wait")
-
-    def _await_exit(self) -> None:
-        self._process.wait()
-        self._logger.join(timeout=5)
+    def _outlasted_grace(self) -> bool:
+        return self._begun and self._result.get("reason") == "interrupted"
 
     def report_bypass(self, *, may_fail: bool) -> Error | None:
         """Warn about writes that bypassed s3fence, or return them as an error if check_bypass and may_fail are set."""
         found = []
-        if count := self._last.get("bypassed", 0):
-            urls = self._last["bypassed_urls"][:_SHOWN]
+        if count := self._result.get("bypassed", 0):
+            urls = self._result["bypassed_urls"][:_SHOWN]
             names = ", ".join(map(repr, urls)) + (f" and {count - len(urls)} more" if count > len(urls) else "")
             found.append(f"written without s3fence: {names}; only the clients of the block's owner are guarded")
-        if why := self._last.get("bypass_check_incomplete"):
+        if why := self._result.get("bypass_check_incomplete"):
             found.append(f"the check for writes that bypassed s3fence is incomplete: {why}")
         if found and may_fail and "--check-bypass" in self._args:
             return Error("\n".join(found))
@@ -183,10 +247,23 @@ class Serve:
         return error_for(reason, with_url(message, self._args))
 
     def _died(self) -> Error:
+        writes = "Writes that succeeded are stored, one in progress may be, and no later one is: run the block again"
+        if self._outlasted_grace():
+            hint = 'hint: in Python, pass options=["--grace=DURATION"]'
+            return Error(f"{self._result['error']}. {writes}\n{hint}", "endpoint-died")
         code = self._process.returncode
         how = f"was killed by signal {-code}" if code < 0 else f"exited with {code}"
-        message = (
-            f"the endpoint (s3fence serve, pid {self._process.pid}) {how} before the block ended. "
-            "Writes that succeeded are stored, one in progress may be, and no later one is: run the block again"
-        )
+        message = f"the endpoint (s3fence serve, pid {self._process.pid}) {how} before the block ended. {writes}"
         return Error("\n".join([message, *self._log_tail.copy()]), "endpoint-died")
+
+
+def _wait(event: threading.Event, seconds: float) -> bool:
+    return event.wait(seconds if seconds < threading.TIMEOUT_MAX / 2 else None)
+
+
+def _read(stdout: IO[bytes]) -> dict[str, Any]:
+    """Return serve's next line of JSON, or an empty dict if there is none."""
+    try:
+        return cast(dict[str, Any], json.loads(stdout.readline()))
+    except ValueError:
+        return {}
