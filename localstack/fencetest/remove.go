@@ -47,9 +47,10 @@ type entry struct {
 
 // removeBucket deletes the first page of the bucket's contents until that page is empty. It does not paginate,
 // because some servers lose their place in a listing after a delete, and because MinIO lists some keys only
-// after others are gone.
+// after others are gone. A failed delete matters only if the page stays the same.
 func removeBucket(ctx context.Context, client *s3.Client, bucket string) error {
 	var previous []entry
+	var failed error
 	for {
 		page, err := firstPage(ctx, client, bucket)
 		switch {
@@ -59,48 +60,46 @@ func removeBucket(ctx context.Context, client *s3.Client, bucket string) error {
 			_, err = client.DeleteBucket(ctx, &s3.DeleteBucketInput{Bucket: &bucket})
 			return err
 		case slices.Equal(page, previous):
-			return fmt.Errorf("the server still lists %q after it was deleted", page[0].key)
+			return errors.Join(fmt.Errorf("the server still lists %q", page[0].key), failed)
 		}
-		deletes, ctx := errgroup.WithContext(ctx)
+		var deletes errgroup.Group
 		deletes.SetLimit(8)
 		for _, e := range page {
 			deletes.Go(func() error { return e.remove(ctx, client, bucket) })
 		}
-		if err := deletes.Wait(); err != nil {
-			return err
-		}
+		failed = deletes.Wait()
 		previous = page
 	}
 }
 
-// firstPage requests URL-encoded keys, because XML can't represent every key.
+// firstPage requests URL-encoded keys, because XML can't represent every key. Some servers confirm that
+// encoding without applying it, so the page has each key both as it was listed and decoded.
 func firstPage(ctx context.Context, client *s3.Client, bucket string) (page []entry, err error) {
+	add := func(key, id *string, upload bool) {
+		listed := aws.ToString(key)
+		if decoded, err := url.QueryUnescape(listed); err == nil && decoded != listed {
+			page = append(page, entry{decoded, aws.ToString(id), upload})
+		}
+		page = append(page, entry{listed, aws.ToString(id), upload})
+	}
 	uploads, err := client.ListMultipartUploads(ctx, &s3.ListMultipartUploadsInput{Bucket: &bucket, EncodingType: types.EncodingTypeUrl})
 	if err != nil {
 		return nil, err
 	}
 	for _, u := range uploads.Uploads {
-		page = append(page, entry{key: decode(u.Key, uploads.EncodingType), id: aws.ToString(u.UploadId), upload: true})
+		add(u.Key, u.UploadId, true)
 	}
 	objects, err := client.ListObjectVersions(ctx, &s3.ListObjectVersionsInput{Bucket: &bucket, EncodingType: types.EncodingTypeUrl})
 	if err != nil {
 		return nil, err
 	}
 	for _, v := range objects.Versions {
-		page = append(page, entry{key: decode(v.Key, objects.EncodingType), id: aws.ToString(v.VersionId)})
+		add(v.Key, v.VersionId, false)
 	}
 	for _, m := range objects.DeleteMarkers {
-		page = append(page, entry{key: decode(m.Key, objects.EncodingType), id: aws.ToString(m.VersionId)})
+		add(m.Key, m.VersionId, false)
 	}
 	return page, nil
-}
-
-// decode returns a key of a listing. Not every server applies the requested encoding.
-func decode(key *string, encoding types.EncodingType) string {
-	if decoded, err := url.QueryUnescape(aws.ToString(key)); encoding == types.EncodingTypeUrl && err == nil {
-		return decoded
-	}
-	return aws.ToString(key)
 }
 
 // remove does not use DeleteObjects, which sends its keys as XML.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,7 +20,7 @@ import (
 )
 
 var oddKeys = []string{
-	"q", "q/x", "marker/", "a b+c", "100%", "%41", "a?b#c&d=e", "<&>\"'", "ü日本", "tab\t", "line\nfeed\r", "control\x01", " edge ", `back\slash`,
+	"q", "q/x", "marker/", "a b+c", "100%", "%41", "a?b#c&d=e", "<&>\"'", "ü日本", "tab\t", " edge ", `back\slash`,
 }
 
 func put(t testing.TB, client *s3.Client, bucket, key string) {
@@ -31,16 +32,20 @@ func put(t testing.TB, client *s3.Client, bucket, key string) {
 func TestRemovalOfEveryKindOfContent(t *testing.T) {
 	onEachStore(t, func(t *testing.T, server *servers.Server) {
 		client := serverstest.S3Client(server)
+		keys := oddKeys
+		if !strings.HasSuffix(t.Name(), "moto") { // it can't store the first of these, or list versions after the last
+			keys = slices.Concat(keys, []string{"line\nfeed", "return\r", "control\x01"})
+		}
 		for _, versioned := range []bool{false, true} {
 			var bucket string
 			passes(t, func(u testing.TB) {
 				bucket = fencetest.Bucket(u, client)
-				for _, key := range oddKeys {
+				for _, key := range keys {
 					put(u, client, bucket, key)
 				}
 				if versioned {
 					serverstest.KeepVersions(u, server, bucket)
-					for _, key := range oddKeys {
+					for _, key := range keys {
 						put(u, client, bucket, key)
 						_, err := client.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &bucket, Key: &key})
 						check(u, err)
