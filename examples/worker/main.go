@@ -23,6 +23,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/localstack"
+	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/worker"
 )
 
@@ -48,10 +49,7 @@ func run(ctx context.Context) (err error) {
 	// On AWS these are s3store.New(client, "reports", nil).Guard(nil) and
 	// issuer.OpenDynamoDB, and the last line is lambda.Start(handler). See docs/workers.md.
 	// With MD5ETags and this profile, the embedded store behaves like a bucket without KMS.
-	profile := func(context.Context) (guard.Profile, error) {
-		return guard.Profile{Pass: true, TimeLimited: true}, nil
-	}
-	g := guard.New(local.Store("reports"), &guard.Options{Profile: profile})
+	g := guard.New(local.Store("reports"), &guard.Options{Profile: s3store.AWSProfile("reports")})
 	w := worker.New(g, local, "reports", &worker.Options{Logger: slog.New(slog.DiscardHandler)})
 	const group = "today"
 	const key = group + ".txt"
