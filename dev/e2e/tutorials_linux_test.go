@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/localstack/fencetest"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -80,22 +82,32 @@ func followWithPath(t *testing.T, path, script string, env []string, prints ...s
 func withOwnMinIO(t *testing.T, script string) string {
 	t.Helper()
 	serverstest.Require(t, "minio")
-	var found strings.Builder
-	if err := servers.Install(t.Context(), &found, "minio"); err != nil {
-		t.Fatal(err)
-	}
-	path := found.String()[strings.LastIndex(found.String(), "minio: ")+len("minio: "):]
 	build := "GOBIN=$PWD go install github.com/minio/minio@" + servers.MinIOVersion
 	if !strings.Contains(script, build) {
 		t.Fatalf("the page lacks %s", build)
 	}
+	return strings.NewReplacer(build, fmt.Sprintf("ln -s '%s' minio", serverPath(t, "minio")), "127.0.0.1:9000", freeAddress(t),
+		"until curl", "until ! kill -0 $! || curl").Replace(script)
+}
+
+// serverPath returns the program of a test server, or the Python that has the server.
+func serverPath(t *testing.T, name string) string {
+	t.Helper()
+	var found strings.Builder
+	if err := servers.Install(t.Context(), &found, name); err != nil {
+		t.Fatal(err)
+	}
+	return submatch(t, name+`: (.*)\n$`, found.String())
+}
+
+func freeAddress(t *testing.T) string {
+	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	return strings.NewReplacer(build, fmt.Sprintf("ln -s '%s' minio", strings.TrimSpace(path)), "127.0.0.1:9000", l.Addr().String(),
-		"until curl", "until ! kill -0 $! || curl").Replace(script)
+	return l.Addr().String()
 }
 
 func TestGettingStarted(t *testing.T) {
@@ -131,37 +143,177 @@ func TestGettingStarted(t *testing.T) {
 	})
 }
 
+const testingPage = "docs/test-your-code.md"
+
+// refusalsTest is a reader's own test of the three refusals, beside the tests of the page.
+const refusalsTest = `package main
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/s3store"
+)
+
+func TestRefusals(t *testing.T) {
+	for _, want := range []guard.Reason{guard.ErrStale, guard.ErrReplayed, guard.ErrMissingToken} {
+		t.Run(string(want), func(t *testing.T) {
+			t.Parallel()
+			ctx := t.Context()
+			client, bucket, table := setUp(t)
+			_, _, err := table.CreateScope(ctx, "reports")
+			check(t, err)
+			g := s3store.New(client, bucket, nil).Guard(nil)
+			older, err := g.Issue(ctx, table, "reports")
+			check(t, err)
+			newer, err := g.Issue(ctx, table, "reports")
+			check(t, err)
+			_, err = g.Put(ctx, newer, "report", guard.Bytes([]byte("good")), nil)
+			check(t, err)
+			tokens := map[guard.Reason]guard.Token{guard.ErrStale: older, guard.ErrReplayed: newer}
+			if _, err = g.Put(ctx, tokens[want], "report", guard.Bytes([]byte("bad")), nil); !errors.Is(err, want) {
+				t.Errorf("got %v", err)
+			}
+		})
+	}
+}
+`
+
+// buildReadersTests compiles the Go tests of the page in a separate module, with the handler of the workers guide.
+// The module has our requirements, so that nothing needs to be downloaded.
+func buildReadersTests(t *testing.T) string {
+	t.Helper()
+	repository, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const module = "github.com/s3fence/s3fence"
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"go.mod": strings.Replace(readDocs(t, "go.mod"), module, "example.com/reader", 1) +
+			fmt.Sprintf("require %s v0.0.0\nreplace %[1]s => %q\n", module, repository),
+		"go.sum":           readDocs(t, "go.sum"),
+		"main.go":          blockOf(t, "docs/workers.md", "Convert an uploaded object", "go"),
+		"main_test.go":     blockOf(t, testingPage, "Test Go code", "go"),
+		"refusals_test.go": refusalsTest,
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", "reader.test")
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "GOWORK=off", "GOPROXY=off")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v:\n%s", err, out)
+	}
+	return filepath.Join(dir, "reader.test")
+}
+
+// withOwnServers makes the commands of the page start the tests' copies of dynalite and of a server in Python, at
+// free addresses. The pip commands run offline, so they succeed only if they name the installed versions.
+func withOwnServers(t *testing.T, script, server string) string {
+	t.Helper()
+	if server == "minio" {
+		script = withOwnMinIO(t, script)
+	} else {
+		dir := t.TempDir()
+		python := fmt.Sprintf("#!/bin/sh\nDOCKER_BRIDGE_IP=127.0.0.1 PIP_NO_INDEX=1 PIP_DISABLE_PIP_VERSION_CHECK=1 PYTHONPATH='%s' exec '%s' \"$@\"\n", dir, serverPath(t, server))
+		err := os.WriteFile(filepath.Join(dir, "python"), []byte(python), 0o700)
+		if server == "localstack" { // like the tests' own LocalStack, it may use only the loopback interface
+			hooks := submatch(t, `(?s)(def stay_local.*)runpy\.`, readDocs(t, "localstack/servers/localstack/serve.py"))
+			imports := "import functools, sys\nfrom twisted.internet import endpoints\n"
+			err = errors.Join(err, os.WriteFile(filepath.Join(dir, "sitecustomize.py"), []byte(imports+hooks), 0o600))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		script = fmt.Sprintf("PATH='%s':$PATH\n", dir) + strings.ReplaceAll(script, "until curl", "until ! kill -0 $! || curl")
+	}
+	if strings.Contains(script, "npx ") {
+		serverstest.Require(t, "dynalite")
+		script = strings.ReplaceAll(script, "npx --yes dynalite@"+servers.DynaliteVersion, fmt.Sprintf("node '%s'", serverPath(t, "dynalite")))
+	}
+	if strings.Contains(script, "npx ") {
+		t.Fatalf("the page does not use dynalite %s", servers.DynaliteVersion)
+	}
+	free := map[string]string{}
+	return regexp.MustCompile(`[: ](8000|5005|4566)\b`).ReplaceAllStringFunc(script, func(match string) string {
+		port := match[1:]
+		if free[port] == "" {
+			_, free[port], _ = net.SplitHostPort(freeAddress(t))
+		}
+		return match[:1] + free[port]
+	})
+}
+
+// Every command and test of the page works in each environment that it describes.
 func TestLocalTesting(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	const embedded = " --local store"
-	script := commandsOf(t, "docs/run.md", "# Guarding a job", "Own a whole bucket", "Stop using s3fence")
-	for line := range strings.Lines(script) {
-		if strings.Contains(line, "s3fence ") && !strings.Contains(line, embedded) {
-			t.Fatalf("this line of the rehearsal does not use the embedded store:\n%s", line)
-		}
+	const embedded, minio, moto, localStack = "The embedded store", "MinIO with dynalite", "moto", "LocalStack with dynalite"
+	const prepare = "Prepare a server"
+	// The page's only other commands are those that test a job.
+	jobTests := "printf '#!/bin/sh\\necho data | aws s3 cp - s3://test/out/k\\n' >job.sh; chmod +x job.sh\n" +
+		commandsOf(t, testingPage, embedded, minio, moto, localStack, prepare) +
+		fmt.Sprintf("cat >test_report.py <<'EOF'\n%sEOF\nPYTHONDONTWRITEBYTECODE=1 PYTHONPATH=$SOURCE '%s' -m pytest test_report.py\n",
+			blockOf(t, testingPage, "Test Python code", "python"), installed.Client(t, "pytest"))
+	source, err := filepath.Abs("../../python/src")
+	if err != nil {
+		t.Fatal(err)
 	}
-	rehearse := func(t *testing.T, bucket, commands string) {
-		const job = "printf '#!/bin/sh\\necho data | aws s3 cp - s3://test/out/k\\n' >job.sh; chmod +x job.sh\n"
-		follow(t, strings.ReplaceAll(job+commands, "s3://test", "s3://"+bucket), nil,
-			`(?s)(1 write through the gateway, 0 refused.*){2}0 writes through the gateway, 1 refused.*run exited with 10`)
-	}
-	// server is the rehearsal as the reference describes it for a store with a server.
-	server := func(url, key, secret string) string {
-		return fmt.Sprintf("export AWS_ENDPOINT_URL=%s AWS_REGION=us-east-1 AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s S3FENCE_NO_PROOF=1\n"+
-			"aws s3 mb s3://test\n%s", url, key, secret, strings.ReplaceAll(script, embedded, ""))
-	}
+	env := []string{"SOURCE=" + source}
+	const jobsPrint = `(?s)(1 write through the gateway, 0 refused.*){2}0 writes through the gateway, 1 refused.*run exited with 10.* 1 passed`
 	t.Run("embedded", func(t *testing.T) {
 		t.Parallel()
-		rehearse(t, "test", script)
+		follow(t, blockOf(t, testingPage, embedded, "sh")+jobTests, slices.Clone(env), jobsPrint)
 	})
-	t.Run("MinIO", func(t *testing.T) {
-		t.Parallel()
-		m := serverstest.SharedMinIONoKMS(t)
-		rehearse(t, serverstest.Name(t), server(m.URL, m.AccessKey, m.SecretKey))
-	})
-	t.Run("LocalStack", func(t *testing.T) {
-		t.Parallel()
-		rehearse(t, serverstest.Name(t), server(serverstest.SharedLocalStack(t).URL, "test", "test"))
-	})
+
+	goTests := buildReadersTests(t)
+	example := readDocs(t, "examples/tokens/main.go")
+	runExample := strings.NewReplacer("//\t", "", "BUCKET", "test", "go run ./examples/tokens", "'"+buildFromSources(t, example)+"'").
+		Replace(submatch(t, `((?://\t.*\n)+)`, example))
+	for name, section := range map[string]string{"MinIO": minio, "moto": moto, "LocalStack": localStack} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			server := strings.ToLower(name)
+			serverstest.Require(t, server)
+			if server == "localstack" && os.Getenv("LOCALSTACK_ENDPOINT") != "" {
+				t.Skip("left out: the page starts its own LocalStack; run ./test localstack without LOCALSTACK_ENDPOINT")
+			}
+			script := withOwnServers(t, blockOf(t, testingPage, section, "sh"), server) +
+				fmt.Sprintf("'%s' -test.v -test.count=3 -test.parallel=8\n", goTests) +
+				`test "$(aws s3 ls)$(aws dynamodb list-tables --output text)" = ""` + "\n" +
+				blockOf(t, testingPage, prepare, "sh") + jobTests
+			follow(t, script+runExample, slices.Clone(env), jobsPrint, `table s3fence: created`, `newer token, number 2\nrefused: stale token 1 `,
+				`(?s)(--- PASS: TestPausedOwnerCannotWrite.*){3}`, `(?s)(--- PASS: TestDuplicateEventWritesNothing.*){3}`,
+				`(?s)(--- PASS: TestRefusals/.*){9}`)
+		})
+	}
+}
+
+// The commands accept a bucket and a table from fencetest, and never call its profile a result of the store test.
+func TestCommandsWithAnAssumedProfile(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	store := serverstest.SharedMinIONoKMS(t)
+	dynamo := serverstest.SharedDynalite(t)
+	env := []string{
+		"BUCKET=s3://" + fencetest.Bucket(t, serverstest.S3Client(store)),
+		"S3FENCE_ISSUER=dynamodb://" + fencetest.Table(t, serverstest.DynamoDBClient(dynamo)).Name(),
+	}
+	for k, v := range serverEnv(store, dynamo) {
+		env = append(env, k+"="+v)
+	}
+	script := `s3fence init --scope reports --exclusive $BUCKET/reports/ | tee out
+		s3fence init --json $BUCKET
+		echo data | s3fence put --scope $BUCKET/reports/ - $BUCKET/reports/k
+		s3fence status $BUCKET
+		$(sed -n 's/^to test it: //p' out) --quick >out
+		tail -n 1 out
+		s3fence cat $BUCKET/.s3fence/profile.json | grep -E 'limited|previous' && exit 1
+		s3fence init --quick $BUCKET`
+	followWithPath(t, os.Getenv("PATH"), script, env,
+		`(?s): not tested; its profile only assumes.*"assumed":true.*\ncreated .*replaces an assumed profile.*already proven, 20`)
 }

@@ -45,6 +45,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/localstack"
+	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/worker"
 )
 
@@ -63,7 +64,7 @@ func TestManualsHandlerTest(t *testing.T) {
 	page := readDocs(t, "docs/workers.md")
 	stamped := submatch(t, `(?s)w\.SQS\((func.*?\n\t\})\)\)`, page)
 	unstamped := strings.Replace(stamped, " + job.Stamp()", "", 1)
-	source := fmt.Sprintf(handlerTest, stamped, unstamped, submatch(t, "(?s)```go\n(func Test.*?)```", readDocs(t, "docs/reference/events.md")))
+	source := fmt.Sprintf(handlerTest, stamped, unstamped, submatch(t, "(?s)```go\n(func Test.*?)```", readDocs(t, "docs/test-your-code.md")))
 	dir := t.TempDir()
 	name := filepath.Join(dir, "handler_test.go")
 	if err := os.WriteFile(name, []byte(source), 0o600); err != nil {
