@@ -76,7 +76,7 @@ func sources(t *testing.T) map[string]string {
 	for _, name := range []string{"owner.go", "owners.go"} {
 		files[name] = strings.ReplaceAll(files[name], "s3fence.OwnForInvocation(", "own(")
 	}
-	names := regexp.MustCompile(`"(reports|s3fence)"`) // of buckets, scopes and tables
+	names := regexp.MustCompile(`"(reports|messages|s3fence)"`) // of buckets, scopes and tables
 	for _, name := range []string{"worker.go", "workers.go"} {
 		files[name] = names.ReplaceAllString(files[name], "bucket")
 	}
