@@ -109,6 +109,16 @@ func workloads(u upload, s settings) []workload {
 			},
 		},
 		{
+			name: "gateway-parts", title: fmt.Sprintf("%d MiB from the SDK in parts; CPU and peak of serve are its own", big>>20),
+			mode: "new", tree: "big", objects: 1, floor: manager,
+			contestants: append(inBothScopes(contestant{name: served, argv: tm.argv, gateway: true}), tm),
+		},
+		{
+			name: "gateway-put", title: fmt.Sprintf("%d MiB from the SDK in one PUT; CPU and peak of serve are its own", big>>20),
+			mode: "new", tree: "big", objects: 1, floor: rawLoop,
+			contestants: append(inBothScopes(contestant{name: served, argv: raw.argv, gateway: true}), raw),
+		},
+		{
 			name: "new-4k", title: fmt.Sprintf("%d x 4 KiB, new keys", small), mode: "new", tree: "4k", objects: small,
 			floor: rawLoop, contestants: most,
 			goals: []goal{
