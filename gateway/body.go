@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"sync"
 	"time"
 
 	"github.com/s3fence/s3fence/gateway/internal/wire"
@@ -69,33 +68,6 @@ func (b *Body) Read(p []byte) (int, error) {
 func (q *request) silent() bool {
 	due := q.due.Load()
 	return due != nil && !time.Now().Before(*due)
-}
-
-// reassure sends "100 Continue" once per beat after the client has sent its whole body, until stop
-// is called. Otherwise the client could time out while the body is still being uploaded to the
-// store over a slow link. The caller must not touch the response meanwhile.
-func (b *Body) reassure(beat time.Duration) (stop func()) {
-	var mu sync.Mutex
-	var timer *time.Timer
-	mu.Lock()
-	defer mu.Unlock()
-	timer = time.AfterFunc(beat, func() {
-		mu.Lock()
-		defer mu.Unlock()
-		if timer == nil {
-			return
-		}
-		timer.Reset(beat)
-		if b.q.received.Load() == b.Size() && b.q.ProtoAtLeast(1, 1) {
-			b.q.w.ResponseWriter.WriteHeader(http.StatusContinue)
-		}
-	})
-	return sync.OnceFunc(func() {
-		mu.Lock()
-		defer mu.Unlock()
-		timer.Stop()
-		timer = nil
-	})
 }
 
 // document reads a small body into memory.

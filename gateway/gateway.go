@@ -331,6 +331,9 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 			w.fail(q, g.explain(q, errPanic))
 		}
 		g.ended(r.Context(), q, w, time.Since(start))
+		if w.broken {
+			panic(http.ErrAbortHandler)
+		}
 	}()
 	if err := g.serve(w, q); err != nil {
 		if !q.silent() {

@@ -5,6 +5,7 @@ import (
 	"encoding/xml"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
 	"strconv"
 	"strings"
@@ -43,24 +44,44 @@ func (g *Gateway) uploadPart(w *writer, q *request) error {
 		return err
 	}
 	defer end()
-	if body.SHA256() != nil && g.storeChecks(ctx, q.bucket) {
-		body.LeaveSHA256()
+	// send uploads the part, and puts the headers of the response into h.
+	send := func(h http.Header) error {
+		if body.SHA256() != nil && g.storeChecks(ctx, q.bucket) {
+			body.LeaveSHA256()
+		}
+		part, err := g.sendPart(ctx, q, p, n, body, body.Size())
+		if err != nil {
+			return g.withStopError(ctx, err)
+		}
+		g.received.put(q.partName(part), received(body))
+		h.Set("ETag", s3text.Quote(part.ETag))
+		wrote(h, guard.Result{}, p.SSE)
+		for algorithm, sum := range body.Checksums() {
+			h.Set("x-amz-checksum-"+strings.ToLower(algorithm), sum)
+		}
+		return nil
 	}
+	if q.watchesSpeed() {
+		// An early 200 is safe for a part: the upload can't be completed without the part's ETag,
+		// which is sent only once the store has the part.
+		return w.slowly(g, q, func() (any, error) { return xmlSentPart{}, send(w.later) })
+	}
+	h := make(http.Header)
 	stop := body.reassure(g.beat())
 	defer stop()
-	part, err := g.sendPart(ctx, q, p, n, body, body.Size())
+	err = send(h)
 	stop()
 	if err != nil {
-		return g.withStopError(ctx, err)
+		return err
 	}
-	g.received.put(q.partName(part), received(body))
-	w.Header().Set("ETag", s3text.Quote(part.ETag))
-	wrote(w.Header(), guard.Result{}, p.SSE)
-	for algorithm, sum := range body.Checksums() {
-		w.Header().Set("x-amz-checksum-"+strings.ToLower(algorithm), sum)
-	}
+	maps.Copy(w.Header(), h)
 	w.WriteHeader(http.StatusOK)
 	return nil
+}
+
+// xmlSentPart follows the spaces of an early 200, because the SDK for C++ parses any body as XML.
+type xmlSentPart struct {
+	XMLName xml.Name `xml:"UploadPartResult"`
 }
 
 type xmlCopiedPart struct {

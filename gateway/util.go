@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"sync"
-	"time"
 )
 
 var copyBuffers = sync.Pool{New: func() any { return new([256 << 10]byte) }}
@@ -13,11 +12,4 @@ var copyBuffers = sync.Pool{New: func() any { return new([256 << 10]byte) }}
 func digest(values ...any) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%#v", values))
 	return string(sum[:16])
-}
-
-func (g *Gateway) beat() time.Duration {
-	if d := g.testBeat; d > 0 {
-		return d
-	}
-	return beat
 }

@@ -3,7 +3,6 @@ package gateway
 import (
 	"encoding/xml"
 	"io"
-	"maps"
 	"net/http"
 	"strconv"
 	"time"
@@ -18,9 +17,11 @@ type writer struct {
 	sent   int64
 	// refusal is the error that was sent, if any.
 	refusal *refusal
-	// later holds the headers that slowly's callback sets. They are lost if the response has
-	// already started.
+	// later holds the headers that slowly's callback sets. Most clients don't get them if the
+	// response has already started.
 	later http.Header
+	// broken is set if the connection must be aborted, so that the response stays incomplete.
+	broken bool
 }
 
 // WriteHeader implements http.ResponseWriter.
@@ -55,7 +56,11 @@ func (w *writer) fail(q *request, r *refusal) {
 	if r.after > 0 {
 		w.Header().Set("Retry-After", strconv.Itoa(int(r.after/time.Second)+1))
 	}
-	w.xml(r.status, xmlError{Code: r.code, Message: r.message, Reason: r.reason, Resource: q.URL.Path, RequestID: w.id}, q.Method == http.MethodHead)
+	w.xml(r.status, w.errorDocument(q, r), q.Method == http.MethodHead)
+}
+
+func (w *writer) errorDocument(q *request, r *refusal) xmlError {
+	return xmlError{Code: r.code, Message: r.message, Reason: r.reason, Resource: q.URL.Path, RequestID: w.id}
 }
 
 const (
@@ -106,64 +111,5 @@ func (w *writer) xml(status int, doc any, headOnly bool) {
 	w.WriteHeader(status)
 	if !headOnly {
 		_, _ = w.Write(b) // a client that is gone needs no response
-	}
-}
-
-// beat is how long a response may take before its header is sent, and the interval of the
-// spaces that follow. Clients time out if they receive nothing. S3 does the same.
-const beat = 20 * time.Second
-
-// slowly responds with the result of do. If do is slow, slowly sends a success status early
-// and reports any error in the body, as S3 does. SDKs check the body for errors in these
-// operations.
-func (w *writer) slowly(g *Gateway, q *request, do func() (any, error)) error {
-	type result struct {
-		doc any
-		err error
-	}
-	done := make(chan result, 1)
-	w.later = make(http.Header)
-	go func() {
-		r := result{err: errPanic}
-		defer func() {
-			if p := recover(); p != nil {
-				g.log.ErrorContext(q.Context(), "panic", "request", w.id, "panic", p)
-			}
-			done <- r
-		}()
-		r.doc, r.err = do()
-	}()
-	tick := time.NewTicker(g.beat())
-	defer tick.Stop()
-	control := http.NewResponseController(w)
-	for {
-		select {
-		case r := <-done:
-			if r.err != nil && w.status == 0 {
-				return r.err
-			}
-			if w.status == 0 {
-				maps.Copy(w.Header(), w.later)
-				w.xml(http.StatusOK, r.doc, false)
-				return nil
-			}
-			if r.err != nil {
-				e := g.explain(q, r.err)
-				w.status = e.status
-				w.code = e.code
-				w.refusal = e
-				r.doc = xmlError{Code: e.code, Message: e.message, Reason: e.reason, Resource: q.URL.Path, RequestID: w.id}
-			}
-			_ = xml.NewEncoder(w).Encode(r.doc)
-			return nil
-		case <-tick.C:
-			if w.status == 0 {
-				w.Header().Set("Content-Type", "application/xml")
-				w.WriteHeader(http.StatusOK)
-				_, _ = io.WriteString(w, xml.Header)
-			}
-			_, _ = io.WriteString(w, " ")
-			_ = control.Flush()
-		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/trickle"
 )
 
 // An Endpoint serves requests on a port. It holds S3 requests until it is opened, since a listing must
@@ -63,7 +64,7 @@ func (e *Endpoint) Listen(ctx context.Context, at Address, checkOrigin func(*htt
 	if at.tls != nil {
 		l = tls.NewListener(l, at.tls)
 	} else {
-		l = plainListener{l, sync.OnceFunc(func() { e.log.WarnContext(ctx, handshakeWarning) })}
+		l = trickle.Listener(plainListener{l, sync.OnceFunc(func() { e.log.WarnContext(ctx, handshakeWarning) })})
 	}
 	limitMemory()
 	e.URL = url

@@ -4,12 +4,18 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/trickle"
 )
 
 // pipes is a listener whose connections live on synctest's clock.
@@ -57,6 +63,41 @@ func TestHostileHeaders(t *testing.T) {
 				t.Errorf("%s: %q, want %q", name, got, tt.want)
 			}
 		})
+	}
+}
+
+// On each kind of socket, the gateway can send the first byte of a response ahead.
+func TestListenTrickles(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "off")
+	dir, err := os.MkdirTemp("", "") // the path of t.TempDir can be too long for a socket
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	addresses := map[string]string{"tcp": "127.0.0.1:0"}
+	if runtime.GOOS != "windows" {
+		addresses["unix"] = "unix:" + filepath.Join(dir, "s")
+	}
+	for network, at := range addresses {
+		e := New(slog.New(slog.DiscardHandler), false)
+		e.s3 = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			trickle.Send(r)
+			panic(http.ErrAbortHandler)
+		})
+		close(e.opened)
+		if err := e.Listen(t.Context(), Address{At: at}, nil); err != nil {
+			t.Fatal(err)
+		}
+		defer e.Close(t.Context(), 0)
+		c, err := net.Dial(network, strings.TrimPrefix(strings.TrimPrefix(e.URL, "http://"), "unix:"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
+		if got, err := io.ReadAll(c); string(got) != "H" {
+			t.Errorf("%s: %q, %v", network, got, err)
+		}
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/s3fence/s3fence/internal/trickle"
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
@@ -111,6 +112,7 @@ const (
 func newServer(h http.Handler) *http.Server {
 	return &http.Server{
 		Handler: h, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
+		ConnContext: trickle.ConnContext,
 	}
 }
 
