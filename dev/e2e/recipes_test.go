@@ -5,6 +5,7 @@ package e2e
 import (
 	"bufio"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -423,6 +424,60 @@ func TestRecipeTerraformWorkspacePrefix(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(m.dir, "begun")); err == nil {
 		t.Error("the resource was created again, so its state was not found")
 	}
+}
+
+var withProvider = flag.Bool("terraform.aws", false, "also run the Terraform recipe with the real AWS provider")
+
+// providerProject has a resource in S3. Its override keeps the provider from calling STS.
+var providerProject = map[string]string{
+	"site.tf": `terraform {
+  required_providers {
+    aws = { source = "REGISTRY/hashicorp/aws" }
+  }
+}
+resource "aws_s3_object" "page" {
+  bucket  = "bucket"
+  key     = "site/index.html"
+  content = "page"
+}`,
+	"override.tf": `provider "aws" {
+  skip_credentials_validation = true
+  skip_requesting_account_id  = true
+  s3_use_path_style           = true
+}`,
+}
+
+// The AWS provider is refused by the gateway, unless it has the recipe's endpoint.
+func TestRecipeTerraformProvider(t *testing.T) {
+	if !*withProvider {
+		t.Skip("the provider is large; ./test engines runs this test")
+	}
+	t.Parallel()
+	u := aUser(t).asAdmin()
+	plugins := installed.Client(t, "terraform-provider-aws")
+	registries, err := os.ReadDir(plugins)
+	if err != nil {
+		t.Fatal(err)
+	}
+	local := strings.NewReplacer("REGISTRY", registries[0].Name(), `"bucket"`, strconv.Quote(u.bucket), "s3://bucket/", u.url,
+		"https://s3.eu-west-1.amazonaws.com", u.minio.URL, "eu-west-1", u.minio.Region)
+	p := newTerraformProject(t)
+	p.backend = local.Replace(p.backend)
+	p.env = append(u.environ(), "TF_CLI_ARGS_init=-plugin-dir="+plugins)
+	m, script := p.machine(false), local.Replace(recipe(t, "## Terraform", "sh"))
+	for name, text := range providerProject {
+		p.write(filepath.Join(m.dir, name), local.Replace(text))
+	}
+
+	p.write(filepath.Join(m.dir, "provider.tf"), `provider "aws" {}`)
+	refused := p.apply(m, script, "monday")
+	if refused.end(1); !strings.Contains(refused.stderr(), "StatusCode: 403") {
+		t.Errorf("without the endpoint, the provider did not get 403:\n%s", refused.stderr())
+	}
+	p.write(filepath.Join(m.dir, "provider.tf"), local.Replace(recipe(t, "### The AWS provider", "hcl")))
+	p.apply(m, script, "tuesday").end(0)
+	u.run(t, 0, "^page", "cat", u.url+"site/index.html")
+	u.run(t, 0, "aws_s3_object", "cat", u.url+"state/terraform.tfstate")
 }
 
 // systemd stops a job that needs its helper process to save a checkpoint.

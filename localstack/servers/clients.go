@@ -64,6 +64,7 @@ var clients = []client{
 	{name: "duckdb-httpfs", ways: []way{fromPyPI("duckdb", "duckdb-cli==1.5.5", "duckdb-extension-httpfs==1.5.5")}},
 	{name: "jq", anywhere: true, ways: []way{fromCondaForge("jq", "jq=1.8.1")}},
 	{name: "tofu", ways: []way{fromCondaForge("tofu", "opentofu=1.11.5")}},
+	{name: "terraform-provider-aws", byName: true, ways: []way{terraformProvider("aws", "6.46.0")}},
 	{name: "aws", ways: []way{fromCondaForge("aws", "awscli=2.36.47")}},
 	{name: "aws1", ways: []way{fromPyPI("aws1", "awscli==1.45.11")}},
 	// Ignore the mc on PATH, which may be Midnight Commander.
@@ -91,7 +92,7 @@ var clients = []client{
 
 // ClientNames returns the names that [InstallClients] and [Client] know: js is a folder with
 // the AWS SDK for JavaScript, python has pandas, pyarrow and s3fs, aws is version 2, tofu is
-// OpenTofu, s3a is a folder of jars. These are pythons too: duckdb-httpfs has DuckDB's shell and
+// OpenTofu, terraform-provider-aws is a folder of plugins, s3a is a folder of jars. These are pythons too: duckdb-httpfs has DuckDB's shell and
 // its extension for S3, dataframes adds dask, polars and delta-rs, spark has PySpark and Java,
 // pytest has the tools and libraries for the Python package, airflow has Airflow and boto3,
 // aws1 has version 1 of the AWS CLI,
@@ -107,7 +108,7 @@ func ClientNames() []string {
 }
 
 // InstallClients finds or installs the named clients. If none is named, it takes all but s5cmd,
-// dataframes, restic, storage, airflow, spark, s3a, goreleaser, actionlint and the servers. It tries
+// dataframes, restic, storage, airflow, spark, s3a, goreleaser, actionlint, the provider and the servers. It tries
 // them all; the error holds each failure.
 func InstallClients(ctx context.Context, progress io.Writer, names ...string) error {
 	if len(names) == 0 {
@@ -225,6 +226,13 @@ func fromCondaForge(name string, packages ...string) way {
 			return run(exec.CommandContext(ctx, micromamba, append(args, packages...)...), tmp, progress)
 		},
 	}
+}
+
+// terraformProvider installs one of HashiCorp's providers. The client is a folder that -plugin-dir accepts.
+func terraformProvider(name, version string) way {
+	w := fromCondaForge("terraform-provider-"+name, "terraform-provider-"+name+"="+version)
+	w.path = "plugins"
+	return w
 }
 
 // fromPyPI installs packages into a virtual environment. The client is its interpreter: the
