@@ -19,7 +19,8 @@ import (
 // StatusOptions select the scopes of [Site.Status].
 type StatusOptions struct {
 	// URL is a location in the bucket whose root holds the fences. Status compares the
-	// [guard.Guard.Traces] under URL with the fences, and omits URL scopes that are unrelated to URL.
+	// [guard.Guard.Traces] under URL with the fences. If URL is a prefix, Status omits the exclusive scopes
+	// that are known to own nothing that overlaps it.
 	// Default: only the fences of exclusive scopes are read, from the roots that their counters record.
 	URL string
 	// Scope selects one scope, which needs no permission to list. Default: all scopes that have a fence
@@ -195,7 +196,7 @@ func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bo
 		}
 		for st, err := range inOrder(ctx, fresh, do) {
 			in.noteCopies(st.Fence.Exclusive)
-			if in.newest.superseded(st.Scope) && st.Fence.Exclusive == nil {
+			if in.elsewhere(st.Fence.Exclusive) || (in.newest.superseded(st.Scope) && st.Fence.Exclusive == nil) {
 				continue
 			}
 			if (err != nil || st.Scope != "") && !yield(st, err) {
@@ -273,6 +274,15 @@ func (in *inspection) wanted(scope string) bool {
 	scope = strings.Replace(scope, scopename.Later, scopename.Reserved, 1)
 	return strings.HasPrefix(scope, scopename.Head(in.folder)) || strings.HasPrefix(scopename.Head(in.folder), scope[:strings.LastIndex(scope, "/")+1]) ||
 		in.folder == in.root.Store().URL("")
+}
+
+// elsewhere reports whether a prefix is selected, and the fence f shows that its scope owns nothing that overlaps
+// that prefix. f may be nil.
+func (in *inspection) elsewhere(f *guard.ExclusiveScope) bool {
+	if f == nil || in.root == nil || in.folder == in.root.Store().URL("") {
+		return false
+	}
+	return !slices.ContainsFunc(f.Owns, func(owned string) bool { return scopename.Overlap(owned, in.folder) })
 }
 
 // inOrder applies do to 16 scopes at a time, and yields the results in the scopes' order.
