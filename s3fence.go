@@ -149,19 +149,21 @@ type Owner struct {
 func Own(ctx context.Context, client *s3.Client, scope string, opts *Options) (_ *Owner, err error) {
 	o := *cmp.Or(opts, &Options{})
 	var waits waitReport
+	var s *owner.Scope
+	at := o.site(client, scope)
 	defer func() {
 		err = waits.explain(ctx, err, scope)
 		err = withPathStyle(err, client)
 		err = withWayOut(err, o.Number != guard.Number{})
-		err = show(o.explainDenial(err, scope), scope)
+		err = explainIssuer(ctx, err, s)
+		err = show(o.explainDenial(ctx, err, scope, at, s), scope)
 	}()
 	if err := o.check(client, scope); err != nil {
 		return nil, err
 	}
-	at := o.site(client, scope)
 	waits.note = at.Note
 	at.Options.Waiting = waits.begin
-	s, err := owner.Find(ctx, at, owner.Query{Name: scope, File: o.File, Number: o.Number, Writes: s3text.IsURL(scope), Leases: true})
+	s, err = owner.Find(ctx, at, owner.Query{Name: scope, File: o.File, Number: o.Number, Writes: s3text.IsURL(scope), Leases: true})
 	if errors.Is(err, usage.Err) {
 		err = fmt.Errorf("%w: %w", guard.ErrInvalid, err)
 	}
@@ -169,7 +171,7 @@ func Own(ctx context.Context, client *s3.Client, scope string, opts *Options) (_
 		return nil, err
 	}
 	if !s.Exclusive() {
-		return nil, fmt.Errorf("%w: there is no exclusive scope %s at this issuer and root: make it first, or give the URL of a prefix", guard.ErrInvalid, scope)
+		return nil, notExclusive(ctx, s)
 	}
 	s.Outer = surrounding(ctx, at)
 	take, err := s.Plan(ctx, owner.Hold{TTL: o.TTL, Wait: o.Wait, TakeOver: o.TakeOver})
@@ -233,10 +235,13 @@ func (o Options) site(client *s3.Client, scope string) site.Site {
 		},
 		Table: func(context.Context) (issuer.ExclusiveIssuer, error) {
 			if counters == nil {
-				return nil, fmt.Errorf("%w: a named scope needs Options.Issuer, which has its counter", guard.ErrInvalid)
+				return nil, errNoIssuer
 			}
 			return counters, nil
 		},
+	}
+	if table, ok := o.Issuer.(*issuer.DynamoDB); ok {
+		s.Offer = offerWith(table)
 	}
 	owner.Identify(&s.Options, o.Label)
 	return site.New(s)

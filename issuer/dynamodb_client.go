@@ -8,29 +8,34 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// counted counts the requests that [DynamoDB] makes for an operation, and gives them [endSilence].
+// counted counts the requests that [DynamoDB] makes for an operation, and gives them [endSilence]. It adds
+// the fix to a denial.
 type counted struct{ DynamoDBAPI }
 
 // DescribeTable implements DynamoDBAPI.
 func (c counted) DescribeTable(ctx context.Context, in *dynamodb.DescribeTableInput, opts ...func(*dynamodb.Options)) (*dynamodb.DescribeTableOutput, error) {
-	return c.DynamoDBAPI.DescribeTable(ctx, in, append(opts, endSilence)...)
+	out, err := c.DynamoDBAPI.DescribeTable(ctx, in, append(opts, endSilence)...)
+	return out, withPolicy(in.TableName, err)
 }
 
 // PutItem implements DynamoDBAPI.
 func (c counted) PutItem(ctx context.Context, in *dynamodb.PutItemInput, opts ...func(*dynamodb.Options)) (*dynamodb.PutItemOutput, error) {
-	return c.DynamoDBAPI.PutItem(ctx, in, append(opts, endSilence)...)
+	out, err := c.DynamoDBAPI.PutItem(ctx, in, append(opts, endSilence)...)
+	return out, withPolicy(in.TableName, err)
 }
 
 // GetItem implements DynamoDBAPI.
 func (c counted) GetItem(ctx context.Context, in *dynamodb.GetItemInput, opts ...func(*dynamodb.Options)) (*dynamodb.GetItemOutput, error) {
 	guard.CountRequest(ctx)
-	return c.DynamoDBAPI.GetItem(ctx, in, append(opts, endSilence)...)
+	out, err := c.DynamoDBAPI.GetItem(ctx, in, append(opts, endSilence)...)
+	return out, withPolicy(in.TableName, err)
 }
 
 // UpdateItem implements DynamoDBAPI.
 func (c counted) UpdateItem(ctx context.Context, in *dynamodb.UpdateItemInput, opts ...func(*dynamodb.Options)) (*dynamodb.UpdateItemOutput, error) {
 	guard.CountRequest(ctx)
-	return c.DynamoDBAPI.UpdateItem(ctx, in, append(opts, endSilence)...)
+	out, err := c.DynamoDBAPI.UpdateItem(ctx, in, append(opts, endSilence)...)
+	return out, withPolicy(in.TableName, err)
 }
 
 // A fullClient has the optional methods too, as *dynamodb.Client does.

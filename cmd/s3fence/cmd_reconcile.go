@@ -134,6 +134,13 @@ func runReconcile(ctx context.Context, a *app, o reconcileFlags) error {
 // reconcileScope always returns a Repair, with what was found.
 func reconcileScope(ctx context.Context, a *app, o reconcileFlags) (r *admin.Repair, text string, err error) {
 	s, r, err := planRepair(ctx, a, o)
+	switch _, ofURL := scope.Bucket(s.name); {
+	case !ofURL || s.url == "" || r.Numbered || r.Left:
+	case errors.Is(err, guard.ErrNotFound):
+		scope.WarnOfUnaskedIssuer(ctx, a.configured, s.url)
+	default:
+		scope.WarnOfUnusedIssuer(ctx, a.configured, s.url)
+	}
 	switch {
 	case err != nil:
 		return r, "", repairError(err)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/sdkerr"
 	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/usage"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/s3store/policy"
@@ -30,8 +32,45 @@ func (a *app) invocation(file string) hint.Command {
 	return hint.Command{
 		Cobra: a.cmd.Command, Traits: a.cmd.traits, Args: a.args, File: file, Token: a.ownToken().forHint(), Scope: a.ownScope().forHint(),
 		Root: a.given.root.forHint(), Claimed: a.issuing.claimed, InRun: a.sequenceFile() != "", RootBucket: bucket, URLs: a.urls, ScopeAt: a.scopeAt,
-		TraitsOf: a.traitsOf, BucketNameAdvice: a.bucketNameAdvice,
+		TraitsOf: a.traitsOf, BucketNameAdvice: a.bucketNameAdvice, Shared: a.sharedScope(), SharedAt: a.sharedAt,
 	}
+}
+
+// sharedScope describes the command's scope, if that has been found and is shared.
+func (a *app) sharedScope() hint.SharedScope {
+	s := a.scope
+	if s == nil || s.Exclusive() {
+		return hint.SharedScope{}
+	}
+	return hint.SharedScope{Name: s.Name, Numbered: s.Numbered() || s.Token.Issuer().Numbered()}
+}
+
+// sharedAt is [scope.SharedAt].
+func (a *app) sharedAt(folder string) string {
+	ctx, cancel := context.WithTimeout(context.Background(), peekTimeout) // the command may be interrupted
+	defer cancel()
+	return scope.SharedAt(ctx, a.configured, folder)
+}
+
+// namedScope returns the name and the site of the command's scope, and a prefix that the command works in. The
+// name is empty if there is no scope, or if it is named after a URL.
+func (a *app) namedScope() (name string, at site.Site, folder string) {
+	name = a.ownScope().value
+	at = a.configured
+	folder = a.invocation("").Folder()
+	s := a.scope
+	if s == nil && len(a.resolved) > 0 {
+		s = a.resolved[0]
+	}
+	if s != nil {
+		name = s.Name
+		at = s.Site
+		folder = cmp.Or(s.URL, folder)
+	}
+	if _, ofURL := scope.Bucket(name); ofURL || scope.IsURL(name) {
+		name = ""
+	}
+	return name, at, folder
 }
 
 // hint prints what can be done about an error.
@@ -116,17 +155,19 @@ func (a *app) curesOf(err error) []guard.Cure {
 		if errors.Is(r, sentinel.ErrOtherEndpoint) && len(r.Cures) > 0 { // a second name for one store
 			return []guard.Cure{{Kind: hint.ProveHere, URL: r.Cures[0].URL, Root: r.Cures[0].Root}}
 		}
-		return slices.DeleteFunc(slices.Clone(r.Cures), func(c guard.Cure) bool { return c.Kind == guard.CureOwnScope && a.wasLeft(c.Scope, r.URL) })
+		return slices.DeleteFunc(a.unlessNew(slices.Clone(r.Cures)), func(c guard.Cure) bool { return c.Kind == guard.CureOwnScope && a.wasLeft(c.Scope, r.URL) })
+	case errors.As(err, &c) && errors.Is(err, sentinel.ErrNotDynamoDB):
+		return []guard.Cure{c.cure, {Kind: guard.CureEndpoint}}
 	case errors.As(err, &c):
 		return []guard.Cure{c.cure}
 	case errors.As(err, &i):
 		if !errors.Is(i, sentinel.ErrNotDynamoDB) {
-			return a.issuerCures(i.Cures)
+			return a.unlessNew(a.issuerCures(i.Cures))
 		}
 		if a.given.issuer.value != "" {
 			return []guard.Cure{{Kind: guard.CureEndpoint}}
 		}
-		return a.issuerCures([]guard.Cure{{Kind: guard.CureCountInStore}})
+		return a.issuerCures(i.Cures)
 	case errors.As(err, &l):
 		return l.Cures
 	case errors.Is(err, transfer.ErrOutdated):
@@ -143,10 +184,8 @@ func (a *app) curesOf(err error) []guard.Cure {
 		return []guard.Cure{{Kind: hint.SkipLinks}}
 	case errors.Is(err, guard.ErrDenied) && a.env.onlyS3:
 		return []guard.Cure{{Kind: hint.RealCredentials}}
-	case a.keysOfOtherStore(err):
-		return a.issuerCures([]guard.Cure{{Kind: guard.CureCountInStore}})
-	case connect.NoDynamoDB(err) && a.cmd.traits.Scope == traits.Makes:
-		return []guard.Cure{{Kind: hint.CountInBucket}}
+	case a.keysOfOtherStore(err), connect.NoDynamoDB(err) && a.cmd.traits.Scope == traits.Makes:
+		return a.issuerCures([]guard.Cure{{Kind: guard.CureEndpoint}, {Kind: guard.CureCountInStore}})
 	case connect.NoDynamoDB(err): // the scope may be in use, so a new counter won't help
 		return []guard.Cure{{Kind: hint.NameIssuer}}
 	case errors.Is(err, connect.ErrRegion):
@@ -182,6 +221,21 @@ func (a *app) issuerCures(cures []guard.Cure) (all []guard.Cure) {
 		}
 	}
 	return all
+}
+
+// unlessNew returns cures. If they offer to create the command's scope although it has a fence, it returns the
+// fixes for an existing scope instead.
+func (a *app) unlessNew(cures []guard.Cure) []guard.Cure {
+	name, at, folder := a.namedScope()
+	creates := func(c guard.Cure) bool { return c.Kind == guard.CureMakeScope || c.Kind == guard.CureMakeTable }
+	if name == "" || !slices.ContainsFunc(cures, creates) {
+		return cures
+	}
+	state, _ := scope.StateOf(context.Background(), at, bucketsOf([]string{folder})[0], name) // the command may be interrupted
+	if state.Issuer == (guard.IssuerID{}) {
+		return cures
+	}
+	return scope.NotNew(cures, name, state)
 }
 
 // peekTimeout limits the time spent reading a counter or a fence for a hint.

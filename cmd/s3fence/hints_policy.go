@@ -1,27 +1,41 @@
 package main
 
 import (
+	"cmp"
+	"context"
+
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/scopename"
 	"github.com/s3fence/s3fence/internal/sdkerr"
 )
 
-// offerPolicy prints the command for the role's policy, if err is a denial in a URL scope.
+// offerPolicy prints the command for the role's policy, if err is a denial by DynamoDB, or a writer's denial by
+// the store.
 func (a *app) offerPolicy(err error) {
 	ofWriters := a.cmd.traits.Scope == traits.TakesToken || a.cmd.traits.Scope == traits.UsesLease
-	if !sdkerr.IsDenial(err) || a.env.onlyS3 || !ofWriters {
+	byStore := sdkerr.IsDenial(err) && ofWriters && !a.env.onlyS3
+	if !byStore && !sdkerr.IsTableDenial(err) {
 		return
 	}
-	if len(a.resolved) > 0 {
-		s := a.resolved[0]
-		if _, ofURL := scopename.Bucket(s.Name); !ofURL && s.Exclusive() {
-			a.printHint(s.URL + " belongs to scope " + s.Name + ", so the role needs that scope's policy: run s3fence policy --role writer with the flags of its init")
-			return
-		}
+	role := "admin"
+	if ofWriters {
+		role = "writer"
 	}
 	h := a.invocation("")
+	name, at, folder := a.namedScope()
+	switch {
+	case name != "":
+		for _, step := range scope.PolicySteps(context.Background(), a.configured, at, name, folder, role) { // the command may be interrupted
+			a.printHint(h.Step(step))
+		}
+		return
+	case !byStore:
+		a.printHint(h.Offer(sdkerr.DenialWords, "policy", cmp.Or(folder, "s3://BUCKET"), "--role", role))
+		return
+	}
 	url := a.scopeURL()
 	if url == h.WrittenFile()+"/" || a.cmd.host.file {
 		url = sdkerr.PolicyPrefix(url)

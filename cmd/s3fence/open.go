@@ -16,6 +16,7 @@ import (
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/proof"
 	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/usage"
 	"github.com/s3fence/s3fence/issuer"
@@ -51,6 +52,9 @@ func (a *app) configure() {
 	owner.Identify(&s.Options, g.owner.value)
 	if !a.quiet && !a.json {
 		s.Note = func(line string) { fmt.Fprintf(a.stderr, "s3fence: %s\n", console.Printable(line)) }
+	}
+	s.Offer = func(words string, args []string) string {
+		return a.invocation("").Step(scope.Step{Words: words, Args: args})
 	}
 	if a.adapt != nil {
 		a.adapt(&s)

@@ -77,7 +77,11 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 	exclusive := own.token.Home() != ""
 	if e == nil {
 		if exclusive && !notes.Wrote() && !notes.Synced() {
-			a.log.WarnContext(ctx, "nothing was guarded: without --guard-s3, only s3fence commands write under the run's token, and the command's own writes bypass s3fence")
+			text := "nothing was guarded: without --guard-s3, only s3fence commands write under the run's token, and the command's own writes bypass s3fence"
+			if a.scope.URL == "" && len(own.owns) > 0 {
+				text = a.invocation("").RunByURL(text+"; to guard them, give the scope's prefix instead of its name", own.owns[0], own.token.Home())
+			}
+			a.log.WarnContext(ctx, text)
 			if succeeded {
 				a.site.Notef("%s", outsideTheRun)
 			}

@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/s3fence/s3fence/guard"
 )
 
 func TestFirstUseBelowAnInheritedNumber(t *testing.T) {
@@ -143,4 +145,28 @@ func TestForgottenNumber(t *testing.T) {
 			l.exits(0, line)
 		})
 	}
+}
+
+func TestConversionHint(t *testing.T) {
+	inHistory(t, "in place of an adoption", func(l *life) {
+		l.exits(0, "init --scope uploads")
+		l.exits(0, "put --scope uploads - s3://data/in/new")
+		_, err := l.local.Store("data").Put(l.Context(), "in/old", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("x"))})
+		l.must(err)
+		const put = "put --scope uploads - s3://data/in/old"
+		hints := hintedCommand.FindAllStringSubmatch(l.exits(13, put, "just adopted waits", "then waits 5 minutes"), -1)
+		l.exits(0, hints[len(hints)-1][2]+" --yes", "converted")
+		l.exits(0, put, "replaced")
+		l.exits(0, "put --no-wait --scope s3://data/in/ - s3://data/in/new", "(scope uploads)")
+	})
+}
+
+func TestSuccessorOfANamedScopeWithItsCounterInTheBucket(t *testing.T) {
+	inHistory(t, "needs no issuer", func(l *life) {
+		l.counters = "s3://data"
+		l.exits(0, "init --scope job --exclusive "+siteURL)
+		l.exits(0, "claim --scope job")
+		l.obey(l.exits(14, "claim --scope "+docsURL, "init --scope "+docsURL))
+		l.exits(0, "claim --scope "+docsURL)
+	})
 }

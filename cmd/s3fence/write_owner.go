@@ -168,12 +168,12 @@ func (a *app) interruptAfter(timeout time.Duration) *time.Timer {
 // suggestExclusive warns, once in a command, that a shared scope has caused a tombstone or a wait.
 func (a *app) suggestExclusive(ctx context.Context, what string) {
 	a.suggested.Do(func() {
-		a.log.WarnContext(ctx, what+"; an exclusive scope has real deletes and no such waits: give a URL as the scope, or see s3fence help init")
+		a.log.WarnContext(ctx, what+"; "+a.invocation("").Conversion())
 	})
 }
 
 // The things that suggestExclusive warns about.
 const (
 	leftTombstone = "a delete in a shared scope leaves a tombstone, which readers without s3fence see as data"
-	hadToWait     = "a write in a shared scope waits if its key recently had identical content, unless KMS encrypts it (" + storefault.KMSReaders + ")"
+	hadToWait     = "a write in a shared scope waits if its key recently had identical content or was just adopted, unless KMS encrypts it (" + storefault.KMSReaders + ")"
 )

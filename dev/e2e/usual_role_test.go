@@ -310,8 +310,8 @@ func TestDenialsNameThePolicy(t *testing.T) {
 	a.run(t, 0, "", "leave", "--yes", scope)
 	a.run(t, 0, "", append([]string{"init"}, flags...)...)
 	a.assume(t, policy)
-	a.run(t, 1, "belongs to scope both, .* policy --role writer with the flags of its init", job...)
-	_, policy, _ = runIn(t, a.env, append([]string{"policy", "--role", "writer"}, flags...)...)
+	said = a.run(t, 1, "", job...)
+	_, policy, _ = runIn(t, a.env, strings.Fields(submatch(t, `this prints.*: s3fence (policy --scope both .*)`, said))...)
 	a.assume(t, policy)
 	a.run(t, 0, "", job...)
 }

@@ -230,7 +230,7 @@ func TestLeftScopeIsFoundAndRefused(t *testing.T) {
 	if s.Name != "a" || s.Fence == nil {
 		t.Fatalf("%+v, %v", s, err)
 	}
-	w.refuses(err, guard.Refusal{Reason: guard.ErrIssuerRefuses, URL: reports, Claim: s.Fence.Claim()}, "was left", "s3fence init --scope "+reports)
+	w.refuses(err, guard.Refusal{Reason: guard.ErrIssuerRefuses, URL: reports, Claim: s.Fence.Claim()}, "was left", "s3fence init --scope NAME --exclusive "+reports)
 }
 
 // The scope of a broken fence is found, so that it can be repaired. It gives no token.

@@ -95,6 +95,13 @@ func Init(ctx context.Context, at site.Site, s Setup) error {
 // created the scope as the other kind: numbered instead of with a counter, or the reverse.
 func initOnce(ctx context.Context, at site.Site, s Setup) (raced bool, err error) {
 	m := maker{Setup: s, configured: at, at: at.For(s.Name), given: s.Stores}
+	m.Made = func(made Made) {
+		s.Made(made)
+		m.warnOfOtherBuckets(ctx, made)
+		if m.ofURL && m.found.URL != "" && !m.Numbered {
+			WarnOfUnusedIssuer(ctx, at, m.found.URL)
+		}
+	}
 	if m.Owns, err = Folders(s.Owns); err != nil {
 		return false, err
 	}

@@ -50,3 +50,16 @@ func SharedAt(ctx context.Context, at site.Site, folder string) string {
 	}
 	return ""
 }
+
+// StateOf returns what the fence of a named scope shows. Without a root or a home, it looks at the top level of
+// the bucket near. known is false if there is no place to look, or if the fence can't be read.
+func StateOf(ctx context.Context, at site.Site, near, name string) (state guard.ScopeState, known bool) {
+	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
+	defer cancel()
+	g, _ := at.RootGuard(ctx, near)
+	if g == nil {
+		return state, false
+	}
+	state, err := g.ScopeState(ctx, "", name)
+	return state, err == nil
+}

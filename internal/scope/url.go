@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 
 	"github.com/s3fence/s3fence/guard"
@@ -93,6 +94,8 @@ type survey struct {
 	rivals  []*guard.ExclusiveScope // the overlapping scopes that the user would have to leave
 	broken  error                   // why the scope's fence can't be used, if it is damaged
 	follows bool                    // a scope that was left has owned a part of the URL
+	// atIssuer, unless nil, is [countsAtIssuer] for an overlapping named scope, which may have been left.
+	atIssuer func() bool
 	// generation is the URL's newest generation that has a fence, or 0. FindLost may raise it to a generation
 	// whose fence is gone; trace then holds the evidence.
 	generation int
@@ -191,6 +194,9 @@ func (s *Scope) search(ctx context.Context, g *guard.Guard) error {
 			s.Fence = f
 		case !left:
 			s.addRival(f)
+		}
+		if _, ofURL := Bucket(f.Scope); !ofURL && !f.Issuer.Numbered() {
+			s.atIssuer = sync.OnceValue(func() bool { return countsAtIssuer(ctx, g, f) })
 		}
 		if left && !f.Date.After(f.Quiet) && s.rival == nil {
 			s.rival = f

@@ -27,9 +27,13 @@ type Step struct {
 // Repeats reports whether Args are only flags, with which to repeat the command that was refused.
 func (s Step) Repeats() bool { return s.Args != nil && strings.HasPrefix(s.Args[0], "--") }
 
+// ChangesScope reports whether the step repeats the command in another scope. Its words say which scope, so they
+// suffice for a program that has no flags.
+func (s Step) ChangesScope() bool { return s.Args != nil && s.Args[0] == "--scope" }
+
 // String returns the words, and the command as a shell reads it.
 func (s Step) String() string {
-	if s.Args == nil {
+	if s.Args == nil || s.ChangesScope() {
 		return s.Words
 	}
 	text := s.Words + ":"
@@ -83,14 +87,19 @@ func WithSteps(err error, steps ...Step) error {
 	return obstacle{err, func(bool) []Step { return steps }}
 }
 
-// initArgs returns the command that creates a scope for the URL. A root other than the bucket's top level
-// requires a named scope.
+// needsName reports whether a new scope for the URL must be a named one: because its root is not the bucket's top
+// level, or to keep the issuer of the scope that it replaces.
+func (s *Scope) needsName(numbered bool) bool {
+	return s.Home != scopename.Top(s.URL) || (!numbered && s.atIssuer != nil && s.atIssuer())
+}
+
+// initArgs returns the command that creates a scope for the URL.
 func (s *Scope) initArgs(numbered bool) []string {
 	args := []string{"init"}
 	if numbered {
 		args = append(args, "--numbered")
 	}
-	if s.Home != scopename.Top(s.URL) {
+	if s.needsName(numbered) {
 		return append(args, "--scope", "NAME", "--exclusive", s.URL)
 	}
 	return append(args, "--scope", s.URL)
@@ -98,6 +107,9 @@ func (s *Scope) initArgs(numbered bool) []string {
 
 // successor returns the step that creates a scope for a URL that had one before.
 func (s *Scope) successor(words string, numbered bool) Step {
+	if s.needsName(numbered) {
+		words += "; choose a NAME that no scope has had"
+	}
 	if numbered {
 		words += "; it refuses the numbers of earlier scopes there, so for a pipeline that restarts its numbering, add --number 0"
 	}
@@ -160,7 +172,7 @@ func pastRival(f *guard.ExclusiveScope, url, home string, made, numbered bool) (
 		steps = append(steps, Step{Words: "a prefix and one inside it can't be deployed by two pipelines, because the outer one's sync --delete removes the inner one's files; " +
 			"give each a prefix beside the other's, or let one pipeline deploy both"})
 	case strings.HasPrefix(url, theirs) && homeOf(f) == home:
-		steps = append(steps, Step{Words: "to take turns with the jobs of " + theirs + ", name that URL as the scope, to own the whole prefix, and go on writing the same keys"})
+		steps = append(steps, Step{"to take turns with the jobs of " + theirs + ", name that URL as the scope, to own the whole prefix, and go on writing the same keys", []string{"--scope", theirs}})
 	}
 	switch {
 	case below && url == scopename.Top(url):

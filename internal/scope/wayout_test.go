@@ -63,16 +63,17 @@ func TestWayPastSeveralRivals(t *testing.T) {
 		leaveA = "leave --scope a " + day
 		leaveB = "leave --scope b " + week
 		inside = "leave -r " + reports
+		byName = "init --scope NAME --exclusive " + reports // it keeps the issuer of a named rival
 	)
 	for name, c := range map[string]struct {
 		scopes []planted
 		named  string
 		steps  []string
 	}{
-		"with names":            {[]planted{{"a", "owned", day}, {"b", "owned", week}}, day, []string{leaveA, leaveB}},
-		"the second is in use":  {[]planted{{"a", "unclaimed", day}, {"b", "owned", week}}, week, []string{leaveA, leaveB}},
-		"of URLs":               {[]planted{{"", "unclaimed", day}, {"", "owned", week}, {"", "owned", year}}, week, []string{onlyAdvice, inside}},
-		"with and without name": {[]planted{{"a", "owned", day}, {"", "owned", week}}, day, []string{leaveA, onlyAdvice, inside}},
+		"with names":            {[]planted{{"a", "owned", day}, {"b", "owned", week}}, day, []string{leaveA, leaveB, byName}},
+		"the second is in use":  {[]planted{{"a", "unclaimed", day}, {"b", "owned", week}}, week, []string{leaveA, leaveB, byName}},
+		"of URLs":               {[]planted{{"", "unclaimed", day}, {"", "owned", week}, {"", "owned", year}}, week, []string{onlyAdvice, inside, initOf[false]}},
+		"with and without name": {[]planted{{"a", "owned", day}, {"", "owned", week}}, day, []string{leaveA, onlyAdvice, inside, byName}},
 	} {
 		inWorld(t, name, func(w *world) {
 			for _, p := range c.scopes {
@@ -80,14 +81,14 @@ func TestWayPastSeveralRivals(t *testing.T) {
 			}
 			err := w.firstUse(reports, false)
 			w.says(err, guard.ErrScopeMismatch, "overlaps "+c.named)
-			w.wayOutIs(err, append(c.steps, initOf[false])...)
+			w.wayOutIs(err, c.steps...)
 		})
 	}
 	inWorld(t, "the second owns another folder too", func(w *world) {
 		_, err := w.process(nil).MakeExclusive(w.Context(), "a", guard.ExclusiveOptions{Issuer: counterID, Number: 1, Owns: []string{day}})
 		w.is(err, nil)
 		w.plant(planted{"b", "owned", week})
-		w.wayOutIs(w.firstUse(reports, false), onlyAdvice, inside, leaveB, initOf[false])
+		w.wayOutIs(w.firstUse(reports, false), onlyAdvice, inside, leaveB, byName)
 	})
 }
 

@@ -4,12 +4,29 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/aws/smithy-go"
+
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/s3text"
 )
 
 // DenialWords lead to the command that prints the role's policy.
 const DenialWords = "give the role the policy that this prints (on MinIO, add --for minio)"
+
+// EitherKindWords replace [DenialWords] if the command has --exclusive, although the scope may be shared.
+const EitherKindWords = "give the role the policy that this prints (for a shared scope, leave out the word --exclusive)"
+
+// IsTableDenial reports whether err says that DynamoDB knows the credentials, and does not allow the request.
+func IsTableDenial(err error) bool {
+	op, ok := errors.AsType[*smithy.OperationError](err)
+	ofCredentials := ok && errors.As(op.Err, new(*smithy.OperationError))
+	return ok && !ofCredentials && op.Service() == "DynamoDB" && Code(op) == "AccessDeniedException"
+}
+
+// TableDenialAdvice returns the fix for a denial by DynamoDB, if only the table is known.
+func TableDenialAdvice(table string) string {
+	return EitherKindWords + ": s3fence policy --issuer " + s3text.ShellWord("dynamodb://"+table) + " --scope NAME --exclusive URL --role writer"
+}
 
 // IsDenial reports whether err says that the store knows the credentials, and does not allow the request.
 func IsDenial(err error) bool {

@@ -47,6 +47,9 @@ type Site struct {
 	Memory func(endpoint, bucket string) (guard.Memory, error)
 	// Note, unless nil, tells the user about a step that takes time, or that creates something.
 	Note func(line string)
+	// Offer, unless nil, returns words followed by the s3fence command with these arguments. It adds the flags
+	// that select the program's own issuer and store.
+	Offer func(words string, args []string) string
 	// Patience, unless nil, is the buckets' time budget for outages. While it lasts, a store test or a
 	// release that failed in an outage is restarted.
 	Patience *outage.Patience

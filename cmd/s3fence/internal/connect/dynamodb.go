@@ -88,9 +88,11 @@ func (e finalError) Unwrap() error { return e.error }
 // RetryableError tells the SDK not to retry.
 func (finalError) RetryableError() bool { return false }
 
-// NoDynamoDB reports whether a request did not reach DynamoDB, with no more specific cause.
+// NoDynamoDB reports whether a request did not reach DynamoDB, with no more specific cause. An emulator that
+// was started without DynamoDB responds with 501.
 func NoDynamoDB(err error) bool {
 	op, ok := errors.AsType[*smithy.OperationError](err)
-	return ok && op.Service() == dynamodb.ServiceID && errors.As(err, new(*smithyhttp.RequestSendError)) &&
-		!errors.Is(err, context.Canceled) && s3store.CauseOf(err) == nil
+	response, responded := errors.AsType[*smithyhttp.ResponseError](err)
+	absent := errors.As(err, new(*smithyhttp.RequestSendError)) || (responded && response.HTTPStatusCode() == http.StatusNotImplemented)
+	return ok && op.Service() == dynamodb.ServiceID && absent && !errors.Is(err, context.Canceled) && s3store.CauseOf(err) == nil
 }

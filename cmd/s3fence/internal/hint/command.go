@@ -32,7 +32,10 @@ type Command struct {
 	InRun              bool        // s3fence run has started the command
 	URLs               []string    // the URLs that the command was given; hints show them instead of the names of their scopes
 	RootBucket         string      // empty if no root is known
+	Shared             SharedScope // zero unless the command's scope is known to be shared
 
+	// SharedAt is [scope.SharedAt]. It must be set if Shared is.
+	SharedAt func(folder string) string
 	// ScopeAt asks the store for a scope that owns a prefix, or a part of it. It returns nil if it finds none.
 	ScopeAt func(folder string) *guard.ExclusiveScope
 	// BucketNameAdvice is [scope.BucketNameAdvice]. It must be set if Cobra is.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/s3store"
@@ -148,26 +149,32 @@ func (l *List) Lines(h Command, sent bool) (lines []string) {
 		}
 	}
 	for _, s := range l.steps {
-		lines = append(lines, "hint: "+h.step(s))
+		lines = append(lines, "hint: "+h.Step(s))
 	}
-	for _, line := range slices.Concat(l.then, l.advice) {
+	for _, line := range slices.Concat(l.then, h.aboutWaits(l.kinds), l.advice) {
 		lines = append(lines, "hint: "+line)
 	}
 	return lines
 }
 
-// step returns the text of one recovery step. The step's command gets this command's common flags,
+// Step returns the text of one recovery step. The step's command gets this command's common flags,
 // except --root if the step has its own.
-func (h Command) step(s scope.Step) string {
-	if s.Args == nil {
+func (h Command) Step(s scope.Step) string {
+	// Any other command would show, repair or end the other scope. An attached serve has no user who could repeat it.
+	repeatable := h.Traits.Scope == traits.TakesToken && !h.changed("attached")
+	if s.Args == nil || (s.ChangesScope() && !repeatable) {
 		return s.Words
 	}
 	if s.Repeats() {
-		replaced := strings.TrimPrefix(s.Args[0], "--")
-		return command(s.Words, h.again([]string{replaced, "wait", "take-over"}, s.Args...)) // a numbered scope has no lease
+		drop := []string{strings.TrimPrefix(s.Args[0], "--")}
+		if !s.ChangesScope() {
+			drop = append(drop, "wait", "take-over") // a numbered scope has no lease
+		}
+		return command(s.Words, h.again(drop, s.Args...))
 	}
 	if slices.Contains(s.Args, "--root") {
 		h.Args = h.again([]string{"root"})
 	}
-	return h.Offer(s.Words, s.Args[0], s.Args[1:]...)
+	path := max(1, slices.IndexFunc(s.Args, func(arg string) bool { return strings.HasPrefix(arg, "-") || scope.IsURL(arg) }))
+	return h.Offer(s.Words, strings.Join(s.Args[:path], " "), s.Args[path:]...)
 }

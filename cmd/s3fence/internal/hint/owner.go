@@ -1,6 +1,7 @@
 package hint
 
 import (
+	"cmp"
 	"path/filepath"
 	"strings"
 
@@ -126,4 +127,12 @@ func commonFolder(a, b string) (common string) {
 		}
 	}
 	return common
+}
+
+// Folder returns the prefix that the command writes under, or else the URL that it was called with, or "".
+func (h Command) Folder() string {
+	if h.Traits.Hosts == traits.Child { // the arguments belong to another program
+		return ""
+	}
+	return cmp.Or(h.writtenFolder(), h.target())
 }

@@ -106,7 +106,7 @@ var remedies = map[guard.CureKind]remedy{
 	}},
 	guard.CureNotStrict: {command: func(h Command, _ guard.Cure) []string { return h.retry([]string{"strict-etag"}) }},
 	// Without the time, so that many objects share one hint.
-	guard.CureWriteLater: {words: "let the write wait", then: Command.withoutWaits, command: func(h Command, _ guard.Cure) []string {
+	guard.CureWriteLater: {words: "let the write wait", command: func(h Command, _ guard.Cure) []string {
 		return h.retry([]string{"no-wait"})
 	}},
 	guard.CureOnePart: {flags: advice},
@@ -248,7 +248,7 @@ var remedies = map[guard.CureKind]remedy{
 	RealCredentials: {words: "s3fence talks to the store directly, but this run's credentials work only at its endpoint",
 		flags: "start s3fence run without --only-s3"},
 	NameIssuer: {words: "check that DynamoDB is reachable; if init created the counter elsewhere, name that place",
-		flags: "--issuer URL or --dynamodb-endpoint-url URL"},
+		flags: "--issuer URL, --dynamodb-endpoint-url URL or AWS_ENDPOINT_URL_DYNAMODB"},
 	WriterScope: {words: "name the scopes that the writer takes tokens from, such as the URL that it runs with", flags: "--scope SCOPE", command: func(h Command, _ guard.Cure) []string {
 		if _, prefix, _ := s3text.ParseURL(h.target()); prefix == "" {
 			return nil
@@ -265,11 +265,6 @@ var remedies = map[guard.CureKind]remedy{
 	Help: {words: "see the command's arguments and examples", command: func(h Command, _ guard.Cure) []string {
 		return append([]string{"help"}, h.path()...)
 	}},
-}
-
-// withoutWaits follows the hint for a write that must wait.
-func (Command) withoutWaits() (words string, args []string) {
-	return "no write waits if its scope is a URL: --scope s3://BUCKET/PREFIX/; for a prefix that this scope has written, convert the scope instead, as s3fence help init says", nil
 }
 
 // Kinds returns the kinds of fix that have a hint.
@@ -289,7 +284,11 @@ var WalkFlags = []string{"include", "exclude", "exclude-from", "follow-symlinks"
 // ForClient formats a fix for a gateway's client. It is never a command: the client must not see the
 // arguments of this process.
 func ForClient(c guard.Cure) string {
-	return withFlags(c.String(), strings.Replace(remedies[c.Kind].flags, "--scope SCOPE", "--scope "+cmp.Or(c.Scope, "SCOPE"), 1))
+	text := withFlags(c.String(), strings.Replace(remedies[c.Kind].flags, "--scope SCOPE", "--scope "+cmp.Or(c.Scope, "SCOPE"), 1))
+	if c.Kind == guard.CureAdoptOnWrite {
+		text += "; " + waitAfterAdoption + "; " + anyExclusive
+	}
+	return text
 }
 
 // Outside tells a gateway's client what its exclusive scope owns. then is appended to the fix. steps

@@ -1,0 +1,74 @@
+package hint
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/scopename"
+)
+
+// A SharedScope is the shared scope in which a command writes.
+type SharedScope struct {
+	Name     string
+	Numbered bool
+}
+
+const (
+	waitAfterAdoption = "without SSE-KMS, the first write over a small object that was just adopted waits for up to 8 minutes"
+	noWaits           = "an exclusive scope has real deletes, and needs neither adoption nor these waits"
+	anyExclusive      = noWaits + ": see --exclusive in s3fence help init"
+)
+
+// aboutWaits returns the lines that follow the fixes of these kinds in a shared scope, if one of the fixes
+// involves a wait.
+func (h Command) aboutWaits(kinds []guard.CureKind) []string {
+	adopts := func(k guard.CureKind) bool {
+		return k == guard.CureAdopt || k == guard.CureRecover || k == guard.CureTakeOver
+	}
+	switch {
+	case h.Shared.Name == "" || h.downloads():
+	case slices.ContainsFunc(kinds, adopts):
+		return []string{waitAfterAdoption, h.newOrConverted()}
+	case slices.Contains(kinds, guard.CureWriteLater):
+		return []string{h.Conversion()}
+	}
+	return nil
+}
+
+// newOrConverted offers a new exclusive scope for the written prefix, unless a shared scope has objects there. A
+// new scope could not replace those, but otherwise it is the better fix, because a conversion has a wait too.
+func (h Command) newOrConverted() string {
+	folder := ownableFolder(h.writtenFolder())
+	if folder == "" || h.Shared.Numbered || h.SharedAt(folder) != "" {
+		return h.Conversion()
+	}
+	if h.ScopeAt(folder) != nil || h.BucketNameAdvice(folder) != "" {
+		return anyExclusive
+	}
+	return h.Offer(noWaits+"; if "+folder+" can have one owner at a time, choose a NAME for its scope, and then write with --scope "+folder,
+		"init", "--scope", "NAME", "--exclusive", folder)
+}
+
+// Conversion offers to make the command's shared scope exclusive, which keeps its counter where it is.
+func (h Command) Conversion() string {
+	if h.Shared.Name == "" || h.Shared.Numbered {
+		return anyExclusive
+	}
+	written := h.writtenFolder()
+	args := []string{"--scope", h.Shared.Name, "--exclusive", cmp.Or(ownableFolder(written), "s3://BUCKET/PREFIX/")}
+	if !h.Root.Given { // init must be told where the writers look for the fence
+		args = append(args, "--root", cmp.Or(scopename.Top(written), "s3://BUCKET/"))
+	}
+	return h.Offer(noWaits+"; if one owner at a time is enough, stop the scope's writers and convert it permanently, with one --exclusive for each prefix that it writes; "+
+		"its first owner then waits 5 minutes (15 on MinIO)", "init", args...)
+}
+
+// RunByURL offers to repeat a run with the URL of its named scope, which has its fence under home.
+func (h Command) RunByURL(words, url, home string) string {
+	args := []string{url}
+	if home != scopename.Top(url) && !h.Root.Given {
+		args = append(args, "--root", home)
+	}
+	return command(words, h.again([]string{"scope"}, args...))
+}

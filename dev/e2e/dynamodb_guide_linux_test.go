@@ -1,0 +1,77 @@
+package e2e
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/s3fence/s3fence"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
+)
+
+// dynamoDBGuide returns the blocks of commands in the section "Tokens from DynamoDB".
+func dynamoDBGuide(t *testing.T) (setUp, jobs, policy, move string) {
+	t.Helper()
+	_, section, _ := strings.Cut(readDocs(t, "docs/stores.md"), "\n## Tokens from DynamoDB\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1)
+	if len(blocks) != 4 {
+		t.Fatalf("the section has %d blocks of commands", len(blocks))
+	}
+	return blocks[0][1], blocks[1][1], blocks[2][1], blocks[3][1]
+}
+
+// guideFiles creates the files that the guide's jobs need.
+const guideFiles = `mkdir out; echo same | tee report.csv out/a.csv
+printf '#!/bin/sh\necho same | aws s3 cp - s3://bucket/reports/job.csv\n' >job.sh; chmod +x job.sh`
+
+// The guide's jobs get their tokens from the table, with no more than the printed policy. Neither an existing
+// object nor identical content makes them wait.
+func TestDynamoDBGuide(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	setUp, jobs, policy, _ := dynamoDBGuide(t)
+	for name, variable := range map[string]string{"s3fence": "", "tokens": "dynamodb://tokens"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a := aTableAccount(t)
+			a.user = a.with("S3FENCE_ISSUER", variable)
+			followAs(t, a.user, []string{"echo before | aws s3 cp - s3://bucket/reports/report.csv", setUp})
+
+			a.assume(t, a.paste(t, "s3fence policy --scope "+a.url+"reports/ --role writer"))
+			a.run(t, 1, "AccessDenied", "run", a.url+"reports/", "--", "true")
+
+			a.assume(t, a.paste(t, strings.ReplaceAll(policy, "s3://bucket/", a.url)))
+			followAs(t, a.user, []string{
+				guideFiles, jobs,
+				"for n in 1 2; do s3fence put --no-wait --scope s3://bucket/reports/ report.csv s3://bucket/reports/report.csv; done",
+			}, `report.csv: token 5 \(scope reports\)`)
+			a.inPython(t, a.url+"reports/", "")
+			table := a.table(t, name)
+			if err := a.own(t, a.url+"reports/", &s3fence.Options{Issuer: table}); err != nil {
+				t.Fatal(err)
+			}
+			if _, last, err := table.Peek(t.Context(), "reports"); last != 7 || err != nil {
+				t.Errorf("the table has issued %d tokens, want 7: %v", last, err)
+			}
+		})
+	}
+}
+
+// A URL that is in use moves to DynamoDB, a mistyped URL gets a scope of its own, and a build number is refused.
+func TestDynamoDBGuideExceptions(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	setUp, jobs, _, move := dynamoDBGuide(t)
+	followAs(t, anUploader(t), []string{
+		guideFiles, jobs,
+		"old=$(s3fence token issue --scope s3://bucket/reports/)",
+		strings.TrimSpace(setUp) + " && exit 1 || test $? = 14",
+		move, jobs,
+		"s3fence put --token $old report.csv s3://bucket/reports/late.csv && exit 1",
+
+		"s3fence run s3://bucket/reprots/ -- true",
+		"aws s3 ls --recursive s3://bucket/.s3fence/counters/ | grep /reprots/",
+		"s3fence sync --number 7 out s3://bucket/reports/ && exit 1 || test $? = 14", // as the action does
+	}, `replaced \S+/report.csv: token 2 \(scope reports\)`, `reprots/ is now a scope`)
+}

@@ -1,0 +1,484 @@
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/s3fence/s3fence"
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/issuer"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/s3store/policy/policytest"
+)
+
+// These tests follow each message on the way to tokens from DynamoDB, and then repeat the user's task.
+
+const anyRequest = `{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": ["*"], "Resource": ["*"]}]}`
+
+// aTableAccount is an account that also has a DynamoDB without tables, which enforces the role's policy too. The
+// role starts with every permission.
+func aTableAccount(t *testing.T) account {
+	t.Helper()
+	a := anAccount(t, "us-east-1")
+	a.assume(t, anyRequest)
+	through := proxyTo(t, serverstest.Dynalite(t, nil).URL)
+	a.user = a.with("AWS_ENDPOINT_URL_DYNAMODB", listenWith(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body) // a cancelled request is denied
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		var in struct {
+			TableName string
+			Key       map[string]struct{ S string }
+		}
+		_ = json.Unmarshal(body, &in)
+		_, operation, _ := strings.Cut(r.Header.Get("X-Amz-Target"), ".")
+		asked := policytest.Request{Action: "dynamodb:" + operation, Resource: "arn:aws:dynamodb:us-east-1:111122223333:table/" + in.TableName}
+		if in.Key != nil {
+			asked.Context = map[string][]string{"dynamodb:LeadingKeys": {in.Key["scope"].S}}
+		}
+		if d, _ := policytest.Decide(asked, a.role.Load()); d != policytest.Allowed {
+			w.WriteHeader(http.StatusBadRequest)
+			fmt.Fprintf(w, `{"__type": "com.amazon.coral.service#AccessDeniedException", "Message": "User is not authorized to perform: %s"}`, asked.Action)
+			return
+		}
+		through.ServeHTTP(w, r)
+	})))
+	return a
+}
+
+// withReports returns a table account that has run the guide's set-up, and the URL of its prefix.
+func withReports(t *testing.T) (a account, url string) {
+	t.Helper()
+	a = aTableAccount(t)
+	url = a.url + "reports/"
+	lacks(t, a.run(t, 0, "created", "init", "--scope", "reports", "--exclusive", url), "warning")
+	return a, url
+}
+
+func tablesAt(endpoint string) *dynamodb.Client {
+	return dynamodb.New(dynamodb.Options{Region: "us-east-1", BaseEndpoint: &endpoint, Credentials: credentials.NewStaticCredentialsProvider("test", "test", "")})
+}
+
+func (a account) table(t *testing.T, name string) *issuer.DynamoDB {
+	t.Helper()
+	table, err := issuer.OpenDynamoDB(t.Context(), tablesAt(a.env["AWS_ENDPOINT_URL_DYNAMODB"]), name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return table
+}
+
+// own writes reports/go as a Go program.
+func (a account) own(t *testing.T, scope string, o *s3fence.Options) error {
+	t.Helper()
+	return s3fence.OwnForInvocation(t.Context(), serverstest.S3Client(a.front), scope, o, func(ctx context.Context, guarded *s3.Client) error {
+		_, err := guarded.PutObject(ctx, &s3.PutObjectInput{Bucket: &a.bucket, Key: new("reports/go"), Body: strings.NewReader("x")})
+		return err
+	})
+}
+
+// paste runs a command line in a shell, confirms what it would ask, and returns its standard output.
+func (a account) paste(t *testing.T, line string) string {
+	t.Helper()
+	line = regexp.MustCompile(`^s3fence (leave|token reconcile)`).ReplaceAllString(line, "$0 --yes")
+	cmd := exec.CommandContext(t.Context(), "bash", "-c", line)
+	cmd.Env = append(a.environ(), "PATH="+filepath.Dir(exe())+":/usr/bin:/bin", "HOME="+t.TempDir())
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	t.Logf("%s\n%.500s%s", line, out, &stderr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(out)
+}
+
+// offered returns the command lines in a message. It must have n.
+func offered(t *testing.T, said any, n int) (lines []string) {
+	t.Helper()
+	for _, m := range regexp.MustCompile(`(?m): (s3fence (?:policy|init|leave|run|put|token|adopt) [^;\n]*)`).FindAllStringSubmatch(fmt.Sprint(said), -1) {
+		lines = append(lines, m[1])
+	}
+	if len(lines) != n {
+		t.Fatalf("%d commands, want %d, in: %v", len(lines), n, said)
+	}
+	return lines
+}
+
+// pasteAll runs the n commands in a message.
+func (a account) pasteAll(t *testing.T, said any, n int) {
+	t.Helper()
+	for _, line := range offered(t, said, n) {
+		a.paste(t, line)
+	}
+}
+
+func lacks(t *testing.T, said, pattern string) {
+	t.Helper()
+	if regexp.MustCompile(pattern).MatchString(said) {
+		t.Errorf("%q is in:\n%s", pattern, said)
+	}
+}
+
+func upload(scope, url string, flags ...string) []string {
+	return slices.Concat([]string{"put", "--no-wait", "--scope", scope}, flags, []string{"main_test.go", url})
+}
+
+// writersOf returns commands that take a token for the prefix at url.
+func writersOf(t *testing.T, url string) [][]string {
+	t.Helper()
+	return [][]string{
+		upload(url, url+"k"),
+		{"run", url, "--", "true"},
+		{"sync", "--scope", url, folderOf(t, map[string][]byte{"a": {1}}), url},
+	}
+}
+
+// inPython enters a block that owns url. It must raise an error that matches says, or none if says is empty.
+func (a account) inPython(t *testing.T, url, says string) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), installed.Client(t, "python"), "-B", "-c", "import s3fence, sys\nwith s3fence.guard(sys.argv[1]): pass", url)
+	cmd.Env = append(a.environ(), "PYTHONPATH=../../python/src", "PATH="+filepath.Dir(exe()))
+	out, err := cmd.CombinedOutput()
+	if (err == nil) != (says == "") || !regexp.MustCompile(says).Match(out) {
+		t.Fatalf("Python ends with %v, want %q:\n%s", err, says, out)
+	}
+	return string(out)
+}
+
+// inTable checks that an upload succeeds, in a scope whose counter is in the default table.
+func (a account) inTable(t *testing.T, url, name string) {
+	t.Helper()
+	a.run(t, 0, `\(scope `+name+`\)`, upload(url, url+"k")...)
+	if _, last, err := a.table(t, "s3fence").Peek(t.Context(), name); last == 0 || err != nil {
+		t.Errorf("scope %s is at %d in the table: %v", name, last, err)
+	}
+}
+
+func TestOnlyTheGeneralEndpointIsSet(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	a, url := withReports(t)
+	const first = `\A[^\n]*\ns3fence: hint: [^\n]*AWS_ENDPOINT_URL_DYNAMODB\n`
+	unset := a
+	unset.user = a.with("AWS_ENDPOINT_URL_DYNAMODB", "", "AWS_ENDPOINT_URL", a.minio.URL, "S3FENCE_NO_PROOF", "1")
+	setUp := []string{"init", "--scope", "reports", "--exclusive", url}
+	for _, args := range append(writersOf(t, url), setUp) {
+		unset.run(t, 18, first, args...)
+	}
+	unset.inPython(t, url, "hint: .*AWS_ENDPOINT_URL_DYNAMODB")
+	unset.run(t, 1, "hint: .*AWS_ENDPOINT_URL_DYNAMODB", "status", url)
+	unset.run(t, 18, "hint: .*AWS_ENDPOINT_URL_DYNAMODB", "status")
+	if _, err := issuer.OpenDynamoDB(t.Context(), tablesAt(a.minio.URL), "s3fence"); !strings.Contains(fmt.Sprint(err), "AWS_ENDPOINT_URL_DYNAMODB") {
+		t.Errorf("in Go: %v", err)
+	}
+
+	onlyS3 := a.with("AWS_ENDPOINT_URL_DYNAMODB", listenWith(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"__type": "InternalFailure", "message": "Service 'dynamodb' is not enabled."}`, http.StatusNotImplemented) // as LocalStack
+	})))
+	onlyS3.run(t, 1, first, setUp...)
+	onlyS3.run(t, 1, first, upload(url, url+"k")...)
+	a.inTable(t, url, "reports")
+}
+
+func TestDynamoDBDenies(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	a, url := withReports(t)
+	a.run(t, 0, "", "init", "--issuer", "dynamodb://other", "--scope", "uploads")
+	table := a.table(t, "s3fence")
+	onlyS3 := a.usualRole([]string{""})
+	for _, args := range append(writersOf(t, url),
+		upload("reports", url+"k"),
+		upload("uploads", a.url+"in/k", "--issuer", "dynamodb://other"),
+		[]string{"lease", "show", url},
+		[]string{"status", url},
+		[]string{"init", "--scope", "second", "--exclusive", a.url + "second/", a.url},
+	) {
+		a.assume(t, onlyS3)
+		said := a.run(t, 1, "AccessDeniedException", args...)
+		a.assume(t, a.paste(t, offered(t, said, 1)[0]))
+		a.run(t, 0, "", args...)
+	}
+
+	a.assume(t, onlyS3)
+	a.assume(t, a.paste(t, offered(t, a.inPython(t, url, "AccessDeniedException"), 1)[0]))
+	a.inPython(t, url, "")
+
+	filled := strings.NewReplacer("NAME", "reports", " URL", " "+url)
+	byName := []string{"run", "--scope", "reports", "--guard-s3", "--", "true"}
+	a.assume(t, onlyS3)
+	a.assume(t, a.paste(t, filled.Replace(offered(t, a.run(t, 1, "for a shared scope", byName...), 1)[0])))
+	a.run(t, 0, "", byName...)
+
+	a.assume(t, onlyS3)
+	_, err := issuer.OpenDynamoDB(t.Context(), tablesAt(a.env["AWS_ENDPOINT_URL_DYNAMODB"]), "s3fence")
+	general := filled.Replace(offered(t, err, 1)[0])
+	exact := offered(t, a.own(t, url, &s3fence.Options{Issuer: table}), 1)[0]
+	for _, line := range []string{general, exact} {
+		a.assume(t, a.paste(t, line))
+		if err := a.own(t, url, &s3fence.Options{Issuer: a.table(t, "s3fence")}); err != nil {
+			t.Errorf("after %s: %v", line, err)
+		}
+	}
+}
+
+func TestPolicyOfTheURLAtANamedScope(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	a, url := withReports(t)
+	o := &s3fence.Options{Issuer: a.table(t, "s3fence")}
+	args := []string{"policy", "--scope", url, "--role", "writer"}
+	note := regexp.MustCompile(`note: .*named scope.* replace (--scope \S+) with (.*)`)
+	a.run(t, 0, note.String(), append(args, "--format", "terraform")...)
+	_, ofURL, notes := runIn(t, a.env, args...)
+	change := note.FindStringSubmatch(notes)
+	if change == nil {
+		t.Fatalf("no note in: %s", notes)
+	}
+	named := strings.Replace(strings.Join(args, " "), change[1], strings.Replace(change[2], "NAME", "reports", 1), 1)
+	lacks(t, a.run(t, 0, "", strings.Fields(named)...), "named scope")
+	a.assume(t, a.paste(t, "s3fence "+named))
+	a.inTable(t, url, "reports")
+
+	// The second role has the table too, so it is the store that denies it.
+	withTable := strings.Replace(ofURL, `"Statement": [`, `"Statement": [{"Effect": "Allow", "Action": ["dynamodb:*"], "Resource": ["*"]},`, 1)
+	for _, role := range []string{ofURL, withTable} {
+		for _, scope := range []string{url, "reports"} {
+			a.assume(t, role)
+			line := offered(t, a.own(t, scope, o), 1)[0]
+			a.assume(t, a.paste(t, strings.Replace(line, " URL", " "+url, 1)))
+			if err := a.own(t, scope, o); err != nil {
+				t.Errorf("after %s: %v", line, err)
+			}
+		}
+	}
+}
+
+func TestOwnWithoutTheIssuer(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	a, url := withReports(t)
+	for _, scope := range []string{url, "reports"} {
+		if err := a.own(t, scope, nil); !errors.Is(err, guard.ErrInvalid) || !regexp.MustCompile(`scope reports: .*Options.Issuer`).MatchString(err.Error()) {
+			t.Errorf("%s: %v", scope, err)
+		}
+		if err := a.own(t, scope, &s3fence.Options{Issuer: a.table(t, "s3fence")}); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestFenceWithTheWrongTable(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	a, url := withReports(t)
+	a.inTable(t, url, "reports")
+	const asNew = `is new|--exclusive`
+	wrong := a
+	wrong.user = a.with("S3FENCE_ISSUER", "dynamodb://other")
+	commands := append(writersOf(t, url), upload("reports", url+"k"), []string{"lease", "show", url})
+	said := wrong.run(t, 18, "(?s)does not exist.*kept elsewhere.*create the table.*reconcile", commands[1]...)
+	lacks(t, said, asNew)
+	wrong.paste(t, submatch(t, `create the table other: (.*)`, said))
+	for _, args := range commands {
+		lacks(t, wrong.run(t, 18, "(?s)kept elsewhere.*reconcile", args...), asNew)
+	}
+	lacks(t, wrong.inPython(t, url, "(?s)kept elsewhere.*reconcile"), asNew)
+	for _, scope := range []string{url, "reports"} {
+		err := a.own(t, scope, &s3fence.Options{Issuer: a.table(t, "other"), Root: a.url})
+		lacks(t, offered(t, err, 1)[0], "init")
+		if e, ok := errors.AsType[*issuer.Error](err); ok && slices.ContainsFunc(e.Cures, func(c guard.Cure) bool { return c.Kind == guard.CureMakeScope }) {
+			t.Errorf("%s: the fixes are %v", scope, e.Cures)
+		}
+	}
+	a.inTable(t, url, "reports") // the first fix
+
+	wrong.paste(t, submatch(t, `: (s3fence token reconcile .*)`, said)) // the second, as if the first table were gone
+	wrong.run(t, 0, "replaced", commands[0]...)
+	a.run(t, 0, "", "init", "--issuer", "dynamodb://third")
+	third := &s3fence.Options{Issuer: a.table(t, "third")}
+	a.pasteAll(t, a.own(t, url, third), 1)
+	if err := a.own(t, url, third); err != nil {
+		t.Error(err)
+	}
+
+	a.run(t, 18, "is new", upload("never-made", a.url+"in/k")...)
+	a.paste(t, strings.Replace(offered(t, a.own(t, "never-made", third), 1)[0], " URL", " "+a.url+"in/", 1))
+	a.run(t, 0, "scope never-made", upload(a.url+"in/", a.url+"in/k", "--issuer", "dynamodb://third")...)
+}
+
+func TestIssuerWithAURLScope(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	a := aTableAccount(t)
+	const ignored = "warning: the given issuer is ignored"
+	for _, command := range []string{"init", "token reconcile --yes"} {
+		name := strings.Fields(command)[0]
+		url := a.url + name + "/"
+		lacks(t, a.run(t, 0, "", "init", "--scope", url), ignored)
+		a.run(t, 0, "", upload(url, url+"k")...)
+		said := a.run(t, 0, ignored, append(strings.Fields(command), "--issuer", "dynamodb://s3fence", "--scope", url)...)
+		a.pasteAll(t, strings.ReplaceAll(said, "NAME", name), 2)
+		a.inTable(t, url, name)
+		lacks(t, a.run(t, 0, "", append(strings.Fields(command), "--issuer", "dynamodb://s3fence", "--scope", url)...), ignored)
+	}
+	lacks(t, a.run(t, 0, "", "init", "--numbered", "--issuer", "dynamodb://s3fence", "--scope", a.url+"site/"), ignored)
+}
+
+// After the loss of .s3fence/, the URL no longer leads to the named scope.
+func TestReconcileTheURLOfALostNamedScope(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	a, url := withReports(t)
+	a.inTable(t, url, "reports")
+	for _, key := range []string{guard.ScopeFenceKey("", "reports"), guard.ScopeKey("", "claims", "reports")} {
+		if _, err := serverstest.S3Client(a.minio).DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &a.bucket, Key: &key}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	a.run(t, 14, `\A.*\n.*hint: .* token reconcile --scope reports`, upload(url, url+"k")...)
+	fixes := func(url string) []string {
+		return offered(t, a.run(t, 1, "issuer is ignored", "token", "reconcile", "--yes", "--issuer", "dynamodb://s3fence", "--scope", url), 2)
+	}
+	a.paste(t, strings.Replace(fixes(url)[0], "NAME", "reports", 1))
+	a.run(t, 0, `(?s)^reports: exclusive.*nothing`, "status", url) // its next owner waits for minutes
+
+	a.paste(t, fixes(a.url + "new/")[1])
+	a.inTable(t, a.url+"new/", "NAME")
+}
+
+func TestSetUpRepeatedForStaging(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	a := aTableAccount(t)
+	a.user = a.with("S3FENCE_NO_PROOF", "1")
+	id := strings.ToLower(rand.Text()[:5]) // with long names, a policy for two buckets is too large
+	makeBuckets(t, a.minio, "p"+id, "s"+id)
+	url := "s3://p" + id + "/reports/"
+	staging := "s3://s" + id + "/reports/"
+	for range 2 {
+		lacks(t, a.run(t, 0, "", "init", "--scope", "reports", "--exclusive", url), "warning")
+	}
+	a.inTable(t, url, "reports")
+	said := a.run(t, 0, "warning: scope reports also owns "+url, "init", "--scope", "reports", "--exclusive", staging)
+	lacks(t, a.run(t, 0, "", "init", "--scope", "reports", "--exclusive", url, "--exclusive", staging), "warning")
+
+	// Until then, a role needs a policy for each bucket.
+	a.assume(t, strings.Replace(anyRequest, `"*"`, `"s3:*"`, 1))
+	var all struct{ Statement []json.RawMessage }
+	for _, line := range offered(t, a.run(t, 1, "", upload(url, url+"k")...), 2) {
+		var one struct{ Statement []json.RawMessage }
+		if err := json.Unmarshal([]byte(a.paste(t, line)), &one); err != nil {
+			t.Fatal(err)
+		}
+		all.Statement = append(all.Statement, one.Statement...)
+	}
+	statements, _ := json.Marshal(all.Statement) // they have just been parsed
+	a.assume(t, `{"Version": "2012-10-17", "Statement": `+string(statements)+`}`)
+	a.inTable(t, url, "reports")
+	a.run(t, 0, "scope reports", upload(staging, staging+"k", "--root", "s3://p"+id)...)
+	a.assume(t, anyRequest)
+
+	a.pasteAll(t, said, 3)
+	a.inTable(t, url, "NAME")
+	a.paste(t, submatch(t, `: (s3fence adopt .*)`, a.run(t, 14, "", upload(staging, staging+"k")...)))
+	a.inTable(t, staging, "OTHER-NAME")
+}
+
+func TestRunByNameGuardsNothing(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	a, url := withReports(t)
+	a.run(t, 0, "", "init", "--scope", "team", "--root", a.url+"state/", "--exclusive", a.url+"team/", "--no-proof")
+	a.user = a.with(clientVariable, "1", "AWS_ENDPOINT_URL_S3", a.front.URL)
+	for name, url := range map[string]string{"reports": url, "team": a.url + "team/"} {
+		said := a.run(t, 0, "nothing was guarded.*: s3fence run "+url, "run", "--no-proof", "--scope", name, "--ttl", "1h", "--", testClient(t), "put", url+"k", "x")
+		a.pasteAll(t, regexp.MustCompile(`.*outside the run.*`).ReplaceAllString(said, ""), 1)
+		a.run(t, 0, `"scope":"`+name+`"`, "stat", "--json", url+"k")
+	}
+}
+
+func TestSharedScopeOffersAnExclusiveOne(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	a := aTableAccount(t)
+	a.run(t, 0, "", "init", "--scope", "uploads")
+	url := a.url + "old/"
+	if _, err := serverstest.S3Client(a.minio).PutObject(t.Context(), &s3.PutObjectInput{Bucket: &a.bucket, Key: new("old/k"), Body: strings.NewReader("x")}); err != nil {
+		t.Fatal(err)
+	}
+	said := a.run(t, 13, "just adopted waits for up to 8 minutes", upload("uploads", url+"k")...)
+	a.paste(t, offered(t, said, 2)[1])
+	a.inTable(t, url, "NAME")
+
+	// TestConversionHint in cmd/s3fence goes on after the first owner's wait.
+	again := upload("uploads", a.url+"in/k")
+	a.run(t, 0, "", again...)
+	a.run(t, 0, "", again...)
+	convert := offered(t, a.run(t, 15, "then waits 5 minutes", again...), 2)[1]
+	if said := a.paste(t, convert+" --yes"); !strings.Contains(said, "scope uploads: converted") {
+		t.Error(said)
+	}
+}
+
+func TestURLInsideANamedScope(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	a, url := withReports(t)
+	inside := url + "daily/"
+	a.run(t, 0, "", upload(url, inside+"k")...)
+	fixes := `(?s)hint: to take turns with the jobs of ` + url + `.*leave.*init --scope NAME --exclusive ` + inside
+	for _, args := range append(writersOf(t, inside), []string{"init", "--scope", inside}) {
+		a.run(t, 14, fixes, args...)
+	}
+	a.inPython(t, inside, fixes)
+	if err := a.own(t, inside, &s3fence.Options{Issuer: a.table(t, "s3fence")}); !strings.Contains(offered(t, err, 2)[1], "--scope NAME --exclusive "+inside) {
+		t.Error(err)
+	}
+	steps := offered(t, a.run(t, 14, "", upload(inside, inside+"k")...), 3)
+	if said := a.paste(t, steps[0]); !strings.Contains(said, "(scope reports)") {
+		t.Error(said)
+	}
+	a.paste(t, steps[1])
+	a.run(t, 18, "init --scope NAME --exclusive "+url+"\n", upload(url, url+"k")...)
+	a.run(t, 14, regexp.QuoteMeta(steps[2])+"\n", upload(inside, inside+"k")...)
+	a.paste(t, steps[2])
+	a.inTable(t, inside, "NAME")
+}
+
+func TestStatusOfAPrefixAmongNamedScopes(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	a, url := withReports(t)
+	a.run(t, 0, "", "init", "--scope", "sibling", "--exclusive", a.url+"reports-old/")
+	a.run(t, 0, "", "init", "--scope", "foreign", "--exclusive", a.url+"foreign/", "--issuer", "dynamodb://other")
+	for _, prefix := range []string{url, url + "daily/", strings.TrimSuffix(url, "/")} {
+		lacks(t, a.run(t, 0, `(?s)^reports: .*\n1 scope `, "status", prefix), "sibling|foreign")
+	}
+	a.run(t, 1, "scope foreign", "status", a.url+"foreign/")
+	a.run(t, 1, `\n3 scopes `, "status", a.url)
+
+	// Without its fence, nothing shows what a scope owns.
+	if _, err := serverstest.S3Client(a.minio).DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &a.bucket, Key: new(guard.ScopeFenceKey("", "sibling"))}); err != nil {
+		t.Fatal(err)
+	}
+	a.run(t, 1, "scope sibling", "status", url)
+}

@@ -1,0 +1,147 @@
+package scope
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/sdkerr"
+	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/issuer"
+)
+
+// Only a named scope keeps its counter at an issuer such as DynamoDB. The fixes in this file keep it there.
+
+// namedInit returns the command that creates a named exclusive scope. name is a placeholder.
+func namedInit(name string, owns ...string) []string {
+	return append([]string{"init", "--scope", name}, exclusiveFlags(owns)...)
+}
+
+func exclusiveFlags(owns []string) (flags []string) {
+	for _, url := range owns {
+		flags = append(flags, "--exclusive", url)
+	}
+	return flags
+}
+
+// countsAtIssuer reports false if the counter of a named scope is known to be next to its fence f. Only hints call
+// it, which may be after ctx has ended.
+func countsAtIssuer(ctx context.Context, g *guard.Guard, f *guard.ExclusiveScope) bool {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), peekTimeout)
+	defer cancel()
+	root, inBucket := strings.CutPrefix(homeOf(f), g.Store().URL(""))
+	if !inBucket {
+		return true
+	}
+	_, _, err := issuer.NewS3(g.Store(), root).Peek(ctx, f.Scope)
+	return err != nil
+}
+
+// warn logs a warning, and then each step of its fix.
+func warn(ctx context.Context, at site.Site, text string, steps ...Step) {
+	at.Options.Logger.WarnContext(ctx, text)
+	for _, s := range steps {
+		at.Options.Logger.WarnContext(ctx, Offer(at, s))
+	}
+}
+
+// Offer returns the text of a step, with the flags that [site.Site.Offer] adds.
+func Offer(at site.Site, s Step) string {
+	if at.Offer == nil || s.Args == nil {
+		return s.String()
+	}
+	return at.Offer(s.Words, s.Args)
+}
+
+// WarnOfUnusedIssuer warns a user who has specified an issuer that the scope which is named after url keeps its
+// counter elsewhere. at is the site as the user has configured it.
+func WarnOfUnusedIssuer(ctx context.Context, at site.Site, url string) {
+	warnOfUnusedIssuer(ctx, at, url,
+		Step{"to use that issuer, stop the scope's jobs and end it", []string{"leave", url}},
+		Step{"then choose a NAME for a scope that owns the prefix; its jobs keep their URL", namedInit("NAME", url)})
+}
+
+// WarnOfUnaskedIssuer is [WarnOfUnusedIssuer] for a repair that has found no scope for url.
+func WarnOfUnaskedIssuer(ctx context.Context, at site.Site, url string) {
+	warnOfUnusedIssuer(ctx, at, url,
+		Step{"if a named scope owned the prefix and has lost its fence, repair it by its NAME", []string{"token", "reconcile", "--scope", "NAME", "--exclusive", url}},
+		Step{"or, if the prefix is new, choose a NAME for its scope", namedInit("NAME", url)})
+}
+
+func warnOfUnusedIssuer(ctx context.Context, at site.Site, url string, steps ...Step) {
+	if at.IssuerIsImplicit || at.Embedded || strings.TrimSuffix(at.Counters, "/")+"/" == scopename.Top(url) {
+		return
+	}
+	warn(ctx, at, "the given issuer is ignored: a scope that is created from a URL, such as "+url+", keeps its counter in the bucket, and only a named scope can use DynamoDB", steps...)
+}
+
+// warnOfOtherBuckets warns if the named scope that Init was given also owns prefixes in buckets that Init was
+// not given. That happens when one set-up script runs for two environments.
+func (m *maker) warnOfOtherBuckets(ctx context.Context, made Made) {
+	others := slices.DeleteFunc(slices.Clone(made.Owns), func(owned string) bool {
+		return slices.ContainsFunc(m.Owns, func(given string) bool { return bucketOf(given) == bucketOf(owned) })
+	})
+	if m.found.URL != "" || len(m.Owns) == 0 || len(others) == 0 {
+		return
+	}
+	theirs := slices.DeleteFunc(slices.Clone(made.Owns), func(owned string) bool { return slices.Contains(m.Owns, owned) })
+	leave := []string{"leave", "--scope", made.Name}
+	var kind []string
+	if made.Issuer.Numbered() {
+		leave = append(leave, "--root", made.Home)
+		kind = []string{"--numbered"}
+	}
+	warn(ctx, m.configured, "scope "+made.Name+" also owns "+strings.Join(others, " and ")+", in another bucket; it has one owner at a time, so the jobs of these buckets block and fence out each other",
+		Step{Words: "if they are separate environments, such as staging and production, stop their jobs and end the scope", Args: append(leave, others[0])},
+		Step{Words: "then choose a new NAME for one environment", Args: append(namedInit("NAME", theirs...), kind...)},
+		Step{Words: "and another name for the other, where a write over an object of the old scope prints how to adopt it", Args: append(namedInit("OTHER-NAME", m.Owns...), kind...)})
+}
+
+// NotNew returns the fixes for the missing counter or table of a scope that has the fence in state. It leaves out
+// the fix that treats the scope as new, because a second counter would split the scope.
+func NotNew(cures []guard.Cure, name string, state guard.ScopeState) []guard.Cure {
+	repair := guard.Cure{Kind: guard.CureReconcileGone, Scope: name}
+	if f := state.Exclusive; f != nil && len(f.Owns) > 0 {
+		repair.URL = f.Owns[0]
+	}
+	cures = slices.DeleteFunc(slices.Clone(cures), func(c guard.Cure) bool { return c.Kind == guard.CureMakeScope || c.Kind == repair.Kind })
+	return append(cures, repair)
+}
+
+// PolicySteps returns the commands that print a role's policies for a named scope, one for each bucket. folder,
+// unless empty, is a prefix that the program works in. configured is the site as the user has configured it, and
+// at is the scope's own site, as far as that is known.
+func PolicySteps(ctx context.Context, configured, at site.Site, name, folder, role string) (steps []Step) {
+	state, known := StateOf(ctx, at, bucketOf(folder), name)
+	flags := []string{"--role", role}
+	switch {
+	case state.Issuer.Numbered():
+		flags = append(flags, "--numbered")
+	case at.Counters != configured.Counters:
+		flags = append(flags, "--issuer", strings.TrimSuffix(at.Counters, "/"))
+	}
+	step := func(words string, args ...string) Step {
+		return Step{Words: words, Args: slices.Concat([]string{"policy", "--scope", name}, args, flags)}
+	}
+	f := state.Exclusive
+	switch {
+	case f == nil && known && at.Home == "":
+		return []Step{step(sdkerr.DenialWords, cmp.Or(folder, "URL"))}
+	case f == nil && at.Home == "":
+		return []Step{step(sdkerr.EitherKindWords, "--exclusive", cmp.Or(folder, "URL"))}
+	case f == nil:
+		f = &guard.ExclusiveScope{Scope: name, URL: at.Home, Owns: []string{cmp.Or(folder, "URL")}}
+	}
+	for _, url := range f.Owns {
+		top := scopename.Top(url)
+		args := exclusiveFlags(slices.DeleteFunc(slices.Clone(f.Owns), func(owned string) bool { return scopename.Top(owned) != top }))
+		if home := homeOf(f); home != top {
+			args = append(args, "--root", home)
+		}
+		steps = addSteps(steps, step(sdkerr.DenialWords, args...))
+	}
+	return steps
+}
