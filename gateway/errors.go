@@ -146,8 +146,7 @@ func (g *Gateway) explain(q *request, err error) *refusal {
 	return &r
 }
 
-// policyFor returns the hint to append to the message of a denied write, if its scope is
-// named after a URL.
+// policyFor returns the hint to append to the message of a denied write, if its scope is exclusive.
 func (g *Gateway) policyFor(q *request) string {
 	if s, ok := g.covering(q.bucket, q.key); ok && s.Session != nil {
 		if url, ok := scopename.URL(s.Session.Token().Scope(), "s3://"+q.bucket+"/"+q.key); ok {
@@ -155,6 +154,9 @@ func (g *Gateway) policyFor(q *request) string {
 				url = sdkerr.PolicyPrefix(url)
 			}
 			return ". Hint: " + sdkerr.DenialAdvice(url)
+		}
+		if tok := s.Session.Token(); tok.Home() != "" { // the gateway does not know the scope's issuer
+			return ". Hint: " + sdkerr.NamedDenialAdvice(tok.Scope())
 		}
 	}
 	return ""

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"os/exec"
 	"path/filepath"
@@ -481,4 +482,60 @@ func TestStatusOfAPrefixAmongNamedScopes(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.run(t, 1, "scope sibling", "status", url)
+}
+
+func TestIssuerAtTheFirstUse(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	a := aTableAccount(t)
+	a.run(t, 0, "", "init")
+	const ignored = "the given issuer is ignored"
+	url := a.url + "put/"
+	put := upload(url, url+"k", "--json", "--issuer", "dynamodb://s3fence")
+	said := a.run(t, 0, ignored, put...)
+	lacks(t, a.run(t, 0, "", put...), ignored)
+	a.pasteAll(t, said, 2)
+	a.inTable(t, url, "NAME")
+
+	python := a
+	python.user = a.with("S3FENCE_ISSUER", "dynamodb://s3fence")
+	if said := python.inPython(t, a.url+"python/", ""); !strings.Contains(said, ignored) {
+		t.Errorf("Python says: %s", said)
+	}
+
+	var log strings.Builder
+	url = a.url + "reports/"
+	o := &s3fence.Options{Issuer: a.table(t, "s3fence"), Logger: slog.New(slog.NewTextHandler(&log, nil))}
+	if err := a.own(t, url, o); err != nil {
+		t.Fatal(err)
+	}
+	a.pasteAll(t, strings.NewReplacer(`"`, "", "NAME", "go").Replace(log.String()), 2)
+	if err := a.own(t, url, o); err != nil {
+		t.Error(err)
+	}
+	a.inTable(t, url, "go")
+}
+
+func TestDeniedWriteInANamedScope(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	a, url := withReports(t)
+	o := &s3fence.Options{Issuer: a.table(t, "s3fence")}
+	a.assume(t, strings.Replace(a.usualRole([]string{".s3fence/"}), "[", `[{"Effect": "Allow", "Action": ["dynamodb:*"], "Resource": ["*"]},`, 1))
+	if err := a.own(t, url, o); !strings.Contains(fmt.Sprint(err), "the policy of scope reports: run s3fence policy --role writer with the flags of its init") {
+		t.Fatal(err)
+	}
+	a.assume(t, a.paste(t, "s3fence policy --role writer --scope reports --exclusive "+url))
+	if err := a.own(t, url, o); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestLeaveAllOffersANamedScope(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	a, url := withReports(t)
+	a.inTable(t, url, "reports")
+	a.paste(t, "s3fence "+submatch(t, `and run (init .*) instead`, a.run(t, 0, "", "leave", "--yes", "-r", url)))
+	a.inTable(t, url, "NAME")
 }

@@ -155,21 +155,12 @@ func (o *Owner) use(ctx context.Context) error {
 			}
 		case found.Created:
 			s.Site.Notef("%s is now a scope; s3fence keeps its state under %s%s", s.URL, found.Home, guard.OwnPrefix)
-			s.noteUnusedIssuer()
+			scope.WarnOfUnusedIssuer(ctx, s.prefix.configured, s.URL)
 		}
 		s.seen = readings{at: time.Now()}
 		s.become(ctx, found, g)
 		return nil
 	}
-}
-
-// noteUnusedIssuer tells a user who has specified an issuer that the new URL scope keeps its counter elsewhere.
-func (s *Scope) noteUnusedIssuer() {
-	at := s.prefix.configured
-	if at.IssuerIsImplicit || at.Embedded || strings.TrimSuffix(at.Counters, "/") == "s3://"+s.prefix.bucket {
-		return
-	}
-	at.Notef("its counter is in the bucket too, and not at the given issuer: only a named scope keeps its counter at an issuer such as DynamoDB")
 }
 
 // notFolder refuses the first use of a URL that looks like a file name. Its scope would keep the parent

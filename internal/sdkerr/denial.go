@@ -42,6 +42,11 @@ func DenialAdvice(url string) string {
 	return DenialWords + ": s3fence policy --scope " + s3text.ShellWord(url) + " --role writer"
 }
 
+// NamedDenialAdvice returns the fix for a denial in a named scope, if its issuer is not known.
+func NamedDenialAdvice(scope string) string {
+	return "the role needs the policy of scope " + scope + ": run s3fence policy --role writer with the flags of its init"
+}
+
 // PolicyPrefix returns the URL whose policy the owner of a file needs: that of its parent prefix. A policy
 // allows writes only below its URL, and covers the scopes there.
 func PolicyPrefix(file string) string {

@@ -72,6 +72,12 @@ func Departures(d scope.Departure, would bool) string {
 		text += unseenBuilds
 	}
 	text += "\njobs that name them are refused; after " + create + " --scope " + folder + ", a job can name that URL instead"
+	if slices.ContainsFunc(d.Ended, func(f *guard.ExclusiveScope) bool {
+		_, ofURL := scope.Bucket(f.Scope)
+		return !ofURL && !f.Issuer.Numbered()
+	}) {
+		text += "\nto keep the counter at an issuer such as DynamoDB, choose a new NAME, and run init --scope NAME --exclusive " + folder + " instead"
+	}
 	if d.Tombstones+d.Staged > 0 {
 		text += "\nremoved " + Count(d.Tombstones, "tombstone") + " and " + Count(d.Staged, "staged object")
 	}
