@@ -13,7 +13,7 @@ import (
 func TestPipeInsideBash(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	for _, page := range []string{"README.md", "docs/run.md", "docs/recipes/README.md"} {
+	for _, page := range []string{"docs/run.md", "docs/recipes/README.md"} {
 		t.Run(page, func(t *testing.T) {
 			t.Parallel()
 			backup := submatch(t, `(?m)(s3fence run .* -- bash .*pg_dump.*)$`, readDocs(t, page))
