@@ -1,4 +1,4 @@
-# The GitHub Action. docs/pipelines.md has workflows that use it, and its scripts are in action/.
+# The GitHub Action. docs/pipelines.md has workflows that use it, and its scripts are in .github/action/.
 name: s3fence sync
 description: Deploy to S3, unless a newer run of the workflow has already deployed.
 branding:
@@ -38,7 +38,7 @@ runs:
   steps:
     - id: find
       shell: bash
-      run: . "$GITHUB_ACTION_PATH/action/find.sh"
+      run: . "$GITHUB_ACTION_PATH/.github/action/find.sh"
     - id: cache
       if: steps.find.outputs.key != ''
       uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
@@ -76,4 +76,4 @@ runs:
         INPUT_OFFSET: ${{ inputs.offset }}
         INPUT_TRIGGER: ${{ github.event.workflow_run.run_number }}
       # In the step's own shell, since the runner signals no other process.
-      run: . "$GITHUB_ACTION_PATH/action/deploy.sh"
+      run: . "$GITHUB_ACTION_PATH/.github/action/deploy.sh"

@@ -50,8 +50,8 @@ func (r runner) action(want int, w workflowRun) (log, deployed string) {
 	}
 	unmarshalYAML(t, pipelineRecipe(t, cmp.Or(w.recipe, "GitHub Actions")), &workflow)
 	unmarshalYAML(t, readDocs(t, "action.yml"), &action)
-	readDocs(t, "action/find.sh") // so that a cached result depends on them
-	readDocs(t, "action/deploy.sh")
+	readDocs(t, ".github/action/find.sh") // so that a cached result depends on them
+	readDocs(t, ".github/action/deploy.sh")
 
 	values := map[string]string{"github.event.workflow_run.run_number": strings.TrimPrefix(fmt.Sprint(w.trigger), "0")}
 	value := func(name string) string {
@@ -193,7 +193,7 @@ func TestActionChoosesItsGo(t *testing.T) {
 		"older, and can't download":  {lists + "false", "toolchain=local\ngo=1.26"},
 		"too old to know toolchains": {"false", "toolchain=local\ngo=1.26"},
 	} {
-		got := r.shell(0, readDocs(t, "action/find.sh")+`sed -En '/^(toolchain|go)=/p' "$GITHUB_OUTPUT"`,
+		got := r.shell(0, readDocs(t, ".github/action/find.sh")+`sed -En '/^(toolchain|go)=/p' "$GITHUB_OUTPUT"`,
 			"GO="+c.script, "PATH="+r.dir+"/bin:/usr/bin:/bin", "GITHUB_ACTION_PATH="+r.dir,
 			"GITHUB_OUTPUT="+filepath.Join(t.TempDir(), "output"), "RUNNER_TEMP="+t.TempDir())
 		if strings.TrimSpace(got) != c.want {
@@ -213,7 +213,7 @@ func TestActionCacheKey(t *testing.T) {
 		mkdir bin; ln -s "$(type -P true)" bin/go`, "LIST="+readDocs(t, ".dockerignore"))
 	key := func() string {
 		output := filepath.Join(t.TempDir(), "output")
-		return r.shell(0, readDocs(t, "action/find.sh")+`grep ^key= "$GITHUB_OUTPUT"`,
+		return r.shell(0, readDocs(t, ".github/action/find.sh")+`grep ^key= "$GITHUB_OUTPUT"`,
 			"PATH="+r.dir+"/bin:/usr/bin:/bin", "GITHUB_ACTION_PATH="+r.dir, "GITHUB_OUTPUT="+output, "RUNNER_TEMP="+t.TempDir())
 	}
 	before := key()

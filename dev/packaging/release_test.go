@@ -57,5 +57,5 @@ func TestWorkflows(t *testing.T) {
 	newShell(clone(t), onPath(tool(t, "actionlint")), "WORKFLOW="+workflow).run(t, `
 		echo "$WORKFLOW" >.github/workflows/recipe.yml
 		actionlint
-		shellcheck action/*.sh`)
+		shellcheck .github/action/*.sh`)
 }
