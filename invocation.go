@@ -13,7 +13,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/inprocess"
 	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/sdkerr"
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
@@ -147,34 +149,32 @@ func (inv invocation) cutOff() error {
 
 // run calls work. The scope is released as soon as work returns, is cut off, or loses its ownership.
 func (inv invocation) run(o *Owner, work func(context.Context, *s3.Client) error) error {
-	o.door.cutOff = inv.cutOff
+	o.gateway.CutOff = inv.cutOff
 	ctx := context.WithoutCancel(o.ctx)
 	log := o.site.Options.Logger
 	released := make(chan struct{})
 	context.AfterFunc(o.ctx, func() {
 		defer close(released)
-		why := o.door.late()
+		why := o.gateway.Late()
 		if errors.Is(why, inv.timeout) { // work that ignores its context is killed before it gets the error
 			log.WarnContext(ctx, why.Error(), "scope", o.scope)
 		}
-		if err := o.door.stopper.StopAndRelease(ctx, why, o.held.Close); err != nil {
-			log.WarnContext(ctx, "the release failed", "scope", o.scope, "error", show(err, o.scope))
+		if err := o.gateway.StopAndRelease(ctx, why); err != nil {
+			log.WarnContext(ctx, "the release failed", "scope", o.scope, "error", inprocess.Show(err, o.scope))
 		}
 	})
 	defer func() {
 		o.closed.Store(true)
-		o.door.closed.Store(true)
-		o.held.Depose(owner.ErrClosed)
-		_ = o.door.server.Close() // closing pipes can't fail
+		o.gateway.Disconnect()
 		if !inv.await(released) {
 			log.WarnContext(ctx, "the release has not finished, so the next owner may have to wait", "scope", o.scope)
 		}
 	}()
-	if why := o.door.late(); why != nil {
+	if why := o.gateway.Late(); why != nil {
 		return stoppedError(o.scope, why, nil)
 	}
 	err := work(withoutDeadline{o.ctx}, o.Client())
-	return stoppedError(o.scope, o.door.late(), err)
+	return stoppedError(o.scope, o.gateway.Late(), err)
 }
 
 // await waits for done until the invocation must return, and reports whether done is closed.
@@ -220,9 +220,9 @@ func stoppedError(url string, why, err error) error {
 	}
 	// After a cut-off, our own release lets the next owner in, which may be handling another event.
 	if errors.Is(why, sentinel.ErrCutOff) && (errors.Is(err, ErrStale) || errors.Is(err, ErrLeaseLost)) {
-		return shownError{why, text}
+		return sdkerr.Worded(text, why)
 	}
-	return shownError{errors.Join(why, err), text}
+	return sdkerr.Worded(text, errors.Join(why, err))
 }
 
 // withoutDeadline is a context that ends with its parent, but does not say when.

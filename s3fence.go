@@ -43,6 +43,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/address"
+	"github.com/s3fence/s3fence/internal/inprocess"
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/s3text"
 	"github.com/s3fence/s3fence/internal/scope"
@@ -119,7 +120,7 @@ type Owner struct {
 	held    *owner.Owner
 	ctx     context.Context
 	session *guard.Session
-	door    *door
+	gateway *inprocess.Gateway
 	scope   string     // as passed to Own
 	site    *site.Site // a pointer keeps Owner comparable
 	closed  atomic.Bool
@@ -156,7 +157,7 @@ func Own(ctx context.Context, client *s3.Client, scope string, opts *Options) (_
 		err = withPathStyle(err, client)
 		err = withWayOut(err, o.Number != guard.Number{})
 		err = explainIssuer(ctx, err, s)
-		err = show(o.explainDenial(ctx, err, scope, at, s), scope)
+		err = inprocess.Show(o.explainDenial(ctx, err, scope, at, s), scope)
 	}()
 	if err := o.check(client, scope); err != nil {
 		return nil, err
@@ -184,7 +185,7 @@ func Own(ctx context.Context, client *s3.Client, scope string, opts *Options) (_
 	}
 	w := &Owner{scope: scope, site: &s.Site}
 	if w.held, err = s.Take(ctx, g, take); err == nil {
-		w.door, w.session, err = openDoor(ctx, client, s, w.held, scope)
+		w.gateway, w.session, err = inprocess.Open(ctx, client, s, w.held, scope)
 	}
 	if err != nil {
 		return nil, errors.Join(err, w.held.Close(ctx))
@@ -193,8 +194,8 @@ func Own(ctx context.Context, client *s3.Client, scope string, opts *Options) (_
 	w.ctx, depose = context.WithCancelCause(w.within(ctx))
 	context.AfterFunc(w.held.Context(), func() {
 		cause := context.Cause(w.held.Context())
-		depose(show(cause, scope))
-		w.door.refuse(ctx, cause)
+		depose(inprocess.Show(cause, scope))
+		w.gateway.Refuse(ctx, cause)
 	})
 	return w, nil
 }
@@ -225,7 +226,7 @@ func (o Options) site(client *s3.Client, scope string) site.Site {
 	regions := new(address.Regions)
 	s := site.Site{
 		Root: o.Root, IssuerIsImplicit: counters == nil, Embedded: o.Embedded != nil && o.Issuer == nil,
-		Options: guard.Options{Logger: cmp.Or(o.Logger, slog.New(onlyWarnings{slog.Default().Handler()}))},
+		Options: guard.Options{Logger: cmp.Or(o.Logger, inprocess.OnlyWarnings(slog.Default()))},
 		Note:    func(line string) { cmp.Or(o.Logger, slog.Default()).Info(scopename.Show(line, scope)) },
 		Bucket: func(_ context.Context, name string) (site.Bucket, error) {
 			if o.Embedded != nil {
@@ -262,7 +263,7 @@ func (o *Owner) Context() context.Context { return o.ctx }
 //
 // Presigning a URL fails with [guard.ErrUnsupported]. A call that overrides the client's endpoint fails with
 // [guard.ErrInvalid].
-func (o *Owner) Client() *s3.Client { return o.door.client }
+func (o *Owner) Client() *s3.Client { return o.gateway.Client }
 
 // Session returns the session for the bucket of the scope's first prefix. A session writes more directly than
 // [Owner.Client], and returns more detailed errors. Other processes can use the session's token to write as
@@ -280,32 +281,12 @@ func (o *Owner) Session() *guard.Session { return o.session }
 func (o *Owner) Close() error {
 	o.closed.Store(true)
 	ctx := context.WithoutCancel(o.ctx)
-	o.door.close(ctx)
+	o.gateway.Close(ctx)
 	err := o.held.Close(ctx)
 	if cause := context.Cause(o.held.Context()); !errors.Is(cause, owner.ErrClosed) {
 		err = errors.Join(cause, err)
 	}
-	return show(err, o.scope)
-}
-
-// shownError replaces the text of an error, for example to show URLs instead of the internal names
-// of their scopes.
-type shownError struct {
-	error
-	text string
-}
-
-func (e shownError) Error() string { return e.text }
-func (e shownError) Unwrap() error { return e.error }
-
-func show(err error, url string) error {
-	if err == nil {
-		return nil
-	}
-	if text := scopename.Show(err.Error(), url); text != err.Error() {
-		return shownError{err, text}
-	}
-	return err
+	return inprocess.Show(err, o.scope)
 }
 
 // withWayOut adds a hint to a refusal, if there is an option or a series of commands that resolves it.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/sdkerr"
 )
 
 // A waitReport tells the user why an owner waits for requests that may still be applied.
@@ -28,8 +29,8 @@ func (r *waitReport) explain(ctx context.Context, err error, scope string) error
 	cut, waited := errors.AsType[*guard.WaitError](err)
 	switch w := r.last.Load(); {
 	case waited && w != nil:
-		return shownError{err, fmt.Sprintf("own %s: %v while waiting: %s; nothing was written, so try again from %s",
-			scope, cut.Err, w.Why, owner.TimeOfDay(cut.PossibleFrom))}
+		return sdkerr.Worded(fmt.Sprintf("own %s: %v while waiting: %s; nothing was written, so try again from %s",
+			scope, cut.Err, w.Why, owner.TimeOfDay(cut.PossibleFrom)), err)
 	case err != nil && errors.Is(err, ctx.Err()):
 		return fmt.Errorf("own %s: %w", scope, err)
 	}

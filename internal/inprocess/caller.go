@@ -1,4 +1,4 @@
-package s3fence
+package inprocess
 
 import (
 	"context"
@@ -15,10 +15,10 @@ import (
 )
 
 // This file applies the middleware of the caller's own client, and the values of each call's context, to the
-// calls of [Owner.Client].
+// calls of [Gateway.Client].
 //
 // The Guard sends writes and listings with the caller's client, so the middleware sees those requests there.
-// The gateway forwards other reads without the SDK, so for those the middleware runs in Owner.Client instead.
+// The gateway forwards other reads without the SDK, so for those the middleware runs in [Gateway.Client] instead.
 // No request passes through it twice.
 
 // forReads returns an API option that applies options only to the reads that the gateway forwards.

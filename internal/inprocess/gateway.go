@@ -1,10 +1,11 @@
-package s3fence
+// Package inprocess is the plumbing of s3fence.Owner.Client: an S3 client whose requests go to a gateway in the
+// same process.
+package inprocess
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
@@ -26,35 +27,36 @@ import (
 	"github.com/s3fence/s3fence/internal/site"
 )
 
-// A door is a gateway, and a client that reaches it through in-memory pipes.
-type door struct {
+// A Gateway is a gateway, and a client that reaches it through in-memory pipes.
+type Gateway struct {
+	Client *s3.Client
+	// CutOff, unless nil, returns why an invocation may no longer write, or nil if it may. Set it before
+	// the client is used.
+	CutOff func() error
+
 	stopper *owner.Stopper
 	server  *http.Server
-	client  *s3.Client
-
-	held   *owner.Owner
-	scope  string // as passed to Own
-	closed atomic.Bool
-	// cutOff is [invocation.cutOff], or nil for an owner from [Own].
-	cutOff func() error
+	held    *owner.Owner
+	scope   string // as passed to Own
+	closed  atomic.Bool
 }
 
-// errClosed is the error of a write after [Owner.Close]. Another owner may have started since.
-var errClosed = fmt.Errorf("%w: %w", ErrLeaseLost, owner.ErrClosed)
+// errClosed is the error of a write after [Gateway.Close]. Another owner may have started since.
+var errClosed = fmt.Errorf("%w: %w", guard.ErrLeaseLost, owner.ErrClosed)
 
-// late returns the reason why the owner may no longer write, or nil.
-func (d *door) late() error {
-	if d.cutOff != nil {
-		if why := d.cutOff(); why != nil {
-			d.held.Depose(why)
+// Late returns the reason why the owner may no longer write, or nil.
+func (gw *Gateway) Late() error {
+	if gw.CutOff != nil {
+		if why := gw.CutOff(); why != nil {
+			gw.held.Depose(why)
 		}
 	}
 	// The cause of a cut-off can be that an outer owner was closed.
-	cause := context.Cause(d.held.Context())
+	cause := context.Cause(gw.held.Context())
 	if errors.Is(cause, sentinel.ErrCutOff) || (cause != nil && !errors.Is(cause, owner.ErrClosed)) {
-		return show(cause, d.scope)
+		return Show(cause, gw.scope)
 	}
-	if d.closed.Load() {
+	if gw.closed.Load() {
 		return errClosed
 	}
 	return nil
@@ -62,34 +64,34 @@ func (d *door) late() error {
 
 // refuseIfLate runs before each write. It ensures that an invocation's writes are refused by the time
 // its work sees a cancelled context, even if the goroutine that stops the gateway has not run yet.
-func (d *door) refuseIfLate(ctx context.Context) {
-	if d.cutOff == nil {
+func (gw *Gateway) refuseIfLate(ctx context.Context) {
+	if gw.CutOff == nil {
 		return
 	}
-	if why := d.late(); why != nil {
-		d.stopper.Refuse(ctx, why)
+	if why := gw.Late(); why != nil {
+		gw.stopper.Refuse(ctx, why)
 	}
 }
 
-// sequence returns the function that numbers a session's writes. The function fails once the door is closed,
+// sequence returns the function that numbers a session's writes. The function fails once the Gateway is closed,
 // which ends the session.
-func (d *door) sequence() func(context.Context) (int64, error) {
+func (gw *Gateway) sequence() func(context.Context) (int64, error) {
 	var last atomic.Int64
 	return func(context.Context) (int64, error) {
-		if d.closed.Load() {
-			return 0, d.late()
+		if gw.closed.Load() {
+			return 0, gw.Late()
 		}
 		return last.Add(1), nil
 	}
 }
 
-// openDoor claims the scope, and returns a door for its prefixes and the session for its first prefix.
-func openDoor(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owner, scope string) (*door, *guard.Session, error) {
-	d := &door{held: held, scope: scope}
-	c := &calls{door: d, buckets: make(map[string]url.URL)}
+// Open claims the scope, and returns a Gateway for its prefixes and the session for its first prefix.
+func Open(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owner, scope string) (*Gateway, *guard.Session, error) {
+	gw := &Gateway{held: held, scope: scope}
+	c := &calls{gateway: gw, buckets: make(map[string]url.URL)}
 	key := gateway.NewKey()
 	o := gateway.Options{
-		Keys: []gateway.Key{key}, Buckets: make(map[string]gateway.Bucket), Logger: slog.New(onlyWarnings{s.Site.Options.Logger.Handler()}),
+		Keys: []gateway.Key{key}, Buckets: make(map[string]gateway.Bucket), Logger: OnlyWarnings(s.Site.Options.Logger),
 		OtherBucket: func(ctx context.Context, name string) (gateway.Bucket, error) {
 			b, err := s.Site.Bucket(ctx, name)
 			return served(b, name, guard.New(b.Store, nil)), err
@@ -115,7 +117,7 @@ func openDoor(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.
 		return nil, nil, err
 	}
 	err = owner.OpenSessions(&o, places, func(bucket string) (session *guard.Session, err error) {
-		o.Buckets[bucket], session, err = d.enter(ctx, s, bucket)
+		o.Buckets[bucket], session, err = gw.enter(ctx, s, bucket)
 		if err == nil {
 			c.buckets[bucket], err = locate(ctx, s, bucket)
 		}
@@ -128,10 +130,10 @@ func openDoor(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.
 	if err != nil {
 		return nil, nil, err
 	}
-	d.stopper = owner.NewStopper(g)
+	gw.stopper = owner.NewStopper(g)
 	l := &pipes{conns: make(chan net.Conn), closed: make(chan struct{})}
-	d.server = &http.Server{Handler: c.contexts.serve(g), ReadHeaderTimeout: time.Minute}
-	go func() { _ = d.server.Serve(l) }() // it ends only when it is closed
+	gw.server = &http.Server{Handler: c.contexts.serve(g), ReadHeaderTimeout: time.Minute}
+	go func() { _ = gw.server.Serve(l) }() // it ends only when it is closed
 
 	c.pipes = &http.Transport{DialTLSContext: l.dial, DialContext: dialNothing, DisableCompression: true}
 	// The SDK sends an unseekable body only over TLS, so the pipes pose as an https endpoint.
@@ -148,21 +150,21 @@ func openDoor(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.
 		client.Retryer = theirs.Retryer
 		client.APIOptions = append(client.APIOptions, forReads(theirs.APIOptions))
 	}
-	d.client = s3.New(client)
-	return d, o.Scopes[0].Session, nil
+	gw.Client = s3.New(client)
+	return gw, o.Scopes[0].Session, nil
 }
 
 // enter opens one of the scope's buckets for the gateway.
-func (d *door) enter(ctx context.Context, s *owner.Scope, name string) (gateway.Bucket, *guard.Session, error) {
+func (gw *Gateway) enter(ctx context.Context, s *owner.Scope, name string) (gateway.Bucket, *guard.Session, error) {
 	b, err := s.Site.Bucket(ctx, name)
-	g := d.held.Guard // this Guard watches the fence
+	g := gw.held.Guard // this Guard watches the fence
 	if err == nil && g.Store().URL("") != b.Store.URL("") {
 		g, err = s.Guard(ctx, name)
 	}
 	if err != nil {
 		return gateway.Bucket{}, nil, err
 	}
-	session, err := d.held.Session(ctx, g, d.sequence())
+	session, err := gw.held.Session(ctx, g, gw.sequence())
 	return served(b, name, g), session, err
 }
 
@@ -182,15 +184,29 @@ func served(b site.Bucket, name string, g *guard.Guard) gateway.Bucket {
 	return gateway.Bucket{Guard: g, Forward: forwarderOf(b.Client, name, b.Options)}
 }
 
-// refuse aborts the writes in progress, and refuses later ones.
-func (d *door) refuse(ctx context.Context, why error) {
-	_ = d.stopper.Stop(ctx, why) // closing the owner waits for the remaining requests
+// Refuse aborts the writes in progress, and refuses later ones.
+func (gw *Gateway) Refuse(ctx context.Context, why error) {
+	_ = gw.stopper.Stop(ctx, why) // closing the owner waits for the remaining requests
 }
 
-func (d *door) close(ctx context.Context) {
-	d.closed.Store(true)
-	d.refuse(ctx, owner.ErrClosed)
-	_ = d.server.Close() // closing pipes can't fail
+// Close refuses all further writes, and closes the client's connections.
+func (gw *Gateway) Close(ctx context.Context) {
+	gw.closed.Store(true)
+	gw.Refuse(ctx, owner.ErrClosed)
+	_ = gw.server.Close() // closing pipes can't fail
+}
+
+// StopAndRelease stops the writes for the reason why, and releases the scope.
+func (gw *Gateway) StopAndRelease(ctx context.Context, why error) error {
+	return gw.stopper.StopAndRelease(ctx, why, gw.held.Close)
+}
+
+// Disconnect is [Gateway.Close] for a caller that does not wait. It ends the owner's context, and leaves the
+// rest to whoever watches that context.
+func (gw *Gateway) Disconnect() {
+	gw.closed.Store(true)
+	gw.held.Depose(owner.ErrClosed)
+	_ = gw.server.Close() // closing pipes can't fail
 }
 
 // pipes is a listener whose connections stay in memory.

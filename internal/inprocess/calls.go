@@ -1,4 +1,4 @@
-package s3fence
+package inprocess
 
 import (
 	"bytes"
@@ -18,15 +18,16 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/sdkerr"
 )
 
-// pipeHost is the host that [Owner.Client] addresses. Requests to it never leave the process.
+// pipeHost is the host that [Gateway.Client] addresses. Requests to it never leave the process.
 const pipeHost = "localhost"
 
-// calls sits between the program and the gateway of [Owner.Client]. It keeps every request in the in-memory pipes,
+// calls sits between the program and the gateway of [Gateway.Client]. It keeps every request in the in-memory pipes,
 // hides their address from results, and explains the error of a write that fails because ownership has ended.
 type calls struct {
-	door     *door
+	gateway  *Gateway
 	pipes    http.RoundTripper
 	contexts contexts
 	// buckets maps each writable bucket to its URL in the store.
@@ -70,7 +71,7 @@ func (c *calls) nameLateWrite(ctx context.Context, in middleware.BuildInput, nex
 	if err == nil || !ok || !writes(r.Request) {
 		return out, metadata, err
 	}
-	late := lateError{error: err, why: c.door.late()}
+	late := lateError{error: err, why: c.gateway.Late()}
 	answer, answered := errors.AsType[smithy.APIError](err)
 	switch {
 	case late.why == nil:
@@ -115,7 +116,7 @@ func (e lateError) Is(target error) bool { return errors.Is(e.why, target) }
 // RoundTrip implements http.RoundTripper.
 func (c *calls) RoundTrip(r *http.Request) (*http.Response, error) {
 	if writes(r) {
-		c.door.refuseIfLate(r.Context())
+		c.gateway.refuseIfLate(r.Context())
 	}
 	marked, forget := c.contexts.keep(r)
 	defer forget()
@@ -138,7 +139,7 @@ func (c *calls) RoundTrip(r *http.Request) (*http.Response, error) {
 		Message string
 	}
 	if xml.Unmarshal(body, &refusal) == nil && refusal.Reason != "" {
-		c.door.held.Depose(shownError{refusal.Reason, refusal.Message})
+		c.gateway.held.Depose(sdkerr.Worded(refusal.Message, refusal.Reason))
 	}
 	resp.Request = r.WithContext(r.Context())
 	resp.Request.URL = c.inStore(r.URL) // the SDK's uploaders report it as the object's Location

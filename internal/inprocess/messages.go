@@ -1,0 +1,32 @@
+package inprocess
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/sdkerr"
+)
+
+// OnlyWarnings returns log without the records below the warning level, such as the line that a gateway logs
+// for each request.
+func OnlyWarnings(log *slog.Logger) *slog.Logger { return slog.New(onlyWarnings{log.Handler()}) }
+
+type onlyWarnings struct{ slog.Handler }
+
+// Enabled implements slog.Handler.
+func (h onlyWarnings) Enabled(ctx context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn && h.Handler.Enabled(ctx, level)
+}
+
+// Show returns err with URLs in its text instead of the internal names of their scopes. url is the scope as
+// it was passed to Own.
+func Show(err error, url string) error {
+	if err == nil {
+		return nil
+	}
+	if text := scopename.Show(err.Error(), url); text != err.Error() {
+		return sdkerr.Worded(text, err)
+	}
+	return err
+}
