@@ -35,7 +35,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"sync/atomic"
 	"time"
 
@@ -46,7 +45,6 @@ import (
 	"github.com/s3fence/s3fence/internal/inprocess"
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/s3text"
-	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/scopename"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/usage"
@@ -287,25 +285,4 @@ func (o *Owner) Close() error {
 		err = errors.Join(cause, err)
 	}
 	return inprocess.Show(err, o.scope)
-}
-
-// withWayOut adds a hint to a refusal, if there is an option or a series of commands that resolves it.
-func withWayOut(err error, numbered bool) error {
-	if errors.As(err, new(scope.FileError)) {
-		return fmt.Errorf("%w; to own only this file, set Options.File", err)
-	}
-	if steps := scope.WayOut(err, numbered); len(steps) > 0 {
-		return fmt.Errorf("%w; %s", err, scope.Text(steps))
-	}
-	return err
-}
-
-// withPathStyle suggests UsePathStyle if a DNS lookup failed for a client that uses virtual-hosted-style
-// addressing with a custom endpoint.
-func withPathStyle(err error, client *s3.Client) error {
-	dns, ok := errors.AsType[*net.DNSError](err)
-	if !ok || !dns.IsNotFound || client == nil || client.Options().BaseEndpoint == nil || client.Options().UsePathStyle {
-		return err
-	}
-	return fmt.Errorf("%w; for a store such as MinIO, set UsePathStyle in the client's s3.Options", err)
 }
