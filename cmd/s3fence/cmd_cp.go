@@ -83,9 +83,9 @@ func notFile(src, dst string) error {
 	case s3text.IsURL(src) && s3text.IsURL(dst):
 		return nil
 	case s3text.IsURL(dst):
-		return curable{usage.Errorf("%s is not an S3 URL", src), guard.Cure{Kind: hint.Upload}}
+		return hint.WithCure(usage.Errorf("%s is not an S3 URL", src), guard.Cure{Kind: hint.Upload})
 	case s3text.IsURL(src):
-		return curable{usage.Errorf("%s is not an S3 URL", dst), guard.Cure{Kind: hint.Download}}
+		return hint.WithCure(usage.Errorf("%s is not an S3 URL", dst), guard.Cure{Kind: hint.Download})
 	}
 	return usage.Errorf("neither %s nor %s is an object URL, s3://BUCKET/KEY", src, dst)
 }

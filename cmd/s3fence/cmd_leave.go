@@ -169,7 +169,7 @@ func runLeave(ctx context.Context, a *app, url string, o leaveFlags, j *leaveJSO
 	case name == "" && errors.Is(err, guard.ErrNotFound):
 		err = usage.Errorf("which scope? none owns exactly %s: give --scope or S3FENCE_SCOPE", url)
 		if shared := scope.SharedAt(ctx, a.configured, at.folder().url); shared != "" {
-			err = curable{err, guard.Cure{Kind: hint.LeaveShared, Scope: shared}}
+			err = hint.WithCure(err, guard.Cure{Kind: hint.LeaveShared, Scope: shared})
 		}
 		return "", err
 	case err != nil:

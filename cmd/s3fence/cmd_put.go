@@ -113,7 +113,7 @@ over with a new token and writes all files again. With --token, it always uses t
 		if !p.fromCommand {
 			err := nargs("SRC", "DST")(c, args)
 			if len(args) > 2 && slices.IndexFunc(args, s3text.IsURL) == len(args)-1 {
-				err = curable{err, guard.Cure{Kind: hint.SeveralFiles}}
+				err = hint.WithCure(err, guard.Cure{Kind: hint.SeveralFiles})
 			}
 			return err
 		}
@@ -267,7 +267,7 @@ func putSource(ctx context.Context, a *app, g *guard.Guard, tok guard.Token, s l
 	switch {
 	case !s.IsStream():
 	case errors.Is(err, guard.ErrConflict) && !p.Stage:
-		err = curable{err, guard.Cure{Kind: hint.Stage}}
+		err = hint.WithCure(err, guard.Cure{Kind: hint.Stage})
 	case res.Outcome == guard.AlreadyApplied && res.Bytes == 0:
 		a.log.WarnContext(ctx, "the object already has this write id, so the stream was neither sent nor compared with it")
 		if info, err := g.Stat(ctx, key); err == nil && info.Record != nil && *info.Record == res.Record {

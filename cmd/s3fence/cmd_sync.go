@@ -162,15 +162,6 @@ func flagNames(f *pflag.FlagSet) (names []string) {
 	return names
 }
 
-// An emptyPrefixError means that the prefix has nothing to download.
-type emptyPrefixError struct{ error }
-
-func (e emptyPrefixError) Unwrap() error { return e.error }
-
-func isEmptySource(err error) bool {
-	return errors.Is(err, transfer.ErrEmptySource) || errors.As(err, new(emptyPrefixError))
-}
-
 // openMirror opens --state and its cache for this directory and bucket. The caller must call done
 // before the command ends.
 func openMirror(ctx context.Context, a *app, bucket, dir string, p *syncFlags) (done func(), err error) {
@@ -302,11 +293,12 @@ func syncDown(ctx context.Context, a *app, src, dir string, p syncFlags) error {
 	o.DryRun = p.DryRun
 	o.Get = guard.DownloadOptions{PartSize: p.PartSize, Progress: bar.Count()}
 	for res, err := range transfer.SyncDown(ctx, g, at.key, dir, o) {
-		if errors.Is(err, guard.ErrNotFound) && res.Key == "" && res.File == "" {
-			err = fmt.Errorf("sync %s: %w", src, emptyPrefixError{err})
+		emptyPrefix := errors.Is(err, guard.ErrNotFound) && res.Key == "" && res.File == ""
+		if emptyPrefix {
+			err = hint.WithCure(fmt.Errorf("sync %s: %w", src, err), guard.Cure{Kind: hint.AllowEmptySource})
 		}
-		if isEmptySource(err) && strings.Contains(at.key, "*") { // a wildcard, as in s5cmd; --allow-empty-source would empty the directory
-			err = curable{err, guard.Cure{Kind: hint.NoWildcard}}
+		if (emptyPrefix || errors.Is(err, transfer.ErrEmptySource)) && strings.Contains(at.key, "*") { // a wildcard, as in s5cmd; --allow-empty-source would empty the directory
+			err = hint.WithCure(err, guard.Cure{Kind: hint.NoWildcard})
 		}
 		e := sentDown(ctx, a, at.bucket, res, err, p.DryRun)
 		if !t.Transferred(ctx, res, e.Err, e) {

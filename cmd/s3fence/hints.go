@@ -3,27 +3,15 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/connect"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/sdkerr"
-	"github.com/s3fence/s3fence/internal/sentinel"
 	"github.com/s3fence/s3fence/internal/site"
-	"github.com/s3fence/s3fence/internal/usage"
-	"github.com/s3fence/s3fence/issuer"
-	"github.com/s3fence/s3fence/s3store/policy"
-	"github.com/s3fence/s3fence/s3store/probe"
-	"github.com/s3fence/s3fence/transfer"
 )
 
 // invocation describes the command to package hint. file is the source of one write of many.
@@ -33,6 +21,8 @@ func (a *app) invocation(file string) hint.Command {
 		Cobra: a.cmd.Command, Traits: a.cmd.traits, Args: a.args, File: file, Token: a.ownToken().forHint(), Scope: a.ownScope().forHint(),
 		Root: a.given.root.forHint(), Claimed: a.issuing.claimed, InRun: a.sequenceFile() != "", RootBucket: bucket, URLs: a.urls, ScopeAt: a.scopeAt,
 		TraitsOf: a.traitsOf, BucketNameAdvice: a.bucketNameAdvice, Shared: a.sharedScope(), SharedAt: a.sharedAt,
+		ScopeName: a.ownScope().value, IssuerGiven: a.given.issuer.value != "", OnlyS3: a.env.onlyS3,
+		WasLeft: a.wasLeft, CounterBack: a.counterBack, NamedFence: a.namedFence, KeysOfOtherStore: a.keysOfOtherStore,
 	}
 }
 
@@ -77,7 +67,7 @@ func (a *app) namedScope() (name string, at site.Site, folder string) {
 func (a *app) hint(err error) {
 	defer a.hintEndedRun(err)
 	var l hint.List
-	l.AddError(a.invocation(""), err, a.curesOf(err))
+	l.AddError(a.invocation(""), err)
 	a.printHints(&l, false)
 }
 
@@ -130,112 +120,20 @@ func (con *streams) printHint(line string) {
 	fmt.Fprintf(con.stderr, "s3fence: hint: %s\n", console.Printable(console.OneLine(line)))
 }
 
-// A curable error has a fix that only the command that encountered it knows.
-type curable struct {
-	error
-	cure guard.Cure
-}
-
-func (c curable) Unwrap() error { return c.error }
-
-// curesOf returns the fixes for an error.
-func (a *app) curesOf(err error) []guard.Cure {
-	var r *guard.Refusal
-	var i *issuer.Error
-	var l *issuer.LeaseError
-	var c curable
-	var s endpoint.SpentError
-	switch {
-	case errors.As(err, &s):
-		return []guard.Cure{{Kind: hint.StartAnew, URL: s.Tokens}}
-	case errors.As(err, &r):
-		if (r.Reason == guard.ErrStale || r.Reason == guard.ErrReplayed) && a.counterBack(r.Held) {
-			return []guard.Cure{{Kind: hint.CounterBack, Scope: r.Held.Scope}}
-		}
-		if errors.Is(r, sentinel.ErrOtherEndpoint) && len(r.Cures) > 0 { // a second name for one store
-			return []guard.Cure{{Kind: hint.ProveHere, URL: r.Cures[0].URL, Root: r.Cures[0].Root}}
-		}
-		return slices.DeleteFunc(a.unlessNew(slices.Clone(r.Cures)), func(c guard.Cure) bool { return c.Kind == guard.CureOwnScope && a.wasLeft(c.Scope, r.URL) })
-	case errors.As(err, &c) && errors.Is(err, sentinel.ErrNotDynamoDB):
-		return []guard.Cure{c.cure, {Kind: guard.CureEndpoint}}
-	case errors.As(err, &c):
-		return []guard.Cure{c.cure}
-	case errors.As(err, &i):
-		if !errors.Is(i, sentinel.ErrNotDynamoDB) {
-			return a.unlessNew(a.issuerCures(i.Cures))
-		}
-		if a.given.issuer.value != "" {
-			return []guard.Cure{{Kind: guard.CureEndpoint}}
-		}
-		return a.issuerCures(i.Cures)
-	case errors.As(err, &l):
-		return l.Cures
-	case errors.Is(err, transfer.ErrOutdated):
-		return []guard.Cure{{Kind: hint.Compare}}
-	case isEmptySource(err):
-		return []guard.Cure{{Kind: hint.AllowEmptySource}}
-	case errors.As(err, new(*transfer.DeletionsError)):
-		return []guard.Cure{{Kind: hint.ShowDeletions}, {Kind: hint.MoreDeletions}}
-	case errors.Is(err, localio.ErrEmpty), errors.Is(err, localio.ErrAbsent):
-		return []guard.Cure{{Kind: hint.AllowEmpty}}
-	case errors.Is(err, probe.ErrRetention):
-		return []guard.Cure{{Kind: hint.LeaveProbe}}
-	case errors.Is(err, transfer.ErrBadLink):
-		return []guard.Cure{{Kind: hint.SkipLinks}}
-	case errors.Is(err, guard.ErrDenied) && a.env.onlyS3:
-		return []guard.Cure{{Kind: hint.RealCredentials}}
-	case a.keysOfOtherStore(err), connect.NoDynamoDB(err) && a.cmd.traits.Scope == traits.Makes:
-		return a.issuerCures([]guard.Cure{{Kind: guard.CureEndpoint}, {Kind: guard.CureCountInStore}})
-	case connect.NoDynamoDB(err): // the scope may be in use, so a new counter won't help
-		return []guard.Cure{{Kind: hint.NameIssuer}}
-	case errors.Is(err, connect.ErrRegion):
-		return []guard.Cure{{Kind: hint.Region}}
-	case errors.Is(err, policy.ErrNoScope) && errors.Is(err, policy.ErrNoAdmin):
-		return []guard.Cure{{Kind: hint.WriterScope}, {Kind: hint.Admin}}
-	case errors.Is(err, policy.ErrNoScope):
-		return []guard.Cure{{Kind: hint.WriterScope}}
-	case errors.Is(err, policy.ErrNoAdmin):
-		return []guard.Cure{{Kind: hint.Admin}}
-	case errors.Is(err, usage.Err):
-		return []guard.Cure{{Kind: hint.Help}}
-	}
-	return nil
-}
-
 // keysOfOtherStore reports whether DynamoDB does not know the credentials, which are those of a store
 // outside AWS.
 func (a *app) keysOfOtherStore(err error) bool {
 	return sdkerr.Code(err) == "UnrecognizedClientException" && a.clients.Endpoint+a.env.s3Endpoint != ""
 }
 
-// issuerCures adds what only the command knows to the fixes for an issuer's error.
-func (a *app) issuerCures(cures []guard.Cure) (all []guard.Cure) {
-	name := a.ownScope().value
-	for _, c := range cures {
-		if c.Kind == guard.CureCountInStore && a.cmd.traits.Scope == traits.Makes {
-			c.Kind = hint.CountInBucket
-		}
-		all = append(all, c)
-		if c.Kind == guard.CureMakeTable && name != "" { // init creates both
-			all = append(all, guard.Cure{Kind: guard.CureMakeScope, Scope: name})
-		}
-	}
-	return all
-}
-
-// unlessNew returns cures. If they offer to create the command's scope although it has a fence, it returns the
-// fixes for an existing scope instead.
-func (a *app) unlessNew(cures []guard.Cure) []guard.Cure {
+// namedFence returns the name of the command's named scope, and what its fence shows. Both are zero if there
+// is no such scope.
+func (a *app) namedFence() (name string, state guard.ScopeState) {
 	name, at, folder := a.namedScope()
-	creates := func(c guard.Cure) bool { return c.Kind == guard.CureMakeScope || c.Kind == guard.CureMakeTable }
-	if name == "" || !slices.ContainsFunc(cures, creates) {
-		return cures
+	if name != "" {
+		state, _ = scope.StateOf(context.Background(), at, bucketsOf([]string{folder})[0], name) // the command may be interrupted
 	}
-	state, _ := scope.StateOf(context.Background(), at, bucketsOf([]string{folder})[0], name) // the command may be interrupted
-	if state.Issuer == (guard.IssuerID{}) {
-		return cures
-	}
-	return scope.NotNew(cures, name, state)
+	return name, state
 }
 
 // peekTimeout limits the time spent reading a counter or a fence for a hint.

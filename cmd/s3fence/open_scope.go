@@ -153,7 +153,7 @@ func readToken(text string) (guard.Token, error) {
 	}
 	tok, err := guard.ParseToken(usage.Assigned(text, "S3FENCE_TOKEN"))
 	if _, missing := os.Stat(text); err != nil && missing == nil && !isFile {
-		err = curable{err, guard.Cure{Kind: hint.TokenFile, URL: text}}
+		err = hint.WithCure(err, guard.Cure{Kind: hint.TokenFile, URL: text})
 	}
 	return tok, err
 }

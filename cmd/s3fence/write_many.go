@@ -47,7 +47,7 @@ func (t *tally) Report(err error) {
 
 // Hint implements batch.Output.
 func (t *tally) Hint(file string, err error) {
-	t.hints.AddError(t.a.invocation(file), err, t.a.curesOf(err))
+	t.hints.AddError(t.a.invocation(file), err)
 }
 
 // begin records how taking a token ended, and reports whether to go on.

@@ -33,6 +33,20 @@ type Command struct {
 	URLs               []string    // the URLs that the command was given; hints show them instead of the names of their scopes
 	RootBucket         string      // empty if no root is known
 	Shared             SharedScope // zero unless the command's scope is known to be shared
+	ScopeName          string      // the value of --scope, or the name that it has resolved to
+	IssuerGiven        bool        // --issuer or its variable is set
+	OnlyS3             bool        // the process has only the credentials of a run's gateway
+
+	// The next four are needed by [List.AddError].
+	//
+	// WasLeft reports whether the scope of the object at url is known to take no more writes.
+	WasLeft func(scope, url string) bool
+	// CounterBack reports whether held shows that the counter of the command's token was rolled back.
+	CounterBack func(held *guard.Record) bool
+	// NamedFence returns the name of the command's named scope and what its fence shows, or zeros.
+	NamedFence func() (string, guard.ScopeState)
+	// KeysOfOtherStore reports whether DynamoDB has rejected credentials that belong to a store outside AWS.
+	KeysOfOtherStore func(error) bool
 
 	// SharedAt is [scope.SharedAt]. It must be set if Shared is.
 	SharedAt func(folder string) string

@@ -36,11 +36,12 @@ type List struct {
 // AddError adds the steps that resolve err, or else its fixes or, if it has none, those of the underlying
 // store error. A lost lease gets both kinds of fix, since whatever made its heartbeats fail may affect the
 // next lease too.
-func (l *List) AddError(h Command, err error, cures []guard.Cure) {
+func (l *List) AddError(h Command, err error) {
 	if steps := scope.WayOut(err, h.changed("number") || h.changed("numbered")); len(steps) > 0 {
 		l.steps = steps
 		return // the fixes consider only the conflicting scope
 	}
+	cures := h.curesOf(err)
 	if c := s3store.CauseOf(err); c != nil && (len(cures) == 0 || errors.Is(err, guard.ErrLeaseLost)) {
 		cures = slices.Concat(c.Cures, cures)
 		for _, line := range c.Advice {

@@ -12,7 +12,7 @@ import (
 func TestLostLeaseHasTheAdviceOfItsCause(t *testing.T) {
 	lost := &issuer.LeaseError{Reason: guard.ErrLeaseLost, Cures: []guard.Cure{{Kind: guard.CureNewLease}}, Err: &s3store.Cause{Advice: []string{"raise the quota"}}}
 	var l List
-	l.AddError(Command{}, lost, lost.Cures)
+	l.AddError(Command{}, lost)
 	if lines := l.Lines(Command{}, false); !slices.Contains(lines, "hint: raise the quota") {
 		t.Errorf("%q", lines)
 	}

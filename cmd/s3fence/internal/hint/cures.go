@@ -1,0 +1,122 @@
+package hint
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/connect"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/scope"
+	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/usage"
+	"github.com/s3fence/s3fence/issuer"
+	"github.com/s3fence/s3fence/s3store/policy"
+	"github.com/s3fence/s3fence/s3store/probe"
+	"github.com/s3fence/s3fence/transfer"
+)
+
+// WithCure returns err with a fix that only the command that encountered it knows.
+func WithCure(err error, cure guard.Cure) error { return curable{err, cure} }
+
+type curable struct {
+	error
+	cure guard.Cure
+}
+
+func (c curable) Unwrap() error { return c.error }
+
+// curesOf returns the fixes for an error.
+func (h Command) curesOf(err error) []guard.Cure {
+	var r *guard.Refusal
+	var i *issuer.Error
+	var l *issuer.LeaseError
+	var c curable
+	var s endpoint.SpentError
+	switch {
+	case errors.As(err, &s):
+		return []guard.Cure{{Kind: StartAnew, URL: s.Tokens}}
+	case errors.As(err, &r):
+		if (r.Reason == guard.ErrStale || r.Reason == guard.ErrReplayed) && h.CounterBack(r.Held) {
+			return []guard.Cure{{Kind: CounterBack, Scope: r.Held.Scope}}
+		}
+		if errors.Is(r, sentinel.ErrOtherEndpoint) && len(r.Cures) > 0 { // a second name for one store
+			return []guard.Cure{{Kind: ProveHere, URL: r.Cures[0].URL, Root: r.Cures[0].Root}}
+		}
+		return slices.DeleteFunc(h.unlessNew(slices.Clone(r.Cures)), func(c guard.Cure) bool { return c.Kind == guard.CureOwnScope && h.WasLeft(c.Scope, r.URL) })
+	case errors.As(err, &c) && errors.Is(err, sentinel.ErrNotDynamoDB):
+		return []guard.Cure{c.cure, {Kind: guard.CureEndpoint}}
+	case errors.As(err, &c):
+		return []guard.Cure{c.cure}
+	case errors.As(err, &i):
+		if !errors.Is(i, sentinel.ErrNotDynamoDB) {
+			return h.unlessNew(h.issuerCures(i.Cures))
+		}
+		if h.IssuerGiven {
+			return []guard.Cure{{Kind: guard.CureEndpoint}}
+		}
+		return h.issuerCures(i.Cures)
+	case errors.As(err, &l):
+		return l.Cures
+	case errors.Is(err, transfer.ErrOutdated):
+		return []guard.Cure{{Kind: Compare}}
+	case errors.Is(err, transfer.ErrEmptySource):
+		return []guard.Cure{{Kind: AllowEmptySource}}
+	case errors.As(err, new(*transfer.DeletionsError)):
+		return []guard.Cure{{Kind: ShowDeletions}, {Kind: MoreDeletions}}
+	case errors.Is(err, localio.ErrEmpty), errors.Is(err, localio.ErrAbsent):
+		return []guard.Cure{{Kind: AllowEmpty}}
+	case errors.Is(err, probe.ErrRetention):
+		return []guard.Cure{{Kind: LeaveProbe}}
+	case errors.Is(err, transfer.ErrBadLink):
+		return []guard.Cure{{Kind: SkipLinks}}
+	case errors.Is(err, guard.ErrDenied) && h.OnlyS3:
+		return []guard.Cure{{Kind: RealCredentials}}
+	case h.KeysOfOtherStore(err), connect.NoDynamoDB(err) && h.Traits.Scope == traits.Makes:
+		return h.issuerCures([]guard.Cure{{Kind: guard.CureEndpoint}, {Kind: guard.CureCountInStore}})
+	case connect.NoDynamoDB(err): // the scope may be in use, so a new counter won't help
+		return []guard.Cure{{Kind: NameIssuer}}
+	case errors.Is(err, connect.ErrRegion):
+		return []guard.Cure{{Kind: Region}}
+	case errors.Is(err, policy.ErrNoScope) && errors.Is(err, policy.ErrNoAdmin):
+		return []guard.Cure{{Kind: WriterScope}, {Kind: Admin}}
+	case errors.Is(err, policy.ErrNoScope):
+		return []guard.Cure{{Kind: WriterScope}}
+	case errors.Is(err, policy.ErrNoAdmin):
+		return []guard.Cure{{Kind: Admin}}
+	case errors.Is(err, usage.Err):
+		return []guard.Cure{{Kind: Help}}
+	}
+	return nil
+}
+
+// issuerCures adds what only the command knows to the fixes for an issuer's error.
+func (h Command) issuerCures(cures []guard.Cure) (all []guard.Cure) {
+	for _, c := range cures {
+		if c.Kind == guard.CureCountInStore && h.Traits.Scope == traits.Makes {
+			c.Kind = CountInBucket
+		}
+		all = append(all, c)
+		if c.Kind == guard.CureMakeTable && h.ScopeName != "" { // init creates both
+			all = append(all, guard.Cure{Kind: guard.CureMakeScope, Scope: h.ScopeName})
+		}
+	}
+	return all
+}
+
+// unlessNew returns cures. If they offer to create the command's scope although it has a fence, it returns the
+// fixes for an existing scope instead.
+func (h Command) unlessNew(cures []guard.Cure) []guard.Cure {
+	creates := func(c guard.Cure) bool { return c.Kind == guard.CureMakeScope || c.Kind == guard.CureMakeTable }
+	if !slices.ContainsFunc(cures, creates) {
+		return cures
+	}
+	name, state := h.NamedFence()
+	if state.Issuer == (guard.IssuerID{}) {
+		return cures
+	}
+	return scope.NotNew(cures, name, state)
+}
+
