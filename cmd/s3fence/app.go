@@ -48,7 +48,6 @@ type app struct {
 	issuing   issuing
 	taken     admin.RollbackCheck // the token that this command took, and its counter
 	left      sync.Map            // cached results of [app.wasLeft]
-	renamed   sync.Map            // cached results of [app.bucketNameAdvice]
 	suggested sync.Once           // limits the suggestion of an exclusive scope to one
 }
 

@@ -92,15 +92,9 @@ func (a *app) scopeAt(folder string) *guard.ExclusiveScope {
 	return scope.OwnerOf(ctx, a.configured, folder)
 }
 
-// bucketNameAdvice is [scope.BucketNameAdvice], with one lookup for each bucket.
+// bucketNameAdvice is [scope.BucketNameAdvice].
 func (a *app) bucketNameAdvice(url string) string {
-	bucket := bucketsOf([]string{url})[0]
-	if advice, known := a.renamed.Load(bucket); known {
-		return advice.(string)
-	}
-	advice := scope.BucketNameAdvice(context.Background(), a.configured, url) // the command may be interrupted
-	a.renamed.Store(bucket, advice)
-	return advice
+	return scope.BucketNameAdvice(context.Background(), a.configured, url) // the command may be interrupted
 }
 
 // suggest prints a hint although nothing failed.

@@ -12,12 +12,20 @@ import (
 // A bucket can have a second name, such as an access point's alias. The overlap checks compare URLs, so scopes
 // under different names could own the same objects.
 
-// peekOtherName is [otherName] for a hint or a warning about the bucket of url. It ignores errors.
+// peekOtherName is [otherName] for a hint or a warning about the bucket of url. It ignores errors. A site
+// looks up each bucket only once, because a job may have many refused writes.
 func peekOtherName(ctx context.Context, at site.Site, url string) (name, fences string) {
-	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
+	top := scopename.Top(url)
+	if known, ok := at.OtherNames.Load(top); ok {
+		return known.([2]string)[0], known.([2]string)[1]
+	}
+	limited, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()
-	if store, err := at.Store(ctx, url); err == nil {
-		name, fences, _ = otherName(ctx, guard.New(store, &guard.Options{Logger: at.Options.Logger}))
+	if store, err := at.Store(limited, url); err == nil {
+		name, fences, _ = otherName(limited, guard.New(store, &guard.Options{Logger: at.Options.Logger}))
+	}
+	if ctx.Err() == nil { // a cancelled lookup says nothing about the bucket
+		at.OtherNames.Store(top, [2]string{name, fences})
 	}
 	return name, fences
 }

@@ -66,6 +66,9 @@ type opened struct {
 	// releaseFailedAt is when [Site.Release] first failed, zero if it has succeeded since.
 	releaseFailedAt time.Time
 
+	// OtherNames caches, for package scope, whether a bucket has scopes under another name.
+	OtherNames sync.Map
+
 	opening sync.Mutex
 	issuers map[string]issuer.ExclusiveIssuer // by Counters
 }
