@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os/exec"
 	"strings"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/awsenv"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
 	"github.com/s3fence/s3fence/guard"
@@ -72,11 +72,7 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 			a.log.WarnContext(ctx, strings.ReplaceAll(why, "-", " ")+": terminating "+target, "grace", f.grace) // the error follows at the end
 		},
 		Left: func(names string) {
-			level := slog.LevelWarn
-			if a.quiet { // output may be lost, and the exit code does not show it
-				level = slog.LevelError
-			}
-			a.log.Log(ctx, level, "processes of the command go on after the run, and lose its endpoint and its lease: let the command wait for them (setsid needs --wait), or give a longer --grace", "processes", names, "grace", f.grace)
+			console.WarnOfLoss(ctx, a.log, "processes of the command go on after the run, and lose its endpoint and its lease: let the command wait for them (setsid needs --wait), or give a longer --grace", "processes", names, "grace", f.grace)
 		},
 	})
 	own.dir.Restore() // the command's last step may have cleaned the temporary directory

@@ -97,3 +97,13 @@ func (p plain) Handle(ctx context.Context, r slog.Record) error {
 	_, err := fmt.Fprintf(out.w, "s3fence: %s\n", Printable(line))
 	return err
 }
+
+// WarnOfLoss logs a warning that even -q must not hide, because output may be lost and the exit code does not
+// show it.
+func WarnOfLoss(ctx context.Context, log *slog.Logger, message string, args ...any) {
+	level := slog.LevelWarn
+	if !log.Enabled(ctx, level) {
+		level = slog.LevelError
+	}
+	log.Log(ctx, level, message, args...)
+}

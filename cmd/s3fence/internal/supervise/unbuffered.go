@@ -2,9 +2,10 @@ package supervise
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 	"strings"
+
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 )
 
 const unbufferedVariable = "PYTHONUNBUFFERED"
@@ -16,11 +17,7 @@ func (j *job) warnIfUnbuffered(ctx context.Context) {
 	if !slices.ContainsFunc(j.process.settingsOf(unbufferedVariable), disablesBuffering) {
 		return
 	}
-	level := slog.LevelWarn
-	if !j.Log.Enabled(ctx, level) { // -q must not hide a loss that the exit code does not show
-		level = slog.LevelError
-	}
-	j.Log.Log(ctx, level, "the command was suspended with "+unbufferedVariable+" set, so Python may have dropped part of a write to a pipe: "+
+	console.WarnOfLoss(ctx, j.Log, "the command was suspended with "+unbufferedVariable+" set, so Python may have dropped part of a write to a pipe: "+
 		"check the output; to avoid this, unset the variable or use a longer --ttl", "suspended_since", j.since)
 }
 
