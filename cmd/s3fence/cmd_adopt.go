@@ -106,6 +106,7 @@ because sync --delete can delete any object that has been adopted.`,
 			outcomes: []string{string(guard.Adopted), string(guard.AlreadyFenced)}, gone: "not-found", needsKeys: true, recovers: o.Recover,
 		}, args[0], m)
 	}
+	c.everydayFlags("dryrun", "exclude", "include", "recursive")
 	return c
 }
 

@@ -74,6 +74,7 @@ func newCopyCommand(a *app, move bool, help *cobra.Command) *command {
 		}
 		return runCopy(c.Context(), a, args[0], args[1], o)
 	}
+	c.everydayFlags("dryrun", "if-absent", "sse", "storage-class")
 	return c
 }
 

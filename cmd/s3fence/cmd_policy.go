@@ -135,6 +135,7 @@ deletes and changes to settings.`,
 		}
 		return runPolicy(a, args[0], p)
 	}
+	c.everydayFlags("admin-arn", "exclusive", "for", "format", "role", "scope")
 	return c
 }
 

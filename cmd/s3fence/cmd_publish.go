@@ -91,6 +91,7 @@ in put -r. If DIR has the same name as a subcommand, write it as a path, such as
 		return runPublish(c.Context(), a, args[0], args[1], p)
 	}
 	c.add("", newPublishResolveCommand(a), newPublishGetCommand(a), newPublishGCCommand(a))
+	c.everydayFlags("append", "dryrun", "exclude", "include")
 	return c
 }
 

@@ -166,6 +166,7 @@ over with a new token and writes all files again. With --token, it always uses t
 		}
 		return runPut(c.Context(), a, args[0], args[1], p)
 	}
+	c.everydayFlags("cache-control", "content-type", "dryrun", "exclude", "from-command", "if-absent", "include", "metadata", "recursive", "sse")
 	return c
 }
 

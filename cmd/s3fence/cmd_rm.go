@@ -89,6 +89,7 @@ be deleted.`,
 			outcomes: []string{string(guard.Removed), alreadyDeleted}, gone: alreadyDeleted,
 		}, args[0], m)
 	}
+	c.everydayFlags("dryrun", "recursive")
 	return c
 }
 

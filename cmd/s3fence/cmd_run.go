@@ -42,6 +42,8 @@ type runFlags struct {
 func newRunCommand(a *app) *command {
 	var r runFlags
 	c := a.declare(traits.Command{Hosts: traits.Child, Scope: traits.TakesToken}, &cobra.Command{
+		DisableFlagsInUseLine: true, // flags after CMD would be its own
+
 		Use:   "run URL [FLAGS] -- CMD ARG...",
 		Short: "Run a command as the only owner of a prefix or a scope",
 		Long: `Run starts CMD as the only owner of the prefix at URL. It acquires a lease (an expiring
@@ -94,6 +96,7 @@ docs/reference/run.md.`,
 		}
 		return runJob(c.Context(), a, c.Flags().Args(), r) // without a URL
 	}
+	c.everydayFlags("check-bypass", "grace", "max-runtime", "single-child", "take-over", "ttl", "wait")
 	return c
 }
 

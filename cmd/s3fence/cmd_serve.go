@@ -129,6 +129,7 @@ period to finish.`,
 	f.add(fs)
 	fs.Var(&f.deadline, "deadline", "with --attached: when the program asked for the scope and when it is killed, in Unix milliseconds")
 	_ = fs.MarkHidden("deadline") // only the Python package passes it
+	c.everydayFlags("credentials-file", "lease", "listen", "ttl", "wait")
 	return c
 }
 

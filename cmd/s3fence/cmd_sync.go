@@ -154,6 +154,7 @@ an interrupted sync, run it again.`,
 		}
 		return usage.Errorf("SRC or DST must be s3://BUCKET/PREFIX")
 	}
+	c.everydayFlags("cache-control", "checksum", "delete", "dryrun", "exclude", "include", "max-delete", "sse")
 	return c
 }
 

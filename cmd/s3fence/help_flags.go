@@ -18,7 +18,7 @@ func flagsTopic(root *cobra.Command) {
 	root.AddCommand(&cobra.Command{
 		Use:   "flags",
 		Short: "All global flags, with their environment variables",
-		Long:  "Every command accepts these flags. Their environment variables are in brackets.\n\n" + global.FlagUsages(),
+		Long:  "Every command accepts these flags. Their environment variables are in brackets.\n\n" + global.FlagUsagesWrapped(helpWidth),
 	})
 	examplesFirst(root)
 	printUsage := root.UsageFunc()
@@ -28,12 +28,50 @@ func flagsTopic(root *cobra.Command) {
 			f.Hidden = !slices.Contains(usualFlags, f.Name) && !strings.Contains(c.Long+c.Example, "--"+f.Name)
 		})
 		defer global.VisitAll(func(f *pflag.Flag) { f.Hidden = false })
-		if err := printUsage(c); err != nil {
-			return err
-		}
+		var usage strings.Builder
+		out := c.OutOrStderr()
+		c.SetOut(&usage)
+		err := printUsage(c)
+		c.SetOut(out)
+		c.Print(layOutFlags(c, usage.String()))
 		c.Println("\nUse \"s3fence help flags\" for all global flags.")
-		return nil
+		return err
 	})
+}
+
+// helpWidth is the column at which the descriptions of flags are wrapped.
+const helpWidth = 100
+
+// everydayAnnotation marks the flags that a long help page lists first.
+const everydayAnnotation = "everyday"
+
+// everydayFlags makes the help list these flags first, and the command's other flags under their own heading.
+func (c *command) everydayFlags(names ...string) {
+	for _, name := range names {
+		if err := c.Flags().SetAnnotation(name, everydayAnnotation, nil); err != nil {
+			panic(err) // the caller has just added the flag
+		}
+	}
+}
+
+// layOutFlags replaces the lists of flags in cobra's usage text with wrapped ones, and divides the command's own
+// list if it has everyday flags.
+func layOutFlags(c *cobra.Command, usage string) string {
+	everyday := pflag.NewFlagSet("", pflag.ContinueOnError)
+	rare := pflag.NewFlagSet("", pflag.ContinueOnError)
+	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if _, ok := f.Annotations[everydayAnnotation]; ok {
+			everyday.AddFlag(f)
+		} else {
+			rare.AddFlag(f)
+		}
+	})
+	local := rare.FlagUsagesWrapped(helpWidth)
+	if everyday.HasFlags() {
+		local = everyday.FlagUsagesWrapped(helpWidth) + "\nLess common flags:\n" + local
+	}
+	usage = strings.Replace(usage, c.LocalFlags().FlagUsages(), local, 1)
+	return strings.Replace(usage, c.InheritedFlags().FlagUsages(), c.InheritedFlags().FlagUsagesWrapped(helpWidth), 1)
 }
 
 // screenful is the number of lines from which a command's description follows its examples.

@@ -61,3 +61,29 @@ func TestEveryGlobalFlagCanBeFound(t *testing.T) {
 		}
 	})
 }
+
+// A long list of flags is divided, and no line of any list is too wide.
+func TestHelpListsEverydayFlagsFirst(t *testing.T) {
+	for _, c := range newRoot().Commands() {
+		help := outputOf(t, "help", c.Name())
+		_, flags, _ := strings.Cut(help, "\nFlags:\n")
+		own, _, _ := strings.Cut(flags, "\nGlobal Flags:\n")
+		everyday, _, _ := strings.Cut(own, "\nLess common flags:\n")
+		if n := len(flagInHelp.FindAllString(everyday, -1)); n > 12 {
+			t.Errorf("%s begins with %d flags", c.Name(), n)
+		}
+		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			if !f.Hidden && !strings.Contains(own, " --"+f.Name+" ") {
+				t.Errorf("the help of %s lacks --%s", c.Name(), f.Name)
+			}
+		})
+		for line := range strings.Lines(flags) {
+			if len(line) > helpWidth+1 {
+				t.Errorf("%s has a long line: %s", c.Name(), line)
+			}
+		}
+	}
+	if help := outputOf(t, "help", "run"); !strings.Contains(help, "\n  s3fence run URL [FLAGS] -- CMD ARG...\n") {
+		t.Errorf("the usage of run does not end with its command:\n%s", help)
+	}
+}

@@ -20,6 +20,9 @@ var changedInHelp = map[string]string{}
 // flagInHelp matches a flag's line: its shorthand, its name, its value and its description.
 var flagInHelp = regexp.MustCompile(`(?m)^ {2,6}(?:-(\w), )?--([\w-]+)( \S+)?  +(.*)$`)
 
+// wrappedLine matches a line break inside a flag's description.
+var wrappedLine = regexp.MustCompile(`\n {12,}`)
+
 // The commands, flags and variables of the last release still exist.
 func TestReleaseFlags(t *testing.T) {
 	t.Parallel()
@@ -34,7 +37,7 @@ func TestReleaseFlags(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return string(out)
+		return wrappedLine.ReplaceAllString(string(out), " ")
 	}
 	flags := 0
 	var compare func(c *cobra.Command, path []string)
