@@ -58,20 +58,34 @@ func (a *app) takeFor(ctx context.Context, g *guard.Guard, at location, dryRun b
 	}
 	o, err := a.take(ctx, a.scope, g, owner.Options{Writes: g.Store().URL(at.key), Claim: guard.ClaimOptions{DryRun: dryRun}})
 	if errors.As(err, new(owner.OutsideError)) {
-		err = callError{a.pastOtherFile(err)}
+		err = callError{a.pastOtherFile(ctx, g, err)}
 	}
 	return o, err
 }
 
 // pastOtherFile adds a fix to err if it refuses a write to one file in another file's scope. The fix
 // does not require ending any scope.
-func (a *app) pastOtherFile(err error) error {
-	ofFile := s3text.MediaType(strings.TrimSuffix(a.scope.URL, "/")) != ""
+func (a *app) pastOtherFile(ctx context.Context, g *guard.Guard, err error) error {
 	file := a.invocation("").WrittenFile()
-	if !errors.Is(err, guard.ErrScopeMismatch) || !ofFile || !a.scope.Token.IsZero() || scope.Ownable(file) != nil {
+	if !errors.Is(err, guard.ErrScopeMismatch) || !a.scope.Token.IsZero() || scope.Ownable(file) != nil || !namesFile(ctx, g, a.scope.URL) {
 		return err
 	}
 	return scope.WithSteps(err, scope.Step{Words: "each file has a scope of its own, so name the one that you write", Args: []string{"--scope", file}})
+}
+
+// namesFile reports whether the URL of a scope stands for one file: it has a known extension, or an object
+// has its name.
+func namesFile(ctx context.Context, g *guard.Guard, url string) bool {
+	url = strings.TrimSuffix(url, "/")
+	if s3text.MediaType(url) != "" {
+		return true
+	}
+	key, inBucket := strings.CutPrefix(url, g.Store().URL(""))
+	if !inBucket {
+		return false
+	}
+	_, err := g.Stat(ctx, key)
+	return err == nil
 }
 
 // needToken returns the error, if any, that kept [app.findScope] from finding a source for a token. A
