@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/scopename"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -78,7 +80,8 @@ func stoppedAt(pattern string, argv ...string) []string {
 	return append([]string{"bash", "-c", script, "bash", pattern}, argv...)
 }
 
-// exits [-until PATTERN] CODE PROGRAM ARG... runs a program and checks its exit code.
+// exits [-until PATTERN] CODE PROGRAM ARG... runs a program and checks its exit code. It also checks that
+// s3fence shows no internal name of a scope.
 func exits(ts *testscript.TestScript, neg bool, args []string) {
 	if len(args) > 3 && args[0] == "-until" {
 		args = append([]string{args[2]}, stoppedAt(args[1], args[3:]...)...)
@@ -100,7 +103,20 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	if got != want {
 		ts.Fatalf("exit code %d, want %d", got, want)
 	}
+	if args[1] != "s3fence" || slices.Contains(args, "--json") || slices.Contains(args, "-v") {
+		return
+	}
+	if line := internalName.FindString(forPrograms.ReplaceAllString(ts.ReadFile("stdout")+ts.ReadFile("stderr"), "")); line != "" {
+		ts.Fatalf("text for people shows the internal name of a scope; word it so that scopename.Show finds it: %s", line)
+	}
 }
+
+var (
+	// internalName matches a line with the name of a URL scope, for which people should see the URL.
+	internalName = regexp.MustCompile(`.*(` + scopename.Reserved + `|` + scopename.Later + `)\w.*`)
+	// forPrograms matches what may contain such a name: tokens, fence records and the keys of s3fence's state.
+	forPrograms = regexp.MustCompile(`\b[fxr]1:\S+|\.s3fence/\S+`)
+)
 
 // withoutLocalNote removes the line that a command prints if S3FENCE_LOCAL selects its store.
 func withoutLocalNote(output string) string {
