@@ -164,6 +164,8 @@ func TestDocumentedPackages(t *testing.T) {
 	}
 }
 
+var flagName = regexp.MustCompile(`--[a-z][a-z0-9-]*`)
+
 // The manual's table of exit codes is written from the help.
 func TestExitCodesInHelp(t *testing.T) {
 	const name = "docs/reference/errors.md"
