@@ -39,9 +39,9 @@ func reportsWorker(l *localstack.Local, replay string) *worker.Worker {
 }
 
 // workerCure returns the line of a page of the reference that runs command.
-func workerCure(t *testing.T, page, command string) string {
+func workerCure(t *testing.T, command string) string {
 	t.Helper()
-	return submatch(t, "(?m)^(s3fence "+command+" .*)", readDocs(t, "docs/reference/"+page))
+	return submatch(t, "(?m)^(s3fence "+command+" .*)", readDocs(t, "docs/reference/events.md"))
 }
 
 // An event that is older than an adoption fails, until the manual's command has run.
@@ -67,7 +67,7 @@ func TestWorkerCureAfterAnAdoption(t *testing.T) {
 	deliver("", guard.ErrUnfenced)
 	shell("s3fence adopt --scope reports s3://reports/today.txt")
 	deliver("", guard.ErrStale)
-	shell("echo right >today.txt\n" + workerCure(t, "events.md", "put"))
+	shell("echo right >today.txt\n" + workerCure(t, "put"))
 	deliver(worker.Superseded, nil)
 }
 
@@ -90,6 +90,6 @@ func TestWorkerCureBeforeAReplay(t *testing.T) {
 	}
 	deliver("", 2, guard.Created)
 	deliver("first", 1, worker.Superseded)
-	shell(workerCure(t, "streams.md", "rm"))
+	shell(workerCure(t, "rm"))
 	deliver("second", 1, guard.Replaced)
 }

@@ -53,15 +53,15 @@ func startWorker(ctx context.Context, name string) {
 		})
 	case "by source":
 		handle := saveEvent[events.S3EventRecord]
-		// docs/reference/streams.md prints OrderBySource
+		// docs/reference/events.md prints OrderBySource
 	case "position":
 		const clusterID, topicID = "cluster", "topic"
 		handle := saveEvent[events.KafkaRecord]
-		// docs/reference/streams.md prints NewPosition
+		// docs/reference/events.md prints NewPosition
 	case "stream":
 		lambda.Start(w.Kafka(nil, saveEvent))
 	case "replay":
-		// docs/reference/streams.md prints Replay:
+		// docs/reference/events.md prints Replay:
 		lambda.Start(w.Kafka(nil, saveEvent))
 	}
 }
