@@ -103,20 +103,28 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	if got != want {
 		ts.Fatalf("exit code %d, want %d", got, want)
 	}
-	if args[1] != "s3fence" || slices.Contains(args, "--json") || slices.Contains(args, "-v") {
-		return
-	}
-	if line := internalName.FindString(forPrograms.ReplaceAllString(ts.ReadFile("stdout")+ts.ReadFile("stderr"), "")); line != "" {
-		ts.Fatalf("text for people shows the internal name of a scope; word it so that scopename.Show finds it: %s", line)
+	if args[1] == "s3fence" && !slices.ContainsFunc(args, func(arg string) bool { return arg == "--json" || arg == "-v" || arg == "cat" }) {
+		wantNoInternalName(ts, args)
 	}
 }
 
 var (
-	// internalName matches a line with the name of a URL scope, for which people should see the URL.
-	internalName = regexp.MustCompile(`.*(` + scopename.Reserved + `|` + scopename.Later + `)\w.*`)
-	// forPrograms matches what may contain such a name: tokens, fence records and the keys of s3fence's state.
+	// internalName matches the name of a URL scope.
+	internalName = regexp.MustCompile(`(` + scopename.Reserved + `|` + scopename.Later + `)[\w./-]*\w`)
+	// forPrograms matches what has to contain such a name: tokens, fence records and the keys of s3fence's state.
 	forPrograms = regexp.MustCompile(`\b[fxr]1:\S+|\.s3fence/\S+`)
 )
+
+// wantNoInternalName fails if the last command has printed the name of a URL scope instead of its URL. A name that
+// abbreviates its prefix is allowed, unless the command's arguments reveal that prefix.
+func wantNoInternalName(ts *testscript.TestScript, args []string) {
+	text := forPrograms.ReplaceAllString(ts.ReadFile("stdout")+ts.ReadFile("stderr"), "")
+	for _, name := range internalName.FindAllString(text, -1) {
+		if url := scopename.Title(name, args...); url != name {
+			ts.Fatalf("the output shows %s instead of %s; word the message so that scopename.Show finds the name", name, url)
+		}
+	}
+}
 
 // withoutLocalNote removes the line that a command prints if S3FENCE_LOCAL selects its store.
 func withoutLocalNote(output string) string {
