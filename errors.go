@@ -98,8 +98,13 @@ func isNamed(s *owner.Scope) bool {
 // [Options.Issuer].
 func explainIssuer(ctx context.Context, err error, s *owner.Scope) error {
 	refusal, refused := errors.AsType[*issuer.Error](err)
+	mismatch, ok := errors.AsType[*guard.Refusal](err)
 	switch {
 	case !isNamed(s):
+	case ok && mismatch.Reason == guard.ErrScopeMismatch:
+		if state, _ := scope.StateOf(ctx, s.Site, "", s.Name); scope.HasNamesake(mismatch.Cures, state) {
+			return fmt.Errorf("%w; this issuer has another scope of that name, so %s", err, otherIssuer)
+		}
 	case errors.Is(err, errNoIssuer) && s.URL != "":
 		return fmt.Errorf("%s belongs to scope %s: %w", s.URL, s.Name, err)
 	case errors.Is(err, errNoIssuer):

@@ -126,7 +126,7 @@ const (
 	// CureMakeScope: create the counter of Scope, if the scope is new. A second counter would
 	// split a scope that is in use.
 	CureMakeScope CureKind = "make-scope"
-	// CureMakeTable: create Table.
+	// CureMakeTable: create Table. If Scope is set, that scope exists, so its counter may be in another table.
 	CureMakeTable CureKind = "make-table"
 	// CureOtherTable: use another table.
 	CureOtherTable CureKind = "other-table"
@@ -274,6 +274,9 @@ func (c Cure) String() string {
 	}
 	if c.Kind == CureStop && c.Fence != (Fence{}) {
 		words = "a newer owner has claimed the scope with {fence}: stop"
+	}
+	if c.Kind == CureMakeTable && c.Scope != "" {
+		words = "only if the table of scope {scope} was deleted, create the table {table}"
 	}
 	if c.Advice != "" {
 		words = c.Advice + "; in any case, " + words

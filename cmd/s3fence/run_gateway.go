@@ -57,7 +57,7 @@ func (g *guardFlags) check(ofURL bool) (err error) {
 	g.failRefused = g.failRefused || (ofURL && !g.all.Changed("fail-on-refused"))
 	g.dependent.VisitAll(func(f *pflag.Flag) {
 		if f.Changed && !g.on {
-			err = usage.Errorf("--%s requires --guard-s3", f.Name)
+			err = usage.Errorf("--%s requires --guard-s3, or the URL of the scope's prefix instead of --scope", f.Name)
 		}
 	})
 	for _, url := range g.buckets { // before a number is taken

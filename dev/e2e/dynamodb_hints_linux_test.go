@@ -296,7 +296,7 @@ func TestFenceWithTheWrongTable(t *testing.T) {
 	wrong := a
 	wrong.user = a.with("S3FENCE_ISSUER", "dynamodb://other")
 	commands := append(writersOf(t, url), upload("reports", url+"k"), []string{"lease", "show", url})
-	said := wrong.run(t, 18, "(?s)does not exist.*kept elsewhere.*create the table.*reconcile", commands[1]...)
+	said := wrong.run(t, 18, "(?s)does not exist.*kept elsewhere.*only if the table of scope reports was deleted, create the table.*reconcile", commands[1]...)
 	lacks(t, said, asNew)
 	wrong.paste(t, submatch(t, `create the table other: (.*)`, said))
 	for _, args := range commands {
@@ -324,6 +324,25 @@ func TestFenceWithTheWrongTable(t *testing.T) {
 	a.run(t, 18, "is new", upload("never-made", a.url+"in/k")...)
 	a.paste(t, strings.Replace(offered(t, a.own(t, "never-made", third), 1)[0], " URL", " "+a.url+"in/", 1))
 	a.run(t, 0, "scope never-made", upload(a.url+"in/", a.url+"in/k", "--issuer", "dynamodb://third")...)
+}
+
+// Staging has a scope of the same name in its own table, and a job forgets to name that table.
+func TestNamesakeInTheWrongTable(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	a, url := withReports(t)
+	a.inTable(t, url, "reports")
+	bucket := serverstest.Name(t)
+	makeBuckets(t, a.minio, bucket)
+	staging := "s3://" + bucket + "/reports/"
+	a.user = a.with("S3FENCE_NO_PROOF", "1")
+	a.run(t, 0, "", "init", "--issuer", "dynamodb://staging", "--scope", "reports", "--exclusive", staging)
+
+	lacks(t, a.run(t, 14, "hint: .*kept elsewhere.*S3FENCE_ISSUER", upload(staging, staging+"k")...), "--root")
+	if err := a.own(t, staging, &s3fence.Options{Issuer: a.table(t, "s3fence")}); err == nil || !strings.Contains(err.Error(), "set Options.Issuer") {
+		t.Errorf("Own: %v", err)
+	}
+	a.run(t, 0, "created", upload(staging, staging+"k", "--issuer", "dynamodb://staging")...)
 }
 
 func TestIssuerWithAURLScope(t *testing.T) {

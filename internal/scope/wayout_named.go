@@ -108,7 +108,21 @@ func NotNew(cures []guard.Cure, name string, state guard.ScopeState) []guard.Cur
 		repair.URL = f.Owns[0]
 	}
 	cures = slices.DeleteFunc(slices.Clone(cures), func(c guard.Cure) bool { return c.Kind == guard.CureMakeScope || c.Kind == repair.Kind })
+	for i, c := range cures {
+		if c.Kind == guard.CureMakeTable {
+			cures[i].Scope = name
+		}
+	}
 	return append(cures, repair)
+}
+
+// HasNamesake reports whether cures offer another root for a scope that has the fence in state. The issuer then
+// has the counter of another scope with the same name, so the issuer is wrong, and the root is right.
+func HasNamesake(cures []guard.Cure, state guard.ScopeState) bool {
+	f := state.Exclusive
+	return f != nil && slices.ContainsFunc(cures, func(c guard.Cure) bool {
+		return c.Kind == guard.CureScopeRoot && c.Scope == f.Scope && c.Root != homeOf(f)
+	})
 }
 
 // PolicySteps returns the commands that print a role's policies for a named scope, one for each bucket. folder,

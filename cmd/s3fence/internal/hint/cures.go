@@ -45,6 +45,11 @@ func (h Command) curesOf(err error) []guard.Cure {
 		if errors.Is(r, sentinel.ErrOtherEndpoint) && len(r.Cures) > 0 { // a second name for one store
 			return []guard.Cure{{Kind: ProveHere, URL: r.Cures[0].URL, Root: r.Cures[0].Root}}
 		}
+		if slices.ContainsFunc(r.Cures, func(c guard.Cure) bool { return c.Kind == guard.CureScopeRoot }) {
+			if _, state := h.NamedFence(); scope.HasNamesake(r.Cures, state) {
+				return []guard.Cure{{Kind: guard.CureOtherIssuer}}
+			}
+		}
 		return slices.DeleteFunc(h.unlessNew(slices.Clone(r.Cures)), func(c guard.Cure) bool { return c.Kind == guard.CureOwnScope && h.WasLeft(c.Scope, r.URL) })
 	case errors.As(err, &c) && errors.Is(err, sentinel.ErrNotDynamoDB):
 		return []guard.Cure{c.cure, {Kind: guard.CureEndpoint}}
@@ -119,4 +124,3 @@ func (h Command) unlessNew(cures []guard.Cure) []guard.Cure {
 	}
 	return scope.NotNew(cures, name, state)
 }
-
