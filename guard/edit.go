@@ -52,7 +52,7 @@ func (e *Editing) Open(ctx context.Context) (Object, io.ReadCloser, error) {
 //
 // Errors are those of [Guard.Put]. An error from edit means that nothing was sent. It ends the write
 // if it is a [*Refusal] or a permanent Store error. After any other error, edit is called again, as
-// often as MaxAttempts allows: by default ten times, in about seven seconds. So to end the write
+// often as MaxAttempts allows: by default ten times, in about eight seconds. So to end the write
 // immediately with an error of your own, wrap [ErrInvalid] in it.
 func (g *Guard) Edit(ctx context.Context, tok Token, key string, edit func(context.Context, *Editing) ([]byte, error), opts *EditOptions) (Result, error) {
 	var o EditOptions

@@ -53,8 +53,9 @@ A named scope is shared by concurrent writers, unless you list the prefixes that
 with --exclusive. An exclusive scope has one owner at a time, really deletes objects
 instead of leaving tombstones, and can replace existing objects without adopting them. Its
 fence is stored under --root, which defaults to the top level of the first prefix's
-bucket. Later commands don't need --root. Init runs the store test on each bucket that
-needs it. Repeat the command to add prefixes or to finish an interrupted attempt.
+bucket. Later commands don't need --root, except that run and token issue need it for a
+named numbered scope. Init runs the store test on each bucket that needs it. Repeat the
+command to add prefixes or to finish an interrupted attempt.
 
 --exclusive also converts an existing shared scope, and removes its tombstones under the
 prefixes. First stop all of its writers, and pass the --root that they use. Init asks for

@@ -65,8 +65,8 @@ nothing if the command fails. Empty input replaces an existing object only with
 --allow-empty. Without that flag, it is also an error if standard input is absent (closed,
 or the null device).
 
-With --state FILE, put caches the objects' ETags, so that the next run needs only one
-request for each write.
+With --state FILE, put caches the objects' ETags. In a shared scope with unique ETags, the
+next run then needs only one request for each write.
 
 With -r, SRC is a directory, and put uploads all files in it under DST/, with one token
 and one --sequence. Hidden files are included, except temporary files from a killed get

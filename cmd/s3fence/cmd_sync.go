@@ -97,7 +97,7 @@ an interrupted sync, run it again.`,
 	f.BoolVar(&p.AllowEmptySource, "allow-empty-source", false, "mirror SRC even if it is empty")
 	f.BoolVar(&p.Checksum, "checksum", false, "compare the content of all files whose sizes match, ignoring timestamps and --state")
 	f.BoolVar(&p.SizeOnly, "size-only", false, "compare only the sizes")
-	f.StringVar(&p.state, "state", "", "record the uploads in `FILE`, so that the next run knows what changed and needs only one request for each write")
+	f.StringVar(&p.state, "state", "", "record the uploads in `FILE`, so that the next run need not read unchanged files; in a shared scope with unique ETags, this also saves a request for each write")
 	walkFlags(f, &p.Walk)
 	f.IntVar(&p.concurrency, "concurrency", defaultConcurrency, "")
 	adaptiveConcurrency(f, "number of files to transfer concurrently")

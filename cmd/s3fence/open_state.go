@@ -20,7 +20,7 @@ type stateFlags struct {
 }
 
 func (l *stateFlags) add(f *pflag.FlagSet) {
-	f.StringVar(&l.state, "state", "", "cache the objects' ETags in `FILE`, so that the next run needs only one request for each write")
+	f.StringVar(&l.state, "state", "", "cache the objects' ETags in `FILE`; in a shared scope with unique ETags, the next run then needs only one request for each write")
 	f.StringVar(&l.resume, "resume", "", "with -r: resume the unfinished upload recorded in `FILE`, if there is one; can be the same file as --state")
 }
 

@@ -57,7 +57,7 @@ To give one owner several prefixes, or to let workers share a scope, see
 	root.SetFlagErrorFunc(flagError)
 	a.bind(root.PersistentFlags())
 	a.flags.BoolVar(&a.json, "json", false, "print one JSON object per line")
-	a.flags.BoolVarP(&a.quiet, "quiet", "q", false, "print only errors")
+	a.flags.BoolVarP(&a.quiet, "quiet", "q", false, "print only errors, requested output and important warnings")
 	a.flags.BoolVarP(&a.verbose, "verbose", "v", false, "log guarded operations, and some of their requests, to standard error")
 	a.flags.StringVar(&a.logFmt, "log-format", "", "log format: text or json [S3FENCE_LOG]")
 	fixed(a.flags, "addressing", "auto", "path", "virtual")
