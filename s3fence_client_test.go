@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
@@ -195,5 +196,23 @@ func TestCallWithAnotherEndpoint(t *testing.T) {
 	}
 	if _, err := o.Client().PutObject(ctx, putInput("reports/k"), func(o *s3.Options) { o.UsePathStyle = false }); err != nil {
 		t.Errorf("with the bucket in the host: %v", err)
+	}
+}
+
+func TestClientListsEveryBucket(t *testing.T) {
+	l := open(t)
+	if _, err := l.Store("input").Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil)}); err != nil {
+		t.Fatal(err)
+	}
+	out, err := own(t, s3fence.Options{Embedded: l}).Client().ListBuckets(t.Context(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var names []string
+	for _, b := range out.Buckets {
+		names = append(names, *b.Name)
+	}
+	if !slices.Equal(names, []string{"bucket", "input"}) {
+		t.Errorf("it lists %v", names)
 	}
 }

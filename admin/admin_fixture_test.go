@@ -3,6 +3,7 @@ package admin_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/admin"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -143,4 +145,94 @@ func (m moved) Reconcile(ctx context.Context, scope string, o issuer.ReconcileOp
 	r, err := m.Local.Reconcile(ctx, scope, o)
 	r.Moved, r.Changed = r.Before != nil, true
 	return r, err
+}
+
+// newCounter makes a counter of scope, with a fresh id.
+func (f *fixture) newCounter(scope string) {
+	_, _, err := f.Issuer.CreateScope(f.Context(), scope)
+	f.is(err, nil)
+}
+
+func (f *fixture) saveProfile() {
+	f.Helper()
+	tok, err := f.Issuer.Issue(f.Context(), guard.ProfileScope)
+	f.is(err, nil)
+	_, err = f.guard().SaveProfile(f.Context(), tok, "", guard.Profile{Endpoint: "local", Bucket: "data", Pass: true, Probe: 1})
+	f.is(err, nil)
+}
+
+// repairs applies the plans for all scopes, and checks what became of each.
+func (f *fixture) repairs(o admin.RepairOptions, wantErr error, want ...string) {
+	f.Helper()
+	plans, err := f.PlanRepairs(f.Context(), o)
+	f.is(err, wantErr)
+	var got []string
+	for _, r := range plans {
+		what := "stays"
+		if r.Needed() {
+			what = fmt.Sprint("to ", r.Counter.After.Number)
+		}
+		if err := r.Apply(f.Context()); err != nil {
+			what, _ = guard.Explain(err)
+		}
+		got = append(got, r.Scope+" "+what)
+	}
+	if !slices.Equal(got, want) {
+		f.Fatalf("got %q, want %q", got, want)
+	}
+}
+
+// shows checks the scopes of Status with the reasons of their problems, and its errors.
+func (f *fixture) shows(o admin.StatusOptions, want ...string) (all []admin.ScopeStatus) {
+	f.Helper()
+	var got []string
+	for st, err := range f.Status(f.Context(), o) {
+		line := []string{st.Scope}
+		for _, err := range st.Problems {
+			word, _ := guard.Explain(err)
+			line = append(line, word)
+		}
+		if word, _ := guard.Explain(err); errors.Is(err, admin.ErrUnlisted) {
+			line = []string{"unlisted:", word}
+		} else if err != nil {
+			line = []string{"error:", word}
+		}
+		got, all = append(got, strings.Join(line, " ")), append(all, st)
+	}
+	if !slices.Equal(got, want) {
+		f.Fatalf("got %q, want %q", got, want)
+	}
+	return all
+}
+
+var inData = admin.StatusOptions{URL: "s3://data"}
+
+// wipe removes what is under a prefix of s3fence's folder in the bucket "data".
+func (f *fixture) wipe(prefix string) {
+	for l, err := range f.local.Store("data").List(f.Context(), guard.ListOptions{Prefix: guard.OwnPrefix + prefix}) {
+		f.is(err, nil)
+		f.is(f.local.Remove(f.Context(), "data", l.Key), nil)
+	}
+}
+
+func (f *fixture) repair(scope string, o admin.RepairOptions) *admin.Repair {
+	f.Helper()
+	r, err := f.PlanRepair(f.Context(), scope, o)
+	f.is(err, nil)
+	f.is(r.Apply(f.Context()), nil)
+	return r
+}
+
+var scanData = admin.RepairOptions{Scan: []string{"s3://data/"}}
+
+// use writes under a URL, and returns the name of its scope.
+func (f *fixture) use(prefix string) string {
+	f.Helper()
+	g := f.guard()
+	s, err := scope.Use(f.Context(), g, "s3://data/"+prefix, scope.UseOptions{})
+	f.is(err, nil)
+	beside := *f
+	beside.Issuer = scope.Counter(g.Store())
+	beside.write(s.Name, prefix+"/a")
+	return s.Name
 }

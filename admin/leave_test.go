@@ -3,6 +3,7 @@ package admin_test
 import (
 	"context"
 	"errors"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -154,12 +155,6 @@ func TestLeaveRefusesMistakes(t *testing.T) {
 	})
 }
 
-// newCounter makes a counter of scope, with a fresh id.
-func (f *fixture) newCounter(scope string) {
-	_, _, err := f.Issuer.CreateScope(f.Context(), scope)
-	f.is(err, nil)
-}
-
 func TestLeaveAnExclusiveScopeOnceItsWriterHasStopped(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		f.exclusive("job", "s3://data/team/")
@@ -197,5 +192,63 @@ func TestLeaveANumberedScopeWithoutAnIssuer(t *testing.T) {
 		f.lists()
 		_, _, err = f.guard().ClaimNumber(f.Context(), "site", guard.Number{Run: 42}, nil)
 		f.is(err, guard.ErrIssuerRefuses)
+	})
+}
+
+// The permit of a former owner is no running job, and leaving waits only until it is withdrawn.
+func TestLeaveTakesTheHandOverOfAFormerOwner(t *testing.T) {
+	inFixture(t, func(f *fixture) {
+		f.exclusive("job", "s3://data/")
+		s, err := f.guard().OpenSession(f.Context(), f.Issuer, "job", nil)
+		f.is(err, nil)
+		_, err = s.Put(f.Context(), "job/live", guard.Bytes(nil), nil)
+		f.is(err, nil)
+		_, err = guard.New(f.local.Store("data"), &guard.Options{NoWait: true}).OpenSession(f.Context(), f.Issuer, "job", nil)
+		f.is(err, guard.ErrLeaseHeld)
+
+		begun := time.Now()
+		_, err = f.Leave(f.Context(), "job", "s3://data/job/", admin.LeaveOptions{})
+		if took := time.Since(begun); err != nil || took < time.Second || took > 3*time.Second {
+			t.Fatalf("%v after %v", err, took)
+		}
+		_, err = s.Delete(f.Context(), "job/live", nil)
+		f.is(err, guard.ErrStale)
+	})
+}
+
+// A silentStore answers no write of an object.
+type silentStore struct {
+	guard.Store
+	guard.LimitedDeleter
+}
+
+func (s silentStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+	if guard.IsOwn(key) {
+		return s.Store.Put(ctx, key, req)
+	}
+	return guard.PutResult{}, context.DeadlineExceeded
+}
+
+// On MinIO, a permit outlasts its job by minutes. The refusal says when leaving works.
+func TestLeaveSaysWhenAPermitEnds(t *testing.T) {
+	inFixture(t, func(f *fixture) {
+		f.exclusive("job", "s3://data/job/")
+		store := f.local.Store("data")
+		g := guard.New(silentStore{store, store.(guard.LimitedDeleter)}, &guard.Options{MaxAttempts: 1, Profile: func(context.Context) (guard.Profile, error) {
+			return guard.Profile{Pass: true, LimitedWrites: true}, nil
+		}})
+		s, err := g.OpenSession(f.Context(), f.Issuer, "job", nil)
+		f.is(err, nil)
+		_, err = s.Put(f.Context(), "job/lost", guard.Bytes(nil), nil)
+		f.is(err, guard.ErrOutcomeUnknown)
+		f.is(g.Release(f.Context()), nil)
+
+		_, err = f.Leave(f.Context(), "job", "s3://data/job/", admin.LeaveOptions{})
+		f.is(err, guard.ErrLeaseHeld)
+		after, err := time.Parse(time.RFC3339, regexp.MustCompile(`[0-9-]+T[0-9:]+Z`).FindString(err.Error()))
+		f.is(err, nil)
+		time.Sleep(time.Until(after))
+		_, err = f.Leave(f.Context(), "job", "s3://data/job/", admin.LeaveOptions{})
+		f.is(err, nil)
 	})
 }

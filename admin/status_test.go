@@ -1,9 +1,7 @@
 package admin_test
 
 import (
-	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -12,31 +10,6 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
-
-// shows checks the scopes of Status with the reasons of their problems, and its errors.
-func (f *fixture) shows(o admin.StatusOptions, want ...string) (all []admin.ScopeStatus) {
-	f.Helper()
-	var got []string
-	for st, err := range f.Status(f.Context(), o) {
-		line := []string{st.Scope}
-		for _, err := range st.Problems {
-			word, _ := guard.Explain(err)
-			line = append(line, word)
-		}
-		if word, _ := guard.Explain(err); errors.Is(err, admin.ErrUnlisted) {
-			line = []string{"unlisted:", word}
-		} else if err != nil {
-			line = []string{"error:", word}
-		}
-		got, all = append(got, strings.Join(line, " ")), append(all, st)
-	}
-	if !slices.Equal(got, want) {
-		f.Fatalf("got %q, want %q", got, want)
-	}
-	return all
-}
-
-var inData = admin.StatusOptions{URL: "s3://data"}
 
 func TestStatusListsBothSides(t *testing.T) {
 	inFixture(t, func(f *fixture) {
@@ -115,5 +88,49 @@ func TestStatusOfManyScopes(t *testing.T) {
 				}
 			}
 		}
+	})
+}
+
+func TestStatusIsNotAboutAnotherTeam(t *testing.T) {
+	inFixture(t, func(f *fixture) {
+		f.exclusive("ours", "s3://data/")
+		f.exclusive("theirs", "s3://other/")
+		denied := "s3://other/"
+		f.wrap = func(s guard.Store) guard.Store {
+			return afterGet{s, s.(guard.LimitedDeleter), func(url string) error {
+				if strings.HasPrefix(url, denied) {
+					return guard.ErrDenied
+				}
+				return nil
+			}}
+		}
+		if all := f.shows(inData, "ours", "theirs"); all[0].Foreign || !all[1].Foreign {
+			t.Errorf("%+v", all)
+		}
+		f.shows(admin.StatusOptions{URL: "s3://data", Scope: "theirs"}, "theirs access-denied")
+		denied = "s3://"
+		f.shows(inData, "ours access-denied", "theirs")
+	})
+}
+
+func TestStatusFindsAnObjectAboveItsFence(t *testing.T) {
+	inFixture(t, func(f *fixture) {
+		f.exclusive("job", "s3://data/")
+		tok := f.write("job", "job/a")
+		r := guard.Record{Issuer: tok.Issuer(), Scope: "job", Number: 9, Sequence: 1, WriteID: guard.WriteID{1}, State: guard.Live}
+		_, err := f.local.Store("data").Put(f.Context(), "job/b", guard.PutRequest{
+			Condition: guard.IfAbsent(), Body: guard.Bytes(nil), Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: r.String()}},
+		})
+		f.is(err, nil)
+		f.shows(inData, "job fence-lost")
+	})
+}
+
+// The scope was never claimed, so only its objects show that.
+func TestStatusFindsACounterBelowAnObject(t *testing.T) {
+	inFixture(t, func(f *fixture) {
+		f.write("workers", "out/a")
+		f.restore("workers")
+		f.shows(inData, "workers issuer-refuses")
 	})
 }

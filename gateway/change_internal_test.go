@@ -6,14 +6,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"github.com/s3fence/s3fence/guard"
 )
@@ -45,22 +41,6 @@ func (s *changedStore) Within(r *http.Request, l guard.Limit) (*http.Response, e
 		return nil, f.err
 	}
 	return &http.Response{StatusCode: f.status, ContentLength: -1, Body: io.NopCloser(strings.NewReader("the store's"))}, f.err
-}
-
-func (g *rig) forwardTo(store http.RoundTripper) {
-	g.o.Buckets["data"] = Bucket{Guard: g.o.Buckets["data"].Guard, Forward: store}
-}
-
-// put sends a PUT with the body "doc". It returns the status, and the store's body or else the Gateway's code.
-func (g *rig) put(path string, headers ...string) string {
-	r, w := httptest.NewRequest(http.MethodPut, "http://localhost/data"+path, strings.NewReader("doc")), httptest.NewRecorder()
-	r.Header = putRequest(append(headers, "X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD", "Content-Length", "3")...).Header
-	key := aws.Credentials{AccessKeyID: g.o.Keys[0].Access, SecretAccessKey: g.o.Keys[0].Secret}
-	g.is(v4.NewSigner().SignHTTP(g.t.Context(), key, r, "UNSIGNED-PAYLOAD", "s3", "us-east-1", time.Now(), func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }), nil)
-	if g.ServeHTTP(w, r); strings.HasPrefix(w.Body.String(), "<?xml") {
-		return fmt.Sprint(w.Code, " ", g.event.Code)
-	}
-	return fmt.Sprint(w.Code, " ", w.Body)
 }
 
 // An object of an exclusive scope changes only under a permit, whatever else is allowed.

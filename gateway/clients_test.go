@@ -2,11 +2,17 @@ package gateway_test
 
 import (
 	"bytes"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/feature/s3/transfermanager"
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
@@ -358,4 +364,128 @@ func TestClientJS(t *testing.T) {
 	p.does("js/large 20971520\n", node, "client.mjs", modules, "all")
 	old.fails("PreconditionFailed: stale token", node, "client.mjs", modules, "late")
 	p.o.holds("taken", "by the newer one")
+}
+
+// open opens or creates one of the program's files.
+func (p *program) open(name string) *os.File {
+	p.t.Helper()
+	f, err := os.OpenFile(filepath.Join(p.dir, name), os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	p.t.Cleanup(func() { f.Close() })
+	return f
+}
+
+func TestClientTransferManager(t *testing.T) {
+	p, old := programs(t)
+	upload := func(p *program, key, file string) error {
+		_, err := transfermanager.New(p.o.Client).UploadObject(t.Context(), &transfermanager.UploadObjectInput{Bucket: p.o.bucket, Key: &key, Body: p.open(file)})
+		return err
+	}
+	// It downloads part by part, and the parts of a replacement have random sizes.
+	for _, f := range []string{"small", "large", "large"} {
+		if err := upload(p, f, f); err != nil {
+			t.Fatal(err)
+		}
+		p.holdsFile(f, f)
+		got := p.open("got")
+		if err := got.Truncate(0); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := transfermanager.New(p.o.Client).DownloadObject(t.Context(), &transfermanager.DownloadObjectInput{Bucket: p.o.bucket, Key: &f, WriterAt: got}); err != nil {
+			t.Fatal(err)
+		}
+		p.holdsFile(f, "got")
+		refused(t, upload(old, "taken", f), "PreconditionFailed", "stale token")
+	}
+	p.o.holds("taken", "by the newer one")
+}
+
+func TestClientMinioGo(t *testing.T) {
+	p, old := programs(t)
+	ctx, bucket := t.Context(), *p.o.bucket
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	client := func(o *owner) *minio.Client {
+		c, err := minio.New(strings.TrimPrefix(o.url, "http://"), &minio.Options{Creds: credentials.NewStaticV4(o.key.Access, o.key.Secret, ""), TrailingHeaders: true})
+		must(err)
+		return c
+	}
+	c := client(p.o)
+	for _, f := range []string{"small", "large"} {
+		file := filepath.Join(p.dir, f)
+		_, err := c.FPutObject(ctx, bucket, "go/"+f, file, minio.PutObjectOptions{})
+		must(err)
+		p.holdsFile("go/"+f, f)
+		must(c.FGetObject(ctx, bucket, "go/"+f, file+".got", minio.GetObjectOptions{}))
+		p.holdsFile("go/"+f, f+".got")
+
+		_, err = client(old.o).FPutObject(ctx, bucket, "taken", file, minio.PutObjectOptions{})
+		if e := minio.ToErrorResponse(err); e.Code != "PreconditionFailed" || !strings.Contains(e.Message, "stale token") {
+			t.Errorf("the older owner's %s file: %v", f, err)
+		}
+	}
+	p.o.holds("taken", "by the newer one")
+
+	_, err := c.PutObject(ctx, bucket, "go/stream", struct{ io.Reader }{p.open("small")}, -1, minio.PutObjectOptions{PartSize: 5 << 20})
+	must(err)
+	_, err = c.CopyObject(ctx, minio.CopyDestOptions{Bucket: bucket, Object: "go/copy"}, minio.CopySrcOptions{Bucket: bucket, Object: "go/stream"})
+	must(err)
+	p.holdsFile("go/copy", "small")
+	must(c.RemoveObject(ctx, bucket, "go/small", minio.RemoveObjectOptions{}))
+	var keys []string
+	for o := range c.ListObjects(ctx, bucket, minio.ListObjectsOptions{Prefix: "go/", MaxKeys: 2}) {
+		must(o.Err)
+		keys = append(keys, o.Key)
+	}
+	if want := []string{"go/copy", "go/large", "go/stream"}; !slices.Equal(keys, want) {
+		t.Errorf("listed %q, want %q", keys, want)
+	}
+}
+
+const tofuConfig = `
+terraform {
+  backend "s3" {
+    bucket         = "{bucket}"
+    key            = "tofu/terraform.tfstate"
+    use_lockfile   = true
+    use_path_style = true
+
+    skip_credentials_validation = true # asks STS
+    skip_requesting_account_id  = true
+  }
+}
+
+variable "n" {}
+
+resource "terraform_data" "n" {
+  input = var.n
+}
+
+output "n" {
+  value = terraform_data.n.output
+}
+`
+
+// OpenTofu keeps its state, and its lock, in the bucket.
+func TestClientTofu(t *testing.T) {
+	p, old := programs(t)
+	tofu := installed.Client(t, "tofu")
+	if err := os.WriteFile(filepath.Join(p.dir, "main.tf"), []byte(strings.ReplaceAll(tofuConfig, "{bucket}", *p.o.bucket)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cmd := func(args ...string) []string {
+		return append([]string{tofu}, append(args, "-no-color", "-input=false")...)
+	}
+	p.does("Successfully configured the backend", cmd("init")...)
+	for _, n := range []string{"1", "2", "1"} {
+		p.does("Apply complete!", cmd("apply", "-auto-approve", "-var=n="+n)...)
+	}
+	old.fails("PreconditionFailed", cmd("apply", "-auto-approve", "-var=n=3")...)
+	p.does("n = \"1\"", tofu, "output", "-no-color")
 }

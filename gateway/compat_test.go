@@ -1,112 +1,17 @@
 package gateway_test
 
 import (
-	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/smithy-go"
 
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
-
-// A compatCase is a case from the public S3 suites: Ceph's s3-tests, whose names are used
-// here, and MinIO's mint. The cases are reimplemented here and run both directly against a
-// store and through a gateway.
-type compatCase struct {
-	name string
-	do   func(c *tried) string
-	// differs says why the gateway answers differently; "" if it does not.
-	differs string
-}
-
-// A tried is an endpoint under test. Each case has its own prefix.
-type tried struct {
-	*s3.Client
-	t      *testing.T
-	bucket *string
-	prefix string
-}
-
-func (c *tried) key(name string) *string { return aws.String(c.prefix + name) }
-
-// said summarises the outcome of a request. Equal outcomes give equal text.
-func said(err error, more ...any) string {
-	var status *awshttp.ResponseError
-	var api smithy.APIError
-	switch {
-	case err == nil:
-		return strings.TrimSpace("ok " + strings.TrimSpace(fmt.Sprintln(more...)))
-	case errors.As(err, &status) && errors.As(err, &api):
-		return fmt.Sprintf("%d %s", status.HTTPStatusCode(), api.ErrorCode())
-	}
-	return err.Error()
-}
-
-func (c *tried) put(name, body string, change ...func(*s3.PutObjectInput)) string {
-	in := &s3.PutObjectInput{Bucket: c.bucket, Key: c.key(name), Body: strings.NewReader(body)}
-	for _, f := range change {
-		f(in)
-	}
-	_, err := c.PutObject(c.t.Context(), in)
-	return said(err)
-}
-
-// get returns the body of an object, or the error.
-func (c *tried) get(name string, change ...func(*s3.GetObjectInput)) string {
-	in := &s3.GetObjectInput{Bucket: c.bucket, Key: c.key(name)}
-	for _, f := range change {
-		f(in)
-	}
-	out, err := c.GetObject(c.t.Context(), in)
-	if err != nil {
-		return said(err)
-	}
-	defer out.Body.Close()
-	b, err := io.ReadAll(out.Body)
-	if len(b) > 40 {
-		return said(err, len(b), "bytes")
-	}
-	return said(err, fmt.Sprintf("%q", b))
-}
-
-func (c *tried) head(name string) *s3.HeadObjectOutput {
-	out, err := c.HeadObject(c.t.Context(), &s3.HeadObjectInput{Bucket: c.bucket, Key: c.key(name)})
-	if err != nil {
-		return &s3.HeadObjectOutput{Metadata: map[string]string{"error": said(err)}}
-	}
-	return out
-}
-
-// list returns the keys and common prefixes of a listing, without the case's prefix.
-func (c *tried) list(change func(*s3.ListObjectsV2Input)) string {
-	in := &s3.ListObjectsV2Input{Bucket: c.bucket, Prefix: &c.prefix}
-	change(in)
-	out, err := c.ListObjectsV2(c.t.Context(), in)
-	if err != nil {
-		return said(err)
-	}
-	var all []string
-	for _, o := range out.Contents {
-		all = append(all, fmt.Sprintf("%s=%d", strings.TrimPrefix(*o.Key, c.prefix), *o.Size))
-	}
-	for _, p := range out.CommonPrefixes {
-		all = append(all, strings.TrimPrefix(*p.Prefix, c.prefix))
-	}
-	return said(nil, strings.Join(all, ","), *out.KeyCount, *out.IsTruncated)
-}
-
-// steps joins the outcomes of several requests.
-func steps(said ...string) string { return strings.Join(said, "; ") }
 
 // TestCompatibility runs the cases on MinIO and through a gateway in front of it. The results
 // match, except for the cases that the documentation lists.
@@ -161,32 +66,3 @@ func documented(t *testing.T, file, name, text string) {
 		t.Errorf("%s has another table; run go test ./gateway -run %s -update; it is now:\n%s", file, t.Name(), text)
 	}
 }
-
-// send sends a request without the SDK. Any signature is in its URL.
-func (c *tried) send(method, url, body string) string {
-	r, err := http.NewRequestWithContext(c.t.Context(), method, url, strings.NewReader(body))
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	return c.answer(r)
-}
-
-// answer is the status and the code, or the body.
-func (c *tried) answer(r *http.Request) string {
-	resp, err := http.DefaultClient.Do(r)
-	if err != nil {
-		return err.Error()
-	}
-	defer resp.Body.Close()
-	b, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return err.Error()
-	}
-	text := string(b)
-	if _, code, ok := strings.Cut(text, "<Code>"); ok {
-		text, _, _ = strings.Cut(code, "<")
-	}
-	return strings.TrimSpace(fmt.Sprintf("%d %s", resp.StatusCode, text))
-}
-
-func (c *tried) url() string { return *c.Options().BaseEndpoint + "/" + *c.bucket }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 )
@@ -38,4 +39,20 @@ func TestThrottledSourceOfACopy(t *testing.T) {
 
 	throttle(http.MethodGet, "", faultproxy.Forever)
 	refused(t, o.copy("source", "copy"), "SlowDown", "throttled")
+}
+
+// TestCopyOntoItself: new tags are a change, as on MinIO.
+func TestCopyOntoItself(t *testing.T) {
+	w := localWorld(t)
+	o := w.owner(t)
+	must(t, o.writes("k"))
+	in := &s3.CopyObjectInput{Bucket: o.bucket, Key: new("k"), CopySource: new("bucket/k")}
+	_, err := o.CopyObject(t.Context(), in)
+	refused(t, err, "InvalidRequest", "nothing would change")
+	in.TaggingDirective, in.Tagging = types.TaggingDirectiveReplace, new("t=1")
+	_, err = o.CopyObject(t.Context(), in)
+	must(t, err)
+	if tags, err := w.store.Tags(t.Context(), "k", ""); err != nil || tags["t"] != "1" {
+		t.Errorf("%v, %v", tags, err)
+	}
 }

@@ -9,26 +9,10 @@ import (
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
 )
-
-func (o *owner) deleteAll(keys ...string) (*s3.DeleteObjectsOutput, error) {
-	in := &s3.DeleteObjectsInput{Bucket: o.bucket, Delete: &types.Delete{}}
-	for _, key := range keys {
-		in.Delete.Objects = append(in.Delete.Objects, types.ObjectIdentifier{Key: &key})
-	}
-	return o.DeleteObjects(o.t.Context(), in)
-}
-
-// plain writes an object without the guard.
-func (w *world) plain(t testing.TB, key, body string) {
-	t.Helper()
-	_, err := w.store.Put(t.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(body))})
-	must(t, err)
-}
 
 // TestDeleteOfDeleted: the older owner's write is on its way when the newer one deletes the key.
 func TestDeleteOfDeleted(t *testing.T) {
@@ -119,61 +103,6 @@ func (s *bareListing) List(ctx context.Context, o guard.ListOptions) iter.Seq2[g
 				return
 			}
 		}
-	}
-}
-
-// TestFolderOfTombstones: Spark takes any folder under _temporary for a task's output.
-func TestFolderOfTombstones(t *testing.T) {
-	test := func(t *testing.T, w *world) {
-		o := w.owner(t)
-		must(t, o.writes("t/a/0/task/p", "t/a/1", "t/b/1", "t/b/2", "t/c/1", "t/d/", "t/e/1", "t/f", "t/g/1"))
-		must(t, o.writes("-t/a/0/task/p", "-t/a/1", "-t/b/1", "-t/c/1", "-t/e/1", "-t/g/1"))
-		for _, size := range []int32{1, 2, 1000} {
-			var got []string
-			pages := s3.NewListObjectsV2Paginator(o.Client, &s3.ListObjectsV2Input{Bucket: o.bucket, Prefix: new("t/"), Delimiter: new("/"), MaxKeys: &size})
-			for pages.HasMorePages() {
-				page, err := pages.NextPage(t.Context())
-				must(t, err)
-				if *page.KeyCount == 0 {
-					t.Error("an empty page")
-				}
-				for _, p := range page.CommonPrefixes {
-					got = append(got, *p.Prefix)
-				}
-				for _, c := range page.Contents {
-					got = append(got, *c.Key)
-				}
-			}
-			if want := []string{"t/b/", "t/d/", "t/f"}; !slices.Equal(got, want) {
-				t.Errorf("in pages of %d: %q, want %q", size, got, want)
-			}
-		}
-	}
-	worlds(t, test)
-	t.Run("without metadata", func(t *testing.T) {
-		w := localWorld(t)
-		w.store = &bareListing{Store: w.store}
-		test(t, w)
-	})
-}
-
-// TestWrittenWhileListed: the listing has the tombstone, and the key has an object again.
-func TestWrittenWhileListed(t *testing.T) {
-	w := localWorld(t)
-	s := &bareListing{Store: w.store}
-	w.store = s
-	o := w.owner(t)
-	must(t, o.writes("k", "-k"))
-	etag := make(chan string, 1)
-	s.listed = func() {
-		out, err := o.put("k", "again")
-		must(t, err)
-		etag <- *out.ETag
-	}
-	out, err := o.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: o.bucket})
-	must(t, err)
-	if len(out.Contents) != 1 || *out.Contents[0].Size != 5 || *out.Contents[0].ETag != <-etag {
-		t.Errorf("%+v", out.Contents)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"io"
+	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -247,4 +248,30 @@ func TestNoObjectIsDownloadedForItsMD5(t *testing.T) {
 	if n := store.bytes.Load(); n > 1<<20 { // the scope's fence is read
 		t.Errorf("%d bytes were downloaded", n)
 	}
+}
+
+// TestETagForJava: the SDK for Java fails a PutObject without a checksum unless its ETag is the
+// MD5 of the body. The program may then use that ETag in a condition.
+func TestETagForJava(t *testing.T) {
+	worlds(t, func(t *testing.T, w *world) {
+		o := w.exclusive(t, "").owner(t)
+		etag := ""
+		for _, size := range []int{6 << 20, 9 << 20, 1} {
+			body := strings.Repeat("x", size)
+			r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, o.url+"/"+w.bucket+"/k", strings.NewReader(body))
+			must(t, err)
+			if r.Header.Set("User-Agent", "aws-sdk-java/2.29.52 md/io#sync"); etag != "" {
+				r.Header.Set("If-Match", etag)
+			}
+			resp, old := o.do(t, r), etag
+			if etag = resp.Header.Get("ETag"); etag != fmt.Sprintf(`"%x"`, md5.Sum([]byte(body))) {
+				t.Fatalf("%d bytes: %s, ETag %s", size, resp.Status, etag)
+			}
+			same, _ := o.ask(t, "HEAD", "/k", "", "If-Match", etag)
+			copied, _ := o.ask(t, "PUT", "/copy", "", "X-Amz-Copy-Source", w.bucket+"/k", "X-Amz-Copy-Source-If-Match", etag)
+			if other, _ := o.ask(t, "HEAD", "/k", "", "If-Match", old); same != 200 || copied != 200 || old != "" && other != 412 {
+				t.Errorf("%d bytes: %d and %d for its ETag, %d for the one before", size, same, copied, other)
+			}
+		}
+	})
 }

@@ -1,7 +1,6 @@
 package gateway_test
 
 import (
-	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -11,20 +10,6 @@ import (
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
 )
-
-// ask sends a request with headers, given as names and values, and returns its status and body.
-func (o *owner) ask(t *testing.T, method, path, body string, headers ...string) (int, string) {
-	t.Helper()
-	r, err := http.NewRequestWithContext(t.Context(), method, o.url+"/"+*o.bucket+path, strings.NewReader(body))
-	must(t, err)
-	for i := 0; i < len(headers); i += 2 {
-		r.Header.Set(headers[i], headers[i+1])
-	}
-	resp := o.do(t, r)
-	b, err := io.ReadAll(resp.Body)
-	must(t, err)
-	return resp.StatusCode, string(b)
-}
 
 // TestOptionsInQuery: signers move x-amz-* headers into the query of a presigned URL.
 func TestOptionsInQuery(t *testing.T) {

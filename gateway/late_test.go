@@ -7,7 +7,9 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
@@ -53,5 +55,132 @@ func TestLateness(t *testing.T) {
 		fails(s3.PutObjectInput{}, guard.ErrStale)
 		must(t, o.gateway.Stop(t.Context(), guard.ErrLeaseLost))
 		fails(s3.PutObjectInput{}, guard.ErrLeaseLost)
+	}
+}
+
+// TestStaleProgram: a program of an older owner can't write any more, in any way.
+func TestStaleProgram(t *testing.T) {
+	worlds(t, func(t *testing.T, w *world) {
+		old := w.owner(t)
+		if _, err := old.put("k", "old"); err != nil {
+			t.Fatal(err)
+		}
+		old.holds("k", "old")
+		newer := w.owner(t)
+		if _, err := newer.put("k", "newer"); err != nil {
+			t.Fatal(err)
+		}
+		_, err := old.put("k", "late")
+		refused(t, err, "PreconditionFailed", "with 2")
+		_, err = old.put("k", strings.Repeat("late", 3<<20))
+		refused(t, err, "PreconditionFailed", "with 2")
+		_, err = old.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: old.bucket, Key: aws.String("k")})
+		refused(t, err, "PreconditionFailed", "with 2")
+		_, err = old.CreateMultipartUpload(t.Context(), &s3.CreateMultipartUploadInput{Bucket: old.bucket, Key: aws.String("k")})
+		refused(t, err, "PreconditionFailed", "with 2")
+		_, err = old.CopyObject(t.Context(), &s3.CopyObjectInput{Bucket: old.bucket, Key: aws.String("k"), CopySource: aws.String(w.bucket + "/k"), MetadataDirective: "REPLACE"})
+		refused(t, err, "PreconditionFailed", "with 2")
+		_, err = old.deleteAll("k")
+		refused(t, err, "PreconditionFailed", "with 2")
+		newer.holds("k", "newer")
+	})
+}
+
+// TestLateUpload: an upload that an older owner's program began in time, and completes late.
+func TestLateUpload(t *testing.T) {
+	worlds(t, func(t *testing.T, w *world) {
+		w.guard.FenceMaxAge = time.Hour // so that the object refuses it, however slow the machine is
+		old := w.owner(t)
+		up := old.begin("k")
+		part := up.part(1, strings.Repeat("a", 5<<20))
+		newer := w.owner(t)
+		if _, err := newer.put("k", "newer"); err != nil {
+			t.Fatal(err)
+		}
+		last := up.part(2, "z")
+		_, err := up.complete(part, last)
+		refused(t, err, "PreconditionFailed", "already written with 2")
+		newer.holds("k", "newer")
+		if err := up.abort(); err != nil {
+			refused(t, err, "NoSuchUpload", "")
+		}
+	})
+}
+
+// TestEveryLateWriteIsTold: the program finds the reason in its response, and the caller in its Event.
+func TestEveryLateWriteIsTold(t *testing.T) {
+	bothKinds(t, func(t *testing.T, w *world) {
+		w.guard.FenceMaxAge = guard.EveryWrite
+		o := w.owner(t)
+		must(t, o.writes("k"))
+		up := o.begin("up")
+		part := up.part(1, "part")
+		must(t, o.guard.Release(t.Context()))
+		w.owner(t)
+		var last bodyKeeper
+		o.Client = s3.New(o.Options(), func(c *s3.Options) { c.HTTPClient = &last })
+		for name, write := range map[string]func() error{
+			"put":     func() error { return o.writes("new") },
+			"stream":  func() error { return ok(o.put("new", strings.Repeat("x", 9<<20))) },
+			"copy":    func() error { return o.copy("k", "new") },
+			"delete":  func() error { return o.writes("-k") },
+			"deletes": func() error { return ok(o.deleteAll("k")) },
+			"begin":   func() error { return o.inOnePart("new", "part") },
+			"part": func() error {
+				return ok(o.UploadPart(t.Context(), &s3.UploadPartInput{Bucket: o.bucket, Key: &up.key, UploadId: &up.id, PartNumber: part.PartNumber}))
+			},
+			"complete": func() error { return ok(up.complete(part)) },
+		} {
+			refused(t, write(), "PreconditionFailed", "stale")
+			o.mu.Lock()
+			if e := o.events[len(o.events)-1]; !errors.Is(e.Stale, guard.ErrStale) || e.Status != http.StatusPreconditionFailed || !strings.Contains(string(last.body), "<Reason>stale<") {
+				t.Errorf("%s: %+v, with the response %s", name, e, last.body)
+			}
+			o.mu.Unlock()
+		}
+		if n := w.uploads(t); n > 0 {
+			t.Errorf("%d uploads are left", n)
+		}
+	})
+}
+
+// uploads counts the unfinished uploads in the store.
+func (w *world) uploads(t *testing.T) (n int) {
+	t.Helper()
+	for _, err := range w.store.Uploads(t.Context(), "") {
+		must(t, err)
+		n++
+	}
+	return n
+}
+
+// TestLateUploadsAreAborted: a late program is ended, or retries, but does not clean up. The uploads
+// of a gateway that merely ends stay, since another gateway of the token may complete them.
+func TestLateUploadsAreAborted(t *testing.T) {
+	for name, tt := range map[string]struct {
+		end  func(*world, *owner) error
+		left int
+	}{
+		"refused": {func(w *world, o *owner) error {
+			w.owner(t)
+			refused(t, o.writes("k"), "PreconditionFailed", "stale")
+			return nil
+		}, 0},
+		"deposed":    {func(_ *world, o *owner) error { return o.gateway.Stop(t.Context(), guard.ErrStale) }, 0},
+		"lease lost": {func(_ *world, o *owner) error { return o.gateway.Stop(t.Context(), guard.ErrLeaseLost) }, 0},
+		"ended":      {func(_ *world, o *owner) error { return o.gateway.Stop(t.Context(), errors.New("done")) }, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bothKinds(t, func(t *testing.T, w *world) {
+				w.guard.FenceMaxAge = guard.EveryWrite
+				o := w.owner(t)
+				o.begin("a").part(1, "part")
+				o.begin("b")
+				must(t, tt.end(w, o))
+				if n := w.uploads(t); n != tt.left {
+					t.Errorf("%d uploads are left, want %d", n, tt.left)
+				}
+			})
+		})
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,16 +14,13 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
-	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/smithy-go"
-	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/lincheck"
-	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -198,32 +194,6 @@ func (noMemory) Recall(string) (guard.Remembered, error) { return guard.Remember
 
 func (noMemory) Remember(string, guard.Remembered) error { return nil }
 
-func proxyTo(t *testing.T, url string, faults *faultproxy.Chooser) *faultproxy.Proxy {
-	t.Helper()
-	p := faulty.Proxy(t, url)
-	p.Randomly(faults)
-	return p
-}
-
-// loseAnswers gives the owner a client that loses one answer in six, and retries.
-func (o *owner) loseAnswers(t *testing.T, seed uint64) {
-	t.Helper()
-	faults, err := faultproxy.Random(seed, faultproxy.Weight{Weight: 5}, faultproxy.Weight{Weight: 1, Fault: faultproxy.Fault{Kind: faultproxy.DropAnswer}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	o.url = proxyTo(t, o.url, faults).URL()
-	o.Client = s3.New(o.client(o.key).Options(), func(c *s3.Options) {
-		c.RetryMaxAttempts = 0
-		inner := c.HTTPClient
-		c.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
-			o.attempts.Add(1)
-			return inner.Do(r)
-		})
-		c.Retryer = retry.NewStandard(func(s *retry.StandardOptions) { s.MaxBackoff = time.Millisecond })
-	})
-}
-
 // A history is the calls of all programs on one key.
 type history struct {
 	drawn
@@ -311,26 +281,4 @@ func (h *history) play(o *owner, n int, r *rand.Rand) {
 		c.effect, to = mayWrite, math.MaxInt64 // its request may still be on its way
 	}
 	h.add(c, from, to)
-}
-
-// inOnePart writes an object by a multipart upload.
-func (o *owner) inOnePart(key, body string, change ...func(*s3.CreateMultipartUploadInput)) error {
-	ctx, number := o.t.Context(), int32(1)
-	in := &s3.CreateMultipartUploadInput{Bucket: o.bucket, Key: &key}
-	for _, f := range change {
-		f(in)
-	}
-	up, err := o.CreateMultipartUpload(ctx, in)
-	if err != nil {
-		return err
-	}
-	part, err := o.UploadPart(ctx, &s3.UploadPartInput{Bucket: o.bucket, Key: &key, UploadId: up.UploadId, PartNumber: &number, Body: strings.NewReader(body)})
-	if err != nil {
-		return err
-	}
-	_, err = o.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{
-		Bucket: o.bucket, Key: &key, UploadId: up.UploadId,
-		MultipartUpload: &types.CompletedMultipartUpload{Parts: []types.CompletedPart{{PartNumber: &number, ETag: part.ETag}}},
-	})
-	return err
 }

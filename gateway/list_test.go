@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"fmt"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -121,5 +122,150 @@ func TestLastPage(t *testing.T) {
 		if got != want {
 			t.Errorf("delimiter %s: pages %s, want %s", delimiter, got, want)
 		}
+	}
+}
+
+// TestLists: listings leave out tombstones and s3fence's own objects, and no page loses or
+// repeats a key, whatever its size.
+func TestLists(t *testing.T) {
+	worlds(t, func(t *testing.T, w *world) {
+		o := w.owner(t)
+		var want, rolled []string
+		for i := range 12 {
+			for _, key := range []string{fmt.Sprintf("a%02d", i), fmt.Sprintf("d%d/x", i%4), fmt.Sprintf("d%d/y%d", i%4, i), fmt.Sprintf("z ü+%02d", i)} {
+				if _, err := o.put(key, fmt.Sprint(key, i)); err != nil {
+					t.Fatal(err)
+				}
+				if strings.HasPrefix(key, "a") && i%3 == 0 || strings.HasPrefix(key, "z") && i%2 == 0 {
+					if _, err := o.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: o.bucket, Key: &key}); err != nil {
+						t.Fatal(err)
+					}
+					continue
+				}
+				want = append(want, key)
+				if dir, _, ok := strings.Cut(key, "/"); ok {
+					key = dir + "/"
+				}
+				rolled = append(rolled, key)
+			}
+		}
+		sorted := func(s []string) []string { slices.Sort(s); return slices.Compact(s) }
+		want, rolled = sorted(want), sorted(rolled)
+		for _, n := range []int32{1, 2, 3, 7, 1000} {
+			for delimiter, want := range map[string][]string{"": want, "/": rolled} {
+				var got []string
+				p := s3.NewListObjectsV2Paginator(o, &s3.ListObjectsV2Input{Bucket: o.bucket, MaxKeys: &n, Delimiter: &delimiter})
+				for p.HasMorePages() {
+					page, err := p.NextPage(t.Context())
+					if err != nil {
+						t.Fatal(err)
+					}
+					if int(*page.KeyCount) > int(n) || p.HasMorePages() && *page.KeyCount != n {
+						t.Errorf("a page of %d keys, of %d", *page.KeyCount, n)
+					}
+					got = append(got, entries(page.Contents, page.CommonPrefixes)...)
+				}
+				if slices.Sort(got); !slices.Equal(got, want) {
+					t.Errorf("pages of %d, delimiter %q: %q, want %q", n, delimiter, got, want)
+				}
+				got = nil
+				in := &s3.ListObjectsInput{Bucket: o.bucket, MaxKeys: &n, Delimiter: &delimiter}
+				for {
+					page, err := o.ListObjects(t.Context(), in)
+					if err != nil {
+						t.Fatal(err)
+					}
+					got = append(got, entries(page.Contents, page.CommonPrefixes)...)
+					if !*page.IsTruncated {
+						break
+					}
+					in.Marker = page.NextMarker
+				}
+				if slices.Sort(got); !slices.Equal(got, want) {
+					t.Errorf("version 1, pages of %d, delimiter %q: %q, want %q", n, delimiter, got, want)
+				}
+			}
+		}
+	})
+}
+
+// TestFolderOfTombstones: Spark takes any folder under _temporary for a task's output.
+func TestFolderOfTombstones(t *testing.T) {
+	test := func(t *testing.T, w *world) {
+		o := w.owner(t)
+		must(t, o.writes("t/a/0/task/p", "t/a/1", "t/b/1", "t/b/2", "t/c/1", "t/d/", "t/e/1", "t/f", "t/g/1"))
+		must(t, o.writes("-t/a/0/task/p", "-t/a/1", "-t/b/1", "-t/c/1", "-t/e/1", "-t/g/1"))
+		for _, size := range []int32{1, 2, 1000} {
+			var got []string
+			pages := s3.NewListObjectsV2Paginator(o.Client, &s3.ListObjectsV2Input{Bucket: o.bucket, Prefix: new("t/"), Delimiter: new("/"), MaxKeys: &size})
+			for pages.HasMorePages() {
+				page, err := pages.NextPage(t.Context())
+				must(t, err)
+				if *page.KeyCount == 0 {
+					t.Error("an empty page")
+				}
+				for _, p := range page.CommonPrefixes {
+					got = append(got, *p.Prefix)
+				}
+				for _, c := range page.Contents {
+					got = append(got, *c.Key)
+				}
+			}
+			if want := []string{"t/b/", "t/d/", "t/f"}; !slices.Equal(got, want) {
+				t.Errorf("in pages of %d: %q, want %q", size, got, want)
+			}
+		}
+	}
+	worlds(t, test)
+	t.Run("without metadata", func(t *testing.T) {
+		w := localWorld(t)
+		w.store = &bareListing{Store: w.store}
+		test(t, w)
+	})
+}
+
+// TestWrittenWhileListed: the listing has the tombstone, and the key has an object again.
+func TestWrittenWhileListed(t *testing.T) {
+	w := localWorld(t)
+	s := &bareListing{Store: w.store}
+	w.store = s
+	o := w.owner(t)
+	must(t, o.writes("k", "-k"))
+	etag := make(chan string, 1)
+	s.listed = func() {
+		out, err := o.put("k", "again")
+		must(t, err)
+		etag <- *out.ETag
+	}
+	out, err := o.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: o.bucket})
+	must(t, err)
+	if len(out.Contents) != 1 || *out.Contents[0].Size != 5 || *out.Contents[0].ETag != <-etag {
+		t.Errorf("%+v", out.Contents)
+	}
+}
+
+// MinIO answers such a listing without a look at the bucket, but AWS does not.
+func TestListingOfNoKeysInAMissingBucket(t *testing.T) {
+	o := localWorld(t).owner(t, answering(t, func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "<Error><Code>NoSuchBucket</Code></Error>", http.StatusNotFound)
+	}))
+	refused(t, ok(o.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: new("missing"), MaxKeys: new(int32(0))})), "NoSuchBucket", "")
+}
+
+// rclone backend restore-status shows the objects that have this attribute.
+func TestListingHasTheRestoreStatus(t *testing.T) {
+	o := localWorld(t).exclusive(t, "").owner(t, answering(t, func(w http.ResponseWriter, r *http.Request) {
+		status := ""
+		if r.Header.Get("X-Amz-Optional-Object-Attributes") == "RestoreStatus" {
+			status = "<RestoreStatus><IsRestoreInProgress>true</IsRestoreInProgress></RestoreStatus>"
+		}
+		fmt.Fprintf(w, "<ListBucketResult><Contents><Key>cold</Key><ETag>e</ETag><Size>1</Size>%s</Contents></ListBucketResult>", status)
+	}))
+	out, err := o.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{
+		Bucket: o.bucket, OptionalObjectAttributes: []types.OptionalObjectAttributes{types.OptionalObjectAttributesRestoreStatus},
+	})
+	must(t, err)
+	if status := out.Contents[0].RestoreStatus; status == nil || !*status.IsRestoreInProgress {
+		t.Errorf("the status is %v", status)
 	}
 }

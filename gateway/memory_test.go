@@ -2,7 +2,6 @@ package gateway_test
 
 import (
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -15,28 +14,6 @@ import (
 
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
-
-// An openPut is a PUT whose body the test sends piece by piece.
-type openPut struct {
-	*io.PipeWriter
-	status chan int
-}
-
-func (o *owner) open(t *testing.T, path string, size int, headers ...string) openPut {
-	body, pipe := io.Pipe()
-	p := openPut{pipe, make(chan int, 1)}
-	t.Cleanup(func() { pipe.Close() })
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, o.url+"/"+*o.bucket+path, body)
-	must(t, err)
-	for r.ContentLength = int64(size); len(headers) > 0; headers = headers[2:] {
-		r.Header.Set(headers[0], headers[1])
-	}
-	go func() {
-		defer close(p.status)
-		p.status <- o.do(t, r).StatusCode
-	}()
-	return p
-}
 
 func noise(size int) []byte {
 	b := make([]byte, size)

@@ -13,32 +13,6 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// beginUpload begins an upload, and returns its id.
-func (g *rig) beginUpload(key string, headers ...string) string {
-	g.t.Helper()
-	var doc xmlUpload
-	g.is(xml.Unmarshal(g.expect("200", "POST /data/"+strings.ReplaceAll(key, "&", "%26")+"?uploads", "", headers...).Body.Bytes(), &doc), nil)
-	if doc.Bucket != "data" || doc.Key != key {
-		g.t.Errorf("began %+v", doc)
-	}
-	return doc.UploadID
-}
-
-// onePartUpload begins an upload and sends a part. It returns the upload's address and its list of parts.
-func (g *rig) onePartUpload(key string, headers ...string) (upload, list string) {
-	g.t.Helper()
-	upload = "/data/" + key + "?uploadId=" + g.beginUpload(key, headers...)
-	return upload, listOfParts(g.expect("200", "PUT "+upload+"&partNumber=1", "part").Header().Get("ETag"), 1)
-}
-
-func listOfParts(etag string, numbers ...int) string {
-	var parts strings.Builder
-	for _, n := range numbers {
-		fmt.Fprintf(&parts, "<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", n, etag)
-	}
-	return "<CompleteMultipartUpload>" + parts.String() + "</CompleteMultipartUpload>"
-}
-
 // writeAs gives the scope of shared/ the token with this number.
 func (g *rig) writeAs(number int64, o *guard.SessionOptions) {
 	tok, err := guard.NewToken(guard.IssuerID{1}, "shared", number)
@@ -252,6 +226,32 @@ func TestLocationOfACompletedUpload(t *testing.T) {
 			if got := g.expect("200", "POST "+upload, list).Body.String(); !strings.Contains(got, "<Location>"+want+"<") {
 				g.t.Errorf("%s lacks %s", got, want)
 			}
+		}
+	})
+}
+
+// A failingAborter is a store whose aborts fail with err.
+type failingAborter struct {
+	guard.Store
+	err error
+}
+
+func (s failingAborter) AbortUpload(context.Context, guard.Upload) error { return s.err }
+
+func TestUploadIsListedUntilItIsKnownToBeGone(t *testing.T) {
+	withRig(t, func(g *rig) {
+		upload, _ := g.onePartUpload("own/k")
+		store := g.o.Buckets["data"].Guard.Store()
+		abort := func(failure error, want string) (listed bool) {
+			g.o.Buckets["data"] = Bucket{Guard: guard.New(failingAborter{store, failure}, nil)}
+			g.expect(want, "DELETE "+upload, "")
+			return g.uploads.of("data", "") != nil
+		}
+		if !abort(guard.ErrDenied, "403 AccessDenied") {
+			g.t.Error("the upload is no longer listed after an abort that was denied")
+		}
+		if abort(guard.ErrNoUpload, "404 NoSuchUpload") {
+			g.t.Error("an upload that the store does not have is still listed")
 		}
 	})
 }

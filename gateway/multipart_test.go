@@ -1,10 +1,15 @@
 package gateway_test
 
 import (
+	"context"
+	"crypto/sha512"
+	"encoding/base64"
 	"flag"
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -13,7 +18,10 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/faulty"
+	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -112,4 +120,226 @@ func (tt shape) upload(t *testing.T, w *world, exclusive bool) {
 		t.Errorf("its end is %q, %v", b, err)
 	}
 	t.Logf("%.2f GiB in %d parts, %d hand-overs", float64(size)/(1<<30), tt.parts, handOvers)
+}
+
+// TestUpload: a program's multipart upload, with all its operations.
+func TestUpload(t *testing.T) {
+	worlds(t, func(t *testing.T, w *world) {
+		o := w.owner(t)
+		if _, err := o.put("k", "before"); err != nil {
+			t.Fatal(err)
+		}
+		up := o.begin("k")
+		first, second := strings.Repeat("a", 5<<20), strings.Repeat("b", 9<<20)
+		two := up.part(2, second)
+		up.part(1, "not this")
+		one := up.part(1, first)
+		src := "source"
+		if _, err := o.put(src, "copied part"); err != nil {
+			t.Fatal(err)
+		}
+		copied, err := o.UploadPartCopy(t.Context(), &s3.UploadPartCopyInput{
+			Bucket: o.bucket, Key: &up.key, UploadId: &up.id, PartNumber: aws.Int32(3), CopySource: aws.String(w.bucket + "/" + src), CopySourceRange: aws.String("bytes=0-5"),
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		list, err := o.ListMultipartUploads(t.Context(), &s3.ListMultipartUploadsInput{Bucket: o.bucket})
+		if err != nil || len(list.Uploads) != 1 || *list.Uploads[0].UploadId != up.id {
+			t.Errorf("%+v, %v", list, err)
+		}
+		if w.profile != nil {
+			parts, err := o.ListParts(t.Context(), &s3.ListPartsInput{Bucket: o.bucket, Key: &up.key, UploadId: &up.id})
+			if err != nil || len(parts.Parts) != 3 || *parts.Key != up.key || *parts.UploadId != up.id {
+				t.Errorf("%+v, %v", parts, err)
+			}
+		}
+		three := types.CompletedPart{ETag: copied.CopyPartResult.ETag, PartNumber: aws.Int32(3)}
+		if _, err := up.complete(two, one); err == nil {
+			t.Error("parts in the wrong order")
+		} else {
+			refused(t, err, "InvalidPartOrder", "")
+		}
+		out, err := up.complete(one, two, three)
+		if err != nil {
+			t.Fatal(err)
+		}
+		o.holds("k", first+second+"copied")
+		head, err := o.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: o.bucket, Key: &up.key})
+		if err != nil || *head.ETag != *out.ETag || head.Metadata["mine"] != "yes" || len(head.Metadata) != 1 || *head.ContentType != "text/x-test" {
+			t.Errorf("%+v, %v", head, err)
+		}
+		info, err := o.guard.Stat(t.Context(), "k")
+		if err != nil || info.Record == nil || info.Record.Number != o.token.Number() {
+			t.Errorf("%+v, %v", info.Record, err)
+		}
+		// A retry is the same write.
+		if _, err := up.complete(one, two, three); err != nil {
+			t.Error(err)
+		}
+		for l, err := range w.store.List(t.Context(), guard.ListOptions{Prefix: ".s3fence/staging/"}) {
+			t.Errorf("left behind: %+v, %v", l, err)
+		}
+	})
+}
+
+// In a bucket that encrypts with KMS, the same bytes get a new ETag each time, and no write
+// waits. The library needs no staging there.
+func TestUnstagedWithKMS(t *testing.T) {
+	w := kmsWorld(t, serverstest.SharedMinIO(t))
+	etags := make(map[string]bool)
+	for range 3 {
+		o := w.owner(t)
+		if err := o.inOnePart("k", "same"); err != nil {
+			t.Fatal(err)
+		}
+		info, err := o.guard.Stat(t.Context(), "k")
+		if err != nil || etags[info.ETag] {
+			t.Errorf("ETag %s after %v, %v", info.ETag, etags, err)
+		}
+		etags[info.ETag] = true
+	}
+	o := w.owner(t)
+	if _, err := o.put("k", "small"); err != nil {
+		t.Error(err)
+	}
+	for sse, staged := range map[string]bool{"": false, "aws:kms": false, "AES256": true} {
+		if p, err := o.guard.NewParts(t.Context(), o.token, "other", &guard.PutOptions{SSE: sse}); err != nil || p.Staged() != staged {
+			t.Errorf("encryption %q: %+v, %v", sse, p, err)
+		}
+	}
+}
+
+// A program gives up on a completion, and aborts. It must not be told that this has worked, since the object
+// still comes. In a shared scope, the request that is out is the copy of the staged upload.
+func TestAbortOfAnUploadThatStillLands(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		size   int
+		commit faultproxy.Rule
+	}{
+		"small": {1, faultproxy.Rule{Method: http.MethodPut, Key: "k"}},
+		"large": {7 << 20, faultproxy.Rule{Method: http.MethodPost, Key: "k", Query: "uploadId"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m := serverstest.SharedMinIO(t)
+			w := minioWorld(t, m, openLocal(t), true)
+			network := faulty.Proxy(t, m.URL)
+			w.reach(t, m, network)
+			w.store = faulty.Unlimited(w.store)
+			o := w.owner(t)
+			up := o.begin("k")
+			parts := &types.CompletedMultipartUpload{Parts: []types.CompletedPart{up.part(1, strings.Repeat("x", c.size))}}
+
+			held := network.Hold(c.commit)
+			ctx, giveUp := context.WithCancel(t.Context())
+			go func() {
+				<-held.Reached()
+				giveUp()
+			}()
+			_, err := o.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{Bucket: o.bucket, Key: &up.key, UploadId: &up.id, MultipartUpload: parts})
+			if ctx.Err() == nil {
+				t.Fatalf("the completion was not held: %v", err)
+			}
+			refused(t, up.abort(), "ServiceUnavailable", "may still be applied")
+
+			held.Release()
+			serverstest.Until(t, "the upload lands", func() bool { return ok(o.get("k")) == nil })
+			refused(t, up.abort(), "NoSuchUpload", "")
+			open, err := o.ListMultipartUploads(t.Context(), &s3.ListMultipartUploadsInput{Bucket: o.bucket})
+			must(t, err)
+			if len(open.Uploads) > 0 {
+				t.Error("the upload still counts as unfinished")
+			}
+		})
+	}
+}
+
+func TestCompletionHasTheLocationInTheStore(t *testing.T) {
+	worlds(t, func(t *testing.T, w *world) {
+		key := "out/a b?.csv"
+		location := func(c *s3.Client) string {
+			up, err := c.CreateMultipartUpload(t.Context(), &s3.CreateMultipartUploadInput{Bucket: &w.bucket, Key: &key})
+			must(t, err)
+			number := new(int32(1))
+			part, err := c.UploadPart(t.Context(), &s3.UploadPartInput{Bucket: &w.bucket, Key: &key, UploadId: up.UploadId, PartNumber: number, Body: strings.NewReader("A")})
+			must(t, err)
+			parts := &types.CompletedMultipartUpload{Parts: []types.CompletedPart{{ETag: part.ETag, PartNumber: number}}}
+			done, err := c.CompleteMultipartUpload(t.Context(), &s3.CompleteMultipartUploadInput{Bucket: &w.bucket, Key: &key, UploadId: up.UploadId, MultipartUpload: parts})
+			must(t, err)
+			return *done.Location
+		}
+		got := location(w.owner(t).Client)
+		want := "s3://bucket/" + key
+		if w.profile != nil {
+			want = location(serverstest.S3Client(serverstest.SharedMinIO(t)))
+		}
+		if got != want {
+			t.Errorf("%s, want %s", got, want)
+		}
+	})
+}
+
+func TestSHA512OfAnUpload(t *testing.T) {
+	o := localWorld(t).exclusive(t, "").owner(t)
+	up := o.begin("k")
+	part, err := o.UploadPart(t.Context(), &s3.UploadPartInput{
+		Bucket: o.bucket, Key: &up.key, UploadId: &up.id, PartNumber: new(int32(1)), Body: strings.NewReader("abc"), ChecksumAlgorithm: types.ChecksumAlgorithmSha512,
+	})
+	must(t, err)
+	complete := func(sum [sha512.Size]byte) error {
+		return ok(o.CompleteMultipartUpload(t.Context(), &s3.CompleteMultipartUploadInput{
+			Bucket: o.bucket, Key: &up.key, UploadId: &up.id, ChecksumSHA512: new(base64.StdEncoding.EncodeToString(sum[:]) + "-1"),
+			MultipartUpload: &types.CompletedMultipartUpload{Parts: []types.CompletedPart{{ETag: part.ETag, PartNumber: new(int32(1))}}},
+		}))
+	}
+	ofPart := sha512.Sum512([]byte("abc"))
+	refused(t, complete(ofPart), "BadDigest", "SHA512")
+	must(t, complete(sha512.Sum512(ofPart[:])))
+	o.holds("k", "abc")
+}
+
+// TestUploadAroundOtherWrites: an upload takes effect when it is completed.
+func TestUploadAroundOtherWrites(t *testing.T) {
+	worlds(t, func(t *testing.T, w *world) {
+		o := w.owner(t)
+		for i, between := range []string{"-k", "k"} {
+			must(t, o.send("", fmt.Sprint("old", i), s3.PutObjectInput{}))
+			up := o.begin("k")
+			part := up.part(1, "new"+between)
+			must(t, o.writes(between))
+			_, err := up.complete(part)
+			must(t, err)
+			o.holds("k", "new"+between)
+		}
+	})
+}
+
+// TestUploadOfAnother: a successor can abort its predecessor's upload, but not complete it. A
+// predecessor can't touch its successor's. No id makes a gateway adopt.
+func TestUploadOfAnother(t *testing.T) {
+	w := localWorld(t)
+	adopting := w.owner(t, func(o *gateway.Options) { o.Adopt = true })
+	up := adopting.begin("k")
+	part := up.part(1, "old")
+	joined, successor := w.join(t, adopting), w.owner(t, func(o *gateway.Options) { o.Adopt = true })
+	for _, up.o = range []*owner{joined, successor} {
+		_, err := up.complete(part)
+		refused(t, err, "NoSuchUpload", "another token")
+	}
+	must(t, up.abort())
+
+	up = successor.begin("k")
+	part = up.part(1, "newer")
+	up.o = adopting
+	_, late := up.o.UploadPart(t.Context(), &s3.UploadPartInput{Bucket: up.o.bucket, Key: &up.key, UploadId: &up.id, PartNumber: part.PartNumber})
+	_, completed := up.complete(part)
+	for _, err := range []error{late, completed, up.abort()} {
+		refused(t, err, "PreconditionFailed", "begun with 2")
+	}
+	up.o = successor
+	_, err := up.complete(part)
+	must(t, err)
+	successor.holds("k", "newer")
 }

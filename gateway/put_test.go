@@ -1,6 +1,8 @@
 package gateway_test
 
 import (
+	"encoding/base64"
+	"encoding/hex"
 	"errors"
 	"mime"
 	"net/http"
@@ -15,18 +17,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
-
-// proxied puts a proxy between the world's gateways and MinIO.
-func (w *world) proxied(t *testing.T) *faultproxy.Proxy {
-	t.Helper()
-	m := serverstest.SharedMinIO(t)
-	p := proxyTo(t, m.URL, nil)
-	w.reach(t, m, p)
-	return p
-}
 
 // TestACLAndClass: the object gets both, however it is written. The staged object gets neither,
 // and is removed if the program's condition fails.
@@ -140,18 +132,31 @@ func TestSmallAfterLargePut(t *testing.T) {
 	}
 }
 
-// TestCopyOntoItself: new tags are a change, as on MinIO.
-func TestCopyOntoItself(t *testing.T) {
-	w := localWorld(t)
-	o := w.owner(t)
-	must(t, o.writes("k"))
-	in := &s3.CopyObjectInput{Bucket: o.bucket, Key: new("k"), CopySource: new("bucket/k")}
-	_, err := o.CopyObject(t.Context(), in)
-	refused(t, err, "InvalidRequest", "nothing would change")
-	in.TaggingDirective, in.Tagging = types.TaggingDirectiveReplace, new("t=1")
-	_, err = o.CopyObject(t.Context(), in)
-	must(t, err)
-	if tags, err := w.store.Tags(t.Context(), "k", ""); err != nil || tags["t"] != "1" {
-		t.Errorf("%v, %v", tags, err)
+// TestDefaultEncryptionIsTold: s3cmd and others take an ETag for an MD5 unless the response says KMS.
+func TestDefaultEncryptionIsTold(t *testing.T) {
+	o := kmsWorld(t, serverstest.SharedMinIO(t)).exclusive(t, "").owner(t)
+	if out, err := o.put("k", "bytes"); err != nil || out.ServerSideEncryption != types.ServerSideEncryptionAwsKms {
+		t.Errorf("%+v, %v", out, err)
+	}
+}
+
+func TestNewerChecksums(t *testing.T) {
+	o := localWorld(t).exclusive(t, "").owner(t)
+	for algorithm, ofABC := range map[string]string{
+		"Md5":       "900150983cd24fb0d6963f7d28e17f72",
+		"Sha512":    "ddaf35a193617abacc417349ae20413112e6fa4e89a97ea20a9eeee64b55d39a2192992a274fc1a836ba3c23a3feebbd454d4423643ce80e2a9ac94fa54ca49f",
+		"Xxhash64":  "44bc2cf5ad770999",
+		"Xxhash3":   "78af5f94892f3950",
+		"Xxhash128": "06b05ab6733a618578af5f94892f3950",
+	} {
+		sum, err := hex.DecodeString(ofABC)
+		must(t, err)
+		header := "X-Amz-Checksum-" + algorithm + "=" + base64.StdEncoding.EncodeToString(sum)
+		for body, want := range map[string]int{"abc": http.StatusOK, "abd": http.StatusBadRequest} {
+			if status := o.tries(t, true, "PUT /bucket/"+algorithm, header, body); status != want {
+				t.Errorf("%s of %s: status %d, want %d", algorithm, body, status, want)
+			}
+		}
+		o.holds(algorithm, "abc")
 	}
 }

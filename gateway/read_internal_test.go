@@ -14,39 +14,6 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A cannedStore gives the same answer to every request that is forwarded to it.
-type cannedStore struct {
-	status int
-	header http.Header
-	body   string
-	length int64
-	// err replaces the answer, and cut follows its body.
-	err, cut error
-
-	got []*http.Request
-	// open counts the answers that were not closed.
-	open int
-}
-
-func (g *rig) storeAnswers(status int, body string, headers ...string) *cannedStore {
-	s := &cannedStore{status: status, header: putRequest(headers...).Header, body: body, length: -1, cut: io.EOF}
-	g.forwardTo(s)
-	return s
-}
-
-func (s *cannedStore) RoundTrip(r *http.Request) (*http.Response, error) {
-	if s.got = append(s.got, r); s.err != nil {
-		return nil, s.err
-	}
-	s.open++
-	return &http.Response{StatusCode: s.status, Header: s.header, ContentLength: s.length, Body: struct {
-		io.Reader
-		io.Closer
-	}{io.MultiReader(strings.NewReader(s.body), iotest.ErrReader(s.cut)), s}}, nil
-}
-
-func (s *cannedStore) Close() error { s.open--; return nil }
-
 func TestWhatTheStoreIsAsked(t *testing.T) {
 	sent := []string{
 		"Range", "bytes=1-", "Content-Type", "text/plain", "X-Amz-Checksum-Mode", "ENABLED",

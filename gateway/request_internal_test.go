@@ -4,45 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"net/http/httptest"
 	"reflect"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 )
-
-// requestOf returns a request such as "GET /data/k", with these names and values of headers.
-func requestOf(line, body string, headers ...string) *request {
-	method, target, _ := strings.Cut(line, " ")
-	q := &request{Request: httptest.NewRequest(method, "http://localhost"+target, strings.NewReader(body)), op: &operation{}}
-	q.Header = putRequest(headers...).Header
-	return q
-}
-
-// sign signs a request with the Gateway's key.
-func (g *rig) sign(q *request) *http.Request {
-	q.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
-	if q.ContentLength > 0 {
-		q.Header.Set("Content-Length", fmt.Sprint(q.ContentLength))
-	}
-	key := aws.Credentials{AccessKeyID: g.o.Keys[0].Access, SecretAccessKey: g.o.Keys[0].Secret}
-	g.is(v4.NewSigner().SignHTTP(g.t.Context(), key, q.Request, "UNSIGNED-PAYLOAD", "s3", "us-east-1", time.Now(), func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }), nil)
-	return q.Request
-}
-
-// expect serves a request, and compares its status and error code with want, such as "404 NoSuchKey".
-func (g *rig) expect(want, line, body string, headers ...string) *httptest.ResponseRecorder {
-	g.t.Helper()
-	q, w := requestOf(line, body, headers...), httptest.NewRecorder()
-	g.ServeHTTP(w, g.sign(q))
-	if got := strings.TrimSpace(fmt.Sprint(w.Code, " ", g.event.Code)); got != want || g.event.Status != w.Code {
-		g.t.Errorf("%.80s %q: %s, want %s: %s", line, headers, got, want, w.Body)
-	}
-	return w
-}
 
 // codeOf returns the status and the code that answer an error, or "" without one.
 func codeOf(err error) string {

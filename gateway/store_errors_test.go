@@ -13,6 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -82,4 +85,13 @@ func TestFullDriveAtThePermit(t *testing.T) {
 	must(t, o.guard.Release(t.Context()))
 	full.Store(true)
 	refused(t, o.writes("k"), "XMinioStorageFull", ".s3fence/")
+}
+
+// TestStoreRejectsTags: the program gets the store's own code.
+func TestStoreRejectsTags(t *testing.T) {
+	o := minioWorld(t, serverstest.SharedMinIO(t), nil, true).exclusive(t, "").owner(t)
+	must(t, o.writes("k"))
+	refused(t, ok(o.PutObjectTagging(t.Context(), &s3.PutObjectTaggingInput{
+		Bucket: o.bucket, Key: new("k"), Tagging: &types.Tagging{TagSet: []types.Tag{{Key: new(strings.Repeat("k", 129)), Value: new("v")}}},
+	})), "InvalidTag", "")
 }

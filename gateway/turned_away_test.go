@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -23,24 +22,6 @@ const (
 	formOfK   = "--b\r\nContent-Disposition: form-data; name=key\r\n\r\n${filename}\r\n" +
 		"--b\r\nContent-Disposition: form-data; name=file; filename=k\r\n\r\nA\r\n--b--\r\n"
 )
-
-// tries sends a request such as "PUT /bucket/k" with a header NAME=VALUE, and returns its status.
-func (o *owner) tries(t *testing.T, signed bool, line, header, body string) int {
-	method, path, _ := strings.Cut(line, " ")
-	r, err := http.NewRequestWithContext(t.Context(), method, o.url+path, strings.NewReader(body))
-	must(t, err)
-	if name, value, ok := strings.Cut(header, "="); ok {
-		r.Header.Set(name, value)
-	}
-	if signed {
-		resp := o.do(t, r)
-		resp.Body.Close()
-		return resp.StatusCode
-	}
-	answer := httptest.NewRecorder()
-	o.gateway.ServeHTTP(answer, r)
-	return answer.Code
-}
 
 func (o *owner) hasRefused(t *testing.T, when string, want int) {
 	t.Helper()

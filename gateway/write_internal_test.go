@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"reflect"
 	"testing"
@@ -16,68 +15,7 @@ import (
 
 	"github.com/s3fence/s3fence/gateway/internal/calls"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/localstack"
 )
-
-// A rig is a Gateway to the embedded bucket "data", with a shared scope for shared/ and an exclusive
-// one for own/. Each has an object "old".
-type rig struct {
-	*Gateway
-	t *testing.T
-	// event is that of the last request.
-	event Event
-}
-
-// withRig runs test in fake time.
-func withRig(t *testing.T, test func(g *rig)) {
-	synctest.Test(t, func(t *testing.T) {
-		g := &rig{t: t}
-		l, err := localstack.Open(t.TempDir(), nil)
-		g.is(err, nil)
-		defer l.Close()
-		defer synctest.Wait() // Release does not wait for a reading of the fence, which a closed store would keep retrying
-		gd := guard.New(l.Store("data"), nil)
-		defer gd.Release(t.Context())
-		_, err = gd.MakeExclusive(t.Context(), "own", guard.ExclusiveOptions{Issuer: guard.IssuerID{1}, Owns: []string{"s3://data/own/"}})
-		g.is(err, nil)
-		o := Options{Buckets: map[string]Bucket{"data": {Guard: gd}}, Keys: []Key{NewKey()}, Observe: func(e Event) { g.event = e }}
-		for name, home := range map[string]string{"own": gd.Home(), "shared": ""} {
-			tok, _ := guard.NewToken(guard.IssuerID{1}, name, 1)
-			tok, _ = tok.Exclusive(home)
-			s, err := gd.ResumeSession(t.Context(), tok, &guard.SessionOptions{NoClaim: true})
-			g.is(err, nil)
-			_, err = s.Put(t.Context(), name+"/old", guard.Bytes(nil), nil)
-			g.is(err, nil)
-			o.Scopes = append(o.Scopes, Scope{"data", name + "/", s})
-		}
-		g.Gateway, err = New(o)
-		g.is(err, nil)
-		test(g)
-	})
-}
-
-func (g *rig) is(err, want error) {
-	g.t.Helper()
-	if !errors.Is(err, want) {
-		g.t.Fatalf("got %v, want %v", err, want)
-	}
-}
-
-// putRequest returns a PutObject with these names and values of headers.
-func putRequest(headers ...string) *request {
-	q := &request{Request: httptest.NewRequest(http.MethodPut, "/", nil), bucket: "data", op: &operation{name: "PutObject"}}
-	for i := 0; i < len(headers); i += 2 {
-		q.Header.Set(headers[i], headers[i+1])
-	}
-	return q
-}
-
-// request returns a PutObject for the rig's bucket.
-func (g *rig) request(headers ...string) *request {
-	q := putRequest(headers...)
-	q.of = g.o.Buckets["data"]
-	return q
-}
 
 // ofCall returns the headers of the n-th request of a call.
 func ofCall(id string, n int) []string {

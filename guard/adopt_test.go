@@ -13,15 +13,6 @@ import (
 	"github.com/s3fence/s3fence/guard/internal/mems3"
 )
 
-func mustAdopt(t *testing.T, g *guard.Guard, n int64, key string, opts *guard.AdoptOptions) guard.Result {
-	t.Helper()
-	res, err := g.Adopt(t.Context(), token(t, n), key, opts)
-	if err != nil {
-		t.Fatalf("adopt %d: %v", n, err)
-	}
-	return res
-}
-
 // theirs writes an object without the guard, with every possible attribute.
 func theirs(t *testing.T, m *mems3.Store, key, body string) guard.Object {
 	t.Helper()
@@ -196,13 +187,6 @@ func TestAdoptOvertaken(t *testing.T) {
 			t.Errorf("%s: %+v, %v, holds %q", op, res, err, m.Body("k"))
 		}
 		noUploads(t, m)
-	}
-}
-
-func noUploads(t *testing.T, m *mems3.Store) {
-	t.Helper()
-	for up, err := range m.Uploads(t.Context(), "") {
-		t.Errorf("upload %+v is left, %v", up, err)
 	}
 }
 

@@ -10,15 +10,6 @@ import (
 	"github.com/s3fence/s3fence/guard/internal/mems3"
 )
 
-func mustDelete(t *testing.T, g *guard.Guard, n int64, key string, opts *guard.DeleteOptions) guard.Result {
-	t.Helper()
-	res, err := g.Delete(t.Context(), token(t, n), key, opts)
-	if err != nil {
-		t.Fatalf("delete %d: %v", n, err)
-	}
-	return res
-}
-
 func TestDeleteLeavesATombstone(t *testing.T) {
 	m := mems3.New() // MD5 ETags: the tombstone's bytes keep to the ETag rule
 	mustPut(t, newGuard(m), 5, "k", "five", nil)

@@ -101,3 +101,9 @@ func TestETagForms(t *testing.T) {
 		t.Errorf("own bytes: %+v", j)
 	}
 }
+
+func TestETagFolderMarker(t *testing.T) {
+	if !IsFolderMarker("a/", 0) || IsFolderMarker("a/", 1) || IsFolderMarker("a", 0) {
+		t.Error("a marker is empty, and its key ends in a slash")
+	}
+}

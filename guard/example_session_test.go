@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"time"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer"
+	"github.com/s3fence/s3fence/localstack"
 )
 
 // A Session numbers the writes of one token, so that it can write a key many times.
@@ -203,4 +206,95 @@ func ExampleGuard_Pause() {
 	// Output:
 	// <nil>
 	// gave up after 2 failed attempts: unexpected EOF
+}
+
+// Build 100 deploys. Then somebody runs build 41 again.
+func ExampleGuard_ClaimNumber() {
+	dir, err := os.MkdirTemp("", "s3fence-example-*")
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(dir)
+	local, err := localstack.Open(dir, nil)
+	if err != nil {
+		panic(err)
+	}
+	defer local.Close()
+
+	ctx := context.Background()
+	g := guard.New(local.Store("www"), nil)
+	defer g.Release(ctx)
+	if _, err := g.MakeNumbered(ctx, "site", "s3://www/"); err != nil { // once
+		panic(err)
+	}
+
+	deploy := func(build string) error {
+		n, err := guard.ParseNumber(build, time.Now())
+		if err != nil {
+			return err
+		}
+		tok, _, err := g.ClaimNumber(ctx, "site", n, nil)
+		if err != nil {
+			return err
+		}
+		res, err := g.Put(ctx, tok, "index.html", guard.Bytes([]byte("build "+build)), nil)
+		fmt.Println(res.Outcome, "by", res.Record.Label())
+		return err
+	}
+	fmt.Println(deploy("100.1"))
+	fmt.Println(deploy("41.2"))
+	// Output:
+	// created by 100.1
+	// <nil>
+	// stale token 41.2 for s3://www/.s3fence/scopes/site.json: scope site is claimed with 100.1
+}
+
+// Who wrote this object, and who had the scope before?
+func ExampleGuard_Owners() {
+	dir, _ := os.MkdirTemp("", "s3fence-example-*")
+	defer os.RemoveAll(dir)
+	local, err := localstack.Open(dir, nil)
+	if err != nil {
+		panic(err)
+	}
+	defer local.Close()
+
+	ctx := context.Background()
+	for _, label := range []string{"build 41", "build 42"} {
+		g := guard.New(local.Store("www"), &guard.Options{Owner: guard.Owner{User: "ci", Host: "runner", Label: label}})
+		session, _ := g.OpenSession(ctx, local, "site", nil)
+		_, _ = session.Put(ctx, "index.html", guard.Bytes([]byte(label)), nil)
+	}
+
+	reader := guard.New(local.Store("www"), nil)
+	info, _ := reader.Stat(ctx, "index.html")
+	fmt.Println("written by", reader.OwnerOf(ctx, "", *info.Record).Label)
+	owners, _ := reader.Owners(ctx, "", "site")
+	for _, o := range owners {
+		fmt.Println(o.Number, o.User, o.Label)
+	}
+	// Output:
+	// written by build 42
+	// 2 ci build 42
+	// 1 ci build 41
+}
+
+// An owner that writes nothing finds out that it was replaced.
+func ExampleGuard_WatchClaim() {
+	dir, _ := os.MkdirTemp("", "s3fence-example-*")
+	defer os.RemoveAll(dir)
+	local, err := localstack.Open(dir, nil)
+	if err != nil {
+		panic(err)
+	}
+	defer local.Close()
+
+	ctx := context.Background()
+	g := guard.New(local.Store("www"), nil)
+	idle, _ := g.OpenSession(ctx, local, "site", nil)
+	_, _ = g.OpenSession(ctx, local, "site", nil)
+
+	err = g.WatchClaim(ctx, idle.Token(), 10*time.Millisecond)
+	fmt.Println("replaced:", errors.Is(err, guard.ErrStale))
+	// Output: replaced: true
 }

@@ -3,62 +3,12 @@ package guard_test
 import (
 	"context"
 	"errors"
-	"reflect"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/sentinel"
 )
-
-// refusesAs compares a refusal with want. Its Detail need only contain want's.
-func (e *estate) refusesAs(err error, want guard.Refusal) {
-	e.Helper()
-	got := guard.Exported(*wantRefusal(e.T, err, want.Reason))
-	if strings.Contains(got.Detail, want.Detail) {
-		got.Detail = want.Detail
-	}
-	if !reflect.DeepEqual(got, want) {
-		e.Errorf("got  %#v\nwant %#v", got, want)
-	}
-}
-
-// asksFence checks how many requests for the fence are made while f runs.
-func (e *estate) asksFence(want int64, f func()) {
-	e.Helper()
-	before := e.onFence.Load()
-	f()
-	if n := e.onFence.Load() - before; n != want {
-		e.Errorf("%d requests for the fence, want %d", n, want)
-	}
-}
-
-// putAs writes "x" with the token n.
-func (e *estate) putAs(g *guard.Guard, n int64, key string, o guard.PutOptions) (guard.Result, error) {
-	return g.Put(e.Context(), e.token(n), key, guard.Bytes([]byte("x")), &o)
-}
-
-// putEnds checks the error of putAs without options.
-func (e *estate) putEnds(g *guard.Guard, n int64, key string, want error) {
-	e.Helper()
-	_, err := e.putAs(g, n, key, guard.PutOptions{})
-	e.is(err, want)
-}
-
-// claimEnds checks the outcome of a claim.
-func (e *estate) claimEnds(g *guard.Guard, n int64, dryRun bool, want guard.Outcome) guard.Result {
-	e.Helper()
-	res, err := g.Claim(e.Context(), e.token(n), &guard.ClaimOptions{DryRun: dryRun})
-	if err != nil || res.Outcome != want {
-		e.Fatalf("token %d: got %q, %v, want %q", n, res.Outcome, err, want)
-	}
-	return res
-}
-
-// profiled returns a Guard whose store has the profile p.
-func (e *estate) profiled(p guard.Profile) *guard.Guard {
-	return e.guard(&guard.Options{Profile: func(context.Context) (guard.Profile, error) { return p, nil }})
-}
 
 // A scope is claimed only on a store that is known to refuse expired creates and deletes. A
 // profile that can't be read is asked for again.
@@ -145,5 +95,19 @@ func TestDryRunOfAnExclusiveClaim(t *testing.T) {
 		if _, err := g.Claim(e.Context(), e.token(1), &guard.ClaimOptions{DryRun: true}); !errors.Is(err, guard.ErrStale) {
 			t.Errorf("after a newer claim: %v", err)
 		}
+	})
+}
+
+func TestEntrySentinels(t *testing.T) {
+	withoutScopes(t, "the store and the key", func(e *estate) {
+		e.is(e.makeScope("job", "out/"), nil)
+		tok := e.scopeToken(estateID, "job", 1, "s3://mem/")
+		_, err := e.profiled(guard.Profile{Pass: true}).Claim(e.Context(), tok, nil)
+		e.is(err, sentinel.ErrUnproven)
+		_, err = e.profiled(guard.Profile{Pass: true, LimitedWritesFailed: []string{"late-delete"}}).Claim(e.Context(), tok, nil)
+		e.is(err, guard.ErrStoreUnsafe)
+		e.deeplyEqual(errors.Is(err, sentinel.ErrUnproven), false)
+		_, err = e.guard(nil).Put(e.Context(), tok, "elsewhere", guard.Bytes(nil), nil)
+		e.is(err, sentinel.ErrNotOwned)
 	})
 }

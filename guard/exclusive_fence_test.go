@@ -10,6 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
 func brokenEstateFence(reason guard.Reason, how string) guard.Refusal {
@@ -252,5 +253,15 @@ func TestPartsShareAReadingOfTheFence(t *testing.T) {
 		first = p.start(func() error { return part(e.Context()) })
 		e.takes(0, 0, func() { e.is(errors.Join(p.read(), part(e.Context())), nil) })
 		e.takes(5*time.Second, 5*time.Second, func() { e.is(first(), nil) })
+	})
+}
+
+func TestBrokenFenceSentinel(t *testing.T) {
+	withoutScopes(t, "missing, then damaged", func(e *estate) {
+		_, err := e.guard(nil).ExclusiveScope(e.Context(), "s3://mem/", "job")
+		e.is(err, sentinel.ErrBrokenFence)
+		e.plantDamagedScope("job")
+		_, err = e.guard(nil).ExclusiveScope(e.Context(), "s3://mem/", "job")
+		e.is(err, sentinel.ErrBrokenFence)
 	})
 }

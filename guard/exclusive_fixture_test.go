@@ -6,11 +6,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
+	"iter"
 	"reflect"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"testing"
 	"testing/iotest"
 	"testing/synctest"
 	"time"
@@ -251,4 +255,454 @@ func (e *estate) refusedAtFence(err error, want guard.Refusal) {
 	if broken := errors.Is(err, sentinel.ErrBrokenFence); broken != slices.Contains(want.Cures, rebuild) {
 		e.Fatalf("%v: counts as a broken fence: %t", err, broken)
 	}
+}
+
+// refusesAs compares a refusal with want. Its Detail need only contain want's.
+func (e *estate) refusesAs(err error, want guard.Refusal) {
+	e.Helper()
+	got := guard.Exported(*wantRefusal(e.T, err, want.Reason))
+	if strings.Contains(got.Detail, want.Detail) {
+		got.Detail = want.Detail
+	}
+	if !reflect.DeepEqual(got, want) {
+		e.Errorf("got  %#v\nwant %#v", got, want)
+	}
+}
+
+// asksFence checks how many requests for the fence are made while f runs.
+func (e *estate) asksFence(want int64, f func()) {
+	e.Helper()
+	before := e.onFence.Load()
+	f()
+	if n := e.onFence.Load() - before; n != want {
+		e.Errorf("%d requests for the fence, want %d", n, want)
+	}
+}
+
+// putAs writes "x" with the token n.
+func (e *estate) putAs(g *guard.Guard, n int64, key string, o guard.PutOptions) (guard.Result, error) {
+	return g.Put(e.Context(), e.token(n), key, guard.Bytes([]byte("x")), &o)
+}
+
+// putEnds checks the error of putAs without options.
+func (e *estate) putEnds(g *guard.Guard, n int64, key string, want error) {
+	e.Helper()
+	_, err := e.putAs(g, n, key, guard.PutOptions{})
+	e.is(err, want)
+}
+
+// claimEnds checks the outcome of a claim.
+func (e *estate) claimEnds(g *guard.Guard, n int64, dryRun bool, want guard.Outcome) guard.Result {
+	e.Helper()
+	res, err := g.Claim(e.Context(), e.token(n), &guard.ClaimOptions{DryRun: dryRun})
+	if err != nil || res.Outcome != want {
+		e.Fatalf("token %d: got %q, %v, want %q", n, res.Outcome, err, want)
+	}
+	return res
+}
+
+// profiled returns a Guard whose store has the profile p.
+func (e *estate) profiled(p guard.Profile) *guard.Guard {
+	return e.guard(&guard.Options{Profile: func(context.Context) (guard.Profile, error) { return p, nil }})
+}
+
+func (e *estate) claimBuild(ctx context.Context, g *guard.Guard, scope string, run int64) error {
+	_, _, err := g.ClaimNumber(ctx, scope, guard.Number{Run: run}, nil)
+	return err
+}
+
+// An estate is a bucket with the exclusive scope "job", which owns out/.
+type estate struct {
+	*testing.T
+	store *mems3.Store
+	// onFence counts the requests for the fence.
+	onFence atomic.Int64
+}
+
+var (
+	estateID    = guard.IssuerID{1}
+	estateFence = guard.ScopeFenceKey("", "job")
+	errNoAnswer = errors.New("no answer")
+)
+
+// inEstate runs f in fake time.
+func inEstate(t *testing.T, f func(e *estate)) {
+	synctest.Test(t, func(t *testing.T) {
+		e := &estate{T: t, store: mems3.New()}
+		_, err := e.guard(nil).MakeExclusive(e.Context(), "job", guard.ExclusiveOptions{Issuer: estateID, Owns: []string{"s3://mem/out"}})
+		e.is(err, nil)
+		e.store.Before = func(_, key string) error {
+			if key == estateFence {
+				e.onFence.Add(1)
+			}
+			return nil
+		}
+		f(e)
+	})
+}
+
+func (e *estate) guard(o *guard.Options) *guard.Guard { return guard.New(e.store, o) }
+
+func (e *estate) token(n int64) guard.Token {
+	tok, err := guard.NewToken(estateID, "job", n)
+	e.is(err, nil)
+	tok, err = tok.Exclusive("s3://mem/")
+	e.is(err, nil)
+	return tok
+}
+
+func (e *estate) session(g *guard.Guard, n int64) *guard.Session {
+	e.Helper()
+	s, err := g.ResumeSession(e.Context(), e.token(n), nil)
+	e.is(err, nil)
+	return s
+}
+
+func (e *estate) is(err, want error) {
+	e.Helper()
+	if !errors.Is(err, want) {
+		e.Fatalf("got %v, want %v", err, want)
+	}
+}
+
+func (e *estate) put(s *guard.Session, key, text string) error {
+	_, err := s.Put(e.Context(), key, guard.Bytes([]byte(text)), nil)
+	return err
+}
+
+func (e *estate) delete(s *guard.Session, key string) error {
+	_, err := s.Delete(e.Context(), key, nil)
+	return err
+}
+
+// plain reads key as a reader without s3fence does.
+func (e *estate) plain(key string) (guard.Object, string) {
+	obj, r, err := e.store.Get(e.Context(), key, guard.ReadOptions{})
+	if err != nil {
+		return obj, "absent"
+	}
+	b, _ := io.ReadAll(r)
+	return obj, string(b)
+}
+
+func (e *estate) holds(key, want string) {
+	e.Helper()
+	if _, got := e.plain(key); got != want {
+		e.Fatalf("%s holds %.40q, want %q", key, got, want)
+	}
+}
+
+// overwrite writes key as a program without s3fence does.
+func (e *estate) overwrite(key, text string, metadata map[string]string) {
+	e.store.Remove(key)
+	_, err := e.store.Put(e.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(text)), Headers: guard.Headers{Metadata: metadata}})
+	e.is(err, nil)
+}
+
+// takes checks how long f takes.
+func (e *estate) takes(least, most time.Duration, f func()) {
+	e.Helper()
+	begun := time.Now()
+	f()
+	if d := time.Since(begun); d < least || d > most {
+		e.Fatalf("it took %s, want %s to %s", d, least, most)
+	}
+}
+
+// sharedToken returns a token of the shared scope "many".
+func (e *estate) sharedToken(n int64) guard.Token {
+	tok, err := guard.NewToken(estateID, "many", n)
+	e.is(err, nil)
+	return tok
+}
+
+func (e *estate) tombstone(tok guard.Token, key string) {
+	e.Helper()
+	_, err := e.guard(nil).Delete(e.Context(), tok, key, &guard.DeleteOptions{Absent: true})
+	e.is(err, nil)
+}
+
+func (e *estate) leave(scope string) *guard.LeftScope {
+	e.Helper()
+	left, err := e.guard(nil).Leave(e.Context(), "", scope, estateID)
+	e.is(err, nil)
+	return left
+}
+
+// as returns a Guard of user.
+func (e *estate) as(user string) *guard.Guard {
+	return e.guard(&guard.Options{Owner: guard.Owner{User: user, Host: "web1", Label: "job of " + user}})
+}
+
+func (e *estate) owners(scope string) []guard.Owner {
+	e.Helper()
+	owners, err := e.guard(nil).Owners(e.Context(), "", scope)
+	e.is(err, nil)
+	return owners
+}
+
+func (e *estate) claimAs(user string, tok guard.Token) {
+	e.Helper()
+	_, err := e.as(user).Claim(e.Context(), tok, nil)
+	e.is(err, nil)
+}
+
+// A programUpload is a write of out/k with the one part "x".
+type programUpload struct {
+	*guard.Parts
+	e    *estate
+	sent []guard.Part
+}
+
+func (e *estate) programUpload(g *guard.Guard, o *guard.PutOptions) programUpload {
+	e.Helper()
+	return e.programUploadAs(g, e.token(1), o)
+}
+
+// programUploadAs begins the write, and goes on with what its id carries.
+func (e *estate) programUploadAs(g *guard.Guard, tok guard.Token, o *guard.PutOptions) programUpload {
+	e.Helper()
+	begun, err := g.NewParts(e.Context(), tok, "out/k", o)
+	e.is(err, nil)
+	p, err := g.OpenParts("out/k", begun.ID())
+	e.is(err, nil)
+	u := programUpload{Parts: p, e: e}
+	u.sent = []guard.Part{u.send(1, "x")}
+	return u
+}
+
+func (u programUpload) send(n int, text string) guard.Part {
+	u.e.Helper()
+	part, err := u.SendPart(u.e.Context(), n, strings.NewReader(text), int64(len(text)))
+	u.e.is(err, nil)
+	return part
+}
+
+func (u programUpload) completes(o *guard.PutOptions, want error) guard.Result {
+	u.e.Helper()
+	res, err := u.Complete(u.e.Context(), u.sent, o)
+	u.e.is(err, want)
+	u.e.deeplyEqual([]string{res.Key, res.URL}, []string{"out/k", "s3://mem/out/k"})
+	return res
+}
+
+func owningFolders(prefixes ...string) guard.ExclusiveOptions {
+	o := guard.ExclusiveOptions{Issuer: estateID}
+	for _, p := range prefixes {
+		o.Owns = append(o.Owns, "s3://mem/"+p)
+	}
+	return o
+}
+
+func (e *estate) makeScope(scope string, prefixes ...string) error {
+	_, err := e.guard(nil).MakeExclusive(e.Context(), scope, owningFolders(prefixes...))
+	return err
+}
+
+func (e *estate) scopeToken(id guard.IssuerID, scope string, n int64, home string) guard.Token {
+	tok, err := guard.NewToken(id, scope, n)
+	e.is(err, nil)
+	tok, err = tok.Exclusive(home)
+	e.is(err, nil)
+	return tok
+}
+
+func (e *estate) claimScope(scope string, n int64) error {
+	_, err := e.guard(nil).Claim(e.Context(), e.scopeToken(estateID, scope, n, "s3://mem/"), nil)
+	return err
+}
+
+// plantScope adds a scope whose maker saw no other. Token n has claimed it, unless n is 0.
+func (e *estate) plantScope(scope string, n int64, prefixes ...string) {
+	apart, key := &estate{T: e.T, store: mems3.New()}, guard.ScopeFenceKey("", scope)
+	if e.is(apart.makeScope(scope, prefixes...), nil); n > 0 {
+		e.is(apart.claimScope(scope, n), nil)
+	}
+	e.store.Overwrite(key, apart.store.Body(key), apart.store.Newest(key).Metadata)
+}
+
+// plantDamagedScope adds an exclusive fence that no longer names its prefixes.
+func (e *estate) plantDamagedScope(scope string) {
+	e.store.Overwrite(guard.ScopeFenceKey("", scope), "damaged", map[string]string{"fence-exclusive": "0"})
+}
+
+// denyUnder denies one kind of request for the keys that begin with prefix.
+func (e *estate) denyUnder(op, prefix string) {
+	e.store.SwapBefore(func(o, key string) error {
+		if o == op && strings.HasPrefix(key, prefix) {
+			return guard.ErrDenied
+		}
+		return nil
+	})
+}
+
+// aheadOfFirst runs f just before the store decides the first such request.
+func (e *estate) aheadOfFirst(op, key string, f func()) {
+	var done atomic.Bool
+	e.store.SwapBefore(func(o, k string) error {
+		if o == op && k == key && !done.Swap(true) {
+			f()
+		}
+		return nil
+	})
+}
+
+// sortedRequests returns the requests that f makes for keys that begin with prefix.
+func (e *estate) sortedRequests(prefix string, f func()) (requests []string) {
+	var mu sync.Mutex
+	before := e.store.SwapBefore(nil)
+	defer func() { e.store.SwapBefore(before) }()
+	e.store.SwapBefore(func(op, key string) error {
+		if rest, ok := strings.CutPrefix(key, prefix); ok {
+			mu.Lock()
+			requests = append(requests, strings.TrimSpace(op+" "+rest))
+			mu.Unlock()
+		}
+		if before == nil {
+			return nil
+		}
+		return before(op, key)
+	})
+	f()
+	slices.Sort(requests)
+	return requests
+}
+
+func (e *estate) deeplyEqual(got, want any) {
+	e.Helper()
+	if !reflect.DeepEqual(got, want) {
+		e.Fatalf("got  %+v\nwant %+v", got, want)
+	}
+}
+
+// refusedWhole compares a refusal with want, whose Detail need only be a part of the real one.
+func (e *estate) refusedWhole(err error, want guard.Refusal) {
+	e.Helper()
+	r, ok := errors.AsType[*guard.Refusal](err)
+	if !ok || !strings.Contains(r.Detail, want.Detail) {
+		e.Fatalf("got %v, want a refusal that says %q", err, want.Detail)
+	}
+	want.Detail = r.Detail
+	e.deeplyEqual(guard.Exported(*r), want)
+}
+
+// namesOrReasons runs seq to its end. An error appears as its reason.
+func namesOrReasons[T any](seq iter.Seq2[T, error], name func(T) string) (all []string) {
+	for v, err := range seq {
+		if err != nil {
+			word, _ := guard.Explain(err)
+			all = append(all, word)
+		} else {
+			all = append(all, name(v))
+		}
+	}
+	return all
+}
+
+func (e *estate) scopesOverlapping(g *guard.Guard, url string) []string {
+	return namesOrReasons(g.Overlapping(e.Context(), url), func(f *guard.ExclusiveScope) string { return f.Scope })
+}
+
+// plantRecord leaves an object as token n of scope would have.
+func (e *estate) plantRecord(key, scope string, n int64, state guard.State) *guard.Record {
+	r := guard.Record{Issuer: estateID, Scope: scope, Number: n, Sequence: 1, State: state}
+	e.store.Overwrite(key, "", map[string]string{guard.RecordKey: r.String()})
+	return &r
+}
+
+// plantOwnerList leaves the fence and the list of owners of a scope that token n has claimed.
+func (e *estate) plantOwnerList(scope string, n int64) {
+	_, err := e.guard(&guard.Options{Owner: guard.Owner{User: "ann"}}).Claim(e.Context(), e.scopeToken(estateID, scope, n, ""), nil)
+	e.is(err, nil)
+}
+
+func (e *estate) tracesUnder(url string) []string {
+	return namesOrReasons(e.guard(nil).Traces(e.Context(), url), func(t *guard.Trace) string {
+		return fmt.Sprint(t.Scope, " ", t.Number, " in ", strings.TrimPrefix(t.URL, "s3://mem/"))
+	})
+}
+
+// fence reads the fence as status does.
+func (e *estate) fence() *guard.ExclusiveScope {
+	e.Helper()
+	f, err := e.guard(nil).ExclusiveScope(e.Context(), "", "job")
+	e.is(err, nil)
+	return f
+}
+
+// editFence changes the stored fence as another release would.
+func (e *estate) editFence(edit func(fields map[string]any)) {
+	obj, text := e.plain(estateFence)
+	var fields map[string]any
+	e.is(json.Unmarshal([]byte(text), &fields), nil)
+	edit(fields)
+	b, err := json.Marshal(fields)
+	e.is(err, nil)
+	obj.Metadata["fence-exclusive"] = fmt.Sprintf("%08x", crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)))
+	e.overwrite(estateFence, string(b), obj.Metadata)
+}
+
+// A mortal store stops answering when its process dies.
+type mortal struct {
+	*mems3.Store
+	dead atomic.Bool
+}
+
+func (m *mortal) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+	if m.dead.Load() {
+		return guard.Object{}, nil, guard.ErrDenied
+	}
+	return m.Store.Get(ctx, key, o)
+}
+
+func (m *mortal) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+	if m.dead.Load() {
+		return guard.PutResult{}, guard.ErrDenied
+	}
+	return m.Store.Put(ctx, key, req)
+}
+
+// crash makes token n write, and dies with its permit.
+func (e *estate) crash(n int64, name string) {
+	m := &mortal{Store: e.store}
+	e.is(e.put(e.session(guard.New(m, &guard.Options{Holder: name}), n), "out/"+name, "x"), nil)
+	m.dead.Store(true)
+}
+
+// begunParts begins an upload of n tiny parts.
+func (e *estate) begunParts(g *guard.Guard, key string, n int) (*guard.Parts, []guard.Part) {
+	e.store.SmallParts, e.store.Bucket.CompletesAfterChange = true, true
+	p, err := g.NewParts(e.Context(), e.token(1), key, nil)
+	e.is(err, nil)
+	parts := make([]guard.Part, n)
+	for i := range parts {
+		parts[i], err = p.SendPart(e.Context(), i+1, strings.NewReader("x"), 1)
+		e.is(err, nil)
+	}
+	return p, parts
+}
+
+// answersOnce makes the store give these answers to the next requests of kind op for key.
+func (e *estate) answersOnce(op, key string, answers ...error) {
+	e.store.Before = func(o, k string) (err error) {
+		if o == op && k == key && len(answers) > 0 {
+			err, answers = answers[0], answers[1:]
+		}
+		return err
+	}
+}
+
+func (e *estate) putsBetween(g *guard.Guard, tok guard.Token, text string, sequence int64) {
+	e.Helper()
+	_, err := g.Put(e.Context(), tok, "out/k", guard.Bytes([]byte(text)), &guard.PutOptions{Sequence: sequence})
+	e.is(err, nil)
+}
+
+// copied puts an object with the record of a scope of the same name there, around the guard.
+func (e *estate) copied(key string, number, sequence int64) {
+	r := guard.Record{Issuer: estateID, Scope: "job", Number: number, Sequence: sequence, WriteID: guard.WriteID{7}, State: guard.Live}
+	_, err := e.store.Put(e.Context(), key, guard.PutRequest{
+		Condition: guard.IfAbsent(), Body: guard.Bytes(nil), Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: r.String()}},
+	})
+	e.is(err, nil)
 }

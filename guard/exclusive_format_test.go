@@ -7,9 +7,6 @@ import (
 	"time"
 )
 
-// permitDate returns a date of the store, in seconds from the start of fake time.
-func permitDate(seconds int) time.Time { return time.Date(2000, 1, 1, 0, 0, seconds, 0, time.UTC) }
-
 // describeWait says what a fence stores about the wait of its owner.
 func describeWait(s *ExclusiveScope) string {
 	at := func(t time.Time) string {
@@ -82,4 +79,35 @@ func TestExclusiveFenceIsStoredAsJSON(t *testing.T) {
 	defer func() { _ = recover() }()
 	f.Quiet = permitDate(0).AddDate(10_000, 0, 0)
 	t.Errorf("a year of five digits gives %d bytes", f.request(Limit{}, WriteID{}).Body.Size())
+}
+
+func TestCloneOfAFenceHasItsOwnPrefixes(t *testing.T) {
+	f := &ExclusiveScope{Owns: []string{"s3://b/a/"}}
+	f.clone().Owns[0] = "s3://b/other/"
+	if f.Owns[0] != "s3://b/a/" {
+		t.Error(f.Owns)
+	}
+}
+
+func TestClaimKeepsOnlyWhatItsOwnerNeeds(t *testing.T) {
+	f := &ExclusiveScope{Number: 1, Date: permitDate(0), claimant: "a", floor: &Permit{Holder: floorHolder}}
+	f.applyClaim(2, standardBounds)
+	if f.claimant != "" || len(f.entries()) > 0 {
+		t.Errorf("the claimant is %q, and the entries are %v", f.claimant, f.entries())
+	}
+
+	// A wait that no entry explains becomes the floor entry.
+	f = &ExclusiveScope{Number: 1, Date: permitDate(0), Quiet: permitDate(140), Permits: []Permit{{Holder: "a", Until: permitDate(30)}}}
+	f.applyClaim(2, standardBounds)
+	if got := describeWait(f); got != `quiet 165 for "token 1", a 30, floor 5` {
+		t.Error(got)
+	}
+}
+
+func TestRenewalDropsDeadEntries(t *testing.T) {
+	f := &ExclusiveScope{Date: permitDate(136), Permits: []Permit{{Holder: "dead", Until: permitDate(0)}, {Holder: "a", Until: permitDate(1)}}}
+	f.dropDead(standardBounds)
+	if got := describeWait(f); got != `quiet none for "", a 1` {
+		t.Error(got)
+	}
 }

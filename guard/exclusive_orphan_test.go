@@ -15,11 +15,6 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-const (
-	memHome = "s3://mem/"
-	farHome = "s3://far/"
-)
-
 var otherID = guard.IssuerID{7}
 
 // An heir is the owner of out/ in the bucket mem, where it meets the records of other scopes.
@@ -220,11 +215,6 @@ func TestOrphansOfNamesakes(t *testing.T) {
 		_, err = h.g.Put(h.ctx, h.tok, "out/k", guard.Bytes(nil), nil)
 		h.is(err, nil)
 	})
-}
-
-func (e *estate) claimBuild(ctx context.Context, g *guard.Guard, scope string, run int64) error {
-	_, _, err := g.ClaimNumber(ctx, scope, guard.Number{Run: run}, nil)
-	return err
 }
 
 func TestNumberedScopeThatFollows(t *testing.T) {

@@ -8,28 +8,6 @@ import (
 	"time"
 )
 
-// An unaskedStore panics at any request.
-type unaskedStore struct{ Store }
-
-func (unaskedStore) URL(key string) string { return "s3://b/" + key }
-
-var permitOwner = Token{issuer: IssuerID{1}, scope: "job", number: 5, home: "s3://b/"}
-
-// withPermit runs f in fake time. permitOwner has entered at second 0, and may sign until second 30.
-func withPermit(t *testing.T, f func(t *testing.T, h *holder)) {
-	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
-		h, err := New(unaskedStore{}, nil).holderOf(permitOwner.home, permitOwner.scope)
-		if err != nil {
-			t.Fatal(err)
-		}
-		h.owner = permitOwner
-		h.noteFence(&ExclusiveScope{Issuer: permitOwner.issuer, Number: 5, Date: permitDate(0)})
-		h.grant(permitDate(30), permitDate(30), 10*time.Second)
-		f(t, h)
-	})
-}
-
 func (p *permit) stillSigns() bool {
 	_, ok := p.begin(permitOwner, &attempt{}, true)
 	return ok

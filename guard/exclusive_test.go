@@ -8,145 +8,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
 )
-
-// An estate is a bucket with the exclusive scope "job", which owns out/.
-type estate struct {
-	*testing.T
-	store *mems3.Store
-	// onFence counts the requests for the fence.
-	onFence atomic.Int64
-}
-
-var (
-	estateID    = guard.IssuerID{1}
-	estateFence = guard.ScopeFenceKey("", "job")
-	errNoAnswer = errors.New("no answer")
-)
-
-// inEstate runs f in fake time.
-func inEstate(t *testing.T, f func(e *estate)) {
-	synctest.Test(t, func(t *testing.T) {
-		e := &estate{T: t, store: mems3.New()}
-		_, err := e.guard(nil).MakeExclusive(e.Context(), "job", guard.ExclusiveOptions{Issuer: estateID, Owns: []string{"s3://mem/out"}})
-		e.is(err, nil)
-		e.store.Before = func(_, key string) error {
-			if key == estateFence {
-				e.onFence.Add(1)
-			}
-			return nil
-		}
-		f(e)
-	})
-}
-
-func (e *estate) guard(o *guard.Options) *guard.Guard { return guard.New(e.store, o) }
-
-func (e *estate) token(n int64) guard.Token {
-	tok, err := guard.NewToken(estateID, "job", n)
-	e.is(err, nil)
-	tok, err = tok.Exclusive("s3://mem/")
-	e.is(err, nil)
-	return tok
-}
-
-func (e *estate) session(g *guard.Guard, n int64) *guard.Session {
-	e.Helper()
-	s, err := g.ResumeSession(e.Context(), e.token(n), nil)
-	e.is(err, nil)
-	return s
-}
-
-func (e *estate) is(err, want error) {
-	e.Helper()
-	if !errors.Is(err, want) {
-		e.Fatalf("got %v, want %v", err, want)
-	}
-}
-
-func (e *estate) put(s *guard.Session, key, text string) error {
-	_, err := s.Put(e.Context(), key, guard.Bytes([]byte(text)), nil)
-	return err
-}
-
-func (e *estate) delete(s *guard.Session, key string) error {
-	_, err := s.Delete(e.Context(), key, nil)
-	return err
-}
-
-// plain reads key as a reader without s3fence does.
-func (e *estate) plain(key string) (guard.Object, string) {
-	obj, r, err := e.store.Get(e.Context(), key, guard.ReadOptions{})
-	if err != nil {
-		return obj, "absent"
-	}
-	b, _ := io.ReadAll(r)
-	return obj, string(b)
-}
-
-func (e *estate) holds(key, want string) {
-	e.Helper()
-	if _, got := e.plain(key); got != want {
-		e.Fatalf("%s holds %.40q, want %q", key, got, want)
-	}
-}
-
-// overwrite writes key as a program without s3fence does.
-func (e *estate) overwrite(key, text string, metadata map[string]string) {
-	e.store.Remove(key)
-	_, err := e.store.Put(e.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(text)), Headers: guard.Headers{Metadata: metadata}})
-	e.is(err, nil)
-}
-
-// takes checks how long f takes.
-func (e *estate) takes(least, most time.Duration, f func()) {
-	e.Helper()
-	begun := time.Now()
-	f()
-	if d := time.Since(begun); d < least || d > most {
-		e.Fatalf("it took %s, want %s to %s", d, least, most)
-	}
-}
-
-// A delayer keeps the next request for a key from the store, and gives no answer.
-type delayer struct {
-	*mems3.Store
-	key  string
-	held []func() error
-}
-
-func (d *delayer) hold(key string, deliver func() error) bool {
-	if key != d.key {
-		return false
-	}
-	d.key, d.held = "", append(d.held, deliver)
-	return true
-}
-
-func (d *delayer) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
-	b, _ := io.ReadAll(req.Body.Reader())
-	req.Body = guard.Bytes(b)
-	if d.hold(key, func() error { _, err := d.Store.Put(context.Background(), key, req); return err }) {
-		return guard.PutResult{}, errNoAnswer
-	}
-	return d.Store.Put(ctx, key, req)
-}
-
-func (d *delayer) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
-	if d.hold(key, func() error { _, err := d.Store.DeleteWithin(context.Background(), key, req); return err }) {
-		return guard.PutResult{}, errNoAnswer
-	}
-	return d.Store.DeleteWithin(ctx, key, req)
-}
 
 func TestExclusiveNightsLeaveThePlainBucket(t *testing.T) {
 	for _, versioning := range []guard.Versioning{guard.VersioningOff, guard.VersioningOn} {
@@ -620,5 +491,375 @@ func TestExclusiveExpectsAbsentInAVersionedBucket(t *testing.T) {
 		if res, err := e.guard(nil).Put(e.Context(), e.token(1), "out/k", guard.Bytes(nil), &guard.PutOptions{ExpectAbsent: true}); err != nil || res.Requests != 1 {
 			e.Fatal(res, err)
 		}
+	})
+}
+
+func TestMakeExclusiveRefusesBadInput(t *testing.T) {
+	var many []string
+	for i := range 101 {
+		many = append(many, fmt.Sprint("s3://other/", i))
+	}
+	for name, c := range map[string]struct {
+		root, scope string
+		owns        []string
+		want        error
+	}{
+		"a bad name":                   {"", "a job", []string{"s3://mem/out"}, guard.ErrInvalid},
+		"no prefix":                    {"", "job", nil, guard.ErrInvalid},
+		"no bucket":                    {"", "job", []string{"s3:///out"}, guard.ErrInvalid},
+		"a dot as a folder":            {"", "job", []string{"s3://mem/./out"}, guard.ErrInvalid},
+		"a prefix that no key has":     {"", "job", []string{"s3://other/\xff"}, guard.ErrInvalid},
+		"101 prefixes":                 {"", "job", many, guard.ErrInvalid},
+		"100 prefixes":                 {"", "job", many[:100], nil},
+		"a URL's scope":                {"", scopeOfFolder("out/"), []string{"s3://mem/out"}, nil},
+		"a URL's scope for another":    {"", scopeOfFolder("out/"), []string{"s3://mem/other"}, guard.ErrInvalid},
+		"a URL's scope under any root": {"team", scopeOfFolder("out/"), []string{"s3://mem/out"}, guard.ErrInvalid},
+	} {
+		withoutScopes(t, name, func(e *estate) {
+			_, err := e.guard(&guard.Options{Root: c.root}).MakeExclusive(e.Context(), c.scope, guard.ExclusiveOptions{Issuer: estateID, Owns: c.owns})
+			e.is(err, c.want)
+			e.deeplyEqual(e.store.Puts > 0, c.want == nil)
+		})
+	}
+	withoutScopes(t, "a bad name is not read either", func(e *estate) {
+		_, err := e.guard(nil).ExclusiveScope(e.Context(), "", "a job")
+		e.is(err, guard.ErrInvalid)
+	})
+}
+
+// undatedMisses is a store that has no date for a GET of a missing object.
+type undatedMisses struct{ *mems3.Store }
+
+func (s undatedMisses) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+	obj, r, err := s.Store.Get(ctx, key, o)
+	if err != nil {
+		obj = guard.Object{}
+	}
+	return obj, r, err
+}
+
+func TestMakeExclusiveOnOtherStores(t *testing.T) {
+	withoutScopes(t, "a store needs limited deletes and dates", func(e *estate) {
+		undated := mems3.New()
+		undated.Now = func() time.Time { return time.Time{} }
+		for store, want := range map[guard.Store]error{
+			struct{ guard.Store }{mems3.New()}: guard.ErrStoreUnsafe, undated: guard.ErrStoreUnsafe, undatedMisses{e.store}: nil,
+		} {
+			_, err := guard.New(store, nil).MakeExclusive(e.Context(), "job", owningFolders("out/"))
+			e.is(err, want)
+		}
+	})
+	withoutScopes(t, "a fence that can't be read ends it", func(e *estate) {
+		e.denyUnder("get", estateFence)
+		e.deeplyEqual(e.sortedRequests("", func() { e.is(e.makeScope("job", "out/"), guard.ErrDenied) }), []string{"get " + estateFence})
+	})
+	withoutScopes(t, "a fence that can't be read again is not called lost", func(e *estate) {
+		e.plantRecord("out/k", "job", 1, guard.Live)
+		var reads atomic.Int64
+		e.store.Before = func(op, key string) error {
+			if op == "get" && key == estateFence && reads.Add(1) > 1 {
+				return guard.ErrDenied
+			}
+			return nil
+		}
+		e.is(e.makeScope("job", "out/"), guard.ErrDenied)
+	})
+}
+
+func TestMakeExclusiveReturnsTheFence(t *testing.T) {
+	withoutScopes(t, "as planned, made and extended", func(e *estate) {
+		g, o := e.guard(nil), owningFolders("out", "logs")
+		o.DryRun = true
+		f, err := g.MakeExclusive(e.Context(), "job", o)
+		e.is(err, nil)
+		e.deeplyEqual(f, &guard.ExclusiveScope{
+			Scope: "job", Issuer: estateID, URL: e.store.URL(estateFence), Owns: []string{"s3://mem/logs/", "s3://mem/out/"}, Date: time.Now().UTC().Truncate(time.Second),
+		})
+		e.deeplyEqual(e.sortedRequests(estateFence, func() { e.is(e.makeScope("job", "out"), nil) }), []string{"get", "head", "head", "put"})
+		f, err = g.MakeExclusive(e.Context(), "job", owningFolders("logs"))
+		e.is(err, nil)
+		e.deeplyEqual(f, e.fence())
+		e.deeplyEqual(f.Owns, []string{"s3://mem/logs/", "s3://mem/out/"})
+	})
+	withoutScopes(t, "of a shared scope that was never claimed", func(e *estate) {
+		e.plantRecord("out/k", "job", 7, guard.Live)
+		o := owningFolders("out/")
+		o.Number = 7
+		f, err := e.guard(nil).MakeExclusive(e.Context(), "job", o)
+		if err != nil || f.Number != 7 || time.Until(f.Quiet) != 285*time.Second {
+			e.Fatalf("got %+v, %v", f, err)
+		}
+	})
+	// Another maker finishes, and its job writes, while this one looks at the fence or for traces.
+	for _, at := range [][2]string{{"head", estateFence}, {"list", "out/"}} {
+		withoutScopes(t, "of a maker that came before the "+at[0], func(e *estate) {
+			e.aheadOfFirst(at[0], at[1], func() {
+				e.plantScope("job", 3, "out/")
+				e.plantRecord("out/k", "job", 3, guard.Live)
+			})
+			f, err := e.guard(nil).MakeExclusive(e.Context(), "job", owningFolders("out/"))
+			if err != nil || f.Number != 3 || e.store.Puts != 0 {
+				e.Fatalf("got %+v, %v after %d writes", f, err, e.store.Puts)
+			}
+		})
+	}
+}
+
+func TestMakeExclusiveKeepsAForeignFence(t *testing.T) {
+	withoutScopes(t, "of another scope", func(e *estate) {
+		e.plantRecord(estateFence, "other", 3, guard.Live)
+		e.is(e.makeScope("job", "out/"), guard.ErrCorruptRecord)
+	})
+	withoutScopes(t, "of another counter", func(e *estate) {
+		e.plantScope("job", 3, "out/")
+		_, err := e.guard(nil).MakeExclusive(e.Context(), "job", guard.ExclusiveOptions{Issuer: guard.IssuerID{2}, Number: 5, Owns: []string{"s3://mem/out/"}})
+		e.is(err, guard.ErrIssuerMismatch)
+		r, _ := errors.AsType[*guard.Refusal](err)
+		e.deeplyEqual(r.Offered, guard.Record{Issuer: guard.IssuerID{2}, Scope: "job", Number: 5, Sequence: 1, State: guard.Live})
+	})
+}
+
+// The scope "job" owns out/, and is made again with one prefix.
+func TestMakeExclusiveBesideARival(t *testing.T) {
+	on := func(prefix string, n int64) func(*estate) {
+		return func(e *estate) { e.plantScope("rival", n, prefix) }
+	}
+	damaged := func(e *estate) { e.plantDamagedScope("rival") }
+	meanwhile := func(f func(*estate)) func(*estate) {
+		return func(e *estate) { e.aheadOfFirst("put", estateFence, func() { f(e) }) }
+	}
+	for name, c := range map[string]struct {
+		owner  int64
+		prefix string
+		rival  func(*estate)
+		want   error
+		swaps  int
+		owns   string
+	}{
+		"before its first owner, no prefix is safe": {0, "out/", on("out/", 0), guard.ErrScopeMismatch, 0, "out/"},
+		"after that, its own are":                   {1, "out/", on("out/", 0), nil, 0, "out/"},
+		"and need no right to list":                 {1, "out/", func(e *estate) { e.denyUnder("list", "") }, nil, 0, "out/"},
+		"but a new one is not":                      {1, "new/", on("new/", 0), guard.ErrScopeMismatch, 0, "out/"},
+		"a damaged fence may own anything":          {1, "new/", damaged, guard.ErrCorruptRecord, 0, "out/"},
+		"a prefix is given back to a late rival":    {1, "new/", meanwhile(on("new/", 1)), guard.ErrScopeMismatch, 2, "out/"},
+		"and to a late damaged one":                 {1, "new/", meanwhile(damaged), guard.ErrCorruptRecord, 2, "out/"},
+		"but not if the first claim will look":      {0, "new/", meanwhile(on("new/", 1)), guard.ErrScopeMismatch, 1, "new/ out/"},
+		"it is given back once if answers are lost": {1, "new/", func(e *estate) {
+			meanwhile(on("new/", 1))(e)
+			e.store.After = func(string, string) error { return errNoAnswer }
+		}, guard.ErrScopeMismatch, 2, "out/"},
+		"a failure to give it back is reported": {1, "new/", func(e *estate) {
+			e.store.After = func(string, string) error { on("new/", 1)(e); e.denyUnder("put", ""); return nil }
+		}, guard.ErrDenied, 2, "new/ out/"},
+	} {
+		withoutScopes(t, name, func(e *estate) {
+			e.plantScope("job", c.owner, "out/")
+			c.rival(e)
+			e.is(e.makeScope("job", c.prefix), c.want)
+			e.deeplyEqual(e.store.Puts, c.swaps)
+			e.deeplyEqual(strings.ReplaceAll(strings.Join(e.fence().Owns, " "), "s3://mem/", ""), c.owns)
+		})
+	}
+	withoutScopes(t, "a creation looks twice for rivals; a repeat looks once, and not for traces", func(e *estate) {
+		g := e.guard(&guard.Options{Root: "team"})
+		o := owningFolders("out/")
+		repeat := func() {
+			_, err := g.MakeExclusive(e.Context(), "job", o)
+			e.is(err, nil)
+		}
+		e.deeplyEqual(e.sortedRequests("team/"+allFences, repeat), []string{"get job.json", "head job.json", "head job.json", "list", "list", "put job.json"})
+		_, err := g.Claim(e.Context(), e.scopeToken(estateID, "job", 1, g.Home()), nil)
+		e.is(err, nil)
+		e.deeplyEqual(e.sortedRequests("team/", repeat), []string{"get " + estateFence, "list " + allFences})
+		e.deeplyEqual(len(e.sortedRequests("out/", repeat)), 0)
+	})
+}
+
+// A converted fence has a number from the start, so no first claim looks for overlaps.
+func TestRepeatedConversionStillMeetsItsRival(t *testing.T) {
+	withoutScopes(t, "that got an owner during the first try", func(e *estate) {
+		e.aheadOfFirst("put", estateFence, func() {
+			e.is(e.makeScope("rival", "out/"), nil)
+			e.is(e.claimScope("rival", 1), nil)
+		})
+		o := owningFolders("out/")
+		o.Number = 7
+		convert := func() error {
+			_, err := e.guard(nil).MakeExclusive(e.Context(), "job", o)
+			return err
+		}
+		e.is(convert(), guard.ErrScopeMismatch)
+		e.deeplyEqual(e.fence().Owns, o.Owns)
+		e.is(convert(), guard.ErrScopeMismatch)
+		e.leave("rival")
+		e.is(convert(), nil)
+	})
+}
+
+func TestClaimedScopeGainsAPrefixBesideItsOwn(t *testing.T) {
+	withoutScopes(t, "at first", func(e *estate) {
+		e.is(e.makeScope("job", "out/"), nil)
+		e.is(e.claimScope("job", 1), nil)
+		e.is(e.makeScope("job", "out/", "second/"), nil)
+		e.deeplyEqual(e.fence().Owns, owningFolders("out/", "second/").Owns)
+	})
+}
+
+func TestSharedScopeThatBecameExclusive(t *testing.T) {
+	converted := func(name string, f func(e *estate)) {
+		withoutScopes(t, name, func(e *estate) {
+			_, err := e.guard(nil).Claim(e.Context(), e.sharedToken(5), nil)
+			e.is(err, nil)
+			e.tombstone(e.sharedToken(5), "out/k")
+			e.is(e.makeScope("many", "out/"), nil)
+			f(e)
+		})
+	}
+	converted("waits for the writers that only its fence shows", func(e *estate) {
+		e.takes(285*time.Second, 287*time.Second, func() { e.is(e.claimScope("many", 6), nil) })
+	})
+	converted("gives up its tombstones when it is left", func(e *estate) {
+		removed, err := e.leave("many").Remove(e.Context(), "out/k")
+		e.is(err, nil)
+		e.deeplyEqual(removed, true)
+		e.holds("out/k", "absent")
+	})
+}
+
+// Token 5 rebuilds the fence of "job", which owns out/ and has the owner 3.
+func TestRebuildFenceOutcomes(t *testing.T) {
+	lost := func(e *estate) { e.store.Remove(estateFence) }
+	answerLost := func(e *estate, then func()) {
+		e.store.After = func(string, string) error { e.store.After = nil; then(); return errNoAnswer }
+	}
+	for name, c := range map[string]struct {
+		world func(e *estate)
+		owns  []string
+		want  error
+		swaps int
+	}{
+		"an intact fence names the prefixes": {func(*estate) {}, nil, nil, 1},
+		"a lost one does not":                {lost, nil, guard.ErrInvalid, 0},
+		"a bad prefix":                       {func(*estate) {}, []string{"../x"}, guard.ErrInvalid, 0},
+		"an unreadable fence":                {func(e *estate) { e.denyUnder("get", estateFence) }, nil, guard.ErrDenied, 0},
+		"a newer release's fence": {func(e *estate) {
+			e.editFence(func(fields map[string]any) { fields["s3fence_scope"] = 3 })
+		}, []string{"out/"}, guard.ErrCorruptRecord, 0},
+		"a higher number of another counter": {func(e *estate) {
+			e.editFence(func(fields map[string]any) { fields["issuer"], fields["token"] = guard.IssuerID{2}.String(), 9 })
+		}, nil, nil, 1},
+		"a lost answer": {func(e *estate) { answerLost(e, func() {}) }, nil, nil, 1},
+		"a lost answer, and then a newer owner": {func(e *estate) {
+			answerLost(e, func() { e.plantScope("job", 6, "out/") })
+		}, nil, guard.ErrStale, 1},
+		"a rival without an owner": {func(e *estate) { lost(e); e.plantScope("rival", 0, "out/") }, []string{"out/"}, nil, 1},
+		"a rival with an owner":    {func(e *estate) { lost(e); e.plantScope("rival", 1, "out/") }, []string{"out/"}, guard.ErrScopeMismatch, 0},
+		"a rival that gets its owner meanwhile": {func(e *estate) {
+			e.aheadOfFirst("put", estateFence, func() { e.plantScope("rival", 1, "out/") })
+		}, nil, guard.ErrScopeMismatch, 1},
+		"a restored fence whose prefix has passed to a successor": {func(e *estate) {
+			backup := e.store.Newest(estateFence)
+			e.plantScope("successor", 1, "out/")
+			time.Sleep(time.Hour)
+			e.store.Overwrite(estateFence, string(backup.Body), backup.Metadata)
+		}, []string{"logs/"}, guard.ErrScopeMismatch, 0},
+	} {
+		withoutScopes(t, name, func(e *estate) {
+			e.plantScope("job", 3, "out/")
+			c.world(e)
+			puts := e.store.Puts
+			f, err := e.guard(nil).RebuildFence(e.Context(), e.token(5), owningFolders(c.owns...).Owns)
+			e.is(err, c.want)
+			if e.deeplyEqual(e.store.Puts-puts, c.swaps); err == nil {
+				e.deeplyEqual([]any{f.Issuer, f.Number, f.Owns}, []any{estateID, int64(5), []string{"s3://mem/out/"}})
+			}
+		})
+	}
+}
+
+func TestRebuildFenceNeedsAFreshExclusiveToken(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		e.is(e.claimScope("job", 3), nil)
+		_, err := e.guard(nil).RebuildFence(e.Context(), e.scopeToken(estateID, "job", 5, ""), nil)
+		e.is(err, guard.ErrInvalid)
+		for _, n := range []int64{2, 3} {
+			_, err = e.guard(nil).RebuildFence(e.Context(), e.token(n), nil)
+			e.refusedWhole(err, guard.Refusal{
+				Reason: guard.ErrStale, Key: estateFence, URL: e.store.URL(estateFence), Claim: e.fence().Claim(),
+				Offered: guard.Record{Issuer: estateID, Scope: "job", Number: n, Sequence: 1, State: guard.Live},
+				Cures:   []guard.Cure{{Kind: guard.CureReconcile, Scope: "job"}},
+			})
+		}
+	})
+}
+
+// The permit for a long upload outlasts the wait that a rebuild imposes by itself.
+func TestRebuildFenceKeepsALongerWait(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		e.editFence(func(fields map[string]any) {
+			fields["token"], fields["permits"] = 3, []guard.Permit{{Holder: "uploader", Until: time.Now().Add(15 * time.Minute)}}
+		})
+		f, err := e.guard(nil).RebuildFence(e.Context(), e.token(5), nil)
+		e.is(err, nil)
+		e.deeplyEqual(time.Until(f.Quiet), 15*time.Minute+135*time.Second)
+	})
+}
+
+func TestRebuildFenceDropsAWaitThatIsDatedAhead(t *testing.T) {
+	for _, field := range []string{"quiet", "shared_until"} {
+		withoutScopes(t, field, func(e *estate) {
+			e.plantScope("job", 3, "out/")
+			e.editFence(func(fields map[string]any) { fields[field] = time.Now().Add(48 * time.Hour) })
+			e.is(e.claimScope("job", 4), guard.ErrCorruptRecord)
+			_, err := e.guard(nil).RebuildFence(e.Context(), e.token(5), nil)
+			e.is(err, nil)
+			e.takes(time.Minute, 5*time.Minute, func() { e.is(e.claimScope("job", 6), nil) })
+		})
+	}
+}
+
+func TestRebuildFenceOfAURLWithAWiderFolder(t *testing.T) {
+	withoutScopes(t, "is only for leaving", func(e *estate) {
+		rebuild := func(n int64) error {
+			_, err := e.guard(nil).RebuildFence(e.Context(), e.scopeToken(estateID, scopeOfFolder("out/a/"), n, memHome), owningFolders("out/").Owns)
+			return err
+		}
+		e.is(rebuild(5), guard.ErrInvalid)
+		e.is(rebuild(math.MaxInt64), nil)
+	})
+}
+
+func TestMakeExclusiveGivesBackOnlyWhatItAdded(t *testing.T) {
+	withoutScopes(t, "after a first claim came between", func(e *estate) {
+		e.plantScope("job", 0, "logs/", "out/")
+		e.aheadOfFirst("put", estateFence, func() {
+			e.plantScope("job", 1, "logs/", "out/")
+			e.store.After = func(string, string) error { e.store.After = nil; e.plantScope("rival", 1, "new/"); return nil }
+		})
+		e.is(e.makeScope("job", "out/", "new/"), guard.ErrScopeMismatch)
+		e.deeplyEqual(e.fence().Owns, owningFolders("logs/", "out/").Owns)
+	})
+}
+
+func TestRebuildFenceLimitsThePrefixes(t *testing.T) {
+	withoutScopes(t, "to 100", func(e *estate) {
+		var many []string
+		for i := range 101 {
+			many = append(many, fmt.Sprint("s3://other/", i))
+		}
+		_, err := e.guard(nil).RebuildFence(e.Context(), e.token(5), many)
+		e.is(err, guard.ErrInvalid)
+		e.deeplyEqual(e.store.Puts, 0)
+	})
+}
+
+func TestWarmGuardForgetsAPrefixThatARebuildLeftOut(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		warm := e.guard(nil)
+		e.claimEnds(warm, 3, false, guard.Claimed)
+		e.store.Remove(estateFence)
+		_, err := e.guard(nil).RebuildFence(e.Context(), e.token(5), owningFolders("new/").Owns)
+		e.is(err, nil)
+		e.putEnds(warm, 6, "out/k", guard.ErrScopeMismatch)
 	})
 }

@@ -1,11 +1,15 @@
 package guard_test
 
 import (
+	"context"
+	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
 // afterLostDelete returns a session whose delete of out/k is still on its way, and its Guard.
@@ -83,5 +87,129 @@ func TestConcurrentRequestIsNotWaitedFor(t *testing.T) {
 		_, err := g.Delete(e.Context(), e.token(1), "out/k", &guard.DeleteOptions{Sequence: 2})
 		e.is(<-ended, nil)
 		e.is(err, nil)
+	})
+}
+
+var errSlowDown = errors.Join(guard.ErrThrottled, sentinel.ErrAnswered)
+
+// slowDownOnce has the store apply the next write of key, and then answer with SlowDown.
+func (e *estate) slowDownOnce(key string) {
+	e.store.After = func(_, written string) error {
+		if written != key {
+			return nil
+		}
+		e.store.After = nil
+		return errSlowDown
+	}
+}
+
+// A request that was answered with SlowDown may have been applied, but nobody waits for it.
+func TestSlowDownIsAnAnswer(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		g := e.guard(&guard.Options{NoWait: true})
+		s := e.session(g, 1)
+		e.slowDownOnce("out/k")
+		res, err := s.Put(e.Context(), "out/k", guard.Bytes([]byte("a")), &guard.PutOptions{CreateOnly: true})
+		if err != nil || res.Outcome != guard.AlreadyApplied {
+			e.Fatal(res, err)
+		}
+		e.slowDownOnce("out/k")
+		e.is(e.delete(s, "out/k"), nil)
+		e.is(e.put(s, "out/k", "b"), nil)
+		e.is(g.Release(e.Context()), nil)
+		e.fenceLists("token 1")
+	})
+}
+
+func TestSlowDownLeavesTheOutcomeUnknown(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		s := e.session(e.guard(&guard.Options{MaxAttempts: 1}), 1)
+		e.slowDownOnce("out/k")
+		r, _ := errors.AsType[*guard.Refusal](e.put(s, "out/k", "a"))
+		if r == nil || r.Reason != guard.ErrOutcomeUnknown || !r.SettledFrom.After(time.Now()) {
+			e.Fatalf("got %+v", r)
+		}
+	})
+}
+
+// The lost request stays in the permit, and still holds the owner's other writes back.
+func TestUnheldWriteDoesNotWaitForALostRequest(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		g, s := e.afterLostDelete(guard.Options{NoWait: true})
+		_, err := s.Put(e.Context(), "out/k", guard.Bytes([]byte("new")), &guard.PutOptions{Overtake: true})
+		e.is(err, nil)
+		e.is(e.put(s, "out/k", "newer"), guard.ErrLeaseHeld)
+		e.is(g.Release(e.Context()), nil)
+		_, err = e.guard(&guard.Options{NoWait: true}).Claim(e.Context(), e.token(2), nil)
+		e.is(err, guard.ErrLeaseHeld)
+	})
+}
+
+// The answer to a retry says nothing about the lost request before it, which may still land.
+func TestSlowDownDoesNotSettleALostRequest(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		g := e.guard(&guard.Options{MaxAttempts: 2, Backoff: withoutBackoff})
+		e.answersOnce("put", "out/k", errNoAnswer, errSlowDown)
+		_, err := e.putAs(g, 1, "out/k", guard.PutOptions{})
+		r := wantRefusal(e.T, err, guard.ErrOutcomeUnknown)
+		e.deeplyEqual(time.Until(r.SettledFrom), 165*time.Second)
+	})
+}
+
+// A write with a higher sequence is another write, even if the caller gives it the same write id.
+// So a lost request of the earlier one must not undo it.
+func TestLostRequestWithTheSameWriteIDUndoesNothing(t *testing.T) {
+	for _, writes := range [][3]string{{"-", "a", "-"}, {"a", "-", "b"}, {"a", "b", "a"}} { // "-" is a delete
+		t.Run(strings.Join(writes[:], ""), func(t *testing.T) {
+			inEstate(t, func(e *estate) {
+				slow := &delayer{Store: e.store}
+				s := e.session(guard.New(slow, &guard.Options{Backoff: withoutBackoff}), 1)
+				for i, text := range writes {
+					if i == 1 { // its first request is held back, and its retry succeeds
+						slow.key = "out/k"
+					}
+					var err error
+					if text == "-" {
+						_, err = s.Delete(e.Context(), "out/k", &guard.DeleteOptions{WriteID: testWriteID, Absent: true})
+					} else {
+						_, err = s.Put(e.Context(), "out/k", guard.Bytes([]byte(text)), &guard.PutOptions{WriteID: testWriteID})
+					}
+					e.is(err, nil)
+				}
+				_ = slow.held[0]()
+				e.holds("out/k", strings.Replace(writes[2], "-", "absent", 1))
+			})
+		})
+	}
+}
+
+func TestChangeOvertakesOnlyIfAsked(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		g, _ := e.afterLostDelete(guard.Options{NoWait: true})
+		send := func(context.Context, guard.Limit) error { return nil }
+		e.is(g.Change(e.Context(), e.token(1), "out/k", send), guard.ErrLeaseHeld)
+		e.is(g.ChangeWith(e.Context(), e.token(1), "out/k", send, guard.ChangeOptions{Overtake: true}), nil)
+	})
+}
+
+func TestDeleteOvertakesOnlyIfAsked(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		g := guard.New(&delayer{Store: e.store, key: "out/k"}, &guard.Options{NoWait: true})
+		s := e.session(g, 1)
+		e.is(e.put(s, "out/k", "x"), nil) // its first request is still on its way
+		e.is(e.delete(s, "out/k"), guard.ErrLeaseHeld)
+		_, err := s.Delete(e.Context(), "out/k", &guard.DeleteOptions{Overtake: true})
+		e.is(err, nil)
+		e.holds("out/k", "absent")
+	})
+}
+
+func TestCompletionOvertakesOnlyIfAsked(t *testing.T) {
+	directAndStaged(t, func(e *estate, _ bool) {
+		g, _ := e.afterLostDelete(guard.Options{NoWait: true})
+		u := e.programUpload(g, &guard.PutOptions{Overtake: true})
+		u.completes(&guard.PutOptions{}, guard.ErrLeaseHeld)
+		u.completes(&guard.PutOptions{Overtake: true}, nil)
+		e.holds("out/k", "x")
 	})
 }

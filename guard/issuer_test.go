@@ -109,3 +109,10 @@ func TestIssueChecksTheNameBeforeAnyRequest(t *testing.T) {
 		e.is(err, guard.ErrInvalid)
 	})
 }
+
+func TestIssueRefusesATokenOfAnotherScope(t *testing.T) {
+	withoutScopes(t, "without a claim", func(e *estate) {
+		_, err := e.guard(nil).Issue(e.Context(), stuckCounter{e.sharedToken(8)}, "job")
+		e.is(err, guard.ErrInvalid)
+	})
+}

@@ -13,21 +13,6 @@ import (
 	"github.com/s3fence/s3fence/guard/internal/mems3"
 )
 
-// mapMemory is a Memory that outlives Guards, and fails when told to.
-type mapMemory struct {
-	m                map[string]guard.Remembered
-	recall, remember error
-}
-
-func (m *mapMemory) Recall(key string) (guard.Remembered, error) { return m.m[key], m.recall }
-
-func (m *mapMemory) Remember(key string, r guard.Remembered) error {
-	if m.remember == nil {
-		m.m[key] = r
-	}
-	return m.remember
-}
-
 func guardWith(s guard.Store, m guard.Memory, log *bytes.Buffer) *guard.Guard {
 	return guard.New(s, &guard.Options{Memory: m, Logger: slog.New(slog.NewTextHandler(log, nil)), RootStore: mems3.New()})
 }

@@ -15,18 +15,6 @@ import (
 
 const estateOwners = ".s3fence/claims/job.json"
 
-// as returns a Guard of user.
-func (e *estate) as(user string) *guard.Guard {
-	return e.guard(&guard.Options{Owner: guard.Owner{User: user, Host: "web1", Label: "job of " + user}})
-}
-
-func (e *estate) owners(scope string) []guard.Owner {
-	e.Helper()
-	owners, err := e.guard(nil).Owners(e.Context(), "", scope)
-	e.is(err, nil)
-	return owners
-}
-
 // inBothKinds runs f with the tokens of the exclusive scope, and with those of a shared one.
 func inBothKinds(t *testing.T, f func(e *estate, token func(int64) guard.Token)) {
 	t.Run("exclusive", func(t *testing.T) { inEstate(t, func(e *estate) { f(e, e.token) }) })
@@ -39,12 +27,6 @@ func inBothKinds(t *testing.T, f func(e *estate, token func(int64) guard.Token))
 			})
 		})
 	})
-}
-
-func (e *estate) claimAs(user string, tok guard.Token) {
-	e.Helper()
-	_, err := e.as(user).Claim(e.Context(), tok, nil)
-	e.is(err, nil)
 }
 
 func TestOwnersKeepsTheLast100(t *testing.T) {

@@ -1,62 +1,21 @@
 package guard_test
 
 import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/internal/mems3"
 )
-
-// A programUpload is a write of out/k with the one part "x".
-type programUpload struct {
-	*guard.Parts
-	e    *estate
-	sent []guard.Part
-}
-
-// directAndStaged runs f on a store that completes an upload after a change, and on one that does not.
-func directAndStaged(t *testing.T, f func(e *estate, staged bool)) {
-	for name, staged := range map[string]bool{"direct": false, "staged": true} {
-		t.Run(name, func(t *testing.T) {
-			inEstate(t, func(e *estate) {
-				e.store.SmallParts, e.store.Bucket.CompletesAfterChange = true, !staged
-				f(e, staged)
-			})
-		})
-	}
-}
-
-func (e *estate) programUpload(g *guard.Guard, o *guard.PutOptions) programUpload {
-	e.Helper()
-	return e.programUploadAs(g, e.token(1), o)
-}
-
-// programUploadAs begins the write, and goes on with what its id carries.
-func (e *estate) programUploadAs(g *guard.Guard, tok guard.Token, o *guard.PutOptions) programUpload {
-	e.Helper()
-	begun, err := g.NewParts(e.Context(), tok, "out/k", o)
-	e.is(err, nil)
-	p, err := g.OpenParts("out/k", begun.ID())
-	e.is(err, nil)
-	u := programUpload{Parts: p, e: e}
-	u.sent = []guard.Part{u.send(1, "x")}
-	return u
-}
-
-func (u programUpload) send(n int, text string) guard.Part {
-	u.e.Helper()
-	part, err := u.SendPart(u.e.Context(), n, strings.NewReader(text), int64(len(text)))
-	u.e.is(err, nil)
-	return part
-}
-
-func (u programUpload) completes(o *guard.PutOptions, want error) guard.Result {
-	u.e.Helper()
-	res, err := u.Complete(u.e.Context(), u.sent, o)
-	u.e.is(err, want)
-	u.e.deeplyEqual([]string{res.Key, res.URL}, []string{"out/k", "s3://mem/out/k"})
-	return res
-}
 
 // An ETag that is given at the end does not take the place of the one given at the beginning.
 func TestPartsKeepTheirFirstETag(t *testing.T) {
@@ -120,4 +79,634 @@ func TestPartsBegunWith(t *testing.T) {
 			}
 		}
 	})
+}
+
+// interrupt leaves a staged write assembled, but not copied.
+func (u programUpload) interrupt() {
+	u.e.Helper()
+	u.e.store.Before = always("get", errNoAnswer)
+	u.completes(nil, errNoAnswer)
+	u.e.store.Before = nil
+	u.e.holds(u.StoreUpload().Key, "x")
+}
+
+// A settingsOutage is a store whose settings can't be read.
+type settingsOutage struct{ *mems3.Store }
+
+func (settingsOutage) Settings(context.Context) (guard.Settings, error) {
+	return guard.Settings{}, guard.ErrNoBucket
+}
+
+func provenAs(s guard.Store, p guard.Profile) *guard.Guard {
+	p.Pass, p.LimitedWrites = true, true
+	return guard.New(s, &guard.Options{Profile: func(context.Context) (guard.Profile, error) { return p, nil }})
+}
+
+func TestPartsThatDoNotBegin(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		g, applied := e.guard(nil), guard.PutOptions{WriteID: guard.WriteID{1}}
+		_, err := g.Put(e.Context(), e.token(1), "out/k", guard.Bytes(nil), &applied)
+		e.is(err, nil)
+		completes := provenAs(settingsOutage{e.store}, guard.Profile{CompletesAfterChange: true})
+		for _, c := range []struct {
+			g    *guard.Guard
+			tok  guard.Token
+			key  string
+			o    guard.PutOptions
+			want error
+		}{
+			{g, e.token(1), "out/k", applied, guard.ErrInvalid},
+			{g, e.token(1), "out/k", guard.PutOptions{Sequence: 2, CreateOnly: true, ExpectAbsent: true, PartSize: 1, Concurrency: -1}, guard.ErrExists},
+			{provenAs(e.store, guard.Profile{Limits: []string{"multipart-if-match"}}), e.sharedToken(1), "new", guard.PutOptions{}, guard.ErrStoreUnsafe},
+			{guard.New(settingsOutage{e.store}, nil), e.token(1), "out/new", guard.PutOptions{}, guard.ErrNoBucket},
+			{completes, e.sharedToken(1), "new", guard.PutOptions{}, guard.ErrNoBucket},
+			{completes, e.token(1), "out/new", guard.PutOptions{}, nil}, // an exclusive scope does not depend on the encryption
+		} {
+			_, err := c.g.NewParts(e.Context(), c.tok, c.key, &c.o)
+			e.is(err, c.want)
+		}
+	})
+}
+
+// In a shared scope with time limits, parts go straight to their key only if their ETag will be unique.
+func TestPartsStagedByEncryption(t *testing.T) {
+	for _, c := range []struct {
+		bucket guard.Settings
+		o      guard.PutOptions
+		staged bool
+	}{
+		{guard.Settings{}, guard.PutOptions{}, true},
+		{guard.Settings{UniqueETags: true}, guard.PutOptions{}, false},
+		{guard.Settings{DefaultSSE: "aws:kms"}, guard.PutOptions{}, false},
+		{guard.Settings{DefaultSSE: "aws:kms"}, guard.PutOptions{SSE: "AES256"}, true},
+		{guard.Settings{DefaultSSE: "aws:kms"}, guard.PutOptions{Stage: true}, true},
+	} {
+		inEstate(t, func(e *estate) {
+			e.store.Bucket = c.bucket
+			g := provenAs(e.store, guard.Profile{TimeLimited: true, CompletesAfterChange: true})
+			if u := e.programUploadAs(g, e.sharedToken(1), &c.o); u.Staged() != c.staged {
+				e.Errorf("%+v", c)
+			}
+		})
+	}
+}
+
+// The object gets what the upload began with. The staged object gets neither the class nor the ACL.
+func TestPartsKeepTheirOptions(t *testing.T) {
+	directAndStaged(t, func(e *estate, staged bool) {
+		o := guard.PutOptions{SSE: "aws:kms", SSEKMSKeyID: "key", Sequence: 3, Tags: map[string]string{"a": "b"}}
+		o.StorageClass, o.ACL = "GLACIER", "public-read"
+		u := e.programUpload(e.guard(nil), &o)
+		e.deeplyEqual(u.sent[0].Checksum, guard.Checksum{}) // the program would have to repeat it at the end
+		e.store.Before = always("tags", guard.ErrDenied)    // setting them takes no permission to read them
+		u.completes(nil, nil)
+		got := e.store.Newest("out/k")
+		r, err := guard.ParseRecord(got.Metadata[guard.RecordKey])
+		e.is(err, nil)
+		e.deeplyEqual([]any{got.SSE, got.SSEKMSKeyID, r.Sequence, got.Tags, got.StorageClass, got.ACL}, []any{o.SSE, o.SSEKMSKeyID, o.Sequence, o.Tags, o.StorageClass, o.ACL})
+		if aside := e.store.Written(u.StoreUpload().Key)[0]; staged && aside.StorageClass+aside.ACL != "" {
+			e.Errorf("staged as %+v", aside.Headers)
+		}
+	})
+}
+
+// A completion observes the object once, and what was staged once to copy it and once to delete it.
+// It reads no tags that it knows to be absent.
+func TestPartsCompletionObservesOnce(t *testing.T) {
+	directAndStaged(t, func(e *estate, staged bool) {
+		u := e.programUpload(e.guard(nil), nil)
+		e.store.Before, e.store.Heads = always("tags", guard.ErrDenied), 0
+		u.completes(nil, nil)
+		e.deeplyEqual(e.store.Heads, map[bool]int{false: 1, true: 3}[staged])
+		e.store.Heads = 0
+		u.completes(nil, nil)
+		e.deeplyEqual(e.store.Heads, map[bool]int{false: 1, true: 2}[staged])
+	})
+}
+
+// The conditions of the beginning and of the end are checked against an object that came in between.
+func TestPartsConditionsAtTheEnd(t *testing.T) {
+	for _, c := range []struct {
+		begin, end guard.PutOptions
+		want       error
+	}{
+		{guard.PutOptions{}, guard.PutOptions{}, nil},
+		{guard.PutOptions{CreateOnly: true}, guard.PutOptions{}, guard.ErrExists},
+		{guard.PutOptions{}, guard.PutOptions{CreateOnly: true}, guard.ErrExists},
+		{guard.PutOptions{}, guard.PutOptions{IfETag: "other"}, guard.ErrPreconditionFailed},
+	} {
+		directAndStaged(t, func(e *estate, staged bool) {
+			g := e.guard(nil)
+			c.begin.Sequence = 2
+			u := e.programUpload(g, &c.begin)
+			e.putsBetween(g, e.token(1), "between", 1)
+			if u.completes(&c.end, c.want); staged {
+				e.holds(u.StoreUpload().Key, "absent")
+			}
+		})
+	}
+}
+
+// In a shared scope, only the options of the beginning relax the rules or make them strict.
+func TestPartsRulesOfASharedScope(t *testing.T) {
+	for _, c := range []struct {
+		o               guard.PutOptions
+		fenced, limited bool
+		want            error
+	}{
+		{guard.PutOptions{AcceptRepeatableETag: true}, false, false, guard.ErrUnfenced},
+		{guard.PutOptions{AcceptRepeatableETag: true, Adopt: true}, false, false, nil},
+		{guard.PutOptions{}, true, false, guard.ErrRepeatableETag},
+		{guard.PutOptions{}, true, true, nil},
+		{guard.PutOptions{StrictETag: true}, true, true, guard.ErrRepeatableETag},
+	} {
+		directAndStaged(t, func(e *estate, _ bool) {
+			u := e.programUploadAs(e.guard(nil), e.sharedToken(2), &c.o)
+			g := provenAs(e.store, guard.Profile{TimeLimited: c.limited})
+			if c.fenced {
+				e.putsBetween(g, e.sharedToken(1), "between", 1)
+			} else {
+				e.overwrite("out/k", "between", nil)
+			}
+			u.through(g).completes(nil, c.want)
+		})
+	}
+}
+
+// through returns the write as another process has it.
+func (u programUpload) through(g *guard.Guard) programUpload {
+	var err error
+	u.Parts, err = g.OpenParts("out/k", u.ID())
+	u.e.is(err, nil)
+	return u
+}
+
+// Nothing is assumed about the ETag of parts: not from the bucket's default, which may be newer than
+// the upload, and not from parts whose ETags are no MD5s.
+func TestPartsWithAnUnknownETag(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		e.store.Bucket.CompletesAfterChange = true
+		first, second := e.programUploadAs(e.guard(nil), e.sharedToken(1), nil), e.programUploadAs(e.guard(nil), e.sharedToken(3), nil)
+		g := e.guard(nil)
+		e.store.Bucket.DefaultSSE = "aws:kms"
+		e.programUploadAs(g, e.sharedToken(1), nil)
+		e.store.Bucket.DefaultSSE = ""
+		e.deeplyEqual(first.through(g).completes(nil, nil).ETagKind, guard.ETagKind(""))
+
+		e.store.Remove("out/k")
+		g = provenAs(e.store, guard.Profile{TimeLimited: true})
+		e.putsBetween(g, e.sharedToken(2), "between", 1)
+		second.sent[0].ETag = "opaque"
+		second.through(g).completes(nil, guard.ErrRepeatableETag)
+	})
+}
+
+// A staged write that has to wait keeps its parts.
+func TestPartsCompleteAfterAWait(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		g := provenAs(e.store, guard.Profile{TimeLimited: true})
+		for n, text := range []string{"x", "y", "x", "y"} {
+			e.putsBetween(g, e.sharedToken(int64(n+1)), text, 1)
+		}
+		u := e.programUploadAs(g, e.sharedToken(5), nil)
+		u.completes(nil, guard.ErrRepeatableETag)
+		u.completes(&guard.PutOptions{Wait: func(guard.Waiting) {}}, nil)
+		e.holds("out/k", "x")
+	})
+}
+
+// A later write of the same token does not end an upload. A staged one then needs a new sequence.
+func TestPartsAfterALaterWrite(t *testing.T) {
+	directAndStaged(t, func(e *estate, staged bool) {
+		g := e.guard(nil)
+		u := e.programUpload(g, &guard.PutOptions{WriteID: guard.WriteID{1}})
+		e.putsBetween(g, e.token(1), "later", 2)
+		sequence, id := int64(1), guard.WriteID{1}
+		if staged {
+			u.completes(nil, guard.ErrReplayed)
+			sequence, id = 3, guard.WriteID{2}
+		}
+		r := u.completes(&guard.PutOptions{Sequence: 3, WriteID: guard.WriteID{2}}, nil).Record
+		e.deeplyEqual([]any{r.Sequence, r.WriteID}, []any{sequence, id})
+		e.holds("out/k", "x")
+	})
+}
+
+// A repeated completion is refused if the object's ETag shows that it has other parts.
+func TestPartsRepeatedWithOtherParts(t *testing.T) {
+	md5 := strings.Repeat("0", 32)
+	plain, unique, kms := guard.Settings{}, guard.Settings{UniqueETags: true}, guard.Settings{DefaultSSE: "aws:kms"}
+	for _, c := range []struct {
+		bucket  guard.Settings
+		etags   []string
+		damaged bool // the fence record, before the encryption is read
+		want    error
+	}{
+		{plain, []string{md5}, false, guard.ErrNoUpload},
+		{plain, []string{md5 + "zz"}, false, nil},
+		{plain, []string{"abcd"}, false, nil},
+		{unique, []string{md5}, false, nil},
+		{unique, []string{md5, md5}, false, guard.ErrNoUpload},
+		{kms, []string{md5}, false, nil},
+		{kms, []string{md5}, true, guard.ErrNoUpload},
+	} {
+		inEstate(t, func(e *estate) {
+			e.store.Bucket, e.store.Bucket.CompletesAfterChange = c.bucket, true
+			u := e.programUpload(e.guard(nil), nil)
+			e.answersOnce("head", "out/k", nil, guard.ErrDenied) // the first completion compares nothing
+			u.completes(nil, nil)
+			u.sent, e.store.Heads = nil, 0
+			for i, etag := range c.etags {
+				u.sent = append(u.sent, guard.Part{Number: i + 1, ETag: etag})
+			}
+			e.store.Before = func(string, string) error {
+				if c.damaged && e.store.Heads > 1 {
+					e.store.SetMetadata("out/k", guard.RecordKey, "damaged")
+				}
+				return nil
+			}
+			u.completes(nil, c.want)
+		})
+	}
+}
+
+// An interrupted completion goes on with the same parts only, whatever is at the key.
+func TestPartsAfterAnInterruption(t *testing.T) {
+	for before, want := range map[string]error{"absent": nil, "unfenced": nil, "fenced": nil, "damaged": guard.ErrCorruptRecord} {
+		inEstate(t, func(e *estate) {
+			g := e.guard(nil)
+			u := e.programUpload(g, &guard.PutOptions{Sequence: 2})
+			e.answersOnce("complete", u.StoreUpload().Key, guard.ErrDenied)
+			u.completes(nil, guard.ErrDenied)
+			u.interrupt()
+			switch before {
+			case "unfenced":
+				e.overwrite("out/k", before, nil)
+			case "damaged":
+				e.overwrite("out/k", before, map[string]string{guard.RecordKey: before})
+			case "fenced":
+				e.putsBetween(g, e.token(1), before, 1)
+			}
+			other := u
+			other.sent = []guard.Part{{Number: 1, ETag: strings.Repeat("0", 32)}}
+			other.completes(nil, guard.ErrNoUpload)
+			e.answersOnce("head", u.StoreUpload().Key, guard.ErrDenied)
+			other.completes(nil, guard.ErrDenied)
+			if u.completes(nil, want); want == nil {
+				e.holds("out/k", "x")
+			}
+			e.holds(u.StoreUpload().Key, "absent")
+		})
+	}
+}
+
+// After a lost answer, a 404 does not prove that nothing was written.
+func TestPartsInDoubtAreKept(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		u := e.programUpload(e.guard(&guard.Options{MaxAttempts: 2}), nil)
+		e.answersOnce("put", "out/k", errNoAnswer, guard.ErrNotFound)
+		u.completes(nil, guard.ErrOutcomeUnknown)
+		e.holds(u.StoreUpload().Key, "x")
+	})
+}
+
+// A deleteCounter counts the deletes that it is asked for.
+type deleteCounter struct {
+	*mems3.Store
+	n int
+}
+
+func (s *deleteCounter) Delete(ctx context.Context, key string) error {
+	s.n++
+	return s.Store.Delete(ctx, key)
+}
+
+// An abort deletes only a staged object, and the write can't be completed afterwards.
+func TestPartsAborted(t *testing.T) {
+	directAndStaged(t, func(e *estate, staged bool) {
+		s := &deleteCounter{Store: e.store}
+		u := e.programUpload(guard.New(s, nil), nil)
+		e.answersOnce("abort", u.StoreUpload().Key, guard.ErrDenied)
+		e.is(u.Abort(e.Context()), guard.ErrDenied)
+		if staged {
+			u.interrupt()
+			e.answersOnce("delete", u.StoreUpload().Key, guard.ErrDenied)
+			e.is(u.Abort(e.Context()), guard.ErrNoUpload)
+		}
+		e.is(u.Abort(e.Context()), nil)
+		e.deeplyEqual(s.n > 0, staged)
+		noUploads(e.T, e.store)
+		_, completed := u.Complete(e.Context(), u.sent, nil)
+		_, sent := u.SendPart(e.Context(), 1, strings.NewReader("x"), 1)
+		for _, err := range []error{completed, sent} {
+			if e.is(err, guard.ErrNoUpload); strings.Contains(err.Error(), "attempts") || strings.Contains(err.Error(), "other parts") {
+				e.Error(err)
+			}
+		}
+	})
+}
+
+func TestPartsLeftStagedAreLogged(t *testing.T) {
+	for _, answer := range []error{nil, guard.ErrRejected} {
+		inEstate(t, func(e *estate) {
+			var log strings.Builder
+			u := e.programUpload(e.guard(&guard.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}), nil)
+			e.answersOnce("delete", u.StoreUpload().Key, answer)
+			u.completes(nil, nil)
+			e.deeplyEqual(strings.Contains(log.String(), "left behind"), answer != nil)
+		})
+	}
+}
+
+// A repeated completion describes the object as the first one did.
+func TestPartsRepeatedGiveTheSameResult(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		u := e.programUpload(e.guard(nil), &guard.PutOptions{Stage: true})
+		first := u.completes(nil, nil)
+		again := u.completes(nil, nil)
+		e.deeplyEqual([]any{again.Outcome, again.Record, again.ETag, again.Bytes}, []any{guard.AlreadyApplied, first.Record, first.ETag, int64(1)})
+	})
+}
+
+// A partTaker says in a part's ETag how it got the part, which it does not read.
+type partTaker struct{ *mems3.Store }
+
+func (partTaker) UploadPart(_ context.Context, _ guard.Upload, _ int, b guard.Body) (guard.Part, error) {
+	return guard.Part{ETag: "held" + string(b.SHA256()), Size: b.Size()}, nil
+}
+
+type partStreamTaker struct {
+	partTaker
+	err error
+}
+
+func (s partStreamTaker) StreamPart(_ context.Context, _ guard.Upload, _ int, _ io.Reader, size int64) (guard.Part, error) {
+	return guard.Part{ETag: "streamed", Size: size}, s.err
+}
+
+type hashedPart struct{ io.Reader }
+
+func (hashedPart) SHA256() []byte { return []byte(" with its hash") }
+
+// Only a large part that can't be read again is streamed.
+func TestPartsHeldOrStreamed(t *testing.T) {
+	const large = guard.DefaultPartSize + 1
+	inEstate(t, func(e *estate) {
+		id := e.programUpload(e.guard(nil), nil).ID()
+		holds := partTaker{e.store}
+		streams := partStreamTaker{partTaker: holds}
+		for _, c := range []struct {
+			store guard.Store
+			r     io.Reader
+			size  int64
+			want  string
+			err   error
+		}{
+			{streams, strings.NewReader(""), 0, "held", nil},
+			{streams, hashedPart{strings.NewReader("x")}, 1, "held with its hash", nil},
+			{streams, io.LimitReader(zeros{}, large-1), large - 1, "held", nil},
+			{streams, io.NewSectionReader(nothing{}, 0, large), large, "held", nil},
+			{holds, io.LimitReader(zeros{}, large), large, "held", nil},
+			{streams, zeros{}, large, "streamed", nil},
+			{streams, zeros{}, guard.MaxSinglePart, "streamed", nil},
+			{partStreamTaker{holds, errNoAnswer}, zeros{}, large, "streamed", guard.ErrNotSent},
+		} {
+			p, err := guard.New(c.store, nil).OpenParts("out/k", id)
+			e.is(err, nil)
+			part, err := p.SendPart(e.Context(), guard.MaxParts, c.r, c.size)
+			e.is(err, c.err)
+			e.deeplyEqual(part, guard.Part{ETag: c.want, Size: c.size})
+		}
+	})
+}
+
+func TestPartsThatAreNotStored(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		u := e.programUpload(guard.New(partStreamTaker{partTaker: partTaker{e.store}}, nil), nil)
+		for _, c := range []struct {
+			number int
+			r      io.Reader
+			size   int64
+			says   string
+		}{
+			{0, badReader{}, 1, "numbered from 1"},
+			{guard.MaxParts + 1, badReader{}, 1, "numbered from 1"},
+			{1, badReader{}, -1, "have up to"},
+			{1, badReader{}, guard.MaxSinglePart + 1, "have up to"},
+			{1, strings.NewReader("x"), 2, "unexpected EOF"},
+			{1, strings.NewReader("xy"), 1, "longer than announced"},
+			{1, io.MultiReader(strings.NewReader("x"), iotest.ErrReader(errNoAnswer)), 1, "no answer"},
+		} {
+			if _, err := u.SendPart(e.Context(), c.number, c.r, c.size); !strings.Contains(fmt.Sprint(err), c.says) {
+				e.Errorf("%v, want %q", err, c.says)
+			}
+		}
+	})
+}
+
+func TestPartsFromAFileThatShrinks(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		_, err := e.programUpload(e.guard(nil), nil).SendPart(e.Context(), 1, io.NewSectionReader(strings.NewReader("x"), 0, 2), 2)
+		if !strings.Contains(fmt.Sprint(err), "became shorter") {
+			e.Error(err)
+		}
+	})
+}
+
+func TestPartsCopiedAfterALostAnswer(t *testing.T) {
+	directAndStaged(t, func(e *estate, _ bool) {
+		u := e.programUpload(e.guard(nil), nil)
+		e.overwrite("source", "y", nil)
+		e.store.Before = once("copy-part", 1, errNoAnswer)
+		part, err := u.CopyPart(e.Context(), 2, guard.CopySource{Key: "source", ETag: e.store.Newest("source").ETag})
+		e.is(err, nil)
+		u.sent = append(u.sent, part)
+		u.completes(nil, nil)
+		e.holds("out/k", "xy")
+	})
+}
+
+// uploadID returns an id of out/k under token 7 with a valid check. more may replace its fields.
+func uploadID(more string) string {
+	r := guard.Record{Issuer: estateID, Scope: "job", Number: 7, Sequence: 1, WriteID: guard.WriteID{1}, State: guard.Live}
+	return checkedUploadID(fmt.Appendf(nil, "%-400s", fmt.Sprintf(`{"k":"7058e592cb2dd7e4","u":"up","r":"%s"%s}`, r, more)))
+}
+
+// checkedUploadID returns the id that carries text.
+func checkedUploadID(text []byte) string {
+	sum := sha256.Sum256(text)
+	return base64.RawURLEncoding.EncodeToString(append(sum[:8], text...))
+}
+
+// An id leads only to an upload of its key, or to the staging key of its own write.
+func TestPartsWithADamagedID(t *testing.T) {
+	const staging = ".s3fence/staging/01000000000000000000000000000000"
+	inEstate(t, func(e *estate) {
+		g := e.guard(nil)
+		for more, key := range map[string]string{"": "out/k", `,"s":"root/` + staging + `-x"`: "root/" + staging + "-x"} {
+			p, err := g.OpenParts("out/k", uploadID(more))
+			e.is(err, nil)
+			e.deeplyEqual([]any{p.Number(), p.StoreUpload()}, []any{int64(7), guard.Upload{Key: key, ID: "up"}})
+		}
+		for _, id := range []string{
+			"", uploadID("") + "!", uploadID(`,"c":"yes"`), uploadID(`,"u":""`), uploadID(`,"u":"a\nb"`), uploadID(`,"r":"r1"`),
+			uploadID(`,"s":"out/other"`), uploadID(`,"s":".s3fence/profile.json"`), uploadID(`,"s":"out/a` + staging + `"`), uploadID(`,"s":"` + staging + `/a"`),
+		} {
+			_, err := g.OpenParts("out/k", id)
+			e.is(err, guard.ErrNoUpload)
+		}
+	})
+}
+
+// An id without a valid home or issuer gives no token, and least of all that of a shared scope.
+func TestPartsWithADamagedToken(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		p, err := e.guard(nil).OpenParts("out/k", uploadID(`,"h":"nowhere"`))
+		e.is(err, nil)
+		shared, err := guard.NewToken(estateID, "job", 7)
+		e.is(err, nil)
+		e.deeplyEqual(p.BegunWith(shared, nil) || p.BegunWith(guard.Token{}, nil), false)
+		_, want := shared.Exclusive("nowhere")
+		_, err = p.SendPart(e.Context(), 1, strings.NewReader("x"), 1)
+		e.deeplyEqual(err, want)
+		_, err = p.Complete(e.Context(), nil, nil)
+		e.deeplyEqual(err, want)
+
+		noIssuer := guard.Record{Scope: "job", Number: 7, Sequence: 1, State: guard.Live}
+		p, err = e.guard(nil).OpenParts("out/k", uploadID(`,"r":"`+noIssuer.String()+`"`))
+		e.is(err, nil)
+		e.deeplyEqual(p.BegunWith(guard.Token{}, nil), false)
+	})
+}
+
+// An older release knows of an id only whether there are tags. They are then read from the staged object.
+func TestPartsWithAnIDThatLacksItsTags(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		g := e.guard(nil)
+		tags := map[string]string{"a": "b"}
+		u := e.programUpload(g, &guard.PutOptions{Stage: true, Tags: tags})
+		id, err := base64.RawURLEncoding.DecodeString(u.ID())
+		e.is(err, nil)
+		var fields map[string]any
+		e.is(json.Unmarshal(id[8:], &fields), nil)
+		e.deeplyEqual(fields["q"], "a=b")
+		delete(fields, "q")
+		text, err := json.Marshal(fields)
+		e.is(err, nil)
+		u.Parts, err = g.OpenParts("out/k", checkedUploadID(text))
+		e.is(err, nil)
+		u.completes(nil, nil)
+		e.deeplyEqual(e.store.Newest("out/k").Tags, tags)
+	})
+}
+
+// Neither end of an upload has a dry run, and both say so.
+func TestPartsHaveNoDryRun(t *testing.T) {
+	directAndStaged(t, func(e *estate, _ bool) {
+		g := e.guard(nil)
+		dry := &guard.PutOptions{DryRun: true}
+		_, begin := g.NewParts(e.Context(), e.token(1), "out/k", dry)
+		u := e.programUpload(g, nil)
+		_, complete := u.Complete(e.Context(), u.sent, dry)
+		for _, err := range []error{begin, complete} {
+			e.is(err, guard.ErrInvalid)
+			e.deeplyEqual(strings.Contains(err.Error(), "DryRun"), true)
+		}
+		_, err := g.Stat(e.Context(), "out/k")
+		e.is(err, guard.ErrNotFound)
+
+		// What the write would be refused for comes first.
+		once := &guard.PutOptions{WriteID: guard.WriteID{1}}
+		_, err = g.Put(e.Context(), e.token(2), "out/k", guard.Bytes([]byte("newer")), once)
+		e.is(err, nil)
+		_, err = g.NewParts(e.Context(), e.token(1), "out/k", dry)
+		e.is(err, guard.ErrStale)
+
+		_, err = g.NewParts(e.Context(), e.token(2), "out/k", once)
+		e.is(err, guard.ErrInvalid)
+		e.deeplyEqual(strings.Contains(err.Error(), "already been applied"), true)
+	})
+}
+
+// TestParts: another program's parts on a store that behaves as AWS does.
+func TestParts(t *testing.T) {
+	first, second := strings.Repeat("1", 5<<20), "2"
+	for _, direct := range []bool{false, true} {
+		c := newContested(t, 0, "k")
+		c.ConflictsAfterChange, c.Bucket.CompletesAfterChange = !direct, direct
+		begin := func() (*guard.Parts, []guard.Part) {
+			p, err := c.g.NewParts(t.Context(), c.newer, "k", &guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"a": "1"}}, Tags: map[string]string{"t": "2"}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if p.Staged() == direct {
+				t.Errorf("staged: %v", p.Staged())
+			}
+			if p, err = c.g.OpenParts("k", p.ID()); err != nil {
+				t.Fatal(err)
+			}
+			var parts []guard.Part
+			for i, text := range []string{first, second} {
+				part, err := p.SendPart(t.Context(), i+1, strings.NewReader(text), int64(len(text)))
+				if err != nil {
+					t.Fatal(err)
+				}
+				parts = append(parts, part)
+			}
+			return p, parts
+		}
+		p, parts := begin()
+		// An older owner writes once more, after the upload began.
+		if _, err := c.g.Put(t.Context(), c.old, "k", guard.Bytes([]byte("once more")), &guard.PutOptions{Sequence: 50}); err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range []guard.Outcome{guard.Replaced, guard.AlreadyApplied} {
+			if res, err := p.Complete(t.Context(), parts, nil); err != nil || res.Outcome != want {
+				t.Errorf("%+v, %v", res, err)
+			}
+		}
+		if c.Body("k") != first+second {
+			t.Error("it is not the parts")
+		}
+		if o, err := c.Head(t.Context(), "k", guard.HeadOptions{}); err != nil || o.Metadata["a"] != "1" {
+			t.Errorf("%+v, %v", o, err)
+		}
+		if tags, err := c.Tags(t.Context(), "k", ""); err != nil || tags["t"] != "2" {
+			t.Errorf("%v, %v", tags, err)
+		}
+		if left := c.leftovers(t); len(left) > 0 {
+			t.Errorf("left behind: %q", left)
+		}
+		// A body that can't be read creates no part.
+		late := contender(t, 3)
+		p, err := c.g.NewParts(t.Context(), late, "k", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range []io.Reader{strings.NewReader("short"), strings.NewReader("longer than it should be"), io.MultiReader(strings.NewReader("half "), badReader{})} {
+			if _, err := p.SendPart(t.Context(), 1, r, 10); err == nil {
+				t.Error("a part of a bad body")
+			}
+		}
+		for range 2 {
+			if err := p.Abort(t.Context()); err != nil && !errors.Is(err, guard.ErrNoUpload) {
+				t.Error(err)
+			}
+		}
+		if left := c.leftovers(t); len(left) > 0 {
+			t.Errorf("left behind: %q", left)
+		}
+		// Ids that are damaged or belong to another key.
+		id := p.ID()
+		for i := range id {
+			changed := []byte(id)
+			changed[i]++
+			if _, err := c.g.OpenParts("k", string(changed)); !errors.Is(err, guard.ErrNoUpload) {
+				t.Errorf("an id that was changed at %d: %v", i, err)
+			}
+		}
+		if _, err := c.g.OpenParts("l", id); !errors.Is(err, guard.ErrNoUpload) {
+			t.Error(err)
+		}
+	}
 }

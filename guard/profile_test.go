@@ -3,36 +3,23 @@ package guard_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
+	"testing/iotest"
+	"testing/synctest"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/internal/sentinel"
 )
-
-func testProfile() guard.Profile {
-	return guard.Profile{
-		Endpoint: "127.0.0.1:9000", Bucket: "mem", Pass: true, Limits: []string{"multipart-if-match"},
-		ETagKinds:   map[string]guard.ETagKind{"none": guard.ETagRepeatable, "aws:kms": guard.ETagUnique},
-		TimeLimited: true,
-		Probe:       1, Quick: true, Proven: time.Date(2026, 12, 2, 3, 4, 5, 0, time.UTC), WriteID: guard.WriteID{15: 7},
-	}
-}
-
-func profileToken(t *testing.T, n int64) guard.Token {
-	t.Helper()
-	tok, err := guard.NewToken(guard.IssuerID{1}, guard.ProfileScope, n)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return tok
-}
 
 func TestProfileText(t *testing.T) {
 	want := testProfile()
@@ -400,5 +387,321 @@ func TestSaveProfileOverAnAssumedOne(t *testing.T) {
 				t.Errorf("saved %+v, %v, want %+v", got, err, tested)
 			}
 		})
+	}
+}
+
+// profileWith returns the text of a passing profile of the bucket mem at the endpoint here, with more fields.
+func profileWith(more string) string {
+	return fmt.Sprintf(`{"s3fence_profile":1,"endpoint":"here","bucket":"mem","verdict":"pass","probe":1,"write_id":"%s"%s}`, guard.WriteID{1}, more)
+}
+
+// Findings survive the text, and so does exactly one earlier profile.
+func TestProfileFindingsInItsText(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		plain := guard.Profile{Endpoint: "here", Bucket: "mem", Pass: true, Probe: 1, WriteID: guard.WriteID{1}}
+		want := plain
+		want.UniqueETags, want.CompletesAfterChange, want.Previous = true, true, &plain
+		got, err := guard.ParseProfile([]byte(profileWith(`,"unique_etags":true,"completes_after_change":true,"previous":` + profileWith(`,"previous":`+profileWith("")))))
+		e.is(err, nil)
+		e.deeplyEqual(got, want)
+
+		got.Previous.Previous = &plain
+		text, err := got.MarshalText()
+		e.is(err, nil)
+		e.deeplyEqual(strings.Count(string(text), "previous"), 1)
+		got, err = guard.ParseProfile(text)
+		e.is(err, nil)
+		e.deeplyEqual(got, want)
+
+		got.Previous.Proven = time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC) // JSON has no such year
+		if _, err := got.MarshalText(); err == nil {
+			e.Error("the earlier profile was dropped")
+		}
+	})
+}
+
+// What fails is not overlooked, even in a profile that was edited.
+func TestProfileEditedByHand(t *testing.T) {
+	if p, err := guard.ParseProfile([]byte(profileWith(`,"limited_writes":true,"limited_writes_failed":["limit-delete"]`))); err != nil || p.LimitedWrites {
+		t.Errorf("%+v, %v", p, err)
+	}
+	if p, err := guard.ParseProfile([]byte(profileWith(`,"limits":"multipart-if-match"`))); !errors.As(err, new(*json.UnmarshalTypeError)) {
+		t.Errorf("%+v, %v", p, err)
+	}
+}
+
+// Vouching overrides every refusal and keeps the findings, but does not hide an outage.
+func TestVouchedProfileKeepsFindings(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		for answer, want := range map[error]error{nil: nil, &guard.Refusal{Reason: guard.ErrStoreUnsafe}: nil, guard.ErrDenied: nil, errNoAnswer: errNoAnswer} {
+			p, err := guard.VouchedProfile(func(context.Context) (guard.Profile, error) { return guard.Profile{TimeLimited: true}, answer })(e.Context())
+			e.is(err, want)
+			e.deeplyEqual(p, guard.Profile{TimeLimited: true, Pass: want == nil, LimitedWrites: want == nil})
+		}
+	})
+}
+
+// An object that is no profile, or has over 64 KiB, proves nothing. If it has no fence record, it must be undone first.
+func TestProfileThatIsDamaged(t *testing.T) {
+	const key = ".s3fence/profile.json"
+	inEstate(t, func(e *estate) {
+		read := guard.StoredProfile(e.store, "", "here", "mem")
+		e.overwrite(key, fmt.Sprintf("%65536s", profileWith("")), nil)
+		_, err := read(e.Context())
+		e.is(err, nil)
+
+		cures := []guard.Cure{{Kind: guard.CureUndo, URL: "s3://mem/" + key}, {Kind: guard.CureProve, URL: "s3://mem"}, {Kind: guard.CureVouch, URL: "s3://mem"}}
+		e.overwrite(key, fmt.Sprintf("%65537s", profileWith("")), nil)
+		_, err = read(e.Context())
+		e.refusedWhole(err, guard.Refusal{Reason: guard.ErrStoreUnsafe, URL: "s3://mem", Detail: "overwritten without s3fence", Cures: cures})
+
+		e.overwrite(key, "{", map[string]string{guard.RecordKey: claimRecord(profileToken(e.T, 1)).String()})
+		_, err = read(e.Context())
+		e.refusedWhole(err, guard.Refusal{Reason: guard.ErrStoreUnsafe, URL: "s3://mem", Detail: "not a store profile", Cures: cures[1:]})
+	})
+}
+
+// A brokenOffBodies is a store whose answers to GET break off.
+type brokenOffBodies struct{ guard.Store }
+
+func (brokenOffBodies) Get(context.Context, string, guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+	return guard.Object{}, io.NopCloser(iotest.ErrReader(errNoAnswer)), nil
+}
+
+// A reading that does not come to its end is no verdict on the store.
+func TestProfileReadingBreaksOff(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		_, err := guard.StoredProfile(brokenOffBodies{e.store}, "root", "here", "mem")(e.Context())
+		e.is(err, errNoAnswer)
+		ctx, cancel := context.WithTimeout(e.Context(), time.Millisecond)
+		defer cancel()
+		_, err = guard.StoredProfile(e.store, "root", "here", "mem")(ctx)
+		e.is(err, context.DeadlineExceeded)
+	})
+}
+
+// Under a root, the advice to prove the store names that root. Other advice stays as it is.
+func TestProfileCuresUnderARoot(t *testing.T) {
+	const key = "team/.s3fence/profile.json"
+	inEstate(t, func(e *estate) {
+		read := guard.StoredProfile(e.store, "team", "here", "mem")
+		e.overwrite(key, "{", nil)
+		_, err := read(e.Context())
+		e.deeplyEqual(wantRefusal(e.T, err, guard.ErrStoreUnsafe).Cures, []guard.Cure{
+			{Kind: guard.CureUndo, URL: "s3://mem/" + key},
+			{Kind: guard.CureProve, URL: "s3://mem", Root: "s3://mem/team"},
+			{Kind: guard.CureVouch, URL: "s3://mem"},
+		})
+
+		e.store.Before = always("get", &guard.Refusal{Reason: guard.ErrStoreUnsafe, Cures: []guard.Cure{{Kind: guard.CureVouch}}})
+		_, err = read(e.Context())
+		e.deeplyEqual(wantRefusal(e.T, err, guard.ErrStoreUnsafe).Cures, []guard.Cure{{Kind: guard.CureVouch}})
+	})
+}
+
+// A profile is never taken for the orphan of another scope, whatever the kind of the token.
+func TestProfileIsNotReplacedByAnExclusiveScope(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		saved, err := e.guard(nil).SaveProfile(e.Context(), profileToken(e.T, 1), "", testProfile())
+		e.is(err, nil)
+		e.store.Before = func(op, key string) error {
+			if key != saved.Key {
+				e.Errorf("%s %s", op, key)
+			}
+			return nil
+		}
+		_, err = e.guard(nil).SaveProfile(e.Context(), e.token(2), "", testProfile())
+		e.is(err, guard.ErrScopeMismatch)
+	})
+}
+
+// A profile that says so lifts the ETag rule.
+func TestProfileUniqueETags(t *testing.T) {
+	for _, unique := range []bool{false, true} {
+		p := testProfile()
+		p.UniqueETags, p.TimeLimited, p.Bucket = unique, false, "" // as if the caller vouched for the store
+		g := guard.New(mems3.New(), &guard.Options{Profile: func(context.Context) (guard.Profile, error) { return p, nil }})
+		mustPut(t, g, 1, "k", "a", kms) // an MD5 would disprove the profile
+		_, err := g.Put(t.Context(), token(t, 2), "k", guard.Bytes([]byte("b")), nil)
+		if (err == nil) != unique {
+			t.Errorf("unique %v: %v", unique, err)
+		}
+		if !unique && wantRefusal(t, err, guard.ErrRepeatableETag).Cures[0] != (guard.Cure{Kind: guard.CureProve, URL: "s3://mem"}) {
+			t.Errorf("%+v", err)
+		}
+	}
+}
+
+// A store that accepts aws:kms but still returns MD5 ETags is not trusted.
+func TestProfileRepeatableKMS(t *testing.T) {
+	p := testProfile()
+	p.ETagKinds["aws:kms"], p.TimeLimited = guard.ETagRepeatable, false
+	g := guard.New(mems3.New(), &guard.Options{Profile: func(context.Context) (guard.Profile, error) { return p, nil }})
+	mustPut(t, g, 1, "k", "a", kms)
+	_, err := g.Put(t.Context(), token(t, 2), "k", guard.Bytes([]byte("b")), kms)
+	if r := wantRefusal(t, err, guard.ErrRepeatableETag); !strings.Contains(r.Detail, "according to its profile") || r.Cures[1].Kind != guard.CureUniqueETags {
+		t.Errorf("%+v", r)
+	}
+	delete(p.ETagKinds, "aws:kms") // no KMS
+	_, err = g.Put(t.Context(), token(t, 2), "k", guard.Bytes([]byte("b")), nil)
+	if r := wantRefusal(t, err, guard.ErrRepeatableETag); r.Cures[1].Kind != guard.CureGiveKMS {
+		t.Errorf("%+v", r)
+	}
+}
+
+// A copied bucket has the profile of its source. Vouching keeps the defects that it lists, and
+// none of its merits.
+func TestVouchedProfileOfAnotherStore(t *testing.T) {
+	const findings = `,"unique_etags":true,"time_limited":true,"completes_after_change":true,"conditional_delete":true,` +
+		`"writes_pass_readers":true,"limits":["multipart-if-match"],"etag_kinds":{"none":"unique","aws:kms":"repeatable"}`
+	defects := guard.Profile{
+		Pass: true, LimitedWrites: true, Limits: []string{"multipart-if-match"},
+		ETagKinds: map[string]guard.ETagKind{"aws:kms": guard.ETagRepeatable},
+	}
+	for _, verdict := range []string{"pass", "fail"} {
+		inEstate(t, func(e *estate) {
+			e.overwrite(".s3fence/profile.json", profileWith(findings+`,"verdict":"`+verdict+`"`), nil)
+			vouched := func(endpoint, bucket string) guard.Profile {
+				p, err := guard.VouchedProfile(guard.GlanceProfile(e.store, "", endpoint, bucket))(e.Context())
+				e.is(err, nil)
+				return p
+			}
+			e.deeplyEqual(vouched("here", "copy"), defects)
+			e.deeplyEqual(vouched("there", "mem"), defects)
+			if own := vouched("here", "mem"); !own.UniqueETags || !own.TimeLimited || !own.Pass {
+				e.Errorf("of its own profile with the verdict %s it kept %+v", verdict, own)
+			}
+		})
+	}
+}
+
+// Token 2 is paused after it has observed the object, and token 3 writes the same bytes again.
+func TestVouchedCopyRefusesAnOlderOwner(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		e.overwrite(".s3fence/profile.json", profileWith(`,"unique_etags":true`), nil)
+		put := func(number int64, text string) error {
+			tok, err := guard.NewToken(estateID, "shared", number)
+			e.is(err, nil)
+			g := e.guard(&guard.Options{Profile: guard.VouchedProfile(guard.GlanceProfile(e.store, "", "here", "copy"))})
+			_, err = g.Put(e.Context(), tok, "k", guard.Bytes([]byte(text)), nil)
+			return err
+		}
+		e.is(put(1, "same"), nil)
+		e.aheadOfFirst("put", "k", func() { _ = put(3, "same") })
+		err := put(2, "older")
+		e.holds("k", "same")
+		e.is(err, guard.ErrRepeatableETag)
+	})
+}
+
+// A profile may expire, but a Guard notices that an older one has come back.
+func TestProfileThatWasSetBack(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		g := e.guard(nil)
+		first, err := g.SaveProfile(e.Context(), profileToken(e.T, 1), "", testProfile())
+		e.is(err, nil)
+		obj, text := e.plain(first.Key)
+		_, err = g.SaveProfile(e.Context(), profileToken(e.T, 3), "", testProfile())
+		e.is(err, nil)
+		e.overwrite(first.Key, text, obj.Metadata)
+		_, err = g.SaveProfile(e.Context(), profileToken(e.T, 2), "", testProfile())
+		e.is(err, guard.ErrFenceLost)
+	})
+}
+
+func TestProfileSentinels(t *testing.T) {
+	for name, tt := range map[string]struct {
+		profile                 guard.Profile
+		unproven, otherEndpoint bool
+	}{
+		"another endpoint": {guard.Profile{Endpoint: "there", Bucket: "data", Pass: true}, true, true},
+		"another bucket":   {guard.Profile{Endpoint: "here", Bucket: "copy", Pass: true}, true, false},
+		"failed":           {guard.Profile{Endpoint: "here", Bucket: "data"}, false, false},
+	} {
+		err := tt.profile.Check("here", "data")
+		if guard.ReasonOf(err) != guard.ErrStoreUnsafe || errors.Is(err, sentinel.ErrUnproven) != tt.unproven || errors.Is(err, sentinel.ErrOtherEndpoint) != tt.otherEndpoint {
+			t.Errorf("%s: got %#v", name, err)
+		}
+	}
+}
+
+func TestProfileChanges(t *testing.T) {
+	for name, tt := range map[string]struct {
+		now  guard.Profile
+		err  error
+		want error
+	}{
+		"it fails":         {now: guard.Profile{Failed: []string{"create-race"}}, want: guard.ErrStoreUnsafe},
+		"its ETags repeat": {now: guard.Profile{Pass: true}, want: guard.ErrRepeatableETag},
+		"it is unreadable": {err: guard.ErrDenied, want: guard.ErrDenied},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := mems3.New()
+			saved, unreadable := guard.Profile{Pass: true, UniqueETags: true}, error(nil)
+			m.Bucket.DefaultSSE = "aws:kms" // for unique ETags
+			warm := guard.New(m, &guard.Options{Profile: func(context.Context) (guard.Profile, error) { return saved, unreadable }})
+			mustPut(t, warm, 1, "k", "ok", nil)
+			saved, unreadable, m.Bucket.DefaultSSE = tt.now, tt.err, ""
+			time.Sleep(time.Minute + time.Second)
+			if _, err := warm.Put(t.Context(), token(t, 2), "k", guard.Bytes([]byte("ok")), nil); !errors.Is(err, tt.want) {
+				t.Errorf("%s: got %v, want %v", name, err, tt.want)
+			}
+		})
+	}
+}
+
+// hidden answers 404 for existing objects, *n times: a MinIO that has lost its quorum does so
+// for half a second.
+func hidden(op string, n *int) func(string, string) error {
+	return func(o, _ string) error {
+		if o == op && *n > 0 {
+			*n--
+			return guard.ErrNotFound
+		}
+		return nil
+	}
+}
+
+// TestProfileHidden: the guard retries a missing profile before it considers the store unproven.
+func TestProfileHidden(t *testing.T) {
+	for _, c := range []struct {
+		hidden int
+		found  bool
+		after  time.Duration
+	}{{0, true, 0}, {1, true, 200 * time.Millisecond}, {3, true, 1200 * time.Millisecond}, {4, false, 1200 * time.Millisecond}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := mems3.New()
+			if _, err := newGuard(s).SaveProfile(t.Context(), profileToken(t, 1), "", testProfile()); err != nil {
+				t.Fatal(err)
+			}
+			n, begin := c.hidden, time.Now()
+			s.Before = hidden("get", &n)
+			_, err := guard.StoredProfile(s, "", "127.0.0.1:9000", "mem")(t.Context())
+			if (err == nil) != c.found || !c.found && guard.ReasonOf(err) != guard.ErrStoreUnsafe {
+				t.Errorf("hidden %d times: %v", c.hidden, err)
+			}
+			if took := time.Since(begin); took != c.after {
+				t.Errorf("hidden %d times: it took %v, want %v", c.hidden, took, c.after)
+			}
+			n, begin = c.hidden, time.Now()
+			_, err = guard.GlanceProfile(s, "", "127.0.0.1:9000", "mem")(t.Context())
+			if (err == nil) != (c.hidden == 0) || time.Since(begin) != 0 {
+				t.Errorf("hidden %d times, at a glance: %v after %v", c.hidden, err, time.Since(begin))
+			}
+		})
+	}
+}
+
+// TestProfileNoBucket: a missing bucket causes no wait.
+func TestProfileNoBucket(t *testing.T) {
+	s := mems3.New()
+	asked := 0
+	s.Before = func(string, string) error {
+		asked++
+		return guard.ErrNoBucket
+	}
+	_, err := guard.StoredProfile(s, "", "127.0.0.1:9000", "mem")(t.Context())
+	if !errors.Is(err, guard.ErrNoBucket) || asked != 1 {
+		t.Errorf("asked %d times: %v", asked, err)
 	}
 }

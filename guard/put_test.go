@@ -17,57 +17,6 @@ import (
 	"github.com/s3fence/s3fence/guard/internal/mems3"
 )
 
-var (
-	errLost = errors.New("connection reset by peer")
-	kms     = &guard.PutOptions{SSE: "aws:kms"}
-)
-
-// newGuard returns a Guard that does not wait between attempts.
-func newGuard(s guard.Store) *guard.Guard {
-	return guard.New(s, &guard.Options{
-		Backoff:   func(int) time.Duration { return 0 },
-		RootStore: mems3.New(), // keeps its requests out of counts and faults
-	})
-}
-
-func mustPut(t *testing.T, g *guard.Guard, n int64, key, body string, opts *guard.PutOptions) guard.Result {
-	t.Helper()
-	res, err := g.Put(t.Context(), token(t, n), key, guard.Bytes([]byte(body)), opts)
-	if err != nil {
-		t.Fatalf("put %d: %v", n, err)
-	}
-	return res
-}
-
-func wantRefusal(t *testing.T, err error, reason guard.Reason) *guard.Refusal {
-	t.Helper()
-	var r *guard.Refusal
-	if !errors.As(err, &r) || r.Reason != reason || !errors.Is(err, reason) || guard.ReasonOf(err) != reason {
-		t.Fatalf("got %v, want a refusal for %s", err, reason)
-	}
-	return r
-}
-
-// once returns a hook that answers err to the n-th request of kind op.
-func once(op string, n int, err error) func(string, string) error {
-	var seen atomic.Int64
-	return func(o, _ string) error {
-		if o == op && seen.Add(1) == int64(n) {
-			return err
-		}
-		return nil
-	}
-}
-
-func always(op string, err error) func(string, string) error {
-	return func(o, _ string) error {
-		if o == op {
-			return err
-		}
-		return nil
-	}
-}
-
 func TestPutCreatesThenReplaces(t *testing.T) {
 	m := mems3.New()
 	res := mustPut(t, newGuard(m), 1, "k", "one", nil)
@@ -844,4 +793,11 @@ func TestNoWaitForAnothersSettings(t *testing.T) {
 	mustPut(t, g, 3, "quick", "x", nil)
 	close(m.answer)
 	wantRefusal(t, <-end, guard.ErrRepeatableETag)
+}
+
+func TestPutRefusesAnArchiveToUnpack(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		_, err := e.putAs(e.guard(nil), 1, "out/a.tar", guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"snowball-auto-extract": "true"}}})
+		e.is(err, guard.ErrInvalid)
+	})
 }

@@ -1,17 +1,20 @@
 package guard
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
-)
 
-var errDown = errors.New("down")
+	"github.com/s3fence/s3fence/internal/sentinel"
+)
 
 // TestClassify checks the class of each store error, however deeply it is wrapped.
 func TestClassify(t *testing.T) {
@@ -45,33 +48,6 @@ func TestClassify(t *testing.T) {
 			}
 		}
 	}
-}
-
-// An answeringStore answers HEAD and Settings with its errors in turn, then with success.
-type answeringStore struct {
-	Store
-	errs  []error
-	asked int
-}
-
-func (s *answeringStore) next() (err error) {
-	if s.asked++; s.asked <= len(s.errs) {
-		err = s.errs[s.asked-1]
-	}
-	return err
-}
-
-func (s *answeringStore) URL(key string) string { return "s3://here/" + key }
-
-func (s *answeringStore) Head(context.Context, string, HeadOptions) (Object, error) {
-	if err := s.next(); err != nil {
-		return Object{DeleteMarker: true}, err
-	}
-	return Object{ETag: "1"}, nil
-}
-
-func (s *answeringStore) Settings(context.Context) (Settings, error) {
-	return Settings{UniqueETags: true, DefaultSSE: "aws:kms", Requests: 2}, s.next()
 }
 
 // TestRetries checks the attempts, the waits and the result wherever a request is retried.
@@ -246,6 +222,61 @@ func TestPause(t *testing.T) {
 		}
 		if err := g.Pause(t.Context(), n, cause); n != want || !errors.Is(err, cause) {
 			t.Errorf("%v after %d failures, want %d", err, n, want)
+		}
+	}
+}
+
+func TestThrottledBudget(t *testing.T) {
+	for _, tt := range []struct {
+		cause                    error
+		most, attempts, warnings int
+	}{{ErrThrottled, 0, 60, 1}, {ErrThrottled, 9, 9, 0}, {ErrThrottled, 70, 70, 1}, {errDown, 20, 20, 0}} {
+		var log bytes.Buffer
+		c := call{g: New(nil, &Options{MaxAttempts: tt.most, Backoff: func(int) time.Duration { return 0 }, Logger: slog.New(slog.NewTextHandler(&log, nil))})}
+		attempts := 1
+		for c.pause(t.Context(), tt.cause) == nil {
+			attempts++
+		}
+		if attempts != tt.attempts || strings.Count(log.String(), "throttling") != tt.warnings {
+			t.Errorf("%+v: %d attempts\n%s", tt, attempts, &log)
+		}
+	}
+}
+
+// A patientStore has a Patience that always gives the same answer.
+type patientStore struct {
+	answeringStore
+	patient bool
+}
+
+func (s *patientStore) Outlasts(context.Context, error) bool { return s.patient }
+
+func TestWhichOutagesAreOutlasted(t *testing.T) {
+	const long = 3 * defaultAttempts
+	for name, tt := range map[string]struct {
+		cause                 error
+		failures, maxAttempts int
+		patient, succeeds     bool
+	}{
+		"no answer":           {cause: errDown, failures: long, patient: true, succeeds: true},
+		"not sent":            {cause: ErrNotSent, failures: long, patient: true, succeeds: true},
+		"unreachable":         {cause: ErrUnreachable, failures: long, patient: true, succeeds: true},
+		"denied":              {cause: ErrDenied, failures: 1, patient: true},
+		"out of order":        {cause: sentinel.ErrOutOfOrder, failures: 1, patient: true},
+		"patience at its end": {cause: errDown, failures: long},
+		"few attempts":        {cause: errDown, failures: long, maxAttempts: defaultAttempts - 1, patient: true},
+		"silent once":         {cause: sentinel.ErrSilent, failures: 1, succeeds: true},
+		"silent twice":        {cause: sentinel.ErrSilent, failures: 2},
+		"silent, one attempt": {cause: sentinel.ErrSilent, failures: 1, maxAttempts: 1},
+	} {
+		s := &patientStore{answeringStore{errs: slices.Repeat([]error{tt.cause}, tt.failures)}, tt.patient}
+		g := New(s, &Options{MaxAttempts: tt.maxAttempts, Backoff: func(int) time.Duration { return 0 }})
+		want := tt.cause
+		if tt.succeeds {
+			want = nil
+		}
+		if err := g.Retry(t.Context(), func(context.Context) error { return s.next() }); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", name, err, want)
 		}
 	}
 }

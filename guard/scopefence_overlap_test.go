@@ -2,158 +2,16 @@ package guard_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"iter"
-	"reflect"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
-	"github.com/s3fence/s3fence/internal/scopename"
 )
-
-const allFences = ".s3fence/scopes/"
-
-// withoutScopes runs f as a subtest in fake time, on an empty bucket.
-func withoutScopes(t *testing.T, name string, f func(e *estate)) {
-	t.Run(name, func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) { f(&estate{T: t, store: mems3.New()}) })
-	})
-}
-
-func scopeOfFolder(prefix string) string { return scopename.Of("s3://mem/" + prefix) }
-
-func owningFolders(prefixes ...string) guard.ExclusiveOptions {
-	o := guard.ExclusiveOptions{Issuer: estateID}
-	for _, p := range prefixes {
-		o.Owns = append(o.Owns, "s3://mem/"+p)
-	}
-	return o
-}
-
-func (e *estate) makeScope(scope string, prefixes ...string) error {
-	_, err := e.guard(nil).MakeExclusive(e.Context(), scope, owningFolders(prefixes...))
-	return err
-}
-
-func (e *estate) scopeToken(id guard.IssuerID, scope string, n int64, home string) guard.Token {
-	tok, err := guard.NewToken(id, scope, n)
-	e.is(err, nil)
-	tok, err = tok.Exclusive(home)
-	e.is(err, nil)
-	return tok
-}
-
-func (e *estate) claimScope(scope string, n int64) error {
-	_, err := e.guard(nil).Claim(e.Context(), e.scopeToken(estateID, scope, n, "s3://mem/"), nil)
-	return err
-}
-
-// plantScope adds a scope whose maker saw no other. Token n has claimed it, unless n is 0.
-func (e *estate) plantScope(scope string, n int64, prefixes ...string) {
-	apart, key := &estate{T: e.T, store: mems3.New()}, guard.ScopeFenceKey("", scope)
-	if e.is(apart.makeScope(scope, prefixes...), nil); n > 0 {
-		e.is(apart.claimScope(scope, n), nil)
-	}
-	e.store.Overwrite(key, apart.store.Body(key), apart.store.Newest(key).Metadata)
-}
-
-// plantDamagedScope adds an exclusive fence that no longer names its prefixes.
-func (e *estate) plantDamagedScope(scope string) {
-	e.store.Overwrite(guard.ScopeFenceKey("", scope), "damaged", map[string]string{"fence-exclusive": "0"})
-}
-
-// denyUnder denies one kind of request for the keys that begin with prefix.
-func (e *estate) denyUnder(op, prefix string) {
-	e.store.SwapBefore(func(o, key string) error {
-		if o == op && strings.HasPrefix(key, prefix) {
-			return guard.ErrDenied
-		}
-		return nil
-	})
-}
-
-// aheadOfFirst runs f just before the store decides the first such request.
-func (e *estate) aheadOfFirst(op, key string, f func()) {
-	var done atomic.Bool
-	e.store.SwapBefore(func(o, k string) error {
-		if o == op && k == key && !done.Swap(true) {
-			f()
-		}
-		return nil
-	})
-}
-
-// sortedRequests returns the requests that f makes for keys that begin with prefix.
-func (e *estate) sortedRequests(prefix string, f func()) (requests []string) {
-	var mu sync.Mutex
-	before := e.store.SwapBefore(nil)
-	defer func() { e.store.SwapBefore(before) }()
-	e.store.SwapBefore(func(op, key string) error {
-		if rest, ok := strings.CutPrefix(key, prefix); ok {
-			mu.Lock()
-			requests = append(requests, strings.TrimSpace(op+" "+rest))
-			mu.Unlock()
-		}
-		if before == nil {
-			return nil
-		}
-		return before(op, key)
-	})
-	f()
-	slices.Sort(requests)
-	return requests
-}
-
-func (e *estate) deeplyEqual(got, want any) {
-	e.Helper()
-	if !reflect.DeepEqual(got, want) {
-		e.Fatalf("got  %+v\nwant %+v", got, want)
-	}
-}
-
-// refusedWhole compares a refusal with want, whose Detail need only be a part of the real one.
-func (e *estate) refusedWhole(err error, want guard.Refusal) {
-	e.Helper()
-	r, ok := errors.AsType[*guard.Refusal](err)
-	if !ok || !strings.Contains(r.Detail, want.Detail) {
-		e.Fatalf("got %v, want a refusal that says %q", err, want.Detail)
-	}
-	want.Detail = r.Detail
-	e.deeplyEqual(guard.Exported(*r), want)
-}
-
-// namesOrReasons runs seq to its end. An error appears as its reason.
-func namesOrReasons[T any](seq iter.Seq2[T, error], name func(T) string) (all []string) {
-	for v, err := range seq {
-		if err != nil {
-			word, _ := guard.Explain(err)
-			all = append(all, word)
-		} else {
-			all = append(all, name(v))
-		}
-	}
-	return all
-}
-
-// stopsWhenTold takes the first value of seq, and expects no other.
-func stopsWhenTold[T any](e *estate, seq iter.Seq2[T, error]) {
-	e.Helper()
-	var got []error
-	seq(func(_ T, err error) bool { got = append(got, err); return false })
-	e.deeplyEqual(got, []error{nil})
-}
-
-func (e *estate) scopesOverlapping(g *guard.Guard, url string) []string {
-	return namesOrReasons(g.Overlapping(e.Context(), url), func(f *guard.ExclusiveScope) string { return f.Scope })
-}
 
 // oddlyNamedBucket has a name that no scope's name can hold.
 type oddlyNamedBucket struct{ *mems3.Store }
@@ -337,4 +195,76 @@ func (e *estate) neverLists(op, prefix string) error {
 		e.Errorf("%s was listed", prefix)
 	}
 	return nil
+}
+
+// plantUnderRoot adds a scope that owns out/, and has its fence under the root admin/.
+func (e *estate) plantUnderRoot(scope string) {
+	e.plantScope(scope, 0, "out/")
+	top := guard.ScopeFenceKey("", scope)
+	e.store.Overwrite(guard.ScopeFenceKey("admin/", scope), e.store.Body(top), e.store.Newest(top).Metadata)
+	e.store.Remove(top)
+}
+
+// stopsAtTheFirstRival ends a search early. The runtime panics if one of the search's loops goes on.
+func (e *estate) stopsAtTheFirstRival(g *guard.Guard, url string) {
+	e.Helper()
+	for _, err := range g.Overlapping(e.Context(), url) {
+		e.is(err, nil)
+		return
+	}
+	e.Fatal("no rival was found")
+}
+
+func TestSearchForScopesStops(t *testing.T) {
+	withoutScopes(t, "in a plain listing", func(e *estate) {
+		e.plantScope("a", 0, "a/")
+		e.plantScope("b", 0, "b/")
+		stopsWhenTold(e, e.guard(nil).Scopes(e.Context(), "scopes"))
+	})
+	withoutScopes(t, "among the folders above the URL", func(e *estate) {
+		for _, depth := range []int{39, 40} {
+			folder := strings.Repeat("d/", depth)
+			e.plantScope(scopeOfFolder(folder), 0, folder)
+		}
+		e.stopsAtTheFirstRival(e.guard(nil), "s3://mem/"+strings.Repeat("d/", 40))
+	})
+	withoutScopes(t, "in a folder of names under a root", func(e *estate) {
+		for i := range 40 {
+			e.plantUnderRoot(fmt.Sprint("team/", i))
+		}
+		e.plantUnderRoot("z")
+		e.stopsAtTheFirstRival(e.guard(&guard.Options{Root: "admin/"}), "s3://mem/out/")
+	})
+	withoutScopes(t, "at a folder of names that can't be listed", func(e *estate) {
+		e.plantUnderRoot("denied/job")
+		e.plantUnderRoot("later/job")
+		fences := "admin/" + allFences
+		e.store.SwapBefore(func(op, key string) error {
+			if strings.HasPrefix(key, fences+"later/") {
+				e.Errorf("after the error: %s %s", op, key)
+			}
+			if key == fences+"denied/" {
+				return guard.ErrDenied
+			}
+			return nil
+		})
+		e.deeplyEqual(e.scopesOverlapping(e.guard(&guard.Options{Root: "admin/"}), "s3://mem/out/"), []string{"access-denied"})
+	})
+}
+
+func TestSearchForScopesGoesOn(t *testing.T) {
+	names := []string{"one/job", "two/job", "z"}
+	withoutScopes(t, "after a folder of names", func(e *estate) {
+		for _, name := range names {
+			e.plantScope(name, 0, "out/")
+		}
+		e.deeplyEqual(e.scopesOverlapping(e.guard(nil), "s3://mem/out/"), names)
+	})
+	withoutScopes(t, "through the folders in a plain listing", func(e *estate) {
+		for _, name := range names {
+			e.plantScope(name, 0, "out/")
+		}
+		e.denyUnder("list", allFences+"one/")
+		e.deeplyEqual(namesOrReasons(e.guard(nil).Scopes(e.Context(), "scopes"), strings.Clone), names)
+	})
 }

@@ -5,26 +5,10 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/s3fence/s3fence/guard"
 )
-
-// underRoot returns a new process's Guard for mem, with a root there.
-func (n *neighbours) underRoot(root string) *guard.Guard {
-	return n.guard(&guard.Options{Root: root, Owner: guard.Owner{User: "cron"}})
-}
-
-// makeTeam makes the scope "team" under team/. It owns out/z/, so its sign is listed after farSign.
-func (n *neighbours) makeTeam() {
-	n.Helper()
-	_, err := n.underRoot("team/").MakeExclusive(n.ctx, "team", owningFolders("out/z/"))
-	n.is(err, nil)
-}
-
-// overlappingOut returns what a Guard at the top of mem finds for out/.
-func (n *neighbours) overlappingOut() []string {
-	return namesOrReasons(n.guard(nil).Overlapping(n.ctx, memHome+"out/"), func(f *guard.ExclusiveScope) string { return f.Scope })
-}
 
 // debugging returns a new process's Guard for mem, which logs everything.
 func (n *neighbours) debugging() *guard.Guard {
@@ -146,5 +130,59 @@ func TestOverlappingYieldsNoScopeWithAnError(t *testing.T) {
 		}
 		e.is(last, guard.ErrDenied)
 		e.deeplyEqual(scopes, 20)
+	})
+}
+
+// Token 5 rebuilds the lost fence of "job", and only its second look finds a rival on out/.
+func TestRebuiltScopeDoesNotWriteBesideItsRival(t *testing.T) {
+	for name, c := range map[string]struct {
+		number int64
+		after  time.Duration
+	}{
+		"the rebuild's token": {5, 0}, "the next token": {6, 0}, "the next night": {6, 24 * time.Hour},
+	} {
+		withoutScopes(t, name, func(e *estate) {
+			e.plantScope("job", 0, "out/")
+			warm := e.guard(nil) // it knows the fence from before the loss
+			e.claimEnds(warm, 3, false, guard.Claimed)
+			e.store.Remove(estateFence)
+			e.aheadOfFirst("put", estateFence, func() { e.plantScope("rival", 1, "out/") })
+			_, err := e.guard(nil).RebuildFence(e.Context(), e.token(5), owningFolders("out/").Owns)
+			e.is(err, guard.ErrScopeMismatch)
+			time.Sleep(c.after)
+			e.putEnds(warm, c.number, "out/k", guard.ErrScopeMismatch)
+			e.putEnds(e.guard(nil), c.number, "out/k", guard.ErrScopeMismatch)
+			_, err = e.putAs(e.guard(nil), c.number, "out/k", guard.PutOptions{DryRun: true})
+			e.is(err, guard.ErrScopeMismatch)
+			e.putEnds(e.guard(nil), 4, "out/k", guard.ErrStale)
+			e.leave("rival")
+			e.putEnds(e.guard(nil), c.number, "out/k", nil)
+		})
+	}
+	withoutScopes(t, "whatever it waits for, and it can be left", func(e *estate) {
+		e.plantScope("job", 3, "out/")
+		e.editFence(func(fields map[string]any) {
+			fields["permits"] = []guard.Permit{{Holder: "uploader", Until: time.Now().Add(15 * time.Minute)}}
+		})
+		e.aheadOfFirst("put", estateFence, func() { e.plantScope("rival", 1, "out/") })
+		_, err := e.guard(nil).RebuildFence(e.Context(), e.token(5), nil)
+		e.is(err, guard.ErrScopeMismatch)
+		e.is(e.claimScope("job", 6), guard.ErrScopeMismatch)
+		e.leave("job")
+	})
+	withoutScopes(t, "a rival without an owner does not count", func(e *estate) {
+		e.plantScope("rival", 0, "out/")
+		_, err := e.guard(nil).RebuildFence(e.Context(), e.token(5), owningFolders("out/").Owns)
+		e.is(err, nil)
+		e.is(e.claimScope("job", 6), nil)
+	})
+}
+
+func TestFirstClaimLooksAtThePrefixesThatItClaims(t *testing.T) {
+	withoutScopes(t, "one is added after its look", func(e *estate) {
+		e.plantScope("job", 0, "out/")
+		e.plantScope("rival", 1, "new/")
+		e.aheadOfFirst("put", estateFence, func() { e.plantScope("job", 0, "out/", "new/") })
+		e.is(e.claimScope("job", 1), guard.ErrScopeMismatch)
 	})
 }

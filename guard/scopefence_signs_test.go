@@ -3,7 +3,6 @@ package guard_test
 import (
 	"context"
 	"io"
-	"log/slog"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -12,110 +11,6 @@ import (
 	"github.com/s3fence/s3fence/guard/internal/mems3"
 	"github.com/s3fence/s3fence/internal/scopename"
 )
-
-const (
-	allSigns = ".s3fence/prefixes/"
-	// farSign and farSignBody are a stored format.
-	farSign     = allSigns + "mem/out/tzpmy6hzxs6l-qzolxt5hcvk3.json"
-	farSignBody = `{"s3fence_sign":1,"scope":"job","home":"s3://far/","prefix":"s3://mem/out/"}` + "\n"
-)
-
-type farBucket struct{ *mems3.Store }
-
-func (farBucket) URL(key string) string { return "s3://far/" + key }
-
-type opener = func(context.Context, string) (guard.Store, error)
-
-// Neighbours are the bucket mem, and the bucket far, which has the fence of the scope "job".
-type neighbours struct {
-	*estate
-	far  farBucket
-	ctx  context.Context
-	open opener // of the Guards that are made from now on
-	log  strings.Builder
-}
-
-func asNeighbours(t *testing.T, name string, f func(n *neighbours)) {
-	withoutScopes(t, name, func(e *estate) {
-		n := &neighbours{estate: e, far: farBucket{mems3.New()}, ctx: e.Context()}
-		n.open = func(_ context.Context, top string) (guard.Store, error) {
-			if s, ok := map[string]guard.Store{"s3://mem/": e.store, "s3://far/": n.far}[top]; ok {
-				return s, nil
-			}
-			return nil, errNoAnswer
-		}
-		f(n)
-	})
-}
-
-// guard returns a new process's Guard for the bucket mem.
-func (n *neighbours) guard(o *guard.Options) *guard.Guard {
-	return n.estate.guard(o).WithBuckets(n.open)
-}
-
-// blindly runs f in a role that may neither sign nor look for scopes outside the root at home.
-func (n *neighbours) blindly(home string, f func()) {
-	deny := func(top string) func(op, key string) error {
-		return func(_, key string) error {
-			foreign := top != home && n.far.Store != n.store
-			if strings.HasPrefix(key, allSigns) || (foreign && strings.HasPrefix(key, allFences)) {
-				return guard.ErrDenied
-			}
-			return nil
-		}
-	}
-	near := n.store.SwapBefore(deny(memHome))
-	far := n.far.SwapBefore(deny(farHome))
-	f()
-	n.far.SwapBefore(far)
-	n.store.SwapBefore(near)
-}
-
-// job returns a new process's Guard for the bucket far.
-func (n *neighbours) job() *guard.Guard {
-	return guard.New(n.far, &guard.Options{OpenBucket: n.open, Logger: slog.New(slog.NewTextHandler(&n.log, &slog.HandlerOptions{Level: slog.LevelWarn})), Owner: guard.Owner{User: "cron"}})
-}
-
-func (n *neighbours) makeJob(ctx context.Context) error {
-	_, err := n.job().MakeExclusive(ctx, "job", owningFolders("out/"))
-	return err
-}
-
-func (n *neighbours) claimJob() error {
-	_, err := n.job().Claim(n.ctx, n.scopeToken(estateID, "job", 1, "s3://far/"), nil)
-	return err
-}
-
-// makeNear makes a scope that has its fence at the top of mem.
-func (n *neighbours) makeNear(ctx context.Context, prefix string) error {
-	_, err := n.guard(nil).MakeExclusive(ctx, "near", owningFolders(prefix))
-	return err
-}
-
-// warned checks the warnings since the last call.
-func (n *neighbours) warned(words ...string) {
-	n.Helper()
-	said := n.log.String()
-	n.log.Reset()
-	for _, w := range words {
-		if !strings.Contains(said, w) {
-			n.Errorf("%q lacks %q", said, w)
-		}
-	}
-	if strings.Count(said, "\n") != len(words) {
-		n.Errorf("got the warnings %q, want %q", said, words)
-	}
-}
-
-func (n *neighbours) says(err, want error, words string) {
-	n.Helper()
-	n.is(err, want)
-	if !strings.Contains(err.Error(), words) {
-		n.Errorf("%q lacks %q", err, words)
-	}
-}
-
-func (n *neighbours) failFar(err error) { n.far.Before = func(string, string) error { return err } }
 
 func TestSignsShowAScopeOfAnotherRoot(t *testing.T) {
 	asNeighbours(t, "above, at and below", func(n *neighbours) {

@@ -5,31 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/internal/scopename"
 )
-
-const testScope = "nightly/report"
-
-// claiming returns a Guard whose scope fences are in m too.
-func claiming(m guard.Store, age time.Duration) *guard.Guard {
-	return guard.New(m, &guard.Options{Backoff: func(int) time.Duration { return 0 }, FenceMaxAge: age})
-}
-
-func mustClaim(t *testing.T, g *guard.Guard, n int64) guard.Result {
-	t.Helper()
-	res, err := g.Claim(t.Context(), token(t, n), nil)
-	if err != nil {
-		t.Fatalf("claim %d: %v", n, err)
-	}
-	return res
-}
 
 func TestScopeFenceKey(t *testing.T) {
 	for _, tt := range []struct{ root, scope, want string }{
@@ -368,5 +355,313 @@ func TestClaimWhileAStreamIsRead(t *testing.T) {
 	}
 	if len(m.Written("k")) > 0 {
 		t.Error("it was written")
+	}
+}
+
+// failingFence answers the first n requests for the guard's own objects with err.
+func failingFence(n int64, err error) func(string, string) error {
+	var seen atomic.Int64
+	return func(_, key string) error {
+		if guard.IsOwn(key) && seen.Add(1) <= n {
+			return err
+		}
+		return nil
+	}
+}
+
+// A refusal says what happened to the scope fence, and what to do about it.
+func TestScopeFenceRefusals(t *testing.T) {
+	key := guard.ScopeFenceKey("", testScope)
+	undo := guard.Cure{Kind: guard.CureUndo, URL: "s3://mem/" + key}
+	signpost := guard.Record{Issuer: guard.IssuerID([]byte(scopename.Signpost)), Scope: testScope, Number: 1, Sequence: 1, State: guard.Live}
+	for record, want := range map[string]struct {
+		reason guard.Reason
+		says   string
+		cause  bool
+		cure   guard.Cure
+	}{
+		"":                {guard.ErrUnfenced, "overwritten without s3fence", false, undo},
+		"48":              {guard.ErrCorruptRecord, "edited without s3fence", true, undo},
+		signpost.String(): {guard.ErrMalformedToken, "under another root", true, guard.Cure{Kind: guard.CureFreshToken, Scope: testScope}},
+	} {
+		m := mems3.New()
+		m.Overwrite(key, "{}", map[string]string{guard.RecordKey: record})
+		_, err := claiming(m, 0).Put(t.Context(), token(t, 5), "k", guard.Bytes(nil), nil)
+		if r := wantRefusal(t, err, want.reason); !strings.Contains(err.Error(), want.says) || (r.Err != nil) != want.cause || !reflect.DeepEqual(r.Cures, []guard.Cure{want.cure}) {
+			t.Errorf("%q: %v, with %v", record, err, r.Cures)
+		}
+	}
+}
+
+// A delete marker is proof, so the fence is not looked for again.
+func TestScopeFenceUnderADeleteMarker(t *testing.T) {
+	m := mems3.New()
+	m.Bucket.Versioning = guard.VersioningOn
+	g := claiming(m, 0)
+	m.Remove(mustClaim(t, g, 5).Key)
+	m.Heads = 0
+	if _, err := g.Claimed(t.Context(), testScope); !errors.Is(err, guard.ErrFenceLost) || m.Heads != 1 {
+		t.Errorf("%v, after %d requests", err, m.Heads)
+	}
+}
+
+// A reading that failed does not make the scope count as unclaimed.
+func TestClaimedFails(t *testing.T) {
+	m := mems3.New()
+	mustClaim(t, claiming(m, 0), 9)
+	g := claiming(m, time.Hour)
+	m.Before = failingFence(1, guard.ErrDenied)
+	if _, err := g.Claimed(t.Context(), testScope); !errors.Is(err, guard.ErrDenied) {
+		t.Error(err)
+	}
+	_, err := g.Put(t.Context(), token(t, 5), "k", guard.Bytes(nil), nil)
+	wantRefusal(t, err, guard.ErrStale)
+}
+
+// Once a scope is known to be exclusive, reading its fence takes one request.
+func TestClaimedOfAnExclusiveScope(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		g := e.guard(nil)
+		for _, want := range []int64{2, 1} {
+			_, err := g.Claimed(e.Context(), "job")
+			if n := e.onFence.Swap(0); n != want || err != nil {
+				e.Errorf("%d requests, want %d: %v", n, want, err)
+			}
+		}
+		e.store.Before = failingFence(1, guard.ErrDenied)
+		_, err := g.Claimed(e.Context(), "job")
+		e.is(err, guard.ErrDenied)
+	})
+}
+
+// Failed readings of the scope fence count towards the write's MaxAttempts.
+func TestScopeFenceSharesTheAttempts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, root := mems3.New(), mems3.New()
+		m.Before, root.Before = once("put", 1, guard.ErrConflict), failingFence(2, errLost)
+		g := guard.New(m, &guard.Options{RootStore: root, MaxAttempts: 3, FenceMaxAge: guard.EveryWrite})
+		if _, err := g.Put(t.Context(), token(t, 5), "k", guard.Bytes(nil), nil); !errors.Is(err, guard.ErrConflict) {
+			t.Error(err)
+		}
+	})
+}
+
+// The scope fence is read while the object is observed, so it costs no round trip. A claim
+// observes the fence anyway.
+func TestScopeFenceIsReadAhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, began := mems3.New(), time.Now()
+		m.Before = func(string, string) error { time.Sleep(time.Second); return nil }
+		if mustPut(t, claiming(m, time.Hour), 5, "k", "", nil); time.Since(began) != 2*time.Second {
+			t.Errorf("a write took %s", time.Since(began))
+		}
+		m.Heads = 0
+		if mustClaim(t, claiming(m, time.Hour), 5); m.Heads != 1 {
+			t.Errorf("a claim read the fence %d times", m.Heads)
+		}
+	})
+}
+
+// A muteRoot answers no HEAD, and takes a moment to give one up.
+type muteRoot struct {
+	guard.Store
+	givenUp atomic.Int64
+}
+
+func (s *muteRoot) Head(ctx context.Context, _ string, _ guard.HeadOptions) (guard.Object, error) {
+	<-ctx.Done()
+	time.Sleep(time.Second)
+	s.givenUp.Add(1)
+	return guard.Object{}, ctx.Err()
+}
+
+// A write that the object refuses needs no scope fence, and leaves no request behind.
+func TestScopeFenceReadingEndsWithTheWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, root := mems3.New(), &muteRoot{Store: mems3.New()}
+		mustPut(t, newGuard(m), 9, "k", "", nil)
+		m.Before = func(string, string) error { synctest.Wait(); return nil }
+		_, err := guard.New(m, &guard.Options{RootStore: root}).Put(t.Context(), token(t, 5), "k", guard.Bytes(nil), nil)
+		if wantRefusal(t, err, guard.ErrStale); root.givenUp.Load() != 1 {
+			t.Error("the reading goes on")
+		}
+	})
+}
+
+// The scopes that a worker derives end when its own scope is left. A claim does not concern them.
+func TestDerivedScopeEndsWithItsParent(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		tok, err := guard.NewToken(guard.IssuerID{7}, "many/s3-"+strings.Repeat("0", 32), 1)
+		e.is(err, nil)
+		put := func(key string) error {
+			_, err := claiming(e.store, guard.EveryWrite).Put(e.Context(), tok, key, guard.Bytes(nil), nil)
+			return err
+		}
+		_, err = e.guard(nil).Claim(e.Context(), e.sharedToken(9), nil)
+		e.is(err, nil)
+		e.is(put("first"), nil)
+		e.leave("many")
+		e.is(put("second"), guard.ErrStale)
+		e.store.Before = failingFence(1, guard.ErrDenied)
+		e.is(put("second"), guard.ErrDenied)
+	})
+}
+
+func TestOnlyTheFenceMakesAnOwnerStale(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		ctx := e.Context()
+		e.copied("out/staged", 5000, 1)
+		e.copied("out/twin", 100, 9)
+		for name, write := range map[string]func(*guard.Guard) (guard.Result, error){
+			"put": func(g *guard.Guard) (guard.Result, error) {
+				return g.Put(ctx, e.token(100), "out/staged", guard.Bytes(nil), nil)
+			},
+			"dry run": func(g *guard.Guard) (guard.Result, error) {
+				return g.Put(ctx, e.token(100), "out/staged", guard.Bytes(nil), &guard.PutOptions{DryRun: true})
+			},
+			"delete": func(g *guard.Guard) (guard.Result, error) { return g.Delete(ctx, e.token(100), "out/staged", nil) },
+		} {
+			g := e.guard(nil)
+			if _, err := write(g); guard.ReasonOf(err) != guard.ErrFenceLost || !strings.Contains(err.Error(), "copied") {
+				t.Errorf("%s: %v", name, err)
+			}
+			// Its fence may have been restored, so this owner stops.
+			if _, err := g.Put(ctx, e.token(100), "out/next", guard.Bytes(nil), nil); guard.ReasonOf(err) != guard.ErrFenceLost {
+				t.Errorf("after the %s: %v", name, err)
+			}
+		}
+		old := e.guard(nil)
+		if _, err := old.Put(ctx, e.token(100), "out/twin", guard.Bytes(nil), nil); guard.ReasonOf(err) != guard.ErrReplayed {
+			t.Errorf("a higher sequence of the same number: %v", err)
+		}
+
+		// The old owner has not noticed the claim yet.
+		_, err := e.guard(nil).Put(ctx, e.token(101), "out/new", guard.Bytes(nil), nil)
+		e.is(err, nil)
+		if _, err := old.Put(ctx, e.token(100), "out/new", guard.Bytes(nil), nil); guard.ReasonOf(err) != guard.ErrStale {
+			t.Errorf("after a newer owner's write: %v", err)
+		}
+	})
+}
+
+func TestRepeatedWriteIsRecognisedInAnExclusiveScope(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		ctx, old := e.Context(), e.token(1)
+		put := func(id byte, body string) (guard.Result, error) {
+			return e.guard(nil).Put(ctx, old, "out/a", guard.Bytes([]byte(body)), &guard.PutOptions{WriteID: guard.WriteID{id}})
+		}
+		remove := func(key string, id byte) (guard.Result, error) {
+			return e.guard(nil).Delete(ctx, old, key, &guard.DeleteOptions{WriteID: guard.WriteID{id}, Sequence: 2})
+		}
+		again := func(res guard.Result, err error) {
+			t.Helper()
+			if err != nil || res.Outcome != guard.AlreadyApplied {
+				t.Errorf("got %q, %v", res.Outcome, err)
+			}
+		}
+		_, err := put(1, "one")
+		e.is(err, nil)
+		e.copied("out/b", 1, 1)
+		_, err = remove("out/b", 2)
+		e.is(err, nil)
+		again(remove("out/b", 2))
+		_, err = remove("out/b", 0)
+		e.is(err, guard.ErrNotFound)
+
+		_, err = e.guard(nil).Claim(ctx, e.token(2), nil)
+		e.is(err, nil)
+		again(put(1, "one"))
+		_, err = remove("out/b", 2) // nothing shows that this write has deleted it
+		e.is(err, guard.ErrStale)
+		_, err = put(1, "other bytes")
+		e.is(err, guard.ErrStale)
+		_, err = put(3, "one")
+		e.is(err, guard.ErrStale)
+		_, err = remove("out/a", 2)
+		e.is(err, guard.ErrStale)
+	})
+}
+
+func TestALostFenceIsNoFreshStart(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		ctx, g := e.Context(), e.guard(&guard.Options{Owner: guard.Owner{User: "ci"}})
+		for scope, owns := range map[string][]string{"site": {"s3://mem/site/"}, "shared": nil} {
+			_, err := g.MakeNumbered(ctx, scope, owns...)
+			e.is(err, nil)
+			tok, _, err := g.ClaimNumber(ctx, scope, guard.Number{Run: 99, Attempt: 1}, nil)
+			e.is(err, nil)
+			_, err = g.Put(ctx, tok, scope+"/index.html", guard.Bytes(nil), nil)
+			e.is(err, nil)
+			e.is(g.Release(ctx), nil)
+			e.is(e.store.Delete(ctx, guard.ScopeFenceKey("", scope)), nil)
+			if owns != nil { // only its object is left
+				e.is(e.store.Delete(ctx, guard.ScopeKey("", "claims", scope)), nil)
+			}
+			if _, err = e.guard(nil).MakeNumbered(ctx, scope, owns...); guard.ReasonOf(err) != guard.ErrFenceLost || !strings.Contains(err.Error(), "99.1") {
+				t.Errorf("%s: %v", scope, err)
+			}
+		}
+	})
+}
+
+func TestADeleteMarkerIsATrace(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		e.store.Bucket.Versioning = guard.VersioningOn
+		o := guard.ExclusiveOptions{Issuer: estateID, Owns: []string{"s3://mem/other"}}
+		_, err := e.guard(nil).MakeExclusive(e.Context(), "other", o)
+		e.is(err, nil)
+		e.is(e.store.Delete(e.Context(), guard.ScopeFenceKey("", "other")), nil)
+		_, err = e.guard(nil).MakeExclusive(e.Context(), "other", o)
+		e.is(err, guard.ErrFenceLost)
+	})
+}
+
+// A Guard that has read a scope fence notices its deletion, however often it reads the fence.
+func TestScopeFenceDeletedAfterAReading(t *testing.T) {
+	for _, maxAge := range []time.Duration{time.Second, guard.EveryWrite} {
+		t.Run(maxAge.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := mems3.New()
+				fence, g := mustClaim(t, claiming(m, 0), 9).Key, claiming(m, maxAge)
+				for _, want := range []guard.Reason{guard.ErrStale, guard.ErrFenceLost} {
+					_, err := g.Put(t.Context(), token(t, 5), "k", guard.Bytes(nil), nil)
+					wantRefusal(t, err, want)
+					m.Remove(fence)
+					time.Sleep(time.Minute)
+				}
+			})
+		})
+	}
+}
+
+// TestFenceHidden: an owner that has claimed its scope does not treat a 404 as an unclaimed
+// scope: the 404 may hide a newer owner's claim. A write may read the fence twice, so the last case
+// hides it from both readings.
+func TestFenceHidden(t *testing.T) {
+	for _, c := range []struct {
+		hidden int
+		want   error
+	}{{1, guard.ErrStale}, {3, guard.ErrStale}, {100, guard.ErrFenceLost}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := mems3.New()
+			old, newer := guard.New(s, nil), guard.New(s, nil)
+			_, first := old.Claim(t.Context(), token(t, 4), nil)
+			_, second := newer.Claim(t.Context(), token(t, 5), nil)
+			if err := errors.Join(first, second); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2 * guard.DefaultFenceMaxAge)
+			n := c.hidden
+			s.Before = func(op, key string) error {
+				if op == "head" && guard.IsOwn(key) && n > 0 {
+					n--
+					return guard.ErrNotFound
+				}
+				return nil
+			}
+			if _, err := old.Put(t.Context(), token(t, 4), "new key", guard.Bytes([]byte("late")), nil); !errors.Is(err, c.want) {
+				t.Errorf("hidden %d times: %v, want %v", c.hidden, err, c.want)
+			}
+		})
 	}
 }

@@ -3,31 +3,11 @@ package guard_test
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
 )
-
-// plantRecord leaves an object as token n of scope would have.
-func (e *estate) plantRecord(key, scope string, n int64, state guard.State) *guard.Record {
-	r := guard.Record{Issuer: estateID, Scope: scope, Number: n, Sequence: 1, State: state}
-	e.store.Overwrite(key, "", map[string]string{guard.RecordKey: r.String()})
-	return &r
-}
-
-// plantOwnerList leaves the fence and the list of owners of a scope that token n has claimed.
-func (e *estate) plantOwnerList(scope string, n int64) {
-	_, err := e.guard(&guard.Options{Owner: guard.Owner{User: "ann"}}).Claim(e.Context(), e.scopeToken(estateID, scope, n, ""), nil)
-	e.is(err, nil)
-}
-
-func (e *estate) tracesUnder(url string) []string {
-	return namesOrReasons(e.guard(nil).Traces(e.Context(), url), func(t *guard.Trace) string {
-		return fmt.Sprint(t.Scope, " ", t.Number, " in ", strings.TrimPrefix(t.URL, "s3://mem/"))
-	})
-}
 
 func TestTracesOfLostFences(t *testing.T) {
 	withoutScopes(t, "are lists of owners without a fence", func(e *estate) {

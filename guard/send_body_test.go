@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -17,8 +18,6 @@ import (
 	"github.com/s3fence/s3fence/guard/internal/mems3"
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
 )
-
-const mib = 1 << 20
 
 // upload is a way to hand over a body.
 type uploadForm struct {
@@ -342,10 +341,6 @@ func TestUploadGrows(t *testing.T) {
 	}
 }
 
-type zeros struct{}
-
-func (zeros) Read(b []byte) (int, error) { return len(b), nil }
-
 // counting keeps the sizes of parts and throws the bytes away.
 type counting struct {
 	*mems3.Store
@@ -398,4 +393,220 @@ func TestUploadWhereMultipartIsUnsafe(t *testing.T) {
 	// A body too large for one part, even if it would not be sent.
 	_, err = open().Put(t.Context(), token(t, 6), "huge", guard.ReaderAt(bytes.NewReader(nil), 6<<30), &guard.PutOptions{DryRun: true})
 	wantRefusal(t, err, guard.ErrStoreUnsafe)
+}
+
+// sizing keeps the sizes of parts and never looks at their bytes.
+type sizing struct{ counting }
+
+func (s *sizing) UploadPart(_ context.Context, _ guard.Upload, n int, b guard.Body) (guard.Part, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for len(s.parts) < n {
+		s.parts = append(s.parts, 0)
+	}
+	s.parts[n-1] = b.Size()
+	return guard.Part{Number: n, ETag: fmt.Sprint(n), Size: b.Size()}, nil
+}
+
+// Case 26: the parts of a stream grow so that 5 TiB, the maximum object size, fits within the
+// part limit, whatever size they begin with. The test observes the first 2,000 parts. Later
+// ones would take GiBs of memory, so their sizes are calculated.
+func TestUploadOfAllThatFits(t *testing.T) {
+	const every, seen = 900, 2000
+	for partSize, smallest := range map[int64]int64{guard.MinPart: guard.MinPart, guard.DefaultPartSize + 1: 6*mib + 1} {
+		grown := func(n int) int64 { // the size of the n-th part, from 0
+			size := smallest
+			for range n / every {
+				if size < guard.MaxSinglePart/2 {
+					size *= 2
+				}
+			}
+			return size
+		}
+		s := &sizing{counting{Store: mems3.New()}}
+		var size int64
+		for n := range seen {
+			size += grown(n)
+		}
+		g := guard.New(s, &guard.Options{Rand: salts(0), RootStore: mems3.New()})
+		res, err := g.PutStream(t.Context(), token(t, 5), "k", io.LimitReader(zeros{}, size), &guard.PutOptions{PartSize: partSize, Concurrency: 1, WriteID: guard.WriteID{1}})
+		if err != nil || res.Bytes != size {
+			t.Fatalf("%d: %+v, %v", partSize, res, err)
+		}
+		var total int64
+		for n, p := range s.parts {
+			total += p
+			if want := grown(n); p != want {
+				t.Fatalf("%d: part %d has %d bytes, want %d", partSize, n+1, p, want)
+			}
+		}
+		if total != size || len(s.parts) < seen {
+			t.Errorf("%d: %d bytes in %d parts, want %d", partSize, total, len(s.parts), size)
+		}
+		total = guard.MinPart
+		for n := 1; n < guard.MaxParts; n++ {
+			total += grown(n)
+		}
+		if total < guard.MaxObject || grown(guard.MaxParts) > guard.MaxSinglePart {
+			t.Errorf("%d: all parts have %d bytes, the last %d", partSize, total, grown(guard.MaxParts))
+		}
+	}
+}
+
+// A file is cut into few enough parts from the start.
+func TestUploadOfAllThatFitsIntoAFile(t *testing.T) {
+	for _, size := range []int64{50 << 30, 100 << 30, guard.MaxObject - 1, guard.MaxObject} {
+		for _, partSize := range []int64{0, guard.MinPart, guard.MaxSinglePart} {
+			s := &sizing{counting{Store: mems3.New()}}
+			res, err := newGuard(s).Put(t.Context(), token(t, 5), "k", guard.ReaderAt(nothing{}, size), &guard.PutOptions{PartSize: partSize})
+			if err != nil {
+				t.Fatalf("%d by %d: %+v, %v", size, partSize, res, err)
+			}
+			var total int64
+			for i, p := range s.parts {
+				total += p
+				if last := i == len(s.parts)-1; p > guard.MaxSinglePart || !last && p < guard.MinPart {
+					t.Errorf("%d by %d: part %d has %d bytes", size, partSize, i+1, p)
+				}
+			}
+			if total != size || len(s.parts) > guard.MaxParts {
+				t.Errorf("%d by %d: %d bytes in %d parts", size, partSize, total, len(s.parts))
+			}
+		}
+	}
+	_, err := newGuard(mems3.New()).Put(t.Context(), token(t, 5), "k", guard.ReaderAt(nothing{}, guard.MaxObject+1), nil)
+	if !errors.Is(err, guard.ErrInvalid) {
+		t.Errorf("more than an object takes: %v", err)
+	}
+}
+
+// An empty stream is an empty object, however its end comes.
+func TestUploadEmptyStream(t *testing.T) {
+	for name, r := range map[string]io.Reader{
+		"nothing":      bytes.NewReader(nil),
+		"its end soon": iotest.DataErrReader(strings.NewReader("")),
+		"empty reads":  io.MultiReader(&blank{n: 100}, strings.NewReader("")),
+	} {
+		m := mems3.New()
+		res, err := newGuard(m).PutStream(t.Context(), token(t, 5), "k", r, nil)
+		if err != nil || res.Outcome != guard.Created || res.Bytes != 0 || m.Body("k") != "" || stand(t, m, "k").Size != 0 {
+			t.Errorf("%s: %+v, %v", name, res, err)
+		}
+		noUploads(t, m)
+	}
+}
+
+// blank reads nothing n times, and then ends.
+type blank struct{ n int }
+
+func (b *blank) Read([]byte) (int, error) {
+	if b.n--; b.n < 0 {
+		return 0, io.EOF
+	}
+	return 0, nil
+}
+
+// Case 25: metadata that no header carries is refused before the stream is read and before any
+// request to the store.
+func TestUploadMetadata(t *testing.T) {
+	for name, metadata := range map[string]map[string]string{
+		"space":   {"a": " x"},
+		"name":    {"é": "a"},
+		"control": {"a": "x\ny"},
+	} {
+		for form, put := range map[string]func(g *guard.Guard, o *guard.PutOptions) error{
+			"stream": func(g *guard.Guard, o *guard.PutOptions) error {
+				_, err := g.PutStream(t.Context(), token(t, 5), "k", iotest.ErrReader(errors.New("it was read")), o)
+				return err
+			},
+			"file": func(g *guard.Guard, o *guard.PutOptions) error {
+				_, err := g.Put(t.Context(), token(t, 5), "k", guard.ReaderAt(nothing{}, 20*mib), o)
+				return err
+			},
+		} {
+			m := mems3.New()
+			m.Before = func(op, _ string) error {
+				t.Errorf("%s, %s: asked the store to %s", name, form, op)
+				return nil
+			}
+			err := put(newGuard(m), &guard.PutOptions{Headers: guard.Headers{Metadata: metadata}})
+			if !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), "metadata") {
+				t.Errorf("%s, %s: %v", name, form, err)
+			}
+		}
+	}
+}
+
+// An asked store records the checksum that each upload starts with, and rejects the uploads
+// that refuse selects.
+type asked struct {
+	*mems3.Store
+	refuse func(guard.UploadRequest) error
+
+	mu   sync.Mutex
+	sums []string
+}
+
+func (s *asked) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
+	s.mu.Lock()
+	s.sums = append(s.sums, req.Checksum)
+	s.mu.Unlock()
+	if s.refuse != nil {
+		if err := s.refuse(req); err != nil {
+			return guard.Upload{}, err
+		}
+	}
+	return s.Store.CreateUpload(ctx, key, req)
+}
+
+func TestUploadChecksum(t *testing.T) {
+	b := noise.Bytes(4, 17*mib)
+	withOne := func(err error) func(guard.UploadRequest) error {
+		return func(req guard.UploadRequest) error {
+			if req.Checksum != "" {
+				return fmt.Errorf("%s: %w", req.Checksum, err)
+			}
+			return nil
+		}
+	}
+	for _, tt := range []struct {
+		name   string
+		refuse func(guard.UploadRequest) error
+		want   []string // of two uploads
+		err    error
+	}{
+		{"taken", nil, []string{"CRC32C", "CRC32C"}, nil},
+		{"unsupported", withOne(guard.ErrUnsupported), []string{"CRC32C", "", ""}, nil},
+		{"rejected", withOne(guard.ErrRejected), []string{"CRC32C", "", ""}, nil},
+		{"denied", withOne(guard.ErrDenied), []string{"CRC32C", "CRC32C"}, guard.ErrDenied},
+		{"rejected without, too", func(guard.UploadRequest) error { return guard.ErrRejected }, []string{"CRC32C", "", "CRC32C", ""}, guard.ErrRejected},
+	} {
+		for _, f := range uploadForms(t) {
+			m := &asked{Store: mems3.New(), refuse: tt.refuse}
+			g := newGuard(m)
+			for _, key := range []string{"one", "two"} {
+				if _, err := f.put(g, token(t, 5), key, b, nil); !errors.Is(err, tt.err) || err == nil && m.Body(key) != string(b) {
+					t.Errorf("%s %s %s: %v", f.name, tt.name, key, err)
+				}
+			}
+			if !slices.Equal(m.sums, tt.want) {
+				t.Errorf("%s %s: uploads began with %q, want %q", f.name, tt.name, m.sums, tt.want)
+			}
+			noUploads(t, m.Store)
+		}
+	}
+}
+
+// MinIO copies no parts into an upload that has a checksum.
+func TestAdoptionHasNoChecksum(t *testing.T) {
+	m := &asked{Store: mems3.New()}
+	if _, err := m.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(noise.Bytes(5, 7*mib))}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := newGuard(m).Adopt(t.Context(), token(t, 5), "k", nil); err != nil {
+		t.Fatal(err)
+	}
+	if !slices.Equal(m.sums, []string{""}) {
+		t.Errorf("uploads began with %q", m.sums)
+	}
 }

@@ -6,7 +6,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"log/slog"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -107,5 +109,76 @@ func TestMultipartInParallel(t *testing.T) {
 				t.Errorf("%+v: %d jobs in %s, %v", tt, done.Load(), time.Since(began), err)
 			}
 		})
+	}
+}
+
+// A forgetfulUploads is a store that begins uploads, and has lost them by the time that they end.
+type forgetfulUploads struct {
+	answeringStore
+	completed []Part
+	aborts    int
+}
+
+func (*forgetfulUploads) CreateUpload(_ context.Context, key string, _ UploadRequest) (Upload, error) {
+	return Upload{Key: key, ID: "up"}, nil
+}
+
+func (s *forgetfulUploads) CompleteUpload(_ context.Context, _ Upload, req CompleteRequest) (PutResult, error) {
+	s.completed = req.Parts
+	return PutResult{}, ErrNoUpload
+}
+
+func (s *forgetfulUploads) AbortUpload(context.Context, Upload) error {
+	s.aborts++
+	return ErrNoUpload
+}
+
+// An upload that is begun again may be cut into fewer parts. It has none of the lost upload's.
+func TestMultipartBegunAgainHasOnlyItsOwnParts(t *testing.T) {
+	s := &forgetfulUploads{}
+	w := sharedOn(s, nil).write
+	var m multipart
+	for _, parts := range [][]Part{{{Number: 1, ETag: "a"}, {Number: 2, ETag: "b"}}, {{Number: 1, ETag: "c"}}} {
+		if err := m.begin(t.Context(), w, UploadRequest{}); err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range parts {
+			if err := m.part(t.Context(), w, p.Number, "send", func(context.Context, Upload) (Part, error) { return p, nil }); err != nil {
+				t.Fatal(err)
+			}
+		}
+		_, err := m.complete(t.Context(), w, verdict{action: create})
+		if !errors.Is(err, ErrNoUpload) || !slices.Equal(s.completed, parts) {
+			t.Errorf("completed %v, want %v: %v", s.completed, parts, err)
+		}
+	}
+}
+
+// An upload that is gone is not aborted twice, and is not reported as left behind.
+func TestMultipartGoneBeforeItsAbort(t *testing.T) {
+	s := &forgetfulUploads{}
+	var log strings.Builder
+	m := &multipart{up: &Upload{}}
+	m.close(t.Context(), begun(s, &Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}))
+	if s.aborts != 1 || log.Len() > 0 {
+		t.Errorf("%d aborts, logged %q", s.aborts, &log)
+	}
+}
+
+// A completingStore answers completions with its errors in turn.
+type completingStore struct{ answeringStore }
+
+func (s *completingStore) CompleteUpload(context.Context, Upload, CompleteRequest) (PutResult, error) {
+	return PutResult{}, s.next()
+}
+
+// An upload is stuck from the second conflict until it is gone. Lost responses say nothing against it.
+func TestMultipartStuck(t *testing.T) {
+	s := &completingStore{answeringStore{errs: []error{errDown, errDown, ErrConflict, ErrConflict, ErrNoUpload}}}
+	w, m := begun(s, nil), &multipart{up: &Upload{}}
+	for i, want := range []bool{false, false, false, true, false} {
+		if _, err := m.complete(t.Context(), w, verdict{action: create}); m.stuck() != want {
+			t.Errorf("completion %d: %v; want stuck %t", i+1, err, want)
+		}
 	}
 }

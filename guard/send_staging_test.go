@@ -1,9 +1,16 @@
 package guard_test
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
@@ -73,4 +80,155 @@ func TestStageOfASmallBody(t *testing.T) {
 	for n := range int64(2) {
 		mustPut(t, limitedGuard(m), n+1, "k", "same", &guard.PutOptions{Stage: true})
 	}
+}
+
+// TestContestedUpload: on a store that permanently refuses to complete an upload over an
+// object that changed, as AWS does, a newer owner's large write wins, however often an older
+// owner writes meanwhile, within reason.
+func TestContestedUpload(t *testing.T) {
+	body := bytes.Repeat([]byte("newer "), 2<<20)
+	for _, times := range []int64{0, 1, 2, 4} {
+		t.Run(fmt.Sprint(times), func(t *testing.T) {
+			c := newContested(t, times, "k")
+			res, err := c.g.Put(t.Context(), c.newer, "k", guard.Bytes(body), &guard.PutOptions{PartSize: guard.MinPart})
+			if err != nil || res.Outcome != guard.Replaced {
+				t.Fatalf("%+v, %v", res, err)
+			}
+			if got := c.Body("k"); got != string(body) {
+				t.Errorf("it holds %d bytes", len(got))
+			}
+			if left := c.leftovers(t); len(left) > 0 {
+				t.Errorf("left behind: %q", left)
+			}
+			if _, err := c.g.Put(t.Context(), c.old, "k", guard.Bytes(nil), &guard.PutOptions{Sequence: 100}); !errors.Is(err, guard.ErrStale) {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+// TestContestedForEver: an older owner that never stops writing does not cause endless retries.
+func TestContestedForEver(t *testing.T) {
+	c := newContested(t, 1000, "k")
+	_, err := c.g.Put(t.Context(), c.newer, "k", guard.Bytes(make([]byte, 11<<20)), &guard.PutOptions{PartSize: guard.MinPart})
+	if !errors.Is(err, guard.ErrConflict) {
+		t.Error(err)
+	}
+	if left := c.leftovers(t); len(left) > 0 {
+		t.Errorf("left behind: %q", left)
+	}
+	if n := c.wrote.Load(); n > 15 {
+		t.Errorf("tried %d times", n)
+	}
+}
+
+// The attempts are also used up if the older owner writes between them.
+func TestContestedBetweenAttempts(t *testing.T) {
+	c := newContested(t, 1000, "k")
+	g := guard.New(c.Store, &guard.Options{Backoff: func(int) time.Duration {
+		n := c.wrote.Add(1)
+		if n > 50 {
+			t.Fatal("it goes on")
+		}
+		if _, err := c.g.Put(t.Context(), c.old, "k", guard.Bytes(nil), &guard.PutOptions{Sequence: n}); err != nil {
+			t.Error(err)
+		}
+		return 0
+	}})
+	_, err := g.Put(t.Context(), c.newer, "k", guard.Bytes(make([]byte, 11<<20)), &guard.PutOptions{PartSize: guard.MinPart})
+	if !errors.Is(err, guard.ErrConflict) {
+		t.Error(err)
+	}
+}
+
+// TestContestedStream: a stream can't be sent again. If it is not staged, it fails at once
+// with an error that says what to do. If it is staged, it wins.
+func TestContestedStream(t *testing.T) {
+	body := strings.Repeat("stream", 2<<20)
+	put := func(c *contested, stage bool) (guard.Result, error) {
+		return c.g.PutStream(t.Context(), c.newer, "k", io.MultiReader(strings.NewReader(body)), &guard.PutOptions{Stage: stage, PartSize: guard.MinPart})
+	}
+	c := newContested(t, 2, "k")
+	c.Now = func() time.Time { return time.Now().Add(time.Hour) } // it was written long ago
+	_, err := put(c, false)
+	if !errors.Is(err, guard.ErrConflict) || !strings.Contains(err.Error(), "PutOptions.Stage") {
+		t.Error(err)
+	}
+	if left := c.leftovers(t); len(left) > 0 {
+		t.Errorf("left behind: %q", left)
+	}
+	for name, stage := range map[string]bool{"asked for": true, "written a moment ago by another": false} {
+		t.Run(name, func(t *testing.T) {
+			c := newContested(t, 3, "k")
+			if _, err := put(c, stage); err != nil {
+				t.Fatal(err)
+			}
+			if got := c.Body("k"); got != body {
+				t.Errorf("it holds %d bytes", len(got))
+			}
+			if left := c.leftovers(t); len(left) > 0 {
+				t.Errorf("left behind: %q", left)
+			}
+		})
+	}
+}
+
+type badReader struct{}
+
+func (badReader) Read([]byte) (int, error) { return 0, errors.New("bad") }
+
+// interruptedUpload puts a large object to out/k, and gives up before the store has answered a completion.
+// It returns what the Guard has logged by the time that everything is over.
+func (e *estate) interruptedUpload(s guard.Store, tok guard.Token, o *guard.PutOptions) string {
+	e.Helper()
+	var log strings.Builder
+	g := guard.New(s, &guard.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	o.PartSize = guard.MinPart
+	_, err := g.Put(interruptedSoon(e.T), tok, "out/k", guard.Bytes(make([]byte, 7<<20)), o)
+	e.is(err, context.Canceled)
+	time.Sleep(10 * time.Minute)
+	synctest.Wait()
+	return log.String()
+}
+
+// A lateAborter is a store whose abort returns so late that the completion has been answered meanwhile.
+type lateAborter struct{ *slowCompleter }
+
+func (s lateAborter) AbortUpload(ctx context.Context, up guard.Upload) error {
+	defer time.Sleep(2 * time.Second)
+	return s.slowCompleter.AbortUpload(ctx, up)
+}
+
+// The clean-up of a staged upload deletes the upload's key. That of a direct upload must not.
+func TestPutOffAbortKeepsTheObjectOfADirectUpload(t *testing.T) {
+	withoutScopes(t, "in a shared scope", func(e *estate) {
+		mustPut(e.T, e.guard(nil), 1, "out/k", "old", nil)
+		e.interruptedUpload(&slowCompleter{Store: e.store, takes: 30 * time.Second}, token(e.T, 2), &guard.PutOptions{})
+		if _, err := e.store.Head(e.Context(), "out/k", guard.HeadOptions{}); err != nil {
+			e.Error(err)
+		}
+	})
+}
+
+func TestPutOffAbortReportsOnlyWhatStays(t *testing.T) {
+	for name, denied := range map[string]bool{"deleted": false, "denied": true} {
+		t.Run(name, func(t *testing.T) {
+			inEstate(t, func(e *estate) {
+				if denied {
+					e.denyUnder("delete", ".s3fence/staging/")
+				}
+				log := e.interruptedUpload(&slowCompleter{Store: e.store, takes: 30 * time.Second}, e.token(1), &guard.PutOptions{Stage: true})
+				if strings.Contains(log, "left behind") != denied {
+					e.Errorf("the log is %q", log)
+				}
+			})
+		})
+	}
+}
+
+func TestAnswerJustAfterAPutOffAbortLeavesNoStagedCopy(t *testing.T) {
+	inEstate(t, func(e *estate) {
+		e.interruptedUpload(lateAborter{&slowCompleter{Store: e.store, takes: 5 * time.Second}}, e.token(1), &guard.PutOptions{Stage: true})
+		noStagedCopyStays(e.T, e.store)
+	})
 }

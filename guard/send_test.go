@@ -13,28 +13,6 @@ import (
 	"time"
 )
 
-// A stubStore answers Put and Head with functions.
-type stubStore struct {
-	answeringStore
-	put  func(context.Context, PutRequest) error
-	head func(key string) (Object, error)
-}
-
-func (s *stubStore) Put(ctx context.Context, _ string, r PutRequest) (PutResult, error) {
-	return PutResult{ETag: "new"}, s.put(ctx, r)
-}
-
-func (s *stubStore) Head(_ context.Context, key string, _ HeadOptions) (Object, error) {
-	return s.head(key)
-}
-
-// begun is a write of "k" under the number 5.
-func begun(s Store, o *Options) *write {
-	w := New(s, o).newWrite(Token{}, "k", writeSpec{}, Body{}, PutOptions{})
-	w.res.Record = Record{Issuer: IssuerID{1}, Scope: "s", Number: 5, Sequence: 1, State: Live}
-	return w
-}
-
 // Every option of a write reaches the request, in one PUT and in parts.
 func TestSendOptions(t *testing.T) {
 	h, tags := Headers{ContentType: "t"}, map[string]string{"a": "b"}

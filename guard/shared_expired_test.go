@@ -4,7 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"reflect"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -249,4 +253,247 @@ func TestExpiredKeyWithEverySender(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestExpiredKeyOffersToAdoptFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := wantRefusal(t, tryPut(t, limitedGuard(justExpired(t)), 6, "k", "new", nil), guard.ErrFenceLost)
+		want := []guard.Cure{{Kind: guard.CureAdoptOnWrite, URL: "s3://mem/k"}, {Kind: guard.CureRecover, URL: "s3://mem/k"}}
+		if !reflect.DeepEqual(r.Cures, want) || !strings.Contains(r.Detail, "expired") {
+			t.Errorf("%v, with the cures %+v", r, r.Cures)
+		}
+	})
+}
+
+// The option Adopt is no cure for these losses.
+func TestOtherLossesDoNotOfferToAdopt(t *testing.T) {
+	put := func(t *testing.T, s *mems3.Store) error {
+		memory := &mapMemory{m: map[string]guard.Remembered{"k": {Record: recordOf(t, "5")}}}
+		return tryPut(t, remembering(s, memory), 4, "k", "new", nil)
+	}
+	for name, write := range map[string]func(*testing.T) error{
+		"a bucket without versions": func(t *testing.T) error { return put(t, mems3.New()) },
+		"a restored version": func(t *testing.T) error {
+			s := versionedAtNoon()
+			s.Overwrite("k", "old", map[string]string{guard.RecordKey: recordOf(t, "3").String()})
+			return put(t, s)
+		},
+		"an adoption": func(t *testing.T) error {
+			_, err := limitedGuard(justExpired(t)).Adopt(t.Context(), token(t, 6), "k", nil)
+			return err
+		},
+		"a scope fence": func(t *testing.T) error {
+			s := versionedAtNoon()
+			res, err := guard.New(s, nil).Claim(t.Context(), token(t, 5), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.Remove(res.Key)
+			_, err = guard.New(s, nil).Claim(t.Context(), token(t, 6), nil)
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := wantRefusal(t, write(t), guard.ErrFenceLost)
+				offered := slices.ContainsFunc(r.Cures, func(c guard.Cure) bool { return c.Kind == guard.CureAdoptOnWrite })
+				if offered || errors.Is(r, sentinel.ErrUnderMarker) {
+					t.Errorf("%v, with the cures %+v", r, r.Cures)
+				}
+			})
+		})
+	}
+}
+
+func TestAdoptCreatesAKeyWhoseVersionsAreAllUnfenced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := versionedAtNoon()
+		s.Overwrite("k", "plain", nil)
+		s.Remove("k")
+		if res := mustPut(t, limitedGuard(s), 1, "k", "new", withAdopt); res.Outcome != guard.Created {
+			t.Error(res.Outcome)
+		}
+	})
+}
+
+func TestDeleteOpensAKeyWhoseTombstoneHasExpired(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := versionedAtNoon()
+		deletes := func(n int64, o guard.DeleteOptions) {
+			if _, err := limitedGuard(s).Delete(t.Context(), token(t, n), "k", &o); err != nil {
+				t.Fatalf("token %d: %v", n, err)
+			}
+		}
+		deletes(5, guard.DeleteOptions{Absent: true})
+		s.Remove("k")
+		deletes(6, guard.DeleteOptions{Adopt: true})
+		time.Sleep(guard.H + time.Second)
+		mustPut(t, limitedGuard(s), 7, "k", "new", nil)
+	})
+}
+
+func TestRefusalOfAnExpiredKeyNamesTheHiddenRecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := wantRefusal(t, tryPut(t, limitedGuard(justExpired(t)), 6, "k", "old", withAdopt), guard.ErrRepeatableETag)
+		if r.Held == nil || r.Held.Number != 5 {
+			t.Errorf("it names the record %v", r.Held)
+		}
+	})
+}
+
+// A create has no time limit, so it also works where a policy denies those.
+func TestExpiredKeyIsCreatedWithoutATimeLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := justExpired(t)
+		time.Sleep(guard.H + time.Second)
+		mustPut(t, limitedGuard(s), 6, "k", "new", withAdopt)
+		if c := s.LastCondition(); c != guard.IfAbsent() {
+			t.Errorf("the condition is %+v", c)
+		}
+	})
+}
+
+// A crowdedStore refuses a HEAD while 100 others are in flight.
+type crowdedStore struct {
+	*mems3.Store
+	inFlight atomic.Int64
+}
+
+func (s *crowdedStore) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+	defer s.inFlight.Add(-1)
+	if s.inFlight.Add(1) > 100 {
+		return guard.Object{}, guard.ErrRejected
+	}
+	time.Sleep(time.Second)
+	return s.Store.Head(ctx, key, o)
+}
+
+func TestManyVersionsAreNotAllReadAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := justExpired(t)
+		for range 200 {
+			s.Overwrite("k", "plain", nil)
+		}
+		s.Remove("k")
+		wantRefusal(t, tryPut(t, limitedGuard(&crowdedStore{Store: s}), 4, "k", "new", withAdopt), guard.ErrStale)
+	})
+}
+
+// mustWaitFor checks that g may not yet bring back the bytes of the expired key k, and how long is left.
+func mustWaitFor(t *testing.T, g *guard.Guard, want time.Duration) *guard.Refusal {
+	t.Helper()
+	r := wantRefusal(t, tryPut(t, g, 9, "k", "old", withAdopt), guard.ErrRepeatableETag)
+	if left := time.Until(r.PossibleFrom); left != want {
+		t.Errorf("the wait is %s, want %s: %v", left, want, r)
+	}
+	return r
+}
+
+// wholeWait is the wait under a marker that has only just appeared. Dates have whole seconds.
+var wholeWait = guard.H + time.Second
+
+func TestExpiredKeyWaitsFromTheSecondOfItsMarker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := justExpired(t)
+		for range 3 {
+			time.Sleep(time.Second)
+			s.Remove("k")
+			mustWaitFor(t, limitedGuard(s), wholeWait)
+		}
+	})
+}
+
+// The version with the highest number is the same under both markers.
+func TestExpiredKeyWaitsAgainAfterAPlainWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := justExpired(t)
+		g := limitedGuard(s)
+		mustWaitFor(t, g, wholeWait)
+		time.Sleep(wholeWait)
+		s.Overwrite("k", "old", nil)
+		s.Remove("k")
+		mustWaitFor(t, g, wholeWait)
+	})
+}
+
+// The key expires a second time between the HEAD and a slow listing. The HEAD's date says nothing about that marker.
+func TestExpiredKeyGetsANewMarkerBeforeTheListing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := justExpired(t)
+		s.Before = func(op, _ string) error {
+			if op == "list" {
+				s.SwapBefore(nil)
+				time.Sleep(wholeWait)
+				s.Overwrite("k", "old", nil)
+				s.Remove("k")
+			}
+			return nil
+		}
+		g := limitedGuard(s)
+		mustWaitFor(t, g, wholeWait)
+		mustWaitFor(t, g, wholeWait)
+	})
+}
+
+// The Guard remembers a number that no version has. That version may have lain above the marker until just now.
+func TestExpiredKeyHasLostAVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := justExpired(t)
+		time.Sleep(2 * wholeWait)
+		g := guard.New(s, &guard.Options{
+			Memory:    &mapMemory{m: map[string]guard.Remembered{"k": {Record: recordOf(t, "7")}}},
+			Profile:   func(context.Context) (guard.Profile, error) { return guard.Profile{Pass: true, TimeLimited: true}, nil },
+			RootStore: mems3.New(),
+		})
+		mustWaitFor(t, g, wholeWait)
+	})
+}
+
+// An undatedLister is a store whose listings have no dates.
+type undatedLister struct{ *mems3.Store }
+
+func (s undatedLister) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
+	return func(yield func(guard.Listed, error) bool) {
+		for entry, err := range s.Store.List(ctx, o) {
+			entry.LastModified = time.Time{}
+			if !yield(entry, err) {
+				return
+			}
+		}
+	}
+}
+
+func TestExpiredKeyWithAnUndatedMarker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := justExpired(t)
+		time.Sleep(2 * wholeWait)
+		mustWaitFor(t, limitedGuard(undatedLister{s}), wholeWait)
+	})
+}
+
+func TestMarkerOnAWSMayAppearThreeDaysLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := justExpired(t)
+		time.Sleep(3 * 24 * time.Hour)
+		mustWaitFor(t, limitedGuardAt(s, "aws"), wholeWait)
+		time.Sleep(wholeWait)
+		mustPut(t, limitedGuardAt(s, "aws"), 9, "k", "old", withAdopt)
+	})
+}
+
+// The test's clock begins at midnight, so the wait counts from the Guard's first sight of the marker.
+func TestFailedListingDoesNotRestartTheWaitOfAnExpiredKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := mems3.New()
+		m.Bucket.Versioning = guard.VersioningOn
+		g := limitedGuard(m)
+		adopt := &guard.PutOptions{Adopt: true}
+		mustPut(t, g, 1, "k", "1", nil)
+		m.Remove("k")
+		wantRefusal(t, tryPut(t, g, 2, "k", "2", adopt), guard.ErrRepeatableETag)
+		time.Sleep(8 * time.Minute)
+		m.Before = once("list", 1, guard.ErrDenied)
+		wantRefusal(t, tryPut(t, g, 2, "k", "2", adopt), guard.ErrFenceLost)
+		mustPut(t, g, 2, "k", "2", adopt)
+	})
 }

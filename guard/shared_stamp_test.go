@@ -15,12 +15,6 @@ import (
 	"github.com/s3fence/s3fence/guard/internal/mems3"
 )
 
-// stamped returns a body with a new stamp, and the options that name the stamp.
-func stamped() (string, *guard.PutOptions) {
-	stamp := new(guard.Stamp)
-	return "OK " + stamp.String(), &guard.PutOptions{Stamp: stamp}
-}
-
 // putStamps writes key under each number from first to last, each time with a new stamp and a new process.
 func putStamps(t *testing.T, s guard.Store, key string, first, last int64) {
 	t.Helper()
@@ -44,11 +38,6 @@ func pausedWriter(t *testing.T, s guard.Store, n int64, key string) (wake func()
 		close(late.resume)
 		return <-done
 	}
-}
-
-func tryPut(t *testing.T, g *guard.Guard, n int64, key, body string, opts *guard.PutOptions) error {
-	_, err := g.Put(t.Context(), token(t, n), key, guard.Bytes([]byte(body)), opts)
-	return err
 }
 
 func TestStampedWritesNeverWait(t *testing.T) {
@@ -293,4 +282,145 @@ func TestCuresOfAWait(t *testing.T) {
 			t.Errorf("ETags under KMS are %q: got %v, want %v", kms, got, want)
 		}
 	}
+}
+
+// A job first sends its bytes to another store, whose clock is ahead. That date says nothing about the ledger here.
+func TestStampedBytesSentToAnotherStore(t *testing.T) {
+	cryptotest.SetGlobalRandom(t, 1) // with other stamps, two ETags may share their entry in the ledger
+	synctest.Test(t, func(t *testing.T) {
+		ahead := mems3.New()
+		ahead.Now = func() time.Time { return time.Now().Add(time.Minute) }
+		body, opts := stamped()
+		mustPut(t, limitedGuard(ahead), 1, "mirror", body, opts)
+
+		s := mems3.New()
+		job := limitedGuard(s)
+		mustPut(t, job, 1, "k", body, opts)
+		wake := pausedWriter(t, s, 2, "k")
+		putStamps(t, s, "k", 3, 3)
+		mustPut(t, job, 4, "k", body, opts)
+		wantRefusal(t, wake(), guard.ErrStale)
+	})
+}
+
+// Two stores have the same bucket, and one write goes to both. It is not one write's attempts.
+func TestStampedWriteToTwoStoresWithOneURL(t *testing.T) {
+	cryptotest.SetGlobalRandom(t, 1) // with other stamps, two ETags may share their entry in the ledger
+	synctest.Test(t, func(t *testing.T) {
+		body, opts := stamped()
+		opts.WriteID = guard.WriteID{1}
+		mustPut(t, limitedGuard(mems3.New()), 4, "k", body, opts)
+
+		s := mems3.New()
+		mustPut(t, limitedGuard(s), 1, "k", body, nil) // a copier
+		wake := pausedWriter(t, s, 2, "k")
+		putStamps(t, s, "k", 3, 3)
+		mustPut(t, limitedGuard(s), 4, "k", body, opts)
+		wantRefusal(t, wake(), guard.ErrStale)
+	})
+}
+
+// An exclusive scope needs no stamp, but others can read what is written there.
+func TestStampedBytesSentToAnExclusiveScope(t *testing.T) {
+	cryptotest.SetGlobalRandom(t, 1) // with other stamps, two ETags may share their entry in the ledger
+	inEstate(t, func(e *estate) {
+		body, opts := stamped()
+		_, err := e.guard(nil).Put(e.Context(), e.token(1), "out/k", guard.Bytes([]byte(body)), opts)
+		e.is(err, nil)
+
+		s := mems3.New()
+		mustPut(e.T, limitedGuard(s), 1, "k", body, nil) // a copier
+		wake := pausedWriter(e.T, s, 2, "k")
+		putStamps(e.T, s, "k", 3, 3)
+		mustPut(e.T, limitedGuard(s), 4, "k", body, opts)
+		wantRefusal(e.T, wake(), guard.ErrStale)
+	})
+}
+
+// A job sends its stamped bytes to a new key, and then to one that may have had any bytes a moment ago.
+// The second write passes only if the job can tell that no copy of its bytes was among those.
+func TestStampedBytesOverAnUnknownHistory(t *testing.T) {
+	adopt := func(t *testing.T, g *guard.Guard, n int64) {
+		body, opts := stamped()
+		opts.Adopt = true
+		mustPut(t, g, n, "latest", body, opts)
+	}
+	for name, tt := range map[string]struct {
+		byJob, byAnother bool // who has replaced the object, in this order
+		pause            time.Duration
+		want             error
+	}{
+		"the object is not fenced":         {want: guard.ErrRepeatableETag},
+		"the job wrote the object":         {byJob: true},
+		"another process wrote it":         {byAnother: true, want: guard.ErrRepeatableETag},
+		"another process wrote it since":   {byJob: true, byAnother: true, want: guard.ErrRepeatableETag},
+		"another process wrote it earlier": {byAnother: true, pause: time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cryptotest.SetGlobalRandom(t, 1) // with other stamps, two ETags may share their entry in the ledger
+			synctest.Test(t, func(t *testing.T) {
+				s := mems3.New()
+				job := limitedGuard(s)
+				uploadUnguarded(t, s, "latest")
+				if tt.byJob {
+					adopt(t, job, 1)
+				}
+				if tt.byAnother {
+					adopt(t, limitedGuard(s), 2)
+				}
+				time.Sleep(tt.pause)
+				body, opts := stamped()
+				mustPut(t, job, 3, "history/3", body, &guard.PutOptions{Stamp: opts.Stamp, ExpectAbsent: true})
+				opts.Adopt = true
+				if err := tryPut(t, job, 3, "latest", body, opts); !errors.Is(err, tt.want) {
+					t.Errorf("got %v, want %v", err, tt.want)
+				}
+			})
+		})
+	}
+}
+
+// A copy of stamped bytes can bring their ETag back, so a strict write does not rely on the stamp.
+func TestStampDoesNotSatisfyStrictETag(t *testing.T) {
+	g := limitedGuard(mems3.New())
+	mustPut(t, g, 1, "k", "a", nil)
+	body, opts := stamped()
+	opts.StrictETag = true
+	wantRefusal(t, tryPut(t, g, 2, "k", body, opts), guard.ErrRepeatableETag)
+}
+
+// Where ETags repeat under KMS, the guard can't compute them. Stamped bytes pass, because theirs is new anyway.
+func TestStampWhereKMSRepeatsETags(t *testing.T) {
+	s := mems3.New()
+	s.MD5UnderKMS = true
+	p := guard.Profile{Pass: true, TimeLimited: true, ETagKinds: map[string]guard.ETagKind{"aws:kms": guard.ETagRepeatable}}
+	g := guard.New(s, &guard.Options{Profile: func(context.Context) (guard.Profile, error) { return p, nil }})
+	mustPut(t, g, 1, "k", "a", kms)
+	wantRefusal(t, tryPut(t, g, 2, "k", "b", kms), guard.ErrRepeatableETag)
+	body, opts := stamped()
+	opts.SSE = kms.SSE
+	mustPut(t, g, 2, "k", body, opts)
+	if s.Body("k") != body || last(s).Limit().IsZero() {
+		t.Errorf("wrote %q, with the limit %v", s.Body("k"), last(s).Limit())
+	}
+}
+
+// A ledger is half full. Only a write of the kind that a full ledger would hold up is warned.
+func TestNearWaitSparesStampsAndDeletes(t *testing.T) {
+	cryptotest.SetGlobalRandom(t, 1) // with other stamps, two ETags may share their entry in the ledger
+	synctest.Test(t, func(t *testing.T) {
+		s := mems3.New()
+		putStamps(t, s, "k", 1, 120)
+		g := limitedGuard(s)
+		if res := mustPut(t, g, 121, "k", "plain", nil); res.NearWait == "" {
+			t.Error("a write without a stamp was not warned")
+		}
+		body, opts := stamped()
+		if res := mustPut(t, g, 122, "k", body, opts); res.NearWait != "" {
+			t.Errorf("a stamped write: %q", res.NearWait)
+		}
+		if res, err := g.Delete(t.Context(), token(t, 123), "k", nil); err != nil || res.NearWait != "" {
+			t.Errorf("a delete: %q, %v", res.NearWait, err)
+		}
+	})
 }

@@ -18,15 +18,6 @@ type configuredStore struct {
 
 func (s *configuredStore) Settings(context.Context) (Settings, error) { return s.bucket, s.next() }
 
-// sharedOn is a write of the byte x to a shared scope that nobody has claimed, on a store with profile p.
-func sharedOn(s Store, p *Profile) *sharedWrite {
-	w := begun(s, &Options{FenceMaxAge: time.Hour})
-	w.body = Bytes([]byte("x"))
-	w.g.profile.known.Store(p)
-	w.g.scopeFences.note("s", time.Now(), nil)
-	return w.protocol.(*sharedWrite)
-}
-
 // heldBy is an observation of an object that this number of w's counter wrote an hour ago.
 func (w *sharedWrite) heldBy(number int64) observation {
 	r, now := w.res.Record, time.Unix(1e9, 0)
@@ -220,23 +211,5 @@ func TestSharedWarnings(t *testing.T) {
 	w, log = writeOfX(writeSpec{}, PutOptions{SSE: "aws:kms", AcceptRepeatableETag: true})
 	if w.done(t.Context(), replaced, observation{}, PutResult{ETag: "9dd4e461268c8034f5c8564e155c67a6"}); strings.Count(log.String(), "\n") != 1 {
 		t.Errorf("logged %q", log)
-	}
-}
-
-// A completingStore answers completions with its errors in turn.
-type completingStore struct{ answeringStore }
-
-func (s *completingStore) CompleteUpload(context.Context, Upload, CompleteRequest) (PutResult, error) {
-	return PutResult{}, s.next()
-}
-
-// An upload is stuck from the second conflict until it is gone. Lost responses say nothing against it.
-func TestMultipartStuck(t *testing.T) {
-	s := &completingStore{answeringStore{errs: []error{errDown, errDown, ErrConflict, ErrConflict, ErrNoUpload}}}
-	w, m := begun(s, nil), &multipart{up: &Upload{}}
-	for i, want := range []bool{false, false, false, true, false} {
-		if _, err := m.complete(t.Context(), w, verdict{action: create}); m.stuck() != want {
-			t.Errorf("completion %d: %v; want stuck %t", i+1, err, want)
-		}
 	}
 }

@@ -1,6 +1,8 @@
 package guard
 
 import (
+	"encoding/base64"
+	"errors"
 	"strings"
 	"testing"
 )
@@ -52,24 +54,36 @@ func TestFieldsAreChecked(t *testing.T) {
 	}
 }
 
-func TestSameCounter(t *testing.T) {
-	r := Record{Issuer: IssuerID{1}, Scope: "a", Number: 1}
-	for _, tt := range []struct {
-		o    Record
-		want bool
-	}{
-		{Record{Issuer: IssuerID{1}, Scope: "a", Number: 2}, true},
-		{Record{Issuer: IssuerID{2}, Scope: "a", Number: 1}, false},
-		{Record{Issuer: IssuerID{1}, Scope: "b", Number: 1}, false},
-	} {
-		if got := r.sameCounter(tt.o); got != tt.want {
-			t.Errorf("%+v and %+v: %v", r, tt.o, got)
-		}
-	}
-}
-
 func TestEmptyTextIsAMissingToken(t *testing.T) {
 	if got, err := ParseToken(""); ReasonOf(err) != ErrMissingToken || !got.IsZero() {
 		t.Errorf("%+v, %v", got, err)
+	}
+}
+
+func TestTokenHome(t *testing.T) {
+	shared := Token{issuer: IssuerID{1}, scope: "s", number: 7}
+	text := func(home string) string {
+		return withCheck("x1:0100000000000000:s:00000000000000000007:" + home + ":")
+	}
+	longest := "s3://b/" + strings.Repeat("p", 2040) + "/"
+	for home, valid := range map[string]bool{
+		"s3://b/": true, longest: true, longest + "/": false, "s3://b": false, "s3://bb": false, "s3:///": false, "s3:///b/": false, "s3://": false, "b/": false,
+	} {
+		tok, err := shared.Exclusive(home)
+		parsed, perr := ParseToken(text(base64.RawURLEncoding.EncodeToString([]byte(home))))
+		if (err == nil) != valid || (perr == nil) != valid || valid && (parsed != tok || tok.Home() != home) {
+			t.Errorf("%.20q: %v, %v", home, err, perr)
+		}
+	}
+	for _, home := range []string{"czM6Ly9iLx", "czM6Ly9iLw==", "!"} { // the first two are near s3://b/
+		if _, err := ParseToken(text(home)); !errors.Is(err, ErrMalformedToken) {
+			t.Errorf("%s: %v", home, err)
+		}
+	}
+	if tok, err := shared.Exclusive(""); err != nil || tok != shared {
+		t.Error(tok, err)
+	}
+	if r := shared.record(); r != (Record{Issuer: IssuerID{1}, Scope: "s", Number: 7, Sequence: 1, State: Live}) {
+		t.Error(r)
 	}
 }

@@ -14,20 +14,6 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-var (
-	testIssuer  = guard.IssuerID{0x8c, 0x1d, 0x0f, 0x2a, 0xb6, 0x4e, 0x97, 0xd3}
-	testWriteID = guard.WriteID{15: 7}
-)
-
-func token(t testing.TB, n int64) guard.Token {
-	t.Helper()
-	tok, err := guard.NewToken(testIssuer, "nightly/report", n)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return tok
-}
-
 // The vectors of docs/internals/protocol.md. Other languages are written against them.
 func TestTextVectors(t *testing.T) {
 	const (

@@ -244,3 +244,26 @@ func TestObservationForgetsOnlyWhatItRemembers(t *testing.T) {
 		t.Errorf("remembered %v, %v", memory.m, err)
 	}
 }
+
+// TestObjectHidden: a 404 for an existing object makes the guard create it, and If-None-Match
+// fails. So a stale write is still refused, and one that wins replaces what it has seen by
+// then.
+func TestObjectHidden(t *testing.T) {
+	for _, c := range []struct {
+		number int64
+		want   error
+		body   string
+	}{{4, guard.ErrStale, "held"}, {6, nil, "new"}} {
+		s := mems3.New()
+		mustPut(t, newGuard(s), 5, "k", "held", kms)
+		n := 1
+		s.Before = hidden("head", &n)
+		res, err := newGuard(s).Put(t.Context(), token(t, c.number), "k", guard.Bytes([]byte("new")), kms)
+		if c.want == nil && (err != nil || res.Outcome != guard.Replaced) || c.want != nil && !errors.Is(err, c.want) {
+			t.Errorf("token %d: %+v, %v", c.number, res, err)
+		}
+		if got := s.Body("k"); got != c.body || n != 0 {
+			t.Errorf("token %d: the object holds %q; hidden %d more times", c.number, got, n)
+		}
+	}
+}

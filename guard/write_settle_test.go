@@ -1,9 +1,9 @@
 package guard
 
 import (
+	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -174,21 +174,6 @@ func TestNothingToDo(t *testing.T) {
 	}
 }
 
-// writeOfX is a write of the byte x with number 5, by a Guard whose log has only messages.
-func writeOfX(k writeSpec, opts PutOptions) (*write, *strings.Builder) {
-	log := new(strings.Builder)
-	w := begun(&answeringStore{}, &Options{Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{
-		ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
-			if a.Key != slog.MessageKey {
-				return slog.Attr{}
-			}
-			return a
-		},
-	}))})
-	w.spec, w.body, w.opts = k, Bytes([]byte("x")), opts
-	return w, log
-}
-
 // left summarises w's effects in one line.
 func left(w *write, log *strings.Builder) string {
 	r := w.res
@@ -212,4 +197,42 @@ func left(w *write, log *strings.Builder) string {
 		s += " " + strings.TrimSpace(log.String())
 	}
 	return s
+}
+
+// In an exclusive scope a key can lose its sequence, so an object does not show that a lost
+// write was never applied.
+func TestSettleExclusive(t *testing.T) {
+	w := New(&answeringStore{}, nil).newWrite(Token{home: "s3://b/"}, "k", writeSpec{}, Body{}, PutOptions{})
+	w.unanswered = errDown
+	if err := w.settle(&Refusal{Reason: ErrExists}); ReasonOf(err) != ErrOutcomeUnknown {
+		t.Error(err)
+	}
+}
+
+// A write may promise a date after which it can't land only while its last unanswered request
+// had a time limit.
+func TestEngineDeadAt(t *testing.T) {
+	date := time.Unix(1e9, 0)
+	limited := observation{exists: true, etag: "b", date: date}
+	unique := observation{exists: true, etag: "a", date: date, uniqueETag: true}
+	ended, end := context.WithCancel(t.Context())
+	end()
+	for name, tt := range map[string]struct {
+		unanswered []observation
+		want       time.Time
+	}{
+		"limited":              {[]observation{limited}, date.Add(standardBounds.requestLifetime())},
+		"a unique ETag":        {[]observation{unique}, time.Time{}},
+		"limited, then unique": {[]observation{limited, unique}, time.Time{}},
+		"unique, then absent":  {[]observation{unique, {date: date}}, time.Time{}},
+	} {
+		w := begun(&stubStore{}, nil)
+		w.g.profile.known.Store(&Profile{TimeLimited: true})
+		for _, seen := range tt.unanswered {
+			_, _ = w.afterFailure(ended, seen, errDown)
+		}
+		if !w.unansweredDeadAt.Equal(tt.want) {
+			t.Errorf("%s: dead at %v, want %v", name, w.unansweredDeadAt, tt.want)
+		}
+	}
 }

@@ -3,7 +3,9 @@ package issuer
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -136,4 +138,100 @@ func TestTimeToLiveAfterALostResponse(t *testing.T) {
 			t.Errorf("%v: %d updates, %v", ttlErr, len(f.ttl.updates), err)
 		}
 	}
+}
+
+// The time to live of an empty table may be somebody else's to set, unless this call made the table.
+func TestInitDynamoDBWithoutTimeToLive(t *testing.T) {
+	for _, tt := range []struct {
+		created bool
+		code    string
+		fails   bool
+	}{
+		{true, "AccessDeniedException", true},
+		{false, "AccessDeniedException", false},
+		{false, "ValidationException", false},
+		{false, "InternalServerError", true},
+	} {
+		f := &made{fakeTable: newFakeTable(), ttl: fakeTTL{updateErr: &smithy.GenericAPIError{Code: tt.code}}}
+		if f.table.TableStatus = types.TableStatusActive; !tt.created {
+			f.err = &types.ResourceInUseException{}
+		}
+		if _, created, err := InitDynamoDB(t.Context(), f, "fences"); created != tt.created || (err != nil) != tt.fails {
+			t.Errorf("%+v: created %t, %v", tt, created, err)
+		}
+	}
+}
+
+// A new counter is bound to the table as it is now, however recently that was described.
+func TestCreateScopeDescribesTheTable(t *testing.T) {
+	a := &answers{described: &newFakeTable().table}
+	d, err := OpenDynamoDB(t.Context(), a, "fences")
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.err = errors.New("denied")
+	if _, created, err := d.CreateScope(t.Context(), "nightly"); created || !errors.Is(err, a.err) {
+		t.Errorf("created %t, %v", created, err)
+	}
+}
+
+// A replacedTable is missing for one update. Then it is back, restored and reconciled.
+type replacedTable struct{ *fakeTable }
+
+func (r replacedTable) UpdateItem(ctx context.Context, in *dynamodb.UpdateItemInput, _ ...func(*dynamodb.Options)) (*dynamodb.UpdateItemOutput, error) {
+	if *r.table.TableId == "table-2" {
+		return r.fakeTable.UpdateItem(ctx, in)
+	}
+	r.table.TableId, r.item["table_id"] = aws.String("table-2"), str("table-2")
+	return nil, &types.ResourceNotFoundException{}
+}
+
+func TestMissingTableIsDescribedAgain(t *testing.T) {
+	d, err := OpenDynamoDB(t.Context(), replacedTable{newFakeTable()}, "fences")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if tok, err := d.Issue(t.Context(), "nightly"); err != nil || tok.Number() != 48 {
+		t.Errorf("%v, %v", tok, err)
+	}
+}
+
+func TestCuresInAnotherReplica(t *testing.T) {
+	f := newFakeTable()
+	f.table.Replicas = []types.ReplicaDescription{{RegionName: aws.String("us-east-2")}}
+	f.table.MultiRegionConsistency, f.table.TableId = types.MultiRegionConsistencyStrong, aws.String("table-2")
+	_, err := open(t, f).Issue(t.Context(), "nightly")
+	if e, ok := errors.AsType[*Error](err); !ok || !slices.Equal(e.Cures, []guard.Cure{{Kind: guard.CureEndpoint}, raise("nightly")}) {
+		t.Error(told(err))
+	}
+}
+
+// A heartbeat takes no number, so it does not depend on DescribeTable.
+func TestHeartbeatDescribesNoTable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := &answers{described: &newFakeTable().table}
+		d, err := OpenDynamoDB(t.Context(), a, "fences")
+		if err != nil {
+			t.Fatal(err)
+		}
+		a.err = errors.New("throttled")
+		time.Sleep(time.Hour)
+		tok, _ := guard.NewToken(guard.IssuerID{1}, "nightly", 47)
+		if _, err := d.SwapLease(t.Context(), "nightly", guard.WriteID{1}, LeaseRecord{Token: tok}, guard.Record{}); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// Each replica of a global table has a TableId of its own.
+func TestCounterOfAnotherReplica(t *testing.T) {
+	f := newFakeTable()
+	f.table.Replicas = []types.ReplicaDescription{{RegionName: aws.String("us-east-2")}}
+	f.table.MultiRegionConsistency = types.MultiRegionConsistencyStrong
+	if tok, err := open(t, f).Issue(t.Context(), "s"); err != nil || tok.Number() != 48 {
+		t.Errorf("in the counter's own Region: %s, %v", tok, err)
+	}
+	f.table.TableId = aws.String("table-2")
+	_, err := open(t, f).Issue(t.Context(), "s")
+	wantRefused(t, err, "a replica of a global table: a counter issues numbers in one Region only")
 }

@@ -130,24 +130,6 @@ func TestEventRecordRefused(t *testing.T) {
 	}
 }
 
-// fakeTTL is a client that can set a table's time to live.
-type fakeTTL struct {
-	DynamoDBAPI
-	now         types.TimeToLiveDescription
-	describeErr error
-	updateErr   error
-	updates     []*dynamodb.UpdateTimeToLiveInput
-}
-
-func (f *fakeTTL) DescribeTimeToLive(context.Context, *dynamodb.DescribeTimeToLiveInput, ...func(*dynamodb.Options)) (*dynamodb.DescribeTimeToLiveOutput, error) {
-	return &dynamodb.DescribeTimeToLiveOutput{TimeToLiveDescription: &f.now}, f.describeErr
-}
-
-func (f *fakeTTL) UpdateTimeToLive(_ context.Context, in *dynamodb.UpdateTimeToLiveInput, _ ...func(*dynamodb.Options)) (*dynamodb.UpdateTimeToLiveOutput, error) {
-	f.updates = append(f.updates, in)
-	return &dynamodb.UpdateTimeToLiveOutput{}, f.updateErr
-}
-
 func TestEnableTTL(t *testing.T) {
 	unknown := &smithy.GenericAPIError{Code: "UnknownOperationException"}
 	denied := &smithy.GenericAPIError{Code: "AccessDeniedException", Message: "not you"}

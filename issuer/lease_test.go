@@ -4,112 +4,15 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
 )
-
-// memLeases keeps the lease of one scope in memory. Its clock, like every
-// other here, is synctest's.
-type memLeases struct {
-	mu     sync.Mutex
-	rec    LeaseRecord
-	number int64
-	swaps  []LeaseRecord // the applied swaps
-	claims []guard.Record
-	reads  int
-	// before and after are called around each swap, with the number of earlier swaps. An error
-	// from before prevents the swap. An error from after simulates a lost response.
-	before, after func(ctx context.Context, n int) error
-	readErr       func(n int) error
-	n             int
-}
-
-func (m *memLeases) Lease(ctx context.Context, _ string) (LeaseRecord, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.reads++
-	if m.readErr != nil {
-		if err := m.readErr(m.reads - 1); err != nil {
-			return LeaseRecord{}, err
-		}
-	}
-	return m.rec, ctx.Err()
-}
-
-func (m *memLeases) SwapLease(ctx context.Context, scope string, over guard.WriteID, next LeaseRecord, claim guard.Record) (LeaseRecord, error) {
-	m.mu.Lock()
-	n, before, after := m.n, m.before, m.after
-	m.n++
-	m.mu.Unlock()
-	if before != nil {
-		if err := before(ctx, n); err != nil {
-			return LeaseRecord{}, err
-		}
-	}
-	m.mu.Lock()
-	if next.Token.IsZero() {
-		m.claims = append(m.claims, claim)
-	} else if claim != (guard.Record{}) {
-		panic("a claim where no number is taken")
-	}
-	if m.rec.Version == over {
-		if next.Token.IsZero() {
-			m.number++
-			next.Token, _ = guard.NewToken(guard.IssuerID{1}, scope, m.number)
-		}
-		m.rec = next
-		m.swaps = append(m.swaps, next)
-	}
-	standing := m.rec
-	m.mu.Unlock()
-	if after != nil {
-		if err := after(ctx, n); err != nil {
-			return LeaseRecord{}, err
-		}
-	}
-	return standing, ctx.Err()
-}
-
-// heal stops interfering with swaps.
-func (m *memLeases) heal() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.before, m.after = nil, nil
-}
-
-func (m *memLeases) record() LeaseRecord {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.rec
-}
-
-const ttl = 30 * time.Second
-
-func mustAcquire(t *testing.T, m *memLeases, o LeaseOptions) *Lease {
-	t.Helper()
-	if o.Owner == "" {
-		o.Owner = "one"
-	}
-	o.TTL = ttl
-	l, err := Acquire(t.Context(), m, "s", o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
-}
-
-func mustRelease(t *testing.T, l *Lease) {
-	t.Helper()
-	if err := l.Release(t.Context()); err != nil {
-		t.Error(err)
-	}
-}
 
 // wantLost waits for the loss, and checks when it comes.
 func wantLost(t *testing.T, l *Lease, since time.Time, after time.Duration, says string) {
@@ -690,5 +593,116 @@ func TestLeaseJSON(t *testing.T) {
 		if err := json.Unmarshal([]byte(bad), &got); err == nil {
 			t.Errorf("%s: %s was read as %+v", name, bad, got)
 		}
+	}
+}
+
+// Two hosts start one job together, and it ends before its first heartbeat.
+func TestLeaseReleaseShowsLife(t *testing.T) {
+	for name, tt := range map[string]struct {
+		wait  time.Duration
+		taken bool
+	}{
+		"not waiting":             {0, false},
+		"waiting too briefly":     {time.Second, false},
+		"waiting just enough":     {5*time.Second + time.Millisecond, true},
+		"waiting for much longer": {time.Hour, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := &memLeases{}
+				one := mustAcquire(t, m, LeaseOptions{})
+				time.AfterFunc(5*time.Second, func() { mustRelease(t, one) })
+				two, err := Acquire(t.Context(), m, "s", LeaseOptions{Owner: "two", Wait: tt.wait})
+				if err == nil {
+					mustRelease(t, two)
+				}
+				if tt.taken != (err == nil) || !tt.taken && (!errors.Is(err, ErrLeaseHeld) || m.number != 1 || !strings.Contains(err.Error(), "held by one with token 1")) {
+					t.Errorf("got %v, and %d numbers were taken", err, m.number)
+				}
+			})
+		})
+	}
+	t.Run("between the reading and the swap", func(t *testing.T) {
+		m := &memLeases{}
+		m.before = func(_ context.Context, n int) error {
+			if n == 0 {
+				mustRelease(t, mustAcquire(t, m, LeaseOptions{}))
+			}
+			return nil
+		}
+		if _, err := Acquire(t.Context(), m, "s", LeaseOptions{Owner: "two"}); !errors.Is(err, ErrLeaseHeld) || m.number != 1 {
+			t.Errorf("got %v, and %d numbers were taken", err, m.number)
+		}
+	})
+}
+
+// obedient sends nothing once its context has ended.
+func obedient(ctx context.Context, _ int) error { return ctx.Err() }
+
+func TestLeaseReleaseAfterItsContext(t *testing.T) {
+	late, cancel := context.WithDeadline(t.Context(), time.Time{})
+	defer cancel()
+	for name, with := range map[string]func(*Lease) context.Context{
+		"its own":           (*Lease).Context,
+		"past its deadline": func(*Lease) context.Context { return late },
+	} {
+		m := &memLeases{before: obedient}
+		l := mustAcquire(t, m, LeaseOptions{})
+		if err := l.Release(with(l)); err != nil || !m.record().Released {
+			t.Errorf("%s: %v, %+v", name, err, m.record())
+		}
+	}
+}
+
+func TestLeaseFirstReadFails(t *testing.T) {
+	denied := fmt.Errorf("read: %w", guard.ErrDenied)
+	for name, tt := range map[string]struct {
+		wait  time.Duration
+		fails error
+		want  error
+	}{
+		"waiting":       {time.Hour, errLost, nil},
+		"not waiting":   {0, errLost, errLost},
+		"no permission": {time.Hour, denied, denied},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				back := time.Now().Add(10 * time.Minute)
+				m := &memLeases{readErr: func(int) error {
+					if time.Now().Before(back) {
+						return tt.fails
+					}
+					return nil
+				}}
+				l, err := Acquire(t.Context(), m, "s", LeaseOptions{Owner: "one", Wait: tt.wait})
+				if err == nil {
+					mustRelease(t, l)
+				}
+				if !errors.Is(err, tt.want) || m.reads > 700 {
+					t.Errorf("got %v after %d readings, want %v", err, m.reads, tt.want)
+				}
+			})
+		})
+	}
+}
+
+// A holder that wakes after its TTL names the owner that has taken over, and is not told to start again.
+func TestLeaseWakes(t *testing.T) {
+	for _, taken := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			m := &memLeases{}
+			one := mustAcquire(t, m, LeaseOptions{})
+			says, cure := "no heartbeat was accepted", guard.CureNewLease
+			if taken {
+				mustRelease(t, mustAcquire(t, m, LeaseOptions{Owner: "two", TakeOver: one.Token()}))
+				says, cure = "taken over by two with token 2", guard.CureStop
+			}
+			one.expire(time.Now().Add(-time.Minute), nil)
+			e, _ := errors.AsType[*LeaseError](context.Cause(one.Context()))
+			if e == nil || !strings.Contains(e.Error(), says) || len(e.Cures) != 1 || e.Cures[0].Kind != cure {
+				t.Errorf("got %#v, want %q and %s", e, says, cure)
+			}
+			mustRelease(t, one)
+		})
 	}
 }

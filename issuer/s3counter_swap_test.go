@@ -1,7 +1,6 @@
 package issuer
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,104 +15,6 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 )
-
-// A scriptedStore is a fakeStore that records each request, and answers the first ones with the
-// errors of its script. nil lets a request through.
-type scriptedStore struct {
-	*fakeStore
-	script []error
-	asked  []string
-	bodies []*countedBody
-	broken error // returned when a body is read
-}
-
-type countedBody struct {
-	io.Reader
-	closed bool
-}
-
-func (b *countedBody) Close() error { b.closed = true; return nil }
-
-func (s *scriptedStore) next(format string, a ...any) (err error) {
-	s.asked = append(s.asked, fmt.Sprintf(format, a...))
-	if len(s.script) > 0 {
-		err, s.script = s.script[0], s.script[1:]
-	}
-	return err
-}
-
-func (s *scriptedStore) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
-	if err := s.next("GET"); err != nil {
-		return guard.Object{}, nil, err
-	}
-	obj, body, err := s.fakeStore.Get(ctx, key, o)
-	if err != nil {
-		return obj, nil, err
-	}
-	obj.VersionID = "v" + obj.ETag
-	b := &countedBody{Reader: body}
-	if s.broken != nil {
-		b.Reader, s.broken = io.MultiReader(io.LimitReader(body, 9), brokenReader{s.broken}), nil
-	}
-	s.bodies = append(s.bodies, b)
-	return obj, b, nil
-}
-
-type brokenReader struct{ err error }
-
-func (r brokenReader) Read([]byte) (int, error) { return 0, r.err }
-
-func (s *scriptedStore) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
-	if err := s.next("HEAD"); err != nil {
-		return guard.Object{}, err
-	}
-	return s.fakeStore.Head(ctx, key, o)
-}
-
-// Put records the condition, the number and the nonce's first byte.
-func (s *scriptedStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
-	var st counterState
-	if err := json.NewDecoder(io.NewSectionReader(req.Body.Reader(), 0, req.Body.Size())).Decode(&st); err != nil {
-		return guard.PutResult{}, err
-	}
-	if err := s.next("PUT %s: %d %.2s", cmp.Or(req.Condition.ETag(), "new"), st.Number, st.Nonce); err != nil {
-		return guard.PutResult{}, err
-	}
-	res, err := s.fakeStore.Put(ctx, key, req)
-	if res.ETag != "" {
-		res.VersionID = "v" + res.ETag
-	}
-	return res, err
-}
-
-// ones yields 01 01..., then 02 02..., so that each id is different.
-type ones struct{ n byte }
-
-func (o *ones) Read(p []byte) (int, error) {
-	o.n++
-	for i := range p {
-		p[i] = o.n
-	}
-	return len(p), nil
-}
-
-// newScripted returns a store with a counter at 7 under the ETag 1, and an issuer that never
-// saw it and records its waits.
-func newScripted() (*scriptedStore, *S3) {
-	f := &scriptedStore{fakeStore: &fakeStore{etag: 1, body: []byte(
-		`{"s3fence_counter":1,"scope":"nightly","issuer":"00000000deadbeef","number":7,"url":"s3://fake/team/.s3fence/counters/nightly.json","nonce":"ff"}`)}}
-	return f, scripted(f)
-}
-
-func scripted(f *scriptedStore) *S3 {
-	s := NewS3(f, "team")
-	s.rand = &ones{}
-	s.backoff = func(n int) time.Duration {
-		f.asked = append(f.asked, fmt.Sprint("wait ", n))
-		return 0
-	}
-	return s
-}
 
 func issueText(ctx context.Context, s *S3) string {
 	tok, err := s.Issue(ctx, "nightly")

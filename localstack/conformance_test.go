@@ -62,3 +62,11 @@ func TestIssuerConformance(t *testing.T) {
 		Callers:   16, Each: 50, // each is on disk before it is returned
 	})
 }
+
+func TestEventConformance(t *testing.T) {
+	dir := t.TempDir()
+	issuertest.RunEvents(t, issuertest.Harness{
+		Open:      func(t *testing.T) issuertest.Issuer { return openLocal(t, dir, nil) },
+		MadeOnUse: true,
+	})
+}

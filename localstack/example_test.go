@@ -2,6 +2,7 @@ package localstack_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -49,4 +50,47 @@ func Example() {
 	// token 1 of nightly/report
 	// put s3://reports/today: precondition failed: the object exists
 	// all is well <nil>
+}
+
+// With MD5 ETags, as on S3, a test is subject to the restrictions that shared scopes place on ETags
+// that can recur.
+func ExampleOptions() {
+	dir, _ := os.MkdirTemp("", "s3fence-example-*")
+	defer os.RemoveAll(dir)
+	local, err := localstack.Open(dir, &localstack.Options{MD5ETags: true})
+	if err != nil {
+		panic(err)
+	}
+	defer local.Close()
+
+	ctx := context.Background()
+	g := guard.New(local.Store("bucket"), nil)
+	for range 2 {
+		tok, _ := local.Issue(ctx, "report")
+		_, err := g.Put(ctx, tok, "_SUCCESS", guard.Bytes(nil), nil)
+		fmt.Println("refused:", errors.Is(err, guard.ErrRepeatableETag))
+	}
+	// Output:
+	// refused: false
+	// refused: true
+}
+
+// Each delivery of an event gets the same token.
+func ExampleLocal_IssueFor() {
+	dir, _ := os.MkdirTemp("", "s3fence-example-*")
+	defer os.RemoveAll(dir)
+	local, err := localstack.Open(dir, nil)
+	if err != nil {
+		panic(err)
+	}
+	defer local.Close()
+
+	for _, event := range []string{"monday", "tuesday", "monday"} {
+		tok, err := local.IssueFor(context.Background(), "report", event)
+		fmt.Println(event, tok.Number(), err)
+	}
+	// Output:
+	// monday 1 <nil>
+	// tuesday 2 <nil>
+	// monday 1 <nil>
 }

@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
@@ -22,14 +21,6 @@ import (
 func putWithin(ctx context.Context, s guard.Store) error {
 	_, err := s.Put(ctx, "k", guard.PutRequest{Condition: guard.IfAbsent().Within(longAgo), Body: guard.Bytes([]byte("body"))})
 	return err
-}
-
-// scriptedClient returns an SDK client with the user's own middleware.
-func scriptedClient(store *scripted, own ...func(*middleware.Stack) error) *s3.Client {
-	return s3.New(s3.Options{
-		Region: "us-east-1", BaseEndpoint: aws.String(secureURL), UsePathStyle: true, HTTPClient: &http.Client{Transport: store},
-		Credentials: credentials.NewStaticCredentialsProvider("AKIATEST", secret, ""), APIOptions: own,
-	})
 }
 
 // lastStep is middleware that sees the request just before it is sent, and may stop it.

@@ -4,22 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/s3store"
 )
-
-// xmlError answers as a store does: with an error body, unless the request is a HEAD.
-func xmlError(w http.ResponseWriter, r *http.Request, status int, code, message string) {
-	w.WriteHeader(status)
-	if code != "" && r.Method != http.MethodHead {
-		fmt.Fprintf(w, "<Error><Code>%s</Code><Message>%s</Message></Error>", code, message)
-	}
-}
 
 const (
 	notListed = `User: arn:aws:iam::123456789012:user/u is not authorized to perform: s3:ListBucket on resource: "arn:aws:s3:::bucket" because no identity-based policy allows the s3:ListBucket action`
@@ -98,30 +92,6 @@ func TestHeadNamesItsCause(t *testing.T) {
 				}
 			})
 		}
-	}
-}
-
-// cures checks that one of the cures contains want, or that there are none if want is empty.
-func cures(t *testing.T, err error, want string) {
-	t.Helper()
-	c, ok := errors.AsType[*s3store.Cause](err)
-	if !ok {
-		if want != "" {
-			t.Errorf("no cause in %v", err)
-		}
-		return
-	}
-	helps := slices.Clone(c.Advice)
-	for _, cure := range c.Cures {
-		helps = append(helps, cure.String())
-	}
-	switch all := strings.Join(helps, "\n"); {
-	case want == "" && all != "":
-		t.Errorf("cures %q of an unknown cause", helps)
-	case !strings.Contains(all, want):
-		t.Errorf("cures %q, want one with %q", helps, want)
-	case strings.ContainsAny(all+c.What, "{}"):
-		t.Errorf("a text was not filled in: %q %q", c.What, helps)
 	}
 }
 
@@ -231,6 +201,23 @@ func TestPolicyAgainstQueries(t *testing.T) {
 						t.Errorf("%d HEADs, want %d", heads, c.heads)
 					}
 				})
+			}
+		}
+	}
+}
+
+// For a client without a region, the SDK reports an invalid region.
+func TestNoRegion(t *testing.T) {
+	for region, says := range map[string]string{
+		"":        "s3://bucket/k: not sent: invalid argument: the client has no region: it takes one from s3.Options, or from AWS_REGION",
+		"eu west": "check the region, the credentials and the endpoint",
+	} {
+		store := s3store.New(s3.New(s3.Options{Region: region, Credentials: credentials.NewStaticCredentialsProvider("k", "s", "")}), "bucket", nil)
+		_, head := store.Head(t.Context(), "k", guard.HeadOptions{})
+		_, stat := guard.New(store, &guard.Options{FenceMaxAge: guard.EveryWrite}).Stat(t.Context(), "k")
+		for _, err := range []error{head, stat} {
+			if !errors.Is(err, guard.ErrNotSent) || !strings.Contains(err.Error(), says) {
+				t.Errorf("%q: %v", region, err)
 			}
 		}
 	}

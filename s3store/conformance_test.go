@@ -1,14 +1,20 @@
 package s3store_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"os"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/aws/smithy-go/middleware"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/storetest"
@@ -20,36 +26,6 @@ import (
 )
 
 func TestMain(m *testing.M) { os.Exit(serverstest.Main(m)) }
-
-var buckets atomic.Int64
-
-func newBucket(t *testing.T, c *s3.Client, versioned bool) string {
-	t.Helper()
-	name := fmt.Sprintf("s3fence-test-%d", buckets.Add(1))
-	if _, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &name}); err != nil {
-		t.Fatal(err)
-	}
-	if versioned {
-		if _, err := c.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
-			Bucket: &name, VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
-		}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return name
-}
-
-// bothSDKs are the two ways to access a bucket on one server.
-func bothSDKs(s *servers.Server, opts *s3store.Options) map[string]func(t *testing.T, bucket string) guard.Store {
-	return map[string]func(*testing.T, string) guard.Store{
-		"aws": func(_ *testing.T, bucket string) guard.Store {
-			return s3store.New(serverstest.S3Client(s), bucket, opts)
-		},
-		"minio-go": func(t *testing.T, bucket string) guard.Store {
-			return s3store.NewMinIO(serverstest.MinIOClient(t, s), bucket, opts)
-		},
-	}
-}
 
 // conformance runs the suite on one server through both SDKs.
 // known lists the server's failures with both SDKs; knownMinIOGo, those with minio-go only.
@@ -155,4 +131,195 @@ func TestConformanceMinIONoCompat(t *testing.T) {
 
 func TestConformanceMoto(t *testing.T) {
 	conformance(t, serverstest.SharedMoto(t), storetest.Harness{Limits: true}, motoKnown, motoKnownMinIOGo)
+}
+
+// Run the suite on a bucket in an account, under the given prefix. What it requires
+// depends on the bucket's settings, which it does not change.
+func TestConformanceAccount(t *testing.T) {
+	a := serverstest.Account(t)
+	admin := serverstest.S3Client(a.S3)
+	var n atomic.Int64
+	unused := func() string { return fmt.Sprintf("%sstore-%d/", a.Prefix, n.Add(1)) }
+
+	plain := storetest.Below(s3store.New(admin, a.Bucket, nil), unused())
+	h := storetest.Harness{Limits: true, ConditionalDelete: a.S3.URL == "", PageSize: 1000, UniqueETags: unique(t, plain, "")}
+	if unique(t, plain, "aws:kms") {
+		h.SSE = "aws:kms"
+	}
+	set, err := plain.Settings(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Logf("unique ETags: %v, with aws:kms: %v, versioning: %v", h.UniqueETags, h.SSE != "", set.Versioning == guard.VersioningOn)
+	known, knownMinIOGo := standIn(t, a.S3.URL)
+	if set.Versioning == guard.VersioningOn {
+		for _, name := range []string{"all", "prefix", "start-after"} {
+			known["List/versions-"+name] = "left out: the bucket keeps versions, and this is for one that does not"
+		}
+	}
+	for sdk, open := range bothSDKs(a.S3, &s3store.Options{UniqueETags: h.UniqueETags}) {
+		h.Open = func(t *testing.T) guard.Store { return storetest.Below(open(t, a.Bucket), unused()) }
+		if set.Versioning == guard.VersioningOn {
+			h.Versioned = func(t *testing.T) (guard.Store, func(*testing.T, string)) {
+				prefix := unused()
+				return storetest.Below(open(t, a.Bucket), prefix), func(t *testing.T, key string) {
+					t.Helper()
+					key = prefix + key
+					if _, err := admin.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &a.Bucket, Key: &key}); err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+		}
+		h.Known = maps.Clone(known)
+		if sdk == "minio-go" {
+			maps.Copy(h.Known, knownMinIOGo)
+		}
+		t.Run(sdk, func(t *testing.T) { storetest.Run(t, h) })
+	}
+}
+
+// unique reports whether the same bytes get two ETags. It also returns false if the store
+// refuses the encryption.
+func unique(t *testing.T, s guard.Store, sse string) bool {
+	t.Helper()
+	etags := make(map[string]bool)
+	for i := range 2 {
+		res, err := s.Put(t.Context(), fmt.Sprintf("unique%s-%d", sse, i), guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("same")), SSE: sse})
+		if err != nil && sse != "" {
+			t.Logf("%s: %v", sse, err)
+			return false
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		etags[res.ETag] = true
+	}
+	return len(etags) == 2
+}
+
+// standIn returns what a server that stands in for AWS is known to fail. AWS, whose URL is
+// empty, must fail nothing.
+func standIn(t *testing.T, url string) (known, knownMinIOGo map[string]string) {
+	t.Helper()
+	known = map[string]string{}
+	if url == "" {
+		return known, nil
+	}
+	res, err := http.Get(url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	switch name := res.Header.Get("Server"); {
+	case strings.HasPrefix(name, "MinIO"):
+		known = maps.Clone(minioKnown)
+		known["Delete"] = "in a bucket that keeps versions, minio lists nothing below a key that was deleted"
+		return known, nil
+	case strings.HasPrefix(name, "Werkzeug"):
+		return maps.Clone(motoKnown), motoKnownMinIOGo
+	}
+	return known, nil
+}
+
+// What AWSProfile takes for granted, on a bucket in an account. The log is the record.
+func TestReliedOnAccount(t *testing.T) {
+	a := serverstest.Account(t)
+	reliedOn(t, serverstest.S3Client(a.S3), a.Bucket, a.Prefix+"relied/", a.S3.URL == "")
+}
+
+func TestReliedOnMinIO(t *testing.T) {
+	c := serverstest.S3Client(serverstest.SharedMinIO(t))
+	reliedOn(t, c, newBucket(t, c, false), "", false)
+}
+
+// commit writes body in one PUT, or as an upload of one part.
+func commit(t *testing.T, s guard.Store, how, key, body, sse string, c guard.Condition) (guard.PutResult, error) {
+	t.Helper()
+	if how == "PUT" {
+		return s.Put(t.Context(), key, guard.PutRequest{Condition: c, Body: guard.Bytes([]byte(body)), SSE: sse})
+	}
+	up, err := s.CreateUpload(t.Context(), key, guard.UploadRequest{SSE: sse})
+	if err != nil {
+		t.Fatal(err)
+	}
+	part, err := s.UploadPart(t.Context(), up, 1, guard.Bytes([]byte(body)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	res, err := s.CompleteUpload(t.Context(), up, guard.CompleteRequest{Condition: c, Parts: []guard.Part{part}})
+	if err != nil {
+		_ = s.AbortUpload(t.Context(), up)
+	}
+	return res, err
+}
+
+func reliedOn(t *testing.T, c *s3.Client, bucket, prefix string, conditionalDelete bool) {
+	s := s3store.New(c, bucket, nil)
+	clock, err := s.Head(t.Context(), prefix+"clock", guard.HeadOptions{})
+	if !errors.Is(err, guard.ErrNotFound) {
+		t.Fatal(err)
+	}
+	now, late := guard.Limit{From: clock.Date.Add(-5 * time.Second), For: 10 * time.Minute}, guard.Limit{From: clock.Date.Add(-time.Minute), For: 30 * time.Second}
+	const other = `"0123456789abcdef0123456789abcdef"`
+	record := func(what string, err, want error) {
+		t.Helper()
+		if !errors.Is(err, want) {
+			t.Fatalf("%s: %v, want %v", what, err, want)
+		}
+		t.Logf("presigned %s: %s", what, strings.Replace(fmt.Sprint(want), "<nil>", "accepted", 1))
+	}
+	for _, how := range []string{"PUT", "Complete"} {
+		key, etag := prefix+how, ""
+		write := func(what string, c guard.Condition, want error) {
+			t.Helper()
+			res, err := commit(t, s, how, key, what, "", c)
+			if record(how+" "+what, err, want); err == nil {
+				etag = res.ETag
+			}
+		}
+		remove := func(what string, req guard.DeleteRequest, want error) {
+			t.Helper()
+			_, err := s.DeleteWithin(t.Context(), key, req)
+			record("DELETE "+what, err, want)
+		}
+		write("of a new key, late", guard.IfAbsent().Within(late), guard.ErrExpired)
+		write("of a new key", guard.IfAbsent().Within(now), nil)
+		write("with If-None-Match over an object", guard.IfAbsent().Within(now), guard.ErrPreconditionFailed)
+		write("with another ETag", guard.IfMatch(other).Within(now), guard.ErrPreconditionFailed)
+		write("with its ETag, late", guard.IfMatch(etag).Within(late), guard.ErrExpired)
+		write("with its ETag", guard.IfMatch(etag).Within(now), nil)
+		remove("late", guard.DeleteRequest{Limit: late}, guard.ErrExpired)
+		if conditionalDelete {
+			remove("with another ETag", guard.DeleteRequest{Limit: now, ETag: other}, guard.ErrPreconditionFailed)
+		}
+		remove("with its ETag", guard.DeleteRequest{Limit: now, ETag: etag}, nil)
+
+		for _, bucketKey := range []string{"false", "true"} {
+			s := s3store.New(s3.New(c.Options(), s3.WithAPIOptions(withBucketKey(bucketKey))), bucket, nil)
+			etags, cond := map[string]bool{}, guard.IfAbsent()
+			for range 3 {
+				res, err := commit(t, s, how, key+"-kms-"+bucketKey, "same", "aws:kms", cond)
+				if err != nil {
+					t.Fatal(err)
+				}
+				etags[res.ETag], cond = true, guard.IfMatch(res.ETag)
+			}
+			if t.Logf("%s of equal bytes at one key under KMS, Bucket Key %s: %d ETags in 3 writes", how, bucketKey, len(etags)); len(etags) != 3 {
+				t.Error("an ETag came back under KMS")
+			}
+		}
+	}
+}
+
+// withBucketKey turns the Bucket Key on or off in requests that ask for encryption.
+func withBucketKey(enabled string) func(*middleware.Stack) error {
+	return func(stack *middleware.Stack) error {
+		return stack.Build.Add(middleware.BuildMiddlewareFunc("bucketKey", func(ctx context.Context, in middleware.BuildInput, next middleware.BuildHandler) (middleware.BuildOutput, middleware.Metadata, error) {
+			if h := in.Request.(*smithyhttp.Request).Header; h.Get("X-Amz-Server-Side-Encryption") != "" {
+				h.Set("X-Amz-Server-Side-Encryption-Bucket-Key-Enabled", enabled)
+			}
+			return next.HandleBuild(ctx, in)
+		}), middleware.After)
+	}
 }

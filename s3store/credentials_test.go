@@ -158,15 +158,6 @@ func quick(s guard.Store, attempts int) *guard.Guard {
 	return guard.New(s, &guard.Options{MaxAttempts: attempts, Backoff: func(int) time.Duration { return time.Millisecond }})
 }
 
-func testToken(t *testing.T) guard.Token {
-	t.Helper()
-	tok, err := guard.NewToken(guard.IssuerID{1}, "s", 1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return tok
-}
-
 // accepting accepts every write, and has no object.
 func accepting(t *testing.T) *recorder {
 	return serve(t, func(w http.ResponseWriter, r *http.Request) {

@@ -10,12 +10,6 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-var (
-	removed = reply{status: 204, header: map[string]string{"x-amz-version-id": "marker"}}
-	noKey   = reply{status: 404, code: "NoSuchKey"}
-	denial  = reply{status: 403, code: "AccessDenied", message: "Access Denied"}
-)
-
 func TestDeleteWithinOnTheWire(t *testing.T) {
 	for _, sdk := range sdks {
 		for _, c := range []struct{ etag, payer string }{{"", ""}, {`"e1"`, "requester"}} {

@@ -18,11 +18,6 @@ import (
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
-var (
-	errCause  = errors.New("the cause")
-	someLimit = guard.Limit{From: time.Date(2013, 5, 24, 10, 0, 0, 0, time.UTC), For: 35 * time.Second}
-)
-
 func TestClassifyByStatus(t *testing.T) {
 	for status, want := range map[int]error{
 		0: nil, 200: nil, 305: nil, 307: nil, 399: nil, 408: nil, 499: nil, 500: nil,

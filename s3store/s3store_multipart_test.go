@@ -516,3 +516,73 @@ func TestUploadsEndless(t *testing.T) {
 	only(t, "uploads", drain(client{url: r.URL}.aws(t).Uploads(t.Context(), "")), nil)
 	r.one(t)
 }
+
+// The full-object checksum is combined from the part checksums at completion.
+func TestCompleteWithWholeChecksum(t *testing.T) {
+	part := func(n int, algorithm, value string, size int64) guard.Part {
+		return guard.Part{Number: n, ETag: `"p"`, Size: size, Checksum: guard.Checksum{Algorithm: algorithm, Value: value}}
+	}
+	// The checksums of 1234 and 56789.
+	crc32c := []guard.Part{part(1, "CRC32C", "9jr07g==", 4), part(2, "CRC32C", "g7Vl2A==", 5)}
+	for _, tt := range []struct {
+		name  string
+		up    guard.Upload
+		asked guard.Checksum
+		parts []guard.Part
+		want  string
+	}{
+		{"CRC32", guard.Upload{Checksum: "CRC32"}, guard.Checksum{}, []guard.Part{part(1, "CRC32", "m+Pgow==", 4), part(2, "CRC32", "Ex2gcA==", 5)}, "y/Q5Jg=="},
+		{"CRC32C", guard.Upload{Checksum: "CRC32C"}, guard.Checksum{}, crc32c, "4waSgw=="},
+		{"one part", guard.Upload{Checksum: "CRC64NVME"}, guard.Checksum{}, []guard.Part{part(1, "CRC64NVME", "rosUhgp5mIg=", 9)}, "rosUhgp5mIg="},
+		{"asked for", guard.Upload{Checksum: "CRC32C"}, guard.Checksum{Algorithm: "CRC32C", Value: "AAAAAA=="}, crc32c, "AAAAAA=="},
+		{"none", guard.Upload{}, guard.Checksum{}, crc32c, ""},
+		{"composite", guard.Upload{Checksum: "CRC32C", Composite: true}, guard.Checksum{}, crc32c, ""},
+		{"a part without", guard.Upload{Checksum: "CRC32C"}, guard.Checksum{}, []guard.Part{crc32c[0], part(2, "", "", 5)}, ""},
+		{"a part of unknown size", guard.Upload{Checksum: "CRC32C"}, guard.Checksum{}, []guard.Part{crc32c[0], part(2, "CRC32C", "g7Vl2A==", 0)}, ""},
+	} {
+		for _, sdk := range sdks {
+			r := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+				_, _ = io.WriteString(w, "<R><Bucket>bucket</Bucket><ETag>\"e\"</ETag></R>")
+			})
+			tt.up.Key, tt.up.ID = "k", "id"
+			_, err := sdk.open(client{url: r.URL}, t).CompleteUpload(t.Context(), tt.up, guard.CompleteRequest{
+				Condition: guard.IfAbsent(), Parts: tt.parts, Checksum: tt.asked,
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			h := r.one(t).Header
+			kind := ""
+			if tt.want != "" {
+				kind = "FULL_OBJECT"
+			}
+			if got := h.Get("X-Amz-Checksum-Type"); got != kind {
+				t.Errorf("%s %s: type %q, want %q", sdk.name, tt.name, got, kind)
+			}
+			for _, name := range []string{"CRC32", "CRC32C", "CRC64NVME"} {
+				want := ""
+				if tt.parts[0].Checksum.Algorithm == name {
+					want = tt.want
+				}
+				if got := h.Get("X-Amz-Checksum-" + name); got != want {
+					t.Errorf("%s %s: %s %q, want %q", sdk.name, tt.name, name, got, want)
+				}
+			}
+		}
+	}
+}
+
+// A store without full-object checksums uses the algorithm for a composite checksum, and
+// returns no type.
+func TestCreateUploadComposite(t *testing.T) {
+	for kind, want := range map[string]bool{"FULL_OBJECT": false, "COMPOSITE": true, "": true} {
+		r := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("x-amz-checksum-type", kind)
+			_, _ = io.WriteString(w, "<R><UploadId>u</UploadId></R>")
+		})
+		up, err := client{url: r.URL}.aws(t).CreateUpload(t.Context(), "k", guard.UploadRequest{Checksum: "CRC32C"})
+		if err != nil || up.Checksum != "CRC32C" || up.Composite != want {
+			t.Errorf("%q: %+v, %v", kind, up, err)
+		}
+	}
+}

@@ -1,13 +1,17 @@
 package s3store_test
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
@@ -147,6 +151,116 @@ func TestLimitedSignatureMatches(t *testing.T) {
 		if q := r.URL.Query(); q.Get("X-Amz-Signature") != signature(r, "UNSIGNED-PAYLOAD", secret) ||
 			!strings.Contains(q.Get("X-Amz-SignedHeaders"), "x-amz-meta-two;x-amz-request-payer") {
 			t.Errorf("%s: %s", sdk.name, r.URL)
+		}
+	}
+}
+
+// Check what protects the body of a single PUT. Over TLS it is only the CRC, in a header.
+func TestPutChecksumOnTheWire(t *testing.T) {
+	const sum, signed = "4waSgw==", "15e2b0d3c33891ebb0f1ef609ec419420c20e320ce94c65fbc8c3312448eb225"
+	const supported, required = aws.RequestChecksumCalculationWhenSupported, aws.RequestChecksumCalculationWhenRequired
+	for _, tt := range []struct {
+		name                       string
+		open                       func(client, *testing.T) guard.Store
+		checksums                  aws.RequestChecksumCalculation
+		tls                        bool
+		header, trailer, sha, body string
+	}{
+		{"aws supported", client.aws, supported, false, sum, "", signed, "123456789"},
+		{"aws supported TLS", client.aws, supported, true, sum, "", "UNSIGNED-PAYLOAD", "123456789"},
+		{"aws required", client.aws, required, false, "", "", signed, "123456789"},
+		{"aws required TLS", client.aws, required, true, "", "", "UNSIGNED-PAYLOAD", "123456789"},
+		{"minio-go", client.minio, 0, false, sum, "", signed, "123456789"},
+		{"minio-go TLS", client.minio, 0, true, sum, "", "UNSIGNED-PAYLOAD", "123456789"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			r := &recorder{}
+			h := r.record(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("ETag", `"e"`) })
+			if tt.tls {
+				r.Server = httptest.NewTLSServer(h)
+			} else {
+				r.Server = httptest.NewServer(h)
+			}
+			t.Cleanup(r.Close)
+			s := tt.open(client{url: r.URL, transport: r.Client().Transport, checksums: tt.checksums}, t)
+			if _, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("123456789"))}); err != nil {
+				t.Fatal(err)
+			}
+			got := r.one(t).Header
+			for name, want := range map[string]string{
+				"X-Amz-Checksum-Crc32c": tt.header, "X-Amz-Trailer": tt.trailer, "X-Amz-Content-Sha256": tt.sha, "X-Amz-Checksum-Crc32": "",
+			} {
+				if got.Get(name) != want {
+					t.Errorf("%s: %q, want %q", name, got.Get(name), want)
+				}
+			}
+			if r.bodies[0] != tt.body {
+				t.Errorf("body %q, want %q", r.bodies[0], tt.body)
+			}
+		})
+	}
+}
+
+// hashed is a source that gives a hash, right or wrong.
+type hashed struct {
+	*bytes.Reader
+	sum []byte
+}
+
+func (h hashed) SHA256() []byte { return h.sum }
+
+// A hash that the source knows is signed without being recomputed, as a wrong hash shows.
+// Over TLS, only a streamed part has one.
+func TestKnownHashOnTheWire(t *testing.T) {
+	wrong := bytes.Repeat([]byte{0xab}, 32)
+	up := guard.Upload{Key: "k", ID: "id"}
+	body := func() guard.Body { return guard.ReaderAt(hashed{bytes.NewReader([]byte("123456789")), wrong}, 9) }
+	limit := guard.Limit{From: time.Date(2026, 12, 9, 10, 0, 0, 0, time.UTC), For: 30 * time.Second}
+	for _, tt := range []struct {
+		name        string
+		send        func(*testing.T, *s3store.Store) error
+		signed, tls string
+	}{
+		{"put", func(t *testing.T, s *s3store.Store) error {
+			_, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: body()})
+			return err
+		}, hex.EncodeToString(wrong), "UNSIGNED-PAYLOAD"},
+		{"limited put", func(t *testing.T, s *s3store.Store) error {
+			_, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent().Within(limit), Body: body()})
+			return err
+		}, hex.EncodeToString(wrong), ""}, // no header: unsigned
+		{"part", func(t *testing.T, s *s3store.Store) error {
+			_, err := s.UploadPart(t.Context(), up, 1, body())
+			return err
+		}, hex.EncodeToString(wrong), "UNSIGNED-PAYLOAD"},
+		{"streamed part", func(t *testing.T, s *s3store.Store) error {
+			_, err := s.StreamPart(t.Context(), up, 1, hashed{bytes.NewReader([]byte("123456789")), wrong}, 9)
+			return err
+		}, hex.EncodeToString(wrong), hex.EncodeToString(wrong)},
+		{"streamed part without", func(t *testing.T, s *s3store.Store) error {
+			_, err := s.StreamPart(t.Context(), up, 1, strings.NewReader("123456789"), 9)
+			return err
+		}, "UNSIGNED-PAYLOAD", "UNSIGNED-PAYLOAD"},
+	} {
+		for tls, want := range map[bool]string{false: tt.signed, true: tt.tls} {
+			r := &recorder{}
+			h := r.record(func(w http.ResponseWriter, _ *http.Request) {
+				w.Header().Set("ETag", `"25f9e794323b453885f5181f1b624d0b"`)
+			})
+			r.Server = httptest.NewUnstartedServer(h)
+			if tls {
+				r.StartTLS()
+			} else {
+				r.Start()
+			}
+			t.Cleanup(r.Close)
+			s := client{url: r.URL, transport: r.Client().Transport}.aws(t).(*s3store.Store)
+			if err := tt.send(t, s); err != nil {
+				t.Fatal(err)
+			}
+			if got := r.one(t).Header.Get("X-Amz-Content-Sha256"); got != want {
+				t.Errorf("%s, TLS %t: %q, want %q", tt.name, tls, got, want)
+			}
 		}
 	}
 }

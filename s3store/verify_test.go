@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"hash/crc32"
 	"io"
@@ -17,7 +16,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -32,116 +30,6 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
-
-// Check what protects the body of a single PUT. Over TLS it is only the CRC, in a header.
-func TestPutChecksumOnTheWire(t *testing.T) {
-	const sum, signed = "4waSgw==", "15e2b0d3c33891ebb0f1ef609ec419420c20e320ce94c65fbc8c3312448eb225"
-	const supported, required = aws.RequestChecksumCalculationWhenSupported, aws.RequestChecksumCalculationWhenRequired
-	for _, tt := range []struct {
-		name                       string
-		open                       func(client, *testing.T) guard.Store
-		checksums                  aws.RequestChecksumCalculation
-		tls                        bool
-		header, trailer, sha, body string
-	}{
-		{"aws supported", client.aws, supported, false, sum, "", signed, "123456789"},
-		{"aws supported TLS", client.aws, supported, true, sum, "", "UNSIGNED-PAYLOAD", "123456789"},
-		{"aws required", client.aws, required, false, "", "", signed, "123456789"},
-		{"aws required TLS", client.aws, required, true, "", "", "UNSIGNED-PAYLOAD", "123456789"},
-		{"minio-go", client.minio, 0, false, sum, "", signed, "123456789"},
-		{"minio-go TLS", client.minio, 0, true, sum, "", "UNSIGNED-PAYLOAD", "123456789"},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			r := &recorder{}
-			h := r.record(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("ETag", `"e"`) })
-			if tt.tls {
-				r.Server = httptest.NewTLSServer(h)
-			} else {
-				r.Server = httptest.NewServer(h)
-			}
-			t.Cleanup(r.Close)
-			s := tt.open(client{url: r.URL, transport: r.Client().Transport, checksums: tt.checksums}, t)
-			if _, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("123456789"))}); err != nil {
-				t.Fatal(err)
-			}
-			got := r.one(t).Header
-			for name, want := range map[string]string{
-				"X-Amz-Checksum-Crc32c": tt.header, "X-Amz-Trailer": tt.trailer, "X-Amz-Content-Sha256": tt.sha, "X-Amz-Checksum-Crc32": "",
-			} {
-				if got.Get(name) != want {
-					t.Errorf("%s: %q, want %q", name, got.Get(name), want)
-				}
-			}
-			if r.bodies[0] != tt.body {
-				t.Errorf("body %q, want %q", r.bodies[0], tt.body)
-			}
-		})
-	}
-}
-
-// hashed is a source that gives a hash, right or wrong.
-type hashed struct {
-	*bytes.Reader
-	sum []byte
-}
-
-func (h hashed) SHA256() []byte { return h.sum }
-
-// A hash that the source knows is signed without being recomputed, as a wrong hash shows.
-// Over TLS, only a streamed part has one.
-func TestKnownHashOnTheWire(t *testing.T) {
-	wrong := bytes.Repeat([]byte{0xab}, 32)
-	up := guard.Upload{Key: "k", ID: "id"}
-	body := func() guard.Body { return guard.ReaderAt(hashed{bytes.NewReader([]byte("123456789")), wrong}, 9) }
-	limit := guard.Limit{From: time.Date(2026, 12, 9, 10, 0, 0, 0, time.UTC), For: 30 * time.Second}
-	for _, tt := range []struct {
-		name        string
-		send        func(*testing.T, *s3store.Store) error
-		signed, tls string
-	}{
-		{"put", func(t *testing.T, s *s3store.Store) error {
-			_, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: body()})
-			return err
-		}, hex.EncodeToString(wrong), "UNSIGNED-PAYLOAD"},
-		{"limited put", func(t *testing.T, s *s3store.Store) error {
-			_, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent().Within(limit), Body: body()})
-			return err
-		}, hex.EncodeToString(wrong), ""}, // no header: unsigned
-		{"part", func(t *testing.T, s *s3store.Store) error {
-			_, err := s.UploadPart(t.Context(), up, 1, body())
-			return err
-		}, hex.EncodeToString(wrong), "UNSIGNED-PAYLOAD"},
-		{"streamed part", func(t *testing.T, s *s3store.Store) error {
-			_, err := s.StreamPart(t.Context(), up, 1, hashed{bytes.NewReader([]byte("123456789")), wrong}, 9)
-			return err
-		}, hex.EncodeToString(wrong), hex.EncodeToString(wrong)},
-		{"streamed part without", func(t *testing.T, s *s3store.Store) error {
-			_, err := s.StreamPart(t.Context(), up, 1, strings.NewReader("123456789"), 9)
-			return err
-		}, "UNSIGNED-PAYLOAD", "UNSIGNED-PAYLOAD"},
-	} {
-		for tls, want := range map[bool]string{false: tt.signed, true: tt.tls} {
-			r := &recorder{}
-			h := r.record(func(w http.ResponseWriter, _ *http.Request) {
-				w.Header().Set("ETag", `"25f9e794323b453885f5181f1b624d0b"`)
-			})
-			r.Server = httptest.NewUnstartedServer(h)
-			if tls {
-				r.StartTLS()
-			} else {
-				r.Start()
-			}
-			t.Cleanup(r.Close)
-			s := client{url: r.URL, transport: r.Client().Transport}.aws(t).(*s3store.Store)
-			if err := tt.send(t, s); err != nil {
-				t.Fatal(err)
-			}
-			if got := r.one(t).Header.Get("X-Amz-Content-Sha256"); got != want {
-				t.Errorf("%s, TLS %t: %q, want %q", tt.name, tls, got, want)
-			}
-		}
-	}
-}
 
 // The client's setting disables the comparison and nothing else.
 func TestGetWhenRequired(t *testing.T) {
@@ -159,76 +47,6 @@ func TestGetWhenRequired(t *testing.T) {
 		_ = body.Close()
 		if got := r.one(t).Header.Get("x-amz-checksum-mode"); got != mode || (err != nil) != (mode != "") {
 			t.Errorf("%d: mode %q, %v", validation, got, err)
-		}
-	}
-}
-
-// The full-object checksum is combined from the part checksums at completion.
-func TestCompleteWithWholeChecksum(t *testing.T) {
-	part := func(n int, algorithm, value string, size int64) guard.Part {
-		return guard.Part{Number: n, ETag: `"p"`, Size: size, Checksum: guard.Checksum{Algorithm: algorithm, Value: value}}
-	}
-	// The checksums of 1234 and 56789.
-	crc32c := []guard.Part{part(1, "CRC32C", "9jr07g==", 4), part(2, "CRC32C", "g7Vl2A==", 5)}
-	for _, tt := range []struct {
-		name  string
-		up    guard.Upload
-		asked guard.Checksum
-		parts []guard.Part
-		want  string
-	}{
-		{"CRC32", guard.Upload{Checksum: "CRC32"}, guard.Checksum{}, []guard.Part{part(1, "CRC32", "m+Pgow==", 4), part(2, "CRC32", "Ex2gcA==", 5)}, "y/Q5Jg=="},
-		{"CRC32C", guard.Upload{Checksum: "CRC32C"}, guard.Checksum{}, crc32c, "4waSgw=="},
-		{"one part", guard.Upload{Checksum: "CRC64NVME"}, guard.Checksum{}, []guard.Part{part(1, "CRC64NVME", "rosUhgp5mIg=", 9)}, "rosUhgp5mIg="},
-		{"asked for", guard.Upload{Checksum: "CRC32C"}, guard.Checksum{Algorithm: "CRC32C", Value: "AAAAAA=="}, crc32c, "AAAAAA=="},
-		{"none", guard.Upload{}, guard.Checksum{}, crc32c, ""},
-		{"composite", guard.Upload{Checksum: "CRC32C", Composite: true}, guard.Checksum{}, crc32c, ""},
-		{"a part without", guard.Upload{Checksum: "CRC32C"}, guard.Checksum{}, []guard.Part{crc32c[0], part(2, "", "", 5)}, ""},
-		{"a part of unknown size", guard.Upload{Checksum: "CRC32C"}, guard.Checksum{}, []guard.Part{crc32c[0], part(2, "CRC32C", "g7Vl2A==", 0)}, ""},
-	} {
-		for _, sdk := range sdks {
-			r := serve(t, func(w http.ResponseWriter, _ *http.Request) {
-				_, _ = io.WriteString(w, "<R><Bucket>bucket</Bucket><ETag>\"e\"</ETag></R>")
-			})
-			tt.up.Key, tt.up.ID = "k", "id"
-			_, err := sdk.open(client{url: r.URL}, t).CompleteUpload(t.Context(), tt.up, guard.CompleteRequest{
-				Condition: guard.IfAbsent(), Parts: tt.parts, Checksum: tt.asked,
-			})
-			if err != nil {
-				t.Fatal(err)
-			}
-			h := r.one(t).Header
-			kind := ""
-			if tt.want != "" {
-				kind = "FULL_OBJECT"
-			}
-			if got := h.Get("X-Amz-Checksum-Type"); got != kind {
-				t.Errorf("%s %s: type %q, want %q", sdk.name, tt.name, got, kind)
-			}
-			for _, name := range []string{"CRC32", "CRC32C", "CRC64NVME"} {
-				want := ""
-				if tt.parts[0].Checksum.Algorithm == name {
-					want = tt.want
-				}
-				if got := h.Get("X-Amz-Checksum-" + name); got != want {
-					t.Errorf("%s %s: %s %q, want %q", sdk.name, tt.name, name, got, want)
-				}
-			}
-		}
-	}
-}
-
-// A store without full-object checksums uses the algorithm for a composite checksum, and
-// returns no type.
-func TestCreateUploadComposite(t *testing.T) {
-	for kind, want := range map[string]bool{"FULL_OBJECT": false, "COMPOSITE": true, "": true} {
-		r := serve(t, func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("x-amz-checksum-type", kind)
-			_, _ = io.WriteString(w, "<R><UploadId>u</UploadId></R>")
-		})
-		up, err := client{url: r.URL}.aws(t).CreateUpload(t.Context(), "k", guard.UploadRequest{Checksum: "CRC32C"})
-		if err != nil || up.Checksum != "CRC32C" || up.Composite != want {
-			t.Errorf("%q: %+v, %v", kind, up, err)
 		}
 	}
 }

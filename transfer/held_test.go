@@ -15,18 +15,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/localstack"
 )
-
-// limited is a store whose ETags can come back, and which refuses late requests.
-func limited(t *testing.T) (*localstack.Local, *guard.Guard) {
-	l, err := localstack.Open(filepath.Join(t.TempDir(), "store"), &localstack.Options{MD5ETags: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := guard.Profile{Endpoint: "local", Bucket: "bucket", Pass: true, TimeLimited: true, Probe: 2}
-	return l, guard.New(l.Store("bucket"), &guard.Options{Profile: func(context.Context) (guard.Profile, error) { return p, nil }})
-}
 
 // Changed files are written at once, although the 20 repeated ones before them must wait.
 func TestHeldFilesComeLast(t *testing.T) {

@@ -2,8 +2,6 @@ package transfer
 
 import (
 	"context"
-	"crypto/sha256"
-	"fmt"
 	"io"
 	"io/fs"
 	"maps"
@@ -172,34 +170,4 @@ func FuzzFetch(f *testing.F) {
 			}
 		}
 	})
-}
-
-// hashes returns the contents of a folder, except for one part, with the hash of each file.
-func hashes(t *testing.T, root, without string) map[string]string {
-	t.Helper()
-	found := map[string]string{}
-	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		name, err := filepath.Rel(root, path)
-		switch {
-		case err != nil:
-			return err
-		case without != "" && name == without:
-			return fs.SkipDir
-		case path == root && d.IsDir():
-			return nil
-		case !d.Type().IsRegular():
-			found[name] = d.Type().String()
-			return nil
-		}
-		b, err := os.ReadFile(path)
-		found[name] = fmt.Sprintf("%x", sha256.Sum256(b))
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return found
 }

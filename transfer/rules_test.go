@@ -7,22 +7,6 @@ import (
 	"pgregory.net/rapid"
 )
 
-// rules parses "+pattern -pattern ...".
-func rules(t interface{ Fatal(...any) }, text string) (rs Rules) {
-	for _, f := range strings.Fields(text) {
-		make := Include
-		if f[0] == '-' {
-			make = Exclude
-		}
-		r, err := make(f[1:])
-		if err != nil {
-			t.Fatal(err)
-		}
-		rs = append(rs, r)
-	}
-	return rs
-}
-
 func TestTake(t *testing.T) {
 	for _, tt := range []struct {
 		rules, name string

@@ -1,18 +1,14 @@
 package transfer
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"iter"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -20,121 +16,11 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/state"
-	"github.com/s3fence/s3fence/localstack"
 )
-
-// A plain store lists no metadata, as most do, and counts its lookups.
-type plain struct {
-	guard.Store
-	heads, gets atomic.Int64
-	afterList   func() // once, when a listing has ended
-}
-
-func (p *plain) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(yield func(guard.Listed, error) bool) {
-		for l, err := range p.Store.List(ctx, o) {
-			l.Metadata = nil
-			if !yield(l, err) {
-				return
-			}
-		}
-		if f := p.afterList; f != nil {
-			p.afterList = nil
-			f()
-		}
-	}
-}
-
-func (p *plain) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
-	p.heads.Add(1)
-	return p.Store.Head(ctx, key, o)
-}
-
-func (p *plain) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
-	p.gets.Add(1)
-	return p.Store.Get(ctx, key, o)
-}
-
-// A place is a store for mirrors.
-type place struct {
-	t *testing.T
-	l *localstack.Local
-	*plain
-	g *guard.Guard
-}
-
-func newPlace(t *testing.T) *place {
-	l := local(t)
-	p := &plain{Store: l.Store("bucket")}
-	return &place{t, l, p, guard.New(p, nil)}
-}
-
-// mirror is SyncUp of a folder with a fresh token.
-func (p *place) mirror(dir string, o SyncUpOptions) summary {
-	p.t.Helper()
-	return collect(SyncUp(p.t.Context(), p.g, issue(p.t, p.l, "s"), Dir(dir), "m", &o))
-}
-
-func (p *place) down(dir string, o SyncDownOptions) summary {
-	p.t.Helper()
-	return collect(SyncDown(p.t.Context(), p.g, "m", dir, &o))
-}
-
-// live returns what a reader finds under the prefix.
-func (p *place) live(prefix string) map[string]string {
-	p.t.Helper()
-	found := map[string]string{}
-	for info, err := range p.g.Walk(p.t.Context(), prefix, nil) {
-		if err != nil {
-			p.t.Fatal(err)
-		}
-		_, r, err := p.g.Get(p.t.Context(), info.Key, nil)
-		if err != nil {
-			p.t.Fatal(err)
-		}
-		found[strings.TrimPrefix(info.Key, prefix)] = readAll(p.t, r)
-	}
-	return found
-}
-
-func readAll(t *testing.T, r io.ReadCloser) string {
-	t.Helper()
-	b, err := io.ReadAll(r)
-	if err = errors.Join(err, r.Close()); err != nil {
-		t.Fatal(err)
-	}
-	return string(b)
-}
-
-// put writes an object in some scope; remove deletes one.
-func (p *place) put(scope, key, text string) {
-	p.t.Helper()
-	if _, err := p.g.Put(p.t.Context(), issue(p.t, p.l, scope), key, guard.Bytes([]byte(text)), nil); err != nil {
-		p.t.Fatal(err)
-	}
-}
 
 // aTick waits until a file that was written before is older than what is sent now. It uses
 // real time, because file times come from the system's last tick.
 func aTick() { time.Sleep(25 * time.Millisecond) }
-
-// age sets the time of a file back.
-func age(t *testing.T, path string, by time.Duration) {
-	t.Helper()
-	at := time.Now().Add(-by)
-	if err := os.Chtimes(path, at, at); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func (s summary) want(t *testing.T, err error, lines ...string) {
-	t.Helper()
-	slices.Sort(s.lines)
-	slices.Sort(lines)
-	if !slices.Equal(s.lines, lines) || !errors.Is(s.err, err) || err == nil && s.err != nil {
-		t.Errorf("got %q, %v\nwant %q, %v", s.lines, s.err, lines, err)
-	}
-}
 
 // Only what changed is sent, and what is gone is deleted with a tombstone.
 func TestSyncUp(t *testing.T) {
@@ -465,4 +351,22 @@ func TestCandidates(t *testing.T) {
 			rt.Fatalf("%v, want %v", got, all)
 		}
 	})
+}
+
+// A downloaded file has its object's time. Its bytes decide whether it is sent back.
+func TestSyncRoundTrip(t *testing.T) {
+	p, dir := newPlace(t), t.TempDir()
+	p.put("s", "m/a", "1")
+	p.put("s", "m/b", "1")
+	p.down(dir, SyncDownOptions{}).want(t, nil, "a fetched", "b fetched")
+	b := filepath.Join(dir, "b")
+	was, err := os.Stat(b)
+	if err != nil {
+		t.Fatal(err)
+	}
+	write(t, b, "2")
+	if err := os.Chtimes(b, time.Time{}, was.ModTime()); err != nil {
+		t.Fatal(err)
+	}
+	p.mirror(dir, SyncUpOptions{}).want(t, nil, "a unchanged", "b replaced")
 }

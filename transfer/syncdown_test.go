@@ -269,3 +269,52 @@ func TestSyncDownPastTombstones(t *testing.T) {
 		}
 	}
 }
+
+// A folder is read when the listing reaches it. By then, another mirror may have added files.
+func TestSyncDownKeepsWhatCameLater(t *testing.T) {
+	p := newPlace(t)
+	p.put("s", "m/a", "1")
+	dst := tree(t, map[string]string{"b": "1", "z/gone": "1", "z/edited": "1"})
+	p.afterList = func() {
+		write(t, filepath.Join(dst, "z/new"), "1")
+		write(t, filepath.Join(dst, "z/edited"), "longer")
+	}
+	// With AllowEmptySource there is only one listing.
+	p.down(dst, SyncDownOptions{SyncOptions: SyncOptions{Delete: true, MaxDelete: 2, AllowEmptySource: true}}).
+		want(t, nil, "a fetched", "b deleted", "z/gone deleted", "z/edited kept", "z/new kept")
+}
+
+func TestSyncDownOfTombstoneOfItsSize(t *testing.T) {
+	p := newPlace(t)
+	p.put("s", "m/a", "1")
+	p.put("s", "m/b", "1")
+	res, err := p.g.Delete(t.Context(), issue(t, p.l, "s"), "m/a", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := tree(t, map[string]string{"a": strings.Repeat("x", int(res.Bytes))})
+	p.down(dir, SyncDownOptions{SyncOptions: SyncOptions{SizeOnly: true, Delete: true}}).want(t, nil, "a deleted", "b fetched")
+}
+
+// A dry run fails where the real run would.
+func TestSyncDownDryRunFails(t *testing.T) {
+	p := newPlace(t)
+	p.put("s", "m/link/x", "1")
+	p.put("s", "m/folder", "1")
+	dir := tree(t, map[string]string{"folder/extra": "1"})
+	if err := os.Symlink("folder", filepath.Join(dir, "link")); err != nil {
+		t.Fatal(err)
+	}
+	dry := p.down(dir, SyncDownOptions{DownloadOptions: DownloadOptions{DryRun: true}, SyncOptions: SyncOptions{Delete: true}})
+	dry.want(t, ErrNotDeleted, p.down(dir, SyncDownOptions{SyncOptions: SyncOptions{Delete: true}}).lines...)
+}
+
+func TestSyncDownKeepsFilesPrivate(t *testing.T) {
+	p, dir := newPlace(t), tree(t, map[string]string{"a": "1"})
+	p.put("s", "m/a", "22")
+	was, err := os.Stat(filepath.Join(dir, "a"))
+	p.down(dir, SyncDownOptions{}).want(t, err, "a fetched")
+	if is, err := os.Stat(filepath.Join(dir, "a")); err != nil || is.Mode() != was.Mode() {
+		t.Errorf("%v, %v; it was %v", is.Mode(), err, was.Mode())
+	}
+}

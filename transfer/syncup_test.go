@@ -3,11 +3,9 @@ package transfer
 import (
 	"context"
 	"errors"
-	"io/fs"
 	"iter"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,11 +15,8 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/state"
+	"github.com/s3fence/s3fence/issuer"
 )
-
-func deleteUp() *SyncUpOptions {
-	return &SyncUpOptions{UploadOptions{Concurrency: 1}, SyncOptions{Delete: true}}
-}
 
 // A newer owner's mirror leaves the old number on unchanged objects. The older mirror must
 // not delete them once it has seen any of the newer owner's writes.
@@ -70,29 +65,6 @@ func TestSyncUpStopsDeletingWhenOvertaken(t *testing.T) {
 	}
 	if !errors.Is(last, guard.ErrStale) || p.live("m/")["k"] != "1" {
 		t.Errorf("%v; left: %v", last, p.live("m/"))
-	}
-}
-
-// A folder is read when the listing reaches it. By then, another mirror may have added files.
-func TestSyncDownKeepsWhatCameLater(t *testing.T) {
-	p := newPlace(t)
-	p.put("s", "m/a", "1")
-	dst := tree(t, map[string]string{"b": "1", "z/gone": "1", "z/edited": "1"})
-	p.afterList = func() {
-		write(t, filepath.Join(dst, "z/new"), "1")
-		write(t, filepath.Join(dst, "z/edited"), "longer")
-	}
-	// With AllowEmptySource there is only one listing.
-	p.down(dst, SyncDownOptions{SyncOptions: SyncOptions{Delete: true, MaxDelete: 2, AllowEmptySource: true}}).
-		want(t, nil, "a fetched", "b deleted", "z/gone deleted", "z/edited kept", "z/new kept")
-}
-
-// An unset variable must not mirror the working directory.
-func TestNoSource(t *testing.T) {
-	p := newPlace(t)
-	for _, src := range []Source{Dir(""), FS(nil), {}} {
-		collect(SyncUp(t.Context(), p.g, issue(t, p.l, "s"), src, "m", deleteUp())).want(t, guard.ErrInvalid)
-		collect(Upload(t.Context(), p.g, issue(t, p.l, "s"), src, "m", nil)).want(t, guard.ErrInvalid)
 	}
 }
 
@@ -177,24 +149,6 @@ func TestSyncUpProgress(t *testing.T) {
 	}
 }
 
-// A link that leads nowhere does not make "link/../out" mean "out".
-func TestSourceBehindBrokenLink(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("Windows removes .. as text")
-	}
-	p := newPlace(t)
-	dir := tree(t, map[string]string{"out/wrong": "1"})
-	p.mirror(dir+"/current/../out", *deleteUp()).want(t, fs.ErrNotExist)
-}
-
-// Leave applies to a file system that has local files.
-func TestLeaveInFS(t *testing.T) {
-	p := newPlace(t)
-	dir := tree(t, map[string]string{"a": "1", "own": "1"})
-	o := &UploadOptions{Walk: Walk{Leave: []string{filepath.Join(dir, "own")}}}
-	collect(Upload(t.Context(), p.g, issue(t, p.l, "s"), FS(os.DirFS(dir)), "m", o)).want(t, nil, "a created")
-}
-
 // An overtaken mirror fails even if it has nothing to delete.
 func TestOvertakenSyncUpFails(t *testing.T) {
 	p := newPlace(t)
@@ -205,26 +159,6 @@ func TestOvertakenSyncUpFails(t *testing.T) {
 		t.Errorf("%q, %v", up.lines, up.err)
 	}
 	collect(SyncUp(t.Context(), p.g, guard.Token{}, Dir(tree(t, map[string]string{"a": "1"})), "m", nil)).want(t, guard.ErrMissingToken)
-}
-
-// remembering returns a function that runs a mirror with one state file.
-func remembering(t *testing.T) func(run func(SyncOptions) summary) summary {
-	file, err := state.Open(filepath.Join(t.TempDir(), "state"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = file.Close() })
-	return func(run func(SyncOptions) summary) summary {
-		m, err := file.Mirror("here", "bucket", "folder")
-		if err != nil {
-			t.Fatal(err)
-		}
-		s := run(SyncOptions{Mirror: m})
-		if err := m.Close(); err != nil {
-			t.Error(err)
-		}
-		return s
-	}
 }
 
 // A mix of old and new bytes would be newer than its file, and so stay for ever.
@@ -304,55 +238,43 @@ func TestStreamsAreRemembered(t *testing.T) {
 	}
 }
 
-// A downloaded file has its object's time. Its bytes decide whether it is sent back.
-func TestSyncRoundTrip(t *testing.T) {
-	p, dir := newPlace(t), t.TempDir()
-	p.put("s", "m/a", "1")
-	p.put("s", "m/b", "1")
-	p.down(dir, SyncDownOptions{}).want(t, nil, "a fetched", "b fetched")
-	b := filepath.Join(dir, "b")
-	was, err := os.Stat(b)
-	if err != nil {
-		t.Fatal(err)
-	}
-	write(t, b, "2")
-	if err := os.Chtimes(b, time.Time{}, was.ModTime()); err != nil {
-		t.Fatal(err)
-	}
-	p.mirror(dir, SyncUpOptions{}).want(t, nil, "a unchanged", "b replaced")
+// listings is a store that tells of each listing.
+type listings struct {
+	guard.Store
+	guard.LimitedDeleter
+	begins func(guard.ListOptions)
 }
 
-func TestSyncDownOfTombstoneOfItsSize(t *testing.T) {
-	p := newPlace(t)
-	p.put("s", "m/a", "1")
-	p.put("s", "m/b", "1")
-	res, err := p.g.Delete(t.Context(), issue(t, p.l, "s"), "m/a", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := tree(t, map[string]string{"a": strings.Repeat("x", int(res.Bytes))})
-	p.down(dir, SyncDownOptions{SyncOptions: SyncOptions{SizeOnly: true, Delete: true}}).want(t, nil, "a deleted", "b fetched")
+func (s listings) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
+	s.begins(o)
+	return s.Store.List(ctx, o)
 }
 
-// A dry run fails where the real run would.
-func TestSyncDownDryRunFails(t *testing.T) {
-	p := newPlace(t)
-	p.put("s", "m/link/x", "1")
-	p.put("s", "m/folder", "1")
-	dir := tree(t, map[string]string{"folder/extra": "1"})
-	if err := os.Symlink("folder", filepath.Join(dir, "link")); err != nil {
+// An exclusive owner lists without metadata. The fence tells it of a newer owner, though no file has changed.
+func TestUnchangedExclusiveMirror(t *testing.T) {
+	l, dir := local(t), tree(t, map[string]string{"a": "1"})
+	g := guard.New(l.Store("bucket"), nil)
+	if _, err := issuer.InitExclusive(t.Context(), g, l, "s", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/m/"}}); err != nil {
 		t.Fatal(err)
 	}
-	dry := p.down(dir, SyncDownOptions{DownloadOptions: DownloadOptions{DryRun: true}, SyncOptions: SyncOptions{Delete: true}})
-	dry.want(t, ErrNotDeleted, p.down(dir, SyncDownOptions{SyncOptions: SyncOptions{Delete: true}}).lines...)
-}
+	up := collect(SyncUp(t.Context(), g, issue(t, l, "s"), Dir(dir), "m", nil))
+	up.want(t, g.Release(t.Context()), "a created")
 
-func TestSyncDownKeepsFilesPrivate(t *testing.T) {
-	p, dir := newPlace(t), tree(t, map[string]string{"a": "1"})
-	p.put("s", "m/a", "22")
-	was, err := os.Stat(filepath.Join(dir, "a"))
-	p.down(dir, SyncDownOptions{}).want(t, err, "a fetched")
-	if is, err := os.Stat(filepath.Join(dir, "a")); err != nil || is.Mode() != was.Mode() {
-		t.Errorf("%v, %v; it was %v", is.Mode(), err, was.Mode())
+	store := l.Store("bucket")
+	watched := guard.New(listings{store, store.(guard.LimitedDeleter), func(o guard.ListOptions) {
+		if o.Metadata {
+			t.Error("the listing asks for metadata")
+		}
+	}}, nil)
+	var last error
+	for r, err := range SyncUp(t.Context(), watched, issue(t, l, "s"), Dir(dir), "m", nil) {
+		if last = err; r.Outcome == Unchanged {
+			if _, err := g.Claim(t.Context(), issue(t, l, "s"), nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if !errors.Is(last, guard.ErrStale) {
+		t.Errorf("the deposed mirror ended with %v", last)
 	}
 }

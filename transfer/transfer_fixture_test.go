@@ -1,20 +1,25 @@
 package transfer
 
 import (
+	"context"
+	"crypto/sha256"
+	"errors"
 	"fmt"
+	"io"
+	"io/fs"
+	"iter"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/state"
 	"github.com/s3fence/s3fence/localstack"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // An embedded store with an issuer.
 func local(t *testing.T) *localstack.Local {
@@ -93,4 +98,193 @@ func (s summary) count(text string) (n int) {
 		}
 	}
 	return n
+}
+
+// limited is a store whose ETags can come back, and which refuses late requests.
+func limited(t *testing.T) (*localstack.Local, *guard.Guard) {
+	l, err := localstack.Open(filepath.Join(t.TempDir(), "store"), &localstack.Options{MD5ETags: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := guard.Profile{Endpoint: "local", Bucket: "bucket", Pass: true, TimeLimited: true, Probe: 2}
+	return l, guard.New(l.Store("bucket"), &guard.Options{Profile: func(context.Context) (guard.Profile, error) { return p, nil }})
+}
+
+// hashes returns the contents of a folder, except for one part, with the hash of each file.
+func hashes(t *testing.T, root, without string) map[string]string {
+	t.Helper()
+	found := map[string]string{}
+	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		name, err := filepath.Rel(root, path)
+		switch {
+		case err != nil:
+			return err
+		case without != "" && name == without:
+			return fs.SkipDir
+		case path == root && d.IsDir():
+			return nil
+		case !d.Type().IsRegular():
+			found[name] = d.Type().String()
+			return nil
+		}
+		b, err := os.ReadFile(path)
+		found[name] = fmt.Sprintf("%x", sha256.Sum256(b))
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return found
+}
+
+// rules parses "+pattern -pattern ...".
+func rules(t interface{ Fatal(...any) }, text string) (rs Rules) {
+	for _, f := range strings.Fields(text) {
+		make := Include
+		if f[0] == '-' {
+			make = Exclude
+		}
+		r, err := make(f[1:])
+		if err != nil {
+			t.Fatal(err)
+		}
+		rs = append(rs, r)
+	}
+	return rs
+}
+
+// A plain store lists no metadata, as most do, and counts its lookups.
+type plain struct {
+	guard.Store
+	heads, gets atomic.Int64
+	afterList   func() // once, when a listing has ended
+}
+
+func (p *plain) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
+	return func(yield func(guard.Listed, error) bool) {
+		for l, err := range p.Store.List(ctx, o) {
+			l.Metadata = nil
+			if !yield(l, err) {
+				return
+			}
+		}
+		if f := p.afterList; f != nil {
+			p.afterList = nil
+			f()
+		}
+	}
+}
+
+func (p *plain) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+	p.heads.Add(1)
+	return p.Store.Head(ctx, key, o)
+}
+
+func (p *plain) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+	p.gets.Add(1)
+	return p.Store.Get(ctx, key, o)
+}
+
+// A place is a store for mirrors.
+type place struct {
+	t *testing.T
+	l *localstack.Local
+	*plain
+	g *guard.Guard
+}
+
+func newPlace(t *testing.T) *place {
+	l := local(t)
+	p := &plain{Store: l.Store("bucket")}
+	return &place{t, l, p, guard.New(p, nil)}
+}
+
+// mirror is SyncUp of a folder with a fresh token.
+func (p *place) mirror(dir string, o SyncUpOptions) summary {
+	p.t.Helper()
+	return collect(SyncUp(p.t.Context(), p.g, issue(p.t, p.l, "s"), Dir(dir), "m", &o))
+}
+
+func (p *place) down(dir string, o SyncDownOptions) summary {
+	p.t.Helper()
+	return collect(SyncDown(p.t.Context(), p.g, "m", dir, &o))
+}
+
+// live returns what a reader finds under the prefix.
+func (p *place) live(prefix string) map[string]string {
+	p.t.Helper()
+	found := map[string]string{}
+	for info, err := range p.g.Walk(p.t.Context(), prefix, nil) {
+		if err != nil {
+			p.t.Fatal(err)
+		}
+		_, r, err := p.g.Get(p.t.Context(), info.Key, nil)
+		if err != nil {
+			p.t.Fatal(err)
+		}
+		found[strings.TrimPrefix(info.Key, prefix)] = readAll(p.t, r)
+	}
+	return found
+}
+
+func readAll(t *testing.T, r io.ReadCloser) string {
+	t.Helper()
+	b, err := io.ReadAll(r)
+	if err = errors.Join(err, r.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return string(b)
+}
+
+// put writes an object in some scope; remove deletes one.
+func (p *place) put(scope, key, text string) {
+	p.t.Helper()
+	if _, err := p.g.Put(p.t.Context(), issue(p.t, p.l, scope), key, guard.Bytes([]byte(text)), nil); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// age sets the time of a file back.
+func age(t *testing.T, path string, by time.Duration) {
+	t.Helper()
+	at := time.Now().Add(-by)
+	if err := os.Chtimes(path, at, at); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (s summary) want(t *testing.T, err error, lines ...string) {
+	t.Helper()
+	slices.Sort(s.lines)
+	slices.Sort(lines)
+	if !slices.Equal(s.lines, lines) || !errors.Is(s.err, err) || err == nil && s.err != nil {
+		t.Errorf("got %q, %v\nwant %q, %v", s.lines, s.err, lines, err)
+	}
+}
+
+func deleteUp() *SyncUpOptions {
+	return &SyncUpOptions{UploadOptions{Concurrency: 1}, SyncOptions{Delete: true}}
+}
+
+// remembering returns a function that runs a mirror with one state file.
+func remembering(t *testing.T) func(run func(SyncOptions) summary) summary {
+	file, err := state.Open(filepath.Join(t.TempDir(), "state"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = file.Close() })
+	return func(run func(SyncOptions) summary) summary {
+		m, err := file.Mirror("here", "bucket", "folder")
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := run(SyncOptions{Mirror: m})
+		if err := m.Close(); err != nil {
+			t.Error(err)
+		}
+		return s
+	}
 }

@@ -122,10 +122,6 @@ func (d firstDay) run() {
 	}
 }
 
-func oneFile(text string) []publish.File {
-	return []publish.File{{Name: "a", Open: func() (guard.Body, func() error, error) { return guard.Bytes([]byte(text)), nil, nil }}}
-}
-
 // An owner adopts a key and then writes it. An older event tries before that write, and its PUT, if
 // it sends one, arrives before or after it.
 func TestAdopterWrites(t *testing.T) {

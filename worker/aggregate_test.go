@@ -10,24 +10,6 @@ import (
 	"github.com/s3fence/s3fence/worker"
 )
 
-// unpacked returns the user records of the aggregated record n.
-func unpacked(n int64, names ...string) (batch []record) {
-	for _, name := range names {
-		r := numbered(n)[0]
-		r.name = name
-		batch = append(batch, r)
-	}
-	return batch
-}
-
-func (c *consumer) deliverBatch(h recordHandler, batch []record) {
-	c.Helper()
-	c.outcomes = nil
-	if !batchViaKinesis(c.Context(), c.worker(), batch, h) {
-		c.Fatalf("the batch failed after %q", c.outcomes)
-	}
-}
-
 func TestAggregateIsWrittenInOrder(t *testing.T) {
 	consumers(t, func(c *consumer) {
 		batch := unpacked(1, "on", "off", "on")

@@ -2,7 +2,6 @@ package worker_test
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"testing"
 
@@ -16,19 +15,6 @@ func fresh(t *testing.T, j *worker.Job) *worker.Job {
 	f, err := j.Fresh(t.Context())
 	check(t, err)
 	return f
-}
-
-// failsWith checks an error's sentinel, and that its text has the cure.
-func failsWith(t *testing.T, err, want error, cure string) {
-	t.Helper()
-	if !errors.Is(err, want) || !strings.Contains(err.Error(), cure) {
-		t.Errorf("got %v; want %v, with %q", err, want, cure)
-	}
-}
-
-func putError(t *testing.T, j *worker.Job, key string, opts *guard.PutOptions) error {
-	_, err := j.Put(t.Context(), key, guard.Bytes([]byte("refused")), opts)
-	return err
 }
 
 func TestFreshConditions(t *testing.T) {

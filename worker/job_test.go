@@ -7,6 +7,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/worker"
 )
 
 // A contextKeeper is a user's store that keeps the context of its last PUT.
@@ -43,5 +44,37 @@ func TestJobTakesNoHook(t *testing.T) {
 		if !errors.Is(err, guard.ErrInvalid) {
 			t.Errorf("call %d: %v", i, err)
 		}
+	}
+}
+
+func TestPublish(t *testing.T) {
+	w, g, _ := open(t)
+	broken := errors.New("broken")
+	files := func(body string, second error) []publish.File {
+		open := func(err error) func() (guard.Body, func() error, error) {
+			return func() (guard.Body, func() error, error) { return guard.Bytes([]byte(body)), nil, err }
+		}
+		return []publish.File{{Name: "a", Open: open(nil)}, {Name: "b", Open: open(second)}}
+	}
+	for i, tt := range []struct {
+		event, body string
+		err         error
+		want        guard.Outcome
+	}{
+		{"A", "first try", broken, ""},
+		{"A", "other try", nil, guard.Created},
+		{"A", "third try", nil, worker.Kept},
+		{"B", "of B", nil, guard.Replaced},
+		{"A", "late", nil, worker.Superseded},
+	} {
+		if set, err := begin(t, w, tt.event).Publish(t.Context(), "ds", files(tt.body, tt.err), &publish.Options{Concurrency: 1}); set.Outcome != tt.want || !errors.Is(err, tt.err) {
+			t.Errorf("delivery %d: %q, %v", i, set.Outcome, err)
+		}
+	}
+	if set, err := publish.New(g).Resolve(t.Context(), "ds", nil); err != nil || read(t, g, set.Files[0].Key("ds")) != "of B" {
+		t.Errorf("%+v, %v", set, err)
+	}
+	if _, err := begin(t, w, "C").Publish(t.Context(), "ds", nil, &publish.Options{Append: true}); !errors.Is(err, guard.ErrInvalid) {
+		t.Errorf("an append: %v", err)
 	}
 }

@@ -6,19 +6,23 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/aws/aws-lambda-go/events"
+	"github.com/aws/aws-lambda-go/lambda"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
 	"github.com/s3fence/s3fence/issuer"
+	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/worker"
 )
-
-var errHandler = errors.New("the handler failed")
 
 // A recorder is a handler that writes the record's text to out/TEXT.
 type recorder struct {
@@ -490,4 +494,216 @@ func TestOrderBySourceWithout(t *testing.T) {
 	if err != nil || len(resp.BatchItemFailures) > 0 {
 		t.Errorf("a standard queue: %+v, %v", resp, err)
 	}
+}
+
+// childEnv makes the test binary a Lambda function over the folder it names.
+const childEnv = "S3FENCE_WORKER_CHILD"
+
+// serve is that function: it writes a message's body, "KEY OUTPUT" or "fail", and prints the
+// outcome to standard output.
+func serve(dir string) {
+	l, err := localstack.Open(dir, nil)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	w := worker.New(guard.New(l.Store("bucket"), nil), l, "scope", nil)
+	lambda.Start(w.SQS(func(ctx context.Context, j *worker.Job, m events.SQSMessage) error {
+		key, output, ok := strings.Cut(m.Body, " ")
+		if !ok {
+			return fmt.Errorf("no work: %s", m.Body)
+		}
+		res, err := j.Put(ctx, key, guard.Bytes([]byte(output)), nil)
+		fmt.Printf("%s\n", res.Outcome)
+		return err
+	}))
+}
+
+// newInstance returns one more instance of the function.
+func newInstance(t *testing.T, dir string) *lambdaapi.Function {
+	t.Helper()
+	exe, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return lambdaapi.New(t, append(os.Environ(), childEnv+"="+dir), exe)
+}
+
+// Through Lambda's own runtime, in processes of their own: the same message to
+// three instances at once, an older message after a newer one, a late retry with
+// empty output, and one that fails.
+func TestLambdaRuntime(t *testing.T) {
+	const done = lambdaapi.Done
+	dir := t.TempDir()
+	instances := []*lambdaapi.Function{newInstance(t, dir), newInstance(t, dir), newInstance(t, dir)}
+	all := func(event string) (answers [3]string) {
+		var wg sync.WaitGroup
+		for i, f := range instances {
+			wg.Go(func() { answers[i] = f.Invoke(event, time.Minute) })
+		}
+		wg.Wait()
+		return answers
+	}
+	if got := all(lambdaapi.Message("A", "key of A")); got != [3]string{done, done, done} {
+		t.Errorf("A at once: %q", got)
+	}
+	var said []string
+	for _, f := range instances {
+		said = append(said, strings.TrimSpace(f.Log()))
+	}
+	slices.Sort(said)
+	if !slices.Equal(said, []string{"already-applied", "already-applied", "created"}) {
+		t.Errorf("A at once: %q", said)
+	}
+
+	l, err := localstack.Open(dir, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	g := guard.New(l.Store("bucket"), nil)
+	for _, step := range []struct{ id, body, answer, want string }{
+		{"A", "key ", done, "of A"},
+		{"B", "key of B", done, "of B"},
+		{"A", "key of A", done, "of B"},
+		{"C", "fail", `response {"batchItemFailures":[{"itemIdentifier":"C"}]}`, "of B"},
+		{"C", "key of C", done, "of C"},
+	} {
+		if got := instances[0].Invoke(lambdaapi.Message(step.id, step.body), time.Minute); got != step.answer {
+			t.Errorf("message %s, %q: %s, want %s", step.id, step.body, got, step.answer)
+		}
+		if got := read(t, g, "key"); got != step.want {
+			t.Errorf("after message %s, %q the object holds %q, want %q", step.id, step.body, got, step.want)
+		}
+	}
+}
+
+// Offsets 7 and 8 are handled, and each is redelivered with another list of brokers.
+func TestKafkaBrokers(t *testing.T) {
+	pos := issuer.NewPosition("cluster", "orders", "")
+	at := func(r events.KafkaRecord) (guard.Token, error) { return pos.Token("orders/0", r.Offset) }
+	for again, token := range map[string]func(events.KafkaRecord) (guard.Token, error){"b2:9092,b1:9092": nil, "b1:9092,b3:9092": nil, "b3:9092": at} {
+		w, g, _ := open(t)
+		var outcomes []guard.Outcome
+		h := w.Kafka(token, func(ctx context.Context, j *worker.Job, r events.KafkaRecord) error {
+			res, err := j.Put(ctx, "key", guard.Bytes([]byte(r.Value)), nil)
+			outcomes = append(outcomes, res.Outcome)
+			return err
+		})
+		for _, brokers := range []string{"b1:9092,b2:9092", again} {
+			e := kafkaBatch(map[int64][]int64{0: {7, 8}})
+			e.EventSourceARN, e.BootstrapServers = "", brokers
+			if err := h(t.Context(), e); err != nil {
+				t.Error(err)
+			}
+		}
+		if want := []guard.Outcome{guard.Created, guard.Replaced, worker.Superseded, guard.AlreadyApplied}; !slices.Equal(outcomes, want) || read(t, g, "key") != "0.8" {
+			t.Errorf("with %s: %q", again, outcomes)
+		}
+	}
+}
+
+// Two self-managed clusters have different records at the same place.
+func TestKafkaClusters(t *testing.T) {
+	w, g, _ := open(t)
+	for _, value := range []string{"first", "second"} {
+		e := events.KafkaEvent{Records: map[string][]events.KafkaRecord{"orders-0": {{Topic: "orders", Value: value}}}}
+		check(t, w.Kafka(nil, func(ctx context.Context, j *worker.Job, r events.KafkaRecord) error {
+			_, err := j.Put(ctx, "key", guard.Bytes([]byte(r.Value)), nil)
+			return err
+		})(t.Context(), e))
+		if got := read(t, g, "key"); got != value {
+			t.Errorf("%s, want %s", got, value)
+		}
+	}
+}
+
+// Release 7b2c1da wrote a record's output, with the brokers in its write id.
+func TestKafkaOutputOfAnEarlierRelease(t *testing.T) {
+	w, _, _ := open(t)
+	tok, err := issuer.NewPosition("cluster", "orders", "").Token("orders/0", 7)
+	if err != nil {
+		t.Fatal(err)
+	}
+	e := kafkaBatch(map[int64][]int64{0: {7}})
+	e.EventSourceARN, e.BootstrapServers = "", "b2,b1"
+	put(t, w.BeginWith(tok, fmt.Sprintf(`kafka "orders" "b2,b1" "0" "7" "%d"`, time.Time{}.UnixMilli())), "key", "x", nil, guard.Created)
+	if err := w.Kafka(func(events.KafkaRecord) (guard.Token, error) { return tok, nil }, func(_ context.Context, j *worker.Job, _ events.KafkaRecord) error {
+		put(t, j, "key", "x", nil, worker.Kept)
+		return nil
+	})(t.Context(), e); err != nil {
+		t.Error(err)
+	}
+}
+
+func streamBatch(texts ...string) (e events.DynamoDBEvent) {
+	for _, text := range texts {
+		e.Records = append(e.Records, events.DynamoDBEventRecord{EventID: text, EventSourceArn: "arn:stream", Change: events.DynamoDBStreamRecord{SequenceNumber: "seq-" + text}})
+	}
+	return e
+}
+
+func TestDynamoDBStream(t *testing.T) {
+	w, _, _ := open(t)
+	r := &recorder{fail: map[string]bool{"b": true}}
+	h := w.DynamoDB(func(ctx context.Context, j *worker.Job, rec events.DynamoDBEventRecord) error {
+		if want := `dynamodb "` + rec.EventID + `" "arn:stream"`; j.Event() != want {
+			t.Errorf("the id is %s, want %s", j.Event(), want)
+		}
+		return r.handle(ctx, j, rec.EventID)
+	})
+	resp, err := h(t.Context(), streamBatch("a", "b", "c"))
+	if err != nil || !slices.Equal(resp.BatchItemFailures, []events.DynamoDBBatchItemFailure{{ItemIdentifier: "seq-b"}}) || len(r.began) != 2 {
+		t.Errorf("%v after %q, %v", resp, r.began, err)
+	}
+	r.fail, r.outcomes = nil, nil
+	resp, err = h(t.Context(), streamBatch("a", "b", "c"))
+	if err != nil || len(resp.BatchItemFailures) > 0 || !slices.Equal(r.outcomes, []guard.Outcome{guard.AlreadyApplied, guard.Created, guard.Created}) {
+		t.Errorf("again: %v, %q, %v", resp, r.outcomes, err)
+	}
+}
+
+// The second event of each batch takes all the time that it gets, and then the guard's overtime.
+func TestAnswerBeforeTheDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := worker.New(guard.New(nil, nil), issuerFunc(func(string) (guard.Token, error) { return guard.NewToken(guard.IssuerID{1}, "scope", 1) }), "scope", quiet)
+		began := 0
+		handle := func(ctx context.Context) error {
+			if began++; began == 1 {
+				return nil
+			}
+			<-ctx.Done()
+			time.Sleep(250 * time.Millisecond)
+			return ctx.Err()
+		}
+		for name, tt := range map[string]struct {
+			invoke func(context.Context) any
+			want   string
+		}{
+			"SQS": {func(ctx context.Context) any {
+				resp, _ := w.SQS(func(ctx context.Context, _ *worker.Job, _ events.SQSMessage) error { return handle(ctx) })(ctx, sqsBatch("arn:q.fifo", "a", "b", "c"))
+				return resp
+			}, "{[{id-b} {id-c}]}"},
+			"Kinesis": {func(ctx context.Context) any {
+				resp, _ := w.Kinesis(func(ctx context.Context, _ *worker.Job, _ events.KinesisEventRecord) error { return handle(ctx) })(ctx, kinesisBatch("a", "b", "c"))
+				return len(resp.BatchItemFailures)
+			}, "1"},
+			"DynamoDB": {func(ctx context.Context) any {
+				resp, _ := w.DynamoDB(func(ctx context.Context, _ *worker.Job, _ events.DynamoDBEventRecord) error { return handle(ctx) })(ctx, streamBatch("a", "b", "c"))
+				return resp
+			}, "{[{seq-b}]}"},
+			"Kafka": {func(ctx context.Context) any {
+				return w.Kafka(nil, func(ctx context.Context, _ *worker.Job, _ events.KafkaRecord) error { return handle(ctx) })(ctx, kafkaBatch(map[int64][]int64{0: {1, 2, 3}}))
+			}, "record 2 of orders-0: context deadline exceeded"},
+		} {
+			for _, timeout := range []time.Duration{time.Second, 15 * time.Minute} {
+				ctx, cancel := context.WithTimeout(t.Context(), timeout)
+				began = 0
+				if got := fmt.Sprint(tt.invoke(ctx)); got != tt.want || began != 2 || ctx.Err() != nil {
+					t.Errorf("%s in %s: %s after %d events, at which the invocation was: %v", name, timeout, got, began, ctx.Err())
+				}
+				cancel()
+			}
+		}
+	})
 }

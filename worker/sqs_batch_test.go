@@ -149,3 +149,34 @@ func TestServersConcurrency(t *testing.T) {
 	b := newVersionedBucket(t)
 	writeSideBySide(t, ordinaryGuard(b.Store), b.issuer)
 }
+
+// One of five messages is throttled for good. A batch of slow messages may still use all of its time.
+func TestOneMessageLeavesTimeForTheOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := worker.New(guard.New(nil, nil), issuerFunc(func(string) (guard.Token, error) { return guard.NewToken(guard.IssuerID{1}, "scope", 1) }), "scope", quiet)
+		for _, tt := range []struct {
+			arn, want string
+			takes     []string
+		}{
+			{"arn:q", "{[{id-1h}]}", []string{"1h", "1s", "2s", "3s", "4s"}},
+			{"arn:q", "{[{id-1h} {id-2h}]}", []string{"1s", "1h", "2h", "2s", "3s"}},
+			{"arn:q", "{[]}", []string{"19s", "19s", "19s"}},
+			{"arn:q", "{[]}", []string{"58s"}},
+			{"arn:q.fifo", "{[]}", []string{"50s", "1s"}},
+		} {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			resp, _ := w.SQS(func(ctx context.Context, _ *worker.Job, m events.SQSMessage) error {
+				takes, _ := time.ParseDuration(m.Body)
+				select {
+				case <-time.After(takes):
+				case <-ctx.Done():
+				}
+				return ctx.Err()
+			})(ctx, sqsBatch(tt.arn, tt.takes...))
+			if got := fmt.Sprint(resp); got != tt.want || ctx.Err() != nil {
+				t.Errorf("%s: %s failed, and the invocation was: %v", tt.takes, got, ctx.Err())
+			}
+			cancel()
+		}
+	})
+}

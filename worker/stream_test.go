@@ -3,185 +3,23 @@ package worker_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/aws/aws-lambda-go/events"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/issuer"
+	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/worker"
 )
-
-// A record of a stream. Its name is also its output.
-type record struct {
-	name, stream, key       string
-	shard, sequence, second int64
-}
-
-// numbered returns records of one shard and key, whose sequence numbers differ in length.
-func numbered(ns ...int64) (records []record) {
-	for _, n := range ns {
-		records = append(records, record{name: fmt.Sprint(n), key: "item", sequence: 40 * n, second: n})
-	}
-	return records
-}
-
-func (r record) time() time.Time { return time.Unix(1_780_000_000+r.second, 0) }
-
-type recordHandler func(ctx context.Context, j *worker.Job, name string) error
-
-// A source delivers one record, and reports whether it was acknowledged.
-type source func(context.Context, *worker.Worker, record, recordHandler) bool
-
-func viaKinesis(ctx context.Context, w *worker.Worker, r record, h recordHandler) bool {
-	return batchViaKinesis(ctx, w, []record{r}, h)
-}
-
-func batchViaKinesis(ctx context.Context, w *worker.Worker, batch []record, h recordHandler) bool {
-	var e events.KinesisEvent
-	for _, r := range batch {
-		sequence := "495903382714902566085596925383615710959215759891365888" + strconv.FormatInt(r.sequence, 10)
-		e.Records = append(e.Records, events.KinesisEventRecord{
-			EventID: fmt.Sprintf("shardId-%012d:%s", r.shard, sequence), EventSourceArn: "arn:stream" + r.stream,
-			Kinesis: events.KinesisRecord{
-				Data: []byte(r.name), PartitionKey: r.key, SequenceNumber: sequence, ApproximateArrivalTimestamp: events.SecondsEpochTime{Time: r.time()},
-			},
-		})
-	}
-	resp, err := w.Kinesis(func(ctx context.Context, j *worker.Job, r events.KinesisEventRecord) error {
-		return h(ctx, j, string(r.Kinesis.Data))
-	})(ctx, e)
-	return err == nil && len(resp.BatchItemFailures) == 0
-}
-
-func viaDynamoDB(ctx context.Context, w *worker.Worker, r record, h recordHandler) bool {
-	resp, err := w.DynamoDB(func(ctx context.Context, j *worker.Job, _ events.DynamoDBEventRecord) error {
-		return h(ctx, j, r.name)
-	})(ctx, events.DynamoDBEvent{Records: []events.DynamoDBEventRecord{{
-		EventID: r.name, EventSourceArn: "arn:stream" + r.stream,
-		Change: events.DynamoDBStreamRecord{
-			Keys:           map[string]events.DynamoDBAttributeValue{"id": events.NewStringAttribute(r.key), "sort": events.NewNumberAttribute("1")},
-			SequenceNumber: strconv.FormatInt(r.sequence, 10), ApproximateCreationDateTime: events.SecondsEpochTime{Time: r.time()},
-		},
-	}}})
-	return err == nil && len(resp.BatchItemFailures) == 0
-}
-
-func viaKafka(ctx context.Context, w *worker.Worker, r record, h recordHandler) bool {
-	return w.Kafka(nil, func(ctx context.Context, j *worker.Job, _ events.KafkaRecord) error {
-		return h(ctx, j, r.name)
-	})(ctx, events.KafkaEvent{EventSourceARN: "arn:cluster", Records: map[string][]events.KafkaRecord{"p": {{
-		Topic: "topic" + r.stream, Partition: r.shard, Offset: r.sequence, Timestamp: events.MilliSecondsEpochTime{Time: r.time()},
-	}}}}) == nil
-}
-
-// A consumer is a worker with one source.
-type consumer struct {
-	*testing.T
-	g      *guard.Guard
-	iss    guard.EventIssuer
-	source source
-	// era is part of each event's id, so that a new one has lost all event records.
-	era      string
-	replay   string
-	outcomes []guard.Outcome // of the last call of deliver
-}
-
-func (c *consumer) Issue(ctx context.Context, scope string) (guard.Token, error) {
-	return c.iss.Issue(ctx, scope)
-}
-
-func (c *consumer) IssueFor(ctx context.Context, scope, event string) (guard.Token, error) {
-	return c.iss.IssueFor(ctx, scope, c.era+event)
-}
-
-var sources = map[string]source{"kinesis": viaKinesis, "dynamodb": viaDynamoDB, "kafka": viaKafka}
-
-// consumers runs test for the named sources, or else for all.
-func consumers(t *testing.T, test func(*consumer), names ...string) {
-	for name, source := range sources {
-		if len(names) == 0 || slices.Contains(names, name) {
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				_, g, l := open(t)
-				test(&consumer{T: t, g: g, iss: l, source: source})
-			})
-		}
-	}
-}
-
-func (c *consumer) worker() *worker.Worker {
-	return worker.New(c.g, c, "scope", &worker.Options{Logger: quiet.Logger, Replay: c.replay})
-}
-
-func (c *consumer) try(r record, h recordHandler) bool {
-	return c.source(c.Context(), c.worker(), r, h)
-}
-
-// deliver checks that each record is acknowledged.
-func (c *consumer) deliver(h recordHandler, records ...record) {
-	c.Helper()
-	c.outcomes = nil
-	for _, r := range records {
-		var last error
-		if !c.try(r, func(ctx context.Context, j *worker.Job, name string) error {
-			last = h(ctx, j, name)
-			return last
-		}) {
-			c.Fatalf("record %s failed: %v", r.name, last)
-		}
-	}
-}
-
-func (c *consumer) note(res guard.Result, err error) error {
-	if err == nil {
-		c.outcomes = append(c.outcomes, res.Outcome)
-	}
-	return err
-}
-
-func (c *consumer) putAt(ctx context.Context, j *worker.Job, key, text string, sequence int64) error {
-	return c.note(j.Put(ctx, key, guard.Bytes([]byte(text)), &guard.PutOptions{SSE: "aws:kms", Sequence: sequence}))
-}
-
-// put is a handler that writes the key "out".
-func (c *consumer) put(ctx context.Context, j *worker.Job, name string) error {
-	return c.putAt(ctx, j, "out", name, 0)
-}
-
-// putUnmarked writes "out" as release 0.4.0 does.
-func (c *consumer) putUnmarked(ctx context.Context, j *worker.Job, name string) error {
-	return c.put(ctx, worker.New(c.g, nil, "", quiet).BeginWith(j.Token(), j.Event()), name)
-}
-
-func (c *consumer) holds(key, want string, outcomes ...guard.Outcome) {
-	c.Helper()
-	if got := read(c.T, c.g, key); got != want || (outcomes != nil && !slices.Equal(c.outcomes, outcomes)) {
-		c.Errorf("%s holds %q after %q; want %q after %q", key, got, c.outcomes, want, outcomes)
-	}
-}
-
-const superseded = worker.Superseded
-
-// The worker has handled records 3 and 4, and is then moved to the start of the shard.
-func (c *consumer) rewind() {
-	h := func(ctx context.Context, j *worker.Job, name string) error {
-		return errors.Join(c.put(ctx, j, name), c.putAt(ctx, j, "of/"+name, name, 0))
-	}
-	c.deliver(h, numbered(3, 4)...)
-	c.deliver(h, numbered(1, 2)...)
-	c.holds("out", "4", superseded, guard.Created, superseded, guard.Created)
-	c.deliver(h, numbered(3, 4, 5)...)
-	c.holds("out", "5", superseded, guard.AlreadyApplied, guard.AlreadyApplied, guard.AlreadyApplied, guard.Replaced, guard.Created)
-	c.holds("of/1", "1")
-}
 
 func TestRewind(t *testing.T) { consumers(t, (*consumer).rewind) }
 
@@ -195,22 +33,6 @@ func TestServersRewind(t *testing.T) {
 				history(&consumer{T: t, g: guard.New(stores[sdk], nil), iss: iss, source: viaKinesis})
 			})
 		}
-	}
-}
-
-func (c *consumer) rewindDeletes() {
-	h := func(ctx context.Context, j *worker.Job, name string) error {
-		gone := "odd"
-		kept := "even"
-		if name == "2" || name == "4" {
-			gone, kept = kept, gone
-		}
-		return errors.Join(c.note(j.Delete(ctx, gone, nil)), c.putAt(ctx, j, kept, name, 0))
-	}
-	c.deliver(h, numbered(3, 4, 1, 2, 3, 4, 1)...)
-	c.holds("odd", "4")
-	if info, err := c.g.Stat(c.Context(), "even"); err != nil || info.Record.State != guard.Deleted {
-		c.Errorf("the deleted key: %v, %v", info.Record, err)
 	}
 }
 
@@ -232,18 +54,6 @@ func TestRewindPublishes(t *testing.T) {
 			}, "dynamodb")
 		})
 	}
-}
-
-func (c *consumer) rewindUnmarked() {
-	c.deliver(c.putUnmarked, numbered(3, 4)...)
-	c.deliver(c.put, numbered(3, 4)...) // an ordinary redelivery
-	c.holds("out", "4", superseded, guard.AlreadyApplied)
-	c.deliver(c.put, numbered(1, 2, 3, 4)...)
-	c.holds("out", "4", guard.Replaced, guard.Replaced, guard.Replaced, guard.Replaced)
-	c.deliver(c.put, numbered(1, 2, 3, 4)...)
-	c.holds("out", "4", superseded, superseded, superseded, worker.Kept)
-	c.deliver(c.putUnmarked, numbered(4, 5)...)
-	c.holds("out", "5", worker.Kept, guard.Replaced)
 }
 
 func TestRewindOverOutputOfAnEarlierRelease(t *testing.T) { consumers(t, (*consumer).rewindUnmarked) }
@@ -489,5 +299,256 @@ func TestNoRoomForAPosition(t *testing.T) {
 		if !c.source(c.Context(), w, numbered(3)[0], h) || !strings.Contains(logged.String(), "no room for fence-position") {
 			c.Errorf("the worker logged %q", &logged)
 		}
+	}, "kinesis")
+}
+
+// Producers that choose the shard by an explicit hash key give all records one partition key.
+func TestOnePartitionKeyInSeveralShards(t *testing.T) {
+	for name, shards := range map[string]struct{ older, newer, seconds int64 }{
+		"the newer record in the lower shard":  {1, 0, 2},
+		"the newer record in the higher shard": {0, 1, 2},
+		"the shard breaks a tie":               {9, 10, 0},
+	} {
+		older := record{name: "older", key: "a", shard: shards.older, sequence: 90}
+		newer := record{name: "newer", key: "a", shard: shards.newer, sequence: 10, second: shards.seconds}
+		t.Run(name, func(t *testing.T) {
+			consumers(t, func(c *consumer) {
+				c.deliver(c.put, older, newer, older)
+				c.holds("out", "newer", guard.Created, guard.Replaced, superseded)
+			}, "kinesis")
+			consumers(t, func(c *consumer) {
+				c.deliver(c.put, newer, older, newer, older)
+				c.holds("out", "newer", guard.Created, guard.Replaced, guard.Replaced, superseded)
+			}, "kinesis")
+		})
+	}
+}
+
+// renderTable returns a handler that puts its record into a table, and renders the table to "out".
+func (c *consumer) renderTable() recordHandler {
+	table := make(map[string]bool)
+	return func(ctx context.Context, j *worker.Job, name string) error {
+		table[name] = true
+		return c.put(ctx, j, strings.Join(slices.Sorted(maps.Keys(table)), " "))
+	}
+}
+
+func TestRecordAfterALaterOneOfAnotherLane(t *testing.T) {
+	for name, tt := range map[string]struct {
+		firstKey, secondKey string
+		secondShard         int64
+		sources             []string
+	}{
+		"two keys":    {"a", "b", 0, []string{"kinesis", "dynamodb"}},
+		"no keys":     {"", "", 0, []string{"kinesis"}},
+		"one without": {"", "b", 0, []string{"kinesis"}},
+		"two shards":  {"a", "a", 1, []string{"kinesis", "kafka"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			consumers(t, func(c *consumer) {
+				c.deliver(c.renderTable(),
+					record{name: "2", key: tt.secondKey, shard: tt.secondShard, sequence: 2, second: 2},
+					record{name: "1", key: tt.firstKey, sequence: 1, second: 1})
+				c.holds("out", "1 2", guard.Created, guard.Replaced)
+			}, tt.sources...)
+		})
+	}
+}
+
+// A retried record keeps its token, so its row appears only with the next record.
+func TestTableLagsAfterARetry(t *testing.T) {
+	consumers(t, func(c *consumer) {
+		records := numbered(1, 2, 3)
+		records[1].key = "other"
+		records[1].shard = 1
+		render := c.renderTable()
+		c.try(records[0], func(context.Context, *worker.Job, string) error { return errHandler })
+		c.deliver(render, records[1], records[0])
+		c.holds("out", "2", guard.Created, superseded)
+		c.deliver(render, records[2])
+		c.holds("out", "1 2 3")
+	})
+}
+
+// version returns a handler that writes "out" and a key of the record's own.
+func (c *consumer) version(v string) recordHandler {
+	return func(ctx context.Context, j *worker.Job, name string) error {
+		if err := c.put(ctx, j, v+name); err != nil {
+			return err
+		}
+		return c.putAt(ctx, j, "of/"+name, v+name, 0)
+	}
+}
+
+func (c *consumer) replayAfterAFix() {
+	c.deliver(c.version("wrong "), numbered(1, 2)...)
+	c.deliver(c.version("fixed "), numbered(1, 2)...)
+	c.holds("out", "wrong 2")
+	for _, c.replay = range []string{"fixed ", "better "} {
+		c.deliver(c.version(c.replay), numbered(1, 2)...)
+		c.holds("out", c.replay+"2", superseded, guard.Replaced, guard.Replaced, guard.Replaced)
+		c.deliver(c.version("again "), numbered(1, 2)...)
+		c.holds("of/1", c.replay+"1", superseded, worker.Kept, worker.Kept, worker.Kept)
+	}
+	c.replay = ""
+	c.deliver(c.version("wrong "), numbered(1, 2)...)
+	c.holds("out", "better 2", superseded, superseded, superseded, superseded)
+}
+
+func TestReplayAfterAFix(t *testing.T) { consumers(t, (*consumer).replayAfterAFix) }
+
+func TestServersReplay(t *testing.T) {
+	serverstest.Require(t, "minio", "dynalite")
+	_, stores := onMinIO(t)
+	iss, _, _ := onDynalite(t)
+	c := &consumer{T: t, g: guard.New(stores["aws"], nil), iss: iss, source: viaKinesis}
+	c.replayAfterAFix()
+	for _, c.replay = range []string{"", "fixed "} {
+		c.deliverBatch(c.version(c.replay), unpacked(3, "a", "b"))
+		c.holds("out", c.replay+"b")
+	}
+}
+
+func TestReplayBackfillsATable(t *testing.T) {
+	for replay, want := range map[string]string{"": "3 4", "backfill": "1 2 3 4"} {
+		consumers(t, func(c *consumer) {
+			render := c.renderTable()
+			c.deliver(render, numbered(3, 4)...)
+			c.replay = replay
+			c.deliver(render, numbered(1, 2, 3, 4)...)
+			c.holds("out", want)
+		})
+	}
+}
+
+// Most outputs of a replay have the bytes that they had before, and without KMS also the ETag.
+func TestReplayOfTheSameBytes(t *testing.T) {
+	l, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true})
+	check(t, err)
+	defer l.Close()
+	g := guard.New(l.Store("bucket"), &guard.Options{Profile: s3store.AWSProfile("bucket")})
+	c := &consumer{T: t, g: g, iss: l, source: viaKinesis}
+	for _, c.replay = range []string{"", "fix"} {
+		c.deliver(func(ctx context.Context, j *worker.Job, name string) error {
+			return c.note(j.Put(ctx, "out", guard.Bytes([]byte(name)), nil))
+		}, numbered(1)...)
+	}
+	c.holds("out", "1", guard.Replaced)
+}
+
+func TestReplayLeavesOtherIDsAlone(t *testing.T) {
+	_, g, l := open(t)
+	ctx := t.Context()
+	idsWith := func(replay string) (ids []string) {
+		w := worker.New(g, l, "scope", &worker.Options{Logger: quiet.Logger, Replay: replay})
+		note := func(j *worker.Job) error {
+			ids = append(ids, j.Event())
+			return nil
+		}
+		note(begin(t, w, "own"))
+		sqs := w.SQS(func(_ context.Context, j *worker.Job, _ events.SQSMessage) error { return note(j) })
+		sqs(ctx, events.SQSEvent{Records: []events.SQSMessage{{MessageId: "m"}}})
+		bus := w.EventBridge(func(_ context.Context, j *worker.Job, _ events.EventBridgeEvent) error { return note(j) })
+		bus(ctx, events.EventBridgeEvent{ID: "e"})
+		byOffset := func(r events.KafkaRecord) (guard.Token, error) {
+			return issuer.NewPosition("cluster", r.Topic, "id").Token("scope", r.Offset)
+		}
+		kafka := w.Kafka(byOffset, func(_ context.Context, j *worker.Job, _ events.KafkaRecord) error { return note(j) })
+		kafka(ctx, events.KafkaEvent{Records: map[string][]events.KafkaRecord{"p": {{Topic: "topic"}}}})
+		if viaDynamoDB(ctx, w, record{}, func(context.Context, *worker.Job, string) error { return nil }) {
+			t.Errorf("replay %q: a record without an id was acknowledged", replay)
+		}
+		return ids
+	}
+	want := idsWith("")
+	if got := idsWith("fix"); len(got) != 4 || !slices.Equal(got, want) {
+		t.Errorf("ids %q, want %q", got, want)
+	}
+}
+
+// released is what release 0.5.0 stores when record 4 writes the key "out".
+var released = map[string]struct{ event, writeID, position string }{
+	"kinesis": {
+		`kinesis "shardId-000000000000:495903382714902566085596925383615710959215759891365888160" "arn:stream"`,
+		"fd86f6fe90b9ce495b3a5a6dd22f5845",
+		"p1:8d278159476de5a2:0:259a3e1f10ddc8c3:1780000004000:495903382714902566085596925383615710959215759891365888160:f9c4959e",
+	},
+	"dynamodb": {
+		`dynamodb "4" "arn:stream"`,
+		"b59202f42249c86bb4786a7d8f1a46f2",
+		"p1:8d278159476de5a2::61719d0a3a9b435a:1780000004000:160:e0ce674f",
+	},
+	"kafka": {
+		`kafka "topic" "arn:cluster" "0" "160" "1780000004000"`,
+		"cd55bacf989d0bf792f3ce12e2ae275a",
+		"p1:598ed39225f255cb:0::1780000004000:160:5d5ede97",
+	},
+}
+
+// storeReleased leaves the event record and the output that release 0.5.0 does.
+func (c *consumer) storeReleased(source string) {
+	stored := released[source]
+	tok, err := c.IssueFor(c.Context(), "scope", stored.event)
+	check(c.T, err)
+	id, err := guard.ParseWriteID(stored.writeID)
+	check(c.T, err)
+	_, err = c.g.Put(c.Context(), tok, "out", guard.Bytes([]byte("4")), &guard.PutOptions{
+		SSE: "aws:kms", WriteID: id, Headers: guard.Headers{Metadata: map[string]string{"fence-position": stored.position}},
+	})
+	check(c.T, err)
+}
+
+// putByHand writes "out" with a fresh token and no position.
+func (c *consumer) putByHand(text string) {
+	tok, err := c.Issue(c.Context(), "scope")
+	check(c.T, err)
+	_, err = c.g.Put(c.Context(), tok, "out", guard.Bytes([]byte(text)), &guard.PutOptions{SSE: "aws:kms"})
+	check(c.T, err)
+}
+
+func TestUpgradeKeepsPositions(t *testing.T) {
+	for source, stored := range released {
+		consumers(t, func(c *consumer) {
+			c.try(numbered(5)[0], func(context.Context, *worker.Job, string) error { return errHandler })
+			c.storeReleased(source)
+			c.deliver(c.put, numbered(3, 4, 5)...)
+			c.holds("out", "5", superseded, guard.AlreadyApplied, guard.Replaced)
+		}, source)
+
+		// Workers that are not upgraded yet can read what the others store.
+		consumers(t, func(c *consumer) {
+			c.deliver(c.put, numbered(4)...)
+			info, err := c.g.Stat(c.Context(), "out")
+			check(c.T, err)
+			if got := info.Metadata["fence-position"]; got != stored.position {
+				c.Errorf("the position is %s", got)
+			}
+		}, source)
+	}
+}
+
+func TestUpgradeKeepsPendingEventsBehind(t *testing.T) {
+	for source := range released {
+		consumers(t, func(c *consumer) {
+			c.storeReleased(source)
+			c.putByHand("newer")
+			c.deliver(c.put, numbered(4)...)
+			c.holds("out", "newer", superseded)
+		}, source)
+	}
+}
+
+func TestUpgradeWithAPendingAggregate(t *testing.T) {
+	batch := unpacked(4, "4", "second")
+	consumers(t, func(c *consumer) {
+		c.storeReleased("kinesis")
+		c.deliverBatch(c.put, batch)
+		c.holds("out", "second", guard.AlreadyApplied, guard.Replaced)
+	}, "kinesis")
+	consumers(t, func(c *consumer) {
+		c.storeReleased("kinesis")
+		c.deliver(c.put, record{name: "newer", key: "other", shard: 1, second: 5})
+		c.deliverBatch(c.put, batch)
+		c.holds("out", "newer", superseded, superseded)
 	}, "kinesis")
 }

@@ -21,22 +21,6 @@ import (
 	"github.com/s3fence/s3fence/worker"
 )
 
-// appending returns a change that adds text. It writes "nil" for an old that is nil.
-func appending(text string) func([]byte, string) ([]byte, error) {
-	return func(old []byte, _ string) ([]byte, error) {
-		if old == nil {
-			old = []byte("nil")
-		}
-		return append(old, text...), nil
-	}
-}
-
-func update(t *testing.T, j *worker.Job, key, text string, opts *guard.PutOptions) {
-	t.Helper()
-	_, err := j.Update(t.Context(), key, appending(text), opts)
-	check(t, err)
-}
-
 func TestUpdateReadsWhatIsThere(t *testing.T) {
 	w, g, _ := open(t)
 	job := begin(t, w, "older than all")

@@ -3,21 +3,34 @@ package worker_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"log/slog"
 	"maps"
+	"net/http"
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/aws/aws-lambda-go/events"
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/smithy-go"
 
+	"github.com/s3fence/s3fence/admin"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
+	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/worker"
@@ -180,4 +193,429 @@ func TestServersWithoutKMS(t *testing.T) {
 			}
 		})
 	}
+}
+
+// counted returns s as it is reached through a counting proxy.
+func counted(t *testing.T, s *servers.Server) (*servers.Server, *faultproxy.Proxy) {
+	t.Helper()
+	p, err := faultproxy.New(s.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := p.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return serverstest.At(s, p.URL()), p
+}
+
+// Case 23 on MinIO and dynalite, with the worker's requests: only the issuer's one-time check
+// before the first event, and then the cost of each event.
+func TestServers(t *testing.T) {
+	serverstest.Require(t, "minio", "dynalite")
+	objects, objectsProxy := counted(t, serverstest.SharedMinIO(t))
+	counters, countersProxy := counted(t, serverstest.SharedDynalite(t))
+	bucket := serverstest.Name(t)
+	if _, err := serverstest.S3Client(objects).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
+		t.Fatal(err)
+	}
+	table := serverstest.Name(t)
+	made, _, err := issuer.InitDynamoDB(t.Context(), serverstest.DynamoDBClient(counters), table)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := made.CreateScope(t.Context(), "scope"); err != nil {
+		t.Fatal(err)
+	}
+	requests := func(p *faultproxy.Proxy) (ops []string) {
+		for _, r := range p.Requests() {
+			op := r.Op
+			if op == "" {
+				op = r.Method
+			}
+			if strings.Contains(r.Key, ".s3fence/") {
+				op += " of the scope fence"
+			}
+			ops = append(ops, op)
+		}
+		return ops
+	}
+	seen := [2]int{len(requests(objectsProxy)), len(requests(countersProxy))}
+	// fresh returns the requests since its last call.
+	fresh := func() (ofObjects, ofCounters []string) {
+		o, c := requests(objectsProxy), requests(countersProxy)
+		ofObjects, ofCounters = o[seen[0]:], c[seen[1]:]
+		seen = [2]int{len(o), len(c)}
+		return ofObjects, ofCounters
+	}
+
+	var g *guard.Guard
+	start := func() (func(context.Context, events.SQSEvent) (events.SQSEventResponse, error), func() []guard.Outcome) {
+		iss, err := issuer.OpenDynamoDB(t.Context(), serverstest.DynamoDBClient(counters), table)
+		if err != nil {
+			t.Fatal(err)
+		}
+		g = guard.New(s3store.New(serverstest.S3Client(objects), bucket, nil), nil)
+		var mu sync.Mutex
+		var outcomes []guard.Outcome
+		h := worker.New(g, iss, "scope", quiet).SQS(func(ctx context.Context, j *worker.Job, m events.SQSMessage) error {
+			res, err := j.Put(ctx, "key", guard.Bytes([]byte(m.Body)), &guard.PutOptions{SSE: "aws:kms"})
+			mu.Lock()
+			defer mu.Unlock()
+			outcomes = append(outcomes, res.Outcome)
+			return err
+		})
+		return h, func() []guard.Outcome {
+			mu.Lock()
+			defer mu.Unlock()
+			o := outcomes
+			outcomes = nil
+			slices.Sort(o)
+			return o
+		}
+	}
+	deliver := func(h func(context.Context, events.SQSEvent) (events.SQSEventResponse, error), id, output string) {
+		t.Helper()
+		resp, err := h(t.Context(), events.SQSEvent{Records: []events.SQSMessage{{MessageId: id, Body: output}}})
+		if err != nil || len(resp.BatchItemFailures) > 0 {
+			t.Errorf("message %s: reported %v, %v", id, resp.BatchItemFailures, err)
+		}
+	}
+
+	h, outcomes := start()
+	if o, c := fresh(); len(o) > 0 || !slices.Equal(c, []string{"DescribeTable"}) {
+		t.Errorf("before the first event: %q and %q", o, c)
+	}
+	deliver(h, "first", "first")
+	if o, c := fresh(); !slices.Equal(c, []string{"UpdateItem", "UpdateItem"}) || len(o) != 3 || !slices.Contains(o, "PUT") || !slices.Contains(o, "HEAD") {
+		t.Errorf("the first event: %q and %q", o, c)
+	}
+	outcomes()
+
+	var wg sync.WaitGroup
+	for range 3 {
+		wg.Go(func() { deliver(h, "A", "of A") })
+	}
+	wg.Wait()
+	if got := outcomes(); !slices.Equal(got, []guard.Outcome{guard.AlreadyApplied, guard.AlreadyApplied, guard.Replaced}) {
+		t.Errorf("A at once: %q", got)
+	}
+	for _, step := range []struct {
+		id, output string
+		outcome    guard.Outcome
+		want       string
+	}{
+		{"A", "", worker.Kept, "of A"},
+		{"A", "xx A", worker.Kept, "of A"}, // of the same size
+		{"B", "of B", guard.Replaced, "of B"},
+		{"A", "of A", worker.Superseded, "of B"},
+	} {
+		// A process that has seen none of it, as after a cold start.
+		h, outcomes := start()
+		deliver(h, step.id, step.output)
+		if got := outcomes(); !slices.Equal(got, []guard.Outcome{step.outcome}) {
+			t.Errorf("message %s with %q: %q, want %q", step.id, step.output, got, step.outcome)
+		}
+		if got := read(t, g, "key"); got != step.want {
+			t.Errorf("after message %s with %q the object holds %q, want %q", step.id, step.output, got, step.want)
+		}
+	}
+}
+
+// A plain delete leaves the marker that a lifecycle rule would.
+func TestServersExpiredOutput(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	b := newVersionedBucket(t)
+	for key, c := range map[string]struct {
+		write func(job *worker.Job, key string, adopt bool) (guard.Result, error)
+		want  guard.Outcome
+		holds string
+	}{
+		"put": {func(job *worker.Job, key string, adopt bool) (guard.Result, error) {
+			return job.Put(ctx, key, guard.Bytes([]byte(job.Event()+job.Stamp())), &guard.PutOptions{Adopt: adopt})
+		}, guard.Created, "newer"},
+		"create-only": {func(job *worker.Job, key string, adopt bool) (guard.Result, error) {
+			return job.Put(ctx, key, guard.Bytes([]byte(job.Event()+job.Stamp())), &guard.PutOptions{Adopt: adopt, CreateOnly: true})
+		}, guard.Created, "newer"},
+		"large": {func(job *worker.Job, key string, adopt bool) (guard.Result, error) {
+			return job.Put(ctx, key, guard.Bytes([]byte(strings.Repeat("same", 7<<18))), &guard.PutOptions{Adopt: adopt})
+		}, guard.Created, "same"},
+		"delete": {func(job *worker.Job, key string, adopt bool) (guard.Result, error) {
+			return job.Delete(ctx, key, &guard.DeleteOptions{Adopt: adopt})
+		}, guard.Removed, "s3fence_tombstone"},
+	} {
+		t.Run(key, func(t *testing.T) {
+			deliver := func(w *worker.Worker, event string, adopt bool, want guard.Outcome, wantErr error) guard.Result {
+				t.Helper()
+				job, err := w.Begin(ctx, event)
+				check(t, err)
+				res, err := c.write(job, key, adopt)
+				if res.Outcome != want || !errors.Is(err, wantErr) {
+					t.Fatalf("event %s: %q, %v; want %q, %v", event, res.Outcome, err, want, wantErr)
+				}
+				if err != nil && !strings.Contains(err.Error(), "set Adopt") {
+					t.Errorf("no cure in %v", err)
+				}
+				return res
+			}
+			warm := b.process()
+			_, err := warm.Begin(ctx, "older")
+			check(t, err)
+			first := deliver(warm, "first", false, c.want, nil)
+			check(t, b.Delete(ctx, key))
+			for _, w := range []*worker.Worker{warm, b.process()} {
+				deliver(w, "older", true, worker.Superseded, nil)
+				deliver(w, "first", true, worker.Kept, nil)
+				deliver(w, "newer", false, "", guard.ErrFenceLost)
+			}
+			if again := deliver(b.process(), "newer", true, c.want, nil); again.ETag == first.ETag {
+				t.Errorf("the ETag %s has come back", again.ETag)
+			}
+			deliver(warm, "first", true, worker.Superseded, nil)
+			check(t, b.Delete(ctx, key))
+			deliver(warm, "newer still", true, c.want, nil)
+
+			_, body, err := b.Get(ctx, key, guard.ReadOptions{})
+			check(t, err)
+			defer body.Close()
+			if got, err := io.ReadAll(body); err != nil || !strings.Contains(string(got), c.holds) {
+				t.Errorf("a plain reader gets %.200q, %v", got, err)
+			}
+		})
+	}
+}
+
+// The expired output still shows which records of its stream come too late, although their tokens are higher.
+func TestServersExpiredOutputOfAStream(t *testing.T) {
+	t.Parallel()
+	b := newVersionedBucket(t)
+	deliver := func(offset int64, want guard.Outcome) {
+		t.Helper()
+		var res guard.Result
+		err := b.process().Kafka(nil, func(ctx context.Context, job *worker.Job, _ events.KafkaRecord) (err error) {
+			res, err = job.Put(ctx, "key", guard.Bytes([]byte(job.Stamp())), &guard.PutOptions{Adopt: true})
+			return err
+		})(t.Context(), events.KafkaEvent{Records: map[string][]events.KafkaRecord{"orders-0": {{Topic: "orders", Offset: offset}}}})
+		if err != nil || res.Outcome != want {
+			t.Fatalf("offset %d: %q, %v; want %q", offset, res.Outcome, err, want)
+		}
+	}
+	deliver(2, guard.Created)
+	check(t, b.Delete(t.Context(), "key"))
+	deliver(1, worker.Superseded)
+	deliver(3, guard.Created)
+}
+
+func TestServersExpiredOutputIsUpdated(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	b := newVersionedBucket(t)
+	update := func() error {
+		job, err := b.process().Begin(ctx, "event")
+		check(t, err)
+		_, err = job.Update(ctx, "key", func(old []byte, stamp string) ([]byte, error) {
+			if old != nil {
+				t.Errorf("the deleted bytes are back: %q", old)
+			}
+			return []byte(stamp), nil
+		}, &guard.PutOptions{Adopt: true})
+		return err
+	}
+	for range 2 {
+		check(t, update())
+		check(t, b.Delete(ctx, "key"))
+	}
+
+	// The counter is behind a number that only a hidden version has.
+	id, n, err := b.issuer.Peek(ctx, "scope")
+	check(t, err)
+	ahead, err := guard.NewToken(id, "scope", n+20)
+	check(t, err)
+	_, err = guard.New(b.Store, nil).Delete(ctx, ahead, "key", &guard.DeleteOptions{Adopt: true, Absent: true})
+	check(t, err)
+	check(t, b.Delete(ctx, "key"))
+	if err := update(); !errors.Is(err, guard.ErrIssuerRefuses) {
+		t.Errorf("with a restored counter: %v", err)
+	}
+}
+
+func TestServersExpiredManifest(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	b := newVersionedBucket(t)
+	_, err := begin(t, b.process(), "A").Publish(ctx, "set", oneFile("A"), nil)
+	check(t, err)
+	check(t, b.Delete(ctx, publish.ManifestKey("set")))
+	job := begin(t, b.process(), "B")
+	_, err = job.Publish(ctx, "set", oneFile("B"), nil)
+	failsWith(t, err, guard.ErrFenceLost, "publish.Options")
+
+	adopt := &publish.Options{Adopt: true}
+	unreadable := []publish.File{{Name: "a", Open: func() (guard.Body, func() error, error) { return guard.Body{}, nil, errHandler }}}
+	_, err = job.Publish(ctx, "set", unreadable, adopt)
+	failsWith(t, err, errHandler, "")
+	// The retry is delivered twice, and one delivery overtakes the other.
+	slow := worker.New(ordinaryGuard(&delayed{b.Store, func() {
+		if set, err := begin(t, b.process(), "B").Publish(ctx, "set", oneFile("B"), adopt); err != nil || set.Outcome != guard.Created {
+			t.Errorf("the retry: %q, %v", set.Outcome, err)
+		}
+	}}), b.issuer, "scope", quiet)
+	if set, err := begin(t, slow, "B").Publish(ctx, "set", oneFile("late"), adopt); err != nil || set.Outcome != worker.Kept {
+		t.Errorf("the slower delivery: %q, %v", set.Outcome, err)
+	}
+	g := ordinaryGuard(b.Store)
+	set, err := publish.New(g).Resolve(ctx, "set", nil)
+	check(t, err)
+	if got := read(t, g, set.Files[0].Key("set")); got != "B" {
+		t.Errorf("the dataset holds %q", got)
+	}
+}
+
+func TestServersDefaultEncryptionEnds(t *testing.T) {
+	serverstest.Require(t, "minio", "dynalite")
+	for _, sdk := range []string{"aws", "minio"} {
+		t.Run(sdk, func(t *testing.T) {
+			bucket, stores := onMinIO(t)
+			iss, _, _ := onDynalite(t)
+			if s, err := stores[sdk].Settings(t.Context()); err != nil || !strings.HasSuffix(s.DefaultKMSKeyID, "s3fence-key") {
+				t.Errorf("%+v, %v", s, err)
+			}
+			g := guard.New(stores[sdk], nil)
+			warm := worker.New(g, iss, "scope", quiet)
+			put(t, begin(t, warm, "1"), "key", "", nil, guard.Created)
+			put(t, begin(t, warm, "2"), "key", "ok", nil, guard.Replaced)
+			check(t, serverstest.MinIOClient(t, serverstest.SharedMinIO(t)).RemoveBucketEncryption(t.Context(), bucket))
+			put(t, begin(t, warm, "3"), "key", "ok", nil, guard.Replaced)
+			slow := worker.New(guard.New(&delayed{stores[sdk], func() {
+				put(t, begin(t, warm, "5"), "key", "ok", nil, guard.Replaced)
+			}}, nil), iss, "scope", quiet)
+			put(t, begin(t, slow, "4"), "key", "late", &guard.PutOptions{SSE: "aws:kms"}, worker.Superseded)
+			if got := read(t, g, "key"); got != "ok" {
+				t.Errorf("it holds %q", got)
+			}
+		})
+	}
+}
+
+// backUp returns a function that replaces the table with one of the same name and its present items.
+func backUp(t *testing.T, client *dynamodb.Client, table string) (restore func()) {
+	backup, err := client.Scan(t.Context(), &dynamodb.ScanInput{TableName: &table})
+	check(t, err)
+	return func() {
+		_, err := client.DeleteTable(t.Context(), &dynamodb.DeleteTableInput{TableName: &table})
+		check(t, err)
+		serverstest.Until(t, "the table is gone", func() bool {
+			_, err := client.DescribeTable(t.Context(), &dynamodb.DescribeTableInput{TableName: &table})
+			return errors.As(err, new(*types.ResourceNotFoundException))
+		})
+		_, _, err = issuer.InitDynamoDB(t.Context(), client, table)
+		check(t, err)
+		for _, item := range backup.Items {
+			_, err := client.PutItem(t.Context(), &dynamodb.PutItemInput{TableName: &table, Item: item})
+			check(t, err)
+		}
+	}
+}
+
+// A process that was open before the restore reconciles the counter. Event B has a record that is
+// above the counter, as in a backup that is not of one moment, and has written nothing yet.
+func TestServersTableRestored(t *testing.T) {
+	serverstest.Require(t, "minio", "dynalite")
+	_, stores := onMinIO(t)
+	operator, client, table := onDynalite(t)
+	g := guard.New(stores["aws"], nil)
+	start := func() *worker.Worker {
+		iss, err := issuer.OpenDynamoDB(t.Context(), client, table)
+		check(t, err)
+		return worker.New(g, iss, "scope", quiet)
+	}
+	warm := start()
+	put(t, begin(t, warm, "A"), "key", "of A", nil, guard.Created)
+	begin(t, warm, "B")
+	_, err := client.UpdateItem(t.Context(), &dynamodb.UpdateItemInput{
+		TableName: &table, UpdateExpression: aws.String("SET #n = :one"), ExpressionAttributeNames: map[string]string{"#n": "number"},
+		Key:                       map[string]types.AttributeValue{"scope": &types.AttributeValueMemberS{Value: "scope"}, "item": &types.AttributeValueMemberS{Value: "counter"}},
+		ExpressionAttributeValues: map[string]types.AttributeValue{":one": &types.AttributeValueMemberN{Value: "1"}},
+	})
+	check(t, err)
+	backUp(t, client, table)()
+	if _, err := start().Begin(t.Context(), "C"); !errors.Is(err, guard.ErrIssuerRefuses) {
+		t.Fatalf("before the repair: %v", err)
+	}
+	if r, err := operator.Reconcile(t.Context(), "scope", issuer.ReconcileOptions{AtLeast: 1}); err != nil || !r.Moved || r.After.Number != 2 {
+		t.Fatalf("%+v, %v", r, err)
+	}
+	put(t, begin(t, warm, "C"), "key", "of C", nil, guard.Replaced)
+	put(t, begin(t, start(), "B"), "key", "of B", nil, worker.Superseded)
+}
+
+// A process that was idle since the backup knows no higher number than the restored counter's.
+func TestServersIdleDuringARestore(t *testing.T) {
+	serverstest.Require(t, "dynalite")
+	_, outside, table := onDynalite(t)
+	synctest.Test(t, func(t *testing.T) {
+		client := dynamodb.New(outside.Options(), func(o *dynamodb.Options) {
+			o.HTTPClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // an open connection stops the clock
+		})
+		issue := func() *issuer.DynamoDB {
+			iss, err := issuer.OpenDynamoDB(t.Context(), client, table)
+			check(t, err)
+			_, err = iss.Issue(t.Context(), "scope")
+			check(t, err)
+			return iss
+		}
+		idle := issue()
+		restore := backUp(t, client, table)
+		issue()
+		restore()
+		time.Sleep(time.Minute + time.Second)
+		if tok, err := idle.IssueFor(t.Context(), "scope", "new"); !errors.Is(err, guard.ErrIssuerRefuses) {
+			t.Errorf("it issued %d again: %v", tok.Number(), err)
+		}
+	})
+}
+
+// asWriter may neither Query nor Scan, like a role with the writer's policy.
+type asWriter struct{ *dynamodb.Client }
+
+var errDenied = &smithy.GenericAPIError{Code: "AccessDeniedException"}
+
+func (asWriter) Query(context.Context, *dynamodb.QueryInput, ...func(*dynamodb.Options)) (*dynamodb.QueryOutput, error) {
+	return nil, errDenied
+}
+
+func (asWriter) Scan(context.Context, *dynamodb.ScanInput, ...func(*dynamodb.Options)) (*dynamodb.ScanOutput, error) {
+	return nil, errDenied
+}
+
+// The status of a scope needs no events' records, but a repair does.
+func TestServersStatusAsAWriter(t *testing.T) {
+	serverstest.Require(t, "dynalite")
+	_, client, table := onDynalite(t)
+	iss, err := issuer.OpenDynamoDB(t.Context(), asWriter{client}, table)
+	check(t, err)
+	for st, err := range (admin.Site{Issuer: iss}).Status(t.Context(), admin.StatusOptions{Scope: "scope"}) {
+		if err != nil || st.Counter == nil || len(st.Problems) > 0 {
+			t.Errorf("%v, %v", st.Problems, err)
+		}
+	}
+	if _, err := iss.Reconcile(t.Context(), "scope", issuer.ReconcileOptions{AtLeast: 5}); !errors.Is(err, errDenied) {
+		t.Errorf("a repair: %v", err)
+	}
+}
+
+// With checksums only where they are required, nothing but the bytes tells two outputs apart.
+func TestServersOtherOutputWithoutChecksums(t *testing.T) {
+	serverstest.Require(t, "minio")
+	bucket, _ := onMinIO(t)
+	_, _, l := open(t)
+	client := s3.New(serverstest.S3Client(serverstest.SharedMinIO(t)).Options(), func(o *s3.Options) {
+		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
+	})
+	w := worker.New(guard.New(s3store.New(client, bucket, nil), nil), l, "scope", quiet)
+	put(t, begin(t, w, "A"), "key", "good", nil, guard.Created)
+	put(t, begin(t, w, "A"), "key", "bad!", nil, worker.Kept)
+	put(t, begin(t, w, "A"), "key", "good", nil, guard.AlreadyApplied)
 }

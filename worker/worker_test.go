@@ -1,17 +1,15 @@
 package worker_test
 
 import (
-	"context"
 	"errors"
-	"io"
-	"log/slog"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/localstack"
+	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -21,56 +19,6 @@ func TestMain(m *testing.M) {
 		serve(dir)
 	}
 	os.Exit(serverstest.Main(m))
-}
-
-var quiet = &worker.Options{Logger: slog.New(slog.DiscardHandler)}
-
-// open returns a worker over the embedded store and issuer, and its guard.
-func open(t testing.TB) (*worker.Worker, *guard.Guard, *localstack.Local) {
-	t.Helper()
-	l, err := localstack.Open(t.TempDir(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := l.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	g := guard.New(l.Store("bucket"), nil)
-	return worker.New(g, l, "scope", quiet), g, l
-}
-
-func begin(t testing.TB, w *worker.Worker, event string) *worker.Job {
-	t.Helper()
-	j, err := w.Begin(t.Context(), event)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return j
-}
-
-// put writes and checks the outcome.
-func put(t testing.TB, j *worker.Job, key, body string, opts *guard.PutOptions, want guard.Outcome) {
-	t.Helper()
-	res, err := j.Put(t.Context(), key, guard.Bytes([]byte(body)), opts)
-	if err != nil || res.Outcome != want {
-		t.Errorf("event %s writes %q to %s: %q, %v; want %q", j.Event(), body, key, res.Outcome, err, want)
-	}
-}
-
-func read(t testing.TB, g *guard.Guard, key string) string {
-	t.Helper()
-	_, r, err := g.Get(t.Context(), key, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Close()
-	b, err := io.ReadAll(r)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(b)
 }
 
 // Case 23: an event is delivered three times at once; there is one write.
@@ -289,10 +237,23 @@ func TestWriteIDs(t *testing.T) {
 	}
 }
 
-// issuerFunc adapts a function to an event issuer.
-type issuerFunc func(event string) (guard.Token, error)
-
-func (f issuerFunc) Issue(context.Context, string) (guard.Token, error) { return f("") }
-func (f issuerFunc) IssueFor(_ context.Context, _, event string) (guard.Token, error) {
-	return f(event)
+func TestExclusiveScopeIsRefused(t *testing.T) {
+	w, g, l := open(t)
+	if _, err := issuer.InitExclusive(t.Context(), g, l, "scope", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/out/"}}); err != nil {
+		t.Fatal(err)
+	}
+	const cure = "use a shared scope"
+	if _, err := w.Begin(t.Context(), "A"); !errors.Is(err, guard.ErrIssuerRefuses) || !strings.Contains(err.Error(), cure) {
+		t.Errorf("begin: %v", err)
+	}
+	tok, err := l.Issue(t.Context(), "scope")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := w.BeginWith(tok, "A").Put(t.Context(), "out/a", guard.Bytes(nil), nil); !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), cure) {
+		t.Errorf("put: %v", err)
+	}
+	if claim, err := g.Claimed(t.Context(), "scope"); claim != nil || err != nil {
+		t.Errorf("the scope is claimed: %v, %v", claim, err)
+	}
 }

@@ -1,11 +1,23 @@
 package main
 
 import (
+	"flag"
 	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/spf13/pflag"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
@@ -312,5 +324,507 @@ func TestSecondPrefixThatHasAScope(t *testing.T) {
 				l.exits(0, job(5, log))
 			})
 		}
+	}
+}
+
+// orFile begins the hint that offers a file its own scope. A user follows that one or those before it.
+const orFile = "s3fence: hint: or give this file"
+
+// beforeFile returns what a command has said before that hint.
+func beforeFile(said string) string {
+	before, _, _ := strings.Cut(said, orFile)
+	return before
+}
+
+func TestFirstPutIsToldItsScope(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "k"), []byte("bytes"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	dir = filepath.ToSlash(dir)
+	for name, line := range map[string]string{
+		"a file":        "put " + dir + "/k s3://data/reports/k",
+		"into a folder": "put " + dir + "/k s3://data/reports/",
+		"a stream":      "put - s3://data/reports/k",
+		"a folder":      "put -r " + dir + " s3://data/reports",
+		"a copy":        "cp " + siteURL + "index s3://data/reports/k",
+	} {
+		inHistory(t, name, func(l *life) {
+			l.exits(0, deploy(siteURL, 1))
+			l.obey(beforeFile(l.exits(12, line, "--scope s3://data/reports/ ", "one owner at a time")))
+			l.exits(0, "cat s3://data/reports/k", "bytes")
+		})
+		if name == "a folder" {
+			continue
+		}
+		inHistory(t, name+", in the file's own scope", func(l *life) {
+			l.exits(0, deploy(siteURL, 1))
+			said := l.exits(12, line, orFile, "--scope s3://data/reports/k ")
+			l.obey(strings.TrimPrefix(said, beforeFile(said)))
+			l.exits(0, "cat s3://data/reports/k", "bytes")
+		})
+	}
+	inHistory(t, "a set of files", func(l *life) {
+		l.obey(l.exits(12, "publish "+dir+" s3://data/reports", "--scope s3://data/reports/ "))
+	})
+	inHistory(t, "a whole bucket is not offered", func(l *life) {
+		if said := l.exits(12, "put - s3://data/k", "init --scope s3://data/ "); hintedCommand.MatchString(beforeFile(said)) {
+			l.Error(said)
+		}
+		l.exits(0, "init --scope s3://data/")
+		l.obey(l.exits(12, "put - s3://data/k", "--scope s3://data/ "))
+	})
+}
+
+// Scopes can't overlap, so the folder of such a write would be refused as a scope.
+func TestWriteInAScopeIsToldThatScope(t *testing.T) {
+	const folder = "s3://data/reports/daily/"
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "k"), []byte("other bytes"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for scope, flags := range map[string]string{"s3://data/": "", "s3://data/reports/": "", folder: "", "named": " --exclusive s3://data/reports/"} {
+		inHistory(t, scope, func(l *life) {
+			l.exits(0, "init --scope "+scope+flags)
+			for _, line := range []string{
+				"put - " + folder + "k",
+				"cp " + folder + "k " + folder + "copy",
+				"mv " + folder + "copy " + folder + "moved",
+				"rm " + folder + "moved",
+				"sync " + filepath.ToSlash(dir) + " " + folder,
+				"rm -r " + folder,
+			} {
+				l.obey(l.exits(12, line, "--scope "+scope+" ", "fence out the earlier ones"))
+			}
+		})
+	}
+	inHistory(t, "a numbered one", func(l *life) {
+		l.exits(0, deploy(siteURL, 1))
+		said := l.exits(12, "put - "+siteURL+"in/k", "--scope "+siteURL+" --number N")
+		l.obey(strings.ReplaceAll(said, "--number N", "--number 2"))
+	})
+	inHistory(t, "not one that was left", func(l *life) {
+		l.exits(0, "init --scope s3://data/reports/")
+		l.exits(0, "leave --yes s3://data/reports/")
+		l.obey(beforeFile(l.exits(12, "put - "+folder+"k", "--scope "+folder+" ")))
+	})
+	inHistory(t, "not for a move out of it", func(l *life) {
+		l.obey(beforeFile(l.exits(12, "put - "+folder+"k")))
+		if said := l.exits(12, "mv "+folder+"k s3://data/other/k"); hintedCommand.MatchString(said) {
+			l.Error(said)
+		}
+	})
+}
+
+// inHistory runs commands on the embedded store, in fake time. The counters are in a bucket of their own.
+func inHistory(t *testing.T, name string, history func(l *life)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		synctest.Test(t, func(t *testing.T) {
+			l := newLife(t, 0)
+			l.counters = "s3://table"
+			history(l)
+			time.Sleep(time.Hour) // for what the commands have left running
+		})
+	})
+}
+
+// exits runs a command line, checks its exit code and that it says the words, and returns all that it says.
+func (l *life) exits(want int, line string, words ...string) string {
+	l.Helper()
+	code, stdout, stderr := (&process{life: l}).run(strings.Fields(line)...)
+	said := stdout + stderr
+	if code != want || slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(said, w) }) {
+		l.Fatalf("s3fence %s: exit %d, want %d and %q\n%s", line, code, want, words, said)
+	}
+	return said
+}
+
+func (l *life) wipe(bucket, prefix string) {
+	for _, key := range l.own(bucket, prefix) {
+		l.must(l.local.Remove(l.Context(), key[0], key[1]))
+	}
+}
+
+func TestNoSecondOwner(t *testing.T) {
+	const (
+		overlaps   = 14
+		twoBuckets = "init --scope job --exclusive s3://data/out --exclusive s3://more/out"
+		useInside  = "put --scope s3://more/out/day/ - s3://more/out/day/a"
+	)
+	for name, kind := range map[string]string{"counted": "", "numbered": " --numbered"} {
+		inHistory(t, name+" init over a URL in its second bucket", func(l *life) {
+			l.exits(0, useInside)
+			l.exits(overlaps, twoBuckets+kind, "s3://more/out/day/", "a scope of its own")
+			if made := slices.Concat(l.own("data", ""), l.own("table", ""), l.own("more", "prefixes/")); made != nil {
+				l.Errorf("the refused init has made %v", made)
+			}
+			l.exits(0, useInside)
+		})
+		inHistory(t, name+" first use inside its second bucket", func(l *life) {
+			l.exits(0, twoBuckets+kind)
+			l.exits(overlaps, useInside, "job", "s3://data/")
+			l.exits(overlaps, useInside+" --dryrun", "job")
+			l.exits(overlaps, "put --scope s3://more/out/ - s3://more/out/a", "job")
+			l.exits(0, "put --scope s3://more/out2/ - s3://more/out2/a")
+		})
+	}
+	inHistory(t, "under another root", func(l *life) {
+		const rooted = " --root s3://more/meta"
+		l.exits(0, useInside)
+		if said := l.exits(overlaps, useInside+rooted, "leave out the root"); strings.Contains(said, "s3fence init") {
+			l.Errorf("it advises a second scope: %s", said)
+		}
+		l.exits(overlaps, "init --scope job --exclusive s3://more/out/day/"+rooted)
+		l.exits(0, "init --scope job --exclusive s3://more/reports/"+rooted)
+		l.exits(overlaps, "put --scope s3://more/reports/day/ - s3://more/reports/day/a", "job", "s3://more/meta/")
+		l.exits(overlaps, "init --scope other --exclusive s3://more/reports/day/ --root s3://third", "job")
+		l.exits(0, "put --scope s3://more/reports/ - s3://more/reports/a"+rooted)
+	})
+	inHistory(t, "the advice for a scope that was a mistake", func(l *life) {
+		l.exits(0, twoBuckets)
+		_, advice, _ := strings.Cut(l.exits(overlaps, useInside), "no longer guarded: s3fence ")
+		advice, _, _ = strings.Cut(advice, "\n")
+		l.exits(0, advice+" --yes")
+		l.exits(0, useInside)
+	})
+	inHistory(t, "the advice for a scope in use", func(l *life) {
+		l.exits(0, twoBuckets)
+		l.exits(0, "put --scope job - s3://data/out/a")
+		const flags = "--scope job --root s3://data/"
+		l.exits(overlaps, useInside, flags)
+		l.exits(0, "put - s3://more/out/day/a "+flags)
+	})
+	inHistory(t, "an added prefix", func(l *life) {
+		l.exits(0, useInside)
+		l.exits(0, "init --scope job --exclusive s3://data/out")
+		l.exits(0, "put --scope job - s3://data/out/a")
+		l.exits(overlaps, "init --scope job --exclusive s3://more/out")
+		l.exits(overlaps, "put --scope job - s3://more/out/a", "owns only")
+		l.exits(0, "init --scope job --exclusive s3://more/logs")
+		l.exits(overlaps, "put --scope s3://more/logs/day/ - s3://more/logs/day/a")
+	})
+	inHistory(t, "a scope of an older release", func(l *life) {
+		l.exits(0, twoBuckets)
+		l.exits(0, "put --scope job - s3://data/out/a")
+		l.wipe("more", "")
+		l.exits(0, twoBuckets)
+		l.exits(overlaps, useInside)
+		for _, bucket := range []string{"s3://data", "s3://more"} {
+			l.exits(0, "status "+bucket, "nothing is wrong")
+			l.exits(0, "audit "+bucket)
+		}
+		if listed := l.exits(0, "ls -r s3://more"); strings.Contains(listed, guard.OwnPrefix) {
+			l.Errorf("ls shows %s", listed)
+		}
+	})
+	inHistory(t, "a lost fence, its rebuild, and leaving", func(l *life) {
+		const rebuild = "token reconcile --yes --scope job --exclusive s3://data/out --exclusive s3://more/out"
+		l.exits(0, twoBuckets)
+		l.exits(0, "put --scope job - s3://data/out/a")
+		l.wipe("data", "scopes/")
+		l.exits(13, useInside, "job", "has lost its fence")
+		l.wipe("more", "")
+		l.exits(0, rebuild)
+		l.exits(overlaps, useInside)
+		l.exits(0, "leave --yes --scope job s3://data/out")
+		if signs := l.own("more", ""); signs != nil {
+			l.Errorf("leave has left %v", signs)
+		}
+		l.exits(0, useInside)
+	})
+	inHistory(t, "a rebuild meets a scope that was made meanwhile", func(l *life) {
+		l.exits(0, twoBuckets)
+		l.exits(0, "put --scope job - s3://data/out/a")
+		l.wipe("data", "")
+		l.exits(0, useInside)
+		l.exits(overlaps, "token reconcile --yes --scope job --exclusive s3://data/out --exclusive s3://more/out", "s3://more/out/day/")
+	})
+}
+
+func TestStatusFindsALostScopeBesideAnother(t *testing.T) {
+	for name, flags := range map[string]string{"exclusive": "--exclusive s3://data/out", "shared": "s3://data"} {
+		inHistory(t, name, func(l *life) {
+			l.counters = "s3://data"
+			l.exits(0, "init --scope job "+flags)
+			l.exits(0, "put --scope job - s3://data/out/a")
+			l.wipe("data", "")
+			l.exits(0, "put --scope s3://data/other/ - s3://data/other/a")
+			l.exits(1, "status s3://data", "scope job", "s3://data/out/a")
+			l.exits(0, "status s3://data/other/", "nothing is wrong")
+		})
+	}
+	inHistory(t, "not the partition of a log", func(l *life) {
+		r := guard.Record{Issuer: guard.IssuerID{1}, Scope: "orders/3", Number: 7, Sequence: 1, WriteID: guard.WriteID{1}, State: guard.Live}
+		l.around("data", "out/a", saved{headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: r.String()}}})
+		l.exits(0, "put --scope s3://data/other/ - s3://data/other/a")
+		l.exits(0, "status s3://data", "nothing is wrong")
+		l.exits(1, "status --scope orders/3 s3://data")
+	})
+	inHistory(t, "under another root, at another issuer", func(l *life) {
+		l.exits(0, "init --scope job --exclusive s3://data/out --root s3://more")
+		l.exits(0, "put --scope job - s3://data/out/a")
+		l.counters = "s3://data"
+		l.exits(0, "put --scope s3://data/other/ - s3://data/other/a")
+		l.exits(0, "status s3://data", "nothing is wrong")
+	})
+}
+
+func TestReconcileAllOverCopies(t *testing.T) {
+	for name, scans := range map[string]string{"the copy": "--scan s3://new", "both buckets": "--scan s3://new --scan s3://data"} {
+		inHistory(t, name, func(l *life) {
+			l.exits(0, "put --scope s3://data/out/ - s3://data/out/a")
+			obj, err := l.local.Store("data").Head(l.Context(), "out/a", guard.HeadOptions{})
+			l.must(err)
+			l.around("new", "out/a", saved{[]byte("bytes"), obj.Headers})
+			l.must(l.local.Remove(l.Context(), "data", "out/a"))
+			l.wipe("data", "")
+			l.exits(1, "token reconcile --all --yes "+scans, "s3://data/out/", "copied")
+			if made := l.own("data", ""); made != nil {
+				l.Errorf("it has written %v", made)
+			}
+			record, err := guard.ParseRecord(obj.Metadata[guard.RecordKey])
+			l.must(err)
+			l.exits(0, "init --scope s3://new/out/")
+			l.exits(0, "adopt -r --scope s3://new/out/ s3://new/out/ --from-issuer "+record.Issuer.String())
+			l.exits(0, "token reconcile --all --yes "+scans)
+		})
+	}
+}
+
+// docs/reference/exclusive.md states this limitation, and the way around it.
+func TestWipeBehindAFullSample(t *testing.T) {
+	inHistory(t, "numbered", func(l *life) {
+		const build = "put --scope s3://data/out/ --number "
+		for i := range 1001 {
+			l.around("data", fmt.Sprint("out/a", i), saved{})
+		}
+		l.exits(0, build+"99.1 - s3://data/out/z")
+		l.wipe("data", "")
+		l.exits(0, build+"60.1 - s3://data/out/new")
+		l.exits(13, build+"60.2 - s3://data/out/z")
+		l.exits(0, "init --numbered --scope s3://data/out/ --number 99.2")
+		l.exits(10, build+"61.1 - s3://data/out/new")
+	})
+}
+
+func TestFirstUseBelowAnInheritedNumber(t *testing.T) {
+	for name, key := range map[string]string{"an empty folder": siteURL + "index", "a folder with the old files": docsURL + "index"} {
+		for _, number := range []int{1, 812} {
+			inHistory(t, name, func(l *life) {
+				l.exits(0, "put --number 812 --scope "+siteURL+" - "+key)
+				l.exits(0, "leave --yes "+siteURL)
+				before := len(l.own("data", ""))
+				l.exits(14, deploy(docsURL, number)+" --dryrun", "812")
+				l.exits(14, deploy(docsURL, number), "812")
+				said := l.exits(14, deploy(docsURL, number), "812")
+				if made := l.own("data", ""); len(made) != before {
+					l.Errorf("the refused builds have changed s3fence's objects to %v", made)
+				}
+				l.obey(said)
+				l.obey(said)
+				l.exits(0, deploy(docsURL, number))
+				l.exits(0, deploy(docsURL, number+1))
+				l.exits(10, deploy(docsURL, number))
+				l.exits(0, "status s3://data")
+			})
+		}
+	}
+	inHistory(t, "a higher number makes the scope, which then supersedes", func(l *life) {
+		l.leftAt9(siteURL)
+		l.exits(0, deploy(docsURL, 10))
+		l.exits(10, deploy(docsURL, 1))
+	})
+	inHistory(t, "the way past a live scope names the cure too", func(l *life) {
+		l.exits(0, deploy(siteURL, 812))
+		said := l.exits(14, deploy(docsURL, 1), "add --number 0")
+		l.obey(strings.Replace(said, "s3fence init", "s3fence init --number 0 --yes", 1))
+		l.exits(0, deploy(docsURL, 1))
+	})
+}
+
+func TestInitAtZeroLowersNoFence(t *testing.T) {
+	const atZero = "init --number 0 --scope " + siteURL
+	inHistory(t, "of a scope in use, or one that was lost", func(l *life) {
+		l.exits(0, deploy(siteURL, 9))
+		l.exits(10, atZero+" --yes")
+		l.wipe("data", "scopes/")
+		l.exits(13, atZero+" --yes")
+	})
+	inHistory(t, "without a confirmation", func(l *life) {
+		l.leftAt9(siteURL)
+		l.exits(2, atZero, "--yes")
+		l.exits(0, atZero+" --yes")
+		l.exits(12, deploy(siteURL, 0))
+		l.exits(0, deploy(siteURL, 1))
+	})
+	inHistory(t, "of a shared scope", func(l *life) {
+		const shared = "init --number 0 --scope many s3://data"
+		l.exits(2, shared, "needs --numbered")
+		l.exits(0, shared+" --numbered")
+		l.exits(0, shared+" --numbered")
+		l.exits(0, "put --scope many --number 1 - s3://data/k")
+		l.exits(10, shared)
+	})
+}
+
+func TestStatusReportsALostSign(t *testing.T) {
+	for name, tt := range map[string]struct{ init, root, number string }{
+		"a second bucket":    {init: " --exclusive s3://more/out/", root: "s3://more"},
+		"a root in a folder": {root: "s3://data/team"},
+		"a numbered scope":   {init: " --numbered", root: "s3://more", number: " --number N"},
+	} {
+		inHistory(t, name, func(l *life) {
+			root := " --root " + tt.root
+			l.exits(0, "init --scope job --exclusive "+siteURL+root+tt.init)
+			for i, status := range []string{"status" + root, "status --scope job" + root, "status --scope " + siteURL + root} {
+				l.wipe("data", "prefixes/")
+				l.obey(l.exits(1, status, "sign", siteURL))
+				l.exits(0, status)
+				l.exits(14, deploy(docsURL, 1))
+				l.exits(0, "put --scope job - "+siteURL+"index"+root+strings.ReplaceAll(tt.number, "N", strconv.Itoa(i+1)))
+			}
+			l.wipe("data", "prefixes/")
+			l.exits(1, "status s3://data", "sign")
+			l.exits(0, deploy(docsURL, 1))
+			said := l.exits(1, "status"+root, "sign")
+			l.obey(l.exits(14, hintedCommand.FindStringSubmatch(said)[2], docsURL))
+			l.exits(0, "leave --yes --scope job "+siteURL+root)
+			l.wipe("data", "prefixes/")
+			l.exits(0, "status"+root)
+		})
+	}
+}
+
+func TestNoCommandForAFolderThatNoScopeCanOwn(t *testing.T) {
+	inHistory(t, "as a key or as a scope", func(l *life) {
+		l.exits(0, "init --scope job --exclusive s3://data/job/")
+		l.exits(0, "put --scope "+siteURL+" - "+siteURL+"index")
+		for _, key := range []string{"/site/k", "/k", "a//b", "a/../b", "./site/k", "a*/k"} {
+			inside := siteURL + key + "/"
+			for _, line := range []string{
+				"put --scope " + siteURL + " - s3://data/" + key,
+				"put --scope job - s3://data/" + key,
+				"put - s3://data/" + key,
+				"claim --scope " + inside,
+				"init --scope " + inside,
+			} {
+				code, said := l.try(mishap{}, line)
+				if code == 0 || hintedCommand.MatchString(strings.ReplaceAll(said, ": s3fence help", "")) {
+					l.Errorf("s3fence %s: exit %d\n%s", line, code, said)
+				}
+			}
+		}
+		l.exits(14, "put --scope "+siteURL+" - s3://data//site/k", "hint: ", "begins with a slash")
+		l.exits(14, "put --scope job - s3://data/a//b", "hint: ", "a part that is empty")
+	})
+}
+
+func TestWayOutEndsEveryRival(t *testing.T) {
+	inHistory(t, "some of which own more", func(l *life) {
+		for _, name := range []string{"a", "b"} {
+			l.exits(0, "init --scope "+name+" --exclusive "+siteURL+name+" --exclusive s3://data/"+name)
+			l.exits(0, "claim --scope "+name)
+		}
+		l.exits(0, "claim --scope "+docsURL)
+		l.obey(l.exits(14, "claim --scope "+siteURL))
+		l.exits(0, "claim --scope "+siteURL)
+	})
+}
+
+func TestForgottenNumber(t *testing.T) {
+	for _, command := range []string{"put - " + siteURL + "index", "rm " + siteURL + "index", "claim", "token issue"} {
+		inHistory(t, command, func(l *life) {
+			l.exits(0, deploy(siteURL, 9))
+			line := command + " --scope " + siteURL
+			said := l.exits(12, line)
+			first := hintedCommand.FindStringSubmatch(said)
+			l.exits(0, strings.Replace(first[2], "--number N", "--number 10", 1))
+			l.exits(0, deploy(siteURL, 11))
+			l.obey(said)
+			l.exits(0, line)
+		})
+	}
+}
+
+func TestConversionHint(t *testing.T) {
+	inHistory(t, "in place of an adoption", func(l *life) {
+		l.exits(0, "init --scope uploads")
+		l.exits(0, "put --scope uploads - s3://data/in/new")
+		_, err := l.local.Store("data").Put(l.Context(), "in/old", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("x"))})
+		l.must(err)
+		const put = "put --scope uploads - s3://data/in/old"
+		hints := hintedCommand.FindAllStringSubmatch(l.exits(13, put, "just adopted waits", "then waits 5 minutes"), -1)
+		l.exits(0, hints[len(hints)-1][2]+" --yes", "converted")
+		l.exits(0, put, "replaced")
+		l.exits(0, "put --no-wait --scope s3://data/in/ - s3://data/in/new", "(scope uploads)")
+	})
+}
+
+func TestSuccessorOfANamedScopeWithItsCounterInTheBucket(t *testing.T) {
+	inHistory(t, "needs no issuer", func(l *life) {
+		l.counters = "s3://data"
+		l.exits(0, "init --scope job --exclusive "+siteURL)
+		l.exits(0, "claim --scope job")
+		l.obey(l.exits(14, "claim --scope "+docsURL, "init --scope "+docsURL))
+		l.exits(0, "claim --scope "+docsURL)
+	})
+}
+
+var update = flag.Bool("update", false, "rewrite the lists that the tests compare with")
+
+// The library's messages mention none of this program's flags or commands, because other
+// programs use the library too.
+func TestLibraryNamesNoCommand(t *testing.T) {
+	names := "help|completion"
+	for _, c := range newRootCommand(&app{}).Commands() {
+		names += "|" + c.Name()
+	}
+	ours := regexp.MustCompile(`(?:^|[\s("':])--[a-z]|\bs3fence (?:` + names + `)\b`)
+	except := map[string]string{
+		"transfer/rules.go":           "the text of a rule is in the files of --resume",
+		"guard/state/options.go":      "the names of options in the files of --resume",
+		"guard/send_staging.go":       "a warning has no cures, and is for whoever runs the bucket",
+		"localstack/servers":          "other programs' flags",
+		"s3store/policy/principal.go": "the flags of the AWS CLI",
+	}
+	for _, room := range []string{"gateway", "guard", "issuer", "s3store", "transfer", "worker", "localstack"} {
+		err := filepath.WalkDir(filepath.Join("..", "..", room), func(path string, _ fs.DirEntry, err error) error {
+			name := strings.TrimPrefix(filepath.ToSlash(path), "../../")
+			if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
+				return err
+			}
+			for e := range except {
+				if strings.HasPrefix(name, e) {
+					return nil
+				}
+			}
+			f, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+			if err != nil {
+				return err
+			}
+			ast.Inspect(f, func(n ast.Node) bool {
+				if lit, ok := n.(*ast.BasicLit); ok && lit.Kind == token.STRING && ours.MatchString(lit.Value) && lit.Value != `"--x-s3"` && lit.Value != `"--xa-s3"` { // the end of a bucket's name
+					t.Errorf("%s: %s", name, lit.Value)
+				}
+				return true
+			})
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// Package hint relies on this when it splits a command line.
+func TestShortFlagsTakeNoValue(t *testing.T) {
+	root := newRootCommand(&app{})
+	for _, c := range append(root.Commands(), root) {
+		c.Flags().VisitAll(func(f *pflag.Flag) {
+			if f.Shorthand != "" && f.NoOptDefVal == "" {
+				t.Errorf("%s: -%s takes a value", c.Name(), f.Shorthand)
+			}
+		})
 	}
 }

@@ -1,11 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"math/rand/v2"
 	"regexp"
@@ -13,35 +16,17 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
-	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
 
 var lives = flag.Int("lives", testsize.Pick(20, 1000), "how many seeds TestLifeOfAScope tries")
-
-// TestLifeOfAScope draws commands, mishaps and losses at random, and then follows the printed hints.
-// -run TestLifeOfAScope/SEED repeats one life.
-//
-// Rivals try to own a part of its prefixes, from the same root or another, and no key may get two owners.
-//
-// The documented limits are left out: a fence that is restored within 165 seconds or to before its
-// conversion, a loss that leaves no trace at all, and what shared tokens do at new keys.
-func TestLifeOfAScope(t *testing.T) {
-	tier.Second(t)
-	for seed := range *lives {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, func(t *testing.T) { newLife(t, seed).live() })
-		})
-	}
-}
 
 // A life is one scope on the embedded store, and what its user knows about it.
 type life struct {
@@ -460,4 +445,269 @@ func (l *life) leave() {
 	if code, _ := l.newOwner(mishap{}); code == 0 {
 		l.Errorf("a scope that was left has a new owner")
 	}
+}
+
+// A mishap is what happens to a command at one of its requests.
+type mishap struct {
+	kind string // denied, killed, or killed after the request was applied
+	at   int    // 0 for none
+	// holds keeps the command's delete on its way, and kills the command.
+	holds bool
+	// meanwhile runs before the request with the number pauses.
+	pauses    int
+	meanwhile func()
+}
+
+// A process is one command of a life.
+type process struct {
+	life *life
+	mishap
+	// owner ranks the command's token among all tokens. It is 0 for an administrator.
+	owner int
+
+	mu       sync.Mutex
+	requests int
+	dead     bool
+}
+
+// run runs a command, and returns its exit code and its output.
+func (p *process) run(args ...string) (code int, stdout, stderr string) {
+	l := p.life
+	var out, errs strings.Builder
+	a := &app{
+		streams:  streams{stdin: strings.NewReader("bytes"), stdout: &out, stderr: &errs},
+		settings: settings{getenv: func(name string) string { return map[string]string{"S3FENCE_LOCAL": l.dir}[name] }},
+		local:    l.local,
+	}
+	a.adapt = func(s *site.Site) {
+		s.Counters, s.IssuerIsImplicit = l.counters, false
+		s.Bucket = func(ctx context.Context, name string) (site.Bucket, error) {
+			b, err := a.openStore(ctx, cmp.Or(l.aliases[name], name))
+			b.Store = faulty{b.Store, p, name}
+			return b, err
+		}
+	}
+	code = a.main(l.Context(), args)
+	p.mu.Lock() // a killed command's Guard may still look at the fence
+	if p.dead {
+		code = killed
+	}
+	p.mu.Unlock()
+	l.unsigned = l.unsigned || strings.Contains(errs.String(), "may not leave a sign")
+	l.renewed = l.renewed || strings.Contains(errs.String(), "so the scope counts as new")
+	l.Logf("s3fence %s %+v: exit %d\n%s", strings.Join(args, " "), p.mishap, code, &errs)
+	return code, out.String(), errs.String()
+}
+
+const killed = 137
+
+var errKilled = fmt.Errorf("killed: %w", guard.ErrDenied) // so that nothing is retried
+
+// request sends one request, unless the mishap prevents that.
+func (p *process) request(send func() error) error {
+	p.mu.Lock()
+	p.requests++
+	dead, now := p.dead, p.requests == p.at
+	p.dead = dead || now && p.kind != "denied"
+	paused := p.requests == p.pauses
+	p.mu.Unlock()
+	if paused {
+		p.meanwhile()
+	}
+	switch {
+	case now && p.kind == "denied":
+		return guard.ErrDenied
+	case now && p.kind == "killed after":
+		_ = send()
+		return errors.New("no answer")
+	case dead || now:
+		return errKilled
+	}
+	return send()
+}
+
+// faulty is a bucket as one process sees it. Like S3, it lists no metadata.
+type faulty struct {
+	guard.Store
+	p    *process
+	name string // by which the process reaches the bucket
+}
+
+func (s faulty) URL(key string) string { return "s3://" + s.name + "/" + key }
+
+func (s faulty) Head(ctx context.Context, key string, o guard.HeadOptions) (obj guard.Object, err error) {
+	err = s.p.request(func() (err error) {
+		obj, err = s.Store.Head(ctx, key, o)
+		marker, _ := s.p.life.markers.Load(s.URL(key))
+		obj.DeleteMarker = errors.Is(err, guard.ErrNotFound) && marker == true
+		return err
+	})
+	return obj, err
+}
+
+func (s faulty) Get(ctx context.Context, key string, o guard.ReadOptions) (obj guard.Object, body io.ReadCloser, err error) {
+	err = s.p.request(func() (err error) {
+		obj, body, err = s.Store.Get(ctx, key, o)
+		return err
+	})
+	return obj, body, err
+}
+
+func (s faulty) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
+	return func(yield func(guard.Listed, error) bool) {
+		if err := s.p.request(func() error { return nil }); err != nil {
+			yield(guard.Listed{}, err)
+			return
+		}
+		for l, err := range s.Store.List(ctx, o) {
+			if l.Metadata = nil; !yield(l, err) {
+				return
+			}
+		}
+	}
+}
+
+func (s faulty) Put(ctx context.Context, key string, r guard.PutRequest) (res guard.PutResult, err error) {
+	err = s.p.request(func() (err error) {
+		if res, err = s.Store.Put(ctx, key, r); err == nil {
+			s.p.life.landed(s.p.owner, s.URL(key))
+			s.p.life.checkOneOwner(s.p.owner, s.URL(key))
+		}
+		return err
+	})
+	return res, err
+}
+
+func (s faulty) DeleteWithin(ctx context.Context, key string, r guard.DeleteRequest) (res guard.PutResult, err error) {
+	send := func(ctx context.Context) (err error) {
+		r.ETag = "" // MinIO ignores it
+		if res, err = s.Store.(guard.LimitedDeleter).DeleteWithin(ctx, key, r); err == nil {
+			s.p.life.landed(s.p.owner, s.URL(key))
+		}
+		return err
+	}
+	if s.p.holds {
+		s.p.mu.Lock()
+		defer s.p.mu.Unlock()
+		s.p.dead, s.p.life.held = true, append(s.p.life.held, send)
+		return res, errors.New("no answer")
+	}
+	err = s.p.request(func() error { return send(ctx) })
+	return res, err
+}
+
+// A rival is another scope that wants an empty folder inside a prefix of the life's scope.
+type rival struct {
+	name, folder string
+	// flags select the scope, and owns are those of its init. The scope of a URL has none.
+	flags, owns []string
+	wrote       bool
+}
+
+// newRival draws a first use, a name with prefixes in two buckets, or a name under another root.
+func (l *life) newRival() *rival {
+	l.writes++
+	r := &rival{name: fmt.Sprint("rival", l.writes)}
+	r.folder = l.owns[l.IntN(len(l.owns))] + r.name + "/"
+	r.flags = []string{"--scope", r.name}
+	r.owns = []string{"--exclusive", r.folder}
+	switch l.IntN(4) {
+	case 0:
+		r.name = scopename.Of(r.folder)
+		r.flags = []string{"--scope", r.folder}
+		r.owns = nil
+	case 1:
+		r.owns = append([]string{"--exclusive", "s3://third/" + r.name}, r.owns...)
+	case 2:
+		r.flags = append(r.flags, "--root", "s3://data/team")
+	case 3:
+		r.flags = append(r.flags, "--root", "s3://third")
+	}
+	l.rival = r
+	return r
+}
+
+// startRival makes the rival's scope and writes, even if its init fails. The first command has the mishap.
+func (l *life) startRival(m mishap) {
+	r := l.rival
+	if r.owns != nil {
+		(&process{life: l, mishap: m}).run(slices.Concat([]string{"init"}, r.flags, r.owns)...)
+		m = mishap{}
+	}
+	(&process{life: l, mishap: m}).run(slices.Concat([]string{"put", "-", r.folder + "key"}, r.flags)...)
+}
+
+// checkOneOwner is told about every write that the store has applied.
+func (l *life) checkOneOwner(owner int, url string) {
+	r := l.rival
+	if r == nil || guard.IsOwn(url) {
+		return
+	}
+	r.wrote = r.wrote || url == r.folder+"key"
+	if r.wrote && (owner > 0 || l.started > 0) {
+		l.Errorf("%s has two owners: %s and %s", r.folder, l.scope, r.name)
+	}
+}
+
+// dismissRival ends the rival and deletes its objects. It may leave a sign that points nowhere.
+func (l *life) dismissRival() {
+	r := l.rival
+	if r.wrote && l.IntN(2) == 0 {
+		if code, _, _ := (&process{life: l}).run(slices.Concat([]string{"leave", "--yes", r.folder}, r.flags)...); code != 0 {
+			l.Errorf("the rival can't leave: exit %d", code)
+		}
+	}
+	l.rival = nil
+	for _, bucket := range []string{"data", "more", "third", "table"} {
+		for o, err := range l.local.Store(bucket).List(l.Context(), guard.ListOptions{}) {
+			l.must(err)
+			if strings.HasSuffix(o.Key, "/"+r.name+".json") || "s3://"+bucket+"/"+o.Key == r.folder+"key" {
+				l.must(l.local.Remove(l.Context(), bucket, o.Key))
+			}
+		}
+	}
+}
+
+// contest begins the scope and a rival at once. One of them pauses at a request, or before its first,
+// while the other does all of its work. It may be killed soon after.
+func (l *life) contest() {
+	l.newRival()
+	first := l.startRival
+	second := func(m mishap) {
+		if l.scope != lifeFolder {
+			l.admin(m, l.initLine()...)
+			m = mishap{}
+		}
+		l.newOwner(m)
+	}
+	if l.IntN(2) == 0 {
+		first, second = second, first
+	}
+	m := mishap{kind: "killed", pauses: 1 + l.IntN(45), meanwhile: func() { second(mishap{}) }}
+	m.at = l.IntN(2) * (m.pauses + 1 + l.IntN(10))
+	first(m)
+	first(mishap{})
+	second(mishap{})
+	l.dismissRival()
+}
+
+// intrude starts a rival inside the working scope.
+func (l *life) intrude() {
+	if !l.exclusive || l.started == 0 {
+		return
+	}
+	l.check()
+	if l.IntN(3) == 0 { // as if an older release had made the scope
+		for _, key := range l.own("more", "prefixes/") {
+			l.must(l.local.Remove(l.Context(), key[0], key[1]))
+		}
+		l.unsigned = true
+	}
+	if l.unsigned {
+		l.admin(mishap{}, l.initLine()...)
+		l.unsigned = false
+	}
+	l.newRival()
+	l.startRival(l.somehow())
+	l.dismissRival()
 }

@@ -258,3 +258,20 @@ func (l *prefixLife) expire() {
 	}
 	l.jobs = slices.DeleteFunc(l.jobs, func(j *job) bool { return j.numbered && strings.HasPrefix(j.url, "s3://data/") })
 }
+
+// TestLifeOfAScope draws commands, mishaps and losses at random, and then follows the printed hints.
+// -run TestLifeOfAScope/SEED repeats one life.
+//
+// Rivals try to own a part of its prefixes, from the same root or another, and no key may get two owners.
+//
+// The documented limits are left out: a fence that is restored within 165 seconds or to before its
+// conversion, a loss that leaves no trace at all, and what shared tokens do at new keys.
+func TestLifeOfAScope(t *testing.T) {
+	tier.Second(t)
+	for seed := range *lives {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) { newLife(t, seed).live() })
+		})
+	}
+}

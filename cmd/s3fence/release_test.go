@@ -1,15 +1,17 @@
 package main
 
 import (
-	"bytes"
 	"io"
-	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 )
 
 // newRoot returns the command tree that a run uses.
@@ -42,97 +44,71 @@ func roffText(page string) string {
 	return strings.Join(strings.Fields(plain), " ")
 }
 
-// Every command has a page that contains all of its help. Pages are generated through
-// Markdown, which could lose an asterisk, an underscore or an indented line.
-func TestManPages(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "new", "man1")
-	root := newRoot()
-	if err := writeManPages(root, dir); err != nil {
-		t.Fatal(err)
-	}
-	want := map[string]bool{}
-	for _, c := range allCommands(root) {
-		name := strings.ReplaceAll(c.CommandPath(), " ", "-")
-		want[name+".1"] = true
-		b, err := os.ReadFile(filepath.Join(dir, name+".1"))
+// changedInHelp lists what the help of the last release says and today's does not, with the reason
+// why nothing breaks. A new release empties it.
+var changedInHelp = map[string]string{}
+
+// flagInHelp matches a flag's line: its shorthand, its name, its value and its description.
+var flagInHelp = regexp.MustCompile(`(?m)^ {2,6}(?:-(\w), )?--([\w-]+)( \S+)?  +(.*)$`)
+
+// wrappedLine matches a line break inside a flag's description.
+var wrappedLine = regexp.MustCompile(`\n {12,}`)
+
+// The commands, flags and variables of the last release still exist.
+func TestReleaseFlags(t *testing.T) {
+	t.Parallel()
+	old := filepath.Join(installed.Release(t), "s3fence")
+	var (
+		subcommand = regexp.MustCompile(`(?m)^  ([a-z]+) +[A-Z][a-z]`) // under any heading
+		variable   = regexp.MustCompile(`\b(?:S3FENCE|AWS)_\w+`)
+		byDefault  = regexp.MustCompile(`\(default (\d\S*|"\S+")\)$`)
+	)
+	oldHelp := func(path ...string) string {
+		out, err := exec.CommandContext(t.Context(), old, append(path, "--help")...).Output()
 		if err != nil {
-			t.Error(err)
-			continue
+			t.Fatal(err)
 		}
-		text := roffText(string(b))
-		for what, says := range map[string]string{"Short": c.Short, "Long": c.Long, "Example": c.Example} {
-			for paragraph := range strings.SplitSeq(says, "\n\n") {
-				if p := strings.Join(strings.Fields(strings.NewReplacer("`", "", "#### ", "").Replace(paragraph)), " "); !strings.Contains(text, p) {
-					t.Errorf("%s.1 does not have this of %s: %s\nit is: %s", name, what, p, text)
+		return wrappedLine.ReplaceAllString(string(out), " ")
+	}
+	flags := 0
+	var compare func(c *cobra.Command, path []string)
+	compare = func(c *cobra.Command, path []string) {
+		help, options, _ := strings.Cut(oldHelp(path...), "\nFlags:\n")
+		if strings.Contains(options, "s3fence help flags") {
+			options += oldHelp("flags")
+		}
+		c.InitDefaultHelpFlag()
+		c.InitDefaultVersionFlag()
+		for _, m := range flagInHelp.FindAllStringSubmatch(options, -1) {
+			flags++
+			f := c.Flag(m[2])
+			if f == nil || m[1] != "" && f.Shorthand != m[1] || (f.NoOptDefVal == "") != (m[3] != "") {
+				t.Errorf("%s lacks %s", c.CommandPath(), strings.TrimSpace(m[0]))
+				continue
+			}
+			gone := func(s string) bool { return !strings.Contains(f.Usage, s) && changedInHelp[m[2]+" "+s] == "" }
+			if d := byDefault.FindStringSubmatch(m[4]); d != nil && strings.Trim(d[1], `"`) != f.DefValue && gone(d[0]) {
+				t.Errorf("%s --%s: the default is %s, and was %s", c.CommandPath(), f.Name, f.DefValue, d[1])
+			}
+			for _, name := range variable.FindAllString(m[4], -1) {
+				if gone(name) {
+					t.Errorf("%s --%s lacks the variable %s", c.CommandPath(), f.Name, name)
 				}
 			}
 		}
-		for line := range strings.Lines(c.LocalFlags().FlagUsages()) {
-			if f := strings.Fields(line); len(f) > 0 && strings.HasPrefix(f[0], "-") && !strings.Contains(text, strings.TrimSuffix(f[0], ",")) {
-				t.Errorf("%s.1 does not have the flag %s", name, f[0])
+		_, commands, _ := strings.Cut(help, "\nUsage:\n")
+		for _, m := range subcommand.FindAllStringSubmatch(commands, -1) {
+			if sub, _, err := c.Find(m[1:]); err != nil || sub == c {
+				t.Errorf("%s lacks the command %s", c.CommandPath(), m[1])
+			} else {
+				compare(sub, slices.Concat(path, m[1:]))
 			}
 		}
 	}
-	if len(want) < 30 {
-		t.Errorf("only %d commands", len(want))
-	}
-	files, err := os.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range files {
-		if !want[f.Name()] {
-			t.Errorf("%s is of no command", f.Name())
-		}
-	}
-}
-
-// The scripts are valid in each installed shell, and bash completion works.
-func TestCompletions(t *testing.T) {
-	for shell, check := range map[string][]string{
-		"bash": {"bash", "-n"}, "zsh": {"zsh", "-n"}, "fish": {"fish", "--no-execute"},
-		"powershell": {"pwsh", "-NoProfile", "-Command", `$e = $null; [void][System.Management.Automation.Language.Parser]::ParseFile($args[0], [ref]$null, [ref]$e); $e; exit $e.Count`},
-	} {
-		t.Run(shell, func(t *testing.T) {
-			var script bytes.Buffer
-			a := &app{streams: streams{stdout: &script, stderr: io.Discard}, settings: settings{getenv: func(string) string { return "" }}}
-			if code := a.main(t.Context(), []string{"completion", shell}); code != 0 {
-				t.Fatalf("exit code %d", code)
-			}
-			if !strings.Contains(script.String(), "__complete") || !strings.Contains(script.String(), "s3fence") {
-				t.Fatalf("not a completion script: %s", script.String())
-			}
-			name := filepath.Join(t.TempDir(), "s3fence."+shell)
-			if err := os.WriteFile(name, script.Bytes(), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := exec.LookPath(check[0]); err != nil {
-				t.Skipf("it was made, and %s is not here to read it", check[0])
-			}
-			if out, err := exec.Command(check[0], append(check[1:], name)...).CombinedOutput(); err != nil {
-				t.Errorf("%v: %s", err, out)
-			}
-		})
-	}
-}
-
-// The scripts query the command for its subcommands, flags and values.
-func TestCompletes(t *testing.T) {
-	for _, tt := range []struct {
-		line []string
-		want string
-	}{
-		{[]string{"pu"}, "put\t"},
-		{[]string{"token", ""}, "reconcile\t"},
-		{[]string{"sync", "--del"}, "--delete\t"},
-		{[]string{"put", "--addressing", ""}, "virtual\n"},
-		{[]string{"policy", "--for", ""}, "minio\n"},
-		{[]string{"sync", "--sse", ""}, "aws:kms\n"},
-	} {
-		var out strings.Builder
-		a := &app{streams: streams{stdout: &out, stderr: io.Discard}, settings: settings{getenv: func(string) string { return "" }}}
-		if code := a.main(t.Context(), append([]string{"__complete"}, tt.line...)); code != 0 || !strings.Contains("\n"+out.String(), "\n"+tt.want) {
-			t.Errorf("%q: exit code %d, %s", tt.line, code, out.String())
-		}
+	root := newRoot()
+	root.InitDefaultHelpCmd()
+	compare(root, nil)
+	if flags < 800 {
+		t.Errorf("only %d flags were found", flags)
 	}
 }

@@ -1,21 +1,35 @@
 package main
 
 import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -135,4 +149,293 @@ func putRoundTrips(t *testing.T, checked bool) {
 			t.Errorf("scope %s: the rounds are %q, and %q waited in vain for the rest of theirs", scope, p.got, p.alone)
 		}
 	}
+}
+
+const meteredLatency = 25 * time.Millisecond
+
+// A meter is an HTTP client that records each request, and sends it to the test's MinIO whatever its host is.
+type meter struct {
+	*testing.T
+	minio *servers.Server
+	via   bubble.Client
+
+	mu    sync.Mutex
+	paths []string
+}
+
+func (m *meter) Do(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Host = r.URL.Host // it is signed
+	r.URL.Scheme, r.URL.Host, _ = strings.Cut(m.minio.URL, "://")
+	return m.via.Do(r)
+}
+
+func (m *meter) arrives(r *http.Request) {
+	time.Sleep(meteredLatency - bubble.RoundTrip)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.paths = append(m.paths, r.URL.Path)
+}
+
+// measure returns the number of f's requests whose path contains part, and how long f takes.
+func (m *meter) measure(part string, f func()) (requests int, took time.Duration) {
+	synctest.Wait()
+	m.paths = nil
+	begun := time.Now()
+	f()
+	synctest.Wait()
+	for _, path := range m.paths {
+		if strings.Contains(path, part) {
+			requests++
+		}
+	}
+	return requests, time.Since(begun)
+}
+
+func (m *meter) atMost(what string, got, most int) {
+	m.Helper()
+	m.Log(got, what)
+	if got > most {
+		m.Errorf("want at most %d %s", most, what)
+	}
+}
+
+// client returns a client for an endpoint. Without one, s3fence treats the store as AWS.
+func (m *meter) client(endpoint *string) *s3.Client {
+	return s3.New(serverstest.S3Client(m.minio).Options(), func(o *s3.Options) {
+		o.HTTPClient = m
+		o.BaseEndpoint = endpoint
+	})
+}
+
+// handle owns a file as on AWS, works, writes the file and releases it.
+func (m *meter) handle(key string, work time.Duration) {
+	opts := &s3fence.Options{File: true, Wait: time.Minute, Logger: slog.New(slog.DiscardHandler)}
+	o, err := s3fence.Own(m.Context(), m.client(nil), "s3://events/"+key, opts)
+	if err == nil {
+		time.Sleep(work)
+		err = errors.Join(putEvent(o.Context(), o.Client(), key), o.Close())
+	}
+	if err != nil {
+		m.Error(err)
+	}
+}
+
+func (m *meter) command(endpoint *string, args ...string) {
+	m.Helper()
+	var out, errs strings.Builder
+	a := &app{streams: streams{stdin: strings.NewReader(""), stdout: &out, stderr: &errs}, settings: settings{getenv: func(string) string { return "" }}}
+	a.adapt = func(s *site.Site) {
+		s.Bucket = func(_ context.Context, name string) (site.Bucket, error) {
+			return site.Remote(m.client(endpoint), name, nil)
+		}
+	}
+	if code := a.main(m.Context(), append(args, "--issuer=s3://events")); code != 0 {
+		m.Errorf("%q: exit code %d\n%s%s", args, code, &out, &errs)
+	}
+}
+
+// With -v, this test prints the figures for file scopes in docs/internals/performance.md.
+func TestCostsOfFileScopes(t *testing.T) {
+	minio := serverstest.MinIO(t, &servers.MinIOOptions{NoKMS: true, NoScanner: true})
+	if _, err := serverstest.S3Client(minio).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: new("events")}); err != nil {
+		t.Fatal(err)
+	}
+	proven.At(t, minio, "events", minio.URL)
+	putAsOwner(t, serverstest.S3Client(minio), "other/") // the bucket is in use
+	for name, value := range map[string]string{
+		"AWS_ACCESS_KEY_ID": minio.AccessKey, "AWS_SECRET_ACCESS_KEY": minio.SecretKey, "AWS_REGION": minio.Region, "AWS_PROFILE": "",
+		"AWS_CONFIG_FILE": "nofile", "AWS_SHARED_CREDENTIALS_FILE": "nofile", "AWS_EC2_METADATA_DISABLED": "true",
+		"AWS_ENDPOINT_URL": minio.URL, "GOMEMLIMIT": "off",
+	} {
+		t.Setenv(name, value)
+	}
+	replaceDuring(t, &catchSignals, context.WithCancel)
+	metered := func(name string, test func(m *meter)) {
+		t.Run(name, func(t *testing.T) {
+			outside := bubble.Outside(t)
+			now := time.Now()
+			synctest.Test(t, func(t *testing.T) {
+				time.Sleep(time.Until(now)) // MinIO checks the date of a signature
+				m := &meter{T: t, minio: minio}
+				m.via = bubble.Client{Outside: outside, Arrives: m.arrives}
+				test(m)
+				time.Sleep(time.Minute) // a bubble must end empty
+			})
+		})
+	}
+	metered("a new file", func(m *meter) {
+		requests, took := m.measure("", func() { m.handle("new/a.jpg", 0) })
+		m.atMost("requests", requests, 70)
+		m.atMost("round trips", int(took/meteredLatency), 26)
+	})
+	metered("two handlers on one file", func(m *meter) {
+		m.handle("busy/a.jpg", 0)
+		_, took := m.measure("", func() {
+			var both sync.WaitGroup
+			for range 2 {
+				both.Go(func() { m.handle("busy/a.jpg", 50*time.Millisecond) })
+			}
+			both.Wait()
+		})
+		m.atMost("ms", int(took.Milliseconds()), 999)
+	})
+	metered("status on AWS", func(m *meter) {
+		status := func() { m.command(nil, "status", "s3://events") }
+		before, _ := m.measure("", status)
+		m.command(&minio.URL, "rm", "--scope", "s3://events/status/", "-r", "s3://events/status/") // a scope without objects
+		after, _ := m.measure("", status)
+		m.atMost("requests per scope", after-before, 5)
+	})
+	metered("status on MinIO looks for split objects", func(m *meter) {
+		reads := func(endpoint *string) int {
+			n, _ := m.measure("/events/other/", func() { m.command(endpoint, "status", "--scope", "s3://events/other/") })
+			return n
+		}
+		if more := reads(&minio.URL) - reads(nil); more < 1 {
+			m.Errorf("%d more reads than on AWS", more)
+		}
+	})
+}
+
+// fenceReadings is a bucket that counts the readings of scope fences.
+type fenceReadings struct {
+	faulty
+	n *atomic.Int64
+}
+
+func (s fenceReadings) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+	if strings.HasPrefix(key, guard.RootKey("", "scopes/")) {
+		s.n.Add(1)
+	}
+	return s.faulty.Get(ctx, key, o)
+}
+
+func TestPutManyReadsItsFenceTwice(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "a"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	inHistory(t, "with a token or a scope", func(l *life) {
+		l.exits(0, "claim --scope "+lifeFolder)
+		_, token, _ := (&process{life: l}).run("token", "issue", "--scope", lifeFolder)
+		token = "--token=" + strings.TrimSpace(token)
+		for _, tt := range [][2]string{{token, "claims/"}, {token, "joins/"}, {"--scope=" + lifeFolder, "fresh/"}} {
+			var readings atomic.Int64
+			a := &app{streams: streams{stdout: io.Discard, stderr: l.Output()}, settings: settings{getenv: func(string) string { return "" }}, local: l.local}
+			a.adapt = func(s *site.Site) {
+				s.Bucket = func(ctx context.Context, name string) (site.Bucket, error) {
+					b, err := a.openStore(ctx, name)
+					b.Store = fenceReadings{faulty{b.Store, &process{life: l}, name}, &readings}
+					return b, err
+				}
+			}
+			code := a.main(l.Context(), []string{"put", "--local", l.dir, "-r", tt[0], dir, lifeFolder + tt[1]})
+			if n := readings.Load(); code != 0 || n > 2 {
+				l.Errorf("%s: exit code %d after %d readings", tt[1], code, n)
+			}
+		}
+	})
+}
+
+// With -v, this test lists the requests of each round trip.
+func TestRoundTripsOfOwning(t *testing.T) {
+	m := serverstest.MinIO(t, &servers.MinIOOptions{NoKMS: true, NoScanner: true})
+	if _, err := serverstest.S3Client(m).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: new("events")}); err != nil {
+		t.Fatal(err)
+	}
+	proven.At(t, m, "events", m.URL)
+	putAsOwner(t, serverstest.S3Client(m), "other/") // the bucket is in use
+	for name, value := range map[string]string{
+		"AWS_ACCESS_KEY_ID": m.AccessKey, "AWS_SECRET_ACCESS_KEY": m.SecretKey, "AWS_REGION": m.Region, "AWS_PROFILE": "",
+		"AWS_CONFIG_FILE": "nofile", "AWS_SHARED_CREDENTIALS_FILE": "nofile", "AWS_EC2_METADATA_DISABLED": "true",
+		"AWS_ENDPOINT_URL": m.URL, "GOMEMLIMIT": "off",
+	} {
+		t.Setenv(name, value)
+	}
+	for _, tt := range []struct {
+		name   string
+		job    func(t *testing.T, store *s3.Client, folder string)
+		folder string
+		most   int
+	}{
+		{"Own, first use", putAsOwner, "go/", 25},
+		{"Own, later use", putAsOwner, "go/", 10},
+		{"block, first use", putInBlock, "python/", 26},
+		{"block, later use", putInBlock, "python/", 11},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			outside := bubble.Outside(t)
+			now := time.Now()
+			synctest.Test(t, func(t *testing.T) {
+				time.Sleep(time.Until(now)) // MinIO checks the date of a signature
+				begun := time.Now()
+				trips := func() int { return int(time.Since(begun) / bubble.RoundTrip) }
+				store := bubble.Client{Outside: outside, Arrives: func(r *http.Request) { t.Log(trips(), r.Method, r.URL.Path, r.URL.Query().Get("prefix")) }}
+				tt.job(t, s3.New(serverstest.S3Client(m).Options(), func(o *s3.Options) { o.HTTPClient = store }), tt.folder)
+				if n := trips(); n > tt.most {
+					t.Errorf("%d round trips in a row, want at most %d", n, tt.most)
+				}
+				time.Sleep(time.Minute) // a bubble must end empty
+			})
+		})
+	}
+}
+
+func putEvent(ctx context.Context, client *s3.Client, key string) error {
+	_, err := client.PutObject(ctx, &s3.PutObjectInput{Bucket: new("events"), Key: &key, Body: strings.NewReader("done")})
+	return err
+}
+
+func putAsOwner(t *testing.T, store *s3.Client, folder string) {
+	o, err := s3fence.Own(t.Context(), store, "s3://events/"+folder, &s3fence.Options{Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = putEvent(o.Context(), o.Client(), folder+"out")
+	if err := errors.Join(err, o.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func replaceDuring[T any](t *testing.T, variable *T, with T) {
+	usual := *variable
+	*variable = with
+	t.Cleanup(func() { *variable = usual })
+}
+
+// putInBlock does what a Python block does: it starts serve, writes through it, and closes its input.
+func putInBlock(t *testing.T, store *s3.Client, folder string) {
+	listener, dial := bubble.Listen()
+	replaceDuring(t, &endpoint.OpenListener, func(context.Context, string, bool) (net.Listener, string, error) { return listener, bubble.URL, nil })
+	replaceDuring(t, &catchSignals, context.WithCancel)
+
+	stdin, block := io.Pipe()
+	lines, stdout := io.Pipe()
+	a := &app{streams: streams{stdin: stdin, stdout: stdout, stderr: t.Output()}, settings: settings{getenv: func(string) string { return "" }}}
+	a.adapt = func(s *site.Site) {
+		s.Bucket = func(_ context.Context, name string) (site.Bucket, error) { return site.Remote(store, name, nil) }
+	}
+	go func() {
+		defer stdout.Close()
+		if code := a.main(t.Context(), []string{"serve", "--attached", "--json", "--lease", "--scope=s3://events/" + folder}); code != 0 {
+			t.Errorf("serve: exit code %d", code)
+		}
+	}()
+	defer io.Copy(io.Discard, lines)
+	defer block.Close()
+
+	var ready attachedJSON
+	if err := json.NewDecoder(lines).Decode(&ready); err != nil {
+		t.Fatal(err)
+	}
+	client := s3.New(s3.Options{
+		Region: "us-east-1", BaseEndpoint: new(bubble.URL), UsePathStyle: true,
+		Credentials: credentials.NewStaticCredentialsProvider(ready.Credentials.AccessKeyID, ready.Credentials.SecretAccessKey, ""),
+		HTTPClient:  &http.Client{Transport: &http.Transport{DialContext: dial}},
+	})
+	if err := putEvent(t.Context(), client, folder+"out"); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Wait() // or serve may find the connection still busy, and pause
 }

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -15,21 +17,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/guard/publish"
 )
-
-var (
-	issuer = guard.IssuerID{0x8c, 0x1d, 0x0f, 0x2a, 0xb6, 0x4e, 0x97, 0xd3}
-	second = guard.IssuerID{0x22}
-	kms    = &guard.PutOptions{SSE: "aws:kms"}
-)
-
-const scope = "nightly/report"
-
-func bucket(v guard.Versioning) *mems3.Store {
-	m := mems3.New()
-	m.Bucket.Versioning = v
-	return m
-}
 
 func newGuard(m *mems3.Store) *guard.Guard { return guard.New(m, nil) }
 
@@ -47,35 +36,6 @@ func mustPut(t testing.TB, m *mems3.Store, key string, n int64) {
 	if _, err := newGuard(m).Put(t.Context(), token(t, issuer, scope, n), key, guard.Bytes([]byte("guarded")), kms); err != nil {
 		t.Fatal(err)
 	}
-}
-
-func record(n int64) guard.Record {
-	return guard.Record{Issuer: issuer, Scope: scope, Number: n, Sequence: 1, WriteID: guard.WriteID{15: byte(n)}, State: guard.Live}
-}
-
-// plant writes without the guard, with a record.
-func plant(m *mems3.Store, key string, r guard.Record) {
-	m.Overwrite(key, "planted "+r.String(), map[string]string{guard.RecordKey: r.String()})
-}
-
-// run audits and returns the findings.
-func run(t testing.TB, s guard.Store, o audit.Options) (audit.Summary, []audit.Finding) {
-	t.Helper()
-	var fs []audit.Finding
-	if o.Backoff == nil {
-		o.Backoff = func(int) time.Duration { return 0 }
-	}
-	sum, err := audit.Run(t.Context(), s, &o, func(f audit.Finding) error {
-		fs = append(fs, f)
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !sum.Complete {
-		t.Error("not complete")
-	}
-	return sum, fs
 }
 
 func kinds(fs []audit.Finding) string {
@@ -597,4 +557,310 @@ func (f *flakyStore) List(ctx context.Context, o guard.ListOptions) iter.Seq2[gu
 func inBubble(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	synctest.Test(t, f)
+}
+
+// A hugeStore lists objects without storing them.
+type hugeStore struct {
+	guard.Store
+	keys, versions int
+	record         func(key, version int) string
+}
+
+func (hugeStore) Settings(context.Context) (guard.Settings, error) {
+	return guard.Settings{Versioning: guard.VersioningOn}, nil
+}
+
+func (hugeStore) URL(key string) string { return "s3://huge/" + key }
+
+func (h hugeStore) List(_ context.Context, _ guard.ListOptions) iter.Seq2[guard.Listed, error] {
+	return func(yield func(guard.Listed, error) bool) {
+		for k := range h.keys {
+			for v := range h.versions {
+				l := guard.Listed{Key: fmt.Sprintf("key-%09d", k), Version: guard.Version{
+					ID: fmt.Sprintf("version-%09d", h.versions-v), Latest: v == 0, LastModified: time.Unix(int64(h.versions-v), 0),
+				}}
+				l.Metadata = map[string]string{guard.RecordKey: h.record(k, h.versions-v)}
+				if !yield(l, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (h hugeStore) Uploads(context.Context, string) iter.Seq2[guard.Upload, error] {
+	return func(yield func(guard.Upload, error) bool) {
+		for k := range h.keys {
+			if !yield(guard.Upload{Key: fmt.Sprintf("up-%09d", k), ID: "u", Initiated: time.Unix(1, 0)}, nil) {
+				return
+			}
+		}
+	}
+}
+
+// Memory use does not grow with the number of objects, versions, findings or scopes. The same
+// holds for the page.
+func TestConstantMemory(t *testing.T) {
+	live := func() uint64 {
+		runtime.GC()
+		runtime.GC() // what earlier tests left in a sync.Pool survives the first
+		var m runtime.MemStats
+		runtime.ReadMemStats(&m)
+		return m.HeapAlloc
+	}
+	good := func(_, v int) string { return record(int64(v)).String() }
+	scopes := func(k, v int) string {
+		r := record(int64(v))
+		r.Scope = fmt.Sprintf("scope-%d", k)
+		return r.String()
+	}
+	bad := func(k, v int) string {
+		r := record(int64(1 + (v*7)%100))
+		r.WriteID = guard.WriteID{byte(v), byte(v >> 8)}
+		r.Issuer[0] = byte(v % 3)
+		return r.String()
+	}
+	for name, tt := range map[string]struct {
+		few, many hugeStore
+	}{
+		"many objects":            {hugeStore{keys: 3_000, versions: 1, record: good}, hugeStore{keys: 30_000, versions: 1, record: good}},
+		"many versions of one":    {hugeStore{keys: 1, versions: 3_000, record: good}, hugeStore{keys: 1, versions: 30_000, record: good}},
+		"many findings":           {hugeStore{keys: 1_500, versions: 2, record: bad}, hugeStore{keys: 15_000, versions: 2, record: bad}},
+		"many findings at one":    {hugeStore{keys: 1, versions: 3_000, record: bad}, hugeStore{keys: 1, versions: 30_000, record: bad}},
+		"many scopes":             {hugeStore{keys: 6_000, versions: 1, record: scopes}, hugeStore{keys: 60_000, versions: 1, record: scopes}},
+		"unfenced, many versions": {hugeStore{keys: 1, versions: 3_000, record: func(int, int) string { return "" }}, hugeStore{keys: 1, versions: 30_000, record: func(int, int) string { return "" }}},
+	} {
+		if testing.Short() && name != "many objects" {
+			continue
+		}
+		held := func(s hugeStore) int64 {
+			before := live()
+			p := audit.NewPage("s3://huge", &audit.PageOptions{MaxKeys: 100})
+			var most uint64
+			looked := 0
+			look := func() {
+				if looked++; looked%(s.keys*s.versions/3) == 0 {
+					most = max(most, live())
+				}
+			}
+			o := &audit.Options{
+				History: p.Add,
+				Counter: func(context.Context, string) (guard.IssuerID, int64, error) {
+					look()
+					return issuer, 1 << 40, nil
+				},
+				Progress: func(int64, int64) { look() },
+			}
+			sum, err := audit.Run(t.Context(), s, o, func(f audit.Finding) error {
+				look()
+				p.Found(f)
+				return nil
+			})
+			if err != nil || sum.Versions != int64(s.keys*s.versions) {
+				t.Fatalf("%v, %+v", err, sum)
+			}
+			most = max(most, live())
+			if err := p.Write(io.Discard, sum); err != nil {
+				t.Fatal(err)
+			}
+			return int64(most) - int64(before)
+		}
+		few, many := held(tt.few), held(tt.many)
+		t.Logf("%s: %d KiB, and with ten times as many %d KiB", name, few>>10, many>>10)
+		// Holding just the keys of 27,000 more would exceed this limit.
+		if many > max(few, 0)+1<<20 {
+			t.Errorf("%s: %d KiB, and with ten times as many %d KiB", name, few>>10, many>>10)
+		}
+	}
+}
+
+// If the versioning status can't be read, versions are checked if possible. Otherwise the
+// summary says so.
+func TestVersionsUnknown(t *testing.T) {
+	m := bucket(guard.VersioningOn)
+	mustPut(t, m, "k", 49)
+	plant(m, "k", record(47))
+	m.Bucket.Versioning = guard.VersioningUnknown
+	if sum, fs := run(t, m, audit.Options{}); kinds(fs) != "violation number-went-down" || !sum.WithVersions || sum.Note != "" {
+		t.Errorf("%v, %+v", fs, sum)
+	}
+	for _, err := range []error{guard.ErrDenied, guard.ErrUnsupported} {
+		if sum, fs := run(t, noVersions{m, err}, audit.Options{}); len(fs) != 0 || sum.WithVersions || !strings.Contains(sum.Note, err.Error()) || sum.Objects != 1 {
+			t.Errorf("%v, %+v", fs, sum)
+		}
+	}
+	m.Bucket.Versioning = guard.VersioningOn
+	if _, err := audit.Run(t.Context(), noVersions{m, guard.ErrDenied}, nil, nil); !errors.Is(err, guard.ErrDenied) {
+		t.Errorf("where they are known to be kept: %v", err)
+	}
+	if sum, fs := run(t, noVersions{m, guard.ErrDenied}, audit.Options{NewestOnly: true}); len(fs) != 0 || sum.WithVersions {
+		t.Errorf("the newest only: %v, %+v", fs, sum)
+	}
+}
+
+// noVersions is a store that lists no versions.
+type noVersions struct {
+	guard.Store
+	err error
+}
+
+func (s noVersions) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
+	if !o.Versions {
+		return s.Store.List(ctx, o)
+	}
+	return func(yield func(guard.Listed, error) bool) { yield(guard.Listed{}, fmt.Errorf("list: %w", s.err)) }
+}
+
+// An unreadable version is reported and does not end the audit. Denied access does end it.
+func TestUnreadable(t *testing.T) {
+	m := bucket(guard.VersioningOff)
+	mustPut(t, m, "a", 1)
+	mustPut(t, m, "b", 1)
+	mustPut(t, m, "c", 1)
+	answer := guard.ErrRejected
+	m.Before = func(op, key string) error {
+		if op == "head" && key == "b" {
+			return answer
+		}
+		return nil
+	}
+	if sum, fs := run(t, m, audit.Options{}); kinds(fs) != "warning unreadable" || sum.Objects != 3 {
+		t.Errorf("%v, %+v", fs, sum)
+	}
+	answer = guard.ErrDenied
+	if sum, err := audit.Run(t.Context(), m, nil, nil); !errors.Is(err, guard.ErrDenied) || !strings.Contains(err.Error(), "s3://mem/b") || sum.LastKey != "a" && sum.LastKey != "" {
+		t.Errorf("%v, %+v", err, sum)
+	}
+}
+
+// Objects that are deleted during the audit produce no findings.
+func TestGone(t *testing.T) {
+	m := bucket(guard.VersioningOff)
+	mustPut(t, m, "a", 1)
+	mustPut(t, m, "b", 1)
+	m.Before = func(op, key string) error {
+		if op == "head" && key == "a" {
+			m.Remove("a")
+		}
+		return nil
+	}
+	if sum, fs := run(t, m, audit.Options{}); len(fs) != 0 || sum.Objects != 1 || sum.LastKey != "b" {
+		t.Errorf("%v, %+v", fs, sum)
+	}
+}
+
+// Only objects that were never fenced are excused by their age.
+func TestSince(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := bucket(guard.VersioningOn)
+		m.Overwrite("a-old", "x", nil)
+		mustPut(t, m, "b-overwritten", 1)
+		m.Overwrite("b-overwritten", "x", nil)
+		m.Overwrite("c-changed", "x", nil)
+		time.Sleep(time.Hour)
+		since := time.Now()
+		m.Overwrite("c-changed", "y", nil)
+		if _, fs := run(t, m, audit.Options{Since: since}); kinds(fs) != "info unfenced, violation unfenced, violation unfenced" {
+			t.Errorf("found %v", fs)
+		}
+		if sum, _ := run(t, m, audit.Options{}); sum.Violations != 3 {
+			t.Errorf("by default: %+v", sum)
+		}
+	})
+}
+
+func TestLeftScope(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := bucket(guard.VersioningOn)
+		g := newGuard(m)
+		mustPut(t, m, "deleted", 1)
+		mustPut(t, m, "overwritten", 1)
+		if _, err := g.Delete(t.Context(), token(t, issuer, scope, 1), "tombstone", &guard.DeleteOptions{Absent: true}); err != nil {
+			t.Fatal(err)
+		}
+		m.Remove("deleted")
+		m.Overwrite("overwritten", "x", nil)
+		o := audit.Options{Fence: g.Claimed, Counter: func(context.Context, string) (guard.IssuerID, int64, error) {
+			return guard.IssuerID{}, 0, guard.ErrIssuerRefuses
+		}}
+		if _, fs := run(t, m, o); kinds(fs) != "violation fence-lost, warning no-counter, violation unfenced, info tombstone" {
+			t.Errorf("before: %v", fs)
+		}
+		if _, err := g.Leave(t.Context(), "", scope, issuer); err != nil {
+			t.Fatal(err)
+		}
+		if _, fs := run(t, m, o); kinds(fs) != "info unfenced, warning tombstone" {
+			t.Errorf("after: %v", fs)
+		}
+	})
+}
+
+func TestScopesWithoutACounter(t *testing.T) {
+	m := bucket(guard.VersioningOn)
+	mustPut(t, m, "counted", 1)
+	for _, run := range []int64{100, 41} {
+		tok, _ := guard.Number{Run: run, Attempt: 2}.Token("site", "")
+		plant(m, "numbered", guard.Record{Issuer: tok.Issuer(), Scope: "site", Number: tok.Number(), Sequence: 1, State: guard.Live})
+	}
+	m.Overwrite(guard.ScopeKey("", "claims", "site"), "{}", nil)
+	_, fs := run(t, m, audit.Options{Counter: func(_ context.Context, name string) (guard.IssuerID, int64, error) {
+		if name != scope {
+			t.Errorf("it asked for the counter of %s", name)
+		}
+		return guard.IssuerID{}, 0, errors.ErrUnsupported
+	}})
+	if len(fs) != 1 || fs[0].Detail != "the number went down: 41.2 was written after 100.2 (scope site)" {
+		t.Errorf("found %v", fs)
+	}
+}
+
+// Published sets produce no findings, and files that gc removed are not a lost fence. A
+// deleted manifest is.
+func TestPublished(t *testing.T) {
+	for versioning, want := range map[guard.Versioning]string{
+		guard.VersioningOff: "", guard.VersioningOn: "info fence-lost, info fence-lost",
+	} {
+		t.Run(fmt.Sprint("versioning=", versioning), func(t *testing.T) {
+			m := bucket(versioning)
+			for n := range int64(3) {
+				files := []publish.File{{Name: "a", Open: func() (guard.Body, func() error, error) {
+					return guard.Bytes(nil), func() error { return nil }, nil
+				}}}
+				if _, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, issuer, scope, n+1), "ds", files, nil); err != nil {
+					t.Fatal(err)
+				}
+			}
+			_, fs := run(t, m, audit.Options{})
+			if kinds(fs) != "" {
+				t.Errorf("found %s: %v", kinds(fs), fs)
+			}
+			for f, err := range publish.New(newGuard(m)).Garbage(t.Context(), "ds", &publish.GarbageOptions{Keep: -1}) {
+				if err == nil {
+					_, err = publish.New(newGuard(m)).Discard(t.Context(), f)
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			_, fs = run(t, m, audit.Options{})
+			if kinds(fs) != want {
+				t.Errorf("found %s, want %s: %v", kinds(fs), want, fs)
+			}
+			for _, f := range fs {
+				if !strings.HasPrefix(f.Detail, "a file of a published set was removed, as publish gc does: token ") {
+					t.Errorf("%s", f)
+				}
+			}
+			if versioning == guard.VersioningOff {
+				return
+			}
+			// Deleting a file with another write's record, or the manifest, is still a violation.
+			plant(m, "ds/data/00000000000000000001-00000000000000000000000000000001/x", record(2))
+			m.Remove("ds/data/00000000000000000001-00000000000000000000000000000001/x")
+			m.Remove("ds/manifest.json")
+			if _, fs = run(t, m, audit.Options{}); kinds(fs) != "violation fence-lost, "+want+", violation fence-lost" {
+				t.Errorf("found %s: %v", kinds(fs), fs)
+			}
+		})
+	}
 }

@@ -1,10 +1,13 @@
 package publish_test
 
 import (
+	"cmp"
 	"errors"
+	"math"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
@@ -62,5 +65,79 @@ func TestTooLargeAFileIsNotRead(t *testing.T) {
 	_, err := publish.New(newGuard(mems3.New())).Publish(t.Context(), token(t, 1), "d", oneFile(guard.ReaderAt(unreadable{}, 6<<40)), nil)
 	if !errors.Is(err, guard.ErrInvalid) {
 		t.Error(err)
+	}
+}
+
+// A new owner counts from 1, and may replace a manifest that was copied or whose scope was left. Its
+// files are no garbage while its publish is running, although their number is below the manifest's.
+func TestGarbageSparesTheNextOwner(t *testing.T) {
+	for name, former := range map[string]struct {
+		scope  string
+		issuer guard.IssuerID
+		owned  bool // it has owned the dataset, and was left
+	}{
+		"a copy":                {scope: "staging", issuer: testIssuer},
+		"a copy of a namesake":  {scope: testScope, issuer: guard.IssuerID{1}},
+		"a scope that was left": {scope: "former", issuer: testIssuer, owned: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				ctx, m := t.Context(), mems3.New()
+				must := func(err error) {
+					t.Helper()
+					if err != nil {
+						t.Fatal(err)
+					}
+				}
+				g := guard.New(m, nil)
+				own := func(scope string, issuer guard.IssuerID) {
+					_, err := g.MakeExclusive(ctx, scope, guard.ExclusiveOptions{Issuer: issuer, Owns: []string{"s3://mem/site"}})
+					must(err)
+				}
+				tokenOf := func(scope string, issuer guard.IssuerID, n int64, exclusive bool) guard.Token {
+					tok, err := guard.NewToken(issuer, scope, n)
+					if err == nil && exclusive {
+						tok, err = tok.Exclusive("s3://mem/")
+					}
+					must(err)
+					return tok
+				}
+				writer := guard.New(m, &guard.Options{RootStore: mems3.New()}) // it stands for a copy from elsewhere
+				if former.owned {
+					writer = g
+					own(former.scope, former.issuer)
+				} else {
+					own(testScope, testIssuer)
+				}
+				var first string
+				for n := int64(2); n <= 3; n++ {
+					set, err := publish.New(writer).Publish(ctx, tokenOf(former.scope, former.issuer, n, former.owned), "site", oneFile(guard.Bytes([]byte("old"))), nil)
+					must(err)
+					first = cmp.Or(first, set.Files[0].Key("site"))
+				}
+				if former.owned {
+					must(g.Release(ctx))
+					_, err := g.Claim(ctx, tokenOf(former.scope, former.issuer, math.MaxInt64, true), nil)
+					must(err)
+					must(g.Release(ctx))
+					own(testScope, testIssuer)
+				}
+				running := strings.Replace(first, "2-", "1-", 1)
+				_, err := g.Put(ctx, tokenOf(testScope, testIssuer, 1, true), running, guard.Bytes([]byte("new")), nil)
+				must(err)
+				must(g.Release(ctx))
+
+				var removed []string
+				for f, err := range publish.New(g).Garbage(ctx, "site", &publish.GarbageOptions{Keep: -1}) {
+					must(err)
+					_, err = publish.New(g).Discard(ctx, f)
+					must(err)
+					removed = append(removed, f.Key)
+				}
+				if !slices.Equal(removed, []string{first}) || m.Body(running) != "new" {
+					t.Errorf("removed %q, want only %s", removed, first)
+				}
+			})
+		})
 	}
 }

@@ -3,12 +3,15 @@ package publish_test
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/guard/publish"
 )
 
 const testScope = "nightly/report"
@@ -85,4 +88,52 @@ func stand(t *testing.T, m *mems3.Store, key string) guard.Object {
 		t.Fatal(err)
 	}
 	return obj
+}
+
+type bodies = map[string]string
+
+// toPublish returns files with these names and bodies.
+func toPublish(files bodies) []publish.File {
+	var all []publish.File
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		all = append(all, publish.File{Name: name, ContentType: "text/plain", Open: func() (guard.Body, func() error, error) {
+			return guard.Bytes([]byte(files[name])), func() error { return nil }, nil
+		}})
+	}
+	return all
+}
+
+func mustPublish(t *testing.T, g *guard.Guard, n int64, files bodies, opts *publish.Options) publish.Published {
+	t.Helper()
+	set, err := publish.New(g).Publish(t.Context(), token(t, n), "ds", toPublish(files), opts)
+	if err != nil {
+		t.Fatalf("publish %d: %v", n, err)
+	}
+	return set
+}
+
+// wantSet resolves the set, which must be these files, each whole.
+func wantSet(t *testing.T, m *mems3.Store, want bodies) publish.Manifest {
+	t.Helper()
+	set, err := publish.New(newGuard(m)).Resolve(t.Context(), "ds", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := bodies{}
+	for _, f := range set.Files {
+		got[f.Name] = m.Body(f.Key("ds"))
+		if int64(len(got[f.Name])) != f.Size || f.Checksum != crc(got[f.Name]) {
+			t.Errorf("%s is %q and should have %d bytes, checksum %s", f.Name, got[f.Name], f.Size, f.Checksum)
+		}
+	}
+	if !maps.Equal(got, want) {
+		t.Errorf("the set is %v, want %v", got, want)
+	}
+	return set
+}
+
+func crc(body string) guard.Checksum {
+	m := mems3.New()
+	m.Overwrite("k", body, nil)
+	return m.Written("k")[0].Checksum
 }

@@ -3,7 +3,6 @@ package publish_test
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -17,54 +16,6 @@ import (
 	"github.com/s3fence/s3fence/guard/internal/observed"
 	"github.com/s3fence/s3fence/guard/publish"
 )
-
-type bodies = map[string]string
-
-// toPublish returns files with these names and bodies.
-func toPublish(files bodies) []publish.File {
-	var all []publish.File
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		all = append(all, publish.File{Name: name, ContentType: "text/plain", Open: func() (guard.Body, func() error, error) {
-			return guard.Bytes([]byte(files[name])), func() error { return nil }, nil
-		}})
-	}
-	return all
-}
-
-func mustPublish(t *testing.T, g *guard.Guard, n int64, files bodies, opts *publish.Options) publish.Published {
-	t.Helper()
-	set, err := publish.New(g).Publish(t.Context(), token(t, n), "ds", toPublish(files), opts)
-	if err != nil {
-		t.Fatalf("publish %d: %v", n, err)
-	}
-	return set
-}
-
-// wantSet resolves the set, which must be these files, each whole.
-func wantSet(t *testing.T, m *mems3.Store, want bodies) publish.Manifest {
-	t.Helper()
-	set, err := publish.New(newGuard(m)).Resolve(t.Context(), "ds", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := bodies{}
-	for _, f := range set.Files {
-		got[f.Name] = m.Body(f.Key("ds"))
-		if int64(len(got[f.Name])) != f.Size || f.Checksum != crc(got[f.Name]) {
-			t.Errorf("%s is %q and should have %d bytes, checksum %s", f.Name, got[f.Name], f.Size, f.Checksum)
-		}
-	}
-	if !maps.Equal(got, want) {
-		t.Errorf("the set is %v, want %v", got, want)
-	}
-	return set
-}
-
-func crc(body string) guard.Checksum {
-	m := mems3.New()
-	m.Overwrite("k", body, nil)
-	return m.Written("k")[0].Checksum
-}
 
 // dataKeys are the keys under ds/data/ that hold something.
 func dataKeys(t *testing.T, s guard.Store) (keys []string) {
@@ -767,4 +718,59 @@ func TestDataKey(t *testing.T) {
 			t.Errorf("%q: %d, %s, %t", key, n, id, ok)
 		}
 	}
+}
+
+// Three nights back to back, then a clean-up while a fourth owner claims.
+func TestPublishInAnExclusiveScope(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, m := t.Context(), mems3.New()
+		process := func() *guard.Guard { return guard.New(m, &guard.Options{NoWait: true}) }
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		owner := func(n int64) guard.Token {
+			tok, err := token(t, n).Exclusive("s3://mem/")
+			must(err)
+			return tok
+		}
+		scope := func() *guard.ExclusiveScope {
+			s, err := process().ExclusiveScope(ctx, "", testScope)
+			must(err)
+			return s
+		}
+		_, err := process().MakeExclusive(ctx, testScope, guard.ExclusiveOptions{Issuer: testIssuer, Owns: []string{"s3://mem/site"}})
+		must(err)
+		files := oneFile(guard.Bytes([]byte("same")))
+		var set publish.Published
+		for n := range int64(3) {
+			g := process()
+			set, err = publish.New(g).Publish(ctx, owner(n+1), "site", files, &publish.Options{Append: n == 1})
+			must(err)
+			must(g.Release(ctx))
+		}
+		_, err = publish.New(process()).Publish(ctx, owner(2), "site", files, &publish.Options{Sequence: 2})
+		wantRefusal(t, err, guard.ErrStale)
+		_, err = publish.New(process()).Publish(ctx, owner(9), "elsewhere", files, nil)
+		wantRefusal(t, err, guard.ErrScopeMismatch)
+
+		g, removed := process(), 0
+		for f, err := range publish.New(g).Garbage(ctx, "site", &publish.GarbageOptions{Keep: -1}) {
+			must(err)
+			_, err = publish.New(g).Discard(ctx, f)
+			must(err)
+			if s := scope(); s.Number != int64(3+removed) || len(s.Permits) != 1 || m.Body(f.Key) != "(absent)" {
+				t.Errorf("%s holds %q, under %+v", f.Key, m.Body(f.Key), s)
+			}
+			must(g.Release(ctx))
+			removed++
+			_, err = process().Claim(ctx, owner(4), nil)
+			must(err)
+		}
+		if removed != 2 || m.Body(set.Files[0].Key("site")) != "same" {
+			t.Errorf("removed %d files; the live one holds %q", removed, m.Body(set.Files[0].Key("site")))
+		}
+	})
 }

@@ -29,11 +29,6 @@ func (s marked) Head(ctx context.Context, key string, o guard.HeadOptions) (guar
 // nth returns the name of a generation of reports.
 func nth(n int) string { return scopename.Nth(reports, n) }
 
-// damaged creates a fence that can't be read.
-func (w *world) damaged(name string) {
-	w.store(guard.ScopeFenceKey("", name), "", map[string]string{"fence-exclusive": "0"})
-}
-
 // counted creates the counter of a scope, and returns a record with the last of n numbers that it issues.
 func (w *world) counted(name string, n int64) *guard.Record {
 	w.Helper()
@@ -222,5 +217,15 @@ func TestWorkOnManyScopesEndsEarly(t *testing.T) {
 		ctx, cancel := context.WithCancel(w.Context())
 		cancel()
 		w.is(scope.Each(ctx, items, func(context.Context, int) error { return nil }), context.Canceled)
+	})
+}
+
+// The refusal of the first use must not blame another scope for the record.
+func TestFirstUseNamesALaterGenerationThatLostEveryFence(t *testing.T) {
+	inWorld(t, "only a record remains", func(w *world) {
+		record := w.written("reports/a", nth(2), 3)
+		s, err := scope.Use(w.Context(), w.process(nil), reports, dryRun)
+		w.refuses(err, lostAt(record), "reports/a shows")
+		w.equal(s.Name, nth(2))
 	})
 }

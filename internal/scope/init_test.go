@@ -2,11 +2,18 @@ package scope_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
+	"sync"
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/proof"
 	"github.com/s3fence/s3fence/internal/scope"
+	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 )
 
 // The object that one scope after another writes, and the URLs whose scopes own it.
@@ -159,4 +166,219 @@ func TestRecordsWithoutAFenceKeepOlderBuildsOut(t *testing.T) {
 			w.is(w.owning(itsFolder, 51), nil)
 		})
 	}
+}
+
+const days = "s3://data/days/"
+
+func TestOwnedAgain(t *testing.T) {
+	inWorld(t, "each generation, of either kind", func(w *world) {
+		var old []guard.Token
+		for i, run := range []int64{5, 0, 6, 7, 0} {
+			made := w.mustInit(days, run > 0)
+			w.equal(made.Name, scopename.Nth(days, i+1))
+			w.equal(w.mustInit(days, run > 0).Created, false)
+			if i > 0 && run > 0 {
+				w.is(w.owning(days, 4), guard.ErrStale)
+			}
+			_, tok, err := w.own(w.process(nil), days, run)
+			w.is(err, nil)
+			for _, tok := range old {
+				_, err := w.process(nil).Put(w.Context(), tok, "days/late", guard.Bytes(nil), nil)
+				w.is(err, guard.ErrStale)
+			}
+			old = append(old, tok)
+			w.is(w.owning(days+"child/", run), guard.ErrScopeMismatch)
+			w.mustLeaveAll(days, 1)
+			w.is(w.owning(days, run), guard.ErrIssuerRefuses)
+		}
+	})
+	for _, gone := range []string{".s3fence/claims/", "days/"} {
+		inWorld(t, "the last number, without "+gone, func(w *world) {
+			w.mustOwn(days, 9)
+			w.mustLeaveAll(days, 1)
+			w.lose(gone)
+			w.mustInit(days, true)
+			w.is(w.owning(days, 8), guard.ErrStale)
+			w.mustOwn(days, 10)
+		})
+	}
+	for _, urls := range [][2]string{{days, days + "child/"}, {days + "child/", days}} {
+		inWorld(t, "the last number, at the first use of "+urls[1], func(w *world) {
+			w.mustOwn(urls[0], 9)
+			w.mustLeaveAll(urls[0], 1)
+			w.lose("days/")
+			w.is(w.owning(urls[1], 8), guard.ErrStale)
+			w.mustOwn(urls[1], 10)
+		})
+	}
+	for _, gone := range [][]string{{".s3fence/"}, {".s3fence/scopes/", "days/"}, {".s3fence/scopes/s3fence/gen/", ".s3fence/claims/", "days/"}} {
+		inWorld(t, fmt.Sprint("a later generation is lost with ", gone), func(w *world) {
+			w.mustOwn(days, 0)
+			w.mustLeaveAll(days, 1)
+			w.mustInit(days, false)
+			w.mustOwn(days, 0)
+			w.lose(gone...)
+			s, _, err := w.own(w.process(nil), days, 0)
+			w.is(err, guard.ErrFenceLost)
+			w.equal(s.Name, scopename.Nth(days, 2))
+			_, err = w.initAt(w.site(nil), days, false)
+			w.is(err, guard.ErrFenceLost)
+		})
+	}
+	inWorld(t, "a damaged fence hides no later generation", func(w *world) {
+		w.mustOwn(days, 0)
+		w.mustLeaveAll(days, 1)
+		second := w.mustInit(days, false).Name
+		w.mustOwn(days, 0)
+		damage := func(name string) {
+			key := guard.ScopeFenceKey("", name)
+			w.lose(key)
+			headers := guard.Headers{Metadata: map[string]string{"fence-exclusive": "0"}}
+			_, err := w.local.Store("data").Put(w.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil), Headers: headers})
+			w.is(err, nil)
+		}
+		damage(scopename.Of(days))
+		w.mustOwn(days, 0)
+		damage(second)
+		w.lose(guard.ScopeFenceKey("", scopename.Of(days)))
+		s, _, err := w.own(w.process(nil), days, 0)
+		w.is(err, guard.ErrCorruptRecord)
+		w.equal(s.Name, second)
+	})
+}
+
+// A numbered init is paused before each of its requests, while a rival does all of its work.
+func TestInitRaces(t *testing.T) {
+	rivals := map[string]func(w *world){
+		"numbered": func(w *world) { _, _ = w.initAt(w.site(nil), days, true); _ = w.owning(days, 20) },
+		"counted":  func(w *world) { _, _ = w.initAt(w.site(nil), days, false); _ = w.owning(days, 0) },
+		"child":    func(w *world) { _ = w.owning(days+"new/", 0) },
+		"leave":    func(w *world) { _, _ = w.leaveAll(days, nil) },
+	}
+	for name, rival := range rivals {
+		for pause, reached := int64(1), true; reached; pause += testsize.Pick[int64](3, 1) {
+			inWorld(t, fmt.Sprint(name, pause), func(w *world) {
+				w.mustOwn(days, 9)
+				w.mustLeaveAll(days, 1)
+				reached = false
+				_, _ = w.initAt(w.site(func(n int64, _, _ string) error {
+					if n == pause {
+						reached = true
+						rival(w)
+					}
+					return nil
+				}), days, true)
+				w.equal(w.owning(days, 8) != nil, true)
+				owners := 0
+				for _, err := range []error{w.owning(days, 30), w.owning(days, 0), w.owning(days+"new/", 0)} {
+					if err == nil {
+						owners++
+					} else if !errors.As(err, new(*guard.Refusal)) {
+						w.Fatal(err)
+					}
+				}
+				w.equal(owners <= 1, true)
+			})
+		}
+	}
+}
+
+// A scope that was told to begin below its predecessor is rebuilt above its own numbers.
+func TestRebuildKeepsALowerStart(t *testing.T) {
+	inWorld(t, "", func(w *world) {
+		asked := 0
+		initAt := func(run int64) error {
+			return scope.Init(w.Context(), w.site(nil), scope.Setup{
+				Name: days, Numbered: true, Number: guard.Number{Run: run}, Made: func(scope.Made) {},
+				Prove:        func(context.Context, site.Site, proof.Store, string, bool) (bool, error) { return true, nil },
+				ConfirmLower: func(context.Context, *guard.Trace) error { asked++; return nil },
+			})
+		}
+		w.mustOwn(days, 9000)
+		w.mustLeaveAll(days, 1)
+		w.is(initAt(1), nil)
+		w.mustOwn(days, 5)
+		w.lose(guard.ScopeFenceKey("", scopename.Nth(days, 2)))
+		w.says(initAt(0), guard.ErrFenceLost, "the highest is 5,")
+		w.is(initAt(6), nil)
+		w.equal(asked, 1)
+	})
+}
+
+func TestCreationRepeatsNoSearch(t *testing.T) {
+	inWorld(t, "one overlap check before the fence, and one after", func(w *world) {
+		found, err := scope.Find(w.Context(), w.process(nil), reports)
+		w.is(err, nil)
+		var steps []string
+		g := w.process(func(_ int64, verb, key string) error {
+			if verb == "PUT" || key == ".s3fence/scopes/" {
+				steps = append(steps, verb+" "+strings.Split(key, "/")[1])
+			}
+			return nil
+		})
+		s, err := scope.Use(w.Context(), g, reports, scope.UseOptions{Found: &found})
+		w.is(err, nil)
+		if got := strings.Join(steps, ", "); got != "PUT counters, LIST scopes, PUT scopes, LIST scopes" || !s.Created {
+			w.Errorf("%s; created: %v", got, s.Created)
+		}
+	})
+}
+
+func TestInterruptedCreationIsFinished(t *testing.T) {
+	for name, tt := range map[string]struct{ url, denied string }{
+		"at the counter":                 {reports, "counters"},
+		"at the fence":                   {reports, "scopes"},
+		"at the fence, with a backslash": {`s3://data/a\b/`, "scopes"},
+	} {
+		inWorld(t, name, func(w *world) {
+			g := w.process(func(_ int64, verb, key string) error {
+				if verb == "PUT" && strings.HasPrefix(key, ".s3fence/"+tt.denied) {
+					return guard.ErrDenied
+				}
+				return nil
+			})
+			for range 2 {
+				s, err := scope.Use(w.Context(), g, tt.url, scope.UseOptions{})
+				w.is(err, guard.ErrDenied)
+				if s.Created || w.keys(".s3fence/scopes/") != nil {
+					w.Fatalf("a failed creation returned %+v", s)
+				}
+			}
+			if s := w.mustOwn(tt.url, 0); !s.Created || s.Fence == nil {
+				w.Errorf("the next use returned %+v", s)
+			}
+		})
+	}
+}
+
+func TestCreationKeepsAConcurrentlyCreatedCounter(t *testing.T) {
+	inWorld(t, "the other process finishes first", func(w *world) {
+		overtake := sync.OnceFunc(func() { w.mustOwn(reports, 0) })
+		g := w.process(func(_ int64, verb, _ string) error {
+			if verb == "PUT" {
+				overtake()
+			}
+			return nil
+		})
+		s, _, err := w.own(g, reports, 0) // this fails if the counter's issuer id is no longer the fence's
+		w.is(err, nil)
+		if s.Created {
+			w.Error("both processes created the scope")
+		}
+	})
+}
+
+func TestRefusedBackslashLeavesNoCounter(t *testing.T) {
+	inWorld(t, "keys are paths", func(w *world) {
+		const url = `s3://data/a\b/`
+		g := guard.New(w.local.Store("data"), &guard.Options{Profile: func(context.Context) (guard.Profile, error) {
+			return guard.Profile{Pass: true, LimitedWrites: true, KeysArePaths: true}, nil
+		}})
+		_, err := scope.Use(w.Context(), g, url, scope.UseOptions{})
+		w.says(err, guard.ErrInvalid, "backslash")
+		if keys := w.keys(""); keys != nil {
+			w.Errorf("the bucket has %q", keys)
+		}
+		w.mustOwn(url, 0) // other stores accept it
+	})
 }

@@ -3,15 +3,23 @@ package scope_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"hash/crc32"
 	"io"
 	"iter"
+	"log/slog"
+	"reflect"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/proof"
 	"github.com/s3fence/s3fence/internal/scope"
+	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
 
@@ -157,4 +165,226 @@ func (w *world) lose(prefixes ...string) {
 func (w *world) plain(key string) {
 	_, err := w.local.Store("data").Put(w.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil)})
 	w.is(err, nil)
+}
+
+// damaged creates a fence that can't be read.
+func (w *world) damaged(name string) {
+	w.store(guard.ScopeFenceKey("", name), "", map[string]string{"fence-exclusive": "0"})
+}
+
+// written creates an object with the fence record of a scope.
+func (w *world) written(key, name string, number int64) *guard.Record {
+	r := guard.Record{Issuer: counterID, Scope: name, Number: number, Sequence: 1, WriteID: guard.WriteID{key[len(key)-1]}, State: guard.Live}
+	w.store(key, "", map[string]string{guard.RecordKey: r.String()})
+	return &r
+}
+
+// ownerList creates a damaged list of the owners of a scope, and returns its URL.
+func (w *world) ownerList(name string) string {
+	key := guard.ScopeKey("", "claims", name)
+	w.plain(key)
+	return "s3://data/" + key
+}
+
+func (w *world) firstUse(url string, numbered bool) error {
+	_, err := scope.Use(w.Context(), w.process(nil), url, scope.UseOptions{DryRun: true, Numbered: numbered})
+	return err
+}
+
+// wayOutIs checks the commands that lead past err.
+func (w *world) wayOutIs(err error, want ...string) {
+	w.Helper()
+	var got []string
+	for _, step := range scope.WayOut(err, false) {
+		got = append(got, strings.Join(step.Args, " "))
+	}
+	w.equal(strings.Join(got, "; "), strings.Join(want, "; "))
+}
+
+// initOf has the command that makes a scope for reports, by whether it is numbered.
+var initOf = map[bool]string{false: "init --scope " + reports, true: "init --numbered --scope " + reports}
+
+const reports = "s3://data/reports/"
+
+// site returns a new process's site.
+func (w *world) site(before func(n int64, verb, key string) error) site.Site {
+	store := &watched{Store: w.local.Store("data"), before: before}
+	return site.New(site.Site{
+		Bucket: func(context.Context, string) (site.Bucket, error) {
+			return site.Bucket{Store: store, Endpoint: site.Local}, nil
+		},
+		Table:   func(context.Context) (issuer.ExclusiveIssuer, error) { return w.local, nil },
+		Options: guard.Options{Logger: slog.New(slog.DiscardHandler)},
+	})
+}
+
+func (w *world) initAt(at site.Site, url string, numbered bool) (scope.Made, error) {
+	return w.initWith(at, scope.Setup{Name: url, Numbered: numbered})
+}
+
+// initWith runs init with an issuer that exists and a store that passes its proof.
+func (w *world) initWith(at site.Site, setup scope.Setup) (made scope.Made, err error) {
+	setup.Made = func(m scope.Made) { made = m }
+	setup.MakeIssuer = func(context.Context, site.Site) error { return nil }
+	setup.Prove = func(context.Context, site.Site, proof.Store, string, bool) (bool, error) { return true, nil }
+	err = scope.Init(w.Context(), at, setup)
+	return made, err
+}
+
+func (w *world) mustInit(url string, numbered bool) scope.Made {
+	w.Helper()
+	made, err := w.initAt(w.site(nil), url, numbered)
+	w.is(err, nil)
+	return made
+}
+
+func (w *world) leaveAll(url string, asked func()) (scope.Departure, error) {
+	return scope.LeaveAll(w.Context(), w.site(nil), url, scope.LeaveOptions{Confirm: func(context.Context, scope.Departure) error {
+		if asked != nil {
+			asked()
+		}
+		return nil
+	}})
+}
+
+func (w *world) mustLeaveAll(url string, want int) {
+	w.Helper()
+	d, err := w.leaveAll(url, nil)
+	w.is(err, nil)
+	w.equal(len(d.Ended), want)
+}
+
+func (w *world) equal(got, want any) {
+	w.Helper()
+	if got != want {
+		w.Fatalf("got %v, want %v", got, want)
+	}
+}
+
+func (w *world) owning(url string, run int64) error {
+	_, _, err := w.own(w.process(nil), url, run)
+	return err
+}
+
+// crash ends an owner of url that still has its permit.
+func (w *world) crash(url string) {
+	dead := false
+	g := w.process(func(int64, string, string) error { return map[bool]error{true: guard.ErrDenied}[dead] })
+	s := w.mustOwn(url, 0)
+	tok, err := g.Issue(w.Context(), scope.Counter(g.Store()), s.Name)
+	w.is(err, nil)
+	_, err = g.Put(w.Context(), tok, strings.TrimPrefix(url, "s3://data/")+"out", guard.Bytes(nil), nil)
+	w.is(err, nil)
+	dead = true
+	_ = g.Release(w.Context())
+}
+
+const day = reports + "day/"
+
+var (
+	counterID = guard.IssuerID{1}
+	dryRun    = scope.UseOptions{DryRun: true}
+)
+
+// A renamed store has the URLs of another bucket.
+type renamed struct {
+	*watched
+	bucket string
+}
+
+func (s renamed) URL(key string) string { return "s3://" + s.bucket + "/" + key }
+
+// A planted scope is one with this name, or else named after its URL, that is in this state.
+type planted struct {
+	name  string
+	state string // "unclaimed", "owned", "left" or "just left"
+	url   string
+}
+
+// plant puts the fence of a scope into the bucket, whatever it overlaps, as a race can.
+func (w *world) plant(p planted) {
+	w.Helper()
+	o := guard.ExclusiveOptions{Issuer: counterID, Owns: []string{p.url}}
+	if p.name == "" {
+		p.name = scopename.Of(p.url)
+	} else if _, ofURL := scope.Bucket(p.name); !ofURL {
+		o.Owns = append(o.Owns, "s3://another/"+p.name)
+	}
+	if p.state == "owned" || p.state == "just left" {
+		o.Number = 1
+	}
+	apart := w.local.Store(fmt.Sprint("apart-", crc32.ChecksumIEEE([]byte(p.name))))
+	g := guard.New(renamed{&watched{Store: apart}, "data"}, &guard.Options{NoWait: true})
+	_, err := g.MakeExclusive(w.Context(), p.name, o)
+	w.is(err, nil)
+	if strings.HasSuffix(p.state, "left") {
+		_, err = g.Leave(w.Context(), g.Home(), p.name, counterID)
+		w.is(err, map[string]error{"just left": guard.ErrLeaseHeld}[p.state])
+	}
+	key := guard.ScopeFenceKey("", p.name)
+	body, metadata := w.read(apart, key)
+	w.store(key, body, metadata)
+}
+
+func (w *world) read(s guard.Store, key string) (string, map[string]string) {
+	w.Helper()
+	obj, r, err := s.Get(w.Context(), key, guard.ReadOptions{})
+	w.is(err, nil)
+	defer r.Close()
+	body, err := io.ReadAll(r)
+	w.is(err, nil)
+	return string(body), obj.Metadata
+}
+
+// store creates an object around the guard.
+func (w *world) store(key, body string, metadata map[string]string) {
+	w.Helper()
+	_, err := w.local.Store("data").Put(w.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(body)), Headers: guard.Headers{Metadata: metadata}})
+	w.is(err, nil)
+}
+
+// refuses checks that err is the refusal want, with these words in its detail.
+func (w *world) refuses(err error, want guard.Refusal, words ...string) {
+	w.Helper()
+	got, ok := errors.AsType[*guard.Refusal](err)
+	if !ok || got.Error() != err.Error() { // nothing may stand before its message
+		w.Fatalf("got %v, want %v", err, want.Reason)
+	}
+	if want.Detail = got.Detail; !reflect.DeepEqual(*got, want) {
+		w.Errorf("got %#v, want %#v", *got, want)
+	}
+	for _, word := range words {
+		w.says(withWayOut(err), want.Reason, word)
+	}
+}
+
+// withWayOut adds the way out of err for a job without numbers.
+func withWayOut(err error) error {
+	return fmt.Errorf("%w; %s", err, scope.Text(scope.WayOut(err, false)))
+}
+
+// denying returns a Guard whose requests are denied if they begin so, as in "LIST reports/".
+func (w *world) denying(request string) *guard.Guard {
+	return w.process(func(_ int64, verb, key string) error {
+		if strings.HasPrefix(verb+" "+key, request) {
+			return guard.ErrDenied
+		}
+		return nil
+	})
+}
+
+// underRoot returns a Guard with another root. It does not wait.
+func (w *world) underRoot(root string) *guard.Guard {
+	return guard.New(&watched{Store: w.local.Store("data")}, &guard.Options{Root: root, NoWait: true})
+}
+
+// failingFirst returns a Guard whose first request that begins so fails with err.
+func (w *world) failingFirst(request string, err error) *guard.Guard {
+	var failed atomic.Bool
+	return w.process(func(_ int64, verb, key string) error {
+		if strings.HasPrefix(verb+" "+key, request) && !failed.Swap(true) {
+			return err
+		}
+		return nil
+	})
 }

@@ -12,25 +12,6 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-// written creates an object with the fence record of a scope.
-func (w *world) written(key, name string, number int64) *guard.Record {
-	r := guard.Record{Issuer: counterID, Scope: name, Number: number, Sequence: 1, WriteID: guard.WriteID{key[len(key)-1]}, State: guard.Live}
-	w.store(key, "", map[string]string{guard.RecordKey: r.String()})
-	return &r
-}
-
-// ownerList creates a damaged list of the owners of a scope, and returns its URL.
-func (w *world) ownerList(name string) string {
-	key := guard.ScopeKey("", "claims", name)
-	w.plain(key)
-	return "s3://data/" + key
-}
-
-func (w *world) firstUse(url string, numbered bool) error {
-	_, err := scope.Use(w.Context(), w.process(nil), url, scope.UseOptions{DryRun: true, Numbered: numbered})
-	return err
-}
-
 // lostAt is the refusal of reports, whose scope has used the number of r.
 func lostAt(r *guard.Record) guard.Refusal {
 	cure := guard.Cure{Kind: guard.CureRebuildFence, Scope: reports}
@@ -80,19 +61,6 @@ func TestTracesOfOtherScopes(t *testing.T) {
 	list := w.ownerList("weekly") // its owner may still be writing, which matters more
 	w.refuses(w.firstUse(reports, false), guard.Refusal{Reason: guard.ErrFenceLost, URL: reports}, "scope weekly may own", list)
 }
-
-// wayOutIs checks the commands that lead past err.
-func (w *world) wayOutIs(err error, want ...string) {
-	w.Helper()
-	var got []string
-	for _, step := range scope.WayOut(err, false) {
-		got = append(got, strings.Join(step.Args, " "))
-	}
-	w.equal(strings.Join(got, "; "), strings.Join(want, "; "))
-}
-
-// initOf has the command that makes a scope for reports, by whether it is numbered.
-var initOf = map[bool]string{false: "init --scope " + reports, true: "init --numbered --scope " + reports}
 
 func TestWayPastALostRival(t *testing.T) {
 	lost := guard.Refusal{Reason: guard.ErrFenceLost, URL: reports}

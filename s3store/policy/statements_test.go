@@ -148,3 +148,72 @@ func TestScopeOfAURL(t *testing.T) {
 		}
 	}
 }
+
+// A global table can lose a replica for good if its policy denies DynamoDB's own role.
+func TestTableAdmitsItsServiceRoles(t *testing.T) {
+	const (
+		replication = "aws-service-role/replication.dynamodb.amazonaws.com/AWSServiceRoleForDynamoDBReplication"
+		scaling     = "aws-service-role/dynamodb.application-autoscaling.amazonaws.com/AWSServiceRoleForApplicationAutoScaling_DynamoDBTable"
+	)
+	docs, _ := documents(t, configs()["plain"], policy.Table)
+	table := parse(t, docs[0].JSON())
+	for role, want := range map[string]policytest.Decision{
+		"111122223333:role/" + replication:                       yes,
+		"111122223333:role/" + scaling:                           yes,
+		"444455556666:role/" + replication:                       no,
+		"111122223333:role/AWSServiceRoleForDynamoDBReplication": no,
+	} {
+		for _, action := range []string{"PutItem", "DeleteItem", "UpdateTable", "UpdateTimeToLive"} {
+			r := item("dynamodb:" + action)
+			r.Principal = "arn:aws:iam::" + role
+			if got, sid := policytest.Decide(r, parse(t, everything), table); got != want {
+				t.Errorf("%s by %s: %s by %q, want %s", action, role, got, sid, want)
+			}
+		}
+	}
+}
+
+func TestEveryRoleReadsAnnotations(t *testing.T) {
+	docs, _ := documents(t, configs()["plain"], policy.Writer, policy.Reader, policy.Admin)
+	for _, d := range docs {
+		for _, action := range []string{"GetObjectAnnotation", "GetObjectVersionAnnotation", "ListObjectAnnotations", "ListObjectVersionAnnotations"} {
+			for key, want := range map[string]policytest.Decision{"reports/a": yes, "other/a": none} {
+				if got, _ := policytest.Decide(on("s3:"+action, key), parse(t, d.JSON())); got != want {
+					t.Errorf("%s of %s by the %s: %s, want %s", action, key, d.Name, got, want)
+				}
+			}
+		}
+	}
+}
+
+// Whatever its root, an exclusive scope looks at the top of the bucket, and leaves a sign there.
+func TestLookAndSign(t *testing.T) {
+	signs := guard.RootKey("", scopename.SignFolder)
+	sign := signs + scopename.Sign("s3://bucket/reports/", "s3://meta/", "nightly")
+	for _, dialect := range []policy.Dialect{policy.AWS, policy.MinIO} {
+		for _, root := range []string{"", "bucket/", "bucket/team", "meta/", "meta/team"} {
+			c := policy.Config{Bucket: "bucket", Prefix: "reports/", Exclusive: []string{"reports/"}, Scopes: []string{"nightly"}, Admins: []string{admin}, Dialect: dialect}
+			c.RootBucket, c.Root, _ = strings.Cut(root, "/")
+			allows := func(role policy.Role, action, resource string, context map[string][]string) bool {
+				docs, _ := documents(t, c, role)
+				p, err := policytest.Parse(docs[0].JSON())
+				if err != nil {
+					t.Fatal(err)
+				}
+				d, _ := policytest.Decide(policytest.Request{Action: action, Resource: "arn:aws:s3:::bucket" + resource, Context: context}, p)
+				return d == policytest.Allowed
+			}
+			for _, role := range []policy.Role{policy.Writer, policy.Admin} {
+				for folder, key := range map[string]string{signs: sign, guard.RootKey("", "scopes/"): guard.ScopeFenceKey("", "other")} {
+					if !allows(role, "s3:ListBucket", "", map[string][]string{"s3:prefix": {folder}}) || !allows(role, "s3:GetObject", "/"+key, nil) {
+						t.Errorf("%s, root %q: the %s may not look at %s", dialect, root, role, folder)
+					}
+				}
+				signs := allows(role, "s3:PutObject", "/"+sign, map[string][]string{"s3:if-none-match": {"*"}})
+				if removes := allows(role, "s3:DeleteObject", "/"+sign, nil); signs != (role == policy.Admin) || removes != signs {
+					t.Errorf("%s, root %q: the %s may sign: %t, and remove a sign: %t", dialect, root, role, signs, removes)
+				}
+			}
+		}
+	}
+}

@@ -9,11 +9,21 @@ import (
 	"io"
 	"iter"
 	"maps"
+	"os"
 	"strings"
 	"sync"
+	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/s3store"
+	"github.com/s3fence/s3fence/s3store/policy/policytest"
+	"github.com/s3fence/s3fence/s3store/probe"
 )
 
 // latency is how long a liar takes for each request. Its tests run on the clock of
@@ -258,4 +268,113 @@ func (l *liar) DeleteWithin(ctx context.Context, key string, req guard.DeleteReq
 		return guard.PutResult{}, err
 	}
 	return guard.PutResult{Date: l.now()}, l.remove(ctx, key)
+}
+
+// full asks for full runs, printed as the tables of docs/reference/stores.md.
+var full = os.Getenv("S3FENCE_PROBE") == "full"
+
+func show(t *testing.T, r probe.Report) {
+	t.Helper()
+	var b strings.Builder
+	for _, c := range r.Checks {
+		if full {
+			fmt.Fprintf(&b, "| %s | %s | %s |\n", c.Property, c.Verdict, c.Got)
+		} else {
+			fmt.Fprintf(&b, "%-8s %-26s %5d ms  %s\n", c.Verdict, c.Property, c.Duration.Milliseconds(), c.Got)
+		}
+	}
+	t.Logf("%s in %d ms, limits %v, ETags %v unique %v\n%s", r.Verdict, r.Duration.Milliseconds(), r.Limits, r.ETagKinds, r.UniqueETags, &b)
+}
+
+// bubble runs a test of a liar on the clock of testing/synctest.
+func bubble(t *testing.T, name string, test func(*testing.T)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		synctest.Test(t, test)
+	})
+}
+
+// A queueing store lets one write per second through, to all keys together.
+type queueing struct {
+	*liar
+	turn chan struct{}
+}
+
+func (q queueing) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+	q.turn <- struct{}{}
+	defer func() { <-q.turn }()
+	time.Sleep(time.Second)
+	return q.liar.Put(ctx, key, req)
+}
+
+const (
+	readLock       = "s3:GetBucketObjectLockConfiguration"
+	readVersioning = "s3:GetBucketVersioning"
+	listVersions   = "s3:ListBucketVersions"
+)
+
+// without is a client that is denied actions.
+func without(t *testing.T, bucket string, actions ...string) *s3.Client {
+	t.Helper()
+	m := serverstest.SharedMinIO(t)
+	p := policytest.NewProxy(t, m.URL, nil, fmt.Appendf(nil,
+		`{"Version":"2012-10-17","Statement":[{"Sid":"Deny","Effect":"Deny","Principal":"*","Action":["%s"],"Resource":["arn:aws:s3:::%s","arn:aws:s3:::%s/*"]}]}`,
+		strings.Join(actions, `","`), bucket, bucket))
+	return serverstest.S3Client(serverstest.At(m, p.URL))
+}
+
+// bucket creates a bucket, with or without versioning.
+func bucket(t *testing.T, c *s3.Client, versions ...types.BucketVersioningStatus) string {
+	t.Helper()
+	name := serverstest.Name(t)
+	if _, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &name}); err != nil {
+		t.Fatal(err)
+	}
+	for _, v := range versions {
+		if _, err := c.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
+			Bucket: &name, VersioningConfiguration: &types.VersioningConfiguration{Status: v},
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return name
+}
+
+func run(t *testing.T, c *s3.Client, bucket string, opts *probe.Options) probe.Report {
+	t.Helper()
+	r, err := probe.Run(t.Context(), probe.Target{Store: s3store.New(c, bucket, nil), S3: c, Bucket: bucket}, opts)
+	show(t, r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+// mustBeEmpty fails if anything is left in the bucket: objects, versions,
+// delete markers, uploads.
+func mustBeEmpty(t *testing.T, c *s3.Client, bucket string) {
+	t.Helper()
+	out, err := c.ListObjectVersions(t.Context(), &s3.ListObjectVersionsInput{Bucket: &bucket})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n := len(out.Versions) + len(out.DeleteMarkers); n > 0 {
+		t.Errorf("%d versions are left, the first: %v", n, out.Versions)
+	}
+	ups, err := c.ListMultipartUploads(t.Context(), &s3.ListMultipartUploadsInput{Bucket: &bucket})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(ups.Uploads) > 0 {
+		t.Errorf("%d uploads are left", len(ups.Uploads))
+	}
+}
+
+func got(r probe.Report, property string) probe.Check {
+	for _, c := range r.Checks {
+		if c.Property == property {
+			return c
+		}
+	}
+	return probe.Check{}
 }

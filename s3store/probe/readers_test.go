@@ -1,16 +1,23 @@
 package probe_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
+	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/s3store/probe"
 )
 
@@ -94,32 +101,54 @@ func TestFirstUseMakesAllOverwrites(t *testing.T) {
 	})
 }
 
-// An impatient store closes the connection of a write that has waited for ten seconds.
-type impatient struct{ queueing }
-
-func (s impatient) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
-	begin := time.Now()
-	res, err := s.queueing.Put(ctx, key, req)
-	if time.Since(begin) > 10*time.Second {
-		return guard.PutResult{}, io.ErrUnexpectedEOF
+// MinIO's lock is found if a proxy hides either the lock or MinIO.
+func TestReadersOnMinIO(t *testing.T) {
+	const property = "writes-pass-readers"
+	for name, c := range map[string]struct {
+		buffers, disguises bool
+		says               string
+	}{
+		"downloads are buffered": {buffers: true, says: "MinIO keeps a write waiting"},
+		"its headers are gone":   {disguises: true, says: "a write was kept waiting"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			direct := serverstest.S3Client(serverstest.SharedMinIO(t))
+			b := bucket(t, direct)
+			client := s3.New(direct.Options(), func(o *s3.Options) {
+				o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
+					resp, err := direct.Options().HTTPClient.Do(r)
+					if err != nil {
+						return nil, err
+					}
+					if c.disguises {
+						resp.Header.Del("x-minio-error-code")
+					}
+					if c.buffers {
+						defer resp.Body.Close()
+						var body []byte
+						body, err = io.ReadAll(resp.Body)
+						resp.Body = io.NopCloser(bytes.NewReader(body))
+					}
+					return resp, err
+				})
+			})
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			r, err := probe.Run(ctx, probe.Target{Store: s3store.New(client, b, nil), S3: client, Bucket: b}, &probe.Options{
+				Quick: true,
+				Checked: func(c probe.Check) {
+					if c.Property == property {
+						cancel()
+					}
+				},
+			})
+			check := got(r, property)
+			profile := r.Profile("here", b)
+			if !strings.Contains(check.Got, c.says) || profile.WritesPassReaders {
+				t.Errorf("%+v, %v", check, err)
+			}
+			mustBeEmpty(t, direct, b)
+		})
 	}
-	return res, err
-}
-
-func TestRacesGrowWhileTheStoreKeepsUp(t *testing.T) {
-	bubble(t, "slow", func(t *testing.T) {
-		l := newLiar(lies{})
-		s := impatient{queueing{l, make(chan struct{}, 1)}}
-		r, err := probe.Run(t.Context(), probe.Target{Store: s, Remove: l.remove}, &probe.Options{Quick: true})
-		if c := got(r, "create-race"); err != nil || !strings.HasSuffix(c.Got, "rounds of 4 writers") {
-			t.Errorf("%+v: %v", c, err)
-		}
-	})
-	bubble(t, "fast", func(t *testing.T) {
-		l := newLiar(lies{})
-		r, err := probe.Run(t.Context(), probe.Target{Store: l, Remove: l.remove}, nil)
-		if c := got(r, "create-race"); err != nil || !strings.HasSuffix(c.Got, "22 rounds of 4 to 16 writers") {
-			t.Errorf("%+v: %v", c, err)
-		}
-	})
 }

@@ -1,0 +1,38 @@
+package transfer
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"testing"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// An unset variable must not mirror the working directory.
+func TestNoSource(t *testing.T) {
+	p := newPlace(t)
+	for _, src := range []Source{Dir(""), FS(nil), {}} {
+		collect(SyncUp(t.Context(), p.g, issue(t, p.l, "s"), src, "m", deleteUp())).want(t, guard.ErrInvalid)
+		collect(Upload(t.Context(), p.g, issue(t, p.l, "s"), src, "m", nil)).want(t, guard.ErrInvalid)
+	}
+}
+
+// A link that leads nowhere does not make "link/../out" mean "out".
+func TestSourceBehindBrokenLink(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows removes .. as text")
+	}
+	p := newPlace(t)
+	dir := tree(t, map[string]string{"out/wrong": "1"})
+	p.mirror(dir+"/current/../out", *deleteUp()).want(t, fs.ErrNotExist)
+}
+
+// Leave applies to a file system that has local files.
+func TestLeaveInFS(t *testing.T) {
+	p := newPlace(t)
+	dir := tree(t, map[string]string{"a": "1", "own": "1"})
+	o := &UploadOptions{Walk: Walk{Leave: []string{filepath.Join(dir, "own")}}}
+	collect(Upload(t.Context(), p.g, issue(t, p.l, "s"), FS(os.DirFS(dir)), "m", o)).want(t, nil, "a created")
+}
