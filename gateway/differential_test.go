@@ -35,7 +35,7 @@ var (
 
 // TestDifferential: a random program gets the same answers through gateways as from the store, in
 // several runs back to back, and leaves the same objects. Each run has a new token and two gateways.
-// Their clients have bad habits, which habits_test.go lists.
+// Their clients have bad habits, which takeHabit draws.
 // docs/reference/gateway.md lists the differences, which the programs avoid or the answers leave out.
 func TestDifferential(t *testing.T) {
 	tier.Second(t)

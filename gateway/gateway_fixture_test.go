@@ -733,8 +733,6 @@ func (w *world) exclusive(t testing.TB, prefix string) *world {
 	return w
 }
 
-// These tests compare the answers that a gateway could make up with those of its store.
-
 // readsAllOf lets a gateway's programs read every bucket of the store.
 func readsAllOf(store *s3.Client) func(*gateway.Options) {
 	return func(o *gateway.Options) {
