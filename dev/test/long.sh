@@ -26,11 +26,11 @@ long() {
 	t() { go_test -v -count=1 -timeout 4h "$@" ${more[@]+"${more[@]}"}; }
 	case $name in
 	histories) t ./guard/lincheck -run '^Test(Guard|Exclusive(WithReaders|Unheld)?$)' -lincheck.seeds 10000 -lincheck.large 10000 -lincheck.options 2000 ;;
-	sdks) t ./localstack/realservers -run '^TestLinearizable' -lincheck.seeds 5000 -lincheck.rounds 1 ;;
+	sdks) t ./dev/realservers -run '^TestLinearizable' -lincheck.seeds 5000 -lincheck.rounds 1 ;;
 	gateway) t ./gateway -run '^TestLinearizable' -lincheck.seeds 10000 ;;
 	handovers) t ./gateway -run '^TestHandOvers$' -lincheck.exclusive 2000 ;;
 	kills) t ./dev/e2e -run '^TestKill' -kill.rounds 110 -run.outwait ;;
-	storm) t ./localstack/realservers/fight -run Storm -parallel 2 -lease.storm 1h ;;
+	storm) t ./dev/realservers/fight -run Storm -parallel 2 -lease.storm 1h ;;
 	outwait)
 		t ./dev/e2e -run '^(TestRunAfterKilledOwner|TestHandOverWithAHeldRequest|TestWriteBehindADownload|TestLambda(FolderStopsEarly|FolderAfterAKill|Deployed))$' -parallel 8 -run.outwait
 		t ./gateway -run '^TestHandOvers$' -parallel 2 -lincheck.exclusive 8 -lincheck.outwait
@@ -40,7 +40,7 @@ long() {
 	day) t ./gateway -run '^TestDay$' -day ;;
 	large)
 		t ./gateway -run '^TestLarge$' -large
-		t ./localstack/realservers -run '^Test(UploadRace|AdoptSizes)$' -uploads.full -large
+		t ./dev/realservers -run '^Test(UploadRace|AdoptSizes)$' -uploads.full -large
 		;;
 	models) t ./guard -run Model -model.long -model.python '1 1 1' ;;
 	race)

@@ -41,8 +41,8 @@ var steps = [][]string{
 	{"The claims of docs/guarantees.md", "go", "run", "./cmd/s3fence", "prove", "URL"},
 	{"Presigned conditions, and ETags under KMS", "go", "test", "-count=1", "-v", "./s3store", "-run=^TestReliedOnAccount$"},
 	{"Conformance of the store", "go", "test", "-count=1", "-timeout=30m", "./s3store", "-run=^TestConformanceAccount$"},
-	{"Conformance of the issuer", "go", "test", "-count=1", "-timeout=30m", "./localstack/realservers", "-run=^TestIssuerAccount$"},
-	{"Processes that fight over one lease", "go", "test", "-count=1", "-timeout=30m", "-v", "./localstack/realservers/fight", "-run=^TestLeaseFightAccount$", "-lease.fight=20s"},
+	{"Conformance of the issuer", "go", "test", "-count=1", "-timeout=30m", "./dev/realservers", "-run=^TestIssuerAccount$"},
+	{"Processes that fight over one lease", "go", "test", "-count=1", "-timeout=30m", "-v", "./dev/realservers/fight", "-run=^TestLeaseFightAccount$", "-lease.fight=20s"},
 }
 
 func main() {

@@ -82,7 +82,7 @@ func TestUploadRace(t *testing.T) {
 	}
 	told := map[string]int{}
 	for _, seed := range seeds {
-		again := fmt.Sprintf("S3FENCE_TIER=all S3FENCE_SERVERS=minio go test ./localstack/realservers -run '^TestUploadRace$' -uploads.full=%v -uploads.seed %d", *uploadsFull, seed)
+		again := fmt.Sprintf("S3FENCE_TIER=all S3FENCE_SERVERS=minio go test ./dev/realservers -run '^TestUploadRace$' -uploads.full=%v -uploads.seed %d", *uploadsFull, seed)
 		if !t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) { uploadRace(t, m, seed, writers, size, told) }) {
 			t.Log("again: " + again)
 		}

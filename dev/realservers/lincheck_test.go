@@ -69,7 +69,7 @@ func linearizable(t *testing.T, m *servers.Server, opts *guard.Options, change f
 			written = linVersions(t, w.Reader.Store(), w.Key)
 		}
 		if v := h.Check(written); v != nil {
-			v.Report(t, seed, fmt.Sprintf("S3FENCE_TIER=all S3FENCE_SERVERS=minio,dynalite go test ./localstack/realservers -run '^%s$' -lincheck.seed %d", name, seed))
+			v.Report(t, seed, fmt.Sprintf("S3FENCE_TIER=all S3FENCE_SERVERS=minio,dynalite go test ./dev/realservers -run '^%s$' -lincheck.seed %d", name, seed))
 		}
 		histories.Add(1)
 		for _, o := range h.Ops() {
