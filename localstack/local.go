@@ -1,6 +1,7 @@
 // Package localstack is the embedded object store and issuer: a [guard.Store] and a [guard.Issuer] in
 // one directory, without a server or a network. It is for getting started, tests, and machines without
-// an object store. It is unrelated to the LocalStack product.
+// an object store. It is unrelated to the LocalStack product. To test your code against LocalStack, MinIO
+// or another local server, use [github.com/s3fence/s3fence/localstack/fencetest].
 //
 // Writes are durable when the call returns: a body is a file, synced before the row that names it is
 // committed, and the rows (metadata, conditions, counters) are in SQLite with full syncing. Any number

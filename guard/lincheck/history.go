@@ -1,14 +1,14 @@
-// Package lincheck checks that guarded writes to one key behave as one fenced register,
-// whatever faults occur. A [Workload] lets many clients write and read, the [History] records
-// each call's result and timing, and [History.Check] looks for an order of all calls that the
-// register allows.
+// Package lincheck checks, for s3fence's own tests, that guarded writes to one key behave as one
+// fenced register, whatever faults occur. A [Workload] lets many clients write and read, the
+// [History] records each call's result and timing, and [History.Check] looks for an order of all
+// calls that the register allows.
 //
 // The register's state is a fence record and a content. A put that succeeded became the state,
 // replacing nothing or a lower fencing number. A refused put saw exactly the state that it
 // names and changed nothing. A put whose outcome is unknown may become the state at any time
 // after its start, or never. A read returns the state.
 //
-// It exists for this project's own tests; other programs should not build on it.
+// Other programs should not build on it.
 package lincheck
 
 import (

@@ -1,6 +1,6 @@
-// Package faultproxy is a reverse proxy between an SDK and a server that injects faults: responses are
-// lost after the server applied the request, and requests are delayed, duplicated, or failed by the
-// proxy itself. It exists for this project's own tests; other programs should not build on it.
+// Package faultproxy is a reverse proxy that injects faults between an SDK and a server, for s3fence's own
+// tests. Responses are lost after the server applied the request, and requests are delayed, duplicated, or
+// failed by the proxy itself. Other programs should not build on it.
 //
 // Faults are data with a text form. Each counts how often it occurred, so that a test can
 // assert that all of them did.

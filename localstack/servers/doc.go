@@ -1,7 +1,5 @@
-// Package servers starts the real servers that s3fence is tested against: MinIO, dynalite
-// (DynamoDB's protocol, kept on disk), moto and LocalStack.
-//
-// It exists for this project's own tests; other programs should not build on it.
+// Package servers starts real servers for s3fence's own tests: MinIO, dynalite (DynamoDB's protocol, kept
+// on disk), moto and LocalStack. Other programs should not build on it.
 //
 // A server's program is taken from PATH, or else from the cache directory ($S3FENCE_CACHE, or s3fence
 // in the user's cache directory), or else built there from its pinned version. If that is impossible,

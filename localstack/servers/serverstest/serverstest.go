@@ -1,5 +1,5 @@
-// Package serverstest gives tests the real servers of package servers. It exists for this
-// project's own tests; other programs should not build on it.
+// Package serverstest gives s3fence's own tests the real servers of package servers. Other
+// programs should not build on it.
 //
 // Tests that need a server run only if the environment variable S3FENCE_SERVERS names it:
 // "all", or a comma-separated list of minio, dynalite and moto. The script ./test sets it.

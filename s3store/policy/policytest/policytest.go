@@ -1,9 +1,9 @@
-// Package policytest evaluates policies as IAM does, and enforces a bucket's policy in
-// front of a real server, since few servers support S3's policy conditions for If-Match
-// and If-None-Match. It supports what package policy generates and rejects anything
+// Package policytest evaluates policies as IAM does, for s3fence's own tests. It also enforces a
+// bucket's policy in front of a real server, since few servers support S3's policy conditions for
+// If-Match and If-None-Match. It supports what package policy generates and rejects anything
 // unknown.
 //
-// It exists for this project's own tests; other programs should not build on it.
+// Other programs should not build on it.
 package policytest
 
 import (
