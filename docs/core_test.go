@@ -72,7 +72,7 @@ var exceptions = []exception{
 	{"issuer/exclusive.go", "Put", "the signpost under .s3fence/, which only makes writers refuse"},
 
 	{"s3store/probe/", "", "scratch keys in a random folder under .s3fence/"},
-	{"internal/recheck/scratch.go", "Put Delete DeleteVersion", "scratch keys under .s3fence/staging/"},
+	{"internal/storecheck/scratch.go", "Put Delete DeleteVersion", "scratch keys under .s3fence/staging/"},
 	{"guard/prove/", "Put CompleteUpload Delete DeleteWithin", "scratch keys in a random folder"},
 	{"cmd/s3fence/internal/demo/demo.go", "Put Delete", "scratch keys in a random folder"},
 

@@ -13,10 +13,10 @@ import (
 	"github.com/s3fence/s3fence/gateway/internal/calls"
 	"github.com/s3fence/s3fence/gateway/internal/wire"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/recheck"
 	"github.com/s3fence/s3fence/internal/scopename"
 	"github.com/s3fence/s3fence/internal/sdkerr"
 	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/storecheck"
 	"github.com/s3fence/s3fence/internal/storefault"
 )
 
@@ -130,7 +130,7 @@ func (g *Gateway) explain(q *request, err error) *refusal {
 	if errors.Is(err, guard.ErrFenceLost) {
 		q.note(func(e *Event) { e.Lost = err })
 	}
-	if recheck.IsFault(err) {
+	if storecheck.IsFault(err) {
 		q.note(func(e *Event) { e.Changed = err })
 	}
 	if late := lateness(err); late != "" {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/address"
-	"github.com/s3fence/s3fence/internal/recheck"
 	"github.com/s3fence/s3fence/internal/sdkerr"
 	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/storecheck"
 )
 
 // Guard returns a Guard over the bucket that writes only if the store is known to be safe, as
@@ -113,7 +113,7 @@ func (b bucket) checkedProfile(s guard.Store, o guard.Options, endpoint func(con
 	if rootBucket == b.name {
 		stagingRoot = o.Root
 	}
-	checker := recheck.New(s, stagingRoot, o.Logger)
+	checker := storecheck.New(s, stagingRoot, o.Logger)
 	return func(ctx context.Context) (guard.Profile, error) {
 		at, err := endpoint(ctx)
 		switch {

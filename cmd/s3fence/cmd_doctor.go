@@ -11,8 +11,8 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/internal/proof"
 	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/storeprofile"
 	"github.com/s3fence/s3fence/s3store/probe"
 )
 
@@ -91,7 +91,7 @@ type doctorJSON struct {
 	Op  string `json:"op"`
 	URL string `json:"url"`
 	failure
-	proof.Result
+	storeprofile.Result
 }
 
 func runDoctor(ctx context.Context, a *app, target string, how probe.Options, save, wide bool) error {
@@ -110,7 +110,7 @@ func runDoctor(ctx context.Context, a *app, target string, how probe.Options, sa
 		c.Got = console.Printable(console.OneLine(c.Got)) // it may quote the store's response
 		checks = append(checks, c)
 	}
-	j := doctorJSON{Op: "doctor", URL: target, failure: failure{Outcome: "proven"}, Result: proof.Result{Quick: how.Quick, Probe: probe.Version}}
+	j := doctorJSON{Op: "doctor", URL: target, failure: failure{Outcome: "proven"}, Result: storeprofile.Result{Quick: how.Quick, Probe: probe.Version}}
 	s, err := a.proofStore(ctx, target)
 	if err == nil {
 		s.MayLackIssuer = a.given.issuer.value == ""

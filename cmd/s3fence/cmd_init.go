@@ -12,9 +12,9 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/owner"
-	"github.com/s3fence/s3fence/internal/proof"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/storeprofile"
 	"github.com/s3fence/s3fence/internal/usage"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/s3store/probe"
@@ -142,7 +142,7 @@ func runInit(ctx context.Context, a *app, urls []string, f initFlags) (err error
 	var unsafe error // a verdict, which is reported with the rest
 	s.MakeIssuer = func(ctx context.Context, at site.Site) error { return a.makeIssuer(ctx, at, &j) }
 	s.Made = func(m scope.Made) { j.AddScope(m, s.Number) }
-	s.Prove = func(ctx context.Context, at site.Site, store proof.Store, url string, exclusive bool) (bool, error) {
+	s.Prove = func(ctx context.Context, at site.Site, store storeprofile.Store, url string, exclusive bool) (bool, error) {
 		how := f.how
 		a.showProof(&how, url, store.Client != nil)
 		r, err := store.Ensure(ctx, url, how, exclusive)

@@ -14,10 +14,10 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/owner"
-	"github.com/s3fence/s3fence/internal/proof"
 	"github.com/s3fence/s3fence/internal/s3text"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/storeprofile"
 	"github.com/s3fence/s3fence/internal/usage"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
@@ -141,7 +141,7 @@ func isDir(name string) bool {
 }
 
 // proofStore opens the bucket of url for the store test.
-func (a *app) proofStore(ctx context.Context, url string) (p proof.Store, err error) {
+func (a *app) proofStore(ctx context.Context, url string) (p storeprofile.Store, err error) {
 	if p.Bucket, _, err = parseURL(url); err == nil {
 		p, err = a.site.Proof(ctx, p.Bucket)
 	}

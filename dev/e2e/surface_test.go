@@ -53,7 +53,7 @@ func TestReleaseNames(t *testing.T) {
 			pages = "docs"
 		}
 		each(pages+"/errors.md", code, func(m []string) { all["exit code "+m[1]] = true })
-		for _, dir := range []string{"internal/proof", "internal/report", "cmd/s3fence/internal/report", "cmd/s3fence"} {
+		for _, dir := range []string{"internal/proof", "internal/storeprofile", "internal/report", "cmd/s3fence/internal/report", "cmd/s3fence"} {
 			if _, err := os.Stat(filepath.Join(root, dir)); err == nil { // they differ between releases
 				each(dir+"/*.go", field, func(m []string) { all["JSON field "+m[1]] = true })
 			}

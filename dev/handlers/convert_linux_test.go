@@ -16,7 +16,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/sse"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/recheck"
+	"github.com/s3fence/s3fence/internal/storecheck"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -103,7 +103,7 @@ func (a *account) wantAllowed() {
 	}
 	var sent []policytest.Request
 	for _, q := range a.s3.Requests() {
-		if q.Method == http.MethodDelete && strings.Contains(q.Key, recheck.Folder) {
+		if q.Method == http.MethodDelete && strings.Contains(q.Key, storecheck.Folder) {
 			continue // the store check works without removing its versions
 		}
 		r := httptest.NewRequestWithContext(a.t.Context(), q.Method, q.Path+"?"+q.Query, nil)
@@ -271,7 +271,7 @@ func TestConvertWithAnUnfilteredTrigger(t *testing.T) {
 		}
 	}
 	for _, q := range a.s3.Requests() {
-		if q.Method == http.MethodPut && !strings.Contains(q.Key, recheck.Folder) {
+		if q.Method == http.MethodPut && !strings.Contains(q.Key, storecheck.Folder) {
 			t.Errorf("its own events made it write %s", q.Key)
 		}
 	}

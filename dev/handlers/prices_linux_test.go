@@ -16,7 +16,7 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/recheck"
+	"github.com/s3fence/s3fence/internal/storecheck"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
@@ -32,7 +32,7 @@ func kindOf(q faultproxy.Request) string {
 	switch {
 	case q.Op != "":
 		return q.Op
-	case strings.Contains(q.Key, recheck.Folder):
+	case strings.Contains(q.Key, storecheck.Folder):
 		return "checks that AWS does not get"
 	case q.Key == "" && strings.Contains(q.Query, "prefix="):
 		return "LIST"

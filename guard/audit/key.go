@@ -8,7 +8,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
-	"github.com/s3fence/s3fence/internal/recheck"
+	"github.com/s3fence/s3fence/internal/storecheck"
 )
 
 // A counter is what two numbers must share to be compared.
@@ -260,7 +260,7 @@ func (a *auditor) closeRuns(ctx context.Context, under *fenced) error {
 	}
 	// A scope's list of owners, and the objects used to detect a changed store, have no fence records by
 	// design.
-	if u.n == 0 || strings.HasPrefix(k.own, "claims/") || strings.HasPrefix(k.own, recheck.Folder) {
+	if u.n == 0 || strings.HasPrefix(k.own, "claims/") || strings.HasPrefix(k.own, storecheck.Folder) {
 		return nil
 	}
 	t := a.about(u.first, Unfenced, Violation, "it carries no fence record: any write may replace it")

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/proof"
 	"github.com/s3fence/s3fence/internal/s3text"
 	"github.com/s3fence/s3fence/internal/scopename"
 	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/storeprofile"
 	"github.com/s3fence/s3fence/internal/usage"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -37,7 +37,7 @@ type Setup struct {
 	MayHaveIssuer func(context.Context) bool
 	// Prove makes sure that a bucket of the site has passed the store test. An error with verdict set means
 	// that the bucket failed the test.
-	Prove func(ctx context.Context, at site.Site, store proof.Store, url string, exclusive bool) (verdict bool, err error)
+	Prove func(ctx context.Context, at site.Site, store storeprofile.Store, url string, exclusive bool) (verdict bool, err error)
 	// Confirm returns nil if all writers of a shared scope have been stopped for its conversion.
 	Confirm func(ctx context.Context, name string) error
 	// ConfirmLower returns nil if a numbered scope may accept numbers below last, the highest number already

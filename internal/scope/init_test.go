@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/proof"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/scopename"
 	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/storeprofile"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 )
 
@@ -290,7 +290,7 @@ func TestRebuildKeepsALowerStart(t *testing.T) {
 		initAt := func(run int64) error {
 			return scope.Init(w.Context(), w.site(nil), scope.Setup{
 				Name: days, Numbered: true, Number: guard.Number{Run: run}, Made: func(scope.Made) {},
-				Prove:        func(context.Context, site.Site, proof.Store, string, bool) (bool, error) { return true, nil },
+				Prove:        func(context.Context, site.Site, storeprofile.Store, string, bool) (bool, error) { return true, nil },
 				ConfirmLower: func(context.Context, *guard.Trace) error { asked++; return nil },
 			})
 		}

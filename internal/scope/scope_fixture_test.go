@@ -15,10 +15,10 @@ import (
 	"testing/synctest"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/proof"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/scopename"
 	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/storeprofile"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -226,7 +226,7 @@ func (w *world) initAt(at site.Site, url string, numbered bool) (scope.Made, err
 func (w *world) initWith(at site.Site, setup scope.Setup) (made scope.Made, err error) {
 	setup.Made = func(m scope.Made) { made = m }
 	setup.MakeIssuer = func(context.Context, site.Site) error { return nil }
-	setup.Prove = func(context.Context, site.Site, proof.Store, string, bool) (bool, error) { return true, nil }
+	setup.Prove = func(context.Context, site.Site, storeprofile.Store, string, bool) (bool, error) { return true, nil }
 	err = scope.Init(w.Context(), at, setup)
 	return made, err
 }

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/proof"
-	"github.com/s3fence/s3fence/internal/recheck"
+	"github.com/s3fence/s3fence/internal/storecheck"
+	"github.com/s3fence/s3fence/internal/storeprofile"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -63,7 +63,7 @@ func (s Site) profile(p place) guard.ProfileSource {
 		switch {
 		case err == nil:
 			s.keep(p, found)
-		case recheck.IsFault(err):
+		case storecheck.IsFault(err):
 			s.forget(p)
 		}
 		return found, err
@@ -96,16 +96,16 @@ func (s Site) keep(p place, passed guard.Profile) {
 }
 
 // Proof opens a bucket for the store test.
-func (s Site) Proof(ctx context.Context, bucket string) (proof.Store, error) {
+func (s Site) Proof(ctx context.Context, bucket string) (storeprofile.Store, error) {
 	p, err := s.open(ctx, bucket)
 	if err != nil {
-		return proof.Store{}, err
+		return storeprofile.Store{}, err
 	}
 	counters, _, err := s.CounterBucket()
-	return proof.Store{
+	return storeprofile.Store{
 		Bucket: bucket, Endpoint: p.Endpoint, Store: p.Store, Client: p.Client, Options: p.Options, Remove: p.Remove,
 		RootStore: p.rootStore, RootBucket: p.rootBucket, Root: p.root, HoldsCounter: counters == bucket, Log: s.Options.Logger,
-		Issuer:  func(ctx context.Context) (proof.Issuer, error) { return s.ProvenIssuer(ctx) },
+		Issuer:  func(ctx context.Context) (storeprofile.Issuer, error) { return s.ProvenIssuer(ctx) },
 		Profile: s.profile(p),
 		Passed: func(passed guard.Profile) {
 			if p.NeedsProof() {

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/recheck"
+	"github.com/s3fence/s3fence/internal/storecheck"
 )
 
 // A statement of a policy. An empty list is left out.
@@ -274,7 +274,7 @@ func (c *Config) count() []statement {
 // checked is the ARN of the objects with which a writer checks whether bucket has changed
 // since the store test.
 func (c *Config) checked(bucket string) string {
-	return c.objects(bucket, guard.RootKey(c.probeRoot(bucket), recheck.Folder))
+	return c.objects(bucket, guard.RootKey(c.probeRoot(bucket), storecheck.Folder))
 }
 
 // listed limits listing to the guarded prefixes. It uses IfExists because the permission

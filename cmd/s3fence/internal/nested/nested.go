@@ -15,7 +15,7 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/recheck"
+	"github.com/s3fence/s3fence/internal/storecheck"
 	"github.com/s3fence/s3fence/internal/storefault"
 )
 
@@ -130,7 +130,7 @@ func (o observer) Begin(ctx context.Context, op guard.Operation) (context.Contex
 			o.run.NoteLate(op.Token)
 		case errors.Is(c.Err, guard.ErrFenceLost) && op.Token.Home() != "":
 			o.run.note(late(op.Token) + lost)
-		case recheck.IsFault(c.Err):
+		case storecheck.IsFault(c.Err):
 			o.run.note(late(op.Token) + changed)
 		}
 	}

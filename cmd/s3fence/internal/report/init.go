@@ -8,9 +8,9 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/proof"
 	"github.com/s3fence/s3fence/internal/s3text"
 	"github.com/s3fence/s3fence/internal/scope"
+	"github.com/s3fence/s3fence/internal/storeprofile"
 )
 
 // Init collects the steps of creating a scope.
@@ -32,7 +32,7 @@ type Init struct {
 	URL     string   `json:"url,omitempty"`
 	Verdict string   `json:"verdict,omitempty"`
 	Limits  []string `json:"limits,omitempty"`
-	proof.TimeLimits
+	storeprofile.TimeLimits
 	Saved string `json:"saved,omitempty"`
 	// Proven is the time of the earlier store test, if the store was not tested again.
 	Proven time.Time `json:"proven,omitzero"`
@@ -73,7 +73,7 @@ func (j *Init) AddIssuer(url string, created bool) {
 }
 
 // AddProof adds a result that has a verdict.
-func (j *Init) AddProof(url string, r proof.Result) {
+func (j *Init) AddProof(url string, r storeprofile.Result) {
 	j.URL = url
 	j.Verdict = r.Verdict
 	j.Limits = r.Limits

@@ -8,9 +8,9 @@ import (
 	"github.com/s3fence/s3fence/admin"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/recheck"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/storecheck"
 )
 
 // unseenBuilds explains the limit of the check for running jobs.
@@ -109,7 +109,7 @@ func Remains(d admin.Departure) (all []string) {
 	if d.Uploads > 0 {
 		add("%s of unknown origin: see s3fence audit --abort-uploads", Count(d.Uploads, "unfinished upload"))
 	}
-	add("the store's profile and the test objects in %s, if it has them: all scopes share those", guard.OwnPrefix+recheck.Folder)
+	add("the store's profile and the test objects in %s, if it has them: all scopes share those", guard.OwnPrefix+storecheck.Folder)
 	add("a bucket policy from s3fence policy, if there is one: it refuses plain writes")
 	return all
 }

@@ -1,4 +1,4 @@
-package recheck_test
+package storecheck_test
 
 import (
 	"context"

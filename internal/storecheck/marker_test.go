@@ -1,11 +1,11 @@
-package recheck_test
+package storecheck_test
 
 import (
 	"context"
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/recheck"
+	"github.com/s3fence/s3fence/internal/storecheck"
 )
 
 const markerKey = "team/.s3fence/staging/check/tested"
@@ -26,7 +26,7 @@ func (s splitMarker) Put(ctx context.Context, key string, req guard.PutRequest) 
 }
 
 func (s splitMarker) check(ctx context.Context) error {
-	_, err := recheck.New(s, "team", nil).Profile(ctx, func(context.Context) (guard.Profile, error) {
+	_, err := storecheck.New(s, "team", nil).Profile(ctx, func(context.Context) (guard.Profile, error) {
 		return guard.Profile{Pass: true}, nil
 	})
 	return err
@@ -62,7 +62,7 @@ func TestSplitMarkerCallsForATest(t *testing.T) {
 		inBubble(t, refusal.Error()+"/which a faulty store fails", func(t *testing.T, s *store) {
 			damaged := split(t, s)
 			changes["versioning on Ceph"].apply(s)
-			if err := damaged.check(t.Context()); !recheck.IsFault(err) {
+			if err := damaged.check(t.Context()); !storecheck.IsFault(err) {
 				t.Errorf("the check has returned %v", err)
 			}
 		})

@@ -1,4 +1,4 @@
-package recheck_test
+package storecheck_test
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/recheck"
+	"github.com/s3fence/s3fence/internal/storecheck"
 )
 
 // A process has a Guard that goes by a Checker.
@@ -24,7 +24,7 @@ type process struct {
 
 func (s *store) start() *process {
 	p := new(process)
-	c := recheck.New(s, "team", slog.New(slog.NewTextHandler(&p.log, nil)))
+	c := storecheck.New(s, "team", slog.New(slog.NewTextHandler(&p.log, nil)))
 	p.g = guard.New(s, &guard.Options{Profile: func(ctx context.Context) (guard.Profile, error) {
 		return c.Profile(ctx, func(context.Context) (guard.Profile, error) {
 			time.Sleep(roundTrip)
@@ -279,7 +279,7 @@ func TestRefusalSaysWhetherTheStoreWasTested(t *testing.T) {
 	for want, proven := range map[string]time.Time{"changed since it was tested": time.Unix(1, 0), "only assumes that it is safe": {}} {
 		inBubble(t, want, func(t *testing.T, s *store) {
 			s.addPool()
-			c := recheck.New(s, "team", nil)
+			c := storecheck.New(s, "team", nil)
 			for range 2 { // the second result is cached
 				_, err := c.Profile(t.Context(), func(context.Context) (guard.Profile, error) { return guard.Profile{Pass: true, Proven: proven}, nil })
 				if !errors.Is(err, guard.ErrStoreUnsafe) || !strings.Contains(err.Error(), want) {

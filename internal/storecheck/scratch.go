@@ -1,4 +1,4 @@
-package recheck
+package storecheck
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-package recheck_test
+package storecheck_test
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/recheck"
+	"github.com/s3fence/s3fence/internal/storecheck"
 )
 
 var errTooMany = errors.Join(guard.ErrThrottled, guard.ErrNotSent)
@@ -108,7 +108,7 @@ func (d disturbed) Put(ctx context.Context, key string, req guard.PutRequest) (g
 
 func (d disturbed) passesAndTidies(t *testing.T) {
 	t.Helper()
-	_, err := recheck.New(d, "team", nil).Profile(t.Context(), func(context.Context) (guard.Profile, error) {
+	_, err := storecheck.New(d, "team", nil).Profile(t.Context(), func(context.Context) (guard.Profile, error) {
 		return guard.Profile{Pass: true}, nil
 	})
 	if err != nil {

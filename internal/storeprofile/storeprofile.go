@@ -1,6 +1,6 @@
-// Package proof runs the store test (package probe) on a bucket, saves the result as the bucket's profile,
+// Package storeprofile runs the store test (package probe) on a bucket, saves the result as the bucket's profile,
 // and formats it for users.
-package proof
+package storeprofile
 
 import (
 	"cmp"
@@ -15,9 +15,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/recheck"
 	"github.com/s3fence/s3fence/internal/s3text"
 	"github.com/s3fence/s3fence/internal/sdkerr"
+	"github.com/s3fence/s3fence/internal/storecheck"
 	"github.com/s3fence/s3fence/internal/storefault"
 	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/s3store/probe"
@@ -135,7 +135,7 @@ func (s Store) Prove(ctx context.Context, url string, how probe.Options, save bo
 	}
 	if report.Verdict == probe.Pass && s.mayBeProven(ctx) {
 		// The store test uses only new objects, so it misses faults that affect only older ones.
-		if err := s.checkAsWriter(ctx); recheck.IsFault(err) {
+		if err := s.checkAsWriter(ctx); storecheck.IsFault(err) {
 			r.failWritersCheck(err, how.Checked)
 			return r, err
 		}

@@ -1,4 +1,4 @@
-// Package recheck detects that a store has stopped honouring conditions since the store test, as MinIO does
+// Package storecheck detects that a store has stopped honouring conditions since the store test, as MinIO does
 // when it gets a second server pool, and Ceph when a bucket gets versioning.
 //
 // A check takes one round trip to look for signals, which are inexpensive indications of a change. A signal
@@ -7,7 +7,7 @@
 //
 // A faulty store may apply any write, so the check writes only its own objects. They are under the staging
 // prefix, where every writer's role may write, and they may be deleted at any time.
-package recheck
+package storecheck
 
 import (
 	"cmp"
