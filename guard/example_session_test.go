@@ -129,7 +129,7 @@ func ExampleObserver() {
 	// Output: put s3://bucket/today.csv created <nil>
 }
 
-// A Guard with a profile source writes only to a store that has passed its proof.
+// A Guard with a profile source writes only to a store that has passed its store test.
 func ExampleStoredProfile() {
 	local, remove := embedded()
 	defer remove()
@@ -138,12 +138,12 @@ func ExampleStoredProfile() {
 	g := guard.New(store, &guard.Options{Profile: guard.StoredProfile(store, "", "minio:9000", "bucket")})
 	tok, _ := local.Issue(ctx, "report")
 
-	for _, proof := range []guard.Profile{ // from probe.Report.Profile
+	for _, profile := range []guard.Profile{ // from probe.Report.Profile
 		{Endpoint: "minio:9000", Bucket: "bucket", Probe: 2, Failed: []string{"create-race"}},
 		{Endpoint: "minio:9000", Bucket: "bucket", Probe: 2, Pass: true},
 	} {
 		saver, _ := local.Issue(ctx, guard.ProfileScope)
-		_, _ = g.SaveProfile(ctx, saver, "", proof)
+		_, _ = g.SaveProfile(ctx, saver, "", profile)
 		_, err := g.Put(ctx, tok, "today.csv", guard.Bytes([]byte("berlin,3")), nil)
 		fmt.Println(err)
 	}

@@ -162,22 +162,22 @@ func TestNewPrefixWithBackslash(t *testing.T) {
 
 // A saved profile says that keys are paths if that was found at any of its endpoints.
 func TestKeysArePathsAtAnyEndpoint(t *testing.T) {
-	type proof struct {
+	type storeTest struct {
 		endpoint string
 		paths    bool
 	}
 	for _, c := range []struct {
-		first, second proof
+		first, second storeTest
 		want          bool
 	}{
-		{proof{"here", false}, proof{"here", true}, true},
-		{proof{"here", true}, proof{"here", false}, false},
-		{proof{"there", true}, proof{"here", false}, true},
-		{proof{"there", false}, proof{"here", true}, true},
-		{proof{"there", false}, proof{"here", false}, false},
+		{storeTest{"here", false}, storeTest{"here", true}, true},
+		{storeTest{"here", true}, storeTest{"here", false}, false},
+		{storeTest{"there", true}, storeTest{"here", false}, true},
+		{storeTest{"there", false}, storeTest{"here", true}, true},
+		{storeTest{"there", false}, storeTest{"here", false}, false},
 	} {
 		inEstate(t, func(e *estate) {
-			for i, run := range []proof{c.first, c.second} {
+			for i, run := range []storeTest{c.first, c.second} {
 				p := guard.Profile{Endpoint: run.endpoint, Bucket: "mem", Pass: true, Probe: 2, KeysArePaths: run.paths}
 				_, err := e.guard(nil).SaveProfile(e.Context(), profileToken(e.T, int64(i+1)), "", p)
 				e.is(err, nil)

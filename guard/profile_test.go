@@ -480,7 +480,7 @@ func TestProfileReadingBreaksOff(t *testing.T) {
 	})
 }
 
-// Under a root, the advice to prove the store names that root. Other advice stays as it is.
+// Under a root, the hint to test the store names that root. Other advice stays as it is.
 func TestProfileCuresUnderARoot(t *testing.T) {
 	const key = "team/.s3fence/profile.json"
 	inEstate(t, func(e *estate) {

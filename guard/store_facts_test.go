@@ -224,22 +224,22 @@ func TestLockWaitOfARebuildAndAConversion(t *testing.T) {
 
 // A saved profile says that writes pass readers only if that was found at all of its endpoints.
 func TestWritesPassReadersAtEveryEndpoint(t *testing.T) {
-	type proof struct {
+	type storeTest struct {
 		endpoint string
 		passes   bool
 	}
 	for _, c := range []struct {
-		first, second proof
+		first, second storeTest
 		want          bool
 	}{
-		{proof{"here", false}, proof{"here", true}, true},
-		{proof{"here", true}, proof{"here", false}, false},
-		{proof{"there", true}, proof{"here", true}, true},
-		{proof{"there", true}, proof{"here", false}, false},
-		{proof{"there", false}, proof{"here", true}, false},
+		{storeTest{"here", false}, storeTest{"here", true}, true},
+		{storeTest{"here", true}, storeTest{"here", false}, false},
+		{storeTest{"there", true}, storeTest{"here", true}, true},
+		{storeTest{"there", true}, storeTest{"here", false}, false},
+		{storeTest{"there", false}, storeTest{"here", true}, false},
 	} {
 		inEstate(t, func(e *estate) {
-			for i, run := range []proof{c.first, c.second} {
+			for i, run := range []storeTest{c.first, c.second} {
 				p := guard.Profile{Endpoint: run.endpoint, Bucket: "mem", Pass: true, Probe: 2}
 				p.WritesPassReaders = run.passes
 				_, err := e.guard(nil).SaveProfile(e.Context(), profileToken(e.T, int64(i+1)), "", p)

@@ -33,14 +33,14 @@ func guarded(s guard.Store, profile func(guard.Options) guard.ProfileSource, opt
 	source := profile(o)
 	o.Profile = func(ctx context.Context) (guard.Profile, error) {
 		p, err := source(ctx)
-		return p, withProofCure(err)
+		return p, withStoreTestCure(err)
 	}
 	return guard.New(s, &o)
 }
 
-// withProofCure adds the fix to the message if err says that the store has not been tested, since a
+// withStoreTestCure adds the fix to the message if err says that the store has not been tested, since a
 // program such as a worker logs only the message.
-func withProofCure(err error) error {
+func withStoreTestCure(err error) error {
 	r, ok := errors.AsType[*guard.Refusal](err)
 	if !ok {
 		return err

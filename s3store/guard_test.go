@@ -31,11 +31,11 @@ func profileOf(t *testing.T, endpoint string, pass bool) string {
 	return string(text)
 }
 
-// A store other than AWS is written to only if its saved proof passed.
+// A store other than AWS is written to only if its saved store test passed.
 func TestGuardGoesByTheProof(t *testing.T) {
 	for _, sdk := range sdks {
-		for _, proof := range []string{"passed", "failed", "elsewhere", "none"} {
-			t.Run(sdk.name+"/"+proof, func(t *testing.T) {
+		for _, saved := range []string{"passed", "failed", "elsewhere", "none"} {
+			t.Run(sdk.name+"/"+saved, func(t *testing.T) {
 				t.Parallel()
 				server := serve(t, func(w http.ResponseWriter, r *http.Request) {
 					switch {
@@ -43,12 +43,12 @@ func TestGuardGoesByTheProof(t *testing.T) {
 						xmlError(w, r, http.StatusForbidden, "AccessDenied", "")
 					case r.Method == http.MethodPut:
 						w.Header().Set("ETag", `"e"`)
-					case r.URL.Path != "/bucket/team/.s3fence/profile.json" || proof == "none":
+					case r.URL.Path != "/bucket/team/.s3fence/profile.json" || saved == "none":
 						xmlError(w, r, http.StatusNotFound, "NoSuchKey", "")
-					case proof == "elsewhere":
+					case saved == "elsewhere":
 						objectAnswer(profileOf(t, "other:9000", true), nil)(w, r)
 					default:
-						objectAnswer(profileOf(t, r.Host, proof == "passed"), nil)(w, r)
+						objectAnswer(profileOf(t, r.Host, saved == "passed"), nil)(w, r)
 					}
 				})
 				s := sdk.open(client{url: server.URL, retries: 1}, t).(interface {
@@ -59,7 +59,7 @@ func TestGuardGoesByTheProof(t *testing.T) {
 				for _, r := range server.requests() {
 					wrote = wrote || r.Method == http.MethodPut
 				}
-				if ok := proof == "passed"; wrote != ok || ok && err != nil || !ok && !errors.Is(err, guard.ErrStoreUnsafe) {
+				if ok := saved == "passed"; wrote != ok || ok && err != nil || !ok && !errors.Is(err, guard.ErrStoreUnsafe) {
 					t.Errorf("wrote: %t: %v", wrote, err)
 				}
 			})

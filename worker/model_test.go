@@ -219,7 +219,7 @@ func (h twins) endsRight(t *testing.T, seed uint64, guarded bool, s schedule) bo
 	return !slices.ContainsFunc(historyEvents, func(event string) bool { return !h.right(b, event) })
 }
 
-// ordinaryGuard returns a guard for a store that has passed its proof. Its waits are not random.
+// ordinaryGuard returns a guard for a store that has passed its store test. Its waits are not random.
 func ordinaryGuard(s guard.Store) *guard.Guard {
 	return guard.New(s, &guard.Options{
 		Profile: func(context.Context) (guard.Profile, error) { return guard.Profile{Pass: true, TimeLimited: true}, nil },

@@ -111,11 +111,11 @@ func runDoctor(ctx context.Context, a *app, target string, how probe.Options, sa
 		checks = append(checks, c)
 	}
 	j := doctorJSON{Op: "doctor", URL: target, failure: failure{Outcome: "proven"}, Result: storeprofile.Result{Quick: how.Quick, Probe: probe.Version}}
-	s, err := a.proofStore(ctx, target)
+	s, err := a.storeToTest(ctx, target)
 	if err == nil {
 		s.MayLackIssuer = a.given.issuer.value == ""
-		a.showProof(&how, target, s.Client != nil)
-		j.Result, err = s.Prove(ctx, target, how, save)
+		a.showStoreTest(&how, target, s.Client != nil)
+		j.Result, err = s.RunStoreTest(ctx, target, how, save)
 		a.terminal.Clear()
 	}
 	if len(checks) > 0 {
@@ -137,9 +137,9 @@ func runDoctor(ctx context.Context, a *app, target string, how probe.Options, sa
 
 const lineEvery = 15 * time.Second
 
-// showProof makes the store test of target show its progress. If there is no terminal for a progress
+// showStoreTest makes the store test of target show its progress. If there is no terminal for a progress
 // bar, the test of a remote store prints a line periodically.
-func (con *streams) showProof(how *probe.Options, target string, remote bool) {
+func (con *streams) showStoreTest(how *probe.Options, target string, remote bool) {
 	lines := remote && con.terminal == nil && !con.quiet && !con.json
 	quick := how.Quick
 	var said time.Time

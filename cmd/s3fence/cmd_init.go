@@ -142,13 +142,13 @@ func runInit(ctx context.Context, a *app, urls []string, f initFlags) (err error
 	var unsafe error // a verdict, which is reported with the rest
 	s.MakeIssuer = func(ctx context.Context, at site.Site) error { return a.makeIssuer(ctx, at, &j) }
 	s.Made = func(m scope.Made) { j.AddScope(m, s.Number) }
-	s.Prove = func(ctx context.Context, at site.Site, store storeprofile.Store, url string, exclusive bool) (bool, error) {
+	s.RunStoreTest = func(ctx context.Context, at site.Site, store storeprofile.Store, url string, exclusive bool) (bool, error) {
 		how := f.how
-		a.showProof(&how, url, store.Client != nil)
+		a.showStoreTest(&how, url, store.Client != nil)
 		r, err := store.Ensure(ctx, url, how, exclusive)
 		a.terminal.Clear()
 		if err != nil && ctx.Err() == nil {
-			for _, note := range j.DespiteProof(url, store.Endpoint == site.AWS) {
+			for _, note := range j.DespiteStoreTest(url, store.Endpoint == site.AWS) {
 				a.site.Notef("%s", note)
 			}
 		}
@@ -158,7 +158,7 @@ func runInit(ctx context.Context, a *app, urls []string, f initFlags) (err error
 		if !exclusive && at.Home == "" {
 			r = store.ForSharedScope(ctx, r)
 		}
-		j.AddProof(url, r)
+		j.AddStoreTest(url, r)
 		if r.Reused {
 			args := []string{"--save", url}
 			if at.Root == "" && at.Home != "" {

@@ -188,7 +188,7 @@ func planRepair(ctx context.Context, a *app, o reconcileFlags) (s adminSite, r *
 	if _, ofURL := scope.Bucket(s.name); ofURL && errors.Is(err, sentinel.ErrUnproven) { // the profile was lost with the fence
 		err = nil
 		if !o.dryRun {
-			err = proveAgain(ctx, a, s.url)
+			err = retestStore(ctx, a, s.url)
 		}
 	}
 	if err != nil {
@@ -207,10 +207,10 @@ func planRepair(ctx context.Context, a *app, o reconcileFlags) (s adminSite, r *
 	return s, r, err
 }
 
-// proveAgain runs the store test on the bucket of the command's scope, as the first use of its URL did.
-func proveAgain(ctx context.Context, a *app, url string) error {
+// retestStore runs the store test on the bucket of the command's scope, as the first use of its URL did.
+func retestStore(ctx context.Context, a *app, url string) error {
 	bucket, _, _ := a.site.CounterBucket() // the issuer has checked it
-	store, err := a.configured.WithCounterAtHome(ctx, "s3://"+bucket, guard.ProfileScope, guard.IssuerID{}).Proof(ctx, bucket)
+	store, err := a.configured.WithCounterAtHome(ctx, "s3://"+bucket, guard.ProfileScope, guard.IssuerID{}).StoreToTest(ctx, bucket)
 	if err != nil {
 		return err
 	}

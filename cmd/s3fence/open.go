@@ -41,7 +41,7 @@ func (a *app) configure() {
 	if !s.Embedded {
 		s.Patience = a.phases.patience
 	}
-	s.NoProof = g.noProof.on
+	s.SkipStoreTest = g.noProof.on
 	s.DryRun = *a.cmd.dryRun
 	if s3text.IsURL(g.issuer.value) && !s.Embedded {
 		s.Counters = g.issuer.value
@@ -140,10 +140,10 @@ func isDir(name string) bool {
 	return err == nil && fi.IsDir()
 }
 
-// proofStore opens the bucket of url for the store test.
-func (a *app) proofStore(ctx context.Context, url string) (p storeprofile.Store, err error) {
+// storeToTest opens the bucket of url for the store test.
+func (a *app) storeToTest(ctx context.Context, url string) (p storeprofile.Store, err error) {
 	if p.Bucket, _, err = parseURL(url); err == nil {
-		p, err = a.site.Proof(ctx, p.Bucket)
+		p, err = a.site.StoreToTest(ctx, p.Bucket)
 	}
 	return p, err
 }

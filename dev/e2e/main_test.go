@@ -136,7 +136,7 @@ func runIn(t *testing.T, env map[string]string, args ...string) (code int, stdou
 	return cmd.ProcessState.ExitCode(), out.String(), errs.String()
 }
 
-// minioApp is runIn for a server that needs no proof, at url: its own, or a proxy's.
+// minioApp is runIn for a server that needs no store test, at url: its own, or a proxy's.
 func minioApp(t *testing.T, url string, server map[string]string) func(args ...string) (exitCode int, stdout, stderr string) {
 	env := maps.Clone(server)
 	maps.Copy(env, map[string]string{

@@ -22,7 +22,7 @@ import (
 type likeNginx struct {
 	// cache sends HEAD on as GET and drops Range, as proxy_cache does.
 	cache atomic.Bool
-	// broken lets every racer win, and fails the requests of the proof's next test.
+	// broken lets every racer win, and fails the requests of the store test's next test.
 	broken atomic.Bool
 }
 
@@ -62,7 +62,7 @@ func (p *likeNginx) before(t *testing.T, u user) user {
 			w.WriteHeader(http.StatusRequestEntityTooLarge)
 			_, _ = io.WriteString(w, "<html>\r\n<head><title>413 Request Entity Too Large</title></head>\r\n<body><hr></body>\r\n</html>\r\n")
 		case strings.Contains(r.URL.Path, "/silent-") && r.URL.Query().Has("X-Amz-Expires"):
-			// nginx drops a stalled body after a minute. It has stalled once the proof sends its next request.
+			// nginx drops a stalled body after a minute. It has stalled once the store test sends its next request.
 			_, _ = io.CopyN(io.Discard, r.Body, r.ContentLength*2/5)
 			<-next
 			if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
@@ -76,7 +76,7 @@ func (p *likeNginx) before(t *testing.T, u user) user {
 	})))
 }
 
-// A proof names what a proxy does. A failure that it has seen is saved even if it can't finish,
+// A store test names what a proxy does. A failure that it has seen is saved even if it can't finish,
 // and the hint leads out of that once the proxy is repaired.
 func TestBehindProxy(t *testing.T) {
 	tier.Second(t)

@@ -20,10 +20,10 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// onProof calls itself when the log says that a proof begins.
-type onProof func()
+// onStoreTest calls itself when the log says that a store test begins.
+type onStoreTest func()
 
-func (f onProof) Write(p []byte) (int, error) {
+func (f onStoreTest) Write(p []byte) (int, error) {
 	if strings.Contains(string(p), "takes up to two minutes") {
 		f()
 	}
@@ -55,7 +55,7 @@ func TestFirstUseSaysWhy(t *testing.T) {
 	defer cancel()
 	var told atomic.Bool
 	defer log.SetOutput(log.Writer())
-	log.SetOutput(onProof(func() { told.Store(true); cancel() }))
+	log.SetOutput(onStoreTest(func() { told.Store(true); cancel() }))
 	if _, err := s3fence.Own(ctx, client, u.url+"go/", nil); !told.Load() {
 		t.Errorf("Own did not tell of the proof: %v", err)
 	}

@@ -35,7 +35,7 @@ func aUser(t *testing.T) user {
 	return u
 }
 
-// aNewUser returns a user whose bucket s3fence has never seen. Its proof would take half a minute.
+// aNewUser returns a user whose bucket s3fence has never seen. Its store test would take half a minute.
 func aNewUser(t *testing.T) user {
 	t.Helper()
 	m, bucket := serverstest.SharedMinIONoKMS(t), serverstest.Name(t)

@@ -192,7 +192,7 @@ func (a account) owns(t *testing.T) {
 	}
 }
 
-// The usual role can't tell that a proof's versions are not under retention, so it asks for another.
+// The usual role can't tell that a store test's versions are not under retention, so it asks for another.
 func TestTheUsualRoleLeavesAProofToOthers(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()

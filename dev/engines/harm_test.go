@@ -72,7 +72,7 @@ type trial struct {
 	client string
 	hardship
 	seed uint64
-	// profile, unless nil, is what a proof has found out about MinIO.
+	// profile, unless nil, is what a store test has found out about MinIO.
 	profile *guard.Profile
 }
 

@@ -37,13 +37,13 @@ func testCephVersioning(t *testing.T, b bucket) {
 			tr.setVersioning(t, types.BucketVersioningStatusEnabled)
 		}
 		mustNotice(t, trials, cause)
-		trials[0].failsProof(t, cause)
+		trials[0].failsStoreTest(t, cause)
 		t.Run("then suspended", func(t *testing.T) {
 			for _, tr := range trials {
 				tr.setVersioning(t, types.BucketVersioningStatusSuspended)
 			}
 			mustNotice(t, trials, cause)
-			trials[0].failsProof(t, cause)
+			trials[0].failsStoreTest(t, cause)
 		})
 	})
 	// Only an earlier release has written while versioning was on. Ceph then mistreats no objects but

@@ -71,7 +71,7 @@ func (s *store) provenBy(t *testing.T, program string) bucket {
 }
 
 // trials prepares n buckets, with each of the uses in turn. They get copies of b's profile, since a
-// proof takes a minute.
+// store test takes a minute.
 func (b bucket) trials(t *testing.T, n int, among []use) []trial {
 	const key = ".s3fence/profile.json"
 	profile, metadata := b.get(t, key)
@@ -119,8 +119,8 @@ func mustNotice(t *testing.T, trials []trial, cause string) {
 	}
 }
 
-// failsProof checks that a fresh proof refuses the bucket, and names the cause.
-func (b bucket) failsProof(t *testing.T, cause string) {
+// failsStoreTest checks that a fresh store test refuses the bucket, and names the cause.
+func (b bucket) failsStoreTest(t *testing.T, cause string) {
 	b.program = command
 	if said := b.run(t, 15, "doctor", "--quick", b.url("")); !b.names(find(t, `(?s)(s3fence: refused.*)`, said), cause) {
 		t.Errorf("the proof does not name %s:\n%s", cause, said)

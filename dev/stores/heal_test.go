@@ -92,7 +92,7 @@ func (m *minio) testHealSharedObject(t *testing.T) {
 	}
 }
 
-// bucketWithProfile returns a new bucket without versioning, and spares it the proof.
+// bucketWithProfile returns a new bucket without versioning, and spares it the store test.
 func (m *minio) bucketWithProfile(t *testing.T) bucket {
 	b := m.newBucket(t)
 	proven.At(t, m.node(0), b.name, b.endpoint)

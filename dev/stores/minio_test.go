@@ -55,7 +55,7 @@ func TestMinIOSecondPool(t *testing.T) {
 			m.testSecondPool(t, m.provenBy(t, command))
 		},
 		"0.5.0": func(t *testing.T) {
-			m := startMinIO(t, "minio", 1) // that release's proof starves on four nodes
+			m := startMinIO(t, "minio", 1) // that release's store test starves on four nodes
 			b := m.provenBy(t, released)
 			b.survivesVersioning(t)
 			m.testSecondPool(t, b)
@@ -68,7 +68,7 @@ func (m *minio) testSecondPool(t *testing.T, b bucket) {
 	trials := b.trials(t, *tries, uses)
 	m.addPool(t)
 	mustNotice(t, trials, "pool")
-	b.failsProof(t, "pool")
+	b.failsStoreTest(t, "pool")
 }
 
 func TestMinIOOldRelease(t *testing.T) {

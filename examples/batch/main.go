@@ -59,7 +59,7 @@ func run(ctx context.Context, dir string, log *slog.Logger) (err error) {
 	}
 	defer func() { err = errors.Join(err, local.Close()) }()
 	// On AWS these are s3store.New and issuer.OpenDynamoDB, and the store's method Guard takes
-	// the place of guard.New: only the embedded store needs no proof.
+	// the place of guard.New: only the embedded store needs no store test.
 	store := local.Store("reports")
 	on := func(machine string, leases issuer.LeaseStore) job {
 		return job{machine: machine, store: store, leases: leases, log: log.With("machine", machine), pause: func() {}}

@@ -79,7 +79,7 @@ func findURL(ctx context.Context, at site.Site, q Query) (_ *Scope, err error) {
 	}
 	if s.prefix.missing && q.DryRun {
 		s.Site.Options.RootStore = &draft{Store: g.Store()}
-		s.Site.NoProof = true
+		s.Site.SkipStoreTest = true
 		s.seen.guard = nil
 	}
 	return s, nil
@@ -126,7 +126,7 @@ func (o *Owner) use(ctx context.Context) error {
 	mistaken := s.prefix.likeFile && !file
 	opts := scope.UseOptions{
 		Numbered: s.Numbered(), Number: s.Number, File: file, OnlyFile: s.prefix.file,
-		DryRun: o.opts.Claim.DryRun || mistaken, Prove: s.prove, OpenBucket: s.Site.Store,
+		DryRun: o.opts.Claim.DryRun || mistaken, RunStoreTest: s.testStore, OpenBucket: s.Site.Store,
 	}
 	for {
 		g, err := s.prefix.configured.Guard(ctx, s.prefix.bucket)
@@ -138,7 +138,7 @@ func (o *Owner) use(ctx context.Context) error {
 		found, err := scope.Use(ctx, g, s.URL, opts)
 		switch {
 		case errors.Is(err, errProven):
-			opts.Prove = nil
+			opts.RunStoreTest = nil
 			continue
 		case errors.Is(err, guard.ErrDenied) && guard.ReasonOf(err) == "":
 			return fmt.Errorf("%w; the first use of %s needs a role that may list the bucket, and may write under %s", err, s.URL, guard.OwnPrefix)
@@ -175,9 +175,9 @@ func (s *Scope) notFolder() error {
 		"name %s, or if it is a prefix, add the slash: %s", guard.ErrInvalid, given, s3text.ShellWord(given), above, s.URL)
 }
 
-// prove runs the store test on the scope's bucket, unless the bucket is known to fail it. It returns
+// testStore runs the store test on the scope's bucket, unless the bucket is known to fail it. It returns
 // errProven on success.
-func (s *Scope) prove(ctx context.Context) error {
+func (s *Scope) testStore(ctx context.Context) error {
 	at := s.prefix.configured
 	url := "s3://" + s.prefix.bucket
 	unproven := s.checkStore(ctx)
@@ -188,7 +188,7 @@ func (s *Scope) prove(ctx context.Context) error {
 	if !ok || !provable(r) {
 		return unproven
 	}
-	store, err := at.WithCounterAtHome(ctx, url, guard.ProfileScope, guard.IssuerID{}).Proof(ctx, s.prefix.bucket)
+	store, err := at.WithCounterAtHome(ctx, url, guard.ProfileScope, guard.IssuerID{}).StoreToTest(ctx, s.prefix.bucket)
 	if err != nil || store.Endpoint == site.AWS { // a custom resolver hides the client's real endpoint
 		return cmp.Or(err, unproven)
 	}

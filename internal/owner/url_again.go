@@ -52,7 +52,7 @@ func (o *Owner) prepare(ctx context.Context) error {
 	if !errors.Is(err, sentinel.ErrUnproven) || errors.Is(err, sentinel.ErrOtherEndpoint) {
 		return nil
 	}
-	if err := s.prove(ctx); !errors.Is(err, errProven) {
+	if err := s.testStore(ctx); !errors.Is(err, errProven) {
 		return err
 	}
 	s.readCounter(ctx) // the last read was before the store test

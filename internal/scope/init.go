@@ -35,9 +35,9 @@ type Setup struct {
 	MakeIssuer func(context.Context, site.Site) error
 	// MayHaveIssuer reports false if there is no point in contacting the issuer.
 	MayHaveIssuer func(context.Context) bool
-	// Prove makes sure that a bucket of the site has passed the store test. An error with verdict set means
+	// RunStoreTest makes sure that a bucket of the site has passed the store test. An error with verdict set means
 	// that the bucket failed the test.
-	Prove func(ctx context.Context, at site.Site, store storeprofile.Store, url string, exclusive bool) (verdict bool, err error)
+	RunStoreTest func(ctx context.Context, at site.Site, store storeprofile.Store, url string, exclusive bool) (verdict bool, err error)
 	// Confirm returns nil if all writers of a shared scope have been stopped for its conversion.
 	Confirm func(ctx context.Context, name string) error
 	// ConfirmLower returns nil if a numbered scope may accept numbers below last, the highest number already
@@ -255,7 +255,7 @@ func (m *maker) counted(ctx context.Context) error {
 		err = m.addStores(ctx, counters)
 	}
 	if err == nil && (exclusive || counters != "") { // creating the scope writes to the store
-		err = m.prove(ctx)
+		err = m.testStore(ctx)
 	}
 	if err != nil || (exclusive && m.unsafe != nil) {
 		return err
@@ -272,7 +272,7 @@ func (m *maker) counted(ctx context.Context) error {
 			return err
 		}
 	}
-	return cmp.Or(m.prove(ctx), err)
+	return cmp.Or(m.testStore(ctx), err)
 }
 
 // findHome asks the scope's counter for its home.
@@ -291,7 +291,7 @@ func (m *maker) findHome(ctx context.Context) error {
 
 // addStores adds the buckets of the prefixes, the root and the counters to the stores to test.
 func (m *maker) addStores(ctx context.Context, counters string) error {
-	if m.at.NoProof {
+	if m.at.SkipStoreTest {
 		return nil
 	}
 	var seen, used []string
@@ -314,7 +314,7 @@ func (m *maker) addStores(ctx context.Context, counters string) error {
 		if err != nil {
 			return err
 		}
-		if b.NeedsProof() {
+		if b.NeedsStoreTest() {
 			m.Stores = append(m.Stores, "s3://"+bucket)
 			seen = append(seen, bucket)
 		}
@@ -326,20 +326,20 @@ func (m *maker) addStores(ctx context.Context, counters string) error {
 	return nil
 }
 
-// prove tests the remaining stores, until one fails.
-func (m *maker) prove(ctx context.Context) error {
+// testStore tests the remaining stores, until one fails.
+func (m *maker) testStore(ctx context.Context) error {
 	for ; len(m.Stores) > 0 && m.unsafe == nil; m.Stores = m.Stores[1:] {
 		at := m.at
 		if m.ofURL { // only the issuer that saved a profile can replace it
 			at = m.configured.At(at.Home).WithCounterAtHome(ctx, at.Home, guard.ProfileScope, guard.IssuerID{})
 		}
-		store, err := at.Proof(ctx, bucketOf(m.Stores[0]))
+		store, err := at.StoreToTest(ctx, bucketOf(m.Stores[0]))
 		if err != nil {
 			return err
 		}
 		store.Numbered = m.Numbered || m.ofURL
 		store.HoldsCounter = store.HoldsCounter && !m.ofURL
-		verdict, err := m.Prove(ctx, at, store, m.Stores[0], len(m.Owns) > 0)
+		verdict, err := m.RunStoreTest(ctx, at, store, m.Stores[0], len(m.Owns) > 0)
 		if !verdict {
 			return err
 		}

@@ -28,7 +28,7 @@ func (m *maker) numbered(ctx context.Context) error {
 		err = m.addStores(ctx, "")
 	}
 	if err == nil {
-		err = m.prove(ctx)
+		err = m.testStore(ctx)
 	}
 	if err != nil || m.unsafe != nil || m.Name == "" {
 		return err

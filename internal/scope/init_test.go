@@ -290,7 +290,7 @@ func TestRebuildKeepsALowerStart(t *testing.T) {
 		initAt := func(run int64) error {
 			return scope.Init(w.Context(), w.site(nil), scope.Setup{
 				Name: days, Numbered: true, Number: guard.Number{Run: run}, Made: func(scope.Made) {},
-				Prove:        func(context.Context, site.Site, storeprofile.Store, string, bool) (bool, error) { return true, nil },
+				RunStoreTest: func(context.Context, site.Site, storeprofile.Store, string, bool) (bool, error) { return true, nil },
 				ConfirmLower: func(context.Context, *guard.Trace) error { asked++; return nil },
 			})
 		}

@@ -222,11 +222,11 @@ func (w *world) initAt(at site.Site, url string, numbered bool) (scope.Made, err
 	return w.initWith(at, scope.Setup{Name: url, Numbered: numbered})
 }
 
-// initWith runs init with an issuer that exists and a store that passes its proof.
+// initWith runs init with an issuer that exists and a store that passes its store test.
 func (w *world) initWith(at site.Site, setup scope.Setup) (made scope.Made, err error) {
 	setup.Made = func(m scope.Made) { made = m }
 	setup.MakeIssuer = func(context.Context, site.Site) error { return nil }
-	setup.Prove = func(context.Context, site.Site, storeprofile.Store, string, bool) (bool, error) { return true, nil }
+	setup.RunStoreTest = func(context.Context, site.Site, storeprofile.Store, string, bool) (bool, error) { return true, nil }
 	err = scope.Init(w.Context(), at, setup)
 	return made, err
 }

@@ -279,9 +279,9 @@ type UseOptions struct {
 	OnlyFile bool
 	// DryRun runs the checks of a first use, and creates nothing. The Scope then has no Fence.
 	DryRun bool
-	// Prove is called before a scope is created on an untested store. The Guard must see the new profile
-	// afterwards. If Prove is nil, such a store is refused with [guard.ErrStoreUnsafe].
-	Prove func(context.Context) error
+	// RunStoreTest is called before a scope is created on an untested store. The Guard must see the new profile
+	// afterwards. If RunStoreTest is nil, such a store is refused with [guard.ErrStoreUnsafe].
+	RunStoreTest func(context.Context) error
 	// Found, unless nil, is what [Find] has just returned for the URL, so that Use need not search again. A scope
 	// that has appeared since is treated like one that is created concurrently.
 	Found *Scope
@@ -311,8 +311,8 @@ func Use(ctx context.Context, g *guard.Guard, url string, o UseOptions) (s Scope
 	if o.DryRun {
 		return s, nil
 	}
-	if err = g.CheckStore(ctx, true); errors.Is(err, guard.ErrStoreUnsafe) && o.Prove != nil {
-		err = o.Prove(ctx)
+	if err = g.CheckStore(ctx, true); errors.Is(err, guard.ErrStoreUnsafe) && o.RunStoreTest != nil {
+		err = o.RunStoreTest(ctx)
 	}
 	if err != nil {
 		return s, err

@@ -292,7 +292,7 @@ func TestUnprovenStoreGetsNothing(t *testing.T) {
 	}})
 	_, err := scope.Use(t.Context(), g, reports, scope.UseOptions{})
 	w.is(err, guard.ErrStoreUnsafe)
-	_, err = scope.Use(t.Context(), g, reports, scope.UseOptions{Prove: func(context.Context) error { return guard.ErrDenied }})
+	_, err = scope.Use(t.Context(), g, reports, scope.UseOptions{RunStoreTest: func(context.Context) error { return guard.ErrDenied }})
 	if w.is(err, guard.ErrDenied); w.keys("") != nil {
 		t.Errorf("the bucket has %q", w.keys(""))
 	}
@@ -653,25 +653,25 @@ func TestTracesOfARivalThatHasJustBegun(t *testing.T) {
 func TestFirstUseProvesOnlyAnUnprovenStore(t *testing.T) {
 	proven := guard.Profile{Pass: true, LimitedWrites: true}
 	for name, c := range map[string]struct {
-		profile       guard.Profile
-		unread, proof error
-		proofs        int
-		want          error
+		profile         guard.Profile
+		unread, testErr error
+		storeTests      int
+		want            error
 	}{
 		"proven":             {profile: proven},
-		"unproven":           {proofs: 1},
-		"for shared scopes":  {profile: guard.Profile{Pass: true}, proof: io.EOF, proofs: 1, want: io.EOF},
+		"unproven":           {storeTests: 1},
+		"for shared scopes":  {profile: guard.Profile{Pass: true}, testErr: io.EOF, storeTests: 1, want: io.EOF},
 		"unreadable profile": {unread: guard.ErrDenied, want: guard.ErrDenied},
 	} {
 		inWorld(t, name, func(w *world) {
-			proofs := 0
+			storeTests := 0
 			g := guard.New(w.local.Store("data"), &guard.Options{Profile: func(context.Context) (guard.Profile, error) { return c.profile, c.unread }})
-			s, err := scope.Use(w.Context(), g, reports, scope.UseOptions{Prove: func(context.Context) error {
-				proofs, c.profile = proofs+1, proven
-				return c.proof
+			s, err := scope.Use(w.Context(), g, reports, scope.UseOptions{RunStoreTest: func(context.Context) error {
+				storeTests, c.profile = storeTests+1, proven
+				return c.testErr
 			}})
-			if w.is(err, c.want); proofs != c.proofs || s.Created != (err == nil) || err != nil && w.keys("") != nil {
-				w.Errorf("%+v after %d proofs; the bucket has %q", s, proofs, w.keys(""))
+			if w.is(err, c.want); storeTests != c.storeTests || s.Created != (err == nil) || err != nil && w.keys("") != nil {
+				w.Errorf("%+v after %d proofs; the bucket has %q", s, storeTests, w.keys(""))
 			}
 		})
 	}

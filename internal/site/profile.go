@@ -44,9 +44,9 @@ func (s Site) profile(p place) guard.ProfileSource {
 	root := guard.ProfileRoot(p.name, p.rootBucket, p.root)
 	var read guard.ProfileSource
 	switch {
-	case s.NoProof && p.NeedsProof():
+	case s.SkipStoreTest && p.NeedsStoreTest():
 		read = guard.VouchedProfile(guard.GlanceProfile(p.rootStore, root, p.Endpoint, p.name))
-	case s.DryRun && p.NeedsProof():
+	case s.DryRun && p.NeedsStoreTest():
 		read = guard.StoredProfile(p.rootStore, root, p.Endpoint, p.name)
 	default:
 		read = s.sharedSource(p, store)
@@ -95,8 +95,8 @@ func (s Site) keep(p place, passed guard.Profile) {
 	s.profiles[p.key()] = keptProfile{passed, time.Now().Round(0)} // the monotonic clock may stand still in a frozen process
 }
 
-// Proof opens a bucket for the store test.
-func (s Site) Proof(ctx context.Context, bucket string) (storeprofile.Store, error) {
+// StoreToTest opens a bucket for the store test.
+func (s Site) StoreToTest(ctx context.Context, bucket string) (storeprofile.Store, error) {
 	p, err := s.open(ctx, bucket)
 	if err != nil {
 		return storeprofile.Store{}, err
@@ -108,7 +108,7 @@ func (s Site) Proof(ctx context.Context, bucket string) (storeprofile.Store, err
 		Issuer:  func(ctx context.Context) (storeprofile.Issuer, error) { return s.ProvenIssuer(ctx) },
 		Profile: s.profile(p),
 		Passed: func(passed guard.Profile) {
-			if p.NeedsProof() {
+			if p.NeedsStoreTest() {
 				s.keep(p, passed)
 			}
 		},
@@ -118,7 +118,7 @@ func (s Site) Proof(ctx context.Context, bucket string) (storeprofile.Store, err
 // PrefetchProfile reads the bucket's profile ahead of the Guards that will need it. They report any error.
 func (s Site) PrefetchProfile(ctx context.Context, bucket string) {
 	p, err := s.open(ctx, bucket)
-	if err == nil && p.NeedsProof() {
+	if err == nil && p.NeedsStoreTest() {
 		_, _ = s.profile(p)(ctx)
 	}
 }

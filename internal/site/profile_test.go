@@ -29,11 +29,11 @@ func TestLateFirstWriteAsksTheStoreAgain(t *testing.T) {
 		at := site.New(site.Site{Bucket: func(_ context.Context, name string) (site.Bucket, error) {
 			return site.Remote(s3.New(s3.Options{Region: "r", BaseEndpoint: new("http://store.test"), HTTPClient: unproven}), name, nil)
 		}})
-		proof, err := at.Proof(t.Context(), "bucket")
+		toTest, err := at.StoreToTest(t.Context(), "bucket")
 		if err != nil {
 			t.Fatal(err)
 		}
-		proof.Passed(guard.Profile{Pass: true})
+		toTest.Passed(guard.Profile{Pass: true})
 		for _, want := range []error{nil, guard.ErrStoreUnsafe} {
 			g, err := at.Guard(t.Context(), "bucket")
 			if err != nil {

@@ -37,8 +37,8 @@ type Site struct {
 	// Root is the URL under which s3fence keeps its own objects. If it is empty they are under Home, the root
 	// of an exclusive scope. If both are empty they are at the top level of each bucket.
 	Root, Home string
-	// NoProof allows writes to stores that have not been tested.
-	NoProof bool
+	// SkipStoreTest allows writes to stores that have not been tested.
+	SkipStoreTest bool
 	// DryRun relies on the saved profiles alone, since it takes writes to check whether a store has changed.
 	DryRun bool
 	// Options are those of each Guard, except for its root, buckets, profile and memory. The Logger is required.
@@ -100,8 +100,8 @@ type Bucket struct {
 	Remove  func(ctx context.Context, key string) error
 }
 
-// NeedsProof reports whether the bucket must pass the store test before it is written to.
-func (b Bucket) NeedsProof() bool { return b.Endpoint != AWS && b.Endpoint != Local }
+// NeedsStoreTest reports whether the bucket must pass the store test before it is written to.
+func (b Bucket) NeedsStoreTest() bool { return b.Endpoint != AWS && b.Endpoint != Local }
 
 // Remote opens a bucket at the client's endpoint.
 func Remote(client *s3.Client, name string, opts *s3store.Options) (b Bucket, err error) {

@@ -18,7 +18,7 @@ func (ownResolver) ResolveEndpoint(ctx context.Context, p s3.EndpointParameters)
 	return s3.NewDefaultEndpointResolverV2().ResolveEndpoint(ctx, p)
 }
 
-// A store that only a resolver names is not taken for AWS, which needs no proof.
+// A store that only a resolver names is not taken for AWS, which needs no store test.
 //
 //nolint:staticcheck // the older resolver is deprecated, and still in use
 func TestRemoteFindsTheEndpoint(t *testing.T) {

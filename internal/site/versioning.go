@@ -16,7 +16,7 @@ import (
 // objects can't find it.
 func (s Site) WarnOfSuspension(ctx context.Context, bucket string) {
 	b, err := s.Bucket(ctx, bucket)
-	if err != nil || b.Client == nil || !b.NeedsProof() {
+	if err != nil || b.Client == nil || !b.NeedsStoreTest() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, settingTimeout)

@@ -20,7 +20,7 @@ func (s encrypting) Settings(context.Context) (guard.Settings, error) {
 }
 
 // The text for a shared scope says what its writers will meet, even if the bucket's encryption has
-// changed since the proof. It advises KMS only where that can help, and then says who can't read.
+// changed since the store test. It advises KMS only where that can help, and then says who can't read.
 func TestCaseOfASharedScope(t *testing.T) {
 	const same, own = guard.ETagRepeatable, guard.ETagUnique
 	for _, c := range []struct {
@@ -46,7 +46,7 @@ func TestCaseOfASharedScope(t *testing.T) {
 	}
 }
 
-// doctor knows from the proof that KMS is the default.
+// doctor knows from the store test that KMS is the default.
 func TestKMSByDefaultNeedsNoFlag(t *testing.T) {
 	r := Result{Verdict: "pass", ETagKinds: map[string]guard.ETagKind{"none": guard.ETagUnique, "aws:kms": guard.ETagUnique}}
 	if text := r.Report(nil, false); !strings.Contains(text, "small objects can be replaced safely and without waits") {

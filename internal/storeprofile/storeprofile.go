@@ -80,7 +80,7 @@ func (s Store) Ensure(ctx context.Context, url string, how probe.Options, exclus
 		r.take(p)
 		return r, nil
 	}
-	r, err := s.Prove(ctx, url, how, true)
+	r, err := s.RunStoreTest(ctx, url, how, true)
 	if exclusive && len(r.Failed) == 0 && len(r.LimitedWritesFailed) > 0 { // the profile stores only the names of the failed properties
 		s.log().WarnContext(ctx, "exclusive scopes are not possible here", "fails", r.seen(r.LimitedWritesFailed))
 	}
@@ -98,9 +98,9 @@ func (s Store) Ensure(ctx context.Context, url string, how probe.Options, exclus
 	return r, err
 }
 
-// Prove tests the store and, with save, saves its profile. url is what will be guarded. If the store fails
-// the test, Prove saves the profile first and then returns an error.
-func (s Store) Prove(ctx context.Context, url string, how probe.Options, save bool) (Result, error) {
+// RunStoreTest tests the store and, with save, saves its profile. url is what will be guarded. If the store fails
+// the test, RunStoreTest saves the profile first and then returns an error.
+func (s Store) RunStoreTest(ctx context.Context, url string, how probe.Options, save bool) (Result, error) {
 	r := Result{URL: url, Endpoint: s.Endpoint, Quick: how.Quick, Probe: probe.Version}
 	_, guarded, err := s3text.ParseURL(url)
 	if err != nil {

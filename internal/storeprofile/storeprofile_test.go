@@ -12,7 +12,7 @@ import (
 	"github.com/s3fence/s3fence/s3store/probe"
 )
 
-// A proof under KMS can't test small objects. Repeating it would take a minute and find no more.
+// A store test under KMS can't test small objects. Repeating it would take a minute and find no more.
 func TestEnsureUnderKMS(t *testing.T) {
 	for _, c := range []struct {
 		sse    string

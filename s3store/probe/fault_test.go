@@ -37,7 +37,7 @@ func findings(r probe.Report) string {
 	return fmt.Sprint(r.Verdict, r.Limits, r.ETagKinds, r.UniqueETags, r.TimeLimited, r.LimitedWrites, r.CompletesAfterChange, r.ConditionalDelete, verdicts)
 }
 
-// One 500 changes no finding, whichever request of the proof gets it.
+// One 500 changes no finding, whichever request of the store test gets it.
 func TestOne500(t *testing.T) {
 	tier.Second(t)
 	var want string

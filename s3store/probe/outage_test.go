@@ -58,7 +58,7 @@ func (s troubled) prove(t *testing.T) (probe.Report, error) {
 	return probe.Run(t.Context(), probe.Target{Store: s, Remove: s.remove}, &probe.Options{Quick: true, Overwrites: 5})
 }
 
-// An outage with false 404s may begin at any request of the proof, which passes all the same.
+// An outage with false 404s may begin at any request of the store test, which passes all the same.
 func TestFalse404s(t *testing.T) {
 	tier.Second(t)
 	for methods, step := range map[string]int{"HEAD GET": 7, "HEAD GET PUT DELETE": 1} {
@@ -89,7 +89,7 @@ func TestFalse404s(t *testing.T) {
 	}
 }
 
-// A verdict rests on what the proof has seen, and no store passes that it could not test.
+// A verdict rests on what the store test has seen, and no store passes that it could not test.
 func TestOnlyWhatWasShown(t *testing.T) {
 	reset := errors.New("connection reset")
 	on := func(methods, inKey string, after int, err error) func(string, string, map[string]string) error {

@@ -507,7 +507,7 @@ func TestMinIORetention(t *testing.T) {
 }
 
 // If a shorter retention is not allowed, nothing is written. A caller that agrees to
-// leave the objects still gets the proof.
+// leave the objects still gets the store test.
 func TestMinIORetentionStays(t *testing.T) {
 	tier.Second(t)
 	c := serverstest.S3Client(serverstest.SharedMinIO(t))

@@ -90,7 +90,7 @@ func TestReadersStayForASlowWrite(t *testing.T) {
 	})
 }
 
-// A tear is rare, so the proof of a first use looks for it as often on a slow store as on a fast one.
+// A tear is rare, so the store test of a first use looks for it as often on a slow store as on a fast one.
 func TestFirstUseMakesAllOverwrites(t *testing.T) {
 	bubble(t, "slow", func(t *testing.T) {
 		l := newLiar(lies{gap: 20 * latency})

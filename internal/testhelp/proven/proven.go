@@ -1,4 +1,4 @@
-// Package proven spares tests the half minute that the proof of a MinIO takes.
+// Package proven spares tests the half minute that the store test of a MinIO takes.
 package proven
 
 import (

@@ -126,8 +126,8 @@ var remedies = map[guard.CureKind]remedy{
 		return h.other("init", append(args, c.URL)...)
 	}},
 	ProveHere: {words: "if this is a replica, write only at the first site, since each would have an owner of its own; if it is the same store, test it under this name too, once",
-		flags: "s3fence doctor --save s3://BUCKET, then restart s3fence run or serve", command: Command.saveProof},
-	guard.CureOtherStore: {flags: "s3fence doctor --save s3://BUCKET, then restart s3fence run or serve", command: Command.saveProof},
+		flags: "s3fence doctor --save s3://BUCKET, then restart s3fence run or serve", command: Command.retestCommand},
+	guard.CureOtherStore: {flags: "s3fence doctor --save s3://BUCKET, then restart s3fence run or serve", command: Command.retestCommand},
 	guard.CureVouch:      {command: func(h Command, _ guard.Cure) []string { return h.with(nil, "--no-proof") }},
 
 	guard.CureReconcile:        {command: Command.reconcile, flags: reconcileFlagsText},
@@ -301,9 +301,9 @@ func Outside(name string, owns []string, then string, steps ...scope.Step) strin
 	return list + "; " + ForClient(guard.Cure{Kind: guard.CureOwnPrefix, Scope: name}) + then
 }
 
-// saveProof returns the command that tests the store again, and saves its profile where this command
+// retestCommand returns the command that tests the store again, and saves its profile where this command
 // has looked for it.
-func (h Command) saveProof(c guard.Cure) []string {
+func (h Command) retestCommand(c guard.Cure) []string {
 	if c.Root != "" && !h.changed("root") { // the home of an exclusive scope
 		return h.other("doctor", "--save", "--root", c.Root, c.URL)
 	}

@@ -72,8 +72,8 @@ func (j *Init) AddIssuer(url string, created bool) {
 	}
 }
 
-// AddProof adds a result that has a verdict.
-func (j *Init) AddProof(url string, r storeprofile.Result) {
+// AddStoreTest adds a result that has a verdict.
+func (j *Init) AddStoreTest(url string, r storeprofile.Result) {
 	j.URL = url
 	j.Verdict = r.Verdict
 	j.Limits = r.Limits
@@ -85,8 +85,8 @@ func (j *Init) AddProof(url string, r storeprofile.Result) {
 	j.Add("store %s", r.Text())
 }
 
-// DespiteProof returns notes on what remains true although the store test of url did not pass.
-func (j *Init) DespiteProof(url string, onAWS bool) (notes []string) {
+// DespiteStoreTest returns notes on what remains true although the store test of url did not pass.
+func (j *Init) DespiteStoreTest(url string, onAWS bool) (notes []string) {
 	made := j.IssuerID != ""
 	switch {
 	case j.CreatedScope:

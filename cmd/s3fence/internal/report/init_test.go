@@ -9,12 +9,12 @@ import (
 )
 
 // A shared scope is made before its bucket is proven, and an exclusive one afterwards. Only writers on
-// AWS can do without the proof.
+// AWS can do without the store test.
 func TestDespiteProof(t *testing.T) {
 	j := Init{Scope: "events"}
 	says := func(onAWS bool, want string) {
 		t.Helper()
-		if got := strings.Join(j.DespiteProof("s3://bucket", onAWS), ". "); got != want {
+		if got := strings.Join(j.DespiteStoreTest("s3://bucket", onAWS), ". "); got != want {
 			t.Errorf("got  %q\nwant %q", got, want)
 		}
 	}
