@@ -188,11 +188,11 @@ func Own(ctx context.Context, client *s3.Client, scope string, opts *Options) (_
 	if err != nil {
 		return nil, errors.Join(err, w.held.Close(ctx))
 	}
-	var depose context.CancelCauseFunc
-	w.ctx, depose = context.WithCancelCause(w.within(ctx))
+	var fenceOut context.CancelCauseFunc
+	w.ctx, fenceOut = context.WithCancelCause(w.within(ctx))
 	context.AfterFunc(w.held.Context(), func() {
 		cause := context.Cause(w.held.Context())
-		depose(inprocess.Show(cause, scope))
+		fenceOut(inprocess.Show(cause, scope))
 		w.gateway.Refuse(ctx, cause)
 	})
 	return w, nil

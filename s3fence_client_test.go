@@ -85,7 +85,7 @@ func TestLateWriteIsNoFailedCondition(t *testing.T) {
 	}
 }
 
-// The program's own failed condition stays what it is, and so does a deposed owner's failed read.
+// The program's own failed condition stays what it is, and so does a fenced-out owner's failed read.
 func TestOwnConditionIsNotLate(t *testing.T) {
 	ctx := t.Context()
 	l := open(t)

@@ -180,8 +180,8 @@ func TestFiveFirstUses(t *testing.T) {
 							owners.Add(1)
 						}
 					}
-					deposed := errors.Is(err, s3fence.ErrLeaseLost) || errors.Is(err, s3fence.ErrStale)
-					if err != nil && !errors.Is(err, s3fence.ErrLeaseHeld) && (!takeOver || !deposed) {
+					fencedOut := errors.Is(err, s3fence.ErrLeaseLost) || errors.Is(err, s3fence.ErrStale)
+					if err != nil && !errors.Is(err, s3fence.ErrLeaseHeld) && (!takeOver || !fencedOut) {
 						t.Error(err)
 					}
 				})

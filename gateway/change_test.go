@@ -46,8 +46,8 @@ func TestChangesWriteNothing(t *testing.T) {
 
 func allowChanges(o *gateway.Options) { o.AllowBucketChanges = true }
 
-// deposedAndNewer returns two owners on MinIO. The newer one has written "newer" to k.
-func deposedAndNewer(t *testing.T) (w *world, late, newer *owner) {
+// fencedOutAndNewer returns two owners on MinIO. The newer one has written "newer" to k.
+func fencedOutAndNewer(t *testing.T) (w *world, late, newer *owner) {
 	t.Helper()
 	w = minioWorld(t, serverstest.SharedMinIO(t), openLocal(t), true)
 	late = w.owner(t, allowChanges)
@@ -60,7 +60,7 @@ func deposedAndNewer(t *testing.T) (w *world, late, newer *owner) {
 func TestChangesKeepTheirSubresource(t *testing.T) {
 	for _, request := range []string{"PUT tagging", "PUT acl", "PUT retention", "PUT legal-hold", "DELETE tagging"} {
 		t.Run(request, func(t *testing.T) {
-			_, late, newer := deposedAndNewer(t)
+			_, late, newer := fencedOutAndNewer(t)
 			method, sub, _ := strings.Cut(request, " ")
 			late.ask(t, method, "/k?"+sub+"=%0A", "")
 			newer.holds("k", "newer")
@@ -125,12 +125,12 @@ func TestNoArchiveIsUnpacked(t *testing.T) {
 	must(t, ok(files.Write([]byte("late"))))
 	must(t, files.Close())
 	t.Run("repeated metadata", func(t *testing.T) {
-		_, _, o := deposedAndNewer(t)
+		_, _, o := fencedOutAndNewer(t)
 		o.ask(t, "PUT", "/a.tar?x-amz-meta-"+extract+"=&x-amz-meta-"+extract+"=true", archive.String())
 		o.holds("k", "newer")
 	})
 	t.Run("a copy", func(t *testing.T) {
-		w, _, o := deposedAndNewer(t)
+		w, _, o := fencedOutAndNewer(t)
 		up, err := w.store.CreateUpload(t.Context(), "a.tar", guard.UploadRequest{Headers: guard.Headers{Metadata: map[string]string{extract: "true"}}})
 		must(t, err)
 		part, err := w.store.UploadPart(t.Context(), up, 1, guard.Bytes([]byte(archive.String())))

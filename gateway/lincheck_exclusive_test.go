@@ -137,7 +137,7 @@ func (s *succession) run() {
 			}
 		}
 		from := s.clock.Add(1)
-		s.add(call{effect: deposes, owner: n}, from, s.clock.Add(1))
+		s.add(call{effect: fencesOut, owner: n}, from, s.clock.Add(1))
 		newer := s.begin(*w, n)
 		s.add(call{effect: claimed, owner: n}, from, s.clock.Add(1))
 		landed := former.landed(s.key)

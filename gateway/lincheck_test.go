@@ -48,8 +48,8 @@ const (
 	read      = "read"
 	exists    = "found an object"
 	// In an exclusive scope a claim may refuse older owners once it has begun, and must once it has returned.
-	deposes = "began to claim"
-	claimed = "claimed"
+	fencesOut = "began to claim"
+	claimed   = "claimed"
 )
 
 // A register is an object: who wrote it last, and what.
@@ -66,7 +66,7 @@ var fenced = (&porcupine.NondeterministicModel{
 	Step: func(state, input, _ any) (next []any) {
 		s, c := state.(register), input.(call)
 		switch c.effect {
-		case deposes:
+		case fencesOut:
 			return []any{register{s.owner, s.content, c.owner}}
 		case claimed:
 			return []any{register{c.owner, s.content, s.claimant}}
@@ -87,7 +87,7 @@ func TestRegister(t *testing.T) {
 	for name, calls := range map[string][]call{
 		"a late write succeeds":      {{effect: wrote, owner: 2, content: "B"}, {effect: wrote, owner: 1, content: "A"}},
 		"a late write lands":         {{effect: wrote, owner: 2, content: "B"}, {effect: mayWrite, owner: 1, content: "A"}, {effect: read, content: "A"}},
-		"a write follows a claim":    {{effect: deposes, owner: 2}, {effect: wrote, owner: 1, content: "A"}, {effect: claimed, owner: 2}, {effect: wrote, owner: 1, content: "B"}},
+		"a write follows a claim":    {{effect: fencesOut, owner: 2}, {effect: wrote, owner: 1, content: "A"}, {effect: claimed, owner: 2}, {effect: wrote, owner: 1, content: "B"}},
 		"a create replaces":          {{effect: wrote, owner: 1, content: "A"}, {effect: wrote, owner: 2, content: "B", creates: true}},
 		"a write is lost":            {{effect: wrote, owner: 1, content: "A"}, {effect: read}},
 		"the newest owner is denied": {{effect: wrote, owner: 1, content: "A"}, {effect: overtaken, owner: 2}},

@@ -75,7 +75,7 @@ func TestEveryClaimReadsTheFence(t *testing.T) {
 	})
 }
 
-// A dry run says what a claim would do, by a reading that is at most a second old. It deposes nobody.
+// A dry run says what a claim would do, by a reading that is at most a second old. It fences out nobody.
 func TestDryRunOfAnExclusiveClaim(t *testing.T) {
 	inEstate(t, func(e *estate) {
 		e.crash(1, "a")

@@ -229,7 +229,7 @@ func TestSharedTokenIsToldThatTheScopeIsExclusive(t *testing.T) {
 	})
 }
 
-// Parts look at the fence only to end a deposed upload early. So they share a reading, and a store
+// Parts look at the fence only to end a fenced-out upload early. So they share a reading, and a store
 // that does not answer holds them up for five seconds at most.
 func TestPartsShareAReadingOfTheFence(t *testing.T) {
 	inEstate(t, func(e *estate) {

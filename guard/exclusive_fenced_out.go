@@ -41,18 +41,18 @@ func (g *Guard) whileOwner(ctx context.Context, tok Token, key string, do func(c
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	deposed := make(chan error, 1)
+	fencedOut := make(chan error, 1)
 	go func() {
 		var err error
 		for err == nil && sleep(ctx, upkeepInterval) == nil {
 			err = g.checkOwner(ctx, tok, key)
 		}
 		cancel()
-		deposed <- err
+		fencedOut <- err
 	}()
 	part, err := do(ctx)
 	cancel()
-	return part, cmp.Or(<-deposed, err)
+	return part, cmp.Or(<-fencedOut, err)
 }
 
 // awaitNewerOwner sleeps for d. In an exclusive scope it returns the fence as soon as any of the

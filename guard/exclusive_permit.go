@@ -192,13 +192,13 @@ func (p *permit) noteFence(f *ExclusiveScope) {
 	}
 	p.fence = f
 	p.fenceAt = time.Now()
-	if p.deposed() {
+	if p.fencedOut() {
 		p.signUntil = time.Time{}
 	}
 }
 
-// deposed reports whether the owner is known to have lost the scope. The caller holds mu.
-func (p *permit) deposed() bool {
+// fencedOut reports whether the owner is known to have lost the scope. The caller holds mu.
+func (p *permit) fencedOut() bool {
 	return p.fence.Issuer != p.owner.issuer || p.fence.Number > p.owner.number
 }
 
@@ -307,7 +307,7 @@ func (p *permit) end(a *attempt, answered bool) {
 	} else {
 		a.unanswered = true
 	}
-	if p.hasEntry && p.deposed() && p.releaseDue() { // the next owner is waiting
+	if p.hasEntry && p.fencedOut() && p.releaseDue() { // the next owner is waiting
 		p.upkeepTimer.Reset(0)
 	}
 }
@@ -324,7 +324,7 @@ func (p *permit) releaseDue() bool {
 	if slices.ContainsFunc(p.open, func(a *attempt) bool { return a.inFlight }) {
 		return false
 	}
-	return p.deposed() || time.Since(p.lastUsed) >= idleAfter
+	return p.fencedOut() || time.Since(p.lastUsed) >= idleAfter
 }
 
 // stop ends all signing. It returns what the entry must still cover: the latest until of the open

@@ -19,7 +19,7 @@ func TestPermitEndsWithTheNewsOfAnotherOwner(t *testing.T) {
 	for _, tt := range []struct {
 		issuer       byte
 		number, kept int64
-		deposed      bool
+		fencedOut    bool
 	}{{1, 4, 5, false}, {1, 5, 5, false}, {1, 6, 6, true}, {2, 5, 5, true}, {2, 1, 1, true}} {
 		withPermit(t, func(t *testing.T, h *holder) {
 			news, woken := h.ownerChanged, false
@@ -29,7 +29,7 @@ func TestPermitEndsWithTheNewsOfAnotherOwner(t *testing.T) {
 				woken = true
 			default:
 			}
-			if signs := h.stillSigns(); woken != tt.deposed || signs == tt.deposed || h.last().Number != tt.kept {
+			if signs := h.stillSigns(); woken != tt.fencedOut || signs == tt.fencedOut || h.last().Number != tt.kept {
 				t.Errorf("%+v: woken %t, signs %t, knows number %d", tt, woken, signs, h.last().Number)
 			}
 		})
@@ -125,13 +125,13 @@ func TestAttemptIsOpenUntilAnsweredOrDead(t *testing.T) {
 // The end of a request starts a release at once only if a newer owner waits for just that.
 func TestLastAnswerWakesTheRelease(t *testing.T) {
 	for _, tt := range []struct {
-		about                            string
-		unlisted, deposed, long, another bool
-		wakes                            bool
+		about                              string
+		unlisted, fencedOut, long, another bool
+		wakes                              bool
 	}{
-		{about: "the last answer", deposed: true, wakes: true},
-		{about: "another is in flight", deposed: true, another: true},
-		{about: "the shared permit", deposed: true, unlisted: true},
+		{about: "the last answer", fencedOut: true, wakes: true},
+		{about: "another is in flight", fencedOut: true, another: true},
+		{about: "the shared permit", fencedOut: true, unlisted: true},
 		{about: "nobody waits", long: true},
 	} {
 		withPermit(t, func(t *testing.T, h *holder) {
@@ -141,7 +141,7 @@ func TestLastAnswerWakesTheRelease(t *testing.T) {
 			if h.begin(permitOwner, a, false); tt.another {
 				h.begin(permitOwner, &attempt{}, false)
 			}
-			if tt.deposed {
+			if tt.fencedOut {
 				h.noteFence(&ExclusiveScope{Issuer: permitOwner.issuer, Number: 6})
 			}
 			h.end(a, true)

@@ -171,8 +171,8 @@ func (h *holder) send(ctx context.Context, a *attempt, c Condition, do committer
 	return res, err
 }
 
-// deposed refuses the write if the last read of the fence shows a newer owner.
-func (w *exclusiveWrite) deposed() error {
+// checkFencedOut refuses the write if the last read of the fence shows a newer owner.
+func (w *exclusiveWrite) checkFencedOut() error {
 	return w.nameInRefusal(w.holder.admit(w.holder.last(), w.tok))
 }
 

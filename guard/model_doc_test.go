@@ -56,7 +56,7 @@ package guard
 // # Permits (model_exclusive_test.go)
 //
 // T, B and S are one unit each. Up to three processes claim, wait, take their own permit or the
-// shared one, write one object, and release, before or after they are deposed. Some run the release
+// shared one, write one object, and release, before or after they are fenced out. Some run the release
 // that knows no hand-over, whose changes of the fence are modelled. A swap of the fence may be slow,
 // and its sender may give up on it. A request may stay on the network for any time, go unanswered,
 // be retried, and be answered after its write has ended.

@@ -386,14 +386,14 @@ func (w *pmWorld) claimed(f pmFence, i int, scope *ExclusiveScope) pmFence {
 // releases yields the release of process i, as the owner or as a former one.
 func (w *pmWorld) releases(s pmState, i, own int, scope *ExclusiveScope, yield pmYield) {
 	p, f := &s.processes[i], s.fence
-	deposed := f.number > w.numbers[i]
+	fencedOut := f.number > w.numbers[i]
 	var unanswered pmTick
 	for _, a := range s.attempts {
 		if a.unanswered && int(a.by) == i {
 			unanswered = max(unanswered, a.expiry)
 		}
 	}
-	if w.bug == "a release ignores unanswered attempts" || w.bug == "an owner gives way with an attempt unanswered" && deposed {
+	if w.bug == "a release ignores unanswered attempts" || w.bug == "an owner gives way with an attempt unanswered" && fencedOut {
 		unanswered = 0
 	}
 	if !scope.cutEntry(strconv.Itoa(own), unanswered.date(), pmTerms) {
@@ -404,10 +404,10 @@ func (w *pmWorld) releases(s pmState, i, own int, scope *ExclusiveScope, yield p
 		release.fence = f
 		release.fence.permits[own] = unanswered
 	}
-	if w.bug == "signing goes on during a release" || w.bug == "signing goes on after giving way" && deposed {
+	if w.bug == "signing goes on during a release" || w.bug == "signing goes on after giving way" && fencedOut {
 		release.grants = p.until
 	}
-	if p.until = release.grants; deposed {
+	if p.until = release.grants; fencedOut {
 		w.swaps(s, "giving way", release, yield)
 	} else {
 		w.swaps(s, "a release", release, yield)

@@ -37,7 +37,7 @@ func TestMoveLosesNoBytes(t *testing.T) {
 		_, _, err := g.Move(e.Context(), e.token(1), "out/a", "out/a", nil)
 		e.is(err, guard.ErrInvalid)
 
-		// A source outside the scope does not depose the owner.
+		// A source outside the scope does not fence out the owner.
 		_, _, err = e.guard(nil).Move(e.Context(), e.token(2), "out/b", "in/a", nil)
 		e.is(err, guard.ErrScopeMismatch)
 		if f, err := g.ExclusiveScope(e.Context(), "", "job"); err != nil || f.Number != 1 {

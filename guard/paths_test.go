@@ -61,7 +61,7 @@ func TestMoveBetweenTwoPaths(t *testing.T) {
 	})
 }
 
-// The refusal comes before any write, and so before a claim that would depose the owner.
+// The refusal comes before any write, and so before a claim that would fence out the owner.
 func TestEveryWriteChecksItsPath(t *testing.T) {
 	const key = "out/../x"
 	for name, write := range map[string]func(context.Context, *guard.Guard, guard.Token) error{

@@ -42,7 +42,7 @@ func (w *write) putOnce(ctx context.Context, v verdict, req PutRequest) (PutResu
 	if v.permitted && req.Body.Size() >= minSalted {
 		return PutResult{}, invalid("a PUT of %d bytes could outlive its permit inside the store: send it in parts", req.Body.Size())
 	}
-	source := &watchedBody{r: req.Body.Reader(), size: req.Body.Size(), sha256: req.Body.SHA256(), breakOff: w.protocol.deposed}
+	source := &watchedBody{r: req.Body.Reader(), size: req.Body.Size(), sha256: req.Body.SHA256(), breakOff: w.protocol.checkFencedOut}
 	req.Body = ReaderAt(source, req.Body.Size())
 	var err error
 	if req.Headers, err = w.withFenceRecord(req.Headers, v.ledger); err != nil {

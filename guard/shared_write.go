@@ -80,8 +80,8 @@ func (w *sharedWrite) commit(ctx context.Context, v verdict, _ bool, do committe
 	return res, err
 }
 
-// deposed returns nil: a body is always sent to its end, and the request's condition decides.
-func (*sharedWrite) deposed() error { return nil }
+// checkFencedOut returns nil: a body is always sent to its end, and the request's condition decides.
+func (*sharedWrite) checkFencedOut() error { return nil }
 
 func (w *sharedWrite) failed(ctx context.Context, before observation, cause error) (goOn bool) {
 	w.forgetETag(ctx)

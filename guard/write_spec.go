@@ -81,9 +81,9 @@ type protocol interface {
 	// commit calls do to send the committing request, under v's condition and a time limit. long marks
 	// the completion of many parts.
 	commit(ctx context.Context, v verdict, long bool, do committer) (PutResult, error)
-	// deposed returns a refusal if the token is known to be fenced out and a partly sent body should
+	// checkFencedOut returns a refusal if the token is known to be fenced out and a partly sent body should
 	// be abandoned. It makes no request.
-	deposed() error
+	checkFencedOut() error
 	// failed notes a request that failed. It reports whether the write can continue despite a permanent error.
 	failed(ctx context.Context, before observation, cause error) (goOn bool)
 	// disproves reports whether a refusal shows that the write's requests with unknown outcomes were

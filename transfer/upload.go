@@ -179,7 +179,7 @@ func (u *uploader) uploadFile(ctx context.Context, nth int, e Entry, known int64
 func (u *uploader) ended(err error) {
 	r, refused := errors.AsType[*guard.Refusal](err)
 	fenceLost := refused && r.Reason == guard.ErrFenceLost && u.tok.Home() != "" // this affects every key
-	if deposed := refused && r.Claim != nil; deposed || fenceLost || (err != nil && u.o.FailFast) || errors.Is(err, state.ErrGivenUp) {
+	if fencedOut := refused && r.Claim != nil; fencedOut || fenceLost || (err != nil && u.o.FailFast) || errors.Is(err, state.ErrGivenUp) {
 		u.over.Store(true)
 	}
 }

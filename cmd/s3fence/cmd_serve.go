@@ -172,14 +172,14 @@ func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
 	j.Number = report.Number(first.Token.Issuer(), j.Token)
 	j.Owns = first.Owns
 	text := fmt.Sprintf("serving %s with token %s (scope %s)", j.Endpoint, first.Token.Label(), j.Scope)
-	var deposed error
+	var fencedOut error
 	for _, own := range s.owns {
-		deposed = cmp.Or(deposed, own.Deposed)
+		fencedOut = cmp.Or(fencedOut, own.FencedOut)
 	}
-	if deposed != nil {
-		a.report(deposed)
-		deposed = reportedError{deposed}
-		j.failure = newFailure(deposed)
+	if fencedOut != nil {
+		a.report(fencedOut)
+		fencedOut = reportedError{fencedOut}
+		j.failure = newFailure(fencedOut)
 		text += ", refusing every write"
 	}
 	s3 := a.countingWrites(ctx, s.Endpoint, first.Token, s.gateway)
@@ -187,7 +187,7 @@ func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
 		ctx = s.attached
 		s3 = endpoint.CutDownloads(s.attached, s.refusingAfterCutOff(s3))
 	}
-	s.Open(s.gateway, s3, deposed)
+	s.Open(s.gateway, s3, fencedOut)
 	j.attachedJSON, err = s.attachedJSON(ctx, a)
 	if err == nil {
 		err = a.say(j, text)
@@ -196,7 +196,7 @@ func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
 		s.Close(ctx, 0)
 		return err
 	}
-	err = cmp.Or(serveUntilDone(ctx, a, s), deposed)
+	err = cmp.Or(serveUntilDone(ctx, a, s), fencedOut)
 	if f.attached {
 		err = s.attachedError(err)
 		a.phases.end(err == nil)

@@ -24,16 +24,16 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 	if err != nil {
 		return 0, err
 	}
-	owning, depose := context.WithCancelCause(own.held)
-	defer depose(nil)
+	owning, fenceOut := context.WithCancelCause(own.held)
+	defer fenceOut(nil)
 	notes := nested.Run(own.dir.Notes)
 	if err := notes.Open(a.env.run, own.token); err != nil {
 		return 0, err
 	}
-	go func() { depose(notes.AwaitLate(owning, own.token)) }()
+	go func() { fenceOut(notes.AwaitLate(owning, own.token)) }()
 	var e *runEndpoint
 	if f.guard.on {
-		if e, err = openEndpoint(ctx, a, own, &env, f, depose); err != nil {
+		if e, err = openEndpoint(ctx, a, own, &env, f, fenceOut); err != nil {
 			return 0, notStarted(cmd, err)
 		}
 	} else if a.given.endpoint.fromFlag {

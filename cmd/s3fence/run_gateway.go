@@ -181,8 +181,8 @@ func (h withoutLate) Handle(ctx context.Context, r slog.Record) error {
 	return h.Handler.Handle(ctx, r)
 }
 
-// openEndpoint opens the gateway of a run, and points env at it. depose gets the error of a stale write.
-func openEndpoint(ctx context.Context, a *app, own *runOwner, env *awsenv.Env, flags runFlags, depose func(error)) (_ *runEndpoint, err error) {
+// openEndpoint opens the gateway of a run, and points env at it. fenceOut gets the error of a stale write.
+func openEndpoint(ctx context.Context, a *app, own *runOwner, env *awsenv.Env, flags runFlags, fenceOut func(error)) (_ *runEndpoint, err error) {
 	f := flags.guard
 	e := &runEndpoint{Endpoint: endpoint.New(a.log, false), stopped: make(chan struct{})}
 	o := f.options(a.log, func(event gateway.Event) {
@@ -195,7 +195,7 @@ func openEndpoint(ctx context.Context, a *app, own *runOwner, env *awsenv.Env, f
 		}
 		switch loss := a.scope.Loss(event); {
 		case loss != nil:
-			depose(loss)
+			fenceOut(loss)
 		case own.owns != nil:
 		case event.Tombstone:
 			a.suggestExclusive(ctx, leftTombstone)

@@ -124,7 +124,7 @@ func (l *life) somehow() mishap {
 	return mishap{kind: kinds[l.IntN(3)], at: l.IntN(2) * (1 + l.IntN(1+l.IntN(80)))}
 }
 
-// admin runs a command that may take a token of its own, and so deposes the owner.
+// admin runs a command that may take a token of its own, and so fences out the owner.
 func (l *life) admin(m mishap, args ...string) (code int, stderr string) {
 	l.tried++
 	code, _, stderr = (&process{life: l, mishap: m}).run(args...)

@@ -194,8 +194,8 @@ func TestRecipesWithRun(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		command func(t *testing.T) []string
-		deposed int // its exit code
+		command   func(t *testing.T) []string
+		fencedOut int // its exit code
 	}{
 		"cron": {func(t *testing.T) []string {
 			entry := submatch(t, `(?m)^(?:\S+ +){5}(.*)`, recipe(t, "## cron", "cron"))
@@ -223,7 +223,7 @@ func TestRecipesWithRun(t *testing.T) {
 			s.write(s.input, "tuesday")
 			other.start(command...).end(0)
 			zombie.wakes(first)
-			first.end(tt.deposed)
+			first.end(tt.fencedOut)
 			first.wantHarmless()
 			s.wantTuesday()
 			other.start(command...).end(0) // the platform retries what has failed

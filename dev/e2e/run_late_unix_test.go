@@ -216,7 +216,7 @@ func TestRunListens(t *testing.T) {
 	}
 }
 
-// A deposed run or serve gives way at once, although its job is busy and ignores TERM.
+// A fenced-out run or serve gives way at once, although its job is busy and ignores TERM.
 func TestBusyOwnerGivesWay(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()

@@ -75,7 +75,7 @@ func TestServeExclusivePlaces(t *testing.T) {
 	s3fenceSays(t, env, "claim", "--show", "--scope", "shared", "s3://demo") // not under the other's home
 }
 
-// Gateways join an owner with its token alone, and are deposed with it.
+// Gateways join an owner with its token alone, and are fenced out with it.
 func TestServeJoins(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()

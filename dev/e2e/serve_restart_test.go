@@ -107,8 +107,8 @@ func TestServeRestarts(t *testing.T) {
 	t.Parallel()
 	onEachIssuer(t, "restarts", func(t *testing.T, env []string, bucket string) {
 		for scope, tt := range map[string]struct {
-			flags   []string
-			deposed int
+			flags     []string
+			fencedOut int
 		}{"plain": {nil, 10}, "leased": {[]string{"--lease", "--ttl", "1h"}, 17}} {
 			s3fenceSays(t, env, "init", "--scope", scope)
 			args := append(tt.flags, "--accept-repeatable-etag", "--scope", scope, bucket) // the store is not proven
@@ -141,7 +141,7 @@ func TestServeRestarts(t *testing.T) {
 				if status, _ := admin(t, old.url+"/-/ready"); status != http.StatusServiceUnavailable {
 					t.Errorf("%s: ready: %d", scope, status)
 				}
-				old.stop(syscall.SIGTERM, tt.deposed)
+				old.stop(syscall.SIGTERM, tt.fencedOut)
 			}
 			if out := s3fenceSays(t, env, "cat", key); out != "newer" {
 				t.Errorf("%s: %q", scope, out)
@@ -158,7 +158,7 @@ func TestServeRestarts(t *testing.T) {
 	})
 }
 
-// An owner that took the lease has deposed a serve, even if it has not claimed the scope.
+// An owner that took the lease has fenced out a serve, even if it has not claimed the scope.
 func TestServeRestartsAfterLease(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()

@@ -45,7 +45,7 @@ const (
 )
 
 // Two workers, each with its own gateway, write for a driver, and one task is retried. During its
-// next write the driver is deposed, and its workers can't harm what the next owner wrote.
+// next write the driver is fenced out, and its workers can't harm what the next owner wrote.
 func TestCluster(t *testing.T) {
 	heavy(t)
 	var busy sync.Mutex // one cluster computes at a time, while the others wait for their takeover

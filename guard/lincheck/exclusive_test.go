@@ -20,7 +20,7 @@ import (
 	"github.com/s3fence/s3fence/guard/lincheck"
 )
 
-// Histories of an exclusive scope. Owners follow each other, and go on after they are deposed. Each
+// Histories of an exclusive scope. Owners follow each other, and go on after they are fenced out. Each
 // has one or more processes, of which the n-th puts and really deletes the n-th key.
 
 const absent = "(absent)"

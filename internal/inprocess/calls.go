@@ -139,7 +139,7 @@ func (c *calls) RoundTrip(r *http.Request) (*http.Response, error) {
 		Message string
 	}
 	if xml.Unmarshal(body, &refusal) == nil && refusal.Reason != "" {
-		c.gateway.held.Depose(sdkerr.Worded(refusal.Message, refusal.Reason))
+		c.gateway.held.FenceOut(sdkerr.Worded(refusal.Message, refusal.Reason))
 	}
 	resp.Request = r.WithContext(r.Context())
 	resp.Request.URL = c.inStore(r.URL) // the SDK's uploaders report it as the object's Location

@@ -48,7 +48,7 @@ var errClosed = fmt.Errorf("%w: %w", guard.ErrLeaseLost, owner.ErrClosed)
 func (gw *Gateway) Late() error {
 	if gw.CutOff != nil {
 		if why := gw.CutOff(); why != nil {
-			gw.held.Depose(why)
+			gw.held.FenceOut(why)
 		}
 	}
 	// The cause of a cut-off can be that an outer owner was closed.
@@ -98,7 +98,7 @@ func Open(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owne
 		},
 		Observe: func(e gateway.Event) {
 			if why := s.Loss(e); why != nil {
-				held.Depose(why)
+				held.FenceOut(why)
 			}
 		},
 	}
@@ -205,7 +205,7 @@ func (gw *Gateway) StopAndRelease(ctx context.Context, why error) error {
 // rest to whoever watches that context.
 func (gw *Gateway) Disconnect() {
 	gw.closed.Store(true)
-	gw.held.Depose(owner.ErrClosed)
+	gw.held.FenceOut(owner.ErrClosed)
 	_ = gw.server.Close() // closing pipes can't fail
 }
 

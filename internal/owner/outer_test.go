@@ -107,7 +107,7 @@ func TestStepThatCannotReadTheFence(t *testing.T) {
 }
 
 // Jobs replace each other, and go on with their steps, which pause at random. No step may write after
-// a step of a newer job has, or depose one.
+// a step of a newer job has, or fence one out.
 func TestRandomNestedRuns(t *testing.T) {
 	for seed := range uint64(12) {
 		inWorld(t, fmt.Sprint("seed ", seed), func(w *world) {

@@ -36,8 +36,8 @@ type Owner struct {
 // with [Owner.Close]. Its cause says which. The end of the context of [Scope.Take] does not end it.
 func (o *Owner) Context() context.Context { return o.ctx }
 
-// Depose ends the owner's context, because a write was refused as stale.
-func (o *Owner) Depose(why error) { o.end(why) }
+// FenceOut ends the owner's context, because a write was refused as stale.
+func (o *Owner) FenceOut(why error) { o.end(why) }
 
 // Claim claims the scope, or joins the owner of an exclusive scope. In an exclusive scope it returns only
 // when no request of a previous owner can be applied any more, so read and list only afterwards.

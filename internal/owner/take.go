@@ -209,10 +209,10 @@ func (s *Scope) next(ctx context.Context, counter issuer.ExclusiveIssuer) (guard
 	return tok.Exclusive(s.Site.Home)
 }
 
-// A DeposedError means that a newer owner has taken over from [Options.Resume].
-type DeposedError struct{ error }
+// A FencedOutError means that a newer owner has taken over from [Options.Resume].
+type FencedOutError struct{ error }
 
-func (e DeposedError) Unwrap() error { return e.error }
+func (e FencedOutError) Unwrap() error { return e.error }
 
 // A ResumeError means that [Options.Resume] is not a token of the scope as it is now.
 type ResumeError string
@@ -237,14 +237,14 @@ func (o *Owner) resume(ctx context.Context) error {
 			reason = guard.ErrLeaseLost
 		}
 		if guard.IsLeft(claim) {
-			return DeposedError{fmt.Errorf("%w: the scope was left, and takes no more writes", reason)}
+			return FencedOutError{fmt.Errorf("%w: the scope was left, and takes no more writes", reason)}
 		}
-		return DeposedError{fmt.Errorf("%w: a newer owner has claimed the scope with %s", reason, claim.Label())}
+		return FencedOutError{fmt.Errorf("%w: a newer owner has claimed the scope with %s", reason, claim.Label())}
 	case o.opts.Lease == nil:
 		return nil
 	}
 	if _, err = o.acquire(ctx); errors.Is(err, guard.ErrLeaseLost) {
-		return DeposedError{err}
+		return FencedOutError{err}
 	}
 	return err
 }

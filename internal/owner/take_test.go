@@ -357,26 +357,26 @@ func TestResumeTakesOnlyTheFencesOwnToken(t *testing.T) {
 				w.Errorf("the lease is %+v", held)
 			}
 		}
-		const resumed, foreign, deposed = "<nil>", "owner.ResumeError", "owner.DeposedError"
+		const resumed, foreign, fencedOut = "<nil>", "owner.ResumeError", "owner.FencedOutError"
 		lease := &owner.Lease{}
 		resume(w.token(guard.IssuerID{1}, 1, top), nil, foreign, nil) // nobody has claimed the scope
 		former, tok := w.own("job"), w.own("job")
 		resume(w.token(tok.Issuer(), 2, ""), nil, foreign, nil)
 		resume(w.token(tok.Issuer(), 3, top), nil, foreign, nil)
 		resume(w.token(guard.IssuerID{1}, 2, top), nil, foreign, nil)
-		resume(former, nil, deposed, guard.ErrStale)
-		resume(former, lease, deposed, guard.ErrLeaseLost)
+		resume(former, nil, fencedOut, guard.ErrStale)
+		resume(former, lease, fencedOut, guard.ErrLeaseLost)
 		resume(tok, nil, resumed, nil)
 		resume(tok, lease, resumed, nil)
 		_, err := w.take(w.find("job"), owner.Options{Lease: &owner.Lease{TakeOver: tok}}) // it has yet to claim
 		w.is(err, nil)
-		resume(tok, lease, deposed, guard.ErrLeaseLost)
+		resume(tok, lease, fencedOut, guard.ErrLeaseLost)
 	})
 	inWorld(t, "an issuer that is away deposes nobody", func(w *world) {
 		tok := w.own("job")
 		w.configure = issuerIs(nil, io.EOF)
 		_, err := w.take(&owner.Scope{Name: "job", Site: w.site()}, owner.Options{Resume: tok, Lease: &owner.Lease{}})
-		if w.is(err, io.EOF); errors.As(err, new(owner.DeposedError)) {
+		if w.is(err, io.EOF); errors.As(err, new(owner.FencedOutError)) {
 			w.Errorf("%#v", err)
 		}
 	})

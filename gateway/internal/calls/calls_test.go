@@ -14,9 +14,9 @@ import (
 )
 
 var (
-	errLost    = fmt.Errorf("%w: no answer", guard.ErrOutcomeUnknown)
-	errDeposed = &guard.Refusal{Reason: guard.ErrStale, Claim: &guard.Record{Number: 8}}
-	errExists  = &guard.Refusal{Reason: guard.ErrExists}
+	errLost      = fmt.Errorf("%w: no answer", guard.ErrOutcomeUnknown)
+	errFencedOut = &guard.Refusal{Reason: guard.ErrStale, Claim: &guard.Record{Number: 8}}
+	errExists    = &guard.Refusal{Reason: guard.ErrExists}
 )
 
 // behind is the refusal of a write of token 7 at a key that holds this sequence of the same token.
@@ -140,7 +140,7 @@ func TestWrite(t *testing.T) {
 		"an object that can't be read proves nothing": {
 			unsure(put(1), landsLost, "1/1"), after(func(w *world) { w.noStat = guard.ErrDenied }, writes(put(2), "1/1")),
 		},
-		"a refused write begins anew":                 {fails(put(1), guard.ErrDenied, "1/1"), fails(other(2), errDeposed, "2/2")},
+		"a refused write begins anew":                 {fails(put(1), guard.ErrDenied, "1/1"), fails(other(2), errFencedOut, "2/2")},
 		"a refused write is not found at the object":  {{r: put(1), answers: []answer{{true, guard.ErrDenied}}, sent: []string{"1/1"}, err: guard.ErrDenied}, writes(put(2), "2/2")},
 		"a plain write is repeated after another":     {writes(put(1), "1/1"), after(overwritten, writes(put(2), "2/2"))},
 		"a plain write is repeated after a change":    {writes(put(1), "1/1"), after(tagged, writes(put(2), "2/2")), replays(put(3))},
@@ -150,18 +150,18 @@ func TestWrite(t *testing.T) {
 		"calls without ids are writes of their own":   {writes(swap(0), "1/1"), fails(swap(0), errExists, "2/2")},
 		"the same number is another call":             {writes(swap(1), "1/1"), fails(swap(1), errExists, "2/2"), writes(swap(2), "3/3"), fails(swap(3), errExists, "4/4")},
 		"a lower number is another call":              {writes(swap(2), "1/1"), writes(swap(1), "2/2")},
-		"other bytes are another call":                {writes(put(1), "1/1"), fails(other(2), errDeposed, "2/2"), writes(other(3), "3/3")},
+		"other bytes are another call":                {writes(put(1), "1/1"), fails(other(2), errFencedOut, "2/2"), writes(other(3), "3/3")},
 		"other bytes don't take the id of a lost one": {unsure(put(1), landsLost, "1/1"), writes(other(2), "2/2")},
 		"another name is another call":                {writes(swap(1), "1/1"), writes(Request{Name: "b", Number: 2, Content: "a"}, "2/2"), replays(swap(2))},
 
-		"a deposed owner is told that it may have written": {unsure(put(1), lost, "1/1"), unsure(put(2), answer{err: errDeposed}, "1/1"), unsure(put(3), answer{err: errDeposed}, "1/1")},
-		"a deposed owner is not told that nothing changed": {writes(put(1), "1/1"), after(overwritten, unsure(put(2), answer{err: errDeposed}, "2/2"))},
+		"a deposed owner is told that it may have written": {unsure(put(1), lost, "1/1"), unsure(put(2), answer{err: errFencedOut}, "1/1"), unsure(put(3), answer{err: errFencedOut}, "1/1")},
+		"a deposed owner is not told that nothing changed": {writes(put(1), "1/1"), after(overwritten, unsure(put(2), answer{err: errFencedOut}, "2/2"))},
 		"doubt outlasts a call without an id":              {unsure(swap(0), lost, "1/1"), unsure(swap(0), answer{err: errExists}, "2/2")},
-		"success ends the doubt":                           {unsure(put(0), lost, "1/1"), writes(put(0), "2/2"), fails(put(0), errDeposed, "3/3")},
-		"an earlier object ends the doubt of a create":     {unsure(swap(1), lost, "1/1"), fails(swap(2), errExists, "1/1"), fails(swap(3), errDeposed, "3/2")},
+		"success ends the doubt":                           {unsure(put(0), lost, "1/1"), writes(put(0), "2/2"), fails(put(0), errFencedOut, "3/3")},
+		"an earlier object ends the doubt of a create":     {unsure(swap(1), lost, "1/1"), fails(swap(2), errExists, "1/1"), fails(swap(3), errFencedOut, "3/2")},
 		"but not where objects can be deleted":             {unsure(owned(1), lost, "1/1"), unsure(owned(2), answer{err: errExists}, "1/1")},
 		"a repetition in doubt has no result": {
-			writes(put(1), "1/1"), after(overwritten, unsure(put(2), lost, "2/2")), fails(put(3), errExists, "2/2"), fails(put(4), errDeposed, "4/3"),
+			writes(put(1), "1/1"), after(overwritten, unsure(put(2), lost, "2/2")), fails(put(3), errExists, "2/2"), fails(put(4), errFencedOut, "4/3"),
 		},
 
 		"an overtaken write goes on": {{r: swap(1), answers: []answer{{err: behind(5)}, {err: behind(9)}}, sent: []string{"1/1", "6/1", "10/1"}, outcome: created}},

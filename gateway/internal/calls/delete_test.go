@@ -54,14 +54,14 @@ func TestDelete(t *testing.T) {
 		"its own tombstone":       {tok: shared, errs: gone, held: &guard.Record{Number: 7}, asked: options{plain}, outcome: guard.AlreadyApplied, missing: true},
 		"a newer tombstone since": {tok: shared, errs: gone, held: &guard.Record{Number: 8}, asked: options{plain}, outcome: guard.AlreadyApplied, missing: true},
 		"an older tombstone":      {tok: shared, errs: gone, held: older, asked: options{plain, raising}, outcome: guard.Removed, missing: true},
-		"deposed meanwhile":       {tok: shared, errs: []error{guard.ErrNotFound, errDeposed}, held: older, asked: options{plain, raising}, missing: true, err: errDeposed},
+		"deposed meanwhile":       {tok: shared, errs: []error{guard.ErrNotFound, errFencedOut}, held: older, asked: options{plain, raising}, missing: true, err: errFencedOut},
 		"an unreadable key":       {tok: shared, errs: gone, held: older, noStat: guard.ErrDenied, asked: options{plain}, missing: true, err: guard.ErrDenied},
 		"a condition":             {tok: shared, etag: "etag", errs: gone, asked: options{matching}, err: guard.ErrNotFound},
 		"a lost answer":           {tok: shared, errs: []error{errors.Join(errLost, guard.ErrNotFound)}, asked: options{plain}, err: errLost},
 		"no bucket":               {tok: shared, errs: []error{errors.Join(guard.ErrNoBucket, guard.ErrNotFound)}, asked: options{plain}, err: guard.ErrNoBucket},
 		"exclusive, an object":    {tok: exclusive, asked: options{bare}, outcome: guard.Removed},
 		"exclusive, no object":    {tok: exclusive, errs: gone, held: older, asked: options{bare}, outcome: guard.AlreadyApplied, missing: true},
-		"exclusive, deposed":      {tok: exclusive, errs: []error{errDeposed}, asked: options{bare}, err: errDeposed},
+		"exclusive, deposed":      {tok: exclusive, errs: []error{errFencedOut}, asked: options{bare}, err: errFencedOut},
 	} {
 		d, o := &deleter{world: world{held: c.held, noStat: c.noStat}, errs: c.errs}, plain
 		o.IfETag = c.etag

@@ -55,15 +55,15 @@ type Tally struct {
 	DryRun   bool
 	Sizes    bool // print the bytes too
 
-	mu       sync.Mutex
-	counts   map[string]int
-	bytes    int64
-	worst    error
-	nth      int // the position in the listing of the object with the worst error
-	refusals map[guard.Reason]bool
-	broken   bool // Show has failed
-	givenUp  bool // the journal can't be written any more
-	deposed  bool // a newer owner has claimed the scope
+	mu        sync.Mutex
+	counts    map[string]int
+	bytes     int64
+	worst     error
+	nth       int // the position in the listing of the object with the worst error
+	refusals  map[guard.Reason]bool
+	broken    bool // Show has failed
+	givenUp   bool // the journal can't be written any more
+	fencedOut bool // a newer owner has claimed the scope
 
 	unreadable  int     // how many files and directories can't be read
 	unreadables []error // the first of their errors
@@ -82,7 +82,7 @@ func Run[T any](ctx context.Context, t *Tally, concurrency int, failFast bool, i
 	more := func() bool {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		return !t.broken && !t.givenUp && !t.deposed && (!failFast || t.worst == nil)
+		return !t.broken && !t.givenUp && !t.fencedOut && (!failFast || t.worst == nil)
 	}
 	for r, err := range pool.Run(ctx, concurrency, items, more, func(ctx context.Context, nth int, item T) numbered {
 		return numbered{do(ctx, item), nth}
@@ -133,7 +133,7 @@ func (t *Tally) failed(n int, r Result) {
 	}
 	refusal, refused := errors.AsType[*guard.Refusal](r.Err)
 	t.givenUp = t.givenUp || givenUp
-	t.deposed = t.deposed || (refused && refusal.Claim != nil)
+	t.fencedOut = t.fencedOut || (refused && refusal.Claim != nil)
 }
 
 // Transferred counts a result of package transfer, which r shows. It reports whether to continue.

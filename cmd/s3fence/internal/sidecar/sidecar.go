@@ -34,8 +34,8 @@ type Ownership struct {
 	Binding *endpoint.Binding
 	// Owner is set by [Ownership.Take].
 	Owner *owner.Owner
-	// Deposed is why a restarted gateway can't resume its token.
-	Deposed error
+	// FencedOut is why a restarted gateway can't resume its token.
+	FencedOut error
 }
 
 // KeepOwned reduces the places of an exclusive scope to what it owns there. Without places, it
@@ -122,8 +122,8 @@ func (o *Ownership) Take(ctx context.Context, g *guard.Guard) (err error) {
 	switch {
 	case errors.As(err, new(owner.ResumeError)):
 		return o.Binding.Spent(usage.Errorf("%w", err))
-	case errors.As(err, new(owner.DeposedError)):
-		o.Deposed = o.Binding.Spent(err)
+	case errors.As(err, new(owner.FencedOutError)):
+		o.FencedOut = o.Binding.Spent(err)
 		err = nil
 	}
 	return err
@@ -144,12 +144,12 @@ func (o *Ownership) Claim(ctx context.Context, opts *gateway.Options) error {
 // session claims the scope at g's root, or joins its claim, and returns the session for writes
 // through g.
 func (o *Ownership) session(ctx context.Context, g *guard.Guard) (*guard.Session, error) {
-	if o.Deposed == nil {
+	if o.FencedOut == nil {
 		s, err := o.Owner.Session(ctx, g, o.Next)
 		if resumed := !o.Given && !o.Owner.Fresh; !resumed || !errors.Is(err, guard.ErrStale) {
 			return s, err
 		}
-		o.Deposed = o.Binding.Spent(err)
+		o.FencedOut = o.Binding.Spent(err)
 	}
 	// The gateway will refuse every write. Only a token without a home gets a session without a claim.
 	tok, err := guard.NewToken(o.Token.Issuer(), o.Scope, o.Token.Number())
