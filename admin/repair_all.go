@@ -119,13 +119,13 @@ func refuseOverlaps(repairs []*Repair) {
 			continue
 		}
 		if p.of != top.of {
-			p.of.Err = lostRival(p.of.Scope, top.url)
-			top.of.Err = lostRival(top.of.Scope, p.url)
+			p.of.Err = lostOverlap(p.of.Scope, top.url)
+			top.of.Err = lostOverlap(top.of.Scope, p.url)
 		}
 	}
 }
 
-func lostRival(scope, url string) error {
+func lostOverlap(scope, url string) error {
 	return &guard.Refusal{
 		Reason: guard.ErrScopeMismatch, URL: "scope " + scope,
 		Detail: "it overlaps " + url + ", whose scope is lost too, so one of them may have been left: reconcile the one that is in use by itself, with --scope",

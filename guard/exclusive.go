@@ -70,7 +70,7 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 			}
 			// Once the scope has had an owner, its existing prefixes conflict only with claimed scopes.
 			more := slices.DeleteFunc(slices.Clone(owns), func(url string) bool { return !f.neverOwned() && slices.Contains(f.Owns, url) })
-			if err := h.checkAlone(ctx, more, anyRival); err != nil {
+			if err := h.checkAlone(ctx, more, anyOverlap); err != nil {
 				return false, err
 			}
 			// Write the signs before the fence, so that a scope never exists without them.
@@ -84,7 +84,7 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 			// An earlier call may have added a prefix before it found the overlap with a claimed
 			// scope. ErrDenied is ignored, because a writer needs no permission to read other fences.
 			if len(contested) == 0 && len(more) < len(owns) {
-				if err := look(ctx, owns, claimedRival); err != nil && !errors.Is(err, ErrDenied) {
+				if err := look(ctx, owns, claimedOverlap); err != nil && !errors.Is(err, ErrDenied) {
 					return false, err
 				}
 			}
@@ -100,7 +100,7 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 	case o.DryRun:
 		return made, nil
 	}
-	if err := h.confirmAlone(ctx, contested, anyRival); err != nil { // an overlapping scope was created meanwhile
+	if err := h.confirmAlone(ctx, contested, anyOverlap); err != nil { // an overlapping scope was created meanwhile
 		return nil, errors.Join(err, h.disown(ctx, f, added))
 	}
 	return f.clone(), nil
@@ -254,7 +254,7 @@ func (g *Guard) rebuildFence(ctx context.Context, tok Token, owns []string, dryR
 		if len(f.Owns) == 0 {
 			return false, invalid("the fence of scope %s no longer says which prefixes the scope owns: name them", tok.scope)
 		}
-		if err := h.checkAlone(ctx, contested(f), claimedRival); err != nil || dryRun {
+		if err := h.checkAlone(ctx, contested(f), claimedOverlap); err != nil || dryRun {
 			return false, err
 		}
 		if err := h.putSigns(ctx, f.Owns); err != nil {
@@ -270,7 +270,7 @@ func (g *Guard) rebuildFence(ctx context.Context, tok Token, owns []string, dryR
 		return true, nil
 	})
 	if err == nil && swapped { // an overlapping scope may have been claimed meanwhile
-		err = h.confirmAlone(ctx, contested(f), claimedRival)
+		err = h.confirmAlone(ctx, contested(f), claimedOverlap)
 	}
 	if err != nil {
 		return nil, err

@@ -112,20 +112,20 @@ func (h *holder) checkEntry(ctx context.Context, f *ExclusiveScope, tok Token) e
 	if err := h.admit(f, tok); err != nil {
 		return err
 	}
-	var rivals rivalry
+	var counts overlapFilter
 	switch {
 	case tok.number == leftNumber: // leaving a scope is how an overlap is resolved
 		return nil
 	case f.neverOwned():
-		rivals = intactRival
+		counts = intactOverlap
 	case f.WaitsFor == beforeRebuild:
-		rivals = claimedRival
+		counts = claimedOverlap
 	case f.Issuer.Numbered() && f.Number < tok.number && h.lacksSign(ctx, f.Owns):
-		rivals = claimedRival // the fence may be a copy, and no counter says where the real fence is
+		counts = claimedOverlap // the fence may be a copy, and no counter says where the real fence is
 	default:
 		return nil
 	}
-	err := h.checkAlone(ctx, f.Owns, rivals)
+	err := h.checkAlone(ctx, f.Owns, counts)
 	if err == nil {
 		return nil
 	}

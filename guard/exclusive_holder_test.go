@@ -149,13 +149,13 @@ func TestGuardFollowsItsScopeToANewCounter(t *testing.T) {
 	}
 }
 
-// A rival's claim lands between the reading and the swap, and the answer to the next swap is lost.
+// A competitor's claim lands between the reading and the swap, and the answer to the next swap is lost.
 // Processes that share a counter's token are one owner, and so are those that leave a scope. A build
 // number is claimed only once.
 func TestClaimLosesARace(t *testing.T) {
 	for _, tt := range []struct {
 		scope       string
-		mine, rival int64
+		mine, other int64
 		outcome     guard.Outcome
 		want        error
 	}{
@@ -177,7 +177,7 @@ func TestClaimLosesARace(t *testing.T) {
 			e.store.Before = func(op, _ string) (err error) {
 				if op == "put" {
 					e.store.Before = nil
-					_, err = e.guard(nil).Claim(e.Context(), token(tt.rival), nil)
+					_, err = e.guard(nil).Claim(e.Context(), token(tt.other), nil)
 					e.store.After = func(string, string) error { return errNoAnswer }
 				}
 				return err

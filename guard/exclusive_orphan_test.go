@@ -159,7 +159,7 @@ func TestOrphans(t *testing.T) {
 // All numbered scopes have one issuer id, so one with the same name under another root may have written a record.
 func TestOrphansOfNamesakes(t *testing.T) {
 	numbered := guard.NumberedIssuer()
-	// blindly makes an heir that has its fence in the bucket far, and has seen no rival.
+	// blindly makes an heir that has its fence in the bucket far, and has seen no overlap.
 	blindly := func(name string, before func(h *heir), f func(h *heir)) {
 		asNeighbours(t, name, func(n *neighbours) {
 			h := &heir{n, guard.New(n.store, &guard.Options{RootStore: n.far}), n.scopeToken(estateID, "job", 1, farHome)}

@@ -631,7 +631,7 @@ func TestMakeExclusiveBesideARival(t *testing.T) {
 	for name, c := range map[string]struct {
 		owner  int64
 		prefix string
-		rival  func(*estate)
+		other  func(*estate)
 		want   error
 		swaps  int
 		owns   string
@@ -654,7 +654,7 @@ func TestMakeExclusiveBesideARival(t *testing.T) {
 	} {
 		withoutScopes(t, name, func(e *estate) {
 			e.plantScope("job", c.owner, "out/")
-			c.rival(e)
+			c.other(e)
 			e.is(e.makeScope("job", c.prefix), c.want)
 			e.deeplyEqual(e.store.Puts, c.swaps)
 			e.deeplyEqual(strings.ReplaceAll(strings.Join(e.fence().Owns, " "), "s3://mem/", ""), c.owns)

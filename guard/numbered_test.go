@@ -80,7 +80,7 @@ func TestNumbersAreOrderedAsPairs(t *testing.T) {
 	})
 }
 
-// A rival claims the same number between our reading of the fence and our request.
+// A competitor claims the same number between our reading of the fence and our request.
 func TestNumberRace(t *testing.T) {
 	for name, answer := range map[string]error{"answered": nil, "unanswered": errNoAnswer} {
 		t.Run(name, func(t *testing.T) {

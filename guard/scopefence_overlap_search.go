@@ -22,19 +22,19 @@ func (g *Guard) Overlapping(ctx context.Context, url string) iter.Seq2[*Exclusiv
 	return search{g: g, home: g.Home(), urls: []string{url}, denied: slog.LevelDebug}.all(ctx)
 }
 
-// A rivalry says which overlapping scopes count.
-type rivalry int
+// An overlapFilter says which overlapping scopes count.
+type overlapFilter int
 
 const (
-	// anyRival also refuses a fence that is damaged, or that a sign points to and that can't be read,
+	// anyOverlap also refuses a fence that is damaged, or that a sign points to and that can't be read,
 	// since it is unknown what its scope owns.
-	anyRival rivalry = iota
-	// intactRival ignores such a fence. A damaged fence admits no writer, and is checked against ours
+	anyOverlap overlapFilter = iota
+	// intactOverlap ignores such a fence. A damaged fence admits no writer, and is checked against ours
 	// when it is rebuilt.
-	intactRival
-	// claimedRival also ignores a scope that has had no owner, which is checked against ours at its
+	intactOverlap
+	// claimedOverlap also ignores a scope that has had no owner, which is checked against ours at its
 	// first claim.
-	claimedRival
+	claimedOverlap
 )
 
 // A search is one check for the scopes that overlap the prefixes at urls.
@@ -43,7 +43,7 @@ type search struct {
 	// home is the URL of the searcher's root, and self its scope there, if it has one.
 	home, self string
 	urls       []string
-	counts     rivalry
+	counts     overlapFilter
 	// denied is the level at which to log a place outside the root that can't be read.
 	denied slog.Level
 }
@@ -57,7 +57,7 @@ func (s search) all(ctx context.Context) iter.Seq2[*ExclusiveScope, error] {
 // underRoot is the [finder] of the scopes under the searcher's root.
 func (s search) underRoot(ctx context.Context, yield func(*ExclusiveScope, error) bool) {
 	root := strings.TrimPrefix(s.home, s.g.rootGuard.store.URL(""))
-	s.g.overlapping(ctx, root, s.self, s.urls, s.counts != anyRival)(yield)
+	s.g.overlapping(ctx, root, s.self, s.urls, s.counts != anyOverlap)(yield)
 }
 
 // atTops is the [finder] of the scopes at the top level of each prefix's bucket.
@@ -103,7 +103,7 @@ func (s search) atTop(ctx context.Context, url string) (found []*ExclusiveScope,
 		return err
 	}
 	if url != s.home {
-		for f, err := range top.overlapping(ctx, "", "", s.urls, s.counts != anyRival) {
+		for f, err := range top.overlapping(ctx, "", "", s.urls, s.counts != anyOverlap) {
 			if err := note(f, err); err != nil {
 				return found, err
 			}
@@ -116,7 +116,7 @@ func (s search) atTop(ctx context.Context, url string) (found []*ExclusiveScope,
 		}
 		// A refusal says that the sign or its fence is damaged or lost. If the scope has the searcher's
 		// name, it is about to be rebuilt under the wrong root.
-		if ReasonOf(err) != "" && s.counts != anyRival && sign.Scope != s.self {
+		if ReasonOf(err) != "" && s.counts != anyOverlap && sign.Scope != s.self {
 			continue
 		}
 		if err := note(f, err); err != nil {
@@ -143,7 +143,7 @@ func (s search) follow(ctx context.Context, to sign) (*ExclusiveScope, error) {
 	switch {
 	case errors.Is(err, ErrNoBucket):
 		return nil, nil
-	case (errors.Is(err, ErrDenied) || errors.Is(err, errOutOfReach)) && s.counts == anyRival:
+	case (errors.Is(err, ErrDenied) || errors.Is(err, errOutOfReach)) && s.counts == anyOverlap:
 		return nil, &Refusal{
 			Reason: ErrScopeMismatch, URL: ours,
 			Detail: who + ", and its fence can't be read (" + err.Error() + "); choose a prefix beside it, or if that scope has ended, delete " + to.url,
@@ -163,17 +163,17 @@ func (s search) follow(ctx context.Context, to sign) (*ExclusiveScope, error) {
 }
 
 // checkAlone refuses prefixes that overlap another scope's.
-func (h *holder) checkAlone(ctx context.Context, owns []string, counts rivalry) error {
+func (h *holder) checkAlone(ctx context.Context, owns []string, counts overlapFilter) error {
 	return h.look(ctx, owns, counts, slog.LevelDebug)
 }
 
 // confirmAlone is [holder.checkAlone] for the check after the signs were written. It warns if the
 // check is incomplete.
-func (h *holder) confirmAlone(ctx context.Context, owns []string, counts rivalry) error {
+func (h *holder) confirmAlone(ctx context.Context, owns []string, counts overlapFilter) error {
 	return h.look(ctx, owns, counts, slog.LevelWarn)
 }
 
-func (h *holder) look(ctx context.Context, owns []string, counts rivalry, denied slog.Level) error {
+func (h *holder) look(ctx context.Context, owns []string, counts overlapFilter, denied slog.Level) error {
 	if len(owns) == 0 {
 		return nil
 	}
@@ -182,7 +182,7 @@ func (h *holder) look(ctx context.Context, owns []string, counts rivalry, denied
 			return err
 		}
 		gaveBack := IsLeft(other.Claim()) && other.Date.After(other.Quiet)
-		if gaveBack || (other.Number == 0 && counts == claimedRival) {
+		if gaveBack || (other.Number == 0 && counts == claimedOverlap) {
 			continue
 		}
 		ours, theirs := overlap(owns, other.Owns)

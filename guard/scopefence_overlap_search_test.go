@@ -40,23 +40,23 @@ func TestOverlappingScopesOfOtherRoots(t *testing.T) {
 }
 
 func TestSearchForRivalsGoesOn(t *testing.T) {
-	const rival = "which exclusive scope team owns"
+	const other = "which exclusive scope team owns"
 	asNeighbours(t, "after fences that it may not list", func(n *neighbours) {
 		n.makeTeam()
 		n.denyUnder("list", allFences)
-		n.says(n.makeJob(n.ctx), guard.ErrScopeMismatch, rival)
+		n.says(n.makeJob(n.ctx), guard.ErrScopeMismatch, other)
 	})
 	asNeighbours(t, "after a bucket that is gone", func(n *neighbours) {
 		n.makeTeam()
 		n.store.Overwrite(farSign, farSignBody, nil)
 		n.failFar(guard.ErrNoBucket)
-		n.says(n.makeNear(n.ctx, "out/"), guard.ErrScopeMismatch, rival)
+		n.says(n.makeNear(n.ctx, "out/"), guard.ErrScopeMismatch, other)
 	})
 	asNeighbours(t, "after a bucket that a first claim can't open", func(n *neighbours) {
 		n.makeTeam()
 		n.store.Overwrite(farSign, farSignBody, nil)
 		n.plantScope("near", 0, "out/")
-		n.says(n.claimScope("near", 1), guard.ErrScopeMismatch, rival)
+		n.says(n.claimScope("near", 1), guard.ErrScopeMismatch, other)
 	})
 }
 
@@ -133,7 +133,7 @@ func TestOverlappingYieldsNoScopeWithAnError(t *testing.T) {
 	})
 }
 
-// Token 5 rebuilds the lost fence of "job", and only its second look finds a rival on out/.
+// Token 5 rebuilds the lost fence of "job", and only its second look finds an overlap on out/.
 func TestRebuiltScopeDoesNotWriteBesideItsRival(t *testing.T) {
 	for name, c := range map[string]struct {
 		number int64

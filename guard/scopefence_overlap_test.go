@@ -134,13 +134,13 @@ func TestAllScopesOfARoot(t *testing.T) {
 }
 
 func TestOverlapIsRefusedWithItsRival(t *testing.T) {
-	for name, c := range map[string]struct{ rival, ours, says string }{
+	for name, c := range map[string]struct{ other, ours, says string }{
 		"a named scope":          {"rival", "out/", "s3://mem/out/, which exclusive scope rival owns"},
 		"the scope of that URL":  {scopeOfFolder("out/"), "out/", "it is a scope of its own"},
 		"the scope of one above": {scopeOfFolder("out/"), "out/a/", "s3://mem/out/, which is a scope of its own"},
 	} {
 		withoutScopes(t, name, func(e *estate) {
-			e.is(e.makeScope(c.rival, "out/"), nil)
+			e.is(e.makeScope(c.other, "out/"), nil)
 			e.refusedWhole(e.makeScope("job", "free/", c.ours), guard.Refusal{Reason: guard.ErrScopeMismatch, URL: "s3://mem/" + c.ours, Detail: c.says})
 			e.holds(estateFence, "absent")
 		})
@@ -156,22 +156,22 @@ func TestOverlapIsRefusedWithItsRival(t *testing.T) {
 
 // Of two overlapping scopes that were made at once, at most one gets an owner.
 func TestFirstClaimLooksForOverlaps(t *testing.T) {
-	rival := func(e *estate) { e.plantScope("rival", 0, "out/a/") }
+	other := func(e *estate) { e.plantScope("rival", 0, "out/a/") }
 	for name, c := range map[string]struct {
 		scope string
 		world func(e *estate)
 		want  error
 	}{
-		"a rival without an owner":       {"job", rival, guard.ErrScopeMismatch},
-		"a rival after the first claim":  {"job", func(e *estate) { e.is(e.claimScope("job", 1), nil); rival(e); e.store.Before = e.neverLists }, nil},
+		"a rival without an owner":       {"job", other, guard.ErrScopeMismatch},
+		"a rival after the first claim":  {"job", func(e *estate) { e.is(e.claimScope("job", 1), nil); other(e); e.store.Before = e.neverLists }, nil},
 		"a damaged fence admits nobody":  {"job", func(e *estate) { e.plantDamagedScope("rival") }, nil},
 		"a writer that may not list":     {"job", func(e *estate) { e.denyUnder("list", "") }, nil},
 		"a URL's user that may not list": {scopeOfFolder("out/"), func(e *estate) { e.denyUnder("list", "") }, guard.ErrDenied},
 		"another owner has looked before the rival came": {"job", func(e *estate) {
-			e.aheadOfFirst("list", allFences, func() { e.is(e.claimScope("job", 1), nil); rival(e) })
+			e.aheadOfFirst("list", allFences, func() { e.is(e.claimScope("job", 1), nil); other(e) })
 		}, nil},
 		"a rival, and the fence is lost meanwhile": {"job", func(e *estate) {
-			e.aheadOfFirst("list", allFences, func() { e.store.Remove(estateFence); rival(e) })
+			e.aheadOfFirst("list", allFences, func() { e.store.Remove(estateFence); other(e) })
 		}, guard.ErrScopeMismatch},
 	} {
 		withoutScopes(t, name, func(e *estate) {
@@ -182,7 +182,7 @@ func TestFirstClaimLooksForOverlaps(t *testing.T) {
 	}
 	withoutScopes(t, "leaving one frees the other", func(e *estate) {
 		e.is(e.makeScope("job", "out/"), nil)
-		rival(e)
+		other(e)
 		_, err := e.guard(nil).Claim(e.Context(), e.scopeToken(guard.IssuerID{2}, "job", 1, "s3://mem/"), nil)
 		e.is(err, guard.ErrIssuerMismatch) // that token's own fault comes first
 		e.leave("rival")
@@ -205,8 +205,8 @@ func (e *estate) plantUnderRoot(scope string) {
 	e.store.Remove(top)
 }
 
-// stopsAtTheFirstRival ends a search early. The runtime panics if one of the search's loops goes on.
-func (e *estate) stopsAtTheFirstRival(g *guard.Guard, url string) {
+// stopsAtTheFirstOverlap ends a search early. The runtime panics if one of the search's loops goes on.
+func (e *estate) stopsAtTheFirstOverlap(g *guard.Guard, url string) {
 	e.Helper()
 	for _, err := range g.Overlapping(e.Context(), url) {
 		e.is(err, nil)
@@ -226,14 +226,14 @@ func TestSearchForScopesStops(t *testing.T) {
 			folder := strings.Repeat("d/", depth)
 			e.plantScope(scopeOfFolder(folder), 0, folder)
 		}
-		e.stopsAtTheFirstRival(e.guard(nil), "s3://mem/"+strings.Repeat("d/", 40))
+		e.stopsAtTheFirstOverlap(e.guard(nil), "s3://mem/"+strings.Repeat("d/", 40))
 	})
 	withoutScopes(t, "in a folder of names under a root", func(e *estate) {
 		for i := range 40 {
 			e.plantUnderRoot(fmt.Sprint("team/", i))
 		}
 		e.plantUnderRoot("z")
-		e.stopsAtTheFirstRival(e.guard(&guard.Options{Root: "admin/"}), "s3://mem/out/")
+		e.stopsAtTheFirstOverlap(e.guard(&guard.Options{Root: "admin/"}), "s3://mem/out/")
 	})
 	withoutScopes(t, "at a folder of names that can't be listed", func(e *estate) {
 		e.plantUnderRoot("denied/job")

@@ -103,7 +103,7 @@ func TestTheFenceBehindASignDecides(t *testing.T) {
 func TestClaimWithoutASign(t *testing.T) {
 	for name, tt := range map[string]struct {
 		issuer       guard.IssuerID
-		rival, claim int64
+		other, claim int64
 		want         error
 	}{
 		"a new owner":            {guard.NumberedIssuer(), 1, 2, guard.ErrScopeMismatch},
@@ -122,7 +122,7 @@ func TestClaimWithoutASign(t *testing.T) {
 			n.is(err, nil)
 			n.is(claim(1), nil)
 			n.is(n.store.Delete(n.ctx, farSign), nil)
-			n.plantScope("near", tt.rival, "out/a/")
+			n.plantScope("near", tt.other, "out/a/")
 			n.is(claim(tt.claim), tt.want)
 		})
 	}
@@ -202,7 +202,7 @@ func TestSignsInTheGuardsOwnBuckets(t *testing.T) {
 func TestLeavingASign(t *testing.T) {
 	asNeighbours(t, "takes one request, and it is JSON", func(n *neighbours) {
 		requests := n.sortedRequests(farSign, func() { n.is(n.makeJob(n.ctx), nil) })
-		n.deeplyEqual(requests, []string{"get", "put"}) // the last look for rivals reads it
+		n.deeplyEqual(requests, []string{"get", "put"}) // the last look for overlaps reads it
 		n.deeplyEqual(n.store.Newest(farSign).ContentType, "application/json")
 	})
 	asNeighbours(t, "is tried as often as the Guard's other requests, and a rebuild needs it", func(n *neighbours) {

@@ -307,22 +307,22 @@ func TestAdviceWhenAReplacementIsRefused(t *testing.T) {
 	})
 }
 
-// A store that refuses a swap because a rival has changed the fence is right, however often that happens.
+// A store that refuses a swap because a competitor has changed the fence is right, however often that happens.
 func TestLostRacesForAFenceAreNoFaultOfTheStore(t *testing.T) {
 	inEstate(t, func(e *estate) {
 		const races = 12
-		var rivals int64
-		var rivalClaims atomic.Bool
+		var otherNumber int64
+		var otherClaims atomic.Bool
 		e.store.Before = func(op, key string) error {
-			if op != "put" || key != estateFence || rivals == races || rivalClaims.Swap(true) {
+			if op != "put" || key != estateFence || otherNumber == races || otherClaims.Swap(true) {
 				return nil
 			}
-			defer rivalClaims.Store(false)
-			rivals++
-			return e.claimScope("job", rivals)
+			defer otherClaims.Store(false)
+			otherNumber++
+			return e.claimScope("job", otherNumber)
 		}
 		e.is(e.claimScope("job", 100), nil)
-		e.deeplyEqual(rivals, int64(races))
+		e.deeplyEqual(otherNumber, int64(races))
 	})
 }
 

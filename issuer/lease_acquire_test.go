@@ -10,7 +10,7 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// Home reads the counter while its lease is free, and a rival takes the lease before Acquire begins.
+// Home reads the counter while its lease is free, and a competitor takes the lease before Acquire begins.
 func TestAcquireAfterAReadingThatIsOutOfDate(t *testing.T) {
 	for name, want := range map[string]error{"the rival has ended": nil, "the rival is alive": issuer.ErrLeaseHeld} {
 		t.Run(name, func(t *testing.T) {
@@ -32,11 +32,11 @@ func TestAcquireAfterAReadingThatIsOutOfDate(t *testing.T) {
 				_, err = ours.Home(ctx, "job")
 				must(err)
 
-				rival, err := issuer.Acquire(ctx, theirs, "job", issuer.LeaseOptions{Owner: "rival"})
+				other, err := issuer.Acquire(ctx, theirs, "job", issuer.LeaseOptions{Owner: "rival"})
 				must(err)
-				defer rival.Release(ctx)
+				defer other.Release(ctx)
 				if want == nil {
-					must(rival.Release(ctx))
+					must(other.Release(ctx))
 				}
 				time.Sleep(time.Second)
 

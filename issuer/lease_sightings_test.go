@@ -135,7 +135,7 @@ func TestWatchOutlastsItsCall(t *testing.T) {
 	}
 }
 
-// Home has read the lease as free. Then a rival took it, and died a day ago.
+// Home has read the lease as free. Then a competitor took it, and died a day ago.
 func TestStoreDatesCountAfterAnOutdatedReading(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeStore(t)

@@ -45,14 +45,14 @@ func TestUpdateStartsAgain(t *testing.T) {
 	w, g, _ := open(t)
 	stamps := make(map[string]bool)
 	lower := fresh(t, begin(t, w, "lower"))
-	rivals := []func(){
+	otherWriters := []func(){
 		func() { put(t, lower, "k", "1", nil, guard.Created) },
 		func() { put(t, lower, "k", "2", &guard.PutOptions{Sequence: 2}, guard.Replaced) },
 		func() { update(t, begin(t, w, "higher"), "k", "3", nil) },
 		func() {},
 	}
 	res, err := begin(t, w, "A").Update(t.Context(), "k", func(old []byte, stamp string) ([]byte, error) {
-		rivals[len(stamps)]()
+		otherWriters[len(stamps)]()
 		stamps[stamp] = true
 		return append(old, 'A'), nil
 	}, nil)
@@ -204,7 +204,7 @@ func (s distantStore) Put(ctx context.Context, key string, req guard.PutRequest)
 	return s.Store.Put(ctx, key, req)
 }
 
-// An update is open to a rival for no longer than a plain GET and PUT are.
+// An update is open to a competitor for no longer than a plain GET and PUT are.
 func TestUpdateTakesTwoRoundTripsToItsKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, g, l := open(t)

@@ -262,7 +262,7 @@ func (l *prefixLife) expire() {
 // TestLifeOfAScope draws commands, mishaps and losses at random, and then follows the printed hints.
 // -run TestLifeOfAScope/SEED repeats one life.
 //
-// Rivals try to own a part of its prefixes, from the same root or another, and no key may get two owners.
+// Other scopes try to own a part of its prefixes, from the same root or another, and no key may get two owners.
 //
 // The documented limits are left out: a fence that is restored within 165 seconds or to before its
 // conversion, a loss that leaves no trace at all, and what shared tokens do at new keys.

@@ -49,7 +49,7 @@ type life struct {
 	held                   []func(context.Context) error
 	backup                 map[[2]string]saved
 
-	rival *rival // nil between the steps
+	overlapping *overlapping // nil between the steps
 	// unsigned: a command was denied a sign, or the sign was removed.
 	unsigned bool
 	// renewed: init was denied its look at the objects, and has warned that they may refuse the new counter.
@@ -596,18 +596,18 @@ func (s faulty) DeleteWithin(ctx context.Context, key string, r guard.DeleteRequ
 	return res, err
 }
 
-// A rival is another scope that wants an empty folder inside a prefix of the life's scope.
-type rival struct {
+// An overlapping scope wants an empty folder inside a prefix of the life's scope.
+type overlapping struct {
 	name, folder string
 	// flags select the scope, and owns are those of its init. The scope of a URL has none.
 	flags, owns []string
 	wrote       bool
 }
 
-// newRival draws a first use, a name with prefixes in two buckets, or a name under another root.
-func (l *life) newRival() *rival {
+// newOverlapping draws a first use, a name with prefixes in two buckets, or a name under another root.
+func (l *life) newOverlapping() *overlapping {
 	l.writes++
-	r := &rival{name: fmt.Sprint("rival", l.writes)}
+	r := &overlapping{name: fmt.Sprint("rival", l.writes)}
 	r.folder = l.owns[l.IntN(len(l.owns))] + r.name + "/"
 	r.flags = []string{"--scope", r.name}
 	r.owns = []string{"--exclusive", r.folder}
@@ -623,13 +623,13 @@ func (l *life) newRival() *rival {
 	case 3:
 		r.flags = append(r.flags, "--root", "s3://third")
 	}
-	l.rival = r
+	l.overlapping = r
 	return r
 }
 
-// startRival makes the rival's scope and writes, even if its init fails. The first command has the mishap.
-func (l *life) startRival(m mishap) {
-	r := l.rival
+// startOverlapping makes the overlapping scope and writes, even if its init fails. The first command has the mishap.
+func (l *life) startOverlapping(m mishap) {
+	r := l.overlapping
 	if r.owns != nil {
 		(&process{life: l, mishap: m}).run(slices.Concat([]string{"init"}, r.flags, r.owns)...)
 		m = mishap{}
@@ -639,7 +639,7 @@ func (l *life) startRival(m mishap) {
 
 // checkOneOwner is told about every write that the store has applied.
 func (l *life) checkOneOwner(owner int, url string) {
-	r := l.rival
+	r := l.overlapping
 	if r == nil || guard.IsOwn(url) {
 		return
 	}
@@ -649,15 +649,15 @@ func (l *life) checkOneOwner(owner int, url string) {
 	}
 }
 
-// dismissRival ends the rival and deletes its objects. It may leave a sign that points nowhere.
-func (l *life) dismissRival() {
-	r := l.rival
+// endOverlapping ends the overlapping scope and deletes its objects. It may leave a sign that points nowhere.
+func (l *life) endOverlapping() {
+	r := l.overlapping
 	if r.wrote && l.IntN(2) == 0 {
 		if code, _, _ := (&process{life: l}).run(slices.Concat([]string{"leave", "--yes", r.folder}, r.flags)...); code != 0 {
 			l.Errorf("the rival can't leave: exit %d", code)
 		}
 	}
-	l.rival = nil
+	l.overlapping = nil
 	for _, bucket := range []string{"data", "more", "third", "table"} {
 		for o, err := range l.local.Store(bucket).List(l.Context(), guard.ListOptions{}) {
 			l.must(err)
@@ -668,11 +668,11 @@ func (l *life) dismissRival() {
 	}
 }
 
-// contest begins the scope and a rival at once. One of them pauses at a request, or before its first,
+// contest begins the scope and an overlapping scope at once. One of them pauses at a request, or before its first,
 // while the other does all of its work. It may be killed soon after.
 func (l *life) contest() {
-	l.newRival()
-	first := l.startRival
+	l.newOverlapping()
+	first := l.startOverlapping
 	second := func(m mishap) {
 		if l.scope != lifeFolder {
 			l.admin(m, l.initLine()...)
@@ -688,10 +688,10 @@ func (l *life) contest() {
 	first(m)
 	first(mishap{})
 	second(mishap{})
-	l.dismissRival()
+	l.endOverlapping()
 }
 
-// intrude starts a rival inside the working scope.
+// intrude starts an overlapping scope inside the working scope.
 func (l *life) intrude() {
 	if !l.exclusive || l.started == 0 {
 		return
@@ -707,7 +707,7 @@ func (l *life) intrude() {
 		l.admin(mishap{}, l.initLine()...)
 		l.unsigned = false
 	}
-	l.newRival()
-	l.startRival(l.somehow())
-	l.dismissRival()
+	l.newOverlapping()
+	l.startOverlapping(l.somehow())
+	l.endOverlapping()
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // briefTTL is the --ttl of a run that must send a heartbeat, or miss one, while the test waits. On a
-// machine that stalls, its job is suspended for a moment and goes on. So the test must have no rival
+// machine that stalls, its job is suspended for a moment and goes on. So the test must have no competitor
 // that waits for the lease, and must allow for the warnings, and for a KILL in place of a TERM.
 const briefTTL = "2s"
 

@@ -60,7 +60,7 @@ func (r *running) jobAndStray() []int {
 	return []int{number(r.t, r.line("job")), stray}
 }
 
-// A job without a rival is suspended while the store is away, and then finishes its work.
+// A job without a competitor is suspended while the store is away, and then finishes its work.
 func TestRunOutlastsAnOutage(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()

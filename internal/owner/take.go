@@ -93,7 +93,7 @@ func (o *Owner) take(ctx context.Context) (err error) {
 	}
 	o.Fresh = err == nil && !o.opts.Claim.DryRun
 	if fence != nil {
-		err = scope.PastRival(ctx, s.Site, err, fence, true, s.Numbered())
+		err = scope.WithOverlapCure(ctx, s.Site, err, fence, true, s.Numbered())
 	}
 	return scope.OtherKind(err, s.URL, fence, s.Numbered())
 }

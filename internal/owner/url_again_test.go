@@ -49,8 +49,8 @@ func TestWayOutOfTheOtherKindOfScope(t *testing.T) {
 	}
 }
 
-// withRival runs create, and then makes a scope appear that owns the whole bucket, as a race can.
-func (w *world) withRival(create func()) {
+// withOverlap runs create, and then makes a scope appear that owns the whole bucket, as a race can.
+func (w *world) withOverlap(create func()) {
 	w.Helper()
 	_, err := guard.New(w.bucket, nil).MakeExclusive(w.Context(), "rival", guard.ExclusiveOptions{Issuer: guard.IssuerID{1}, Number: 1, Owns: []string{top}})
 	w.is(err, nil)
@@ -69,7 +69,7 @@ func TestWayOutOfAnOverlap(t *testing.T) {
 	inside := owner.Options{Writes: reports + "out"}
 	overlap := func() (guard.Token, error) { return guard.Token{}, &guard.Refusal{Reason: guard.ErrScopeMismatch} }
 	inWorld(t, "with a number", func(w *world) {
-		w.withRival(func() {
+		w.withOverlap(func() {
 			_, err := guard.New(w.bucket, nil).MakeNumbered(w.Context(), "job", reports)
 			w.is(err, nil)
 		})
@@ -79,7 +79,7 @@ func TestWayOutOfAnOverlap(t *testing.T) {
 		w.wayOutHas(err, guard.ErrScopeMismatch, "s3fence leave --scope rival "+top)
 	})
 	inWorld(t, "with a counter", func(w *world) {
-		w.withRival(w.exclusive)
+		w.withOverlap(w.exclusive)
 		w.counter.instead = overlap
 		_, err := w.take(w.find("job"), inside)
 		w.wayOutHas(err, guard.ErrScopeMismatch, "to take turns with the jobs of "+top)

@@ -101,7 +101,7 @@ func TestDeepSiblingsAreReadOnce(t *testing.T) {
 	})
 }
 
-// The rival starts at each round trip of the other's first use, and is either as fast or takes no time.
+// The competitor starts at each round trip of the other's first use, and is either as fast or takes no time.
 func TestFileRacesItsParentPrefix(t *testing.T) {
 	const trip = 25 * time.Millisecond
 	for name, urls := range map[string][2]string{"file first": {"a.csv", ""}, "prefix first": {"", "a.csv"}} {

@@ -151,9 +151,9 @@ func within(f *guard.ExclusiveScope, url string) bool {
 	return !slices.ContainsFunc(f.Owns, func(theirs string) bool { return !strings.HasPrefix(theirs, url) })
 }
 
-// pastRival returns the steps that keep the scope f from blocking a new scope for url. home is the user's
+// stepsPastOverlap returns the steps that keep the scope f from blocking a new scope for url. home is the user's
 // root. made means that the new scope already has a fence, so the steps must not end it.
-func pastRival(f *guard.ExclusiveScope, url, home string, made, numbered bool) (steps []Step) {
+func stepsPastOverlap(f *guard.ExclusiveScope, url, home string, made, numbered bool) (steps []Step) {
 	theirs := touching(f, url)
 	end := Step{Args: leaveArgs(f, theirs, home)}
 	below := theirs != url && within(f, url) && !made
@@ -185,9 +185,9 @@ func pastRival(f *guard.ExclusiveScope, url, home string, made, numbered bool) (
 	return append(steps, end)
 }
 
-// PastRival attaches a fix to err, if err refuses the scope own because another scope overlaps it. Only the
+// WithOverlapCure attaches a fix to err, if err refuses the scope own because another scope overlaps it. Only the
 // name and prefixes of own are used, and made says whether it has a fence.
-func PastRival(ctx context.Context, at site.Site, err error, own *guard.ExclusiveScope, made, numbered bool) error {
+func WithOverlapCure(ctx context.Context, at site.Site, err error, own *guard.ExclusiveScope, made, numbered bool) error {
 	if guard.ReasonOf(err) != guard.ErrScopeMismatch {
 		return err
 	}
@@ -203,7 +203,7 @@ func PastRival(ctx context.Context, at site.Site, err error, own *guard.Exclusiv
 			// Suggest leaving a URL scope, which may have been created by accident, or one of two scopes that
 			// block each other, for which there is no other fix.
 			if _, ofURL := Bucket(f.Scope); ofURL || made {
-				return WithSteps(err, append(pastRival(f, url, g.Home(), made, numbered), Step{Words: "then repeat this command"})...)
+				return WithSteps(err, append(stepsPastOverlap(f, url, g.Home(), made, numbered), Step{Words: "then repeat this command"})...)
 			}
 		}
 	}
@@ -215,7 +215,7 @@ func inTheWay(f *guard.ExclusiveScope) bool {
 	return !guard.IsLeft(f.Claim()) || !f.Date.After(f.Quiet)
 }
 
-// pastOverlap attaches a fix to err, a refusal caused by s.rival. The fix begins with the steps in first.
+// pastOverlap attaches a fix to err, a refusal caused by s.overlap. The fix begins with the steps in first.
 func (s *Scope) pastOverlap(err error, first ...Step) error {
 	return obstacle{err, func(numbered bool) []Step {
 		steps := pastUnownable(ownable(s.URL))
@@ -223,8 +223,8 @@ func (s *Scope) pastOverlap(err error, first ...Step) error {
 			return steps
 		}
 		steps = slices.Clone(first)
-		for _, f := range append(slices.Clip(s.rivals), s.rival) {
-			steps = addSteps(steps, pastRival(f, s.URL, s.Home, false, numbered)...)
+		for _, f := range append(slices.Clip(s.allOverlaps), s.overlap) {
+			steps = addSteps(steps, stepsPastOverlap(f, s.URL, s.Home, false, numbered)...)
 		}
 		return append(steps, s.anew(numbered))
 	}}
@@ -232,7 +232,7 @@ func (s *Scope) pastOverlap(err error, first ...Step) error {
 
 // again attaches a fix to err, which says that the URL's scope was left.
 func (s *Scope) again(err error) error {
-	if s.rival != nil && !guard.IsLeft(s.rival.Claim()) {
+	if s.overlap != nil && !guard.IsLeft(s.overlap.Claim()) {
 		return s.pastOverlap(err)
 	}
 	return obstacle{err, func(numbered bool) []Step {

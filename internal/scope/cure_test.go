@@ -55,7 +55,7 @@ func TestSecondNameOfABucketIsNotOfferedInit(t *testing.T) {
 	}
 }
 
-// The refusal names one rival, which is in use if any is. Its way out ends them all.
+// The refusal names one overlapping scope, which is in use if any is. Its way out ends them all.
 func TestWayPastSeveralRivals(t *testing.T) {
 	const (
 		week   = reports + "week/"
@@ -92,15 +92,15 @@ func TestWayPastSeveralRivals(t *testing.T) {
 	})
 }
 
-// A fence that can't be read does not hide a rival whose end is the whole way out.
+// A fence that can't be read does not hide an overlapping scope whose end is the whole way out.
 func TestSearchEndsAtADecisiveRival(t *testing.T) {
 	const week = reports + "week/"
-	for name, rival := range map[string]planted{"around the URL": {"a", "owned", "s3://data/"}, "of a URL": {"", "owned", day}} {
+	for name, other := range map[string]planted{"around the URL": {"a", "owned", "s3://data/"}, "of a URL": {"", "owned", day}} {
 		inWorld(t, name, func(w *world) {
-			w.plant(rival)
+			w.plant(other)
 			w.plant(planted{"", "unclaimed", week})
 			_, err := scope.Find(w.Context(), w.denying("GET "+guard.ScopeFenceKey("", scopename.Of(week))), reports)
-			w.says(err, guard.ErrScopeMismatch, "overlaps "+rival.url)
+			w.says(err, guard.ErrScopeMismatch, "overlaps "+other.url)
 		})
 	}
 }

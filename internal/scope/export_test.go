@@ -7,9 +7,9 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-// CheckRivals is the check that [Init] makes before it gives a URL a scope.
-func CheckRivals(ctx context.Context, g *guard.Guard, url string) error {
-	return (&Scope{Name: scopename.Of(url), URL: url}).checkRivals(ctx, g)
+// CheckLostOverlaps is the check that [Init] makes before it gives a URL a scope.
+func CheckLostOverlaps(ctx context.Context, g *guard.Guard, url string) error {
+	return (&Scope{Name: scopename.Of(url), URL: url}).checkLostOverlaps(ctx, g)
 }
 
 // Follows reports whether [Find] has met a scope that was left, which [Init] tells its user.

@@ -130,7 +130,7 @@ func initOnce(ctx context.Context, at site.Site, s Setup) (raced bool, err error
 	now := m.existingFence(ctx).Exclusive
 	wasNew := before.Exclusive == nil || (IsURL(s.Name) && m.found.Fence == nil)
 	raced = wasNew && now != nil && now.Issuer.Numbered() != m.Numbered
-	return raced, PastRival(ctx, at, err, &guard.ExclusiveScope{Scope: m.Name, Owns: m.Owns}, now != nil, m.Numbered)
+	return raced, WithOverlapCure(ctx, at, err, &guard.ExclusiveScope{Scope: m.Name, Owns: m.Owns}, now != nil, m.Numbered)
 }
 
 func bucketOf(url string) string {
@@ -183,7 +183,7 @@ func (s *Scope) succeed(ctx context.Context, g *guard.Guard) error {
 		return usage.Errorf("a scope is named after a URL only at the top of a bucket; leave out the root, or %s", s.byName())
 	case s.broken != nil:
 		return nil //nolint:nilerr // creating the scope reports it, with its fix
-	case s.rival != nil:
+	case s.overlap != nil:
 		return s.overlaps()
 	}
 	if err := ownable(s.URL); err != nil {
@@ -199,7 +199,7 @@ func (s *Scope) succeed(ctx context.Context, g *guard.Guard) error {
 	case guard.IsLeft(&t.Record): // rebuilding the fence would revive a scope that was left
 		return s.lost(t.Record, t.URL+" shows")
 	}
-	return s.checkRivals(ctx, g)
+	return s.checkLostOverlaps(ctx, g)
 }
 
 // checkBuckets refuses a bucket that does not exist, before another bucket is tested or anything is created.

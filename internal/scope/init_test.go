@@ -247,15 +247,15 @@ func TestOwnedAgain(t *testing.T) {
 	})
 }
 
-// A numbered init is paused before each of its requests, while a rival does all of its work.
+// A numbered init is paused before each of its requests, while a competitor does all of its work.
 func TestInitRaces(t *testing.T) {
-	rivals := map[string]func(w *world){
+	others := map[string]func(w *world){
 		"numbered": func(w *world) { _, _ = w.initAt(w.site(nil), days, true); _ = w.owning(days, 20) },
 		"counted":  func(w *world) { _, _ = w.initAt(w.site(nil), days, false); _ = w.owning(days, 0) },
 		"child":    func(w *world) { _ = w.owning(days+"new/", 0) },
 		"leave":    func(w *world) { _, _ = w.leaveAll(days, nil) },
 	}
-	for name, rival := range rivals {
+	for name, other := range others {
 		for pause, reached := int64(1), true; reached; pause += testsize.Pick[int64](3, 1) {
 			inWorld(t, fmt.Sprint(name, pause), func(w *world) {
 				w.mustOwn(days, 9)
@@ -264,7 +264,7 @@ func TestInitRaces(t *testing.T) {
 				_, _ = w.initAt(w.site(func(n int64, _, _ string) error {
 					if n == pause {
 						reached = true
-						rival(w)
+						other(w)
 					}
 					return nil
 				}), days, true)

@@ -82,7 +82,7 @@ func (s *Scope) checkTraces(ctx context.Context, g *guard.Guard) error {
 	case other == nil:
 		return nil
 	case guard.IsOwn(other.URL):
-		return s.lostRival(other)
+		return s.lostOverlap(other)
 	}
 	if s.asked.numbered { // the init that the hint suggests would inherit the last number too
 		var before past
@@ -112,8 +112,8 @@ func wasLeft(ctx context.Context, g *guard.Guard, name string) bool {
 	return guard.IsLeft(state.Claim)
 }
 
-// lostRival refuses a prefix that a scope without a fence may own.
-func (s *Scope) lostRival(t *guard.Trace) error {
+// lostOverlap refuses a prefix that a scope without a fence may own.
+func (s *Scope) lostOverlap(t *guard.Trace) error {
 	r := &guard.Refusal{
 		Reason: guard.ErrFenceLost, URL: s.URL,
 		Detail: "scope " + t.Scope + " may own a part of it, and has lost its fence, as " + t.URL + " shows; repair that scope",
@@ -130,15 +130,15 @@ func (s *Scope) lostRival(t *guard.Trace) error {
 	return r
 }
 
-// checkRivals refuses a prefix above or below the URL of a scope that has lost its fence. That scope's owner
+// checkLostOverlaps refuses a prefix above or below the URL of a scope that has lost its fence. That scope's owner
 // may still be writing, and its fence could not be rebuilt once a new scope overlaps it.
-func (s *Scope) checkRivals(ctx context.Context, g *guard.Guard) error {
+func (s *Scope) checkLostOverlaps(ctx context.Context, g *guard.Guard) error {
 	for t, err := range g.Traces(ctx, s.URL) {
 		if err != nil || !guard.IsOwn(t.URL) { // the remaining traces are the fence records of data objects
 			return err
 		}
 		if _, ofURL := Bucket(t.Scope); ofURL && scopename.Generation(t.Scope, s.URL) == 0 {
-			return s.lostRival(t)
+			return s.lostOverlap(t)
 		}
 	}
 	return nil

@@ -64,9 +64,9 @@ func TestTracesOfOtherScopes(t *testing.T) {
 
 func TestWayPastALostRival(t *testing.T) {
 	lost := guard.Refusal{Reason: guard.ErrFenceLost, URL: reports}
-	for rival, ended := range map[string]string{day: reports, "s3://data/": "s3://data/"} {
-		inWorld(t, rival, func(w *world) {
-			list := w.ownerList(scopename.Of(rival))
+	for other, ended := range map[string]string{day: reports, "s3://data/": "s3://data/"} {
+		inWorld(t, other, func(w *world) {
+			list := w.ownerList(scopename.Of(other))
 			for numbered, anew := range initOf {
 				err := w.firstUse(reports, numbered)
 				w.refuses(err, lost, list)
@@ -136,10 +136,10 @@ func TestInitRefusesOnlyALostRival(t *testing.T) {
 	w.ownerList("nightly")
 	w.ownerList(scopename.Of(reports))
 	w.written("reports/day/out", scopename.Of(day), 1)
-	w.is(scope.CheckRivals(t.Context(), w.process(nil), reports), nil)
-	w.is(scope.CheckRivals(t.Context(), w.denying("LIST"), reports), guard.ErrDenied)
+	w.is(scope.CheckLostOverlaps(t.Context(), w.process(nil), reports), nil)
+	w.is(scope.CheckLostOverlaps(t.Context(), w.denying("LIST"), reports), guard.ErrDenied)
 	list := w.ownerList(scopename.Of(day))
-	w.refuses(scope.CheckRivals(t.Context(), w.process(nil), reports), guard.Refusal{Reason: guard.ErrFenceLost, URL: reports}, list)
+	w.refuses(scope.CheckLostOverlaps(t.Context(), w.process(nil), reports), guard.Refusal{Reason: guard.ErrFenceLost, URL: reports}, list)
 }
 
 func TestBucketWithScopesUnderAnotherName(t *testing.T) {

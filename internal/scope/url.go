@@ -90,10 +90,10 @@ type request struct {
 
 // A survey is what [Find] and [Scope.FindLost] have learned while searching for the scope.
 type survey struct {
-	rival   *guard.ExclusiveScope   // another scope that overlaps this one, which has had no owner
-	rivals  []*guard.ExclusiveScope // the overlapping scopes that the user would have to leave
-	broken  error                   // why the scope's fence can't be used, if it is damaged
-	follows bool                    // a scope that was left has owned a part of the URL
+	overlap     *guard.ExclusiveScope   // another scope that overlaps this one, which has had no owner
+	allOverlaps []*guard.ExclusiveScope // the overlapping scopes that the user would have to leave
+	broken      error                   // why the scope's fence can't be used, if it is damaged
+	follows     bool                    // a scope that was left has owned a part of the URL
 	// atIssuer, unless nil, is [countsAtIssuer] for an overlapping named scope, which may have been left.
 	atIssuer func() bool
 	// generation is the URL's newest generation that has a fence, or 0. FindLost may raise it to a generation
@@ -187,19 +187,19 @@ func (s *Scope) search(ctx context.Context, g *guard.Guard) error {
 		case exact && inUse(f):
 			s.Name = f.Scope
 			s.Fence = f
-			s.rival = nil
+			s.overlap = nil
 			return nil
 		case exact && (s.Fence == nil || (guard.IsLeft(s.Fence.Claim()) && (!left || newest))):
 			s.Name = f.Scope
 			s.Fence = f
 		case !left:
-			s.addRival(f)
+			s.addOverlap(f)
 		}
 		if _, ofURL := Bucket(f.Scope); !ofURL && !f.Issuer.Numbered() {
 			s.atIssuer = sync.OnceValue(func() bool { return countsAtIssuer(ctx, g, f) })
 		}
-		if left && !f.Date.After(f.Quiet) && s.rival == nil {
-			s.rival = f
+		if left && !f.Date.After(f.Quiet) && s.overlap == nil {
+			s.overlap = f
 		}
 		// Overlapping yields named scopes first. There may be very many URL scopes, and one leave -r ends
 		// them all, so stop at the first.
@@ -207,55 +207,55 @@ func (s *Scope) search(ctx context.Context, g *guard.Guard) error {
 			break
 		}
 	}
-	if s.Fence == nil && s.rival != nil {
+	if s.Fence == nil && s.overlap != nil {
 		return s.overlaps()
 	}
 	return nil
 }
 
-// addRival records the overlapping scope f. A refusal will name f, unless a rival that is in use
+// addOverlap records the overlapping scope f. A refusal will name f, unless an overlapping scope that is in use
 // was already found.
-func (s *Scope) addRival(f *guard.ExclusiveScope) {
+func (s *Scope) addOverlap(f *guard.ExclusiveScope) {
 	// One leave -r ends all scopes inside the URL, so record only one of them.
 	inside := func(f *guard.ExclusiveScope) bool { return within(f, s.URL) }
-	if !inside(f) || !slices.ContainsFunc(s.rivals, inside) {
-		s.rivals = append(s.rivals, f)
+	if !inside(f) || !slices.ContainsFunc(s.allOverlaps, inside) {
+		s.allOverlaps = append(s.allOverlaps, f)
 	}
-	if s.rival == nil || !inUse(s.rival) {
-		s.rival = f
+	if s.overlap == nil || !inUse(s.overlap) {
+		s.overlap = f
 	}
 }
 
-// overlaps returns the refusal for a URL that overlaps s.rival.
+// overlaps returns the refusal for a URL that overlaps s.overlap.
 func (s *Scope) overlaps() error {
-	theirs := touching(s.rival, s.URL)
-	_, ofURL := Bucket(s.rival.Scope)
+	theirs := touching(s.overlap, s.URL)
+	_, ofURL := Bucket(s.overlap.Scope)
 	detail := "it overlaps " + theirs + ", which is a scope of its own"
 	if !ofURL {
-		detail = "it overlaps " + theirs + ", which exclusive scope " + s.rival.Scope + " owns"
+		detail = "it overlaps " + theirs + ", which exclusive scope " + s.overlap.Scope + " owns"
 	}
-	home := homeOf(s.rival)
+	home := homeOf(s.overlap)
 	switch {
 	case home == s.Home:
 	case ofURL:
 		detail += ", with its fence at the top of the bucket, so its jobs leave out the root"
 	default:
-		detail += ", with its fence under " + home + ", so its jobs give --scope " + s3text.ShellWord(s.rival.Scope) + " --root " + s3text.ShellWord(home)
+		detail += ", with its fence under " + home + ", so its jobs give --scope " + s3text.ShellWord(s.overlap.Scope) + " --root " + s3text.ShellWord(home)
 	}
-	var keepRival []Step
+	var keepOther []Step
 	switch {
-	case guard.IsLeft(s.rival.Claim()):
+	case guard.IsLeft(s.overlap.Claim()):
 		detail += " and was just left"
-	case s.rival.Number == 0:
+	case s.overlap.Number == 0:
 		detail += "; it has had no owner, so it may be a mistake"
 	case s.Fence != nil && !guard.IsLeft(s.Fence.Claim()):
-		keepRival = []Step{{"to keep that one, end this scope, which has had no owner", []string{"leave", s.URL}}}
+		keepOther = []Step{{"to keep that one, end this scope, which has had no owner", []string{"leave", s.URL}}}
 	}
 	refusal := &guard.Refusal{Reason: guard.ErrScopeMismatch, URL: s.URL, Detail: detail}
-	if theirs == s.URL && home != s.Home && s.rival.Number > 0 && !guard.IsLeft(s.rival.Claim()) { // only the root is wrong
-		return WithSteps(refusal, keepRival...)
+	if theirs == s.URL && home != s.Home && s.overlap.Number > 0 && !guard.IsLeft(s.overlap.Claim()) { // only the root is wrong
+		return WithSteps(refusal, keepOther...)
 	}
-	return s.pastOverlap(refusal, keepRival...)
+	return s.pastOverlap(refusal, keepOther...)
 }
 
 // homeOf returns the root that has the fence f.
@@ -337,7 +337,7 @@ func (s *Scope) afterRace(ctx context.Context, g *guard.Guard, url string, err e
 // unlessLost returns err. If err is a refusal and a later generation of the scope has lost its fence, it
 // reports that loss instead.
 func (s *Scope) unlessLost(ctx context.Context, g *guard.Guard, err error) error {
-	if guard.ReasonOf(err) == "" || s.rival != nil || s.FindLost(ctx, g) != nil || s.trace == nil || s.generation == 1 {
+	if guard.ReasonOf(err) == "" || s.overlap != nil || s.FindLost(ctx, g) != nil || s.trace == nil || s.generation == 1 {
 		return err
 	}
 	return s.lost(s.trace.Record, s.trace.URL+" shows")
@@ -352,7 +352,7 @@ func (s *Scope) usable(err error) error {
 		return s.broken
 	case guard.IsLeft(s.Fence.Claim()):
 		return s.again(&guard.Refusal{Reason: guard.ErrIssuerRefuses, URL: s.URL, Claim: s.Fence.Claim(), Detail: "its scope was left, and takes no more writes"})
-	case s.rival != nil:
+	case s.overlap != nil:
 		return s.overlaps()
 	}
 	return nil

@@ -412,7 +412,7 @@ func TestURLFindsItsOneScope(t *testing.T) {
 	}
 }
 
-// Only a scope that has not ended yet can give way to its rival.
+// Only a scope that has not ended yet can give way to one that overlaps it.
 func TestWayPastARivalInUse(t *testing.T) {
 	inWorld(t, "unclaimed", func(w *world) {
 		w.plant(planted{"", "unclaimed", reports})
@@ -581,12 +581,12 @@ func TestURLThatCannotNameAScope(t *testing.T) {
 
 func TestFirstUseReportsWhoCreatedTheScope(t *testing.T) {
 	for kind, o := range map[string]scope.UseOptions{"counted": {}, "numbered": {Numbered: true}} {
-		for rivalAt, created := range map[string]bool{"never": true, "HEAD reports": false} {
-			inWorld(t, kind+", a rival at "+rivalAt, func(w *world) {
-				rival := sync.OnceValues(func() (scope.Scope, error) { return scope.Use(w.Context(), w.process(nil), reports, o) })
+		for otherAt, created := range map[string]bool{"never": true, "HEAD reports": false} {
+			inWorld(t, kind+", a rival at "+otherAt, func(w *world) {
+				other := sync.OnceValues(func() (scope.Scope, error) { return scope.Use(w.Context(), w.process(nil), reports, o) })
 				s, err := scope.Use(w.Context(), w.process(func(_ int64, verb, key string) (err error) {
-					if verb+" "+key == rivalAt {
-						_, err = rival()
+					if verb+" "+key == otherAt {
+						_, err = other()
 					}
 					return err
 				}), reports, o)
@@ -603,7 +603,7 @@ func TestFirstUseReportsWhoCreatedTheScope(t *testing.T) {
 	}
 }
 
-// The caller gets the rival's scope, and finds out at its claim that the kind is wrong.
+// The caller gets the other process's scope, and finds out at its claim that the kind is wrong.
 func TestFirstUseLosesToARivalOfTheOtherKind(t *testing.T) {
 	w := newWorld(t)
 	s, err := scope.Use(t.Context(), w.process(func(_ int64, verb, key string) (err error) {
@@ -628,7 +628,7 @@ func TestLastNumberIsSought(t *testing.T) {
 	})
 }
 
-// A rival makes the scope while a first use looks for traces.
+// A competitor makes the scope while a first use looks for traces.
 func TestTracesOfARivalThatHasJustBegun(t *testing.T) {
 	for state, want := range map[string]error{"owned": nil, "unclaimed": guard.ErrDenied} {
 		inWorld(t, state, func(w *world) {
