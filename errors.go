@@ -24,12 +24,12 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// withWayOut adds a hint to a refusal, if there is an option or a series of commands that resolves it.
-func withWayOut(err error, numbered bool) error {
+// withCure adds a hint to a refusal, if there is an option or a series of commands that resolves it.
+func withCure(err error, numbered bool) error {
 	if errors.As(err, new(scope.FileError)) {
 		return fmt.Errorf("%w; to own only this file, set Options.File", err)
 	}
-	if steps := scope.WayOut(err, numbered); len(steps) > 0 {
+	if steps := scope.CureSteps(err, numbered); len(steps) > 0 {
 		return fmt.Errorf("%w; %s", err, scope.Text(steps))
 	}
 	return err
@@ -55,18 +55,18 @@ func (o Options) explainDenial(ctx context.Context, err error, given string, at 
 	if cause := s3store.CauseOf(err); cause != nil && slices.Contains(cause.Cures, guard.Cure{Kind: guard.CureWriteHeaders}) {
 		err = fmt.Errorf("%w; if the bucket policy requires an encryption or ACL header, set SSE, SSEKMSKeyID or ACL in Options.Store", err)
 	}
-	var advice string
+	var cure string
 	switch {
 	case isNamed(s):
-		advice = o.namedPolicy(ctx, at, s)
+		cure = o.namedPolicy(ctx, at, s)
 	case !s3text.IsURL(given):
 		return err
 	case o.File:
-		advice = sdkerr.DenialAdvice(sdkerr.PolicyPrefix(given))
+		cure = sdkerr.DenialCure(sdkerr.PolicyPrefix(given))
 	default:
-		advice = sdkerr.DenialAdvice(given)
+		cure = sdkerr.DenialCure(given)
 	}
-	return fmt.Errorf("%w; if a permission is missing, %s", sdkerr.WithoutAdvice(err), advice)
+	return fmt.Errorf("%w; if a permission is missing, %s", sdkerr.WithoutCure(err), cure)
 }
 
 // namedPolicy returns the fix for a denial in the named scope s.

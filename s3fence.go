@@ -153,7 +153,7 @@ func Own(ctx context.Context, client *s3.Client, scope string, opts *Options) (_
 	defer func() {
 		err = waits.explain(ctx, err, scope)
 		err = withPathStyle(err, client)
-		err = withWayOut(err, o.Number != guard.Number{})
+		err = withCure(err, o.Number != guard.Number{})
 		err = explainIssuer(ctx, err, s)
 		err = inprocess.Show(o.explainDenial(ctx, err, scope, at, s), scope)
 	}()

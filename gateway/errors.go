@@ -153,7 +153,7 @@ func (g *Gateway) policyFor(q *request) string {
 			if url == "s3://"+q.bucket+"/"+q.key+"/" {
 				url = sdkerr.PolicyPrefix(url)
 			}
-			return ". Hint: " + sdkerr.DenialAdvice(url)
+			return ". Hint: " + sdkerr.DenialCure(url)
 		}
 		if tok := s.Session.Token(); tok.Home() != "" { // the gateway does not know the scope's issuer
 			return ". Hint: " + sdkerr.NamedDenialAdvice(tok.Scope())

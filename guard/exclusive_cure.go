@@ -2,7 +2,7 @@ package guard
 
 import "github.com/s3fence/s3fence/internal/scopename"
 
-// pastWorker returns advice on how to take over an object with the record r, if a worker may have written it.
+// pastWorker returns the fix that takes over an object with the record r, if a worker may have written it.
 func pastWorker(r Record) string {
 	const cure = "if it is a worker's output, stop the worker and leave scope "
 	if _, ofURL := scopename.Bucket(r.Scope); ofURL || r.Issuer.Numbered() {

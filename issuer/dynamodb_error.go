@@ -59,7 +59,7 @@ func otherServer(table string, err error) error {
 	if !errors.As(err, new(*smithy.DeserializationError)) || errors.Is(err, io.ErrUnexpectedEOF) { // a truncated response
 		return err
 	}
-	err = sdkerr.WithAdvice(sdkerr.Worded("it does not respond in JSON", err), "set AWS_ENDPOINT_URL_DYNAMODB, because AWS_ENDPOINT_URL applies to every service")
+	err = sdkerr.WithCure(sdkerr.Worded("it does not respond in JSON", err), "set AWS_ENDPOINT_URL_DYNAMODB, because AWS_ENDPOINT_URL applies to every service")
 	return &Error{
 		Source: "dynamodb://" + table, Detail: "the server at its endpoint is not DynamoDB", Err: err, sentinel: sentinel.ErrNotDynamoDB, own: true,
 		Cures: []guard.Cure{{Kind: guard.CureEndpoint}, {Kind: guard.CureCountInStore}},
@@ -71,7 +71,7 @@ func withPolicy(table *string, err error) error {
 	if !sdkerr.IsTableDenial(err) {
 		return err
 	}
-	return sdkerr.WithAdvice(err, sdkerr.TableDenialAdvice(*table))
+	return sdkerr.WithCure(err, sdkerr.TableDenialCure(*table))
 }
 
 // errorCode returns the code of an error response, "" for any other error.

@@ -20,7 +20,7 @@ func (a *app) invocation(file string) hint.Command {
 	return hint.Command{
 		Cobra: a.cmd.Command, Traits: a.cmd.traits, Args: a.args, File: file, Token: a.ownToken().forHint(), Scope: a.ownScope().forHint(),
 		Root: a.given.root.forHint(), Claimed: a.issuing.claimed, InRun: a.sequenceFile() != "", RootBucket: bucket, URLs: a.urls, ScopeAt: a.scopeAt,
-		TraitsOf: a.traitsOf, BucketNameAdvice: a.bucketNameAdvice, Shared: a.sharedScope(), SharedAt: a.sharedAt,
+		TraitsOf: a.traitsOf, BucketNameCure: a.bucketNameCure, Shared: a.sharedScope(), SharedAt: a.sharedAt,
 		ScopeName: a.ownScope().value, IssuerGiven: a.given.issuer.value != "", OnlyS3: a.env.onlyS3,
 		WasLeft: a.wasLeft, CounterBack: a.counterBack, NamedFence: a.namedFence, KeysOfOtherStore: a.keysOfOtherStore,
 	}
@@ -92,9 +92,9 @@ func (a *app) scopeAt(folder string) *guard.ExclusiveScope {
 	return scope.OwnerOf(ctx, a.configured, folder)
 }
 
-// bucketNameAdvice is [scope.BucketNameAdvice].
-func (a *app) bucketNameAdvice(url string) string {
-	return scope.BucketNameAdvice(context.Background(), a.configured, url) // the command may be interrupted
+// bucketNameCure is [scope.BucketNameCure].
+func (a *app) bucketNameCure(url string) string {
+	return scope.BucketNameCure(context.Background(), a.configured, url) // the command may be interrupted
 }
 
 // suggest prints a hint although nothing failed.

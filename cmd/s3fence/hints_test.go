@@ -483,9 +483,9 @@ func TestNoSecondOwner(t *testing.T) {
 	})
 	inHistory(t, "the advice for a scope that was a mistake", func(l *life) {
 		l.exits(0, twoBuckets)
-		_, advice, _ := strings.Cut(l.exits(overlaps, useInside), "no longer guarded: s3fence ")
-		advice, _, _ = strings.Cut(advice, "\n")
-		l.exits(0, advice+" --yes")
+		_, cure, _ := strings.Cut(l.exits(overlaps, useInside), "no longer guarded: s3fence ")
+		cure, _, _ = strings.Cut(cure, "\n")
+		l.exits(0, cure+" --yes")
 		l.exits(0, useInside)
 	})
 	inHistory(t, "the advice for a scope in use", func(l *life) {

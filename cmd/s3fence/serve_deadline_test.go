@@ -28,8 +28,8 @@ import (
 )
 
 const (
-	blockKey      = "out/report.csv"
-	timeoutAdvice = "raise the function's timeout"
+	blockKey    = "out/report.csv"
+	timeoutCure = "raise the function's timeout"
 )
 
 // A latency returns how long a request takes. The store applies it after half of that time.
@@ -192,14 +192,14 @@ func (b *pythonBlock) leaveWithin(limit time.Duration) {
 
 func (b *pythonBlock) wantOutOfTime() {
 	b.t.Helper()
-	if b.last.Reason != "out-of-time" || strings.Count(b.last.Error, timeoutAdvice) != 1 {
+	if b.last.Reason != "out-of-time" || strings.Count(b.last.Error, timeoutCure) != 1 {
 		b.t.Errorf("want a timeout with its fix, got %s (%s): %s", b.last.Outcome, b.last.Reason, b.last.Error)
 	}
 }
 
 func wantCutOffWrite(t *testing.T, err error) {
 	t.Helper()
-	if text := fmt.Sprint(err); !strings.Contains(text, "WriteRefused") || !strings.Contains(text, timeoutAdvice) {
+	if text := fmt.Sprint(err); !strings.Contains(text, "WriteRefused") || !strings.Contains(text, timeoutCure) {
 		t.Errorf("want a write that is refused for lack of time, got %v", err)
 	}
 }
@@ -412,7 +412,7 @@ func TestServeDeadlineLimitsTheBypassCheck(t *testing.T) {
 			b.mustPut("complete")
 			hang()
 			b.leaveWithin(3 * time.Second)
-			if b.last.Outcome != "done" || !strings.Contains(b.last.Incomplete, timeoutAdvice) {
+			if b.last.Outcome != "done" || !strings.Contains(b.last.Incomplete, timeoutCure) {
 				t.Errorf("%s, and the check says %q", b.last.Outcome, b.last.Incomplete)
 			}
 			s.replace("next")

@@ -23,13 +23,13 @@ type Owner struct {
 	// Claimed is the result of the claim, once one was tried.
 	Claimed guard.Result
 
-	scope    *Scope
-	opts     Options
-	lease    *issuer.Lease
-	compared bool // claimOnFence was called
-	ctx      context.Context
-	end      context.CancelCauseFunc
-	wayOut   atomic.Pointer[wayOut]
+	scope      *Scope
+	opts       Options
+	lease      *issuer.Lease
+	compared   bool // claimOnFence was called
+	ctx        context.Context
+	end        context.CancelCauseFunc
+	stepsCache atomic.Pointer[stepsCache]
 }
 
 // Context ends when the lease is lost, when [Options.Watch] finds a newer owner or a lost fence, and

@@ -119,8 +119,8 @@ func (s *Scope) Owned(ctx context.Context, g *guard.Guard, url string) error {
 func (o *Owner) claimNumber(ctx context.Context) (err error) {
 	o.Token, o.Claimed, err = o.Guard.ClaimNumber(ctx, o.scope.Name, o.scope.Number, &o.opts.Claim)
 	if r, ok := errors.AsType[*guard.Refusal](err); ok && r.Reason == guard.ErrIssuerRefuses && r.Claim == nil {
-		advice := scope.BucketNameAdvice(ctx, o.scope.Site, o.Guard.Store().URL(""))
-		r.Detail += "; " + cmp.Or(advice, "check --scope and --root, or make a new scope with s3fence init --numbered") + "; " + rebuildNumbered
+		cure := scope.BucketNameCure(ctx, o.scope.Site, o.Guard.Store().URL(""))
+		r.Detail += "; " + cmp.Or(cure, "check --scope and --root, or make a new scope with s3fence init --numbered") + "; " + rebuildNumbered
 	}
 	return err
 }

@@ -93,9 +93,9 @@ func (o *Owner) SecondPrefix(owns []string, outside string) []scope.Step {
 	return o.secondPrefix(o.ctx, &guard.ExclusiveScope{Issuer: o.Token.Issuer(), Owns: owns}, outside)
 }
 
-// A wayOut caches the last result of [Owner.SecondPrefix]. Computing it costs requests, and a job may try
+// A stepsCache caches the last result of [Owner.SecondPrefix]. Computing it costs requests, and a job may try
 // many writes under one prefix.
-type wayOut struct {
+type stepsCache struct {
 	parent string // the parent prefix of the refused write
 	steps  []scope.Step
 }
@@ -106,18 +106,18 @@ func (o *Owner) secondPrefix(ctx context.Context, f *guard.ExclusiveScope, outsi
 		return steps
 	}
 	parent := outside[:strings.LastIndex(outside, "/")+1]
-	way := o.wayOut.Load()
-	if way == nil || way.parent != parent {
-		way = &wayOut{parent, o.scope.stepsToWrite(ctx, f, outside)}
-		o.wayOut.Store(way)
+	cached := o.stepsCache.Load()
+	if cached == nil || cached.parent != parent {
+		cached = &stepsCache{parent, o.scope.stepsToWrite(ctx, f, outside)}
+		o.stepsCache.Store(cached)
 	}
-	return way.steps
+	return cached.steps
 }
 
 // stepsToWrite computes the result of [Owner.secondPrefix].
 func (s *Scope) stepsToWrite(ctx context.Context, f *guard.ExclusiveScope, outside string) []scope.Step {
-	if advice := scope.BucketNameAdvice(ctx, s.Site, outside); advice != "" {
-		return []scope.Step{{Words: advice}}
+	if cure := scope.BucketNameCure(ctx, s.Site, outside); cure != "" {
+		return []scope.Step{{Words: cure}}
 	}
 	if _, ofURL := scope.Bucket(s.Name); !ofURL {
 		return nil
@@ -127,8 +127,8 @@ func (s *Scope) stepsToWrite(ctx context.Context, f *guard.ExclusiveScope, outsi
 	}
 	exists := f != nil && !guard.IsLeft(f.Claim())
 	if !exists {
-		if advice := scope.BucketNameAdvice(ctx, s.Site, s.URL); advice != "" {
-			return []scope.Step{{Words: advice}}
+		if cure := scope.BucketNameCure(ctx, s.Site, s.URL); cure != "" {
+			return []scope.Step{{Words: cure}}
 		}
 		f = &guard.ExclusiveScope{Owns: []string{s.URL}}
 		if s.Numbered() {

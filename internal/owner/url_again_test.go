@@ -12,11 +12,11 @@ import (
 	"github.com/s3fence/s3fence/internal/scope"
 )
 
-// wayOutHas checks that err is want, and has a way out with these words. Without any, it must have none.
-func (w *world) wayOutHas(err, want error, words string) {
+// cureHas checks that err is want, and has a fix with these words. Without any, it must have none.
+func (w *world) cureHas(err, want error, words string) {
 	w.Helper()
 	w.is(err, want)
-	if got := scope.Text(scope.WayOut(err, false)); !strings.Contains(got, words) || (got == "") != (words == "") {
+	if got := scope.Text(scope.CureSteps(err, false)); !strings.Contains(got, words) || (got == "") != (words == "") {
 		w.Errorf("the way out of %q is %q, want %q", err, got, words)
 	}
 }
@@ -25,7 +25,7 @@ func TestWayOutOfAWriteOutsideAURL(t *testing.T) {
 	outside := owner.Options{Writes: top + "logs/today"}
 	inWorld(t, "a second prefix", func(w *world) {
 		_, err := w.take(w.find(reports), outside)
-		w.wayOutHas(err, guard.ErrScopeMismatch, "--exclusive "+reports+" --exclusive "+top+"logs/")
+		w.cureHas(err, guard.ErrScopeMismatch, "--exclusive "+reports+" --exclusive "+top+"logs/")
 	})
 	inWorld(t, "none, if the fence was lost", func(w *world) {
 		name := w.own(reports).Scope()
@@ -33,7 +33,7 @@ func TestWayOutOfAWriteOutsideAURL(t *testing.T) {
 		w.is(w.bucket.Delete(w.Context(), guard.ScopeFenceKey("", name)), nil)
 		time.Sleep(time.Minute)
 		_, err := w.take(s, outside)
-		w.wayOutHas(err, guard.ErrFenceLost, "")
+		w.cureHas(err, guard.ErrFenceLost, "")
 	})
 }
 
@@ -44,7 +44,7 @@ func TestWayOutOfTheOtherKindOfScope(t *testing.T) {
 			w.own(reports)
 			w.number.Run = runs[1]
 			_, err := w.take(w.find(reports), owner.Options{})
-			w.wayOutHas(err, map[bool]error{true: guard.ErrIssuerMismatch, false: guard.ErrMissingToken}[w.number.Run > 0], words)
+			w.cureHas(err, map[bool]error{true: guard.ErrIssuerMismatch, false: guard.ErrMissingToken}[w.number.Run > 0], words)
 		})
 	}
 }
@@ -75,18 +75,18 @@ func TestWayOutOfAnOverlap(t *testing.T) {
 		})
 		w.number.Run = 7
 		_, err := w.take(w.find("job"), inside)
-		w.wayOutHas(err, guard.ErrScopeMismatch, "can't be deployed by two pipelines")
-		w.wayOutHas(err, guard.ErrScopeMismatch, "s3fence leave --scope rival "+top)
+		w.cureHas(err, guard.ErrScopeMismatch, "can't be deployed by two pipelines")
+		w.cureHas(err, guard.ErrScopeMismatch, "s3fence leave --scope rival "+top)
 	})
 	inWorld(t, "with a counter", func(w *world) {
 		w.withOverlap(w.exclusive)
 		w.counter.instead = overlap
 		_, err := w.take(w.find("job"), inside)
-		w.wayOutHas(err, guard.ErrScopeMismatch, "to take turns with the jobs of "+top)
+		w.cureHas(err, guard.ErrScopeMismatch, "to take turns with the jobs of "+top)
 	})
 	inWorld(t, "none for a shared scope", func(w *world) {
 		w.counter.instead = overlap
 		_, err := w.take(w.find("job"), inside)
-		w.wayOutHas(err, guard.ErrScopeMismatch, "")
+		w.cureHas(err, guard.ErrScopeMismatch, "")
 	})
 }

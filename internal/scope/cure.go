@@ -74,8 +74,8 @@ type obstacle struct {
 
 func (o obstacle) Unwrap() error { return o.error }
 
-// WayOut returns the steps that fix err, if it has any. numbered says whether the job supplies a number.
-func WayOut(err error, numbered bool) []Step {
+// CureSteps returns the steps that fix err, if it has any. numbered says whether the job supplies a number.
+func CureSteps(err error, numbered bool) []Step {
 	if o, ok := errors.AsType[obstacle](err); ok {
 		return o.steps(numbered)
 	}

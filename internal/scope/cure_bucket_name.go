@@ -35,9 +35,9 @@ func useOtherName(name, fences string) string {
 		"only if the bucket is a copy, delete " + fences
 }
 
-// BucketNameAdvice returns the advice that must replace any offer to own url, if its bucket is known to have
+// BucketNameCure returns the fix that must replace any offer to own url, if its bucket is known to have
 // scopes under another name. Otherwise it returns "".
-func BucketNameAdvice(ctx context.Context, at site.Site, url string) string {
+func BucketNameCure(ctx context.Context, at site.Site, url string) string {
 	name, fences := peekOtherName(ctx, at, url)
 	if name == "" {
 		return ""

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// onlyAdvice is how wayOutIs shows a step without a command.
+	// onlyAdvice is how cureIs shows a step without a command.
 	onlyAdvice = ""
 	backfill   = "for a backfill, keep the scopes under " + reports + ": replay the events, or write each file or prefix separately in its own scope"
 )
@@ -21,15 +21,15 @@ func TestBackfillAdviceComesBeforeLeave(t *testing.T) {
 		w.plant(planted{"", "owned", reports + "b.csv/"})
 		_, ofInit := w.initAt(w.site(nil), reports, false)
 		for _, err := range []error{w.firstUse(reports, false), ofInit} {
-			w.wayOutIs(err, onlyAdvice, "leave -r "+reports, initOf[false])
-			w.equal(scope.WayOut(err, false)[0].Words, backfill)
+			w.cureIs(err, onlyAdvice, "leave -r "+reports, initOf[false])
+			w.equal(scope.CureSteps(err, false)[0].Words, backfill)
 		}
 	})
 	inWorld(t, "not inside a scope", func(w *world) {
 		w.plant(planted{"", "owned", reports})
 		err := w.firstUse(day, false)
 		w.is(err, guard.ErrScopeMismatch)
-		w.equal(strings.Contains(withWayOut(err).Error(), "backfill"), false)
+		w.equal(strings.Contains(withCure(err).Error(), "backfill"), false)
 	})
 }
 
@@ -50,12 +50,12 @@ func TestSecondNameOfABucketIsNotOfferedInit(t *testing.T) {
 			alias := guard.New(renamed{&watched{Store: w.local.Store("data")}, "alias"}, &guard.Options{Root: c.root})
 			_, err := scope.Use(w.Context(), alias, c.url, c.options)
 			w.says(err, guard.ErrScopeMismatch, "under the name data; use that name")
-			w.equal(strings.Contains(withWayOut(err).Error(), "init"), false)
+			w.equal(strings.Contains(withCure(err).Error(), "init"), false)
 		})
 	}
 }
 
-// The refusal names one overlapping scope, which is in use if any is. Its way out ends them all.
+// The refusal names one overlapping scope, which is in use if any is. Its fix ends them all.
 func TestWayPastSeveralRivals(t *testing.T) {
 	const (
 		week   = reports + "week/"
@@ -81,18 +81,18 @@ func TestWayPastSeveralRivals(t *testing.T) {
 			}
 			err := w.firstUse(reports, false)
 			w.says(err, guard.ErrScopeMismatch, "overlaps "+c.named)
-			w.wayOutIs(err, c.steps...)
+			w.cureIs(err, c.steps...)
 		})
 	}
 	inWorld(t, "the second owns another folder too", func(w *world) {
 		_, err := w.process(nil).MakeExclusive(w.Context(), "a", guard.ExclusiveOptions{Issuer: counterID, Number: 1, Owns: []string{day}})
 		w.is(err, nil)
 		w.plant(planted{"b", "owned", week})
-		w.wayOutIs(w.firstUse(reports, false), onlyAdvice, inside, leaveB, byName)
+		w.cureIs(w.firstUse(reports, false), onlyAdvice, inside, leaveB, byName)
 	})
 }
 
-// A fence that can't be read does not hide an overlapping scope whose end is the whole way out.
+// A fence that can't be read does not hide an overlapping scope whose end is the whole fix.
 func TestSearchEndsAtADecisiveRival(t *testing.T) {
 	const week = reports + "week/"
 	for name, other := range map[string]planted{"around the URL": {"a", "owned", "s3://data/"}, "of a URL": {"", "owned", day}} {
@@ -107,5 +107,5 @@ func TestSearchEndsAtADecisiveRival(t *testing.T) {
 
 func TestWayToAWholeBucket(t *testing.T) {
 	w := newWorld(t)
-	w.wayOutIs(w.firstUse("s3://data/", false), "init --scope s3://data/")
+	w.cureIs(w.firstUse("s3://data/", false), "init --scope s3://data/")
 }

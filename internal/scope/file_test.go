@@ -86,7 +86,7 @@ func TestURLOfAnObjectLeadsToTheScopeOfThatFile(t *testing.T) {
 			false: "init --scope s3://data/up/a.csv",
 			true:  "init --numbered --scope s3://data/up/a.csv",
 		} {
-			steps := scope.WayOut(w.firstUse("s3://data/up/a.csv", numbered), numbered)
+			steps := scope.CureSteps(w.firstUse("s3://data/up/a.csv", numbered), numbered)
 			if len(steps) != 1 || strings.Join(steps[0].Args, " ") != want {
 				w.Errorf("got %q, want %s", steps, want)
 			}

@@ -18,7 +18,7 @@ func (w *world) refusesBuild(g *guard.Guard, o scope.UseOptions) {
 	w.Helper()
 	s, err := scope.Use(w.Context(), g, reports, o)
 	w.says(err, guard.ErrScopeMismatch, "has used number 7")
-	w.wayOutIs(err, initOf[true]+" --number 0 --yes")
+	w.cureIs(err, initOf[true]+" --number 0 --yes")
 	w.equal(s.Created, false)
 	w.equal(len(w.keys(guard.ScopeFenceKey("", scopename.Of(reports)))), 0)
 }
@@ -38,7 +38,7 @@ func TestFirstUseMakesNoScopeThatRefusesItsNumber(t *testing.T) {
 		w.mustLeaveAll(day, 1)
 		w.refusesBuild(w.process(nil), ofBuild(7))
 		_, err := scope.Use(w.Context(), w.process(nil), reports, ofBuild(8))
-		w.wayOutIs(err, initOf[true])
+		w.cureIs(err, initOf[true])
 	})
 	inWorld(t, "its owners can't be read", func(w *world) {
 		w.mustOwn(day, 7)
@@ -47,7 +47,7 @@ func TestFirstUseMakesNoScopeThatRefusesItsNumber(t *testing.T) {
 		_, err := scope.Use(w.Context(), w.denying(owners), reports, ofBuild(8))
 		w.is(err, guard.ErrDenied)
 		_, err = scope.Use(w.Context(), w.denying(owners), reports, scope.UseOptions{})
-		w.wayOutIs(err, initOf[false]) // a counter inherits no number
+		w.cureIs(err, initOf[false]) // a counter inherits no number
 	})
 	inWorld(t, "its fence is in another bucket", func(w *world) {
 		o := ofBuild(7)

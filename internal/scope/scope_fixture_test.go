@@ -191,11 +191,11 @@ func (w *world) firstUse(url string, numbered bool) error {
 	return err
 }
 
-// wayOutIs checks the commands that lead past err.
-func (w *world) wayOutIs(err error, want ...string) {
+// cureIs checks the commands that lead past err.
+func (w *world) cureIs(err error, want ...string) {
 	w.Helper()
 	var got []string
-	for _, step := range scope.WayOut(err, false) {
+	for _, step := range scope.CureSteps(err, false) {
 		got = append(got, strings.Join(step.Args, " "))
 	}
 	w.equal(strings.Join(got, "; "), strings.Join(want, "; "))
@@ -354,13 +354,13 @@ func (w *world) refuses(err error, want guard.Refusal, words ...string) {
 		w.Errorf("got %#v, want %#v", *got, want)
 	}
 	for _, word := range words {
-		w.says(withWayOut(err), want.Reason, word)
+		w.says(withCure(err), want.Reason, word)
 	}
 }
 
-// withWayOut adds the way out of err for a job without numbers.
-func withWayOut(err error) error {
-	return fmt.Errorf("%w; %s", err, scope.Text(scope.WayOut(err, false)))
+// withCure adds the fix of err for a job without numbers.
+func withCure(err error) error {
+	return fmt.Errorf("%w; %s", err, scope.Text(scope.CureSteps(err, false)))
 }
 
 // denying returns a Guard whose requests are denied if they begin so, as in "LIST reports/".

@@ -70,7 +70,7 @@ func TestWayPastALostRival(t *testing.T) {
 			for numbered, anew := range initOf {
 				err := w.firstUse(reports, numbered)
 				w.refuses(err, lost, list)
-				w.wayOutIs(err, "leave -r "+ended, anew)
+				w.cureIs(err, "leave -r "+ended, anew)
 			}
 		})
 	}
@@ -78,7 +78,7 @@ func TestWayPastALostRival(t *testing.T) {
 		w.ownerList("nightly")
 		err := w.firstUse(reports, false)
 		w.refuses(err, lost, "if it has ended, delete that object")
-		w.wayOutIs(err)
+		w.cureIs(err)
 	})
 	inWorld(t, "a delete marker is no object to delete", func(w *world) {
 		w.ownerList("nightly")
@@ -99,7 +99,7 @@ func TestLostScopeThatWasLeftIsNotRebuilt(t *testing.T) {
 	for numbered, anew := range initOf {
 		err := w.firstUse(reports, numbered)
 		w.refuses(err, guard.Refusal{Reason: guard.ErrFenceLost, URL: reports}, "it was left, as "+reports+"a shows")
-		w.wayOutIs(err, "leave -r "+reports, anew)
+		w.cureIs(err, "leave -r "+reports, anew)
 	}
 }
 

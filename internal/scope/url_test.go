@@ -270,7 +270,7 @@ func TestOverlappingFirstUsesNeverBothWrite(t *testing.T) {
 		}), reports, scope.UseOptions{})
 		w.is(err, guard.ErrScopeMismatch)
 		_, _, err = w.own(w.process(nil), reports, 0)
-		w.says(withWayOut(err), guard.ErrScopeMismatch, "s3fence leave -r "+reports)
+		w.says(withCure(err), guard.ErrScopeMismatch, "s3fence leave -r "+reports)
 
 		// A caller that has the name, and so looks for nothing, is refused at its claim.
 		g := w.process(nil)
@@ -417,13 +417,13 @@ func TestWayPastARivalInUse(t *testing.T) {
 	inWorld(t, "unclaimed", func(w *world) {
 		w.plant(planted{"", "unclaimed", reports})
 		w.plant(planted{"", "owned", day})
-		w.wayOutIs(w.firstUse(reports, false), "leave "+reports, onlyAdvice, "leave -r "+reports, initOf[false])
+		w.cureIs(w.firstUse(reports, false), "leave "+reports, onlyAdvice, "leave -r "+reports, initOf[false])
 	})
 	inWorld(t, "left", func(w *world) {
 		w.plant(planted{"", "left", reports})
 		w.plant(planted{"", "owned", day})
 		_, err := w.initAt(w.site(nil), reports, false)
-		w.wayOutIs(err, onlyAdvice, "leave -r "+reports, initOf[false])
+		w.cureIs(err, onlyAdvice, "leave -r "+reports, initOf[false])
 	})
 }
 
@@ -511,14 +511,14 @@ func TestScopeOfAURLIsNotUsedUnderARoot(t *testing.T) {
 // If only the root is wrong, nobody is told to end the scope.
 func TestOverlapWithAScopeUnderAnotherRoot(t *testing.T) {
 	for name, c := range map[string]struct {
-		url          string
-		number       int64
-		left, wayOut bool
+		url           string
+		number        int64
+		left, hasCure bool
 	}{
 		"owned":     {url: reports, number: 1},
-		"a part":    {url: day, number: 1, wayOut: true},
-		"unclaimed": {url: reports, wayOut: true},
-		"just left": {url: reports, number: 1, left: true, wayOut: true},
+		"a part":    {url: day, number: 1, hasCure: true},
+		"unclaimed": {url: reports, hasCure: true},
+		"just left": {url: reports, number: 1, left: true, hasCure: true},
 	} {
 		inWorld(t, name, func(w *world) {
 			g := w.underRoot("team")
@@ -530,7 +530,7 @@ func TestOverlapWithAScopeUnderAnotherRoot(t *testing.T) {
 			}
 			_, err = scope.Find(w.Context(), w.process(nil), reports)
 			w.says(err, guard.ErrScopeMismatch, "with its fence under s3://data/team/, so its jobs give --scope a --root s3://data/team/")
-			w.equal(scope.WayOut(err, false) != nil, c.wayOut)
+			w.equal(scope.CureSteps(err, false) != nil, c.hasCure)
 		})
 	}
 }

@@ -5,21 +5,21 @@ import (
 	"strings"
 )
 
-// WithAdvice appends a general fix to the message of err. A caller that knows a more exact fix removes the
-// general one with [WithoutAdvice].
-func WithAdvice(err error, advice string) error { return &advised{err, "; " + advice} }
+// WithCure appends a general fix to the message of err. A caller that knows a more exact fix removes the
+// general one with [WithoutCure].
+func WithCure(err error, cure string) error { return &errorWithCure{err, "; " + cure} }
 
-type advised struct {
+type errorWithCure struct {
 	err    error
 	suffix string
 }
 
-func (a *advised) Error() string { return a.err.Error() + a.suffix }
-func (a *advised) Unwrap() error { return a.err }
+func (a *errorWithCure) Error() string { return a.err.Error() + a.suffix }
+func (a *errorWithCure) Unwrap() error { return a.err }
 
-// WithoutAdvice removes the text of [WithAdvice] from the message of err.
-func WithoutAdvice(err error) error {
-	if a, ok := errors.AsType[*advised](err); ok {
+// WithoutCure removes the text of [WithCure] from the message of err.
+func WithoutCure(err error) error {
+	if a, ok := errors.AsType[*errorWithCure](err); ok {
 		return Worded(strings.ReplaceAll(err.Error(), a.suffix, ""), err)
 	}
 	return err

@@ -23,8 +23,8 @@ func IsTableDenial(err error) bool {
 	return ok && !ofCredentials && op.Service() == "DynamoDB" && Code(op) == "AccessDeniedException"
 }
 
-// TableDenialAdvice returns the fix for a denial by DynamoDB, if only the table is known.
-func TableDenialAdvice(table string) string {
+// TableDenialCure returns the fix for a denial by DynamoDB, if only the table is known.
+func TableDenialCure(table string) string {
 	return EitherKindWords + ": s3fence policy --issuer " + s3text.ShellWord("dynamodb://"+table) + " --scope NAME --exclusive URL --role writer"
 }
 
@@ -37,8 +37,8 @@ func IsDenial(err error) bool {
 	return code == "AccessDenied" || code == "Forbidden"
 }
 
-// DenialAdvice returns the fix for a denial in the scope of url.
-func DenialAdvice(url string) string {
+// DenialCure returns the fix for a denial in the scope of url.
+func DenialCure(url string) string {
 	return DenialWords + ": s3fence policy --scope " + s3text.ShellWord(url) + " --role writer"
 }
 

@@ -38,9 +38,9 @@ func Code(err error) string {
 
 // Brief shortens the message of a failed SDK call to the server's response, or the reason why the server was
 // not reached. A failure before the request, such as an error in getting credentials, is not shortened.
-// Brief also applies [WithoutAdvice].
+// Brief also applies [WithoutCure].
 func Brief(err error) error {
-	err = WithoutAdvice(WithoutKeys(err))
+	err = WithoutCure(WithoutKeys(err))
 	op, ok := errors.AsType[*smithy.OperationError](err)
 	if !ok || errors.As(op.Err, new(*smithy.OperationError)) {
 		return err

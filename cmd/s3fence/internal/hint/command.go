@@ -52,8 +52,8 @@ type Command struct {
 	SharedAt func(folder string) string
 	// ScopeAt asks the store for a scope that owns a prefix, or a part of it. It returns nil if it finds none.
 	ScopeAt func(folder string) *guard.ExclusiveScope
-	// BucketNameAdvice is [scope.BucketNameAdvice]. It must be set if Cobra is.
-	BucketNameAdvice func(url string) string
+	// BucketNameCure is [scope.BucketNameCure]. It must be set if Cobra is.
+	BucketNameCure func(url string) string
 	// TraitsOf returns the traits of a command that a hint names. It must be set if Cobra is.
 	TraitsOf func(*cobra.Command) traits.Command
 
@@ -77,7 +77,7 @@ func (h Command) hint(c guard.Cure) (line, then string) {
 			c.Scope = url
 		}
 	}
-	r := remedies[c.Kind]
+	r := templates[c.Kind]
 	words := r.words
 	if words == "" {
 		words = c.String()

@@ -29,7 +29,7 @@ func TestHintList(t *testing.T) {
 	open := strings.NewReplacer(anything, `\S+`, "0000000000000000", "[0-9a-f]{16}", "1ns", "[0-9a-z.]+", "1234567", `[0-9.]+`)
 	var lines []string
 	add := func(kind guard.CureKind, words string) {
-		lines = append(lines, strings.TrimSpace(fmt.Sprintf("%s\t%s\t%s", kind, open.Replace(regexp.QuoteMeta(words)), remedies[kind].flags))+"\n")
+		lines = append(lines, strings.TrimSpace(fmt.Sprintf("%s\t%s\t%s", kind, open.Replace(regexp.QuoteMeta(words)), templates[kind].flags))+"\n")
 	}
 	add("(before)", insideRun)
 	add("(after)", sameBytes)
@@ -37,7 +37,7 @@ func TestHintList(t *testing.T) {
 	add(afterwards, thenCompare)
 	add(guard.CureAdopt, adoptAll)
 	add(guard.CureRebuildFence, renumber)
-	for kind, r := range remedies {
+	for kind, r := range templates {
 		if r.words != "" {
 			add(kind, r.words)
 			continue
@@ -93,7 +93,7 @@ func TestEveryHintIsRun(t *testing.T) {
 			run[what+" "+m[2]] = true
 		}
 	}
-	for kind, r := range remedies {
+	for kind, r := range templates {
 		if r.command != nil && !run["command "+string(kind)] {
 			t.Errorf("no test runs the hint %s", kind)
 		}
@@ -108,7 +108,7 @@ func TestEveryHintIsRun(t *testing.T) {
 		t.Error("no test runs what follows an adoption")
 	}
 	for _, kind := range guard.CureKinds() {
-		if _, ok := remedies[kind]; !ok {
+		if _, ok := templates[kind]; !ok {
 			t.Errorf("%s has no remedy", kind)
 		}
 	}

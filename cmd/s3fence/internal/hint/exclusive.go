@@ -43,7 +43,7 @@ func (h Command) newOrConverted() string {
 	if folder == "" || h.Shared.Numbered || h.SharedAt(folder) != "" {
 		return h.Conversion()
 	}
-	if h.ScopeAt(folder) != nil || h.BucketNameAdvice(folder) != "" {
+	if h.ScopeAt(folder) != nil || h.BucketNameCure(folder) != "" {
 		return anyExclusive
 	}
 	return h.Offer(noWaits+"; if "+folder+" can have one owner at a time, choose a NAME for its scope, and then write with --scope "+folder,

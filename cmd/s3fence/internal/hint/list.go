@@ -37,7 +37,7 @@ type List struct {
 // store error. A lost lease gets both kinds of fix, since whatever made its heartbeats fail may affect the
 // next lease too.
 func (l *List) AddError(h Command, err error) {
-	if steps := scope.WayOut(err, h.changed("number") || h.changed("numbered")); len(steps) > 0 {
+	if steps := scope.CureSteps(err, h.changed("number") || h.changed("numbered")); len(steps) > 0 {
 		l.steps = steps
 		return // the fixes consider only the conflicting scope
 	}

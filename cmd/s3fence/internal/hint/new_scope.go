@@ -16,9 +16,9 @@ func (h Command) insteadOfInit(c guard.Cure) string {
 	case h.Cobra == nil:
 		return ""
 	case c.Kind == guard.CureOwnPrefix && !h.moves(), c.Kind == guard.CureProve && h.Scope.Given:
-		return h.BucketNameAdvice(c.URL)
+		return h.BucketNameCure(c.URL)
 	case c.Kind == guard.CureMakeScope:
-		return h.BucketNameAdvice(h.writtenURL(c))
+		return h.BucketNameCure(h.writtenURL(c))
 	}
 	return ""
 }

@@ -23,9 +23,9 @@ func (h Command) withOwner() (words string, args []string) {
 	if holds(f, folder) {
 		return h.asNextOwner(f)
 	}
-	switch advice := h.BucketNameAdvice(folder); {
-	case advice != "":
-		return advice, nil
+	switch cure := h.BucketNameCure(folder); {
+	case cure != "":
+		return cure, nil
 	case f != nil && h.WrittenFile() != "": // the prefix would overlap f, and the file is offered instead
 		return "", nil
 	case h.mirrors():
@@ -47,7 +47,7 @@ func (h Command) withFileOwner() (words string, args []string) {
 		return "", nil
 	}
 	switch f := h.ScopeAt(file + "/"); {
-	case f == nil && h.BucketNameAdvice(file) == "":
+	case f == nil && h.BucketNameCure(file) == "":
 		return "or give this file a scope of its own, so that uploads of other files can't fence it out; s3fence then keeps three small objects for it, and its parent prefix can't have a scope",
 			h.again(aboutToken, "--scope", file)
 	case holds(f, file) && !holds(f, h.writtenFolder()):

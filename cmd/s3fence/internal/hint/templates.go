@@ -48,24 +48,24 @@ const (
 	Help             guard.CureKind = "help"
 )
 
-// A remedy is the command-line form of a fix. Its words default to the fix's text.
-type remedy struct {
+// A hintTemplate is the command-line form of a fix. Its words default to the fix's text.
+type hintTemplate struct {
 	words string
 	// command returns the arguments after the program name, or nil if no command applies.
 	// In that case words are printed followed by flags; if flags is empty, nothing is
 	// printed.
 	command func(h Command, c guard.Cure) []string
-	// flags names the settings whose values only the user knows. A remedy without a command
+	// flags names the settings whose values only the user knows. A template without a command
 	// is advice.
 	flags string
 	// then is a second command to run after the first. Without arguments, its words are advice.
 	then func(h Command) (words string, args []string)
 }
 
-const advice = "" // marks a remedy without a command
+const advice = "" // marks a template without a command
 
-// remedies is the table of all hints. TestEveryHintIsRun requires a test that runs each.
-var remedies = map[guard.CureKind]remedy{
+// templates is the table of all hints. TestEveryHintIsRun requires a test that runs each.
+var templates = map[guard.CureKind]hintTemplate{
 	guard.CureStop:        {flags: advice},
 	guard.CureFreshToken:  {command: Command.underFreshToken},
 	guard.CureWritten:     {flags: advice},
@@ -268,7 +268,7 @@ var remedies = map[guard.CureKind]remedy{
 }
 
 // Kinds returns the kinds of fix that have a hint.
-func Kinds() []guard.CureKind { return slices.Sorted(maps.Keys(remedies)) }
+func Kinds() []guard.CureKind { return slices.Sorted(maps.Keys(templates)) }
 
 const (
 	reconcileFlagsText = "s3fence token reconcile --scope SCOPE --scan s3://BUCKET/PREFIX"
@@ -284,7 +284,7 @@ var WalkFlags = []string{"include", "exclude", "exclude-from", "follow-symlinks"
 // ForClient formats a fix for a gateway's client. It is never a command: the client must not see the
 // arguments of this process.
 func ForClient(c guard.Cure) string {
-	text := withFlags(c.String(), strings.Replace(remedies[c.Kind].flags, "--scope SCOPE", "--scope "+cmp.Or(c.Scope, "SCOPE"), 1))
+	text := withFlags(c.String(), strings.Replace(templates[c.Kind].flags, "--scope SCOPE", "--scope "+cmp.Or(c.Scope, "SCOPE"), 1))
 	if c.Kind == guard.CureAdoptOnWrite {
 		text += "; " + waitAfterAdoption + "; " + anyExclusive
 	}
