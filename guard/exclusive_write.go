@@ -152,11 +152,11 @@ func (w *exclusiveWrite) commit(ctx context.Context, v verdict, long bool, do co
 
 // send sends an attempt and records its end.
 func (h *holder) send(ctx context.Context, a *attempt, c Condition, do committer) (PutResult, error) {
-	patience := h.bounds.B / 2
+	timeout := h.bounds.B / 2
 	if a.long {
-		patience += longCommit
+		timeout += longCommit
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	res, err := do(ctx, c)
 	answered := err == nil || classify(err) != unknown || errors.Is(err, sentinel.ErrAnswered)
@@ -165,7 +165,7 @@ func (h *holder) send(ctx context.Context, a *attempt, c Condition, do committer
 	case errors.Is(err, ErrExpired), errors.Is(err, ErrNotYetValid):
 		h.noteExpired(c.Limit())
 	case !answered && ctx.Err() != nil:
-		err = fmt.Errorf("no response within %s: %w", patience, err)
+		err = fmt.Errorf("no response within %s: %w", timeout, err)
 	}
 	h.end(a, answered)
 	return res, err

@@ -114,13 +114,13 @@ func TestSlowFenceDelaysNoWrite(t *testing.T) {
 
 // A committing request is cancelled after a minute, or after 16 if it completes more than 256 parts.
 func TestExclusiveRequestIsGivenUp(t *testing.T) {
-	for parts, patience := range map[int]time.Duration{256: time.Minute, 257: 16 * time.Minute} {
+	for parts, timeout := range map[int]time.Duration{256: time.Minute, 257: 16 * time.Minute} {
 		inEstate(t, func(e *estate) {
 			g := guard.New(&laggard{Store: e.store, key: "out/k", delay: time.Hour}, &guard.Options{MaxAttempts: 1})
 			p, sent := e.begunParts(g, "out/k", parts)
-			e.takes(patience, patience, func() {
+			e.takes(timeout, timeout, func() {
 				_, err := p.Complete(e.Context(), sent, nil)
-				if e.is(err, guard.ErrOutcomeUnknown); !strings.Contains(err.Error(), "no response within "+patience.String()) {
+				if e.is(err, guard.ErrOutcomeUnknown); !strings.Contains(err.Error(), "no response within "+timeout.String()) {
 					t.Error(err)
 				}
 			})

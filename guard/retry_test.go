@@ -243,33 +243,33 @@ func TestThrottledBudget(t *testing.T) {
 	}
 }
 
-// A patientStore has a Patience that always gives the same answer.
-type patientStore struct {
+// An outlastingStore has a Patience that always gives the same answer.
+type outlastingStore struct {
 	answeringStore
-	patient bool
+	outlasts bool
 }
 
-func (s *patientStore) Outlasts(context.Context, error) bool { return s.patient }
+func (s *outlastingStore) Outlasts(context.Context, error) bool { return s.outlasts }
 
 func TestWhichOutagesAreOutlasted(t *testing.T) {
 	const long = 3 * defaultAttempts
 	for name, tt := range map[string]struct {
 		cause                 error
 		failures, maxAttempts int
-		patient, succeeds     bool
+		outlasts, succeeds    bool
 	}{
-		"no answer":           {cause: errDown, failures: long, patient: true, succeeds: true},
-		"not sent":            {cause: ErrNotSent, failures: long, patient: true, succeeds: true},
-		"unreachable":         {cause: ErrUnreachable, failures: long, patient: true, succeeds: true},
-		"denied":              {cause: ErrDenied, failures: 1, patient: true},
-		"out of order":        {cause: sentinel.ErrOutOfOrder, failures: 1, patient: true},
+		"no answer":           {cause: errDown, failures: long, outlasts: true, succeeds: true},
+		"not sent":            {cause: ErrNotSent, failures: long, outlasts: true, succeeds: true},
+		"unreachable":         {cause: ErrUnreachable, failures: long, outlasts: true, succeeds: true},
+		"denied":              {cause: ErrDenied, failures: 1, outlasts: true},
+		"out of order":        {cause: sentinel.ErrOutOfOrder, failures: 1, outlasts: true},
 		"patience at its end": {cause: errDown, failures: long},
-		"few attempts":        {cause: errDown, failures: long, maxAttempts: defaultAttempts - 1, patient: true},
+		"few attempts":        {cause: errDown, failures: long, maxAttempts: defaultAttempts - 1, outlasts: true},
 		"silent once":         {cause: sentinel.ErrSilent, failures: 1, succeeds: true},
 		"silent twice":        {cause: sentinel.ErrSilent, failures: 2},
 		"silent, one attempt": {cause: sentinel.ErrSilent, failures: 1, maxAttempts: 1},
 	} {
-		s := &patientStore{answeringStore{errs: slices.Repeat([]error{tt.cause}, tt.failures)}, tt.patient}
+		s := &outlastingStore{answeringStore{errs: slices.Repeat([]error{tt.cause}, tt.failures)}, tt.outlasts}
 		g := New(s, &Options{MaxAttempts: tt.maxAttempts, Backoff: func(int) time.Duration { return 0 }})
 		want := tt.cause
 		if tt.succeeds {

@@ -11,8 +11,8 @@ import (
 // slow link those that start together would all be cancelled together, again and again. The bytes in flight
 // are limited to what the link has recently carried within uplinkTarget. One body is always allowed.
 type uplink struct {
-	// patience is the timeout of a request.
-	patience time.Duration
+	// timeout is the timeout of a request.
+	timeout time.Duration
 	// first is held by the head of the queue, which freed wakes.
 	first gate
 	freed chan struct{}
@@ -39,7 +39,7 @@ const (
 )
 
 func newUplink(t timeBounds) *uplink {
-	return &uplink{patience: t.B / 2, first: make(gate, 1), freed: make(chan struct{}, 1), least: 4 << 20}
+	return &uplink{timeout: t.B / 2, first: make(gate, 1), freed: make(chan struct{}, 1), least: 4 << 20}
 }
 
 // fade brings carried up to date. The caller holds mu.
@@ -69,10 +69,10 @@ func (u *uplink) learn(size int64, took time.Duration, arrived bool) {
 	case arrived:
 		alone := float64(size) * uplinkTarget.Seconds() / max(took, time.Millisecond).Seconds()
 		u.carried = max(alone, u.carried+min(alone, float64(size)))
-		if size >= u.tooSlow && took < u.patience/2 {
+		if size >= u.tooSlow && took < u.timeout/2 {
 			u.tooSlow = 0
 		}
-	case took >= u.patience:
+	case took >= u.timeout:
 		u.carried = 0
 		u.least = 0
 		if size >= neverTooSlow {

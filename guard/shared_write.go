@@ -70,12 +70,12 @@ func (w *sharedWrite) commit(ctx context.Context, v verdict, _ bool, do committe
 	if v.timeLimit.IsZero() {
 		return do(ctx, c)
 	}
-	patience := w.g.bounds.B / 2
-	limited, cancel := context.WithTimeout(ctx, patience)
+	timeout := w.g.bounds.B / 2
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	res, err := do(limited, c)
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		err = fmt.Errorf("no response within %s: %w", patience, err)
+		err = fmt.Errorf("no response within %s: %w", timeout, err)
 	}
 	return res, err
 }

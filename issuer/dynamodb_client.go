@@ -46,33 +46,33 @@ type fullClient interface {
 	timeToLive
 }
 
-// withImpatientExtras gives [endSilence] to the optional methods of a [fullClient]. Any other client stays
+// withIdleTimeoutExtras gives [endSilence] to the optional methods of a [fullClient]. Any other client stays
 // as it is, because callers test which methods it has.
-func withImpatientExtras(client DynamoDBAPI) DynamoDBAPI {
+func withIdleTimeoutExtras(client DynamoDBAPI) DynamoDBAPI {
 	if full, ok := client.(fullClient); ok {
-		return impatientExtras{full}
+		return idleTimeoutExtras{full}
 	}
 	return client
 }
 
-type impatientExtras struct{ fullClient }
+type idleTimeoutExtras struct{ fullClient }
 
 // Query implements fullClient.
-func (c impatientExtras) Query(ctx context.Context, in *dynamodb.QueryInput, opts ...func(*dynamodb.Options)) (*dynamodb.QueryOutput, error) {
+func (c idleTimeoutExtras) Query(ctx context.Context, in *dynamodb.QueryInput, opts ...func(*dynamodb.Options)) (*dynamodb.QueryOutput, error) {
 	return c.fullClient.Query(ctx, in, append(opts, endSilence)...)
 }
 
 // Scan implements fullClient.
-func (c impatientExtras) Scan(ctx context.Context, in *dynamodb.ScanInput, opts ...func(*dynamodb.Options)) (*dynamodb.ScanOutput, error) {
+func (c idleTimeoutExtras) Scan(ctx context.Context, in *dynamodb.ScanInput, opts ...func(*dynamodb.Options)) (*dynamodb.ScanOutput, error) {
 	return c.fullClient.Scan(ctx, in, append(opts, endSilence)...)
 }
 
 // DescribeTimeToLive implements fullClient.
-func (c impatientExtras) DescribeTimeToLive(ctx context.Context, in *dynamodb.DescribeTimeToLiveInput, opts ...func(*dynamodb.Options)) (*dynamodb.DescribeTimeToLiveOutput, error) {
+func (c idleTimeoutExtras) DescribeTimeToLive(ctx context.Context, in *dynamodb.DescribeTimeToLiveInput, opts ...func(*dynamodb.Options)) (*dynamodb.DescribeTimeToLiveOutput, error) {
 	return c.fullClient.DescribeTimeToLive(ctx, in, append(opts, endSilence)...)
 }
 
 // UpdateTimeToLive implements fullClient.
-func (c impatientExtras) UpdateTimeToLive(ctx context.Context, in *dynamodb.UpdateTimeToLiveInput, opts ...func(*dynamodb.Options)) (*dynamodb.UpdateTimeToLiveOutput, error) {
+func (c idleTimeoutExtras) UpdateTimeToLive(ctx context.Context, in *dynamodb.UpdateTimeToLiveInput, opts ...func(*dynamodb.Options)) (*dynamodb.UpdateTimeToLiveOutput, error) {
 	return c.fullClient.UpdateTimeToLive(ctx, in, append(opts, endSilence)...)
 }

@@ -35,18 +35,18 @@ func endSilence(o *dynamodb.Options) {
 	if o.Retryer != nil && o.Retryer.MaxAttempts() == 1 { // no retry with a longer timeout would follow
 		silence = longestSilence
 	}
-	o.HTTPClient = &impatientClient{next: o.HTTPClient, silence: silence}
+	o.HTTPClient = &idleTimeoutClient{next: o.HTTPClient, silence: silence}
 }
 
-// An impatientClient applies the idle timeout to the successive attempts of one call.
-type impatientClient struct {
+// An idleTimeoutClient applies the idle timeout to the successive attempts of one call.
+type idleTimeoutClient struct {
 	next    dynamodb.HTTPClient
 	silence time.Duration
 }
 
 // Do implements dynamodb.HTTPClient. It reads the whole response, because the SDK would mistake a
 // truncated body for a malformed one, and would not retry.
-func (c *impatientClient) Do(r *http.Request) (*http.Response, error) {
+func (c *idleTimeoutClient) Do(r *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
 	timer := time.AfterFunc(c.silence, func() { cancel(sentinel.ErrSilent) })

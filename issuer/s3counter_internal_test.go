@@ -236,9 +236,9 @@ func TestS3Group(t *testing.T) {
 		var wg sync.WaitGroup
 		wg.Go(func() { mustIssue(t, s, 2) })
 		synctest.Wait() // its PUT is held
-		impatient, cancel := context.WithCancel(t.Context())
+		cancellable, cancel := context.WithCancel(t.Context())
 		var failed error
-		wg.Go(func() { _, failed = s.Issue(impatient, "nightly") })
+		wg.Go(func() { _, failed = s.Issue(cancellable, "nightly") })
 		synctest.Wait() // it is next in line
 		got := make([]int64, 8)
 		for i := range got {
@@ -256,7 +256,7 @@ func TestS3Group(t *testing.T) {
 		leave()
 		synctest.Wait()
 		hold <- struct{}{}
-		synctest.Wait() // the impatient one's PUT is held, for all of them
+		synctest.Wait() // the cancellable call's PUT is held, for all of them
 		f.after = func(error) error { f.after = nil; cancel(); return errAnswer }
 		close(hold)
 		wg.Wait()

@@ -143,10 +143,10 @@ func (src source) set(t *testing.T, url string) (home string) {
 func (src source) store(t *testing.T, url string) guard.Store {
 	t.Helper()
 	// The SDK's own client gives the metadata service half a second for each answer.
-	patient := func(o *ec2rolecreds.Options) {
+	longTimeout := func(o *ec2rolecreds.Options) {
 		o.Client = imds.New(imds.Options{HTTPClient: &http.Client{Transport: new(http.Transport)}, DisableDefaultTimeout: true})
 	}
-	cfg, err := config.LoadDefaultConfig(t.Context(), config.WithRetryMaxAttempts(1), config.WithEC2RoleCredentialOptions(patient))
+	cfg, err := config.LoadDefaultConfig(t.Context(), config.WithRetryMaxAttempts(1), config.WithEC2RoleCredentialOptions(longTimeout))
 	if err != nil {
 		t.Fatal(err)
 	}

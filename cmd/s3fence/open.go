@@ -32,14 +32,14 @@ func (a *app) configure() {
 		Endpoint: cmp.Or(g.endpoint.value, a.env.storeEndpoint), DynamoDBEndpoint: g.tableEndpoint.value,
 		Region: g.region.value, Profile: g.profile.value, CABundle: cmp.Or(g.caBundle.value, a.env.caBundle),
 		Addressing: g.addressing.value, ExpectedOwner: g.bucketOwner.value, RequestPayer: g.payer.value != "",
-		NoVerify: g.noVerify.on, NoSign: g.noSign, Log: a.log, Patience: a.phases.patience,
+		NoVerify: g.noVerify.on, NoSign: g.noSign, Log: a.log, RetryBudget: a.phases.retryBudget,
 	}
 	a.clients.OfRun = a.clients.Endpoint != g.endpoint.value
 	dir, _ := a.localDir() // openStore reports the errors
 	s := site.Site{Bucket: a.openStore, Table: a.openTable, Embedded: dir != "", Root: g.root.value, Memory: a.memoryOf}
 	s.IssuerIsImplicit = g.issuer.value == "" && !s.Embedded
 	if !s.Embedded {
-		s.Patience = a.phases.patience
+		s.RetryBudget = a.phases.retryBudget
 	}
 	s.SkipStoreTest = g.noProof.on
 	s.DryRun = *a.cmd.dryRun
@@ -115,7 +115,7 @@ func (a *app) openStore(ctx context.Context, bucket string) (site.Bucket, error)
 		return site.Bucket{}, err
 	}
 	opts := a.storeOptions()
-	opts.Patience = a.phases.patience
+	opts.Patience = a.phases.retryBudget
 	return site.Remote(client, bucket, opts)
 }
 

@@ -14,11 +14,11 @@ import (
 
 // phases sets how long run and serve wait out an outage in each of their phases. Other commands don't wait.
 type phases struct {
-	patience *outage.Patience
-	starting atomic.Bool
-	waited   atomic.Bool // a wait for a previous owner was announced
-	timeout  *time.Timer // of --timeout, or nil
-	cutOff   *time.Timer // interrupts the start of an attached serve at its cut-off
+	retryBudget *outage.RetryBudget
+	starting    atomic.Bool
+	waited      atomic.Bool // a wait for a previous owner was announced
+	timeout     *time.Timer // of --timeout, or nil
+	cutOff      *time.Timer // interrupts the start of an attached serve at its cut-off
 	// detached is closed when the program of an attached serve has closed its standard input.
 	detached chan struct{}
 }
@@ -33,13 +33,13 @@ type hostFlags struct {
 // start begins the first phase, before any request is sent. The endpoint may be mistyped, so an outage
 // is waited for only as long as --wait says.
 func (p *phases) start(a *app) {
-	p.patience = outage.NewPatience(a.log)
+	p.retryBudget = outage.NewRetryBudget(a.log)
 	if a.cmd.traits.Hosts == 0 {
 		return
 	}
 	p.starting.Store(true)
 	a.cmd.host.defaultWait(a.cmd.Flags().Changed("wait"))
-	p.patience.Until(time.Now().Add(a.cmd.host.wait))
+	p.retryBudget.Until(time.Now().Add(a.cmd.host.wait))
 	p.timeout = a.interruptAfter(a.cmd.host.timeout)
 	if a.cmd.host.attached {
 		p.cutOff = time.AfterFunc(a.cmd.host.deadline.remaining(), a.interrupt)
@@ -53,7 +53,7 @@ func (p *phases) start(a *app) {
 func (p *phases) awaitProgram(input io.Reader) {
 	_, _ = io.Copy(io.Discard, input) // an error ends the input too
 	if p.starting.Load() {
-		p.patience.Hurry()
+		p.retryBudget.Hurry()
 	}
 	close(p.detached)
 }
@@ -70,7 +70,7 @@ func (p *phases) took(o *owner.Owner) {
 // long as a lease may lapse.
 func (p *phases) own() {
 	if p.starting.Load() {
-		p.patience.PerOutage(issuer.MaxLeaseLapse)
+		p.retryBudget.PerOutage(issuer.MaxLeaseLapse)
 	}
 }
 
@@ -79,12 +79,12 @@ func (p *phases) own() {
 // waited out.
 func (p *phases) work(maxRuntime time.Duration) error {
 	p.starting.Store(false)
-	p.patience.PerOutage(0)
+	p.retryBudget.PerOutage(0)
 	if p.timeout != nil && !p.timeout.Stop() {
 		return context.Canceled
 	}
 	if maxRuntime > 0 {
-		time.AfterFunc(maxRuntime, p.patience.Hurry)
+		time.AfterFunc(maxRuntime, p.retryBudget.Hurry)
 	}
 	return nil
 }
@@ -93,9 +93,9 @@ func (p *phases) work(maxRuntime time.Duration) error {
 // report of a failure.
 func (p *phases) end(succeeded bool) {
 	if succeeded {
-		p.patience.PerOutage(issuer.MaxLeaseLapse)
+		p.retryBudget.PerOutage(issuer.MaxLeaseLapse)
 	} else {
-		p.patience.Hurry()
+		p.retryBudget.Hurry()
 	}
 }
 

@@ -195,12 +195,12 @@ func (r *runner) writeThrough(ctx context.Context, says io.Reader, key string) {
 }
 
 // awaitKey returns when the server has a key that begins with prefix.
-func (r *runner) awaitKey(ctx context.Context, prefix string, patience time.Duration) error {
-	for begun := time.Now(); time.Since(begun) < patience; time.Sleep(20 * time.Millisecond) {
+func (r *runner) awaitKey(ctx context.Context, prefix string, timeout time.Duration) error {
+	for begun := time.Now(); time.Since(begun) < timeout; time.Sleep(20 * time.Millisecond) {
 		page, err := r.client.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &r.base.bucket, Prefix: &prefix, MaxKeys: aws.Int32(1)})
 		if err != nil || len(page.Contents) > 0 {
 			return err
 		}
 	}
-	return fmt.Errorf("nothing was written at %s within %s", prefix, patience)
+	return fmt.Errorf("nothing was written at %s within %s", prefix, timeout)
 }

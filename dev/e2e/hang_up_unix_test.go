@@ -140,7 +140,7 @@ func TestNoHangUpOnAWrite(t *testing.T) {
 		r := start(i.command)
 		select {
 		case <-h.reached:
-		case <-time.After(patience):
+		case <-time.After(processTimeout):
 			t.Fatal("the write was not sent")
 		}
 		r.send(syscall.SIGTERM)

@@ -79,7 +79,7 @@ func reached(t *testing.T, held *faultproxy.Injection) {
 	t.Helper()
 	select {
 	case <-held.Reached():
-	case <-time.After(patience):
+	case <-time.After(processTimeout):
 		t.Fatal("the request was not sent")
 	}
 }

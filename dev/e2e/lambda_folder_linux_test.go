@@ -67,12 +67,12 @@ func TestLambdaFileWithTheRole(t *testing.T) {
 	r.assumeRecipesRole(t)
 	f := r.instance(t, buildFromSources(t, blockOf(t, lambdaPage, "Go", "go"), copyingConvert))
 	first := r.addInput(t, "a.json", "a")
-	wantResult(t, f.Invoke(first, patience), rewritten)
-	wantResult(t, f.Invoke(r.addInput(t, "b.json", "b"), patience), rewritten)
+	wantResult(t, f.Invoke(first, processTimeout), rewritten)
+	wantResult(t, f.Invoke(r.addInput(t, "b.json", "b"), processTimeout), rewritten)
 	r.removeInput(t, "a.json")
-	wantResult(t, f.Invoke(first, patience), rewritten)
+	wantResult(t, f.Invoke(first, processTimeout), rewritten)
 	r.wantRows(t, "out/", "b")
-	wantResult(t, f.Invoke(r.addInput(t, "a.json", "again"), patience), rewritten)
+	wantResult(t, f.Invoke(r.addInput(t, "a.json", "again"), processTimeout), rewritten)
 	r.wantRows(t, "out/", "again b")
 	r.run(t, 14, "overlaps", "run", r.url+"out/", "--", "true")
 }
@@ -88,15 +88,15 @@ func TestLambdaConsumeWithTheRole(t *testing.T) {
 	f := r.instance(t, buildFromSources(t, source, copyingConvert))
 	event := r.addInput(t, "a.json", "a")
 	r.assumeRecipesRole(t)
-	wantResult(t, f.Invoke(event, patience), "error .*not authorized to perform: s3:DeleteObject.*")
+	wantResult(t, f.Invoke(event, processTimeout), "error .*not authorized to perform: s3:DeleteObject.*")
 	r.wantRows(t, "in/", "a")
 
 	r.assumeRecipesRole(t, submatch(t, "role also needs\\s+`(s3:\\w+)`", readDocs(t, lambdaPage)))
-	wantResult(t, f.Invoke(event, patience), rewritten)
+	wantResult(t, f.Invoke(event, processTimeout), rewritten)
 	if left := keysUnder(t, s3store.New(r.direct, r.bucket, nil), "in/"); len(left) > 0 {
 		t.Errorf("the inputs %q are left", left)
 	}
-	wantResult(t, f.Invoke(event, patience), rewritten)
+	wantResult(t, f.Invoke(event, processTimeout), rewritten)
 	r.wantRows(t, "out/", "a")
 }
 
@@ -157,7 +157,7 @@ func (r folderRecipe) wantNoWait(t *testing.T, f *lambdaapi.Function, event stri
 	if err != nil || !lease.Released {
 		t.Fatalf("the lease is %+v, %v", lease, err)
 	}
-	wantResult(t, f.Invoke(event, patience), rewritten)
+	wantResult(t, f.Invoke(event, processTimeout), rewritten)
 }
 
 // Two instances of each recipe take turns, through a redelivery and a crash.
@@ -168,7 +168,7 @@ func TestLambdaFolder(t *testing.T) {
 		one := r.instance(t, r.command...)
 		other := r.instance(t, r.command...)
 		first := r.addInput(t, "a.json", "a")
-		wantResult(t, one.Invoke(first, patience), rewritten)
+		wantResult(t, one.Invoke(first, processTimeout), rewritten)
 		r.wantNoWait(t, other, r.addInput(t, "b.json", "b"))
 		r.wantRows(t, "out/", "a b")
 		r.removeInput(t, "a.json")
@@ -184,7 +184,7 @@ func TestLambdaFolder(t *testing.T) {
 			}
 		}
 		r.proxy.ClearRequests()
-		wantResult(t, one.Invoke(r.notification(written...), patience), rewritten)
+		wantResult(t, one.Invoke(r.notification(written...), processTimeout), rewritten)
 		for _, q := range r.proxy.Requests() {
 			if q.Method == http.MethodPut {
 				t.Errorf("its own events made it write %s", q.Key)
@@ -192,10 +192,10 @@ func TestLambdaFolder(t *testing.T) {
 		}
 
 		// A queue would delete a message that the recipe had skipped.
-		wantResult(t, one.Invoke(lambdaapi.Message("1", first), patience), "error .*(not a bucket's notification|KeyError).*")
+		wantResult(t, one.Invoke(lambdaapi.Message("1", first), processTimeout), "error .*(not a bucket's notification|KeyError).*")
 
 		crash := r.addInput(t, "crash", "")
-		wantResult(t, one.Invoke(crash, patience), "error .*the job has crashed.*")
+		wantResult(t, one.Invoke(crash, processTimeout), "error .*the job has crashed.*")
 		r.removeInput(t, "crash")
 		r.wantNoWait(t, other, crash)
 
@@ -215,7 +215,7 @@ func TestLambdaFolderStopsEarly(t *testing.T) {
 	eachFolderRecipe(t, func(t *testing.T, r folderRecipe) {
 		one := r.instance(t, r.command...)
 		other := r.instance(t, r.command...)
-		wantResult(t, other.Invoke(r.addInput(t, "a.json", "a"), patience), rewritten)
+		wantResult(t, other.Invoke(r.addInput(t, "a.json", "a"), processTimeout), rewritten)
 
 		// The delay keeps a write in flight when the job is stopped.
 		const timeout = 20 * time.Second
@@ -243,7 +243,7 @@ func TestLambdaFolderAfterAKill(t *testing.T) {
 	eachFolderRecipe(t, func(t *testing.T, r folderRecipe) {
 		const timeout, fullWait = 30 * time.Second, 765 * time.Second
 		f := r.instance(t, r.command...)
-		wantResult(t, f.Invoke(r.addInput(t, "a.json", "a"), patience), rewritten)
+		wantResult(t, f.Invoke(r.addInput(t, "a.json", "a"), processTimeout), rewritten)
 		held := r.proxy.Hold(faultproxy.Rule{Method: http.MethodPut, Key: "out/" + lambdaDay + "/late.json"})
 		event := r.addInput(t, "late.json", "late")
 		wantResult(t, r.instance(t, r.command...).Invoke(event, timeout), outOfTime+"|"+lambdaapi.Killed)
@@ -253,7 +253,7 @@ func TestLambdaFolderAfterAKill(t *testing.T) {
 		r.addInput(t, "b.json", "b")
 
 		for result := ""; result != rewritten; {
-			if time.Since(killed) > fullWait+patience {
+			if time.Since(killed) > fullWait+processTimeout {
 				t.Fatal("the folder is still blocked")
 			}
 			result = f.Invoke(event, timeout)

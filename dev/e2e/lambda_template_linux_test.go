@@ -138,7 +138,7 @@ func TestLambdaDeployed(t *testing.T) {
 	other := a.instance(t, program)
 	group := submatch(t, `--message-group-id (\S+)`, readDocs(t, "examples/lambda/README.md"))
 	for _, id := range []int{1, 2, 3, 3} {
-		wantResult(t, one.Invoke(lambdaapi.FIFOMessage(group, id, "same"), patience), lambdaapi.Done)
+		wantResult(t, one.Invoke(lambdaapi.FIFOMessage(group, id, "same"), processTimeout), lambdaapi.Done)
 	}
 	a.wantRows(t, "reports/", "same")
 
@@ -150,13 +150,13 @@ func TestLambdaDeployed(t *testing.T) {
 		held := a.proxy.Hold(faultproxy.Rule{Method: http.MethodPut, Key: "reports/" + group + ".json"})
 		wantResult(t, one.Invoke(older, 15*time.Second), `response .*"itemIdentifier":"4".*`)
 		reached(t, held)
-		wantResult(t, other.Invoke(newer, patience), lambdaapi.Done)
+		wantResult(t, other.Invoke(newer, processTimeout), lambdaapi.Done)
 		letArrive(t, a.proxy, held)
 	} else {
-		wantResult(t, one.Invoke(older, patience), lambdaapi.Done)
-		wantResult(t, other.Invoke(newer, patience), lambdaapi.Done)
+		wantResult(t, one.Invoke(older, processTimeout), lambdaapi.Done)
+		wantResult(t, other.Invoke(newer, processTimeout), lambdaapi.Done)
 	}
-	wantResult(t, one.Invoke(older, patience), lambdaapi.Done)
+	wantResult(t, one.Invoke(older, processTimeout), lambdaapi.Done)
 	a.wantRows(t, "reports/", "newer")
 	if report := a.shell(t, lambdaCommand(t, "cat")); !strings.Contains(report, "newer") {
 		t.Errorf("the report is %q", report)
@@ -170,7 +170,7 @@ func TestLambdaDeployed(t *testing.T) {
 		t.Errorf("the table's TTL should cover the records of five events: %+v, %v", expiring, err)
 	}
 
-	wantResult(t, one.Invoke(lambdaapi.FIFOMessage("other", 6, "separate"), patience), lambdaapi.Done)
-	wantResult(t, one.Invoke(lambdaapi.Message("7", "standard"), patience), `response .*"itemIdentifier":"7".*`)
+	wantResult(t, one.Invoke(lambdaapi.FIFOMessage("other", 6, "separate"), processTimeout), lambdaapi.Done)
+	wantResult(t, one.Invoke(lambdaapi.Message("7", "standard"), processTimeout), `response .*"itemIdentifier":"7".*`)
 	a.wantRows(t, "reports/", "newer separate")
 }

@@ -27,8 +27,8 @@ var scratch, built string
 // raceChildren reports whether the command is built with the race detector.
 var raceChildren = os.Getenv("S3FENCE_RACE_CHILDREN") != ""
 
-// patience is how long a test waits for a process: longer than the wait for a dead owner.
-const patience = 4 * time.Minute
+// processTimeout is how long a test waits for a process: longer than the wait for a dead owner.
+const processTimeout = 4 * time.Minute
 
 func TestMain(m *testing.M) {
 	if os.Getenv(clientVariable) != "" {

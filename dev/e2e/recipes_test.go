@@ -127,7 +127,7 @@ func (m machine) startWith(env []string, args ...string) *running {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.out = bufio.NewReader(patient{out.(*os.File)})
+	r.out = bufio.NewReader(timeoutReader{out.(*os.File)})
 	sweepOnFailure(t, r.Cmd)
 	return r
 }

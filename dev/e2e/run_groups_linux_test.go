@@ -46,7 +46,7 @@ func (p place) shape(job string) shape {
 		trap 'supervised=1' CONT; kill -CONT $started; until [ $supervised ]; do sleep 0.05; done`
 	script := fmt.Sprintf("cat >job <<'END'\n%s\n%s\nEND\nexec 2>/dev/null\n", prelude, job)
 	script += fmt.Sprintf(p.launch, "bash job 2>&1")
-	return shape{script: script, needs: p.needs, terminal: p.terminal, patient: true}
+	return shape{script: script, needs: p.needs, terminal: p.terminal, longGrace: true}
 }
 
 // listLeadership lists the differences of a job whose outcome depends on whether it leads its group.
@@ -106,7 +106,7 @@ func TestSetsidAsCommand(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	for name, p := range places {
-		s := shape{script: fmt.Sprintf(p.launch, `setsid sh -c 'exit 3'`), needs: p.needs, terminal: p.terminal, patient: true}
+		s := shape{script: fmt.Sprintf(p.launch, `setsid sh -c 'exit 3'`), needs: p.needs, terminal: p.terminal, longGrace: true}
 		p.listLeadership(&s, outcome{}, outcome{exit: 3})
 		t.Run(name, s.compare)
 	}
@@ -127,7 +127,7 @@ func TestGroupIsKilledAfterTheCommand(t *testing.T) {
 	})
 	t.Run("timeout -k", func(t *testing.T) {
 		t.Parallel()
-		s := shape{patient: true, script: `TIMEOUT -k 0.1 600 $RUN sh -c 'trap "" TERM
+		s := shape{longGrace: true, script: `TIMEOUT -k 0.1 600 $RUN sh -c 'trap "" TERM
 			(while kill -0 $$ 2>/dev/null; do sleep 0.05; done; echo >ready; exec sleep 600) &' & expire`}
 		s.check(t, exe(), outcome{exit: 137, said: "unlocked"})
 	})

@@ -68,8 +68,8 @@ type shape struct {
 	script   string
 	needs    string // a command that fails on a machine that can't run the script
 	terminal bool
-	// patient gives the job's processes ten minutes to end, instead of a moment.
-	patient bool
+	// longGrace gives the job's processes ten minutes to end, instead of a moment.
+	longGrace bool
 
 	plain outcome // with an empty $RUN
 	// guarded is nil if the job has its plain outcome under run.
@@ -122,7 +122,7 @@ func (s shape) check(t *testing.T, program string, want outcome) {
 	var run string
 	if program != "" {
 		grace := "200ms"
-		if s.patient {
+		if s.longGrace {
 			grace = "10m"
 		}
 		run = program + " run s3://demo/out/ --check-bypass -q --ttl 1h --grace " + grace + " --"

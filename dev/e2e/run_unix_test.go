@@ -74,7 +74,7 @@ func begin(t *testing.T, attr *syscall.SysProcAttr, env []string, args ...string
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.in, r.out = in, bufio.NewReader(patient{out.(*os.File)})
+	r.in, r.out = in, bufio.NewReader(timeoutReader{out.(*os.File)})
 	// Without the terminal of whoever runs the tests.
 	r.SysProcAttr = cmp.Or(attr, &syscall.SysProcAttr{})
 	r.SysProcAttr.Setsid = !r.SysProcAttr.Setpgid
@@ -85,11 +85,11 @@ func begin(t *testing.T, attr *syscall.SysProcAttr, env []string, args ...string
 	return r
 }
 
-// patient fails a Read that gets nothing for too long.
-type patient struct{ f *os.File }
+// timeoutReader fails a Read that gets nothing for too long.
+type timeoutReader struct{ f *os.File }
 
-func (p patient) Read(b []byte) (int, error) {
-	_ = p.f.SetReadDeadline(time.Now().Add(patience))
+func (p timeoutReader) Read(b []byte) (int, error) {
+	_ = p.f.SetReadDeadline(time.Now().Add(processTimeout))
 	return p.f.Read(b)
 }
 
@@ -430,7 +430,7 @@ func TestRunSignals(t *testing.T) {
 func TestRunNohup(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), processTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "nohup", exe(), "run", "-q", "--scope", "s", "--", "sh", "-c", "kill -HUP $PPID $$; sleep 0.2; echo survived")
 	cmd.Env = environment(t, "S3FENCE_LOCAL="+t.TempDir())

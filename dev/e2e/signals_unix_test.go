@@ -50,7 +50,7 @@ func TestHangup(t *testing.T) {
 			defer p.Close()
 			held := p.Hold(faultproxy.Rule{Method: http.MethodPut, Nth: 2, Fault: faultproxy.Fault{Kind: faultproxy.HoldAnswer}})
 			put := program(t, serverstest.At(m, p.URL()), "put", "--token", tokenOf48, file, "s3://"+bucket+"/"+tt.name)
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), processTimeout)
 			defer cancel()
 			cmd := exec.CommandContext(ctx, "sh", append([]string{"-c", tt.before + `exec "$0" "$@"`}, append([]string{put.Path}, put.Args[1:]...)...)...)
 			var stderr bytes.Buffer

@@ -64,8 +64,8 @@ func (l *lab) try(ctx context.Context, r *report) error {
 	}
 	r.Survived = l.suite
 	r.Untried += len(tests)
-	if l.patient {
-		return l.tryPatiently(ctx, r)
+	if l.slowTests {
+		return l.trySlowTests(ctx, r)
 	}
 	return nil
 }

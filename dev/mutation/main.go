@@ -38,7 +38,7 @@ func main() {
 type options struct {
 	only, match     regexp.Regexp
 	list, survivors bool
-	patient         bool // survivors meet the slow tests too
+	slowTests       bool // survivors meet the slow tests too
 	budget          time.Duration
 	cores           int
 }
@@ -64,7 +64,7 @@ func parse(args []string) (*options, error) {
 	}
 	// Such a run expects no survivors, and must find each killer on a machine that remembers none.
 	if whole && !o.survivors {
-		o.patient = true
+		o.slowTests = true
 		o.budget = cmp.Or(o.budget, 5*time.Second)
 	}
 	o.budget = cmp.Or(o.budget, 500*time.Millisecond)

@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-// patience limits the CPU time and the waiting of a whole test without a mutant.
-const patience = 10 * time.Minute
+// slowTestTimeout limits the CPU time and the waiting of a whole test without a mutant.
+const slowTestTimeout = 10 * time.Minute
 
-// tryPatiently gives a survivor to each top-level test that executes it, however slow that is.
+// trySlowTests gives a survivor to each top-level test that executes it, however slow that is.
 // Which tests are quick, and how many fit into the budget, depends on the machine's speed.
 // Whether a mutant survives must not.
-func (l *lab) tryPatiently(ctx context.Context, r *report) error {
+func (l *lab) trySlowTests(ctx context.Context, r *report) error {
 	tests, err := l.wholeTests(ctx)
 	if err != nil {
 		return err
@@ -66,7 +66,7 @@ func (l *lab) measureWhole(ctx context.Context) ([]*test, error) {
 	var tests []*test
 	for name := range l.funcs {
 		began := time.Now()
-		sees, end, err := l.observe(ctx, name, patience, patience)
+		sees, end, err := l.observe(ctx, name, slowTestTimeout, slowTestTimeout)
 		if err != nil {
 			return nil, err
 		}

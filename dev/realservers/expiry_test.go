@@ -171,7 +171,7 @@ func TestCredentialsExpire(t *testing.T) {
 					}
 					bucket := newBucket(t, m)
 					var logged bytes.Buffer
-					g := guard.New(open(t, s, bucket), &guard.Options{Backoff: impatient.Backoff, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+					g := guard.New(open(t, s, bucket), &guard.Options{Backoff: shortBackoff.Backoff, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
 					tok := take(t, local(t), "expire", 1)[0]
 					o := &guard.PutOptions{PartSize: guard.MinPart, Concurrency: 3}
 					body := newPattern(27).body(testsize.Pick[int64](22<<20, 40<<20))

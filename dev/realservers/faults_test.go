@@ -41,8 +41,8 @@ func behind(t *testing.T, s *servers.Server, faults string) (*servers.Server, *f
 	return serverstest.At(s, p.URL()), p
 }
 
-// impatient does not wait between attempts.
-var impatient = &guard.Options{Backoff: func(int) time.Duration { return time.Millisecond }}
+// shortBackoff does not wait between attempts.
+var shortBackoff = &guard.Options{Backoff: func(int) time.Duration { return time.Millisecond }}
 
 // count returns how many requests of a method there were, and how many of
 // them the server applied.
@@ -108,7 +108,7 @@ func TestFaults(t *testing.T) {
 						want, before = guard.Replaced, "old"
 					}
 					through, proxy := behind(t, m, tt.faults)
-					res, err := guard.New(open(t, through, bucket), impatient).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("new")), kms)
+					res, err := guard.New(open(t, through, bucket), shortBackoff).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("new")), kms)
 					switch {
 					case tt.outcome == "" && (err == nil || tt.err != nil && !errors.Is(err, tt.err)):
 						t.Errorf("got %+v, %v; want %v", res, err, tt.err)
@@ -196,7 +196,7 @@ func TestStrippedMetadata(t *testing.T) {
 			bucket := newBucket(t, m)
 			through, _ := behind(t, m, "PUT key=k strip-headers=x-amz-meta-*\nPUT key=k drop-answer")
 			toks := take(t, local(t), "strip", 1)
-			_, err := guard.New(open(t, through, bucket), impatient).Put(t.Context(), toks[0], "k", guard.Bytes([]byte("x")), nil)
+			_, err := guard.New(open(t, through, bucket), shortBackoff).Put(t.Context(), toks[0], "k", guard.Bytes([]byte("x")), nil)
 			if guard.ReasonOf(err) != guard.ErrOutcomeUnknown || !errors.Is(err, guard.ErrUnfenced) {
 				t.Errorf("got %v", err)
 			}

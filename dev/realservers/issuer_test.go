@@ -40,18 +40,18 @@ func openIssuer(t *testing.T, s *servers.Server, table string) *issuer.DynamoDB 
 	return d
 }
 
-// A patientClient drops the issuer's limit on silence. The suite's callers queue at one item, for as long
+// A noIdleTimeoutClient drops the issuer's limit on silence. The suite's callers queue at one item, for as long
 // as the machine takes.
-type patientClient struct{ *dynamodb.Client }
+type noIdleTimeoutClient struct{ *dynamodb.Client }
 
-func (c patientClient) UpdateItem(ctx context.Context, in *dynamodb.UpdateItemInput, _ ...func(*dynamodb.Options)) (*dynamodb.UpdateItemOutput, error) {
+func (c noIdleTimeoutClient) UpdateItem(ctx context.Context, in *dynamodb.UpdateItemInput, _ ...func(*dynamodb.Options)) (*dynamodb.UpdateItemOutput, error) {
 	return c.Client.UpdateItem(ctx, in)
 }
 
 func harness(t *testing.T, s *servers.Server) issuertest.Harness {
 	table := newTable(t, s)
 	return issuertest.Harness{Open: func(t *testing.T) issuertest.Issuer {
-		d, err := issuer.OpenDynamoDB(t.Context(), patientClient{serverstest.DynamoDBClient(s)}, table)
+		d, err := issuer.OpenDynamoDB(t.Context(), noIdleTimeoutClient{serverstest.DynamoDBClient(s)}, table)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -116,7 +116,7 @@ func TestLimitedQueryDropped(t *testing.T) {
 				t.Fatal(err)
 			}
 			o := limitedOptions()
-			o.Backoff = impatient.Backoff
+			o.Backoff = shortBackoff.Backoff
 			_, err := guard.New(open(t, proxy.URL, m.Region, bucket, v), o).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("second")), nil)
 			if !errors.Is(err, guard.ErrDenied) || !strings.Contains(err.Error(), "a proxy changes or drops the query") {
 				t.Error(err)

@@ -31,14 +31,14 @@ var (
 // gives each client the same operations, and each request the same fault, but not the same
 // timing.
 func TestLinearizable(t *testing.T) {
-	linearizable(t, serverstest.SharedMinIO(t), impatient, nil)
+	linearizable(t, serverstest.SharedMinIO(t), shortBackoff, nil)
 }
 
 // TestLinearizableLimited is the same on an ordinary bucket without KMS: small objects whose
 // ETags can repeat, replaced under time limits.
 func TestLinearizableLimited(t *testing.T) {
 	o := limitedOptions()
-	o.Backoff = impatient.Backoff
+	o.Backoff = shortBackoff.Backoff
 	linearizable(t, serverstest.SharedMinIONoKMS(t), o, func(_ *rand.Rand, o *guard.PutOptions) { o.SSE = "" })
 }
 

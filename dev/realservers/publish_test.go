@@ -167,7 +167,7 @@ func TestPublishLostAnswer(t *testing.T) {
 						}()
 					}
 					files := bodies{"a": "2", "d/b": "2"}
-					writer := guard.New(faulty.Unlimited(open(t, through, bucket)), impatient)
+					writer := guard.New(faulty.Unlimited(open(t, through, bucket)), shortBackoff)
 					set, err := publish.New(writer).Publish(ctx, toks[1], "ds", toPublish(files), nil)
 					if !errors.Is(err, tt.err) || err == nil && set.Outcome != guard.AlreadyApplied {
 						t.Fatalf("told %q, %v; want %v", set.Outcome, err, tt.err)
@@ -327,7 +327,7 @@ func TestPublishAppends(t *testing.T) {
 				var writers, cleaner sync.WaitGroup
 				for process, s := range []guard.Store{open(t, lossy, bucket), open(t, m, bucket)} {
 					writers.Go(func() {
-						g := guard.New(s, impatient)
+						g := guard.New(s, shortBackoff)
 						for n := 0; n < each; {
 							tok, seq, err := next()
 							if err != nil {

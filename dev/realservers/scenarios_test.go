@@ -479,7 +479,7 @@ func TestUploadFaults(t *testing.T) {
 				through, _ := behind(t, m, tt.faults)
 				b := bytes.Repeat([]byte("0123456789abcdef"), 17<<16)
 				tok := take(t, local(t), "faults", 1)[0]
-				res, err := guard.New(open(t, through, bucket), impatient).Put(t.Context(), tok, "k", guard.Bytes(b), nil)
+				res, err := guard.New(open(t, through, bucket), shortBackoff).Put(t.Context(), tok, "k", guard.Bytes(b), nil)
 				if !tt.want(res, err) {
 					t.Errorf("%+v, %v", res, err)
 				}

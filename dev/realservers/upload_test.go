@@ -128,7 +128,7 @@ func uploadRace(t *testing.T, m *servers.Server, seed uint64, writers int, size 
 		later := time.Duration(rng.IntN(200*writers)) * time.Millisecond / 2
 		wg.Go(func() {
 			time.Sleep(later) // real time, since the servers and faults are real
-			g := guard.New(sdks[sdk](t, through, bucket), impatient)
+			g := guard.New(sdks[sdk](t, through, bucket), shortBackoff)
 			res, err := g.Put(t.Context(), tok, key, newPattern(seed<<32|uint64(i)).body(size), &guard.PutOptions{PartSize: guard.MinPart, Concurrency: 4})
 			ends[i] = end{res, err}
 		})

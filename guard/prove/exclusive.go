@@ -174,7 +174,7 @@ func takeover(ctx context.Context, s *stage) error {
 }
 
 func handOver(ctx context.Context, s *stage) error {
-	const patience = 20 * time.Second // less than a permit lasts
+	const timeout = 20 * time.Second // less than a permit lasts
 	return inExclusive(ctx, s, "", func(old, newer *owner, _ *withholding) error {
 		sequence := int64(1)
 		for begun := time.Now(); ; time.Sleep(100 * time.Millisecond) {
@@ -189,8 +189,8 @@ func handOver(ctx context.Context, s *stage) error {
 			if !errors.Is(err, guard.ErrLeaseHeld) {
 				return err
 			}
-			if time.Since(begun) > patience {
-				return broken("the older owner has not handed over after %s: %w", patience, err)
+			if time.Since(begun) > timeout {
+				return broken("the older owner has not handed over after %s: %w", timeout, err)
 			}
 		}
 		if err := newer.remove(ctx); err != nil { // so that only the fence refuses the older owner

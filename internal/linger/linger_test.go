@@ -367,14 +367,14 @@ func TestPutOffAbortSaysWhetherItsCallerHasLeft(t *testing.T) {
 		_ = abandon(t, &s, Write{Upload: "ours"}, unanswered)
 		abort := func(context.Context) error { return nil }
 		ctx, cancel := context.WithCancel(t.Context())
-		patient := s.Abort(ctx, "abort", "ours", abort)
+		waited := s.Abort(ctx, "abort", "ours", abort)
 		cancel()
 		hasty := s.Abort(ctx, "abort", "ours", abort)
 		if !errors.Is(hasty, guard.ErrConflict) || !errors.Is(hasty, context.Canceled) {
 			t.Fatalf("with a cancelled context: %v", hasty)
 		}
-		if hasty.Error() != patient.Error()+" (context canceled)" {
-			t.Errorf("the errors are %q and %q", patient, hasty)
+		if hasty.Error() != waited.Error()+" (context canceled)" {
+			t.Errorf("the errors are %q and %q", waited, hasty)
 		}
 	})
 }

@@ -1,4 +1,4 @@
-// Package outage decides how long a program waits for an unavailable server. A [Patience] says how long
+// Package outage decides how long a program waits for an unavailable server. A [RetryBudget] says how long
 // failed requests are retried, and a [Client] times out a request to an unresponsive server.
 package outage
 
@@ -16,10 +16,10 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// A Patience is the time budget for retrying requests that have used up their normal attempts. All requests
-// share it, so the program waits only once for each outage. A new Patience has no budget yet, and a nil one
+// A RetryBudget is the time budget for retrying requests that have used up their normal attempts. All requests
+// share it, so the program waits only once for each outage. A new RetryBudget has no budget yet, and a nil one
 // never has any. It is safe for concurrent use.
-type Patience struct {
+type RetryBudget struct {
 	log *slog.Logger
 
 	mu        sync.Mutex
@@ -29,19 +29,19 @@ type Patience struct {
 	hurried   bool
 }
 
-var _ guard.Patience = (*Patience)(nil)
+var _ guard.Patience = (*RetryBudget)(nil)
 
-// NewPatience returns a Patience that logs a warning when it begins to wait.
-func NewPatience(log *slog.Logger) *Patience { return &Patience{log: log} }
+// NewRetryBudget returns a RetryBudget that logs a warning when it begins to wait.
+func NewRetryBudget(log *slog.Logger) *RetryBudget { return &RetryBudget{log: log} }
 
 // Until makes p wait for outages until the deadline. It is for a program whose settings may still be
 // wrong, so a certificate that is not trusted does not count as an outage.
-func (p *Patience) Until(deadline time.Time) { p.set(deadline, 0) }
+func (p *RetryBudget) Until(deadline time.Time) { p.set(deadline, 0) }
 
 // PerOutage makes p wait this long for each outage.
-func (p *Patience) PerOutage(d time.Duration) { p.set(time.Time{}, d) }
+func (p *RetryBudget) PerOutage(d time.Duration) { p.set(time.Time{}, d) }
 
-func (p *Patience) set(deadline time.Time, perOutage time.Duration) {
+func (p *RetryBudget) set(deadline time.Time, perOutage time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.deadline = deadline
@@ -50,13 +50,13 @@ func (p *Patience) set(deadline time.Time, perOutage time.Duration) {
 }
 
 // Hurry makes p stop retrying permanently, because somebody is waiting for the program to end.
-func (p *Patience) Hurry() {
+func (p *RetryBudget) Hurry() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.hurried = true
 }
 
-func (p *Patience) isHurried() bool {
+func (p *RetryBudget) isHurried() bool {
 	if p == nil {
 		return false
 	}
@@ -70,7 +70,7 @@ func (p *Patience) isHurried() bool {
 const recovery = 3*MaxSilence + time.Minute
 
 // Outlasts implements [guard.Patience].
-func (p *Patience) Outlasts(ctx context.Context, cause error) bool {
+func (p *RetryBudget) Outlasts(ctx context.Context, cause error) bool {
 	if p == nil || ctx.Err() != nil || !MayPass(cause) {
 		return false
 	}
@@ -94,12 +94,12 @@ func (p *Patience) Outlasts(ctx context.Context, cause error) bool {
 	return true
 }
 
-// pause is the time between the attempts of [Patience.Pause].
+// pause is the time between the attempts of [RetryBudget.Pause].
 const pause = 2 * time.Second
 
-// Pause is [Patience.Outlasts] for a loop that has no delays of its own: it also waits until the next
+// Pause is [RetryBudget.Outlasts] for a loop that has no delays of its own: it also waits until the next
 // attempt is due.
-func (p *Patience) Pause(ctx context.Context, cause error) bool {
+func (p *RetryBudget) Pause(ctx context.Context, cause error) bool {
 	if !p.Outlasts(ctx, cause) {
 		return false
 	}

@@ -22,7 +22,7 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-func guardOver(client aws.HTTPClient, p *outage.Patience) *guard.Guard {
+func guardOver(client aws.HTTPClient, p *outage.RetryBudget) *guard.Guard {
 	c := s3.New(s3.Options{
 		Region: "us-east-1", BaseEndpoint: new(bubble.URL), UsePathStyle: true, HTTPClient: client,
 		Credentials: credentials.NewStaticCredentialsProvider("key", "secret", ""),
@@ -33,21 +33,21 @@ func guardOver(client aws.HTTPClient, p *outage.Patience) *guard.Guard {
 func TestPatience(t *testing.T) {
 	const attempts = 9 * time.Second
 	refused := errors.New("connection refused")
-	none := func(*outage.Patience) {}
-	minute := func(p *outage.Patience) { p.Until(time.Now().Add(time.Minute)) }
-	each := func(p *outage.Patience) { p.PerOutage(time.Minute) }
-	hurried := func(p *outage.Patience) {
+	none := func(*outage.RetryBudget) {}
+	minute := func(p *outage.RetryBudget) { p.Until(time.Now().Add(time.Minute)) }
+	each := func(p *outage.RetryBudget) { p.PerOutage(time.Minute) }
+	hurried := func(p *outage.RetryBudget) {
 		p.Hurry()
 		each(p)
 	}
 	for name, tt := range map[string]struct {
-		set          func(*outage.Patience)
+		set          func(*outage.RetryBudget)
 		fault        error
 		lasts, takes time.Duration
 		warnings     int
 	}{
 		"none":                         {none, refused, time.Hour, attempts, 0},
-		"a deadline before ten tries":  {func(p *outage.Patience) { p.Until(time.Now().Add(time.Second)) }, refused, time.Hour, attempts, 0},
+		"a deadline before ten tries":  {func(p *outage.RetryBudget) { p.Until(time.Now().Add(time.Second)) }, refused, time.Hour, attempts, 0},
 		"a hiccup":                     {minute, refused, 3 * time.Second, 3 * time.Second, 0},
 		"an outage":                    {minute, refused, 25 * time.Second, 25 * time.Second, 1},
 		"past the deadline":            {minute, refused, time.Hour, time.Minute, 1},
@@ -61,7 +61,7 @@ func TestPatience(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var log strings.Builder
-				p := outage.NewPatience(slog.New(slog.NewTextHandler(&log, nil)))
+				p := outage.NewRetryBudget(slog.New(slog.NewTextHandler(&log, nil)))
 				tt.set(p)
 				begun := time.Now()
 				dial := bubble.Serve(t, http.NotFoundHandler())
@@ -86,7 +86,7 @@ func TestPatience(t *testing.T) {
 
 func TestEachOutageIsWaitedForOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := outage.NewPatience(slog.New(slog.DiscardHandler))
+		p := outage.NewRetryBudget(slog.New(slog.DiscardHandler))
 		p.PerOutage(10 * time.Minute)
 		waits := func(cause error, want time.Duration) {
 			t.Helper()

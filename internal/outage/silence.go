@@ -32,9 +32,9 @@ func silentFor(d time.Duration) error { return fmt.Errorf("%w for %v", sentinel.
 // which the caller waits for the server counts. [Conn] provides the timeout for sending the request's body.
 type Client struct {
 	Next aws.HTTPClient
-	// Patience shortens the timeout of reads to 15 seconds after [Patience.Hurry]. Writes keep the full
+	// RetryBudget shortens the timeout of reads to 15 seconds after [RetryBudget.Hurry]. Writes keep the full
 	// timeout, because a write without a final response makes the next owner wait.
-	Patience *Patience
+	RetryBudget *RetryBudget
 	// Log gets a warning if a read has had to wait for 15 seconds.
 	Log *slog.Logger
 }
@@ -45,7 +45,7 @@ func (c Client) Do(r *http.Request) (*http.Response, error) {
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 	judge := func(silence time.Duration) {
 		switch {
-		case silence >= MaxSilence, reads && c.Patience.isHurried():
+		case silence >= MaxSilence, reads && c.RetryBudget.isHurried():
 			cancel(silentFor(silence))
 		case reads && silence == tick:
 			c.Log.WarnContext(ctx, "the server is silent: waiting for its response", "host", r.URL.Host)

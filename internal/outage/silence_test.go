@@ -25,11 +25,11 @@ type server func(w http.ResponseWriter, r *http.Request, over <-chan struct{})
 func (s server) client(t *testing.T, hurried bool) outage.Client {
 	dial := bubble.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s(w, r, t.Context().Done()) }))
 	log := slog.New(slog.DiscardHandler)
-	p := outage.NewPatience(log)
+	p := outage.NewRetryBudget(log)
 	if hurried {
 		p.Hurry()
 	}
-	return outage.Client{Log: log, Patience: p, Next: &http.Client{Transport: &http.Transport{
+	return outage.Client{Log: log, RetryBudget: p, Next: &http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			c, err := dial(ctx, network, address)
 			return &outage.Conn{Conn: c}, err

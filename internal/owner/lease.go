@@ -80,7 +80,7 @@ func (o *Owner) acquire(ctx context.Context) (guard.Token, error) {
 		opts.Claimed = o.claimOnFence
 	}
 	stop := context.AfterFunc(ctx, func() { o.end(context.Cause(ctx)) })
-	wait := leaseWait{scope: s, patience: l.Wait}
+	wait := leaseWait{scope: s, timeout: l.Wait}
 	opts.Waiting = func(held issuer.LeaseRecord) { wait.note(ctx, held) }
 	o.lease, err = issuer.Acquire(o.ctx, leases, s.Name, opts)
 	if err == nil {
@@ -99,7 +99,7 @@ func (o *Owner) releaseLease(ctx context.Context) error {
 	defer cancel()
 	for {
 		err := o.lease.Release(ctx)
-		if !errors.Is(err, context.DeadlineExceeded) || !o.scope.Site.Patience.Outlasts(ctx, err) {
+		if !errors.Is(err, context.DeadlineExceeded) || !o.scope.Site.RetryBudget.Outlasts(ctx, err) {
 			return err
 		}
 	}

@@ -415,7 +415,7 @@ func TestDryRunOfAFirstUseNeedsNoCounter(t *testing.T) {
 // An interrupted is a bucket that is away for two minutes, from one of its requests on.
 type interrupted struct {
 	*bucket
-	*outage.Patience
+	*outage.RetryBudget
 
 	mu     sync.Mutex
 	before int // requests that are left until then
@@ -466,7 +466,7 @@ func (s *interrupted) List(ctx context.Context, o guard.ListOptions) iter.Seq2[g
 	return s.bucket.List(ctx, o)
 }
 
-// A patient owner gets through an outage that begins at any of its requests, and its successor need not wait.
+// An owner with a retry budget gets through an outage that begins at any of its requests, and its successor need not wait.
 func TestOutageAtEveryRequest(t *testing.T) {
 	for _, kind := range []string{"first use", "second night", "numbered"} {
 		for at, met := 0, true; met; at++ {
@@ -478,15 +478,15 @@ func TestOutageAtEveryRequest(t *testing.T) {
 				case "numbered":
 					w.number.Run = 1
 				}
-				patient := w.site()
-				patient.Patience = outage.NewPatience(patient.Options.Logger)
-				patient.Patience.PerOutage(10 * time.Minute)
-				store := &interrupted{bucket: w.bucket, Patience: patient.Patience, before: at}
+				retrying := w.site()
+				retrying.RetryBudget = outage.NewRetryBudget(retrying.Options.Logger)
+				retrying.RetryBudget.PerOutage(10 * time.Minute)
+				store := &interrupted{bucket: w.bucket, RetryBudget: retrying.RetryBudget, before: at}
 				defer func() { met = store.wasAway() }()
-				patient.Bucket = func(context.Context, string) (site.Bucket, error) {
+				retrying.Bucket = func(context.Context, string) (site.Bucket, error) {
 					return site.Bucket{Store: store, Endpoint: site.Local}, nil
 				}
-				s, err := owner.Find(w.Context(), patient, owner.Query{Name: reports, Number: w.number, Writes: true})
+				s, err := owner.Find(w.Context(), retrying, owner.Query{Name: reports, Number: w.number, Writes: true})
 				w.is(err, nil)
 				opts, err := s.Plan(w.Context(), owner.Hold{TTL: time.Hour})
 				w.is(err, nil)

@@ -200,7 +200,7 @@ func (s *Scope) testStore(ctx context.Context) error {
 	announce(ctx, at, "first use of "+url+": testing once that this store rejects stale writes, which takes up to two minutes")
 	for { // restart the whole test: retrying a single request would change its result
 		_, err = store.Ensure(ctx, s.URL, probe.Options{}, true)
-		if errors.Is(err, probe.ErrRetention) || !at.Patience.Pause(ctx, err) {
+		if errors.Is(err, probe.ErrRetention) || !at.RetryBudget.Pause(ctx, err) {
 			break
 		}
 	}

@@ -21,8 +21,8 @@ func announce(ctx context.Context, at site.Site, line string) {
 // A leaseWait tracks one wait for a scope's lease, in order to say what is being waited for.
 type leaseWait struct {
 	scope *Scope
-	// patience is how long to wait for a holder that is still running.
-	patience time.Duration
+	// timeout is how long to wait for a holder that is still running.
+	timeout time.Duration
 	// holder is "" until the wait begins. expires is when its lease ends, unless it is renewed.
 	holder  string
 	expires time.Time
@@ -33,8 +33,8 @@ func (w *leaseWait) note(ctx context.Context, held issuer.LeaseRecord) {
 	w.expires = held.Expiry()
 	if w.holder == "" {
 		how := fmt.Sprintf("%v to see whether it is alive", secondsUntil(w.expires))
-		if w.patience > time.Until(w.expires) {
-			how = fmt.Sprintf("%v for the lease", w.patience)
+		if w.timeout > time.Until(w.expires) {
+			how = fmt.Sprintf("%v for the lease", w.timeout)
 		}
 		announce(ctx, w.scope.Site, fmt.Sprintf("scope %s is leased by %s: waiting up to %s", w.scope.Name, held, how))
 	}

@@ -87,8 +87,8 @@ type leaving struct {
 // A root has Guards for the prefix's bucket, for the scopes whose fences are under one root.
 type root struct {
 	site site.Site
-	// hasty refuses to wait, and patient does as the user has asked.
-	hasty, patient *guard.Guard
+	// noWait refuses to wait, and waiting does as the user has asked.
+	noWait, waiting *guard.Guard
 }
 
 // A member is a scope that owns nothing outside the prefix.
@@ -160,16 +160,16 @@ func (l *leaving) root(ctx context.Context, home string) (r root, err error) {
 	}
 	r.site = l.at.At(home)
 	r.site.Root = ""
-	if r.patient, err = r.site.Guard(ctx, bucketOf(l.Folder)); err != nil {
+	if r.waiting, err = r.site.Guard(ctx, bucketOf(l.Folder)); err != nil {
 		return r, err
 	}
-	hasty := r.site
-	hasty.Options.NoWait = true
-	if r.hasty, err = hasty.Guard(ctx, bucketOf(l.Folder)); err != nil {
+	noWait := r.site
+	noWait.Options.NoWait = true
+	if r.noWait, err = noWait.Guard(ctx, bucketOf(l.Folder)); err != nil {
 		return r, err
 	}
 	l.roots[home] = r
-	return r, r.hasty.CheckStore(ctx, true)
+	return r, r.noWait.CheckStore(ctx, true)
 }
 
 // checkIdle refuses a member whose lease is being renewed, or whose owner holds a valid permit.
@@ -180,7 +180,7 @@ func (l *leaving) checkIdle(ctx context.Context, m *member) error {
 	if err := m.checkLease(ctx); err != nil || m.broken {
 		return err
 	}
-	f, err := m.hasty.ExclusiveScope(ctx, homeOf(m.fence), m.fence.Scope)
+	f, err := m.noWait.ExclusiveScope(ctx, homeOf(m.fence), m.fence.Scope)
 	switch {
 	case errors.Is(err, sentinel.ErrBrokenFence):
 		m.broken = true
@@ -225,7 +225,7 @@ func (l *leaving) end(ctx context.Context) error {
 	}
 	slices.SortFunc(waiting, func(a, b *member) int { return b.quiet.Compare(a.quiet) })
 	for _, m := range waiting { // later members wait only if a hand-over shortened the first wait
-		if err := m.leave(ctx, m.patient); err != nil {
+		if err := m.leave(ctx, m.waiting); err != nil {
 			return err
 		}
 	}
@@ -239,7 +239,7 @@ func (m *member) claim(ctx context.Context) error {
 			return err
 		}
 	}
-	err := m.leave(ctx, m.hasty)
+	err := m.leave(ctx, m.noWait)
 	if r, ok := errors.AsType[*guard.Refusal](err); ok && r.Reason == guard.ErrLeaseHeld {
 		m.quiet = r.PossibleFrom
 		return nil
@@ -268,11 +268,11 @@ func (l *leaving) clear(ctx context.Context) error {
 			}
 		}
 		if named { // only a named scope can have been shared
-			if err := l.removeTombstones(ctx, r.hasty, left); err != nil {
+			if err := l.removeTombstones(ctx, r.noWait, left); err != nil {
 				return err
 			}
 		}
-		if err := l.removeStaged(ctx, r.hasty, left); err != nil {
+		if err := l.removeStaged(ctx, r.noWait, left); err != nil {
 			return err
 		}
 	}

@@ -84,7 +84,7 @@ func (m *member) rebuild(ctx context.Context) error {
 		last, err = last.Exclusive(homeOf(m.fence))
 	}
 	if err == nil {
-		_, err = m.hasty.RebuildFence(ctx, last, m.fence.Owns)
+		_, err = m.noWait.RebuildFence(ctx, last, m.fence.Owns)
 	}
 	if errors.Is(err, guard.ErrStale) { // another call has left it
 		return nil

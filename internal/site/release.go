@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// repeatReleaseFor is how long a failed release is retried without a Patience. An unreleased permit costs
+	// repeatReleaseFor is how long a failed release is retried without a RetryBudget. An unreleased permit costs
 	// the next owner minutes, but a program whose store is unavailable should exit soon.
 	repeatReleaseFor = 20 * time.Second
 	releasePause     = time.Second
@@ -29,7 +29,7 @@ func (s Site) Release(ctx context.Context) error {
 			return nil
 		}
 		late := failing >= repeatReleaseFor
-		if !outage.MayPass(err) || (late && !s.Patience.Outlasts(ctx, err)) {
+		if !outage.MayPass(err) || (late && !s.RetryBudget.Outlasts(ctx, err)) {
 			return fmt.Errorf("the next owner has to wait: %w", err)
 		}
 		s.Options.Logger.WarnContext(ctx, "the permit is not released yet; still trying, so that the next owner need not wait")

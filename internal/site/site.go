@@ -50,9 +50,9 @@ type Site struct {
 	// Offer, unless nil, returns words followed by the s3fence command with these arguments. It adds the flags
 	// that select the program's own issuer and store.
 	Offer func(words string, args []string) string
-	// Patience, unless nil, is the buckets' time budget for outages. While it lasts, a store test or a
+	// RetryBudget, unless nil, is the buckets' time budget for outages. While it lasts, a store test or a
 	// release that failed in an outage is restarted.
-	Patience *outage.Patience
+	RetryBudget *outage.RetryBudget
 
 	*opened
 }

@@ -11,8 +11,8 @@ import (
 // A check sends more concurrent requests than a rate limit may allow, so restarting it would never help.
 // Instead it retries only the failed requests, for as long as it makes progress.
 const (
-	retryPause = 500 * time.Millisecond
-	patience   = 2 * time.Second
+	retryPause      = 500 * time.Millisecond
+	progressTimeout = 2 * time.Second
 )
 
 // A pacer spaces rounds of requests, and ends them when they make no progress.
@@ -29,7 +29,7 @@ func (p *pacer) next(ctx context.Context, progress bool, err error) bool {
 		return false
 	case progress && !errors.Is(err, guard.ErrThrottled):
 		return true
-	case forbidden(err), time.Since(p.lastProgress) > patience:
+	case forbidden(err), time.Since(p.lastProgress) > progressTimeout:
 		return false
 	}
 	select {

@@ -11,8 +11,8 @@ import (
 // lets a writer in only when nobody reads the key, so the readers must pause. They do so only for a
 // write that is overdue, since one that is merely slow may tear at its end.
 type Pacer struct {
-	patience time.Duration
-	current  atomic.Pointer[write]
+	timeout time.Duration
+	current atomic.Pointer[write]
 }
 
 type write struct {
@@ -22,12 +22,12 @@ type write struct {
 
 // NewPacer returns a Pacer for a store on which a write without readers has taken this long.
 func NewPacer(alone time.Duration) *Pacer {
-	return &Pacer{patience: 100*time.Millisecond + 2*alone}
+	return &Pacer{timeout: 100*time.Millisecond + 2*alone}
 }
 
 // Begin announces a write. The writer must call end when that has returned.
 func (p *Pacer) Begin() (end func()) {
-	w := &write{time.Now().Add(p.patience), make(chan struct{})}
+	w := &write{time.Now().Add(p.timeout), make(chan struct{})}
 	p.current.Store(w)
 	return func() { close(w.done) }
 }

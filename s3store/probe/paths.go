@@ -25,7 +25,7 @@ func (p *probe) keysAsGiven(ctx context.Context) (finding, error) {
 	const cure = "so s3fence refuses keys with a part .., and new prefixes with a backslash"
 	verdict := found(Pass, "neither .. nor a backslash leads to another key")
 	for _, other := range spellings {
-		obj, err := p.headPatiently(ctx, other.key)
+		obj, err := p.headWithRetries(ctx, other.key)
 		if err == nil && obj.Metadata[tagKey] == w.tag {
 			return found(Warn, "%s, %s", other.shows, cure), nil
 		}
@@ -41,11 +41,11 @@ func (p *probe) keysAsGiven(ctx context.Context) (finding, error) {
 	return verdict, nil
 }
 
-// headRepeats makes the pauses of headPatiently add up to about eight seconds.
+// headRepeats makes the pauses of headWithRetries add up to about eight seconds.
 const headRepeats = 5
 
-// headPatiently reads a key, and repeats that with growing pauses while the result is inconclusive.
-func (p *probe) headPatiently(ctx context.Context, key string) (guard.Object, error) {
+// headWithRetries reads a key, and repeats that with growing pauses while the result is inconclusive.
+func (p *probe) headWithRetries(ctx context.Context, key string) (guard.Object, error) {
 	for n := 0; ; n++ {
 		obj, err := p.Store.Head(ctx, key, guard.HeadOptions{})
 		if !showsNothing(err) || n == headRepeats {

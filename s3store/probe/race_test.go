@@ -11,10 +11,10 @@ import (
 	"github.com/s3fence/s3fence/s3store/probe"
 )
 
-// An impatient store closes the connection of a write that has waited for ten seconds.
-type impatient struct{ queueing }
+// A timingOut store closes the connection of a write that has waited for ten seconds.
+type timingOut struct{ queueing }
 
-func (s impatient) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s timingOut) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
 	begin := time.Now()
 	res, err := s.queueing.Put(ctx, key, req)
 	if time.Since(begin) > 10*time.Second {
@@ -26,7 +26,7 @@ func (s impatient) Put(ctx context.Context, key string, req guard.PutRequest) (g
 func TestRacesGrowWhileTheStoreKeepsUp(t *testing.T) {
 	bubble(t, "slow", func(t *testing.T) {
 		l := newLiar(lies{})
-		s := impatient{queueing{l, make(chan struct{}, 1)}}
+		s := timingOut{queueing{l, make(chan struct{}, 1)}}
 		r, err := probe.Run(t.Context(), probe.Target{Store: s, Remove: l.remove}, &probe.Options{Quick: true})
 		if c := got(r, "create-race"); err != nil || !strings.HasSuffix(c.Got, "rounds of 4 writers") {
 			t.Errorf("%+v: %v", c, err)

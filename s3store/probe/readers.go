@@ -19,8 +19,8 @@ const writesPassReaders = "writes-pass-readers"
 const (
 	// downloadSize exceeds what the socket buffers at both ends can hold of an unread download.
 	downloadSize = 16 << 20
-	// writePatience is how long a write may take during that download.
-	writePatience = 3 * time.Second
+	// blockedWriteTimeout is how long a write may take during that download.
+	blockedWriteTimeout = 3 * time.Second
 )
 
 // writeDuringDownload finds out whether a reader keeps a write to its key waiting. Every result but
@@ -91,7 +91,7 @@ func (p *probe) overtakeDownload(ctx context.Context) (finding, error) {
 
 	// The download is ended rather than the write, which could otherwise be applied after
 	// the clean-up.
-	timer := time.AfterFunc(writePatience, func() { _ = download.Close() })
+	timer := time.AfterFunc(blockedWriteTimeout, func() { _ = download.Close() })
 	next := p.content("download-second")
 	err = p.put(ctx, key, guard.IfMatch(large.etag), &next)
 	if !timer.Stop() {

@@ -49,8 +49,8 @@ type Clients struct {
 	Log *slog.Logger
 	// HTTP, unless nil, takes the place of the network. It is for tests.
 	HTTP aws.HTTPClient
-	// Patience, unless nil, is the command's.
-	Patience *outage.Patience
+	// RetryBudget, unless nil, is the command's.
+	RetryBudget *outage.RetryBudget
 
 	mu  sync.Mutex
 	cfg *aws.Config

@@ -42,11 +42,11 @@ func (c *Clients) DynamoDB(ctx context.Context) (*dynamodb.Client, error) {
 	return client, checkRegion(client.Options().Region, client.Options().BaseEndpoint)
 }
 
-// silentPatience is how long any command retries a call to which DynamoDB does not respond. The issuer
+// silentRetryBudget is how long any command retries a call to which DynamoDB does not respond. The issuer
 // ends such attempts early, so the SDK's own retries are soon used up.
-const silentPatience = 3 * outage.MaxSilence
+const silentRetryBudget = 3 * outage.MaxSilence
 
-// outlast retries a call whose attempts the SDK has used up, for as long as [Clients.Patience] allows.
+// outlast retries a call whose attempts the SDK has used up, for as long as [Clients.RetryBudget] allows.
 // That is as safe as the SDK's own retries.
 func (c *Clients) outlast(ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler) (
 	middleware.InitializeOutput, middleware.Metadata, error,
@@ -54,10 +54,10 @@ func (c *Clients) outlast(ctx context.Context, in middleware.InitializeInput, ne
 	start := time.Now()
 	for {
 		out, metadata, err := next.HandleInitialize(ctx, in)
-		if errors.Is(err, sentinel.ErrSilent) && time.Since(start) < silentPatience {
+		if errors.Is(err, sentinel.ErrSilent) && time.Since(start) < silentRetryBudget {
 			continue
 		}
-		if err == nil || !transient(err) || !c.Patience.Pause(ctx, err) {
+		if err == nil || !transient(err) || !c.RetryBudget.Pause(ctx, err) {
 			return out, metadata, sdkerr.WithoutKeys(err)
 		}
 	}

@@ -22,8 +22,8 @@ import (
 func TestASilentDynamoDBIsOutlasted(t *testing.T) {
 	const table = `{"Table": {"CreationDateTime": 1, "KeySchema": [{"AttributeName": "scope", "KeyType": "HASH"}, {"AttributeName": "item", "KeyType": "RANGE"}]}}`
 	for _, tt := range []struct {
-		silence, patience time.Duration
-		want              error
+		silence, retryBudget time.Duration
+		want                 error
 	}{
 		{8 * time.Minute, 0, nil},
 		{15 * time.Minute, 0, sentinel.ErrSilent},
@@ -33,7 +33,7 @@ func TestASilentDynamoDBIsOutlasted(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			log := slog.New(slog.DiscardHandler)
 			back := time.Now().Add(tt.silence)
-			c := &Clients{Log: log, Patience: outage.NewPatience(log), cfg: &aws.Config{
+			c := &Clients{Log: log, RetryBudget: outage.NewRetryBudget(log), cfg: &aws.Config{
 				Region: "us-east-1", BaseEndpoint: new("http://127.0.0.1:1"), Credentials: aws.AnonymousCredentials{},
 				HTTPClient: smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
 					select {
@@ -44,13 +44,13 @@ func TestASilentDynamoDBIsOutlasted(t *testing.T) {
 					}
 				}),
 			}}
-			c.Patience.PerOutage(tt.patience)
+			c.RetryBudget.PerOutage(tt.retryBudget)
 			client, err := c.DynamoDB(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
 			if _, err := issuer.OpenDynamoDB(t.Context(), client, "fences"); !errors.Is(err, tt.want) {
-				t.Errorf("silent for %v, with a patience of %v: %v", tt.silence, tt.patience, err)
+				t.Errorf("silent for %v, with a patience of %v: %v", tt.silence, tt.retryBudget, err)
 			}
 		})
 	}

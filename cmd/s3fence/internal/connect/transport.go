@@ -16,7 +16,7 @@ import (
 
 // bounded cancels the requests of client when the server stops responding.
 func (c *Clients) bounded(client aws.HTTPClient) aws.HTTPClient {
-	return outage.Client{Next: client, Patience: c.Patience, Log: c.Log}
+	return outage.Client{Next: client, RetryBudget: c.RetryBudget, Log: c.Log}
 }
 
 // rotating lets the requests of client outlast their keys, if those come from a file that has newer ones.

@@ -215,15 +215,15 @@ func (d *Dir) Remove() {
 	}
 }
 
-// patience is how long a file's run gets to restore it. The run may have ended instead.
-const patience = 5 * time.Second
+// restoreTimeout is how long a file's run gets to restore it. The run may have ended instead.
+const restoreTimeout = 5 * time.Second
 
 // Sequence is [sequence.InFile] for the file of a run. If that is missing, it waits for the run to
 // restore it.
 func Sequence(name string) func(context.Context) (int64, error) {
 	next := sequence.InFile(name)
 	return func(ctx context.Context) (n int64, err error) {
-		for range patience / lookEvery {
+		for range restoreTimeout / lookEvery {
 			if _, err = os.Stat(name); err == nil { // otherwise next would create a lock that only this user can take
 				n, err = next(ctx)
 			}

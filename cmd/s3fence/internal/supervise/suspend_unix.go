@@ -35,9 +35,9 @@ func (s *suspension) add(targets []int) (added bool) {
 // A parent must not find its child stopped. Wrappers such as su then stop themselves, and a shell with
 // job control goes on with its next line. So parents stop first, and go on last.
 
-// stopPatience is how long a suspension waits for the parents to stop. It is short, because the next
+// stopTimeout is how long a suspension waits for the parents to stop. It is short, because the next
 // owner may be about to start.
-var stopPatience = 250 * time.Millisecond
+var stopTimeout = 250 * time.Millisecond
 
 // suspend stops all processes. It may be repeated.
 func (p *process) suspend() {
@@ -48,7 +48,7 @@ func (p *process) suspend() {
 			killer: startHelper(killerScript, syscall.SysProcAttr{Setsid: true}, p.mark),
 		}
 	}
-	deadline := time.Now().Add(stopPatience)
+	deadline := time.Now().Add(stopTimeout)
 	for range maxRounds {
 		m := p.members()
 		p.suspension.killer.tell(m.childrenFirst()...)

@@ -62,8 +62,8 @@ func wantLine(t *testing.T, said *bufio.Reader, want string) string {
 
 // A shell with job control takes a step that it finds stopped for finished.
 func TestParentsDoNotSeeASuspension(t *testing.T) {
-	defer func(was time.Duration) { stopPatience = was }(stopPatience)
-	stopPatience = time.Hour
+	defer func(was time.Duration) { stopTimeout = was }(stopTimeout)
+	stopTimeout = time.Hour
 	cmd, mark, said := scripted(t, `set -m; sh -c 'echo ready; read go'; echo step returned $?`)
 	input, err := cmd.StdinPipe()
 	if err != nil {
