@@ -14,11 +14,11 @@ type countingPeeker struct {
 	id    guard.IssuerID
 	last  int64
 	err   error
-	looks int
+	reads int
 }
 
 func (p *countingPeeker) Peek(context.Context, string) (guard.IssuerID, int64, error) {
-	p.looks++
+	p.reads++
 	return p.id, p.last, p.err
 }
 
@@ -35,7 +35,7 @@ func TestRollbackCheck(t *testing.T) {
 		at    countingPeeker
 		held  []*guard.Record
 		want  []bool
-		looks int
+		reads int
 	}{
 		{"taken meanwhile", countingPeeker{id: id, last: 9}, []*guard.Record{of(6), of(9), of(7)}, []bool{false, false, false}, 1},
 		{"gone back", countingPeeker{id: id, last: 5}, []*guard.Record{of(8), of(7), of(6)}, []bool{true, true, true}, 1},
@@ -53,8 +53,8 @@ func TestRollbackCheck(t *testing.T) {
 				t.Errorf("%s: %d: %v", tt.name, i, got)
 			}
 		}
-		if tt.at.looks != tt.looks {
-			t.Errorf("%s: looked %d times, want %d", tt.name, tt.at.looks, tt.looks)
+		if tt.at.reads != tt.reads {
+			t.Errorf("%s: looked %d times, want %d", tt.name, tt.at.reads, tt.reads)
 		}
 	}
 	if back, _ := new(admin.RollbackCheck).WentBack(t.Context(), of(8)); back {

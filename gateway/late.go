@@ -67,7 +67,7 @@ func (g *Gateway) uploadsOf(scope string) (all []begunUpload) {
 // abandon aborts uploads that can't be completed. late is the reason.
 func (g *Gateway) abandon(ctx context.Context, late error, uploads ...begunUpload) {
 	var aborts errgroup.Group
-	aborts.SetLimit(looksAtOnce)
+	aborts.SetLimit(concurrentChecks)
 	for _, u := range uploads {
 		g.abandoned.put(digest(u.id), late)
 		g.uploads.remove(u.id)

@@ -16,8 +16,8 @@ import (
 	"github.com/s3fence/s3fence/internal/tombstone"
 )
 
-// looksAtOnce is how many entries of a listing are checked concurrently.
-const looksAtOnce = 16
+// concurrentChecks is how many entries of a listing are checked concurrently.
+const concurrentChecks = 16
 
 // live returns the entries under prefix that a program may see, in order: neither tombstones nor
 // common prefixes that hold only tombstones. It returns fewer than want only if there are no more.
@@ -26,14 +26,14 @@ func (g *Gateway) live(ctx context.Context, q *request, prefix string, o guard.W
 	var doubtful []int // indexes into entries
 	dead := 0
 	check := func() error {
-		looks, ctx := errgroup.WithContext(ctx)
+		checks, ctx := errgroup.WithContext(ctx)
 		for _, i := range doubtful {
-			looks.Go(func() (err error) {
-				entries[i], err = g.look(ctx, q, entries[i])
+			checks.Go(func() (err error) {
+				entries[i], err = g.checkListed(ctx, q, entries[i])
 				return err
 			})
 		}
-		err := looks.Wait()
+		err := checks.Wait()
 		n := len(entries)
 		entries = slices.DeleteFunc(entries, func(e guard.Info) bool { return e.Key == "" })
 		dead = dead + n - len(entries)
@@ -50,7 +50,7 @@ func (g *Gateway) live(ctx context.Context, q *request, prefix string, o guard.W
 		}
 		entries = append(entries, info)
 		// The more tombstones there were, the further it pays to look ahead.
-		if len(doubtful) == looksAtOnce || len(entries) >= want+min(dead, looksAtOnce) {
+		if len(doubtful) == concurrentChecks || len(entries) >= want+min(dead, concurrentChecks) {
 			if err := check(); err != nil || len(entries) >= want {
 				return entries, err
 			}
@@ -95,8 +95,8 @@ func (g *Gateway) fence(q *request, s Scope) *guard.ExclusiveScope {
 	return f
 }
 
-// look checks an entry of a listing. It returns the entry to show, or the zero Info for none.
-func (g *Gateway) look(ctx context.Context, q *request, listed guard.Info) (guard.Info, error) {
+// checkListed checks an entry of a listing. It returns the entry to show, or the zero Info for none.
+func (g *Gateway) checkListed(ctx context.Context, q *request, listed guard.Info) (guard.Info, error) {
 	if listed.Prefix {
 		below, err := g.live(ctx, q, listed.Key, guard.WalkOptions{}, 1)
 		if (len(below) > 0 && err == nil) || errors.Is(err, guard.ErrDenied) || errors.Is(err, guard.ErrRejected) { // MinIO lists no prefix "."

@@ -74,22 +74,22 @@ func (g *Gateway) listVersions(w *writer, q *request) error {
 	if i := slices.IndexFunc(doc.Entries, func(e xmlEntry) bool { return e.XMLName.Local == "EncodingType" }); i >= 0 {
 		encoding = doc.Entries[i].Inner
 	}
-	looks, ctx := errgroup.WithContext(q.Context())
-	looks.SetLimit(looksAtOnce)
+	checks, ctx := errgroup.WithContext(q.Context())
+	checks.SetLimit(concurrentChecks)
 	for i := range doc.Entries {
 		e := &doc.Entries[i]
 		var v xmlVersion
 		if err := xml.Unmarshal([]byte("<e>"+e.Inner+"</e>"), &v); err != nil {
-			return errors.Join(refused(http.StatusBadGateway, "InternalError", "the store's list of versions can't be read"), looks.Wait())
+			return errors.Join(refused(http.StatusBadGateway, "InternalError", "the store's list of versions can't be read"), checks.Wait())
 		}
 		switch v.Key = decoded(encoding, v.Key+v.Prefix); {
 		case guard.IsOwn(v.Key), e.XMLName.Local == "EncodingType" && p.encoding == "":
 			*e = xmlEntry{}
 		case e.XMLName.Local == "Version" && g.mayBeTombstone(q, v.Key, v.Size):
-			looks.Go(func() error { return e.look(ctx, q.of.Guard.Store(), v) })
+			checks.Go(func() error { return e.clearIfTombstone(ctx, q.of.Guard.Store(), v) })
 		}
 	}
-	if err := looks.Wait(); err != nil {
+	if err := checks.Wait(); err != nil {
 		return err
 	}
 	var entries strings.Builder
@@ -109,8 +109,8 @@ func (g *Gateway) listVersions(w *writer, q *request) error {
 	return nil
 }
 
-// look clears the entry of version v if that is a tombstone.
-func (e *xmlEntry) look(ctx context.Context, store guard.Store, v xmlVersion) error {
+// clearIfTombstone clears the entry of version v if that is a tombstone.
+func (e *xmlEntry) clearIfTombstone(ctx context.Context, store guard.Store, v xmlVersion) error {
 	switch obj, err := store.Head(ctx, v.Key, guard.HeadOptions{VersionID: v.VersionID}); {
 	case calls.Gone(err), err == nil && tombstone.IsText(obj.Metadata[guard.RecordKey]):
 		*e = xmlEntry{}

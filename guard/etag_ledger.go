@@ -101,14 +101,14 @@ func (l ledger) since(date time.Time) ledger {
 
 // notAfter caps l's dates at the time of an observation. The object already existed then, so
 // nothing was replaced later.
-func (l ledger) notAfter(look time.Time) ledger {
-	if l.base.After(look) {
-		l.base = look
+func (l ledger) notAfter(observedAt time.Time) ledger {
+	if l.base.After(observedAt) {
+		l.base = observedAt
 	}
 	l.entries = slices.Clone(l.entries)
 	for i := range l.entries {
-		if l.entries[i].date.After(look) {
-			l.entries[i].date = look
+		if l.entries[i].date.After(observedAt) {
+			l.entries[i].date = observedAt
 		}
 	}
 	return l

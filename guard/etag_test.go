@@ -58,11 +58,11 @@ func TestETagForms(t *testing.T) {
 	plain, unique, repeats := etagFacts{}, etagFacts{allUnique: true}, etagFacts{kmsRepeats: true}
 	fenced := Headers{Metadata: map[string]string{RecordKey: "r1:"}}
 	for _, tt := range []struct {
-		name   string
-		e      etagFacts
-		object Object
-		unique bool
-		looks  ETagKind
+		name    string
+		e       etagFacts
+		object  Object
+		unique  bool
+		guessed ETagKind
 	}{
 		{"one PUT", plain, Object{ETag: `"` + md5OfX + `"`, Headers: fenced}, false, ETagRepeatable},
 		{"a store of unique ETags", unique, Object{ETag: md5OfX}, false, ETagRepeatable},
@@ -76,7 +76,7 @@ func TestETagForms(t *testing.T) {
 		if got := tt.e.looksUnique(tt.object); got != tt.unique {
 			t.Errorf("%s: unique %v", tt.name, got)
 		}
-		if got := guessETagKind(tt.object.ETag); got != tt.looks {
+		if got := guessETagKind(tt.object.ETag); got != tt.guessed {
 			t.Errorf("%s: looks %q", tt.name, got)
 		}
 	}

@@ -74,9 +74,9 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 				return false, err
 			}
 			// Write the signs before the fence, so that a scope never exists without them.
-			look := h.checkAlone
+			check := h.checkAlone
 			if !o.DryRun {
-				look = h.confirmAlone
+				check = h.confirmAlone
 				if err := h.putSigns(ctx, slices.Concat(f.Owns, owns)); err != nil {
 					return false, err
 				}
@@ -84,7 +84,7 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 			// An earlier call may have added a prefix before it found the overlap with a claimed
 			// scope. ErrDenied is ignored, because a writer needs no permission to read other fences.
 			if len(contested) == 0 && len(more) < len(owns) {
-				if err := look(ctx, owns, claimedOverlap); err != nil && !errors.Is(err, ErrDenied) {
+				if err := check(ctx, owns, claimedOverlap); err != nil && !errors.Is(err, ErrDenied) {
 					return false, err
 				}
 			}

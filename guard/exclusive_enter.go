@@ -319,7 +319,7 @@ const (
 // previous owner releases its entry. This is the new owner's part of a hand-over. It fails if a still
 // newer owner claims the scope meanwhile.
 func (h *holder) awaitQuiet(ctx context.Context, f *ExclusiveScope, tok Token, claimed bool) error {
-	look := func() (*Waiting, error) {
+	poll := func() (*Waiting, error) {
 		latest, err := h.read(ctx)
 		if err != nil {
 			return nil, err
@@ -330,7 +330,7 @@ func (h *holder) awaitQuiet(ctx context.Context, f *ExclusiveScope, tok Token, c
 	w := h.quietWait(f)
 	if w != nil && h.age() > time.Second { // don't announce a wait that may be over
 		var err error
-		if w, err = look(); err != nil {
+		if w, err = poll(); err != nil {
 			return err
 		}
 	}
@@ -339,7 +339,7 @@ func (h *holder) awaitQuiet(ctx context.Context, f *ExclusiveScope, tok Token, c
 		shortest = claimantsPause
 	}
 	begun := time.Now()
-	return h.wait(ctx, w, func() time.Duration { return h.quietPause(f, shortest, time.Since(begun)) }, look)
+	return h.wait(ctx, w, func() time.Duration { return h.quietPause(f, shortest, time.Since(begun)) }, poll)
 }
 
 // quietPause returns the pause before the next read of f. It grows with the time waited.
@@ -357,9 +357,9 @@ func (h *holder) quietPause(f *ExclusiveScope, shortest, waited time.Duration) t
 // pollInterval is how often a waiting write checks for a newer owner.
 const pollInterval = 30 * time.Second
 
-// wait announces w, if there is one, and sleeps until look finds nothing left to wait for. pause says
-// how long to sleep before the next call of look.
-func (h *holder) wait(ctx context.Context, w *Waiting, pause func() time.Duration, look func() (*Waiting, error)) error {
+// wait announces w, if there is one, and sleeps until poll finds nothing left to wait for. pause says
+// how long to sleep before the next call of poll.
+func (h *holder) wait(ctx context.Context, w *Waiting, pause func() time.Duration, poll func() (*Waiting, error)) error {
 	if w == nil {
 		return nil
 	}
@@ -381,7 +381,7 @@ func (h *holder) wait(ctx context.Context, w *Waiting, pause func() time.Duratio
 		until := w.Until
 		err := sleep(ctx, min(w.For, pause(), pollInterval))
 		if err == nil {
-			w, err = look()
+			w, err = poll()
 		}
 		if err != nil && ctx.Err() != nil {
 			return &WaitError{PossibleFrom: until, Err: ctx.Err()}

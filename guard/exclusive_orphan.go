@@ -32,29 +32,29 @@ func (g *Guard) isOrphan(ctx context.Context, tok Token, key string, obj Object)
 	}
 	scope := otherScope{r.Scope, r.Issuer, tok}
 	cached := g.otherScopes.of(scope)
-	unlock, err := cached.looking.lock(ctx)
+	unlock, err := cached.inProgress.lock(ctx)
 	if err != nil {
 		return false, err
 	}
 	defer unlock()
 	shared := obj.Metadata[RecentKey] != "" || r.State == Deleted // no exclusive scope writes a ledger or a tombstone
-	look := cached.last
-	orphan := look.orphans(r, key, shared)
-	if age(look.at) < refusalMaxAge || (orphan && age(look.at) < orphanMaxAge) {
+	lookup := cached.last
+	orphan := lookup.orphans(r, key, shared)
+	if age(lookup.at) < refusalMaxAge || (orphan && age(lookup.at) < orphanMaxAge) {
 		return orphan, nil
 	}
-	look = g.lookAt(ctx, scope)
+	lookup = g.searchOtherScope(ctx, scope)
 	if err := ctx.Err(); err != nil {
 		return false, err
 	}
-	cached.last = look
-	return look.orphans(r, key, shared), nil
+	cached.last = lookup
+	return lookup.orphans(r, key, shared), nil
 }
 
-// lookAt searches for the fence of a scope: in the bucket that the scope's name contains, or else
+// searchOtherScope searches for the fence of a scope: in the bucket that the scope's name contains, or else
 // under the token's root and at the top level of the Guard's bucket. For an ambiguous scope it also
 // follows signs, and returns no fences if any read fails.
-func (g *Guard) lookAt(ctx context.Context, scope otherScope) otherLook {
+func (g *Guard) searchOtherScope(ctx context.Context, scope otherScope) lookupResult {
 	homes := []string{scope.by.home, g.store.URL("")}
 	if bucket, ofURL := scopename.Bucket(scope.name); ofURL {
 		homes = []string{"s3://" + bucket + "/"}
@@ -79,7 +79,7 @@ func (g *Guard) lookAt(ctx context.Context, scope otherScope) otherLook {
 			fences = nil
 		}
 	}
-	return otherLook{time.Now(), fences}
+	return lookupResult{time.Now(), fences}
 }
 
 // signedHomes returns the roots of the scopes with this name that have a sign for a part of the token's prefixes.

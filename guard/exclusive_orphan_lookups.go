@@ -10,33 +10,33 @@ import (
 	"github.com/s3fence/s3fence/internal/scopename"
 )
 
-// maxLooks bounds the number of cached lookups.
-const maxLooks = 4096
+// maxLookups bounds the number of cached lookups.
+const maxLookups = 4096
 
 // otherScopes caches a Guard's lookups of the other scopes whose records it has found.
 type otherScopes struct {
-	mu    sync.Mutex
-	looks map[otherScope]*cachedLook
+	mu      sync.Mutex
+	byScope map[otherScope]*cachedLookup
 }
 
-// A cachedLook is the last lookup of one scope. Before the first, it has the zero time, and so has expired.
-type cachedLook struct {
-	// looking is held during a lookup, so that concurrent writes share its result.
-	looking gate
-	last    otherLook
+// A cachedLookup is the last lookup of one scope. Before the first, it has the zero time, and so has expired.
+type cachedLookup struct {
+	// inProgress is held during a lookup, so that concurrent writes share its result.
+	inProgress gate
+	last       lookupResult
 }
 
 // of returns the entry for scope, and adds it if necessary.
-func (o *otherScopes) of(scope otherScope) *cachedLook {
+func (o *otherScopes) of(scope otherScope) *cachedLookup {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.looks[scope] == nil {
-		if o.looks == nil || len(o.looks) >= maxLooks {
-			o.looks = make(map[otherScope]*cachedLook)
+	if o.byScope[scope] == nil {
+		if o.byScope == nil || len(o.byScope) >= maxLookups {
+			o.byScope = make(map[otherScope]*cachedLookup)
 		}
-		o.looks[scope] = &cachedLook{looking: make(gate, 1)}
+		o.byScope[scope] = &cachedLookup{inProgress: make(gate, 1)}
 	}
-	return o.looks[scope]
+	return o.byScope[scope]
 }
 
 // An otherScope is the scope of a record, and the token that found the record.
@@ -53,8 +53,8 @@ func (s otherScope) ambiguous() bool {
 	return s.issuer.Numbered() && !ofURL
 }
 
-// An otherLook is the result of a lookup: the fences that may belong to one scope.
-type otherLook struct {
+// A lookupResult is the result of a lookup: the fences that may belong to one scope.
+type lookupResult struct {
 	at     time.Time
 	fences []otherFence
 }
@@ -72,7 +72,7 @@ type otherFence struct {
 // orphans reports whether the object at key with the record r is an orphan: at least one fence matches
 // the record, and no fence's scope can write the key. shared says that the object certainly belongs to
 // a shared scope.
-func (l otherLook) orphans(r Record, key string, shared bool) (orphan bool) {
+func (l lookupResult) orphans(r Record, key string, shared bool) (orphan bool) {
 	for _, f := range l.fences {
 		if (&ExclusiveScope{Owns: f.prefixes}).Covers(key) {
 			return false

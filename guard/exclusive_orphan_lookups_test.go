@@ -16,16 +16,16 @@ func (storeOfNameOnly) URL(key string) string { return "s3://mem/" + key }
 func TestLooksAtOtherScopesAreBounded(t *testing.T) {
 	g := New(storeOfNameOnly{}, nil)
 	tok := Token{issuer: IssuerID{1}, scope: "job", number: 1, home: g.Home()}
-	for i := range maxLooks - 1 {
+	for i := range maxLookups - 1 {
 		g.otherScopes.of(otherScope{name: fmt.Sprint(i)})
 	}
-	for i, want := range []int{maxLooks, 1} {
+	for i, want := range []int{maxLookups, 1} {
 		r := Record{Issuer: IssuerID{2}, Scope: fmt.Sprint(scopename.Reserved, "far/", i), Number: 1, Sequence: 1, State: Live}
 		obj := Object{Headers: Headers{Metadata: map[string]string{RecordKey: r.String()}}}
 		if orphan, err := g.isOrphan(t.Context(), tok, "out/k", obj); orphan || err != nil {
 			t.Fatalf("a scope whose fence is out of reach: got %v, %v", orphan, err)
 		}
-		if got := len(g.otherScopes.looks); got != want {
+		if got := len(g.otherScopes.byScope); got != want {
 			t.Errorf("%d looks are kept, want %d", got, want)
 		}
 	}

@@ -77,15 +77,15 @@ func TestOrphans(t *testing.T) {
 	})
 	asHeir(t, "one look for all objects of a scope", func(h *heir) {
 		h.other(h.as("cron"), "stage", otherID, memHome+"stage/")
-		looks := func(scope string, want error) int {
+		lookups := func(scope string, want error) int {
 			return len(h.sortedRequests(allFences+scope, func() { h.meets(scope, otherID, 5, want) }))
 		}
-		h.deeplyEqual([]int{looks("stage", nil), looks("unknown", guard.ErrScopeMismatch)}, []int{2, 1})
-		h.deeplyEqual([]int{looks("stage", nil), looks("unknown", guard.ErrScopeMismatch)}, []int{0, 0})
+		h.deeplyEqual([]int{lookups("stage", nil), lookups("unknown", guard.ErrScopeMismatch)}, []int{2, 1})
+		h.deeplyEqual([]int{lookups("stage", nil), lookups("unknown", guard.ErrScopeMismatch)}, []int{0, 0})
 		time.Sleep(10 * time.Second)
-		h.deeplyEqual([]int{looks("stage", nil), looks("unknown", guard.ErrScopeMismatch)}, []int{0, 1})
+		h.deeplyEqual([]int{lookups("stage", nil), lookups("unknown", guard.ErrScopeMismatch)}, []int{0, 1})
 		time.Sleep(time.Minute)
-		h.deeplyEqual(looks("stage", nil), 2)
+		h.deeplyEqual(lookups("stage", nil), 2)
 	})
 	asHeir(t, "a rival under another root, until it was left and is quiet", func(h *heir) {
 		g := guard.New(h.store, &guard.Options{RootStore: h.far, NoWait: true})
@@ -336,12 +336,12 @@ func (h *heir) replace(ctx context.Context, key string) error {
 func TestLookAtAnotherScope(t *testing.T) {
 	asHeir(t, "a refusal lasts five seconds, and an orphan a minute", func(h *heir) {
 		h.other(h.as("cron"), "stage", otherID, memHome+"stage/")
-		looks := func(after time.Duration, scope string, want error) bool {
+		lookups := func(after time.Duration, scope string, want error) bool {
 			time.Sleep(after)
 			return len(h.sortedRequests(allFences+scope, func() { h.meets(scope, otherID, 5, want) })) > 0
 		}
 		lasts := func(d time.Duration, scope string, want error) {
-			h.deeplyEqual([]bool{looks(0, scope, want), looks(d-1, scope, want), looks(1, scope, want)}, []bool{true, false, true})
+			h.deeplyEqual([]bool{lookups(0, scope, want), lookups(d-1, scope, want), lookups(1, scope, want)}, []bool{true, false, true})
 		}
 		lasts(5*time.Second, "unknown", guard.ErrScopeMismatch)
 		lasts(time.Minute, "stage", nil)

@@ -39,7 +39,7 @@ func (w *exclusiveWrite) unlessApplied(ctx context.Context, refusal error) error
 	if !w.again || w.res.Record.State == Deleted || ReasonOf(refusal) != ErrStale {
 		return refusal
 	}
-	seen, err := w.look(ctx)
+	seen, err := w.observeWithHead(ctx)
 	v := w.rule(seen)
 	if err != nil || v.action != alreadyApplied {
 		return refusal
@@ -52,10 +52,12 @@ func (w *exclusiveWrite) assume(ctx context.Context) (observation, error) {
 	if w.opts.ExpectAbsent {
 		return observation{}, nil
 	}
-	return w.look(ctx)
+	return w.observeWithHead(ctx)
 }
 
-func (w *exclusiveWrite) observe(ctx context.Context) (observation, error) { return w.look(ctx) }
+func (w *exclusiveWrite) observe(ctx context.Context) (observation, error) {
+	return w.observeWithHead(ctx)
+}
 
 // rule is the write rule for this write.
 func (w *exclusiveWrite) rule(seen observation) verdict {
@@ -96,7 +98,7 @@ func (w *exclusiveWrite) wait(ctx context.Context, _ verdict, seen observation) 
 	if err := w.holder.awaitUndoing(ctx, w.write); err != nil {
 		return seen, w.nameInRefusal(err)
 	}
-	return w.look(ctx)
+	return w.observeWithHead(ctx)
 }
 
 // cancelGrace is how long a write whose context has ended waits for the response to its committing

@@ -47,10 +47,10 @@ func (g *Guard) Leave(ctx context.Context, home, scope string, id IssuerID) (*Le
 		}
 		return &LeftScope{g, last}, nil
 	}
-	look := func() (*Waiting, error) { return h.sharedWait(ctx) }
-	w, err := look()
+	poll := func() (*Waiting, error) { return h.sharedWait(ctx) }
+	w, err := poll()
 	if err == nil {
-		err = h.wait(ctx, w, func() time.Duration { return pollInterval }, look)
+		err = h.wait(ctx, w, func() time.Duration { return pollInterval }, poll)
 	}
 	if err != nil {
 		return nil, err

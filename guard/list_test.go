@@ -220,7 +220,7 @@ func TestErrorsInWords(t *testing.T) {
 		m.Overwrite("k", "theirs", nil)
 		g := newGuard(m)
 		m.Before = always(tt.op, fmt.Errorf("%s: %w", tt.says, guard.ErrDenied))
-		if tt.op == "create-upload" { // a look at the versions comes first
+		if tt.op == "create-upload" { // a listing of the versions comes first
 			m.Bucket.Versioning = guard.VersioningOff
 		}
 		if err := tt.do(g); err == nil || err.Error() != tt.says+": access denied" {

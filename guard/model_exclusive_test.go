@@ -275,7 +275,7 @@ func (w *pmWorld) inTransit(s pmState, i int, yield pmYield) {
 	yield("the store commits a request", by, next)
 }
 
-// writes yields the next attempt of a process, after a look at the object.
+// writes yields the next attempt of a process, after a read of the object.
 func (w *pmWorld) writes(s pmState, i int, yield pmYield) {
 	p := &s.processes[i]
 	if !p.entered || int(p.write) == len(w.programs[i]) {

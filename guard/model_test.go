@@ -64,8 +64,8 @@ type modelBug int
 const (
 	noBug           modelBug = iota
 	bugEqualPasses           // a fence equal to the one held is taken for a higher one
-	bug412Failed             // 412 is a failure, without a look at the object
-	bug412Success            // 412 is success, without a look at the object
+	bug412Failed             // 412 is a failure, without a read of the object
+	bug412Success            // 412 is success, without a read of the object
 	bugFreshID               // each attempt of one write has a write id of its own
 	bugUnknownFails          // an unknown outcome is reported as a failure
 	bugTornHead              // HEAD may give the ETag of the object and the record of the one before
@@ -203,11 +203,11 @@ func (p *modelProcess) run(answers []modelAnswer) (modelNode, string) {
 		if !ended {
 			n.op, n.first = store.asked, store.asks == 1
 			w := store.w
-			var looked modelAnswer // what the next write relies on
+			var observed modelAnswer // what the next write relies on
 			if n.op.kind == opFence {
-				looked = store.looked
+				observed = store.observed
 			}
-			return n, fmt.Sprint(looked, n.op, n.first, n.told, w.unanswered != nil, w.failures, store.sent, store.answered, w.g.memory.(*processMemory).m, store.stampState())
+			return n, fmt.Sprint(observed, n.op, n.first, n.told, w.unanswered != nil, w.failures, store.sent, store.answered, w.g.memory.(*processMemory).m, store.stampState())
 		}
 		n.told = append(n.told, told)
 	}
@@ -229,7 +229,7 @@ type modelStore struct {
 	cancel   context.CancelFunc
 	attempt  uint8
 	sent     modelRequest
-	looked   modelAnswer // the last observation of the object
+	observed modelAnswer // the last observation of the object
 	answered modelAnswerKind
 }
 
@@ -242,7 +242,7 @@ func (s *modelStore) play(call int, skip bool) (told modelTold, ended bool) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	s.call, s.asks, s.cancel, s.attempt, s.sent, s.answered = call, 0, cancel, 0, modelRequest{}, 0
-	s.looked = modelAnswer{}
+	s.observed = modelAnswer{}
 	o := PutOptions{Sequence: c.sequence, CreateOnly: c.createOnly, ExpectAbsent: c.expectAbsent, AcceptRepeatableETag: c.accept}
 	if c.kms {
 		o.SSE = "aws:kms"
@@ -352,7 +352,7 @@ func (s *modelStore) Head(ctx context.Context, key string, _ HeadOptions) (Objec
 	}
 	a := s.ask(op)
 	if op.kind == opHead {
-		s.looked = a
+		s.observed = a
 	}
 	switch {
 	case a.kind == ansCanceled:

@@ -354,8 +354,8 @@ func storedProfile(store Store, root, endpoint, bucket string, again bool) Profi
 // that has lost its quorum returns 404 for half a second for keys that exist.
 var notFoundWaits = []time.Duration{200 * time.Millisecond, 400 * time.Millisecond, 600 * time.Millisecond}
 
-// retryNotFound calls look while err, the previous result, is ErrNotFound.
-func retryNotFound(ctx context.Context, err error, look func() error) error {
+// retryNotFound calls read while err, the previous result, is ErrNotFound.
+func retryNotFound(ctx context.Context, err error, read func() error) error {
 	for _, wait := range notFoundWaits {
 		if !errors.Is(err, ErrNotFound) {
 			break
@@ -365,7 +365,7 @@ func retryNotFound(ctx context.Context, err error, look func() error) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		err = look()
+		err = read()
 	}
 	return err
 }

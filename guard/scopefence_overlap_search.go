@@ -164,16 +164,16 @@ func (s search) follow(ctx context.Context, to sign) (*ExclusiveScope, error) {
 
 // checkAlone refuses prefixes that overlap another scope's.
 func (h *holder) checkAlone(ctx context.Context, owns []string, counts overlapFilter) error {
-	return h.look(ctx, owns, counts, slog.LevelDebug)
+	return h.checkOverlaps(ctx, owns, counts, slog.LevelDebug)
 }
 
 // confirmAlone is [holder.checkAlone] for the check after the signs were written. It warns if the
 // check is incomplete.
 func (h *holder) confirmAlone(ctx context.Context, owns []string, counts overlapFilter) error {
-	return h.look(ctx, owns, counts, slog.LevelWarn)
+	return h.checkOverlaps(ctx, owns, counts, slog.LevelWarn)
 }
 
-func (h *holder) look(ctx context.Context, owns []string, counts overlapFilter, denied slog.Level) error {
+func (h *holder) checkOverlaps(ctx context.Context, owns []string, counts overlapFilter, denied slog.Level) error {
 	if len(owns) == 0 {
 		return nil
 	}

@@ -76,7 +76,7 @@ func TestRefusalForARivalSaysWhere(t *testing.T) {
 	})
 }
 
-// Only the look after the signs were left warns, so that init says it once.
+// Only the search after the signs were left warns, so that init says it once.
 func TestIncompleteSearchIsLogged(t *testing.T) {
 	levels := func(n *neighbours) (levels []string) {
 		for line := range strings.Lines(n.log.String()) {
@@ -133,7 +133,7 @@ func TestOverlappingYieldsNoScopeWithAnError(t *testing.T) {
 	})
 }
 
-// Token 5 rebuilds the lost fence of "job", and only its second look finds an overlap on out/.
+// Token 5 rebuilds the lost fence of "job", and only its second search finds an overlap on out/.
 func TestRebuiltScopeDoesNotWriteBesideItsRival(t *testing.T) {
 	for name, c := range map[string]struct {
 		number int64

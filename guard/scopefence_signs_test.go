@@ -143,7 +143,7 @@ func TestLostScopeIsNotRebuiltUnderAnotherRoot(t *testing.T) {
 }
 
 func TestDeniedLookOrSignWarns(t *testing.T) {
-	const noLook, noSign = "may not look", "may not leave a sign"
+	const noSearch, noSign = "may not look", "may not leave a sign"
 	asNeighbours(t, "the sign", func(n *neighbours) {
 		n.denyUnder("put", allSigns)
 		n.is(n.makeJob(n.ctx), nil)
@@ -156,17 +156,17 @@ func TestDeniedLookOrSignWarns(t *testing.T) {
 		asNeighbours(t, "the look at "+folder, func(n *neighbours) {
 			n.denyUnder("list", folder)
 			n.is(n.makeJob(n.ctx), nil)
-			n.warned(noLook)
+			n.warned(noSearch)
 			n.is(n.claimJob(), nil)
 			n.warned()
 			n.is(n.makeJob(n.ctx), nil)
-			n.warned(noLook)
+			n.warned(noSearch)
 		})
 	}
 	asNeighbours(t, "a bucket that the Guard can't open", func(n *neighbours) {
 		n.open = nil
 		n.is(n.makeJob(n.ctx), nil)
-		n.warned(noLook, noSign)
+		n.warned(noSearch, noSign)
 	})
 	for _, op := range []string{"list", "put"} {
 		asNeighbours(t, "no answer to a "+op, func(n *neighbours) {
@@ -202,7 +202,7 @@ func TestSignsInTheGuardsOwnBuckets(t *testing.T) {
 func TestLeavingASign(t *testing.T) {
 	asNeighbours(t, "takes one request, and it is JSON", func(n *neighbours) {
 		requests := n.sortedRequests(farSign, func() { n.is(n.makeJob(n.ctx), nil) })
-		n.deeplyEqual(requests, []string{"get", "put"}) // the last look for overlaps reads it
+		n.deeplyEqual(requests, []string{"get", "put"}) // the last search for overlaps reads it
 		n.deeplyEqual(n.store.Newest(farSign).ContentType, "application/json")
 	})
 	asNeighbours(t, "is tried as often as the Guard's other requests, and a rebuild needs it", func(n *neighbours) {

@@ -59,7 +59,7 @@ func (w *sharedWrite) callersReading(ctx context.Context) *reading {
 
 func (w *sharedWrite) observe(ctx context.Context) (observation, error) {
 	before := w.g.recall(ctx, w.key) // recall first: a memory newer than the observation proves nothing
-	seen, err := w.look(ctx)
+	seen, err := w.observeWithHead(ctx)
 	if err != nil {
 		return seen, err
 	}

@@ -121,7 +121,7 @@ func TestWhenASlowBodyLooksAgain(t *testing.T) {
 		"expected absent": {work: slow, opts: expectAbsent},
 		// The create fails. Only the edit then makes its bytes again.
 		"wrongly expected absent": {exists: true, work: slow, opts: expectAbsent, heads: map[string]int{"stream": 1, "edit": 2}},
-		// A stream may turn out large, and an upload needs a date. A unique ETag needs no second look.
+		// A stream may turn out large, and an upload needs a date. A unique ETag needs no second read.
 		"remembered": {exists: true, remembered: true, work: slow, opts: guard.PutOptions{SSE: "aws:kms"}, heads: map[string]int{"stream": 1}},
 	} {
 		for kind, write := range slowWrites {
@@ -209,7 +209,7 @@ func TestEditOfATakenOutputEndsIfTheMemoryFails(t *testing.T) {
 	}
 }
 
-// The first look has found no object, so the remembered ETag is known to be out of date.
+// The first read has found no object, so the remembered ETag is known to be out of date.
 func TestStreamIsSentOnceAfterATakenOutput(t *testing.T) {
 	s := mems3.New()
 	g := limitedGuard(s)

@@ -34,14 +34,14 @@ func (w *sharedWrite) wait(ctx context.Context, v verdict, seen observation) (ob
 	waiting.Over = over
 	w.opts.Wait(waiting)
 	end := time.NewTimer(waiting.For)
-	look := time.NewTicker(pollInterval)
+	poll := time.NewTicker(pollInterval)
 	defer end.Stop()
-	defer look.Stop()
+	defer poll.Stop()
 	for {
 		select {
 		case <-end.C:
 			return w.observe(ctx)
-		case <-look.C:
+		case <-poll.C:
 			if now, ok := w.observeWhileWaiting(ctx, seen); ok {
 				return now, nil
 			}

@@ -86,9 +86,9 @@ func (w *write) attempt(ctx context.Context, v verdict, seen observation) (obser
 // request's condition would detect neither.
 func (w *write) afterBytes(ctx context.Context, seen observation) (observation, error) {
 	switch {
-	case w.lookedAt.IsZero(): // check that the assumed state is still usable
+	case w.lastHeadAt.IsZero(): // check that the assumed state is still usable
 		return w.protocol.assume(ctx)
-	case !seen.exists, !seen.uniqueETag && age(w.lookedAt) > readingMaxAge:
+	case !seen.exists, !seen.uniqueETag && age(w.lastHeadAt) > readingMaxAge:
 		return w.protocol.observe(ctx)
 	}
 	return seen, nil

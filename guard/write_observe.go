@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// look observes the object with a HEAD. If the object has this write's record, it also compares the
+// observeWithHead observes the object with a HEAD. If the object has this write's record, it also compares the
 // bytes, since the caller may have used the write id for different content. In an exclusive scope, if
-// the record belongs to another scope, look checks whether that scope can write the key.
-func (w *write) look(ctx context.Context) (seen observation, err error) {
+// the record belongs to another scope, it checks whether that scope can write the key.
+func (w *write) observeWithHead(ctx context.Context) (seen observation, err error) {
 	obj, err := w.head(ctx, w.key, HeadOptions{})
-	w.lookedAt = time.Now()
+	w.lastHeadAt = time.Now()
 	switch {
 	case errors.Is(err, ErrNotFound):
 		return observation{date: obj.Date, object: Object{DeleteMarker: obj.DeleteMarker}}, nil
@@ -25,7 +25,7 @@ func (w *write) look(ctx context.Context) (seen observation, err error) {
 	if w.spec.comparesBytes && w.again && seen.record == w.res.Record.String() {
 		var replaced bool
 		if seen.differs, replaced, err = w.differs(ctx, obj); replaced {
-			return w.look(ctx)
+			return w.observeWithHead(ctx)
 		}
 	} else if w.tok.home != "" && !w.spec.reserved {
 		seen.orphan, err = w.g.isOrphan(ctx, w.tok, w.key, obj)

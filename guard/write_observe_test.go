@@ -183,7 +183,7 @@ func TestObservationInAnExclusiveScope(t *testing.T) {
 	})
 }
 
-// The wait after an upload counts from the first look at the object as it is.
+// The wait after an upload counts from the first read of the object as it is.
 func TestObservationStartsTheWaitAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, large := mems3.New(), strings.Repeat("x", 6*mib)
@@ -202,11 +202,11 @@ func TestObservationStartsTheWaitAgain(t *testing.T) {
 func TestObservationOfAnUnfencedUpload(t *testing.T) {
 	for _, vanishes := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			s, looks, began := &tampered{Store: mems3.New()}, 0, time.Now()
+			s, lookups, began := &tampered{Store: mems3.New()}, 0, time.Now()
 			putUnsalted(t, s.Store, 1, []byte("x"))
 			s.SetMetadata("k", guard.RecordKey, "")
 			s.head = func(guard.HeadOptions, *guard.Object) error {
-				if looks++; vanishes && looks == 5 {
+				if lookups++; vanishes && lookups == 5 {
 					return guard.ErrNotFound
 				}
 				return nil

@@ -59,8 +59,8 @@ type write struct {
 	unansweredDeadAt time.Time
 	// seenAdopted is the metadata adoptedKey of the last observation.
 	seenAdopted string
-	// lookedAt is when the write's last HEAD returned. It is zero if the write has sent none.
-	lookedAt time.Time
+	// lastHeadAt is when the write's last HEAD returned. It is zero if the write has sent none.
+	lastHeadAt time.Time
 	// res is the result so far. The write has succeeded once it has an Outcome.
 	res *Result
 }

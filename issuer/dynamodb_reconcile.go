@@ -35,8 +35,8 @@ func (d *DynamoDB) reconcile(ctx context.Context, scope string, o ReconcileOptio
 			return Reconciled{}, err
 		}
 		r, err := d.plan(scope, item, o)
-		look := o.Create && o.DryRun // it changes no counter, and must work with a writer's permissions
-		if err == nil && r.After.Home == "" && events == nil && !look {
+		readOnly := o.Create && o.DryRun // it changes no counter, and must work with a writer's permissions
+		if err == nil && r.After.Home == "" && events == nil && !readOnly {
 			events, err = d.highestEvents(ctx, scope)
 		}
 		if n := events[r.After.Issuer]; err == nil && n > r.After.Number {

@@ -324,7 +324,7 @@ func TestDynamoDBAnswers(t *testing.T) {
 		at := func(t time.Time) string { return t.Format(time.RFC3339Nano) }
 		return fmt.Sprint(r.Owner, " ", r.Token.Number(), " ", r.Version, " ", r.TTL, " ", at(r.Since), " ", at(r.Beat), " ", r.Released), nil
 	}
-	look := func(d *DynamoDB) (string, error) { return show(d.Lease(t.Context(), "nightly")) }
+	readLease := func(d *DynamoDB) (string, error) { return show(d.Lease(t.Context(), "nightly")) }
 	take := func(d *DynamoDB) (string, error) {
 		return show(d.SwapLease(t.Context(), "nightly", guard.WriteID{}, LeaseRecord{}, claim))
 	}
@@ -372,17 +372,17 @@ func TestDynamoDBAnswers(t *testing.T) {
 		{"create, there is a copied one", create, answers{writeErr: failed(nil), item: with(counting, item{"table_created": num("1")})}},
 		{"create, there is one with a bad id", create, answers{writeErr: failed(nil), item: with(counting, item{"issuer": str("x")})}},
 		{"create, there is one without an id", create, answers{writeErr: failed(nil), item: with(counting, item{"issuer": nil})}},
-		{"lease", look, answers{item: leased}},
-		{"lease, released", look, answers{item: with(leased, item{"lease_released": num("1")})}},
-		{"lease, none", look, answers{item: counting}},
-		{"lease, no counter", look, answers{}},
-		{"lease, no answer", look, answers{readErr: broken}},
-		{"lease, no id", look, answers{item: with(leased, item{"issuer": str("x")})}},
-		{"lease, a number that is none", look, answers{item: with(leased, item{"lease_number": str("x")})}},
-		{"lease, no version", look, answers{item: with(leased, item{"lease_version": str("x")})}},
-		{"lease, no time to live", look, answers{item: with(leased, item{"lease_ttl": str("x")})}},
-		{"lease, since never", look, answers{item: with(leased, item{"lease_since": str("x")})}},
-		{"lease, no beat", look, answers{item: with(leased, item{"lease_beat": str("x")})}},
+		{"lease", readLease, answers{item: leased}},
+		{"lease, released", readLease, answers{item: with(leased, item{"lease_released": num("1")})}},
+		{"lease, none", readLease, answers{item: counting}},
+		{"lease, no counter", readLease, answers{}},
+		{"lease, no answer", readLease, answers{readErr: broken}},
+		{"lease, no id", readLease, answers{item: with(leased, item{"issuer": str("x")})}},
+		{"lease, a number that is none", readLease, answers{item: with(leased, item{"lease_number": str("x")})}},
+		{"lease, no version", readLease, answers{item: with(leased, item{"lease_version": str("x")})}},
+		{"lease, no time to live", readLease, answers{item: with(leased, item{"lease_ttl": str("x")})}},
+		{"lease, since never", readLease, answers{item: with(leased, item{"lease_since": str("x")})}},
+		{"lease, no beat", readLease, answers{item: with(leased, item{"lease_beat": str("x")})}},
 		{"take a lease", take, answers{updated: leased}},
 		{"take a lease, a number that was issued", take, answers{updated: with(leased, item{"lease_number": num("48")})}},
 		{"take a lease, another has it", take, answers{writeErr: failed(with(leased, item{"number": num("60")}))}},

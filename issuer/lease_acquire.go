@@ -131,7 +131,7 @@ func (a *acquisition) acquire(ctx context.Context) (LeaseRecord, time.Time, erro
 // successful read, a rejected request most likely means a wrong setting.
 func (a *acquisition) final(err error) bool {
 	is := func(kind error) bool { return errors.Is(err, kind) }
-	if !a.looked && (a.overdue || slices.ContainsFunc([]error{guard.ErrDenied, guard.ErrNoBucket, guard.ErrRejected, guard.ErrUnreachable}, is)) {
+	if !a.hasRead && (a.overdue || slices.ContainsFunc([]error{guard.ErrDenied, guard.ErrNoBucket, guard.ErrRejected, guard.ErrUnreachable}, is)) {
 		return true
 	}
 	return is(guard.ErrIssuerRefuses) || is(guard.ErrInvalid) || is(ErrLeaseLost) || errors.As(err, new(*guard.Refusal))
@@ -140,7 +140,7 @@ func (a *acquisition) final(err error) bool {
 // try reads the lease, and takes it if allowed. It returns the zero record if another
 // owner holds it.
 func (a *acquisition) try(ctx context.Context) (LeaseRecord, time.Time, error) {
-	if err := a.look(ctx); err != nil {
+	if err := a.readLease(ctx); err != nil {
 		return LeaseRecord{}, time.Time{}, err
 	}
 	for {
@@ -196,10 +196,10 @@ func (a *acquisition) try(ctx context.Context) (LeaseRecord, time.Time, error) {
 	}
 }
 
-// look reads the lease. The first call sends no request if the lease was last read as free, since
+// readLease reads the lease. The first call sends no request if the lease was last read as free, since
 // the swap that follows fails if it has changed.
-func (a *acquisition) look(ctx context.Context) error {
-	if s, ok := a.store.(*S3); ok && !a.looked && a.opts.Resume.IsZero() {
+func (a *acquisition) readLease(ctx context.Context) error {
+	if s, ok := a.store.(*S3); ok && !a.hasRead && a.opts.Resume.IsZero() {
 		if r, free := s.readFree(ctx, a.scope); free {
 			a.assume(r)
 			return nil

@@ -21,7 +21,7 @@ func (s *S3) Lease(ctx context.Context, scope string) (LeaseRecord, error) {
 		return LeaseRecord{}, err
 	}
 	failures := 0
-	at, err := s.look(ctx, scope, &failures)
+	at, err := s.readState(ctx, scope, &failures)
 	if err != nil {
 		return LeaseRecord{}, err
 	}

@@ -16,11 +16,11 @@ import (
 type trail struct {
 	begun time.Time // before the first read
 
-	looked bool
-	seen   LeaseRecord   // as last read
-	before guard.WriteID // the version that was read before that of seen
-	still  time.Time     // the time since which no new version is known to have been stored
-	moved  bool          // the lease was written since begun, so its owner was alive
+	hasRead bool
+	seen    LeaseRecord   // as last read
+	before  guard.WriteID // the version that was read before that of seen
+	still   time.Time     // the time since which no new version is known to have been stored
+	moved   bool          // the lease was written since begun, so its owner was alive
 
 	confirmed bool
 	assumed   bool // seen was read before begun, so a change from it does not count as a heartbeat
@@ -31,7 +31,7 @@ type trail struct {
 func (t *trail) note(r LeaseRecord) {
 	since := r.unchangedSince()
 	switch {
-	case !t.looked, t.assumed:
+	case !t.hasRead, t.assumed:
 		t.before = r.Version
 		t.still = since
 	case r.Version == t.seen.Version:
@@ -46,14 +46,14 @@ func (t *trail) note(r LeaseRecord) {
 	if since.Before(t.begun) {
 		t.moved = false
 	}
-	t.looked = true
+	t.hasRead = true
 	t.assumed = false
 	t.seen = r
 }
 
 // assume starts from a record that was read before begun. The next read counts as the first.
 func (t *trail) assume(r LeaseRecord) {
-	t.looked = true
+	t.hasRead = true
 	t.assumed = true
 	t.seen = r
 	t.before = r.Version

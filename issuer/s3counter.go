@@ -270,7 +270,7 @@ func (s *S3) Peek(ctx context.Context, scope string) (guard.IssuerID, int64, err
 		return guard.IssuerID{}, 0, err
 	}
 	failures := 0
-	at, err := s.look(ctx, scope, &failures)
+	at, err := s.readState(ctx, scope, &failures)
 	if err != nil {
 		return guard.IssuerID{}, 0, err
 	}
@@ -293,7 +293,7 @@ func (s *S3) Home(ctx context.Context, scope string) (string, error) {
 	}
 	defer c.unlock()
 	failures := 0
-	at, err := s.look(ctx, scope, &failures)
+	at, err := s.readState(ctx, scope, &failures)
 	if err != nil || !at.exists {
 		return "", err
 	}

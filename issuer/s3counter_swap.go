@@ -68,7 +68,7 @@ func (s *S3) swap(ctx context.Context, scope string, c *s3Scope, change func(cou
 	for {
 		if !at.exists { // not read yet
 			var err error
-			if at, err = s.look(ctx, scope, &failures); err != nil {
+			if at, err = s.readState(ctx, scope, &failures); err != nil {
 				return counterState{}, err
 			}
 			if sent != nil && at.exists && at.state.Nonce == sent.Nonce {
@@ -150,8 +150,8 @@ func (s *S3) put(ctx context.Context, scope string, from counterReading, st coun
 	})
 }
 
-// look reads the current state.
-func (s *S3) look(ctx context.Context, scope string, failures *int) (counterReading, error) {
+// readState reads the current state.
+func (s *S3) readState(ctx context.Context, scope string, failures *int) (counterReading, error) {
 	for {
 		if err := ctx.Err(); err != nil {
 			return counterReading{}, err

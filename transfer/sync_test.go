@@ -163,15 +163,15 @@ func TestSyncUpRefuses(t *testing.T) {
 	}
 	t.Run("an empty source", func(t *testing.T) {
 		p := full(t)
-		empty, looks := t.TempDir(), p.heads.Load()
+		empty, heads := t.TempDir(), p.heads.Load()
 		p.mirror(empty, del(SyncOptions{})).want(t, ErrEmptySource)
 		p.mirror(filepath.Join(empty, "missing"), del(SyncOptions{AllowEmptySource: true})).want(t, fs.ErrNotExist)
 		write(t, filepath.Join(empty, "x.tmp"), "")
 		o := del(SyncOptions{})
 		o.Rules = rules(t, "-*.tmp")
 		p.mirror(empty, o).want(t, ErrEmptySource)
-		if p.heads.Load() > looks {
-			t.Errorf("%d looks", p.heads.Load()-looks)
+		if p.heads.Load() > heads {
+			t.Errorf("%d looks", p.heads.Load()-heads)
 		}
 		if got := p.live("m/"); len(got) != 5 {
 			t.Error(got)

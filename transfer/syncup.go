@@ -229,7 +229,7 @@ func (s *syncUp) one(ctx context.Context, nth int, t task) planned {
 	case skipping:
 		return planned{done: s.unchanged(nth, t)}
 	case deleting:
-		return s.look(ctx, nth, t)
+		return s.planDeletion(ctx, nth, t)
 	}
 	return planned{done: s.upload(ctx, nth, t.Entry), inNewFolder: t.inNewFolder}
 }

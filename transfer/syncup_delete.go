@@ -77,8 +77,8 @@ func (s *syncUp) saw(info guard.Info) {
 	}
 }
 
-// look decides whether to delete an object without a file.
-func (s *syncUp) look(ctx context.Context, nth int, t task) planned {
+// planDeletion decides whether to delete an object without a file.
+func (s *syncUp) planDeletion(ctx context.Context, nth int, t task) planned {
 	info := t.object
 	p := planned{done: done{Result: Result{Name: t.Name, Key: info.Key, URL: info.URL, Nth: nth}}}
 	spared := s.spared.has(t.Name)

@@ -188,7 +188,7 @@ func (w *walk) folder(t child, above []fs.FileInfo) {
 			if w.stopped() {
 				return
 			}
-			if t, ok := w.look(e, t.name); ok {
+			if t, ok := w.examine(e, t.name); ok {
 				children = append(children, t)
 			}
 		}
@@ -212,9 +212,9 @@ func (w *walk) folder(t child, above []fs.FileInfo) {
 	}
 }
 
-// look finds out what an entry of a directory is, and whether any of it may be selected. It does not
+// examine finds out what an entry of a directory is, and whether any of it may be selected. It does not
 // examine entries that are excluded by name.
-func (w *walk) look(e fs.DirEntry, in string) (t child, ok bool) {
+func (w *walk) examine(e fs.DirEntry, in string) (t child, ok bool) {
 	t = child{name: e.Name(), entry: e, mode: e.Type(), folder: e.IsDir()}
 	if in != "" {
 		t.name = in + "/" + t.name

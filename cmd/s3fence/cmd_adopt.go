@@ -88,11 +88,11 @@ because sync --delete can delete any object that has been adopted.`,
 		if err := a.fromRun(c, &o.Sequence); err != nil {
 			return err
 		}
-		var looked sync.Once
+		var checked sync.Once
 		return runVerb(c.Context(), a, verb{
 			op: "adopt", doing: "adopting", dryRun: o.DryRun, opts: guard.PutOptions{SSE: o.SSE, SSEKMSKeyID: o.SSEKMSKeyID},
 			write: func(ctx context.Context, g *guard.Guard, tok guard.Token, key string) (guard.Result, error) {
-				looked.Do(func() { warnOfEvents(ctx, a, tok) })
+				checked.Do(func() { warnOfEvents(ctx, a, tok) })
 				return g.Adopt(ctx, tok, key, &o)
 			},
 			keys: func(ctx context.Context, g *guard.Guard, key string) iter.Seq2[string, error] {

@@ -185,7 +185,7 @@ func runLeave(ctx context.Context, a *app, url string, o leaveFlags, j *leaveJSO
 		if o.yes {
 			return nil
 		}
-		return a.confirm(ctx, report.Departure(j.Scope, d, true)+"\nThis can't be undone, and is safe only if all jobs of the scope are stopped.\n", lookThenYes)
+		return a.confirm(ctx, report.Departure(j.Scope, d, true)+"\nThis can't be undone, and is safe only if all jobs of the scope are stopped.\n", dryRunThenYes)
 	}})
 	if err == nil && o.dryRun {
 		err = needRoot(a, j.Scope, at, d)

@@ -26,7 +26,7 @@ func runLeaveAll(ctx context.Context, a *app, url string, o leaveFlags, j *leave
 		if o.yes {
 			return nil
 		}
-		return a.confirm(ctx, report.Departures(d, true)+"\nThis can't be undone, and is safe only if all jobs of these scopes are stopped.\n", lookThenYes)
+		return a.confirm(ctx, report.Departures(d, true)+"\nThis can't be undone, and is safe only if all jobs of these scopes are stopped.\n", dryRunThenYes)
 	}})
 	if errors.Is(err, guard.ErrNotFound) && len(d.Ended) == 0 && d.Earlier == 0 {
 		err = usage.Mark(err) // as without -r

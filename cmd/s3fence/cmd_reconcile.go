@@ -151,7 +151,7 @@ func reconcileScope(ctx context.Context, a *app, o reconcileFlags) (r *admin.Rep
 	found := plan.Found() + "\n"
 	if !r.Needed() || o.dryRun || o.yes {
 		fmt.Fprint(a.stderr, plan.Warnings())
-	} else if err = a.confirm(ctx, found+plan.Did(true)+"\n"+plan.Warnings(), lookThenYes); err == nil {
+	} else if err = a.confirm(ctx, found+plan.Did(true)+"\n"+plan.Warnings(), dryRunThenYes); err == nil {
 		found = ""
 	}
 	if err == nil && !o.dryRun {

@@ -49,7 +49,7 @@ func runReconcileAll(ctx context.Context, a *app, o reconcileFlags) error {
 	}
 	asked := !o.yes && !o.dryRun && slices.ContainsFunc(repairs, (*admin.Repair).Needed)
 	if asked {
-		if err := a.confirm(ctx, plansText(repairs), lookThenYes); err != nil {
+		if err := a.confirm(ctx, plansText(repairs), dryRunThenYes); err != nil {
 			return err
 		}
 	}

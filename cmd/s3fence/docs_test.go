@@ -91,12 +91,12 @@ func TestDocumentedJSON(t *testing.T) {
 				t.Errorf("%s: %v", line, err)
 			}
 			examples++
-			var look func(v any)
-			look = func(v any) {
+			var visit func(v any)
+			visit = func(v any) {
 				switch v := v.(type) {
 				case []any:
 					for _, e := range v {
-						look(e)
+						visit(e)
 					}
 				case map[string]any:
 					for name, e := range v {
@@ -104,12 +104,12 @@ func TestDocumentedJSON(t *testing.T) {
 							t.Errorf("nothing prints %q of %s", name, line)
 						}
 						if !byOthers[name] {
-							look(e)
+							visit(e)
 						}
 					}
 				}
 			}
-			look(v)
+			visit(v)
 		}
 	}
 	if examples < 10 {

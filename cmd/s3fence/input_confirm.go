@@ -13,7 +13,7 @@ import (
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
-const lookThenYes = "check with --dryrun, then run it with --yes"
+const dryRunThenYes = "check with --dryrun, then run it with --yes"
 
 // confirm shows what would be done and asks for confirmation. otherwise says how to proceed without a terminal.
 func (con *streams) confirm(ctx context.Context, text, otherwise string) error {

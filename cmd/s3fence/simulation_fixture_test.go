@@ -52,7 +52,7 @@ type life struct {
 	overlapping *overlapping // nil between the steps
 	// unsigned: a command was denied a sign, or the sign was removed.
 	unsigned bool
-	// renewed: init was denied its look at the objects, and has warned that they may refuse the new counter.
+	// renewed: init was not allowed to read the objects, and has warned that they may refuse the new counter.
 	renewed bool
 
 	// wrote, unless nil, is told about every write that the store has applied.

@@ -185,9 +185,9 @@ func (a *app) interrupted(ctx context.Context, bucket, key string, res *guard.Re
 	if err == nil || ctx.Err() == nil {
 		return err
 	}
-	looking, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	lookupCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
-	g, gerr := a.openGuard(looking, bucket)
+	g, gerr := a.openGuard(lookupCtx, bucket)
 	if gerr != nil {
 		return err
 	}

@@ -61,7 +61,7 @@ func (c caller) read(ctx context.Context, key *string) ([]byte, error) {
 	return io.ReadAll(out.Body)
 }
 
-func (c caller) lookAndDelete(ctx context.Context, key *string) error {
+func (c caller) headAndDelete(ctx context.Context, key *string) error {
 	seen, err := c.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &c.bucket, Key: key})
 	if err != nil {
 		return err
@@ -71,10 +71,10 @@ func (c caller) lookAndDelete(ctx context.Context, key *string) error {
 }
 
 func (c caller) sameDelete(ctx context.Context) error {
-	return c.each(ctx, func(ctx context.Context, i int) error { return c.lookAndDelete(ctx, c.key("put", i)) })
+	return c.each(ctx, func(ctx context.Context, i int) error { return c.headAndDelete(ctx, c.key("put", i)) })
 }
 
 func (c caller) sameDeleteAll(ctx context.Context) error {
 	c.atOnce = deletesAtOnce
-	return c.each(ctx, func(ctx context.Context, i int) error { return c.lookAndDelete(ctx, c.key("copy", i)) })
+	return c.each(ctx, func(ctx context.Context, i int) error { return c.headAndDelete(ctx, c.key("copy", i)) })
 }

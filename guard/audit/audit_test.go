@@ -637,22 +637,22 @@ func TestConstantMemory(t *testing.T) {
 			before := live()
 			p := audit.NewPage("s3://huge", &audit.PageOptions{MaxKeys: 100})
 			var most uint64
-			looked := 0
-			look := func() {
-				if looked++; looked%(s.keys*s.versions/3) == 0 {
+			calls := 0
+			measure := func() {
+				if calls++; calls%(s.keys*s.versions/3) == 0 {
 					most = max(most, live())
 				}
 			}
 			o := &audit.Options{
 				History: p.Add,
 				Counter: func(context.Context, string) (guard.IssuerID, int64, error) {
-					look()
+					measure()
 					return issuer, 1 << 40, nil
 				},
-				Progress: func(int64, int64) { look() },
+				Progress: func(int64, int64) { measure() },
 			}
 			sum, err := audit.Run(t.Context(), s, o, func(f audit.Finding) error {
-				look()
+				measure()
 				p.Found(f)
 				return nil
 			})

@@ -111,10 +111,10 @@ func (c *cluster) download(key string, d time.Duration) {
 
 // awaitReaders reports whether the download of key, if any, has ended within MinIO's ten minutes.
 func (c *cluster) awaitReaders(key string) bool {
-	const look = 5 * time.Second
-	for waited := time.Duration(0); waited <= 10*time.Minute; waited += look {
+	const pollInterval = 5 * time.Second
+	for waited := time.Duration(0); waited <= 10*time.Minute; waited += pollInterval {
 		if waited > 0 {
-			time.Sleep(look)
+			time.Sleep(pollInterval)
 		}
 		c.mu.Lock()
 		locked := c.downloading[key]

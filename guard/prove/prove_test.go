@@ -254,7 +254,7 @@ func TestClaimsOnMinIO(t *testing.T) {
 type place string
 
 const (
-	beforeLook     place = "before it looks at the object"
+	beforeHead     place = "before it looks at the object"
 	beforeSend     place = "before its request is sent"
 	inBody         place = "while it sends the body"
 	requestLost    place = "its request is lost"
@@ -267,7 +267,7 @@ const (
 )
 
 var places = []place{
-	beforeLook, beforeSend, inBody, requestLost, answerLost, killedBefore, killedAfter,
+	beforeHead, beforeSend, inBody, requestLost, answerLost, killedBefore, killedAfter,
 	inParts, beforeComplete, completionLost,
 }
 
@@ -320,7 +320,7 @@ func (s *stopping) made(err error, lost ...place) error {
 
 func (s *stopping) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
 	if key == s.key {
-		s.stop(beforeLook)
+		s.stop(beforeHead)
 	}
 	return s.Store.Head(ctx, key, opts)
 }

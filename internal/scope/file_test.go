@@ -97,12 +97,12 @@ func TestURLOfAnObjectLeadsToTheScopeOfThatFile(t *testing.T) {
 // The search for traces reads the same key, but only after its listing.
 func TestUnreadKeyIsNotTakenForAnObject(t *testing.T) {
 	inWorld(t, "the first look fails", func(w *world) {
-		var looked atomic.Bool
+		var checked atomic.Bool
 		g := w.process(func(_ int64, verb, key string) error {
 			if verb == "LIST" {
 				time.Sleep(time.Second)
 			}
-			if key == "up" && !looked.Swap(true) {
+			if key == "up" && !checked.Swap(true) {
 				return guard.ErrRejected
 			}
 			return nil

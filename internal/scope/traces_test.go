@@ -117,9 +117,9 @@ func TestFolderIsCheckedForAnObjectOfItsName(t *testing.T) {
 	w := newWorld(t)
 	for failure, want := range map[error]error{guard.ErrDenied: nil, guard.ErrRejected: guard.ErrRejected} {
 		for answered := range int64(2) { // the search for traces looks at that key first
-			var looks atomic.Int64
+			var heads atomic.Int64
 			g := w.process(func(_ int64, verb, key string) error {
-				if verb == "HEAD" && key == "reports" && looks.Add(1) > answered {
+				if verb == "HEAD" && key == "reports" && heads.Add(1) > answered {
 					return failure
 				}
 				return nil

@@ -69,7 +69,7 @@ func Keys(ctx context.Context, g *guard.Guard, prefix string, ours func(guard.Re
 		guard.Info
 		err error
 	}
-	look := func(ctx context.Context, _ int, info guard.Info) seen {
+	stat := func(ctx context.Context, _ int, info guard.Info) seen {
 		var err error
 		if info.Metadata == nil {
 			info, err = g.Stat(ctx, info.Key)
@@ -80,7 +80,7 @@ func Keys(ctx context.Context, g *guard.Guard, prefix string, ours func(guard.Re
 		return seen{info, err}
 	}
 	return func(yield func(string, error) bool) {
-		for o, err := range pool.Run(ctx, atOnce, listed, always, look) {
+		for o, err := range pool.Run(ctx, atOnce, listed, always, stat) {
 			found := Is(o.Record) && ours(*o.Record)
 			if err = errors.Join(err, o.err); (err != nil || found) && !yield(o.Key, err) {
 				return

@@ -24,8 +24,8 @@ const (
 	// outagePause is the wait before a check is repeated, and before each further poll of
 	// the store.
 	outagePause = 1500 * time.Millisecond
-	// outageLooks is how many times the probe polls for the end of an outage.
-	outageLooks = 4
+	// outagePolls is how many times the probe polls for the end of an outage.
+	outagePolls = 4
 )
 
 // despiteOutage runs check, and once more if a false 404 has ended it and the store can still pass.
@@ -42,7 +42,7 @@ func (p *probe) despiteOutage(ctx context.Context, check func(context.Context) (
 		return f, first
 	}
 	err := first
-	for looks := 0; errors.Is(err, errFalse404) && looks < outageLooks; looks++ {
+	for polls := 0; errors.Is(err, errFalse404) && polls < outagePolls; polls++ {
 		select {
 		case <-time.After(outagePause):
 		case <-ctx.Done():

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// lookEvery is how often the files are checked while no request is made.
-	lookEvery = time.Second
+	// pollInterval is how often the files are checked while no request is made.
+	pollInterval = time.Second
 	// trialTimeout limits a trial of keys.
 	trialTimeout = 30 * time.Second
 	// maxPause is the longest time between the trials of keys that are rejected.
@@ -85,19 +85,19 @@ func (r *Rotation) Follow(ctx context.Context, trial Trial, log *slog.Logger) {
 		r.log = log
 		go func() {
 			for pause(ctx) {
-				r.look(true)
+				r.poll(true)
 			}
 		}()
 	}
 	r.trial = trial
 }
 
-// pause waits for lookEvery, and reports false if ctx ends first.
+// pause waits for pollInterval, and reports false if ctx ends first.
 func pause(ctx context.Context) bool {
 	select {
 	case <-ctx.Done():
 		return false
-	case <-time.After(lookEvery):
+	case <-time.After(pollInterval):
 		return true
 	}
 }
@@ -133,7 +133,7 @@ func (r *Rotation) LookupKey(ctx context.Context, access string) (gateway.Key, b
 	if r.loader.assumesRole() {
 		return gateway.Key{}, false
 	}
-	r.look(false) // a known id may have a new secret
+	r.poll(false) // a known id may have a new secret
 	for tried := false; ; tried = true {
 		r.mu.Lock()
 		g := r.find(access)
@@ -171,9 +171,9 @@ func (r *Rotation) find(access string) (found *generation) {
 	return found
 }
 
-// look reads the files if their size or time has changed, or if always is set. It begins a trial of
+// poll reads the files if their size or time has changed, or if always is set. It begins a trial of
 // their keys if one is due.
-func (r *Rotation) look(always bool) {
+func (r *Rotation) poll(always bool) {
 	stamp := ""
 	for _, variable := range []string{configVariable, credentialsVariable} {
 		if info, err := os.Stat(configFileName(r.loader.env, variable)); err == nil {
@@ -254,9 +254,9 @@ func (r *Rotation) judge(g *generation, provider aws.CredentialsProvider, trial 
 	case err == nil:
 		g.provider = provider
 	case isOutage(err):
-		g.due = time.Now().Add(lookEvery)
+		g.due = time.Now().Add(pollInterval)
 	default: // new keys may take a while to become valid
-		g.due = time.Now().Add(min(max(age, lookEvery), maxPause))
+		g.due = time.Now().Add(min(max(age, pollInterval), maxPause))
 		if !g.warned {
 			g.warned = true
 			r.log.WarnContext(ctx, "the profile's new keys can't read this scope's state, so they are neither used nor accepted until they can",

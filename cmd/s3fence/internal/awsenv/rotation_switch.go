@@ -21,7 +21,7 @@ import (
 func (r *Rotation) replace(ctx context.Context, used *generation, unfit bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*trialTimeout)
 	defer cancel()
-	r.look(true)
+	r.poll(true)
 	others := r.successors(used, unfit)
 	if len(others) > 0 && (unfit || r.fails(ctx, used)) {
 		for _, g := range slices.Backward(others) {

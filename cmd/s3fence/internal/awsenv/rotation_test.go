@@ -61,7 +61,7 @@ func (a *agent) write(access, secret string) {
 	if err := os.WriteFile(os.Getenv(credentialsVariable), text, 0o600); err != nil {
 		a.t.Fatal(err)
 	}
-	time.Sleep(lookEvery)
+	time.Sleep(pollInterval)
 	synctest.Wait()
 }
 

@@ -98,8 +98,8 @@ func (d *Dir) NewSequence() (string, error) {
 	return name, errors.Join(sequence.Create(name), os.WriteFile(lock, nil, 0o600), Share(name), Share(lock))
 }
 
-// lookEvery is how often a directory that is kept is checked.
-const lookEvery = 100 * time.Millisecond
+// pollInterval is how often a directory that is kept is checked.
+const pollInterval = 100 * time.Millisecond
 
 // Keep restores what is in the directory now whenever it is removed, until [Dir.Remove].
 func (d *Dir) Keep() error {
@@ -126,7 +126,7 @@ func (d *Dir) watch() {
 	// Restore only at the second check, since a new file would make an rm -r that is still running fail.
 	damaged := false
 	for open := true; open; {
-		time.Sleep(lookEvery)
+		time.Sleep(pollInterval)
 		d.mu.Lock()
 		open = !d.closed
 		if damaged {
@@ -223,7 +223,7 @@ const restoreTimeout = 5 * time.Second
 func Sequence(name string) func(context.Context) (int64, error) {
 	next := sequence.InFile(name)
 	return func(ctx context.Context) (n int64, err error) {
-		for range restoreTimeout / lookEvery {
+		for range restoreTimeout / pollInterval {
 			if _, err = os.Stat(name); err == nil { // otherwise next would create a lock that only this user can take
 				n, err = next(ctx)
 			}
@@ -233,7 +233,7 @@ func Sequence(name string) func(context.Context) (int64, error) {
 			select {
 			case <-ctx.Done():
 				return 0, ctx.Err()
-			case <-time.After(lookEvery):
+			case <-time.After(pollInterval):
 			}
 		}
 		return n, err

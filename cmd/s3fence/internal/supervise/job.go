@@ -54,8 +54,8 @@ type job struct {
 }
 
 const (
-	// lookEvery is how often we check whether processes are left.
-	lookEvery = 50 * time.Millisecond
+	// pollInterval is how often we check whether processes are left.
+	pollInterval = 50 * time.Millisecond
 	// suspendEvery is how often a suspension is repeated, since anybody may send CONT.
 	suspendEvery = time.Second
 	// wakeFor is how long after a suspension we look for parents that have stopped themselves.
@@ -91,16 +91,16 @@ func (j *job) supervise(ctx context.Context) {
 		case j.code = <-j.process.ended:
 			j.commandEnded(ctx)
 		case <-changed:
-		case <-j.nextLook():
+		case <-j.nextPoll():
 		}
 	}
 }
 
-// nextLook fires when it is time to check the processes again. It is nil if only events matter.
-func (j *job) nextLook() <-chan time.Time {
+// nextPoll fires when it is time to check the processes again. It is nil if only events matter.
+func (j *job) nextPoll() <-chan time.Time {
 	switch {
 	case j.exited && !j.suspended:
-		return time.After(lookEvery)
+		return time.After(pollInterval)
 	case j.suspended, time.Since(j.resumed) < wakeFor:
 		return time.After(suspendEvery)
 	}

@@ -30,25 +30,25 @@ func TestLoopIsNamed(t *testing.T) {
 		Writes:   func() Writes { return writes },
 		Stopping: func(error, string) {},
 	}}
-	writeAndLook := func() {
+	writeAndPoll := func() {
 		writes.Progress++
 		j.linger(t.Context())
 	}
 	j.beginLingering(t.Context())
-	writeAndLook()
+	writeAndPoll()
 	if log.Len() > 0 {
 		t.Errorf("in the first grace period it said %s", &log)
 	}
 
 	j.leftovers.since = time.Now().Add(-2 * j.Grace)
-	writeAndLook()
-	writeAndLook()
+	writeAndPoll()
+	writeAndPoll()
 	if strings.Count(log.String(), "\n") != 1 || !strings.Contains(log.String(), `processes="`+loop+`"`) {
 		t.Errorf("after the first grace period it said %s", &log)
 	}
 
 	j.leftovers.limit = j.leftovers.since
-	writeAndLook()
+	writeAndPoll()
 	if !errors.Is(j.cause, ErrCutOff) || !strings.HasSuffix(j.cause.Error(), "the command has left "+loop) {
 		t.Errorf("at the limit the cause is %v", j.cause)
 	}

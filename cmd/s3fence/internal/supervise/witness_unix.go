@@ -139,7 +139,7 @@ func (i *idler) end() syscall.Signal {
 		select {
 		case <-i.ended:
 			return i.signal
-		case <-time.After(lookEvery):
+		case <-time.After(pollInterval):
 		}
 	}
 }
