@@ -3,4 +3,6 @@ package gateway
 import "time"
 
 // SetTimes shortens the timeouts for tests.
-func (g *Gateway) SetTimes(beat, idle time.Duration) { g.testBeat, g.testIdle = beat, idle }
+func (g *Gateway) SetTimes(keepAliveInterval, idle time.Duration) {
+	g.testKeepAlive, g.testIdle = keepAliveInterval, idle
+}

@@ -178,8 +178,8 @@ type Gateway struct {
 	folders      memo[bool]
 	folderChecks singleflight.Group
 
-	testBeat time.Duration
-	testIdle time.Duration
+	testKeepAlive time.Duration
+	testIdle      time.Duration
 
 	stopped context.Context
 	stop    context.CancelCauseFunc

@@ -67,7 +67,7 @@ func (g *Gateway) uploadPart(w *writer, q *request) error {
 		return w.slowly(g, q, func() (any, error) { return xmlSentPart{}, send(w.later) })
 	}
 	h := make(http.Header)
-	stop := body.reassure(g.beat())
+	stop := body.reassure(g.keepAliveInterval())
 	defer stop()
 	err = send(h)
 	stop()

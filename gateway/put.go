@@ -132,7 +132,7 @@ func (g *Gateway) put(w *writer, q *request) error {
 	if q.demandsMD5() {
 		from.Reader = io.TeeReader(from.Reader, sum)
 	}
-	stop := body.reassure(g.beat())
+	stop := body.reassure(g.keepAliveInterval())
 	defer stop()
 	res, err := g.putContent(q, &from, o)
 	stop()

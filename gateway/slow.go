@@ -30,39 +30,39 @@ import (
 // has disconnected would store an upload that the user has interrupted.
 
 const (
-	// beat is the interval between two signs of life. The shortest common read timeout is that of
+	// keepAliveInterval is the interval between two signs of life. The shortest common read timeout is that of
 	// s3fs, which is 15 seconds.
-	beat = 10 * time.Second
-	// quietBeats is how many beats pass before "100 Continue" or an early 200, since those have
+	keepAliveInterval = 10 * time.Second
+	// quietIntervals is how many keep-alive intervals pass before "100 Continue" or an early 200, since those have
 	// drawbacks. Java's read timeout is 30 seconds.
-	quietBeats = 2
-	// speedChecksPerBeat and padding keep a client that [request.watchesSpeed] above its minimum speed.
-	speedChecksPerBeat = 5
-	padding            = "                "
+	quietIntervals = 2
+	// speedChecksPerInterval and padding keep a client that [request.watchesSpeed] above its minimum speed.
+	speedChecksPerInterval = 5
+	padding                = "                "
 )
 
-func (g *Gateway) beat() time.Duration {
-	if d := g.testBeat; d > 0 {
+func (g *Gateway) keepAliveInterval() time.Duration {
+	if d := g.testKeepAlive; d > 0 {
 		return d
 	}
-	return beat
+	return keepAliveInterval
 }
 
 // reassure keeps the client of a PUT or a part waiting, until stop is called. The caller must not touch
 // the response meanwhile.
-func (b *Body) reassure(beat time.Duration) (stop func()) {
+func (b *Body) reassure(keepAliveInterval time.Duration) (stop func()) {
 	var mu sync.Mutex
 	var timer *time.Timer
-	waited := 0 // beats since the body arrived, or since the last "100 Continue"
+	waited := 0 // intervals since the body arrived, or since the last "100 Continue"
 	mu.Lock()
 	defer mu.Unlock()
-	timer = time.AfterFunc(beat, func() {
+	timer = time.AfterFunc(keepAliveInterval, func() {
 		mu.Lock()
 		defer mu.Unlock()
 		if timer == nil {
 			return
 		}
-		timer.Reset(beat)
+		timer.Reset(keepAliveInterval)
 		switch unread := b.Size() - b.q.received.Load(); {
 		case unread > trickle.MaxBuffered:
 			// The client is still sending, so save the nine bytes for later.
@@ -70,7 +70,7 @@ func (b *Body) reassure(beat time.Duration) (stop func()) {
 			waited++
 		case unread == 0 && b.q.ProtoAtLeast(1, 1):
 			// Some clients fail on this, so it is sent only to one that is certainly waiting.
-			if waited++; waited >= quietBeats {
+			if waited++; waited >= quietIntervals {
 				b.q.w.ResponseWriter.WriteHeader(http.StatusContinue)
 				waited = 0
 			}
@@ -118,16 +118,16 @@ func (w *writer) slowly(g *Gateway, q *request, do func() (any, error)) error {
 		}()
 		r.doc, r.err = do()
 	}()
-	interval := g.beat()
+	interval := g.keepAliveInterval()
 	if q.watchesSpeed() {
-		interval /= speedChecksPerBeat
+		interval /= speedChecksPerInterval
 	}
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for ticks := 1; ; ticks++ {
 		select {
 		case <-tick.C:
-			if ticks < quietBeats && !q.watchesSpeed() {
+			if ticks < quietIntervals && !q.watchesSpeed() {
 				trickle.Send(q.Request)
 			} else {
 				w.pad()

@@ -54,7 +54,7 @@ type slowStore struct {
 
 func (s *slowStore) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
 	if s.slow.Load() {
-		time.Sleep(50 * time.Millisecond) // longer than the beat, which is real time
+		time.Sleep(50 * time.Millisecond) // longer than the keep-alive interval, which is real time
 	}
 	return s.Store.Head(ctx, key, o)
 }

@@ -62,12 +62,12 @@ func (g *Guard) Copy(ctx context.Context, tok Token, key string, from CopyFrom, 
 			return fail(err)
 		}
 	}
-	if o.KnownMD5 == "" && src.object.Size >= minSalted && !staged {
+	if o.KnownMD5 == "" && src.object.Size >= minRandomPartsSize && !staged {
 		if err := src.guard(g).CarryMD5(ctx, src.object, &o.PutOptions); err != nil {
 			return fail(err)
 		}
 	}
-	if from.Store == nil && src.object.Size >= minSalted {
+	if from.Store == nil && src.object.Size >= minRandomPartsSize {
 		k := putSpec(o.PutOptions)
 		k.sender = &copySender{origin: &src}
 		return g.write(ctx, tok, key, k, Body{}, o.PutOptions)
@@ -81,10 +81,10 @@ func (g *Guard) Copy(ctx context.Context, tok Token, key string, from CopyFrom, 
 		return fail(err)
 	}
 	defer r.Close()
-	if src.object.Size >= minSalted {
+	if src.object.Size >= minRandomPartsSize {
 		return g.PutStream(ctx, tok, key, sized{r, src.object.Size}, &o.PutOptions)
 	}
-	b, err := io.ReadAll(io.LimitReader(r, minSalted))
+	b, err := io.ReadAll(io.LimitReader(r, minRandomPartsSize))
 	if err == nil && int64(len(b)) != src.object.Size {
 		err = io.ErrUnexpectedEOF
 	}

@@ -23,8 +23,8 @@ type etagForm struct {
 	uniqueBytes bool
 	// sse is the encryption.
 	sse string
-	// salted: the body is cut into parts at random boundaries.
-	salted bool
+	// randomParts: the body is cut into parts at random boundaries.
+	randomParts bool
 }
 
 // kind is the only mapping from forms to ETag kinds. The first matching case wins.
@@ -36,7 +36,7 @@ func (e etagFacts) kind(f etagForm) ETagKind {
 		return ETagUnique
 	case e.kms(f.sse):
 		return ETagUnique // not a hash of the bytes
-	case f.salted:
+	case f.randomParts:
 		return ETagSalted // a hash of the parts' hashes
 	}
 	return ETagRepeatable // most likely the MD5 of the bytes
@@ -63,11 +63,11 @@ func (e etagFacts) withDefaultSSE(f etagForm) etagForm {
 
 // looksUnique reports whether the object's ETag is probably unique. An observation can't prove
 // it: an object may have been re-encrypted with KMS under its MD5 ETag, and its parts may have
-// been cut without salt.
+// been cut at fixed boundaries.
 func (e etagFacts) looksUnique(o Object) bool {
 	_, parts, many := strings.Cut(strings.Trim(o.ETag, `"`), "-")
-	probablySalted := many && parts != "1" && o.Metadata[RecordKey] != ""
-	return e.kms(o.SSE) || probablySalted
+	probablyRandomParts := many && parts != "1" && o.Metadata[RecordKey] != ""
+	return e.kms(o.SSE) || probablyRandomParts
 }
 
 // A judgement classifies the ETag that a write actually received.

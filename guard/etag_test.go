@@ -23,9 +23,9 @@ func TestETagKinds(t *testing.T) {
 		{"KMS", plain, etagForm{sse: "aws:kms"}, ETagUnique, true},
 		{"KMS, two layers", plain, etagForm{sse: "aws:kms:dsse"}, ETagUnique, true},
 		{"KMS that repeats", repeats, etagForm{sse: "aws:kms"}, ETagRepeatable, false},
-		{"KMS that repeats, salted", repeats, etagForm{sse: "aws:kms", salted: true}, ETagSalted, true},
-		{"salted", plain, etagForm{salted: true}, ETagSalted, true},
-		{"salted with KMS", plain, etagForm{sse: "aws:kms", salted: true}, ETagUnique, true},
+		{"KMS that repeats, salted", repeats, etagForm{sse: "aws:kms", randomParts: true}, ETagSalted, true},
+		{"salted", plain, etagForm{randomParts: true}, ETagSalted, true},
+		{"salted with KMS", plain, etagForm{sse: "aws:kms", randomParts: true}, ETagUnique, true},
 		{"a store of unique ETags", unique, etagForm{}, ETagUnique, true},
 		{"KMS by default", byDefault, etagForm{}, ETagUnique, true},
 		{"AES256 where KMS is the default", byDefault, etagForm{sse: "AES256"}, ETagRepeatable, false},
@@ -46,7 +46,7 @@ func TestETagKinds(t *testing.T) {
 		})
 	}
 	// The store may use a different encryption from the requested one.
-	for _, forms := range [][]etagForm{{{}, {sse: "aws:kms"}}, {{sse: "aws:kms"}, {}}, {{salted: true}, {salted: true, sse: "aws:kms"}}} {
+	for _, forms := range [][]etagForm{{{}, {sse: "aws:kms"}}, {{sse: "aws:kms"}, {}}, {{randomParts: true}, {randomParts: true, sse: "aws:kms"}}} {
 		if j := plain.judge(t.Context(), `"e-2"`, Bytes(nil), forms...); j.kind != ETagUnique || !j.lasting {
 			t.Errorf("%+v: %+v", forms, j)
 		}
@@ -97,7 +97,7 @@ func TestETagForms(t *testing.T) {
 		t.Error("ETags are compared with their quotes, or not at all")
 	}
 	// Bytes that carry the write id make an ETag unique, whatever the other forms say.
-	if j := plain.judge(t.Context(), md5OfX, Bytes([]byte("x")), etagForm{salted: true}, etagForm{uniqueBytes: true}); j != (judgement{kind: ETagUnique}) {
+	if j := plain.judge(t.Context(), md5OfX, Bytes([]byte("x")), etagForm{randomParts: true}, etagForm{uniqueBytes: true}); j != (judgement{kind: ETagUnique}) {
 		t.Errorf("own bytes: %+v", j)
 	}
 }

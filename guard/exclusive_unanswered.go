@@ -26,7 +26,7 @@ func (w *write) undoneBy(ctx context.Context, a attempt) bool {
 	// The If-Match of a can succeed only if this write gives the object that ETag again. The new ETag
 	// is known in advance only for a small body in one PUT.
 	sum := md5.New()
-	if w.body.Size() >= minSalted || !w.spec.comparesBytes || isMultipart(a.etag) {
+	if w.body.Size() >= minRandomPartsSize || !w.spec.comparesBytes || isMultipart(a.etag) {
 		return true
 	}
 	return hashBody(ctx, sum, w.body) != nil || sameETag(strings.ToLower(a.etag), hex.EncodeToString(sum.Sum(nil)))

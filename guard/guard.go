@@ -82,7 +82,7 @@ type Guard struct {
 	memory      Memory
 	ledgers     ledgerCache
 	stamped     stampedWrites
-	uplink      *uplink
+	sendLimiter *sendLimiter
 
 	// stagedCopies are the writes that [Parts.Abort] must wait for.
 	stagedCopies stagedCopies
@@ -153,7 +153,7 @@ func New(store Store, opts *Options) *Guard {
 		settings:    newFact[Settings](),
 		profile:     newFact[Profile](),
 		bounds:      standardBounds,
-		uplink:      newUplink(standardBounds),
+		sendLimiter: newSendLimiter(standardBounds),
 		root:        o.Root,
 		waiting:     o.Waiting,
 		noWait:      o.NoWait,

@@ -456,7 +456,7 @@ type beginUploadSender struct {
 }
 
 func (b *beginUploadSender) form(w *write, _ observation) etagForm {
-	return etagForm{sse: w.opts.SSE, salted: true}
+	return etagForm{sse: w.opts.SSE, randomParts: true}
 }
 
 func (b *beginUploadSender) candidateETags(context.Context, *write, observation) ([]string, error) {

@@ -56,8 +56,8 @@ const (
 	MaxParts = 10_000
 	// MaxObject is the largest object that the Guard writes, in bytes. S3 itself takes larger ones.
 	MaxObject = 5 << 40
-	// minCuts is how many part sizes a salted upload chooses from, at least.
+	// minCuts is how many part sizes an upload with random parts chooses from, at least.
 	minCuts = 1 << 20
-	// minSalted is the smallest body that can be cut in that many ways.
-	minSalted = MinPart + minCuts
+	// minRandomPartsSize is the smallest body that can be cut in that many ways.
+	minRandomPartsSize = MinPart + minCuts
 )

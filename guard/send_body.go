@@ -30,18 +30,18 @@ type bodySender struct {
 	assembled string
 }
 
-// form is salted if the body is large enough, unless the store can't be trusted with parts. A
+// form has random parts if the body is large enough, unless the store can't be trusted with parts. A
 // stream's size is unknown until it is read.
 func (u *bodySender) form(w *write, seen observation) etagForm {
 	if u.copied != nil {
 		return u.copied.form(w, seen)
 	}
-	large := u.stream != nil || w.body.Size() >= minSalted
-	return etagForm{sse: w.opts.SSE, salted: large && w.g.multipartDefect() == ""}
+	large := u.stream != nil || w.body.Size() >= minRandomPartsSize
+	return etagForm{sse: w.opts.SSE, randomParts: large && w.g.multipartDefect() == ""}
 }
 
 func (u *bodySender) candidateETags(ctx context.Context, w *write, _ observation) ([]string, error) {
-	if u.stream != nil || w.body.Size() >= minSalted {
+	if u.stream != nil || w.body.Size() >= minRandomPartsSize {
 		return nil, nil // such a request could stay too long inside the store
 	}
 	sum := md5.New()
@@ -59,14 +59,14 @@ func (u *bodySender) sentForm(w *write) etagForm {
 	if u.copied != nil {
 		return u.copied.sentForm(w)
 	}
-	return etagForm{sse: w.opts.SSE, salted: u.salted}
+	return etagForm{sse: w.opts.SSE, randomParts: u.randomParts}
 }
 
 // inParts reports whether the body is to be sent in parts.
 func (u *bodySender) inParts(ctx context.Context, w *write, v verdict) (bool, error) {
 	size := w.body.Size()
 	switch {
-	case size < minSalted:
+	case size < minRandomPartsSize:
 		return false, nil
 	case size > MaxSinglePart, size >= 2*w.opts.partSize() && w.g.multipartDefect() == "":
 		return true, w.multipartSafe()
@@ -110,7 +110,7 @@ func (u *bodySender) prepare(ctx context.Context, w *write, v verdict, seen obse
 			return ready, err
 		}
 	}
-	slow := v.permitted && w.body.Size() < minSalted && w.g.uplink.outlasts(w.body.Size()) && w.g.multipartDefect() == ""
+	slow := v.permitted && w.body.Size() < minRandomPartsSize && w.g.sendLimiter.outlasts(w.body.Size()) && w.g.multipartDefect() == ""
 	if (v.writes != "" && v.form == onePartForm) || (slow && !strings.HasSuffix(w.key, "/")) {
 		return ready, u.onePart(ctx, w, v)
 	}
@@ -159,7 +159,7 @@ func (u *bodySender) sendAll(ctx context.Context, w *write, recheck func(context
 	if err := u.begin(ctx, w, req); err != nil {
 		return ready, err
 	}
-	u.salted = true
+	u.randomParts = true
 	n := 0
 	rechecked := 0
 	var rechecking sync.Mutex
@@ -277,7 +277,7 @@ func (u *bodySender) prepareStream(ctx context.Context, w *write, recheck func(c
 	}
 	s.spent = true
 	learnMD5 := w.hashStream(s)
-	first, err := s.upTo(ctx, max(w.opts.partSize(), minSalted))
+	first, err := s.upTo(ctx, max(w.opts.partSize(), minRandomPartsSize))
 	if err != nil && err != io.EOF {
 		return ready, err
 	}
@@ -292,7 +292,7 @@ func (u *bodySender) prepareStream(ctx context.Context, w *write, recheck func(c
 	if err := w.multipartSafe(); err != nil {
 		return ready, err
 	}
-	size, err := w.saltedPartSize(int64(len(first)), w.opts.partSize(), MaxParts)
+	size, err := w.randomPartSize(int64(len(first)), w.opts.partSize(), MaxParts)
 	if err != nil {
 		return ready, err
 	}

@@ -324,7 +324,7 @@ func TestUploadGrows(t *testing.T) {
 		t.Skip("left out: moves 10 GB through memory")
 	}
 	s := &counting{Store: mems3.New()}
-	const size = 903 * 6 * mib // the salted parts have 5 to 6 MiB
+	const size = 903 * 6 * mib // the random parts have 5 to 6 MiB
 	res, err := newGuard(s).PutStream(t.Context(), token(t, 5), "k", io.LimitReader(zeros{}, size), &guard.PutOptions{PartSize: guard.MinPart})
 	if err != nil || res.Bytes != size {
 		t.Fatalf("%+v, %v", res, err)
@@ -428,7 +428,7 @@ func TestUploadOfAllThatFits(t *testing.T) {
 		for n := range seen {
 			size += grown(n)
 		}
-		g := guard.New(s, &guard.Options{Rand: salts(0), RootStore: mems3.New()})
+		g := guard.New(s, &guard.Options{Rand: fixedRandom(0), RootStore: mems3.New()})
 		res, err := g.PutStream(t.Context(), token(t, 5), "k", io.LimitReader(zeros{}, size), &guard.PutOptions{PartSize: partSize, Concurrency: 1, WriteID: guard.WriteID{1}})
 		if err != nil || res.Bytes != size {
 			t.Fatalf("%d: %+v, %v", partSize, res, err)

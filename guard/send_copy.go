@@ -16,7 +16,7 @@ import (
 
 // A copySender builds the object from bytes already in the store: its own, or origin's.
 type copySender struct {
-	// origin is another object to copy, of at least minSalted bytes; nil for the object's
+	// origin is another object to copy, of at least minRandomPartsSize bytes; nil for the object's
 	// own bytes.
 	origin  *copyOrigin
 	source  Object // the object being copied
@@ -42,13 +42,13 @@ func (m *multipart) assemble(ctx context.Context, w *write) (*copySender, error)
 	return &copySender{origin: src}, nil
 }
 
-// form is salted if the copy is large enough.
+// form has random parts if the copy is large enough.
 func (a *copySender) form(w *write, seen observation) etagForm {
 	if a.origin != nil {
-		return etagForm{sse: w.opts.SSE, salted: true}
+		return etagForm{sse: w.opts.SSE, randomParts: true}
 	}
 	sse, _ := a.encryption(w, seen.object)
-	return etagForm{sse: sse, salted: seen.object.Size >= minSalted}
+	return etagForm{sse: sse, randomParts: seen.object.Size >= minRandomPartsSize}
 }
 
 // from is the object to copy.
@@ -73,7 +73,7 @@ func (a *copySender) versionOf(seen observation) string {
 
 func (a *copySender) candidateETags(ctx context.Context, w *write, seen observation) ([]string, error) {
 	src := a.from(seen)
-	if src.Size >= minSalted {
+	if src.Size >= minRandomPartsSize {
 		return nil, nil
 	}
 	if sum, err := hex.DecodeString(strings.Trim(src.ETag, `"`)); err == nil && len(sum) == md5.Size {
@@ -89,7 +89,9 @@ func (a *copySender) candidateETags(ctx context.Context, w *write, seen observat
 	return repeatableETags([md5.Size]byte(sum.Sum(nil)))[:onePartForm], nil
 }
 
-func (a *copySender) sentForm(*write) etagForm { return etagForm{sse: a.request.SSE, salted: a.salted} }
+func (a *copySender) sentForm(*write) etagForm {
+	return etagForm{sse: a.request.SSE, randomParts: a.randomParts}
+}
 
 func (a *copySender) dryRun(ctx context.Context, w *write, _ verdict, seen observation) error {
 	_, _, err := a.plan(ctx, w, seen)
@@ -112,7 +114,7 @@ func (a *copySender) plan(ctx context.Context, w *write, seen observation) (req 
 	if req, err = a.keep(ctx, w, src); err != nil {
 		return req, false, err
 	}
-	if src.Size < minSalted && !w.g.etagFacts().kms(req.SSE) && isMultipart(src.ETag) {
+	if src.Size < minRandomPartsSize && !w.g.etagFacts().kms(req.SSE) && isMultipart(src.ETag) {
 		// Another single-part upload would get the same ETag.
 		return req, true, nil
 	}
@@ -258,7 +260,7 @@ func (a *copySender) read(ctx context.Context, w *write, src Object, req UploadR
 	if got.ETag != src.ETag {
 		return nil, fmt.Errorf("%w: the object changed while it was adopted", ErrPreconditionFailed)
 	}
-	b, err := io.ReadAll(io.LimitReader(r, minSalted))
+	b, err := io.ReadAll(io.LimitReader(r, minRandomPartsSize))
 	if err == nil && int64(len(b)) != src.Size {
 		err = io.ErrUnexpectedEOF
 	}
@@ -295,7 +297,7 @@ func (a *copySender) copy(ctx context.Context, w *write, v verdict, seen observa
 			return w.g.store.UploadPart(ctx, up, 1, Bytes(nil))
 		})
 	}
-	a.salted = len(cuts) > 1
+	a.randomParts = len(cuts) > 1
 	key := w.key
 	if a.origin != nil {
 		key = a.origin.Key

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// An uplink queues the bodies of time-limited requests. Such a request is cancelled after a minute, so on a
+// A sendLimiter queues the bodies of time-limited requests. Such a request is cancelled after a minute, so on a
 // slow link those that start together would all be cancelled together, again and again. The bytes in flight
-// are limited to what the link has recently carried within uplinkTarget. One body is always allowed.
-type uplink struct {
+// are limited to what the link has recently carried within sendLimiterWindow. One body is always allowed.
+type sendLimiter struct {
 	// timeout is the timeout of a request.
 	timeout time.Duration
 	// first is held by the head of the queue, which freed wakes.
@@ -20,7 +20,7 @@ type uplink struct {
 	mu      sync.Mutex
 	sending int64
 	// carried estimates the bytes recently sent, as of the time at. It decays exponentially, with the
-	// time constant uplinkTarget.
+	// time constant sendLimiterWindow.
 	carried float64
 	at      time.Time
 	// least is how many bytes may be in flight without a measurement. It is 0 once a request has timed out.
@@ -30,7 +30,7 @@ type uplink struct {
 }
 
 const (
-	uplinkTarget = 15 * time.Second
+	sendLimiterWindow = 15 * time.Second
 	// unqueued is the size up to which a body skips the queue, since it costs no more than its headers.
 	unqueued = 4 << 10
 	// neverTooSlow is the size below which a timeout is blamed on the store or the network, not on the
@@ -38,18 +38,18 @@ const (
 	neverTooSlow = 64 << 10
 )
 
-func newUplink(t timeBounds) *uplink {
-	return &uplink{timeout: t.B / 2, first: make(gate, 1), freed: make(chan struct{}, 1), least: 4 << 20}
+func newSendLimiter(t timeBounds) *sendLimiter {
+	return &sendLimiter{timeout: t.B / 2, first: make(gate, 1), freed: make(chan struct{}, 1), least: 4 << 20}
 }
 
 // fade brings carried up to date. The caller holds mu.
-func (u *uplink) fade() {
-	u.carried *= math.Exp(-time.Since(u.at).Seconds() / uplinkTarget.Seconds())
+func (u *sendLimiter) fade() {
+	u.carried *= math.Exp(-time.Since(u.at).Seconds() / sendLimiterWindow.Seconds())
 	u.at = time.Now()
 }
 
 // admit counts a body as being sent, if there is room for it.
-func (u *uplink) admit(size int64) bool {
+func (u *sendLimiter) admit(size int64) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.fade()
@@ -61,13 +61,13 @@ func (u *uplink) admit(size int64) bool {
 }
 
 // learn notes how long it took to send a body, or to fail.
-func (u *uplink) learn(size int64, took time.Duration, arrived bool) {
+func (u *sendLimiter) learn(size int64, took time.Duration, arrived bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.fade()
 	switch {
 	case arrived:
-		alone := float64(size) * uplinkTarget.Seconds() / max(took, time.Millisecond).Seconds()
+		alone := float64(size) * sendLimiterWindow.Seconds() / max(took, time.Millisecond).Seconds()
 		u.carried = max(alone, u.carried+min(alone, float64(size)))
 		if size >= u.tooSlow && took < u.timeout/2 {
 			u.tooSlow = 0
@@ -83,15 +83,15 @@ func (u *uplink) learn(size int64, took time.Duration, arrived bool) {
 
 // outlasts reports whether a body would probably be cancelled before it has arrived. It can go as the
 // one part of an upload instead, which has no time limit.
-func (u *uplink) outlasts(size int64) bool {
+func (u *sendLimiter) outlasts(size int64) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.tooSlow > 0 && size >= u.tooSlow
 }
 
-// A turn is one write's share of the uplink.
+// A turn is one write's share of the send limiter.
 type turn struct {
-	*uplink
+	*sendLimiter
 	size  int64
 	begun time.Time
 }
@@ -117,7 +117,7 @@ func (t *turn) await(ctx context.Context, size int64) (queued bool, err error) {
 	}
 	t.size = size
 	t.begun = time.Now()
-	return t.begun.Sub(asked) > uplinkTarget/3, nil
+	return t.begun.Sub(asked) > sendLimiterWindow/3, nil
 }
 
 // end ends a turn in which the body was sent.

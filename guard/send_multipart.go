@@ -20,8 +20,8 @@ type multipart struct {
 	aside string
 	mu    sync.Mutex
 	parts []Part
-	// salted: its boundaries are random.
-	salted bool
+	// randomParts: its boundaries are random.
+	randomParts bool
 	// ledger is the ledger that the object will carry, set when the upload begins. A
 	// single-part upload uses the verdict's. Several parts take longer, so their ledger gives
 	// a date up to which the object may have replaced any ETag. until is that date, or zero if
@@ -257,27 +257,27 @@ func (m *multipart) close(ctx context.Context, w *write) {
 	}
 }
 
-// saltedPartSize draws the size of all parts but the last from at least minCuts values, which
+// randomPartSize draws the size of all parts but the last from at least minCuts values, which
 // makes the ETag unique: the ETag of an upload is a hash of its parts' hashes. The size is a
-// little under preferred, unless the body, of minSalted bytes or more, would then have more
+// little under preferred, unless the body, of minRandomPartsSize bytes or more, would then have more
 // than most parts. The parts are equal because R2 accepts no others.
-func (w *write) saltedPartSize(body, preferred, most int64) (int64, error) {
+func (w *write) randomPartSize(body, preferred, most int64) (int64, error) {
 	least := max(MinPart, (body+most-1)/most)
 	above := min(max(preferred, least+minCuts), body, MaxSinglePart)
 	from := min(max(least, above-above/4), above-minCuts)
-	var salt [8]byte
-	if _, err := io.ReadFull(w.g.rand, salt[:]); err != nil {
+	var random [8]byte
+	if _, err := io.ReadFull(w.g.rand, random[:]); err != nil {
 		return 0, err
 	}
-	return from + int64(binary.BigEndian.Uint64(salt[:])%uint64(above-from)), nil
+	return from + int64(binary.BigEndian.Uint64(random[:])%uint64(above-from)), nil
 }
 
-// cuts returns the sizes of the parts of a body: salted, if it is large enough.
+// cuts returns the sizes of the parts of a body: random, if it is large enough.
 func (w *write) cuts(v verdict, body, preferred int64) ([]int64, error) {
-	if body < minSalted {
+	if body < minRandomPartsSize {
 		return []int64{body}, nil
 	}
-	size, err := w.saltedPartSize(body, preferred, v.mostParts())
+	size, err := w.randomPartSize(body, preferred, v.mostParts())
 	if err != nil {
 		return nil, err
 	}

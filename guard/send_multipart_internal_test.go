@@ -15,9 +15,9 @@ import (
 	"time"
 )
 
-func salting(salt ...uint64) *write {
+func writeWithRandom(random ...uint64) *write {
 	var b []byte
-	for _, s := range salt {
+	for _, s := range random {
 		b = binary.BigEndian.AppendUint64(b, s)
 	}
 	return &write{call: call{g: New(nil, &Options{Rand: bytes.NewReader(b)})}}
@@ -35,25 +35,25 @@ func TestMultipartSizes(t *testing.T) {
 		{MaxObject, 8 * mib, limitedParts, MaxSinglePart - mib, MaxSinglePart},
 	} {
 		ways := uint64(tt.above - tt.from)
-		for salt, want := range map[uint64]int64{0: tt.from, ways - 1: tt.above - 1, ways: tt.from} {
-			if got, err := salting(salt).saltedPartSize(tt.body, tt.preferred, tt.most); got != want || err != nil {
-				t.Errorf("%+v, salt %d: %d, %v", tt, salt, got, err)
+		for random, want := range map[uint64]int64{0: tt.from, ways - 1: tt.above - 1, ways: tt.from} {
+			if got, err := writeWithRandom(random).randomPartSize(tt.body, tt.preferred, tt.most); got != want || err != nil {
+				t.Errorf("%+v, salt %d: %d, %v", tt, random, got, err)
 			}
 		}
 	}
 	for body, want := range map[int64][]int64{
 		0: {0}, 6*mib - 1: {6*mib - 1}, 6 * mib: {5 * mib, mib}, 10 * mib: {5 * mib, 5 * mib}, 10*mib + 1: {5 * mib, 5 * mib, 1},
 	} {
-		if got, err := salting(0).cuts(verdict{}, body, MinPart); !slices.Equal(got, want) || err != nil {
+		if got, err := writeWithRandom(0).cuts(verdict{}, body, MinPart); !slices.Equal(got, want) || err != nil {
 			t.Errorf("%d: %v, %v", body, got, err)
 		}
 	}
 	for v, want := range map[verdict]int{{}: 510, {permitted: true}: limitedParts} {
-		if got, err := salting(0).cuts(v, 2550*mib, MinPart); len(got) != want || err != nil {
+		if got, err := writeWithRandom(0).cuts(v, 2550*mib, MinPart); len(got) != want || err != nil {
 			t.Errorf("%+v: %d parts, %v", v, len(got), err)
 		}
 	}
-	if _, err := salting().cuts(verdict{}, 6*mib, MinPart); err == nil {
+	if _, err := writeWithRandom().cuts(verdict{}, 6*mib, MinPart); err == nil {
 		t.Error("parts were cut without a salt")
 	}
 }

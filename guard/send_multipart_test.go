@@ -18,17 +18,17 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
 )
 
-// salts is a source of randomness that yields one big-endian number, again and again.
-type salts uint64
+// fixedRandom is a source of randomness that yields one big-endian number, again and again.
+type fixedRandom uint64
 
-func (s salts) Read(b []byte) (int, error) {
+func (s fixedRandom) Read(b []byte) (int, error) {
 	for i := range b {
 		b[i] = byte(s >> (8 * (7 - i%8)))
 	}
 	return len(b), nil
 }
 
-// Whatever the part size, 2^20 salts give 2^20 different cuts. All parts but the last are equal,
+// Whatever the part size, 2^20 random numbers give 2^20 different cuts. All parts but the last are equal,
 // as R2 requires, and within S3's limits.
 func TestSaltWithEveryPartSize(t *testing.T) {
 	const ways = 1 << 20
@@ -38,10 +38,10 @@ func TestSaltWithEveryPartSize(t *testing.T) {
 				if stream && size > 11*mib {
 					continue
 				}
-				cut := func(salt salts) int64 {
+				cut := func(random fixedRandom) int64 {
 					s := &sizing{counting{Store: mems3.New()}}
 					s.Overwrite("k", "old", nil)
-					g := guard.New(s, &guard.Options{Rand: salt, RootStore: mems3.New()})
+					g := guard.New(s, &guard.Options{Rand: random, RootStore: mems3.New()})
 					o := &guard.PutOptions{PartSize: partSize, Adopt: true, WriteID: guard.WriteID{1}}
 					var err error
 					if stream {
@@ -108,9 +108,9 @@ func beforeFirst(m *mems3.Store, op string, meanwhile func()) func(string, strin
 	}
 }
 
-// putUnsalted writes b in parts of 5 MiB, as earlier releases did with that part size, and
+// putFixedParts writes b in parts of 5 MiB, as earlier releases did with that part size, and
 // returns what they remembered.
-func putUnsalted(t *testing.T, m *mems3.Store, n int64, b []byte) guard.Remembered {
+func putFixedParts(t *testing.T, m *mems3.Store, n int64, b []byte) guard.Remembered {
 	t.Helper()
 	ctx, tok := t.Context(), token(t, n)
 	r := guard.Record{Issuer: tok.Issuer(), Scope: tok.Scope(), Number: n, Sequence: 1, WriteID: guard.WriteID{byte(n)}, State: guard.Live}
@@ -134,18 +134,18 @@ func TestUnsaltedUploadsOfEarlierReleases(t *testing.T) {
 	b := noise.Bytes(2, 11*mib)
 	t.Run("in a state file", func(t *testing.T) {
 		m := mems3.New()
-		memory := &mapMemory{m: map[string]guard.Remembered{"k": putUnsalted(t, m, 2, b)}}
-		putUnsalted(t, m, 4, b)
+		memory := &mapMemory{m: map[string]guard.Remembered{"k": putFixedParts(t, m, 2, b)}}
+		putFixedParts(t, m, 4, b)
 		_, err := guard.New(m, &guard.Options{Memory: memory}).Delete(t.Context(), token(t, 3), "k", nil)
 		wantRefusal(t, err, guard.ErrStale)
 	})
 	t.Run("observed", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m := mems3.New()
-			putUnsalted(t, m, 2, b)
+			putFixedParts(t, m, 2, b)
 			m.Before = beforeFirst(m, "put", func() {
 				time.Sleep(45 * time.Second)
-				putUnsalted(t, m, 4, b)
+				putFixedParts(t, m, 4, b)
 			})
 			_, err := limitedGuard(m).Delete(t.Context(), token(t, 3), "k", nil)
 			wantRefusal(t, err, guard.ErrStale)

@@ -95,11 +95,11 @@ func TestSharedProposal(t *testing.T) {
 	}
 }
 
-// A large body is cut into salted parts unless the caller accepts an ETag that can come back.
+// A large body is cut into random parts unless the caller accepts an ETag that can come back.
 func TestSharedAcceptanceSparesTheParts(t *testing.T) {
 	for _, accepts := range []bool{false, true} {
 		w := sharedOn(&configuredStore{}, nil)
-		w.body, w.opts.AcceptRepeatableETag = ReaderAt(strings.NewReader(""), minSalted), accepts
+		w.body, w.opts.AcceptRepeatableETag = ReaderAt(strings.NewReader(""), minRandomPartsSize), accepts
 		v, err := w.decide(t.Context(), w.heldBy(4))
 		inParts, partsErr := new(bodySender).inParts(t.Context(), w.write, v)
 		if err = errors.Join(err, partsErr); inParts == accepts || err != nil {
@@ -112,7 +112,7 @@ func TestSharedAcceptanceSparesTheParts(t *testing.T) {
 func TestSharedLargeWriteAssumes(t *testing.T) {
 	for _, limited := range []bool{false, true} {
 		w := sharedOn(&configuredStore{stubStore: stubStore{head: func(string) (Object, error) { return Object{}, ErrNotFound }}}, &Profile{TimeLimited: limited})
-		w.body = ReaderAt(strings.NewReader(""), minSalted)
+		w.body = ReaderAt(strings.NewReader(""), minRandomPartsSize)
 		last := Remembered{Record: w.res.Record, ETag: "e"}
 		last.Record.Number--
 		w.remember(t.Context(), last)

@@ -8,9 +8,9 @@ import (
 )
 
 // find reports whether body contains the stamp, and if so returns the body's MD5. s may be nil. A body
-// that is large enough to be salted needs no stamp, and is not searched.
+// that is large enough for random parts needs no stamp, and is not searched.
 func (s *Stamp) find(ctx context.Context, body Body) (sum [md5.Size]byte, found bool, err error) {
-	if s == nil || body.Size() >= minSalted {
+	if s == nil || body.Size() >= minRandomPartsSize {
 		return sum, false, nil
 	}
 	s.mu.Lock()

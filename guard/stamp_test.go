@@ -53,8 +53,8 @@ func TestStampFind(t *testing.T) {
 	}{
 		"alone":                    {&stamp, text, true},
 		"across two reads":         {&stamp, strings.Repeat(".", buffer-7) + text, true},
-		"in the largest body":      {&stamp, strings.Repeat(".", minSalted-1-len(text)) + text, true},
-		"in a body that is salted": {&stamp, strings.Repeat(".", minSalted-len(text)) + text, false},
+		"in the largest body":      {&stamp, strings.Repeat(".", minRandomPartsSize-1-len(text)) + text, true},
+		"in a body that is salted": {&stamp, strings.Repeat(".", minRandomPartsSize-len(text)) + text, false},
 		"cut short":                {&stamp, text[1:], false},
 		"another stamp":            {&stamp, new(Stamp).String(), false},
 		"never asked for":          {new(Stamp), text, false},

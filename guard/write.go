@@ -21,7 +21,7 @@ func (g *Guard) write(ctx context.Context, tok Token, key string, spec writeSpec
 func (g *Guard) newWrite(tok Token, key string, spec writeSpec, body Body, opts PutOptions) *write {
 	w := &write{
 		call: call{g: g}, spec: spec, sender: spec.sender, tok: tok, key: key, body: body, opts: opts,
-		again: !opts.WriteID.IsZero(), turn: turn{uplink: g.uplink},
+		again: !opts.WriteID.IsZero(), turn: turn{sendLimiter: g.sendLimiter},
 		res: &Result{Key: key, URL: g.store.URL(key), Bytes: body.Size()},
 	}
 	if tok.home != "" && !spec.reserved {

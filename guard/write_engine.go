@@ -96,7 +96,7 @@ func (w *write) afterBytes(ctx context.Context, seen observation) (observation, 
 
 // limitedBytes returns the size of the body that v would have sent within a time limit, or 0.
 func (w *write) limitedBytes(v verdict) int64 {
-	if size := w.body.Size(); v.limited() && size < minSalted && !w.opts.DryRun {
+	if size := w.body.Size(); v.limited() && size < minRandomPartsSize && !w.opts.DryRun {
 		return size
 	}
 	return 0

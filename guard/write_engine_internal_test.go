@@ -12,7 +12,7 @@ import (
 )
 
 // A stepScript is the protocol and the sender of one write. It gives prepared answers, and lists the
-// engine's steps, with a star where the write holds its turn on the uplink.
+// engine's steps, with a star where the write holds its turn on the send limiter.
 type stepScript struct {
 	protocol
 	sender
@@ -72,7 +72,7 @@ func (s *stepScript) send(context.Context, *write, verdict, observation) (PutRes
 	return PutResult{}, err
 }
 
-// A write holds its turn on the uplink only while it may send, and the uplink learns only from a
+// A write holds its turn on the send limiter only while it may send, and the limiter learns only from a
 // body that has arrived. After a long queue, a limit that counts from the observation needs a new one.
 func TestStepsAroundTheUplink(t *testing.T) {
 	permitted, observed := verdict{action: replace, permitted: true}, verdict{action: replace, timeLimit: Limit{For: time.Second}}
@@ -92,19 +92,19 @@ func TestStepsAroundTheUplink(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := scriptedWrite(&tt.script)
-			if other := (turn{uplink: w.g.uplink}); tt.queued {
+			if other := (turn{sendLimiter: w.g.sendLimiter}); tt.queued {
 				_, _ = other.await(t.Context(), 5<<20)
 				time.AfterFunc(10*time.Second, other.leave)
 			}
 			_ = w.run(t.Context())
-			if got := strings.Join(tt.script.steps, " "); got != tt.want || (w.g.uplink.carried > 0) != tt.arrived {
-				t.Errorf("%s: got %q, want %q; the link has carried %.0f bytes", name, got, tt.want, w.g.uplink.carried)
+			if got := strings.Join(tt.script.steps, " "); got != tt.want || (w.g.sendLimiter.carried > 0) != tt.arrived {
+				t.Errorf("%s: got %q, want %q; the link has carried %.0f bytes", name, got, tt.want, w.g.sendLimiter.carried)
 			}
 		})
 	}
 }
 
-// Only a body that is sent in one time-limited request takes a share of the uplink.
+// Only a body that is sent in one time-limited request takes a share of the send limiter.
 func TestWhichBodiesQueue(t *testing.T) {
 	for _, tt := range []struct {
 		size, want      int64

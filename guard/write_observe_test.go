@@ -203,7 +203,7 @@ func TestObservationOfAnUnfencedUpload(t *testing.T) {
 	for _, vanishes := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			s, lookups, began := &tampered{Store: mems3.New()}, 0, time.Now()
-			putUnsalted(t, s.Store, 1, []byte("x"))
+			putFixedParts(t, s.Store, 1, []byte("x"))
 			s.SetMetadata("k", guard.RecordKey, "")
 			s.head = func(guard.HeadOptions, *guard.Object) error {
 				if lookups++; vanishes && lookups == 5 {

@@ -129,7 +129,7 @@ func TestDoneWithAnUnchangedETag(t *testing.T) {
 	}{
 		"believed unique": {kms, replace, `"e"`,
 			`replaced e repeatable ; 5  msg="the store was believed to give unique ETags, but this one is the one that it replaced"`, true},
-		"salted, which relies on no belief": {etagForm{salted: true}, replace, `"e-2"`, `replaced e-2 salted ; 5 "e-2"`, false},
+		"salted, which relies on no belief": {etagForm{randomParts: true}, replace, `"e-2"`, `replaced e-2 salted ; 5 "e-2"`, false},
 		"no object, and no ETag":            {kms, create, "", "created  unique ; 5 ", false},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -49,7 +49,7 @@ type write struct {
 	opts     PutOptions
 	// again is set if the caller supplied the write id, so that this may repeat a write.
 	again bool
-	// turn is the write's share of the uplink.
+	// turn is the write's share of the send limiter.
 	turn turn
 	// unanswered is the error of a request whose outcome is unknown. It stays set: such a request may
 	// still be applied later.
@@ -99,7 +99,7 @@ type committer func(context.Context, Condition) (PutResult, error)
 // A sender makes a write's requests. The last request commits the write if the verdict's
 // condition holds.
 type sender interface {
-	// form returns how the sender would replace seen, as far as it can choose. salted means that it
+	// form returns how the sender would replace seen, as far as it can choose. randomParts means that it
 	// can choose random part boundaries, and will if the ETag could otherwise recur.
 	form(w *write, seen observation) etagForm
 	// candidateETags returns the repeatable ETags that the replacement of seen can get, indexed by

@@ -49,7 +49,7 @@ func (f exclusiveTable) UpdateItem(_ context.Context, in *dynamodb.UpdateItemInp
 func (f exclusiveTable) lease() {
 	now := str(time.Now().UTC().Format(time.RFC3339))
 	f.item[attrLeaseOwner], f.item[attrLeaseNumber], f.item[attrLeaseVersion] = str("web1"), num("47"), str(guard.WriteID{1}.String())
-	f.item[attrLeaseTTL], f.item[attrLeaseSince], f.item[attrLeaseBeat], f.item[attrLeaseReleased] = num("30000"), now, now, num("0")
+	f.item[attrLeaseTTL], f.item[attrLeaseSince], f.item[attrLeaseHeartbeat], f.item[attrLeaseReleased] = num("30000"), now, now, num("0")
 }
 
 func TestDynamoDBExclusiveIssue(t *testing.T) {

@@ -152,7 +152,7 @@ func (l *Lease) valid() time.Duration { return l.opts.TTL - l.opts.TTL/10 }
 
 // watch gives up the lease when a higher number has claimed the scope, or when its fence needs a
 // repair, which a held lease would block.
-func (l *Lease) watch(ctx context.Context) { l.watchEvery(ctx, l.beatEvery()) }
+func (l *Lease) watch(ctx context.Context) { l.watchEvery(ctx, l.heartbeatInterval()) }
 
 func (l *Lease) watchEvery(ctx context.Context, interval time.Duration) {
 	r, ok := errors.AsType[*guard.Refusal](l.opts.Guard.WatchClaim(ctx, l.token, interval))

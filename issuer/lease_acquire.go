@@ -44,11 +44,11 @@ func Acquire(ctx context.Context, store LeaseStore, scope string, opts LeaseOpti
 	}
 	l := &Lease{store: store, scope: scope, token: rec.Token, opts: opts, rec: rec}
 	l.ctx, l.cancel = context.WithCancelCause(ctx)
-	beats, stop := context.WithCancel(context.WithoutCancel(ctx))
+	heartbeatCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	l.stop = stop
-	l.ended.Go(func() { l.keep(beats, since) })
+	l.ended.Go(func() { l.keep(heartbeatCtx, since) })
 	if opts.Guard != nil {
-		l.ended.Go(func() { l.watch(beats) })
+		l.ended.Go(func() { l.watch(heartbeatCtx) })
 	}
 	return l, nil
 }

@@ -16,14 +16,14 @@ import (
 // The lease's attributes. They are on the counter's own item, so that one update takes both the
 // lease and a number.
 const (
-	attrLeaseOwner    = "lease_owner"
-	attrLeaseNumber   = "lease_number"
-	attrLeaseVersion  = "lease_version"
-	attrLeaseTTL      = "lease_ttl"   // in milliseconds
-	attrLeaseSince    = "lease_since" // RFC 3339, by the owner's clock
-	attrLeaseBeat     = "lease_beat"
-	attrLeaseReleased = "lease_released" // 1 or 0
-	attrLeaseRoot     = "lease_root"
+	attrLeaseOwner     = "lease_owner"
+	attrLeaseNumber    = "lease_number"
+	attrLeaseVersion   = "lease_version"
+	attrLeaseTTL       = "lease_ttl"   // in milliseconds
+	attrLeaseSince     = "lease_since" // RFC 3339, by the owner's clock
+	attrLeaseHeartbeat = "lease_beat"
+	attrLeaseReleased  = "lease_released" // 1 or 0
+	attrLeaseRoot      = "lease_root"
 )
 
 var _ LeaseStore = (*DynamoDB)(nil)
@@ -67,7 +67,7 @@ func (d *DynamoDB) swapLease(ctx context.Context, scope string, over guard.Write
 	before := d.knows(scope)
 	names := map[string]string{
 		"#issuer": l.issuer, "#owner": attrLeaseOwner, "#taken": attrLeaseNumber, "#version": attrLeaseVersion, "#ttl": attrLeaseTTL,
-		"#since": attrLeaseSince, "#beat": attrLeaseBeat, "#released": attrLeaseReleased, "#root": attrLeaseRoot,
+		"#since": attrLeaseSince, "#beat": attrLeaseHeartbeat, "#released": attrLeaseReleased, "#root": attrLeaseRoot,
 	}
 	values := map[string]types.AttributeValue{
 		":owner": str(next.Owner), ":version": str(next.Version.String()),
@@ -150,13 +150,13 @@ func (d *DynamoDB) lease(scope string, item map[string]types.AttributeValue) (Le
 	}
 	n, numberErr := strconv.ParseInt(text(item[attrLeaseNumber]), 10, 64)
 	r.Token, err = guard.NewToken(id, scope, n)
-	var versionErr, sinceErr, beatErr error
+	var versionErr, sinceErr, heartbeatErr error
 	r.Version, versionErr = guard.ParseWriteID(text(item[attrLeaseVersion]))
 	ttl, ttlErr := strconv.ParseInt(text(item[attrLeaseTTL]), 10, 32)
 	r.TTL = time.Duration(ttl) * time.Millisecond
 	r.Since, sinceErr = time.Parse(time.RFC3339Nano, text(item[attrLeaseSince]))
-	r.Beat, beatErr = time.Parse(time.RFC3339Nano, text(item[attrLeaseBeat]))
-	if err = errors.Join(numberErr, err, versionErr, ttlErr, sinceErr, beatErr, r.check()); err != nil {
+	r.Beat, heartbeatErr = time.Parse(time.RFC3339Nano, text(item[attrLeaseHeartbeat]))
+	if err = errors.Join(numberErr, err, versionErr, ttlErr, sinceErr, heartbeatErr, r.check()); err != nil {
 		return LeaseRecord{}, d.refuse(scope, err, "its lease is damaged", dropLease(scope))
 	}
 	r.Token, err = d.homed(r.Token, item)

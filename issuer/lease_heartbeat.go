@@ -9,14 +9,14 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// beatEvery returns the heartbeat interval.
-func (l *Lease) beatEvery() time.Duration { return l.opts.TTL / 3 }
+// heartbeatInterval returns the heartbeat interval.
+func (l *Lease) heartbeatInterval() time.Duration { return l.opts.TTL / 3 }
 
 // retryEvery returns the interval between the attempts at one heartbeat.
 func (l *Lease) retryEvery() time.Duration { return min(l.opts.TTL/6, 2*time.Second) }
 
-// A costlyBeats is a [LeaseStore] in which each heartbeat may leave something behind.
-type costlyBeats interface {
+// A costlyHeartbeats is a [LeaseStore] in which each heartbeat may leave something behind.
+type costlyHeartbeats interface {
 	// tidy removes what earlier writes of the lease left behind, as far as it can.
 	tidy(ctx context.Context, scope string)
 }
@@ -24,7 +24,7 @@ type costlyBeats interface {
 // tidy removes what earlier heartbeats left behind. It runs after a renewal, so that a
 // slow cleanup can't cost us the lease.
 func (l *Lease) tidy(ctx context.Context) {
-	if s, ok := l.store.(costlyBeats); ok {
+	if s, ok := l.store.(costlyHeartbeats); ok {
 		ctx, cancel := context.WithTimeout(ctx, l.opts.TTL/12)
 		defer cancel()
 		s.tidy(ctx, l.scope)
@@ -34,16 +34,16 @@ func (l *Lease) tidy(ctx context.Context) {
 // keep renews the lease. since is the start of its current validity.
 func (l *Lease) keep(ctx context.Context, since time.Time) {
 	// The expiry has a goroutine of its own, so that it is noticed even if the store hangs.
-	beats := newHeartbeats(since)
-	l.ended.Go(func() { l.mindExpiry(ctx, beats) })
+	history := newHeartbeats(since)
+	l.ended.Go(func() { l.mindExpiry(ctx, history) })
 	l.tidy(ctx)
-	for sleep(ctx, time.Until(since.Add(l.beatEvery()))) == nil {
-		standing, err := l.beat(ctx, beats)
+	for sleep(ctx, time.Until(since.Add(l.heartbeatInterval()))) == nil {
+		standing, err := l.heartbeat(ctx, history)
 		switch {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			beats.fail(err)
+			history.fail(err)
 			_ = sleep(ctx, l.retryEvery()) // the loop notices the end of ctx
 		case standing.Version != l.next.Version:
 			l.lose(l.lost(standing, "", nil))
@@ -56,10 +56,10 @@ func (l *Lease) keep(ctx context.Context, since time.Time) {
 	}
 }
 
-// beat retries one heartbeat until an attempt returns without an error, and returns the lease that
+// heartbeat retries one heartbeat until an attempt returns without an error, and returns the lease that
 // is current then. All attempts write the same record. So it does not matter which of them is
 // applied, and the lease is valid from the start of the first.
-func (l *Lease) beat(ctx context.Context, beats *heartbeats) (LeaseRecord, error) {
+func (l *Lease) heartbeat(ctx context.Context, history *heartbeats) (LeaseRecord, error) {
 	version, err := guard.NewWriteID(l.opts.Rand)
 	if err != nil {
 		return LeaseRecord{}, err
@@ -70,7 +70,7 @@ func (l *Lease) beat(ctx context.Context, beats *heartbeats) (LeaseRecord, error
 	over := l.rec.Version
 	next := l.next
 	failed := func(err error) {
-		if beats.fail(err) {
+		if history.fail(err) {
 			l.opts.Logger.WarnContext(ctx, "heartbeat failed", "scope", l.scope, "token", l.token.Number(), "error", err)
 		}
 	}
@@ -88,7 +88,7 @@ func (l *Lease) beat(ctx context.Context, beats *heartbeats) (LeaseRecord, error
 		case standing.Version != next.Version:
 			done.Err = l.lost(standing, "", nil)
 		case applied.CompareAndSwap(false, true):
-			beats.accept(next.Beat)
+			history.accept(next.Beat)
 			if !retry { // after a retry, tidy would also queue behind the attempt that hangs
 				l.tidy(ctx)
 			}

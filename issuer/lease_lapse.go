@@ -54,22 +54,22 @@ func (h *heartbeats) last() (since time.Time, err error) {
 }
 
 // left returns how much longer the lease is valid.
-func (l *Lease) left(beats *heartbeats) time.Duration {
-	since, _ := beats.last()
+func (l *Lease) left(history *heartbeats) time.Duration {
+	since, _ := history.last()
 	return l.valid() - time.Since(since)
 }
 
 // mindExpiry gives the lease up when it is no longer valid, unless its holder can suspend its work.
-func (l *Lease) mindExpiry(ctx context.Context, beats *heartbeats) {
-	for sleep(ctx, l.left(beats)) == nil {
+func (l *Lease) mindExpiry(ctx context.Context, history *heartbeats) {
+	for sleep(ctx, l.left(history)) == nil {
 		switch {
-		case l.left(beats) > 0:
+		case l.left(history) > 0:
 		case l.opts.OnLapse == nil:
-			l.expire(beats.last())
+			l.expire(history.last())
 			return
 		default:
 			l.opts.OnLapse(true)
-			if !l.regain(ctx, beats) {
+			if !l.regain(ctx, history) {
 				return
 			}
 			l.opts.OnLapse(false)
@@ -105,14 +105,14 @@ func (l *Lease) expire(accepted time.Time, lastErr error) {
 //
 // A heartbeat replaces only our own record, so one that is accepted shows that nobody has taken the
 // lease. But an owner may have claimed the scope without the lease, and only the fence shows that.
-func (l *Lease) regain(ctx context.Context, beats *heartbeats) bool {
+func (l *Lease) regain(ctx context.Context, history *heartbeats) bool {
 	limited, cancel := context.WithTimeout(ctx, MaxLeaseLapse)
 	defer cancel()
 	var fenceErr error
 	for limited.Err() == nil {
-		if l.left(beats) <= 0 {
+		if l.left(history) <= 0 {
 			select {
-			case <-beats.accepted:
+			case <-history.accepted:
 			case <-limited.Done():
 			}
 			continue
@@ -122,12 +122,12 @@ func (l *Lease) regain(ctx context.Context, beats *heartbeats) bool {
 		case err != nil:
 		case newer:
 			l.watchEvery(limited, l.retryEvery()) // it ends the lease, and names the owner
-		case l.left(beats) > 0:
+		case l.left(history) > 0:
 			return true
 		}
 	}
 	if ctx.Err() == nil {
-		_, err := beats.last()
+		_, err := history.last()
 		if err == nil {
 			err = fenceErr
 		}

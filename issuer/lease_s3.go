@@ -47,7 +47,7 @@ func (s *S3) readFree(ctx context.Context, scope string) (LeaseRecord, bool) {
 	return r, wasRead && err == nil && r.Free()
 }
 
-// tidy implements costlyBeats. If the bucket keeps versions, it removes the version that was
+// tidy implements costlyHeartbeats. If the bucket keeps versions, it removes the version that was
 // this process's latest at the previous call. Nothing reads it, since only the newest version
 // is the counter. If the store rejects the delete, the versions stay, and this issuer does
 // not try again.

@@ -66,17 +66,17 @@ func acquireS3(t *testing.T, s *S3, owner string) *Lease {
 // TestS3LeaseVersions: a long-held lease leaves few versions, and a refusal to delete them does
 // no harm.
 func TestS3LeaseVersions(t *testing.T) {
-	const beats = 300 // in 100 TTLs
+	const renewals = 300 // in 100 TTLs
 	for name, tt := range map[string]struct {
 		refusal     error
 		hangs       bool
 		left, asked int
 	}{
-		"deleted": {left: 2, asked: beats + 1}, // CreateScope's and the newest
-		"refused": {refusal: guard.ErrDenied, left: beats + 3, asked: 1},
-		"locked":  {refusal: guard.ErrRejected, left: beats + 3, asked: 1},
-		"failed":  {refusal: errAnswer, left: beats + 3, asked: beats + 1},
-		"hanging": {hangs: true, left: beats + 3, asked: beats + 1},
+		"deleted": {left: 2, asked: renewals + 1}, // CreateScope's and the newest
+		"refused": {refusal: guard.ErrDenied, left: renewals + 3, asked: 1},
+		"locked":  {refusal: guard.ErrRejected, left: renewals + 3, asked: 1},
+		"failed":  {refusal: errAnswer, left: renewals + 3, asked: renewals + 1},
+		"hanging": {hangs: true, left: renewals + 3, asked: renewals + 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -85,7 +85,7 @@ func TestS3LeaseVersions(t *testing.T) {
 				l := acquireS3(t, NewS3(v, "team"), "one")
 				time.Sleep(100*ttl + ttl/4)
 				synctest.Wait()
-				if v.puts != 1+beats || l.Context().Err() != nil {
+				if v.puts != 1+renewals || l.Context().Err() != nil {
 					t.Errorf("%d writes in 100 TTLs; %v", v.puts, context.Cause(l.Context()))
 				}
 				mustRelease(t, l)

@@ -81,11 +81,11 @@ func TestLeaseOutlivesItsContext(t *testing.T) {
 // A waiter takes over when the version has not changed for the stored TTL, whatever the owner's
 // clock said, and not before.
 func TestLeaseTakeOver(t *testing.T) {
-	for name, beat := range map[string]time.Duration{"owner's clock behind": -100 * time.Hour, "ahead": 100 * time.Hour} {
+	for name, skew := range map[string]time.Duration{"owner's clock behind": -100 * time.Hour, "ahead": 100 * time.Hour} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := &memLeases{number: 47}
-				dead := LeaseRecord{Owner: "dead", Version: guard.WriteID{9}, TTL: 45 * time.Second, Since: time.Now().Add(beat), Beat: time.Now().Add(beat)}
+				dead := LeaseRecord{Owner: "dead", Version: guard.WriteID{9}, TTL: 45 * time.Second, Since: time.Now().Add(skew), Beat: time.Now().Add(skew)}
 				if _, err := m.SwapLease(t.Context(), "s", guard.WriteID{}, dead, guard.Record{}); err != nil {
 					t.Fatal(err)
 				}

@@ -126,8 +126,8 @@ func TestLaggingReadingsHideNoLiveOwner(t *testing.T) {
 				begun := time.Now()
 				alternate := s.draw
 				s.draw = func() int {
-					beat := byte(time.Since(begun) / (splitTTL / 3))
-					s.versions[0].Version[0] = beat + 1
+					heartbeat := byte(time.Since(begun) / (splitTTL / 3))
+					s.versions[0].Version[0] = heartbeat + 1
 					s.versions[1].Version = s.versions[0].Version
 					s.versions[1].Version[0]++
 					return alternate()

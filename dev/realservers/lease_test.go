@@ -161,18 +161,18 @@ func TestLeaseVersions(t *testing.T) {
 				t.Parallel()
 				store := open(t, m, versionedBucket(t, m, locked))
 				outside := outsideStore{store, bubble.Outside(t)}
-				var beats renewals
+				var heartbeats renewals
 				var token guard.Token
 				synctest.Test(t, func(t *testing.T) {
 					leases := issuer.NewS3(outside, "")
 					if _, _, err := leases.CreateScope(t.Context(), "s"); err != nil {
 						t.Fatal(err)
 					}
-					l, err := issuer.Acquire(t.Context(), leases, "s", issuer.LeaseOptions{Owner: "one", TTL: 3 * time.Second, Observer: &beats})
+					l, err := issuer.Acquire(t.Context(), leases, "s", issuer.LeaseOptions{Owner: "one", TTL: 3 * time.Second, Observer: &heartbeats})
 					if err != nil {
 						t.Fatal(err)
 					}
-					serverstest.Until(t, "two heartbeats are there", func() bool { return beats.Load() >= 2 })
+					serverstest.Until(t, "two heartbeats are there", func() bool { return heartbeats.Load() >= 2 })
 					if err := l.Release(t.Context()); err != nil || errors.Is(context.Cause(l.Context()), issuer.ErrLeaseLost) {
 						t.Error(err, context.Cause(l.Context()))
 					}
@@ -180,7 +180,7 @@ func TestLeaseVersions(t *testing.T) {
 				})
 				versions, want := int64(0), int64(2)
 				if locked {
-					want = beats.Load() + 3 // created, taken, released
+					want = heartbeats.Load() + 3 // created, taken, released
 				}
 				for v, err := range store.List(t.Context(), guard.ListOptions{Versions: true}) {
 					if err != nil || v.DeleteMarker {
@@ -189,7 +189,7 @@ func TestLeaseVersions(t *testing.T) {
 					versions++
 				}
 				// A refused removal is requested only once.
-				if last := beats.last.Load(); last != 2 && !locked || last != 1 && locked {
+				if last := heartbeats.last.Load(); last != 2 && !locked || last != 1 && locked {
 					t.Errorf("the last heartbeat took %d requests", last)
 				}
 				if versions != want {

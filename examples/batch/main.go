@@ -71,13 +71,13 @@ func run(ctx context.Context, dir string, log *slog.Logger) (err error) {
 	}
 
 	fmt.Println("\nTuesday: web1 is cut off from the issuer halfway, and web2 takes over.")
-	uplink := &line{LeaseStore: local}
+	connection := &line{LeaseStore: local}
 	cut := make(chan struct{})
 	restored := make(chan struct{})
 	ended := make(chan error, 1)
-	web1 := on("web1", uplink)
+	web1 := on("web1", connection)
 	web1.pause = func() {
-		uplink.cut.Store(true)
+		connection.cut.Store(true)
 		close(cut)
 		<-restored
 	}
@@ -92,7 +92,7 @@ func run(ctx context.Context, dir string, log *slog.Logger) (err error) {
 		return err
 	}
 	fmt.Println("  (web1 resumes)")
-	uplink.cut.Store(false)
+	connection.cut.Store(false)
 	close(restored)
 	if err := <-ended; !errors.Is(err, issuer.ErrLeaseLost) || !errors.Is(err, guard.ErrStale) {
 		return fmt.Errorf("web1 was not stopped: %w", err)

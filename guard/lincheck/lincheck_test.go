@@ -143,14 +143,14 @@ func TestGuardLimited(t *testing.T) {
 	}
 }
 
-// salted asks for no encryption, and for one part at a time, so that a seed replays.
-func salted(_ *rand.Rand, o *guard.PutOptions) { o.SSE, o.Concurrency = "", 1 }
+// forRandomParts asks for no encryption, and for one part at a time, so that a seed replays.
+func forRandomParts(_ *rand.Rand, o *guard.PutOptions) { o.SSE, o.Concurrency = "", 1 }
 
 // TestGuardSalted runs the guard with large bodies that repeat, where only the boundaries
 // of their parts keep an ETag from coming back.
 func TestGuardSalted(t *testing.T) {
 	t.Parallel()
-	_, told := holds(t, seedsUpTo(*largeFlag), subject{large: true, options: salted})
+	_, told := holds(t, seedsUpTo(*largeFlag), subject{large: true, options: forRandomParts})
 	if told["replaced"] == 0 && *seedFlag == 0 {
 		t.Error("nothing was replaced")
 	}

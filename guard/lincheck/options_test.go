@@ -20,7 +20,7 @@ var optionsFlag = flag.Int("lincheck.options", 12, "how many seeds to run with r
 const mib = 1 << 20
 
 // thresholds are the sizes on both sides of those at which a write takes another path: a part, the
-// salt, a stream's first part, two parts.
+// least size for random parts, a stream's first part, two parts.
 var thresholds = []int{5 * mib, 6*mib - 1, 6 * mib, 6*mib + 1, 8 * mib, 8*mib + 1, 10*mib - 1, 10 * mib, 16 * mib}
 
 // TestGuardOptions draws the options as well as the schedule.

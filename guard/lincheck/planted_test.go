@@ -78,7 +78,7 @@ func TestPlantedBugs(t *testing.T) {
 			}
 		}},
 		"limited, ledger taken as empty":  {limited: true, options: limited, puts: dawdling, onTheWay: emptyLedger},
-		"salted, always the same salt":    {large: true, options: salted, puts: dawdling, sameSalt: true},
+		"salted, always the same salt":    {large: true, options: forRandomParts, puts: dawdling, sameBoundaries: true},
 		"ETag rule off":                   {writer: writerWith(func(*naive) {}), options: plain},
 		"412 taken as failure":            {writer: writerWith(func(n *naive) { n.failOn412 = true }), options: unique},
 		"unknown reported as failed":      {writer: writerWith(func(n *naive) { n.failOnUnknown = true }), options: unique},

@@ -323,10 +323,10 @@ type subject struct {
 	// ETags rely on that. ignoresLimits is a store that does not.
 	limited, ignoresLimits bool
 	onTheWay               func(*lateRequest)
-	// large: bodies are salted, on a bucket whose ETags can come back. Half of the stores
-	// refuse to complete an upload over an object that changed, as AWS does. sameSalt is
+	// large: bodies have random parts, on a bucket whose ETags can come back. Half of the stores
+	// refuse to complete an upload over an object that changed, as AWS does. sameBoundaries is
 	// the mistake of cutting each body in the same place.
-	large, sameSalt bool
+	large, sameBoundaries bool
 	// size replaces the 6 MiB of large. process changes the options of each Guard, and front puts
 	// a way to write before it.
 	size    int
@@ -350,10 +350,10 @@ func (s *source) Read(p []byte) (int, error) {
 	return s.r.Read(p)
 }
 
-// unsalted draws write ids as its reader does, and zero for each salt.
-type unsalted struct{ io.Reader }
+// fixedBoundaries draws write ids as its reader does, and zero for each part size.
+type fixedBoundaries struct{ io.Reader }
 
-func (u unsalted) Read(p []byte) (int, error) {
+func (u fixedBoundaries) Read(p []byte) (int, error) {
 	if len(p) == len(guard.WriteID{}) {
 		return u.Reader.Read(p)
 	}
@@ -460,8 +460,8 @@ func simulate(t *testing.T, seed uint64, sub subject) *run {
 			}
 			ids := &source{r: rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8), byte(seed >> 16), byte(seed >> 24), byte(i), 2})}
 			o := &guard.Options{MaxAttempts: attempts, Backoff: backoff, Rand: ids, FenceMaxAge: guard.EveryWrite}
-			if sub.sameSalt {
-				o.Rand = unsalted{ids}
+			if sub.sameBoundaries {
+				o.Rand = fixedBoundaries{ids}
 			}
 			if sub.limited {
 				o.Profile = func(context.Context) (guard.Profile, error) {

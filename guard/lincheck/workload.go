@@ -39,7 +39,7 @@ type Workload struct {
 	Sleep func(time.Duration)
 	// Options, if set, makes the final changes to a write's options.
 	Options func(*rand.Rand, *guard.PutOptions)
-	// Large makes each body that is not empty 6 MiB long, the least that can be salted.
+	// Large makes each body that is not empty 6 MiB long, the least that can be cut into random parts.
 	Large bool
 	// Size, if set, is the length of each body that is not empty, instead.
 	Size int

@@ -10,10 +10,10 @@ const (
 	aheadAge = time.Second
 )
 
-// A stretch is a range of keys read from the file in one query: uploads visit keys in order, and a
+// A keyRange is a range of keys read from the file in one query: uploads visit keys in order, and a
 // query costs more than its rows. It also knows which keys are absent. The File's lock protects all its
 // fields.
-type stretch struct {
+type keyRange struct {
 	bucket     int64
 	from, to   string // both included
 	rows       map[string]aheadRow
@@ -27,12 +27,12 @@ type aheadRow struct {
 	sum          []byte
 }
 
-func (s *stretch) covers(bucket int64, key string) bool {
+func (s *keyRange) covers(bucket int64, key string) bool {
 	return s.rows != nil && s.bucket == bucket && s.from <= key && key <= s.to
 }
 
-// row returns the row of a key. known reports whether the stretch can tell if the row exists.
-func (s *stretch) row(bucket int64, key string) (r aheadRow, there, known bool) {
+// row returns the row of a key. known reports whether the range can tell if the row exists.
+func (s *keyRange) row(bucket int64, key string) (r aheadRow, there, known bool) {
 	if !s.covers(bucket, key) || time.Since(s.at) > aheadAge {
 		return r, false, false
 	}
@@ -42,14 +42,14 @@ func (s *stretch) row(bucket int64, key string) (r aheadRow, there, known bool) 
 }
 
 // learn records what will be in the file.
-func (s *stretch) learn(p place, r memoryRow) {
+func (s *keyRange) learn(p place, r memoryRow) {
 	if s.covers(p.bucket, p.key) {
 		s.rows[p.key] = aheadRow{r.record, r.ETag, r.sum[:]}
 	}
 }
 
 // next is how many keys to read next: more while they are used, fewer while they are not.
-func (s *stretch) next() int {
+func (s *keyRange) next() int {
 	if s.hits >= s.size/2 {
 		return min(max(2*s.size, minAhead), maxAhead)
 	}
@@ -69,7 +69,7 @@ func (f *File) readAhead(bucket int64, key string) (row aheadRow, there bool, er
 	size := f.ahead.next()
 	f.mu.Unlock()
 
-	got := stretch{bucket: bucket, from: key, to: key, rows: make(map[string]aheadRow, size), at: time.Now(), size: size}
+	got := keyRange{bucket: bucket, from: key, to: key, rows: make(map[string]aheadRow, size), at: time.Now(), size: size}
 	rows, err := f.recall.Query(bucket, []byte(key), size)
 	if err != nil {
 		return row, false, err

@@ -114,8 +114,8 @@ type File struct {
 	broken   error      // why nothing is written any more
 	reported bool       // broken was reported
 	closed   bool
-	written  int     // batches
-	ahead    stretch // what was read last
+	written  int      // batches
+	ahead    keyRange // what was read last
 }
 
 // Open opens the state file at path. If there is none, Open creates it with owner-only

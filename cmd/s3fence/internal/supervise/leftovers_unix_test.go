@@ -54,7 +54,7 @@ func TestLoopIsNamed(t *testing.T) {
 	}
 }
 
-// The killer keeps the group of an ended command as a target until that is empty, and no longer.
+// The watchdog keeps the group of an ended command as a target until that is empty, and no longer.
 func TestKillerForgetsAnEmptyGroup(t *testing.T) {
 	member, _, _ := scripted(t, "exec sleep 600")
 	member.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -66,7 +66,7 @@ func TestKillerForgetsAnEmptyGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer input.Close()
-	tied := tether{killer: &helper{input: input}}
+	tied := groupWatchdog{watchdog: &helper{input: input}}
 	wantTargets := func(want string) {
 		t.Helper()
 		tied.forgetEmptyGroup()

@@ -42,8 +42,8 @@ type process struct {
 	// that are sent to every process, as by systemd.
 	inside, outside *witness
 
-	tether     tether
-	suspension *suspension
+	groupWatchdog groupWatchdog
+	suspension    *suspension
 
 	termed, asked bool // the command has had TERM; it has had INT, HUP, QUIT or TERM
 	signalled     bool // a signal has ended it; this is set before ended gets its code
@@ -56,10 +56,10 @@ func start(cmd *exec.Cmd, o Options) (*process, error) {
 	p := &process{family: family{mark: o.Mark}, single: o.SingleChild}
 	p.shared = hasTerminal()
 	if !p.shared {
-		p.tether = newTether(p.mark)
+		p.groupWatchdog = newGroupWatchdog(p.mark)
 	}
 	if !leadsGroup() {
-		p.leader = p.tether.group()
+		p.leader = p.groupWatchdog.group()
 	}
 	commandLeads := !p.shared && p.leader == 0
 	group := syscall.SysProcAttr{Setpgid: !p.shared, Pgid: p.leader}
@@ -81,7 +81,7 @@ func start(cmd *exec.Cmd, o Options) (*process, error) {
 	p.command = cmd.Process
 	p.pid = cmd.Process.Pid
 	p.leader = cmp.Or(p.leader, p.pid)
-	p.tether.commandStarted(p.pid)
+	p.groupWatchdog.commandStarted(p.pid)
 	if commandLeads { // its group exists only now, so the witness misses a signal sent right after the start
 		p.inside = newWitness(syscall.SysProcAttr{Setpgid: true, Pgid: p.pid}, p.mark)
 	}
@@ -289,11 +289,11 @@ func send(targets []int, sig syscall.Signal) {
 
 // left checks the processes that the command has left.
 func (p *process) left() remains {
-	p.tether.forgetEmptyGroup()
+	p.groupWatchdog.forgetEmptyGroup()
 	m := p.members()
 	if m.unlisted { // our helpers would count as processes of the job
 		p.inside.close()
-		p.tether.close()
+		p.groupWatchdog.close()
 		alive := p.members().alive
 		return remains{alive: alive, attached: alive}
 	}
@@ -316,9 +316,9 @@ func (p *process) left() remains {
 
 func (p *process) close() {
 	if p.suspension != nil { // its processes have ended
-		p.suspension.killer.dismiss()
+		p.suspension.watchdog.dismiss()
 	}
 	p.inside.close()
 	p.outside.close()
-	p.tether.close()
+	p.groupWatchdog.close()
 }

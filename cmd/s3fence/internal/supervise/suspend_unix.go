@@ -18,9 +18,9 @@ type suspension struct {
 	known map[int]bool // the targets that were stopped
 	// theirs were suspended by a nested run before, and wait for that run's lease.
 	theirs []int
-	// killer kills the processes if we are killed, since nobody would confirm the lease any more. It is out
+	// watchdog kills the processes if we are killed, since nobody would confirm the lease any more. It is out
 	// of reach of what kills our group.
-	killer *helper
+	watchdog *helper
 }
 
 // add notes targets, and reports whether any was new.
@@ -43,15 +43,15 @@ var stopTimeout = 250 * time.Millisecond
 func (p *process) suspend() {
 	if p.suspension == nil {
 		p.suspension = &suspension{
-			known:  make(map[int]bool),
-			theirs: p.members().held,
-			killer: startHelper(killerScript, syscall.SysProcAttr{Setsid: true}, p.mark),
+			known:    make(map[int]bool),
+			theirs:   p.members().held,
+			watchdog: startHelper(watchdogScript, syscall.SysProcAttr{Setsid: true}, p.mark),
 		}
 	}
 	deadline := time.Now().Add(stopTimeout)
 	for range maxRounds {
 		m := p.members()
-		p.suspension.killer.tell(m.childrenFirst()...)
+		p.suspension.watchdog.tell(m.childrenFirst()...)
 		added := p.suspension.add(m.all())
 		for _, parent := range m.running {
 			stopAndWait(parent, deadline)
@@ -88,7 +88,7 @@ func (p *process) resume() {
 	p.suspension = nil
 	ours := slices.DeleteFunc(p.members().childrenFirst(), func(pid int) bool { return slices.Contains(s.theirs, pid) })
 	send(ours, syscall.SIGCONT)
-	s.killer.dismiss()
+	s.watchdog.dismiss()
 }
 
 // settingsOf returns an environment variable of each process, as NAME=VALUE or "". The processes can

@@ -63,20 +63,20 @@ func (h *helper) dismiss() {
 	h.input.Close()
 }
 
-// killerScript kills the targets on the last line of its input.
-const killerScript = `while read -r line; do targets=$line; done; kill -KILL $targets`
+// watchdogScript kills the targets on the last line of its input.
+const watchdogScript = `while read -r line; do targets=$line; done; kill -KILL $targets`
 
-// canaryScript stays for as long as the command outlives us, and then gives the killer an empty line.
+// canaryScript stays for as long as the command outlives us, and then gives the watchdog an empty line.
 // It stays for a second in any case, because timeout kills us first and our group next.
 const canaryScript = `read -r command; read -r end; while sleep 1 && kill -0 $command; do :; done; echo >&3`
 
-// A tether ties the job's process group to ours, so that a KILL of our whole group kills the job, as it
+// A groupWatchdog ties the job's process group to ours, so that a KILL of our whole group kills the job, as it
 // would without us. A KILL of our process alone does not.
 //
-// The killer leads a group, which the job joins unless the command must be a leader. The canary is in our
-// group, and keeps the killer's input open as we do.
-type tether struct {
-	killer, canary *helper
+// The watchdog leads a group, which the job joins unless the command must be a leader. The canary is in our
+// group, and keeps the watchdog's input open as we do.
+type groupWatchdog struct {
+	watchdog, canary *helper
 	// commandGroup is the target for the group that the command leads or may create, or zero.
 	commandGroup int
 }
@@ -84,45 +84,45 @@ type tether struct {
 // ownGroup is the target that means the sender's own process group.
 const ownGroup = 0
 
-// newTether returns a tether, which does nothing on a system without a shell.
-func newTether(mark string) tether {
-	killer := startHelper(killerScript, syscall.SysProcAttr{Setpgid: true}, mark)
-	if killer == nil {
-		return tether{}
+// newGroupWatchdog returns a groupWatchdog, which does nothing on a system without a shell.
+func newGroupWatchdog(mark string) groupWatchdog {
+	watchdog := startHelper(watchdogScript, syscall.SysProcAttr{Setpgid: true}, mark)
+	if watchdog == nil {
+		return groupWatchdog{}
 	}
-	canary := startHelper(canaryScript, syscall.SysProcAttr{}, mark, killer.input)
+	canary := startHelper(canaryScript, syscall.SysProcAttr{}, mark, watchdog.input)
 	if canary == nil {
-		killer.dismiss()
-		return tether{}
+		watchdog.dismiss()
+		return groupWatchdog{}
 	}
-	killer.tell(ownGroup)
-	return tether{killer: killer, canary: canary}
+	watchdog.tell(ownGroup)
+	return groupWatchdog{watchdog: watchdog, canary: canary}
 }
 
-// group returns the id of the killer's group, or zero if there is no killer.
-func (t *tether) group() int {
-	if t.killer == nil {
+// group returns the id of the watchdog's group, or zero if there is no watchdog.
+func (t *groupWatchdog) group() int {
+	if t.watchdog == nil {
 		return 0
 	}
-	return t.killer.cmd.Process.Pid
+	return t.watchdog.cmd.Process.Pid
 }
 
-// commandStarted adds the command's own group to the killer's targets.
-func (t *tether) commandStarted(pid int) {
+// commandStarted adds the command's own group to the watchdog's targets.
+func (t *groupWatchdog) commandStarted(pid int) {
 	t.commandGroup = -pid
-	t.killer.tell(t.commandGroup, ownGroup)
+	t.watchdog.tell(t.commandGroup, ownGroup)
 	t.canary.tell(pid)
 }
 
 // forgetEmptyGroup is for a command that has ended. Once its group is empty, another process may get the id.
-func (t *tether) forgetEmptyGroup() {
+func (t *groupWatchdog) forgetEmptyGroup() {
 	if t.commandGroup != 0 && errors.Is(syscall.Kill(t.commandGroup, 0), syscall.ESRCH) {
 		t.commandGroup = 0
-		t.killer.tell(ownGroup)
+		t.watchdog.tell(ownGroup)
 	}
 }
 
-func (t *tether) close() {
-	t.killer.dismiss()
+func (t *groupWatchdog) close() {
+	t.watchdog.dismiss()
 	t.canary.dismiss()
 }
