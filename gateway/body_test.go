@@ -19,7 +19,7 @@ import (
 // notices the cancellation first.
 func TestSilentBodyCancelsFirst(t *testing.T) {
 	l := openLocal(t)
-	o := (&world{store: l.Store("bucket"), bucket: "bucket", forward: gateway.FromStore(l.Store("bucket")), issuer: l}).unserved(t)
+	o := (&gatewayFixture{store: l.Store("bucket"), bucket: "bucket", forward: gateway.FromStore(l.Store("bucket")), issuer: l}).unserved(t)
 	o.gateway.SetTimes(0, time.Millisecond)
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answered := make(chan struct{})
@@ -59,7 +59,7 @@ func TestSilentBody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := openLocal(t)
 		s := l.Store("bucket")
-		w := &world{store: s, bucket: "bucket", forward: gateway.FromStore(s), issuer: l}
+		w := &gatewayFixture{store: s, bucket: "bucket", forward: gateway.FromStore(s), issuer: l}
 		o := w.inBubble(t)
 		o.gateway.SetTimes(0, 300*time.Millisecond)
 		for _, size := range []int64{1 << 20, 20 << 20} {
@@ -95,7 +95,7 @@ func TestSilentBody(t *testing.T) {
 
 // TestContinueWithoutBody: botocore stalls at its next request unless it gets what it expects.
 func TestContinueWithoutBody(t *testing.T) {
-	o := localWorld(t).owner(t)
+	o := localFixture(t).owner(t)
 	var continued atomic.Bool
 	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{Got1xxResponse: func(code int, _ textproto.MIMEHeader) error {
 		continued.Store(code == http.StatusContinue)

@@ -53,7 +53,7 @@ func TestWhichChangesAreForwarded(t *testing.T) {
 		answer, sent string
 		write        bool
 	}
-	check := func(g *rig, c changeCase) {
+	check := func(g *handlerFixture, c changeCase) {
 		store := &changedStore{}
 		g.forwardTo(store)
 		g.o.AllowBucketChanges = c.allowed
@@ -61,7 +61,7 @@ func TestWhichChangesAreForwarded(t *testing.T) {
 			g.t.Errorf("%+v: %s after sending %q, %+v", c, answer, store.sent, g.event)
 		}
 	}
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		for _, c := range []changeCase{
 			{path: "/own/old?tagging", answer: passed, sent: "/own/old doc, limited: true", write: true},
 			{path: "/own/old?retention", answer: denied},
@@ -90,7 +90,7 @@ func TestWhichChangesAreForwarded(t *testing.T) {
 }
 
 func TestKeyThatBeginsWithASlashIsForwarded(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		store := &changedStore{}
 		g.forwardTo(store)
 		g.o.AllowBucketChanges, g.o.Scopes = true, nil
@@ -105,7 +105,7 @@ func TestChangeOfAKeyThatLeadsElsewhereIsNotForwarded(t *testing.T) {
 	readsPaths := func(context.Context) (guard.Profile, error) {
 		return guard.Profile{Pass: true, KeysArePaths: true}, nil
 	}
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		store := &changedStore{}
 		g.o.Buckets["data"] = Bucket{Guard: guard.New(g.o.Buckets["data"].Guard.Store(), &guard.Options{Profile: readsPaths}), Forward: store}
 		g.o.AllowBucketChanges = true
@@ -117,7 +117,7 @@ func TestChangeOfAKeyThatLeadsElsewhereIsNotForwarded(t *testing.T) {
 
 // The client gets the store's own answer only if that is the whole truth.
 func TestAnswerToAFailedChange(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		rejected := storeFailure{http.StatusBadRequest, guard.ErrRejected}
 		for _, c := range []struct {
 			want     string
@@ -143,7 +143,7 @@ func TestAnswerToAFailedChange(t *testing.T) {
 
 // On S3 a repeated PutObject would undo the change, so the object's fence record can't answer it.
 func TestRetryAfterAChangeWritesAgain(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		g.forwardTo(&changedStore{})
 		g.o.AllowBucketChanges = true
 		for _, path := range []string{"/own/k", "/shared/k"} {
@@ -157,7 +157,7 @@ func TestRetryAfterAChangeWritesAgain(t *testing.T) {
 }
 
 func TestChangeDoesNotWaitForALostRequest(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		g.forwardTo(&changedStore{failures: []storeFailure{{err: errors.New("no answer")}}})
 		g.put("/own/old?tagging")
 		begun := time.Now()

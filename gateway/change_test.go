@@ -28,7 +28,7 @@ func TestChangesWriteNothing(t *testing.T) {
 		"bucket":     {http.MethodDelete, "", "X-Minio-Force-Delete"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := minioWorld(t, serverstest.SharedMinIO(t), openLocal(t), false)
+			w := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), false)
 			late := w.owner(t, func(o *gateway.Options) { o.AllowBucketChanges = true })
 			_, err := late.put("source", "late")
 			must(t, err)
@@ -47,9 +47,9 @@ func TestChangesWriteNothing(t *testing.T) {
 func allowChanges(o *gateway.Options) { o.AllowBucketChanges = true }
 
 // fencedOutAndNewer returns two owners on MinIO. The newer one has written "newer" to k.
-func fencedOutAndNewer(t *testing.T) (w *world, late, newer *owner) {
+func fencedOutAndNewer(t *testing.T) (w *gatewayFixture, late, newer *owner) {
 	t.Helper()
-	w = minioWorld(t, serverstest.SharedMinIO(t), openLocal(t), true)
+	w = minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), true)
 	late = w.owner(t, allowChanges)
 	newer = w.owner(t)
 	must(t, ok(newer.put("k", "newer")))
@@ -70,7 +70,7 @@ func TestChangesKeepTheirSubresource(t *testing.T) {
 
 // The same holds for the store's id of an upload, which a program can alter.
 func TestAbortDeletesNoObject(t *testing.T) {
-	w := minioWorld(t, serverstest.SharedMinIO(t), openLocal(t), true).exclusive(t, "")
+	w := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), true).exclusive(t, "")
 	id, err := base64.RawURLEncoding.DecodeString(w.owner(t).begin("k").id)
 	must(t, err)
 	text := regexp.MustCompile(`"u":"[^"]*"`).ReplaceAll(id[8:], []byte(`"u":"\n"`))
@@ -84,7 +84,7 @@ func TestAbortDeletesNoObject(t *testing.T) {
 }
 
 func TestChangesSpareTheScopeFence(t *testing.T) {
-	o := localWorld(t).owner(t, allowChanges)
+	o := localFixture(t).owner(t, allowChanges)
 	path := "/" + guard.ScopeFenceKey("", o.token.Scope()) + "?tagging"
 	if status, said := o.ask(t, "PUT", path, "<Tagging><TagSet><Tag><Key>expire</Key><Value>yes</Value></Tag></TagSet></Tagging>"); status != 403 {
 		t.Errorf("%d %s, want 403", status, said)
@@ -100,7 +100,7 @@ func (h headerTap) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestChangesCarryOnlyListedHeaders(t *testing.T) {
-	w, tap := localWorld(t), headerTap{make(chan []string, 2)}
+	w, tap := localFixture(t), headerTap{make(chan []string, 2)}
 	w.forward = tap
 	o := w.owner(t, allowChanges)
 	status, said := o.ask(t, "PUT", "/k?acl=%0A", "", "X-Amz-Acl", "private", "X-Amz-Grant-Read", "id=1",
@@ -144,7 +144,7 @@ func TestNoArchiveIsUnpacked(t *testing.T) {
 
 // TestTagsAndACLs: they reach the store with an expiry, and only from the owner.
 func TestTagsAndACLs(t *testing.T) {
-	w := minioWorld(t, serverstest.SharedMinIO(t), nil, true)
+	w := minioFixture(t, serverstest.SharedMinIO(t), nil, true)
 	p := w.proxied(t)
 	w.plain(t, "out/k", "unfenced")
 	w.plain(t, "input", "unfenced")

@@ -31,7 +31,7 @@ type program struct {
 func programs(t *testing.T) (newer, old *program) {
 	t.Helper()
 	m := serverstest.SharedMinIO(t)
-	w := minioWorld(t, m, openLocal(t), true)
+	w := minioFixture(t, m, openLocal(t), true)
 	dir := t.TempDir()
 	for name, size := range map[string]int{"small": 100, "large": 20 << 20} {
 		if err := os.WriteFile(filepath.Join(dir, name), bytes.Repeat([]byte(name+"\n"), size/len(name)), 0o600); err != nil {

@@ -20,20 +20,20 @@ import (
 // store and through a gateway.
 type compatCase struct {
 	name string
-	do   func(c *tried) string
+	do   func(c *compatClient) string
 	// differs says why the gateway answers differently; "" if it does not.
 	differs string
 }
 
-// A tried is an endpoint under test. Each case has its own prefix.
-type tried struct {
+// A compatClient is an endpoint under test. Each case has its own prefix.
+type compatClient struct {
 	*s3.Client
 	t      *testing.T
 	bucket *string
 	prefix string
 }
 
-func (c *tried) key(name string) *string { return aws.String(c.prefix + name) }
+func (c *compatClient) key(name string) *string { return aws.String(c.prefix + name) }
 
 // said summarises the outcome of a request. Equal outcomes give equal text.
 func said(err error, more ...any) string {
@@ -48,7 +48,7 @@ func said(err error, more ...any) string {
 	return err.Error()
 }
 
-func (c *tried) put(name, body string, change ...func(*s3.PutObjectInput)) string {
+func (c *compatClient) put(name, body string, change ...func(*s3.PutObjectInput)) string {
 	in := &s3.PutObjectInput{Bucket: c.bucket, Key: c.key(name), Body: strings.NewReader(body)}
 	for _, f := range change {
 		f(in)
@@ -58,7 +58,7 @@ func (c *tried) put(name, body string, change ...func(*s3.PutObjectInput)) strin
 }
 
 // get returns the body of an object, or the error.
-func (c *tried) get(name string, change ...func(*s3.GetObjectInput)) string {
+func (c *compatClient) get(name string, change ...func(*s3.GetObjectInput)) string {
 	in := &s3.GetObjectInput{Bucket: c.bucket, Key: c.key(name)}
 	for _, f := range change {
 		f(in)
@@ -75,7 +75,7 @@ func (c *tried) get(name string, change ...func(*s3.GetObjectInput)) string {
 	return said(err, fmt.Sprintf("%q", b))
 }
 
-func (c *tried) head(name string) *s3.HeadObjectOutput {
+func (c *compatClient) head(name string) *s3.HeadObjectOutput {
 	out, err := c.HeadObject(c.t.Context(), &s3.HeadObjectInput{Bucket: c.bucket, Key: c.key(name)})
 	if err != nil {
 		return &s3.HeadObjectOutput{Metadata: map[string]string{"error": said(err)}}
@@ -84,7 +84,7 @@ func (c *tried) head(name string) *s3.HeadObjectOutput {
 }
 
 // list returns the keys and common prefixes of a listing, without the case's prefix.
-func (c *tried) list(change func(*s3.ListObjectsV2Input)) string {
+func (c *compatClient) list(change func(*s3.ListObjectsV2Input)) string {
 	in := &s3.ListObjectsV2Input{Bucket: c.bucket, Prefix: &c.prefix}
 	change(in)
 	out, err := c.ListObjectsV2(c.t.Context(), in)
@@ -105,7 +105,7 @@ func (c *tried) list(change func(*s3.ListObjectsV2Input)) string {
 func steps(said ...string) string { return strings.Join(said, "; ") }
 
 // send sends a request without the SDK. Any signature is in its URL.
-func (c *tried) send(method, url, body string) string {
+func (c *compatClient) send(method, url, body string) string {
 	r, err := http.NewRequestWithContext(c.t.Context(), method, url, strings.NewReader(body))
 	if err != nil {
 		c.t.Fatal(err)
@@ -114,7 +114,7 @@ func (c *tried) send(method, url, body string) string {
 }
 
 // answer is the status and the code, or the body.
-func (c *tried) answer(r *http.Request) string {
+func (c *compatClient) answer(r *http.Request) string {
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return err.Error()
@@ -131,14 +131,14 @@ func (c *tried) answer(r *http.Request) string {
 	return strings.TrimSpace(fmt.Sprintf("%d %s", resp.StatusCode, text))
 }
 
-func (c *tried) url() string { return *c.Options().BaseEndpoint + "/" + *c.bucket }
+func (c *compatClient) url() string { return *c.Options().BaseEndpoint + "/" + *c.bucket }
 
-func (c *tried) delete(name string) string {
+func (c *compatClient) delete(name string) string {
 	_, err := c.DeleteObject(c.t.Context(), &s3.DeleteObjectInput{Bucket: c.bucket, Key: c.key(name)})
 	return said(err)
 }
 
-func (c *tried) deleteAll(names ...string) string {
+func (c *compatClient) deleteAll(names ...string) string {
 	in := &s3.DeleteObjectsInput{Bucket: c.bucket, Delete: &types.Delete{}}
 	for _, n := range names {
 		in.Delete.Objects = append(in.Delete.Objects, types.ObjectIdentifier{Key: c.key(n)})
@@ -150,7 +150,7 @@ func (c *tried) deleteAll(names ...string) string {
 	return said(nil, len(out.Deleted), "deleted,", len(out.Errors), "not")
 }
 
-func (c *tried) copy(from, to string, change ...func(*s3.CopyObjectInput)) string {
+func (c *compatClient) copy(from, to string, change ...func(*s3.CopyObjectInput)) string {
 	in := &s3.CopyObjectInput{Bucket: c.bucket, Key: c.key(to), CopySource: aws.String(*c.bucket + "/" + strings.ReplaceAll(*c.key(from), " ", "%20"))}
 	for _, f := range change {
 		f(in)
@@ -159,7 +159,7 @@ func (c *tried) copy(from, to string, change ...func(*s3.CopyObjectInput)) strin
 	return said(err)
 }
 
-func (c *tried) tags(name string) string {
+func (c *compatClient) tags(name string) string {
 	out, err := c.GetObjectTagging(c.t.Context(), &s3.GetObjectTaggingInput{Bucket: c.bucket, Key: c.key(name)})
 	if err != nil {
 		return said(err)
@@ -171,12 +171,12 @@ func (c *tried) tags(name string) string {
 	return strings.Join(all, ",")
 }
 
-type triedUpload struct {
-	*tried
+type compatUpload struct {
+	*compatClient
 	name, id string
 }
 
-func (c *tried) begin(name string, change ...func(*s3.CreateMultipartUploadInput)) *triedUpload {
+func (c *compatClient) begin(name string, change ...func(*s3.CreateMultipartUploadInput)) *compatUpload {
 	in := &s3.CreateMultipartUploadInput{Bucket: c.bucket, Key: c.key(name)}
 	for _, f := range change {
 		f(in)
@@ -185,12 +185,12 @@ func (c *tried) begin(name string, change ...func(*s3.CreateMultipartUploadInput
 	out, err := c.CreateMultipartUpload(c.t.Context(), in, func(o *s3.Options) { o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired })
 	if err != nil {
 		c.t.Error(err)
-		return &triedUpload{c, name, "none"}
+		return &compatUpload{c, name, "none"}
 	}
-	return &triedUpload{c, name, *out.UploadId}
+	return &compatUpload{c, name, *out.UploadId}
 }
 
-func (u *triedUpload) part(n int32, body string) types.CompletedPart {
+func (u *compatUpload) part(n int32, body string) types.CompletedPart {
 	out, err := u.UploadPart(u.t.Context(), &s3.UploadPartInput{Bucket: u.bucket, Key: u.key(u.name), UploadId: &u.id, PartNumber: &n, Body: strings.NewReader(body)},
 		func(o *s3.Options) { o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired })
 	if err != nil {
@@ -200,14 +200,14 @@ func (u *triedUpload) part(n int32, body string) types.CompletedPart {
 	return types.CompletedPart{PartNumber: &n, ETag: out.ETag}
 }
 
-func (u *triedUpload) complete(parts ...types.CompletedPart) string {
+func (u *compatUpload) complete(parts ...types.CompletedPart) string {
 	_, err := u.CompleteMultipartUpload(u.t.Context(), &s3.CompleteMultipartUploadInput{
 		Bucket: u.bucket, Key: u.key(u.name), UploadId: &u.id, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts},
 	})
 	return said(err)
 }
 
-func (u *triedUpload) complete1(part types.CompletedPart, change func(*s3.CompleteMultipartUploadInput)) string {
+func (u *compatUpload) complete1(part types.CompletedPart, change func(*s3.CompleteMultipartUploadInput)) string {
 	in := &s3.CompleteMultipartUploadInput{
 		Bucket: u.bucket, Key: u.key(u.name), UploadId: &u.id, MultipartUpload: &types.CompletedMultipartUpload{Parts: []types.CompletedPart{part}},
 	}
@@ -216,7 +216,7 @@ func (u *triedUpload) complete1(part types.CompletedPart, change func(*s3.Comple
 	return said(err)
 }
 
-func (u *triedUpload) abort() string {
+func (u *compatUpload) abort() string {
 	_, err := u.AbortMultipartUpload(u.t.Context(), &s3.AbortMultipartUploadInput{Bucket: u.bucket, Key: u.key(u.name), UploadId: &u.id})
 	return said(err)
 }

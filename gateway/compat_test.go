@@ -18,7 +18,7 @@ import (
 func TestCompatibility(t *testing.T) {
 	tier.Second(t)
 	m := serverstest.SharedMinIO(t)
-	w := minioWorld(t, m, openLocal(t), true)
+	w := minioFixture(t, m, openLocal(t), true)
 	o := w.owner(t)
 	direct := serverstest.Name(t)
 	c := serverstest.S3Client(m)
@@ -30,8 +30,8 @@ func TestCompatibility(t *testing.T) {
 	cell := strings.NewReplacer("|", "\\|", "\n", " ")
 	for _, tt := range slices.Concat(objectCases, uploadCases, bucketCases) {
 		prefix := tt.name + "/"
-		store := tt.do(&tried{c, t, &direct, prefix})
-		gateway := tt.do(&tried{o.Client, t, o.bucket, prefix})
+		store := tt.do(&compatClient{c, t, &direct, prefix})
+		gateway := tt.do(&compatClient{o.Client, t, o.bucket, prefix})
 		switch {
 		case (store == gateway) != (tt.differs == ""):
 			t.Errorf("%s: MinIO: %s; the gateway: %s; and that because %q", tt.name, store, gateway, tt.differs)

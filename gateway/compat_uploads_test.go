@@ -13,7 +13,7 @@ const minPart = 5 << 20
 
 // uploadCases cover multipart uploads.
 var uploadCases = []compatCase{
-	{name: "test_multipart_upload", differs: "where ETags can come back, the store reassembles the object from different parts", do: func(c *tried) string {
+	{name: "test_multipart_upload", differs: "where ETags can come back, the store reassembles the object from different parts", do: func(c *compatClient) string {
 		u := c.begin("k", func(in *s3.CreateMultipartUploadInput) {
 			in.ContentType, in.Metadata = aws.String("text/bla"), map[string]string{"foo": "bar"}
 		})
@@ -21,39 +21,39 @@ var uploadCases = []compatCase{
 		h := c.head("k")
 		return steps(said, c.get("k"), fmt.Sprint(h.Metadata, *h.ContentType, strings.HasSuffix(*h.ETag, `-2"`)))
 	}},
-	{name: "test_multipart_upload_empty", differs: "AWS answers as the gateway does", do: func(c *tried) string { return c.begin("k").complete() }},
-	{name: "test_multipart_upload_small, _overwrite_existing_object", do: func(c *tried) string {
+	{name: "test_multipart_upload_empty", differs: "AWS answers as the gateway does", do: func(c *compatClient) string { return c.begin("k").complete() }},
+	{name: "test_multipart_upload_small, _overwrite_existing_object", do: func(c *compatClient) string {
 		c.put("k", "before")
 		u := c.begin("k")
 		return steps(u.complete(u.part(1, "small")), c.get("k"))
 	}},
-	{name: "test_multipart_upload_size_too_small", do: func(c *tried) string {
+	{name: "test_multipart_upload_size_too_small", do: func(c *compatClient) string {
 		u := c.begin("k")
 		return steps(u.complete(u.part(1, "too small"), u.part(2, "end")), c.get("k"))
 	}},
-	{name: "test_multipart_upload_missing_part, _incorrect_etag", do: func(c *tried) string {
+	{name: "test_multipart_upload_missing_part, _incorrect_etag", do: func(c *compatClient) string {
 		u := c.begin("k")
 		one := u.part(1, "one")
 		none, other := one, one
 		none.PartNumber, other.ETag = aws.Int32(9999), aws.String(`"ffffffffffffffffffffffffffffffff"`)
 		return steps(u.complete(none), u.complete(other), c.get("k"))
 	}},
-	{name: "test_multipart_upload_resend_part", do: func(c *tried) string {
+	{name: "test_multipart_upload_resend_part", do: func(c *compatClient) string {
 		u := c.begin("k")
 		u.part(1, strings.Repeat("a", minPart))
 		two := u.part(2, "end")
 		return steps(u.complete(u.part(1, strings.Repeat("b", minPart+1)), two), c.get("k"))
 	}},
-	{name: "test_abort_multipart_upload", do: func(c *tried) string {
+	{name: "test_abort_multipart_upload", do: func(c *compatClient) string {
 		u := c.begin("k")
 		one := u.part(1, "x")
 		return steps(u.abort(), u.complete(one), c.get("k"))
 	}},
-	{name: "test_abort_multipart_upload_not_found", do: func(c *tried) string {
-		u := &triedUpload{c, "k", "56788"}
+	{name: "test_abort_multipart_upload_not_found", do: func(c *compatClient) string {
+		u := &compatUpload{c, "k", "56788"}
 		return u.abort()
 	}},
-	{name: "test_list_multipart_upload, listed parts", do: func(c *tried) string {
+	{name: "test_list_multipart_upload, listed parts", do: func(c *compatClient) string {
 		u := c.begin("k")
 		u.part(1, strings.Repeat("a", minPart))
 		u.part(7, "end")
@@ -68,7 +68,7 @@ var uploadCases = []compatCase{
 		ups, err := c.ListMultipartUploads(c.t.Context(), &s3.ListMultipartUploadsInput{Bucket: c.bucket, Prefix: c.key("k")})
 		return steps(strings.Join(all, ","), said(err, len(ups.Uploads)))
 	}},
-	{name: "test_multipart_copy_small, _invalid_range, _special_names", do: func(c *tried) string {
+	{name: "test_multipart_copy_small, _invalid_range, _special_names", do: func(c *compatClient) string {
 		var all []string
 		for _, name := range []string{"source", " ", "_", "__", "?versionId"} {
 			c.put(name, "0123456789")
@@ -87,13 +87,13 @@ var uploadCases = []compatCase{
 		}
 		return steps(all...)
 	}},
-	{name: "test_multipart_get_part", differs: "where ETags can come back, the store reassembles the object from different parts", do: func(c *tried) string {
+	{name: "test_multipart_get_part", differs: "where ETags can come back, the store reassembles the object from different parts", do: func(c *compatClient) string {
 		u := c.begin("k")
 		u.complete(u.part(1, strings.Repeat("a", minPart)), u.part(2, "end"))
 		part := func(n int32) string { return c.get("k", func(in *s3.GetObjectInput) { in.PartNumber = &n }) }
 		return steps(part(1), part(2), part(3))
 	}},
-	{name: "test_multipart_put_object_if_none_match, _if_match", do: func(c *tried) string {
+	{name: "test_multipart_put_object_if_none_match, _if_match", do: func(c *compatClient) string {
 		try := func(change func(*s3.CompleteMultipartUploadInput)) string {
 			u := c.begin("k")
 			return u.complete1(u.part(1, "x"), change)
@@ -107,7 +107,7 @@ var uploadCases = []compatCase{
 		etag = c.head("k").ETag
 		return steps(created, exists, late, try(match), c.get("k"))
 	}},
-	{name: "test_multipart_checksum_sha256", differs: "the checksums of the parts are verified, but the store keeps no checksum for the whole object", do: func(c *tried) string {
+	{name: "test_multipart_checksum_sha256", differs: "the checksums of the parts are verified, but the store keeps no checksum for the whole object", do: func(c *compatClient) string {
 		u := c.begin("k", func(in *s3.CreateMultipartUploadInput) { in.ChecksumAlgorithm = types.ChecksumAlgorithmSha256 })
 		out, err := c.UploadPart(c.t.Context(), &s3.UploadPartInput{
 			Bucket: c.bucket, Key: c.key("k"), UploadId: &u.id, PartNumber: aws.Int32(1), Body: strings.NewReader("bar"), ChecksumAlgorithm: types.ChecksumAlgorithmSha256,

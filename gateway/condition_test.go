@@ -9,7 +9,7 @@ import (
 
 // TestAnswersOfS3: conditions and errors for which S3's clients expect a particular answer.
 func TestAnswersOfS3(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		o := w.owner(t)
 		put, err := o.put("k", "first")
 		must(t, err)

@@ -43,7 +43,7 @@ func TestThrottledSourceOfACopy(t *testing.T) {
 
 // TestCopyOntoItself: new tags are a change, as on MinIO.
 func TestCopyOntoItself(t *testing.T) {
-	w := localWorld(t)
+	w := localFixture(t)
 	o := w.owner(t)
 	must(t, o.writes("k"))
 	in := &s3.CopyObjectInput{Bucket: o.bucket, Key: new("k"), CopySource: new("bucket/k")}

@@ -16,7 +16,7 @@ import (
 
 // TestDeleteOfDeleted: the older owner's write is on its way when the newer one deletes the key.
 func TestDeleteOfDeleted(t *testing.T) {
-	w := localWorld(t)
+	w := localFixture(t)
 	m := w.meddle()
 	old := w.owner(t)
 	must(t, old.writes("k", "-k"))
@@ -37,7 +37,7 @@ func TestDeleteOfDeleted(t *testing.T) {
 // TestRefusedDeletes: s3fs deletes a folder's name along with its files, and ignores the errors of
 // single keys.
 func TestRefusedDeletes(t *testing.T) {
-	w := localWorld(t)
+	w := localFixture(t)
 	w.plain(t, "out/a", "a")
 	w.plain(t, "out/b", "b")
 	var log strings.Builder
@@ -107,7 +107,7 @@ func (s *bareListing) List(ctx context.Context, o guard.ListOptions) iter.Seq2[g
 }
 
 func TestRefusedDeleteOfAVersionNamesItsCure(t *testing.T) {
-	o := localWorld(t).owner(t)
+	o := localFixture(t).owner(t)
 	_, err := o.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: o.bucket, Key: new("k"), VersionId: new("old")})
 	refused(t, err, "AccessDenied", "lifecycle rule with NoncurrentVersionExpiration")
 }

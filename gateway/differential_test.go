@@ -43,16 +43,16 @@ func TestDifferential(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	serverstest.Seeds(t, *programsFlag, *programFlag, func(t *testing.T, seed uint64) {
 		store := serverstest.S3Client(m)
-		direct := &randomProgram{t: t, bucket: minioWorld(t, m, nil, true).bucket, seed: seed}
-		var w *world
+		direct := &randomProgram{t: t, bucket: minioFixture(t, m, nil, true).bucket, seed: seed}
+		var w *gatewayFixture
 		switch seed % 3 {
 		case 0: // a shared scope is transparent only to readers behind a gateway, and waits without KMS
-			w = kmsWorld(t, m)
-			direct.bucket, direct.shared = kmsWorld(t, m).bucket, true
+			w = kmsFixture(t, m)
+			direct.bucket, direct.shared = kmsFixture(t, m).bucket, true
 		case 1:
-			w = minioWorld(t, m, openLocal(t), true).exclusive(t, "out/")
+			w = minioFixture(t, m, openLocal(t), true).exclusive(t, "out/")
 		case 2:
-			w = minioWorld(t, m, openLocal(t), false)
+			w = minioFixture(t, m, openLocal(t), false)
 			w.proxied(t).ConflictAsAWS()
 			w.exclusive(t, "out/")
 			direct.staged = true

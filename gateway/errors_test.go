@@ -10,7 +10,7 @@ import (
 
 // TestSlowDownSaysWhy: the next job learns when a new process can write, too.
 func TestSlowDownSaysWhy(t *testing.T) {
-	w := minioWorld(t, serverstest.SharedMinIO(t), openLocal(t), true)
+	w := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), true)
 	if _, err := w.owner(t).put("k", strings.Repeat("x", 20<<20)); err != nil {
 		t.Fatal(err)
 	}
@@ -22,7 +22,7 @@ func TestSlowDownSaysWhy(t *testing.T) {
 
 // A job may have its credentials from a profile or a role, and then has no keys in its variables.
 func TestHintForOtherKeysNamesNoVariable(t *testing.T) {
-	o := localWorld(t).owner(t)
+	o := localFixture(t).owner(t)
 	other := o.key
 	other.Access = "ANOTHERROLE"
 	_, err := o.client(other).ListBuckets(t.Context(), nil)
@@ -34,7 +34,7 @@ func TestHintForOtherKeysNamesNoVariable(t *testing.T) {
 
 // TestSharedTokenAtExclusiveFence: the refusal is final, so no SDK may retry it.
 func TestSharedTokenAtExclusiveFence(t *testing.T) {
-	w := localWorld(t)
+	w := localFixture(t)
 	w.guard.FenceMaxAge, w.session.NoClaim = guard.EveryWrite, true
 	o := w.owner(t)
 	w.exclusive(t, "")

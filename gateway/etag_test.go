@@ -29,7 +29,7 @@ func withMD5Of(body string) func(*s3.PutObjectInput) {
 }
 
 // hasMD5 checks the metadata md5chksum that a reader of the store finds.
-func (w *world) hasMD5(t *testing.T, key, want string) {
+func (w *gatewayFixture) hasMD5(t *testing.T, key, want string) {
 	t.Helper()
 	obj, err := w.store.Head(t.Context(), key, guard.HeadOptions{})
 	must(t, err)
@@ -46,11 +46,11 @@ func (o *owner) copyWith(from, to string, metadata map[string]string) error {
 
 func TestObjectInPartsKeepsItsMD5(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
-	w := minioWorld(t, m, nil, true).exclusive(t, "")
-	other := minioWorld(t, m, nil, true)
-	encrypted := kmsWorld(t, m)
+	w := minioFixture(t, m, nil, true).exclusive(t, "")
+	other := minioFixture(t, m, nil, true)
+	encrypted := kmsFixture(t, m)
 	o := w.owner(t, func(o *gateway.Options) {
-		for _, b := range []*world{other, encrypted} {
+		for _, b := range []*gatewayFixture{other, encrypted} {
 			o.Buckets[b.bucket] = gateway.Bucket{Guard: guard.New(b.store, nil), Forward: b.forward, ReadOnly: true}
 		}
 	})
@@ -67,7 +67,7 @@ func TestObjectInPartsKeepsItsMD5(t *testing.T) {
 		must(t, o.copy("put", "copy"))
 		w.hasMD5(t, "copy", want)
 
-		for from, want := range map[*world]string{w: want, other: want, encrypted: ""} {
+		for from, want := range map[*gatewayFixture]string{w: want, other: want, encrypted: ""} {
 			from.plain(t, key, body)
 			must(t, o.copyWith(from.bucket+"/"+key, "copy", nil))
 			w.hasMD5(t, "copy", want)
@@ -81,7 +81,7 @@ func TestObjectInPartsKeepsItsMD5(t *testing.T) {
 
 // boto3 and the AWS CLI send a file of under 8 MiB as one PUT, without Content-MD5.
 func TestPutThatIsReadFirstKeepsItsMD5(t *testing.T) {
-	w := localWorld(t).exclusive(t, "")
+	w := localFixture(t).exclusive(t, "")
 	o := w.owner(t)
 	for _, size := range []int{6 << 20, 8 << 20} {
 		body := strings.Repeat("A", size)
@@ -94,7 +94,7 @@ func TestUniqueETagIsNoMD5(t *testing.T) {
 	md5s, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true})
 	must(t, err)
 	defer md5s.Close()
-	for _, store := range []guard.Store{localWorld(t).store, md5s.Store("fast--use1-az4--x-s3")} {
+	for _, store := range []guard.Store{localFixture(t).store, md5s.Store("fast--use1-az4--x-s3")} {
 		g := guard.New(store, nil)
 		var o guard.PutOptions
 		if err := g.CarryMD5(t.Context(), guard.Object{ETag: strings.Repeat("a", 32)}, &o); o.KnownMD5 != "" || err != nil {
@@ -106,9 +106,9 @@ func TestUniqueETagIsNoMD5(t *testing.T) {
 // A program reads an object, changes its bytes, and writes them with the metadata that it has read.
 func TestMD5CarriedOverToNewBytes(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
-	for name, w := range map[string]*world{
-		"exclusive": minioWorld(t, m, nil, true).exclusive(t, ""),
-		"shared":    minioWorld(t, m, openLocal(t), false),
+	for name, w := range map[string]*gatewayFixture{
+		"exclusive": minioFixture(t, m, nil, true).exclusive(t, ""),
+		"shared":    minioFixture(t, m, openLocal(t), false),
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx := t.Context()
@@ -159,7 +159,7 @@ func TestMD5CarriedOverToNewBytes(t *testing.T) {
 }
 
 func TestCopyWithNewMetadataInheritsNoWrongMD5(t *testing.T) {
-	w := localWorld(t).exclusive(t, "")
+	w := localFixture(t).exclusive(t, "")
 	o := w.owner(t)
 	body := strings.Repeat("C", 6<<20)
 	must(t, ok(o.guard.Put(t.Context(), o.token, "wrong", guard.Bytes([]byte(body)), &guard.PutOptions{KnownMD5: md5Of("old bytes")})))
@@ -175,7 +175,7 @@ func TestCopyWithNewMetadataInheritsNoWrongMD5(t *testing.T) {
 }
 
 func TestMD5YieldsToOtherMetadata(t *testing.T) {
-	w := localWorld(t).exclusive(t, "")
+	w := localFixture(t).exclusive(t, "")
 	o := w.owner(t)
 	body := strings.Repeat("A", 6<<20)
 	full := strings.Repeat("x", guard.MaxMetadata)
@@ -227,7 +227,7 @@ func (s *countedReads) CreateUpload(ctx context.Context, key string, req guard.U
 }
 
 func TestNoObjectIsDownloadedForItsMD5(t *testing.T) {
-	w := localWorld(t).exclusive(t, "")
+	w := localFixture(t).exclusive(t, "")
 	store := &countedReads{Store: w.store, LimitedDeleter: w.store.(guard.LimitedDeleter)}
 	w.store = store
 	o := w.owner(t)
@@ -253,7 +253,7 @@ func TestNoObjectIsDownloadedForItsMD5(t *testing.T) {
 // TestETagForJava: the SDK for Java fails a PutObject without a checksum unless its ETag is the
 // MD5 of the body. The program may then use that ETag in a condition.
 func TestETagForJava(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		o := w.exclusive(t, "").owner(t)
 		etag := ""
 		for _, size := range []int{6 << 20, 9 << 20, 1} {

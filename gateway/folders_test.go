@@ -8,7 +8,7 @@ import (
 
 // TestFileBecomesFolder: the folder is listed, or the program gets an error. So does the next job.
 func TestFileBecomesFolder(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		for _, keys := range [][]string{{"d/a", "-d/a", "d/a/b/c"}, {"d/a/b/c"}, {"e", "e/f", "-e"}} {
 			switch err := w.owner(t).writes(keys...); {
 			case w.profile != nil: // MinIO
@@ -22,7 +22,7 @@ func TestFileBecomesFolder(t *testing.T) {
 
 // TestParentMarkers: Arrow marks each parent of its output, whatever the gateway was given.
 func TestParentMarkers(t *testing.T) {
-	w := localWorld(t).exclusive(t, "a/b/job/")
+	w := localFixture(t).exclusive(t, "a/b/job/")
 	for _, given := range []string{"a/b/job/", ""} {
 		o := w.owner(t, func(o *gateway.Options) { o.Scopes[0].Prefix = given })
 		for _, key := range []string{"a/", "a/b/", "a/b/job/"} {

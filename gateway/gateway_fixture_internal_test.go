@@ -20,19 +20,19 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// A rig is a Gateway to the embedded bucket "data", with a shared scope for shared/ and an exclusive
+// A handlerFixture is a Gateway to the embedded bucket "data", with a shared scope for shared/ and an exclusive
 // one for own/. Each has an object "old".
-type rig struct {
+type handlerFixture struct {
 	*Gateway
 	t *testing.T
 	// event is that of the last request.
 	event Event
 }
 
-// withRig runs test in fake time.
-func withRig(t *testing.T, test func(g *rig)) {
+// withHandlerFixture runs test in fake time.
+func withHandlerFixture(t *testing.T, test func(g *handlerFixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		g := &rig{t: t}
+		g := &handlerFixture{t: t}
 		l, err := localstack.Open(t.TempDir(), nil)
 		g.is(err, nil)
 		defer l.Close()
@@ -57,7 +57,7 @@ func withRig(t *testing.T, test func(g *rig)) {
 	})
 }
 
-func (g *rig) is(err, want error) {
+func (g *handlerFixture) is(err, want error) {
 	g.t.Helper()
 	if !errors.Is(err, want) {
 		g.t.Fatalf("got %v, want %v", err, want)
@@ -73,15 +73,15 @@ func putRequest(headers ...string) *request {
 	return q
 }
 
-// request returns a PutObject for the rig's bucket.
-func (g *rig) request(headers ...string) *request {
+// request returns a PutObject for the fixture's bucket.
+func (g *handlerFixture) request(headers ...string) *request {
 	q := putRequest(headers...)
 	q.of = g.o.Buckets["data"]
 	return q
 }
 
 // beginUpload begins an upload, and returns its id.
-func (g *rig) beginUpload(key string, headers ...string) string {
+func (g *handlerFixture) beginUpload(key string, headers ...string) string {
 	g.t.Helper()
 	var doc xmlUpload
 	g.is(xml.Unmarshal(g.expect("200", "POST /data/"+strings.ReplaceAll(key, "&", "%26")+"?uploads", "", headers...).Body.Bytes(), &doc), nil)
@@ -92,7 +92,7 @@ func (g *rig) beginUpload(key string, headers ...string) string {
 }
 
 // onePartUpload begins an upload and sends a part. It returns the upload's address and its list of parts.
-func (g *rig) onePartUpload(key string, headers ...string) (upload, list string) {
+func (g *handlerFixture) onePartUpload(key string, headers ...string) (upload, list string) {
 	g.t.Helper()
 	upload = "/data/" + key + "?uploadId=" + g.beginUpload(key, headers...)
 	return upload, listOfParts(g.expect("200", "PUT "+upload+"&partNumber=1", "part").Header().Get("ETag"), 1)
@@ -106,12 +106,12 @@ func listOfParts(etag string, numbers ...int) string {
 	return "<CompleteMultipartUpload>" + parts.String() + "</CompleteMultipartUpload>"
 }
 
-func (g *rig) forwardTo(store http.RoundTripper) {
+func (g *handlerFixture) forwardTo(store http.RoundTripper) {
 	g.o.Buckets["data"] = Bucket{Guard: g.o.Buckets["data"].Guard, Forward: store}
 }
 
 // put sends a PUT with the body "doc". It returns the status, and the store's body or else the Gateway's code.
-func (g *rig) put(path string, headers ...string) string {
+func (g *handlerFixture) put(path string, headers ...string) string {
 	r, w := httptest.NewRequest(http.MethodPut, "http://localhost/data"+path, strings.NewReader("doc")), httptest.NewRecorder()
 	r.Header = putRequest(append(headers, "X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD", "Content-Length", "3")...).Header
 	key := aws.Credentials{AccessKeyID: g.o.Keys[0].Access, SecretAccessKey: g.o.Keys[0].Secret}
@@ -136,7 +136,7 @@ type cannedStore struct {
 	open int
 }
 
-func (g *rig) storeAnswers(status int, body string, headers ...string) *cannedStore {
+func (g *handlerFixture) storeAnswers(status int, body string, headers ...string) *cannedStore {
 	s := &cannedStore{status: status, header: putRequest(headers...).Header, body: body, length: -1, cut: io.EOF}
 	g.forwardTo(s)
 	return s
@@ -164,7 +164,7 @@ func requestOf(line, body string, headers ...string) *request {
 }
 
 // sign signs a request with the Gateway's key.
-func (g *rig) sign(q *request) *http.Request {
+func (g *handlerFixture) sign(q *request) *http.Request {
 	q.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
 	if q.ContentLength > 0 {
 		q.Header.Set("Content-Length", fmt.Sprint(q.ContentLength))
@@ -175,7 +175,7 @@ func (g *rig) sign(q *request) *http.Request {
 }
 
 // expect serves a request, and compares its status and error code with want, such as "404 NoSuchKey".
-func (g *rig) expect(want, line, body string, headers ...string) *httptest.ResponseRecorder {
+func (g *handlerFixture) expect(want, line, body string, headers ...string) *httptest.ResponseRecorder {
 	g.t.Helper()
 	q, w := requestOf(line, body, headers...), httptest.NewRecorder()
 	g.ServeHTTP(w, g.sign(q))

@@ -55,8 +55,8 @@ func (s *holdingStore) CompleteUpload(ctx context.Context, up guard.Upload, req 
 	return s.Store.CompleteUpload(ctx, up, req)
 }
 
-// holding prepares an exclusive world for [world.handOver].
-func (w *world) holding() {
+// holding prepares an exclusive fixture for [gatewayFixture.handOver].
+func (w *gatewayFixture) holding() {
 	s := &holdingStore{Store: w.store, LimitedDeleter: w.store.(guard.LimitedDeleter)}
 	w.store, w.guard.NoWait = s, false
 	if streamer, ok := s.Store.(guard.PartStreamer); ok {
@@ -69,7 +69,7 @@ func (w *world) holding() {
 
 // handOver calls claim, which starts a newer owner, while the completion of an upload to key is on
 // its way. The newer owner must start after that completion, and without the full wait.
-func (w *world) handOver(t *testing.T, key string, upload func() error, claim func()) {
+func (w *gatewayFixture) handOver(t *testing.T, key string, upload func() error, claim func()) {
 	t.Helper()
 	sent, waits, uploaded := make(chan struct{}), make(chan struct{}), make(chan error, 1)
 	w.store.(interface{ hold(func()) }).hold(func() {
@@ -101,8 +101,8 @@ func (w *world) handOver(t *testing.T, key string, upload func() error, claim fu
 	must(t, <-uploaded)
 }
 
-// A world is a store and an issuer, shared by the gateways of several owners.
-type world struct {
+// A gatewayFixture is a store and an issuer, shared by the gateways of several owners.
+type gatewayFixture struct {
 	store   guard.Store
 	bucket  string
 	forward http.RoundTripper
@@ -118,23 +118,23 @@ type world struct {
 
 var buckets atomic.Int64
 
-// worlds are the stores that all tests run on: the embedded one, and MinIO, with and without
+// onEachStore runs test on every store: the embedded one, and MinIO, with and without
 // the staging that AWS needs.
-func worlds(t *testing.T, test func(t *testing.T, w *world)) {
-	t.Run("embedded", func(t *testing.T) { test(t, localWorld(t)) })
+func onEachStore(t *testing.T, test func(t *testing.T, w *gatewayFixture)) {
+	t.Run("embedded", func(t *testing.T) { test(t, localFixture(t)) })
 	for name, direct := range map[string]bool{"minio": true, "minio, staged": false} {
 		t.Run(name, func(t *testing.T) {
 			m := serverstest.SharedMinIO(t)
-			test(t, minioWorld(t, m, openLocal(t), direct))
+			test(t, minioFixture(t, m, openLocal(t), direct))
 		})
 	}
 }
 
-func localWorld(t testing.TB) *world {
+func localFixture(t testing.TB) *gatewayFixture {
 	t.Helper()
 	l := openLocal(t)
 	s := l.Store("bucket")
-	return &world{store: s, bucket: "bucket", forward: gateway.FromStore(s), issuer: l}
+	return &gatewayFixture{store: s, bucket: "bucket", forward: gateway.FromStore(s), issuer: l}
 }
 
 // openLocal opens an embedded store, sometimes only for its issuer.
@@ -152,9 +152,9 @@ func openLocal(t testing.TB) *localstack.Local {
 	return l
 }
 
-func minioWorld(t testing.TB, m *servers.Server, l *localstack.Local, direct bool) *world {
+func minioFixture(t testing.TB, m *servers.Server, l *localstack.Local, direct bool) *gatewayFixture {
 	t.Helper()
-	w := &world{bucket: fmt.Sprintf("gateway-%d", buckets.Add(1)), issuer: l}
+	w := &gatewayFixture{bucket: fmt.Sprintf("gateway-%d", buckets.Add(1)), issuer: l}
 	c := serverstest.S3Client(m)
 	if _, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &w.bucket}); err != nil {
 		t.Fatal(err)
@@ -166,10 +166,10 @@ func minioWorld(t testing.TB, m *servers.Server, l *localstack.Local, direct boo
 	return w
 }
 
-// kmsWorld is a MinIO bucket that encrypts with KMS by default.
-func kmsWorld(t testing.TB, m *servers.Server) *world {
+// kmsFixture is a MinIO bucket that encrypts with KMS by default.
+func kmsFixture(t testing.TB, m *servers.Server) *gatewayFixture {
 	t.Helper()
-	w := minioWorld(t, m, openLocal(t), true)
+	w := minioFixture(t, m, openLocal(t), true)
 	if _, err := serverstest.S3Client(m).PutBucketEncryption(t.Context(), &s3.PutBucketEncryptionInput{
 		Bucket: &w.bucket, ServerSideEncryptionConfiguration: &types.ServerSideEncryptionConfiguration{Rules: []types.ServerSideEncryptionRule{{
 			ApplyServerSideEncryptionByDefault: &types.ServerSideEncryptionByDefault{SSEAlgorithm: types.ServerSideEncryptionAwsKms, KMSMasterKeyID: new("s3fence-key")},
@@ -200,7 +200,7 @@ type owner struct {
 }
 
 // owner starts a gateway under a fresh token and claims the scope with it.
-func (w *world) owner(t testing.TB, change ...func(*gateway.Options)) *owner {
+func (w *gatewayFixture) owner(t testing.TB, change ...func(*gateway.Options)) *owner {
 	t.Helper()
 	o := w.unserved(t, change...)
 	srv := httptest.NewServer(o.gateway)
@@ -211,7 +211,7 @@ func (w *world) owner(t testing.TB, change ...func(*gateway.Options)) *owner {
 }
 
 // inBubble is like owner, for a test on the fake clock.
-func (w *world) inBubble(t *testing.T) *owner {
+func (w *gatewayFixture) inBubble(t *testing.T) *owner {
 	t.Helper()
 	o := w.unserved(t)
 	o.url = bubble.URL
@@ -221,7 +221,7 @@ func (w *world) inBubble(t *testing.T) *owner {
 }
 
 // unserved is an owner whose gateway does not listen.
-func (w *world) unserved(t testing.TB, change ...func(*gateway.Options)) *owner {
+func (w *gatewayFixture) unserved(t testing.TB, change ...func(*gateway.Options)) *owner {
 	t.Helper()
 	o := &owner{t: t, key: gateway.NewKey(), bucket: &w.bucket, token: w.token}
 	options := w.guard
@@ -483,9 +483,9 @@ func (o *owner) tries(t *testing.T, signed bool, line, header, body string) int 
 	return answer.Code
 }
 
-// reach lets the world's owners reach m through a proxy, until the test ends. A Guard tries for
+// reach lets the fixture's owners reach m through a proxy, until the test ends. A Guard tries for
 // minutes to release its permit, and by then the proxy's port may be another test's.
-func (w *world) reach(t *testing.T, m *servers.Server, network *faultproxy.Proxy) {
+func (w *gatewayFixture) reach(t *testing.T, m *servers.Server, network *faultproxy.Proxy) {
 	var ended atomic.Bool
 	t.Cleanup(func() { ended.Store(true) })
 	options := serverstest.S3Client(serverstest.At(m, network.URL())).Options()
@@ -502,7 +502,7 @@ func (w *world) reach(t *testing.T, m *servers.Server, network *faultproxy.Proxy
 	w.forward = s3store.NewForwarder(client, w.bucket, nil)
 }
 
-// An endingStore is minio-go's store until its test ends, for the reason that [world.reach] gives.
+// An endingStore is minio-go's store until its test ends, for the reason that [gatewayFixture.reach] gives.
 // minio-go's PUT also reads os.Stdout, which the examples replace once the tests have ended.
 type endingStore struct {
 	*s3store.MinIOStore
@@ -595,7 +595,7 @@ type meddling struct {
 	next atomic.Pointer[func(ctx context.Context, put func() error) error]
 }
 
-func (w *world) meddle() *meddling {
+func (w *gatewayFixture) meddle() *meddling {
 	m := &meddling{Store: w.store, LimitedDeleter: w.store.(guard.LimitedDeleter)}
 	w.store = m
 	return m
@@ -639,14 +639,14 @@ func must(t testing.TB, err error) {
 }
 
 // join starts another gateway under o's token, as on another machine.
-func (w *world) join(t testing.TB, o *owner, change ...func(*gateway.Options)) *owner {
+func (w *gatewayFixture) join(t testing.TB, o *owner, change ...func(*gateway.Options)) *owner {
 	t.Helper()
 	joined := *w
 	joined.token, joined.session.NoClaim = o.token, true
 	return joined.owner(t, change...)
 }
 
-func sharesToken(t *testing.T, w *world) {
+func sharesToken(t *testing.T, w *gatewayFixture) {
 	driver := w.owner(t)
 	executor, retried := w.join(t, driver), w.join(t, driver)
 	must(t, executor.writes("a", "b", "c", "part", "big", "uploaded"))
@@ -704,14 +704,14 @@ func (o *owner) deleteAll(keys ...string) (*s3.DeleteObjectsOutput, error) {
 }
 
 // plain writes an object without the guard.
-func (w *world) plain(t testing.TB, key, body string) {
+func (w *gatewayFixture) plain(t testing.TB, key, body string) {
 	t.Helper()
 	_, err := w.store.Put(t.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(body))})
 	must(t, err)
 }
 
-// exclusive makes the world's scope an exclusive one that owns prefix. No owner waits in it.
-func (w *world) exclusive(t testing.TB, prefix string) *world {
+// exclusive makes the fixture's scope an exclusive one that owns prefix. No owner waits in it.
+func (w *gatewayFixture) exclusive(t testing.TB, prefix string) *gatewayFixture {
 	t.Helper()
 	if shared := w.profile; shared != nil {
 		w.profile = func(ctx context.Context) (guard.Profile, error) {
@@ -755,8 +755,8 @@ func answering(t *testing.T, h http.HandlerFunc) func(*gateway.Options) {
 	}
 }
 
-// proxied puts a proxy between the world's gateways and MinIO.
-func (w *world) proxied(t *testing.T) *faultproxy.Proxy {
+// proxied puts a proxy between the fixture's gateways and MinIO.
+func (w *gatewayFixture) proxied(t *testing.T) *faultproxy.Proxy {
 	t.Helper()
 	m := serverstest.SharedMinIO(t)
 	p := proxyTo(t, m.URL, nil)

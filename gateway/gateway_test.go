@@ -34,7 +34,7 @@ import (
 
 // TestObjects: object operations work as they do without the gateway.
 func TestObjects(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		o := w.owner(t)
 		ctx := t.Context()
 		large := make([]byte, 17<<20)
@@ -119,7 +119,7 @@ func TestObjects(t *testing.T) {
 
 // TestStop: when the lease is lost, writes in progress end and later writes are refused.
 func TestStop(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		o := w.owner(t)
 		r, pipe := io.Pipe()
 		done := make(chan error, 1)
@@ -195,7 +195,7 @@ func day(t *testing.T, exclusive bool) {
 		hours, keys = 24, 7200
 	}
 	synctest.Test(t, func(t *testing.T) {
-		w, requests, handOvers := localWorld(t), 0, 0
+		w, requests, handOvers := localFixture(t), 0, 0
 		start := func() *owner {
 			o := w.unserved(t, func(o *gateway.Options) { o.Observe = func(gateway.Event) { requests++ } })
 			o.url = "http://127.0.0.1"
@@ -272,7 +272,7 @@ func (o *owner) work(folder string, i int) error {
 
 // TestExclusive: five equal runs over existing output, then a former owner.
 func TestExclusive(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		w.plain(t, "out/part", "unfenced")
 		w.plain(t, "input", "unfenced")
 		w.exclusive(t, "out/")
@@ -309,11 +309,11 @@ func TestExclusive(t *testing.T) {
 
 // TestExclusiveGateways: the cases of a shared scope, without staging where the store allows it.
 func TestExclusiveGateways(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		w.exclusive(t, "")
 		sharesToken(t, w)
 	})
-	w := minioWorld(t, serverstest.SharedMinIO(t), nil, true).exclusive(t, "")
+	w := minioFixture(t, serverstest.SharedMinIO(t), nil, true).exclusive(t, "")
 	o := w.owner(t)
 	up := o.begin("k")
 	part := up.part(1, "uploaded")
@@ -329,7 +329,7 @@ func TestExclusiveGateways(t *testing.T) {
 func TestSixteenGateways(t *testing.T) { synctest.Test(t, sixteenGateways) }
 
 func sixteenGateways(t *testing.T) {
-	w := localWorld(t).exclusive(t, "")
+	w := localFixture(t).exclusive(t, "")
 	owners := []*owner{w.inBubble(t)}
 	w.token = owners[0].token
 	w.session.NoClaim = true
@@ -357,7 +357,7 @@ func sixteenGateways(t *testing.T) {
 
 // TestExclusiveCreateLost: the create was applied, and then replaced through another gateway.
 func TestExclusiveCreateLost(t *testing.T) {
-	w := localWorld(t).exclusive(t, "")
+	w := localFixture(t).exclusive(t, "")
 	other := w.owner(t)
 	m := w.meddle()
 	o := w.join(t, other)
@@ -372,7 +372,7 @@ func TestExclusiveCreateLost(t *testing.T) {
 
 // TestBucketsForReading: they can be read, listed and copied from, and nothing else.
 func TestBucketsForReading(t *testing.T) {
-	w := localWorld(t)
+	w := localFixture(t)
 	open := func(_ context.Context, name string) (gateway.Bucket, error) {
 		s := w.issuer.Store(name)
 		return gateway.Bucket{Guard: guard.New(s, nil), Forward: gateway.FromStore(s)}, nil
@@ -383,7 +383,7 @@ func TestBucketsForReading(t *testing.T) {
 		o.Buckets["named"], o.OtherBucket, o.AllowBucketChanges = named, open, true
 	})
 	for _, name := range []string{"named", "other"} {
-		(&world{store: w.issuer.Store(name)}).plain(t, "in/k", name)
+		(&gatewayFixture{store: w.issuer.Store(name)}).plain(t, "in/k", name)
 		reader := &owner{Client: o.Client, t: t, bucket: &name}
 		reader.holds("in/k", name)
 		// DuckDB names the bucket in the host.
@@ -410,7 +410,7 @@ func TestBucketsForReading(t *testing.T) {
 
 func TestLookupKey(t *testing.T) {
 	rotated := gateway.Key{Access: "ROTATED", Secret: "secret", Session: "session"}
-	o := localWorld(t).owner(t, func(o *gateway.Options) {
+	o := localFixture(t).owner(t, func(o *gateway.Options) {
 		o.LookupKey = func(_ context.Context, access string) (gateway.Key, bool) { return rotated, access == rotated.Access }
 	})
 	o.Client = o.client(rotated)
@@ -423,7 +423,7 @@ func TestLookupKey(t *testing.T) {
 
 // TestAcceptRepeatableETag: on a store with neither unique ETags nor time limits.
 func TestAcceptRepeatableETag(t *testing.T) {
-	w := minioWorld(t, serverstest.SharedMinIO(t), openLocal(t), true)
+	w := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), true)
 	w.profile = func(context.Context) (guard.Profile, error) { return guard.Profile{Pass: true}, nil }
 	refused(t, w.owner(t).writes("k", "k"), "ETagCanComeBack", guard.Cure{Kind: guard.CureAcceptRepeatable}.String())
 	o := w.owner(t, func(o *gateway.Options) { o.AcceptRepeatableETag = true })
@@ -436,7 +436,7 @@ func TestAcceptRepeatableETag(t *testing.T) {
 
 // TestSmallAfterLargeDeleted: the gateway knows all that the key has held, so nothing waits.
 func TestSmallAfterLargeDeleted(t *testing.T) {
-	o := minioWorld(t, serverstest.SharedMinIO(t), openLocal(t), true).owner(t)
+	o := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), true).owner(t)
 	large := strings.Repeat("x", 9<<20)
 	_, err := o.put("put", large)
 	must(t, err)
@@ -450,7 +450,7 @@ func TestPolicyAllowsGateway(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	for name, prefix := range map[string]string{"a prefix": "reports/", "the whole bucket": ""} {
 		t.Run(name, func(t *testing.T) {
-			w := minioWorld(t, m, openLocal(t), false)
+			w := minioFixture(t, m, openLocal(t), false)
 			c := policy.Config{Bucket: w.bucket, Prefix: prefix, Scopes: []string{"scope"}, Admins: []string{"arn:aws:iam::111122223333:role/admin"}}
 			docs, _, err := policy.Documents(c, policy.Bucket)
 			if err != nil {

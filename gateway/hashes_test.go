@@ -30,7 +30,7 @@ func signedAs(body string) func(*s3.Options) {
 // The gateway refuses it at first, and always if the store accepts any bytes. Otherwise the
 // store refuses it.
 func TestPartOfOtherBytes(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		o := w.owner(t)
 		up := o.begin("k")
 		wrong := func(by string) {

@@ -13,7 +13,7 @@ import (
 
 // TestOptionsInQuery: signers move x-amz-* headers into the query of a presigned URL.
 func TestOptionsInQuery(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		o := w.owner(t)
 		// The SDK for JavaScript adds the checksum of an empty body to every URL.
 		const options = "?x-amz-meta-by=me&X-Amz-Tagging=t%3D1&x-amz-storage-class=REDUCED_REDUNDANCY&x-amz-checksum-crc32=AAAAAA%3D%3D"
@@ -44,7 +44,7 @@ func TestOptionsInQuery(t *testing.T) {
 
 // TestOptionsRefused: no request that the gateway answers itself drops an option.
 func TestOptionsRefused(t *testing.T) {
-	o := localWorld(t).owner(t)
+	o := localFixture(t).owner(t)
 	must(t, ok(o.put("k", "kept")))
 	up := o.begin("k")
 	parts := "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>" + *up.part(1, "part").ETag + "</ETag></Part></CompleteMultipartUpload>"
@@ -97,10 +97,10 @@ func (a account) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func TestExpectedBucketOwner(t *testing.T) {
 	const ours, theirs = "111111111111", "222222222222"
-	w := localWorld(t)
+	w := localFixture(t)
 	w.forward = account{w.forward, ours}
 	input := w.issuer.Store("input")
-	(&world{store: input}).plain(t, "k", "input")
+	(&gatewayFixture{store: input}).plain(t, "k", "input")
 	o := w.owner(t, func(o *gateway.Options) {
 		o.Buckets["input"] = gateway.Bucket{Guard: guard.New(input, nil), Forward: account{gateway.FromStore(input), theirs}}
 	})
@@ -128,7 +128,7 @@ func TestExpectedBucketOwner(t *testing.T) {
 
 // TestListingOptions: the gateway answers these two listings from its own memory.
 func TestListingOptions(t *testing.T) {
-	o := localWorld(t).owner(t)
+	o := localFixture(t).owner(t)
 	for _, key := range []string{"a/1", "a/2", "b", "c/1"} {
 		o.begin(key)
 	}

@@ -8,7 +8,7 @@ import (
 
 // Over TLS, the certificate says which names the gateway has.
 func TestHostOverTLS(t *testing.T) {
-	g := localWorld(t).unserved(t).gateway
+	g := localFixture(t).unserved(t).gateway
 	for url, served := range map[string]bool{"http://fence.example/": false, "https://fence.example/": true} {
 		r := httptest.NewRequest(http.MethodGet, url, nil)
 		if err := g.CheckOrigin(r); (err == nil) != served {

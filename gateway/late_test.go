@@ -32,7 +32,7 @@ func (k *bodyKeeper) Do(r *http.Request) (*http.Response, error) {
 // A program and an observer can tell a late write from one whose own condition did not hold.
 func TestLateness(t *testing.T) {
 	for _, noClaim := range []bool{false, true} {
-		w := localWorld(t)
+		w := localFixture(t)
 		w.guard.FenceMaxAge, w.session.NoClaim = guard.EveryWrite, noClaim
 		o := w.owner(t)
 		fails := func(in s3.PutObjectInput, reason guard.Reason) {
@@ -60,7 +60,7 @@ func TestLateness(t *testing.T) {
 
 // TestStaleProgram: a program of an older owner can't write any more, in any way.
 func TestStaleProgram(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		old := w.owner(t)
 		if _, err := old.put("k", "old"); err != nil {
 			t.Fatal(err)
@@ -88,7 +88,7 @@ func TestStaleProgram(t *testing.T) {
 
 // TestLateUpload: an upload that an older owner's program began in time, and completes late.
 func TestLateUpload(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		w.guard.FenceMaxAge = time.Hour // so that the object refuses it, however slow the machine is
 		old := w.owner(t)
 		up := old.begin("k")
@@ -109,7 +109,7 @@ func TestLateUpload(t *testing.T) {
 
 // TestEveryLateWriteIsTold: the program finds the reason in its response, and the caller in its Event.
 func TestEveryLateWriteIsTold(t *testing.T) {
-	bothKinds(t, func(t *testing.T, w *world) {
+	bothKinds(t, func(t *testing.T, w *gatewayFixture) {
 		w.guard.FenceMaxAge = guard.EveryWrite
 		o := w.owner(t)
 		must(t, o.writes("k"))
@@ -145,7 +145,7 @@ func TestEveryLateWriteIsTold(t *testing.T) {
 }
 
 // uploads counts the unfinished uploads in the store.
-func (w *world) uploads(t *testing.T) (n int) {
+func (w *gatewayFixture) uploads(t *testing.T) (n int) {
 	t.Helper()
 	for _, err := range w.store.Uploads(t.Context(), "") {
 		must(t, err)
@@ -158,20 +158,20 @@ func (w *world) uploads(t *testing.T) (n int) {
 // of a gateway that merely ends stay, since another gateway of the token may complete them.
 func TestLateUploadsAreAborted(t *testing.T) {
 	for name, tt := range map[string]struct {
-		end  func(*world, *owner) error
+		end  func(*gatewayFixture, *owner) error
 		left int
 	}{
-		"refused": {func(w *world, o *owner) error {
+		"refused": {func(w *gatewayFixture, o *owner) error {
 			w.owner(t)
 			refused(t, o.writes("k"), "PreconditionFailed", "stale")
 			return nil
 		}, 0},
-		"deposed":    {func(_ *world, o *owner) error { return o.gateway.Stop(t.Context(), guard.ErrStale) }, 0},
-		"lease lost": {func(_ *world, o *owner) error { return o.gateway.Stop(t.Context(), guard.ErrLeaseLost) }, 0},
-		"ended":      {func(_ *world, o *owner) error { return o.gateway.Stop(t.Context(), errors.New("done")) }, 2},
+		"deposed":    {func(_ *gatewayFixture, o *owner) error { return o.gateway.Stop(t.Context(), guard.ErrStale) }, 0},
+		"lease lost": {func(_ *gatewayFixture, o *owner) error { return o.gateway.Stop(t.Context(), guard.ErrLeaseLost) }, 0},
+		"ended":      {func(_ *gatewayFixture, o *owner) error { return o.gateway.Stop(t.Context(), errors.New("done")) }, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bothKinds(t, func(t *testing.T, w *world) {
+			bothKinds(t, func(t *testing.T, w *gatewayFixture) {
 				w.guard.FenceMaxAge = guard.EveryWrite
 				o := w.owner(t)
 				o.begin("a").part(1, "part")

@@ -81,7 +81,7 @@ type tenure struct {
 
 func (s *succession) run() {
 	t, r := s.t, lincheck.Rand(s.seed)
-	w := minioWorld(t, s.minio, nil, s.completesAfterChange).exclusive(t, "")
+	w := minioFixture(t, s.minio, nil, s.completesAfterChange).exclusive(t, "")
 	direct := *w
 	direct.guard.Root, direct.session.NoClaim = "unclaimed", true
 	var err error
@@ -208,7 +208,7 @@ func (o tenure) arrived(f faultproxy.Fault) bool {
 }
 
 // begin returns when the n-th owner has started.
-func (s *succession) begin(w world, n int) tenure {
+func (s *succession) begin(w gatewayFixture, n int) tenure {
 	t, r := s.t, lincheck.Rand(s.seed, n)
 	slow, err := faultproxy.Random(r.Uint64(), faultproxy.Weight{Weight: 5}, faultproxy.Weight{Weight: 1, Fault: faultproxy.Fault{Kind: faultproxy.Delay, Delay: 30 * time.Millisecond}})
 	must(t, err)

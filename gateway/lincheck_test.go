@@ -109,7 +109,7 @@ func TestRegister(t *testing.T) {
 func TestLinearizable(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
-	direct := minioWorld(t, m, openLocal(t), true)
+	direct := minioFixture(t, m, openLocal(t), true)
 	reader := direct.owner(t)
 	var mu sync.Mutex
 	seeds, effects := 0, make(map[string]int)

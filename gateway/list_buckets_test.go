@@ -26,7 +26,7 @@ func bucketsOf(t *testing.T, c *s3.Client) map[string]string {
 func TestListOfBucketsThatTheStoreRefuses(t *testing.T) {
 	for code, status := range map[string]int{"AccessDenied": 403, "InvalidAccessKeyId": 403, "SlowDown": 503} {
 		var log strings.Builder
-		o := localWorld(t).owner(t, answering(t, func(w http.ResponseWriter, _ *http.Request) {
+		o := localFixture(t).owner(t, answering(t, func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, "<Error><Code>"+code+"</Code></Error>", status)
 		}), func(o *gateway.Options) {
 			o.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
@@ -47,14 +47,14 @@ func TestListOfBucketsThatTheStoreRefuses(t *testing.T) {
 }
 
 func TestListOfEmbeddedBuckets(t *testing.T) {
-	w := localWorld(t)
-	(&world{store: w.issuer.Store("input")}).plain(t, "k", "bytes")
+	w := localFixture(t)
+	(&gatewayFixture{store: w.issuer.Store("input")}).plain(t, "k", "bytes")
 	if got := bucketsOf(t, w.owner(t, readsAllOf(nil)).Client); len(got) != 2 || got["input"] == "" {
 		t.Errorf("it lists %v", got)
 	}
 }
 
 func TestCreateBucketInAnOutage(t *testing.T) {
-	o := localWorld(t).owner(t, answering(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }))
+	o := localFixture(t).owner(t, answering(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }))
 	refused(t, ok(o.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: new("other")})), "ServiceUnavailable", "status 502")
 }

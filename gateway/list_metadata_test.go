@@ -9,7 +9,7 @@ import (
 )
 
 func TestListingWithMetadata(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		o := w.owner(t)
 		must(t, o.writes("gone", "-gone"))
 		must(t, ok(o.put("k +", "A", func(in *s3.PutObjectInput) {

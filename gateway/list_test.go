@@ -32,7 +32,7 @@ func methods(p *faultproxy.Proxy) string {
 
 // TestRequestsInExclusiveScope: it has no tombstones to look for, although the keys beside it may.
 func TestRequestsInExclusiveScope(t *testing.T) {
-	w := minioWorld(t, serverstest.SharedMinIO(t), openLocal(t), true)
+	w := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), true)
 	w.guard.Root = "shared"
 	must(t, w.owner(t).writes("beside/gone", "-beside/gone"))
 	w.guard.Root = ""
@@ -73,7 +73,7 @@ func TestRequestsInExclusiveScope(t *testing.T) {
 
 // TestBareListingOfExclusiveScope: nor does a listing without metadata need a HEAD there.
 func TestBareListingOfExclusiveScope(t *testing.T) {
-	w := localWorld(t).exclusive(t, "")
+	w := localFixture(t).exclusive(t, "")
 	w.plain(t, "k", tombstoneSized)
 	c := &counting{Store: &bareListing{Store: w.store}}
 	w.store = &meddling{Store: c, LimitedDeleter: w.store.(guard.LimitedDeleter)}
@@ -86,7 +86,7 @@ func TestBareListingOfExclusiveScope(t *testing.T) {
 
 // TestControlCharacterInKey: XML can't carry one, so a client that wants the key asks for URL encoding.
 func TestControlCharacterInKey(t *testing.T) {
-	o := minioWorld(t, serverstest.SharedMinIO(t), openLocal(t), true).owner(t)
+	o := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), true).owner(t)
 	must(t, ok(o.put("a\x01 +b", tombstoneSized)))
 	must(t, o.writes("gone\x02", "-gone\x02", "z &ü"))
 	for encoding, want := range map[types.EncodingType][]string{"url": {"a\x01 +b", "z &ü"}, "": {"a\uFFFD +b", "z &ü"}} {
@@ -110,7 +110,7 @@ func TestControlCharacterInKey(t *testing.T) {
 // TestLastPage: it says that it is the last, and a delimiter does not show s3fence's own folder,
 // unless the store refuses to list what else is there.
 func TestLastPage(t *testing.T) {
-	o := minioWorld(t, serverstest.SharedMinIO(t), nil, true).exclusive(t, "").owner(t)
+	o := minioFixture(t, serverstest.SharedMinIO(t), nil, true).exclusive(t, "").owner(t)
 	must(t, o.writes("a", "b/1", "b/c/1", "c/1", "c/2"))
 	for delimiter, want := range map[string]string{"/": "[a][b/][c/]", ".": "[.][a][b/1][b/c/1][c/1][c/2]", "f": "[a][b/1][b/c/1][c/1][c/2]"} {
 		got := ""
@@ -128,7 +128,7 @@ func TestLastPage(t *testing.T) {
 // TestLists: listings leave out tombstones and s3fence's own objects, and no page loses or
 // repeats a key, whatever its size.
 func TestLists(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		o := w.owner(t)
 		var want, rolled []string
 		for i := range 12 {
@@ -191,7 +191,7 @@ func TestLists(t *testing.T) {
 
 // TestFolderOfTombstones: Spark takes any folder under _temporary for a task's output.
 func TestFolderOfTombstones(t *testing.T) {
-	test := func(t *testing.T, w *world) {
+	test := func(t *testing.T, w *gatewayFixture) {
 		o := w.owner(t)
 		must(t, o.writes("t/a/0/task/p", "t/a/1", "t/b/1", "t/b/2", "t/c/1", "t/d/", "t/e/1", "t/f", "t/g/1"))
 		must(t, o.writes("-t/a/0/task/p", "-t/a/1", "-t/b/1", "-t/c/1", "-t/e/1", "-t/g/1"))
@@ -216,9 +216,9 @@ func TestFolderOfTombstones(t *testing.T) {
 			}
 		}
 	}
-	worlds(t, test)
+	onEachStore(t, test)
 	t.Run("without metadata", func(t *testing.T) {
-		w := localWorld(t)
+		w := localFixture(t)
 		w.store = &bareListing{Store: w.store}
 		test(t, w)
 	})
@@ -226,7 +226,7 @@ func TestFolderOfTombstones(t *testing.T) {
 
 // TestWrittenWhileListed: the listing has the tombstone, and the key has an object again.
 func TestWrittenWhileListed(t *testing.T) {
-	w := localWorld(t)
+	w := localFixture(t)
 	s := &bareListing{Store: w.store}
 	w.store = s
 	o := w.owner(t)
@@ -246,7 +246,7 @@ func TestWrittenWhileListed(t *testing.T) {
 
 // MinIO answers such a listing without a look at the bucket, but AWS does not.
 func TestListingOfNoKeysInAMissingBucket(t *testing.T) {
-	o := localWorld(t).owner(t, answering(t, func(w http.ResponseWriter, _ *http.Request) {
+	o := localFixture(t).owner(t, answering(t, func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "<Error><Code>NoSuchBucket</Code></Error>", http.StatusNotFound)
 	}))
 	refused(t, ok(o.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: new("missing"), MaxKeys: new(int32(0))})), "NoSuchBucket", "")
@@ -254,7 +254,7 @@ func TestListingOfNoKeysInAMissingBucket(t *testing.T) {
 
 // rclone backend restore-status shows the objects that have this attribute.
 func TestListingHasTheRestoreStatus(t *testing.T) {
-	o := localWorld(t).exclusive(t, "").owner(t, answering(t, func(w http.ResponseWriter, r *http.Request) {
+	o := localFixture(t).exclusive(t, "").owner(t, answering(t, func(w http.ResponseWriter, r *http.Request) {
 		status := ""
 		if r.Header.Get("X-Amz-Optional-Object-Attributes") == "RestoreStatus" {
 			status = "<RestoreStatus><IsRestoreInProgress>true</IsRestoreInProgress></RestoreStatus>"

@@ -24,7 +24,7 @@ func noise(size int) []byte {
 // TestInterleavedBodies: one thread feeds several requests in turn, and makes others in between.
 // Together they exceed the gateway's memory, and none of them may wait for another.
 func TestInterleavedBodies(t *testing.T) {
-	test := func(t *testing.T, w *world) {
+	test := func(t *testing.T, w *gatewayFixture) {
 		temporary := t.TempDir()
 		t.Setenv("TMPDIR", temporary)
 		o, data := w.owner(t), noise(24<<20)
@@ -66,15 +66,15 @@ func TestInterleavedBodies(t *testing.T) {
 			t.Errorf("left behind: %v, %v", left, err)
 		}
 	}
-	t.Run("shared", func(t *testing.T) { test(t, localWorld(t)) })
+	t.Run("shared", func(t *testing.T) { test(t, localFixture(t)) })
 	t.Run("exclusive, minio", func(t *testing.T) {
-		test(t, minioWorld(t, serverstest.SharedMinIO(t), nil, true).exclusive(t, ""))
+		test(t, minioFixture(t, serverstest.SharedMinIO(t), nil, true).exclusive(t, ""))
 	})
 }
 
 // TestNoTemporaryFolder: in a container that can't write files, large bodies wait for memory.
 func TestNoTemporaryFolder(t *testing.T) {
-	o, large := localWorld(t).owner(t), strings.Repeat("x", 16<<20)
+	o, large := localFixture(t).owner(t), strings.Repeat("x", 16<<20)
 	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "missing"))
 	var all errgroup.Group
 	for i := range 4 {

@@ -14,7 +14,7 @@ import (
 )
 
 // writeAs gives the scope of shared/ the token with this number.
-func (g *rig) writeAs(number int64, o *guard.SessionOptions) {
+func (g *handlerFixture) writeAs(number int64, o *guard.SessionOptions) {
 	tok, err := guard.NewToken(guard.IssuerID{1}, "shared", number)
 	g.is(err, nil)
 	s := &g.o.Scopes[slices.IndexFunc(g.o.Scopes, func(s Scope) bool { return !s.exclusive() })]
@@ -24,7 +24,7 @@ func (g *rig) writeAs(number int64, o *guard.SessionOptions) {
 
 func TestUploadIsContinuedOnlyUnderItsToken(t *testing.T) {
 	const late, unknown = "412 PreconditionFailed", "404 NoSuchUpload"
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		g.storeAnswers(http.StatusOK, "<ListPartsResult/>")
 		g.writeAs(2, &guard.SessionOptions{NoClaim: true})
 		upload, list := g.onePartUpload("shared/k")
@@ -60,7 +60,7 @@ func TestUploadIsContinuedOnlyUnderItsToken(t *testing.T) {
 }
 
 func TestUploadAllowsNoMoreThanTheGateway(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		for _, option := range []*bool{&g.o.Adopt, &g.o.AcceptRepeatableETag} {
 			*option = true
 			upload, _ := g.onePartUpload("shared/k")
@@ -72,7 +72,7 @@ func TestUploadAllowsNoMoreThanTheGateway(t *testing.T) {
 
 func TestBeginningOfAnUpload(t *testing.T) {
 	const algorithm, kind, sse = "X-Amz-Checksum-Algorithm", "X-Amz-Checksum-Type", "X-Amz-Server-Side-Encryption"
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		for _, c := range [][2][]string{
 			{{algorithm, "CRC32", kind, "FULL_OBJECT"}, {algorithm, "CRC32", kind, "FULL_OBJECT"}},
 			{{algorithm, "CRC32"}, {algorithm, "CRC32"}},
@@ -97,7 +97,7 @@ func TestBeginningOfAnUpload(t *testing.T) {
 // As on S3, the upload that is completed last wins, whatever happened since it began.
 func TestCompletionOfAnUpload(t *testing.T) {
 	const sse = "X-Amz-Server-Side-Encryption"
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		for _, key := range []string{"own/k", "shared/k"} {
 			upload, list := g.onePartUpload(key, sse, "AES256")
 			g.expect("200", "PUT /data/"+key, "meanwhile")
@@ -131,7 +131,7 @@ func TestCompletionOfAnUpload(t *testing.T) {
 
 func TestListOfPartsIsChecked(t *testing.T) {
 	const malformed, disordered, missed = "400 MalformedXML", "400 InvalidPartOrder", "400 InvalidRequest"
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		upload, list := g.onePartUpload("own/k")
 		for doc, want := range map[string]string{
 			strings.TrimSuffix(list, ">"): malformed, listOfParts("e"): malformed,
@@ -146,7 +146,7 @@ func TestListOfPartsIsChecked(t *testing.T) {
 }
 
 func TestUploadHasAtMostTenThousandParts(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		upload, _ := g.onePartUpload("own/k")
 		for n, want := range map[int]string{10000: "400 InvalidPartOrder", 10001: "400 MalformedXML"} {
 			g.expect(want, "POST "+upload, "<CompleteMultipartUpload>"+strings.Repeat("<Part/>", n)+"</CompleteMultipartUpload>")
@@ -156,7 +156,7 @@ func TestUploadHasAtMostTenThousandParts(t *testing.T) {
 
 // The gateway aborts the upload of a late program. Its retry must still learn that it is late.
 func TestLateUploadIsAbortedAndStaysLate(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		upload, list := g.onePartUpload("shared/k")
 		newer, err := guard.NewToken(guard.IssuerID{1}, "shared", 2)
 		g.is(err, nil)
@@ -173,7 +173,7 @@ func TestLateUploadIsAbortedAndStaysLate(t *testing.T) {
 
 func TestPartsAreListedUnderTheProgramsNames(t *testing.T) {
 	const listed = `<ListPartsResult xmlns="s3"><Key>%s</Key><UploadId>%s</UploadId><Part><Size>4</Size></Part></ListPartsResult>`
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		id := g.beginUpload("shared/a&b")
 		p, err := g.o.Buckets["data"].Guard.OpenParts("shared/a&b", id)
 		g.is(err, nil)
@@ -200,7 +200,7 @@ func TestPartsAreListedUnderTheProgramsNames(t *testing.T) {
 
 // Otherwise the program would get the object in place of its parts, or hear that it is missing.
 func TestEmbeddedStoreListsNoParts(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		g.forwardTo(FromStore(g.o.Buckets["data"].Guard.Store()))
 		for _, key := range []string{"own/old", "shared/k"} {
 			g.expect("501 store", "GET /data/"+key+"?uploadId="+g.beginUpload(key), "")
@@ -219,7 +219,7 @@ func (s locatingStore) Location(_ context.Context, key string) (string, error) {
 }
 
 func TestLocationOfACompletedUpload(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		for want, err := range map[string]error{"https://store.example/own/k": nil, "s3://data/own/k": io.EOF} {
 			g.forwardTo(locatingStore{err: err})
 			upload, list := g.onePartUpload("own/k")
@@ -239,7 +239,7 @@ type failingAborter struct {
 func (s failingAborter) AbortUpload(context.Context, guard.Upload) error { return s.err }
 
 func TestUploadIsListedUntilItIsKnownToBeGone(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		upload, _ := g.onePartUpload("own/k")
 		store := g.o.Buckets["data"].Guard.Store()
 		abort := func(failure error, want string) (listed bool) {

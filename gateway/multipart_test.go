@@ -50,12 +50,12 @@ func TestLarge(t *testing.T) {
 	}
 	for name, tt := range shapes {
 		for _, kind := range []string{"shared", "exclusive"} {
-			t.Run(name+"/"+kind, func(t *testing.T) { tt.upload(t, minioWorld(t, minio(t), openLocal(t), true), kind == "exclusive") })
+			t.Run(name+"/"+kind, func(t *testing.T) { tt.upload(t, minioFixture(t, minio(t), openLocal(t), true), kind == "exclusive") })
 		}
 	}
 }
 
-func (tt shape) upload(t *testing.T, w *world, exclusive bool) {
+func (tt shape) upload(t *testing.T, w *gatewayFixture, exclusive bool) {
 	t.Helper()
 	if exclusive {
 		w.exclusive(t, "").holding()
@@ -124,7 +124,7 @@ func (tt shape) upload(t *testing.T, w *world, exclusive bool) {
 
 // TestUpload: a program's multipart upload, with all its operations.
 func TestUpload(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		o := w.owner(t)
 		if _, err := o.put("k", "before"); err != nil {
 			t.Fatal(err)
@@ -186,7 +186,7 @@ func TestUpload(t *testing.T) {
 // In a bucket that encrypts with KMS, the same bytes get a new ETag each time, and no write
 // waits. The library needs no staging there.
 func TestUnstagedWithKMS(t *testing.T) {
-	w := kmsWorld(t, serverstest.SharedMinIO(t))
+	w := kmsFixture(t, serverstest.SharedMinIO(t))
 	etags := make(map[string]bool)
 	for range 3 {
 		o := w.owner(t)
@@ -224,7 +224,7 @@ func TestAbortOfAnUploadThatStillLands(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m := serverstest.SharedMinIO(t)
-			w := minioWorld(t, m, openLocal(t), true)
+			w := minioFixture(t, m, openLocal(t), true)
 			network := faulty.Proxy(t, m.URL)
 			w.reach(t, m, network)
 			w.store = faulty.Unlimited(w.store)
@@ -257,7 +257,7 @@ func TestAbortOfAnUploadThatStillLands(t *testing.T) {
 }
 
 func TestCompletionHasTheLocationInTheStore(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		key := "out/a b?.csv"
 		location := func(c *s3.Client) string {
 			up, err := c.CreateMultipartUpload(t.Context(), &s3.CreateMultipartUploadInput{Bucket: &w.bucket, Key: &key})
@@ -282,7 +282,7 @@ func TestCompletionHasTheLocationInTheStore(t *testing.T) {
 }
 
 func TestSHA512OfAnUpload(t *testing.T) {
-	o := localWorld(t).exclusive(t, "").owner(t)
+	o := localFixture(t).exclusive(t, "").owner(t)
 	up := o.begin("k")
 	part, err := o.UploadPart(t.Context(), &s3.UploadPartInput{
 		Bucket: o.bucket, Key: &up.key, UploadId: &up.id, PartNumber: new(int32(1)), Body: strings.NewReader("abc"), ChecksumAlgorithm: types.ChecksumAlgorithmSha512,
@@ -302,7 +302,7 @@ func TestSHA512OfAnUpload(t *testing.T) {
 
 // TestUploadAroundOtherWrites: an upload takes effect when it is completed.
 func TestUploadAroundOtherWrites(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		o := w.owner(t)
 		for i, between := range []string{"-k", "k"} {
 			must(t, o.send("", fmt.Sprint("old", i), s3.PutObjectInput{}))
@@ -319,7 +319,7 @@ func TestUploadAroundOtherWrites(t *testing.T) {
 // TestUploadOfAnother: a successor can abort its predecessor's upload, but not complete it. A
 // predecessor can't touch its successor's. No id makes a gateway adopt.
 func TestUploadOfAnother(t *testing.T) {
-	w := localWorld(t)
+	w := localFixture(t)
 	adopting := w.owner(t, func(o *gateway.Options) { o.Adopt = true })
 	up := adopting.begin("k")
 	part := up.part(1, "old")

@@ -21,7 +21,7 @@ func (olderVersionStore) Head(_ context.Context, _ string, o guard.HeadOptions) 
 }
 
 func TestSubresourcesOfAVersion(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		g.o.AllowBucketChanges = true
 		g.o.Buckets["data"] = Bucket{Guard: guard.New(olderVersionStore{g.o.Buckets["data"].Guard.Store()}, nil)}
 		g.storeAnswers(http.StatusOK, "")
@@ -36,7 +36,7 @@ func TestSubresourcesOfAVersion(t *testing.T) {
 }
 
 func TestDeletesAndListingsAreNotJustPassedOn(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		g.storeAnswers(http.StatusOK, "<ListVersionsResult><Version><Key>"+guard.ScopeFenceKey("", "own")+"</Key></Version></ListVersionsResult>")
 		g.expect("403 AccessDenied", "DELETE /data/own/old?versionId=v", "")
 		g.expect("200", "POST /data?delete", "<Delete><Object><Key>shared/old</Key></Object></Delete>")
@@ -50,7 +50,7 @@ func TestDeletesAndListingsAreNotJustPassedOn(t *testing.T) {
 
 // The store does not see the headers of these requests, so an option would be dropped in silence.
 func TestUnknownOptionIsRefusedUnlessTheStoreSeesIt(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		for _, c := range []struct {
 			line          string
 			copies, write bool
@@ -83,7 +83,7 @@ func TestUnknownOptionIsRefusedUnlessTheStoreSeesIt(t *testing.T) {
 }
 
 func TestUploadWithACopiedPartCanBeAborted(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		g.expect("200", "PUT /data/own/source", "part")
 		upload, list := g.onePartUpload("own/k")
 		g.expect("200", "PUT "+upload+"&partNumber=2", "", copySource, "data/own/source")
@@ -116,7 +116,7 @@ func TestHeadersOfAConnectionStayOnIt(t *testing.T) {
 }
 
 func TestCompletionHasItsOwnCondition(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		upload, list := g.onePartUpload("own/old")
 		g.expect("412 PreconditionFailed", "POST "+upload, list, "If-None-Match", "*")
 	})
@@ -124,7 +124,7 @@ func TestCompletionHasItsOwnCondition(t *testing.T) {
 
 // The gateway may give up an upload while its completion is under way, and the abort may come second.
 func TestCompletionThatBeatsTheAbortSucceeds(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		upload, list := g.onePartUpload("own/k")
 		ended, cancel := context.WithCancel(g.t.Context())
 		cancel()
@@ -134,7 +134,7 @@ func TestCompletionThatBeatsTheAbortSucceeds(t *testing.T) {
 }
 
 func TestParametersOfMinIOClientsAreAccepted(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		for query, answer := range map[string]string{
 			"lifecycle&withUpdatedAt=true": "<LifecycleConfiguration/>",
 			"list-type=2&metadata=true":    "<ListBucketResult/>",

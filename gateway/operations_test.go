@@ -37,7 +37,7 @@ func TestOperationsDocumented(t *testing.T) {
 
 // Programs mark a folder with an empty object, again and again.
 func TestFolder(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		for _, other := range []string{"not empty", "nor this"} {
 			o := w.owner(t)
 			for range 3 {
@@ -57,7 +57,7 @@ func TestFolder(t *testing.T) {
 // A list with the maximum number of parts, each with the longest checksum, is accepted.
 func TestMostParts(t *testing.T) {
 	tier.Second(t)
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		up := w.owner(t).begin("k")
 		part := up.part(1, "the only one")
 		parts := make([]types.CompletedPart, guard.MaxParts+1)

@@ -23,7 +23,7 @@ import (
 // TestACLAndClass: the object gets both, however it is written. The staged object gets neither,
 // and is removed if the program's condition fails.
 func TestACLAndClass(t *testing.T) {
-	w := minioWorld(t, serverstest.SharedMinIO(t), openLocal(t), false)
+	w := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), false)
 	p := w.proxied(t)
 	o := w.owner(t)
 	const acl, class = types.ObjectCannedACLBucketOwnerFullControl, types.StorageClassReducedRedundancy
@@ -59,7 +59,7 @@ func TestACLAndClass(t *testing.T) {
 
 // TestObjectLock: AWS refuses a part without a digest there, whether it fits in memory or not.
 func TestObjectLock(t *testing.T) {
-	w := minioWorld(t, serverstest.SharedMinIO(t), openLocal(t), true)
+	w := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), true)
 	for _, size := range []int{guard.MinPart, 9 << 20} {
 		w.proxied(t).ObjectLockAsAWS() // with a store that has yet to find out
 		o, body := w.owner(t), strings.Repeat("x", size)
@@ -74,7 +74,7 @@ func TestObjectLock(t *testing.T) {
 // TestHeaderValues: they come back as they do from the store. The two clients sign tabs differently.
 func TestHeaderValues(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
-	w := minioWorld(t, m, openLocal(t), true)
+	w := minioFixture(t, m, openLocal(t), true)
 	o := w.owner(t)
 	open := func(url, access, secret string) *minio.Client {
 		c, err := minio.New(strings.TrimPrefix(url, "http://"), &minio.Options{Creds: credentials.NewStaticV4(access, secret, ""), Region: "us-east-1"})
@@ -120,7 +120,7 @@ func TestHeaderValues(t *testing.T) {
 
 // TestSmallAfterLargePut: a PutObject says its size, so the next job is not put off for 20 hours.
 func TestSmallAfterLargePut(t *testing.T) {
-	w := minioWorld(t, serverstest.SharedMinIO(t), openLocal(t), true)
+	w := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), true)
 	_, err := w.owner(t).put("k", strings.Repeat("x", 9<<20))
 	must(t, err)
 	next := w.owner(t)
@@ -134,14 +134,14 @@ func TestSmallAfterLargePut(t *testing.T) {
 
 // TestDefaultEncryptionIsTold: s3cmd and others take an ETag for an MD5 unless the response says KMS.
 func TestDefaultEncryptionIsTold(t *testing.T) {
-	o := kmsWorld(t, serverstest.SharedMinIO(t)).exclusive(t, "").owner(t)
+	o := kmsFixture(t, serverstest.SharedMinIO(t)).exclusive(t, "").owner(t)
 	if out, err := o.put("k", "bytes"); err != nil || out.ServerSideEncryption != types.ServerSideEncryptionAwsKms {
 		t.Errorf("%+v, %v", out, err)
 	}
 }
 
 func TestNewerChecksums(t *testing.T) {
-	o := localWorld(t).exclusive(t, "").owner(t)
+	o := localFixture(t).exclusive(t, "").owner(t)
 	for algorithm, ofABC := range map[string]string{
 		"Md5":       "900150983cd24fb0d6963f7d28e17f72",
 		"Sha512":    "ddaf35a193617abacc417349ae20413112e6fa4e89a97ea20a9eeee64b55d39a2192992a274fc1a836ba3c23a3feebbd454d4423643ce80e2a9ac94fa54ca49f",

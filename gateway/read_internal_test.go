@@ -20,7 +20,7 @@ func TestWhatTheStoreIsAsked(t *testing.T) {
 		"X-Amz-Checksum-Crc32", "V3bJEA==", "User-Agent", "program", "Connection", "close",
 	}
 	ofRead := http.Header{"Range": {"bytes=1-"}, "Content-Type": {"text/plain"}, "X-Amz-Checksum-Mode": {"ENABLED"}}
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		g.o.AllowBucketChanges = true
 		for _, c := range []struct {
 			line, body, want string
@@ -55,7 +55,7 @@ func TestWhatTheStoreIsAsked(t *testing.T) {
 }
 
 func TestWhatTheProgramIsAnswered(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		store := g.storeAnswers(http.StatusPartialContent, "body", "Etag", "e", "Server", "store", "X-Amz-Meta-Name", "Value",
 			metadataHeader+guard.RecordKey, "record", metadataHeader+guard.RecentKey, "recent", guard.RecordKey, "no metadata", "X-Amz-Data-"+guard.RecordKey, "nor this")
 		shown := putRequest("Etag", "e", "Server", "s3fence", guard.RecordKey, "no metadata", "X-Amz-Data-"+guard.RecordKey, "nor this").Header
@@ -101,7 +101,7 @@ func TestBodyThatTheStoreCutsOffIsNotComplete(t *testing.T) {
 }
 
 func TestReadThatTheStoreDoesNotAnswer(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		store := g.storeAnswers(http.StatusOK, "")
 		store.err = io.EOF
 		for _, line := range []string{"GET /data/own/old", "GET /data/own/old?acl", "GET /data?location"} {
@@ -118,7 +118,7 @@ func TestReadThatTheStoreDoesNotAnswer(t *testing.T) {
 
 func TestTombstonesAndOwnObjectsAreMissing(t *testing.T) {
 	const missing = "404 NoSuchKey"
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		bucket := g.o.Buckets["data"].Guard.Store()
 		g.forwardTo(FromStore(bucket))
 		g.expect("204", "DELETE /data/shared/old", "")

@@ -27,7 +27,7 @@ func TestReadsKeepTheirSubresource(t *testing.T) {
 }
 
 func TestConditionalReadOfDeleted(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		o := w.owner(t)
 		if err := o.writes("live", "gone", "-gone"); err != nil {
 			t.Fatal(err)
@@ -52,8 +52,8 @@ func TestConditionalReadOfDeleted(t *testing.T) {
 func TestAnswersAreTheStores(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	store := serverstest.S3Client(m)
-	w := minioWorld(t, m, nil, true).exclusive(t, "out/")
-	other := minioWorld(t, m, nil, true)
+	w := minioFixture(t, m, nil, true).exclusive(t, "out/")
+	other := minioFixture(t, m, nil, true)
 	o := w.owner(t, readsAllOf(store), func(o *gateway.Options) { o.Scopes[0].Prefix = "out/" })
 	must(t, o.writes("out/k"))
 	other.plain(t, "k", "bytes")
@@ -108,13 +108,13 @@ func TestAnswersAreTheStores(t *testing.T) {
 			}
 		}
 	}
-	if closed := bucketsOf(t, minioWorld(t, m, openLocal(t), true).owner(t).Client); len(closed) != 1 {
+	if closed := bucketsOf(t, minioFixture(t, m, openLocal(t), true).owner(t).Client); len(closed) != 1 {
 		t.Errorf("a program that may read no other bucket sees %v", closed)
 	}
 }
 
 func TestAnnotationsCanBeRead(t *testing.T) {
-	w := localWorld(t)
+	w := localFixture(t)
 	var asked []string
 	o := w.owner(t, answering(t, func(w http.ResponseWriter, r *http.Request) {
 		asked = append(asked, r.URL.RequestURI())

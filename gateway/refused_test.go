@@ -12,7 +12,7 @@ import (
 // TestRefusalsAreLoggedSparingly: some programs retry a 412 thousands of times.
 func TestRefusalsAreLoggedSparingly(t *testing.T) {
 	var log strings.Builder
-	o := localWorld(t).owner(t, func(o *gateway.Options) {
+	o := localFixture(t).owner(t, func(o *gateway.Options) {
 		o.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	})
 	must(t, o.gateway.Stop(t.Context(), guard.ErrLeaseLost))

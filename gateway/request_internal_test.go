@@ -89,7 +89,7 @@ func TestWhichOperationARequestIs(t *testing.T) {
 
 // A script with an unset variable asks for such a copy.
 func TestCopyWithoutASourceEmptiesNothing(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		g.expect("200", "PUT /data/own/k", "kept")
 		g.expect("404 NoSuchBucket", "PUT /data/own/k", "", copySource, "")
 		g.expect("404 NoSuchBucket", "PUT /data/own/k?partNumber=1&uploadId="+g.beginUpload("own/k"), "", copySource, "")
@@ -114,7 +114,7 @@ func TestUnknownRequestIsToldItsParameters(t *testing.T) {
 
 // A header that the store never sees is refused. Only the operations on objects' bytes count as writes.
 func TestWhichOperationsTheGatewayAnswersItself(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		g.storeAnswers(http.StatusOK, "")
 		for line, write := range map[string]bool{
 			"PUT /data/own/k": true, "DELETE /data/own/k": true, "DELETE /data/own/k?versionId=null": true, "POST /data?delete": true,
@@ -132,7 +132,7 @@ func TestWhichOperationsTheGatewayAnswersItself(t *testing.T) {
 }
 
 func TestOperationsThatAreNeverPassedOn(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		store := g.storeAnswers(http.StatusOK, "")
 		g.o.AllowBucketChanges = true
 		for line, name := range map[string]string{
@@ -194,7 +194,7 @@ func TestWhichHeadersAreRefused(t *testing.T) {
 
 func TestExpectedOwnerIsConfirmedByTheStore(t *testing.T) {
 	const header = "X-Amz-Expected-Bucket-Owner"
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		for status, want := range map[int]string{200: "204", 404: "204", 301: "403 AccessDenied", 403: "403 AccessDenied", 499: "403 AccessDenied", 500: "503 ServiceUnavailable"} {
 			store, account := g.storeAnswers(status, ""), fmt.Sprint(status)
 			g.expect(want, "DELETE /data/own/k", "", header, account)

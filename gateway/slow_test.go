@@ -59,7 +59,7 @@ func (s *slowLink) UploadPart(ctx context.Context, up guard.Upload, n int, b gua
 // TestSlowUplink: the gateway takes a body at once, so its client would time out while it waits
 // for the response, and send everything again. It hears from the gateway meanwhile.
 func TestSlowUplink(t *testing.T) {
-	w := localWorld(t)
+	w := localFixture(t)
 	link := &slowLink{Store: w.store}
 	w.store = link
 	o := w.owner(t)
@@ -98,7 +98,7 @@ func TestRequestOutlastsItsClient(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := localWorld(t).exclusive(t, "")
+			w := localFixture(t).exclusive(t, "")
 			m := w.meddle()
 			o := w.owner(t)
 			sent, answer := make(chan struct{}), make(chan struct{})
@@ -197,7 +197,7 @@ var errRefused = errors.Join(guard.ErrLeaseLost, guard.ErrDenied)
 // delayedOwner returns an owner that does not listen yet, with the object "source" and the given ones.
 func delayedOwner(t *testing.T, keys ...string) (*owner, *delayedStore) {
 	t.Helper()
-	w := localWorld(t)
+	w := localFixture(t)
 	store := &delayedStore{Store: w.store, LimitedDeleter: w.store.(guard.LimitedDeleter)}
 	w.store = store
 	o := w.exclusive(t, "").unserved(t) // a shared scope would stage uploads under other keys

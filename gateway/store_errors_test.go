@@ -21,10 +21,10 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// failingWorld is an exclusive scope on a MinIO that answers the PUTs of some paths with an error.
-func failingWorld(t *testing.T, status int, code string, fails func(path string) bool) *world {
+// failingFixture is an exclusive scope on a MinIO that answers the PUTs of some paths with an error.
+func failingFixture(t *testing.T, status int, code string, fails func(path string) bool) *gatewayFixture {
 	m := serverstest.SharedMinIO(t)
-	w := minioWorld(t, m, nil, true).exclusive(t, "")
+	w := minioFixture(t, m, nil, true).exclusive(t, "")
 	target, err := url.Parse(m.URL)
 	must(t, err)
 	store := httputil.NewSingleHostReverseProxy(target)
@@ -55,7 +55,7 @@ func TestErrorOfTheStoreKeepsItsName(t *testing.T) {
 		{"QuotaExceeded", 403, 403, nil},
 	} {
 		t.Run(c.code, func(t *testing.T) {
-			w := failingWorld(t, c.status, c.code, func(path string) bool { return strings.HasSuffix(path, "/k") })
+			w := failingFixture(t, c.status, c.code, func(path string) bool { return strings.HasSuffix(path, "/k") })
 			o := w.owner(t)
 			must(t, o.writes("source"))
 			for _, err := range []error{o.writes("k"), o.copy("source", "k"), o.inOnePart("k", "A"), ok(o.put("k", strings.Repeat("A", 6<<20)))} {
@@ -81,7 +81,7 @@ func TestErrorOfTheStoreKeepsItsName(t *testing.T) {
 // A full drive also fails the write of the permit, which comes first.
 func TestFullDriveAtThePermit(t *testing.T) {
 	var full atomic.Bool
-	o := failingWorld(t, http.StatusInsufficientStorage, "XMinioStorageFull", func(string) bool { return full.Load() }).owner(t)
+	o := failingFixture(t, http.StatusInsufficientStorage, "XMinioStorageFull", func(string) bool { return full.Load() }).owner(t)
 	must(t, o.guard.Release(t.Context()))
 	full.Store(true)
 	refused(t, o.writes("k"), "XMinioStorageFull", ".s3fence/")
@@ -89,7 +89,7 @@ func TestFullDriveAtThePermit(t *testing.T) {
 
 // TestStoreRejectsTags: the program gets the store's own code.
 func TestStoreRejectsTags(t *testing.T) {
-	o := minioWorld(t, serverstest.SharedMinIO(t), nil, true).exclusive(t, "").owner(t)
+	o := minioFixture(t, serverstest.SharedMinIO(t), nil, true).exclusive(t, "").owner(t)
 	must(t, o.writes("k"))
 	refused(t, ok(o.PutObjectTagging(t.Context(), &s3.PutObjectTaggingInput{
 		Bucket: o.bucket, Key: new("k"), Tagging: &types.Tagging{TagSet: []types.Tag{{Key: new(strings.Repeat("k", 129)), Value: new("v")}}},

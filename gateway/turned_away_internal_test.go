@@ -21,7 +21,7 @@ import (
 )
 
 // counts checks whether a write that has failed with err counts as refused.
-func (g *rig) counts(what string, err error, want bool) {
+func (g *handlerFixture) counts(what string, err error, want bool) {
 	g.t.Helper()
 	if err == nil || g.explain(g.request(), err).guarded != want {
 		g.t.Errorf("%s: counted is not %v: %v", what, want, err)
@@ -29,7 +29,7 @@ func (g *rig) counts(what string, err error, want bool) {
 }
 
 func TestWhichFailuresCountAsRefused(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		for cause, want := range map[error]bool{
 			calls.ErrContended: true, guard.ErrConflict: true, guard.ErrExpired: true, guard.ErrNotYetValid: true, guard.ErrPreconditionFailed: true,
 			fmt.Errorf("%w: %w", guard.ErrNotSent, &net.OpError{Op: "dial", Err: syscall.EMFILE}): true,
@@ -53,7 +53,7 @@ func TestWhichFailuresCountAsRefused(t *testing.T) {
 }
 
 func TestBodyWithoutRoomCountsAsRefused(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		unwritable, err := os.Open(os.DevNull)
 		g.is(err, nil)
 		defer unwritable.Close()
@@ -73,7 +73,7 @@ func TestBodyWithoutRoomCountsAsRefused(t *testing.T) {
 
 // A run keeps its sequence in a file under TMPDIR.
 func TestWriteWithoutASequenceCountsAsRefused(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		own, _ := g.covering("data", "own/k")
 		full := func(context.Context) (int64, error) { return 0, syscall.ENOSPC }
 		session, err := g.o.Buckets["data"].Guard.ResumeSession(g.t.Context(), own.Session.Token(), &guard.SessionOptions{NoClaim: true, Next: full})
@@ -85,7 +85,7 @@ func TestWriteWithoutASequenceCountsAsRefused(t *testing.T) {
 }
 
 func TestWriteThatWasKeptWaitingCountsAsRefused(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		ctx, cancel := context.WithTimeout(g.t.Context(), time.Second)
 		defer cancel()
 		q := g.request()
@@ -102,7 +102,7 @@ func TestWriteThatWasKeptWaitingCountsAsRefused(t *testing.T) {
 }
 
 func TestPanicAndUnopenedBucketCountAsRefused(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		g.o.OtherBucket = func(_ context.Context, name string) (Bucket, error) {
 			if name == "panics" {
 				panic("a bug")

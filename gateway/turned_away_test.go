@@ -31,7 +31,7 @@ func (o *owner) hasRefused(t *testing.T, when string, want int) {
 }
 
 func TestWhatCountsAsRefused(t *testing.T) {
-	o := localWorld(t).exclusive(t, "").owner(t)
+	o := localFixture(t).exclusive(t, "").owner(t)
 	must(t, o.writes("k"))
 	for _, c := range []struct {
 		refusals           int
@@ -89,7 +89,7 @@ func TestWhatCountsAsRefused(t *testing.T) {
 
 // A list of keys may end with an empty line. No object has such a key, so no delete is lost.
 func TestImpossibleKeyOfABatchIsNoRefusal(t *testing.T) {
-	o := localWorld(t).exclusive(t, "").owner(t)
+	o := localFixture(t).exclusive(t, "").owner(t)
 	for _, key := range []string{"", strings.Repeat("k", guard.MaxKey+1)} {
 		must(t, o.writes("k"))
 		batch := "<Delete><Object><Key>k</Key></Object><Object><Key>" + key + "</Key></Object></Delete>"
@@ -106,7 +106,7 @@ func TestImpossibleKeyOfABatchIsNoRefusal(t *testing.T) {
 
 func TestListingThatIsTurnedAwayWarns(t *testing.T) {
 	var log strings.Builder
-	o := localWorld(t).exclusive(t, "").owner(t, func(o *gateway.Options) {
+	o := localFixture(t).exclusive(t, "").owner(t, func(o *gateway.Options) {
 		o.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	})
 	o.tries(t, false, "GET /bucket?list-type=2&prefix=out/", version2, "")
@@ -120,7 +120,7 @@ func TestListingThatIsTurnedAwayWarns(t *testing.T) {
 }
 
 func TestLaterWriteMakesUpForAnUnnamedRefusal(t *testing.T) {
-	o := localWorld(t).owner(t)
+	o := localFixture(t).owner(t)
 	for i := range 1002 {
 		o.tries(t, false, fmt.Sprint("PUT /bucket/", i), version2, "")
 	}
@@ -129,7 +129,7 @@ func TestLaterWriteMakesUpForAnUnnamedRefusal(t *testing.T) {
 }
 
 func TestTagsMakeUpOnlyForTags(t *testing.T) {
-	w := minioWorld(t, serverstest.SharedMinIO(t), nil, true).exclusive(t, "")
+	w := minioFixture(t, serverstest.SharedMinIO(t), nil, true).exclusive(t, "")
 	o := w.owner(t)
 	put := "PUT /" + w.bucket + "/k"
 	must(t, o.writes("k"))
@@ -144,8 +144,8 @@ func TestTagsMakeUpOnlyForTags(t *testing.T) {
 
 func TestProbesOfAReadOnlyBucket(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
-	input := minioWorld(t, m, nil, true)
-	o := localWorld(t).owner(t, func(o *gateway.Options) {
+	input := minioFixture(t, m, nil, true)
+	o := localFixture(t).owner(t, func(o *gateway.Options) {
 		for _, name := range []string{input.bucket, "missing"} {
 			c := serverstest.S3Client(m)
 			o.Buckets[name] = gateway.Bucket{Guard: guard.New(s3store.New(c, name, nil), nil), Forward: s3store.NewForwarder(c, name, nil), ReadOnly: true}
@@ -160,7 +160,7 @@ func TestProbesOfAReadOnlyBucket(t *testing.T) {
 
 // The gateway answers these with success, although it has nothing to write.
 func TestNeedlessWriteMakesUpForItsRefusal(t *testing.T) {
-	o := localWorld(t).exclusive(t, "out/day/").owner(t)
+	o := localFixture(t).exclusive(t, "out/day/").owner(t)
 	for _, line := range []string{"PUT /bucket/out/", "DELETE /bucket/missing"} {
 		o.tries(t, false, line, version2, "")
 		o.hasRefused(t, line, 1)

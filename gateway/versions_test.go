@@ -10,7 +10,7 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-func (w *world) keepVersions(t *testing.T) {
+func (w *gatewayFixture) keepVersions(t *testing.T) {
 	must(t, ok(serverstest.S3Client(serverstest.SharedMinIO(t)).PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
 		Bucket: &w.bucket, VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
 	})))
@@ -18,7 +18,7 @@ func (w *world) keepVersions(t *testing.T) {
 
 // TestVersionsInResponses: each write names the version that the store lists for it.
 func TestVersionsInResponses(t *testing.T) {
-	w := minioWorld(t, serverstest.SharedMinIO(t), nil, true)
+	w := minioFixture(t, serverstest.SharedMinIO(t), nil, true)
 	w.keepVersions(t)
 	o, ctx := w.exclusive(t, "").owner(t), t.Context()
 	is := func(what string, key string, id *string, marker *bool) {
@@ -49,7 +49,7 @@ func TestVersionsInResponses(t *testing.T) {
 
 // TestNullVersion: it is the object only in a bucket that never kept versions.
 func TestNullVersion(t *testing.T) {
-	w := minioWorld(t, serverstest.SharedMinIO(t), nil, true).exclusive(t, "")
+	w := minioFixture(t, serverstest.SharedMinIO(t), nil, true).exclusive(t, "")
 	o := w.owner(t)
 	deletes := func() (one, many int) {
 		must(t, ok(o.put("one", "kept")))

@@ -12,7 +12,7 @@ import (
 
 // The checksums are Python's: zlib.crc32 of all bytes, and of the two parts' checksums.
 func TestWholeChecksum(t *testing.T) {
-	o := localWorld(t).owner(t)
+	o := localFixture(t).owner(t)
 	for _, tt := range []struct {
 		sum  string
 		size int64

@@ -30,7 +30,7 @@ func ending(key string, outcome guard.Outcome, err error) write {
 }
 
 func TestStopCancelsWritesAndWaitsForThem(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		var cause, failed, succeeded error
 		for key, result := range map[string]*error{"own/fails": &failed, "own/lands": &succeeded} {
 			go func() {
@@ -104,7 +104,7 @@ func TestAttemptCarriesItsCondition(t *testing.T) {
 
 // Each row is the two requests of one call.
 func TestRetryOfAWrite(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		with := func(w write, change func(*write)) write { change(&w); return w }
 		create, once := func(w *write) { w.none = "*" }, func(w *write) { w.once = true }
 		streams := func(content string) func(*write) {
@@ -147,7 +147,7 @@ func TestRetryOfAWrite(t *testing.T) {
 // Only a write that has changed the object ends the key's refusal and its alias. Only in a shared
 // scope can it leave a tombstone, or have one hide its folder.
 func TestWhatAWriteLeaves(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		type left struct {
 			event              Event
 			refused, alias     bool
@@ -185,7 +185,7 @@ func TestWhatAWriteLeaves(t *testing.T) {
 }
 
 func TestFailedConditionIsAnsweredAsByS3(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		unmet := guard.ErrPreconditionFailed
 		perhaps := fmt.Errorf("%w: %w", guard.ErrOutcomeUnknown, unmet)
 		for _, c := range []struct {
@@ -216,7 +216,7 @@ func TestFailedConditionIsAnsweredAsByS3(t *testing.T) {
 }
 
 func TestWriteWaitsOnlyBrieflyForItsETag(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		soon := time.Now().Add(DefaultMaxWait - 1)
 		for name, c := range map[string]struct {
 			refusal guard.Refusal
@@ -244,7 +244,7 @@ func TestWriteWaitsOnlyBrieflyForItsETag(t *testing.T) {
 
 // The store would not have kept the program waiting for an ETag.
 func TestGatewayIsBlamedIfTheProgramGivesUpWaitingForAnETag(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		for name, c := range map[string]struct {
 			givesUp bool
 			err     error
@@ -275,7 +275,7 @@ func TestGatewayIsBlamedIfTheProgramGivesUpWaitingForAnETag(t *testing.T) {
 }
 
 func TestGatewayIsNotBlamedIfTheProgramCancelsAWriteBeforeItsTurn(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		finish := make(chan struct{})
 		go g.write(g.request(invocation, "first"), write{key: "own/k", do: func(context.Context, attempt) (guard.Result, error) {
 			<-finish
@@ -331,7 +331,7 @@ func TestNumberOfARequest(t *testing.T) {
 
 // By its id, a retry finds out whether the first request has landed.
 func TestRetryKeepsTheIDOfItsWrite(t *testing.T) {
-	withRig(t, func(g *rig) {
+	withHandlerFixture(t, func(g *handlerFixture) {
 		var ids []guard.WriteID
 		w := write{key: "shared/k", do: func(_ context.Context, a attempt) (guard.Result, error) {
 			ids = append(ids, a.id)

@@ -31,16 +31,16 @@ func (o *owner) as(n int) *owner {
 func ifAbsent(in *s3.PutObjectInput) { in.IfNoneMatch = new("*") }
 
 // bothKinds runs a test in a shared and in an exclusive scope of the embedded store.
-func bothKinds(t *testing.T, test func(t *testing.T, w *world)) {
-	t.Run("shared", func(t *testing.T) { test(t, localWorld(t)) })
-	t.Run("exclusive", func(t *testing.T) { test(t, localWorld(t).exclusive(t, "")) })
+func bothKinds(t *testing.T, test func(t *testing.T, w *gatewayFixture)) {
+	t.Run("shared", func(t *testing.T) { test(t, localFixture(t)) })
+	t.Run("exclusive", func(t *testing.T) { test(t, localFixture(t).exclusive(t, "")) })
 }
 
 // TestRepeatedIDs: forked processes send equal ids. Each writes a file and renames it.
 func TestRepeatedIDs(t *testing.T) {
 	for name, attempts := range map[string][]int{"first attempts": {1, 1, 1}, "unnumbered": {0, 0, 0}, "like retries": {1, 2, 3}} {
 		t.Run(name, func(t *testing.T) {
-			bothKinds(t, func(t *testing.T, w *world) {
+			bothKinds(t, func(t *testing.T, w *gatewayFixture) {
 				o := w.owner(t)
 				for i, n := range attempts {
 					task, child := fmt.Sprint("task ", i), o.as(n)
@@ -76,7 +76,7 @@ func TestRepeatedIDsAndLocks(t *testing.T) {
 		"other bytes":                    {[]int{2}, "ours"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			o := localWorld(t).owner(t)
+			o := localFixture(t).owner(t)
 			must(t, ok(o.as(1).put("lock", "mine", ifAbsent)))
 			for _, n := range second.attempts {
 				refused(t, ok(o.as(n).put("lock", second.body, ifAbsent)), "PreconditionFailed", "exists")
@@ -87,7 +87,7 @@ func TestRepeatedIDsAndLocks(t *testing.T) {
 
 // TestRetryOfStream: the bytes of a large body are known only at its end.
 func TestRetryOfStream(t *testing.T) {
-	o := localWorld(t).owner(t)
+	o := localFixture(t).owner(t)
 	first, other := strings.Repeat("x", 9<<20), strings.Repeat("x", 9<<20-1)+"y"
 	must(t, ok(o.as(1).put("k", first, ifAbsent)))
 	must(t, ok(o.as(2).put("k", first, ifAbsent)))
@@ -101,7 +101,7 @@ func TestRetryOfStream(t *testing.T) {
 
 // TestRetryAfterChange: it is written again. A former owner's is not, but its first attempt was.
 func TestRetryAfterChange(t *testing.T) {
-	w := localWorld(t)
+	w := localFixture(t)
 	w.guard.Backoff = func(int) time.Duration { return 0 }
 	m := w.meddle()
 	o := w.owner(t)
@@ -121,7 +121,7 @@ func TestRetryAfterChange(t *testing.T) {
 
 // TestRetryAfterTagging: new tags are a change too.
 func TestRetryAfterTagging(t *testing.T) {
-	w := minioWorld(t, serverstest.SharedMinIO(t), nil, true).exclusive(t, "")
+	w := minioFixture(t, serverstest.SharedMinIO(t), nil, true).exclusive(t, "")
 	o := w.owner(t)
 	must(t, ok(o.as(1).put("k", "bytes")))
 	must(t, ok(o.PutObjectTagging(t.Context(), &s3.PutObjectTaggingInput{
@@ -135,7 +135,7 @@ func TestRetryAfterTagging(t *testing.T) {
 
 // TestSecondComplete: an upload is completed with one list of parts.
 func TestSecondComplete(t *testing.T) {
-	test := func(t *testing.T, w *world, others int) {
+	test := func(t *testing.T, w *gatewayFixture, others int) {
 		o := w.owner(t)
 		up := o.begin("k")
 		one, two := up.part(1, "one"), up.part(2, "two")
@@ -146,17 +146,17 @@ func TestSecondComplete(t *testing.T) {
 		}
 		o.holds("k", "one")
 	}
-	worlds(t, func(t *testing.T, w *world) { test(t, w, 1) })
-	t.Run("exclusive", func(t *testing.T) { test(t, localWorld(t).exclusive(t, ""), 0) })
-	t.Run("exclusive, KMS", func(t *testing.T) { test(t, kmsWorld(t, serverstest.SharedMinIO(t)).exclusive(t, ""), 0) })
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) { test(t, w, 1) })
+	t.Run("exclusive", func(t *testing.T) { test(t, localFixture(t).exclusive(t, ""), 0) })
+	t.Run("exclusive, KMS", func(t *testing.T) { test(t, kmsFixture(t, serverstest.SharedMinIO(t)).exclusive(t, ""), 0) })
 	t.Run("exclusive, minio", func(t *testing.T) {
-		test(t, minioWorld(t, serverstest.SharedMinIO(t), nil, true).exclusive(t, ""), 1)
+		test(t, minioFixture(t, serverstest.SharedMinIO(t), nil, true).exclusive(t, ""), 1)
 	})
 }
 
 // TestSecondCompleteOfStaged: the first one put its parts together, and then had to wait.
 func TestSecondCompleteOfStaged(t *testing.T) {
-	w := minioWorld(t, serverstest.SharedMinIO(t), openLocal(t), true)
+	w := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), true)
 	w.guard.MaxAttempts = 1
 	m := w.meddle()
 	o := w.owner(t)
@@ -171,7 +171,7 @@ func TestSecondCompleteOfStaged(t *testing.T) {
 
 // TestRepeatedRequest: an SDK retry is the same write. A new call is a different write.
 func TestRepeatedRequest(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		o := w.owner(t)
 		drop := &dropAnswers{}
 		drop.times.Store(1)
@@ -213,7 +213,7 @@ func (d *dropAnswers) Do(r *http.Request) (*http.Response, error) {
 // TestLeaseLostInFlight: a write that landed while the gateway stopped is never called refused.
 func TestLeaseLostInFlight(t *testing.T) {
 	for _, call := range []string{"identified", ""} {
-		w := localWorld(t)
+		w := localFixture(t)
 		m := w.meddle()
 		o := w.owner(t)
 		m.around(func(ctx context.Context, put func() error) error {
@@ -238,7 +238,7 @@ func TestLeaseLostInFlight(t *testing.T) {
 
 // TestRetryAfterTakeover: the retry of a create that was applied succeeds, whoever owns the scope.
 func TestRetryAfterTakeover(t *testing.T) {
-	w := localWorld(t)
+	w := localFixture(t)
 	w.guard.FenceMaxAge = guard.EveryWrite
 	o := w.owner(t)
 	create := s3.PutObjectInput{IfNoneMatch: new("*")}
@@ -255,7 +255,7 @@ func TestRetryAfterTakeover(t *testing.T) {
 func TestSwapLostAndSuperseded(t *testing.T) {
 	for name, sameToken := range map[string]bool{"by a newer owner": false, "by another gateway": true} {
 		t.Run(name, func(t *testing.T) {
-			w := localWorld(t)
+			w := localFixture(t)
 			w.guard.Backoff, w.session.NoClaim = func(int) time.Duration { return 0 }, true
 			m := w.meddle()
 			o := w.owner(t)
@@ -286,9 +286,9 @@ func TestSwapLostAndSuperseded(t *testing.T) {
 }
 
 // behindProxy returns an exclusive scope on MinIO, whose owners refuse to wait and reach it through a proxy.
-func behindProxy(t *testing.T) (*world, *faultproxy.Proxy) {
+func behindProxy(t *testing.T) (*gatewayFixture, *faultproxy.Proxy) {
 	m := serverstest.SharedMinIO(t)
-	w := minioWorld(t, m, nil, true).exclusive(t, "")
+	w := minioFixture(t, m, nil, true).exclusive(t, "")
 	network := proxyTo(t, m.URL, nil)
 	w.reach(t, m, network)
 	w.guard.Backoff = func(int) time.Duration { return time.Millisecond }
@@ -409,7 +409,7 @@ func (c *counting) Put(ctx context.Context, key string, r guard.PutRequest) (gua
 // TestRequestsOfSmallPuts: in a series of new keys, each takes one request, and a wrong guess
 // costs one more and changes nothing else.
 func TestRequestsOfSmallPuts(t *testing.T) {
-	worlds(t, func(t *testing.T, w *world) {
+	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		c := &counting{Store: w.store}
 		w.store, w.guard.FenceMaxAge = c, time.Hour // or a slow machine would add readings of the fence
 		if _, err := w.owner(t).put("old", "0"); err != nil {
@@ -439,11 +439,11 @@ func TestRequestsOfSmallPuts(t *testing.T) {
 }
 
 // TestGatewaysShareToken: the order of requests counts, and not how many each gateway has seen.
-func TestGatewaysShareToken(t *testing.T) { worlds(t, sharesToken) }
+func TestGatewaysShareToken(t *testing.T) { onEachStore(t, sharesToken) }
 
 // TestStreamOvertaken: a body that was passed on can't be sent again, so the program must retry.
 func TestStreamOvertaken(t *testing.T) {
-	w := localWorld(t)
+	w := localFixture(t)
 	other := w.owner(t)
 	first := true
 	w.store = beforeParts{w.store, func() {

@@ -23,7 +23,7 @@ func (l *operationLog) Begin(ctx context.Context, op guard.Operation) (context.C
 
 // The result of a claim names the fence and the token. An observer is told the same, except of a dry run.
 func TestExclusiveClaimIsReported(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		const url = "s3://mem/.s3fence/scopes/job.json"
 		for _, tt := range []struct {
 			number        int64
@@ -32,8 +32,8 @@ func TestExclusiveClaimIsReported(t *testing.T) {
 		}{{2, guard.Claimed, guard.Claimed, nil}, {2, guard.AlreadyApplied, guard.AlreadyApplied, nil}, {1, "", guard.Refused, guard.ErrStale}} {
 			log, tok := &operationLog{}, e.token(tt.number)
 			g := e.guard(&guard.Options{Observer: log})
-			want := guard.Result{Key: estateFence, URL: url, Outcome: tt.outcome,
-				Record: guard.Record{Issuer: estateID, Scope: "job", Number: tt.number, Sequence: 1, State: guard.Live}}
+			want := guard.Result{Key: jobFenceKey, URL: url, Outcome: tt.outcome,
+				Record: guard.Record{Issuer: jobIssuerID, Scope: "job", Number: tt.number, Sequence: 1, State: guard.Live}}
 			for _, dryRun := range []bool{true, false} {
 				if res, err := g.Claim(e.Context(), tok, &guard.ClaimOptions{DryRun: dryRun}); res != want || !errors.Is(err, tt.err) {
 					t.Errorf("got %+v, %v, want %+v", res, err, want)

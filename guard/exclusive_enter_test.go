@@ -13,7 +13,7 @@ import (
 // A scope is claimed only on a store that is known to refuse expired creates and deletes. A
 // profile that can't be read is asked for again.
 func TestExclusiveClaimNeedsAProvenStore(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		const url = "s3://mem"
 		refused := func(g *guard.Guard, detail string, cures ...guard.Cure) {
 			t.Helper()
@@ -36,7 +36,7 @@ func TestExclusiveClaimNeedsAProvenStore(t *testing.T) {
 }
 
 func TestKeyOutsideTheScopeIsRefusedWithItsCure(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		res, err := e.putAs(e.guard(nil), 1, "in/k", guard.PutOptions{})
 		e.refusesAs(err, guard.Refusal{
 			Reason: guard.ErrScopeMismatch, Key: "in/k", URL: "s3://mem/in/k", Offered: res.Record, Detail: "s3://mem/out/",
@@ -47,19 +47,19 @@ func TestKeyOutsideTheScopeIsRefusedWithItsCure(t *testing.T) {
 
 // Two creations that overlap may both have left a fence. A write then claims neither.
 func TestFirstWriteLooksForARivalScope(t *testing.T) {
-	inEstate(t, func(e *estate) {
-		obj, text := e.plain(estateFence)
-		e.store.Remove(estateFence)
-		_, err := e.guard(nil).MakeExclusive(e.Context(), "rival", guard.ExclusiveOptions{Issuer: estateID, Owns: []string{"s3://mem/out/deep"}})
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
+		obj, text := e.plain(jobFenceKey)
+		e.store.Remove(jobFenceKey)
+		_, err := e.guard(nil).MakeExclusive(e.Context(), "rival", guard.ExclusiveOptions{Issuer: jobIssuerID, Owns: []string{"s3://mem/out/deep"}})
 		e.is(err, nil)
-		e.overwrite(estateFence, text, obj.Metadata)
+		e.overwrite(jobFenceKey, text, obj.Metadata)
 		e.putEnds(e.guard(nil), 1, "out/k", guard.ErrScopeMismatch)
 	})
 }
 
 // Every claim reads the fence once, so it notices a newer owner. A write relies on its permit.
 func TestEveryClaimReadsTheFence(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.claimEnds(e.guard(nil), 1, false, guard.Claimed)
 		g := e.guard(nil)
 		for range 2 {
@@ -77,7 +77,7 @@ func TestEveryClaimReadsTheFence(t *testing.T) {
 
 // A dry run says what a claim would do, by a reading that is at most a second old. It fences out nobody.
 func TestDryRunOfAnExclusiveClaim(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.crash(1, "a")
 		g := e.guard(nil)
 		if w := e.claimEnds(g, 2, true, guard.Claimed).Waiting; w == nil || w.For != 166*time.Second {
@@ -99,9 +99,9 @@ func TestDryRunOfAnExclusiveClaim(t *testing.T) {
 }
 
 func TestEntrySentinels(t *testing.T) {
-	withoutScopes(t, "the store and the key", func(e *estate) {
+	withoutScopes(t, "the store and the key", func(e *exclusiveFixture) {
 		e.is(e.makeScope("job", "out/"), nil)
-		tok := e.scopeToken(estateID, "job", 1, "s3://mem/")
+		tok := e.scopeToken(jobIssuerID, "job", 1, "s3://mem/")
 		_, err := e.profiled(guard.Profile{Pass: true}).Claim(e.Context(), tok, nil)
 		e.is(err, sentinel.ErrUnproven)
 		_, err = e.profiled(guard.Profile{Pass: true, LimitedWritesFailed: []string{"late-delete"}}).Claim(e.Context(), tok, nil)

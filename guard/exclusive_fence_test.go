@@ -13,13 +13,13 @@ import (
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
-func brokenEstateFence(reason guard.Reason, how string) guard.Refusal {
-	return guard.Refusal{Reason: reason, Detail: how, Cures: []guard.Cure{{Kind: guard.CureRebuildFence, Scope: "job", URL: estateFenceURL}}}
+func brokenJobFence(reason guard.Reason, how string) guard.Refusal {
+	return guard.Refusal{Reason: reason, Detail: how, Cures: []guard.Cure{{Kind: guard.CureRebuildFence, Scope: "job", URL: jobFenceURL}}}
 }
 
 func TestDamagedExclusiveFenceSaysWhatIsWrong(t *testing.T) {
 	type fields = map[string]any
-	edited := brokenEstateFence(guard.ErrCorruptRecord, "was edited")
+	edited := brokenJobFence(guard.ErrCorruptRecord, "was edited")
 	for name, tt := range map[string]struct {
 		set        fields
 		failsCheck bool
@@ -29,23 +29,23 @@ func TestDamagedExclusiveFenceSaysWhatIsWrong(t *testing.T) {
 		"a newer format by hand": {set: fields{"s3fence_scope": 3}, failsCheck: true, want: edited},
 		"no format":              {set: fields{"s3fence_scope": nil}, want: edited},
 		"no number":              {set: fields{"token": "x"}, want: edited},
-		"shared":                 {set: fields{"s3fence_scope": 1}, want: brokenEstateFence(guard.ErrCorruptRecord, "a shared scope")},
+		"shared":                 {set: fields{"s3fence_scope": 1}, want: brokenJobFence(guard.ErrCorruptRecord, "a shared scope")},
 		"shared, with no number": {set: fields{"s3fence_scope": 1, "token": "x"}, want: edited},
-		"another scope's":        {set: fields{"scope": "other"}, want: brokenEstateFence(guard.ErrCorruptRecord, `scope "other"`)},
-		"no issuer":              {set: fields{"issuer": "x"}, want: brokenEstateFence(guard.ErrCorruptRecord, "issuer id")},
-		"a wait of over an hour": {set: fields{"quiet": estateDate(3601)}, want: brokenEstateFence(guard.ErrCorruptRecord, "dated ahead")},
-		"a permit of an hour":    {set: fields{"shared_until": estateDate(3600)}, want: brokenEstateFence(guard.ErrCorruptRecord, "dated ahead")},
-		"a wait of an hour":      {set: fields{"quiet": estateDate(3600)}},
+		"another scope's":        {set: fields{"scope": "other"}, want: brokenJobFence(guard.ErrCorruptRecord, `scope "other"`)},
+		"no issuer":              {set: fields{"issuer": "x"}, want: brokenJobFence(guard.ErrCorruptRecord, "issuer id")},
+		"a wait of over an hour": {set: fields{"quiet": fakeDate(3601)}, want: brokenJobFence(guard.ErrCorruptRecord, "dated ahead")},
+		"a permit of an hour":    {set: fields{"shared_until": fakeDate(3600)}, want: brokenJobFence(guard.ErrCorruptRecord, "dated ahead")},
+		"a wait of an hour":      {set: fields{"quiet": fakeDate(3600)}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inEstate(t, func(e *estate) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				e.editFence(func(f fields) {
 					for name, value := range tt.set {
 						f[name] = value
 					}
 				})
 				if tt.failsCheck {
-					e.store.SetMetadata(estateFence, "fence-exclusive", "00000000")
+					e.store.SetMetadata(jobFenceKey, "fence-exclusive", "00000000")
 				}
 				if err := e.permitProcess(guard.Options{}).read(); tt.want.Reason == "" {
 					e.is(err, nil)
@@ -59,13 +59,13 @@ func TestDamagedExclusiveFenceSaysWhatIsWrong(t *testing.T) {
 
 // The restored fence has lost the permit, so the owner may not use up what is left of it.
 func TestOwnerStopsWhenItsFenceGoesBack(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p := e.permitProcess(guard.Options{})
 		e.is(p.claim(1), nil)
-		obj, text := e.plain(estateFence)
+		obj, text := e.plain(jobFenceKey)
 		e.is(p.write(2), nil)
-		e.overwrite(estateFence, text, obj.Metadata)
-		e.refusedAtFence(p.read(), brokenEstateFence(guard.ErrFenceLost, "went back from 2 to 1"))
+		e.overwrite(jobFenceKey, text, obj.Metadata)
+		e.refusedAtFence(p.read(), brokenJobFence(guard.ErrFenceLost, "went back from 2 to 1"))
 		e.is(p.write(2), guard.ErrFenceLost)
 		p.sent("0s write(30s)", "write")
 	})
@@ -100,7 +100,7 @@ func (s terseStore) Put(ctx context.Context, key string, req guard.PutRequest) (
 
 func TestPermitsNeedDatesAndETags(t *testing.T) {
 	for _, lacks := range []string{"GET Date", "GET ETag", "PUT Date", "PUT ETag"} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			_, err := guard.New(terseStore{e.store, lacks}, nil).Claim(e.Context(), e.token(1), nil)
 			e.refusedAtFence(err, guard.Refusal{Reason: guard.ErrStoreUnsafe, Detail: "a Date or an ETag"})
 		})
@@ -123,7 +123,7 @@ func TestRequestsForTheFenceAreRepeated(t *testing.T) {
 			"0s read swap read swap, 0.2s read swap, 0.5s read swap, 0.9s read swap, 1.4s read swap, 1.9s read swap"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inEstate(t, func(e *estate) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				p := e.permitProcess(guard.Options{})
 				p.fault(tt.op, tt.times, 0, tt.fault)
 				e.is(p.claim(1), nil)
@@ -134,7 +134,7 @@ func TestRequestsForTheFenceAreRepeated(t *testing.T) {
 }
 
 func TestRaceForTheFenceEnds(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p := e.permitProcess(guard.Options{})
 		p.fault("swap", everyRequest, 0, guard.ErrConflict)
 		_, err := p.g.Claim(p.within(100*time.Millisecond), e.token(1), nil)
@@ -149,7 +149,7 @@ func TestRaceForTheFenceEnds(t *testing.T) {
 
 // A release makes room in the fence, so it backs off less than a claim.
 func TestReleaseGoesFirstInARace(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p := e.permitProcess(guard.Options{})
 		e.is(p.write(1), nil)
 		p.requests()
@@ -161,7 +161,7 @@ func TestReleaseGoesFirstInARace(t *testing.T) {
 
 // Without a random id and nonce, two processes could be taken for one. A reading needs no new id.
 func TestNoSwapWithoutRandomBytes(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p, exhausted := e.permitProcess(guard.Options{}), errors.New("no entropy")
 		p.fault("rand", 1, 0, exhausted)
 		e.is(p.read(), exhausted)
@@ -175,9 +175,9 @@ func TestNoSwapWithoutRandomBytes(t *testing.T) {
 
 // A Guard without a root follows a token to its home. One with a root has only that.
 func TestHomeOfAnExclusiveScope(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		const home = "s3://mem/team/"
-		_, err := e.guard(&guard.Options{Root: "team"}).MakeExclusive(e.Context(), "theirs", guard.ExclusiveOptions{Issuer: estateID, Owns: []string{home + "out"}})
+		_, err := e.guard(&guard.Options{Root: "team"}).MakeExclusive(e.Context(), "theirs", guard.ExclusiveOptions{Issuer: jobIssuerID, Owns: []string{home + "out"}})
 		e.is(err, nil)
 		f, err := e.guard(nil).ExclusiveScope(e.Context(), home, "theirs")
 		if e.is(err, nil); f.URL != "s3://mem/"+guard.ScopeFenceKey("team", "theirs") {
@@ -194,9 +194,9 @@ func TestHomeOfAnExclusiveScope(t *testing.T) {
 
 // Only a scope that nobody has known as exclusive may turn out not to be.
 func TestWhetherAScopeIsExclusive(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		ctx, p := e.Context(), e.permitProcess(guard.Options{})
-		shared, _ := guard.NewToken(estateID, "shared", 7)
+		shared, _ := guard.NewToken(jobIssuerID, "shared", 7)
 		_, err := e.guard(nil).Claim(ctx, shared, nil)
 		e.is(err, nil)
 		for _, scope := range []string{"unused", "shared"} {
@@ -212,16 +212,16 @@ func TestWhetherAScopeIsExclusive(t *testing.T) {
 		e.is(err, guard.ErrDenied)
 
 		e.is(p.read(), nil)
-		e.store.Remove(estateFence)
+		e.store.Remove(jobFenceKey)
 		_, err = p.g.ExclusiveScope(ctx, "", "job")
-		e.refusedAtFence(err, brokenEstateFence(guard.ErrFenceLost, "is missing"))
-		e.refusedAtFence(e.permitProcess(guard.Options{}).read(), brokenEstateFence(guard.ErrFenceLost, "is missing"))
+		e.refusedAtFence(err, brokenJobFence(guard.ErrFenceLost, "is missing"))
+		e.refusedAtFence(e.permitProcess(guard.Options{}).read(), brokenJobFence(guard.ErrFenceLost, "is missing"))
 	})
 }
 
 func TestSharedTokenIsToldThatTheScopeIsExclusive(t *testing.T) {
-	inEstate(t, func(e *estate) {
-		shared, _ := guard.NewToken(estateID, "job", 7)
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
+		shared, _ := guard.NewToken(jobIssuerID, "job", 7)
 		_, err := e.guard(nil).Claim(e.Context(), shared, nil)
 		e.refusedAtFence(err, guard.Refusal{
 			Reason: guard.ErrMalformedToken, Detail: "scope job is exclusive", Cures: []guard.Cure{{Kind: guard.CureFreshToken, Scope: "job"}},
@@ -232,7 +232,7 @@ func TestSharedTokenIsToldThatTheScopeIsExclusive(t *testing.T) {
 // Parts look at the fence only to end a fenced-out upload early. So they share a reading, and a store
 // that does not answer holds them up for five seconds at most.
 func TestPartsShareAReadingOfTheFence(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p := e.permitProcess(guard.Options{})
 		upload, _ := e.begunParts(p.g, "out/k", 0)
 		e.is(p.release(), nil)
@@ -257,7 +257,7 @@ func TestPartsShareAReadingOfTheFence(t *testing.T) {
 }
 
 func TestBrokenFenceSentinel(t *testing.T) {
-	withoutScopes(t, "missing, then damaged", func(e *estate) {
+	withoutScopes(t, "missing, then damaged", func(e *exclusiveFixture) {
 		_, err := e.guard(nil).ExclusiveScope(e.Context(), "s3://mem/", "job")
 		e.is(err, sentinel.ErrBrokenFence)
 		e.plantDamagedScope("job")

@@ -44,14 +44,14 @@ func (s trickle) StreamPart(ctx context.Context, _ guard.Upload, number int, r i
 }
 
 func TestDeposedOwnerBreaksOffItsBodies(t *testing.T) {
-	put := func(size int) func(*estate, *guard.Guard, guard.Token) error {
-		return func(e *estate, g *guard.Guard, tok guard.Token) error {
+	put := func(size int) func(*exclusiveFixture, *guard.Guard, guard.Token) error {
+		return func(e *exclusiveFixture, g *guard.Guard, tok guard.Token) error {
 			_, err := g.Put(e.Context(), tok, "out/k", guard.Bytes(make([]byte, size)), nil)
 			return err
 		}
 	}
-	part := func(size int64) func(*estate, *guard.Guard, guard.Token) error {
-		return func(e *estate, g *guard.Guard, tok guard.Token) error {
+	part := func(size int64) func(*exclusiveFixture, *guard.Guard, guard.Token) error {
+		return func(e *exclusiveFixture, g *guard.Guard, tok guard.Token) error {
 			p, err := g.NewParts(e.Context(), tok, "out/k", nil)
 			if err == nil {
 				defer p.Abort(e.Context()) //nolint:errcheck // the test looks for what is left
@@ -62,7 +62,7 @@ func TestDeposedOwnerBreaksOffItsBodies(t *testing.T) {
 	}
 	for name, tt := range map[string]struct {
 		shared bool
-		write  func(*estate, *guard.Guard, guard.Token) error
+		write  func(*exclusiveFixture, *guard.Guard, guard.Token) error
 	}{
 		"one PUT":                 {write: put(2e6)},
 		"parts":                   {write: put(2 * guard.DefaultPartSize)},
@@ -71,7 +71,7 @@ func TestDeposedOwnerBreaksOffItsBodies(t *testing.T) {
 		"a streamed part":         {write: part(guard.DefaultPartSize + 1)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inEstate(t, func(e *estate) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				token := e.token
 				if tt.shared {
 					token = e.sharedToken
@@ -95,7 +95,7 @@ func TestDeposedOwnerBreaksOffItsBodies(t *testing.T) {
 
 // A request whose body has left may be committed, so it is not broken off: its answer counts.
 func TestDeposedOwnerFinishesABodyThatItHasRead(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		s := e.session(guard.New(trickle{e.store}, nil), 1)
 		e.store.Before = func(op, key string) error {
 			if op == "put" && key == "out/k" { // the store reads the body once more after this
@@ -115,7 +115,7 @@ func TestDeposedOwnerFinishesABodyThatItHasRead(t *testing.T) {
 // A prefix that is added during the wait neither ends it nor prevents the hand-over.
 func TestHandOverAfterAPrefixWasAdded(t *testing.T) {
 	for alive, wait := range map[bool]time.Duration{true: 0, false: 165 * time.Second} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			if alive {
 				e.is(e.put(e.session(e.guard(nil), 1), "out/a", "a"), nil)
 			} else {
@@ -123,7 +123,7 @@ func TestHandOverAfterAPrefixWasAdded(t *testing.T) {
 			}
 			_, err := e.guard(&guard.Options{NoWait: true}).Claim(e.Context(), e.token(2), nil)
 			e.is(err, guard.ErrLeaseHeld)
-			_, err = e.guard(nil).MakeExclusive(e.Context(), "job", guard.ExclusiveOptions{Issuer: estateID, Owns: []string{"s3://mem/more"}})
+			_, err = e.guard(nil).MakeExclusive(e.Context(), "job", guard.ExclusiveOptions{Issuer: jobIssuerID, Owns: []string{"s3://mem/more"}})
 			e.is(err, nil)
 			e.takes(wait, wait+2*time.Second, func() { e.is(e.put(e.session(e.guard(nil), 3), "more/b", "b"), nil) })
 		})

@@ -24,15 +24,15 @@ import (
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
-var estateFenceURL = "s3://mem/" + estateFence
+var jobFenceURL = "s3://mem/" + jobFenceKey
 
 // everyRequest is the count of a fault that never ends.
 const everyRequest = 1 << 30
 
-// estateDate returns a date of the store, in seconds from the start of fake time.
-func estateDate(seconds int) time.Time { return time.Date(2000, 1, 1, 0, 0, seconds, 0, time.UTC) }
+// fakeDate returns a date of the store, in seconds from the start of fake time.
+func fakeDate(seconds int) time.Time { return time.Date(2000, 1, 1, 0, 0, seconds, 0, time.UTC) }
 
-func estateClock(t time.Time) string { return fmt.Sprintf("%gs", t.Sub(estateDate(0)).Seconds()) }
+func fakeClock(t time.Time) string { return fmt.Sprintf("%gs", t.Sub(fakeDate(0)).Seconds()) }
 
 // A permitTap notes the requests of one process: a "read" or a "swap" of the fence, and a "write" of
 // an object. It can delay or fail each kind, and the "body" of a read. It is the process's Rand too.
@@ -94,7 +94,7 @@ func (s *permitTap) Read(b []byte) (int, error) {
 }
 
 func (s *permitTap) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
-	if key != estateFence {
+	if key != jobFenceKey {
 		return s.Store.Get(ctx, key, o)
 	}
 	if err := s.pass(ctx, "read", "read"); err != nil {
@@ -108,7 +108,7 @@ func (s *permitTap) Get(ctx context.Context, key string, o guard.ReadOptions) (g
 }
 
 func (s *permitTap) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
-	if key == estateFence {
+	if key == jobFenceKey {
 		if err := s.pass(ctx, "swap", "swap"); err != nil {
 			return guard.PutResult{}, err
 		}
@@ -126,18 +126,18 @@ func (s *permitTap) CompleteUpload(ctx context.Context, up guard.Upload, req gua
 }
 
 func (s *permitTap) answer(ctx context.Context, l guard.Limit) error {
-	return s.pass(ctx, "write", "write("+estateClock(l.From.Add(l.For))+")")
+	return s.pass(ctx, "write", "write("+fakeClock(l.From.Add(l.For))+")")
 }
 
 // A permitProcess is a Guard whose entry in the fence has the name "me".
 type permitProcess struct {
 	*permitTap
 	g *guard.Guard
-	e *estate
+	e *exclusiveFixture
 }
 
 // permitProcess starts a process. By default it pauses for n tenths of a second after the n-th failure.
-func (e *estate) permitProcess(o guard.Options) *permitProcess {
+func (e *exclusiveFixture) permitProcess(o guard.Options) *permitProcess {
 	tap := &permitTap{Store: e.store, jitter: 128, faults: map[string]permitFault{}}
 	if o.Holder, o.Rand = "me", tap; o.Backoff == nil {
 		o.Backoff = func(n int) time.Duration { return time.Duration(n) * 100 * time.Millisecond }
@@ -206,7 +206,7 @@ func (p *permitProcess) sent(want string, only ...string) {
 	var last time.Time
 	for _, r := range p.requests(only...) {
 		if !r.at.Equal(last) {
-			got, last = got+", "+estateClock(r.at), r.at
+			got, last = got+", "+fakeClock(r.at), r.at
 		}
 		got += " " + r.text
 	}
@@ -217,7 +217,7 @@ func (p *permitProcess) sent(want string, only ...string) {
 
 // fenceLists compares the stored fence with a text such as "token 1, me until 30s, shared until 20s".
 // It leaves out the entries that have no name.
-func (e *estate) fenceLists(want string) {
+func (e *exclusiveFixture) fenceLists(want string) {
 	e.Helper()
 	synctest.Wait()
 	var f struct {
@@ -225,11 +225,11 @@ func (e *estate) fenceLists(want string) {
 		Permits []guard.Permit
 		Shared  time.Time `json:"shared_until"`
 	}
-	e.is(json.Unmarshal([]byte(e.store.Body(estateFence)), &f), nil)
+	e.is(json.Unmarshal([]byte(e.store.Body(jobFenceKey)), &f), nil)
 	got := fmt.Sprint("token ", f.Token)
 	for _, p := range append(f.Permits, guard.Permit{Name: "shared", Until: f.Shared}) {
 		if p.Name != "" && !p.Until.IsZero() {
-			got += ", " + p.Name + " until " + estateClock(p.Until)
+			got += ", " + p.Name + " until " + fakeClock(p.Until)
 		}
 	}
 	if got != want {
@@ -239,10 +239,10 @@ func (e *estate) fenceLists(want string) {
 
 // refusedAtFence compares a refusal that names the fence of "job", unless want has a URL. The detail
 // need only contain that of want.
-func (e *estate) refusedAtFence(err error, want guard.Refusal) {
+func (e *exclusiveFixture) refusedAtFence(err error, want guard.Refusal) {
 	e.Helper()
 	if want.URL == "" {
-		want.Key, want.URL = estateFence, estateFenceURL
+		want.Key, want.URL = jobFenceKey, jobFenceURL
 	}
 	r, ok := errors.AsType[*guard.Refusal](err)
 	if ok && strings.Contains(r.Detail, want.Detail) {
@@ -251,14 +251,14 @@ func (e *estate) refusedAtFence(err error, want guard.Refusal) {
 	if !ok || !reflect.DeepEqual(guard.Exported(*r), want) {
 		e.Fatalf("got %v\n%#v\nwant\n%#v", err, r, want)
 	}
-	rebuild := guard.Cure{Kind: guard.CureRebuildFence, Scope: "job", URL: estateFenceURL}
+	rebuild := guard.Cure{Kind: guard.CureRebuildFence, Scope: "job", URL: jobFenceURL}
 	if broken := errors.Is(err, sentinel.ErrBrokenFence); broken != slices.Contains(want.Cures, rebuild) {
 		e.Fatalf("%v: counts as a broken fence: %t", err, broken)
 	}
 }
 
 // refusesAs compares a refusal with want. Its Detail need only contain want's.
-func (e *estate) refusesAs(err error, want guard.Refusal) {
+func (e *exclusiveFixture) refusesAs(err error, want guard.Refusal) {
 	e.Helper()
 	got := guard.Exported(*wantRefusal(e.T, err, want.Reason))
 	if strings.Contains(got.Detail, want.Detail) {
@@ -270,7 +270,7 @@ func (e *estate) refusesAs(err error, want guard.Refusal) {
 }
 
 // asksFence checks how many requests for the fence are made while f runs.
-func (e *estate) asksFence(want int64, f func()) {
+func (e *exclusiveFixture) asksFence(want int64, f func()) {
 	e.Helper()
 	before := e.onFence.Load()
 	f()
@@ -280,19 +280,19 @@ func (e *estate) asksFence(want int64, f func()) {
 }
 
 // putAs writes "x" with the token n.
-func (e *estate) putAs(g *guard.Guard, n int64, key string, o guard.PutOptions) (guard.Result, error) {
+func (e *exclusiveFixture) putAs(g *guard.Guard, n int64, key string, o guard.PutOptions) (guard.Result, error) {
 	return g.Put(e.Context(), e.token(n), key, guard.Bytes([]byte("x")), &o)
 }
 
 // putEnds checks the error of putAs without options.
-func (e *estate) putEnds(g *guard.Guard, n int64, key string, want error) {
+func (e *exclusiveFixture) putEnds(g *guard.Guard, n int64, key string, want error) {
 	e.Helper()
 	_, err := e.putAs(g, n, key, guard.PutOptions{})
 	e.is(err, want)
 }
 
 // claimEnds checks the outcome of a claim.
-func (e *estate) claimEnds(g *guard.Guard, n int64, dryRun bool, want guard.Outcome) guard.Result {
+func (e *exclusiveFixture) claimEnds(g *guard.Guard, n int64, dryRun bool, want guard.Outcome) guard.Result {
 	e.Helper()
 	res, err := g.Claim(e.Context(), e.token(n), &guard.ClaimOptions{DryRun: dryRun})
 	if err != nil || res.Outcome != want {
@@ -302,17 +302,17 @@ func (e *estate) claimEnds(g *guard.Guard, n int64, dryRun bool, want guard.Outc
 }
 
 // profiled returns a Guard whose store has the profile p.
-func (e *estate) profiled(p guard.Profile) *guard.Guard {
+func (e *exclusiveFixture) profiled(p guard.Profile) *guard.Guard {
 	return e.guard(&guard.Options{Profile: func(context.Context) (guard.Profile, error) { return p, nil }})
 }
 
-func (e *estate) claimBuild(ctx context.Context, g *guard.Guard, scope string, run int64) error {
+func (e *exclusiveFixture) claimBuild(ctx context.Context, g *guard.Guard, scope string, run int64) error {
 	_, _, err := g.ClaimNumber(ctx, scope, guard.Number{Run: run}, nil)
 	return err
 }
 
-// An estate is a bucket with the exclusive scope "job", which owns out/.
-type estate struct {
+// An exclusiveFixture is a bucket with the exclusive scope "job", which owns out/.
+type exclusiveFixture struct {
 	*testing.T
 	store *mems3.Store
 	// onFence counts the requests for the fence.
@@ -320,19 +320,19 @@ type estate struct {
 }
 
 var (
-	estateID    = guard.IssuerID{1}
-	estateFence = guard.ScopeFenceKey("", "job")
+	jobIssuerID = guard.IssuerID{1}
+	jobFenceKey = guard.ScopeFenceKey("", "job")
 	errNoAnswer = errors.New("no answer")
 )
 
-// inEstate runs f in fake time.
-func inEstate(t *testing.T, f func(e *estate)) {
+// withExclusiveFixture runs f in fake time.
+func withExclusiveFixture(t *testing.T, f func(e *exclusiveFixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		e := &estate{T: t, store: mems3.New()}
-		_, err := e.guard(nil).MakeExclusive(e.Context(), "job", guard.ExclusiveOptions{Issuer: estateID, Owns: []string{"s3://mem/out"}})
+		e := &exclusiveFixture{T: t, store: mems3.New()}
+		_, err := e.guard(nil).MakeExclusive(e.Context(), "job", guard.ExclusiveOptions{Issuer: jobIssuerID, Owns: []string{"s3://mem/out"}})
 		e.is(err, nil)
 		e.store.Before = func(_, key string) error {
-			if key == estateFence {
+			if key == jobFenceKey {
 				e.onFence.Add(1)
 			}
 			return nil
@@ -341,42 +341,42 @@ func inEstate(t *testing.T, f func(e *estate)) {
 	})
 }
 
-func (e *estate) guard(o *guard.Options) *guard.Guard { return guard.New(e.store, o) }
+func (e *exclusiveFixture) guard(o *guard.Options) *guard.Guard { return guard.New(e.store, o) }
 
-func (e *estate) token(n int64) guard.Token {
-	tok, err := guard.NewToken(estateID, "job", n)
+func (e *exclusiveFixture) token(n int64) guard.Token {
+	tok, err := guard.NewToken(jobIssuerID, "job", n)
 	e.is(err, nil)
 	tok, err = tok.Exclusive("s3://mem/")
 	e.is(err, nil)
 	return tok
 }
 
-func (e *estate) session(g *guard.Guard, n int64) *guard.Session {
+func (e *exclusiveFixture) session(g *guard.Guard, n int64) *guard.Session {
 	e.Helper()
 	s, err := g.ResumeSession(e.Context(), e.token(n), nil)
 	e.is(err, nil)
 	return s
 }
 
-func (e *estate) is(err, want error) {
+func (e *exclusiveFixture) is(err, want error) {
 	e.Helper()
 	if !errors.Is(err, want) {
 		e.Fatalf("got %v, want %v", err, want)
 	}
 }
 
-func (e *estate) put(s *guard.Session, key, text string) error {
+func (e *exclusiveFixture) put(s *guard.Session, key, text string) error {
 	_, err := s.Put(e.Context(), key, guard.Bytes([]byte(text)), nil)
 	return err
 }
 
-func (e *estate) delete(s *guard.Session, key string) error {
+func (e *exclusiveFixture) delete(s *guard.Session, key string) error {
 	_, err := s.Delete(e.Context(), key, nil)
 	return err
 }
 
 // plain reads key as a reader without s3fence does.
-func (e *estate) plain(key string) (guard.Object, string) {
+func (e *exclusiveFixture) plain(key string) (guard.Object, string) {
 	obj, r, err := e.store.Get(e.Context(), key, guard.ReadOptions{})
 	if err != nil {
 		return obj, "absent"
@@ -385,7 +385,7 @@ func (e *estate) plain(key string) (guard.Object, string) {
 	return obj, string(b)
 }
 
-func (e *estate) holds(key, want string) {
+func (e *exclusiveFixture) holds(key, want string) {
 	e.Helper()
 	if _, got := e.plain(key); got != want {
 		e.Fatalf("%s holds %.40q, want %q", key, got, want)
@@ -393,14 +393,14 @@ func (e *estate) holds(key, want string) {
 }
 
 // overwrite writes key as a program without s3fence does.
-func (e *estate) overwrite(key, text string, metadata map[string]string) {
+func (e *exclusiveFixture) overwrite(key, text string, metadata map[string]string) {
 	e.store.Remove(key)
 	_, err := e.store.Put(e.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(text)), Headers: guard.Headers{Metadata: metadata}})
 	e.is(err, nil)
 }
 
 // takes checks how long f takes.
-func (e *estate) takes(least, most time.Duration, f func()) {
+func (e *exclusiveFixture) takes(least, most time.Duration, f func()) {
 	e.Helper()
 	begun := time.Now()
 	f()
@@ -410,38 +410,38 @@ func (e *estate) takes(least, most time.Duration, f func()) {
 }
 
 // sharedToken returns a token of the shared scope "many".
-func (e *estate) sharedToken(n int64) guard.Token {
-	tok, err := guard.NewToken(estateID, "many", n)
+func (e *exclusiveFixture) sharedToken(n int64) guard.Token {
+	tok, err := guard.NewToken(jobIssuerID, "many", n)
 	e.is(err, nil)
 	return tok
 }
 
-func (e *estate) tombstone(tok guard.Token, key string) {
+func (e *exclusiveFixture) tombstone(tok guard.Token, key string) {
 	e.Helper()
 	_, err := e.guard(nil).Delete(e.Context(), tok, key, &guard.DeleteOptions{Absent: true})
 	e.is(err, nil)
 }
 
-func (e *estate) leave(scope string) *guard.LeftScope {
+func (e *exclusiveFixture) leave(scope string) *guard.LeftScope {
 	e.Helper()
-	left, err := e.guard(nil).Leave(e.Context(), "", scope, estateID)
+	left, err := e.guard(nil).Leave(e.Context(), "", scope, jobIssuerID)
 	e.is(err, nil)
 	return left
 }
 
 // as returns a Guard of user.
-func (e *estate) as(user string) *guard.Guard {
+func (e *exclusiveFixture) as(user string) *guard.Guard {
 	return e.guard(&guard.Options{Owner: guard.Owner{User: user, Host: "web1", Label: "job of " + user}})
 }
 
-func (e *estate) owners(scope string) []guard.Owner {
+func (e *exclusiveFixture) owners(scope string) []guard.Owner {
 	e.Helper()
 	owners, err := e.guard(nil).Owners(e.Context(), "", scope)
 	e.is(err, nil)
 	return owners
 }
 
-func (e *estate) claimAs(user string, tok guard.Token) {
+func (e *exclusiveFixture) claimAs(user string, tok guard.Token) {
 	e.Helper()
 	_, err := e.as(user).Claim(e.Context(), tok, nil)
 	e.is(err, nil)
@@ -450,17 +450,17 @@ func (e *estate) claimAs(user string, tok guard.Token) {
 // A programUpload is a write of out/k with the one part "x".
 type programUpload struct {
 	*guard.Parts
-	e    *estate
+	e    *exclusiveFixture
 	sent []guard.Part
 }
 
-func (e *estate) programUpload(g *guard.Guard, o *guard.PutOptions) programUpload {
+func (e *exclusiveFixture) programUpload(g *guard.Guard, o *guard.PutOptions) programUpload {
 	e.Helper()
 	return e.programUploadAs(g, e.token(1), o)
 }
 
 // programUploadAs begins the write, and goes on with what its id carries.
-func (e *estate) programUploadAs(g *guard.Guard, tok guard.Token, o *guard.PutOptions) programUpload {
+func (e *exclusiveFixture) programUploadAs(g *guard.Guard, tok guard.Token, o *guard.PutOptions) programUpload {
 	e.Helper()
 	begun, err := g.NewParts(e.Context(), tok, "out/k", o)
 	e.is(err, nil)
@@ -487,19 +487,19 @@ func (u programUpload) completes(o *guard.PutOptions, want error) guard.Result {
 }
 
 func owningFolders(prefixes ...string) guard.ExclusiveOptions {
-	o := guard.ExclusiveOptions{Issuer: estateID}
+	o := guard.ExclusiveOptions{Issuer: jobIssuerID}
 	for _, p := range prefixes {
 		o.Owns = append(o.Owns, "s3://mem/"+p)
 	}
 	return o
 }
 
-func (e *estate) makeScope(scope string, prefixes ...string) error {
+func (e *exclusiveFixture) makeScope(scope string, prefixes ...string) error {
 	_, err := e.guard(nil).MakeExclusive(e.Context(), scope, owningFolders(prefixes...))
 	return err
 }
 
-func (e *estate) scopeToken(id guard.IssuerID, scope string, n int64, home string) guard.Token {
+func (e *exclusiveFixture) scopeToken(id guard.IssuerID, scope string, n int64, home string) guard.Token {
 	tok, err := guard.NewToken(id, scope, n)
 	e.is(err, nil)
 	tok, err = tok.Exclusive(home)
@@ -507,14 +507,14 @@ func (e *estate) scopeToken(id guard.IssuerID, scope string, n int64, home strin
 	return tok
 }
 
-func (e *estate) claimScope(scope string, n int64) error {
-	_, err := e.guard(nil).Claim(e.Context(), e.scopeToken(estateID, scope, n, "s3://mem/"), nil)
+func (e *exclusiveFixture) claimScope(scope string, n int64) error {
+	_, err := e.guard(nil).Claim(e.Context(), e.scopeToken(jobIssuerID, scope, n, "s3://mem/"), nil)
 	return err
 }
 
 // plantScope adds a scope whose maker saw no other. Token n has claimed it, unless n is 0.
-func (e *estate) plantScope(scope string, n int64, prefixes ...string) {
-	apart, key := &estate{T: e.T, store: mems3.New()}, guard.ScopeFenceKey("", scope)
+func (e *exclusiveFixture) plantScope(scope string, n int64, prefixes ...string) {
+	apart, key := &exclusiveFixture{T: e.T, store: mems3.New()}, guard.ScopeFenceKey("", scope)
 	if e.is(apart.makeScope(scope, prefixes...), nil); n > 0 {
 		e.is(apart.claimScope(scope, n), nil)
 	}
@@ -522,12 +522,12 @@ func (e *estate) plantScope(scope string, n int64, prefixes ...string) {
 }
 
 // plantDamagedScope adds an exclusive fence that no longer names its prefixes.
-func (e *estate) plantDamagedScope(scope string) {
+func (e *exclusiveFixture) plantDamagedScope(scope string) {
 	e.store.Overwrite(guard.ScopeFenceKey("", scope), "damaged", map[string]string{"fence-exclusive": "0"})
 }
 
 // denyUnder denies one kind of request for the keys that begin with prefix.
-func (e *estate) denyUnder(op, prefix string) {
+func (e *exclusiveFixture) denyUnder(op, prefix string) {
 	e.store.SwapBefore(func(o, key string) error {
 		if o == op && strings.HasPrefix(key, prefix) {
 			return guard.ErrDenied
@@ -537,7 +537,7 @@ func (e *estate) denyUnder(op, prefix string) {
 }
 
 // aheadOfFirst runs f just before the store decides the first such request.
-func (e *estate) aheadOfFirst(op, key string, f func()) {
+func (e *exclusiveFixture) aheadOfFirst(op, key string, f func()) {
 	var done atomic.Bool
 	e.store.SwapBefore(func(o, k string) error {
 		if o == op && k == key && !done.Swap(true) {
@@ -548,7 +548,7 @@ func (e *estate) aheadOfFirst(op, key string, f func()) {
 }
 
 // sortedRequests returns the requests that f makes for keys that begin with prefix.
-func (e *estate) sortedRequests(prefix string, f func()) (requests []string) {
+func (e *exclusiveFixture) sortedRequests(prefix string, f func()) (requests []string) {
 	var mu sync.Mutex
 	before := e.store.SwapBefore(nil)
 	defer func() { e.store.SwapBefore(before) }()
@@ -568,7 +568,7 @@ func (e *estate) sortedRequests(prefix string, f func()) (requests []string) {
 	return requests
 }
 
-func (e *estate) deeplyEqual(got, want any) {
+func (e *exclusiveFixture) deeplyEqual(got, want any) {
 	e.Helper()
 	if !reflect.DeepEqual(got, want) {
 		e.Fatalf("got  %+v\nwant %+v", got, want)
@@ -576,7 +576,7 @@ func (e *estate) deeplyEqual(got, want any) {
 }
 
 // refusedWhole compares a refusal with want, whose Detail need only be a part of the real one.
-func (e *estate) refusedWhole(err error, want guard.Refusal) {
+func (e *exclusiveFixture) refusedWhole(err error, want guard.Refusal) {
 	e.Helper()
 	r, ok := errors.AsType[*guard.Refusal](err)
 	if !ok || !strings.Contains(r.Detail, want.Detail) {
@@ -599,31 +599,31 @@ func namesOrReasons[T any](seq iter.Seq2[T, error], name func(T) string) (all []
 	return all
 }
 
-func (e *estate) scopesOverlapping(g *guard.Guard, url string) []string {
+func (e *exclusiveFixture) scopesOverlapping(g *guard.Guard, url string) []string {
 	return namesOrReasons(g.Overlapping(e.Context(), url), func(f *guard.ExclusiveScope) string { return f.Scope })
 }
 
 // plantRecord leaves an object as token n of scope would have.
-func (e *estate) plantRecord(key, scope string, n int64, state guard.State) *guard.Record {
-	r := guard.Record{Issuer: estateID, Scope: scope, Number: n, Sequence: 1, State: state}
+func (e *exclusiveFixture) plantRecord(key, scope string, n int64, state guard.State) *guard.Record {
+	r := guard.Record{Issuer: jobIssuerID, Scope: scope, Number: n, Sequence: 1, State: state}
 	e.store.Overwrite(key, "", map[string]string{guard.RecordKey: r.String()})
 	return &r
 }
 
 // plantOwnerList leaves the fence and the list of owners of a scope that token n has claimed.
-func (e *estate) plantOwnerList(scope string, n int64) {
-	_, err := e.guard(&guard.Options{Owner: guard.Owner{User: "ann"}}).Claim(e.Context(), e.scopeToken(estateID, scope, n, ""), nil)
+func (e *exclusiveFixture) plantOwnerList(scope string, n int64) {
+	_, err := e.guard(&guard.Options{Owner: guard.Owner{User: "ann"}}).Claim(e.Context(), e.scopeToken(jobIssuerID, scope, n, ""), nil)
 	e.is(err, nil)
 }
 
-func (e *estate) tracesUnder(url string) []string {
+func (e *exclusiveFixture) tracesUnder(url string) []string {
 	return namesOrReasons(e.guard(nil).Traces(e.Context(), url), func(t *guard.Trace) string {
 		return fmt.Sprint(t.Scope, " ", t.Number, " in ", strings.TrimPrefix(t.URL, "s3://mem/"))
 	})
 }
 
 // fence reads the fence as status does.
-func (e *estate) fence() *guard.ExclusiveScope {
+func (e *exclusiveFixture) fence() *guard.ExclusiveScope {
 	e.Helper()
 	f, err := e.guard(nil).ExclusiveScope(e.Context(), "", "job")
 	e.is(err, nil)
@@ -631,15 +631,15 @@ func (e *estate) fence() *guard.ExclusiveScope {
 }
 
 // editFence changes the stored fence as another release would.
-func (e *estate) editFence(edit func(fields map[string]any)) {
-	obj, text := e.plain(estateFence)
+func (e *exclusiveFixture) editFence(edit func(fields map[string]any)) {
+	obj, text := e.plain(jobFenceKey)
 	var fields map[string]any
 	e.is(json.Unmarshal([]byte(text), &fields), nil)
 	edit(fields)
 	b, err := json.Marshal(fields)
 	e.is(err, nil)
 	obj.Metadata["fence-exclusive"] = fmt.Sprintf("%08x", crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)))
-	e.overwrite(estateFence, string(b), obj.Metadata)
+	e.overwrite(jobFenceKey, string(b), obj.Metadata)
 }
 
 // A mortal store stops answering when its process dies.
@@ -663,14 +663,14 @@ func (m *mortal) Put(ctx context.Context, key string, req guard.PutRequest) (gua
 }
 
 // crash makes token n write, and dies with its permit.
-func (e *estate) crash(n int64, name string) {
+func (e *exclusiveFixture) crash(n int64, name string) {
 	m := &mortal{Store: e.store}
 	e.is(e.put(e.session(guard.New(m, &guard.Options{Holder: name}), n), "out/"+name, "x"), nil)
 	m.dead.Store(true)
 }
 
 // begunParts begins an upload of n tiny parts.
-func (e *estate) begunParts(g *guard.Guard, key string, n int) (*guard.Parts, []guard.Part) {
+func (e *exclusiveFixture) begunParts(g *guard.Guard, key string, n int) (*guard.Parts, []guard.Part) {
 	e.store.SmallParts, e.store.Bucket.CompletesAfterChange = true, true
 	p, err := g.NewParts(e.Context(), e.token(1), key, nil)
 	e.is(err, nil)
@@ -683,7 +683,7 @@ func (e *estate) begunParts(g *guard.Guard, key string, n int) (*guard.Parts, []
 }
 
 // answersOnce makes the store give these answers to the next requests of kind op for key.
-func (e *estate) answersOnce(op, key string, answers ...error) {
+func (e *exclusiveFixture) answersOnce(op, key string, answers ...error) {
 	e.store.Before = func(o, k string) (err error) {
 		if o == op && k == key && len(answers) > 0 {
 			err, answers = answers[0], answers[1:]
@@ -692,15 +692,15 @@ func (e *estate) answersOnce(op, key string, answers ...error) {
 	}
 }
 
-func (e *estate) putsBetween(g *guard.Guard, tok guard.Token, text string, sequence int64) {
+func (e *exclusiveFixture) putsBetween(g *guard.Guard, tok guard.Token, text string, sequence int64) {
 	e.Helper()
 	_, err := g.Put(e.Context(), tok, "out/k", guard.Bytes([]byte(text)), &guard.PutOptions{Sequence: sequence})
 	e.is(err, nil)
 }
 
 // copied puts an object with the record of a scope of the same name there, around the guard.
-func (e *estate) copied(key string, number, sequence int64) {
-	r := guard.Record{Issuer: estateID, Scope: "job", Number: number, Sequence: sequence, WriteID: guard.WriteID{7}, State: guard.Live}
+func (e *exclusiveFixture) copied(key string, number, sequence int64) {
+	r := guard.Record{Issuer: jobIssuerID, Scope: "job", Number: number, Sequence: sequence, WriteID: guard.WriteID{7}, State: guard.Live}
 	_, err := e.store.Put(e.Context(), key, guard.PutRequest{
 		Condition: guard.IfAbsent(), Body: guard.Bytes(nil), Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: r.String()}},
 	})

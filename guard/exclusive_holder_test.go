@@ -18,26 +18,26 @@ func claimRecord(tok guard.Token) *guard.Record {
 }
 
 // crowdFence gives the owner more entries, and a shared permit unless shared is 0.
-func (e *estate) crowdFence(entries, shared int) {
+func (e *exclusiveFixture) crowdFence(entries, shared int) {
 	e.editFence(func(f map[string]any) {
 		permits, _ := f["permits"].([]any)
 		for i := range entries {
-			permits = append(permits, guard.Permit{Holder: fmt.Sprint(i), Until: estateDate(30)})
+			permits = append(permits, guard.Permit{Holder: fmt.Sprint(i), Until: fakeDate(30)})
 		}
 		if f["permits"] = permits; shared != 0 {
-			f["shared_until"] = estateDate(shared)
+			f["shared_until"] = fakeDate(shared)
 		}
 	})
 }
 
 // afterAFleet leaves a fence with token 1, whose processes have died with these permits.
-func (e *estate) afterAFleet(entries, shared int) {
+func (e *exclusiveFixture) afterAFleet(entries, shared int) {
 	e.session(e.guard(nil), 1)
 	e.crowdFence(entries, shared)
 }
 
 func TestPermitIsRenewedInItsLastThird(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p := e.permitProcess(guard.Options{})
 		e.is(p.write(1), nil)
 		time.Sleep(halfASecond)
@@ -52,7 +52,7 @@ func TestPermitIsRenewedInItsLastThird(t *testing.T) {
 // On a store that is always this slow, another renewal would gain nothing. Calls that wait for the
 // swap can be cancelled.
 func TestPermitThatComesLateIsUsed(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p := e.permitProcess(guard.Options{})
 		e.is(p.claim(1), nil)
 		p.fault("swap", 1, 25*time.Second, nil)
@@ -69,7 +69,7 @@ func TestPermitThatComesLateIsUsed(t *testing.T) {
 }
 
 func TestWriteWithAPermitDoesNotWaitForASwap(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p := e.permitProcess(guard.Options{})
 		complete := p.longUpload()
 		p.fault("swap", 1, 5*time.Second, nil)
@@ -82,7 +82,7 @@ func TestWriteWithAPermitDoesNotWaitForASwap(t *testing.T) {
 // Neither an older token nor a repeated claim disturbs the owner's permit. A repeated claim always
 // reads the fence.
 func TestTokensThatShareAGuard(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p := e.permitProcess(guard.Options{})
 		e.is(errors.Join(p.read(), p.claim(1)), nil)
 		p.sent("0s read swap")
@@ -106,7 +106,7 @@ func TestTokensThatShareAGuard(t *testing.T) {
 
 // The older token starts nothing once the newer one has begun to claim, and is not held up by its wait.
 func TestGuardDeposesItsOlderToken(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p := e.permitProcess(guard.Options{})
 		p.fault("write", 1, halfASecond, nil)
 		written := p.start(func() error { return p.write(1) })
@@ -125,7 +125,7 @@ func TestGuardDeposesItsOlderToken(t *testing.T) {
 // After a rebuild with a new counter, a lower number is no older token and no restored fence.
 func TestGuardFollowsItsScopeToANewCounter(t *testing.T) {
 	for released, sent := range map[bool]string{true: "0s read", false: "0s swap read read"} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			p := e.permitProcess(guard.Options{NoWait: true})
 			if e.is(p.write(5), nil); released {
 				e.is(p.release(), nil)
@@ -166,11 +166,11 @@ func TestClaimLosesARace(t *testing.T) {
 		{"site", 5000, 5000, "", guard.ErrReplayed},
 		{"site", 5000, 6000, "", guard.ErrStale},
 	} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			_, err := e.guard(nil).MakeNumbered(e.Context(), "site", "s3://mem/www/")
 			e.is(err, nil)
 			token := func(n int64) guard.Token {
-				tok, _ := guard.NewToken(map[string]guard.IssuerID{"job": estateID, "site": guard.NumberedIssuer()}[tt.scope], tt.scope, n)
+				tok, _ := guard.NewToken(map[string]guard.IssuerID{"job": jobIssuerID, "site": guard.NumberedIssuer()}[tt.scope], tt.scope, n)
 				tok, _ = tok.Exclusive("s3://mem/")
 				return tok
 			}
@@ -195,7 +195,7 @@ func TestClaimLosesARace(t *testing.T) {
 }
 
 func TestOnlyAClaimThatLandsRecordsItsOwner(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p := e.permitProcess(guard.Options{Owner: guard.Owner{User: "ann"}})
 		p.fault("swap", 1, 0, guard.ErrDenied)
 		e.is(p.claim(1), guard.ErrDenied)
@@ -210,19 +210,19 @@ func TestOnlyAClaimThatLandsRecordsItsOwner(t *testing.T) {
 // A refused wait is not a finished one: the claim stands, but the token gets no permit.
 func TestOwnerThatWillNotWaitCannotWrite(t *testing.T) {
 	for entries, handsOver := range []bool{false, true} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			e.afterAFleet(entries, 30)
 			p := e.permitProcess(guard.Options{NoWait: true})
 			e.is(p.write(2), guard.ErrLeaseHeld)
 			e.is(p.write(2), guard.ErrLeaseHeld)
 			p.sent("0s read swap")
-			if text := e.store.Body(estateFence); strings.Contains(text, `"me"`) {
+			if text := e.store.Body(jobFenceKey); strings.Contains(text, `"me"`) {
 				e.Fatal(text)
 			}
 			err := p.claim(2)
 			e.refusedAtFence(err, guard.Refusal{
-				Reason: guard.ErrLeaseHeld, Detail: "the many processes of token 1", PossibleFrom: estateDate(166),
-				Cures: []guard.Cure{{Kind: guard.CureWaitQuiet, Scope: "job", Until: estateDate(166)}},
+				Reason: guard.ErrLeaseHeld, Detail: "the many processes of token 1", PossibleFrom: fakeDate(166),
+				Cures: []guard.Cure{{Kind: guard.CureWaitQuiet, Scope: "job", Until: fakeDate(166)}},
 			})
 			if strings.Contains(err.Error(), "hands over") != handsOver {
 				e.Fatal(err)
@@ -248,7 +248,7 @@ func TestJoinerChecksAnOldReadingOnlyIfItShowsAWait(t *testing.T) {
 		"no reading":       {1, time.Minute, func(p *permitProcess) { p.fault("read", 1, 0, guard.ErrDenied) }, guard.ErrDenied, "60s read"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inEstate(t, func(e *estate) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				e.afterAFleet(tt.former, 0)
 				_ = e.permitProcess(guard.Options{NoWait: true}).claim(2)
 				p := e.permitProcess(guard.Options{NoWait: true})
@@ -270,7 +270,7 @@ func TestWaitingOwnerLooksLessAndLessOften(t *testing.T) {
 		guard.Claimed:        {250 * time.Millisecond, time.Second},
 		guard.AlreadyApplied: {time.Second, 4 * time.Second},
 	} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			if e.afterAFleet(1, 0); outcome == guard.AlreadyApplied {
 				e.is(e.permitProcess(guard.Options{NoWait: true}).claim(2), guard.ErrLeaseHeld)
 			}
@@ -288,7 +288,7 @@ func TestWaitingOwnerLooksLessAndLessOften(t *testing.T) {
 // Nobody can withdraw the shared permit, so until that is dead, an owner looks only for a newer one.
 func TestOwnerSleepsThroughAWaitThatCannotEndEarly(t *testing.T) {
 	for entries := range 2 {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			e.afterAFleet(entries, 30)
 			p := e.permitProcess(guard.Options{})
 			e.is(p.claim(2), nil)
@@ -298,7 +298,7 @@ func TestOwnerSleepsThroughAWaitThatCannotEndEarly(t *testing.T) {
 }
 
 func TestHowTheWaitOfAnOwnerEnds(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.afterAFleet(0, 30)
 		var over <-chan struct{}
 		p := e.permitProcess(guard.Options{Waiting: func(w guard.Waiting) { over = w.Over }})
@@ -318,7 +318,7 @@ func TestHowTheWaitOfAnOwnerEnds(t *testing.T) {
 		ctx, cancel := context.WithCancel(e.Context())
 		defer cancel()
 		e.store.Before = func(string, string) error {
-			if time.Now().After(estateDate(165)) {
+			if time.Now().After(fakeDate(165)) {
 				cancel() // too late: this reading ends the wait
 			}
 			return nil
@@ -343,7 +343,7 @@ func TestSharedPermitIsTheLastResort(t *testing.T) {
 		"the crowd has ended": {shared: -1, swaps: 1, write: "write(30s)", fence: "token 1, me until 30s, shared until -1s"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inEstate(t, func(e *estate) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				e.afterAFleet(tt.entries, tt.shared)
 				p := e.permitProcess(guard.Options{Backoff: func(int) time.Duration { return 0 }})
 				p.fault("swap", tt.lostRaces, 0, guard.ErrConflict)
@@ -357,7 +357,7 @@ func TestSharedPermitIsTheLastResort(t *testing.T) {
 
 // A process that has an entry needs no room, and a long completion needs more time than the shared permit has.
 func TestOwnEntryInACrowdedFence(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p := e.permitProcess(guard.Options{})
 		e.is(p.write(1), nil)
 		e.crowdFence(31, 0)
@@ -366,7 +366,7 @@ func TestOwnEntryInACrowdedFence(t *testing.T) {
 		e.is(p.write(1), nil)
 		e.fenceLists("token 1, me until 30s")
 	})
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.afterAFleet(32, 30)
 		p := e.permitProcess(guard.Options{})
 		p.fault("write", 1, halfASecond, nil)
@@ -379,7 +379,7 @@ func TestOwnEntryInACrowdedFence(t *testing.T) {
 // Each process comes back at its own time, and mostly finds that another has extended the permit. It
 // has nothing to release, so it does not wait for its requests either.
 func TestProcessUnderTheSharedPermit(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.afterAFleet(0, 30)
 		p := e.permitProcess(guard.Options{NoWait: true})
 		p.jitter = 0 // the latest to come back

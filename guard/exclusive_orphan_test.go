@@ -19,15 +19,15 @@ var otherID = guard.IssuerID{7}
 
 // An heir is the owner of out/ in the bucket mem, where it meets the records of other scopes.
 type heir struct {
-	*neighbours
+	*twoBucketFixture
 	g   *guard.Guard
 	tok guard.Token
 }
 
 func asHeir(t *testing.T, name string, f func(h *heir)) {
-	asNeighbours(t, name, func(n *neighbours) {
+	withTwoBuckets(t, name, func(n *twoBucketFixture) {
 		n.is(n.makeScope("heir", "out/"), nil)
-		h := &heir{n, n.guard(nil), n.scopeToken(estateID, "heir", 1, memHome)}
+		h := &heir{n, n.guard(nil), n.scopeToken(jobIssuerID, "heir", 1, memHome)}
 		_, err := h.g.Claim(n.ctx, h.tok, nil)
 		n.is(err, nil)
 		f(h)
@@ -70,7 +70,7 @@ func TestOrphans(t *testing.T) {
 		h.meets("heir", otherID, 5, guard.ErrIssuerMismatch)
 	})
 	asHeir(t, "it exists, like an unfenced object", func(h *heir) {
-		h.other(h.as("cron"), "stage", estateID, memHome+"stage/")
+		h.other(h.as("cron"), "stage", jobIssuerID, memHome+"stage/")
 		h.plantRecord("out/k", "stage", 5, guard.Live)
 		_, err := h.g.Put(h.ctx, h.tok, "out/k", guard.Bytes(nil), &guard.PutOptions{CreateOnly: true})
 		h.is(err, guard.ErrExists)
@@ -140,15 +140,15 @@ func TestOrphans(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 		h.meets("many", otherID, 5, nil)
 	})
-	asNeighbours(t, "a shared scope that was left only in another bucket", func(n *neighbours) {
+	withTwoBuckets(t, "a shared scope that was left only in another bucket", func(n *twoBucketFixture) {
 		n.is(n.makeJob(n.ctx), nil)
 		_, err := n.job().Leave(n.ctx, "", "many", otherID)
 		n.is(err, nil)
-		h := &heir{n, guard.New(n.store, &guard.Options{RootStore: n.far}), n.scopeToken(estateID, "job", 1, farHome)}
+		h := &heir{n, guard.New(n.store, &guard.Options{RootStore: n.far}), n.scopeToken(jobIssuerID, "job", 1, farHome)}
 		h.meets("many", otherID, 5, guard.ErrScopeMismatch)
 		n.is(h.g.Release(n.ctx), nil)
 	})
-	asNeighbours(t, "a shared writer needs an adoption", func(n *neighbours) {
+	withTwoBuckets(t, "a shared writer needs an adoption", func(n *twoBucketFixture) {
 		n.is(n.makeScope("stage", "stage/"), nil)
 		n.plantRecord("k", "stage", 5, guard.Live)
 		_, err := n.guard(nil).Put(n.ctx, n.sharedToken(9), "k", guard.Bytes(nil), nil)
@@ -161,8 +161,8 @@ func TestOrphansOfNamesakes(t *testing.T) {
 	numbered := guard.NumberedIssuer()
 	// blindly makes an heir that has its fence in the bucket far, and has seen no overlap.
 	blindly := func(name string, before func(h *heir), f func(h *heir)) {
-		asNeighbours(t, name, func(n *neighbours) {
-			h := &heir{n, guard.New(n.store, &guard.Options{RootStore: n.far}), n.scopeToken(estateID, "job", 1, farHome)}
+		withTwoBuckets(t, name, func(n *twoBucketFixture) {
+			h := &heir{n, guard.New(n.store, &guard.Options{RootStore: n.far}), n.scopeToken(jobIssuerID, "job", 1, farHome)}
 			h.other(h.job(), "site", numbered, memHome+"stage/")
 			before(h)
 			n.blindly(farHome, func() {
@@ -218,27 +218,27 @@ func TestOrphansOfNamesakes(t *testing.T) {
 }
 
 func TestNumberedScopeThatFollows(t *testing.T) {
-	startAt9 := func(e *estate) {
+	startAt9 := func(e *exclusiveFixture) {
 		last, err := guard.Number{Run: 9}.Token("site", "")
 		e.is(err, nil)
 		_, err = e.guard(nil).MakeExclusive(e.Context(), "site", guard.ExclusiveOptions{Issuer: last.Issuer(), Number: last.Number(), Owns: []string{memHome + "out/"}})
 		e.is(err, nil)
 	}
-	withoutScopes(t, "it starts at the number, and has nobody to wait for", func(e *estate) {
+	withoutScopes(t, "it starts at the number, and has nobody to wait for", func(e *exclusiveFixture) {
 		startAt9(e)
 		g := e.guard(&guard.Options{NoWait: true})
 		e.is(e.claimBuild(e.Context(), g, "site", 8), guard.ErrStale)
 		e.is(e.claimBuild(e.Context(), g, "site", 9), guard.ErrReplayed)
 		e.is(e.claimBuild(e.Context(), g, "site", 10), nil)
 	})
-	withoutScopes(t, "its first claim looks for overlaps", func(e *estate) {
+	withoutScopes(t, "its first claim looks for overlaps", func(e *exclusiveFixture) {
 		startAt9(e)
 		e.plantScope("rival", 1, "out/a/")
 		e.is(e.claimBuild(e.Context(), e.guard(nil), "site", 10), guard.ErrScopeMismatch)
 	})
-	withoutScopes(t, "also for a rival whose first claim is on its way", func(e *estate) {
+	withoutScopes(t, "also for a rival whose first claim is on its way", func(e *exclusiveFixture) {
 		e.is(e.makeScope("rival", "out/a/"), nil)
-		apart := &estate{T: e.T, store: mems3.New()}
+		apart := &exclusiveFixture{T: e.T, store: mems3.New()}
 		startAt9(apart)
 		e.aheadOfFirst("put", guard.ScopeFenceKey("", "rival"), func() {
 			key := guard.ScopeFenceKey("", "site")
@@ -249,7 +249,7 @@ func TestNumberedScopeThatFollows(t *testing.T) {
 		})
 		e.is(e.claimScope("rival", 1), nil)
 	})
-	withoutScopes(t, "leaving notes the last number, if it may", func(e *estate) {
+	withoutScopes(t, "leaving notes the last number, if it may", func(e *exclusiveFixture) {
 		startAt9(e)
 		e.store.Before = func(op, key string) error {
 			if op == "put" && strings.Contains(key, "claims/") {
@@ -267,7 +267,7 @@ func TestNumberedScopeThatFollows(t *testing.T) {
 		owners := e.owners("site")
 		e.deeplyEqual(fmt.Sprint(len(owners), " ", owners[0].Issuer.Label(owners[0].Number)), "1 9")
 	})
-	withoutScopes(t, "a role that may not note it can still leave", func(e *estate) {
+	withoutScopes(t, "a role that may not note it can still leave", func(e *exclusiveFixture) {
 		startAt9(e)
 		e.denyUnder("put", ".s3fence/claims/")
 		_, err := e.guard(nil).Leave(e.Context(), memHome, "site", guard.NumberedIssuer())
@@ -276,7 +276,7 @@ func TestNumberedScopeThatFollows(t *testing.T) {
 }
 
 func TestCopiedNumberedFence(t *testing.T) {
-	asNeighbours(t, "a fresh copy under another root", func(n *neighbours) {
+	withTwoBuckets(t, "a fresh copy under another root", func(n *twoBucketFixture) {
 		_, err := n.guard(nil).MakeNumbered(n.ctx, "site", memHome+"out/")
 		n.is(err, nil)
 		n.is(n.claimBuild(n.ctx, n.guard(nil), "site", 1), nil)
@@ -285,7 +285,7 @@ func TestCopiedNumberedFence(t *testing.T) {
 		n.is(n.claimBuild(n.ctx, n.guard(nil), "site", 9), nil)
 		n.is(n.claimBuild(n.ctx, n.job(), "site", 2), guard.ErrScopeMismatch)
 	})
-	asNeighbours(t, "a fence that has its sign does not look again", func(n *neighbours) {
+	withTwoBuckets(t, "a fence that has its sign does not look again", func(n *twoBucketFixture) {
 		_, err := n.job().MakeNumbered(n.ctx, "site", memHome+"out/")
 		n.is(err, nil)
 		n.is(n.claimBuild(n.ctx, n.job(), "site", 1), nil)
@@ -294,17 +294,17 @@ func TestCopiedNumberedFence(t *testing.T) {
 }
 
 func TestRebuildBesideARival(t *testing.T) {
-	withoutScopes(t, "only leaving is not refused", func(e *estate) {
+	withoutScopes(t, "only leaving is not refused", func(e *exclusiveFixture) {
 		e.plantScope("rival", 1, "out/")
 		owns := []string{memHome + "out/a/"}
-		err := e.guard(nil).CheckRebuild(e.Context(), e.scopeToken(estateID, "lost", 5, memHome), owns)
+		err := e.guard(nil).CheckRebuild(e.Context(), e.scopeToken(jobIssuerID, "lost", 5, memHome), owns)
 		e.is(err, guard.ErrScopeMismatch)
-		f, err := e.guard(nil).RebuildFence(e.Context(), e.scopeToken(estateID, "lost", math.MaxInt64, memHome), owns)
+		f, err := e.guard(nil).RebuildFence(e.Context(), e.scopeToken(jobIssuerID, "lost", math.MaxInt64, memHome), owns)
 		e.is(err, nil)
 		e.deeplyEqual(guard.IsLeft(f.Claim()) && f.Quiet.After(f.Date), true)
 	})
-	withoutScopes(t, "a rehearsal writes nothing", func(e *estate) {
-		err := e.guard(nil).CheckRebuild(e.Context(), e.scopeToken(estateID, "lost", 5, memHome), []string{memHome + "out/"})
+	withoutScopes(t, "a rehearsal writes nothing", func(e *exclusiveFixture) {
+		err := e.guard(nil).CheckRebuild(e.Context(), e.scopeToken(jobIssuerID, "lost", 5, memHome), []string{memHome + "out/"})
 		e.is(err, nil)
 		_, err = e.guard(nil).ExclusiveScope(e.Context(), memHome, "lost")
 		e.is(err, guard.ErrFenceLost)
@@ -312,7 +312,7 @@ func TestRebuildBesideARival(t *testing.T) {
 }
 
 func TestLaterGenerationsAmongTheNeighbours(t *testing.T) {
-	withoutScopes(t, "only a list of owners nearby is a trace, but every fence counts", func(e *estate) {
+	withoutScopes(t, "only a list of owners nearby is a trace, but every fence counts", func(e *exclusiveFixture) {
 		near := scopename.Nth(memHome+"a/", 2)
 		for _, scope := range []string{near, scopename.Nth(memHome+"z/", 2)} {
 			e.plantOwnerList(scope, 1)
@@ -353,7 +353,7 @@ func TestLookAtAnotherScope(t *testing.T) {
 		h.deeplyEqual(requests, []string{"get scopes/stage.json", "head scopes/stage.json"})
 	})
 	asHeir(t, "a slow one holds up only the writes that need one, until their deadline", func(h *heir) {
-		h.other(h.as("cron"), "stage", estateID, memHome+"stage/")
+		h.other(h.as("cron"), "stage", jobIssuerID, memHome+"stage/")
 		h.plantRecord("out/first", "stage", 5, guard.Live)
 		h.plantRecord("out/second", "stage", 5, guard.Live)
 		h.store.Overwrite("out/unfenced", "", nil)
@@ -368,7 +368,7 @@ func TestLookAtAnotherScope(t *testing.T) {
 		h.is(<-first, nil)
 	})
 	asHeir(t, "an interrupted one refuses nothing", func(h *heir) {
-		h.other(h.as("cron"), "stage", estateID, memHome+"stage/")
+		h.other(h.as("cron"), "stage", jobIssuerID, memHome+"stage/")
 		h.plantRecord("out/k", "stage", 5, guard.Live)
 		ctx, cancel := context.WithCancel(h.ctx)
 		defer cancel()
@@ -389,8 +389,8 @@ func TestLookAtAnotherScope(t *testing.T) {
 
 // asHeirUnderTeam is asHeir for a scope with the root team/, which seeks fences there and at the top of mem.
 func asHeirUnderTeam(t *testing.T, name string, f func(h *heir)) {
-	asNeighbours(t, name, func(n *neighbours) {
-		h := &heir{n, n.underRoot("team/"), n.scopeToken(estateID, "heir", 1, memHome+"team/")}
+	withTwoBuckets(t, name, func(n *twoBucketFixture) {
+		h := &heir{n, n.underRoot("team/"), n.scopeToken(jobIssuerID, "heir", 1, memHome+"team/")}
 		_, err := h.g.MakeExclusive(n.ctx, "heir", owningFolders("out/"))
 		n.is(err, nil)
 		_, err = h.g.Claim(n.ctx, h.tok, nil)
@@ -444,9 +444,9 @@ func TestOrphansFromAnotherBucket(t *testing.T) {
 		h.meets("stage", otherID, 5, guard.ErrScopeMismatch)
 	})
 	for name, want := range map[string]error{"it has a sign that mem lacks": nil, "nothing tells them apart": guard.ErrScopeMismatch} {
-		asNeighbours(t, name, func(n *neighbours) {
+		withTwoBuckets(t, name, func(n *twoBucketFixture) {
 			third := thirdBucket{mems3.New()}
-			h := &heir{n, nil, n.scopeToken(estateID, "job", 1, farHome)}
+			h := &heir{n, nil, n.scopeToken(jobIssuerID, "job", 1, farHome)}
 			n.is(n.makeJob(n.ctx), nil)
 			h.other(guard.New(n.far, nil), "stage", otherID, third.URL("out/"))
 			n.open = func(context.Context, string) (guard.Store, error) { return third, nil }

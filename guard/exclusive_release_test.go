@@ -19,7 +19,7 @@ import (
 
 // A holder looks for a newer owner once a second, and gives up each permit after seven idle seconds.
 func TestIdleHolderReleases(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p := e.permitProcess(guard.Options{})
 		e.is(p.write(1), nil)
 		time.Sleep(time.Minute)
@@ -32,7 +32,7 @@ func TestIdleHolderReleases(t *testing.T) {
 }
 
 func TestHolderWithARequestInFlightIsNotIdle(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p := e.permitProcess(guard.Options{})
 		p.fault("write", 1, 40*time.Second+halfASecond, nil)
 		e.is(p.write(1), nil)
@@ -45,7 +45,7 @@ func TestHolderWithARequestInFlightIsNotIdle(t *testing.T) {
 }
 
 func TestDeposedHolderReleasesWithItsLastAnswer(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p := e.permitProcess(guard.Options{})
 		p.fault("write", 1, 5*halfASecond, nil)
 		written := p.start(func() error { return p.write(1) })
@@ -58,13 +58,13 @@ func TestDeposedHolderReleasesWithItsLastAnswer(t *testing.T) {
 }
 
 func TestFailingReleaseIsRepeatedUntilThePermitEnds(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p := e.permitProcess(guard.Options{})
 		e.is(p.write(1), nil)
 		p.requests()
 		p.fault("swap", everyRequest, 0, guard.ErrDenied)
 		time.Sleep(time.Minute)
-		if swaps := p.requests("swap"); len(swaps) != 24 || !swaps[23].at.Equal(estateDate(30)) {
+		if swaps := p.requests("swap"); len(swaps) != 24 || !swaps[23].at.Equal(fakeDate(30)) {
 			e.Fatalf("it tried %v, want each second from 7 to 30", swaps)
 		}
 	})
@@ -72,7 +72,7 @@ func TestFailingReleaseIsRepeatedUntilThePermitEnds(t *testing.T) {
 
 // Even a release that fails ends the signing. The next write takes a permit, and keeps it as usual.
 func TestWriteAfterAFailedRelease(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p := e.permitProcess(guard.Options{})
 		e.is(p.write(1), nil)
 		time.Sleep(3 * halfASecond)
@@ -86,7 +86,7 @@ func TestWriteAfterAFailedRelease(t *testing.T) {
 
 // A write whose permit was not confirmed sends nothing. The release then reads whether there is an entry.
 func TestReleaseAfterAPermitThatWasNotConfirmed(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p := e.permitProcess(guard.Options{MaxAttempts: 1})
 		e.is(p.claim(1), nil)
 		p.sent("0s read swap")
@@ -107,7 +107,7 @@ func TestReleaseAfterAPermitThatWasNotConfirmed(t *testing.T) {
 
 func TestReleaseTakesAtMostTenSeconds(t *testing.T) {
 	for _, stalls := range []string{"its own swap", "the swap of a write"} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			p := e.permitProcess(guard.Options{})
 			e.is(p.write(1), nil)
 			if stalls == "the swap of a write" {
@@ -123,7 +123,7 @@ func TestReleaseTakesAtMostTenSeconds(t *testing.T) {
 
 // A request that outlasts the deadline of Release is not lost yet: the entry goes after its answer.
 func TestEntryOutlivesAnImpatientRelease(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		var log bytes.Buffer
 		p := e.permitProcess(guard.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		p.fault("write", 1, 7*halfASecond, nil)
@@ -140,7 +140,7 @@ func TestEntryOutlivesAnImpatientRelease(t *testing.T) {
 }
 
 func TestRenewalKeepsTheTimeOfALongCompletion(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p := e.permitProcess(guard.Options{})
 		p.fault("write", 1, time.Minute, nil)
 		completed := p.start(p.longUpload())
@@ -155,7 +155,7 @@ func TestRenewalKeepsTheTimeOfALongCompletion(t *testing.T) {
 // The extra time of a long completion would cost the next owner 15 minutes after a crash. So a failure
 // to give it back is repeated within a second, and only once it has worked are permits kept as usual.
 func TestExtraTimeIsGivenBackAfterAFailure(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p := e.permitProcess(guard.Options{})
 		p.fault("write", 1, halfASecond, nil)
 		completed := p.start(p.longUpload())
@@ -166,7 +166,7 @@ func TestExtraTimeIsGivenBackAfterAFailure(t *testing.T) {
 		time.Sleep(time.Minute)
 		p.sent("0s swap swap, 0.5s swap, 1s swap, 1.5s swap, 8.5s swap", "swap")
 	})
-	inEstate(t, func(e *estate) { // The answer comes during a release that fails.
+	withExclusiveFixture(t, func(e *exclusiveFixture) { // The answer comes during a release that fails.
 		p := e.permitProcess(guard.Options{})
 		p.fault("write", 1, 5*halfASecond, nil)
 		completed := p.start(p.longUpload())
@@ -180,7 +180,7 @@ func TestExtraTimeIsGivenBackAfterAFailure(t *testing.T) {
 }
 
 // away puts the store at a distance: a request and its answer take half of it each.
-func (e *estate) away(roundTrip time.Duration) {
+func (e *exclusiveFixture) away(roundTrip time.Duration) {
 	count := e.store.Before
 	e.store.Before = func(op, key string) error {
 		if time.Sleep(roundTrip / 2); op == "get" || op == "head" {
@@ -192,7 +192,7 @@ func (e *estate) away(roundTrip time.Duration) {
 }
 
 func TestHandOverOfABusyOwner(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.away(25 * time.Millisecond)
 		old := e.guard(nil)
 		s := e.session(old, 1)
@@ -224,16 +224,16 @@ func TestHandOverOfABusyOwner(t *testing.T) {
 
 // Whichever way it writes, a cancelled write returns, and its request is left to be answered.
 func TestHandOverWithARequestInFlight(t *testing.T) {
-	for name, write := range map[string]func(context.Context, *estate, *guard.Guard) error{
-		"put": func(ctx context.Context, e *estate, g *guard.Guard) error {
+	for name, write := range map[string]func(context.Context, *exclusiveFixture, *guard.Guard) error{
+		"put": func(ctx context.Context, e *exclusiveFixture, g *guard.Guard) error {
 			_, err := g.Put(ctx, e.token(1), "out/k", guard.Bytes([]byte("x")), nil)
 			return err
 		},
-		"delete": func(ctx context.Context, e *estate, g *guard.Guard) error {
+		"delete": func(ctx context.Context, e *exclusiveFixture, g *guard.Guard) error {
 			_, err := g.Delete(ctx, e.token(1), "out/k", nil)
 			return err
 		},
-		"complete": func(ctx context.Context, e *estate, g *guard.Guard) error {
+		"complete": func(ctx context.Context, e *exclusiveFixture, g *guard.Guard) error {
 			p, parts := e.begunParts(g, "out/k", 2)
 			_, err := p.Complete(ctx, parts, nil)
 			return err
@@ -241,7 +241,7 @@ func TestHandOverWithARequestInFlight(t *testing.T) {
 	} {
 		for _, end := range []string{"is deposed", "releases"} {
 			t.Run(name+" "+end, func(t *testing.T) {
-				inEstate(t, func(e *estate) {
+				withExclusiveFixture(t, func(e *exclusiveFixture) {
 					e.overwrite("out/k", "before", nil)
 					old := guard.New(&laggard{e.store, "out/k", 40 * time.Second}, nil)
 					ctx, cancel := context.WithTimeout(e.Context(), time.Second)
@@ -260,7 +260,7 @@ func TestHandOverWithARequestInFlight(t *testing.T) {
 }
 
 func TestHandOverDuringAChange(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.overwrite("out/k", "before", nil)
 		ctx, cancel := context.WithCancel(e.Context())
 		e.is(e.guard(nil).Change(ctx, e.token(1), "out/k", func(ctx context.Context, _ guard.Limit) error {
@@ -273,7 +273,7 @@ func TestHandOverDuringAChange(t *testing.T) {
 }
 
 func TestReleaseKeepsADeadline(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		old := guard.New(&laggard{e.store, "out/k", time.Hour}, &guard.Options{MaxAttempts: 1})
 		var wg sync.WaitGroup
 		defer wg.Wait()
@@ -288,7 +288,7 @@ func TestReleaseKeepsADeadline(t *testing.T) {
 
 // A cancelled write whose request is still in flight could undo the next one, until it is answered.
 func TestWriteWaitsForACancelledOne(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.overwrite("out/k", "before", nil)
 		slow := &laggard{e.store, "out/k", 10 * time.Second}
 		s := e.session(guard.New(slow, nil), 1)
@@ -303,7 +303,7 @@ func TestWriteWaitsForACancelledOne(t *testing.T) {
 // A body that is too slow for one PUT goes as one part, so it may bring back the ETag of an upload,
 // which a late replacement names.
 func TestPutWaitsForTheReplacementOfAnUpload(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		slow := &delayer{Store: e.store}
 		g := guard.New(slow, &guard.Options{MaxAttempts: 1})
 		p, parts := e.begunParts(g, "out/k", 1)
@@ -319,11 +319,11 @@ func TestPutWaitsForTheReplacementOfAnUpload(t *testing.T) {
 
 // A process is stopped while the swap for its first permit is on its way.
 func TestReleaseOutrunsItsOwnSwap(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		slow := &delayer{Store: e.store}
 		g := guard.New(slow, &guard.Options{MaxAttempts: 1})
 		s := e.session(g, 1)
-		slow.key = estateFence
+		slow.key = jobFenceKey
 		e.is(e.put(s, "out/a", "a"), errNoAnswer)
 		e.is(g.Release(e.Context()), nil)
 		e.is(slow.held[0](), guard.ErrPreconditionFailed)
@@ -331,7 +331,7 @@ func TestReleaseOutrunsItsOwnSwap(t *testing.T) {
 }
 
 func TestHandOverNamesWhoIsLeft(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.crash(1, "dead")
 		time.Sleep(10 * time.Second)
 		e.is(e.put(e.session(e.guard(&guard.Options{Holder: "alive"}), 1), "out/a", "a"), nil)
@@ -349,7 +349,7 @@ func TestHandOverNamesWhoIsLeft(t *testing.T) {
 		e.takes(153*time.Second, 155*time.Second, func() {
 			e.is(e.put(e.session(e.guard(&guard.Options{Holder: "next"}), 3), "out/a", "b"), nil)
 		})
-		if _, text := e.plain(estateFence); strings.Count(text, `"holder"`) != 1 || len(e.fence().Permits) != 1 {
+		if _, text := e.plain(jobFenceKey); strings.Count(text, `"holder"`) != 1 || len(e.fence().Permits) != 1 {
 			e.Fatalf("the owner's fence is %s", text)
 		}
 	})
@@ -365,7 +365,7 @@ func TestHandOverWithTheOldRelease(t *testing.T) {
 		"its claim removes every entry":                   {func(f map[string]any) { f["token"], f["permits"] = 3, nil }, 165 * time.Second, 167 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inEstate(t, func(e *estate) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				e.crash(1, "old")
 				_, err := e.guard(&guard.Options{NoWait: true}).Claim(e.Context(), e.token(2), nil)
 				e.is(err, guard.ErrLeaseHeld)
@@ -377,7 +377,7 @@ func TestHandOverWithTheOldRelease(t *testing.T) {
 }
 
 func TestRebuildAllowsNoHandOver(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.is(e.put(e.session(e.guard(nil), 1), "out/a", "a"), nil)
 		_, err := e.guard(nil).RebuildFence(e.Context(), e.token(2), nil)
 		e.is(err, nil)
@@ -386,7 +386,7 @@ func TestRebuildAllowsNoHandOver(t *testing.T) {
 }
 
 func TestGuardJoinsItsSuccessor(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(nil)
 		e.is(e.put(e.session(g, 1), "out/a", "a"), nil)
 		_, err := e.guard(&guard.Options{NoWait: true}).Claim(e.Context(), e.token(2), nil)
@@ -396,7 +396,7 @@ func TestGuardJoinsItsSuccessor(t *testing.T) {
 }
 
 func TestAnsweredLongCompletionCostsNothingMore(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		m := &mortal{Store: e.store}
 		g := guard.New(m, nil)
 		p, parts := e.begunParts(g, "out/long", 257)
@@ -409,7 +409,7 @@ func TestAnsweredLongCompletionCostsNothingMore(t *testing.T) {
 
 // One completion that is answered must not end the extra time of another.
 func TestLongCompletionsSideBySide(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := guard.New(&laggard{e.store, "out/slow", 10 * time.Minute}, nil)
 		slow, slowParts := e.begunParts(g, "out/slow", 257)
 		quick, quickParts := e.begunParts(g, "out/quick", 257)
@@ -424,7 +424,7 @@ func TestLongCompletionsSideBySide(t *testing.T) {
 }
 
 func TestUnansweredRequestIsReportedOnce(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		var log bytes.Buffer
 		g := guard.New(&delayer{Store: e.store, key: "out/a"}, &guard.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		s := e.session(g, 1)
@@ -442,10 +442,10 @@ func TestUnansweredRequestIsReportedOnce(t *testing.T) {
 // keeps its entry.
 func TestCostOfAHolder(t *testing.T) {
 	for _, every := range []time.Duration{100 * time.Millisecond, 5 * time.Second} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			var gets, swaps atomic.Int64
 			e.store.Before = func(op, key string) error {
-				if key == estateFence {
+				if key == jobFenceKey {
 					map[string]*atomic.Int64{"get": &gets, "put": &swaps}[op].Add(1)
 				}
 				return nil
@@ -465,7 +465,7 @@ func TestCostOfAHolder(t *testing.T) {
 }
 
 func TestJoinersDoNotDelayAHandOver(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.away(25 * time.Millisecond)
 		old := guard.New(&laggard{e.store, "out/k", 5 * time.Second}, nil)
 		var wg sync.WaitGroup
@@ -492,7 +492,7 @@ func TestJoinersDoNotDelayAHandOver(t *testing.T) {
 // Commands that write once each, as under xargs -P, leave the next owner nothing to wait for.
 func TestShortCommandsNeedNoSharedPermit(t *testing.T) {
 	for _, atOnce := range []int{8, 16, 32} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			e.away(25 * time.Millisecond)
 			var wg sync.WaitGroup
 			begun := time.Now()
@@ -517,10 +517,10 @@ func TestShortCommandsNeedNoSharedPermit(t *testing.T) {
 func TestDeposedOwnerSendsNoParts(t *testing.T) {
 	for _, kind := range []string{"exclusive", "shared"} {
 		t.Run(kind, func(t *testing.T) {
-			inEstate(t, func(e *estate) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				ctx, old, token := e.Context(), e.guard(nil), e.token
 				if kind == "shared" {
-					token = func(n int64) guard.Token { tok, _ := guard.NewToken(estateID, "other", n); return tok }
+					token = func(n int64) guard.Token { tok, _ := guard.NewToken(jobIssuerID, "other", n); return tok }
 				}
 				begun, err := old.NewParts(ctx, token(1), "out/begun", nil)
 				e.is(err, nil)
@@ -561,7 +561,7 @@ func TestDeposedOwnerSendsNoParts(t *testing.T) {
 // A write that claims takes its permit in the same swap, and uses it only if that is answered.
 func TestClaimingWriteSwapsOnce(t *testing.T) {
 	for lost, want := range map[bool]int64{false: 2, true: 4} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			e.store.After = func(string, string) error {
 				if e.store.After = nil; lost {
 					return errNoAnswer

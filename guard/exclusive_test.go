@@ -21,7 +21,7 @@ import (
 
 func TestExclusiveNightsLeaveThePlainBucket(t *testing.T) {
 	for _, versioning := range []guard.Versioning{guard.VersioningOff, guard.VersioningOn} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			e.store.Bucket.Versioning = versioning
 			e.overwrite("out/part-0", "from before", nil)
 			e.overwrite("out/_SUCCESS", "", nil)
@@ -56,7 +56,7 @@ func TestExclusiveNightsLeaveThePlainBucket(t *testing.T) {
 }
 
 func TestExclusiveOutwaitsHeldRequests(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.overwrite("out/data", "old", nil)
 		slow := &delayer{Store: e.store}
 		old := guard.New(slow, &guard.Options{MaxAttempts: 1, Holder: "pod-a"})
@@ -91,7 +91,7 @@ func TestExclusiveOutwaitsHeldRequests(t *testing.T) {
 }
 
 func TestExclusiveWaitEnds(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.crash(1, "a")
 		ctx, cancel := context.WithTimeout(e.Context(), 5*time.Second)
 		defer cancel()
@@ -111,13 +111,13 @@ func TestExclusiveWaitEnds(t *testing.T) {
 }
 
 func TestExclusiveNoWaitAfter(t *testing.T) {
-	for name, end := range map[string]func(*estate, *guard.Guard, *guard.Session) *guard.Guard{
-		"an idle owner": func(e *estate, _ *guard.Guard, _ *guard.Session) *guard.Guard {
+	for name, end := range map[string]func(*exclusiveFixture, *guard.Guard, *guard.Session) *guard.Guard{
+		"an idle owner": func(e *exclusiveFixture, _ *guard.Guard, _ *guard.Session) *guard.Guard {
 			time.Sleep(8 * time.Second)
 			return e.guard(nil)
 		},
-		"the same Guard": func(_ *estate, g *guard.Guard, _ *guard.Session) *guard.Guard { return g },
-		"an interrupted write": func(e *estate, g *guard.Guard, s *guard.Session) *guard.Guard {
+		"the same Guard": func(_ *exclusiveFixture, g *guard.Guard, _ *guard.Session) *guard.Guard { return g },
+		"an interrupted write": func(e *exclusiveFixture, g *guard.Guard, s *guard.Session) *guard.Guard {
 			ctx, cancel := context.WithCancel(e.Context())
 			e.store.After = func(string, string) error { cancel(); time.Sleep(time.Second); return nil }
 			_, err := s.Put(ctx, "out/b", guard.Bytes(nil), nil)
@@ -125,10 +125,10 @@ func TestExclusiveNoWaitAfter(t *testing.T) {
 			e.is(errors.Join(err, g.Release(ctx)), nil)
 			return e.guard(nil)
 		},
-		"lost answers to swaps": func(e *estate, g *guard.Guard, s *guard.Session) *guard.Guard {
+		"lost answers to swaps": func(e *exclusiveFixture, g *guard.Guard, s *guard.Session) *guard.Guard {
 			swaps := 0
 			e.store.After = func(_, key string) error {
-				if key != estateFence {
+				if key != jobFenceKey {
 					return nil
 				}
 				if swaps++; swaps%2 == 1 {
@@ -136,7 +136,7 @@ func TestExclusiveNoWaitAfter(t *testing.T) {
 				}
 				return nil
 			}
-			e.store.Body(estateFence) // the store's lock shows the hook to the Guard's timer
+			e.store.Body(jobFenceKey) // the store's lock shows the hook to the Guard's timer
 			time.Sleep(25 * time.Second)
 			e.is(errors.Join(e.put(s, "out/b", "b"), g.Release(e.Context())), nil)
 			e.store.After = nil
@@ -144,7 +144,7 @@ func TestExclusiveNoWaitAfter(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inEstate(t, func(e *estate) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				g := e.guard(nil)
 				s := e.session(g, 1)
 				e.is(e.put(s, "out/a", "a"), nil)
@@ -167,7 +167,7 @@ func TestExclusiveOutlastsOwnAttempts(t *testing.T) {
 		{"a", "b", "a", true}, {"a", "b", "c", false}, {"a", "b", "-", false},
 	} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
-			inEstate(t, func(e *estate) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				slow := &delayer{Store: e.store}
 				s := e.session(guard.New(slow, nil), 1)
 				write := func(text string) {
@@ -195,7 +195,7 @@ func TestExclusiveOutlastsOwnAttempts(t *testing.T) {
 }
 
 func TestExclusiveLostAnswerToADelete(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		s := e.session(e.guard(nil), 1)
 		e.is(e.put(s, "out/k", "a"), nil)
 		obj, _ := e.plain("out/k")
@@ -209,7 +209,7 @@ func TestExclusiveLostAnswerToADelete(t *testing.T) {
 }
 
 func TestExclusiveLargeWritesUseParts(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g, large := e.guard(nil), bytes.Repeat([]byte("x"), 6<<20)
 		_, err := g.Put(e.Context(), e.token(1), "out/put", guard.Bytes(large), nil)
 		e.is(err, nil)
@@ -226,7 +226,7 @@ func TestExclusiveLargeWritesUseParts(t *testing.T) {
 }
 
 func TestExclusiveUploads(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.store.SmallParts, e.store.Bucket.CompletesAfterChange = true, true
 		g := e.guard(nil)
 		begin := func(key string, n int) (*guard.Parts, []guard.Part) {
@@ -260,7 +260,7 @@ func TestExclusiveUploads(t *testing.T) {
 }
 
 func TestExclusiveChange(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(nil)
 		s := e.session(g, 1)
 		e.is(errors.Join(e.put(s, "out/k", "a"), e.put(s, "out/k", "b")), nil)
@@ -284,7 +284,7 @@ func TestExclusiveChange(t *testing.T) {
 // Many processes write under one token, to a store that is 30 ms away.
 func TestExclusiveFleet(t *testing.T) {
 	for _, holders := range []int{2, 32, 1000} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			count := e.store.Before
 			e.store.Before = func(op, key string) error { time.Sleep(30 * time.Millisecond); return count(op, key) }
 			e.store.After = func(string, string) error { time.Sleep(30 * time.Millisecond); return nil }
@@ -331,7 +331,7 @@ func TestExclusiveFleet(t *testing.T) {
 }
 
 func TestExclusiveRefusals(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		ctx := e.Context()
 		put := func(g *guard.Guard, tok guard.Token, key string, o *guard.PutOptions) error {
 			_, err := g.Put(ctx, tok, key, guard.Bytes([]byte("x")), o)
@@ -340,7 +340,7 @@ func TestExclusiveRefusals(t *testing.T) {
 		owner := e.guard(nil)
 		e.is(put(owner, e.token(2), "out/k", nil), nil)
 		e.is(put(owner, e.token(2), "out/k", nil), guard.ErrReplayed)
-		shared, _ := guard.NewToken(estateID, "job", 9)
+		shared, _ := guard.NewToken(jobIssuerID, "job", 9)
 		foreign, _ := guard.NewToken(guard.IssuerID{2}, "job", 9)
 		foreign, _ = foreign.Exclusive("s3://mem/")
 		elsewhere, _ := shared.Exclusive("s3://other/")
@@ -363,49 +363,49 @@ func TestExclusiveRefusals(t *testing.T) {
 			e.Fatal(res, err)
 		}
 		for _, owns := range []string{"s3://mem/", "s3://mem/out", "s3://mem/out/deep/"} {
-			_, err = e.guard(nil).MakeExclusive(ctx, "other", guard.ExclusiveOptions{Issuer: estateID, Owns: []string{owns}})
+			_, err = e.guard(nil).MakeExclusive(ctx, "other", guard.ExclusiveOptions{Issuer: jobIssuerID, Owns: []string{owns}})
 			e.is(err, guard.ErrScopeMismatch)
 		}
 		for _, owns := range []string{"s3://mem//out/", "s3://mem/x/../out", "s3://mem/.s3fence/", "out"} {
-			_, err = e.guard(nil).MakeExclusive(ctx, "other", guard.ExclusiveOptions{Issuer: estateID, Owns: []string{owns}})
+			_, err = e.guard(nil).MakeExclusive(ctx, "other", guard.ExclusiveOptions{Issuer: jobIssuerID, Owns: []string{owns}})
 			e.is(err, guard.ErrInvalid)
 		}
 		if e.store.Puts != puts {
 			e.Fatal("a refused write or a dry run has swapped the fence")
 		}
 
-		e.overwrite("out/theirs", "", map[string]string{guard.RecordKey: guard.Record{Issuer: estateID, Scope: "other", Number: 1, Sequence: 1, State: guard.Live}.String()})
+		e.overwrite("out/theirs", "", map[string]string{guard.RecordKey: guard.Record{Issuer: jobIssuerID, Scope: "other", Number: 1, Sequence: 1, State: guard.Live}.String()})
 		_, err = owner.Delete(ctx, e.token(2), "out/theirs", nil)
 		e.is(err, guard.ErrScopeMismatch)
-		_, err = e.guard(nil).MakeExclusive(ctx, "job", guard.ExclusiveOptions{Issuer: estateID, Number: 2, Owns: []string{"s3://mem/outside"}})
+		_, err = e.guard(nil).MakeExclusive(ctx, "job", guard.ExclusiveOptions{Issuer: jobIssuerID, Number: 2, Owns: []string{"s3://mem/outside"}})
 		e.is(errors.Join(err, put(owner, e.token(2), "outside", nil)), nil)
 	})
 }
 
 func TestExclusiveFenceIsRebuilt(t *testing.T) {
 	for name, c := range map[string]struct {
-		damage func(e *estate, obj guard.Object, text string)
+		damage func(e *exclusiveFixture, obj guard.Object, text string)
 		reason guard.Reason
 	}{
-		"missing": {func(e *estate, _ guard.Object, _ string) { e.store.Remove(estateFence) }, guard.ErrFenceLost},
-		"edited": {func(e *estate, obj guard.Object, text string) {
-			e.overwrite(estateFence, strings.Replace(text, `"token":1`, `"token":0`, 1), obj.Metadata)
+		"missing": {func(e *exclusiveFixture, _ guard.Object, _ string) { e.store.Remove(jobFenceKey) }, guard.ErrFenceLost},
+		"edited": {func(e *exclusiveFixture, obj guard.Object, text string) {
+			e.overwrite(jobFenceKey, strings.Replace(text, `"token":1`, `"token":0`, 1), obj.Metadata)
 		}, guard.ErrCorruptRecord},
-		"restored": {func(e *estate, obj guard.Object, text string) {
+		"restored": {func(e *exclusiveFixture, obj guard.Object, text string) {
 			time.Sleep(time.Hour)
-			e.overwrite(estateFence, text, obj.Metadata)
+			e.overwrite(jobFenceKey, text, obj.Metadata)
 		}, guard.ErrCorruptRecord},
-		"dated ahead": {func(e *estate, _ guard.Object, _ string) {
+		"dated ahead": {func(e *exclusiveFixture, _ guard.Object, _ string) {
 			e.store.Now = func() time.Time { return time.Now().AddDate(3, 0, 0) }
 			e.is(e.put(e.session(e.guard(nil), 2), "out/k", "b"), nil)
 			e.store.Now = nil
 		}, guard.ErrCorruptRecord},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inEstate(t, func(e *estate) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				old := e.session(e.guard(nil), 1)
 				e.is(e.put(old, "out/k", "a"), nil)
-				obj, text := e.plain(estateFence)
+				obj, text := e.plain(jobFenceKey)
 				c.damage(e, obj, text)
 				_, err := e.guard(nil).Put(e.Context(), e.token(3), "out/new", guard.Bytes(nil), nil)
 				if r := new(guard.Refusal); !errors.As(err, &r) || r.Reason != c.reason || r.Cures[0].Kind != guard.CureRebuildFence {
@@ -423,18 +423,18 @@ func TestExclusiveFenceIsRebuilt(t *testing.T) {
 }
 
 func TestExclusiveConversion(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		ctx := e.Context()
-		shared, _ := guard.NewToken(estateID, "old", 7)
+		shared, _ := guard.NewToken(jobIssuerID, "old", 7)
 		s, err := e.guard(nil).ResumeSession(ctx, shared, nil)
 		e.is(err, nil)
 		e.is(errors.Join(e.put(s, "old/gone", "a"), e.delete(s, "old/gone")), nil)
 		g := e.guard(nil)
 		for range 2 {
-			_, err = g.MakeExclusive(ctx, "old", guard.ExclusiveOptions{Issuer: estateID, Number: 7, Owns: []string{"s3://mem/old/"}})
+			_, err = g.MakeExclusive(ctx, "old", guard.ExclusiveOptions{Issuer: jobIssuerID, Number: 7, Owns: []string{"s3://mem/old/"}})
 			e.is(err, nil)
 		}
-		tok, _ := guard.NewToken(estateID, "old", 8)
+		tok, _ := guard.NewToken(jobIssuerID, "old", 8)
 		tok, _ = tok.Exclusive(g.Home())
 		e.takes(285*time.Second, 287*time.Second, func() {
 			_, err = g.Delete(ctx, tok, "old/gone", &guard.DeleteOptions{Absent: true})
@@ -449,7 +449,7 @@ func TestExclusiveConversion(t *testing.T) {
 }
 
 func TestExclusiveTokenText(t *testing.T) {
-	tok, _ := guard.NewToken(estateID, "job", 48)
+	tok, _ := guard.NewToken(jobIssuerID, "job", 48)
 	tok, _ = tok.Exclusive("s3://bucket/a:b/ü c/")
 	text := tok.String()
 	if back, err := guard.ParseToken(text); err != nil || back != tok {
@@ -468,7 +468,7 @@ func TestExclusiveTokenText(t *testing.T) {
 // After a wait for its own attempt, a write decides by what is there then.
 func TestExclusiveLooksAgainAfterItsWait(t *testing.T) {
 	for _, noWait := range []bool{false, true} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			slow := &delayer{Store: e.store, key: "out/k"}
 			s := e.session(guard.New(slow, &guard.Options{MaxAttempts: 1, NoWait: noWait}), 1)
 			if r := new(guard.Refusal); !errors.As(e.put(s, "out/k", "late"), &r) || time.Until(r.SettledFrom) != 165*time.Second {
@@ -486,7 +486,7 @@ func TestExclusiveLooksAgainAfterItsWait(t *testing.T) {
 }
 
 func TestExclusiveExpectsAbsentInAVersionedBucket(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.store.Bucket.Versioning = guard.VersioningOn
 		if res, err := e.guard(nil).Put(e.Context(), e.token(1), "out/k", guard.Bytes(nil), &guard.PutOptions{ExpectAbsent: true}); err != nil || res.Requests != 1 {
 			e.Fatal(res, err)
@@ -515,13 +515,13 @@ func TestMakeExclusiveRefusesBadInput(t *testing.T) {
 		"a URL's scope for another":    {"", scopeOfFolder("out/"), []string{"s3://mem/other"}, guard.ErrInvalid},
 		"a URL's scope under any root": {"team", scopeOfFolder("out/"), []string{"s3://mem/out"}, guard.ErrInvalid},
 	} {
-		withoutScopes(t, name, func(e *estate) {
-			_, err := e.guard(&guard.Options{Root: c.root}).MakeExclusive(e.Context(), c.scope, guard.ExclusiveOptions{Issuer: estateID, Owns: c.owns})
+		withoutScopes(t, name, func(e *exclusiveFixture) {
+			_, err := e.guard(&guard.Options{Root: c.root}).MakeExclusive(e.Context(), c.scope, guard.ExclusiveOptions{Issuer: jobIssuerID, Owns: c.owns})
 			e.is(err, c.want)
 			e.deeplyEqual(e.store.Puts > 0, c.want == nil)
 		})
 	}
-	withoutScopes(t, "a bad name is not read either", func(e *estate) {
+	withoutScopes(t, "a bad name is not read either", func(e *exclusiveFixture) {
 		_, err := e.guard(nil).ExclusiveScope(e.Context(), "", "a job")
 		e.is(err, guard.ErrInvalid)
 	})
@@ -539,7 +539,7 @@ func (s undatedMisses) Get(ctx context.Context, key string, o guard.ReadOptions)
 }
 
 func TestMakeExclusiveOnOtherStores(t *testing.T) {
-	withoutScopes(t, "a store needs limited deletes and dates", func(e *estate) {
+	withoutScopes(t, "a store needs limited deletes and dates", func(e *exclusiveFixture) {
 		undated := mems3.New()
 		undated.Now = func() time.Time { return time.Time{} }
 		for store, want := range map[guard.Store]error{
@@ -549,15 +549,15 @@ func TestMakeExclusiveOnOtherStores(t *testing.T) {
 			e.is(err, want)
 		}
 	})
-	withoutScopes(t, "a fence that can't be read ends it", func(e *estate) {
-		e.denyUnder("get", estateFence)
-		e.deeplyEqual(e.sortedRequests("", func() { e.is(e.makeScope("job", "out/"), guard.ErrDenied) }), []string{"get " + estateFence})
+	withoutScopes(t, "a fence that can't be read ends it", func(e *exclusiveFixture) {
+		e.denyUnder("get", jobFenceKey)
+		e.deeplyEqual(e.sortedRequests("", func() { e.is(e.makeScope("job", "out/"), guard.ErrDenied) }), []string{"get " + jobFenceKey})
 	})
-	withoutScopes(t, "a fence that can't be read again is not called lost", func(e *estate) {
+	withoutScopes(t, "a fence that can't be read again is not called lost", func(e *exclusiveFixture) {
 		e.plantRecord("out/k", "job", 1, guard.Live)
 		var reads atomic.Int64
 		e.store.Before = func(op, key string) error {
-			if op == "get" && key == estateFence && reads.Add(1) > 1 {
+			if op == "get" && key == jobFenceKey && reads.Add(1) > 1 {
 				return guard.ErrDenied
 			}
 			return nil
@@ -567,21 +567,21 @@ func TestMakeExclusiveOnOtherStores(t *testing.T) {
 }
 
 func TestMakeExclusiveReturnsTheFence(t *testing.T) {
-	withoutScopes(t, "as planned, made and extended", func(e *estate) {
+	withoutScopes(t, "as planned, made and extended", func(e *exclusiveFixture) {
 		g, o := e.guard(nil), owningFolders("out", "logs")
 		o.DryRun = true
 		f, err := g.MakeExclusive(e.Context(), "job", o)
 		e.is(err, nil)
 		e.deeplyEqual(f, &guard.ExclusiveScope{
-			Scope: "job", Issuer: estateID, URL: e.store.URL(estateFence), Owns: []string{"s3://mem/logs/", "s3://mem/out/"}, Date: time.Now().UTC().Truncate(time.Second),
+			Scope: "job", Issuer: jobIssuerID, URL: e.store.URL(jobFenceKey), Owns: []string{"s3://mem/logs/", "s3://mem/out/"}, Date: time.Now().UTC().Truncate(time.Second),
 		})
-		e.deeplyEqual(e.sortedRequests(estateFence, func() { e.is(e.makeScope("job", "out"), nil) }), []string{"get", "head", "head", "put"})
+		e.deeplyEqual(e.sortedRequests(jobFenceKey, func() { e.is(e.makeScope("job", "out"), nil) }), []string{"get", "head", "head", "put"})
 		f, err = g.MakeExclusive(e.Context(), "job", owningFolders("logs"))
 		e.is(err, nil)
 		e.deeplyEqual(f, e.fence())
 		e.deeplyEqual(f.Owns, []string{"s3://mem/logs/", "s3://mem/out/"})
 	})
-	withoutScopes(t, "of a shared scope that was never claimed", func(e *estate) {
+	withoutScopes(t, "of a shared scope that was never claimed", func(e *exclusiveFixture) {
 		e.plantRecord("out/k", "job", 7, guard.Live)
 		o := owningFolders("out/")
 		o.Number = 7
@@ -591,8 +591,8 @@ func TestMakeExclusiveReturnsTheFence(t *testing.T) {
 		}
 	})
 	// Another maker finishes, and its job writes, while this one looks at the fence or for traces.
-	for _, at := range [][2]string{{"head", estateFence}, {"list", "out/"}} {
-		withoutScopes(t, "of a maker that came before the "+at[0], func(e *estate) {
+	for _, at := range [][2]string{{"head", jobFenceKey}, {"list", "out/"}} {
+		withoutScopes(t, "of a maker that came before the "+at[0], func(e *exclusiveFixture) {
 			e.aheadOfFirst(at[0], at[1], func() {
 				e.plantScope("job", 3, "out/")
 				e.plantRecord("out/k", "job", 3, guard.Live)
@@ -606,11 +606,11 @@ func TestMakeExclusiveReturnsTheFence(t *testing.T) {
 }
 
 func TestMakeExclusiveKeepsAForeignFence(t *testing.T) {
-	withoutScopes(t, "of another scope", func(e *estate) {
-		e.plantRecord(estateFence, "other", 3, guard.Live)
+	withoutScopes(t, "of another scope", func(e *exclusiveFixture) {
+		e.plantRecord(jobFenceKey, "other", 3, guard.Live)
 		e.is(e.makeScope("job", "out/"), guard.ErrCorruptRecord)
 	})
-	withoutScopes(t, "of another counter", func(e *estate) {
+	withoutScopes(t, "of another counter", func(e *exclusiveFixture) {
 		e.plantScope("job", 3, "out/")
 		_, err := e.guard(nil).MakeExclusive(e.Context(), "job", guard.ExclusiveOptions{Issuer: guard.IssuerID{2}, Number: 5, Owns: []string{"s3://mem/out/"}})
 		e.is(err, guard.ErrIssuerMismatch)
@@ -621,38 +621,38 @@ func TestMakeExclusiveKeepsAForeignFence(t *testing.T) {
 
 // The scope "job" owns out/, and is made again with one prefix.
 func TestMakeExclusiveBesideARival(t *testing.T) {
-	on := func(prefix string, n int64) func(*estate) {
-		return func(e *estate) { e.plantScope("rival", n, prefix) }
+	on := func(prefix string, n int64) func(*exclusiveFixture) {
+		return func(e *exclusiveFixture) { e.plantScope("rival", n, prefix) }
 	}
-	damaged := func(e *estate) { e.plantDamagedScope("rival") }
-	meanwhile := func(f func(*estate)) func(*estate) {
-		return func(e *estate) { e.aheadOfFirst("put", estateFence, func() { f(e) }) }
+	damaged := func(e *exclusiveFixture) { e.plantDamagedScope("rival") }
+	meanwhile := func(f func(*exclusiveFixture)) func(*exclusiveFixture) {
+		return func(e *exclusiveFixture) { e.aheadOfFirst("put", jobFenceKey, func() { f(e) }) }
 	}
 	for name, c := range map[string]struct {
 		owner  int64
 		prefix string
-		other  func(*estate)
+		other  func(*exclusiveFixture)
 		want   error
 		swaps  int
 		owns   string
 	}{
 		"before its first owner, no prefix is safe": {0, "out/", on("out/", 0), guard.ErrScopeMismatch, 0, "out/"},
 		"after that, its own are":                   {1, "out/", on("out/", 0), nil, 0, "out/"},
-		"and need no right to list":                 {1, "out/", func(e *estate) { e.denyUnder("list", "") }, nil, 0, "out/"},
+		"and need no right to list":                 {1, "out/", func(e *exclusiveFixture) { e.denyUnder("list", "") }, nil, 0, "out/"},
 		"but a new one is not":                      {1, "new/", on("new/", 0), guard.ErrScopeMismatch, 0, "out/"},
 		"a damaged fence may own anything":          {1, "new/", damaged, guard.ErrCorruptRecord, 0, "out/"},
 		"a prefix is given back to a late rival":    {1, "new/", meanwhile(on("new/", 1)), guard.ErrScopeMismatch, 2, "out/"},
 		"and to a late damaged one":                 {1, "new/", meanwhile(damaged), guard.ErrCorruptRecord, 2, "out/"},
 		"but not if the first claim will look":      {0, "new/", meanwhile(on("new/", 1)), guard.ErrScopeMismatch, 1, "new/ out/"},
-		"it is given back once if answers are lost": {1, "new/", func(e *estate) {
+		"it is given back once if answers are lost": {1, "new/", func(e *exclusiveFixture) {
 			meanwhile(on("new/", 1))(e)
 			e.store.After = func(string, string) error { return errNoAnswer }
 		}, guard.ErrScopeMismatch, 2, "out/"},
-		"a failure to give it back is reported": {1, "new/", func(e *estate) {
+		"a failure to give it back is reported": {1, "new/", func(e *exclusiveFixture) {
 			e.store.After = func(string, string) error { on("new/", 1)(e); e.denyUnder("put", ""); return nil }
 		}, guard.ErrDenied, 2, "new/ out/"},
 	} {
-		withoutScopes(t, name, func(e *estate) {
+		withoutScopes(t, name, func(e *exclusiveFixture) {
 			e.plantScope("job", c.owner, "out/")
 			c.other(e)
 			e.is(e.makeScope("job", c.prefix), c.want)
@@ -660,7 +660,7 @@ func TestMakeExclusiveBesideARival(t *testing.T) {
 			e.deeplyEqual(strings.ReplaceAll(strings.Join(e.fence().Owns, " "), "s3://mem/", ""), c.owns)
 		})
 	}
-	withoutScopes(t, "a creation looks twice for rivals; a repeat looks once, and not for traces", func(e *estate) {
+	withoutScopes(t, "a creation looks twice for rivals; a repeat looks once, and not for traces", func(e *exclusiveFixture) {
 		g := e.guard(&guard.Options{Root: "team"})
 		o := owningFolders("out/")
 		repeat := func() {
@@ -668,17 +668,17 @@ func TestMakeExclusiveBesideARival(t *testing.T) {
 			e.is(err, nil)
 		}
 		e.deeplyEqual(e.sortedRequests("team/"+allFences, repeat), []string{"get job.json", "head job.json", "head job.json", "list", "list", "put job.json"})
-		_, err := g.Claim(e.Context(), e.scopeToken(estateID, "job", 1, g.Home()), nil)
+		_, err := g.Claim(e.Context(), e.scopeToken(jobIssuerID, "job", 1, g.Home()), nil)
 		e.is(err, nil)
-		e.deeplyEqual(e.sortedRequests("team/", repeat), []string{"get " + estateFence, "list " + allFences})
+		e.deeplyEqual(e.sortedRequests("team/", repeat), []string{"get " + jobFenceKey, "list " + allFences})
 		e.deeplyEqual(len(e.sortedRequests("out/", repeat)), 0)
 	})
 }
 
 // A converted fence has a number from the start, so no first claim looks for overlaps.
 func TestRepeatedConversionStillMeetsItsRival(t *testing.T) {
-	withoutScopes(t, "that got an owner during the first try", func(e *estate) {
-		e.aheadOfFirst("put", estateFence, func() {
+	withoutScopes(t, "that got an owner during the first try", func(e *exclusiveFixture) {
+		e.aheadOfFirst("put", jobFenceKey, func() {
 			e.is(e.makeScope("rival", "out/"), nil)
 			e.is(e.claimScope("rival", 1), nil)
 		})
@@ -697,7 +697,7 @@ func TestRepeatedConversionStillMeetsItsRival(t *testing.T) {
 }
 
 func TestClaimedScopeGainsAPrefixBesideItsOwn(t *testing.T) {
-	withoutScopes(t, "at first", func(e *estate) {
+	withoutScopes(t, "at first", func(e *exclusiveFixture) {
 		e.is(e.makeScope("job", "out/"), nil)
 		e.is(e.claimScope("job", 1), nil)
 		e.is(e.makeScope("job", "out/", "second/"), nil)
@@ -706,8 +706,8 @@ func TestClaimedScopeGainsAPrefixBesideItsOwn(t *testing.T) {
 }
 
 func TestSharedScopeThatBecameExclusive(t *testing.T) {
-	converted := func(name string, f func(e *estate)) {
-		withoutScopes(t, name, func(e *estate) {
+	converted := func(name string, f func(e *exclusiveFixture)) {
+		withoutScopes(t, name, func(e *exclusiveFixture) {
 			_, err := e.guard(nil).Claim(e.Context(), e.sharedToken(5), nil)
 			e.is(err, nil)
 			e.tombstone(e.sharedToken(5), "out/k")
@@ -715,10 +715,10 @@ func TestSharedScopeThatBecameExclusive(t *testing.T) {
 			f(e)
 		})
 	}
-	converted("waits for the writers that only its fence shows", func(e *estate) {
+	converted("waits for the writers that only its fence shows", func(e *exclusiveFixture) {
 		e.takes(285*time.Second, 287*time.Second, func() { e.is(e.claimScope("many", 6), nil) })
 	})
-	converted("gives up its tombstones when it is left", func(e *estate) {
+	converted("gives up its tombstones when it is left", func(e *exclusiveFixture) {
 		removed, err := e.leave("many").Remove(e.Context(), "out/k")
 		e.is(err, nil)
 		e.deeplyEqual(removed, true)
@@ -728,65 +728,65 @@ func TestSharedScopeThatBecameExclusive(t *testing.T) {
 
 // Token 5 rebuilds the fence of "job", which owns out/ and has the owner 3.
 func TestRebuildFenceOutcomes(t *testing.T) {
-	lost := func(e *estate) { e.store.Remove(estateFence) }
-	answerLost := func(e *estate, then func()) {
+	lost := func(e *exclusiveFixture) { e.store.Remove(jobFenceKey) }
+	answerLost := func(e *exclusiveFixture, then func()) {
 		e.store.After = func(string, string) error { e.store.After = nil; then(); return errNoAnswer }
 	}
 	for name, c := range map[string]struct {
-		world func(e *estate)
-		owns  []string
-		want  error
-		swaps int
+		arrange func(e *exclusiveFixture)
+		owns    []string
+		want    error
+		swaps   int
 	}{
-		"an intact fence names the prefixes": {func(*estate) {}, nil, nil, 1},
+		"an intact fence names the prefixes": {func(*exclusiveFixture) {}, nil, nil, 1},
 		"a lost one does not":                {lost, nil, guard.ErrInvalid, 0},
-		"a bad prefix":                       {func(*estate) {}, []string{"../x"}, guard.ErrInvalid, 0},
-		"an unreadable fence":                {func(e *estate) { e.denyUnder("get", estateFence) }, nil, guard.ErrDenied, 0},
-		"a newer release's fence": {func(e *estate) {
+		"a bad prefix":                       {func(*exclusiveFixture) {}, []string{"../x"}, guard.ErrInvalid, 0},
+		"an unreadable fence":                {func(e *exclusiveFixture) { e.denyUnder("get", jobFenceKey) }, nil, guard.ErrDenied, 0},
+		"a newer release's fence": {func(e *exclusiveFixture) {
 			e.editFence(func(fields map[string]any) { fields["s3fence_scope"] = 3 })
 		}, []string{"out/"}, guard.ErrCorruptRecord, 0},
-		"a higher number of another counter": {func(e *estate) {
+		"a higher number of another counter": {func(e *exclusiveFixture) {
 			e.editFence(func(fields map[string]any) { fields["issuer"], fields["token"] = guard.IssuerID{2}.String(), 9 })
 		}, nil, nil, 1},
-		"a lost answer": {func(e *estate) { answerLost(e, func() {}) }, nil, nil, 1},
-		"a lost answer, and then a newer owner": {func(e *estate) {
+		"a lost answer": {func(e *exclusiveFixture) { answerLost(e, func() {}) }, nil, nil, 1},
+		"a lost answer, and then a newer owner": {func(e *exclusiveFixture) {
 			answerLost(e, func() { e.plantScope("job", 6, "out/") })
 		}, nil, guard.ErrStale, 1},
-		"a rival without an owner": {func(e *estate) { lost(e); e.plantScope("rival", 0, "out/") }, []string{"out/"}, nil, 1},
-		"a rival with an owner":    {func(e *estate) { lost(e); e.plantScope("rival", 1, "out/") }, []string{"out/"}, guard.ErrScopeMismatch, 0},
-		"a rival that gets its owner meanwhile": {func(e *estate) {
-			e.aheadOfFirst("put", estateFence, func() { e.plantScope("rival", 1, "out/") })
+		"a rival without an owner": {func(e *exclusiveFixture) { lost(e); e.plantScope("rival", 0, "out/") }, []string{"out/"}, nil, 1},
+		"a rival with an owner":    {func(e *exclusiveFixture) { lost(e); e.plantScope("rival", 1, "out/") }, []string{"out/"}, guard.ErrScopeMismatch, 0},
+		"a rival that gets its owner meanwhile": {func(e *exclusiveFixture) {
+			e.aheadOfFirst("put", jobFenceKey, func() { e.plantScope("rival", 1, "out/") })
 		}, nil, guard.ErrScopeMismatch, 1},
-		"a restored fence whose prefix has passed to a successor": {func(e *estate) {
-			backup := e.store.Newest(estateFence)
+		"a restored fence whose prefix has passed to a successor": {func(e *exclusiveFixture) {
+			backup := e.store.Newest(jobFenceKey)
 			e.plantScope("successor", 1, "out/")
 			time.Sleep(time.Hour)
-			e.store.Overwrite(estateFence, string(backup.Body), backup.Metadata)
+			e.store.Overwrite(jobFenceKey, string(backup.Body), backup.Metadata)
 		}, []string{"logs/"}, guard.ErrScopeMismatch, 0},
 	} {
-		withoutScopes(t, name, func(e *estate) {
+		withoutScopes(t, name, func(e *exclusiveFixture) {
 			e.plantScope("job", 3, "out/")
-			c.world(e)
+			c.arrange(e)
 			puts := e.store.Puts
 			f, err := e.guard(nil).RebuildFence(e.Context(), e.token(5), owningFolders(c.owns...).Owns)
 			e.is(err, c.want)
 			if e.deeplyEqual(e.store.Puts-puts, c.swaps); err == nil {
-				e.deeplyEqual([]any{f.Issuer, f.Number, f.Owns}, []any{estateID, int64(5), []string{"s3://mem/out/"}})
+				e.deeplyEqual([]any{f.Issuer, f.Number, f.Owns}, []any{jobIssuerID, int64(5), []string{"s3://mem/out/"}})
 			}
 		})
 	}
 }
 
 func TestRebuildFenceNeedsAFreshExclusiveToken(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.is(e.claimScope("job", 3), nil)
-		_, err := e.guard(nil).RebuildFence(e.Context(), e.scopeToken(estateID, "job", 5, ""), nil)
+		_, err := e.guard(nil).RebuildFence(e.Context(), e.scopeToken(jobIssuerID, "job", 5, ""), nil)
 		e.is(err, guard.ErrInvalid)
 		for _, n := range []int64{2, 3} {
 			_, err = e.guard(nil).RebuildFence(e.Context(), e.token(n), nil)
 			e.refusedWhole(err, guard.Refusal{
-				Reason: guard.ErrStale, Key: estateFence, URL: e.store.URL(estateFence), Claim: e.fence().Claim(),
-				Offered: guard.Record{Issuer: estateID, Scope: "job", Number: n, Sequence: 1, State: guard.Live},
+				Reason: guard.ErrStale, Key: jobFenceKey, URL: e.store.URL(jobFenceKey), Claim: e.fence().Claim(),
+				Offered: guard.Record{Issuer: jobIssuerID, Scope: "job", Number: n, Sequence: 1, State: guard.Live},
 				Cures:   []guard.Cure{{Kind: guard.CureReconcile, Scope: "job"}},
 			})
 		}
@@ -795,7 +795,7 @@ func TestRebuildFenceNeedsAFreshExclusiveToken(t *testing.T) {
 
 // The permit for a long upload outlasts the wait that a rebuild imposes by itself.
 func TestRebuildFenceKeepsALongerWait(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.editFence(func(fields map[string]any) {
 			fields["token"], fields["permits"] = 3, []guard.Permit{{Holder: "uploader", Until: time.Now().Add(15 * time.Minute)}}
 		})
@@ -807,7 +807,7 @@ func TestRebuildFenceKeepsALongerWait(t *testing.T) {
 
 func TestRebuildFenceDropsAWaitThatIsDatedAhead(t *testing.T) {
 	for _, field := range []string{"quiet", "shared_until"} {
-		withoutScopes(t, field, func(e *estate) {
+		withoutScopes(t, field, func(e *exclusiveFixture) {
 			e.plantScope("job", 3, "out/")
 			e.editFence(func(fields map[string]any) { fields[field] = time.Now().Add(48 * time.Hour) })
 			e.is(e.claimScope("job", 4), guard.ErrCorruptRecord)
@@ -819,9 +819,9 @@ func TestRebuildFenceDropsAWaitThatIsDatedAhead(t *testing.T) {
 }
 
 func TestRebuildFenceOfAURLWithAWiderFolder(t *testing.T) {
-	withoutScopes(t, "is only for leaving", func(e *estate) {
+	withoutScopes(t, "is only for leaving", func(e *exclusiveFixture) {
 		rebuild := func(n int64) error {
-			_, err := e.guard(nil).RebuildFence(e.Context(), e.scopeToken(estateID, scopeOfFolder("out/a/"), n, memHome), owningFolders("out/").Owns)
+			_, err := e.guard(nil).RebuildFence(e.Context(), e.scopeToken(jobIssuerID, scopeOfFolder("out/a/"), n, memHome), owningFolders("out/").Owns)
 			return err
 		}
 		e.is(rebuild(5), guard.ErrInvalid)
@@ -830,9 +830,9 @@ func TestRebuildFenceOfAURLWithAWiderFolder(t *testing.T) {
 }
 
 func TestMakeExclusiveGivesBackOnlyWhatItAdded(t *testing.T) {
-	withoutScopes(t, "after a first claim came between", func(e *estate) {
+	withoutScopes(t, "after a first claim came between", func(e *exclusiveFixture) {
 		e.plantScope("job", 0, "logs/", "out/")
-		e.aheadOfFirst("put", estateFence, func() {
+		e.aheadOfFirst("put", jobFenceKey, func() {
 			e.plantScope("job", 1, "logs/", "out/")
 			e.store.After = func(string, string) error { e.store.After = nil; e.plantScope("rival", 1, "new/"); return nil }
 		})
@@ -842,7 +842,7 @@ func TestMakeExclusiveGivesBackOnlyWhatItAdded(t *testing.T) {
 }
 
 func TestRebuildFenceLimitsThePrefixes(t *testing.T) {
-	withoutScopes(t, "to 100", func(e *estate) {
+	withoutScopes(t, "to 100", func(e *exclusiveFixture) {
 		var many []string
 		for i := range 101 {
 			many = append(many, fmt.Sprint("s3://other/", i))
@@ -854,10 +854,10 @@ func TestRebuildFenceLimitsThePrefixes(t *testing.T) {
 }
 
 func TestWarmGuardForgetsAPrefixThatARebuildLeftOut(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		warm := e.guard(nil)
 		e.claimEnds(warm, 3, false, guard.Claimed)
-		e.store.Remove(estateFence)
+		e.store.Remove(jobFenceKey)
 		_, err := e.guard(nil).RebuildFence(e.Context(), e.token(5), owningFolders("new/").Owns)
 		e.is(err, nil)
 		e.putEnds(warm, 6, "out/k", guard.ErrScopeMismatch)

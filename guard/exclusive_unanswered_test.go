@@ -13,7 +13,7 @@ import (
 )
 
 // afterLostDelete returns a session whose delete of out/k is still on its way, and its Guard.
-func (e *estate) afterLostDelete(o guard.Options) (*guard.Guard, *guard.Session) {
+func (e *exclusiveFixture) afterLostDelete(o guard.Options) (*guard.Guard, *guard.Session) {
 	e.overwrite("out/k", "old", nil)
 	o.MaxAttempts = 1
 	g := guard.New(&delayer{Store: e.store, key: "out/k"}, &o)
@@ -24,7 +24,7 @@ func (e *estate) afterLostDelete(o guard.Options) (*guard.Guard, *guard.Session)
 
 // The wait for an owner's own lost request is announced once, and looks at the fence only now and then.
 func TestWaitForALostRequestIsAnnounced(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		var told []guard.Waiting
 		_, s := e.afterLostDelete(guard.Options{Waiting: func(w guard.Waiting) { told = append(told, w) }})
 		time.Sleep(10 * time.Second) // the idle permit is released
@@ -40,11 +40,13 @@ func TestWaitForALostRequestIsAnnounced(t *testing.T) {
 }
 
 func TestWaitForALostRequestEndsWithTheFence(t *testing.T) {
-	for want, meanwhile := range map[error]func(*estate){
-		guard.ErrFenceLost: func(e *estate) { e.store.Remove(estateFence) },
-		guard.ErrStale:     func(e *estate) { _, _ = e.guard(&guard.Options{NoWait: true}).Claim(e.Context(), e.token(2), nil) },
+	for want, meanwhile := range map[error]func(*exclusiveFixture){
+		guard.ErrFenceLost: func(e *exclusiveFixture) { e.store.Remove(jobFenceKey) },
+		guard.ErrStale: func(e *exclusiveFixture) {
+			_, _ = e.guard(&guard.Options{NoWait: true}).Claim(e.Context(), e.token(2), nil)
+		},
 	} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			_, s := e.afterLostDelete(guard.Options{})
 			time.AfterFunc(10*time.Second, func() { meanwhile(e) })
 			e.takes(10*time.Second, 40*time.Second, func() { e.is(e.put(s, "out/k", "new"), want) })
@@ -54,7 +56,7 @@ func TestWaitForALostRequestEndsWithTheFence(t *testing.T) {
 
 // A lost request can't undo a refusal or a dry run, or anything once a HEAD shows that it is dead.
 func TestWhatNeedNotWaitForALostRequest(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g, _ := e.afterLostDelete(guard.Options{NoWait: true})
 		e.putEnds(g, 1, "out/k", guard.ErrLeaseHeld)
 		_, err := e.putAs(g, 1, "out/k", guard.PutOptions{CreateOnly: true})
@@ -68,7 +70,7 @@ func TestWhatNeedNotWaitForALostRequest(t *testing.T) {
 
 // A write does not wait for its own lost attempt, although that has the ETag which it brings back.
 func TestRetryOfTheSameBytesDoesNotWait(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.overwrite("out/k", "x", nil)
 		e.putEnds(guard.New(&delayer{Store: e.store, key: "out/k"}, &guard.Options{NoWait: true}), 1, "out/k", nil)
 	})
@@ -76,7 +78,7 @@ func TestRetryOfTheSameBytesDoesNotWait(t *testing.T) {
 
 // Writes that run at the same time have no order, so neither waits for the other's request.
 func TestConcurrentRequestIsNotWaitedFor(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := guard.New(&laggard{Store: e.store, key: "out/k", delay: time.Second}, &guard.Options{NoWait: true})
 		ended := make(chan error)
 		go func() {
@@ -93,7 +95,7 @@ func TestConcurrentRequestIsNotWaitedFor(t *testing.T) {
 var errSlowDown = errors.Join(guard.ErrThrottled, sentinel.ErrAnswered)
 
 // slowDownOnce has the store apply the next write of key, and then answer with SlowDown.
-func (e *estate) slowDownOnce(key string) {
+func (e *exclusiveFixture) slowDownOnce(key string) {
 	e.store.After = func(_, written string) error {
 		if written != key {
 			return nil
@@ -105,7 +107,7 @@ func (e *estate) slowDownOnce(key string) {
 
 // A request that was answered with SlowDown may have been applied, but nobody waits for it.
 func TestSlowDownIsAnAnswer(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(&guard.Options{NoWait: true})
 		s := e.session(g, 1)
 		e.slowDownOnce("out/k")
@@ -122,7 +124,7 @@ func TestSlowDownIsAnAnswer(t *testing.T) {
 }
 
 func TestSlowDownLeavesTheOutcomeUnknown(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		s := e.session(e.guard(&guard.Options{MaxAttempts: 1}), 1)
 		e.slowDownOnce("out/k")
 		r, _ := errors.AsType[*guard.Refusal](e.put(s, "out/k", "a"))
@@ -134,7 +136,7 @@ func TestSlowDownLeavesTheOutcomeUnknown(t *testing.T) {
 
 // The lost request stays in the permit, and still holds the owner's other writes back.
 func TestUnheldWriteDoesNotWaitForALostRequest(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g, s := e.afterLostDelete(guard.Options{NoWait: true})
 		_, err := s.Put(e.Context(), "out/k", guard.Bytes([]byte("new")), &guard.PutOptions{Overtake: true})
 		e.is(err, nil)
@@ -147,7 +149,7 @@ func TestUnheldWriteDoesNotWaitForALostRequest(t *testing.T) {
 
 // The answer to a retry says nothing about the lost request before it, which may still land.
 func TestSlowDownDoesNotSettleALostRequest(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(&guard.Options{MaxAttempts: 2, Backoff: withoutBackoff})
 		e.answersOnce("put", "out/k", errNoAnswer, errSlowDown)
 		_, err := e.putAs(g, 1, "out/k", guard.PutOptions{})
@@ -161,7 +163,7 @@ func TestSlowDownDoesNotSettleALostRequest(t *testing.T) {
 func TestLostRequestWithTheSameWriteIDUndoesNothing(t *testing.T) {
 	for _, writes := range [][3]string{{"-", "a", "-"}, {"a", "-", "b"}, {"a", "b", "a"}} { // "-" is a delete
 		t.Run(strings.Join(writes[:], ""), func(t *testing.T) {
-			inEstate(t, func(e *estate) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				slow := &delayer{Store: e.store}
 				s := e.session(guard.New(slow, &guard.Options{Backoff: withoutBackoff}), 1)
 				for i, text := range writes {
@@ -184,7 +186,7 @@ func TestLostRequestWithTheSameWriteIDUndoesNothing(t *testing.T) {
 }
 
 func TestChangeOvertakesOnlyIfAsked(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g, _ := e.afterLostDelete(guard.Options{NoWait: true})
 		send := func(context.Context, guard.Limit) error { return nil }
 		e.is(g.Change(e.Context(), e.token(1), "out/k", send), guard.ErrLeaseHeld)
@@ -193,7 +195,7 @@ func TestChangeOvertakesOnlyIfAsked(t *testing.T) {
 }
 
 func TestDeleteOvertakesOnlyIfAsked(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := guard.New(&delayer{Store: e.store, key: "out/k"}, &guard.Options{NoWait: true})
 		s := e.session(g, 1)
 		e.is(e.put(s, "out/k", "x"), nil) // its first request is still on its way
@@ -205,7 +207,7 @@ func TestDeleteOvertakesOnlyIfAsked(t *testing.T) {
 }
 
 func TestCompletionOvertakesOnlyIfAsked(t *testing.T) {
-	directAndStaged(t, func(e *estate, _ bool) {
+	directAndStaged(t, func(e *exclusiveFixture, _ bool) {
 		g, _ := e.afterLostDelete(guard.Options{NoWait: true})
 		u := e.programUpload(g, &guard.PutOptions{Overtake: true})
 		u.completes(&guard.PutOptions{}, guard.ErrLeaseHeld)

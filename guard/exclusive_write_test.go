@@ -16,7 +16,7 @@ func withoutBackoff(int) time.Duration { return 0 }
 // A refused token learns whether its repeated write was applied, but only from the object itself,
 // and only if a newer owner is the reason.
 func TestRefusedTokenRepeatsAWrite(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g, repeat := e.guard(nil), guard.PutOptions{WriteID: testWriteID}
 		remove := func(n int64, key string) (guard.Result, error) {
 			return e.guard(nil).Delete(e.Context(), e.token(n), key, &guard.DeleteOptions{WriteID: testWriteID})
@@ -41,7 +41,7 @@ func TestRefusedTokenRepeatsAWrite(t *testing.T) {
 
 // No ETag rule applies, so an upload does not carry the caller's waiver of it.
 func TestExclusiveUploadAcceptsNoRisk(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p, err := e.guard(nil).NewParts(e.Context(), e.token(1), "out/k", &guard.PutOptions{AcceptRepeatableETag: true})
 		if e.is(err, nil); !p.BegunWith(e.token(1), &guard.PutOptions{}) {
 			t.Error("the upload accepts a repeatable ETag")
@@ -51,7 +51,7 @@ func TestExclusiveUploadAcceptsNoRisk(t *testing.T) {
 
 // A PUT of 6 MiB could stay in the store for too long, so it is refused where parts are not safe.
 func TestExclusiveLargeBodyNeverGoesInOnePut(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.profiled(guard.Profile{Pass: true, LimitedWrites: true, Limits: []string{"multipart-create"}})
 		_, err := g.Put(e.Context(), e.token(1), "out/k", guard.ReaderAt(nothing{}, 6*mib), &guard.PutOptions{DryRun: true})
 		e.is(err, guard.ErrStoreUnsafe)
@@ -60,7 +60,7 @@ func TestExclusiveLargeBodyNeverGoesInOnePut(t *testing.T) {
 
 // A write that gets no permit has sent nothing, and says so. A refusal about the fence names the fence.
 func TestWriteWithoutAPermit(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(nil)
 		e.claimEnds(g, 1, false, guard.Claimed)
 		ctx, cancel := context.WithCancel(e.Context())
@@ -76,9 +76,9 @@ func TestWriteWithoutAPermit(t *testing.T) {
 			t.Errorf("interrupted: %v", err)
 		}
 		e.store.Before = nil
-		e.store.Remove(estateFence)
+		e.store.Remove(jobFenceKey)
 		_, err = e.putAs(g, 1, "out/k", guard.PutOptions{})
-		if r := wantRefusal(t, err, guard.ErrFenceLost); r.Key != estateFence || errors.Is(err, guard.ErrNotSent) {
+		if r := wantRefusal(t, err, guard.ErrFenceLost); r.Key != jobFenceKey || errors.Is(err, guard.ErrNotSent) {
 			t.Errorf("without a fence: %v", err)
 		}
 		time.Sleep(time.Minute) // the Guard stops looking for its fence
@@ -86,7 +86,7 @@ func TestWriteWithoutAPermit(t *testing.T) {
 }
 
 func TestWriteThatIsTooEarlyNamesItsKey(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.crash(1, "a")
 		_, err := e.putAs(e.guard(&guard.Options{NoWait: true}), 2, "out/k", guard.PutOptions{})
 		if r := wantRefusal(t, err, guard.ErrLeaseHeld); r.Key != "out/k" || r.URL != "s3://mem/out/k" {
@@ -97,7 +97,7 @@ func TestWriteThatIsTooEarlyNamesItsKey(t *testing.T) {
 
 // A write under a permit does not wait for the reading that looks for a newer owner.
 func TestSlowFenceDelaysNoWrite(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g, answer := e.guard(nil), make(chan struct{})
 		defer close(answer)
 		e.store.Before = func(op, _ string) error {
@@ -115,7 +115,7 @@ func TestSlowFenceDelaysNoWrite(t *testing.T) {
 // A committing request is cancelled after a minute, or after 16 if it completes more than 256 parts.
 func TestExclusiveRequestIsGivenUp(t *testing.T) {
 	for parts, timeout := range map[int]time.Duration{256: time.Minute, 257: 16 * time.Minute} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			g := guard.New(&laggard{Store: e.store, key: "out/k", delay: time.Hour}, &guard.Options{MaxAttempts: 1})
 			p, sent := e.begunParts(g, "out/k", parts)
 			e.takes(timeout, timeout, func() {
@@ -130,7 +130,7 @@ func TestExclusiveRequestIsGivenUp(t *testing.T) {
 
 // An answer counts however late it is, and a broken connection is not called a timeout.
 func TestExclusiveRequestEndsByItself(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(&guard.Options{MaxAttempts: 1})
 		e.putEnds(g, 1, "out/k", nil)
 		e.is(g.Change(e.Context(), e.token(1), "out/k", func(ctx context.Context, _ guard.Limit) error { <-ctx.Done(); return nil }), nil)
@@ -143,7 +143,7 @@ func TestExclusiveRequestEndsByItself(t *testing.T) {
 
 // If the store refuses a request's time limit, the next attempt takes a new permit.
 func TestRefusedTimeLimitRenewsThePermit(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(&guard.Options{Backoff: withoutBackoff})
 		e.putEnds(g, 1, "out/k", nil)
 		for answer, swaps := range map[error]int64{guard.ErrExpired: 1, guard.ErrNotYetValid: 1, guard.ErrConflict: 0} {
@@ -157,7 +157,7 @@ func TestRefusedTimeLimitRenewsThePermit(t *testing.T) {
 
 // The date of a write's answer corrects the estimate of the store's clock, so the permit is renewed in time.
 func TestAnswerToAWriteSetsTheClock(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(nil)
 		e.putEnds(g, 1, "out/k", nil)
 		e.store.Now = func() time.Time { return time.Now().Add(25 * time.Second) }
@@ -175,7 +175,7 @@ func TestAnswerToAWriteSetsTheClock(t *testing.T) {
 
 // An unknown outcome is settled when the write's own lost request is dead, whatever else is lost or follows.
 func TestUnknownOutcomeIsSettledByItsOwnRequest(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g, begun := e.guard(&guard.Options{Backoff: func(int) time.Duration { return 200 * time.Second }}), time.Now()
 		p, parts := e.begunParts(g, "out/long", 257)
 		lostPut := once("put", 1, errNoAnswer)
@@ -203,7 +203,7 @@ func TestUnknownOutcomeIsSettledByItsOwnRequest(t *testing.T) {
 // An object above the fence stops its token. Once the fence has a newer number, that token is
 // stale, and the newer one may write.
 func TestObjectAboveTheFence(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(nil)
 		e.copied("out/k", 50, 3)
 		e.claimEnds(g, 1, false, guard.Claimed)
@@ -216,7 +216,7 @@ func TestObjectAboveTheFence(t *testing.T) {
 		held, _ := guard.ParseRecord(e.store.Newest("out/k").Metadata[guard.RecordKey])
 		e.refusesAs(err, guard.Refusal{
 			Reason: guard.ErrFenceLost, Key: "out/k", URL: "s3://mem/out/k", Offered: res.Record, Held: &held,
-			Cures: []guard.Cure{{Kind: guard.CureRebuildFence, Scope: "job", URL: "s3://mem/" + estateFence, Issuer: estateID, Fence: guard.Fence{Number: 50, Sequence: 3}}},
+			Cures: []guard.Cure{{Kind: guard.CureRebuildFence, Scope: "job", URL: "s3://mem/" + jobFenceKey, Issuer: jobIssuerID, Fence: guard.Fence{Number: 50, Sequence: 3}}},
 		})
 
 		e.claimEnds(e.guard(nil), 60, false, guard.Claimed)
@@ -230,7 +230,7 @@ func TestObjectAboveTheFence(t *testing.T) {
 // In a numbered scope, a rebuild is advised only if the object's number did own the scope. Above
 // the number of a copied object, the scope would refuse its next owners.
 func TestObjectAboveANumberedFence(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.as("ci")
 		_, err := g.MakeNumbered(e.Context(), "site", "s3://mem/www/")
 		e.is(err, nil)
@@ -253,7 +253,7 @@ func TestObjectAboveANumberedFence(t *testing.T) {
 
 // A body that is still being sent is broken off for a newer owner, who then need not wait for it.
 func TestDeposedOwnerBreaksOffASmallBody(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		ended := make(chan error)
 		go func() {
 			_, err := guard.New(trickle{e.store}, nil).Put(e.Context(), e.token(1), "out/k", guard.Bytes(make([]byte, 500_000)), nil)
@@ -268,7 +268,7 @@ func TestDeposedOwnerBreaksOffASmallBody(t *testing.T) {
 
 // A delete reports its delete marker, and leaves none where there was nothing to delete.
 func TestExclusiveDeleteInAVersionedBucket(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.store.Bucket.Versioning = guard.VersioningOn
 		e.overwrite("out/k", "old", nil)
 		g := e.guard(nil)
@@ -294,7 +294,7 @@ func (s *deleteSpy) DeleteWithin(_ context.Context, _ string, req guard.DeleteRe
 
 func TestDeleteHasAConditionOnlyWhereItIsHonoured(t *testing.T) {
 	for _, honoured := range []bool{false, true} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			e.overwrite("out/k", "old", nil)
 			spy := &deleteSpy{Store: e.store}
 			g := guard.New(spy, &guard.Options{Profile: func(context.Context) (guard.Profile, error) {
@@ -314,7 +314,7 @@ func TestDeleteHasAConditionOnlyWhereItIsHonoured(t *testing.T) {
 // A stale token's repeated write counts as applied only once its bytes have been compared. A lost
 // fence is reported even then.
 func TestRepeatedWriteOfAStaleTokenIsCompared(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		repeat := guard.PutOptions{WriteID: testWriteID}
 		g := e.guard(nil)
 		first, err := e.putAs(g, 1, "out/k", repeat)
@@ -329,7 +329,7 @@ func TestRepeatedWriteOfAStaleTokenIsCompared(t *testing.T) {
 		_, err = g.Put(e.Context(), e.token(1), "out/k", guard.ReaderAt(nothing{}, 1), &repeat)
 		e.is(err, guard.ErrStale)
 
-		e.store.Remove(estateFence)
+		e.store.Remove(jobFenceKey)
 		_, err = e.putAs(e.guard(nil), 1, "out/k", repeat)
 		e.is(err, guard.ErrFenceLost)
 	})
@@ -338,7 +338,7 @@ func TestRepeatedWriteOfAStaleTokenIsCompared(t *testing.T) {
 // A Stamp must learn of all bytes that are sent with it. So a body that could not be searched for it is
 // not sent, although the next read would succeed.
 func TestExclusiveWriteSendsNoBodyUnknownToItsStamp(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		stamp := new(guard.Stamp)
 		text := strings.NewReader(stamp.String())
 		failed := false

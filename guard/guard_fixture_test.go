@@ -160,10 +160,10 @@ func (m *mapMemory) Remember(key string, r guard.Remembered) error {
 var siteFence = guard.ScopeFenceKey("", "site")
 
 // directAndStaged runs f on a store that completes an upload after a change, and on one that does not.
-func directAndStaged(t *testing.T, f func(e *estate, staged bool)) {
+func directAndStaged(t *testing.T, f func(e *exclusiveFixture, staged bool)) {
 	for name, staged := range map[string]bool{"direct": false, "staged": true} {
 		t.Run(name, func(t *testing.T) {
-			inEstate(t, func(e *estate) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				e.store.SmallParts, e.store.Bucket.CompletesAfterChange = true, !staged
 				f(e, staged)
 			})

@@ -27,33 +27,35 @@ func (c *checkingCounter) IssueAfter(_ context.Context, claim guard.Record) (gua
 // The counter issues 5, and the scope's fence is at the top of the bucket or under team/.
 func TestIssueChecksTheCounterAgainstTheFence(t *testing.T) {
 	const top, team = "s3://mem/", "s3://mem/team/"
-	exclusive := func(n int64) func(*estate) { return func(e *estate) { e.plantScope("job", n, "out/") } }
-	elsewhere := func(n int64) func(*estate) {
-		return func(e *estate) {
+	exclusive := func(n int64) func(*exclusiveFixture) {
+		return func(e *exclusiveFixture) { e.plantScope("job", n, "out/") }
+	}
+	elsewhere := func(n int64) func(*exclusiveFixture) {
+		return func(e *exclusiveFixture) {
 			exclusive(n)(e)
-			e.store.Overwrite("team/"+estateFence, e.store.Body(estateFence), e.store.Newest(estateFence).Metadata)
-			e.store.Remove(estateFence)
+			e.store.Overwrite("team/"+jobFenceKey, e.store.Body(jobFenceKey), e.store.Newest(jobFenceKey).Metadata)
+			e.store.Remove(jobFenceKey)
 		}
 	}
 	for name, c := range map[string]struct {
-		world func(*estate)
-		home  string
-		want  error
+		arrange func(*exclusiveFixture)
+		home    string
+		want    error
 	}{
 		"above the fence":                {exclusive(4), top, nil},
 		"at the fence":                   {exclusive(5), top, guard.ErrIssuerRefuses},
 		"below the fence":                {exclusive(6), top, guard.ErrIssuerRefuses},
-		"a lost fence":                   {func(*estate) {}, top, guard.ErrFenceLost},
-		"an unreadable fence":            {func(e *estate) { e.denyUnder("head", "") }, "", guard.ErrDenied},
+		"a lost fence":                   {func(*exclusiveFixture) {}, top, guard.ErrFenceLost},
+		"an unreadable fence":            {func(e *exclusiveFixture) { e.denyUnder("head", "") }, "", guard.ErrDenied},
 		"above a fence elsewhere":        {elsewhere(4), team, nil},
 		"at a fence elsewhere":           {elsewhere(5), team, guard.ErrIssuerRefuses},
 		"overtaken there since":          {elsewhere(6), team, nil},
 		"left there":                     {elsewhere(1<<63 - 1), team, guard.ErrIssuerRefuses},
 		"a namesake here is no evidence": {exclusive(4), team, guard.ErrFenceLost},
 	} {
-		withoutScopes(t, name, func(e *estate) {
-			c.world(e)
-			issued := e.scopeToken(estateID, "job", 5, c.home)
+		withoutScopes(t, name, func(e *exclusiveFixture) {
+			c.arrange(e)
+			issued := e.scopeToken(jobIssuerID, "job", 5, c.home)
 			tok, err := e.guard(nil).Issue(e.Context(), stuckCounter{issued}, "job")
 			if e.is(err, c.want); err != nil {
 				issued = guard.Token{}
@@ -64,35 +66,35 @@ func TestIssueChecksTheCounterAgainstTheFence(t *testing.T) {
 }
 
 func TestIssueExplainsItsRefusal(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.is(e.claimScope("job", 7), nil)
-		claim, url := e.fence().Claim(), e.store.URL(estateFence)
+		claim, url := e.fence().Claim(), e.store.URL(jobFenceKey)
 		issue := func(tok guard.Token, scope string) error {
 			_, err := e.guard(nil).Issue(e.Context(), stuckCounter{tok}, scope)
 			return err
 		}
 		reconcile := guard.Cure{Kind: guard.CureReconcile, Scope: "job"}
 		e.refusedWhole(issue(e.token(5), "job"), guard.Refusal{
-			Reason: guard.ErrIssuerRefuses, Key: estateFence, URL: url, Claim: claim, Detail: "gone back", Cures: []guard.Cure{reconcile},
-			Offered: guard.Record{Issuer: estateID, Scope: "job", Number: 5, Sequence: 1},
+			Reason: guard.ErrIssuerRefuses, Key: jobFenceKey, URL: url, Claim: claim, Detail: "gone back", Cures: []guard.Cure{reconcile},
+			Offered: guard.Record{Issuer: jobIssuerID, Scope: "job", Number: 5, Sequence: 1},
 		})
-		e.refusedWhole(issue(e.scopeToken(estateID, "job", 8, ""), "job"), guard.Refusal{ // a conversion that did not finish
+		e.refusedWhole(issue(e.scopeToken(jobIssuerID, "job", 8, ""), "job"), guard.Refusal{ // a conversion that did not finish
 			Reason: guard.ErrIssuerRefuses, URL: url, Detail: "its counter is not",
 			Cures: []guard.Cure{{Kind: guard.CureMakeExclusive, Scope: "job", Root: "s3://mem/"}, reconcile},
 		})
 		foreign := issue(e.scopeToken(guard.IssuerID{2}, "job", 8, "s3://mem/"), "job")
 		e.deeplyEqual(wantRefusal(e.T, foreign, guard.ErrIssuerMismatch).Cures, []guard.Cure{
-			{Kind: guard.CureOwnCounter, Scope: "job", Issuer: estateID, Fence: claim.Fence()},
-			{Kind: guard.CureReconcileNew, Scope: "job", Issuer: estateID},
+			{Kind: guard.CureOwnCounter, Scope: "job", Issuer: jobIssuerID, Fence: claim.Fence()},
+			{Kind: guard.CureReconcileNew, Scope: "job", Issuer: jobIssuerID},
 		})
-		e.is(issue(e.scopeToken(estateID, "other", 8, "s3://mem/"), "job"), guard.ErrInvalid)
+		e.is(issue(e.scopeToken(jobIssuerID, "other", 8, "s3://mem/"), "job"), guard.ErrInvalid)
 		e.is(issue(e.sharedToken(8), "a job"), guard.ErrInvalid)
 	})
 }
 
 // Repeated requests must not advance a counter that has gone back until it passes the claim.
 func TestIssueGivesTheClaimToACounterThatChecksIt(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		counter := &checkingCounter{stuckCounter: stuckCounter{e.token(8)}}
 		_, unclaimed := e.guard(nil).Issue(e.Context(), counter, "job")
 		e.is(e.claimScope("job", 7), nil)
@@ -103,7 +105,7 @@ func TestIssueGivesTheClaimToACounterThatChecksIt(t *testing.T) {
 }
 
 func TestIssueChecksTheNameBeforeAnyRequest(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.denyUnder("head", "")
 		_, err := e.guard(nil).Issue(e.Context(), stuckCounter{e.sharedToken(8)}, "night ly")
 		e.is(err, guard.ErrInvalid)
@@ -111,7 +113,7 @@ func TestIssueChecksTheNameBeforeAnyRequest(t *testing.T) {
 }
 
 func TestIssueRefusesATokenOfAnotherScope(t *testing.T) {
-	withoutScopes(t, "without a claim", func(e *estate) {
+	withoutScopes(t, "without a claim", func(e *exclusiveFixture) {
 		_, err := e.guard(nil).Issue(e.Context(), stuckCounter{e.sharedToken(8)}, "job")
 		e.is(err, guard.ErrInvalid)
 	})

@@ -19,7 +19,7 @@ func (neverAsked) Issue(context.Context, string) (guard.Token, error) {
 }
 
 func TestLeaveRefusesEveryToken(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		for _, tok := range []guard.Token{e.sharedToken(1 << 62), e.token(1 << 62)} {
 			e.leave(tok.Scope())
 			_, put := e.guard(nil).Put(e.Context(), tok, "out/new", guard.Bytes(nil), nil)
@@ -27,7 +27,7 @@ func TestLeaveRefusesEveryToken(t *testing.T) {
 			_, over := e.guard(nil).Put(e.Context(), tok, "out/plain", guard.Bytes(nil), nil)
 			_, claim := e.guard(nil).Claim(e.Context(), tok, nil)
 			_, issue := e.guard(nil).Issue(e.Context(), neverAsked{}, tok.Scope())
-			_, convert := e.guard(nil).MakeExclusive(e.Context(), tok.Scope(), guard.ExclusiveOptions{Issuer: estateID, Owns: []string{"s3://mem/more"}})
+			_, convert := e.guard(nil).MakeExclusive(e.Context(), tok.Scope(), guard.ExclusiveOptions{Issuer: jobIssuerID, Owns: []string{"s3://mem/more"}})
 			for err, want := range map[error]error{put: guard.ErrStale, over: guard.ErrStale, claim: guard.ErrStale, issue: guard.ErrIssuerRefuses, convert: guard.ErrIssuerRefuses} {
 				e.is(err, want)
 				if r, _ := errors.AsType[*guard.Refusal](err); !strings.Contains(err.Error(), "was left") || len(r.Cures) > 0 {
@@ -41,9 +41,9 @@ func TestLeaveRefusesEveryToken(t *testing.T) {
 
 // The wait counts from the fence, so a second call does not begin it anew.
 func TestLeaveWaitsForSharedWriters(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		begun := time.Now()
-		_, err := e.guard(&guard.Options{NoWait: true}).Leave(e.Context(), "", "many", estateID)
+		_, err := e.guard(&guard.Options{NoWait: true}).Leave(e.Context(), "", "many", jobIssuerID)
 		e.is(err, guard.ErrLeaseHeld)
 		time.Sleep(100 * time.Second)
 		if s, err := e.guard(nil).ScopeState(e.Context(), "", "many"); err != nil || !guard.IsLeft(s.Claim) || s.Waiting.For != 187*time.Second {
@@ -58,14 +58,14 @@ func TestLeaveWaitsForSharedWriters(t *testing.T) {
 }
 
 func TestLeaveWaitsForPermitsAndGivesPrefixesBack(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		begun := time.Now()
 		e.crash(1, "a")
 		succeed := func() error {
-			_, err := e.guard(nil).MakeExclusive(e.Context(), "next", guard.ExclusiveOptions{Issuer: estateID, Owns: []string{"s3://mem/out"}})
+			_, err := e.guard(nil).MakeExclusive(e.Context(), "next", guard.ExclusiveOptions{Issuer: jobIssuerID, Owns: []string{"s3://mem/out"}})
 			return err
 		}
-		_, err := e.guard(&guard.Options{NoWait: true}).Leave(e.Context(), "s3://mem/", "job", estateID)
+		_, err := e.guard(&guard.Options{NoWait: true}).Leave(e.Context(), "s3://mem/", "job", jobIssuerID)
 		e.is(err, guard.ErrLeaseHeld)
 		e.is(succeed(), guard.ErrScopeMismatch)
 		if e.leave("job"); time.Since(begun) < 165*time.Second {
@@ -76,9 +76,9 @@ func TestLeaveWaitsForPermitsAndGivesPrefixesBack(t *testing.T) {
 }
 
 func TestLeftScopeRemovesOnlyItsOwnLeftovers(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		tok := e.sharedToken(1)
-		other, _ := guard.NewToken(estateID, "other", 1)
+		other, _ := guard.NewToken(jobIssuerID, "other", 1)
 		namesake, _ := guard.NewToken(guard.IssuerID{2}, "many", 1)
 		for key, tok := range map[string]guard.Token{"gone": tok, "rewritten": tok, "other": other, "namesake": namesake} {
 			e.tombstone(tok, key)
@@ -112,7 +112,7 @@ func TestLeftScopeRemovesConditionally(t *testing.T) {
 		pause       time.Duration
 	}{"by its ETag": {conditional: true}, "by its time limit": {pause: time.Minute}} {
 		t.Run(name, func(t *testing.T) {
-			inEstate(t, func(e *estate) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				e.tombstone(e.sharedToken(1), "key")
 				left := e.leave("many")
 				e.store.ConditionalDeletes = tt.conditional
@@ -140,9 +140,9 @@ func (plainDeleter) DeleteWithin(context.Context, string, guard.DeleteRequest) (
 }
 
 func TestLeftScopeRemovesWithoutConditionsAndAfterALostAnswer(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.tombstone(e.sharedToken(1), "key")
-		left, err := guard.New(plainDeleter{e.store}, nil).Leave(e.Context(), "", "many", estateID)
+		left, err := guard.New(plainDeleter{e.store}, nil).Leave(e.Context(), "", "many", jobIssuerID)
 		e.is(err, nil)
 		e.store.After = func(string, string) error { return errNoAnswer }
 		if removed, err := left.Remove(e.Context(), "key"); !removed || err != nil {
@@ -153,7 +153,7 @@ func TestLeftScopeRemovesWithoutConditionsAndAfterALostAnswer(t *testing.T) {
 }
 
 func TestScopesAreListedByTheirNames(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		want := []string{"../a", "a//b/./c", "job", "x.json/y"}
 		for _, scope := range slices.DeleteFunc(slices.Clone(want), func(s string) bool { return s == "job" }) {
 			e.overwrite(guard.ScopeFenceKey("", scope), "", map[string]string{guard.RecordKey: "damaged"})
@@ -172,22 +172,22 @@ func TestScopesAreListedByTheirNames(t *testing.T) {
 }
 
 func TestLeaveEndsEarly(t *testing.T) {
-	withoutScopes(t, "for an exclusive scope without requests in flight", func(e *estate) {
+	withoutScopes(t, "for an exclusive scope without requests in flight", func(e *exclusiveFixture) {
 		e.plantScope("job", 1, "out/")
 		e.takes(0, 0, func() { e.leave("job") })
 	})
-	withoutScopes(t, "without an issuer id", func(e *estate) {
+	withoutScopes(t, "without an issuer id", func(e *exclusiveFixture) {
 		_, err := e.guard(nil).Leave(e.Context(), "", "many", guard.IssuerID{})
 		e.is(err, guard.ErrInvalid)
 	})
-	withoutScopes(t, "if an exclusive fence is lost, with its permits", func(e *estate) {
-		_, err := e.guard(nil).Leave(e.Context(), "s3://mem/", "job", estateID)
+	withoutScopes(t, "if an exclusive fence is lost, with its permits", func(e *exclusiveFixture) {
+		_, err := e.guard(nil).Leave(e.Context(), "s3://mem/", "job", jobIssuerID)
 		e.is(err, guard.ErrFenceLost)
-		e.holds(estateFence, "absent")
+		e.holds(jobFenceKey, "absent")
 	})
-	withoutScopes(t, "if it can't learn how long to wait", func(e *estate) {
+	withoutScopes(t, "if it can't learn how long to wait", func(e *exclusiveFixture) {
 		e.store.After = func(string, string) error { e.denyUnder("head", ""); return nil }
-		_, err := e.guard(nil).Leave(e.Context(), "", "many", estateID)
+		_, err := e.guard(nil).Leave(e.Context(), "", "many", jobIssuerID)
 		e.is(err, guard.ErrDenied)
 	})
 }
@@ -195,8 +195,8 @@ func TestLeaveEndsEarly(t *testing.T) {
 // The key holds a tombstone of the shared scope "many", which was left.
 func TestLeftScopeReportsWhatItRemoved(t *testing.T) {
 	// undated leaves the date out of the answer to a HEAD, and gives a delete this answer.
-	undated := func(answer error) func(*estate) {
-		return func(e *estate) {
+	undated := func(answer error) func(*exclusiveFixture) {
+		return func(e *exclusiveFixture) {
 			e.store.Before = func(op, _ string) error {
 				if e.store.Now = nil; op == "delete" {
 					return answer
@@ -207,8 +207,8 @@ func TestLeftScopeReportsWhatItRemoved(t *testing.T) {
 		}
 	}
 	// deletes gives each delete its answer. The key is gone when the last one arrives.
-	deletes := func(answers ...error) func(*estate) {
-		return func(e *estate) {
+	deletes := func(answers ...error) func(*exclusiveFixture) {
+		return func(e *exclusiveFixture) {
 			e.store.ConditionalDeletes = true
 			e.store.Before = func(op, key string) (err error) {
 				if op == "delete" {
@@ -221,27 +221,27 @@ func TestLeftScopeReportsWhatItRemoved(t *testing.T) {
 		}
 	}
 	for name, c := range map[string]struct {
-		world    func(e *estate)
+		arrange  func(e *exclusiveFixture)
 		removed  bool
 		want     error
 		requests string
 	}{
-		"a tombstone": {func(*estate) {}, true, nil, "delete head"},
-		"data as long as a tombstone": {func(e *estate) {
-			r := guard.Record{Issuer: estateID, Scope: "many", Number: 1, Sequence: 1, State: guard.Live}
+		"a tombstone": {func(*exclusiveFixture) {}, true, nil, "delete head"},
+		"data as long as a tombstone": {func(e *exclusiveFixture) {
+			r := guard.Record{Issuer: jobIssuerID, Scope: "many", Number: 1, Sequence: 1, State: guard.Live}
 			e.store.SetMetadata("key", guard.RecordKey, r.String())
 		}, false, nil, "head"},
-		"nothing":                           {func(e *estate) { e.store.Remove("key") }, false, nil, "head"},
+		"nothing":                           {func(e *exclusiveFixture) { e.store.Remove("key") }, false, nil, "head"},
 		"somebody else was first":           {deletes(nil), false, nil, "delete head head"},
 		"an unanswered delete landed later": {deletes(errNoAnswer, nil), true, nil, "delete delete head head head"},
-		"no right to delete":                {func(e *estate) { e.denyUnder("delete", "") }, false, guard.ErrDenied, "delete head"},
+		"no right to delete":                {func(e *exclusiveFixture) { e.denyUnder("delete", "") }, false, guard.ErrDenied, "delete head"},
 		"a store without dates":             {undated(nil), true, nil, "delete head"},
 		"no dates, and no right":            {undated(guard.ErrDenied), false, guard.ErrDenied, "delete head"},
 	} {
-		withoutScopes(t, name, func(e *estate) {
+		withoutScopes(t, name, func(e *exclusiveFixture) {
 			e.tombstone(e.sharedToken(1), "key")
 			left := e.leave("many")
-			c.world(e)
+			c.arrange(e)
 			requests := e.sortedRequests("key", func() {
 				removed, err := left.Remove(e.Context(), "key")
 				e.is(err, c.want)
@@ -250,9 +250,9 @@ func TestLeftScopeReportsWhatItRemoved(t *testing.T) {
 			e.deeplyEqual(strings.Join(requests, " "), c.requests)
 		})
 	}
-	withoutScopes(t, "a worker's tombstone, on a store without limited deletes", func(e *estate) {
+	withoutScopes(t, "a worker's tombstone, on a store without limited deletes", func(e *exclusiveFixture) {
 		e.tombstone(e.scopeToken(guard.IssuerID{2}, "many/s3-"+strings.Repeat("0", 32), 1, ""), "key")
-		left, err := guard.New(struct{ guard.Store }{e.store}, nil).Leave(e.Context(), "", "many", estateID)
+		left, err := guard.New(struct{ guard.Store }{e.store}, nil).Leave(e.Context(), "", "many", jobIssuerID)
 		e.is(err, nil)
 		_, err = left.Remove(e.Context(), "key")
 		e.is(err, nil)

@@ -7,7 +7,7 @@ package guard
 //
 // Writers run the real engine, including tombstones, claims and the reading of the scope fence,
 // which they read before each PUT. At each request the engine stops, and the model tries every
-// response that the store could give. A world has:
+// response that the store could give. A configuration has:
 //
 //   - up to 4 calls with their own numbers, in any order; two sequences under one token, by one
 //     process or two; one write run again, by the same process or by another at the same time;
@@ -49,7 +49,7 @@ package guard
 // clock that is up to S ahead, accepts a request within its limit, and commits it up to B later
 // if the ETag still matches.
 //
-// In some worlds, writers have stamps, and requests arrive again. Another writer may copy stamped
+// In some configurations, writers have stamps, and requests arrive again. Another writer may copy stamped
 // bytes to the key as soon as they have been sent, there or to another key. The ledger may have no
 // room for entries.
 //

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// explore visits every state of the world, breadth first. It returns a shortest path to a broken
+// explore visits every state of the configuration, breadth first. It returns a shortest path to a broken
 // promise, if there is one, and counts the steps of each kind in taken.
-func (w *pmWorld) explore(taken map[string]int) (states int, path []string) {
+func (w *pmConfig) explore(taken map[string]int) (states int, path []string) {
 	type visit struct {
 		state   pmState
 		from    int
@@ -43,18 +43,18 @@ func (w *pmWorld) explore(taken map[string]int) (states int, path []string) {
 	return len(known), path
 }
 
-// The smallest worlds of each shape. The last owner only claims and waits.
+// The smallest configurations of each shape. The last owner only claims and waits.
 var (
-	pmRetries = pmWorld{numbers: []int8{1, 2}, programs: []string{"-A", ""}, object: 'A', lost: 2, end: 4}
-	pmSlow    = pmWorld{numbers: []int8{1, 2}, programs: []string{"-A", ""}, object: 'A', slowSwaps: 1, lost: 1, end: 4}
-	pmThree   = pmWorld{numbers: []int8{1, 2, 3}, programs: []string{"-", "A", ""}, object: 'A', end: 5}
-	pmJoined  = pmWorld{numbers: []int8{1, 1, 2}, programs: []string{"-", "B", ""}, object: 'A', end: 4, shares: true}
-	pmChain   = pmWorld{numbers: []int8{1, 2, 3}, programs: []string{"-", "", ""}, object: 'A', lost: 1, end: 4, shares: true}
-	pmFleet   = pmWorld{numbers: []int8{1, 2, 2}, programs: []string{"-", "", "B"}, object: 'A', lost: 1, end: 4}
+	pmRetries = pmConfig{numbers: []int8{1, 2}, programs: []string{"-A", ""}, object: 'A', lost: 2, end: 4}
+	pmSlow    = pmConfig{numbers: []int8{1, 2}, programs: []string{"-A", ""}, object: 'A', slowSwaps: 1, lost: 1, end: 4}
+	pmThree   = pmConfig{numbers: []int8{1, 2, 3}, programs: []string{"-", "A", ""}, object: 'A', end: 5}
+	pmJoined  = pmConfig{numbers: []int8{1, 1, 2}, programs: []string{"-", "B", ""}, object: 'A', end: 4, shares: true}
+	pmChain   = pmConfig{numbers: []int8{1, 2, 3}, programs: []string{"-", "", ""}, object: 'A', lost: 1, end: 4, shares: true}
+	pmFleet   = pmConfig{numbers: []int8{1, 2, 2}, programs: []string{"-", "", "B"}, object: 'A', lost: 1, end: 4}
 )
 
 // withOld returns w with these processes, counted from 1, on the release that knows no hand-over.
-func (w pmWorld) withOld(processes ...int) pmWorld {
+func (w pmConfig) withOld(processes ...int) pmConfig {
 	for _, i := range processes {
 		w.old[i-1] = true
 	}
@@ -62,33 +62,33 @@ func (w pmWorld) withOld(processes ...int) pmWorld {
 }
 
 // pmAlone is one holder with no other owner.
-func pmAlone(object byte, program string) pmWorld {
-	return pmWorld{numbers: []int8{1}, programs: []string{program}, object: object, lost: 1, end: 4}
+func pmAlone(object byte, program string) pmConfig {
+	return pmConfig{numbers: []int8{1}, programs: []string{program}, object: object, lost: 1, end: 4}
 }
 
 // No request of a former owner is committed after a newer one has stopped waiting, and no
 // attempt of a holder undoes its later write.
 func TestPermitModel(t *testing.T) {
-	worlds := []pmWorld{
+	configs := []pmConfig{
 		pmRetries, pmSlow, pmThree, pmJoined, pmChain, pmFleet, pmSlow.withOld(1), pmSlow.withOld(2),
 		pmChain.withOld(1), pmChain.withOld(2), pmChain.withOld(3), pmFleet.withOld(1), pmFleet.withOld(2), pmFleet.withOld(3), pmThree.withOld(2),
 	}
 	if *modelLong {
-		worlds = worlds[1:]
-		for i := range worlds {
-			worlds[i].slowSwaps, worlds[i].lost = 1, 1
-			worlds[i].shares = worlds[i].shares || i < 2
+		configs = configs[1:]
+		for i := range configs {
+			configs[i].slowSwaps, configs[i].lost = 1, 1
+			configs[i].shares = configs[i].shares || i < 2
 		}
-		worlds[0].lost, worlds[0].end, worlds[2].slowSwaps = 2, 5, 0
+		configs[0].lost, configs[0].end, configs[2].slowSwaps = 2, 5, 0
 	}
 	for _, object := range []byte{'A', pmAbsent} {
 		for n := range 27 {
 			const writes = "AB-"
-			worlds = append(worlds, pmAlone(object, string([]byte{writes[n%3], writes[n/3%3], writes[n/9]})))
+			configs = append(configs, pmAlone(object, string([]byte{writes[n%3], writes[n/3%3], writes[n/9]})))
 		}
 	}
 	all, taken := 0, map[string]int{}
-	for _, w := range worlds {
+	for _, w := range configs {
 		states, path := w.explore(taken)
 		if all += states; path != nil {
 			t.Errorf("%+v:\n%s", w, strings.Join(path, "\n"))
@@ -97,7 +97,7 @@ func TestPermitModel(t *testing.T) {
 			t.Logf("tokens %v, old %v: %d states", w.numbers, w.old[:len(w.numbers)], states)
 		}
 	}
-	t.Logf("%d worlds, %d states", len(worlds), all)
+	t.Logf("%d worlds, %d states", len(configs), all)
 	for _, step := range []string{
 		"a release", "a release, slowly", "a claim, slowly", "no answer to the swap", "the store applies the slow swap", "the shared permit is used",
 		"no answer, and a retry follows", "the store answers: expired", "the store answers: 412", "the store commits a request",
@@ -111,9 +111,9 @@ func TestPermitModel(t *testing.T) {
 
 func TestPermitModelFindsPlantedBugs(t *testing.T) {
 	for _, tt := range []struct {
-		bug   string
-		world pmWorld
-		want  string
+		bug    string
+		config pmConfig
+		want   string
 	}{
 		{"the margin is too small", pmRetries, pmLate},
 		{"the wait ends at quiet, not after it", pmRetries, pmLate},
@@ -128,7 +128,7 @@ func TestPermitModelFindsPlantedBugs(t *testing.T) {
 		{"an expired permit is dropped", pmJoined, pmLate},
 		{"a permit is used before it is confirmed", pmSlow, pmLate},
 		{"a reading renews a permit", pmSlow, pmLate},
-		{"a retry's success answers the first attempt", pmWorld{numbers: []int8{1, 2}, programs: []string{"-", ""}, object: 'A', lost: 1, end: 4}, pmLate},
+		{"a retry's success answers the first attempt", pmConfig{numbers: []int8{1, 2}, programs: []string{"-", ""}, object: 'A', lost: 1, end: 4}, pmLate},
 		{"an owner gives way with an attempt unanswered", pmRetries, pmLate},
 		{"signing goes on after giving way", pmRetries, pmLate},
 		{"the floor forgets the shared permit", pmJoined, pmLate},
@@ -140,8 +140,8 @@ func TestPermitModelFindsPlantedBugs(t *testing.T) {
 		{pmNoWait[replaces], pmAlone('A', "BA"), pmUndone},
 	} {
 		t.Run(tt.bug, func(t *testing.T) {
-			tt.world.bug = tt.bug
-			_, path := tt.world.explore(map[string]int{})
+			tt.config.bug = tt.bug
+			_, path := tt.config.explore(map[string]int{})
 			if path == nil || !strings.HasPrefix(path[len(path)-1], tt.want) {
 				t.Error("it was not found")
 			}

@@ -119,8 +119,8 @@ type pmState struct {
 // pmAbsent is no object, and a delete in a program.
 const pmAbsent = '-'
 
-// A pmWorld is one configuration to explore.
-type pmWorld struct {
+// A pmConfig is one configuration to explore.
+type pmConfig struct {
 	numbers []int8
 	// programs are the writes of each process: the bytes of a put, or pmAbsent.
 	programs        []string
@@ -164,7 +164,7 @@ var pmUndoes = sync.OnceValue(func() map[pmPair]bool {
 	return undoes
 })
 
-func (w *pmWorld) steps(s pmState, yield pmYield) {
+func (w *pmConfig) steps(s pmState, yield pmYield) {
 	if s.now < w.end {
 		yield("a tick", -1, w.tick(s))
 	}
@@ -200,7 +200,7 @@ func (w *pmWorld) steps(s pmState, yield pmYield) {
 
 // tick ends the requests that have lived for B, or expired on every clock. Senders forget
 // those that the fastest clock shows to be dead.
-func (w *pmWorld) tick(s pmState) pmState {
+func (w *pmConfig) tick(s pmState) pmState {
 	s.now++
 	for i := range s.attempts {
 		a := &s.attempts[i]
@@ -216,7 +216,7 @@ func (w *pmWorld) tick(s pmState) pmState {
 }
 
 // inTransit yields what can happen to an attempt.
-func (w *pmWorld) inTransit(s pmState, i int, yield pmYield) {
+func (w *pmConfig) inTransit(s pmState, i int, yield pmYield) {
 	a := s.attempts[i]
 	by := int(a.by)
 	if a.awaited && s.lost > 0 {
@@ -276,7 +276,7 @@ func (w *pmWorld) inTransit(s pmState, i int, yield pmYield) {
 }
 
 // writes yields the next attempt of a process, after a read of the object.
-func (w *pmWorld) writes(s pmState, i int, yield pmYield) {
+func (w *pmConfig) writes(s pmState, i int, yield pmYield) {
 	p := &s.processes[i]
 	if !p.entered || int(p.write) == len(w.programs[i]) {
 		return
@@ -313,7 +313,7 @@ var pmNoWait = map[effect]string{
 
 // atFence yields what a process may do after a reading of the fence with this date. The reading and
 // the swap are one step, since the condition fails if the fence has changed between them.
-func (w *pmWorld) atFence(s pmState, i int, date pmTick, yield pmYield) {
+func (w *pmConfig) atFence(s pmState, i int, date pmTick, yield pmYield) {
 	p, f := &s.processes[i], s.fence
 	own := i
 	if w.bug == "two processes have one holder id" {
@@ -354,7 +354,7 @@ func (w *pmWorld) atFence(s pmState, i int, date pmTick, yield pmYield) {
 }
 
 // claimed returns the fence after the claim of process i, which has read f as scope.
-func (w *pmWorld) claimed(f pmFence, i int, scope *ExclusiveScope) pmFence {
+func (w *pmConfig) claimed(f pmFence, i int, scope *ExclusiveScope) pmFence {
 	if w.old[i] {
 		next := pmFence{number: w.numbers[i], quiet: f.quiet}
 		if last := max(f.shared, f.floor, slices.Max(f.permits[:])); last != 0 {
@@ -384,7 +384,7 @@ func (w *pmWorld) claimed(f pmFence, i int, scope *ExclusiveScope) pmFence {
 }
 
 // releases yields the release of process i, as the owner or as a former one.
-func (w *pmWorld) releases(s pmState, i, own int, scope *ExclusiveScope, yield pmYield) {
+func (w *pmConfig) releases(s pmState, i, own int, scope *ExclusiveScope, yield pmYield) {
 	p, f := &s.processes[i], s.fence
 	fencedOut := f.number > w.numbers[i]
 	var unanswered pmTick
@@ -415,7 +415,7 @@ func (w *pmWorld) releases(s pmState, i, own int, scope *ExclusiveScope, yield p
 }
 
 // renews yields the ways to a permit.
-func (w *pmWorld) renews(s pmState, i, own int, date pmTick, yield pmYield) {
+func (w *pmConfig) renews(s pmState, i, own int, date pmTick, yield pmYield) {
 	f := s.fence
 	if w.bug == "a reading renews a permit" && f.permits[own] >= date {
 		next := s
@@ -456,7 +456,7 @@ func (w *pmWorld) renews(s pmState, i, own int, date pmTick, yield pmYield) {
 }
 
 // swaps yields a swap that is applied and answered at once, and one that is slow.
-func (w *pmWorld) swaps(s pmState, what string, sw pmSwap, yield pmYield) {
+func (w *pmConfig) swaps(s pmState, what string, sw pmSwap, yield pmYield) {
 	next := w.swapped(s, sw.fence)
 	next.processes[sw.by].confirmed(sw)
 	yield(what, int(sw.by), next)
@@ -469,7 +469,7 @@ func (w *pmWorld) swaps(s pmState, what string, sw pmSwap, yield pmYield) {
 }
 
 // swapped stores a fence. A slow swap of the former one now fails.
-func (w *pmWorld) swapped(s pmState, f pmFence) pmState {
+func (w *pmConfig) swapped(s pmState, f pmFence) pmState {
 	if s.fence = f; !s.swap.renews || w.bug != "a renewal has no condition" {
 		s.swap.sent, s.swap.fence = false, pmFence{}
 	}

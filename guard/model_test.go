@@ -40,7 +40,7 @@ type modelWrite struct {
 	onlyUnsettled    bool // runs only if the call before it, of the same process, was left unknown
 }
 
-// A modelConfig is one small world to explore.
+// A modelConfig is one small configuration to explore.
 type modelConfig struct {
 	writes []modelWrite
 	// procs are the processes: each makes its writes in turn, through one Guard.
@@ -444,7 +444,7 @@ func (cfg *modelConfig) record(call int, attempt uint8) Record {
 	return r
 }
 
-// The world.
+// The configuration.
 
 const (
 	modelMaxWrites = 6
@@ -470,7 +470,7 @@ type modelProcState struct {
 	late [modelMaxLate]uint8 // requests under way that nobody waits for, sorted, 0 for none
 }
 
-// The ways in which a world can go wrong.
+// The ways in which a configuration can go wrong.
 const (
 	badOrder      = "a lower or equal fence became the object"
 	badSuccess    = "told success, and never became the object"
@@ -482,7 +482,7 @@ const (
 	claimLimit = "paused between reading the scope fence and its PUT, it landed after the claim of a newer owner"
 )
 
-// A modelExplorer goes through every state of one world, breadth first, so
+// A modelExplorer goes through every state of one configuration, breadth first, so
 // that the first way it finds to a violation is a shortest one.
 type modelExplorer struct {
 	cfg      *modelConfig
@@ -506,7 +506,7 @@ type modelExplorer struct {
 	emit  func(next modelState, bad, what string)
 }
 
-// modelProcesses are shared by worlds that differ in nothing that a process can see.
+// modelProcesses are shared by configurations that differ in nothing that a process can see.
 type modelProcesses map[string]*modelProcess
 
 func (c modelProcesses) get(cfg *modelConfig, calls []int) *modelProcess {
@@ -935,7 +935,7 @@ func (x *modelExplorer) exchange(after *modelState, op modelOp, a modelAnswer) s
 	}[a.kind])
 }
 
-// modelTexts are the result texts that the worlds together must produce, so that no part of
+// modelTexts are the result texts that the configurations together must produce, so that no part of
 // the engine is silently skipped.
 var modelTexts = []string{
 	"created", "replaced", "deleted", "already-applied",
@@ -981,11 +981,11 @@ func modelWriters(contents []byte, change func(i int, w *modelWrite)) []modelWri
 
 // modelTotals add up what was explored.
 type modelTotals struct {
-	worlds, states, steps int
-	told                  map[string]int
-	found                 map[string]string
-	depth                 map[string]int
-	processes             modelProcesses
+	configs, states, steps int
+	told                   map[string]int
+	found                  map[string]string
+	depth                  map[string]int
+	processes              modelProcesses
 }
 
 func newModelTotals() *modelTotals {
@@ -995,7 +995,7 @@ func newModelTotals() *modelTotals {
 func (m *modelTotals) run(cfg modelConfig, first bool) *modelExplorer {
 	x := newModelExplorer(cfg, m.processes.get)
 	x.explore(first)
-	m.worlds++
+	m.configs++
 	m.states += len(x.states)
 	m.steps += x.steps
 	for k, n := range x.told {
@@ -1010,7 +1010,7 @@ func (m *modelTotals) run(cfg modelConfig, first bool) *modelExplorer {
 }
 
 func (m *modelTotals) String() string {
-	return fmt.Sprintf("%d worlds, %d states, %d steps", m.worlds, m.states, m.steps)
+	return fmt.Sprintf("%d worlds, %d states, %d steps", m.configs, m.states, m.steps)
 }
 
 // modelLevel is how much to explore: 0 with -short, and under the race detector, which
@@ -1033,11 +1033,11 @@ func modelLevel() int {
 // collapse unnoticed.
 var modelFewest = [3]int{400_000, 2_500_000, 20_000_000}
 
-// modelWorlds are all worlds in which the rules are kept.
-func modelWorlds(level int) map[string][]modelConfig {
+// modelConfigs are all configurations in which the rules are kept.
+func modelConfigs(level int) map[string][]modelConfig {
 	pick := func(race, short, long uint8) uint8 { return [3]uint8{race, short, long}[level] }
-	worlds := map[string][]modelConfig{}
-	add := func(family string, c modelConfig) { worlds[family] = append(worlds[family], c) }
+	configs := map[string][]modelConfig{}
+	add := func(family string, c modelConfig) { configs[family] = append(configs[family], c) }
 	same := func(n int) []byte { return slices.Repeat([]byte{1}, n) }
 	kms := func(set int) func(int, *modelWrite) { return func(i int, w *modelWrite) { w.kms = set>>i&1 != 0 } }
 
@@ -1116,10 +1116,10 @@ func modelWorlds(level int) map[string][]modelConfig {
 		replayed[1].id, replayed[2].id = 0, 0
 		add("one fence, two writes", modelConfig{uniqueETags: unique, writes: replayed, lost: 1, copies: 1})
 	}
-	return worlds
+	return configs
 }
 
-// modelStamps is a world in which one job writes its stamped bytes twice, with other stamped bytes in
+// modelStamps is a configuration in which one job writes its stamped bytes twice, with other stamped bytes in
 // between. Two other writers have these contents and no stamp, and those in the set kms ask for KMS.
 func modelStamps(contents []byte, kms int, faults uint8) modelConfig {
 	return modelConfig{
@@ -1136,18 +1136,18 @@ func modelStamps(contents []byte, kms int, faults uint8) modelConfig {
 func TestModel(t *testing.T) {
 	all := newModelTotals()
 	level := modelLevel()
-	worlds := modelWorlds(level)
-	for _, family := range slices.Sorted(maps.Keys(worlds)) {
+	configs := modelConfigs(level)
+	for _, family := range slices.Sorted(maps.Keys(configs)) {
 		start := time.Now()
 		m := newModelTotals()
-		for _, c := range worlds[family] {
+		for _, c := range configs[family] {
 			m.run(c, false)
 		}
 		for _, story := range m.found {
 			t.Errorf("%s: the protocol fails:\n%s", family, story)
 		}
 		t.Logf("%-24s %s in %v", family, m, time.Since(start).Round(time.Millisecond))
-		all.worlds += m.worlds
+		all.configs += m.configs
 		all.states += m.states
 		all.steps += m.steps
 		for k, n := range m.told {
@@ -1247,7 +1247,7 @@ func TestModelFindsPlantedMistakes(t *testing.T) {
 	}
 }
 
-// modelScope is a world with a scope fence: an old owner with number 5 and a
+// modelScope is a configuration with a scope fence: an old owner with number 5 and a
 // new one with number 6, who claims the scope and never touches the old one's key.
 func modelScope(fence bool) modelConfig {
 	return modelConfig{

@@ -30,7 +30,7 @@ type elsewhere struct{ guard.Store }
 func (elsewhere) URL(key string) string { return "s3://elsewhere/" + key }
 
 func TestMoveLosesNoBytes(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(nil)
 		s := e.session(g, 1)
 		e.is(e.put(s, "out/a", "one"), nil)

@@ -14,7 +14,7 @@ import (
 
 // A site is a bucket with the numbered scope "site".
 type site struct {
-	*estate
+	*exclusiveFixture
 	owns []string
 }
 
@@ -23,7 +23,7 @@ func onSite(t *testing.T, f func(s site)) {
 	for name, owns := range map[string][]string{"shared": nil, "exclusive": {"s3://mem/www/"}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := site{&estate{T: t, store: mems3.New()}, owns}
+				s := site{&exclusiveFixture{T: t, store: mems3.New()}, owns}
 				if created, err := s.guard(nil).MakeNumbered(t.Context(), "site", owns...); !created || err != nil {
 					t.Fatal(created, err)
 				}
@@ -153,7 +153,7 @@ func TestOneSourceOfNumbers(t *testing.T) {
 		g, ctx := s.guard(nil), s.Context()
 		_, err := g.Issue(ctx, nil, "site") // the counter is not asked
 		s.is(err, guard.ErrMissingToken)
-		_, err = g.MakeExclusive(ctx, "site", guard.ExclusiveOptions{Issuer: estateID, Owns: []string{"s3://mem/www/"}})
+		_, err = g.MakeExclusive(ctx, "site", guard.ExclusiveOptions{Issuer: jobIssuerID, Owns: []string{"s3://mem/www/"}})
 		s.is(err, guard.ErrIssuerMismatch)
 		if s.owns == nil {
 			_, err = g.MakeNumbered(ctx, "site", "s3://mem/www/")
@@ -163,10 +163,10 @@ func TestOneSourceOfNumbers(t *testing.T) {
 		_, _, err = g.ClaimNumber(ctx, "job", guard.Number{Run: 1}, nil)
 		s.is(err, guard.ErrIssuerRefuses)
 		if s.owns == nil {
-			tok, _ := guard.NewToken(estateID, "job", 1)
+			tok, _ := guard.NewToken(jobIssuerID, "job", 1)
 			_, err = g.Claim(ctx, tok, nil)
 		} else {
-			_, err = g.MakeExclusive(ctx, "job", guard.ExclusiveOptions{Issuer: estateID, Owns: []string{"s3://mem/out/"}})
+			_, err = g.MakeExclusive(ctx, "job", guard.ExclusiveOptions{Issuer: jobIssuerID, Owns: []string{"s3://mem/out/"}})
 		}
 		s.is(err, nil)
 		_, _, err = g.ClaimNumber(ctx, "job", guard.Number{Run: 1}, nil)
@@ -177,7 +177,7 @@ func TestOneSourceOfNumbers(t *testing.T) {
 }
 
 func TestProfileToken(t *testing.T) {
-	e := &estate{T: t, store: mems3.New()}
+	e := &exclusiveFixture{T: t, store: mems3.New()}
 	g, p := e.guard(nil), guard.Profile{Endpoint: "mem", Bucket: "mem", Pass: true, Probe: 1}
 	for _, want := range []bool{false, true, true} {
 		tok, saved, err := g.ProfileToken(t.Context(), "")
@@ -187,7 +187,7 @@ func TestProfileToken(t *testing.T) {
 		_, err = g.SaveProfile(t.Context(), tok, "", p)
 		e.is(err, nil)
 	}
-	counted, _ := guard.NewToken(estateID, guard.ProfileScope, 1)
+	counted, _ := guard.NewToken(jobIssuerID, guard.ProfileScope, 1)
 	_, err := g.SaveProfile(t.Context(), counted, "team", p)
 	e.is(err, nil)
 	if tok, saved, err := g.ProfileToken(t.Context(), "team"); !tok.IsZero() || !saved || err != nil {
@@ -196,7 +196,7 @@ func TestProfileToken(t *testing.T) {
 }
 
 func TestNumbersAtTheirLimits(t *testing.T) {
-	e, now := &estate{T: t}, time.Unix(1_800_000_000, 0) // 2027-01-15 08:00:00
+	e, now := &exclusiveFixture{T: t}, time.Unix(1_800_000_000, 0) // 2027-01-15 08:00:00
 	for text, want := range map[string]error{
 		"1799913599": nil, "1799913600": guard.ErrMalformedToken, "1800086400": guard.ErrMalformedToken, "1800086401": nil,
 		"20270116080000": guard.ErrMalformedToken, "20270116080001": nil,
@@ -216,13 +216,13 @@ func TestNumbersAtTheirLimits(t *testing.T) {
 }
 
 func TestMakeNumberedSharedScope(t *testing.T) {
-	makes := func(e *estate, wantCreated bool, want error) {
+	makes := func(e *exclusiveFixture, wantCreated bool, want error) {
 		e.Helper()
 		created, err := e.guard(nil).MakeNumbered(e.Context(), "site")
 		e.is(err, want)
 		e.deeplyEqual(created, wantCreated)
 	}
-	withoutScopes(t, "stores 1, and then only reads", func(e *estate) {
+	withoutScopes(t, "stores 1, and then only reads", func(e *exclusiveFixture) {
 		makes(e, true, nil)
 		fence := e.store.Newest(siteFence)
 		if r, err := guard.ParseRecord(fence.Metadata[guard.RecordKey]); err != nil || r.Number != 1 || fence.ContentType != "application/json" {
@@ -230,15 +230,15 @@ func TestMakeNumberedSharedScope(t *testing.T) {
 		}
 		e.deeplyEqual(e.sortedRequests("", func() { makes(e, false, nil) }), []string{"head " + siteFence})
 	})
-	withoutScopes(t, "after another maker", func(e *estate) {
+	withoutScopes(t, "after another maker", func(e *exclusiveFixture) {
 		e.aheadOfFirst("put", siteFence, func() { makes(e, true, nil) })
 		makes(e, false, nil)
 	})
-	withoutScopes(t, "after another maker and its first build", func(e *estate) {
-		e.aheadOfFirst("put", siteFence, func() { makes(e, true, nil); site{estate: e}.deploys(7, 0, nil) })
+	withoutScopes(t, "after another maker and its first build", func(e *exclusiveFixture) {
+		e.aheadOfFirst("put", siteFence, func() { makes(e, true, nil); site{exclusiveFixture: e}.deploys(7, 0, nil) })
 		makes(e, false, nil)
 	})
-	withoutScopes(t, "without the right to write", func(e *estate) {
+	withoutScopes(t, "without the right to write", func(e *exclusiveFixture) {
 		e.denyUnder("put", "")
 		makes(e, false, guard.ErrDenied)
 	})
@@ -247,27 +247,27 @@ func TestMakeNumberedSharedScope(t *testing.T) {
 func TestClaimNumberExplainsItsRefusal(t *testing.T) {
 	seven := guard.Record{Issuer: guard.NumberedIssuer(), Scope: "site", Number: 7e12, Sequence: 1, State: guard.Live}
 	url := "s3://mem/" + siteFence
-	refused := func(e *estate, g *guard.Guard) error {
+	refused := func(e *exclusiveFixture, g *guard.Guard) error {
 		e.Helper()
 		tok, res, err := g.ClaimNumber(e.Context(), "site", guard.Number{Run: 7}, nil)
 		e.deeplyEqual(tok, guard.Token{})
 		e.deeplyEqual(res, guard.Result{Key: siteFence, URL: url, Record: seven})
 		return err
 	}
-	withoutScopes(t, "no scope", func(e *estate) {
+	withoutScopes(t, "no scope", func(e *exclusiveFixture) {
 		e.refusedWhole(refused(e, e.guard(nil)), guard.Refusal{Reason: guard.ErrIssuerRefuses, Key: siteFence, URL: url, Detail: "no numbered scope site"})
 	})
-	withoutScopes(t, "an unreadable fence", func(e *estate) {
+	withoutScopes(t, "an unreadable fence", func(e *exclusiveFixture) {
 		e.denyUnder("head", siteFence)
 		e.is(refused(e, e.guard(nil)), guard.ErrDenied)
 	})
-	withoutScopes(t, "a counter's scope, until it is left", func(e *estate) {
+	withoutScopes(t, "a counter's scope, until it is left", func(e *exclusiveFixture) {
 		e.plantScope("site", 1, "www/")
 		e.refusedWhole(refused(e, e.guard(nil)), guard.Refusal{Reason: guard.ErrIssuerMismatch, Key: siteFence, URL: url, Detail: "from a counter"})
 		e.leave("site")
 		e.is(refused(e, e.guard(nil)), guard.ErrIssuerRefuses)
 	})
-	withoutScopes(t, "a number that was used, even by the same Guard at the same moment", func(e *estate) {
+	withoutScopes(t, "a number that was used, even by the same Guard at the same moment", func(e *exclusiveFixture) {
 		g := e.guard(nil)
 		_, err := g.MakeNumbered(e.Context(), "site", "s3://mem/www/")
 		e.is(err, nil)
@@ -289,7 +289,7 @@ func TestClaimNumberExplainsItsRefusal(t *testing.T) {
 
 // The number is used up by then, so its owner can only go on with the token.
 func TestInterruptedClaimNumberReturnsItsToken(t *testing.T) {
-	withoutScopes(t, "while it waits for a crashed owner", func(e *estate) {
+	withoutScopes(t, "while it waits for a crashed owner", func(e *exclusiveFixture) {
 		_, err := e.guard(nil).MakeNumbered(e.Context(), "job", "s3://mem/out/")
 		e.is(err, nil)
 		e.editFence(func(fields map[string]any) { fields["token"], fields["shared_until"] = int64(6e12), time.Now() })
@@ -302,7 +302,7 @@ func TestInterruptedClaimNumberReturnsItsToken(t *testing.T) {
 }
 
 func TestProfileTokenIsTheNextNumber(t *testing.T) {
-	withoutScopes(t, "if there is one, and the profile can be read", func(e *estate) {
+	withoutScopes(t, "if there is one, and the profile can be read", func(e *exclusiveFixture) {
 		g := e.guard(nil)
 		after := func(run int64) (guard.Token, error) {
 			tok, err := guard.Number{Run: run}.Token(guard.ProfileScope, "")

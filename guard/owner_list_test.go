@@ -31,15 +31,15 @@ func (s *watchedOwnerList) Get(ctx context.Context, key string, o guard.ReadOpti
 }
 
 // claim claims the scope with a new Guard that has an owner to record.
-func (s *watchedOwnerList) claim(e *estate, n int64) error {
+func (s *watchedOwnerList) claim(e *exclusiveFixture, n int64) error {
 	_, err := guard.New(s, &guard.Options{Owner: guard.Owner{User: "cron"}}).Claim(e.Context(), e.token(n), nil)
 	return err
 }
 
 func TestOwnerListIsReadDuringTheClaim(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		s := &watchedOwnerList{Store: e.store}
-		e.aheadOfFirst("put", estateFence, func() {
+		e.aheadOfFirst("put", jobFenceKey, func() {
 			synctest.Wait()
 			if !s.begun.Load() {
 				e.Error("the reading waits for the claim's answer")
@@ -50,7 +50,7 @@ func TestOwnerListIsReadDuringTheClaim(t *testing.T) {
 }
 
 func TestJoinerLeavesTheOwnerListAlone(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.is(e.claimScope("job", 1), nil)
 		s := &watchedOwnerList{Store: e.store}
 		e.is(s.claim(e, 1), nil)
@@ -61,9 +61,9 @@ func TestJoinerLeavesTheOwnerListAlone(t *testing.T) {
 }
 
 func TestFailedClaimEndsItsReadingOfTheOwnerList(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		s := &watchedOwnerList{Store: e.store, silent: true}
-		e.denyUnder("put", estateFence)
+		e.denyUnder("put", jobFenceKey)
 		e.takes(0, 0, func() { e.is(s.claim(e, 1), guard.ErrDenied) })
 		synctest.Wait()
 		if s.begun.Load() && !s.ended.Load() {
@@ -73,13 +73,13 @@ func TestFailedClaimEndsItsReadingOfTheOwnerList(t *testing.T) {
 }
 
 func TestOwnerListThatChangesDuringAClaim(t *testing.T) {
-	withoutScopes(t, "keeps both owners", func(e *estate) {
+	withoutScopes(t, "keeps both owners", func(e *exclusiveFixture) {
 		e.is(e.makeScope("job", "out/"), nil)
 		claim := func(n int64) {
-			_, err := e.guard(&guard.Options{Owner: guard.Owner{User: "cron"}}).Claim(e.Context(), e.scopeToken(estateID, "job", n, "s3://mem/"), nil)
+			_, err := e.guard(&guard.Options{Owner: guard.Owner{User: "cron"}}).Claim(e.Context(), e.scopeToken(jobIssuerID, "job", n, "s3://mem/"), nil)
 			e.is(err, nil)
 		}
-		e.aheadOfFirst("put", estateFence, func() {
+		e.aheadOfFirst("put", jobFenceKey, func() {
 			synctest.Wait() // the second owner has read the list
 			claim(1)
 		})

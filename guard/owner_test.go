@@ -13,15 +13,15 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-const estateOwners = ".s3fence/claims/job.json"
+const jobOwnersKey = ".s3fence/claims/job.json"
 
 // inBothKinds runs f with the tokens of the exclusive scope, and with those of a shared one.
-func inBothKinds(t *testing.T, f func(e *estate, token func(int64) guard.Token)) {
-	t.Run("exclusive", func(t *testing.T) { inEstate(t, func(e *estate) { f(e, e.token) }) })
+func inBothKinds(t *testing.T, f func(e *exclusiveFixture, token func(int64) guard.Token)) {
+	t.Run("exclusive", func(t *testing.T) { withExclusiveFixture(t, func(e *exclusiveFixture) { f(e, e.token) }) })
 	t.Run("shared", func(t *testing.T) {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			f(e, func(n int64) guard.Token {
-				tok, err := guard.NewToken(estateID, "shared", n)
+				tok, err := guard.NewToken(jobIssuerID, "shared", n)
 				e.is(err, nil)
 				return tok
 			})
@@ -30,13 +30,13 @@ func inBothKinds(t *testing.T, f func(e *estate, token func(int64) guard.Token))
 }
 
 func TestOwnersKeepsTheLast100(t *testing.T) {
-	inBothKinds(t, func(e *estate, token func(int64) guard.Token) {
+	inBothKinds(t, func(e *exclusiveFixture, token func(int64) guard.Token) {
 		for n := range int64(105) {
 			time.Sleep(time.Minute)
 			e.claimAs(fmt.Sprint("u", n+1), token(n+1))
 		}
 		owners := e.owners(token(1).Scope())
-		want := guard.Owner{Issuer: estateID, Number: 105, User: "u105", Host: "web1", Label: "job of u105", Start: time.Now().UTC()}
+		want := guard.Owner{Issuer: jobIssuerID, Number: 105, User: "u105", Host: "web1", Label: "job of u105", Start: time.Now().UTC()}
 		if len(owners) != 100 || owners[0] != want || owners[99].User != "u6" {
 			e.Fatalf("%d owners, from %v to %v", len(owners), owners[0], owners[len(owners)-1])
 		}
@@ -44,7 +44,7 @@ func TestOwnersKeepsTheLast100(t *testing.T) {
 }
 
 func TestOwnersOfRacingClaims(t *testing.T) {
-	inBothKinds(t, func(e *estate, token func(int64) guard.Token) {
+	inBothKinds(t, func(e *exclusiveFixture, token func(int64) guard.Token) {
 		// The second owner claims and is recorded between the first one's read and write.
 		var first sync.Once
 		e.store.Before = func(op, key string) error {
@@ -63,7 +63,7 @@ func TestOwnersOfRacingClaims(t *testing.T) {
 }
 
 func TestJoiningAndDryRunsRecordNoOwner(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.claimAs("ann", e.token(1))
 		e.claimAs("worker", e.token(1))
 		_, err := e.as("bob").Claim(e.Context(), e.token(2), &guard.ClaimOptions{DryRun: true})
@@ -75,7 +75,7 @@ func TestJoiningAndDryRunsRecordNoOwner(t *testing.T) {
 }
 
 func TestStaleRefusalsNameTheOwner(t *testing.T) {
-	inBothKinds(t, func(e *estate, token func(int64) guard.Token) {
+	inBothKinds(t, func(e *exclusiveFixture, token func(int64) guard.Token) {
 		e.claimAs("bob", token(2))
 		_, err := e.guard(nil).Claim(e.Context(), token(3), nil) // which records nobody
 		e.is(err, nil)
@@ -115,7 +115,7 @@ func TestStaleRefusalsNameTheOwner(t *testing.T) {
 func TestOwnersAreAdvisory(t *testing.T) {
 	for name, fault := range map[string]error{"denied": guard.ErrDenied, "no answer": errNoAnswer} {
 		t.Run(name, func(t *testing.T) {
-			inBothKinds(t, func(e *estate, token func(int64) guard.Token) {
+			inBothKinds(t, func(e *exclusiveFixture, token func(int64) guard.Token) {
 				e.store.Before = func(_, key string) error {
 					if strings.Contains(key, "/claims/") {
 						return fault
@@ -135,14 +135,14 @@ func TestOwnersAreAdvisory(t *testing.T) {
 
 func TestDamagedOwners(t *testing.T) {
 	for text, replaced := range map[string]bool{"": true, "{": true, `{"owners":[]}`: true, `{"s3fence_claims":2}`: false} {
-		inEstate(t, func(e *estate) {
-			_, err := e.store.Put(e.Context(), estateOwners, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(text))})
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
+			_, err := e.store.Put(e.Context(), jobOwnersKey, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(text))})
 			e.is(err, nil)
 			if _, err := e.guard(nil).Owners(e.Context(), "", "job"); err == nil {
 				e.Errorf("%q was read", text)
 			}
 			e.claimAs("ann", e.token(1))
-			if _, now := e.plain(estateOwners); strings.Contains(now, "ann") != replaced {
+			if _, now := e.plain(jobOwnersKey); strings.Contains(now, "ann") != replaced {
 				e.Errorf("%q became %q", text, now)
 			}
 		})
@@ -150,10 +150,10 @@ func TestDamagedOwners(t *testing.T) {
 }
 
 func TestOwnersTextsAreBounded(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		_, err := e.guard(&guard.Options{Owner: guard.Owner{Label: "\xff" + strings.Repeat("é", 1000)}}).Claim(e.Context(), e.token(1), nil)
 		e.is(err, nil)
-		if _, text := e.plain(estateOwners); len(text) > 2*guard.MaxOwnerLabel {
+		if _, text := e.plain(jobOwnersKey); len(text) > 2*guard.MaxOwnerLabel {
 			e.Errorf("%d bytes are stored", len(text))
 		}
 		if label := e.owners("job")[0].Label; len(label) != guard.MaxOwnerLabel-2 || !utf8.ValidString(label) {
@@ -163,7 +163,7 @@ func TestOwnersTextsAreBounded(t *testing.T) {
 }
 
 func TestWatchClaim(t *testing.T) {
-	inBothKinds(t, func(e *estate, token func(int64) guard.Token) {
+	inBothKinds(t, func(e *exclusiveFixture, token func(int64) guard.Token) {
 		e.claimAs("ann", token(1))
 		ctx, cancel := context.WithTimeout(e.Context(), time.Hour)
 		defer cancel()
@@ -186,7 +186,7 @@ func TestWatchClaim(t *testing.T) {
 }
 
 func TestWatchClaimNamesAnOwnerThatIsRecordedLate(t *testing.T) {
-	inBothKinds(t, func(e *estate, token func(int64) guard.Token) {
+	inBothKinds(t, func(e *exclusiveFixture, token func(int64) guard.Token) {
 		e.claimAs("ann", token(1))
 		begun := time.Now()
 		e.store.Before = func(_, key string) error {

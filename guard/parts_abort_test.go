@@ -55,7 +55,7 @@ func noStagedCopyStays(t *testing.T, s *mems3.Store) {
 func TestInterruptedPutLeavesNoStagedCopy(t *testing.T) {
 	for _, takes := range []time.Duration{2 * time.Second, 30 * time.Second} {
 		t.Run(fmt.Sprint(takes), func(t *testing.T) {
-			inEstate(t, func(e *estate) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				g := guard.New(&slowCompleter{Store: e.store, takes: takes}, nil)
 				begun := time.Now()
 				e.store.Before = func(op, _ string) error {
@@ -76,7 +76,7 @@ func TestInterruptedPutLeavesNoStagedCopy(t *testing.T) {
 
 func TestAbortWhileTheStagedCompletionIsOut(t *testing.T) {
 	for takes, want := range map[time.Duration]error{2 * time.Second: nil, 30 * time.Second: guard.ErrConflict} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			u := e.programUpload(guard.New(&slowCompleter{Store: e.store, takes: takes}, nil), &guard.PutOptions{Stage: true})
 			_, err := u.Complete(interruptedSoon(e.T), u.sent, nil)
 			e.is(err, context.Canceled)
@@ -97,7 +97,7 @@ func TestAbortWhileTheCopyIsOut(t *testing.T) {
 		"still out": {5 * time.Second, nil, guard.ErrConflict},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inEstate(t, func(e *estate) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				g := e.guard(nil)
 				e.putsBetween(g, e.token(1), "old", 1)
 				u := e.programUpload(g, &guard.PutOptions{Stage: true, Sequence: 2})
@@ -131,7 +131,7 @@ func TestAbortWhileCompleteAwaitsTheStagedObject(t *testing.T) {
 		"still out": {5 * time.Second, guard.ErrNoUpload, guard.ErrConflict, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inEstate(t, func(e *estate) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				u := e.programUpload(e.guard(nil), &guard.PutOptions{Stage: true})
 				e.store.Before = func(op, key string) error {
 					if op == "abort" {
@@ -159,7 +159,7 @@ func TestAbortWhileCompleteAwaitsTheStagedObject(t *testing.T) {
 
 // The object is later than the upload's beginning, but earlier than its completion, which may still replace it.
 func TestAbortGoesByTheSequenceOfTheCompletion(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(nil)
 		u := e.programUpload(g, &guard.PutOptions{Stage: true, Sequence: 1})
 		e.putsBetween(g, e.token(1), "between", 2)

@@ -19,7 +19,7 @@ import (
 
 // An ETag that is given at the end does not take the place of the one given at the beginning.
 func TestPartsKeepTheirFirstETag(t *testing.T) {
-	directAndStaged(t, func(e *estate, _ bool) {
+	directAndStaged(t, func(e *exclusiveFixture, _ bool) {
 		g := e.guard(nil)
 		first, err := g.Put(e.Context(), e.token(1), "out/k", guard.Bytes([]byte("first")), nil)
 		e.is(err, nil)
@@ -38,7 +38,7 @@ func TestPartsKeepTheirFirstETag(t *testing.T) {
 
 // A request is not repeated if its upload or its source is gone.
 func TestPartsDoNotWaitForWhatIsGone(t *testing.T) {
-	directAndStaged(t, func(e *estate, staged bool) {
+	directAndStaged(t, func(e *exclusiveFixture, staged bool) {
 		u := e.programUpload(e.guard(nil), nil)
 		e.overwrite("source", "y", nil)
 		e.takes(0, 0, func() {
@@ -56,7 +56,7 @@ func TestPartsDoNotWaitForWhatIsGone(t *testing.T) {
 
 // While the object can't be observed, a repeated completion does not claim that the upload is lost.
 func TestPartsRepeatedWhileTheObjectIsUnreadable(t *testing.T) {
-	directAndStaged(t, func(e *estate, _ bool) {
+	directAndStaged(t, func(e *exclusiveFixture, _ bool) {
 		u := e.programUpload(e.guard(nil), nil)
 		u.completes(nil, nil)
 		e.store.Before = func(op, key string) error { return map[string]error{"head out/k": errNoAnswer}[op+" "+key] }
@@ -68,7 +68,7 @@ func TestPartsRepeatedWhileTheObjectIsUnreadable(t *testing.T) {
 
 // An id allows no more than the options that it is checked with.
 func TestPartsBegunWith(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(nil)
 		options := []*guard.PutOptions{nil, {Adopt: true}, {AcceptRepeatableETag: true}, {Adopt: true, AcceptRepeatableETag: true}}
 		for i, want := range [][]bool{{true, true, true, true}, {false, true, false, true}, {false, false, true, true}, {false, false, false, true}} {
@@ -103,7 +103,7 @@ func provenAs(s guard.Store, p guard.Profile) *guard.Guard {
 }
 
 func TestPartsThatDoNotBegin(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g, applied := e.guard(nil), guard.PutOptions{WriteID: guard.WriteID{1}}
 		_, err := g.Put(e.Context(), e.token(1), "out/k", guard.Bytes(nil), &applied)
 		e.is(err, nil)
@@ -141,7 +141,7 @@ func TestPartsStagedByEncryption(t *testing.T) {
 		{guard.Settings{DefaultSSE: "aws:kms"}, guard.PutOptions{SSE: "AES256"}, true},
 		{guard.Settings{DefaultSSE: "aws:kms"}, guard.PutOptions{Stage: true}, true},
 	} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			e.store.Bucket = c.bucket
 			g := provenAs(e.store, guard.Profile{TimeLimited: true, CompletesAfterChange: true})
 			if u := e.programUploadAs(g, e.sharedToken(1), &c.o); u.Staged() != c.staged {
@@ -153,7 +153,7 @@ func TestPartsStagedByEncryption(t *testing.T) {
 
 // The object gets what the upload began with. The staged object gets neither the class nor the ACL.
 func TestPartsKeepTheirOptions(t *testing.T) {
-	directAndStaged(t, func(e *estate, staged bool) {
+	directAndStaged(t, func(e *exclusiveFixture, staged bool) {
 		o := guard.PutOptions{SSE: "aws:kms", SSEKMSKeyID: "key", Sequence: 3, Tags: map[string]string{"a": "b"}}
 		o.StorageClass, o.ACL = "GLACIER", "public-read"
 		u := e.programUpload(e.guard(nil), &o)
@@ -173,7 +173,7 @@ func TestPartsKeepTheirOptions(t *testing.T) {
 // A completion observes the object once, and what was staged once to copy it and once to delete it.
 // It reads no tags that it knows to be absent.
 func TestPartsCompletionObservesOnce(t *testing.T) {
-	directAndStaged(t, func(e *estate, staged bool) {
+	directAndStaged(t, func(e *exclusiveFixture, staged bool) {
 		u := e.programUpload(e.guard(nil), nil)
 		e.store.Before, e.store.Heads = always("tags", guard.ErrDenied), 0
 		u.completes(nil, nil)
@@ -195,7 +195,7 @@ func TestPartsConditionsAtTheEnd(t *testing.T) {
 		{guard.PutOptions{}, guard.PutOptions{CreateOnly: true}, guard.ErrExists},
 		{guard.PutOptions{}, guard.PutOptions{IfETag: "other"}, guard.ErrPreconditionFailed},
 	} {
-		directAndStaged(t, func(e *estate, staged bool) {
+		directAndStaged(t, func(e *exclusiveFixture, staged bool) {
 			g := e.guard(nil)
 			c.begin.Sequence = 2
 			u := e.programUpload(g, &c.begin)
@@ -220,7 +220,7 @@ func TestPartsRulesOfASharedScope(t *testing.T) {
 		{guard.PutOptions{}, true, true, nil},
 		{guard.PutOptions{StrictETag: true}, true, true, guard.ErrRepeatableETag},
 	} {
-		directAndStaged(t, func(e *estate, _ bool) {
+		directAndStaged(t, func(e *exclusiveFixture, _ bool) {
 			u := e.programUploadAs(e.guard(nil), e.sharedToken(2), &c.o)
 			g := provenAs(e.store, guard.Profile{TimeLimited: c.limited})
 			if c.fenced {
@@ -244,7 +244,7 @@ func (u programUpload) through(g *guard.Guard) programUpload {
 // Nothing is assumed about the ETag of parts: not from the bucket's default, which may be newer than
 // the upload, and not from parts whose ETags are no MD5s.
 func TestPartsWithAnUnknownETag(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.store.Bucket.CompletesAfterChange = true
 		first, second := e.programUploadAs(e.guard(nil), e.sharedToken(1), nil), e.programUploadAs(e.guard(nil), e.sharedToken(3), nil)
 		g := e.guard(nil)
@@ -263,7 +263,7 @@ func TestPartsWithAnUnknownETag(t *testing.T) {
 
 // A staged write that has to wait keeps its parts.
 func TestPartsCompleteAfterAWait(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := provenAs(e.store, guard.Profile{TimeLimited: true})
 		for n, text := range []string{"x", "y", "x", "y"} {
 			e.putsBetween(g, e.sharedToken(int64(n+1)), text, 1)
@@ -277,7 +277,7 @@ func TestPartsCompleteAfterAWait(t *testing.T) {
 
 // A later write of the same token does not end an upload. A staged one then needs a new sequence.
 func TestPartsAfterALaterWrite(t *testing.T) {
-	directAndStaged(t, func(e *estate, staged bool) {
+	directAndStaged(t, func(e *exclusiveFixture, staged bool) {
 		g := e.guard(nil)
 		u := e.programUpload(g, &guard.PutOptions{WriteID: guard.WriteID{1}})
 		e.putsBetween(g, e.token(1), "later", 2)
@@ -310,7 +310,7 @@ func TestPartsRepeatedWithOtherParts(t *testing.T) {
 		{kms, []string{md5}, false, nil},
 		{kms, []string{md5}, true, guard.ErrNoUpload},
 	} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			e.store.Bucket, e.store.Bucket.CompletesAfterChange = c.bucket, true
 			u := e.programUpload(e.guard(nil), nil)
 			e.answersOnce("head", "out/k", nil, guard.ErrDenied) // the first completion compares nothing
@@ -333,7 +333,7 @@ func TestPartsRepeatedWithOtherParts(t *testing.T) {
 // An interrupted completion goes on with the same parts only, whatever is at the key.
 func TestPartsAfterAnInterruption(t *testing.T) {
 	for before, want := range map[string]error{"absent": nil, "unfenced": nil, "fenced": nil, "damaged": guard.ErrCorruptRecord} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			g := e.guard(nil)
 			u := e.programUpload(g, &guard.PutOptions{Sequence: 2})
 			e.answersOnce("complete", u.StoreUpload().Key, guard.ErrDenied)
@@ -362,7 +362,7 @@ func TestPartsAfterAnInterruption(t *testing.T) {
 
 // After a lost answer, a 404 does not prove that nothing was written.
 func TestPartsInDoubtAreKept(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		u := e.programUpload(e.guard(&guard.Options{MaxAttempts: 2}), nil)
 		e.answersOnce("put", "out/k", errNoAnswer, guard.ErrNotFound)
 		u.completes(nil, guard.ErrOutcomeUnknown)
@@ -383,7 +383,7 @@ func (s *deleteCounter) Delete(ctx context.Context, key string) error {
 
 // An abort deletes only a staged object, and the write can't be completed afterwards.
 func TestPartsAborted(t *testing.T) {
-	directAndStaged(t, func(e *estate, staged bool) {
+	directAndStaged(t, func(e *exclusiveFixture, staged bool) {
 		s := &deleteCounter{Store: e.store}
 		u := e.programUpload(guard.New(s, nil), nil)
 		e.answersOnce("abort", u.StoreUpload().Key, guard.ErrDenied)
@@ -408,7 +408,7 @@ func TestPartsAborted(t *testing.T) {
 
 func TestPartsLeftStagedAreLogged(t *testing.T) {
 	for _, answer := range []error{nil, guard.ErrRejected} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			var log strings.Builder
 			u := e.programUpload(e.guard(&guard.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}), nil)
 			e.answersOnce("delete", u.StoreUpload().Key, answer)
@@ -420,7 +420,7 @@ func TestPartsLeftStagedAreLogged(t *testing.T) {
 
 // A repeated completion describes the object as the first one did.
 func TestPartsRepeatedGiveTheSameResult(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		u := e.programUpload(e.guard(nil), &guard.PutOptions{Stage: true})
 		first := u.completes(nil, nil)
 		again := u.completes(nil, nil)
@@ -451,7 +451,7 @@ func (hashedPart) SHA256() []byte { return []byte(" with its hash") }
 // Only a large part that can't be read again is streamed.
 func TestPartsHeldOrStreamed(t *testing.T) {
 	const large = guard.DefaultPartSize + 1
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		id := e.programUpload(e.guard(nil), nil).ID()
 		holds := partTaker{e.store}
 		streams := partStreamTaker{partTaker: holds}
@@ -481,7 +481,7 @@ func TestPartsHeldOrStreamed(t *testing.T) {
 }
 
 func TestPartsThatAreNotStored(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		u := e.programUpload(guard.New(partStreamTaker{partTaker: partTaker{e.store}}, nil), nil)
 		for _, c := range []struct {
 			number int
@@ -505,7 +505,7 @@ func TestPartsThatAreNotStored(t *testing.T) {
 }
 
 func TestPartsFromAFileThatShrinks(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		_, err := e.programUpload(e.guard(nil), nil).SendPart(e.Context(), 1, io.NewSectionReader(strings.NewReader("x"), 0, 2), 2)
 		if !strings.Contains(fmt.Sprint(err), "became shorter") {
 			e.Error(err)
@@ -514,7 +514,7 @@ func TestPartsFromAFileThatShrinks(t *testing.T) {
 }
 
 func TestPartsCopiedAfterALostAnswer(t *testing.T) {
-	directAndStaged(t, func(e *estate, _ bool) {
+	directAndStaged(t, func(e *exclusiveFixture, _ bool) {
 		u := e.programUpload(e.guard(nil), nil)
 		e.overwrite("source", "y", nil)
 		e.store.Before = once("copy-part", 1, errNoAnswer)
@@ -528,7 +528,7 @@ func TestPartsCopiedAfterALostAnswer(t *testing.T) {
 
 // uploadID returns an id of out/k under token 7 with a valid check. more may replace its fields.
 func uploadID(more string) string {
-	r := guard.Record{Issuer: estateID, Scope: "job", Number: 7, Sequence: 1, WriteID: guard.WriteID{1}, State: guard.Live}
+	r := guard.Record{Issuer: jobIssuerID, Scope: "job", Number: 7, Sequence: 1, WriteID: guard.WriteID{1}, State: guard.Live}
 	return checkedUploadID(fmt.Appendf(nil, "%-400s", fmt.Sprintf(`{"k":"7058e592cb2dd7e4","u":"up","r":"%s"%s}`, r, more)))
 }
 
@@ -541,7 +541,7 @@ func checkedUploadID(text []byte) string {
 // An id leads only to an upload of its key, or to the staging key of its own write.
 func TestPartsWithADamagedID(t *testing.T) {
 	const staging = ".s3fence/staging/01000000000000000000000000000000"
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(nil)
 		for more, key := range map[string]string{"": "out/k", `,"s":"root/` + staging + `-x"`: "root/" + staging + "-x"} {
 			p, err := g.OpenParts("out/k", uploadID(more))
@@ -560,10 +560,10 @@ func TestPartsWithADamagedID(t *testing.T) {
 
 // An id without a valid home or issuer gives no token, and least of all that of a shared scope.
 func TestPartsWithADamagedToken(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p, err := e.guard(nil).OpenParts("out/k", uploadID(`,"h":"nowhere"`))
 		e.is(err, nil)
-		shared, err := guard.NewToken(estateID, "job", 7)
+		shared, err := guard.NewToken(jobIssuerID, "job", 7)
 		e.is(err, nil)
 		e.deeplyEqual(p.BegunWith(shared, nil) || p.BegunWith(guard.Token{}, nil), false)
 		_, want := shared.Exclusive("nowhere")
@@ -581,7 +581,7 @@ func TestPartsWithADamagedToken(t *testing.T) {
 
 // An older release knows of an id only whether there are tags. They are then read from the staged object.
 func TestPartsWithAnIDThatLacksItsTags(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(nil)
 		tags := map[string]string{"a": "b"}
 		u := e.programUpload(g, &guard.PutOptions{Stage: true, Tags: tags})
@@ -602,7 +602,7 @@ func TestPartsWithAnIDThatLacksItsTags(t *testing.T) {
 
 // Neither end of an upload has a dry run, and both say so.
 func TestPartsHaveNoDryRun(t *testing.T) {
-	directAndStaged(t, func(e *estate, _ bool) {
+	directAndStaged(t, func(e *exclusiveFixture, _ bool) {
 		g := e.guard(nil)
 		dry := &guard.PutOptions{DryRun: true}
 		_, begin := g.NewParts(e.Context(), e.token(1), "out/k", dry)

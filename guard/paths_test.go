@@ -21,7 +21,7 @@ func TestCheckPath(t *testing.T) {
 		"": nil, "a/b": nil, `a\b`: nil, "a/./b": nil, "a//b": nil, "a/.../b": nil, "a/..b": nil, "a../b": nil, "a/%2e%2e/b": nil,
 		".s3fence/x": nil, // writes refuse it on every store
 	} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			e.is(e.guard(readsPaths()).CheckPath(e.Context(), key), want)
 			e.is(e.guard(&guard.Options{Profile: provenWith("")}).CheckPath(e.Context(), key), nil)
 			e.is(e.guard(nil).CheckPath(e.Context(), key), nil)
@@ -36,7 +36,7 @@ func TestCheckPath(t *testing.T) {
 }
 
 func TestRefusedPathNamesCauseAndCure(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		for key, why := range map[string]string{
 			`out\..\x`:   "its part .. can lead out of its prefix: name the object without that part",
 			`.s3fence\x`: "it is under .s3fence/, which is reserved for s3fence: choose another key",
@@ -50,7 +50,7 @@ func TestRefusedPathNamesCauseAndCure(t *testing.T) {
 }
 
 func TestMoveBetweenTwoPaths(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(readsPaths())
 		_, err := g.Put(e.Context(), e.token(1), "out/source", guard.Bytes([]byte("x")), nil)
 		e.is(err, nil)
@@ -103,8 +103,8 @@ func TestEveryWriteChecksItsPath(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inEstate(t, func(e *estate) {
-				shared, err := guard.NewToken(estateID, "shared", 1)
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
+				shared, err := guard.NewToken(jobIssuerID, "shared", 1)
 				e.is(err, nil)
 				e.overwrite("out/source", "source", nil)
 				e.overwrite(key, "other", nil)
@@ -123,8 +123,8 @@ func TestEveryWriteChecksItsPath(t *testing.T) {
 
 // s3fence's own objects are where the root says, however that is spelled.
 func TestRootIsNoPathToRefuse(t *testing.T) {
-	inEstate(t, func(e *estate) {
-		tok, err := guard.NewToken(estateID, "shared", 1)
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
+		tok, err := guard.NewToken(jobIssuerID, "shared", 1)
 		e.is(err, nil)
 		o := readsPaths()
 		o.Root = "a/../meta"
@@ -134,9 +134,9 @@ func TestRootIsNoPathToRefuse(t *testing.T) {
 }
 
 func TestNewPrefixWithBackslash(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		own := func(o *guard.Options, scope string, urls ...string) error {
-			_, err := e.guard(o).MakeExclusive(e.Context(), scope, guard.ExclusiveOptions{Issuer: estateID, Owns: urls})
+			_, err := e.guard(o).MakeExclusive(e.Context(), scope, guard.ExclusiveOptions{Issuer: jobIssuerID, Owns: urls})
 			return err
 		}
 		rebuild := func(tok guard.Token, urls ...string) error {
@@ -155,7 +155,7 @@ func TestNewPrefixWithBackslash(t *testing.T) {
 		e.is(rebuild(e.token(2), old), nil)
 
 		// Its scope can be left even without a fence.
-		e.store.Remove(estateFence)
+		e.store.Remove(jobFenceKey)
 		e.is(rebuild(e.token(1<<63-1), old), nil)
 	})
 }
@@ -176,7 +176,7 @@ func TestKeysArePathsAtAnyEndpoint(t *testing.T) {
 		{storeTest{"there", false}, storeTest{"here", true}, true},
 		{storeTest{"there", false}, storeTest{"here", false}, false},
 	} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			for i, run := range []storeTest{c.first, c.second} {
 				p := guard.Profile{Endpoint: run.endpoint, Bucket: "mem", Pass: true, Probe: 2, KeysArePaths: run.paths}
 				_, err := e.guard(nil).SaveProfile(e.Context(), profileToken(e.T, int64(i+1)), "", p)

@@ -50,7 +50,7 @@ func TestSaveProfileKeepsTimeLimited(t *testing.T) {
 }
 
 func TestProfileIsSavedOverADeleteMarker(t *testing.T) {
-	withoutScopes(t, "as a lifecycle rule leaves it", func(e *estate) {
+	withoutScopes(t, "as a lifecycle rule leaves it", func(e *exclusiveFixture) {
 		e.store.Bucket.Versioning = guard.VersioningOn
 		for range 2 {
 			tok, _, err := e.guard(nil).ProfileToken(e.Context(), "")

@@ -397,7 +397,7 @@ func profileWith(more string) string {
 
 // Findings survive the text, and so does exactly one earlier profile.
 func TestProfileFindingsInItsText(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		plain := guard.Profile{Endpoint: "here", Bucket: "mem", Pass: true, Probe: 1, WriteID: guard.WriteID{1}}
 		want := plain
 		want.UniqueETags, want.CompletesAfterChange, want.Previous = true, true, &plain
@@ -432,7 +432,7 @@ func TestProfileEditedByHand(t *testing.T) {
 
 // Vouching overrides every refusal and keeps the findings, but does not hide an outage.
 func TestVouchedProfileKeepsFindings(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		for answer, want := range map[error]error{nil: nil, &guard.Refusal{Reason: guard.ErrStoreUnsafe}: nil, guard.ErrDenied: nil, errNoAnswer: errNoAnswer} {
 			p, err := guard.VouchedProfile(func(context.Context) (guard.Profile, error) { return guard.Profile{TimeLimited: true}, answer })(e.Context())
 			e.is(err, want)
@@ -444,7 +444,7 @@ func TestVouchedProfileKeepsFindings(t *testing.T) {
 // An object that is no profile, or has over 64 KiB, proves nothing. If it has no fence record, it must be undone first.
 func TestProfileThatIsDamaged(t *testing.T) {
 	const key = ".s3fence/profile.json"
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		read := guard.StoredProfile(e.store, "", "here", "mem")
 		e.overwrite(key, fmt.Sprintf("%65536s", profileWith("")), nil)
 		_, err := read(e.Context())
@@ -470,7 +470,7 @@ func (brokenOffBodies) Get(context.Context, string, guard.ReadOptions) (guard.Ob
 
 // A reading that does not come to its end is no verdict on the store.
 func TestProfileReadingBreaksOff(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		_, err := guard.StoredProfile(brokenOffBodies{e.store}, "root", "here", "mem")(e.Context())
 		e.is(err, errNoAnswer)
 		ctx, cancel := context.WithTimeout(e.Context(), time.Millisecond)
@@ -483,7 +483,7 @@ func TestProfileReadingBreaksOff(t *testing.T) {
 // Under a root, the hint to test the store names that root. Other advice stays as it is.
 func TestProfileCuresUnderARoot(t *testing.T) {
 	const key = "team/.s3fence/profile.json"
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		read := guard.StoredProfile(e.store, "team", "here", "mem")
 		e.overwrite(key, "{", nil)
 		_, err := read(e.Context())
@@ -501,7 +501,7 @@ func TestProfileCuresUnderARoot(t *testing.T) {
 
 // A profile is never taken for the orphan of another scope, whatever the kind of the token.
 func TestProfileIsNotReplacedByAnExclusiveScope(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		saved, err := e.guard(nil).SaveProfile(e.Context(), profileToken(e.T, 1), "", testProfile())
 		e.is(err, nil)
 		e.store.Before = func(op, key string) error {
@@ -559,7 +559,7 @@ func TestVouchedProfileOfAnotherStore(t *testing.T) {
 		ETagKinds: map[string]guard.ETagKind{"aws:kms": guard.ETagRepeatable},
 	}
 	for _, verdict := range []string{"pass", "fail"} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			e.overwrite(".s3fence/profile.json", profileWith(findings+`,"verdict":"`+verdict+`"`), nil)
 			vouched := func(endpoint, bucket string) guard.Profile {
 				p, err := guard.VouchedProfile(guard.GlanceProfile(e.store, "", endpoint, bucket))(e.Context())
@@ -577,10 +577,10 @@ func TestVouchedProfileOfAnotherStore(t *testing.T) {
 
 // Token 2 is paused after it has observed the object, and token 3 writes the same bytes again.
 func TestVouchedCopyRefusesAnOlderOwner(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.overwrite(".s3fence/profile.json", profileWith(`,"unique_etags":true`), nil)
 		put := func(number int64, text string) error {
-			tok, err := guard.NewToken(estateID, "shared", number)
+			tok, err := guard.NewToken(jobIssuerID, "shared", number)
 			e.is(err, nil)
 			g := e.guard(&guard.Options{Profile: guard.VouchedProfile(guard.GlanceProfile(e.store, "", "here", "copy"))})
 			_, err = g.Put(e.Context(), tok, "k", guard.Bytes([]byte(text)), nil)
@@ -596,7 +596,7 @@ func TestVouchedCopyRefusesAnOlderOwner(t *testing.T) {
 
 // A profile may expire, but a Guard notices that an older one has come back.
 func TestProfileThatWasSetBack(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(nil)
 		first, err := g.SaveProfile(e.Context(), profileToken(e.T, 1), "", testProfile())
 		e.is(err, nil)

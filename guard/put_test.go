@@ -796,7 +796,7 @@ func TestNoWaitForAnothersSettings(t *testing.T) {
 }
 
 func TestPutRefusesAnArchiveToUnpack(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		_, err := e.putAs(e.guard(nil), 1, "out/a.tar", guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"snowball-auto-extract": "true"}}})
 		e.is(err, guard.ErrInvalid)
 	})

@@ -26,18 +26,18 @@ func (farBucket) URL(key string) string { return "s3://far/" + key }
 
 type opener = func(context.Context, string) (guard.Store, error)
 
-// Neighbours are the bucket mem, and the bucket far, which has the fence of the scope "job".
-type neighbours struct {
-	*estate
+// A twoBucketFixture is the bucket mem, and the bucket far, which has the fence of the scope "job".
+type twoBucketFixture struct {
+	*exclusiveFixture
 	far  farBucket
 	ctx  context.Context
 	open opener // of the Guards that are made from now on
 	log  strings.Builder
 }
 
-func asNeighbours(t *testing.T, name string, f func(n *neighbours)) {
-	withoutScopes(t, name, func(e *estate) {
-		n := &neighbours{estate: e, far: farBucket{mems3.New()}, ctx: e.Context()}
+func withTwoBuckets(t *testing.T, name string, f func(n *twoBucketFixture)) {
+	withoutScopes(t, name, func(e *exclusiveFixture) {
+		n := &twoBucketFixture{exclusiveFixture: e, far: farBucket{mems3.New()}, ctx: e.Context()}
 		n.open = func(_ context.Context, top string) (guard.Store, error) {
 			if s, ok := map[string]guard.Store{"s3://mem/": e.store, "s3://far/": n.far}[top]; ok {
 				return s, nil
@@ -49,12 +49,12 @@ func asNeighbours(t *testing.T, name string, f func(n *neighbours)) {
 }
 
 // guard returns a new process's Guard for the bucket mem.
-func (n *neighbours) guard(o *guard.Options) *guard.Guard {
-	return n.estate.guard(o).WithBuckets(n.open)
+func (n *twoBucketFixture) guard(o *guard.Options) *guard.Guard {
+	return n.exclusiveFixture.guard(o).WithBuckets(n.open)
 }
 
 // blindly runs f in a role that may neither sign nor look for scopes outside the root at home.
-func (n *neighbours) blindly(home string, f func()) {
+func (n *twoBucketFixture) blindly(home string, f func()) {
 	deny := func(top string) func(op, key string) error {
 		return func(_, key string) error {
 			foreign := top != home && n.far.Store != n.store
@@ -72,28 +72,28 @@ func (n *neighbours) blindly(home string, f func()) {
 }
 
 // job returns a new process's Guard for the bucket far.
-func (n *neighbours) job() *guard.Guard {
+func (n *twoBucketFixture) job() *guard.Guard {
 	return guard.New(n.far, &guard.Options{OpenBucket: n.open, Logger: slog.New(slog.NewTextHandler(&n.log, &slog.HandlerOptions{Level: slog.LevelWarn})), Owner: guard.Owner{User: "cron"}})
 }
 
-func (n *neighbours) makeJob(ctx context.Context) error {
+func (n *twoBucketFixture) makeJob(ctx context.Context) error {
 	_, err := n.job().MakeExclusive(ctx, "job", owningFolders("out/"))
 	return err
 }
 
-func (n *neighbours) claimJob() error {
-	_, err := n.job().Claim(n.ctx, n.scopeToken(estateID, "job", 1, "s3://far/"), nil)
+func (n *twoBucketFixture) claimJob() error {
+	_, err := n.job().Claim(n.ctx, n.scopeToken(jobIssuerID, "job", 1, "s3://far/"), nil)
 	return err
 }
 
 // makeNear makes a scope that has its fence at the top of mem.
-func (n *neighbours) makeNear(ctx context.Context, prefix string) error {
+func (n *twoBucketFixture) makeNear(ctx context.Context, prefix string) error {
 	_, err := n.guard(nil).MakeExclusive(ctx, "near", owningFolders(prefix))
 	return err
 }
 
 // warned checks the warnings since the last call.
-func (n *neighbours) warned(words ...string) {
+func (n *twoBucketFixture) warned(words ...string) {
 	n.Helper()
 	said := n.log.String()
 	n.log.Reset()
@@ -107,7 +107,7 @@ func (n *neighbours) warned(words ...string) {
 	}
 }
 
-func (n *neighbours) says(err, want error, words string) {
+func (n *twoBucketFixture) says(err, want error, words string) {
 	n.Helper()
 	n.is(err, want)
 	if !strings.Contains(err.Error(), words) {
@@ -115,7 +115,9 @@ func (n *neighbours) says(err, want error, words string) {
 	}
 }
 
-func (n *neighbours) failFar(err error) { n.far.Before = func(string, string) error { return err } }
+func (n *twoBucketFixture) failFar(err error) {
+	n.far.Before = func(string, string) error { return err }
+}
 
 const (
 	memHome = "s3://mem/"
@@ -125,16 +127,16 @@ const (
 const allFences = ".s3fence/scopes/"
 
 // withoutScopes runs f as a subtest in fake time, on an empty bucket.
-func withoutScopes(t *testing.T, name string, f func(e *estate)) {
+func withoutScopes(t *testing.T, name string, f func(e *exclusiveFixture)) {
 	t.Run(name, func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) { f(&estate{T: t, store: mems3.New()}) })
+		synctest.Test(t, func(t *testing.T) { f(&exclusiveFixture{T: t, store: mems3.New()}) })
 	})
 }
 
 func scopeOfFolder(prefix string) string { return scopename.Of("s3://mem/" + prefix) }
 
 // stopsWhenTold takes the first value of seq, and expects no other.
-func stopsWhenTold[T any](e *estate, seq iter.Seq2[T, error]) {
+func stopsWhenTold[T any](e *exclusiveFixture, seq iter.Seq2[T, error]) {
 	e.Helper()
 	var got []error
 	seq(func(_ T, err error) bool { got = append(got, err); return false })
@@ -142,18 +144,18 @@ func stopsWhenTold[T any](e *estate, seq iter.Seq2[T, error]) {
 }
 
 // underRoot returns a new process's Guard for mem, with a root there.
-func (n *neighbours) underRoot(root string) *guard.Guard {
+func (n *twoBucketFixture) underRoot(root string) *guard.Guard {
 	return n.guard(&guard.Options{Root: root, Owner: guard.Owner{User: "cron"}})
 }
 
 // makeTeam makes the scope "team" under team/. It owns out/z/, so its sign is listed after farSign.
-func (n *neighbours) makeTeam() {
+func (n *twoBucketFixture) makeTeam() {
 	n.Helper()
 	_, err := n.underRoot("team/").MakeExclusive(n.ctx, "team", owningFolders("out/z/"))
 	n.is(err, nil)
 }
 
 // overlappingOut returns what a Guard at the top of mem finds for out/.
-func (n *neighbours) overlappingOut() []string {
+func (n *twoBucketFixture) overlappingOut() []string {
 	return namesOrReasons(n.guard(nil).Overlapping(n.ctx, memHome+"out/"), func(f *guard.ExclusiveScope) string { return f.Scope })
 }

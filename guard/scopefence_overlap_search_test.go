@@ -11,27 +11,27 @@ import (
 )
 
 // debugging returns a new process's Guard for mem, which logs everything.
-func (n *neighbours) debugging() *guard.Guard {
+func (n *twoBucketFixture) debugging() *guard.Guard {
 	return n.guard(&guard.Options{Logger: slog.New(slog.NewTextHandler(&n.log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 }
 
 func TestOverlappingScopesOfOtherRoots(t *testing.T) {
-	asNeighbours(t, "come last, unless the caller stops or an error comes first", func(n *neighbours) {
+	withTwoBuckets(t, "come last, unless the caller stops or an error comes first", func(n *twoBucketFixture) {
 		n.makeTeam()
 		_, err := n.job().MakeExclusive(n.ctx, "job", owningFolders("out/a/"))
 		n.is(err, nil)
-		stopsWhenTold(n.estate, n.guard(nil).Overlapping(n.ctx, memHome+"out/"))
+		stopsWhenTold(n.exclusiveFixture, n.guard(nil).Overlapping(n.ctx, memHome+"out/"))
 		n.plantScope("near", 0, "out/b/")
 		n.deeplyEqual(n.overlappingOut(), []string{"near", "job", "team"})
 		n.plantDamagedScope("other")
 		n.deeplyEqual(n.overlappingOut(), []string{"near", "corrupt-record"})
 	})
-	asNeighbours(t, "cost one request under their root", func(n *neighbours) {
+	withTwoBuckets(t, "cost one request under their root", func(n *twoBucketFixture) {
 		n.makeTeam()
 		requests := n.sortedRequests("team/", func() { n.deeplyEqual(n.overlappingOut(), []string{"team"}) })
 		n.deeplyEqual(requests, []string{"get " + guard.ScopeFenceKey("", "team")})
 	})
-	asNeighbours(t, "a damaged fence at the top stops a new scope, and none that was made", func(n *neighbours) {
+	withTwoBuckets(t, "a damaged fence at the top stops a new scope, and none that was made", func(n *twoBucketFixture) {
 		n.plantDamagedScope("near")
 		n.is(n.makeJob(n.ctx), guard.ErrCorruptRecord)
 		n.blindly(farHome, func() { n.is(n.makeJob(n.ctx), nil) })
@@ -41,18 +41,18 @@ func TestOverlappingScopesOfOtherRoots(t *testing.T) {
 
 func TestSearchForRivalsGoesOn(t *testing.T) {
 	const other = "which exclusive scope team owns"
-	asNeighbours(t, "after fences that it may not list", func(n *neighbours) {
+	withTwoBuckets(t, "after fences that it may not list", func(n *twoBucketFixture) {
 		n.makeTeam()
 		n.denyUnder("list", allFences)
 		n.says(n.makeJob(n.ctx), guard.ErrScopeMismatch, other)
 	})
-	asNeighbours(t, "after a bucket that is gone", func(n *neighbours) {
+	withTwoBuckets(t, "after a bucket that is gone", func(n *twoBucketFixture) {
 		n.makeTeam()
 		n.store.Overwrite(farSign, farSignBody, nil)
 		n.failFar(guard.ErrNoBucket)
 		n.says(n.makeNear(n.ctx, "out/"), guard.ErrScopeMismatch, other)
 	})
-	asNeighbours(t, "after a bucket that a first claim can't open", func(n *neighbours) {
+	withTwoBuckets(t, "after a bucket that a first claim can't open", func(n *twoBucketFixture) {
 		n.makeTeam()
 		n.store.Overwrite(farSign, farSignBody, nil)
 		n.plantScope("near", 0, "out/")
@@ -62,14 +62,14 @@ func TestSearchForRivalsGoesOn(t *testing.T) {
 
 func TestRefusalForARivalSaysWhere(t *testing.T) {
 	const ours = memHome + "out/a/"
-	asNeighbours(t, "under the same root", func(n *neighbours) {
+	withTwoBuckets(t, "under the same root", func(n *twoBucketFixture) {
 		n.plantScope("rival", 0, "out/")
 		n.refusedWhole(n.makeNear(n.ctx, "out/a/"), guard.Refusal{Reason: guard.ErrScopeMismatch, URL: ours, Detail: "scope rival owns; choose"})
 	})
-	asNeighbours(t, "behind a sign", func(n *neighbours) {
+	withTwoBuckets(t, "behind a sign", func(n *twoBucketFixture) {
 		n.is(n.makeJob(n.ctx), nil)
 		n.is(n.claimJob(), nil)
-		n.far.Remove(estateFence)
+		n.far.Remove(jobFenceKey)
 		n.refusedWhole(n.makeNear(n.ctx, "out/a/"), guard.Refusal{Reason: guard.ErrFenceLost, URL: ours, Detail: "has lost its fence"})
 		n.failFar(guard.ErrDenied)
 		n.refusedWhole(n.makeNear(n.ctx, "out/a/"), guard.Refusal{Reason: guard.ErrScopeMismatch, URL: ours, Detail: "its fence can't be read"})
@@ -78,7 +78,7 @@ func TestRefusalForARivalSaysWhere(t *testing.T) {
 
 // Only the search after the signs were left warns, so that init says it once.
 func TestIncompleteSearchIsLogged(t *testing.T) {
-	levels := func(n *neighbours) (levels []string) {
+	levels := func(n *twoBucketFixture) (levels []string) {
 		for line := range strings.Lines(n.log.String()) {
 			if strings.Contains(line, "may not look") {
 				levels = append(levels, strings.TrimPrefix(strings.Fields(line)[1], "level="))
@@ -87,7 +87,7 @@ func TestIncompleteSearchIsLogged(t *testing.T) {
 		n.log.Reset()
 		return levels
 	}
-	asNeighbours(t, "the signs can't be listed", func(n *neighbours) {
+	withTwoBuckets(t, "the signs can't be listed", func(n *twoBucketFixture) {
 		g := n.debugging()
 		n.denyUnder("list", allSigns)
 		n.deeplyEqual(n.scopesOverlapping(g, memHome+"out/"), []string(nil))
@@ -103,18 +103,18 @@ func TestIncompleteSearchIsLogged(t *testing.T) {
 		n.is(err, nil)
 		n.deeplyEqual(levels(n), []string{"DEBUG"})
 	})
-	asNeighbours(t, "a rebuild may not read the fence behind a sign", func(n *neighbours) {
+	withTwoBuckets(t, "a rebuild may not read the fence behind a sign", func(n *twoBucketFixture) {
 		n.is(n.makeJob(n.ctx), nil)
 		n.failFar(guard.ErrDenied)
 		g := n.debugging()
-		_, err := g.RebuildFence(n.ctx, n.scopeToken(estateID, "near", 5, memHome), owningFolders("out/").Owns)
+		_, err := g.RebuildFence(n.ctx, n.scopeToken(jobIssuerID, "near", 5, memHome), owningFolders("out/").Owns)
 		n.is(err, nil)
 		n.deeplyEqual(levels(n), []string{"DEBUG", "WARN"})
 	})
 }
 
 func TestOverlappingYieldsNoScopeWithAnError(t *testing.T) {
-	withoutScopes(t, "when a listing fails after many", func(e *estate) {
+	withoutScopes(t, "when a listing fails after many", func(e *exclusiveFixture) {
 		for i := range 20 {
 			e.plantScope(fmt.Sprint(100+i), 0, "out/")
 		}
@@ -141,12 +141,12 @@ func TestRebuiltScopeDoesNotWriteBesideItsRival(t *testing.T) {
 	}{
 		"the rebuild's token": {5, 0}, "the next token": {6, 0}, "the next night": {6, 24 * time.Hour},
 	} {
-		withoutScopes(t, name, func(e *estate) {
+		withoutScopes(t, name, func(e *exclusiveFixture) {
 			e.plantScope("job", 0, "out/")
 			warm := e.guard(nil) // it knows the fence from before the loss
 			e.claimEnds(warm, 3, false, guard.Claimed)
-			e.store.Remove(estateFence)
-			e.aheadOfFirst("put", estateFence, func() { e.plantScope("rival", 1, "out/") })
+			e.store.Remove(jobFenceKey)
+			e.aheadOfFirst("put", jobFenceKey, func() { e.plantScope("rival", 1, "out/") })
 			_, err := e.guard(nil).RebuildFence(e.Context(), e.token(5), owningFolders("out/").Owns)
 			e.is(err, guard.ErrScopeMismatch)
 			time.Sleep(c.after)
@@ -159,18 +159,18 @@ func TestRebuiltScopeDoesNotWriteBesideItsRival(t *testing.T) {
 			e.putEnds(e.guard(nil), c.number, "out/k", nil)
 		})
 	}
-	withoutScopes(t, "whatever it waits for, and it can be left", func(e *estate) {
+	withoutScopes(t, "whatever it waits for, and it can be left", func(e *exclusiveFixture) {
 		e.plantScope("job", 3, "out/")
 		e.editFence(func(fields map[string]any) {
 			fields["permits"] = []guard.Permit{{Holder: "uploader", Until: time.Now().Add(15 * time.Minute)}}
 		})
-		e.aheadOfFirst("put", estateFence, func() { e.plantScope("rival", 1, "out/") })
+		e.aheadOfFirst("put", jobFenceKey, func() { e.plantScope("rival", 1, "out/") })
 		_, err := e.guard(nil).RebuildFence(e.Context(), e.token(5), nil)
 		e.is(err, guard.ErrScopeMismatch)
 		e.is(e.claimScope("job", 6), guard.ErrScopeMismatch)
 		e.leave("job")
 	})
-	withoutScopes(t, "a rival without an owner does not count", func(e *estate) {
+	withoutScopes(t, "a rival without an owner does not count", func(e *exclusiveFixture) {
 		e.plantScope("rival", 0, "out/")
 		_, err := e.guard(nil).RebuildFence(e.Context(), e.token(5), owningFolders("out/").Owns)
 		e.is(err, nil)
@@ -179,10 +179,10 @@ func TestRebuiltScopeDoesNotWriteBesideItsRival(t *testing.T) {
 }
 
 func TestFirstClaimLooksAtThePrefixesThatItClaims(t *testing.T) {
-	withoutScopes(t, "one is added after its look", func(e *estate) {
+	withoutScopes(t, "one is added after its look", func(e *exclusiveFixture) {
 		e.plantScope("job", 0, "out/")
 		e.plantScope("rival", 1, "new/")
-		e.aheadOfFirst("put", estateFence, func() { e.plantScope("job", 0, "out/", "new/") })
+		e.aheadOfFirst("put", jobFenceKey, func() { e.plantScope("job", 0, "out/", "new/") })
 		e.is(e.claimScope("job", 1), guard.ErrScopeMismatch)
 	})
 }

@@ -19,7 +19,7 @@ type oddlyNamedBucket struct{ *mems3.Store }
 func (oddlyNamedBucket) URL(key string) string { return "s3://my bucket/" + key }
 
 func TestOverlappingScopes(t *testing.T) {
-	withoutScopes(t, "above, named and below, without a request for other URLs", func(e *estate) {
+	withoutScopes(t, "above, named and below, without a request for other URLs", func(e *exclusiveFixture) {
 		for _, folder := range []string{"a/", "a/b/", "a/b/c/", "a/b/e/", "a/beside/", "z/"} {
 			e.plantScope(scopeOfFolder(folder), 0, folder)
 		}
@@ -38,7 +38,7 @@ func TestOverlappingScopes(t *testing.T) {
 		}
 		e.deeplyEqual(requests, slices.Sorted(slices.Values(want)))
 	})
-	withoutScopes(t, "the scope of a URL is sought only at the top of its bucket", func(e *estate) {
+	withoutScopes(t, "the scope of a URL is sought only at the top of its bucket", func(e *exclusiveFixture) {
 		for url, g := range map[string]*guard.Guard{
 			"s3://mem/a/": e.guard(&guard.Options{Root: "team"}), "s3://other/a/": e.guard(nil), "s3://my bucket/a/": guard.New(oddlyNamedBucket{e.store}, nil),
 		} {
@@ -48,7 +48,7 @@ func TestOverlappingScopes(t *testing.T) {
 			}
 		}
 	})
-	withoutScopes(t, "an error ends the search", func(e *estate) {
+	withoutScopes(t, "an error ends the search", func(e *exclusiveFixture) {
 		e.plantScope("a", 0, "out/")
 		e.plantDamagedScope("b")
 		e.plantScope("c", 0, "out/")
@@ -59,7 +59,7 @@ func TestOverlappingScopes(t *testing.T) {
 		e.deeplyEqual(e.scopesOverlapping(e.guard(nil), "s3://mem/out/"), []string{"access-denied"})
 	})
 	for _, listing := range []string{allFences, allFences + "s3fence/", allFences + "s3fence/url/mem/out/", ".s3fence/prefixes/"} {
-		withoutScopes(t, "an interruption is not taken for no rival in "+listing, func(e *estate) {
+		withoutScopes(t, "an interruption is not taken for no rival in "+listing, func(e *exclusiveFixture) {
 			ctx, cancel := context.WithCancel(e.Context())
 			defer cancel()
 			e.store.Before = func(op, key string) error {
@@ -77,7 +77,7 @@ func TestOverlappingScopes(t *testing.T) {
 			e.is(last, context.Canceled)
 		})
 	}
-	withoutScopes(t, "the caller may stop among many", func(e *estate) {
+	withoutScopes(t, "the caller may stop among many", func(e *exclusiveFixture) {
 		deep := strings.Repeat("d/", 20)
 		e.plantScope(scopeOfFolder(deep), 0, deep)
 		for i := range 20 {
@@ -95,14 +95,14 @@ func TestOverlappingScopes(t *testing.T) {
 }
 
 func TestAllScopesOfARoot(t *testing.T) {
-	withoutScopes(t, "are listed, whatever their objects hold", func(e *estate) {
+	withoutScopes(t, "are listed, whatever their objects hold", func(e *exclusiveFixture) {
 		e.store.ListsMetadata = true
 		e.plantScope(scopeOfFolder("a/"), 0, "a/")
 		e.plantRecord(allFences+"buried.json", "buried", 1, guard.Deleted)
 		e.store.Overwrite(allFences+"not a scope.json", "", nil)
 		e.deeplyEqual(namesOrReasons(e.guard(nil).Scopes(e.Context(), "scopes"), strings.Clone), []string{"buried", scopeOfFolder("a/")})
 	})
-	withoutScopes(t, "are read 16 at a time, and come in order", func(e *estate) {
+	withoutScopes(t, "are read 16 at a time, and come in order", func(e *exclusiveFixture) {
 		var want, got []string
 		for i := range 32 {
 			e.plantScope(fmt.Sprint(100+i), 0, "out/")
@@ -123,12 +123,12 @@ func TestAllScopesOfARoot(t *testing.T) {
 		})
 		e.deeplyEqual(got, want)
 	})
-	withoutScopes(t, "are not known if one is damaged", func(e *estate) {
+	withoutScopes(t, "are not known if one is damaged", func(e *exclusiveFixture) {
 		e.plantDamagedScope("job")
 		_, err := e.guard(nil).ExclusiveScopes(e.Context())
-		url := e.store.URL(estateFence)
+		url := e.store.URL(jobFenceKey)
 		e.refusedWhole(err, guard.Refusal{
-			Reason: guard.ErrCorruptRecord, Key: estateFence, URL: url, Cures: []guard.Cure{{Kind: guard.CureRebuildFence, Scope: "job", URL: url}},
+			Reason: guard.ErrCorruptRecord, Key: jobFenceKey, URL: url, Cures: []guard.Cure{{Kind: guard.CureRebuildFence, Scope: "job", URL: url}},
 		})
 	})
 }
@@ -139,13 +139,13 @@ func TestOverlapIsRefusedWithItsRival(t *testing.T) {
 		"the scope of that URL":  {scopeOfFolder("out/"), "out/", "it is a scope of its own"},
 		"the scope of one above": {scopeOfFolder("out/"), "out/a/", "s3://mem/out/, which is a scope of its own"},
 	} {
-		withoutScopes(t, name, func(e *estate) {
+		withoutScopes(t, name, func(e *exclusiveFixture) {
 			e.is(e.makeScope(c.other, "out/"), nil)
 			e.refusedWhole(e.makeScope("job", "free/", c.ours), guard.Refusal{Reason: guard.ErrScopeMismatch, URL: "s3://mem/" + c.ours, Detail: c.says})
-			e.holds(estateFence, "absent")
+			e.holds(jobFenceKey, "absent")
 		})
 	}
-	withoutScopes(t, "under another root", func(e *estate) {
+	withoutScopes(t, "under another root", func(e *exclusiveFixture) {
 		g := e.guard(&guard.Options{Root: "team"})
 		_, err := g.MakeExclusive(e.Context(), "rival", owningFolders("out/"))
 		e.is(err, nil)
@@ -156,31 +156,31 @@ func TestOverlapIsRefusedWithItsRival(t *testing.T) {
 
 // Of two overlapping scopes that were made at once, at most one gets an owner.
 func TestFirstClaimLooksForOverlaps(t *testing.T) {
-	other := func(e *estate) { e.plantScope("rival", 0, "out/a/") }
+	other := func(e *exclusiveFixture) { e.plantScope("rival", 0, "out/a/") }
 	for name, c := range map[string]struct {
-		scope string
-		world func(e *estate)
-		want  error
+		scope   string
+		arrange func(e *exclusiveFixture)
+		want    error
 	}{
 		"a rival without an owner":       {"job", other, guard.ErrScopeMismatch},
-		"a rival after the first claim":  {"job", func(e *estate) { e.is(e.claimScope("job", 1), nil); other(e); e.store.Before = e.neverLists }, nil},
-		"a damaged fence admits nobody":  {"job", func(e *estate) { e.plantDamagedScope("rival") }, nil},
-		"a writer that may not list":     {"job", func(e *estate) { e.denyUnder("list", "") }, nil},
-		"a URL's user that may not list": {scopeOfFolder("out/"), func(e *estate) { e.denyUnder("list", "") }, guard.ErrDenied},
-		"another owner has looked before the rival came": {"job", func(e *estate) {
+		"a rival after the first claim":  {"job", func(e *exclusiveFixture) { e.is(e.claimScope("job", 1), nil); other(e); e.store.Before = e.neverLists }, nil},
+		"a damaged fence admits nobody":  {"job", func(e *exclusiveFixture) { e.plantDamagedScope("rival") }, nil},
+		"a writer that may not list":     {"job", func(e *exclusiveFixture) { e.denyUnder("list", "") }, nil},
+		"a URL's user that may not list": {scopeOfFolder("out/"), func(e *exclusiveFixture) { e.denyUnder("list", "") }, guard.ErrDenied},
+		"another owner has looked before the rival came": {"job", func(e *exclusiveFixture) {
 			e.aheadOfFirst("list", allFences, func() { e.is(e.claimScope("job", 1), nil); other(e) })
 		}, nil},
-		"a rival, and the fence is lost meanwhile": {"job", func(e *estate) {
-			e.aheadOfFirst("list", allFences, func() { e.store.Remove(estateFence); other(e) })
+		"a rival, and the fence is lost meanwhile": {"job", func(e *exclusiveFixture) {
+			e.aheadOfFirst("list", allFences, func() { e.store.Remove(jobFenceKey); other(e) })
 		}, guard.ErrScopeMismatch},
 	} {
-		withoutScopes(t, name, func(e *estate) {
+		withoutScopes(t, name, func(e *exclusiveFixture) {
 			e.is(e.makeScope(c.scope, "out/"), nil)
-			c.world(e)
+			c.arrange(e)
 			e.is(e.claimScope(c.scope, 2), c.want)
 		})
 	}
-	withoutScopes(t, "leaving one frees the other", func(e *estate) {
+	withoutScopes(t, "leaving one frees the other", func(e *exclusiveFixture) {
 		e.is(e.makeScope("job", "out/"), nil)
 		other(e)
 		_, err := e.guard(nil).Claim(e.Context(), e.scopeToken(guard.IssuerID{2}, "job", 1, "s3://mem/"), nil)
@@ -190,7 +190,7 @@ func TestFirstClaimLooksForOverlaps(t *testing.T) {
 	})
 }
 
-func (e *estate) neverLists(op, prefix string) error {
+func (e *exclusiveFixture) neverLists(op, prefix string) error {
 	if op == "list" {
 		e.Errorf("%s was listed", prefix)
 	}
@@ -198,7 +198,7 @@ func (e *estate) neverLists(op, prefix string) error {
 }
 
 // plantUnderRoot adds a scope that owns out/, and has its fence under the root admin/.
-func (e *estate) plantUnderRoot(scope string) {
+func (e *exclusiveFixture) plantUnderRoot(scope string) {
 	e.plantScope(scope, 0, "out/")
 	top := guard.ScopeFenceKey("", scope)
 	e.store.Overwrite(guard.ScopeFenceKey("admin/", scope), e.store.Body(top), e.store.Newest(top).Metadata)
@@ -206,7 +206,7 @@ func (e *estate) plantUnderRoot(scope string) {
 }
 
 // stopsAtTheFirstOverlap ends a search early. The runtime panics if one of the search's loops goes on.
-func (e *estate) stopsAtTheFirstOverlap(g *guard.Guard, url string) {
+func (e *exclusiveFixture) stopsAtTheFirstOverlap(g *guard.Guard, url string) {
 	e.Helper()
 	for _, err := range g.Overlapping(e.Context(), url) {
 		e.is(err, nil)
@@ -216,26 +216,26 @@ func (e *estate) stopsAtTheFirstOverlap(g *guard.Guard, url string) {
 }
 
 func TestSearchForScopesStops(t *testing.T) {
-	withoutScopes(t, "in a plain listing", func(e *estate) {
+	withoutScopes(t, "in a plain listing", func(e *exclusiveFixture) {
 		e.plantScope("a", 0, "a/")
 		e.plantScope("b", 0, "b/")
 		stopsWhenTold(e, e.guard(nil).Scopes(e.Context(), "scopes"))
 	})
-	withoutScopes(t, "among the folders above the URL", func(e *estate) {
+	withoutScopes(t, "among the folders above the URL", func(e *exclusiveFixture) {
 		for _, depth := range []int{39, 40} {
 			folder := strings.Repeat("d/", depth)
 			e.plantScope(scopeOfFolder(folder), 0, folder)
 		}
 		e.stopsAtTheFirstOverlap(e.guard(nil), "s3://mem/"+strings.Repeat("d/", 40))
 	})
-	withoutScopes(t, "in a folder of names under a root", func(e *estate) {
+	withoutScopes(t, "in a folder of names under a root", func(e *exclusiveFixture) {
 		for i := range 40 {
 			e.plantUnderRoot(fmt.Sprint("team/", i))
 		}
 		e.plantUnderRoot("z")
 		e.stopsAtTheFirstOverlap(e.guard(&guard.Options{Root: "admin/"}), "s3://mem/out/")
 	})
-	withoutScopes(t, "at a folder of names that can't be listed", func(e *estate) {
+	withoutScopes(t, "at a folder of names that can't be listed", func(e *exclusiveFixture) {
 		e.plantUnderRoot("denied/job")
 		e.plantUnderRoot("later/job")
 		fences := "admin/" + allFences
@@ -254,13 +254,13 @@ func TestSearchForScopesStops(t *testing.T) {
 
 func TestSearchForScopesGoesOn(t *testing.T) {
 	names := []string{"one/job", "two/job", "z"}
-	withoutScopes(t, "after a folder of names", func(e *estate) {
+	withoutScopes(t, "after a folder of names", func(e *exclusiveFixture) {
 		for _, name := range names {
 			e.plantScope(name, 0, "out/")
 		}
 		e.deeplyEqual(e.scopesOverlapping(e.guard(nil), "s3://mem/out/"), names)
 	})
-	withoutScopes(t, "through the folders in a plain listing", func(e *estate) {
+	withoutScopes(t, "through the folders in a plain listing", func(e *exclusiveFixture) {
 		for _, name := range names {
 			e.plantScope(name, 0, "out/")
 		}

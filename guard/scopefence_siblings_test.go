@@ -14,7 +14,7 @@ import (
 var tooDeep = strings.Repeat("deep/", 30)
 
 func TestCachedSiblingStillOverlapsItsParent(t *testing.T) {
-	withoutScopes(t, "with and without its fence", func(e *estate) {
+	withoutScopes(t, "with and without its fence", func(e *exclusiveFixture) {
 		guard.ForgetSiblings()
 		sibling := scopeOfFolder(tooDeep + "a/b/")
 		e.plantOwnerList(sibling, 1)
@@ -32,7 +32,7 @@ func TestCachedSiblingStillOverlapsItsParent(t *testing.T) {
 }
 
 func TestHundredsOfSiblingsCauseOneWarning(t *testing.T) {
-	withoutScopes(t, "from 200 on", func(e *estate) {
+	withoutScopes(t, "from 200 on", func(e *exclusiveFixture) {
 		guard.ForgetSiblings()
 		e.plantScope("named", 0, "elsewhere/") // it is read too, but is not a sibling
 		for i, tt := range []struct{ siblings, warnings int }{{199, 0}, {200, 1}, {200, 0}} {
@@ -51,7 +51,7 @@ func TestHundredsOfSiblingsCauseOneWarning(t *testing.T) {
 }
 
 func TestTracesListTheFencesOnlyIfNeeded(t *testing.T) {
-	withoutScopes(t, "and then only once", func(e *estate) {
+	withoutScopes(t, "and then only once", func(e *exclusiveFixture) {
 		listings := func() int {
 			requests := e.sortedRequests(allFences, func() { e.deeplyEqual(e.tracesUnder(memHome+"out/"), []string(nil)) })
 			return strings.Count(strings.Join(requests, " "), "list")
@@ -63,7 +63,7 @@ func TestTracesListTheFencesOnlyIfNeeded(t *testing.T) {
 		e.denyUnder("list", ".s3fence/claims/")
 		e.deeplyEqual(e.tracesUnder(memHome+"out/"), []string{"access-denied"})
 	})
-	withoutScopes(t, "an error among many scopes ends the search", func(e *estate) {
+	withoutScopes(t, "an error among many scopes ends the search", func(e *exclusiveFixture) {
 		e.denyUnder("head", ".s3fence/claims/")
 		e.deeplyEqual(e.tracesUnder(memHome+tooDeep), []string{"access-denied"})
 	})

@@ -13,7 +13,7 @@ import (
 )
 
 func TestSignsShowAScopeOfAnotherRoot(t *testing.T) {
-	asNeighbours(t, "above, at and below", func(n *neighbours) {
+	withTwoBuckets(t, "above, at and below", func(n *twoBucketFixture) {
 		n.is(n.makeJob(n.ctx), nil)
 		n.is(n.makeJob(n.ctx), nil)
 		n.warned()
@@ -24,7 +24,7 @@ func TestSignsShowAScopeOfAnotherRoot(t *testing.T) {
 		}
 		n.deeplyEqual(n.sortedRequests(allSigns, func() { n.is(n.makeNear(n.ctx, "out2/"), nil) }), []string{"list", "list"})
 	})
-	asNeighbours(t, "not in a dry run, and not after a refusal", func(n *neighbours) {
+	withTwoBuckets(t, "not in a dry run, and not after a refusal", func(n *twoBucketFixture) {
 		dry := owningFolders("out/")
 		dry.DryRun = true
 		_, err := n.job().MakeExclusive(n.ctx, "job", dry)
@@ -34,7 +34,7 @@ func TestSignsShowAScopeOfAnotherRoot(t *testing.T) {
 		_, err = n.store.Head(n.ctx, farSign, guard.HeadOptions{})
 		n.is(err, guard.ErrNotFound)
 	})
-	asNeighbours(t, "a rival between the first look and the sign", func(n *neighbours) {
+	withTwoBuckets(t, "a rival between the first look and the sign", func(n *twoBucketFixture) {
 		n.aheadOfFirst("put", farSign, func() {
 			n.is(n.makeNear(n.ctx, "out/a/"), nil)
 			n.is(n.claimScope("near", 1), nil)
@@ -42,11 +42,11 @@ func TestSignsShowAScopeOfAnotherRoot(t *testing.T) {
 		n.is(n.makeJob(n.ctx), guard.ErrScopeMismatch)
 		n.is(n.claimJob(), guard.ErrScopeMismatch)
 	})
-	asNeighbours(t, "a rebuild signs, and leaving removes the sign", func(n *neighbours) {
-		_, err := n.job().RebuildFence(n.ctx, n.scopeToken(estateID, "job", 5, "s3://far/"), []string{"s3://mem/out/"})
+	withTwoBuckets(t, "a rebuild signs, and leaving removes the sign", func(n *twoBucketFixture) {
+		_, err := n.job().RebuildFence(n.ctx, n.scopeToken(jobIssuerID, "job", 5, "s3://far/"), []string{"s3://mem/out/"})
 		n.is(err, nil)
 		n.is(n.makeNear(n.ctx, "out/"), guard.ErrScopeMismatch)
-		_, err = n.job().Leave(n.ctx, "s3://far/", "job", estateID)
+		_, err = n.job().Leave(n.ctx, "s3://far/", "job", jobIssuerID)
 		n.is(err, nil)
 		n.open = nil
 		n.is(n.makeNear(n.ctx, "out/"), nil) // it could not read the fence
@@ -56,29 +56,29 @@ func TestSignsShowAScopeOfAnotherRoot(t *testing.T) {
 func TestTheFenceBehindASignDecides(t *testing.T) {
 	fence := guard.ScopeFenceKey("", "job")
 	for name, tt := range map[string]struct {
-		change func(n *neighbours)
+		change func(n *twoBucketFixture)
 		want   error
 		says   string
 	}{
-		"never made":  {change: func(*neighbours) {}},
-		"bucket gone": {change: func(n *neighbours) { n.failFar(guard.ErrNoBucket) }},
-		"other prefixes": {change: func(n *neighbours) {
+		"never made":  {change: func(*twoBucketFixture) {}},
+		"bucket gone": {change: func(n *twoBucketFixture) { n.failFar(guard.ErrNoBucket) }},
+		"other prefixes": {change: func(n *twoBucketFixture) {
 			_, err := n.job().MakeExclusive(n.ctx, "job", owningFolders("logs/"))
 			n.is(err, nil)
 		}},
-		"lost": {func(n *neighbours) {
+		"lost": {func(n *twoBucketFixture) {
 			n.is(n.makeJob(n.ctx), nil)
 			n.is(n.claimJob(), nil)
 			n.is(n.far.Delete(n.ctx, fence), nil)
 		}, guard.ErrFenceLost, "delete s3://mem/" + farSign},
-		"damaged": {func(n *neighbours) {
+		"damaged": {func(n *twoBucketFixture) {
 			n.far.Overwrite(fence, "damaged", map[string]string{"fence-exclusive": "0"})
 		}, guard.ErrCorruptRecord, "s3://far/" + fence},
-		"denied":       {func(n *neighbours) { n.failFar(guard.ErrDenied) }, guard.ErrScopeMismatch, "delete s3://mem/" + farSign},
-		"out of reach": {func(n *neighbours) { n.open = nil }, guard.ErrScopeMismatch, "can't open its bucket"},
-		"damaged sign": {func(n *neighbours) { n.store.Overwrite(farSign, "{}", nil) }, guard.ErrCorruptRecord, farSign},
+		"denied":       {func(n *twoBucketFixture) { n.failFar(guard.ErrDenied) }, guard.ErrScopeMismatch, "delete s3://mem/" + farSign},
+		"out of reach": {func(n *twoBucketFixture) { n.open = nil }, guard.ErrScopeMismatch, "can't open its bucket"},
+		"damaged sign": {func(n *twoBucketFixture) { n.store.Overwrite(farSign, "{}", nil) }, guard.ErrCorruptRecord, farSign},
 	} {
-		asNeighbours(t, name, func(n *neighbours) {
+		withTwoBuckets(t, name, func(n *twoBucketFixture) {
 			n.store.Overwrite(farSign, farSignBody, nil)
 			tt.change(n)
 			if tt.want == nil {
@@ -88,11 +88,11 @@ func TestTheFenceBehindASignDecides(t *testing.T) {
 			n.says(n.makeNear(n.ctx, "out/a/"), tt.want, tt.says)
 			// It stops no scope that was made already.
 			n.plantScope("near", 0, "out/a/")
-			_, err := n.guard(nil).Claim(n.ctx, n.scopeToken(estateID, "near", 1, "s3://mem/"), nil)
+			_, err := n.guard(nil).Claim(n.ctx, n.scopeToken(jobIssuerID, "near", 1, "s3://mem/"), nil)
 			n.is(err, nil)
 		})
 	}
-	asNeighbours(t, "no answer", func(n *neighbours) {
+	withTwoBuckets(t, "no answer", func(n *twoBucketFixture) {
 		n.store.Overwrite(farSign, farSignBody, nil)
 		n.failFar(errNoAnswer)
 		n.is(n.makeNear(n.ctx, "out/a/"), errNoAnswer)
@@ -109,9 +109,9 @@ func TestClaimWithoutASign(t *testing.T) {
 		"a new owner":            {guard.NumberedIssuer(), 1, 2, guard.ErrScopeMismatch},
 		"a rival without owners": {guard.NumberedIssuer(), 0, 2, nil},
 		"a process of the owner": {guard.NumberedIssuer(), 1, 1, nil},
-		"a scope with a counter": {estateID, 1, 2, nil},
+		"a scope with a counter": {jobIssuerID, 1, 2, nil},
 	} {
-		asNeighbours(t, name, func(n *neighbours) {
+		withTwoBuckets(t, name, func(n *twoBucketFixture) {
 			claim := func(number int64) error {
 				_, err := n.job().Claim(n.ctx, n.scopeToken(tt.issuer, "job", number, "s3://far/"), nil)
 				return err
@@ -130,21 +130,21 @@ func TestClaimWithoutASign(t *testing.T) {
 
 // Its jobs would go on looking under the old root, where the fence could then not be rebuilt.
 func TestLostScopeIsNotRebuiltUnderAnotherRoot(t *testing.T) {
-	asNeighbours(t, "lost", func(n *neighbours) {
+	withTwoBuckets(t, "lost", func(n *twoBucketFixture) {
 		owns := []string{"s3://mem/out/"}
 		n.is(n.makeJob(n.ctx), nil)
 		n.is(n.claimJob(), nil)
 		n.is(n.far.Delete(n.ctx, guard.ScopeFenceKey("", "job")), nil)
-		_, err := n.guard(nil).RebuildFence(n.ctx, n.scopeToken(estateID, "job", 5, "s3://mem/"), owns)
+		_, err := n.guard(nil).RebuildFence(n.ctx, n.scopeToken(jobIssuerID, "job", 5, "s3://mem/"), owns)
 		n.says(err, guard.ErrFenceLost, "scope job under s3://far/")
-		_, err = n.job().RebuildFence(n.ctx, n.scopeToken(estateID, "job", 5, "s3://far/"), owns)
+		_, err = n.job().RebuildFence(n.ctx, n.scopeToken(jobIssuerID, "job", 5, "s3://far/"), owns)
 		n.is(err, nil)
 	})
 }
 
 func TestDeniedLookOrSignWarns(t *testing.T) {
 	const noSearch, noSign = "may not look", "may not leave a sign"
-	asNeighbours(t, "the sign", func(n *neighbours) {
+	withTwoBuckets(t, "the sign", func(n *twoBucketFixture) {
 		n.denyUnder("put", allSigns)
 		n.is(n.makeJob(n.ctx), nil)
 		n.warned(noSign)
@@ -153,7 +153,7 @@ func TestDeniedLookOrSignWarns(t *testing.T) {
 		n.warned()
 	})
 	for _, folder := range []string{allFences, allSigns} {
-		asNeighbours(t, "the look at "+folder, func(n *neighbours) {
+		withTwoBuckets(t, "the look at "+folder, func(n *twoBucketFixture) {
 			n.denyUnder("list", folder)
 			n.is(n.makeJob(n.ctx), nil)
 			n.warned(noSearch)
@@ -163,20 +163,20 @@ func TestDeniedLookOrSignWarns(t *testing.T) {
 			n.warned(noSearch)
 		})
 	}
-	asNeighbours(t, "a bucket that the Guard can't open", func(n *neighbours) {
+	withTwoBuckets(t, "a bucket that the Guard can't open", func(n *twoBucketFixture) {
 		n.open = nil
 		n.is(n.makeJob(n.ctx), nil)
 		n.warned(noSearch, noSign)
 	})
 	for _, op := range []string{"list", "put"} {
-		asNeighbours(t, "no answer to a "+op, func(n *neighbours) {
+		withTwoBuckets(t, "no answer to a "+op, func(n *twoBucketFixture) {
 			n.store.Before = func(o, _ string) error { return map[string]error{op: errNoAnswer}[o] }
 			n.is(n.makeJob(n.ctx), errNoAnswer)
 			_, err := n.far.Head(n.ctx, guard.ScopeFenceKey("", "job"), guard.HeadOptions{})
 			n.is(err, guard.ErrNotFound)
 		})
 	}
-	asNeighbours(t, "a bucket that is gone", func(n *neighbours) {
+	withTwoBuckets(t, "a bucket that is gone", func(n *twoBucketFixture) {
 		n.store.Before = func(string, string) error { return guard.ErrNoBucket }
 		n.is(n.makeJob(n.ctx), nil)
 		n.warned()
@@ -188,7 +188,7 @@ func TestSignsInTheGuardsOwnBuckets(t *testing.T) {
 		"need no way to other buckets": nil,
 		"are not opened again":         func(context.Context, string) (guard.Store, error) { return nil, errNoAnswer },
 	} {
-		asNeighbours(t, name, func(n *neighbours) {
+		withTwoBuckets(t, name, func(n *twoBucketFixture) {
 			n.open = open
 			_, err := n.guard(&guard.Options{RootStore: n.far}).MakeExclusive(n.ctx, "job", owningFolders("out/"))
 			n.is(err, nil)
@@ -200,19 +200,19 @@ func TestSignsInTheGuardsOwnBuckets(t *testing.T) {
 }
 
 func TestLeavingASign(t *testing.T) {
-	asNeighbours(t, "takes one request, and it is JSON", func(n *neighbours) {
+	withTwoBuckets(t, "takes one request, and it is JSON", func(n *twoBucketFixture) {
 		requests := n.sortedRequests(farSign, func() { n.is(n.makeJob(n.ctx), nil) })
 		n.deeplyEqual(requests, []string{"get", "put"}) // the last search for overlaps reads it
 		n.deeplyEqual(n.store.Newest(farSign).ContentType, "application/json")
 	})
-	asNeighbours(t, "is tried as often as the Guard's other requests, and a rebuild needs it", func(n *neighbours) {
+	withTwoBuckets(t, "is tried as often as the Guard's other requests, and a rebuild needs it", func(n *twoBucketFixture) {
 		n.store.Before = func(op, _ string) error { return map[string]error{"put": errNoAnswer}[op] }
-		_, err := guard.New(n.far, &guard.Options{OpenBucket: n.open, MaxAttempts: 2}).RebuildFence(n.ctx, n.scopeToken(estateID, "job", 5, farHome), owningFolders("out/").Owns)
+		_, err := guard.New(n.far, &guard.Options{OpenBucket: n.open, MaxAttempts: 2}).RebuildFence(n.ctx, n.scopeToken(jobIssuerID, "job", 5, farHome), owningFolders("out/").Owns)
 		n.is(err, errNoAnswer)
 		n.deeplyEqual([]int{n.store.Puts, n.far.Puts}, []int{2, 0})
 	})
-	asNeighbours(t, "fails if its bucket can't be opened", func(n *neighbours) {
-		_, err := n.job().MakeExclusive(n.ctx, "job", guard.ExclusiveOptions{Issuer: estateID, Owns: []string{"s3://closed/out/"}})
+	withTwoBuckets(t, "fails if its bucket can't be opened", func(n *twoBucketFixture) {
+		_, err := n.job().MakeExclusive(n.ctx, "job", guard.ExclusiveOptions{Issuer: jobIssuerID, Owns: []string{"s3://closed/out/"}})
 		n.says(err, errNoAnswer, "open s3://closed/")
 	})
 }
@@ -248,26 +248,26 @@ func (s *signCutter) Get(ctx context.Context, key string, o guard.ReadOptions) (
 }
 
 func TestReadingASign(t *testing.T) {
-	asNeighbours(t, "is repeated if its body breaks off", func(n *neighbours) {
+	withTwoBuckets(t, "is repeated if its body breaks off", func(n *twoBucketFixture) {
 		n.is(n.makeJob(n.ctx), nil)
 		store := &signCutter{Store: n.store, cuts: 1}
 		_, err := guard.New(store, &guard.Options{OpenBucket: n.open}).MakeExclusive(n.ctx, "near", owningFolders("out/"))
 		n.says(err, guard.ErrScopeMismatch, "job owns")
 		n.deeplyEqual(store.open, 0)
 	})
-	asNeighbours(t, "its metadata means nothing", func(n *neighbours) {
+	withTwoBuckets(t, "its metadata means nothing", func(n *twoBucketFixture) {
 		n.is(n.makeJob(n.ctx), nil)
 		n.store.ListsMetadata = true
 		n.store.Overwrite(farSign, farSignBody, map[string]string{guard.RecordKey: "damaged"})
 		n.deeplyEqual(n.overlappingOut(), []string{"job"})
 	})
-	asNeighbours(t, "it was removed since the listing", func(n *neighbours) {
+	withTwoBuckets(t, "it was removed since the listing", func(n *twoBucketFixture) {
 		n.makeTeam()
 		n.store.Overwrite(farSign, farSignBody, nil)
 		n.aheadOfFirst("get", farSign, func() { n.store.Remove(farSign) })
 		n.deeplyEqual(n.overlappingOut(), []string{"team"})
 	})
-	asNeighbours(t, "only its body shows that a deep prefix is beside ours", func(n *neighbours) {
+	withTwoBuckets(t, "only its body shows that a deep prefix is beside ours", func(n *twoBucketFixture) {
 		deep := strings.Repeat("d/", 60)
 		_, err := n.job().MakeExclusive(n.ctx, "job", owningFolders(deep+"a/"))
 		n.is(err, nil)
@@ -279,7 +279,7 @@ func TestReadingASign(t *testing.T) {
 		"its prefix was edited":   strings.NewReplacer("mem/out/", "mem/logs/"),
 		"its format is no number": strings.NewReplacer(":1,", `:"one",`),
 	} {
-		asNeighbours(t, name, func(n *neighbours) {
+		withTwoBuckets(t, name, func(n *twoBucketFixture) {
 			n.makeTeam()
 			n.store.Overwrite(farSign, edit.Replace(farSignBody), nil)
 			n.refusedWhole(n.makeNear(n.ctx, "out/"), guard.Refusal{
@@ -290,7 +290,7 @@ func TestReadingASign(t *testing.T) {
 }
 
 func TestSignOfANumberedScope(t *testing.T) {
-	asNeighbours(t, "need not be in a claim's reach, and outlasts the scope", func(n *neighbours) {
+	withTwoBuckets(t, "need not be in a claim's reach, and outlasts the scope", func(n *twoBucketFixture) {
 		_, err := n.job().MakeNumbered(n.ctx, "job", memHome+"out/")
 		n.is(err, nil)
 		open := n.open
@@ -305,13 +305,13 @@ func TestSignOfANumberedScope(t *testing.T) {
 }
 
 func TestLeaveRemovesTheSignThatItSees(t *testing.T) {
-	asNeighbours(t, "if its bucket is in reach", func(n *neighbours) {
+	withTwoBuckets(t, "if its bucket is in reach", func(n *twoBucketFixture) {
 		n.is(n.makeJob(n.ctx), nil)
 		open := n.open
 		leave := func(open opener) []string {
 			n.open = open
 			return n.sortedRequests(farSign, func() {
-				_, err := n.job().Leave(n.ctx, farHome, "job", estateID)
+				_, err := n.job().Leave(n.ctx, farHome, "job", jobIssuerID)
 				n.is(err, nil)
 			})
 		}

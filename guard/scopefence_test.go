@@ -420,7 +420,7 @@ func TestClaimedFails(t *testing.T) {
 
 // Once a scope is known to be exclusive, reading its fence takes one request.
 func TestClaimedOfAnExclusiveScope(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(nil)
 		for _, want := range []int64{2, 1} {
 			_, err := g.Claimed(e.Context(), "job")
@@ -490,7 +490,7 @@ func TestScopeFenceReadingEndsWithTheWrite(t *testing.T) {
 
 // The scopes that a worker derives end when its own scope is left. A claim does not concern them.
 func TestDerivedScopeEndsWithItsParent(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		tok, err := guard.NewToken(guard.IssuerID{7}, "many/s3-"+strings.Repeat("0", 32), 1)
 		e.is(err, nil)
 		put := func(key string) error {
@@ -508,7 +508,7 @@ func TestDerivedScopeEndsWithItsParent(t *testing.T) {
 }
 
 func TestOnlyTheFenceMakesAnOwnerStale(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		ctx := e.Context()
 		e.copied("out/staged", 5000, 1)
 		e.copied("out/twin", 100, 9)
@@ -545,7 +545,7 @@ func TestOnlyTheFenceMakesAnOwnerStale(t *testing.T) {
 }
 
 func TestRepeatedWriteIsRecognisedInAnExclusiveScope(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		ctx, old := e.Context(), e.token(1)
 		put := func(id byte, body string) (guard.Result, error) {
 			return e.guard(nil).Put(ctx, old, "out/a", guard.Bytes([]byte(body)), &guard.PutOptions{WriteID: guard.WriteID{id}})
@@ -583,7 +583,7 @@ func TestRepeatedWriteIsRecognisedInAnExclusiveScope(t *testing.T) {
 }
 
 func TestALostFenceIsNoFreshStart(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		ctx, g := e.Context(), e.guard(&guard.Options{Owner: guard.Owner{User: "ci"}})
 		for scope, owns := range map[string][]string{"site": {"s3://mem/site/"}, "shared": nil} {
 			_, err := g.MakeNumbered(ctx, scope, owns...)
@@ -605,9 +605,9 @@ func TestALostFenceIsNoFreshStart(t *testing.T) {
 }
 
 func TestADeleteMarkerIsATrace(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.store.Bucket.Versioning = guard.VersioningOn
-		o := guard.ExclusiveOptions{Issuer: estateID, Owns: []string{"s3://mem/other"}}
+		o := guard.ExclusiveOptions{Issuer: jobIssuerID, Owns: []string{"s3://mem/other"}}
 		_, err := e.guard(nil).MakeExclusive(e.Context(), "other", o)
 		e.is(err, nil)
 		e.is(e.store.Delete(e.Context(), guard.ScopeFenceKey("", "other")), nil)

@@ -10,7 +10,7 @@ import (
 )
 
 func TestTracesOfLostFences(t *testing.T) {
-	withoutScopes(t, "are lists of owners without a fence", func(e *estate) {
+	withoutScopes(t, "are lists of owners without a fence", func(e *exclusiveFixture) {
 		above, own, below := scopeOfFolder("a/"), scopeOfFolder("a/b/"), scopeOfFolder("a/b/c/")
 		for _, scope := range []string{scopeOfFolder(""), above, own, below, scopeOfFolder("z/"), "kept", "lost"} {
 			e.plantOwnerList(scope, 7)
@@ -33,7 +33,7 @@ func TestTracesOfLostFences(t *testing.T) {
 
 func TestTracesInObjects(t *testing.T) {
 	for _, listsMetadata := range []bool{false, true} {
-		withoutScopes(t, fmt.Sprint("are their fence records, listed: ", listsMetadata), func(e *estate) {
+		withoutScopes(t, fmt.Sprint("are their fence records, listed: ", listsMetadata), func(e *exclusiveFixture) {
 			e.store.Overwrite("out/1-plain", "", nil)
 			e.store.Overwrite("out/2-damaged", "", map[string]string{guard.RecordKey: "damaged"})
 			e.plantRecord("out/3-live", "job", 3, guard.Live)
@@ -49,7 +49,7 @@ func TestTracesInObjects(t *testing.T) {
 			stopsWhenTold(e, e.guard(nil).Traces(e.Context(), "s3://mem/out/"))
 		})
 	}
-	withoutScopes(t, "are sought in the first 1,000, or the newest 64 of them", func(e *estate) {
+	withoutScopes(t, "are sought in the first 1,000, or the newest 64 of them", func(e *exclusiveFixture) {
 		var want []string
 		for i := range int64(1001) {
 			time.Sleep(time.Second)
@@ -63,7 +63,7 @@ func TestTracesInObjects(t *testing.T) {
 		e.deeplyEqual(e.tracesUnder("s3://mem/out/"), want[1:65])
 		stopsWhenTold(e, e.guard(nil).Traces(e.Context(), "s3://mem/out/"))
 	})
-	withoutScopes(t, "include the object that is named like the prefix, if the role may read it", func(e *estate) {
+	withoutScopes(t, "include the object that is named like the prefix, if the role may read it", func(e *exclusiveFixture) {
 		e.plantRecord("out", "job", 3, guard.Live)
 		e.plantRecord("out/k", "job", 2, guard.Live)
 		e.deeplyEqual(e.tracesUnder("s3://mem/out/"), []string{"job 3 in out", "job 2 in out/k"})
@@ -72,9 +72,9 @@ func TestTracesInObjects(t *testing.T) {
 		e.denyUnder("head", "out")
 		e.deeplyEqual(len(e.tracesUnder("s3://mem/out/")), 0)
 	})
-	withoutScopes(t, "are sought only in the Guard's bucket", func(e *estate) {
+	withoutScopes(t, "are sought only in the Guard's bucket", func(e *exclusiveFixture) {
 		e.deeplyEqual(e.tracesUnder("s3://other/out/"), []string{"invalid"})
-		_, err := e.guard(nil).MakeExclusive(e.Context(), "job", guard.ExclusiveOptions{Issuer: estateID, Owns: []string{"s3://other/out/"}})
+		_, err := e.guard(nil).MakeExclusive(e.Context(), "job", guard.ExclusiveOptions{Issuer: jobIssuerID, Owns: []string{"s3://other/out/"}})
 		e.is(err, nil)
 	})
 }
@@ -83,7 +83,7 @@ func TestAnErrorIsNotTakenForNoTrace(t *testing.T) {
 	for _, denied := range [][2]string{
 		{"list", allFences}, {"head", ".s3fence/claims/"}, {"head", allFences}, {"list", "out/"}, {"head", "out/"},
 	} {
-		withoutScopes(t, denied[0]+" "+denied[1], func(e *estate) {
+		withoutScopes(t, denied[0]+" "+denied[1], func(e *exclusiveFixture) {
 			e.plantRecord("out/k", "other", 1, guard.Live)
 			if denied == [2]string{"list", allFences} { // the fences are listed only if there is a list of owners
 				e.plantOwnerList("other", 1)
@@ -99,7 +99,7 @@ func TestAnErrorIsNotTakenForNoTrace(t *testing.T) {
 
 // Only a denial excuses the object that is named like the prefix.
 func TestFailedLookAtTheNamesakeIsNotTakenForNoTrace(t *testing.T) {
-	withoutScopes(t, "no scope is made", func(e *estate) {
+	withoutScopes(t, "no scope is made", func(e *exclusiveFixture) {
 		e.plantRecord("out", "job", 3, guard.Live)
 		e.store.Before = func(op, key string) error {
 			if op == "head" && key == "out" {
@@ -116,41 +116,41 @@ func TestFailedLookAtTheNamesakeIsNotTakenForNoTrace(t *testing.T) {
 func TestScopeWithTracesIsNotMadeAnew(t *testing.T) {
 	for name, c := range map[string]struct {
 		shownBy string
-		leave   func(e *estate) (highest *guard.Record)
+		leave   func(e *exclusiveFixture) (highest *guard.Record)
 	}{
-		"a delete marker": {estateFence, func(e *estate) *guard.Record {
+		"a delete marker": {jobFenceKey, func(e *exclusiveFixture) *guard.Record {
 			e.store.Bucket.Versioning = guard.VersioningOn
-			e.store.Remove(estateFence)
+			e.store.Remove(jobFenceKey)
 			return nil
 		}},
-		"a list of owners": {".s3fence/claims/job.json", func(e *estate) *guard.Record {
+		"a list of owners": {".s3fence/claims/job.json", func(e *exclusiveFixture) *guard.Record {
 			e.plantOwnerList("job", 7)
-			e.store.Remove(estateFence)
+			e.store.Remove(jobFenceKey)
 			e.plantRecord("out/k", "job", 7, guard.Live)
-			return &guard.Record{Issuer: estateID, Scope: "job", Number: 7, Sequence: 1}
+			return &guard.Record{Issuer: jobIssuerID, Scope: "job", Number: 7, Sequence: 1}
 		}},
-		"fence records": {"out/b", func(e *estate) *guard.Record {
+		"fence records": {"out/b", func(e *exclusiveFixture) *guard.Record {
 			e.plantRecord("out/a", "job", 3, guard.Live)
 			e.plantRecord("out/c", "job", 5, guard.Live)
 			e.plantRecord("out/d", "other", 20, guard.Live)
 			return e.plantRecord("out/b", "job", 9, guard.Live)
 		}},
 	} {
-		withoutScopes(t, name, func(e *estate) {
-			highest, url := c.leave(e), e.store.URL(estateFence)
+		withoutScopes(t, name, func(e *exclusiveFixture) {
+			highest, url := c.leave(e), e.store.URL(jobFenceKey)
 			cure := guard.Cure{Kind: guard.CureRebuildFence, Scope: "job", URL: url}
 			if highest != nil {
-				cure.Issuer, cure.Fence = estateID, highest.Fence()
+				cure.Issuer, cure.Fence = jobIssuerID, highest.Fence()
 			}
 			e.refusedWhole(e.makeScope("job", "out/"), guard.Refusal{
-				Reason: guard.ErrFenceLost, Key: estateFence, URL: url, Held: highest, Detail: e.store.URL(c.shownBy), Cures: []guard.Cure{cure},
+				Reason: guard.ErrFenceLost, Key: jobFenceKey, URL: url, Held: highest, Detail: e.store.URL(c.shownBy), Cures: []guard.Cure{cure},
 			})
 		})
 	}
 }
 
 func TestTracesInAListingWithoutMetadata(t *testing.T) {
-	withoutScopes(t, "the newest come first, and an error ends them", func(e *estate) {
+	withoutScopes(t, "the newest come first, and an error ends them", func(e *exclusiveFixture) {
 		for i := range int64(3) {
 			time.Sleep(time.Second)
 			e.plantRecord(fmt.Sprint("out/", i), "job", 1+i, guard.Live)

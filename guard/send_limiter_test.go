@@ -71,11 +71,11 @@ func TestSlowUplinkIsOnlySlow(t *testing.T) {
 		{name: "a fast link", size: 1e6, perSecond: 1e9, extra: 500 * time.Millisecond},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			inEstate(t, func(e *estate) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				const files = 16
 				link, tok, o := &narrow{Store: e.store, perSecond: tt.perSecond}, e.token(1), guard.Options{}
 				if tt.shared {
-					tok, _ = guard.NewToken(estateID, "other", 1)
+					tok, _ = guard.NewToken(jobIssuerID, "other", 1)
 					o.Profile = func(context.Context) (guard.Profile, error) { return guard.Profile{Pass: true, TimeLimited: true}, nil }
 					for i := range files {
 						_, err := e.guard(&o).Put(e.Context(), tok, fmt.Sprint("out/", i), guard.Bytes(nil), nil)

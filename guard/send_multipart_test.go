@@ -284,7 +284,7 @@ func TestMultipartRefused(t *testing.T) {
 // Only the unanswered completion of more than 256 parts makes the next owner wait longer.
 func TestMultipartLongCompletion(t *testing.T) {
 	for _, n := range []int{256, 257} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			e.store.SmallParts, e.store.Bucket.CompletesAfterChange = true, true
 			g := e.guard(nil)
 			up, err := g.NewParts(e.Context(), e.token(1), "out/k", nil)

@@ -179,7 +179,7 @@ func (badReader) Read([]byte) (int, error) { return 0, errors.New("bad") }
 
 // interruptedUpload puts a large object to out/k, and gives up before the store has answered a completion.
 // It returns what the Guard has logged by the time that everything is over.
-func (e *estate) interruptedUpload(s guard.Store, tok guard.Token, o *guard.PutOptions) string {
+func (e *exclusiveFixture) interruptedUpload(s guard.Store, tok guard.Token, o *guard.PutOptions) string {
 	e.Helper()
 	var log strings.Builder
 	g := guard.New(s, &guard.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
@@ -201,7 +201,7 @@ func (s lateAborter) AbortUpload(ctx context.Context, up guard.Upload) error {
 
 // The clean-up of a staged upload deletes the upload's key. That of a direct upload must not.
 func TestPutOffAbortKeepsTheObjectOfADirectUpload(t *testing.T) {
-	withoutScopes(t, "in a shared scope", func(e *estate) {
+	withoutScopes(t, "in a shared scope", func(e *exclusiveFixture) {
 		mustPut(e.T, e.guard(nil), 1, "out/k", "old", nil)
 		e.interruptedUpload(&slowCompleter{Store: e.store, takes: 30 * time.Second}, token(e.T, 2), &guard.PutOptions{})
 		if _, err := e.store.Head(e.Context(), "out/k", guard.HeadOptions{}); err != nil {
@@ -213,7 +213,7 @@ func TestPutOffAbortKeepsTheObjectOfADirectUpload(t *testing.T) {
 func TestPutOffAbortReportsOnlyWhatStays(t *testing.T) {
 	for name, denied := range map[string]bool{"deleted": false, "denied": true} {
 		t.Run(name, func(t *testing.T) {
-			inEstate(t, func(e *estate) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				if denied {
 					e.denyUnder("delete", ".s3fence/staging/")
 				}
@@ -227,7 +227,7 @@ func TestPutOffAbortReportsOnlyWhatStays(t *testing.T) {
 }
 
 func TestAnswerJustAfterAPutOffAbortLeavesNoStagedCopy(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.interruptedUpload(lateAborter{&slowCompleter{Store: e.store, takes: 5 * time.Second}}, e.token(1), &guard.PutOptions{Stage: true})
 		noStagedCopyStays(e.T, e.store)
 	})

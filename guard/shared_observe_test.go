@@ -149,7 +149,7 @@ func TestWhenASlowBodyLooksAgain(t *testing.T) {
 
 // No newer owner can write while a request has a permit.
 func TestSlowBodyLooksOnceInAnExclusiveScope(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(nil)
 		for i, want := range []guard.Outcome{guard.Created, guard.Replaced} {
 			slow := io.MultiReader(strings.NewReader(fmt.Sprint(i)), callingReader(func() { time.Sleep(2 * time.Second) }))

@@ -323,7 +323,7 @@ func TestStampedWriteToTwoStoresWithOneURL(t *testing.T) {
 // An exclusive scope needs no stamp, but others can read what is written there.
 func TestStampedBytesSentToAnExclusiveScope(t *testing.T) {
 	cryptotest.SetGlobalRandom(t, 1) // with other stamps, two ETags may share their entry in the ledger
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		body, opts := stamped()
 		_, err := e.guard(nil).Put(e.Context(), e.token(1), "out/k", guard.Bytes([]byte(body)), opts)
 		e.is(err, nil)

@@ -37,30 +37,30 @@ type server struct{ *mems3.Store }
 func (server) Profile(guard.Store, string) guard.ProfileSource { return provenWith("") }
 
 // takeoverTakes checks how long a newer owner waits.
-func (e *estate) takeoverTakes(want time.Duration) {
+func (e *exclusiveFixture) takeoverTakes(want time.Duration) {
 	e.Helper()
 	e.takes(want, want+2*time.Second, func() { e.session(e.guard(nil), 9) })
 }
 
 // Only a store that is known to let writes pass readers gets the short wait.
 func TestLockWaitFollowsTheProfile(t *testing.T) {
-	unproven := func(e *estate) guard.ProfileSource { return guard.GlanceProfile(e.store, "", "here", "mem") }
+	unproven := func(e *exclusiveFixture) guard.ProfileSource { return guard.GlanceProfile(e.store, "", "here", "mem") }
 	for name, c := range map[string]struct {
-		guard func(e *estate) *guard.Guard
+		guard func(e *exclusiveFixture) *guard.Guard
 		want  time.Duration
 	}{
-		"the profile does not say": {func(e *estate) *guard.Guard { return e.guard(mayLock()) }, longFullWait},
-		"writes pass readers": {func(e *estate) *guard.Guard {
+		"the profile does not say": {func(e *exclusiveFixture) *guard.Guard { return e.guard(mayLock()) }, longFullWait},
+		"writes pass readers": {func(e *exclusiveFixture) *guard.Guard {
 			return guard.New(server{e.store}, &guard.Options{Profile: provenWith(`,"writes_pass_readers":true`)})
 		}, shortFullWait},
-		"vouched for": {func(e *estate) *guard.Guard {
+		"vouched for": {func(e *exclusiveFixture) *guard.Guard {
 			return e.guard(&guard.Options{Profile: guard.VouchedProfile(unproven(e))})
 		}, longFullWait},
-		"a server, and no source":      {func(e *estate) *guard.Guard { return guard.New(server{e.store}, nil) }, longFullWait},
-		"another store, and no source": {func(e *estate) *guard.Guard { return e.guard(nil) }, shortFullWait},
+		"a server, and no source":      {func(e *exclusiveFixture) *guard.Guard { return guard.New(server{e.store}, nil) }, longFullWait},
+		"another store, and no source": {func(e *exclusiveFixture) *guard.Guard { return e.guard(nil) }, shortFullWait},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inEstate(t, func(e *estate) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				g := c.guard(e)
 				_, err := g.Put(e.Context(), e.token(1), "out/k", guard.Bytes(nil), nil) // the claim takes the permit
 				e.is(err, nil)
@@ -77,7 +77,7 @@ func TestLockWaitFollowsTheProfile(t *testing.T) {
 func TestLockWaitIsOnlyInTheFence(t *testing.T) {
 	swaps := map[bool]int{}
 	for locks, o := range map[bool]*guard.Options{true: mayLock(), false: nil} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			g := e.guard(o)
 			for i := range 30 {
 				_, err := g.Put(e.Context(), e.token(1), fmt.Sprint("out/", i), guard.Bytes(nil), nil)
@@ -102,7 +102,7 @@ func TestLockWaitIsOnlyInTheFence(t *testing.T) {
 // a later permit's release, after B + S.
 func TestLockWaitOfAnUnansweredRequest(t *testing.T) {
 	for _, later := range []time.Duration{0, 5 * time.Minute} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			g := guard.New(&delayer{Store: e.store, key: "out/lost"}, mayLock())
 			s := e.session(g, 1)
 			e.is(e.put(s, "out/lost", "x"), guard.ErrOutcomeUnknown)
@@ -116,7 +116,7 @@ func TestLockWaitOfAnUnansweredRequest(t *testing.T) {
 
 // An owner's own lost delete may wait behind a reader too.
 func TestLockWaitOfTheOwnersLostRequest(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		store := &delayer{Store: e.store}
 		s := e.session(guard.New(store, mayLock()), 1)
 		e.is(e.put(s, "out/k", "old"), nil)
@@ -131,7 +131,7 @@ func TestLockWaitOfTheOwnersLostRequest(t *testing.T) {
 
 // The shared permit has the time for the lock, but is not signed for, and is not kept in use by it.
 func TestLockWaitOfTheSharedPermit(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		var guards []*guard.Guard
 		write := func() {
 			g := e.guard(mayLock())
@@ -162,7 +162,7 @@ func TestLockWaitOfTheSharedPermit(t *testing.T) {
 
 // With a long completion both extra times are recorded, and readers still accept the fence.
 func TestLockWaitOfALongCompletion(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		p := e.permitProcess(*mayLock())
 		p.fault("write", 1, halfASecond, nil)
 		completed := p.start(p.longUpload())
@@ -176,7 +176,7 @@ func TestLockWaitOfALongCompletion(t *testing.T) {
 
 // A profile may lose its finding while a permit is in use.
 func TestLockWaitAfterTheProfileHasChanged(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		finding := `,"writes_pass_readers":true`
 		g := e.guard(&guard.Options{Profile: func(ctx context.Context) (guard.Profile, error) { return provenWith(finding)(ctx) }})
 		s := e.session(g, 1)
@@ -194,7 +194,7 @@ func TestLockWaitAfterTheProfileHasChanged(t *testing.T) {
 
 // An entry that lasts minutes is still given back after an outage.
 func TestLockWaitIsGivenBackAfterAnOutage(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		back := time.Now().Add(2 * time.Minute)
 		e.is(e.put(e.session(e.guard(mayLock()), 1), "out/k", ""), nil)
 		e.store.SwapBefore(func(string, string) error {
@@ -209,13 +209,13 @@ func TestLockWaitIsGivenBackAfterAnOutage(t *testing.T) {
 }
 
 func TestLockWaitOfARebuildAndAConversion(t *testing.T) {
-	inEstate(t, func(e *estate) {
-		e.store.Remove(estateFence)
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
+		e.store.Remove(jobFenceKey)
 		f, err := e.guard(mayLock()).RebuildFence(e.Context(), e.token(5), []string{"s3://mem/out/"})
 		if err != nil || time.Until(f.Quiet) != longFullWait {
 			e.Errorf("rebuilt: %+v, %v", f, err)
 		}
-		f, err = e.guard(mayLock()).MakeExclusive(e.Context(), "old", guard.ExclusiveOptions{Issuer: estateID, Number: 7, Owns: []string{"s3://mem/old/"}})
+		f, err = e.guard(mayLock()).MakeExclusive(e.Context(), "old", guard.ExclusiveOptions{Issuer: jobIssuerID, Number: 7, Owns: []string{"s3://mem/old/"}})
 		if err != nil || time.Until(f.Quiet) != 285*time.Second+10*time.Minute {
 			e.Errorf("converted: %+v, %v", f, err)
 		}
@@ -238,7 +238,7 @@ func TestWritesPassReadersAtEveryEndpoint(t *testing.T) {
 		{storeTest{"there", true}, storeTest{"here", false}, false},
 		{storeTest{"there", false}, storeTest{"here", true}, false},
 	} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			for i, run := range []storeTest{c.first, c.second} {
 				p := guard.Profile{Endpoint: run.endpoint, Bucket: "mem", Pass: true, Probe: 2}
 				p.WritesPassReaders = run.passes
@@ -254,7 +254,7 @@ func TestWritesPassReadersAtEveryEndpoint(t *testing.T) {
 }
 
 // advises checks that err refuses the store with this advice.
-func (e *estate) advises(err error, advice ...string) *guard.Refusal {
+func (e *exclusiveFixture) advises(err error, advice ...string) *guard.Refusal {
 	e.Helper()
 	r := wantRefusal(e.T, err, guard.ErrStoreUnsafe)
 	var want []guard.Cure
@@ -266,7 +266,7 @@ func (e *estate) advises(err error, advice ...string) *guard.Refusal {
 }
 
 func TestAdviceAfterAFailedProof(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		_, err := e.profiled(guard.Profile{Bucket: "mem", Failed: []string{"create-race"}}).Claim(e.Context(), e.token(1), nil)
 		e.advises(err, storefault.Races)
 		failed := []string{"limit-silent-body"}
@@ -277,19 +277,19 @@ func TestAdviceAfterAFailedProof(t *testing.T) {
 
 func TestAdviceWhenAnUnchangedFenceIsRefused(t *testing.T) {
 	for _, answer := range []error{guard.ErrPreconditionFailed, guard.ErrNotFound} {
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			e.store.Before = always("put", answer)
 			_, err := e.guard(nil).Claim(e.Context(), e.token(1), nil)
 			e.is(err, answer)
-			r := e.advises(err, storefault.ForRefusal(e.store.URL(estateFence), `"e"`, errors.Is(answer, guard.ErrNotFound))...)
-			e.deeplyEqual([]string{r.Key, r.URL, r.Detail}, []string{estateFence, e.store.URL(estateFence), storefault.RefusesDetail})
+			r := e.advises(err, storefault.ForRefusal(e.store.URL(jobFenceKey), `"e"`, errors.Is(answer, guard.ErrNotFound))...)
+			e.deeplyEqual([]string{r.Key, r.URL, r.Detail}, []string{jobFenceKey, e.store.URL(jobFenceKey), storefault.RefusesDetail})
 		})
 	}
 }
 
 func TestAdviceWhenAnUnchangedObjectIsRefused(t *testing.T) {
 	for _, answer := range []error{guard.ErrPreconditionFailed, guard.ErrNotFound} { // a 404 for no object shows no split
-		inEstate(t, func(e *estate) {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			e.store.Before = always("put", answer)
 			_, err := newGuard(e.store).Put(e.Context(), token(e.T, 1), "k", guard.Bytes(nil), nil)
 			e.advises(err, storefault.ForRefusal("s3://mem/k", `"e"`, false)...)
@@ -299,7 +299,7 @@ func TestAdviceWhenAnUnchangedObjectIsRefused(t *testing.T) {
 
 // Only a 404 makes a split the likelier cause.
 func TestAdviceWhenAReplacementIsRefused(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		mustPut(e.T, newGuard(e.store), 1, "k", "first", nil)
 		e.store.Before = always("put", guard.ErrPreconditionFailed)
 		_, err := newGuard(e.store).Put(e.Context(), token(e.T, 2), "k", guard.Bytes(nil), &guard.PutOptions{AcceptRepeatableETag: true})
@@ -309,12 +309,12 @@ func TestAdviceWhenAReplacementIsRefused(t *testing.T) {
 
 // A store that refuses a swap because a competitor has changed the fence is right, however often that happens.
 func TestLostRacesForAFenceAreNoFaultOfTheStore(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		const races = 12
 		var otherNumber int64
 		var otherClaims atomic.Bool
 		e.store.Before = func(op, key string) error {
-			if op != "put" || key != estateFence || otherNumber == races || otherClaims.Swap(true) {
+			if op != "put" || key != jobFenceKey || otherNumber == races || otherClaims.Swap(true) {
 				return nil
 			}
 			defer otherClaims.Store(false)
@@ -355,7 +355,7 @@ func (*splitStore) Put(context.Context, string, guard.PutRequest) (guard.PutResu
 }
 
 func TestAdviceForASplitObject(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		heals := func(err error, key string) {
 			e.Helper()
 			first := wantRefusal(e.T, err, guard.ErrStoreUnsafe).Cures[0]
@@ -365,7 +365,7 @@ func TestAdviceForASplitObject(t *testing.T) {
 		}
 		e.is(e.put(e.session(e.guard(nil), 1), "out/k", "first"), nil)
 		_, err := guard.New(&splitStore{Store: e.store}, nil).Claim(e.Context(), e.token(2), nil)
-		heals(err, estateFence)
+		heals(err, jobFenceKey)
 
 		_, err = newGuard(e.store).Put(e.Context(), token(e.T, 1), "k", guard.Bytes(nil), nil)
 		e.is(err, nil)

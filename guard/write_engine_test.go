@@ -23,9 +23,9 @@ import (
 
 var updateEngine = flag.Bool("engine.update", false, "write testdata/engine.json")
 
-// A scene is one situation that the engine encounters. It is the store of the Guard under
+// An engineFixture is one situation that the engine encounters. It is the store of the Guard under
 // test, and records each request and each result.
-type scene struct {
+type engineFixture struct {
 	*mems3.Store
 	t       *testing.T
 	ctx     context.Context
@@ -59,15 +59,15 @@ func after(f func(), then fault) fault {
 }
 
 // next sets what happens to the next requests of a kind.
-func (s *scene) next(kind string, faults ...fault) { s.faults[kind] = faults }
+func (s *engineFixture) next(kind string, faults ...fault) { s.faults[kind] = faults }
 
-func (s *scene) say(format string, args ...any) {
+func (s *engineFixture) say(format string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lines = append(s.lines, fmt.Sprint(time.Since(s.began), " ")+strings.TrimSpace(fmt.Sprintf(format, args...)))
 }
 
-func (s *scene) request(ctx context.Context, kind, about string, do func() error) error {
+func (s *engineFixture) request(ctx context.Context, kind, about string, do func() error) error {
 	s.say("%s %s", kind, about)
 	f := passes
 	s.mu.Lock()
@@ -78,11 +78,11 @@ func (s *scene) request(ctx context.Context, kind, about string, do func() error
 	return f(ctx, do)
 }
 
-func (s *scene) Settings(ctx context.Context) (guard.Settings, error) {
+func (s *engineFixture) Settings(ctx context.Context) (guard.Settings, error) {
 	return s.Bucket, s.request(ctx, "settings", "", ctx.Err)
 }
 
-func (s *scene) Head(ctx context.Context, key string, o guard.HeadOptions) (obj guard.Object, err error) {
+func (s *engineFixture) Head(ctx context.Context, key string, o guard.HeadOptions) (obj guard.Object, err error) {
 	kind := "head"
 	if guard.IsOwn(key) {
 		kind = "fence"
@@ -104,7 +104,7 @@ func conditionText(c guard.Condition) string {
 	return "if match, within " + c.Limit().For.String()
 }
 
-func (s *scene) Put(ctx context.Context, key string, r guard.PutRequest) (res guard.PutResult, err error) {
+func (s *engineFixture) Put(ctx context.Context, key string, r guard.PutRequest) (res guard.PutResult, err error) {
 	if _, err := io.Copy(io.Discard, r.Body.Reader()); err != nil {
 		return res, err
 	}
@@ -113,21 +113,21 @@ func (s *scene) Put(ctx context.Context, key string, r guard.PutRequest) (res gu
 	return res, err
 }
 
-func (s *scene) AbortUpload(ctx context.Context, up guard.Upload) error {
+func (s *engineFixture) AbortUpload(ctx context.Context, up guard.Upload) error {
 	return s.request(ctx, "abort", "", func() error { return s.Store.AbortUpload(ctx, up) })
 }
 
-func (s *scene) CompleteUpload(ctx context.Context, up guard.Upload, r guard.CompleteRequest) (res guard.PutResult, err error) {
+func (s *engineFixture) CompleteUpload(ctx context.Context, up guard.Upload, r guard.CompleteRequest) (res guard.PutResult, err error) {
 	err = s.request(ctx, "complete", conditionText(r.Condition), func() (err error) { res, err = s.Store.CompleteUpload(ctx, up, r); return err })
 	return res, err
 }
 
-func (s *scene) profile(p guard.Profile) {
+func (s *engineFixture) profile(p guard.Profile) {
 	s.options.Profile = func(context.Context) (guard.Profile, error) { return p, nil }
 }
 
 // g is the Guard under test, with the options as they are at the first call.
-func (s *scene) g() *guard.Guard {
+func (s *engineFixture) g() *guard.Guard {
 	if s.guard == nil {
 		s.guard = guard.New(s, &s.options)
 	}
@@ -135,25 +135,25 @@ func (s *scene) g() *guard.Guard {
 }
 
 // others write the bodies, under the numbers from n on.
-func (s *scene) others(n int64, bodies ...string) {
+func (s *engineFixture) others(n int64, bodies ...string) {
 	for i, body := range bodies {
 		mustPut(s.t, limitedGuard(s.Store), n+int64(i), "k", body, nil)
 	}
 }
 
-func (s *scene) claimedByNewer() {
+func (s *engineFixture) claimedByNewer() {
 	if _, err := guard.New(s.Store, nil).Claim(s.t.Context(), token(s.t, 9), nil); err != nil {
 		s.t.Error(err)
 	}
 }
 
 // put writes "a" under the number n.
-func (s *scene) put(n int64, o guard.PutOptions) {
+func (s *engineFixture) put(n int64, o guard.PutOptions) {
 	s.result(s.g().Put(s.ctx, token(s.t, n), "k", guard.Bytes([]byte("a")), &o))
 }
 
 // waits is a put that has to wait, and is allowed to.
-func (s *scene) waits(o guard.PutOptions) {
+func (s *engineFixture) waits(o guard.PutOptions) {
 	s.others(1, "a", "a")
 	time.Sleep(guard.H - 70*time.Second)
 	s.began = time.Now()
@@ -165,7 +165,7 @@ func (s *scene) waits(o guard.PutOptions) {
 	}
 }
 
-func (s *scene) result(res guard.Result, err error) {
+func (s *engineFixture) result(res guard.Result, err error) {
 	text := fmt.Sprintf("= %d requests: %s %s", res.Requests, res.Outcome, res.ETagKind)
 	if err != nil {
 		text = fmt.Sprintf("= %d requests: %v", res.Requests, err)
@@ -186,7 +186,7 @@ func (s *scene) result(res guard.Result, err error) {
 }
 
 // TestEngine compares, for each situation, every request that the engine makes, its time on
-// a simulated clock, and the result with testdata/engine.json. Unless a scene says otherwise,
+// a simulated clock, and the result with testdata/engine.json. Unless a case says otherwise,
 // the bucket is an ordinary one that is proven to refuse late requests.
 func TestEngine(t *testing.T) {
 	type o = guard.PutOptions
@@ -194,75 +194,84 @@ func TestEngine(t *testing.T) {
 	moved := fails(guard.ErrPreconditionFailed)
 	unlimited := guard.Profile{Pass: true, TimeLimitedFailed: []string{"expiry"}}
 	large := guard.Bytes(make([]byte, 6<<20))
-	putLarge := func(s *scene, n int64, o o) { s.result(s.g().Put(s.ctx, token(s.t, n), "k", large, &o)) }
+	putLarge := func(s *engineFixture, n int64, o o) { s.result(s.g().Put(s.ctx, token(s.t, n), "k", large, &o)) }
 	got := make(map[string][]string)
-	for name, play := range map[string]func(*scene){
-		"create, then the same bytes twice": func(s *scene) { s.put(1, o{}); s.put(2, o{}); s.put(3, o{}) },
-		"replace":                           func(s *scene) { s.others(1, "b"); s.put(5, o{}) },
-		"replace, strictly":                 func(s *scene) { s.others(1, "b"); s.put(5, o{StrictETag: true}) },
-		"replace, unproven":                 func(s *scene) { s.options.Profile = nil; s.others(1, "b"); s.put(5, o{}); s.put(5, kms) },
-		"replace, accepted":                 func(s *scene) { s.profile(unlimited); s.others(1, "b"); s.put(5, o{AcceptRepeatableETag: true}) },
-		"replace, the bucket encrypts": func(s *scene) {
+	for name, play := range map[string]func(*engineFixture){
+		"create, then the same bytes twice": func(s *engineFixture) { s.put(1, o{}); s.put(2, o{}); s.put(3, o{}) },
+		"replace":                           func(s *engineFixture) { s.others(1, "b"); s.put(5, o{}) },
+		"replace, strictly":                 func(s *engineFixture) { s.others(1, "b"); s.put(5, o{StrictETag: true}) },
+		"replace, unproven":                 func(s *engineFixture) { s.options.Profile = nil; s.others(1, "b"); s.put(5, o{}); s.put(5, kms) },
+		"replace, accepted": func(s *engineFixture) {
+			s.profile(unlimited)
+			s.others(1, "b")
+			s.put(5, o{AcceptRepeatableETag: true})
+		},
+		"replace, the bucket encrypts": func(s *engineFixture) {
 			s.others(1, "a")
 			s.Bucket.DefaultSSE = "aws:kms"
 			s.put(5, o{})
 			s.others(6, "b")
 			s.put(7, o{})
 		},
-		"replace, the settings are denied": func(s *scene) { s.others(1, "a"); s.next("settings", denied); s.put(5, o{}) },
-		"replace, a body that fails": func(s *scene) {
+		"replace, the settings are denied": func(s *engineFixture) { s.others(1, "a"); s.next("settings", denied); s.put(5, o{}) },
+		"replace, a body that fails": func(s *engineFixture) {
 			s.others(1, "b")
 			s.result(s.g().Put(s.ctx, token(s.t, 5), "k", guard.ReaderAt(badSector{}, 1), nil))
 			s.others(9, "c")
 			s.result(s.g().Put(s.ctx, token(s.t, 5), "k", guard.ReaderAt(badSector{}, 1), nil))
 		},
-		"replace, refused with the body unread": func(s *scene) {
+		"replace, refused with the body unread": func(s *engineFixture) {
 			s.profile(unlimited)
 			s.others(1, "b")
 			s.result(s.g().Put(s.ctx, token(s.t, 5), "k", guard.ReaderAt(badSector{}, 1), nil))
 		},
-		"replace, encrypted, with the body unread": func(s *scene) {
+		"replace, encrypted, with the body unread": func(s *engineFixture) {
 			s.others(1, "a")
 			s.Bucket.DefaultSSE = "aws:kms"
 			s.put(5, o{DryRun: true})
 			s.result(s.g().Put(s.ctx, token(s.t, 5), "k", guard.ReaderAt(badSector{}, 1), &o{DryRun: true}))
 		},
-		"replace another ETag": func(s *scene) { s.others(1, "b"); s.put(5, o{IfETag: "other"}) },
-		"adopt what is fenced": func(s *scene) { s.others(1, "b"); s.result(s.g().Adopt(s.ctx, token(s.t, 5), "k", nil)) },
-		"a folder's marker": func(s *scene) {
+		"replace another ETag": func(s *engineFixture) { s.others(1, "b"); s.put(5, o{IfETag: "other"}) },
+		"adopt what is fenced": func(s *engineFixture) { s.others(1, "b"); s.result(s.g().Adopt(s.ctx, token(s.t, 5), "k", nil)) },
+		"a folder's marker": func(s *engineFixture) {
 			for n, accept := range []bool{false, false, true} {
 				s.result(s.g().Put(s.ctx, token(s.t, int64(n+1)), "k/", guard.Bytes(nil), &o{AcceptRepeatableETag: accept}))
 			}
 		},
-		"a stream": func(s *scene) { s.result(s.g().PutStream(s.ctx, token(s.t, 1), "k", strings.NewReader("a"), nil)) },
-		"stale":    func(s *scene) { s.others(9, "b"); s.put(5, o{}) },
-		"delete": func(s *scene) {
+		"a stream": func(s *engineFixture) {
+			s.result(s.g().PutStream(s.ctx, token(s.t, 1), "k", strings.NewReader("a"), nil))
+		},
+		"stale": func(s *engineFixture) { s.others(9, "b"); s.put(5, o{}) },
+		"delete": func(s *engineFixture) {
 			s.result(s.g().Delete(s.ctx, token(s.t, 5), "k", nil))
 			s.others(1, "b")
 			s.result(s.g().Delete(s.ctx, token(s.t, 5), "k", nil))
 		},
-		"dry run": func(s *scene) {
+		"dry run": func(s *engineFixture) {
 			s.put(1, kms)
 			s.put(2, o{SSE: "aws:kms", DryRun: true})
 			s.put(2, o{DryRun: true, IfETag: "other"})
 		},
-		"interrupted in time": func(s *scene) { s.next("fence", after(s.cancel, fails(guard.ErrNotFound))); s.put(5, o{}) },
+		"interrupted in time": func(s *engineFixture) { s.next("fence", after(s.cancel, fails(guard.ErrNotFound))); s.put(5, o{}) },
 
-		"remembered":                              func(s *scene) { s.put(2, kms); s.put(3, kms); s.put(1, kms); s.put(4, o{}) },
-		"remembered, and refused":                 func(s *scene) { s.put(1, kms); s.next("put", denied); s.put(2, kms); s.put(2, kms) },
-		"remembered, but large":                   func(s *scene) { s.put(1, kms); putLarge(s, 2, o{}) },
-		"remembered, and large":                   func(s *scene) { s.profile(unlimited); s.put(1, kms); putLarge(s, 2, kms) },
-		"remembered, but the settings are denied": func(s *scene) { s.put(1, kms); s.next("settings", denied); s.put(2, o{}) },
-		"remembered, but adopted": func(s *scene) {
+		"remembered":                              func(s *engineFixture) { s.put(2, kms); s.put(3, kms); s.put(1, kms); s.put(4, o{}) },
+		"remembered, and refused":                 func(s *engineFixture) { s.put(1, kms); s.next("put", denied); s.put(2, kms); s.put(2, kms) },
+		"remembered, but large":                   func(s *engineFixture) { s.put(1, kms); putLarge(s, 2, o{}) },
+		"remembered, and large":                   func(s *engineFixture) { s.profile(unlimited); s.put(1, kms); putLarge(s, 2, kms) },
+		"remembered, but the settings are denied": func(s *engineFixture) { s.put(1, kms); s.next("settings", denied); s.put(2, o{}) },
+		"remembered, but adopted": func(s *engineFixture) {
 			s.put(1, kms)
 			tok, _ := guard.NewToken(guard.IssuerID{9}, "other", 1)
 			s.result(s.g().Adopt(s.ctx, tok, "k", &guard.AdoptOptions{From: token(s.t, 1).Issuer(), SSE: "aws:kms"}))
 		},
-		"expected absent":                func(s *scene) { s.put(1, o{ExpectAbsent: true}); s.put(2, o{ExpectAbsent: true, SSE: "aws:kms"}) },
-		"expected absent, with versions": func(s *scene) { s.Bucket.Versioning = guard.VersioningOn; s.put(1, o{ExpectAbsent: true}) },
-		"expected absent, but denied":    func(s *scene) { s.next("settings", denied); s.put(1, o{ExpectAbsent: true}) },
+		"expected absent": func(s *engineFixture) {
+			s.put(1, o{ExpectAbsent: true})
+			s.put(2, o{ExpectAbsent: true, SSE: "aws:kms"})
+		},
+		"expected absent, with versions": func(s *engineFixture) { s.Bucket.Versioning = guard.VersioningOn; s.put(1, o{ExpectAbsent: true}) },
+		"expected absent, but denied":    func(s *engineFixture) { s.next("settings", denied); s.put(1, o{ExpectAbsent: true}) },
 
-		"scope claimed": func(s *scene) {
+		"scope claimed": func(s *engineFixture) {
 			s.claimedByNewer()
 			s.put(5, o{})
 			s.others(1, "a")
@@ -270,35 +279,35 @@ func TestEngine(t *testing.T) {
 			s.others(2, "a")
 			s.put(5, o{})
 		},
-		"scope fence denied":     func(s *scene) { s.next("fence", denied); s.put(5, o{}) },
-		"scope fence read ahead": func(s *scene) { s.options.FenceMaxAge = time.Second; s.put(5, o{}) },
-		"scope fence left unread": func(s *scene) {
+		"scope fence denied":     func(s *engineFixture) { s.next("fence", denied); s.put(5, o{}) },
+		"scope fence read ahead": func(s *engineFixture) { s.options.FenceMaxAge = time.Second; s.put(5, o{}) },
+		"scope fence left unread": func(s *engineFixture) {
 			s.options.FenceMaxAge = time.Second
 			s.others(9, "b")
 			s.next("fence", hangs)
 			s.put(5, o{})
 		},
-		"scope fence written": func(s *scene) {
+		"scope fence written": func(s *engineFixture) {
 			s.options.FenceMaxAge = time.Second
 			s.next("put", after(synctest.Wait, passes))
 			s.result(s.g().Claim(s.ctx, token(s.t, 5), nil))
 		},
-		"store failed its proof": func(s *scene) {
+		"store failed its proof": func(s *engineFixture) {
 			s.profile(guard.Profile{Failed: []string{"if-match"}})
 			s.options.RootStore = mems3.New()
 			s.put(5, o{})
 			s.result(s.g().Claim(s.ctx, token(s.t, 5), nil))
 			s.result(s.g().SaveProfile(s.ctx, token(s.t, 5), "", testProfile()))
 		},
-		"store's proof denied": func(s *scene) {
+		"store's proof denied": func(s *engineFixture) {
 			s.options.Profile = func(context.Context) (guard.Profile, error) { return guard.Profile{}, guard.ErrDenied }
 			s.put(5, o{})
 		},
-		"store knows no conditions": func(s *scene) { s.next("put", fails(guard.ErrUnsupported)); s.put(5, o{}) },
+		"store knows no conditions": func(s *engineFixture) { s.next("put", fails(guard.ErrUnsupported)); s.put(5, o{}) },
 
-		"Date behind": func(s *scene) { s.others(1, "b"); s.skew = -time.Minute; s.put(5, o{}) },
-		"Date ahead":  func(s *scene) { s.others(1, "b"); s.skew = time.Minute; s.put(5, o{}) },
-		"Date jumps": func(s *scene) {
+		"Date behind": func(s *engineFixture) { s.others(1, "b"); s.skew = -time.Minute; s.put(5, o{}) },
+		"Date ahead":  func(s *engineFixture) { s.others(1, "b"); s.skew = time.Minute; s.put(5, o{}) },
+		"Date jumps": func(s *engineFixture) {
 			var log strings.Builder
 			s.options.Logger = slog.New(slog.NewTextHandler(&log, nil))
 			s.others(1, "b")
@@ -308,37 +317,42 @@ func TestEngine(t *testing.T) {
 			s.say("%s", warning)
 		},
 
-		"412, rightly": func(s *scene) {
+		"412, rightly": func(s *engineFixture) {
 			s.others(1, "b")
 			s.next("put", after(func() { s.others(2, "c") }, passes))
 			s.put(5, o{})
 		},
-		"412, for ever":             func(s *scene) { s.next("put", moved, moved, moved); s.put(5, o{}) },
-		"412, then denied":          func(s *scene) { s.next("put", moved); s.next("head", passes, denied); s.put(5, o{}) },
-		"412, then interrupted":     func(s *scene) { s.next("put", moved); time.AfterFunc(time.Second/2, s.cancel); s.put(5, o{}) },
-		"completion denied":         func(s *scene) { s.others(1, "a"); s.next("complete", denied); s.put(5, o{}) },
-		"answer lost":               func(s *scene) { s.next("put", unanswered); s.put(5, o{}) },
-		"requests lost, creating":   func(s *scene) { s.next("put", lost, lost, lost); s.put(5, o{}) },
-		"requests lost, replacing":  func(s *scene) { s.others(1, "b"); s.next("put", lost, hangs, hangs); s.put(5, o{}) },
-		"requests lost, unlimited":  func(s *scene) { s.profile(unlimited); s.others(1, "b"); s.next("put", lost, lost, lost); s.put(5, kms) },
-		"request lost, interrupted": func(s *scene) { s.others(1, "b"); s.next("put", after(s.cancel, hangs)); s.put(5, o{}) },
-		"requests lost, the last over a unique ETag": func(s *scene) {
+		"412, for ever":            func(s *engineFixture) { s.next("put", moved, moved, moved); s.put(5, o{}) },
+		"412, then denied":         func(s *engineFixture) { s.next("put", moved); s.next("head", passes, denied); s.put(5, o{}) },
+		"412, then interrupted":    func(s *engineFixture) { s.next("put", moved); time.AfterFunc(time.Second/2, s.cancel); s.put(5, o{}) },
+		"completion denied":        func(s *engineFixture) { s.others(1, "a"); s.next("complete", denied); s.put(5, o{}) },
+		"answer lost":              func(s *engineFixture) { s.next("put", unanswered); s.put(5, o{}) },
+		"requests lost, creating":  func(s *engineFixture) { s.next("put", lost, lost, lost); s.put(5, o{}) },
+		"requests lost, replacing": func(s *engineFixture) { s.others(1, "b"); s.next("put", lost, hangs, hangs); s.put(5, o{}) },
+		"requests lost, unlimited": func(s *engineFixture) {
+			s.profile(unlimited)
+			s.others(1, "b")
+			s.next("put", lost, lost, lost)
+			s.put(5, kms)
+		},
+		"request lost, interrupted": func(s *engineFixture) { s.others(1, "b"); s.next("put", after(s.cancel, hangs)); s.put(5, o{}) },
+		"requests lost, the last over a unique ETag": func(s *engineFixture) {
 			s.others(1, "b")
 			s.next("put", after(func() { s.Bucket.DefaultSSE = "aws:kms"; s.others(2, "c") }, lost), lost, lost)
 			s.put(5, o{})
 		},
-		"request lost, then a wait that is interrupted": func(s *scene) {
+		"request lost, then a wait that is interrupted": func(s *engineFixture) {
 			s.next("put", after(func() { s.others(1, "a", "a") }, lost))
 			s.put(5, o{Wait: func(guard.Waiting) { s.cancel() }})
 		},
 
-		"wait":                    func(s *scene) { s.waits(o{}) },
-		"wait, in a dry run":      func(s *scene) { s.waits(o{DryRun: true}) },
-		"wait, over another ETag": func(s *scene) { s.waits(o{IfETag: "other"}); s.put(5, o{IfETag: s.Newest("k").ETag}) },
-		"wait, interrupted":       func(s *scene) { s.next("head", passes, after(s.cancel, passes)); s.waits(o{}) },
-		"wait, scope claimed":     func(s *scene) { s.next("head", passes, after(s.claimedByNewer, passes)); s.waits(o{}) },
-		"wait, looks fail":        func(s *scene) { s.next("head", passes, lost, lost, lost, lost, lost, lost, lost); s.waits(o{}) },
-		"wait, object replaced": func(s *scene) {
+		"wait":                    func(s *engineFixture) { s.waits(o{}) },
+		"wait, in a dry run":      func(s *engineFixture) { s.waits(o{DryRun: true}) },
+		"wait, over another ETag": func(s *engineFixture) { s.waits(o{IfETag: "other"}); s.put(5, o{IfETag: s.Newest("k").ETag}) },
+		"wait, interrupted":       func(s *engineFixture) { s.next("head", passes, after(s.cancel, passes)); s.waits(o{}) },
+		"wait, scope claimed":     func(s *engineFixture) { s.next("head", passes, after(s.claimedByNewer, passes)); s.waits(o{}) },
+		"wait, looks fail":        func(s *engineFixture) { s.next("head", passes, lost, lost, lost, lost, lost, lost, lost); s.waits(o{}) },
+		"wait, object replaced": func(s *engineFixture) {
 			s.next("head", passes, after(func() { s.others(3, "b") }, passes))
 			s.next("fence", passes, denied)
 			s.waits(o{})
@@ -346,7 +360,7 @@ func TestEngine(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := &scene{Store: mems3.New(), t: t, began: time.Now(), faults: make(map[string][]fault)}
+				s := &engineFixture{Store: mems3.New(), t: t, began: time.Now(), faults: make(map[string][]fault)}
 				s.ctx, s.cancel = context.WithCancel(t.Context())
 				s.options = guard.Options{
 					MaxAttempts: 3, Backoff: func(int) time.Duration { return time.Second }, FenceMaxAge: guard.EveryWrite,
@@ -367,7 +381,7 @@ func (badSector) ReadAt([]byte, int64) (int, error) { return 0, errors.New("bad 
 
 // Once a scope was left, plain writes and deletes are normal, and only the old token is at fault.
 func TestEngineAfterLeaving(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		tok, remembering := e.sharedToken(2), e.guard(&guard.Options{FenceMaxAge: guard.EveryWrite})
 		put := func(key string) error {
 			_, err := remembering.Put(e.Context(), tok, key, guard.Bytes(nil), nil)

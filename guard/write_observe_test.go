@@ -165,9 +165,9 @@ func TestObservationOfACopiedFence(t *testing.T) {
 
 // In an exclusive scope neither versions nor a memory say anything about a key.
 func TestObservationInAnExclusiveScope(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.store.Bucket.Versioning = guard.VersioningOn
-		old := guard.Remembered{Record: guard.Record{Issuer: estateID, Scope: "job", Number: 9, Sequence: 1}}
+		old := guard.Remembered{Record: guard.Record{Issuer: jobIssuerID, Scope: "job", Number: 9, Sequence: 1}}
 		memory := &mapMemory{m: map[string]guard.Remembered{"out/k": old}}
 		s := e.session(e.guard(&guard.Options{Memory: memory}), 1)
 		e.store.Before = always("list", guard.ErrDenied)

@@ -14,7 +14,7 @@ import (
 
 // An error of the store says which call failed, on which object. An observer gets the call's name too.
 func TestFailedWriteNamesItsCall(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		log := &operationLog{}
 		g, tok := e.guard(&guard.Options{Observer: log}), e.token(1)
 		e.putEnds(g, 1, "out/k", nil)
@@ -75,7 +75,7 @@ func TestSizesOfTheSmallestAndLargestTombstone(t *testing.T) {
 }
 
 func TestStaleWriteNamesTheNewerOwner(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.claimAs("ada", e.token(2))
 		_, err := e.putAs(e.as("bob"), 1, "out/k", guard.PutOptions{})
 		if r := wantRefusal(t, err, guard.ErrStale); r.Owner == nil || r.Owner.User != "ada" {
@@ -125,7 +125,7 @@ func TestWriteWithoutAConditionIsRejected(t *testing.T) {
 
 // A result has the size of what a delete has stored, or of what an adoption has found.
 func TestResultHasTheSizeOfTheObject(t *testing.T) {
-	inEstate(t, func(e *estate) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(nil)
 		e.putEnds(g, 1, "out/k", nil)
 		res, err := g.Delete(e.Context(), e.token(1), "out/k", &guard.DeleteOptions{Sequence: 2})

@@ -13,7 +13,7 @@ import (
 const useFirstName = "this bucket has scopes under the name data"
 
 // aliasData gives bucket data a URL scope, and a second name.
-func (l *life) aliasData() {
+func (l *scopeSimulation) aliasData() {
 	l.exits(0, "put --scope s3://data/out/ - s3://data/out/k")
 	l.aliases = map[string]string{"alias": "data"}
 }
@@ -33,7 +33,7 @@ func TestNoHintOffersInitUnderASecondName(t *testing.T) {
 		"from a missing scope":          {"put --scope new - s3://alias/out/k", 18},
 		"from a missing numbered scope": {"put --scope new --number 3 - s3://alias/out/k", 18},
 	} {
-		inHistory(t, name, func(l *life) {
+		inHistory(t, name, func(l *scopeSimulation) {
 			l.aliasData()
 			l.exits(0, "init --scope job --exclusive s3://data/job/")
 			line := strings.Replace(c.line, "TOKEN", l.exits(0, "token issue -q --scope job"), 1)
@@ -56,7 +56,7 @@ func TestInitWarnsOfASecondName(t *testing.T) {
 		"numbered": "init --numbered --scope s3://BUCKET/BUCKET/",
 		"named":    "init --scope BUCKET --exclusive s3://BUCKET/BUCKET/ --exclusive s3://BUCKET/BUCKET-2/",
 	} {
-		inHistory(t, name, func(l *life) {
+		inHistory(t, name, func(l *scopeSimulation) {
 			l.aliasData()
 			for want, bucket := range []string{"data", "alias"} {
 				if said := l.exits(0, strings.ReplaceAll(line, "BUCKET", bucket)); strings.Count(said, useFirstName) != want {
@@ -69,7 +69,7 @@ func TestInitWarnsOfASecondName(t *testing.T) {
 
 // returnToFirstName follows the steps under "A bucket with two names" in the reference. step runs one of
 // their commands. It calls line for each attempt, because a build number can be used only once.
-func (l *life) returnToFirstName(prefix string, numbered bool, step func(line func() string)) {
+func (l *scopeSimulation) returnToFirstName(prefix string, numbered bool, step func(line func() string)) {
 	first, second := "s3://data/"+prefix, "s3://alias/"+prefix
 	in := func(url string, build int) string {
 		if numbered {
@@ -116,7 +116,7 @@ var secondNameScopes = map[string]struct {
 
 func TestReturningFromASecondName(t *testing.T) {
 	for name, c := range secondNameScopes {
-		inHistory(t, name, func(l *life) {
+		inHistory(t, name, func(l *scopeSimulation) {
 			l.returnToFirstName(c.prefix, c.numbered, func(line func() string) { l.exits(0, line()) })
 		})
 	}
@@ -128,7 +128,7 @@ func TestReturningFromASecondNameIsRepeatable(t *testing.T) {
 	for name, c := range secondNameScopes {
 		for request := 1; request < 60; request += testsize.Pick(7, 1) {
 			for _, kind := range []string{"killed after", "second run"} {
-				inHistory(t, fmt.Sprint(name, "/", kind, "/", request), func(l *life) {
+				inHistory(t, fmt.Sprint(name, "/", kind, "/", request), func(l *scopeSimulation) {
 					l.returnToFirstName(c.prefix, c.numbered, func(line func() string) {
 						m := mishap{kind: kind, at: request}
 						if kind == "second run" {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestStatusSumsUpManyScopes(t *testing.T) {
-	inHistory(t, "but shows all that need attention", func(l *life) {
+	inHistory(t, "but shows all that need attention", func(l *scopeSimulation) {
 		upload := func(url string) { l.exits(0, "put --scope "+url+" - "+url) }
 		for i := range 20 {
 			upload(fmt.Sprint("s3://data/idle/", i))

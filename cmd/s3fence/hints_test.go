@@ -35,14 +35,14 @@ func deploy(url string, number int) string {
 }
 
 // leftAt9 ends the scope of a URL after its build 9.
-func (l *life) leftAt9(url string) {
+func (l *scopeSimulation) leftAt9(url string) {
 	l.Helper()
 	l.exits(0, deploy(url, 9))
 	l.exits(0, "leave --yes "+url)
 }
 
 // obey runs the commands of all hints in said. There must be some, and each must succeed.
-func (l *life) obey(said string) {
+func (l *scopeSimulation) obey(said string) {
 	l.Helper()
 	hints := hintedCommand.FindAllStringSubmatch(said, -1)
 	if hints == nil {
@@ -57,15 +57,15 @@ func (l *life) obey(said string) {
 }
 
 // try runs a command line that may fail.
-func (l *life) try(m mishap, line string) (code int, said string) {
-	code, stdout, stderr := (&process{life: l, mishap: m}).run(strings.Fields(line)...)
+func (l *scopeSimulation) try(m mishap, line string) (code int, said string) {
+	code, stdout, stderr := (&process{sim: l, mishap: m}).run(strings.Fields(line)...)
 	return code, stdout + stderr
 }
 
 func TestNumberedScopeFollows(t *testing.T) {
 	const named = "init --numbered --scope www --exclusive " + siteURL
 	for name, create := range map[string]string{"a name": named, "a URL": "init --numbered --scope " + siteURL} {
-		afterANamedOne := func(l *life) {
+		afterANamedOne := func(l *scopeSimulation) {
 			if create == named { // a new name restarts the numbering, as in release 0.4.0
 				l.exits(0, create, "repeat this command with --number 9")
 				l.exits(0, create+" --number 9")
@@ -73,14 +73,14 @@ func TestNumberedScopeFollows(t *testing.T) {
 				l.exits(0, create)
 			}
 		}
-		inHistory(t, name+" starts at the last number", func(l *life) {
+		inHistory(t, name+" starts at the last number", func(l *scopeSimulation) {
 			l.leftAt9(siteURL)
 			l.exits(0, create, "only numbers above 9,")
 			l.exits(10, deploy(siteURL, 8))
 			l.exits(0, deploy(siteURL, 10))
 		})
 		for _, number := range []int{9, 12} {
-			inHistory(t, fmt.Sprint(name, " starts at ", number, " without a wait"), func(l *life) {
+			inHistory(t, fmt.Sprint(name, " starts at ", number, " without a wait"), func(l *scopeSimulation) {
 				l.leftAt9(siteURL)
 				for range 2 {
 					l.exits(0, fmt.Sprint(create, " --number ", number))
@@ -89,7 +89,7 @@ func TestNumberedScopeFollows(t *testing.T) {
 				l.exits(0, deploy(siteURL, number+1))
 			})
 		}
-		inHistory(t, name+" starts lower only if that is confirmed", func(l *life) {
+		inHistory(t, name+" starts lower only if that is confirmed", func(l *scopeSimulation) {
 			l.leftAt9(siteURL)
 			l.exits(2, create+" --number 3", "--number 9", "--yes")
 			l.exits(0, create+" --number 3 --yes")
@@ -97,20 +97,20 @@ func TestNumberedScopeFollows(t *testing.T) {
 			l.exits(10, deploy(siteURL, 2))
 			l.exits(0, deploy(siteURL, 4))
 		})
-		inHistory(t, name+" follows a counter without a wait", func(l *life) {
+		inHistory(t, name+" follows a counter without a wait", func(l *scopeSimulation) {
 			l.exits(0, "put --scope "+siteURL+" - "+siteURL+"index")
 			l.exits(0, "leave --yes "+siteURL)
 			l.exits(0, create+" --number 5")
 			l.exits(0, deploy(siteURL, 6))
 		})
-		inHistory(t, name+" follows a shared scope", func(l *life) {
+		inHistory(t, name+" follows a shared scope", func(l *scopeSimulation) {
 			l.exits(0, "init --numbered --scope old s3://data")
 			l.exits(0, "put --scope old --number 9 - "+siteURL+"index")
 			l.exits(0, "leave --yes --scope old --root s3://data "+siteURL)
 			afterANamedOne(l)
 			l.exits(10, deploy(siteURL, 8))
 		})
-		inHistory(t, name+" follows a scope under another root", func(l *life) {
+		inHistory(t, name+" follows a scope under another root", func(l *scopeSimulation) {
 			const old = " --scope old --root s3://more/team "
 			l.exits(0, "init --numbered --exclusive "+siteURL+old)
 			l.exits(0, "put --number 7"+old+"- "+siteURL+"index")
@@ -123,12 +123,12 @@ func TestNumberedScopeFollows(t *testing.T) {
 			l.exits(0, "status s3://data")
 		})
 	}
-	inHistory(t, "in its second bucket", func(l *life) {
+	inHistory(t, "in its second bucket", func(l *scopeSimulation) {
 		l.leftAt9("s3://more/logs/")
 		l.exits(0, named+" --exclusive s3://more/logs/")
 		l.exits(10, deploy(siteURL, 8))
 	})
-	inHistory(t, "in a prefix that it adds", func(l *life) {
+	inHistory(t, "in a prefix that it adds", func(l *scopeSimulation) {
 		const add = named + " --exclusive s3://data/logs/"
 		l.exits(0, named)
 		l.exits(0, deploy(siteURL, 3))
@@ -138,7 +138,7 @@ func TestNumberedScopeFollows(t *testing.T) {
 		l.exits(0, add+" --number 9")
 		l.exits(10, deploy("s3://data/logs/", 8))
 	})
-	inHistory(t, "at a first use, after a counter", func(l *life) {
+	inHistory(t, "at a first use, after a counter", func(l *scopeSimulation) {
 		l.leftAt9(siteURL)
 		l.exits(0, "init --scope "+siteURL)
 		l.exits(0, "leave --yes "+siteURL)
@@ -147,14 +147,14 @@ func TestNumberedScopeFollows(t *testing.T) {
 		l.exits(0, "leave --yes "+docsURL)
 		l.exits(14, deploy(docsURL+"v1/", 8), "number 9")
 	})
-	inHistory(t, "at a first use, in another bucket than its fence", func(l *life) {
+	inHistory(t, "at a first use, in another bucket than its fence", func(l *scopeSimulation) {
 		l.exits(0, named+" --exclusive s3://more/logs/")
 		l.exits(0, deploy(siteURL, 9))
 		l.exits(0, "leave --yes "+siteURL)
 		l.exits(14, deploy("s3://more/logs/day/", 8), "number 9")
 		l.exits(14, deploy("s3://more/logs/night/", 8)+" --dryrun", "number 9")
 	})
-	atEachRequest(t, "while the old one is left", func(l *life, pause func(func()) mishap) {
+	atEachRequest(t, "while the old one is left", func(l *scopeSimulation, pause func(func()) mishap) {
 		l.exits(0, deploy(siteURL, 9))
 		if code, _ := l.try(pause(func() { l.exits(0, "leave --yes "+siteURL) }), named); code == 0 {
 			l.exits(10, deploy(siteURL, 8))
@@ -163,11 +163,11 @@ func TestNumberedScopeFollows(t *testing.T) {
 }
 
 // atEachRequest runs a history for every few requests of the command that it gives pause's mishap to.
-func atEachRequest(t *testing.T, name string, history func(l *life, pause func(meanwhile func()) mishap)) {
+func atEachRequest(t *testing.T, name string, history func(l *scopeSimulation, pause func(meanwhile func()) mishap)) {
 	for n, reached := 1, true; reached; n += testsize.Pick(14, 3) {
 		reached = false
 		t.Run(fmt.Sprint(name, " ", n), func(t *testing.T) { // it returns when the parallel history has ended
-			inHistory(t, "paused", func(l *life) {
+			inHistory(t, "paused", func(l *scopeSimulation) {
 				history(l, func(meanwhile func()) mishap {
 					return mishap{pauses: n, meanwhile: func() {
 						reached = true
@@ -185,7 +185,7 @@ func TestRacingInitsLeaveAWayOn(t *testing.T) {
 		numbered = "init --numbered --scope " + siteURL
 		counted  = "init --scope " + siteURL
 	)
-	atEachRequest(t, "a folder and one inside it", func(l *life, pause func(func()) mishap) {
+	atEachRequest(t, "a folder and one inside it", func(l *scopeSimulation, pause func(func()) mishap) {
 		l.leftAt9(siteURL)
 		l.try(pause(func() { l.try(mishap{}, "init --numbered --scope "+docsURL) }), numbered)
 		status, _ := l.try(mishap{}, "status s3://data")
@@ -201,7 +201,7 @@ func TestRacingInitsLeaveAWayOn(t *testing.T) {
 	jobs := map[string]string{numbered: deploy(siteURL, 10), counted: "put --no-wait --scope " + siteURL + " - " + siteURL + "index"}
 	for first, second := range map[string]string{numbered: counted, counted: numbered} {
 		// settle follows the hints after the race, until the job of the paused command works.
-		settle := func(l *life, code int, said string) {
+		settle := func(l *scopeSimulation, code int, said string) {
 			l.exits(0, "status s3://data", "nothing is wrong")
 			if code == 0 {
 				code, said = l.try(mishap{}, jobs[first])
@@ -212,12 +212,12 @@ func TestRacingInitsLeaveAWayOn(t *testing.T) {
 			}
 			l.exits(0, "status s3://data", "nothing is wrong")
 		}
-		atEachRequest(t, first, func(l *life, pause func(func()) mishap) {
+		atEachRequest(t, first, func(l *scopeSimulation, pause func(func()) mishap) {
 			l.leftAt9(siteURL)
 			code, said := l.try(pause(func() { l.try(mishap{}, second) }), first)
 			settle(l, code, said)
 		})
-		atEachRequest(t, "the first use of "+jobs[first], func(l *life, pause func(func()) mishap) {
+		atEachRequest(t, "the first use of "+jobs[first], func(l *scopeSimulation, pause func(func()) mishap) {
 			code, said := l.try(pause(func() { l.try(mishap{}, jobs[second]) }), jobs[first])
 			if code != 0 {
 				settle(l, code, said)
@@ -227,7 +227,7 @@ func TestRacingInitsLeaveAWayOn(t *testing.T) {
 }
 
 func TestLeaveSaysOnlyWhatIsSo(t *testing.T) {
-	inHistory(t, "repeated, when another scope has the prefix", func(l *life) {
+	inHistory(t, "repeated, when another scope has the prefix", func(l *scopeSimulation) {
 		const leave = "leave --yes --scope old " + siteURL
 		l.exits(0, "init --scope old --exclusive "+siteURL)
 		l.exits(0, leave, "no longer guarded")
@@ -238,7 +238,7 @@ func TestLeaveSaysOnlyWhatIsSo(t *testing.T) {
 			}
 		}
 	})
-	inHistory(t, "of builds that it can't see", func(l *life) {
+	inHistory(t, "of builds that it can't see", func(l *scopeSimulation) {
 		l.exits(0, deploy(siteURL, 9))
 		l.exits(0, "leave -r --dryrun "+siteURL, "is seen only while it writes")
 		l.exits(0, "leave --dryrun "+siteURL, "is seen only while it writes")
@@ -248,7 +248,7 @@ func TestLeaveSaysOnlyWhatIsSo(t *testing.T) {
 func TestPromotionByPlainCopy(t *testing.T) {
 	for name, number := range map[string]string{"counted": "", "numbered": " --number 1"} {
 		for _, stage := range []string{"s3://data/staging/", "s3://more/site/"} {
-			inHistory(t, name+" from "+stage, func(l *life) {
+			inHistory(t, name+" from "+stage, func(l *scopeSimulation) {
 				files := l.TempDir()
 				l.must(os.WriteFile(filepath.Join(files, "index"), nil, 0o600))
 				l.exits(0, "put --scope "+stage+" - "+stage+"withdrawn"+number)
@@ -266,7 +266,7 @@ func TestPromotionByPlainCopy(t *testing.T) {
 }
 
 func TestNoHintDeletesADeleteMarker(t *testing.T) {
-	inHistory(t, "of the fence above", func(l *life) {
+	inHistory(t, "of the fence above", func(l *scopeSimulation) {
 		l.exits(0, deploy(siteURL, 1))
 		for _, key := range l.own("data", "") {
 			l.markers.Store("s3://data/"+key[1], true)
@@ -283,7 +283,7 @@ func TestNoHintDeletesADeleteMarker(t *testing.T) {
 
 func TestSiteAtTheTopOfABucket(t *testing.T) {
 	for _, urls := range [][2]string{{"s3://data/", "s3://data/docs/"}, {"s3://data/docs/", "s3://data/"}} {
-		inHistory(t, "first "+urls[0], func(l *life) {
+		inHistory(t, "first "+urls[0], func(l *scopeSimulation) {
 			l.exits(0, deploy(urls[0], 1))
 			said := l.exits(14, deploy(urls[1], 2), "can't be deployed by two pipelines", "a prefix beside the other's")
 			if strings.Contains(said, "that URL") {
@@ -303,7 +303,7 @@ func TestSecondPrefixThatHasAScope(t *testing.T) {
 	}
 	for name, lines := range others {
 		for _, number := range []string{"", " --number "} {
-			inHistory(t, name+number, func(l *life) {
+			inHistory(t, name+number, func(l *scopeSimulation) {
 				job := func(n int, url string) string {
 					line := "put --no-wait --scope " + siteURL + " - " + url
 					if number != "" {
@@ -349,7 +349,7 @@ func TestFirstPutIsToldItsScope(t *testing.T) {
 		"a folder":      "put -r " + dir + " s3://data/reports",
 		"a copy":        "cp " + siteURL + "index s3://data/reports/k",
 	} {
-		inHistory(t, name, func(l *life) {
+		inHistory(t, name, func(l *scopeSimulation) {
 			l.exits(0, deploy(siteURL, 1))
 			l.obey(beforeFile(l.exits(12, line, "--scope s3://data/reports/ ", "one owner at a time")))
 			l.exits(0, "cat s3://data/reports/k", "bytes")
@@ -357,17 +357,17 @@ func TestFirstPutIsToldItsScope(t *testing.T) {
 		if name == "a folder" {
 			continue
 		}
-		inHistory(t, name+", in the file's own scope", func(l *life) {
+		inHistory(t, name+", in the file's own scope", func(l *scopeSimulation) {
 			l.exits(0, deploy(siteURL, 1))
 			said := l.exits(12, line, orFile, "--scope s3://data/reports/k ")
 			l.obey(strings.TrimPrefix(said, beforeFile(said)))
 			l.exits(0, "cat s3://data/reports/k", "bytes")
 		})
 	}
-	inHistory(t, "a set of files", func(l *life) {
+	inHistory(t, "a set of files", func(l *scopeSimulation) {
 		l.obey(l.exits(12, "publish "+dir+" s3://data/reports", "--scope s3://data/reports/ "))
 	})
-	inHistory(t, "a whole bucket is not offered", func(l *life) {
+	inHistory(t, "a whole bucket is not offered", func(l *scopeSimulation) {
 		if said := l.exits(12, "put - s3://data/k", "init --scope s3://data/ "); hintedCommand.MatchString(beforeFile(said)) {
 			l.Error(said)
 		}
@@ -384,7 +384,7 @@ func TestWriteInAScopeIsToldThatScope(t *testing.T) {
 		t.Fatal(err)
 	}
 	for scope, flags := range map[string]string{"s3://data/": "", "s3://data/reports/": "", folder: "", "named": " --exclusive s3://data/reports/"} {
-		inHistory(t, scope, func(l *life) {
+		inHistory(t, scope, func(l *scopeSimulation) {
 			l.exits(0, "init --scope "+scope+flags)
 			for _, line := range []string{
 				"put - " + folder + "k",
@@ -398,17 +398,17 @@ func TestWriteInAScopeIsToldThatScope(t *testing.T) {
 			}
 		})
 	}
-	inHistory(t, "a numbered one", func(l *life) {
+	inHistory(t, "a numbered one", func(l *scopeSimulation) {
 		l.exits(0, deploy(siteURL, 1))
 		said := l.exits(12, "put - "+siteURL+"in/k", "--scope "+siteURL+" --number N")
 		l.obey(strings.ReplaceAll(said, "--number N", "--number 2"))
 	})
-	inHistory(t, "not one that was left", func(l *life) {
+	inHistory(t, "not one that was left", func(l *scopeSimulation) {
 		l.exits(0, "init --scope s3://data/reports/")
 		l.exits(0, "leave --yes s3://data/reports/")
 		l.obey(beforeFile(l.exits(12, "put - "+folder+"k", "--scope "+folder+" ")))
 	})
-	inHistory(t, "not for a move out of it", func(l *life) {
+	inHistory(t, "not for a move out of it", func(l *scopeSimulation) {
 		l.obey(beforeFile(l.exits(12, "put - "+folder+"k")))
 		if said := l.exits(12, "mv "+folder+"k s3://data/other/k"); hintedCommand.MatchString(said) {
 			l.Error(said)
@@ -417,11 +417,11 @@ func TestWriteInAScopeIsToldThatScope(t *testing.T) {
 }
 
 // inHistory runs commands on the embedded store, in fake time. The counters are in a bucket of their own.
-func inHistory(t *testing.T, name string, history func(l *life)) {
+func inHistory(t *testing.T, name string, history func(l *scopeSimulation)) {
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
 		synctest.Test(t, func(t *testing.T) {
-			l := newLife(t, 0)
+			l := newScopeSimulation(t, 0)
 			l.counters = "s3://table"
 			history(l)
 			time.Sleep(time.Hour) // for what the commands have left running
@@ -430,9 +430,9 @@ func inHistory(t *testing.T, name string, history func(l *life)) {
 }
 
 // exits runs a command line, checks its exit code and that it says the words, and returns all that it says.
-func (l *life) exits(want int, line string, words ...string) string {
+func (l *scopeSimulation) exits(want int, line string, words ...string) string {
 	l.Helper()
-	code, stdout, stderr := (&process{life: l}).run(strings.Fields(line)...)
+	code, stdout, stderr := (&process{sim: l}).run(strings.Fields(line)...)
 	said := stdout + stderr
 	if code != want || slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(said, w) }) {
 		l.Fatalf("s3fence %s: exit %d, want %d and %q\n%s", line, code, want, words, said)
@@ -440,7 +440,7 @@ func (l *life) exits(want int, line string, words ...string) string {
 	return said
 }
 
-func (l *life) wipe(bucket, prefix string) {
+func (l *scopeSimulation) wipe(bucket, prefix string) {
 	for _, key := range l.own(bucket, prefix) {
 		l.must(l.local.Remove(l.Context(), key[0], key[1]))
 	}
@@ -453,7 +453,7 @@ func TestNoSecondOwner(t *testing.T) {
 		useInside  = "put --scope s3://more/out/day/ - s3://more/out/day/a"
 	)
 	for name, kind := range map[string]string{"counted": "", "numbered": " --numbered"} {
-		inHistory(t, name+" init over a URL in its second bucket", func(l *life) {
+		inHistory(t, name+" init over a URL in its second bucket", func(l *scopeSimulation) {
 			l.exits(0, useInside)
 			l.exits(overlaps, twoBuckets+kind, "s3://more/out/day/", "a scope of its own")
 			if made := slices.Concat(l.own("data", ""), l.own("table", ""), l.own("more", "prefixes/")); made != nil {
@@ -461,7 +461,7 @@ func TestNoSecondOwner(t *testing.T) {
 			}
 			l.exits(0, useInside)
 		})
-		inHistory(t, name+" first use inside its second bucket", func(l *life) {
+		inHistory(t, name+" first use inside its second bucket", func(l *scopeSimulation) {
 			l.exits(0, twoBuckets+kind)
 			l.exits(overlaps, useInside, "job", "s3://data/")
 			l.exits(overlaps, useInside+" --dryrun", "job")
@@ -469,7 +469,7 @@ func TestNoSecondOwner(t *testing.T) {
 			l.exits(0, "put --scope s3://more/out2/ - s3://more/out2/a")
 		})
 	}
-	inHistory(t, "under another root", func(l *life) {
+	inHistory(t, "under another root", func(l *scopeSimulation) {
 		const rooted = " --root s3://more/meta"
 		l.exits(0, useInside)
 		if said := l.exits(overlaps, useInside+rooted, "leave out the root"); strings.Contains(said, "s3fence init") {
@@ -481,21 +481,21 @@ func TestNoSecondOwner(t *testing.T) {
 		l.exits(overlaps, "init --scope other --exclusive s3://more/reports/day/ --root s3://third", "job")
 		l.exits(0, "put --scope s3://more/reports/ - s3://more/reports/a"+rooted)
 	})
-	inHistory(t, "the advice for a scope that was a mistake", func(l *life) {
+	inHistory(t, "the advice for a scope that was a mistake", func(l *scopeSimulation) {
 		l.exits(0, twoBuckets)
 		_, cure, _ := strings.Cut(l.exits(overlaps, useInside), "no longer guarded: s3fence ")
 		cure, _, _ = strings.Cut(cure, "\n")
 		l.exits(0, cure+" --yes")
 		l.exits(0, useInside)
 	})
-	inHistory(t, "the advice for a scope in use", func(l *life) {
+	inHistory(t, "the advice for a scope in use", func(l *scopeSimulation) {
 		l.exits(0, twoBuckets)
 		l.exits(0, "put --scope job - s3://data/out/a")
 		const flags = "--scope job --root s3://data/"
 		l.exits(overlaps, useInside, flags)
 		l.exits(0, "put - s3://more/out/day/a "+flags)
 	})
-	inHistory(t, "an added prefix", func(l *life) {
+	inHistory(t, "an added prefix", func(l *scopeSimulation) {
 		l.exits(0, useInside)
 		l.exits(0, "init --scope job --exclusive s3://data/out")
 		l.exits(0, "put --scope job - s3://data/out/a")
@@ -504,7 +504,7 @@ func TestNoSecondOwner(t *testing.T) {
 		l.exits(0, "init --scope job --exclusive s3://more/logs")
 		l.exits(overlaps, "put --scope s3://more/logs/day/ - s3://more/logs/day/a")
 	})
-	inHistory(t, "a scope of an older release", func(l *life) {
+	inHistory(t, "a scope of an older release", func(l *scopeSimulation) {
 		l.exits(0, twoBuckets)
 		l.exits(0, "put --scope job - s3://data/out/a")
 		l.wipe("more", "")
@@ -518,7 +518,7 @@ func TestNoSecondOwner(t *testing.T) {
 			l.Errorf("ls shows %s", listed)
 		}
 	})
-	inHistory(t, "a lost fence, its rebuild, and leaving", func(l *life) {
+	inHistory(t, "a lost fence, its rebuild, and leaving", func(l *scopeSimulation) {
 		const rebuild = "token reconcile --yes --scope job --exclusive s3://data/out --exclusive s3://more/out"
 		l.exits(0, twoBuckets)
 		l.exits(0, "put --scope job - s3://data/out/a")
@@ -533,7 +533,7 @@ func TestNoSecondOwner(t *testing.T) {
 		}
 		l.exits(0, useInside)
 	})
-	inHistory(t, "a rebuild meets a scope that was made meanwhile", func(l *life) {
+	inHistory(t, "a rebuild meets a scope that was made meanwhile", func(l *scopeSimulation) {
 		l.exits(0, twoBuckets)
 		l.exits(0, "put --scope job - s3://data/out/a")
 		l.wipe("data", "")
@@ -544,7 +544,7 @@ func TestNoSecondOwner(t *testing.T) {
 
 func TestStatusFindsALostScopeBesideAnother(t *testing.T) {
 	for name, flags := range map[string]string{"exclusive": "--exclusive s3://data/out", "shared": "s3://data"} {
-		inHistory(t, name, func(l *life) {
+		inHistory(t, name, func(l *scopeSimulation) {
 			l.counters = "s3://data"
 			l.exits(0, "init --scope job "+flags)
 			l.exits(0, "put --scope job - s3://data/out/a")
@@ -554,14 +554,14 @@ func TestStatusFindsALostScopeBesideAnother(t *testing.T) {
 			l.exits(0, "status s3://data/other/", "nothing is wrong")
 		})
 	}
-	inHistory(t, "not the partition of a log", func(l *life) {
+	inHistory(t, "not the partition of a log", func(l *scopeSimulation) {
 		r := guard.Record{Issuer: guard.IssuerID{1}, Scope: "orders/3", Number: 7, Sequence: 1, WriteID: guard.WriteID{1}, State: guard.Live}
 		l.around("data", "out/a", saved{headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: r.String()}}})
 		l.exits(0, "put --scope s3://data/other/ - s3://data/other/a")
 		l.exits(0, "status s3://data", "nothing is wrong")
 		l.exits(1, "status --scope orders/3 s3://data")
 	})
-	inHistory(t, "under another root, at another issuer", func(l *life) {
+	inHistory(t, "under another root, at another issuer", func(l *scopeSimulation) {
 		l.exits(0, "init --scope job --exclusive s3://data/out --root s3://more")
 		l.exits(0, "put --scope job - s3://data/out/a")
 		l.counters = "s3://data"
@@ -572,7 +572,7 @@ func TestStatusFindsALostScopeBesideAnother(t *testing.T) {
 
 func TestReconcileAllOverCopies(t *testing.T) {
 	for name, scans := range map[string]string{"the copy": "--scan s3://new", "both buckets": "--scan s3://new --scan s3://data"} {
-		inHistory(t, name, func(l *life) {
+		inHistory(t, name, func(l *scopeSimulation) {
 			l.exits(0, "put --scope s3://data/out/ - s3://data/out/a")
 			obj, err := l.local.Store("data").Head(l.Context(), "out/a", guard.HeadOptions{})
 			l.must(err)
@@ -594,7 +594,7 @@ func TestReconcileAllOverCopies(t *testing.T) {
 
 // docs/reference/exclusive.md states this limitation, and the way around it.
 func TestWipeBehindAFullSample(t *testing.T) {
-	inHistory(t, "numbered", func(l *life) {
+	inHistory(t, "numbered", func(l *scopeSimulation) {
 		const build = "put --scope s3://data/out/ --number "
 		for i := range 1001 {
 			l.around("data", fmt.Sprint("out/a", i), saved{})
@@ -611,7 +611,7 @@ func TestWipeBehindAFullSample(t *testing.T) {
 func TestFirstUseBelowAnInheritedNumber(t *testing.T) {
 	for name, key := range map[string]string{"an empty folder": siteURL + "index", "a folder with the old files": docsURL + "index"} {
 		for _, number := range []int{1, 812} {
-			inHistory(t, name, func(l *life) {
+			inHistory(t, name, func(l *scopeSimulation) {
 				l.exits(0, "put --number 812 --scope "+siteURL+" - "+key)
 				l.exits(0, "leave --yes "+siteURL)
 				before := len(l.own("data", ""))
@@ -630,12 +630,12 @@ func TestFirstUseBelowAnInheritedNumber(t *testing.T) {
 			})
 		}
 	}
-	inHistory(t, "a higher number makes the scope, which then supersedes", func(l *life) {
+	inHistory(t, "a higher number makes the scope, which then supersedes", func(l *scopeSimulation) {
 		l.leftAt9(siteURL)
 		l.exits(0, deploy(docsURL, 10))
 		l.exits(10, deploy(docsURL, 1))
 	})
-	inHistory(t, "the way past a live scope names the cure too", func(l *life) {
+	inHistory(t, "the way past a live scope names the cure too", func(l *scopeSimulation) {
 		l.exits(0, deploy(siteURL, 812))
 		said := l.exits(14, deploy(docsURL, 1), "add --number 0")
 		l.obey(strings.Replace(said, "s3fence init", "s3fence init --number 0 --yes", 1))
@@ -645,20 +645,20 @@ func TestFirstUseBelowAnInheritedNumber(t *testing.T) {
 
 func TestInitAtZeroLowersNoFence(t *testing.T) {
 	const atZero = "init --number 0 --scope " + siteURL
-	inHistory(t, "of a scope in use, or one that was lost", func(l *life) {
+	inHistory(t, "of a scope in use, or one that was lost", func(l *scopeSimulation) {
 		l.exits(0, deploy(siteURL, 9))
 		l.exits(10, atZero+" --yes")
 		l.wipe("data", "scopes/")
 		l.exits(13, atZero+" --yes")
 	})
-	inHistory(t, "without a confirmation", func(l *life) {
+	inHistory(t, "without a confirmation", func(l *scopeSimulation) {
 		l.leftAt9(siteURL)
 		l.exits(2, atZero, "--yes")
 		l.exits(0, atZero+" --yes")
 		l.exits(12, deploy(siteURL, 0))
 		l.exits(0, deploy(siteURL, 1))
 	})
-	inHistory(t, "of a shared scope", func(l *life) {
+	inHistory(t, "of a shared scope", func(l *scopeSimulation) {
 		const shared = "init --number 0 --scope many s3://data"
 		l.exits(2, shared, "needs --numbered")
 		l.exits(0, shared+" --numbered")
@@ -674,7 +674,7 @@ func TestStatusReportsALostSign(t *testing.T) {
 		"a root in a folder": {root: "s3://data/team"},
 		"a numbered scope":   {init: " --numbered", root: "s3://more", number: " --number N"},
 	} {
-		inHistory(t, name, func(l *life) {
+		inHistory(t, name, func(l *scopeSimulation) {
 			root := " --root " + tt.root
 			l.exits(0, "init --scope job --exclusive "+siteURL+root+tt.init)
 			for i, status := range []string{"status" + root, "status --scope job" + root, "status --scope " + siteURL + root} {
@@ -697,7 +697,7 @@ func TestStatusReportsALostSign(t *testing.T) {
 }
 
 func TestNoCommandForAFolderThatNoScopeCanOwn(t *testing.T) {
-	inHistory(t, "as a key or as a scope", func(l *life) {
+	inHistory(t, "as a key or as a scope", func(l *scopeSimulation) {
 		l.exits(0, "init --scope job --exclusive s3://data/job/")
 		l.exits(0, "put --scope "+siteURL+" - "+siteURL+"index")
 		for _, key := range []string{"/site/k", "/k", "a//b", "a/../b", "./site/k", "a*/k"} {
@@ -721,7 +721,7 @@ func TestNoCommandForAFolderThatNoScopeCanOwn(t *testing.T) {
 }
 
 func TestWayOutEndsEveryRival(t *testing.T) {
-	inHistory(t, "some of which own more", func(l *life) {
+	inHistory(t, "some of which own more", func(l *scopeSimulation) {
 		for _, name := range []string{"a", "b"} {
 			l.exits(0, "init --scope "+name+" --exclusive "+siteURL+name+" --exclusive s3://data/"+name)
 			l.exits(0, "claim --scope "+name)
@@ -734,7 +734,7 @@ func TestWayOutEndsEveryRival(t *testing.T) {
 
 func TestForgottenNumber(t *testing.T) {
 	for _, command := range []string{"put - " + siteURL + "index", "rm " + siteURL + "index", "claim", "token issue"} {
-		inHistory(t, command, func(l *life) {
+		inHistory(t, command, func(l *scopeSimulation) {
 			l.exits(0, deploy(siteURL, 9))
 			line := command + " --scope " + siteURL
 			said := l.exits(12, line)
@@ -748,7 +748,7 @@ func TestForgottenNumber(t *testing.T) {
 }
 
 func TestConversionHint(t *testing.T) {
-	inHistory(t, "in place of an adoption", func(l *life) {
+	inHistory(t, "in place of an adoption", func(l *scopeSimulation) {
 		l.exits(0, "init --scope uploads")
 		l.exits(0, "put --scope uploads - s3://data/in/new")
 		_, err := l.local.Store("data").Put(l.Context(), "in/old", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("x"))})
@@ -762,7 +762,7 @@ func TestConversionHint(t *testing.T) {
 }
 
 func TestSuccessorOfANamedScopeWithItsCounterInTheBucket(t *testing.T) {
-	inHistory(t, "needs no issuer", func(l *life) {
+	inHistory(t, "needs no issuer", func(l *scopeSimulation) {
 		l.counters = "s3://data"
 		l.exits(0, "init --scope job --exclusive "+siteURL)
 		l.exits(0, "claim --scope job")

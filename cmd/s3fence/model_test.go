@@ -29,7 +29,7 @@ func TestLifeOfAPrefix(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				l := &prefixLife{life: newLife(t, seed), files: t.TempDir(), versioned: seed%2 == 0}
+				l := &prefixSimulation{scopeSimulation: newScopeSimulation(t, seed), files: t.TempDir(), versioned: seed%2 == 0}
 				l.wrote = l.checkWrite
 				l.live()
 			})
@@ -37,10 +37,10 @@ func TestLifeOfAPrefix(t *testing.T) {
 	}
 }
 
-var lifeFolders = []string{"s3://data/out/", "s3://data/out/", "s3://data/out/a/", "s3://data/out/day=1/", "s3://data/stage/", "s3://more/out/"}
+var simulatedPrefixes = []string{"s3://data/out/", "s3://data/out/", "s3://data/out/a/", "s3://data/out/day=1/", "s3://data/stage/", "s3://more/out/"}
 
-type prefixLife struct {
-	*life
+type prefixSimulation struct {
+	*scopeSimulation
 	files     string
 	versioned bool
 	// jobs are those that have started, oldest first. Their rank is their number, if they bring one.
@@ -55,7 +55,7 @@ type job struct {
 	left     bool
 }
 
-func (l *prefixLife) live() {
+func (l *prefixSimulation) live() {
 	steps := []func(){
 		l.work, l.work, l.work, l.trySomehow, l.oldJob, l.oldJob, l.queuedBuild, l.leaveSomehow, l.initSomehow, l.race, l.copy, l.expire,
 	}
@@ -69,14 +69,14 @@ func (l *prefixLife) live() {
 	time.Sleep(time.Hour) // for what the killed commands have left running
 }
 
-func (l *prefixLife) folder() string { return lifeFolders[l.IntN(len(lifeFolders))] }
+func (l *prefixSimulation) folder() string { return simulatedPrefixes[l.IntN(len(simulatedPrefixes))] }
 
-func (l *prefixLife) newJob() *job {
+func (l *prefixSimulation) newJob() *job {
 	return &job{url: l.folder(), numbered: l.IntN(2) == 0}
 }
 
 // checkWrite is told about every write that the store has applied.
-func (l *prefixLife) checkWrite(rank int, url string) {
+func (l *prefixSimulation) checkWrite(rank int, url string) {
 	if rank == 0 || guard.IsOwn(url) {
 		return
 	}
@@ -91,7 +91,7 @@ func (l *prefixLife) checkWrite(rank int, url string) {
 }
 
 // sync runs a job under a new rank. Every run has one file that all have, and one of its own.
-func (l *prefixLife) sync(j job, m mishap) (ok bool, stderr string) {
+func (l *prefixSimulation) sync(j job, m mishap) (ok bool, stderr string) {
 	l.tried += 2 // which leaves a number for a build that is still queued
 	j.rank = l.tried
 	dir := filepath.Join(l.files, fmt.Sprint(j.rank))
@@ -103,7 +103,7 @@ func (l *prefixLife) sync(j job, m mishap) (ok bool, stderr string) {
 	if j.numbered {
 		args = append(args, "--number", fmt.Sprint(j.rank))
 	}
-	code, stdout, stderr := (&process{life: l.life, mishap: m, owner: j.rank}).run(args...)
+	code, stdout, stderr := (&process{sim: l.scopeSimulation, mishap: m, owner: j.rank}).run(args...)
 	if code != 0 {
 		return false, stderr
 	}
@@ -119,7 +119,7 @@ func (l *prefixLife) sync(j job, m mishap) (ok bool, stderr string) {
 }
 
 // objects returns the bucket and the key of each object under url.
-func (l *prefixLife) objects(url string) (keys [][2]string) {
+func (l *prefixSimulation) objects(url string) (keys [][2]string) {
 	bucket, prefix, _ := parseURL(url)
 	for o, err := range l.local.Store(bucket).List(l.Context(), guard.ListOptions{Prefix: prefix}) {
 		l.must(err)
@@ -128,10 +128,10 @@ func (l *prefixLife) objects(url string) (keys [][2]string) {
 	return keys
 }
 
-func (l *prefixLife) trySomehow() { l.sync(*l.newJob(), l.somehow()) }
+func (l *prefixSimulation) trySomehow() { l.sync(*l.newJob(), l.somehow()) }
 
 // work follows the hints until a new job has mirrored its files.
-func (l *prefixLife) work() {
+func (l *prefixSimulation) work() {
 	j := l.newJob()
 	for range 8 {
 		ok, stderr := l.sync(*j, mishap{})
@@ -144,7 +144,7 @@ func (l *prefixLife) work() {
 }
 
 // followAll runs the hinted commands in their order. If one fails, it follows that one's hints instead.
-func (l *prefixLife) followAll(stderr string, depth int) {
+func (l *prefixSimulation) followAll(stderr string, depth int) {
 	time.Sleep(5 * time.Minute) // the permits of killed jobs expire
 	for _, m := range hintedCommand.FindAllStringSubmatch(stderr, -1) {
 		args := strings.Fields(strings.ReplaceAll(m[2], "'", ""))
@@ -165,9 +165,9 @@ func (l *prefixLife) followAll(stderr string, depth int) {
 }
 
 // command runs an administrator's command, and notes which jobs a leave has ended.
-func (l *prefixLife) command(m mishap, args ...string) (code int, stderr string) {
+func (l *prefixSimulation) command(m mishap, args ...string) (code int, stderr string) {
 	before := slices.Clone(l.jobs)
-	code, _, stderr = (&process{life: l.life, mishap: m}).run(args...)
+	code, _, stderr = (&process{sim: l.scopeSimulation, mishap: m}).run(args...)
 	for _, j := range before {
 		inside := slices.ContainsFunc(args, func(url string) bool {
 			return url == j.url || (slices.Contains(args, "-r") && strings.HasPrefix(url, "s3://") && strings.HasPrefix(j.url, url))
@@ -177,19 +177,19 @@ func (l *prefixLife) command(m mishap, args ...string) (code int, stderr string)
 	return code, stderr
 }
 
-func (l *prefixLife) leaveLine() []string {
+func (l *prefixSimulation) leaveLine() []string {
 	return [][]string{{"leave", "--yes", l.folder()}, {"leave", "-r", "--yes", l.folder()}}[l.IntN(2)]
 }
 
-func (l *prefixLife) initLine(url string) []string {
+func (l *prefixSimulation) initLine(url string) []string {
 	return [][]string{{"init", "--scope", url}, {"init", "--numbered", "--scope", url}}[l.IntN(2)]
 }
 
-func (l *prefixLife) leaveSomehow() { l.command(l.somehow(), l.leaveLine()...) }
-func (l *prefixLife) initSomehow()  { l.command(l.somehow(), l.initLine(l.folder())...) }
+func (l *prefixSimulation) leaveSomehow() { l.command(l.somehow(), l.leaveLine()...) }
+func (l *prefixSimulation) initSomehow()  { l.command(l.somehow(), l.initLine(l.folder())...) }
 
 // race pauses an init of a folder that was left, or a leave, while another command does all of its work.
-func (l *prefixLife) race() {
+func (l *prefixSimulation) race() {
 	url := l.folder()
 	first := l.leaveLine()
 	if l.IntN(3) > 0 {
@@ -206,30 +206,30 @@ func (l *prefixLife) race() {
 }
 
 // oldJob writes with the token of any job that has started.
-func (l *prefixLife) oldJob() {
+func (l *prefixSimulation) oldJob() {
 	if len(l.jobs) == 0 {
 		return
 	}
 	j := l.jobs[l.IntN(len(l.jobs))]
 	l.writes++
 	url := j.url + []string{"index", "late", "a/late", "day=1/index"}[l.IntN(4)]
-	(&process{life: l.life, owner: j.rank}).run("put", "--token", j.token, "--sequence", fmt.Sprint(10+l.writes), "-", url)
+	(&process{sim: l.scopeSimulation, owner: j.rank}).run("put", "--token", j.token, "--sequence", fmt.Sprint(10+l.writes), "-", url)
 }
 
 // queuedBuild starts a build whose number is just below that of one which has deployed.
-func (l *prefixLife) queuedBuild() {
+func (l *prefixSimulation) queuedBuild() {
 	for _, j := range slices.Backward(l.jobs) {
 		if j.numbered {
 			l.command(mishap{}, "leave", "-r", "--yes", j.url)
 			l.command(l.somehow(), "init", "--numbered", "--scope", j.url)
-			(&process{life: l.life, owner: j.rank - 1}).run("put", "--scope", j.url, "--number", fmt.Sprint(j.rank-1), "-", j.url+"index")
+			(&process{sim: l.scopeSimulation, owner: j.rank - 1}).run("put", "--scope", j.url, "--number", fmt.Sprint(j.rank-1), "-", j.url+"index")
 			return
 		}
 	}
 }
 
 // copy copies the objects of one folder into another with their records, as a promotion does.
-func (l *prefixLife) copy() {
+func (l *prefixSimulation) copy() {
 	from := l.folder()
 	to := l.folder()
 	if strings.HasPrefix(from, to) || strings.HasPrefix(to, from) {
@@ -248,7 +248,7 @@ func (l *prefixLife) copy() {
 }
 
 // expire removes a whole bucket's objects, s3fence's own, or only the fences.
-func (l *prefixLife) expire() {
+func (l *prefixSimulation) expire() {
 	url := "s3://data/" + []string{"", guard.OwnPrefix, guard.OwnPrefix + "scopes/"}[l.IntN(3)]
 	l.Logf("expire %s", url)
 	time.Sleep(time.Hour)
@@ -260,7 +260,7 @@ func (l *prefixLife) expire() {
 }
 
 // TestLifeOfAScope draws commands, mishaps and losses at random, and then follows the printed hints.
-// -run TestLifeOfAScope/SEED repeats one life.
+// -run TestLifeOfAScope/SEED repeats one simulation.
 //
 // Other scopes try to own a part of its prefixes, from the same root or another, and no key may get two owners.
 //
@@ -271,7 +271,7 @@ func TestLifeOfAScope(t *testing.T) {
 	for seed := range *lives {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) { newLife(t, seed).live() })
+			synctest.Test(t, func(t *testing.T) { newScopeSimulation(t, seed).live() })
 		})
 	}
 }

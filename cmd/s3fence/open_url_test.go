@@ -23,12 +23,12 @@ import (
 )
 
 // ownAt owns a folder if url ends in a slash, and otherwise a file.
-func (l *life) ownAt(url string) (*s3fence.Owner, error) {
+func (l *scopeSimulation) ownAt(url string) (*s3fence.Owner, error) {
 	return s3fence.Own(l.Context(), nil, url, &s3fence.Options{Embedded: l.local, File: !strings.HasSuffix(url, "/"), Logger: slog.New(slog.DiscardHandler)})
 }
 
 // ownAndPut writes a key of the bucket data as the owner of url.
-func (l *life) ownAndPut(url, key string) error {
+func (l *scopeSimulation) ownAndPut(url, key string) error {
 	o, err := l.ownAt(url)
 	if err != nil {
 		return err
@@ -38,7 +38,7 @@ func (l *life) ownAndPut(url, key string) error {
 }
 
 // work lets a worker of the scope events write keys of the bucket data.
-func (l *life) work(bySource bool, keys ...string) {
+func (l *scopeSimulation) work(bySource bool, keys ...string) {
 	l.counters = "" // the embedded issuer stands for DynamoDB
 	l.exits(0, "init --scope events s3://data")
 	var o worker.Options
@@ -66,13 +66,13 @@ var commandInError = regexp.MustCompile(`: s3fence ([^;]+)`)
 func TestOwnerMeetsOutputOfAWorker(t *testing.T) {
 	for url, key := range map[string]string{"s3://data/out/": "out/a.csv", "s3://data/out/a.csv": "out/a.csv", "s3://data/a.csv": "a.csv"} {
 		for kind, bySource := range map[string]bool{"counted": false, "by source": true} {
-			inHistory(t, kind+" command "+url, func(l *life) {
+			inHistory(t, kind+" command "+url, func(l *scopeSimulation) {
 				l.work(bySource, key)
 				put := "put --scope " + url + " - s3://data/" + key
 				l.obey(l.exits(14, put, "stop the worker", "leave --scope events "))
 				l.exits(0, put)
 			})
-			inHistory(t, kind+" Go "+url, func(l *life) {
+			inHistory(t, kind+" Go "+url, func(l *scopeSimulation) {
 				l.work(bySource, key)
 				err := l.ownAndPut(url, key)
 				if !errors.Is(err, guard.ErrScopeMismatch) || !strings.Contains(err.Error(), "stop the worker") {
@@ -88,12 +88,12 @@ func TestOwnerMeetsOutputOfAWorker(t *testing.T) {
 		}
 	}
 	const leave = "leave --yes --scope events --root s3://data/ s3://data/out/"
-	inHistory(t, "one leave frees all files", func(l *life) {
+	inHistory(t, "one leave frees all files", func(l *scopeSimulation) {
 		l.work(false, "out/a.csv", "other/b.csv")
 		l.exits(0, leave)
 		l.must(l.ownAndPut("s3://data/other/b.csv", "other/b.csv"))
 	})
-	inHistory(t, "in a scope that was there first", func(l *life) {
+	inHistory(t, "in a scope that was there first", func(l *scopeSimulation) {
 		l.must(l.ownAndPut("s3://data/out/", "out/first"))
 		l.work(false, "out/a.csv")
 		const cure = "stop the worker and leave scope events"
@@ -109,7 +109,7 @@ func TestOwnerMeetsOutputOfAWorker(t *testing.T) {
 func TestCommandsReachAFileWithAStar(t *testing.T) {
 	const key = "out/a*.csv"
 	const url = "s3://data/" + key
-	inHistory(t, "once it has a scope", func(l *life) {
+	inHistory(t, "once it has a scope", func(l *scopeSimulation) {
 		for _, command := range []string{"init --scope ", "status --scope ", "claim --scope ", "leave --yes -r "} {
 			l.exits(2, command+url, "no wildcards")
 		}

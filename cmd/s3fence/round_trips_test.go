@@ -316,21 +316,21 @@ func TestPutManyReadsItsFenceTwice(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "a"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	inHistory(t, "with a token or a scope", func(l *life) {
-		l.exits(0, "claim --scope "+lifeFolder)
-		_, token, _ := (&process{life: l}).run("token", "issue", "--scope", lifeFolder)
+	inHistory(t, "with a token or a scope", func(l *scopeSimulation) {
+		l.exits(0, "claim --scope "+simulatedPrefix)
+		_, token, _ := (&process{sim: l}).run("token", "issue", "--scope", simulatedPrefix)
 		token = "--token=" + strings.TrimSpace(token)
-		for _, tt := range [][2]string{{token, "claims/"}, {token, "joins/"}, {"--scope=" + lifeFolder, "fresh/"}} {
+		for _, tt := range [][2]string{{token, "claims/"}, {token, "joins/"}, {"--scope=" + simulatedPrefix, "fresh/"}} {
 			var readings atomic.Int64
 			a := &app{streams: streams{stdout: io.Discard, stderr: l.Output()}, settings: settings{getenv: func(string) string { return "" }}, local: l.local}
 			a.adapt = func(s *site.Site) {
 				s.Bucket = func(ctx context.Context, name string) (site.Bucket, error) {
 					b, err := a.openStore(ctx, name)
-					b.Store = fenceReadings{faulty{b.Store, &process{life: l}, name}, &readings}
+					b.Store = fenceReadings{faulty{b.Store, &process{sim: l}, name}, &readings}
 					return b, err
 				}
 			}
-			code := a.main(l.Context(), []string{"put", "--local", l.dir, "-r", tt[0], dir, lifeFolder + tt[1]})
+			code := a.main(l.Context(), []string{"put", "--local", l.dir, "-r", tt[0], dir, simulatedPrefix + tt[1]})
 			if n := readings.Load(); code != 0 || n > 2 {
 				l.Errorf("%s: exit code %d after %d readings", tt[1], code, n)
 			}

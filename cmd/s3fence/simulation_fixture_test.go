@@ -28,8 +28,8 @@ import (
 
 var lives = flag.Int("lives", testsize.Pick(20, 1000), "how many seeds TestLifeOfAScope tries")
 
-// A life is one scope on the embedded store, and what its user knows about it.
-type life struct {
+// A scopeSimulation is one scope on the embedded store, and what its user knows about it.
+type scopeSimulation struct {
 	*testing.T
 	*rand.Rand
 	dir, counters string
@@ -68,35 +68,35 @@ type saved struct {
 }
 
 const (
-	lifeFolder = "s3://data/out/"
+	simulatedPrefix = "s3://data/out/"
 	// Every owner writes latest when it starts, and nobody deletes it.
-	latest = lifeFolder + "latest"
+	latest = simulatedPrefix + "latest"
 )
 
-func newLife(t *testing.T, seed int) *life {
-	l := &life{T: t, Rand: rand.New(rand.NewPCG(uint64(seed), 0)), dir: t.TempDir(), tokens: make(map[int]string)}
+func newScopeSimulation(t *testing.T, seed int) *scopeSimulation {
+	l := &scopeSimulation{T: t, Rand: rand.New(rand.NewPCG(uint64(seed), 0)), dir: t.TempDir(), tokens: make(map[int]string)}
 	var err error
 	l.local, err = localstack.Open(l.dir, nil)
 	l.must(err)
 	t.Cleanup(func() { l.local.Close() })
 	l.counters = []string{"s3://data", "s3://table"}[l.IntN(2)]
-	l.scope, l.owns, l.exclusive, l.numbered = "job", []string{lifeFolder}, seed%5 != 4, seed%5%2 == 1
+	l.scope, l.owns, l.exclusive, l.numbered = "job", []string{simulatedPrefix}, seed%5 != 4, seed%5%2 == 1
 	if seed%5 == 2 || seed%5 == 3 {
-		l.scope = lifeFolder
+		l.scope = simulatedPrefix
 	} else if l.IntN(2) == 0 {
 		l.owns = append(l.owns, "s3://more/out/")
 	}
 	return l
 }
 
-func (l *life) must(err error) {
+func (l *scopeSimulation) must(err error) {
 	l.Helper()
 	if err != nil {
 		l.Fatal(err)
 	}
 }
 
-func (l *life) live() {
+func (l *scopeSimulation) live() {
 	steps := []func(){
 		l.initSomehow, l.initSomehow, l.newOwnerSomehow, l.newOwnerSomehow, l.newOwnerSomehow, l.oldOwner, l.oldOwner, l.oldOwner,
 		l.holdDelete, l.breakLease, l.reconcileSomehow, l.convert, l.lose, l.lose, l.save, l.restore, l.copyFromStaging, l.check, l.check,
@@ -105,7 +105,7 @@ func (l *life) live() {
 	if l.exclusive {
 		l.contest()
 	}
-	if l.scope != lifeFolder {
+	if l.scope != simulatedPrefix {
 		l.initSomehow()
 	}
 	for range 30 {
@@ -119,20 +119,20 @@ func (l *life) live() {
 }
 
 // somehow returns a mishap for every other command.
-func (l *life) somehow() mishap {
+func (l *scopeSimulation) somehow() mishap {
 	kinds := []string{"denied", "killed", "killed after"}
 	return mishap{kind: kinds[l.IntN(3)], at: l.IntN(2) * (1 + l.IntN(1+l.IntN(80)))}
 }
 
 // admin runs a command that may take a token of its own, and so fences out the owner.
-func (l *life) admin(m mishap, args ...string) (code int, stderr string) {
+func (l *scopeSimulation) admin(m mishap, args ...string) (code int, stderr string) {
 	l.tried++
-	code, _, stderr = (&process{life: l, mishap: m}).run(args...)
+	code, _, stderr = (&process{sim: l, mishap: m}).run(args...)
 	return code, stderr
 }
 
 // landed is told about every write that the store has applied.
-func (l *life) landed(owner int, url string) {
+func (l *scopeSimulation) landed(owner int, url string) {
 	if l.wrote != nil {
 		l.wrote(owner, url)
 	}
@@ -143,7 +143,7 @@ func (l *life) landed(owner int, url string) {
 	}
 }
 
-func (l *life) exclusiveFlags() (flags []string) {
+func (l *scopeSimulation) exclusiveFlags() (flags []string) {
 	for _, url := range l.owns {
 		flags = append(flags, "--exclusive", url)
 	}
@@ -151,7 +151,7 @@ func (l *life) exclusiveFlags() (flags []string) {
 }
 
 // initLine is the line that the user has made the scope with.
-func (l *life) initLine() []string {
+func (l *scopeSimulation) initLine() []string {
 	args := []string{"init", "--scope", l.scope}
 	if l.numbered {
 		args = append(args, "--numbered")
@@ -162,15 +162,15 @@ func (l *life) initLine() []string {
 	case l.converting:
 		args = append(args, "--yes", "--root", "s3://data")
 		fallthrough
-	case l.scope != lifeFolder:
+	case l.scope != simulatedPrefix:
 		args = append(args, l.exclusiveFlags()...)
 	}
 	return args
 }
 
-func (l *life) initSomehow() { l.init(l.somehow()) }
+func (l *scopeSimulation) initSomehow() { l.init(l.somehow()) }
 
-func (l *life) init(m mishap) (code int, stderr string) {
+func (l *scopeSimulation) init(m mishap) (code int, stderr string) {
 	args := l.initLine()
 	if l.numbered && l.started > 1 && l.IntN(3) == 0 { // too low
 		args = append(args, "--number", "1")
@@ -181,7 +181,7 @@ func (l *life) init(m mishap) (code int, stderr string) {
 	return code, stderr
 }
 
-func (l *life) convert() {
+func (l *scopeSimulation) convert() {
 	if !l.exclusive && l.started > 0 && l.IntN(2) == 0 {
 		l.check()
 		l.exclusive, l.converting, l.backup = true, true, nil
@@ -190,18 +190,18 @@ func (l *life) convert() {
 }
 
 // as returns the flags of an owner that takes its token. Builds are numbered by their rank.
-func (l *life) as(owner, attempt int) []string {
+func (l *scopeSimulation) as(owner, attempt int) []string {
 	if l.numbered {
 		return []string{"--scope", l.scope, "--number", fmt.Sprintf("%d.%d", owner, attempt), "--root", "s3://data"}
 	}
 	return []string{"--scope", l.scope}
 }
 
-func (l *life) newOwnerSomehow() { l.newOwner(l.somehow()) }
+func (l *scopeSimulation) newOwnerSomehow() { l.newOwner(l.somehow()) }
 
-func (l *life) newOwner(m mishap) (code int, stderr string) {
+func (l *scopeSimulation) newOwner(m mishap) (code int, stderr string) {
 	l.tried++
-	p := &process{life: l, mishap: m, owner: l.tried}
+	p := &process{sim: l, mishap: m, owner: l.tried}
 	code, stdout, stderr := p.run(append(l.as(p.owner, 1), "put", "--json", "-", latest)...)
 	// Without a claim, a shared scope's counter that went back shows only at an object.
 	if wentBack := !l.exclusive && strings.Contains(stderr, "the counter has gone back"); code == exitCode(guard.ErrStale) && !wentBack {
@@ -226,7 +226,7 @@ func (l *life) newOwner(m mishap) (code int, stderr string) {
 }
 
 // oldOwner writes with any token that has started, or runs its build again.
-func (l *life) oldOwner() {
+func (l *scopeSimulation) oldOwner() {
 	owner := 1 + l.IntN(l.started+1)
 	for ; l.tokens[owner] == ""; owner++ {
 		if owner >= l.started {
@@ -242,36 +242,36 @@ func (l *life) oldOwner() {
 	if l.IntN(3) == 0 {
 		url = latest
 	}
-	code, _, _ := (&process{life: l, mishap: l.somehow(), owner: owner}).run(append(as, "put", "-", url)...)
+	code, _, _ := (&process{sim: l, mishap: l.somehow(), owner: owner}).run(append(as, "put", "-", url)...)
 	if code == exitCode(guard.ErrStale) && owner == l.tried {
 		l.Errorf("owner %d was told that it is stale, and there is no newer one", owner)
 	}
 }
 
 // holdDelete kills the owner while a delete of its is on its way.
-func (l *life) holdDelete() {
+func (l *scopeSimulation) holdDelete() {
 	if code, _ := l.newOwner(mishap{}); code == 0 {
 		as := []string{"--token", l.tokens[l.started]}
-		(&process{life: l, owner: l.started}).run(append(as, "put", "-", lifeFolder+"victim")...)
-		(&process{life: l, owner: l.started, mishap: mishap{holds: l.exclusive}}).run(append(as, "rm", "--sequence", "2", lifeFolder+"victim")...)
+		(&process{sim: l, owner: l.started}).run(append(as, "put", "-", simulatedPrefix+"victim")...)
+		(&process{sim: l, owner: l.started, mishap: mishap{holds: l.exclusive}}).run(append(as, "rm", "--sequence", "2", simulatedPrefix+"victim")...)
 	}
 }
 
-func (l *life) name() string {
-	if l.scope == lifeFolder {
-		return scopename.Of(lifeFolder)
+func (l *scopeSimulation) name() string {
+	if l.scope == simulatedPrefix {
+		return scopename.Of(simulatedPrefix)
 	}
 	return l.scope
 }
 
 // breakLease lets a job hang with the lease, and breaks that.
-func (l *life) breakLease() {
+func (l *scopeSimulation) breakLease() {
 	if l.numbered || l.started == 0 {
 		return
 	}
 	l.check()
 	bucket := strings.TrimPrefix(l.counters, "s3://")
-	if l.scope == lifeFolder {
+	if l.scope == simulatedPrefix {
 		bucket = "data"
 	}
 	lease, err := issuer.Acquire(l.Context(), issuer.NewS3(l.local.Store(bucket), ""), l.name(), issuer.LeaseOptions{Owner: "hung"})
@@ -286,7 +286,7 @@ func (l *life) breakLease() {
 	}
 }
 
-func (l *life) reconcileSomehow() {
+func (l *scopeSimulation) reconcileSomehow() {
 	args := []string{"token", "reconcile", "--yes", "--scan", "s3://data", "--scan", "s3://more", "--all"}
 	if l.IntN(2) == 0 {
 		args = append(args[:len(args)-1], "--scope", l.scope)
@@ -295,7 +295,7 @@ func (l *life) reconcileSomehow() {
 }
 
 // own returns s3fence's own objects in a bucket that begin with prefix.
-func (l *life) own(bucket, prefix string) (keys [][2]string) {
+func (l *scopeSimulation) own(bucket, prefix string) (keys [][2]string) {
 	for o, err := range l.local.Store(bucket).List(l.Context(), guard.ListOptions{Prefix: guard.OwnPrefix + prefix}) {
 		l.must(err)
 		keys = append(keys, [2]string{bucket, o.Key})
@@ -304,14 +304,14 @@ func (l *life) own(bucket, prefix string) (keys [][2]string) {
 }
 
 // some returns a bucket and one of s3fence's folders, or all of them.
-func (l *life) some() (bucket, prefix string) {
+func (l *scopeSimulation) some() (bucket, prefix string) {
 	if l.IntN(6) == 0 {
 		return "table", ""
 	}
 	return "data", []string{"", "", "scopes/", "scopes/", "claims/", "counters/"}[l.IntN(6)]
 }
 
-func (l *life) lose() {
+func (l *scopeSimulation) lose() {
 	if l.started == 0 || l.converting { // nothing would show that the scope was there, or what it was
 		return
 	}
@@ -325,7 +325,7 @@ func (l *life) lose() {
 	}
 }
 
-func (l *life) save() {
+func (l *scopeSimulation) save() {
 	if l.started == 0 || l.converting {
 		return
 	}
@@ -340,7 +340,7 @@ func (l *life) save() {
 	}
 }
 
-func (l *life) restore() {
+func (l *scopeSimulation) restore() {
 	bucket, prefix := l.some()
 	for key, o := range l.backup {
 		// Status rightly reports the profile's counter, although no writer needs it.
@@ -353,14 +353,14 @@ func (l *life) restore() {
 }
 
 // around writes an object without the guard.
-func (l *life) around(bucket, key string, o saved) {
+func (l *scopeSimulation) around(bucket, key string, o saved) {
 	_ = l.local.Remove(l.Context(), bucket, key) // it may be lost
 	_, err := l.local.Store(bucket).Put(l.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(o.body), Headers: o.headers})
 	l.must(err)
 }
 
 // copyFromStaging copies an object from a scope of the same name, whose builds are further on.
-func (l *life) copyFromStaging() {
+func (l *scopeSimulation) copyFromStaging() {
 	if !l.numbered || l.started == 0 {
 		return
 	}
@@ -373,10 +373,10 @@ func (l *life) copyFromStaging() {
 }
 
 // check compares status with what a new owner meets, and follows the hints until that one works.
-func (l *life) check() {
+func (l *scopeSimulation) check() {
 	settled := l.made && !l.converting
-	one, _, _ := (&process{life: l}).run("status", "--scope", l.scope, "s3://data")
-	all, _, _ := (&process{life: l}).run("status", "s3://data")
+	one, _, _ := (&process{sim: l}).run("status", "--scope", l.scope, "s3://data")
+	all, _, _ := (&process{sim: l}).run("status", "s3://data")
 	code, stderr := l.newOwner(mishap{})
 	if l.renewed && code == exitCode(guard.ErrIssuerMismatch) { // status does not compare objects with a counter
 		settled = false
@@ -400,7 +400,7 @@ func (l *life) check() {
 var hintedCommand = regexp.MustCompile(`(?m)^s3fence: hint: (.*): s3fence (.*)$`)
 
 // follow does what the error of a command says, and what the errors of that say.
-func (l *life) follow(failed []string, stderr string, depth int) {
+func (l *scopeSimulation) follow(failed []string, stderr string, depth int) {
 	var next []string
 	switch says := func(words string) bool { return strings.Contains(stderr, words) }; {
 	case says("delete it with another tool") && says("5000"):
@@ -430,8 +430,8 @@ func (l *life) follow(failed []string, stderr string, depth int) {
 }
 
 // leave ends the scope, after which nobody writes.
-func (l *life) leave() {
-	args := []string{"leave", "--yes", "--scope", l.scope, "--root", "s3://data", lifeFolder}
+func (l *scopeSimulation) leave() {
+	args := []string{"leave", "--yes", "--scope", l.scope, "--root", "s3://data", simulatedPrefix}
 	if code, _ := l.admin(l.somehow(), args...); code != 0 {
 		time.Sleep(time.Minute)
 		if code, _ = l.admin(mishap{}, args...); code != 0 {
@@ -458,9 +458,9 @@ type mishap struct {
 	meanwhile func()
 }
 
-// A process is one command of a life.
+// A process is one command of a simulation.
 type process struct {
-	life *life
+	sim *scopeSimulation
 	mishap
 	// owner ranks the command's token among all tokens. It is 0 for an administrator.
 	owner int
@@ -472,7 +472,7 @@ type process struct {
 
 // run runs a command, and returns its exit code and its output.
 func (p *process) run(args ...string) (code int, stdout, stderr string) {
-	l := p.life
+	l := p.sim
 	var out, errs strings.Builder
 	a := &app{
 		streams:  streams{stdin: strings.NewReader("bytes"), stdout: &out, stderr: &errs},
@@ -538,7 +538,7 @@ func (s faulty) URL(key string) string { return "s3://" + s.name + "/" + key }
 func (s faulty) Head(ctx context.Context, key string, o guard.HeadOptions) (obj guard.Object, err error) {
 	err = s.p.request(func() (err error) {
 		obj, err = s.Store.Head(ctx, key, o)
-		marker, _ := s.p.life.markers.Load(s.URL(key))
+		marker, _ := s.p.sim.markers.Load(s.URL(key))
 		obj.DeleteMarker = errors.Is(err, guard.ErrNotFound) && marker == true
 		return err
 	})
@@ -570,8 +570,8 @@ func (s faulty) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.L
 func (s faulty) Put(ctx context.Context, key string, r guard.PutRequest) (res guard.PutResult, err error) {
 	err = s.p.request(func() (err error) {
 		if res, err = s.Store.Put(ctx, key, r); err == nil {
-			s.p.life.landed(s.p.owner, s.URL(key))
-			s.p.life.checkOneOwner(s.p.owner, s.URL(key))
+			s.p.sim.landed(s.p.owner, s.URL(key))
+			s.p.sim.checkOneOwner(s.p.owner, s.URL(key))
 		}
 		return err
 	})
@@ -582,21 +582,21 @@ func (s faulty) DeleteWithin(ctx context.Context, key string, r guard.DeleteRequ
 	send := func(ctx context.Context) (err error) {
 		r.ETag = "" // MinIO ignores it
 		if res, err = s.Store.(guard.LimitedDeleter).DeleteWithin(ctx, key, r); err == nil {
-			s.p.life.landed(s.p.owner, s.URL(key))
+			s.p.sim.landed(s.p.owner, s.URL(key))
 		}
 		return err
 	}
 	if s.p.holds {
 		s.p.mu.Lock()
 		defer s.p.mu.Unlock()
-		s.p.dead, s.p.life.held = true, append(s.p.life.held, send)
+		s.p.dead, s.p.sim.held = true, append(s.p.sim.held, send)
 		return res, errors.New("no answer")
 	}
 	err = s.p.request(func() error { return send(ctx) })
 	return res, err
 }
 
-// An overlapping scope wants an empty folder inside a prefix of the life's scope.
+// An overlapping scope wants an empty folder inside a prefix of the simulation's scope.
 type overlapping struct {
 	name, folder string
 	// flags select the scope, and owns are those of its init. The scope of a URL has none.
@@ -605,7 +605,7 @@ type overlapping struct {
 }
 
 // newOverlapping draws a first use, a name with prefixes in two buckets, or a name under another root.
-func (l *life) newOverlapping() *overlapping {
+func (l *scopeSimulation) newOverlapping() *overlapping {
 	l.writes++
 	r := &overlapping{name: fmt.Sprint("rival", l.writes)}
 	r.folder = l.owns[l.IntN(len(l.owns))] + r.name + "/"
@@ -628,17 +628,17 @@ func (l *life) newOverlapping() *overlapping {
 }
 
 // startOverlapping makes the overlapping scope and writes, even if its init fails. The first command has the mishap.
-func (l *life) startOverlapping(m mishap) {
+func (l *scopeSimulation) startOverlapping(m mishap) {
 	r := l.overlapping
 	if r.owns != nil {
-		(&process{life: l, mishap: m}).run(slices.Concat([]string{"init"}, r.flags, r.owns)...)
+		(&process{sim: l, mishap: m}).run(slices.Concat([]string{"init"}, r.flags, r.owns)...)
 		m = mishap{}
 	}
-	(&process{life: l, mishap: m}).run(slices.Concat([]string{"put", "-", r.folder + "key"}, r.flags)...)
+	(&process{sim: l, mishap: m}).run(slices.Concat([]string{"put", "-", r.folder + "key"}, r.flags)...)
 }
 
 // checkOneOwner is told about every write that the store has applied.
-func (l *life) checkOneOwner(owner int, url string) {
+func (l *scopeSimulation) checkOneOwner(owner int, url string) {
 	r := l.overlapping
 	if r == nil || guard.IsOwn(url) {
 		return
@@ -650,10 +650,10 @@ func (l *life) checkOneOwner(owner int, url string) {
 }
 
 // endOverlapping ends the overlapping scope and deletes its objects. It may leave a sign that points nowhere.
-func (l *life) endOverlapping() {
+func (l *scopeSimulation) endOverlapping() {
 	r := l.overlapping
 	if r.wrote && l.IntN(2) == 0 {
-		if code, _, _ := (&process{life: l}).run(slices.Concat([]string{"leave", "--yes", r.folder}, r.flags)...); code != 0 {
+		if code, _, _ := (&process{sim: l}).run(slices.Concat([]string{"leave", "--yes", r.folder}, r.flags)...); code != 0 {
 			l.Errorf("the rival can't leave: exit %d", code)
 		}
 	}
@@ -670,11 +670,11 @@ func (l *life) endOverlapping() {
 
 // contest begins the scope and an overlapping scope at once. One of them pauses at a request, or before its first,
 // while the other does all of its work. It may be killed soon after.
-func (l *life) contest() {
+func (l *scopeSimulation) contest() {
 	l.newOverlapping()
 	first := l.startOverlapping
 	second := func(m mishap) {
-		if l.scope != lifeFolder {
+		if l.scope != simulatedPrefix {
 			l.admin(m, l.initLine()...)
 			m = mishap{}
 		}
@@ -692,7 +692,7 @@ func (l *life) contest() {
 }
 
 // intrude starts an overlapping scope inside the working scope.
-func (l *life) intrude() {
+func (l *scopeSimulation) intrude() {
 	if !l.exclusive || l.started == 0 {
 		return
 	}

@@ -168,7 +168,7 @@ func TestQueries(t *testing.T) {
 	}
 
 	// A counter that was rolled back shows at the key with the highest number.
-	w := &world{issuer: issuer, number: 20}
+	w := &bucketFixture{issuer: issuer, number: 20}
 	if _, got := d.audit(t, m, tables+suspects, audit.Options{Counter: w.counter}); !containsKind(got, audit.AboveCounter) {
 		t.Error("no number is above the counter")
 	}

@@ -15,19 +15,19 @@ import (
 	"github.com/s3fence/s3fence/guard/internal/mems3"
 )
 
-// A world is a bucket that several owners write through the guard.
-type world struct {
+// A bucketFixture is a bucket that several owners write through the guard.
+type bucketFixture struct {
 	m      *mems3.Store
 	issuer guard.IssuerID // of the one counter
 	number int64
 	tokens []guard.Token // of this issuer, the newest last
 }
 
-func (w *world) counter(context.Context, string) (guard.IssuerID, int64, error) {
+func (w *bucketFixture) counter(context.Context, string) (guard.IssuerID, int64, error) {
 	return w.issuer, w.number, nil
 }
 
-func (w *world) issue(t *rapid.T) {
+func (w *bucketFixture) issue(t *rapid.T) {
 	w.number += rapid.Int64Range(1, 5).Draw(t, "gap")
 	tok, err := guard.NewToken(w.issuer, scope, w.number)
 	if err != nil {
@@ -37,7 +37,7 @@ func (w *world) issue(t *rapid.T) {
 }
 
 // step makes one call, which may well be refused.
-func (w *world) step(t *rapid.T, ctx context.Context) {
+func (w *bucketFixture) step(t *rapid.T, ctx context.Context) {
 	g := guard.New(w.m, &guard.Options{Backoff: func(int) time.Duration { return 0 }, FenceMaxAge: guard.EveryWrite})
 	key := rapid.SampledFrom([]string{"a", "a/b", "c"}).Draw(t, "key")
 	tok := w.tokens[max(0, len(w.tokens)-rapid.IntRange(1, 3).Draw(t, "age"))]
@@ -81,7 +81,7 @@ func (w *world) step(t *rapid.T, ctx context.Context) {
 	}
 }
 
-func audited(t *rapid.T, w *world) (audit.Summary, []audit.Finding) {
+func audited(t *rapid.T, w *bucketFixture) (audit.Summary, []audit.Finding) {
 	var fs []audit.Finding
 	g := guard.New(w.m, nil)
 	sum, err := audit.Run(context.Background(), w.m, &audit.Options{Counter: w.counter, Fence: g.Claimed}, func(f audit.Finding) error {
@@ -100,7 +100,7 @@ func TestHistories(t *testing.T) {
 	planted := map[audit.Kind]int{}
 	rapid.Check(t, func(t *rapid.T) {
 		ctx := context.Background()
-		w := &world{m: bucket(rapid.SampledFrom([]guard.Versioning{guard.VersioningOn, guard.VersioningOff}).Draw(t, "versioning")), issuer: issuer}
+		w := &bucketFixture{m: bucket(rapid.SampledFrom([]guard.Versioning{guard.VersioningOn, guard.VersioningOff}).Draw(t, "versioning")), issuer: issuer}
 		w.m.ListsMetadata = rapid.Bool().Draw(t, "lists metadata")
 		w.issue(t)
 		for range rapid.IntRange(0, 25).Draw(t, "steps") {

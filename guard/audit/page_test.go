@@ -30,8 +30,8 @@ var hostile = []string{
 	"rtl-\u202egpj.exe", "control-\x01\x1b[31m\r\n", "zero\u200bwidth", "bad-\xff-utf8", "\u00a0", "../up//x", strings.Repeat("long", 200),
 }
 
-// scene is a bucket with one of everything.
-func scene(t testing.TB) *mems3.Store {
+// sampleBucket is a bucket with one of everything.
+func sampleBucket(t testing.TB) *mems3.Store {
 	m := bucket(guard.VersioningOn)
 	seq := func(n, s int64) guard.Record {
 		r := record(n)
@@ -163,7 +163,7 @@ func (e *element) all(name, class string) []*element {
 
 func TestPage(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		page := draw(t, scene(t), nil)
+		page := draw(t, sampleBucket(t), nil)
 		root := parse(t, page)
 		for _, name := range []string{"script", "img", "iframe", "link", "object", "form", "a", "base"} {
 			if es := root.all(name, ""); len(es) > 0 {
@@ -240,7 +240,7 @@ func TestPage(t *testing.T) {
 // Violations displace less severe keys, and everything is counted.
 func TestPageIsBounded(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		root := parse(t, draw(t, scene(t), &audit.PageOptions{MaxKeys: 22}))
+		root := parse(t, draw(t, sampleBucket(t), &audit.PageOptions{MaxKeys: 22}))
 		cards := root.all("article", "")
 		if len(cards) != 22 {
 			t.Errorf("%d cards", len(cards))
@@ -330,7 +330,7 @@ func TestPageInBrowser(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	inBubble(t, func(t *testing.T) { write("page.html", draw(t, scene(t), &audit.PageOptions{Time: time.Now()})) })
+	inBubble(t, func(t *testing.T) { write("page.html", draw(t, sampleBucket(t), &audit.PageOptions{Time: time.Now()})) })
 	write("frames.html", frames)
 	profile := t.TempDir()
 	run := func(args ...string) string {

@@ -55,7 +55,7 @@ func table(t testing.TB, text string) *audit.Table {
 func TestTableAsListing(t *testing.T) {
 	found := 0
 	rapid.Check(t, func(t *rapid.T) {
-		w := &world{m: bucket(guard.VersioningOn), issuer: issuer}
+		w := &bucketFixture{m: bucket(guard.VersioningOn), issuer: issuer}
 		w.issue(t)
 		for range rapid.IntRange(1, 20).Draw(t, "steps") {
 			w.step(t, context.Background())

@@ -380,8 +380,8 @@ func (s *stopping) CompleteUpload(ctx context.Context, up guard.Upload, req guar
 	return res, err
 }
 
-// A scene is one cell: the object's store, and who acts.
-type scene struct {
+// A matrixCell is one combination: the object's store, and who acts.
+type matrixCell struct {
 	store   guard.Store
 	folder  string
 	profile guard.ProfileSource
@@ -401,15 +401,15 @@ const (
 
 var large = strings.Repeat("w", tooLarge)
 
-func (s *scene) key() string { return s.folder + "object" }
+func (s *matrixCell) key() string { return s.folder + "object" }
 
-func (s *scene) guard(store guard.Store) *guard.Guard {
+func (s *matrixCell) guard(store guard.Store) *guard.Guard {
 	return guard.New(store, &guard.Options{
 		Profile: s.profile, Root: s.folder, FenceMaxAge: guard.EveryWrite, Backoff: func(int) time.Duration { return 0 },
 	})
 }
 
-func (s *scene) token(number int64) guard.Token {
+func (s *matrixCell) token(number int64) guard.Token {
 	tok, err := guard.NewToken(guard.IssuerID{7}, "matrix", number)
 	if err != nil {
 		panic(err)
@@ -420,7 +420,7 @@ func (s *scene) token(number int64) guard.Token {
 // The writer has token 2. Token 1 wrote what was there before, and token 3 is newer.
 const former, writer, newer = 1, 2, 3
 
-func (s *scene) put(ctx context.Context, number, sequence int64, body string) error {
+func (s *matrixCell) put(ctx context.Context, number, sequence int64, body string) error {
 	_, err := s.guard(s.store).Put(ctx, s.token(number), s.key(), guard.Bytes([]byte(body)), &guard.PutOptions{Sequence: sequence, Wait: s.wait})
 	if errors.Is(err, guard.ErrRepeatableETag) && s.wait == nil {
 		return errTooLong
@@ -429,7 +429,7 @@ func (s *scene) put(ctx context.Context, number, sequence int64, body string) er
 }
 
 // around writes with no guard.
-func (s *scene) around(ctx context.Context) error {
+func (s *matrixCell) around(ctx context.Context) error {
 	cond := guard.IfAbsent()
 	if o, err := s.store.Head(ctx, s.key(), guard.HeadOptions{}); err == nil {
 		cond = guard.IfMatch(o.ETag)
@@ -443,18 +443,18 @@ func (s *scene) around(ctx context.Context) error {
 var meanwhile = []struct {
 	name    string
 	guarded bool
-	do      func(context.Context, *scene) error
+	do      func(context.Context, *matrixCell) error
 }{
-	{"nothing", false, func(context.Context, *scene) error { return nil }},
-	{"a newer owner wrote", true, func(ctx context.Context, s *scene) error { return s.put(ctx, newer, 1, "newer") }},
-	{"a newer owner wrote the writer's bytes", true, func(ctx context.Context, s *scene) error { return s.put(ctx, newer, 1, s.body) }},
-	{"a newer owner wrote, and then restored the earlier bytes", true, func(ctx context.Context, s *scene) error {
+	{"nothing", false, func(context.Context, *matrixCell) error { return nil }},
+	{"a newer owner wrote", true, func(ctx context.Context, s *matrixCell) error { return s.put(ctx, newer, 1, "newer") }},
+	{"a newer owner wrote the writer's bytes", true, func(ctx context.Context, s *matrixCell) error { return s.put(ctx, newer, 1, s.body) }},
+	{"a newer owner wrote, and then restored the earlier bytes", true, func(ctx context.Context, s *matrixCell) error {
 		if err := s.put(ctx, newer, 1, "newer"); err != nil {
 			return err
 		}
 		return s.put(ctx, newer, 2, wasBefore)
 	}},
-	{"a newer owner deleted", true, func(ctx context.Context, s *scene) error {
+	{"a newer owner deleted", true, func(ctx context.Context, s *matrixCell) error {
 		_, err := s.guard(s.store).Delete(ctx, s.token(newer), s.key(), nil)
 		if errors.Is(err, guard.ErrNotFound) { // a new key: create the object first
 			if err = s.put(ctx, newer, 1, "newer"); err == nil {
@@ -463,22 +463,22 @@ var meanwhile = []struct {
 		}
 		return err
 	}},
-	{"a newer owner claimed the scope", false, func(ctx context.Context, s *scene) error {
+	{"a newer owner claimed the scope", false, func(ctx context.Context, s *matrixCell) error {
 		_, err := s.guard(s.store).Claim(ctx, s.token(newer), nil)
 		return err
 	}},
-	{"the same owner wrote, with a higher sequence", false, func(ctx context.Context, s *scene) error {
+	{"the same owner wrote, with a higher sequence", false, func(ctx context.Context, s *matrixCell) error {
 		return s.put(ctx, writer, 2, "later")
 	}},
-	{"the object was overwritten without s3fence", false, func(ctx context.Context, s *scene) error { return s.around(ctx) }},
-	{"the object was deleted without s3fence", false, func(ctx context.Context, s *scene) error {
+	{"the object was overwritten without s3fence", false, func(ctx context.Context, s *matrixCell) error { return s.around(ctx) }},
+	{"the object was deleted without s3fence", false, func(ctx context.Context, s *matrixCell) error {
 		return s.store.Delete(ctx, s.key())
 	}},
 }
 
 // play runs one cell, checks the invariants and returns the result, or nothing if the cell
 // would take too long.
-func (s *scene) play(t *testing.T, at place, with int, exists bool) string {
+func (s *matrixCell) play(t *testing.T, at place, with int, exists bool) string {
 	t.Helper()
 	ctx := t.Context()
 	if exists {
@@ -541,7 +541,7 @@ func (s *scene) play(t *testing.T, at place, with int, exists bool) string {
 }
 
 // holds describes the final object and whose number it holds.
-func (s *scene) holds(t *testing.T, ctx context.Context) (string, int64) {
+func (s *matrixCell) holds(t *testing.T, ctx context.Context) (string, int64) {
 	t.Helper()
 	info, err := s.guard(s.store).Stat(ctx, s.key())
 	var number int64
@@ -579,11 +579,11 @@ func memory(unique bool) (guard.Store, guard.ProfileSource) {
 }
 
 // matrix plays all cells on a store, and returns them by place and what others did.
-func matrix(t *testing.T, exists bool, cell func(t *testing.T, play func(t *testing.T, s *scene))) map[place][]string {
+func matrix(t *testing.T, exists bool, cell func(t *testing.T, play func(t *testing.T, s *matrixCell))) map[place][]string {
 	all := map[place][]string{}
 	for _, at := range places {
 		for with := range meanwhile {
-			cell(t, func(t *testing.T, s *scene) {
+			cell(t, func(t *testing.T, s *matrixCell) {
 				s.folder = fmt.Sprintf("%v-%d-%d/", exists, slices.Index(places, at), with)
 				all[at] = append(all[at], s.play(t, at, with, exists))
 			})
@@ -629,10 +629,10 @@ var variants = map[string]bool{"failures over an object": true, "failures of a n
 
 // inMemory computes the matrix in memory, on a simulated clock.
 func inMemory(t *testing.T, exists, unique bool) map[place][]string {
-	return matrix(t, exists, func(t *testing.T, play func(*testing.T, *scene)) {
+	return matrix(t, exists, func(t *testing.T, play func(*testing.T, *matrixCell)) {
 		synctest.Test(t, func(t *testing.T) {
 			store, profile := memory(unique)
-			play(t, &scene{store: store, profile: profile, wait: func(guard.Waiting) {}})
+			play(t, &matrixCell{store: store, profile: profile, wait: func(guard.Waiting) {}})
 		})
 	})
 }
@@ -671,8 +671,8 @@ func TestFailuresOnMinIO(t *testing.T) {
 			store := s3store.New(c, bucket, &s3store.Options{UniqueETags: unique})
 			for variant, exists := range variants {
 				want := inMemory(t, exists, unique)
-				have := matrix(t, exists, func(t *testing.T, play func(*testing.T, *scene)) {
-					play(t, &scene{store: store, profile: profile})
+				have := matrix(t, exists, func(t *testing.T, play func(*testing.T, *matrixCell)) {
+					play(t, &matrixCell{store: store, profile: profile})
 				})
 				tooLong := 0
 				for _, at := range places {

@@ -17,19 +17,21 @@ import (
 
 var kms = &guard.PutOptions{SSE: "aws:kms"}
 
-// A world is a bucket and a state file, which commands use one after another.
-type world struct {
+// A stateFixture is a bucket and a state file, which commands use one after another.
+type stateFixture struct {
 	t    *testing.T
 	s    *mems3.Store
 	path string
 	log  bytes.Buffer
 }
 
-func newWorld(t *testing.T) *world { return &world{t: t, s: mems3.New(), path: path(t)} }
+func newStateFixture(t *testing.T) *stateFixture {
+	return &stateFixture{t: t, s: mems3.New(), path: path(t)}
+}
 
 // put is one command that writes one key, with the state file at path, or
 // without one.
-func (w *world) put(path string, n int64) (guard.Result, error) {
+func (w *stateFixture) put(path string, n int64) (guard.Result, error) {
 	o := &guard.Options{
 		Logger: slog.New(slog.NewTextHandler(&w.log, nil)), RootStore: mems3.New(),
 		Backoff: func(int) time.Duration { return 0 },
@@ -45,7 +47,7 @@ func (w *world) put(path string, n int64) (guard.Result, error) {
 	return guard.New(w.s, o).Put(w.t.Context(), token(w.t, n), "k", guard.Bytes(fmt.Append(nil, n)), kms)
 }
 
-func (w *world) mustPut(path string, n int64) guard.Result {
+func (w *stateFixture) mustPut(path string, n int64) guard.Result {
 	w.t.Helper()
 	res, err := w.put(path, n)
 	if err != nil {
@@ -55,7 +57,7 @@ func (w *world) mustPut(path string, n int64) guard.Result {
 }
 
 // backup copies the state file.
-func (w *world) backup() string {
+func (w *stateFixture) backup() string {
 	w.t.Helper()
 	b, err := os.ReadFile(w.path)
 	if err != nil {
@@ -69,7 +71,7 @@ func (w *world) backup() string {
 }
 
 // damage changes the file at path.
-func (w *world) damage(path, statement string, args ...any) {
+func (w *stateFixture) damage(path, statement string, args ...any) {
 	w.t.Helper()
 	f := open(w.t, path)
 	change(w.t, f, statement, args...)
@@ -77,7 +79,7 @@ func (w *world) damage(path, statement string, args ...any) {
 }
 
 // setBack brings an older object back without the guard.
-func (w *world) setBack(n int64) {
+func (w *stateFixture) setBack(n int64) {
 	w.s.Overwrite("k", fmt.Sprint(n), map[string]string{guard.RecordKey: record(n, 1).String()})
 }
 
@@ -87,7 +89,7 @@ func TestFromRunToRun(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		// before changes the bucket or the file, and may return a different file to use.
-		before   func(w *world) string
+		before   func(w *stateFixture) string
 		number   int64
 		reason   guard.Reason // of the refusal, "" for none
 		outcome  guard.Outcome
@@ -96,61 +98,61 @@ func TestFromRunToRun(t *testing.T) {
 		{name: "own key again", number: 6, outcome: guard.Replaced, requests: 1},
 		{name: "own number again", number: 5, reason: guard.ErrReplayed, requests: 1},
 		{name: "an older number", number: 4, reason: guard.ErrStale, requests: 1},
-		{name: "from before someone else's write", before: func(w *world) string {
+		{name: "from before someone else's write", before: func(w *stateFixture) string {
 			w.mustPut("", 7)
 			return w.path
 		}, number: 8, outcome: guard.Replaced, requests: 3},
-		{name: "from before someone else's newer write", before: func(w *world) string {
+		{name: "from before someone else's newer write", before: func(w *stateFixture) string {
 			w.mustPut("", 7)
 			return w.path
 		}, number: 6, reason: guard.ErrStale, requests: 2},
-		{name: "restored from a backup", before: func(w *world) string {
+		{name: "restored from a backup", before: func(w *stateFixture) string {
 			old := w.backup()
 			w.mustPut(w.path, 7)
 			return old
 		}, number: 6, reason: guard.ErrStale, requests: 2},
-		{name: "deleted without the guard", before: func(w *world) string {
+		{name: "deleted without the guard", before: func(w *stateFixture) string {
 			w.s.Remove("k")
 			return w.path
 		}, number: 5, reason: guard.ErrFenceLost, requests: 1},
-		{name: "deleted without the guard, and a newer number", before: func(w *world) string {
+		{name: "deleted without the guard, and a newer number", before: func(w *stateFixture) string {
 			w.s.Remove("k")
 			return w.path
 		}, number: 6, outcome: guard.Created, requests: 3},
-		{name: "deleted without the guard that keeps versions", before: func(w *world) string {
+		{name: "deleted without the guard that keeps versions", before: func(w *stateFixture) string {
 			w.s.Bucket.Versioning = guard.VersioningOn
 			w.mustPut(w.path, 6)
 			w.s.Remove("k")
 			return w.path
 		}, number: 7, reason: guard.ErrFenceLost, requests: 4},
-		{name: "set back", before: func(w *world) string {
+		{name: "set back", before: func(w *stateFixture) string {
 			w.setBack(3)
 			return w.path
 		}, number: 4, reason: guard.ErrFenceLost, requests: 1},
-		{name: "set back, own number again", before: func(w *world) string {
+		{name: "set back, own number again", before: func(w *stateFixture) string {
 			w.setBack(3)
 			return w.path
 		}, number: 5, reason: guard.ErrFenceLost, requests: 1},
-		{name: "set back, and a newer number", before: func(w *world) string {
+		{name: "set back, and a newer number", before: func(w *stateFixture) string {
 			w.setBack(3)
 			return w.path
 		}, number: 6, outcome: guard.Replaced, requests: 3},
-		{name: "overwritten without the guard", before: func(w *world) string {
+		{name: "overwritten without the guard", before: func(w *stateFixture) string {
 			w.s.Overwrite("k", "5", nil)
 			return w.path
 		}, number: 6, reason: guard.ErrUnfenced, requests: 2},
-		{name: "another bucket's", before: func(w *world) string {
+		{name: "another bucket's", before: func(w *stateFixture) string {
 			w.damage(w.path, "UPDATE buckets SET bucket = 'other'")
 			return w.path
 		}, number: 6, outcome: guard.Replaced, requests: 2},
-		{name: "another endpoint's", before: func(w *world) string {
+		{name: "another endpoint's", before: func(w *stateFixture) string {
 			w.damage(w.path, "UPDATE buckets SET endpoint = 'http://127.0.0.1:9001'")
 			return w.path
 		}, number: 6, outcome: guard.Replaced, requests: 2},
-		{name: "no file", before: func(w *world) string { return path(w.t) }, number: 6, outcome: guard.Replaced, requests: 2},
+		{name: "no file", before: func(w *stateFixture) string { return path(w.t) }, number: 6, outcome: guard.Replaced, requests: 2},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newStateFixture(t)
 			w.mustPut(w.path, 5)
 			path := w.path
 			if tt.before != nil {
@@ -180,29 +182,29 @@ func TestFromRunToRun(t *testing.T) {
 func TestDamagedEntries(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
-		damage func(w *world, seven string)
+		damage func(w *stateFixture, seven string)
 	}{
-		{"a newer ETag with the old record", func(w *world, seven string) {
+		{"a newer ETag with the old record", func(w *stateFixture, seven string) {
 			w.damage(w.path, "UPDATE memory SET etag = ?", seven)
 		}},
-		{"an older record with the ETag", func(w *world, _ string) {
+		{"an older record with the ETag", func(w *stateFixture, _ string) {
 			w.mustPut(w.path, 8)
 			w.damage(w.path, "UPDATE memory SET record = ?", record(5, 1).String())
 		}},
-		{"no record", func(w *world, seven string) {
+		{"no record", func(w *stateFixture, seven string) {
 			w.damage(w.path, "UPDATE memory SET record = '', etag = ?", seven)
 		}},
-		{"no check", func(w *world, seven string) {
+		{"no check", func(w *stateFixture, seven string) {
 			w.damage(w.path, "UPDATE memory SET etag = ?, sum = x''", seven)
 		}},
-		{"another key's", func(w *world, seven string) {
+		{"another key's", func(w *stateFixture, seven string) {
 			f := open(w.t, w.path)
 			remember(w.t, memoryOf(w.t, f, "mem"), "other", guard.Remembered{Record: record(5, 1), ETag: seven})
 			change(w.t, f, "DELETE FROM memory WHERE key = CAST('k' AS BLOB)")
 			change(w.t, f, "UPDATE memory SET key = CAST('k' AS BLOB)")
 			closeAll(w.t, f)
 		}},
-		{"another bucket's", func(w *world, seven string) {
+		{"another bucket's", func(w *stateFixture, seven string) {
 			f := open(w.t, w.path)
 			remember(w.t, memoryOf(w.t, f, "other"), "k", guard.Remembered{Record: record(5, 1), ETag: seven})
 			change(w.t, f, "DELETE FROM memory WHERE bucket = 1")
@@ -211,7 +213,7 @@ func TestDamagedEntries(t *testing.T) {
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newStateFixture(t)
 			w.mustPut(w.path, 5)
 			w.mustPut("", 7)
 			obj, err := w.s.Head(t.Context(), "k", guard.HeadOptions{})

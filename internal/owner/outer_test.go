@@ -35,7 +35,7 @@ func (b watchedBucket) Get(ctx context.Context, key string, o guard.ReadOptions)
 
 // inside finds a scope for a process inside the run with this token. before precedes each reading of
 // that run's fence.
-func (w *world) inside(run guard.Token, name string, before func() error) *owner.Scope {
+func (w *ownerFixture) inside(run guard.Token, name string, before func() error) *owner.Scope {
 	at := w.site().At(run.Home())
 	at.Bucket = func(context.Context, string) (site.Bucket, error) {
 		return site.Bucket{Store: watchedBucket{w.bucket, before}, Endpoint: site.Local}, nil
@@ -48,7 +48,7 @@ func (w *world) inside(run guard.Token, name string, before func() error) *owner
 // What a step has done when it stops depends on when its run was replaced.
 func TestStepOfAReplacedRun(t *testing.T) {
 	for reading, want := range []struct{ issued, claimed int64 }{{1, 1}, {2, 1}, {2, 2}} {
-		inWorld(t, fmt.Sprint("before reading ", reading+1), func(w *world) {
+		withOwnerFixture(t, fmt.Sprint("before reading ", reading+1), func(w *ownerFixture) {
 			run := w.own(job)
 			first := w.own(step)
 			readings := 0
@@ -88,7 +88,7 @@ func TestStepThatCannotReadTheFence(t *testing.T) {
 		"lost":              {cause: guard.ErrNotFound, want: guard.ErrFenceLost},
 		"in another store?": {cause: guard.ErrNotFound, foreign: true, warnings: 1},
 	} {
-		inWorld(t, name, func(w *world) {
+		withOwnerFixture(t, name, func(w *ownerFixture) {
 			run := w.own(job)
 			var log bytes.Buffer
 			w.configure = func(s *site.Site) { s.Options.Logger = slog.New(slog.NewTextHandler(&log, nil)) }
@@ -110,9 +110,9 @@ func TestStepThatCannotReadTheFence(t *testing.T) {
 // a step of a newer job has, or fence one out.
 func TestRandomNestedRuns(t *testing.T) {
 	for seed := range uint64(12) {
-		inWorld(t, fmt.Sprint("seed ", seed), func(w *world) {
+		withOwnerFixture(t, fmt.Sprint("seed ", seed), func(w *ownerFixture) {
 			w.own(step)
-			h := &nestedHistory{world: w}
+			h := &nestedHistory{ownerFixture: w}
 			var jobs sync.WaitGroup
 			for i := range uint64(3) {
 				random := rand.New(rand.NewPCG(seed, i))
@@ -135,7 +135,7 @@ func TestRandomNestedRuns(t *testing.T) {
 }
 
 type nestedHistory struct {
-	*world
+	*ownerFixture
 	mu     sync.Mutex // only one process works at a time; they overlap in their pauses
 	newest int64      // the newest job that has written
 }

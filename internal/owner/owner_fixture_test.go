@@ -18,8 +18,8 @@ import (
 
 const top, reports = "s3://data/", "s3://data/reports/"
 
-// A world is the embedded store with its bucket "data", and the embedded issuer.
-type world struct {
+// An ownerFixture is the embedded store with its bucket "data", and the embedded issuer.
+type ownerFixture struct {
 	*testing.T
 	local   *localstack.Local
 	bucket  *bucket
@@ -29,8 +29,8 @@ type world struct {
 	configure func(*site.Site)
 }
 
-// inWorld runs test in fake time.
-func inWorld(t *testing.T, name string, test func(w *world)) {
+// withOwnerFixture runs test in fake time.
+func withOwnerFixture(t *testing.T, name string, test func(w *ownerFixture)) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			l, err := localstack.Open(t.TempDir(), nil)
@@ -39,7 +39,7 @@ func inWorld(t *testing.T, name string, test func(w *world)) {
 			}
 			t.Cleanup(func() { l.Close() })
 			data := l.Store("data")
-			test(&world{T: t, local: l, bucket: &bucket{Store: data, LimitedDeleter: data.(guard.LimitedDeleter)}, counter: &counter{Local: l}, configure: func(*site.Site) {}})
+			test(&ownerFixture{T: t, local: l, bucket: &bucket{Store: data, LimitedDeleter: data.(guard.LimitedDeleter)}, counter: &counter{Local: l}, configure: func(*site.Site) {}})
 		})
 	})
 }
@@ -85,7 +85,7 @@ func issuerIs(iss issuer.ExclusiveIssuer, err error) func(*site.Site) {
 	}
 }
 
-func (w *world) is(err, want error) {
+func (w *ownerFixture) is(err, want error) {
 	w.Helper()
 	if !errors.Is(err, want) {
 		w.Fatalf("got %v, want %v", err, want)
@@ -93,7 +93,7 @@ func (w *world) is(err, want error) {
 }
 
 // site returns that of a new process.
-func (w *world) site() site.Site {
+func (w *ownerFixture) site() site.Site {
 	s := site.Site{
 		Bucket: func(context.Context, string) (site.Bucket, error) {
 			return site.Bucket{Store: w.bucket, Endpoint: site.Local}, nil
@@ -105,7 +105,7 @@ func (w *world) site() site.Site {
 	return site.New(s)
 }
 
-func (w *world) find(name string) *owner.Scope {
+func (w *ownerFixture) find(name string) *owner.Scope {
 	w.Helper()
 	s, err := owner.Find(w.Context(), w.site(), owner.Query{Name: name, Number: w.number, Near: "data"})
 	w.is(err, nil)
@@ -113,7 +113,7 @@ func (w *world) find(name string) *owner.Scope {
 }
 
 // take takes a token of s, with a Guard.
-func (w *world) take(s *owner.Scope, opts owner.Options) (*owner.Owner, error) {
+func (w *ownerFixture) take(s *owner.Scope, opts owner.Options) (*owner.Owner, error) {
 	w.Helper()
 	g, err := s.Guard(w.Context(), "data")
 	w.is(err, nil)
@@ -123,7 +123,7 @@ func (w *world) take(s *owner.Scope, opts owner.Options) (*owner.Owner, error) {
 }
 
 // own lets a process claim the scope and end, and returns its token.
-func (w *world) own(name string) guard.Token {
+func (w *ownerFixture) own(name string) guard.Token {
 	w.Helper()
 	o, err := w.take(w.find(name), owner.Options{})
 	w.is(err, nil)
@@ -133,14 +133,14 @@ func (w *world) own(name string) guard.Token {
 }
 
 // exclusive makes "job" the exclusive scope of reports.
-func (w *world) exclusive() {
+func (w *ownerFixture) exclusive() {
 	w.Helper()
 	_, err := issuer.InitExclusive(w.Context(), guard.New(w.bucket, nil), w.local, "job", issuer.ExclusiveOptions{Owns: []string{reports}})
 	w.is(err, nil)
 }
 
 // token makes up a token of "job".
-func (w *world) token(id guard.IssuerID, number int64, home string) guard.Token {
+func (w *ownerFixture) token(id guard.IssuerID, number int64, home string) guard.Token {
 	w.Helper()
 	tok, err := guard.NewToken(id, "job", number)
 	w.is(err, nil)
@@ -149,7 +149,7 @@ func (w *world) token(id guard.IssuerID, number int64, home string) guard.Token 
 	return tok
 }
 
-func (w *world) isEmpty() bool {
+func (w *ownerFixture) isEmpty() bool {
 	for _, err := range w.bucket.List(w.Context(), guard.ListOptions{}) {
 		w.is(err, nil)
 		return false

@@ -43,7 +43,7 @@ func TestReleaseIsRepeated(t *testing.T) {
 		"never any answer": {hangs, time.Hour, 35 * time.Second, context.DeadlineExceeded},
 		"a denial":         {func(context.Context) error { return guard.ErrDenied }, time.Hour, 0, guard.ErrDenied},
 	} {
-		inWorld(t, name, func(w *world) {
+		withOwnerFixture(t, name, func(w *ownerFixture) {
 			w.exclusive()
 			store := &readOnly{bucket: w.bucket, fail: c.fail}
 			w.configure = func(s *site.Site) {
@@ -77,7 +77,7 @@ func TestReleaseIsRepeated(t *testing.T) {
 
 // A command that may not wait is refused only while the lease may have a living holder.
 func TestNoWaitAfterAKilledOwner(t *testing.T) {
-	inWorld(t, "URL", func(w *world) {
+	withOwnerFixture(t, "URL", func(w *ownerFixture) {
 		scope := w.own(reports).Scope()
 		dead := issuer.LeaseRecord{Owner: "gone", Version: guard.WriteID{1}, TTL: 30 * time.Second}
 		_, err := issuer.NewS3(w.bucket, "").SwapLease(w.Context(), scope, guard.WriteID{}, dead, guard.Record{})

@@ -29,7 +29,7 @@ var dryRun = owner.Options{Claim: guard.ClaimOptions{DryRun: true}}
 
 func TestTakeGetsTheNextNumber(t *testing.T) {
 	for kind, home := range map[string]string{"shared": "", "exclusive": top} {
-		inWorld(t, kind, func(w *world) {
+		withOwnerFixture(t, kind, func(w *ownerFixture) {
 			if home != "" {
 				w.exclusive()
 			}
@@ -50,14 +50,14 @@ func TestTakeGetsTheNextNumber(t *testing.T) {
 			}
 		})
 	}
-	inWorld(t, "an issuer that can't check a claim", func(w *world) {
+	withOwnerFixture(t, "an issuer that can't check a claim", func(w *ownerFixture) {
 		w.exclusive()
 		w.configure = issuerIs(struct{ issuer.ExclusiveIssuer }{w.local}, nil)
 		if first, second := w.own("job"), w.own("job"); second != w.token(first.Issuer(), 2, top) {
 			w.Errorf("%v after %v", second, first)
 		}
 	})
-	inWorld(t, "without a Guard", func(w *world) {
+	withOwnerFixture(t, "without a Guard", func(w *ownerFixture) {
 		o, err := w.find("job").Take(w.Context(), nil, owner.Options{Watch: time.Second})
 		if synctest.Wait(); err != nil || o.Token.Number() != 1 || o.Context().Err() != nil {
 			w.Errorf("%+v, %v", o, err)
@@ -67,7 +67,7 @@ func TestTakeGetsTheNextNumber(t *testing.T) {
 
 // A token that is not above the fence's number, of the same counter and home, is never used.
 func TestTakeRefusesAWrongToken(t *testing.T) {
-	inWorld(t, "exclusive", func(w *world) {
+	withOwnerFixture(t, "exclusive", func(w *ownerFixture) {
 		w.exclusive()
 		id := w.own("job").Issuer()
 		for _, c := range []struct {
@@ -85,7 +85,7 @@ func TestTakeRefusesAWrongToken(t *testing.T) {
 			}
 		}
 	})
-	inWorld(t, "shared", func(w *world) {
+	withOwnerFixture(t, "shared", func(w *ownerFixture) {
 		claimed := w.own("job")
 		w.counter.instead = func() (guard.Token, error) { return claimed, nil }
 		_, err := w.take(w.find("job"), owner.Options{})
@@ -95,20 +95,20 @@ func TestTakeRefusesAWrongToken(t *testing.T) {
 
 func TestTakeUsesNoNumberInVain(t *testing.T) {
 	for name, c := range map[string]struct {
-		before func(*world) error
+		before func(*ownerFixture) error
 		want   error
 	}{
-		"a lost fence": {func(w *world) error { return w.bucket.Delete(w.Context(), guard.ScopeFenceKey("", "job")) }, guard.ErrFenceLost},
-		"a left scope": {func(w *world) error {
+		"a lost fence": {func(w *ownerFixture) error { return w.bucket.Delete(w.Context(), guard.ScopeFenceKey("", "job")) }, guard.ErrFenceLost},
+		"a left scope": {func(w *ownerFixture) error {
 			_, err := guard.New(w.bucket, nil).Leave(w.Context(), top, "job", w.own("job").Issuer())
 			return err
 		}, guard.ErrIssuerRefuses},
-		"a held lease": {func(w *world) error {
+		"a held lease": {func(w *ownerFixture) error {
 			_, err := w.take(w.find("job"), owner.Options{Lease: &owner.Lease{}})
 			return err
 		}, guard.ErrLeaseHeld},
 	} {
-		inWorld(t, name, func(w *world) {
+		withOwnerFixture(t, name, func(w *ownerFixture) {
 			w.exclusive()
 			w.is(c.before(w), nil)
 			w.counter.asked = 0
@@ -135,7 +135,7 @@ func (worn) Peek(context.Context, string) (guard.IssuerID, int64, error) {
 
 // Only the embedded issuer makes a counter by itself.
 func TestDryRunFailsWhereTheRunWould(t *testing.T) {
-	inWorld(t, "shared", func(w *world) {
+	withOwnerFixture(t, "shared", func(w *ownerFixture) {
 		for _, c := range []struct {
 			configure func(*site.Site)
 			want      error
@@ -175,7 +175,7 @@ func TestUnusableIssuerHasTheRightCure(t *testing.T) {
 			}
 		}
 	}
-	inWorld(t, "shared", func(w *world) {
+	withOwnerFixture(t, "shared", func(w *ownerFixture) {
 		for cure, configure := range map[guard.CureKind]func(*site.Site){
 			guard.CureMakeScope:  unproven(http.StatusNotFound),
 			guard.CureProve:      unproven(http.StatusForbidden),
@@ -195,7 +195,7 @@ func TestUnusableIssuerHasTheRightCure(t *testing.T) {
 }
 
 func TestWriteOutsideTheScopeDeposesNobody(t *testing.T) {
-	inWorld(t, "exclusive", func(w *world) {
+	withOwnerFixture(t, "exclusive", func(w *ownerFixture) {
 		w.exclusive()
 		for _, url := range []string{top + "rep", top + "reports.csv", top + "other/"} {
 			_, err := w.take(w.find("job"), owner.Options{Writes: url})
@@ -221,7 +221,7 @@ func TestWriteOutsideTheScopeDeposesNobody(t *testing.T) {
 // A store that reads keys as paths would take the URL for one outside the scope.
 func TestURLThatLeadsOutOfTheScopeIsNotOwned(t *testing.T) {
 	readsPaths := guard.Profile{Pass: true, KeysArePaths: true}
-	inWorld(t, "exclusive", func(w *world) {
+	withOwnerFixture(t, "exclusive", func(w *ownerFixture) {
 		w.exclusive()
 		for name, c := range map[string]struct {
 			scope, url string
@@ -244,7 +244,7 @@ func TestURLThatLeadsOutOfTheScopeIsNotOwned(t *testing.T) {
 
 func TestWrongLeaseTTLCreatesNothing(t *testing.T) {
 	for ttl, want := range map[time.Duration]error{0: nil, time.Second - 1: guard.ErrInvalid, time.Second: nil, 24 * time.Hour: nil, 24*time.Hour + 1: guard.ErrInvalid} {
-		inWorld(t, ttl.String(), func(w *world) {
+		withOwnerFixture(t, ttl.String(), func(w *ownerFixture) {
 			s := w.find(reports)
 			o := new(owner.Owner)
 			opts, err := s.Plan(w.Context(), owner.Hold{TTL: ttl})
@@ -262,7 +262,7 @@ func TestWrongLeaseTTLCreatesNothing(t *testing.T) {
 }
 
 func TestOnlyAFreshTokenMakesTheScopeOfAURL(t *testing.T) {
-	inWorld(t, "URL", func(w *world) {
+	withOwnerFixture(t, "URL", func(w *ownerFixture) {
 		tok, joined := w.token(guard.IssuerID{1}, 1, top), w.find(reports)
 		joined.Token = tok
 		if o, err := w.take(joined, owner.Options{}); err != nil || o.Token != tok || o.Fresh {
@@ -287,7 +287,7 @@ func TestWatchEndsTheContextOfADeposedOwner(t *testing.T) {
 		"no token":     {opts: owner.Options{Watch: time.Second, Lease: &owner.Lease{TTL: -1}}, err: guard.ErrInvalid},
 		"a lease, which looks once per heartbeat": {opts: owner.Options{Watch: time.Second, Lease: &owner.Lease{TTL: time.Hour}}},
 	} {
-		inWorld(t, name, func(w *world) {
+		withOwnerFixture(t, name, func(w *ownerFixture) {
 			o, err := w.take(w.find("job"), c.opts)
 			w.is(err, c.err)
 			synctest.Wait()
@@ -300,7 +300,7 @@ func TestWatchEndsTheContextOfADeposedOwner(t *testing.T) {
 
 // The refusal of a late number names what the program wanted to write, if that is known.
 func TestTakeClaimsANumber(t *testing.T) {
-	inWorld(t, "URL", func(w *world) {
+	withOwnerFixture(t, "URL", func(w *ownerFixture) {
 		w.number = guard.Number{Run: 7}
 		o, err := w.take(w.find(reports), owner.Options{})
 		if err != nil || o.Token.Label() != w.number.String() || o.Claimed.Outcome != guard.Claimed || !o.Fresh {
@@ -324,7 +324,7 @@ func TestTakeClaimsANumber(t *testing.T) {
 			}
 		}
 	})
-	inWorld(t, "only a missing scope is told to be made", func(w *world) {
+	withOwnerFixture(t, "only a missing scope is told to be made", func(w *ownerFixture) {
 		w.own("counted")
 		g := guard.New(w.bucket, nil)
 		_, err := g.MakeNumbered(w.Context(), "left", reports)
@@ -345,7 +345,7 @@ func TestTakeClaimsANumber(t *testing.T) {
 }
 
 func TestResumeTakesOnlyTheFencesOwnToken(t *testing.T) {
-	inWorld(t, "exclusive", func(w *world) {
+	withOwnerFixture(t, "exclusive", func(w *ownerFixture) {
 		w.exclusive()
 		resume := func(tok guard.Token, lease *owner.Lease, kind string, want error) {
 			w.Helper()
@@ -372,7 +372,7 @@ func TestResumeTakesOnlyTheFencesOwnToken(t *testing.T) {
 		w.is(err, nil)
 		resume(tok, lease, fencedOut, guard.ErrLeaseLost)
 	})
-	inWorld(t, "an issuer that is away deposes nobody", func(w *world) {
+	withOwnerFixture(t, "an issuer that is away deposes nobody", func(w *ownerFixture) {
 		tok := w.own("job")
 		w.configure = issuerIs(nil, io.EOF)
 		_, err := w.take(&owner.Scope{Name: "job", Site: w.site()}, owner.Options{Resume: tok, Lease: &owner.Lease{}})
@@ -383,7 +383,7 @@ func TestResumeTakesOnlyTheFencesOwnToken(t *testing.T) {
 }
 
 func TestResumeSaysWhatHasEndedTheOwner(t *testing.T) {
-	inWorld(t, "exclusive", func(w *world) {
+	withOwnerFixture(t, "exclusive", func(w *ownerFixture) {
 		w.exclusive()
 		former := w.own("job")
 		says := func(words string) {
@@ -402,7 +402,7 @@ func TestResumeSaysWhatHasEndedTheOwner(t *testing.T) {
 }
 
 func TestDryRunOfAFirstUseNeedsNoCounter(t *testing.T) {
-	inWorld(t, "URL", func(w *world) {
+	withOwnerFixture(t, "URL", func(w *ownerFixture) {
 		s, err := owner.Find(w.Context(), w.site(), owner.Query{Name: reports, Writes: true, DryRun: true})
 		w.is(err, nil)
 		o, err := w.take(s, dryRun)
@@ -471,7 +471,7 @@ func TestOutageAtEveryRequest(t *testing.T) {
 	for _, kind := range []string{"first use", "second night", "numbered"} {
 		for at, met := 0, true; met; at++ {
 			met = false
-			inWorld(t, fmt.Sprint(kind, "/", at), func(w *world) {
+			withOwnerFixture(t, fmt.Sprint(kind, "/", at), func(w *ownerFixture) {
 				switch kind {
 				case "second night":
 					w.own(reports)

@@ -13,7 +13,7 @@ import (
 )
 
 // cureHas checks that err is want, and has a fix with these words. Without any, it must have none.
-func (w *world) cureHas(err, want error, words string) {
+func (w *ownerFixture) cureHas(err, want error, words string) {
 	w.Helper()
 	w.is(err, want)
 	if got := scope.Text(scope.CureSteps(err, false)); !strings.Contains(got, words) || (got == "") != (words == "") {
@@ -23,11 +23,11 @@ func (w *world) cureHas(err, want error, words string) {
 
 func TestWayOutOfAWriteOutsideAURL(t *testing.T) {
 	outside := owner.Options{Writes: top + "logs/today"}
-	inWorld(t, "a second prefix", func(w *world) {
+	withOwnerFixture(t, "a second prefix", func(w *ownerFixture) {
 		_, err := w.take(w.find(reports), outside)
 		w.cureHas(err, guard.ErrScopeMismatch, "--exclusive "+reports+" --exclusive "+top+"logs/")
 	})
-	inWorld(t, "none, if the fence was lost", func(w *world) {
+	withOwnerFixture(t, "none, if the fence was lost", func(w *ownerFixture) {
 		name := w.own(reports).Scope()
 		s := w.find(reports)
 		w.is(w.bucket.Delete(w.Context(), guard.ScopeFenceKey("", name)), nil)
@@ -39,7 +39,7 @@ func TestWayOutOfAWriteOutsideAURL(t *testing.T) {
 
 func TestWayOutOfTheOtherKindOfScope(t *testing.T) {
 	for words, runs := range map[string][2]int64{"to use numbers here": {0, 7}, "give this job a --number": {7, 0}} {
-		inWorld(t, words, func(w *world) {
+		withOwnerFixture(t, words, func(w *ownerFixture) {
 			w.number.Run = runs[0]
 			w.own(reports)
 			w.number.Run = runs[1]
@@ -50,7 +50,7 @@ func TestWayOutOfTheOtherKindOfScope(t *testing.T) {
 }
 
 // withOverlap runs create, and then makes a scope appear that owns the whole bucket, as a race can.
-func (w *world) withOverlap(create func()) {
+func (w *ownerFixture) withOverlap(create func()) {
 	w.Helper()
 	_, err := guard.New(w.bucket, nil).MakeExclusive(w.Context(), "rival", guard.ExclusiveOptions{Issuer: guard.IssuerID{1}, Number: 1, Owns: []string{top}})
 	w.is(err, nil)
@@ -68,7 +68,7 @@ func (w *world) withOverlap(create func()) {
 func TestWayOutOfAnOverlap(t *testing.T) {
 	inside := owner.Options{Writes: reports + "out"}
 	overlap := func() (guard.Token, error) { return guard.Token{}, &guard.Refusal{Reason: guard.ErrScopeMismatch} }
-	inWorld(t, "with a number", func(w *world) {
+	withOwnerFixture(t, "with a number", func(w *ownerFixture) {
 		w.withOverlap(func() {
 			_, err := guard.New(w.bucket, nil).MakeNumbered(w.Context(), "job", reports)
 			w.is(err, nil)
@@ -78,13 +78,13 @@ func TestWayOutOfAnOverlap(t *testing.T) {
 		w.cureHas(err, guard.ErrScopeMismatch, "can't be deployed by two pipelines")
 		w.cureHas(err, guard.ErrScopeMismatch, "s3fence leave --scope rival "+top)
 	})
-	inWorld(t, "with a counter", func(w *world) {
+	withOwnerFixture(t, "with a counter", func(w *ownerFixture) {
 		w.withOverlap(w.exclusive)
 		w.counter.instead = overlap
 		_, err := w.take(w.find("job"), inside)
 		w.cureHas(err, guard.ErrScopeMismatch, "to take turns with the jobs of "+top)
 	})
-	inWorld(t, "none for a shared scope", func(w *world) {
+	withOwnerFixture(t, "none for a shared scope", func(w *ownerFixture) {
 		w.counter.instead = overlap
 		_, err := w.take(w.find("job"), inside)
 		w.cureHas(err, guard.ErrScopeMismatch, "")

@@ -46,7 +46,7 @@ func (h hooked) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.L
 }
 
 // claimURL lets a process claim the scope of a file or a prefix, and calls before ahead of each request.
-func (w *world) claimURL(url string, before func()) error {
+func (w *ownerFixture) claimURL(url string, before func()) error {
 	ctx := w.Context()
 	at := w.site()
 	at.Bucket = func(context.Context, string) (site.Bucket, error) {
@@ -78,7 +78,7 @@ func (unlisted) List(context.Context, guard.ListOptions) iter.Seq2[guard.Listed,
 }
 
 func TestDeepSiblingsAreReadOnce(t *testing.T) {
-	inWorld(t, "ten siblings", func(w *world) {
+	withOwnerFixture(t, "ten siblings", func(w *ownerFixture) {
 		cost := func(url string) int64 {
 			var requests atomic.Int64
 			w.is(w.claimURL(url, func() { requests.Add(1) }), nil)
@@ -105,7 +105,7 @@ func TestDeepSiblingsAreReadOnce(t *testing.T) {
 func TestFileRacesItsParentPrefix(t *testing.T) {
 	const trip = 25 * time.Millisecond
 	for name, urls := range map[string][2]string{"file first": {"a.csv", ""}, "prefix first": {"", "a.csv"}} {
-		inWorld(t, name, func(w *world) {
+		withOwnerFixture(t, name, func(w *ownerFixture) {
 			outcomes := make(map[[2]bool]int)
 			for start := trip / 2; start < 30*trip; start += trip {
 				for _, latency := range []time.Duration{0, trip} {
@@ -138,7 +138,7 @@ func TestFileRacesItsParentPrefix(t *testing.T) {
 
 // A first use relies on the search that found no scope, although that result may be out of date.
 func TestScopeAppearsAfterTheSearch(t *testing.T) {
-	inWorld(t, "the same scope is joined", func(w *world) {
+	withOwnerFixture(t, "the same scope is joined", func(w *ownerFixture) {
 		s := w.find(reports)
 		first := w.own(reports)
 		o, err := w.take(s, owner.Options{})
@@ -147,7 +147,7 @@ func TestScopeAppearsAfterTheSearch(t *testing.T) {
 			w.Errorf("got %v after %v", o.Token, first)
 		}
 	})
-	inWorld(t, "a named scope of the same prefix is joined", func(w *world) {
+	withOwnerFixture(t, "a named scope of the same prefix is joined", func(w *ownerFixture) {
 		s := w.find(reports)
 		w.exclusive()
 		o, err := w.take(s, owner.Options{})
@@ -156,7 +156,7 @@ func TestScopeAppearsAfterTheSearch(t *testing.T) {
 			w.Errorf("got %v", o.Token)
 		}
 	})
-	inWorld(t, "an old search is repeated before anything is written", func(w *world) {
+	withOwnerFixture(t, "an old search is repeated before anything is written", func(w *ownerFixture) {
 		s := w.find(reports)
 		w.own(reports + "day/")
 		time.Sleep(time.Minute)

@@ -16,7 +16,7 @@ const (
 )
 
 func TestBackfillAdviceComesBeforeLeave(t *testing.T) {
-	inWorld(t, "first use and init", func(w *world) {
+	withScopeFixture(t, "first use and init", func(w *scopeFixture) {
 		w.plant(planted{"", "owned", reports + "a.csv/"})
 		w.plant(planted{"", "owned", reports + "b.csv/"})
 		_, ofInit := w.initAt(w.site(nil), reports, false)
@@ -25,7 +25,7 @@ func TestBackfillAdviceComesBeforeLeave(t *testing.T) {
 			w.equal(scope.CureSteps(err, false)[0].Words, backfill)
 		}
 	})
-	inWorld(t, "not inside a scope", func(w *world) {
+	withScopeFixture(t, "not inside a scope", func(w *scopeFixture) {
 		w.plant(planted{"", "owned", reports})
 		err := w.firstUse(day, false)
 		w.is(err, guard.ErrScopeMismatch)
@@ -45,7 +45,7 @@ func TestSecondNameOfABucketIsNotOfferedInit(t *testing.T) {
 		"the whole bucket": {url: "s3://alias/"},
 		"another root":     {url: "s3://alias/reports/", root: "team/"},
 	} {
-		inWorld(t, name, func(w *world) {
+		withScopeFixture(t, name, func(w *scopeFixture) {
 			w.mustOwn(reports, 0)
 			alias := guard.New(renamed{&watched{Store: w.local.Store("data")}, "alias"}, &guard.Options{Root: c.root})
 			_, err := scope.Use(w.Context(), alias, c.url, c.options)
@@ -75,7 +75,7 @@ func TestWayPastSeveralRivals(t *testing.T) {
 		"of URLs":               {[]planted{{"", "unclaimed", day}, {"", "owned", week}, {"", "owned", year}}, week, []string{onlyAdvice, inside, initOf[false]}},
 		"with and without name": {[]planted{{"a", "owned", day}, {"", "owned", week}}, day, []string{leaveA, onlyAdvice, inside, byName}},
 	} {
-		inWorld(t, name, func(w *world) {
+		withScopeFixture(t, name, func(w *scopeFixture) {
 			for _, p := range c.scopes {
 				w.plant(p)
 			}
@@ -84,7 +84,7 @@ func TestWayPastSeveralRivals(t *testing.T) {
 			w.cureIs(err, c.steps...)
 		})
 	}
-	inWorld(t, "the second owns another folder too", func(w *world) {
+	withScopeFixture(t, "the second owns another folder too", func(w *scopeFixture) {
 		_, err := w.process(nil).MakeExclusive(w.Context(), "a", guard.ExclusiveOptions{Issuer: counterID, Number: 1, Owns: []string{day}})
 		w.is(err, nil)
 		w.plant(planted{"b", "owned", week})
@@ -96,7 +96,7 @@ func TestWayPastSeveralRivals(t *testing.T) {
 func TestSearchEndsAtADecisiveRival(t *testing.T) {
 	const week = reports + "week/"
 	for name, other := range map[string]planted{"around the URL": {"a", "owned", "s3://data/"}, "of a URL": {"", "owned", day}} {
-		inWorld(t, name, func(w *world) {
+		withScopeFixture(t, name, func(w *scopeFixture) {
 			w.plant(other)
 			w.plant(planted{"", "unclaimed", week})
 			_, err := scope.Find(w.Context(), w.denying("GET "+guard.ScopeFenceKey("", scopename.Of(week))), reports)
@@ -106,6 +106,6 @@ func TestSearchEndsAtADecisiveRival(t *testing.T) {
 }
 
 func TestWayToAWholeBucket(t *testing.T) {
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	w.cureIs(w.firstUse("s3://data/", false), "init --scope s3://data/")
 }

@@ -16,7 +16,7 @@ import (
 func TestFirstUseOfAFile(t *testing.T) {
 	const key, url = "up/a.csv", "s3://data/up/a.csv"
 	outage := errors.New("no answer")
-	firstUse := func(w *world, failing string, with error) error {
+	firstUse := func(w *scopeFixture, failing string, with error) error {
 		g := w.process(func(_ int64, _, key string) error {
 			if key == failing {
 				return with
@@ -26,24 +26,24 @@ func TestFirstUseOfAFile(t *testing.T) {
 		_, err := scope.Use(w.Context(), g, url, scope.UseOptions{File: true, DryRun: true})
 		return err
 	}
-	inWorld(t, "new", func(w *world) { w.is(firstUse(w, "", nil), nil) })
-	inWorld(t, "unfenced", func(w *world) {
+	withScopeFixture(t, "new", func(w *scopeFixture) { w.is(firstUse(w, "", nil), nil) })
+	withScopeFixture(t, "unfenced", func(w *scopeFixture) {
 		w.plain(key)
 		w.is(firstUse(w, "", nil), nil)
 		w.is(firstUse(w, key, outage), outage)
 		w.says(w.firstUse(url, false), guard.ErrInvalid, "is an object")
 	})
-	inWorld(t, "its own scope has lost everything", func(w *world) {
+	withScopeFixture(t, "its own scope has lost everything", func(w *scopeFixture) {
 		w.written(key, scopename.Of(url+"/"), 7)
 		w.says(firstUse(w, "", nil), guard.ErrFenceLost, url+" shows")
 	})
-	inWorld(t, "of another scope", func(w *world) {
+	withScopeFixture(t, "of another scope", func(w *scopeFixture) {
 		w.written(key, "nightly", 7)
 		fence := guard.ScopeFenceKey("", "nightly")
 		w.says(firstUse(w, "", nil), guard.ErrScopeMismatch, "written in scope nightly")
 		w.says(firstUse(w, fence, guard.ErrDenied), guard.ErrScopeMismatch, "written in scope nightly")
 	})
-	inWorld(t, "of a folder that was left", func(w *world) {
+	withScopeFixture(t, "of a folder that was left", func(w *scopeFixture) {
 		folder := w.mustOwn("s3://data/up/", 0)
 		w.written(key, folder.Name, 1)
 		w.says(firstUse(w, "", nil), guard.ErrScopeMismatch, "it overlaps")
@@ -57,22 +57,22 @@ func TestFirstUseOfAFile(t *testing.T) {
 
 // A file's name is taken literally, and a refusal speaks of what was asked for.
 func TestFileOrFolder(t *testing.T) {
-	firstUse := func(w *world, url string, o scope.UseOptions) error {
+	firstUse := func(w *scopeFixture, url string, o scope.UseOptions) error {
 		o.DryRun = true
 		_, err := scope.Use(w.Context(), w.process(nil), url, o)
 		return err
 	}
 	file := scope.UseOptions{File: true}
-	inWorld(t, "a star", func(w *world) {
+	withScopeFixture(t, "a star", func(w *scopeFixture) {
 		w.is(firstUse(w, "s3://data/a*", file), nil)
 		w.is(firstUse(w, "s3://data/a*", scope.UseOptions{}), guard.ErrInvalid)
 	})
-	inWorld(t, "objects below the name", func(w *world) {
+	withScopeFixture(t, "objects below the name", func(w *scopeFixture) {
 		w.plain("a/b")
 		w.is(firstUse(w, "s3://data/a", file), nil)
 		w.is(firstUse(w, "s3://data/a", scope.UseOptions{File: true, OnlyFile: true}), guard.ErrInvalid)
 	})
-	inWorld(t, "another scope's object", func(w *world) {
+	withScopeFixture(t, "another scope's object", func(w *scopeFixture) {
 		w.written("a/b", "nightly", 7)
 		w.says(firstUse(w, "s3://data/a/b", file), guard.ErrScopeMismatch, "the file is not new")
 		w.says(firstUse(w, "s3://data/a/", scope.UseOptions{}), guard.ErrScopeMismatch, "the prefix is not new")
@@ -80,7 +80,7 @@ func TestFileOrFolder(t *testing.T) {
 }
 
 func TestURLOfAnObjectLeadsToTheScopeOfThatFile(t *testing.T) {
-	inWorld(t, "with a counter or with numbers", func(w *world) {
+	withScopeFixture(t, "with a counter or with numbers", func(w *scopeFixture) {
 		w.plain("up/a.csv")
 		for numbered, want := range map[bool]string{
 			false: "init --scope s3://data/up/a.csv",
@@ -96,7 +96,7 @@ func TestURLOfAnObjectLeadsToTheScopeOfThatFile(t *testing.T) {
 
 // The search for traces reads the same key, but only after its listing.
 func TestUnreadKeyIsNotTakenForAnObject(t *testing.T) {
-	inWorld(t, "the first look fails", func(w *world) {
+	withScopeFixture(t, "the first look fails", func(w *scopeFixture) {
 		var checked atomic.Bool
 		g := w.process(func(_ int64, verb, key string) error {
 			if verb == "LIST" {

@@ -30,7 +30,7 @@ func (s marked) Head(ctx context.Context, key string, o guard.HeadOptions) (guar
 func nth(n int) string { return scopename.Nth(reports, n) }
 
 // counted creates the counter of a scope, and returns a record with the last of n numbers that it issues.
-func (w *world) counted(name string, n int64) *guard.Record {
+func (w *scopeFixture) counted(name string, n int64) *guard.Record {
 	w.Helper()
 	counter := scope.Counter(w.local.Store("data"))
 	id, _, err := counter.CreateScope(w.Context(), name)
@@ -42,7 +42,7 @@ func (w *world) counted(name string, n int64) *guard.Record {
 	return &guard.Record{Issuer: id, Scope: name, Number: n, Sequence: 1}
 }
 
-func (w *world) mustFind(g *guard.Guard, name string, hasFence bool) scope.Scope {
+func (w *scopeFixture) mustFind(g *guard.Guard, name string, hasFence bool) scope.Scope {
 	w.Helper()
 	s, err := scope.Find(w.Context(), g, reports)
 	w.is(err, nil)
@@ -52,20 +52,20 @@ func (w *world) mustFind(g *guard.Guard, name string, hasFence bool) scope.Scope
 }
 
 func TestCostOfFindingAGeneration(t *testing.T) {
-	inWorld(t, "a later one in use", func(w *world) {
+	withScopeFixture(t, "a later one in use", func(w *scopeFixture) {
 		w.plant(planted{"", "left", reports})
 		w.plant(planted{nth(2), "owned", reports})
 		g := w.process(nil)
 		w.mustFind(g, nth(2), true)
 		w.equal(requestsOf(g), int64(3)) // two fences and a listing
 	})
-	inWorld(t, "a damaged first one", func(w *world) {
+	withScopeFixture(t, "a damaged first one", func(w *scopeFixture) {
 		w.damaged(nth(1))
 		g := w.process(nil)
 		w.mustFind(g, nth(1), false)
 		w.equal(requestsOf(g), int64(2))
 	})
-	inWorld(t, "none", func(w *world) {
+	withScopeFixture(t, "none", func(w *scopeFixture) {
 		w.mustFind(w.process(func(_ int64, verb, key string) error {
 			if verb == "LIST" && key == ".s3fence/scopes/"+scopename.Stem(reports) {
 				w.Error("a new URL's later generations are listed")
@@ -78,7 +78,7 @@ func TestCostOfFindingAGeneration(t *testing.T) {
 // A listing has generation 10 before generation 2.
 func TestNewestOfTheLeftGenerationsIsFound(t *testing.T) {
 	for _, generations := range [][]int{{1, 2, 10}, {2, 10}} {
-		inWorld(t, fmt.Sprint(generations), func(w *world) {
+		withScopeFixture(t, fmt.Sprint(generations), func(w *scopeFixture) {
 			for _, n := range generations {
 				w.plant(planted{nth(n), "left", reports})
 			}
@@ -88,12 +88,12 @@ func TestNewestOfTheLeftGenerationsIsFound(t *testing.T) {
 }
 
 func TestFindAmongDamagedFences(t *testing.T) {
-	inWorld(t, "a later generation's", func(w *world) {
+	withScopeFixture(t, "a later generation's", func(w *scopeFixture) {
 		w.plant(planted{"a", "left", reports})
 		w.damaged(nth(2))
 		w.mustFind(w.process(nil), nth(2), false)
 	})
-	inWorld(t, "that of a possible rival", func(w *world) {
+	withScopeFixture(t, "that of a possible rival", func(w *scopeFixture) {
 		w.plant(planted{"a", "unclaimed", reports})
 		w.damaged("b")
 		_, err := scope.Find(w.Context(), w.process(nil), reports)
@@ -102,7 +102,7 @@ func TestFindAmongDamagedFences(t *testing.T) {
 }
 
 func TestFindReportsAGenerationThatItCannotRead(t *testing.T) {
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	w.plant(planted{"", "left", reports})
 	w.plant(planted{nth(2), "owned", reports})
 	_, err := scope.Find(t.Context(), w.failingFirst("GET "+guard.ScopeFenceKey("", nth(2)), guard.ErrDenied), reports)
@@ -110,13 +110,13 @@ func TestFindReportsAGenerationThatItCannotRead(t *testing.T) {
 }
 
 func TestTracesOfALaterGeneration(t *testing.T) {
-	afterTheFirst := func(name string, test func(w *world)) {
-		inWorld(t, name, func(w *world) {
+	afterTheFirst := func(name string, test func(w *scopeFixture)) {
+		withScopeFixture(t, name, func(w *scopeFixture) {
 			w.plant(planted{"", "left", reports})
 			test(w)
 		})
 	}
-	afterTheFirst("its highest number", func(w *world) {
+	afterTheFirst("its highest number", func(w *scopeFixture) {
 		w.written("reports/a", nth(2), 3)
 		highest := w.written("reports/b", nth(2), 7)
 		w.written("reports/c", nth(2), 7)
@@ -127,15 +127,15 @@ func TestTracesOfALaterGeneration(t *testing.T) {
 		w.equal(s.Name, nth(2))
 		w.equal(s.Fence == nil, true)
 	})
-	afterTheFirst("its counter", func(w *world) {
+	afterTheFirst("its counter", func(w *scopeFixture) {
 		last := w.counted(nth(2), 2)
 		w.refuses(w.firstUse(reports, false), lostAt(last), "s3://data/"+guard.ScopeKey("", "counters", nth(2))+" shows")
 	})
-	afterTheFirst("a counter that has issued nothing is none", func(w *world) {
+	afterTheFirst("a counter that has issued nothing is none", func(w *scopeFixture) {
 		w.counted(nth(2), 0)
 		w.says(w.firstUse(reports, false), guard.ErrIssuerRefuses, "its scope was left")
 	})
-	afterTheFirst("delete markers", func(w *world) {
+	afterTheFirst("delete markers", func(w *scopeFixture) {
 		fences := []string{guard.ScopeFenceKey("", nth(2)), guard.ScopeFenceKey("", nth(3))}
 		for n, fence := range fences {
 			g := guard.New(marked{&watched{Store: w.local.Store("data")}, fences[:n+1]}, nil)
@@ -144,25 +144,25 @@ func TestTracesOfALaterGeneration(t *testing.T) {
 			w.equal(s.Name, nth(n+2))
 		}
 	})
-	afterTheFirst("a failure is not taken for no trace", func(w *world) {
+	afterTheFirst("a failure is not taken for no trace", func(w *scopeFixture) {
 		w.counted(nth(2), 1)
 		for _, request := range []string{"LIST reports/", "LIST .s3fence/counters/", "GET .s3fence/counters/", "HEAD " + guard.ScopeFenceKey("", nth(3))} {
 			s := w.mustFind(w.process(nil), nth(1), true)
 			w.is(s.FindLost(w.Context(), w.denying(request)), guard.ErrDenied)
 		}
 	})
-	afterTheFirst("the counter of one that has its fence is not read", func(w *world) {
+	afterTheFirst("the counter of one that has its fence is not read", func(w *scopeFixture) {
 		w.plant(planted{nth(2), "left", reports})
 		w.counted(nth(2), 1)
 		s := w.mustFind(w.process(nil), nth(2), true)
 		w.is(s.FindLost(w.Context(), w.denying("GET .s3fence/counters/")), nil)
 	})
-	afterTheFirst("no rebuild is advised unless all were seen", func(w *world) {
+	afterTheFirst("no rebuild is advised unless all were seen", func(w *scopeFixture) {
 		w.ownerList(nth(2))
 		_, err := scope.Use(w.Context(), w.denying("LIST .s3fence/counters/"), reports, dryRun)
 		w.says(err, guard.ErrIssuerRefuses, "its scope was left")
 	})
-	afterTheFirst("they hide neither a failure nor a rival", func(w *world) {
+	afterTheFirst("they hide neither a failure nor a rival", func(w *scopeFixture) {
 		w.ownerList(nth(2))
 		_, err := scope.Use(w.Context(), w.failingFirst("GET", guard.ErrDenied), reports, dryRun)
 		w.is(err, guard.ErrDenied)
@@ -172,7 +172,7 @@ func TestTracesOfALaterGeneration(t *testing.T) {
 }
 
 func TestLostGenerationIsFoundWhenNoFenceRemains(t *testing.T) {
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	w.written("reports/a", nth(2), 3)
 	g := w.process(nil)
 	s := w.mustFind(g, nth(1), false)
@@ -181,18 +181,18 @@ func TestLostGenerationIsFoundWhenNoFenceRemains(t *testing.T) {
 }
 
 func TestNoLostGenerationIsSought(t *testing.T) {
-	for name, prepare := range map[string]func(w *world) *guard.Guard{
-		"under a root": func(w *world) *guard.Guard { return w.underRoot("team") },
-		"after a damaged one": func(w *world) *guard.Guard {
+	for name, prepare := range map[string]func(w *scopeFixture) *guard.Guard{
+		"under a root": func(w *scopeFixture) *guard.Guard { return w.underRoot("team") },
+		"after a damaged one": func(w *scopeFixture) *guard.Guard {
 			w.damaged(nth(1))
 			return w.process(nil)
 		},
-		"after one that was not left": func(w *world) *guard.Guard {
+		"after one that was not left": func(w *scopeFixture) *guard.Guard {
 			w.plant(planted{"", "unclaimed", reports})
 			return w.process(nil)
 		},
 	} {
-		inWorld(t, name, func(w *world) {
+		withScopeFixture(t, name, func(w *scopeFixture) {
 			g := prepare(w)
 			s, err := scope.Find(w.Context(), g, reports)
 			w.is(err, nil)
@@ -205,7 +205,7 @@ func TestNoLostGenerationIsSought(t *testing.T) {
 
 func TestWorkOnManyScopesEndsEarly(t *testing.T) {
 	items := make([]int, 1000)
-	inWorld(t, "at an error", func(w *world) {
+	withScopeFixture(t, "at an error", func(w *scopeFixture) {
 		var calls atomic.Int64
 		w.is(scope.Each(w.Context(), items, func(context.Context, int) error {
 			calls.Add(1)
@@ -213,7 +213,7 @@ func TestWorkOnManyScopesEndsEarly(t *testing.T) {
 		}), io.EOF)
 		w.equal(calls.Load() < 100, true)
 	})
-	inWorld(t, "with its context", func(w *world) {
+	withScopeFixture(t, "with its context", func(w *scopeFixture) {
 		ctx, cancel := context.WithCancel(w.Context())
 		cancel()
 		w.is(scope.Each(ctx, items, func(context.Context, int) error { return nil }), context.Canceled)
@@ -222,7 +222,7 @@ func TestWorkOnManyScopesEndsEarly(t *testing.T) {
 
 // The refusal of the first use must not blame another scope for the record.
 func TestFirstUseNamesALaterGenerationThatLostEveryFence(t *testing.T) {
-	inWorld(t, "only a record remains", func(w *world) {
+	withScopeFixture(t, "only a record remains", func(w *scopeFixture) {
 		record := w.written("reports/a", nth(2), 3)
 		s, err := scope.Use(w.Context(), w.process(nil), reports, dryRun)
 		w.refuses(err, lostAt(record), "reports/a shows")

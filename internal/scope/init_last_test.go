@@ -14,7 +14,7 @@ func ofBuild(run int64) scope.UseOptions {
 }
 
 // refusesBuild checks that the first use of reports makes no scope, because number 7 was used there.
-func (w *world) refusesBuild(g *guard.Guard, o scope.UseOptions) {
+func (w *scopeFixture) refusesBuild(g *guard.Guard, o scope.UseOptions) {
 	w.Helper()
 	s, err := scope.Use(w.Context(), g, reports, o)
 	w.says(err, guard.ErrScopeMismatch, "has used number 7")
@@ -24,7 +24,7 @@ func (w *world) refusesBuild(g *guard.Guard, o scope.UseOptions) {
 }
 
 func TestFirstUseMakesNoScopeThatRefusesItsNumber(t *testing.T) {
-	inWorld(t, "the earlier scope has no objects", func(w *world) {
+	withScopeFixture(t, "the earlier scope has no objects", func(w *scopeFixture) {
 		w.mustOwn(day, 7)
 		w.mustLeaveAll(day, 1)
 		w.lose("reports/")
@@ -33,14 +33,14 @@ func TestFirstUseMakesNoScopeThatRefusesItsNumber(t *testing.T) {
 		w.is(err, nil)
 		w.equal(s.Created, true)
 	})
-	inWorld(t, "it has objects", func(w *world) {
+	withScopeFixture(t, "it has objects", func(w *scopeFixture) {
 		w.mustOwn(day, 7)
 		w.mustLeaveAll(day, 1)
 		w.refusesBuild(w.process(nil), ofBuild(7))
 		_, err := scope.Use(w.Context(), w.process(nil), reports, ofBuild(8))
 		w.cureIs(err, initOf[true])
 	})
-	inWorld(t, "its owners can't be read", func(w *world) {
+	withScopeFixture(t, "its owners can't be read", func(w *scopeFixture) {
 		w.mustOwn(day, 7)
 		w.mustLeaveAll(day, 1)
 		owners := "GET " + guard.ScopeKey("", "claims", scopename.Of(day))
@@ -49,7 +49,7 @@ func TestFirstUseMakesNoScopeThatRefusesItsNumber(t *testing.T) {
 		_, err = scope.Use(w.Context(), w.denying(owners), reports, scope.UseOptions{})
 		w.cureIs(err, initOf[false]) // a counter inherits no number
 	})
-	inWorld(t, "its fence is in another bucket", func(w *world) {
+	withScopeFixture(t, "its fence is in another bucket", func(w *scopeFixture) {
 		o := ofBuild(7)
 		o.OpenBucket = func(_ context.Context, url string) (guard.Store, error) {
 			return w.local.Store(map[string]string{"s3://data/": "data", "s3://locks/": "locks"}[url]), nil

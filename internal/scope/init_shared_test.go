@@ -15,7 +15,7 @@ import (
 )
 
 // writeWithLostCounter leaves an object of the shared scope "job", whose counter does not exist.
-func (w *world) writeWithLostCounter() {
+func (w *scopeFixture) writeWithLostCounter() {
 	tok, err := guard.NewToken(guard.IssuerID{1}, "job", 5)
 	w.is(err, nil)
 	_, err = w.process(nil).Put(w.Context(), tok, "out/report", guard.Bytes(nil), nil)
@@ -23,7 +23,7 @@ func (w *world) writeWithLostCounter() {
 }
 
 // initShared reports whether the scope "job" has a counter after its init.
-func (w *world) initShared(at site.Site) (counted bool, err error) {
+func (w *scopeFixture) initShared(at site.Site) (counted bool, err error) {
 	_, err = w.initWith(at, scope.Setup{Name: "job", Stores: []string{"s3://data"}})
 	_, _, missing := w.local.Peek(w.Context(), "job")
 	return missing == nil, err
@@ -39,7 +39,7 @@ func (unreadCounters) Peek(context.Context, string) (guard.IssuerID, int64, erro
 }
 
 func TestInitDoesNotTakeAFailedLookForANewScope(t *testing.T) {
-	inWorld(t, "the store fails from some request on", func(w *world) {
+	withScopeFixture(t, "the store fails from some request on", func(w *scopeFixture) {
 		w.writeWithLostCounter()
 		for failing := range int64(30) { // more than init sends
 			counted, err := w.initShared(w.site(func(n int64, _, _ string) error {
@@ -53,7 +53,7 @@ func TestInitDoesNotTakeAFailedLookForANewScope(t *testing.T) {
 			}
 		}
 	})
-	inWorld(t, "the counter can't be read", func(w *world) {
+	withScopeFixture(t, "the counter can't be read", func(w *scopeFixture) {
 		w.writeWithLostCounter()
 		at := w.site(nil)
 		at.Table = func(context.Context) (issuer.ExclusiveIssuer, error) { return unreadCounters{w.local}, nil }
@@ -61,7 +61,7 @@ func TestInitDoesNotTakeAFailedLookForANewScope(t *testing.T) {
 		w.is(err, errBroken)
 		w.equal(counted, false)
 	})
-	inWorld(t, "the store is slow", func(w *world) {
+	withScopeFixture(t, "the store is slow", func(w *scopeFixture) {
 		w.writeWithLostCounter()
 		counted, err := w.initShared(w.site(func(int64, string, string) error {
 			time.Sleep(3 * time.Second)
@@ -70,7 +70,7 @@ func TestInitDoesNotTakeAFailedLookForANewScope(t *testing.T) {
 		w.says(err, guard.ErrIssuerRefuses, "it is not new")
 		w.equal(counted, false)
 	})
-	inWorld(t, "the role may not look", func(w *world) {
+	withScopeFixture(t, "the role may not look", func(w *scopeFixture) {
 		var log strings.Builder
 		at := w.site(func(int64, string, string) error { return guard.ErrDenied })
 		at.Options.Logger = slog.New(slog.NewTextHandler(&log, nil))

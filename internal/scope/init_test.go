@@ -45,7 +45,7 @@ func scopeKinds() (kinds []scopeKind) {
 }
 
 // makeKind makes a scope as init does, and returns its name.
-func (w *world) makeKind(k scopeKind, name string) string {
+func (w *scopeFixture) makeKind(k scopeKind, name string) string {
 	w.Helper()
 	setup := scope.Setup{Name: k.url, Numbered: k.numbered, MayHaveIssuer: func(context.Context) bool { return false }}
 	switch {
@@ -62,7 +62,7 @@ func (w *world) makeKind(k scopeKind, name string) string {
 }
 
 // writeHeirloom writes as the build run of a numbered scope, or with a counter's next token.
-func (w *world) writeHeirloom(k scopeKind, name string, run int64) (tok guard.Token, err error) {
+func (w *scopeFixture) writeHeirloom(k scopeKind, name string, run int64) (tok guard.Token, err error) {
 	ctx := w.Context()
 	g := w.process(nil)
 	defer g.Release(ctx)
@@ -85,15 +85,15 @@ func TestEveryKindOfScopeAfterEveryOther(t *testing.T) {
 	for _, ended := range scopeKinds() {
 		for _, next := range scopeKinds() {
 			name := fmt.Sprintf("%s, then %s", ended.what, next.what)
-			inWorld(t, name, func(w *world) { w.succession(ended, next) })
+			withScopeFixture(t, name, func(w *scopeFixture) { w.succession(ended, next) })
 			if ended.numbered && next.numbered && !ended.named { // without its list, a named scope leaves no orphans
-				inWorld(t, name+", without the list of owners", func(w *world) { w.succession(ended, next, ".s3fence/claims/") })
+				withScopeFixture(t, name+", without the list of owners", func(w *scopeFixture) { w.succession(ended, next, ".s3fence/claims/") })
 			}
 		}
 	}
 }
 
-func (w *world) succession(ended, next scopeKind, lost ...string) {
+func (w *scopeFixture) succession(ended, next scopeKind, lost ...string) {
 	ctx := w.Context()
 	old, err := w.writeHeirloom(ended, w.makeKind(ended, "old"), 50)
 	w.is(err, nil)
@@ -129,7 +129,7 @@ func (w *world) succession(ended, next scopeKind, lost ...string) {
 }
 
 func TestFenceOfAFileIsNotRebuiltBelowTheFile(t *testing.T) {
-	inWorld(t, "a damaged fence", func(w *world) {
+	withScopeFixture(t, "a damaged fence", func(w *scopeFixture) {
 		file := scopeKind{url: itsURL, numbered: true}
 		name := w.makeKind(file, "")
 		_, err := w.writeHeirloom(file, name, 50)
@@ -143,23 +143,23 @@ func TestFenceOfAFileIsNotRebuiltBelowTheFile(t *testing.T) {
 
 // Build 50 has written in a scope with a name, whose fence is not at the top of the bucket.
 func TestRecordsWithoutAFenceKeepOlderBuildsOut(t *testing.T) {
-	record := func(w *world, state guard.State) {
+	record := func(w *scopeFixture, state guard.State) {
 		tok, err := guard.Number{Run: 50}.Token("old", "")
 		w.is(err, nil)
 		r := guard.Record{Issuer: tok.Issuer(), Scope: tok.Scope(), Number: tok.Number(), Sequence: 1, WriteID: guard.WriteID{1}, State: state}
 		w.store(heirloom, "", map[string]string{guard.RecordKey: r.String()})
 	}
-	for name, write := range map[string]func(*world){
-		"an object":   func(w *world) { record(w, guard.Live) },
-		"a tombstone": func(w *world) { record(w, guard.Deleted) },
-		"an object and the list of owners": func(w *world) {
+	for name, write := range map[string]func(*scopeFixture){
+		"an object":   func(w *scopeFixture) { record(w, guard.Live) },
+		"a tombstone": func(w *scopeFixture) { record(w, guard.Deleted) },
+		"an object and the list of owners": func(w *scopeFixture) {
 			named := scopeKind{url: itsFolder, named: true, numbered: true}
 			_, err := w.writeHeirloom(named, w.makeKind(named, "old"), 50)
 			w.is(err, nil)
 			w.lose(".s3fence/scopes/")
 		},
 	} {
-		inWorld(t, name, func(w *world) {
+		withScopeFixture(t, name, func(w *scopeFixture) {
 			write(w)
 			w.mustInit(itsFolder, true)
 			w.is(w.owning(itsFolder, 3), guard.ErrStale)
@@ -171,7 +171,7 @@ func TestRecordsWithoutAFenceKeepOlderBuildsOut(t *testing.T) {
 const days = "s3://data/days/"
 
 func TestOwnedAgain(t *testing.T) {
-	inWorld(t, "each generation, of either kind", func(w *world) {
+	withScopeFixture(t, "each generation, of either kind", func(w *scopeFixture) {
 		var old []guard.Token
 		for i, run := range []int64{5, 0, 6, 7, 0} {
 			made := w.mustInit(days, run > 0)
@@ -193,7 +193,7 @@ func TestOwnedAgain(t *testing.T) {
 		}
 	})
 	for _, gone := range []string{".s3fence/claims/", "days/"} {
-		inWorld(t, "the last number, without "+gone, func(w *world) {
+		withScopeFixture(t, "the last number, without "+gone, func(w *scopeFixture) {
 			w.mustOwn(days, 9)
 			w.mustLeaveAll(days, 1)
 			w.lose(gone)
@@ -203,7 +203,7 @@ func TestOwnedAgain(t *testing.T) {
 		})
 	}
 	for _, urls := range [][2]string{{days, days + "child/"}, {days + "child/", days}} {
-		inWorld(t, "the last number, at the first use of "+urls[1], func(w *world) {
+		withScopeFixture(t, "the last number, at the first use of "+urls[1], func(w *scopeFixture) {
 			w.mustOwn(urls[0], 9)
 			w.mustLeaveAll(urls[0], 1)
 			w.lose("days/")
@@ -212,7 +212,7 @@ func TestOwnedAgain(t *testing.T) {
 		})
 	}
 	for _, gone := range [][]string{{".s3fence/"}, {".s3fence/scopes/", "days/"}, {".s3fence/scopes/s3fence/gen/", ".s3fence/claims/", "days/"}} {
-		inWorld(t, fmt.Sprint("a later generation is lost with ", gone), func(w *world) {
+		withScopeFixture(t, fmt.Sprint("a later generation is lost with ", gone), func(w *scopeFixture) {
 			w.mustOwn(days, 0)
 			w.mustLeaveAll(days, 1)
 			w.mustInit(days, false)
@@ -225,7 +225,7 @@ func TestOwnedAgain(t *testing.T) {
 			w.is(err, guard.ErrFenceLost)
 		})
 	}
-	inWorld(t, "a damaged fence hides no later generation", func(w *world) {
+	withScopeFixture(t, "a damaged fence hides no later generation", func(w *scopeFixture) {
 		w.mustOwn(days, 0)
 		w.mustLeaveAll(days, 1)
 		second := w.mustInit(days, false).Name
@@ -249,15 +249,15 @@ func TestOwnedAgain(t *testing.T) {
 
 // A numbered init is paused before each of its requests, while a competitor does all of its work.
 func TestInitRaces(t *testing.T) {
-	others := map[string]func(w *world){
-		"numbered": func(w *world) { _, _ = w.initAt(w.site(nil), days, true); _ = w.owning(days, 20) },
-		"counted":  func(w *world) { _, _ = w.initAt(w.site(nil), days, false); _ = w.owning(days, 0) },
-		"child":    func(w *world) { _ = w.owning(days+"new/", 0) },
-		"leave":    func(w *world) { _, _ = w.leaveAll(days, nil) },
+	others := map[string]func(w *scopeFixture){
+		"numbered": func(w *scopeFixture) { _, _ = w.initAt(w.site(nil), days, true); _ = w.owning(days, 20) },
+		"counted":  func(w *scopeFixture) { _, _ = w.initAt(w.site(nil), days, false); _ = w.owning(days, 0) },
+		"child":    func(w *scopeFixture) { _ = w.owning(days+"new/", 0) },
+		"leave":    func(w *scopeFixture) { _, _ = w.leaveAll(days, nil) },
 	}
 	for name, other := range others {
 		for pause, reached := int64(1), true; reached; pause += testsize.Pick[int64](3, 1) {
-			inWorld(t, fmt.Sprint(name, pause), func(w *world) {
+			withScopeFixture(t, fmt.Sprint(name, pause), func(w *scopeFixture) {
 				w.mustOwn(days, 9)
 				w.mustLeaveAll(days, 1)
 				reached = false
@@ -285,7 +285,7 @@ func TestInitRaces(t *testing.T) {
 
 // A scope that was told to begin below its predecessor is rebuilt above its own numbers.
 func TestRebuildKeepsALowerStart(t *testing.T) {
-	inWorld(t, "", func(w *world) {
+	withScopeFixture(t, "", func(w *scopeFixture) {
 		asked := 0
 		initAt := func(run int64) error {
 			return scope.Init(w.Context(), w.site(nil), scope.Setup{
@@ -306,7 +306,7 @@ func TestRebuildKeepsALowerStart(t *testing.T) {
 }
 
 func TestCreationRepeatsNoSearch(t *testing.T) {
-	inWorld(t, "one overlap check before the fence, and one after", func(w *world) {
+	withScopeFixture(t, "one overlap check before the fence, and one after", func(w *scopeFixture) {
 		found, err := scope.Find(w.Context(), w.process(nil), reports)
 		w.is(err, nil)
 		var steps []string
@@ -330,7 +330,7 @@ func TestInterruptedCreationIsFinished(t *testing.T) {
 		"at the fence":                   {reports, "scopes"},
 		"at the fence, with a backslash": {`s3://data/a\b/`, "scopes"},
 	} {
-		inWorld(t, name, func(w *world) {
+		withScopeFixture(t, name, func(w *scopeFixture) {
 			g := w.process(func(_ int64, verb, key string) error {
 				if verb == "PUT" && strings.HasPrefix(key, ".s3fence/"+tt.denied) {
 					return guard.ErrDenied
@@ -352,7 +352,7 @@ func TestInterruptedCreationIsFinished(t *testing.T) {
 }
 
 func TestCreationKeepsAConcurrentlyCreatedCounter(t *testing.T) {
-	inWorld(t, "the other process finishes first", func(w *world) {
+	withScopeFixture(t, "the other process finishes first", func(w *scopeFixture) {
 		overtake := sync.OnceFunc(func() { w.mustOwn(reports, 0) })
 		g := w.process(func(_ int64, verb, _ string) error {
 			if verb == "PUT" {
@@ -369,7 +369,7 @@ func TestCreationKeepsAConcurrentlyCreatedCounter(t *testing.T) {
 }
 
 func TestRefusedBackslashLeavesNoCounter(t *testing.T) {
-	inWorld(t, "keys are paths", func(w *world) {
+	withScopeFixture(t, "keys are paths", func(w *scopeFixture) {
 		const url = `s3://data/a\b/`
 		g := guard.New(w.local.Store("data"), &guard.Options{Profile: func(context.Context) (guard.Profile, error) {
 			return guard.Profile{Pass: true, LimitedWrites: true, KeysArePaths: true}, nil

@@ -13,7 +13,7 @@ import (
 )
 
 func TestLeaveAll(t *testing.T) {
-	inWorld(t, "many scopes, one question", func(w *world) {
+	withScopeFixture(t, "many scopes, one question", func(w *scopeFixture) {
 		n := testsize.Pick(40, 1000)
 		for i := range n {
 			name := scopename.Of(fmt.Sprint(days, i, "/"))
@@ -31,7 +31,7 @@ func TestLeaveAll(t *testing.T) {
 		w.mustOwn("s3://data/days2/", 0)
 		w.equal(w.mustInit(days, false).Follows, true)
 	})
-	inWorld(t, "one wait, and nothing while a permit is valid", func(w *world) {
+	withScopeFixture(t, "one wait, and nothing while a permit is valid", func(w *scopeFixture) {
 		w.mustOwn(days+"0/", 0)
 		w.crash(days + "1/")
 		w.crash(days + "2/")
@@ -45,7 +45,7 @@ func TestLeaveAll(t *testing.T) {
 		w.mustInit(days, false)
 		time.Sleep(time.Hour)
 	})
-	inWorld(t, "a job that starts while the question is open", func(w *world) {
+	withScopeFixture(t, "a job that starts while the question is open", func(w *scopeFixture) {
 		w.mustOwn(days+"0/", 0)
 		name := w.mustOwn(days+"1/", 0).Name
 		var lease *issuer.Lease
@@ -56,7 +56,7 @@ func TestLeaveAll(t *testing.T) {
 		w.is(lease.Release(w.Context()), nil)
 		w.mustOwn(days+"0/", 0)
 	})
-	inWorld(t, "a scope that owns more stays", func(w *world) {
+	withScopeFixture(t, "a scope that owns more stays", func(w *scopeFixture) {
 		_, err := issuer.InitExclusive(w.Context(), w.process(nil), w.local, "wide", issuer.ExclusiveOptions{Owns: []string{days + "a/", "s3://data/logs/"}})
 		w.is(err, nil)
 		_, err = w.leaveAll(days, nil)
@@ -69,7 +69,7 @@ func TestLeaveAll(t *testing.T) {
 		_, err = w.leaveAll("s3://data/typo/", nil)
 		w.is(err, guard.ErrNotFound)
 	})
-	inWorld(t, "scopes that have lost their fences", func(w *world) {
+	withScopeFixture(t, "scopes that have lost their fences", func(w *scopeFixture) {
 		_, old, err := w.own(w.process(nil), days+"day=1/", 0)
 		w.is(err, nil)
 		w.mustOwn(days+"2/", 7)

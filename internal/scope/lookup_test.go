@@ -11,7 +11,7 @@ import (
 
 func TestAuditReadsAFenceOnce(t *testing.T) {
 	for name, run := range map[string]int64{"with a counter": 0, "numbered": 7} {
-		inWorld(t, name, func(w *world) {
+		withScopeFixture(t, name, func(w *scopeFixture) {
 			s := w.mustOwn(reports, run)
 			g := w.process(nil)
 			at := site.New(site.Site{Bucket: func(context.Context, string) (site.Bucket, error) { return site.Bucket{Store: g.Store()}, nil }})

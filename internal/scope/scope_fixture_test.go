@@ -23,34 +23,34 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// A world is the embedded store, with its bucket "data".
-type world struct {
+// A scopeFixture is the embedded store, with its bucket "data".
+type scopeFixture struct {
 	testing.TB
 	local *localstack.Local
 }
 
-func newWorld(t testing.TB) *world {
+func newScopeFixture(t testing.TB) *scopeFixture {
 	l, err := localstack.Open(t.TempDir(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
-	return &world{t, l}
+	return &scopeFixture{t, l}
 }
 
-// inWorld runs test in fake time.
-func inWorld(t *testing.T, name string, test func(w *world)) {
-	t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(newWorld(t)) }) })
+// withScopeFixture runs test in fake time.
+func withScopeFixture(t *testing.T, name string, test func(w *scopeFixture)) {
+	t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(newScopeFixture(t)) }) })
 }
 
-func (w *world) is(err, want error) {
+func (w *scopeFixture) is(err, want error) {
 	w.Helper()
 	if !errors.Is(err, want) {
 		w.Fatalf("got %v, want %v", err, want)
 	}
 }
 
-func (w *world) says(err, want error, words string) {
+func (w *scopeFixture) says(err, want error, words string) {
 	w.Helper()
 	if w.is(err, want); !strings.Contains(err.Error(), words) {
 		w.Fatalf("%q lacks %q", err, words)
@@ -116,12 +116,12 @@ func (s *watched) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard
 }
 
 // process returns a new process's Guard.
-func (w *world) process(before func(n int64, verb, key string) error) *guard.Guard {
+func (w *scopeFixture) process(before func(n int64, verb, key string) error) *guard.Guard {
 	return guard.New(&watched{Store: w.local.Store("data"), before: before}, &guard.Options{Owner: guard.Owner{User: "cron"}})
 }
 
 // own becomes the owner of url, with a counter's token or with the number run, and writes an object.
-func (w *world) own(g *guard.Guard, url string, run int64) (s scope.Scope, tok guard.Token, err error) {
+func (w *scopeFixture) own(g *guard.Guard, url string, run int64) (s scope.Scope, tok guard.Token, err error) {
 	ctx := w.Context()
 	defer g.Release(ctx)
 	switch s, err = scope.Use(ctx, g, url, scope.UseOptions{Numbered: run > 0}); {
@@ -137,14 +137,14 @@ func (w *world) own(g *guard.Guard, url string, run int64) (s scope.Scope, tok g
 	return s, tok, err
 }
 
-func (w *world) mustOwn(url string, run int64) scope.Scope {
+func (w *scopeFixture) mustOwn(url string, run int64) scope.Scope {
 	w.Helper()
 	s, _, err := w.own(w.process(nil), url, run)
 	w.is(err, nil)
 	return s
 }
 
-func (w *world) keys(prefix string) (keys []string) {
+func (w *scopeFixture) keys(prefix string) (keys []string) {
 	for l, err := range w.local.Store("data").List(w.Context(), guard.ListOptions{Prefix: prefix}) {
 		w.is(err, nil)
 		keys = append(keys, l.Key)
@@ -153,7 +153,7 @@ func (w *world) keys(prefix string) (keys []string) {
 }
 
 // lose deletes objects around the guard.
-func (w *world) lose(prefixes ...string) {
+func (w *scopeFixture) lose(prefixes ...string) {
 	for _, prefix := range prefixes {
 		for _, key := range w.keys(prefix) {
 			w.is(w.local.Store("data").Delete(w.Context(), key), nil)
@@ -162,37 +162,37 @@ func (w *world) lose(prefixes ...string) {
 }
 
 // plain writes an object around the guard.
-func (w *world) plain(key string) {
+func (w *scopeFixture) plain(key string) {
 	_, err := w.local.Store("data").Put(w.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil)})
 	w.is(err, nil)
 }
 
 // damaged creates a fence that can't be read.
-func (w *world) damaged(name string) {
+func (w *scopeFixture) damaged(name string) {
 	w.store(guard.ScopeFenceKey("", name), "", map[string]string{"fence-exclusive": "0"})
 }
 
 // written creates an object with the fence record of a scope.
-func (w *world) written(key, name string, number int64) *guard.Record {
+func (w *scopeFixture) written(key, name string, number int64) *guard.Record {
 	r := guard.Record{Issuer: counterID, Scope: name, Number: number, Sequence: 1, WriteID: guard.WriteID{key[len(key)-1]}, State: guard.Live}
 	w.store(key, "", map[string]string{guard.RecordKey: r.String()})
 	return &r
 }
 
 // ownerList creates a damaged list of the owners of a scope, and returns its URL.
-func (w *world) ownerList(name string) string {
+func (w *scopeFixture) ownerList(name string) string {
 	key := guard.ScopeKey("", "claims", name)
 	w.plain(key)
 	return "s3://data/" + key
 }
 
-func (w *world) firstUse(url string, numbered bool) error {
+func (w *scopeFixture) firstUse(url string, numbered bool) error {
 	_, err := scope.Use(w.Context(), w.process(nil), url, scope.UseOptions{DryRun: true, Numbered: numbered})
 	return err
 }
 
 // cureIs checks the commands that lead past err.
-func (w *world) cureIs(err error, want ...string) {
+func (w *scopeFixture) cureIs(err error, want ...string) {
 	w.Helper()
 	var got []string
 	for _, step := range scope.CureSteps(err, false) {
@@ -207,7 +207,7 @@ var initOf = map[bool]string{false: "init --scope " + reports, true: "init --num
 const reports = "s3://data/reports/"
 
 // site returns a new process's site.
-func (w *world) site(before func(n int64, verb, key string) error) site.Site {
+func (w *scopeFixture) site(before func(n int64, verb, key string) error) site.Site {
 	store := &watched{Store: w.local.Store("data"), before: before}
 	return site.New(site.Site{
 		Bucket: func(context.Context, string) (site.Bucket, error) {
@@ -218,12 +218,12 @@ func (w *world) site(before func(n int64, verb, key string) error) site.Site {
 	})
 }
 
-func (w *world) initAt(at site.Site, url string, numbered bool) (scope.Made, error) {
+func (w *scopeFixture) initAt(at site.Site, url string, numbered bool) (scope.Made, error) {
 	return w.initWith(at, scope.Setup{Name: url, Numbered: numbered})
 }
 
 // initWith runs init with an issuer that exists and a store that passes its store test.
-func (w *world) initWith(at site.Site, setup scope.Setup) (made scope.Made, err error) {
+func (w *scopeFixture) initWith(at site.Site, setup scope.Setup) (made scope.Made, err error) {
 	setup.Made = func(m scope.Made) { made = m }
 	setup.MakeIssuer = func(context.Context, site.Site) error { return nil }
 	setup.RunStoreTest = func(context.Context, site.Site, storeprofile.Store, string, bool) (bool, error) { return true, nil }
@@ -231,14 +231,14 @@ func (w *world) initWith(at site.Site, setup scope.Setup) (made scope.Made, err 
 	return made, err
 }
 
-func (w *world) mustInit(url string, numbered bool) scope.Made {
+func (w *scopeFixture) mustInit(url string, numbered bool) scope.Made {
 	w.Helper()
 	made, err := w.initAt(w.site(nil), url, numbered)
 	w.is(err, nil)
 	return made
 }
 
-func (w *world) leaveAll(url string, asked func()) (scope.Departure, error) {
+func (w *scopeFixture) leaveAll(url string, asked func()) (scope.Departure, error) {
 	return scope.LeaveAll(w.Context(), w.site(nil), url, scope.LeaveOptions{Confirm: func(context.Context, scope.Departure) error {
 		if asked != nil {
 			asked()
@@ -247,27 +247,27 @@ func (w *world) leaveAll(url string, asked func()) (scope.Departure, error) {
 	}})
 }
 
-func (w *world) mustLeaveAll(url string, want int) {
+func (w *scopeFixture) mustLeaveAll(url string, want int) {
 	w.Helper()
 	d, err := w.leaveAll(url, nil)
 	w.is(err, nil)
 	w.equal(len(d.Ended), want)
 }
 
-func (w *world) equal(got, want any) {
+func (w *scopeFixture) equal(got, want any) {
 	w.Helper()
 	if got != want {
 		w.Fatalf("got %v, want %v", got, want)
 	}
 }
 
-func (w *world) owning(url string, run int64) error {
+func (w *scopeFixture) owning(url string, run int64) error {
 	_, _, err := w.own(w.process(nil), url, run)
 	return err
 }
 
 // crash ends an owner of url that still has its permit.
-func (w *world) crash(url string) {
+func (w *scopeFixture) crash(url string) {
 	dead := false
 	g := w.process(func(int64, string, string) error { return map[bool]error{true: guard.ErrDenied}[dead] })
 	s := w.mustOwn(url, 0)
@@ -302,7 +302,7 @@ type planted struct {
 }
 
 // plant puts the fence of a scope into the bucket, whatever it overlaps, as a race can.
-func (w *world) plant(p planted) {
+func (w *scopeFixture) plant(p planted) {
 	w.Helper()
 	o := guard.ExclusiveOptions{Issuer: counterID, Owns: []string{p.url}}
 	if p.name == "" {
@@ -326,7 +326,7 @@ func (w *world) plant(p planted) {
 	w.store(key, body, metadata)
 }
 
-func (w *world) read(s guard.Store, key string) (string, map[string]string) {
+func (w *scopeFixture) read(s guard.Store, key string) (string, map[string]string) {
 	w.Helper()
 	obj, r, err := s.Get(w.Context(), key, guard.ReadOptions{})
 	w.is(err, nil)
@@ -337,14 +337,14 @@ func (w *world) read(s guard.Store, key string) (string, map[string]string) {
 }
 
 // store creates an object around the guard.
-func (w *world) store(key, body string, metadata map[string]string) {
+func (w *scopeFixture) store(key, body string, metadata map[string]string) {
 	w.Helper()
 	_, err := w.local.Store("data").Put(w.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(body)), Headers: guard.Headers{Metadata: metadata}})
 	w.is(err, nil)
 }
 
 // refuses checks that err is the refusal want, with these words in its detail.
-func (w *world) refuses(err error, want guard.Refusal, words ...string) {
+func (w *scopeFixture) refuses(err error, want guard.Refusal, words ...string) {
 	w.Helper()
 	got, ok := errors.AsType[*guard.Refusal](err)
 	if !ok || got.Error() != err.Error() { // nothing may stand before its message
@@ -364,7 +364,7 @@ func withCure(err error) error {
 }
 
 // denying returns a Guard whose requests are denied if they begin so, as in "LIST reports/".
-func (w *world) denying(request string) *guard.Guard {
+func (w *scopeFixture) denying(request string) *guard.Guard {
 	return w.process(func(_ int64, verb, key string) error {
 		if strings.HasPrefix(verb+" "+key, request) {
 			return guard.ErrDenied
@@ -374,12 +374,12 @@ func (w *world) denying(request string) *guard.Guard {
 }
 
 // underRoot returns a Guard with another root. It does not wait.
-func (w *world) underRoot(root string) *guard.Guard {
+func (w *scopeFixture) underRoot(root string) *guard.Guard {
 	return guard.New(&watched{Store: w.local.Store("data")}, &guard.Options{Root: root, NoWait: true})
 }
 
 // failingFirst returns a Guard whose first request that begins so fails with err.
-func (w *world) failingFirst(request string, err error) *guard.Guard {
+func (w *scopeFixture) failingFirst(request string, err error) *guard.Guard {
 	var failed atomic.Bool
 	return w.process(func(_ int64, verb, key string) error {
 		if strings.HasPrefix(verb+" "+key, request) && !failed.Swap(true) {

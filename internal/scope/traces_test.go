@@ -22,7 +22,7 @@ func lostAt(r *guard.Record) guard.Refusal {
 }
 
 func TestOwnTracesNameTheLastWriteOfTheHighestNumber(t *testing.T) {
-	inWorld(t, "lost", func(w *world) {
+	withScopeFixture(t, "lost", func(w *scopeFixture) {
 		own := scopename.Of(reports)
 		list := w.ownerList(own)
 		w.refuses(w.firstUse(reports, false), lostAt(nil), list+" shows")
@@ -38,7 +38,7 @@ func TestOwnTracesNameTheLastWriteOfTheHighestNumber(t *testing.T) {
 }
 
 func TestCounterIsATraceOnceItHasIssuedANumber(t *testing.T) {
-	w, own := newWorld(t), scopename.Of(reports)
+	w, own := newScopeFixture(t), scopename.Of(reports)
 	counter := scope.Counter(w.local.Store("data"))
 	id, _, err := counter.CreateScope(t.Context(), own)
 	w.is(err, nil)
@@ -52,7 +52,7 @@ func TestCounterIsATraceOnceItHasIssuedANumber(t *testing.T) {
 }
 
 func TestTracesOfOtherScopes(t *testing.T) {
-	w, mismatch := newWorld(t), guard.Refusal{Reason: guard.ErrScopeMismatch, URL: reports}
+	w, mismatch := newScopeFixture(t), guard.Refusal{Reason: guard.ErrScopeMismatch, URL: reports}
 	w.written("reports/day/out", scopename.Of(day), 1)
 	w.refuses(w.firstUse(reports, false), mismatch, day+"out was written in scope "+day+",", "s3fence init --scope "+reports)
 	w.lose("reports/")
@@ -65,7 +65,7 @@ func TestTracesOfOtherScopes(t *testing.T) {
 func TestWayPastALostRival(t *testing.T) {
 	lost := guard.Refusal{Reason: guard.ErrFenceLost, URL: reports}
 	for other, ended := range map[string]string{day: reports, "s3://data/": "s3://data/"} {
-		inWorld(t, other, func(w *world) {
+		withScopeFixture(t, other, func(w *scopeFixture) {
 			list := w.ownerList(scopename.Of(other))
 			for numbered, anew := range initOf {
 				err := w.firstUse(reports, numbered)
@@ -74,13 +74,13 @@ func TestWayPastALostRival(t *testing.T) {
 			}
 		})
 	}
-	inWorld(t, "a scope with a name", func(w *world) {
+	withScopeFixture(t, "a scope with a name", func(w *scopeFixture) {
 		w.ownerList("nightly")
 		err := w.firstUse(reports, false)
 		w.refuses(err, lost, "if it has ended, delete that object")
 		w.cureIs(err)
 	})
-	inWorld(t, "a delete marker is no object to delete", func(w *world) {
+	withScopeFixture(t, "a delete marker is no object to delete", func(w *scopeFixture) {
 		w.ownerList("nightly")
 		store := &watched{Store: w.local.Store("data"), before: func(_ int64, verb, key string) error {
 			return map[string]error{"HEAD " + guard.ScopeKey("", "claims", "nightly"): guard.ErrNotFound}[verb+" "+key]
@@ -94,7 +94,7 @@ func TestWayPastALostRival(t *testing.T) {
 
 // A rebuild would let it write again.
 func TestLostScopeThatWasLeftIsNotRebuilt(t *testing.T) {
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	w.written("reports/a", scopename.Of(reports), math.MaxInt64)
 	for numbered, anew := range initOf {
 		err := w.firstUse(reports, numbered)
@@ -104,7 +104,7 @@ func TestLostScopeThatWasLeftIsNotRebuilt(t *testing.T) {
 }
 
 func TestLostScopeHasTheJobsKindUnlessATraceShowsAnother(t *testing.T) {
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	w.ownerList(scopename.Of(reports))
 	want := lostAt(nil)
 	want.Cures[0].Issuer = guard.NumberedIssuer()
@@ -114,7 +114,7 @@ func TestLostScopeHasTheJobsKindUnlessATraceShowsAnother(t *testing.T) {
 }
 
 func TestFolderIsCheckedForAnObjectOfItsName(t *testing.T) {
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	for failure, want := range map[error]error{guard.ErrDenied: nil, guard.ErrRejected: guard.ErrRejected} {
 		for answered := range int64(2) { // the search for traces looks at that key first
 			var heads atomic.Int64
@@ -132,7 +132,7 @@ func TestFolderIsCheckedForAnObjectOfItsName(t *testing.T) {
 
 // Init is the cure for most traces. It refuses only the lost fence of another URL's scope.
 func TestInitRefusesOnlyALostRival(t *testing.T) {
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	w.ownerList("nightly")
 	w.ownerList(scopename.Of(reports))
 	w.written("reports/day/out", scopename.Of(day), 1)
@@ -144,7 +144,7 @@ func TestInitRefusesOnlyALostRival(t *testing.T) {
 
 func TestBucketWithScopesUnderAnotherName(t *testing.T) {
 	const names = ".s3fence/scopes/" + scopename.Reserved
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	w.plain(guard.ScopeFenceKey("", scopename.Of("s3://data/beside/")))
 	w.plain(names + "stray")
 	_, err := scope.Use(t.Context(), w.denying("HEAD "+names+"stray"), reports, dryRun)
@@ -154,7 +154,7 @@ func TestBucketWithScopesUnderAnotherName(t *testing.T) {
 }
 
 func TestDenialIsNotTakenForNoTrace(t *testing.T) {
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	for _, denied := range []string{"LIST reports/", "GET " + guard.ScopeKey("", "counters", scopename.Of(reports)), "LIST .s3fence/scopes/" + scopename.Reserved} {
 		_, err := scope.Use(t.Context(), w.process(func(_ int64, verb, key string) error {
 			return map[string]error{denied: guard.ErrDenied}[verb+" "+key]
@@ -165,7 +165,7 @@ func TestDenialIsNotTakenForNoTrace(t *testing.T) {
 
 func TestDryRunChecksTheURL(t *testing.T) {
 	const top = "s3://data/"
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	w.refuses(w.firstUse(top, false), guard.Refusal{Reason: guard.ErrInvalid, URL: top, Cures: []guard.Cure{{Kind: guard.CureMakeExclusive, URL: top}}}, "whole bucket")
 	w.is(w.firstUse(top, true), nil)
 	w.says(w.firstUse(top+".s3fence/x", false), guard.ErrInvalid, "reserved")

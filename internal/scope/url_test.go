@@ -21,7 +21,7 @@ import (
 
 func TestFirstAndSecondUse(t *testing.T) {
 	for _, url := range []string{"s3://data/reports", "s3://data/t/date=2026-12-26/", "s3://data/отчёты/", "s3://data/" + strings.Repeat("900-bytes/", 90)} {
-		inWorld(t, url[:17], func(w *world) {
+		withScopeFixture(t, url[:17], func(w *scopeFixture) {
 			w.plain(strings.TrimSuffix(url[len("s3://data/"):], "/") + "/existing")
 			if s, err := scope.Use(w.Context(), w.process(nil), url, scope.UseOptions{DryRun: true}); err != nil || s.Fence != nil || w.keys(".s3fence/") != nil {
 				w.Fatalf("a dry run: %+v, %v", s, err)
@@ -37,7 +37,7 @@ func TestFirstAndSecondUse(t *testing.T) {
 }
 
 func TestBadURLsCreateNothing(t *testing.T) {
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	w.plain("report.csv")
 	for url, words := range map[string]string{
 		"s3://data":            "whole bucket",
@@ -65,7 +65,7 @@ func TestBadURLsCreateNothing(t *testing.T) {
 
 // MinIO refuses to list a prefix with an empty part, which would hide the cure.
 func TestEmptyPartReachesNoStore(t *testing.T) {
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	g := w.process(func(_ int64, _, key string) error {
 		if strings.Contains(key, "//") {
 			return errors.New("unsupported characters")
@@ -79,7 +79,7 @@ func TestEmptyPartReachesNoStore(t *testing.T) {
 }
 
 func TestURLFindsANamedScope(t *testing.T) {
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	for _, name := range []string{"nightly/report", "s3fence/other", "flat"} {
 		url := "s3://data/" + name + "/"
 		_, err := issuer.InitExclusive(t.Context(), w.process(nil), w.local, name, issuer.ExclusiveOptions{Owns: []string{url, "s3://data/more/" + name}})
@@ -93,7 +93,7 @@ func TestURLFindsANamedScope(t *testing.T) {
 }
 
 func TestOverlapsAreRefused(t *testing.T) {
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	deep := "s3://data/" + strings.Repeat("deep/", 30)
 	for _, owned := range []string{"s3://data/a/b/", deep + "a/b/"} {
 		w.mustOwn(owned, 0)
@@ -125,7 +125,7 @@ func TestTracesRefuseAFirstUse(t *testing.T) {
 		"an ancestor's owners":  {"s3://data/", []string{fences}, guard.ErrFenceLost, "may own a part of it"},
 		"a descendant's object": {reports + "day/", []string{".s3fence/"}, guard.ErrScopeMismatch, "written in scope " + reports + "day/"},
 	} {
-		inWorld(t, name, func(w *world) {
+		withScopeFixture(t, name, func(w *scopeFixture) {
 			for i := range 70 { // more than are read
 				w.plain(fmt.Sprint("reports/existing", i))
 			}
@@ -142,17 +142,17 @@ func TestTracesRefuseAFirstUse(t *testing.T) {
 			}
 		})
 	}
-	inWorld(t, "a named scope's owners", func(w *world) {
+	withScopeFixture(t, "a named scope's owners", func(w *scopeFixture) {
 		w.plain(owners + "nightly/report.json")
 		_, _, err := w.own(w.process(nil), reports, 0)
 		w.says(err, guard.ErrFenceLost, "scope nightly/report may own")
 	})
-	inWorld(t, "another name of the bucket", func(w *world) {
+	withScopeFixture(t, "another name of the bucket", func(w *scopeFixture) {
 		w.plain(guard.ScopeFenceKey("", scopename.Of("s3://alias/reports/")))
 		_, _, err := w.own(w.process(nil), reports, 0)
 		w.says(err, guard.ErrScopeMismatch, "under the name alias")
 	})
-	inWorld(t, "left", func(w *world) {
+	withScopeFixture(t, "left", func(w *scopeFixture) {
 		s := w.mustOwn(reports, 0)
 		_, err := w.process(nil).Leave(w.Context(), s.Home, s.Name, s.Fence.Issuer)
 		w.is(err, nil)
@@ -168,7 +168,7 @@ func TestTracesRefuseAFirstUse(t *testing.T) {
 func TestFirstUseFailsAtEachRequest(t *testing.T) {
 	for _, mode := range []string{"denied", "killed"} {
 		for _, run := range []int64{0, 100} {
-			inWorld(t, fmt.Sprint(mode, run), func(w *world) {
+			withScopeFixture(t, fmt.Sprint(mode, run), func(w *scopeFixture) {
 				for at := int64(1); ; at++ {
 					url := fmt.Sprintf("s3://data/%d/", at)
 					g := w.process(func(n int64, _, _ string) error {
@@ -202,7 +202,7 @@ func TestFirstUseFailsAtEachRequest(t *testing.T) {
 }
 
 func TestFiveFirstUsesAtOnce(t *testing.T) {
-	inWorld(t, "one URL", func(w *world) {
+	withScopeFixture(t, "one URL", func(w *scopeFixture) {
 		for round := range 10 {
 			var scopes [5]scope.Scope
 			var all sync.WaitGroup
@@ -231,7 +231,7 @@ func TestFiveFirstUsesAtOnce(t *testing.T) {
 
 // One first use is paused at each of its requests, while an overlapping one runs to its end.
 func TestOverlappingFirstUsesNeverBothWrite(t *testing.T) {
-	inWorld(t, "paused", func(w *world) {
+	withScopeFixture(t, "paused", func(w *scopeFixture) {
 		for at := int64(1); ; at++ {
 			for i, pair := range [][2]string{{"a/", "a/b/"}, {"a/b/", "a/"}} {
 				top := fmt.Sprintf("s3://data/%d-%d/", at, i)
@@ -256,7 +256,7 @@ func TestOverlappingFirstUsesNeverBothWrite(t *testing.T) {
 			}
 		}
 	})
-	inWorld(t, "both refused", func(w *world) {
+	withScopeFixture(t, "both refused", func(w *scopeFixture) {
 		inner := reports + "day/"
 		var once sync.Once
 		_, err := scope.Use(w.Context(), w.process(func(_ int64, verb, key string) error {
@@ -286,7 +286,7 @@ func TestOverlappingFirstUsesNeverBothWrite(t *testing.T) {
 }
 
 func TestUnprovenStoreGetsNothing(t *testing.T) {
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	g := guard.New(w.local.Store("data"), &guard.Options{Profile: func(context.Context) (guard.Profile, error) {
 		return guard.Profile{}, &guard.Refusal{Reason: guard.ErrStoreUnsafe}
 	}})
@@ -299,7 +299,7 @@ func TestUnprovenStoreGetsNothing(t *testing.T) {
 }
 
 // beside gives the bucket the objects of n more daily scopes. A first use that read one would fail.
-func (w *world) beside(from, n int) {
+func (w *scopeFixture) beside(from, n int) {
 	for day := from; day < from+n; day++ {
 		for _, folder := range []string{"scopes", "claims", "counters"} {
 			w.plain(guard.ScopeKey("", folder, scopename.Of(fmt.Sprintf("%sdate=%d/", reports, day))))
@@ -308,7 +308,7 @@ func (w *world) beside(from, n int) {
 }
 
 // cost returns the requests of a first use with its first write, and the entries that it listed.
-func (w *world) cost(day string) [2]int64 {
+func (w *scopeFixture) cost(day string) [2]int64 {
 	g := w.process(nil)
 	_, _, err := w.own(g, reports+day, 0)
 	w.is(err, nil)
@@ -318,7 +318,7 @@ func (w *world) cost(day string) [2]int64 {
 
 // The fake clock keeps the owner's periodic readings of the fence out of the count.
 func TestFirstUseCostsTheSameBesideManyScopes(t *testing.T) {
-	inWorld(t, "10 and 100", func(w *world) {
+	withScopeFixture(t, "10 and 100", func(w *scopeFixture) {
 		w.beside(0, 10)
 		few := w.cost("date=a")
 		w.beside(10, 90)
@@ -332,7 +332,7 @@ func TestFirstUseCostsTheSameBesideManyScopes(t *testing.T) {
 func BenchmarkFirstUse(b *testing.B) {
 	for _, n := range []int{10, 10_000} {
 		b.Run(fmt.Sprint("beside=", n), func(b *testing.B) {
-			w := newWorld(b)
+			w := newScopeFixture(b)
 			w.beside(0, n)
 			var cost [2]int64
 			for day := 0; b.Loop(); day++ {
@@ -345,7 +345,7 @@ func BenchmarkFirstUse(b *testing.B) {
 }
 
 // editFence replaces a text in the fence of a scope, and keeps its checksum right.
-func (w *world) editFence(name, from, to string) {
+func (w *scopeFixture) editFence(name, from, to string) {
 	w.Helper()
 	key := guard.ScopeFenceKey("", name)
 	body, metadata := w.read(w.local.Store("data"), key)
@@ -392,7 +392,7 @@ func TestURLFindsItsOneScope(t *testing.T) {
 		"one just left after a rival": {[]planted{{"a", "unclaimed", day}, {"b", "just left", odd}}, "", "overlaps " + day},
 		"around one just left":        {[]planted{{"a", "just left", day}}, "", "was just left; wait until"},
 	} {
-		inWorld(t, name, func(w *world) {
+		withScopeFixture(t, name, func(w *scopeFixture) {
 			for _, p := range c.scopes {
 				w.plant(p)
 			}
@@ -414,12 +414,12 @@ func TestURLFindsItsOneScope(t *testing.T) {
 
 // Only a scope that has not ended yet can give way to one that overlaps it.
 func TestWayPastARivalInUse(t *testing.T) {
-	inWorld(t, "unclaimed", func(w *world) {
+	withScopeFixture(t, "unclaimed", func(w *scopeFixture) {
 		w.plant(planted{"", "unclaimed", reports})
 		w.plant(planted{"", "owned", day})
 		w.cureIs(w.firstUse(reports, false), "leave "+reports, onlyAdvice, "leave -r "+reports, initOf[false])
 	})
-	inWorld(t, "left", func(w *world) {
+	withScopeFixture(t, "left", func(w *scopeFixture) {
 		w.plant(planted{"", "left", reports})
 		w.plant(planted{"", "owned", day})
 		_, err := w.initAt(w.site(nil), reports, false)
@@ -428,7 +428,7 @@ func TestWayPastARivalInUse(t *testing.T) {
 }
 
 func TestOwnedScopeOfAURLIsFoundWithoutAListing(t *testing.T) {
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	w.plant(planted{"", "owned", reports})
 	g := w.process(nil)
 	s, err := scope.Find(t.Context(), g, reports)
@@ -438,7 +438,7 @@ func TestOwnedScopeOfAURLIsFoundWithoutAListing(t *testing.T) {
 }
 
 func TestLeftScopeIsFoundAndRefused(t *testing.T) {
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	w.plant(planted{"a", "left", reports})
 	w.plant(planted{"b", "left", reports})
 	s, err := scope.Use(t.Context(), w.process(nil), reports, dryRun)
@@ -451,7 +451,7 @@ func TestLeftScopeIsFoundAndRefused(t *testing.T) {
 // The scope of a broken fence is found, so that it can be repaired. It gives no token.
 func TestBrokenFenceIsFoundAndRefused(t *testing.T) {
 	for _, want := range []guard.Reason{guard.ErrFenceLost, guard.ErrCorruptRecord} {
-		inWorld(t, string(want), func(w *world) {
+		withScopeFixture(t, string(want), func(w *scopeFixture) {
 			w.plant(planted{"", "owned", reports})
 			g, key := w.process(nil), guard.ScopeFenceKey("", scopename.Of(reports))
 			_, err := scope.Find(w.Context(), g, reports)
@@ -471,7 +471,7 @@ func TestBrokenFenceIsFoundAndRefused(t *testing.T) {
 
 // Releases without URL scopes let a scope have any name. What counts is the prefix that it owns.
 func TestScopeWithTheNameOfAnotherURL(t *testing.T) {
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	w.plant(planted{"", "owned", reports})
 	w.editFence(scopename.Of(reports), reports, "s3://data/elsewhere/")
 	if s, err := scope.Find(t.Context(), w.process(nil), reports); err != nil || s.Fence != nil {
@@ -484,7 +484,7 @@ func TestScopeWithTheNameOfAnotherURL(t *testing.T) {
 
 // The wait is the business of the first owner.
 func TestUnclaimedScopeWithAWaitIsNotItsOwnRival(t *testing.T) {
-	inWorld(t, "a minute", func(w *world) {
+	withScopeFixture(t, "a minute", func(w *scopeFixture) {
 		w.plant(planted{"", "unclaimed", reports})
 		w.editFence(scopename.Of(reports), "{", `{"quiet":"`+time.Now().Add(time.Minute).Format(time.RFC3339)+`",`)
 		s, err := scope.Use(w.Context(), w.process(nil), reports, dryRun)
@@ -495,7 +495,7 @@ func TestUnclaimedScopeWithAWaitIsNotItsOwnRival(t *testing.T) {
 
 func TestScopeOfAURLIsNotUsedUnderARoot(t *testing.T) {
 	for state, want := range map[string]error{"owned": guard.ErrScopeMismatch, "left": nil} {
-		inWorld(t, state, func(w *world) {
+		withScopeFixture(t, state, func(w *scopeFixture) {
 			w.plant(planted{"", state, reports})
 			s, err := scope.Find(w.Context(), w.underRoot("team"), reports)
 			if w.is(err, want); s.Fence != nil {
@@ -520,7 +520,7 @@ func TestOverlapWithAScopeUnderAnotherRoot(t *testing.T) {
 		"unclaimed": {url: reports, hasCure: true},
 		"just left": {url: reports, number: 1, left: true, hasCure: true},
 	} {
-		inWorld(t, name, func(w *world) {
+		withScopeFixture(t, name, func(w *scopeFixture) {
 			g := w.underRoot("team")
 			_, err := g.MakeExclusive(w.Context(), "a", guard.ExclusiveOptions{Issuer: counterID, Number: c.number, Owns: []string{c.url}})
 			w.is(err, nil)
@@ -536,7 +536,7 @@ func TestOverlapWithAScopeUnderAnotherRoot(t *testing.T) {
 }
 
 func TestInitDoesNotAskToEndAScopeThatWasLeft(t *testing.T) {
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	w.plant(planted{"", "left", reports})
 	w.plant(planted{"a", "owned", day})
 	_, err := w.initAt(w.site(nil), reports, false)
@@ -548,7 +548,7 @@ func TestInitDoesNotAskToEndAScopeThatWasLeft(t *testing.T) {
 
 func TestFindNotesAScopeThatWasLeft(t *testing.T) {
 	for state, follows := range map[string]bool{"left": true, "unclaimed": false} {
-		inWorld(t, state, func(w *world) {
+		withScopeFixture(t, state, func(w *scopeFixture) {
 			w.plant(planted{"a", state, day})
 			w.plant(planted{"b", "unclaimed", reports})
 			s, err := scope.Find(w.Context(), w.process(nil), reports)
@@ -559,7 +559,7 @@ func TestFindNotesAScopeThatWasLeft(t *testing.T) {
 }
 
 func TestFindTakesNoFailureForAnAnswer(t *testing.T) {
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	_, err := scope.Find(t.Context(), w.process(nil), "s3://another/reports/")
 	w.says(err, guard.ErrInvalid, "is not in s3://data/")
 	_, err = scope.Find(t.Context(), w.denying("LIST"), reports)
@@ -570,7 +570,7 @@ func TestFindTakesNoFailureForAnAnswer(t *testing.T) {
 
 // A scope is named after its URL only at the top of a bucket whose name suits a scope.
 func TestURLThatCannotNameAScope(t *testing.T) {
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	_, err := scope.Use(t.Context(), guard.New(renamed{&watched{Store: w.local.Store("data")}, "a+b"}, nil), "s3://a+b/reports", scope.UseOptions{Numbered: true})
 	w.says(err, guard.ErrInvalid, "can't be named after the bucket")
 	w.says(err, guard.ErrInvalid, "s3fence init --numbered --scope NAME --exclusive s3://a+b/reports/")
@@ -582,7 +582,7 @@ func TestURLThatCannotNameAScope(t *testing.T) {
 func TestFirstUseReportsWhoCreatedTheScope(t *testing.T) {
 	for kind, o := range map[string]scope.UseOptions{"counted": {}, "numbered": {Numbered: true}} {
 		for otherAt, created := range map[string]bool{"never": true, "HEAD reports": false} {
-			inWorld(t, kind+", a rival at "+otherAt, func(w *world) {
+			withScopeFixture(t, kind+", a rival at "+otherAt, func(w *scopeFixture) {
 				other := sync.OnceValues(func() (scope.Scope, error) { return scope.Use(w.Context(), w.process(nil), reports, o) })
 				s, err := scope.Use(w.Context(), w.process(func(_ int64, verb, key string) (err error) {
 					if verb+" "+key == otherAt {
@@ -595,7 +595,7 @@ func TestFirstUseReportsWhoCreatedTheScope(t *testing.T) {
 				}
 			})
 		}
-		inWorld(t, kind+", denied", func(w *world) {
+		withScopeFixture(t, kind+", denied", func(w *scopeFixture) {
 			if s, err := scope.Use(w.Context(), w.denying("PUT .s3fence/scopes/"), reports, o); !errors.Is(err, guard.ErrDenied) || s.Created {
 				w.Errorf("%+v, %v", s, err)
 			}
@@ -605,7 +605,7 @@ func TestFirstUseReportsWhoCreatedTheScope(t *testing.T) {
 
 // The caller gets the other process's scope, and finds out at its claim that the kind is wrong.
 func TestFirstUseLosesToARivalOfTheOtherKind(t *testing.T) {
-	w := newWorld(t)
+	w := newScopeFixture(t)
 	s, err := scope.Use(t.Context(), w.process(func(_ int64, verb, key string) (err error) {
 		if verb+" "+key == "HEAD reports" {
 			_, err = scope.Use(t.Context(), w.process(nil), reports, scope.UseOptions{})
@@ -618,7 +618,7 @@ func TestFirstUseLosesToARivalOfTheOtherKind(t *testing.T) {
 }
 
 func TestLastNumberIsSought(t *testing.T) {
-	inWorld(t, "left, and a failure is not taken for no number", func(w *world) {
+	withScopeFixture(t, "left, and a failure is not taken for no number", func(w *scopeFixture) {
 		w.plant(planted{"", "left", day})
 		s, err := scope.Find(w.Context(), w.process(nil), reports)
 		w.is(err, nil)
@@ -631,7 +631,7 @@ func TestLastNumberIsSought(t *testing.T) {
 // A competitor makes the scope while a first use looks for traces.
 func TestTracesOfARivalThatHasJustBegun(t *testing.T) {
 	for state, want := range map[string]error{"owned": nil, "unclaimed": guard.ErrDenied} {
-		inWorld(t, state, func(w *world) {
+		withScopeFixture(t, state, func(w *scopeFixture) {
 			var begun atomic.Bool
 			s, err := scope.Use(w.Context(), w.process(func(_ int64, verb, key string) error {
 				if verb == "LIST" && key == "reports/" && !begun.Swap(true) {
@@ -663,7 +663,7 @@ func TestFirstUseProvesOnlyAnUnprovenStore(t *testing.T) {
 		"for shared scopes":  {profile: guard.Profile{Pass: true}, testErr: io.EOF, storeTests: 1, want: io.EOF},
 		"unreadable profile": {unread: guard.ErrDenied, want: guard.ErrDenied},
 	} {
-		inWorld(t, name, func(w *world) {
+		withScopeFixture(t, name, func(w *scopeFixture) {
 			storeTests := 0
 			g := guard.New(w.local.Store("data"), &guard.Options{Profile: func(context.Context) (guard.Profile, error) { return c.profile, c.unread }})
 			s, err := scope.Use(w.Context(), g, reports, scope.UseOptions{RunStoreTest: func(context.Context) error {

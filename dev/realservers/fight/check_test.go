@@ -76,7 +76,7 @@ func readLogs(t *testing.T, dir string, done map[string][]event) (all []process)
 }
 
 // check inspects all versions: the audit finds nothing, and every reported write exists.
-func check(t *testing.T, a *arena, made []report) {
+func check(t *testing.T, a *fighterConfig, made []report) {
 	t.Helper()
 	store, iss, err := a.open(t.Context())
 	if err != nil {

@@ -22,7 +22,7 @@ import (
 func TestLeaseFightExclusive(t *testing.T) {
 	tier.Second(t)
 	m, d := serverstest.SharedMinIONoKMS(t), serverstest.SharedDynalite(t)
-	a := arena{
+	a := fighterConfig{
 		S3: m, DynamoDB: d, Bucket: serverstest.Name(t), Table: serverstest.Name(t),
 		Limited: true, Exclusive: time.Now(),
 	}
@@ -41,7 +41,7 @@ type hurried struct {
 	since time.Time
 }
 
-func (a *arena) hurried() hurried {
+func (a *fighterConfig) hurried() hurried {
 	return hurried{s3store.New(serverstest.S3Client(a.S3), a.Bucket, nil), a.Exclusive}
 }
 
@@ -87,7 +87,7 @@ func (h hurried) DeleteWithin(ctx context.Context, key string, req guard.DeleteR
 }
 
 // seize takes the lease from a holder that is alive, which must then hand the scope over.
-func (a *arena) seize(ctx context.Context, leases issuer.LeaseStore, rng *rand.Rand) (holder guard.Token) {
+func (a *fighterConfig) seize(ctx context.Context, leases issuer.LeaseStore, rng *rand.Rand) (holder guard.Token) {
 	if !a.Exclusive.IsZero() && rng.IntN(2) == 0 {
 		time.Sleep(time.Duration(rng.Int64N(int64(8 * ttl))))
 		if r, err := leases.Lease(ctx, scope); err == nil && !r.Free() {
@@ -98,7 +98,7 @@ func (a *arena) seize(ctx context.Context, leases issuer.LeaseStore, rng *rand.R
 }
 
 // enter claims the scope, and asks again and again, since the guard's own wait has the normal pace.
-func (a *arena) enter(ctx context.Context, g *guard.Guard, tok guard.Token, log *diary) (*guard.Session, error) {
+func (a *fighterConfig) enter(ctx context.Context, g *guard.Guard, tok guard.Token, log *diary) (*guard.Session, error) {
 	tok, err := tok.Exclusive(g.Home())
 	if err != nil {
 		return nil, err
@@ -140,7 +140,7 @@ func (h history) handOvers() (n int) {
 
 // checkExclusive dates every version and delete marker: none is younger than the entry of a newer
 // owner than its own, and every reported write exists.
-func checkExclusive(t *testing.T, a *arena, h history, made []report) {
+func checkExclusive(t *testing.T, a *fighterConfig, h history, made []report) {
 	t.Helper()
 	reported := make(map[string]report)
 	for _, r := range made {

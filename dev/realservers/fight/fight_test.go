@@ -39,7 +39,7 @@ var (
 )
 
 func TestMain(m *testing.M) {
-	if text := os.Getenv(arenaVariable); text != "" {
+	if text := os.Getenv(configVariable); text != "" {
 		if err := fight(text); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
@@ -54,8 +54,8 @@ const (
 	keys     = 3
 	scope    = "fight"
 	ttl      = issuer.MinLeaseTTL
-	// arenaVariable makes the test binary a fighter.
-	arenaVariable = "S3FENCE_TEST_ARENA"
+	// configVariable makes the test binary a fighter.
+	configVariable = "S3FENCE_TEST_ARENA"
 )
 
 // Eight processes fight over one lease, and write the same few keys while they hold it, or
@@ -75,7 +75,7 @@ func TestLeaseFight(t *testing.T) {
 	} {
 		t.Run(f.name, func(t *testing.T) {
 			m, d := f.server(t), serverstest.SharedDynalite(t)
-			a := arena{S3: m, DynamoDB: d, Bucket: serverstest.Name(t), Table: serverstest.Name(t), Limited: f.limited}
+			a := fighterConfig{S3: m, DynamoDB: d, Bucket: serverstest.Name(t), Table: serverstest.Name(t), Limited: f.limited}
 			makeBucket(t, &a)
 			fights = append(fights, leaseFight(t, &a, *fightFor, nil))
 			if t.Failed() {
@@ -100,12 +100,12 @@ func proxy(t *testing.T, s *servers.Server) *faultproxy.Proxy {
 // The same on an account's own bucket and table; see ./test aws.
 func TestLeaseFightAccount(t *testing.T) {
 	g := serverstest.Account(t)
-	a := arena{S3: g.S3, DynamoDB: g.DynamoDB, Bucket: g.Bucket, Prefix: g.Prefix + "fight/", Table: g.Table, Limited: true}
+	a := fighterConfig{S3: g.S3, DynamoDB: g.DynamoDB, Bucket: g.Bucket, Prefix: g.Prefix + "fight/", Table: g.Table, Limited: true}
 	draw(t, []history{leaseFight(t, &a, *fightFor, nil)})
 }
 
 // leaseFight runs a fight for at least d, in a storm unless that is nil, and checks what it left.
-func leaseFight(t *testing.T, a *arena, d time.Duration, s *storm) history {
+func leaseFight(t *testing.T, a *fighterConfig, d time.Duration, s *storm) history {
 	seed := *fightSeed
 	if seed == 0 {
 		seed = rand.Uint64()
@@ -130,7 +130,7 @@ func leaseFight(t *testing.T, a *arena, d time.Duration, s *storm) history {
 		wg.Go(func() { s.rage(ctx, t, seed, d, &all.spared) })
 	}
 	for i := range fighters {
-		r := ring{t: t, arena: inside, dir: dir, number: i, rng: rand.New(rand.NewPCG(seed, uint64(i))), all: &all}
+		r := ring{t: t, config: inside, dir: dir, number: i, rng: rand.New(rand.NewPCG(seed, uint64(i))), all: &all}
 		wg.Go(func() {
 			for ctx.Err() == nil && !t.Failed() {
 				r.round(ctx)
@@ -177,7 +177,7 @@ func tookOver(reports []report) bool {
 }
 
 // makeBucket creates a bucket that keeps versions.
-func makeBucket(t *testing.T, a *arena) {
+func makeBucket(t *testing.T, a *fighterConfig) {
 	t.Helper()
 	c := serverstest.S3Client(a.S3)
 	if _, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &a.Bucket}); err != nil {
@@ -187,7 +187,7 @@ func makeBucket(t *testing.T, a *arena) {
 }
 
 // makeScope creates the scope's counter, and the table if it is absent.
-func makeScope(t *testing.T, a *arena) {
+func makeScope(t *testing.T, a *fighterConfig) {
 	t.Helper()
 	iss, _, err := issuer.InitDynamoDB(t.Context(), serverstest.DynamoDBClient(a.DynamoDB), a.Table)
 	if err != nil {
@@ -235,7 +235,7 @@ func (a *tally) count(what string) (n int) {
 // A ring is one fighter's slot. A new fighter replaces a killed one.
 type ring struct {
 	t      *testing.T
-	arena  arena
+	config fighterConfig
 	dir    string
 	number int
 	rng    *rand.Rand
@@ -246,7 +246,7 @@ type ring struct {
 // round starts a fighter, stops it now and then, and kills it.
 func (r *ring) round(ctx context.Context) {
 	t := r.t
-	a := r.arena
+	a := r.config
 	a.Name = fmt.Sprintf("fighter-%d-%d", r.number, r.rounds)
 	a.Log, a.Seed = filepath.Join(r.dir, a.Name), r.rng.Uint64()
 	r.rounds++
@@ -261,7 +261,7 @@ func (r *ring) round(ctx context.Context) {
 		return
 	}
 	cmd := exec.Command(exe)
-	cmd.Env = append(os.Environ(), arenaVariable+"="+string(text))
+	cmd.Env = append(os.Environ(), configVariable+"="+string(text))
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.StdoutPipe()

@@ -22,8 +22,8 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// An arena is a fighter's configuration.
-type arena struct {
+// A fighterConfig is a fighter's configuration.
+type fighterConfig struct {
 	S3, DynamoDB          *servers.Server
 	Bucket, Prefix, Table string
 	Name, Log             string // its own
@@ -41,7 +41,7 @@ type arena struct {
 }
 
 // options returns the options for the fighters' Guards.
-func (a *arena) options() *guard.Options {
+func (a *fighterConfig) options() *guard.Options {
 	if !a.Limited {
 		return nil
 	}
@@ -51,7 +51,7 @@ func (a *arena) options() *guard.Options {
 }
 
 // write is what a fighter writes next.
-func (a *arena) write(tok guard.Token, rng *rand.Rand) (key, body string, _ *guard.PutOptions) {
+func (a *fighterConfig) write(tok guard.Token, rng *rand.Rand) (key, body string, _ *guard.PutOptions) {
 	key = "k" + strconv.Itoa(rng.IntN(keys))
 	switch {
 	case a.Storm && rng.IntN(2) == 0:
@@ -68,7 +68,7 @@ func (a *arena) write(tok guard.Token, rng *rand.Rand) (key, body string, _ *gua
 const largeKey = "k-large"
 
 // large makes a large write with random options. Most are the same in one fight, as in one job.
-func (a *arena) large(ctx context.Context, s *guard.Session, rng *rand.Rand) (guard.Result, error) {
+func (a *fighterConfig) large(ctx context.Context, s *guard.Session, rng *rand.Rand) (guard.Result, error) {
 	if rng.IntN(8) > 0 {
 		rng = rand.New(rand.NewPCG(a.Usual, 0))
 	}
@@ -86,7 +86,7 @@ func (a *arena) large(ctx context.Context, s *guard.Session, rng *rand.Rand) (gu
 func oneOf[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
 
 // next makes a fighter's next write.
-func (a *arena) next(ctx context.Context, s *guard.Session, rng *rand.Rand) (guard.Result, error) {
+func (a *fighterConfig) next(ctx context.Context, s *guard.Session, rng *rand.Rand) (guard.Result, error) {
 	key, body, opts := a.write(s.Token(), rng)
 	switch {
 	case !a.Exclusive.IsZero() && rng.IntN(3) == 0:
@@ -99,7 +99,7 @@ func (a *arena) next(ctx context.Context, s *guard.Session, rng *rand.Rand) (gua
 
 // survives reports whether a fighter continues after err. No storm excuses a refusal that says
 // that a fence record or the counter is damaged.
-func (a *arena) survives(err error) bool {
+func (a *fighterConfig) survives(err error) bool {
 	if !a.Exclusive.IsZero() && (errors.Is(err, guard.ErrExpired) || errors.Is(err, context.DeadlineExceeded)) {
 		return true // a permit lasts two seconds there
 	}
@@ -113,7 +113,7 @@ func (a *arena) survives(err error) bool {
 }
 
 // open opens what the fighters share.
-func (a *arena) open(ctx context.Context) (guard.Store, *issuer.DynamoDB, error) {
+func (a *fighterConfig) open(ctx context.Context) (guard.Store, *issuer.DynamoDB, error) {
 	d, err := issuer.OpenDynamoDB(ctx, serverstest.DynamoDBClient(a.DynamoDB), a.Table)
 	if !a.Exclusive.IsZero() {
 		return a.hurried(), d, err
@@ -210,7 +210,7 @@ func (s stumbler) send(n int, e event, do func() (guard.PutResult, error)) (guar
 // after the lease is lost, like a holder that has not noticed yet. Only the tokens keep it from
 // doing harm.
 func fight(text string) error {
-	var a arena
+	var a fighterConfig
 	if err := json.Unmarshal([]byte(text), &a); err != nil {
 		return err
 	}
@@ -261,7 +261,7 @@ func fight(text string) error {
 }
 
 // session begins an owner's writes.
-func (a *arena) session(ctx context.Context, g *guard.Guard, tok guard.Token, rng *rand.Rand, log *diary) (*guard.Session, error) {
+func (a *fighterConfig) session(ctx context.Context, g *guard.Guard, tok guard.Token, rng *rand.Rand, log *diary) (*guard.Session, error) {
 	if !a.Exclusive.IsZero() {
 		return a.enter(ctx, g, tok, log)
 	}
@@ -272,7 +272,7 @@ func (a *arena) session(ctx context.Context, g *guard.Guard, tok guard.Token, rn
 
 // hold writes for a while and reports each write that was made before it does
 // anything else.
-func hold(ctx context.Context, g *guard.Guard, a *arena, lease *issuer.Lease, rng *rand.Rand, log *diary) error {
+func hold(ctx context.Context, g *guard.Guard, a *fighterConfig, lease *issuer.Lease, rng *rand.Rand, log *diary) error {
 	session, err := a.session(ctx, g, lease.Token(), rng, log)
 	if err != nil {
 		return err

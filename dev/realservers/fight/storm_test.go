@@ -29,7 +29,7 @@ func TestLeaseStorm(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m, d := serverstest.MinIO(t, nil), serverstest.SharedDynalite(t)
-			a := arena{S3: m, DynamoDB: d, Bucket: serverstest.Name(t), Table: serverstest.Name(t), Limited: true, Storm: true, Exclusive: since}
+			a := fighterConfig{S3: m, DynamoDB: d, Bucket: serverstest.Name(t), Table: serverstest.Name(t), Limited: true, Storm: true, Exclusive: since}
 			makeBucket(t, &a)
 			h := leaseFight(t, &a, *stormFor, &storm{minio: m, s3: proxy(t, m), dynamo: proxy(t, d), exclusive: !since.IsZero()})
 			if !since.IsZero() && *stormFor >= 10*time.Minute && h.handOvers() < 2 {
@@ -46,8 +46,8 @@ type storm struct {
 	exclusive  bool
 }
 
-// over returns the arena as the fighters reach it.
-func (s *storm) over(a arena) arena {
+// over returns the configuration as the fighters reach it.
+func (s *storm) over(a fighterConfig) fighterConfig {
 	a.S3, a.DynamoDB = serverstest.At(a.S3, s.s3.URL()), serverstest.At(a.DynamoDB, s.dynamo.URL())
 	return a
 }

@@ -36,8 +36,8 @@ var (
 	lost      = answer{err: errLost}
 )
 
-// A world is a key with its guard and its session. Ids and sequences count from 1.
-type world struct {
+// A keyFixture is a key with its guard and its session. Ids and sequences count from 1.
+type keyFixture struct {
 	Guard
 	table    Table
 	ids      byte
@@ -49,12 +49,12 @@ type world struct {
 	sent []string
 }
 
-func (w *world) NewWriteID() (guard.WriteID, error) {
+func (w *keyFixture) NewWriteID() (guard.WriteID, error) {
 	w.ids++
 	return guard.WriteID{w.ids}, w.noID
 }
 
-func (w *world) Stat(_ context.Context, key string) (info guard.Info, err error) {
+func (w *keyFixture) Stat(_ context.Context, key string) (info guard.Info, err error) {
 	if key != "k" {
 		return info, guard.ErrNotFound
 	}
@@ -62,7 +62,7 @@ func (w *world) Stat(_ context.Context, key string) (info guard.Info, err error)
 	return info, w.noStat
 }
 
-func (w *world) request(r Request, answers ...answer) *Request {
+func (w *keyFixture) request(r Request, answers ...answer) *Request {
 	r.Key = "k"
 	r.InTurn = func(ctx context.Context, write func(context.Context, int64) error) error {
 		w.sequence++
@@ -92,7 +92,7 @@ func (w *world) request(r Request, answers ...answer) *Request {
 
 // A step is one request, and what it must send and be told.
 type step struct {
-	before  func(*world)
+	before  func(*keyFixture)
 	r       Request
 	answers []answer
 	sent    []string
@@ -101,7 +101,7 @@ type step struct {
 	doubt   bool
 }
 
-func overwritten(w *world) {
+func overwritten(w *keyFixture) {
 	w.held = &guard.Record{Number: 7, Sequence: 5, WriteID: guard.WriteID{50}}
 }
 
@@ -125,11 +125,11 @@ func TestWrite(t *testing.T) {
 	fails := func(r Request, err error, sent string) step {
 		return step{r: r, answers: []answer{{err: err}}, sent: []string{sent}, err: err}
 	}
-	after := func(before func(*world), s step) step {
+	after := func(before func(*keyFixture), s step) step {
 		s.before = before
 		return s
 	}
-	tagged := func(w *world) { w.table.NoteChange() }
+	tagged := func(w *keyFixture) { w.table.NoteChange() }
 	perhaps := behind(5)
 	perhaps.MayHaveApplied = true
 
@@ -138,7 +138,7 @@ func TestWrite(t *testing.T) {
 		"a lost answer is found at the object":       {unsure(put(1), landsLost, "1/1"), replays(put(2)), after(overwritten, writes(put(3), "2/2"))},
 		"a lost write keeps its sequence and its id": {unsure(swap(1), lost, "1/1"), writes(swap(2), "1/1")},
 		"an object that can't be read proves nothing": {
-			unsure(put(1), landsLost, "1/1"), after(func(w *world) { w.noStat = guard.ErrDenied }, writes(put(2), "1/1")),
+			unsure(put(1), landsLost, "1/1"), after(func(w *keyFixture) { w.noStat = guard.ErrDenied }, writes(put(2), "1/1")),
 		},
 		"a refused write begins anew":                 {fails(put(1), guard.ErrDenied, "1/1"), fails(other(2), errFencedOut, "2/2")},
 		"a refused write is not found at the object":  {{r: put(1), answers: []answer{{true, guard.ErrDenied}}, sent: []string{"1/1"}, err: guard.ErrDenied}, writes(put(2), "2/2")},
@@ -171,7 +171,7 @@ func TestWrite(t *testing.T) {
 		"an overtaken write stops if it may have landed": {unsure(put(1), answer{err: perhaps}, "1/1")},
 		"a lost plain write goes on":                     {unsure(put(1), lost, "1/1"), {r: put(2), answers: []answer{{err: behind(5)}}, sent: []string{"1/1", "6/1"}, outcome: created}},
 		"a lost conditional write does not":              {unsure(swap(1), landsLost, "1/1"), after(overwritten, unsure(swap(2), answer{err: behind(5)}, "1/1"))},
-		"nothing is sent without an id":                  {{before: func(w *world) { w.noID = io.EOF }, r: put(1), err: io.EOF}},
+		"nothing is sent without an id":                  {{before: func(w *keyFixture) { w.noID = io.EOF }, r: put(1), err: io.EOF}},
 
 		"an upload is completed once":           {writes(complete("a"), "1/1"), after(overwritten, replays(complete("a"))), {r: complete("b"), err: ErrOtherParts}, replays(complete("a"))},
 		"a lost completion is found by its id":  {unsure(complete("a"), landsLost, "1/1"), {r: complete("b"), err: ErrOtherParts}, replays(complete("a"))},
@@ -186,7 +186,7 @@ func TestWrite(t *testing.T) {
 		"a stream without an id is not read":    {writes(streamed(0, "", io.EOF), "1/1")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var w world
+			var w keyFixture
 			var written guard.Record
 			for i, s := range steps {
 				if w.sent = nil; s.before != nil {
@@ -208,7 +208,7 @@ func TestWrite(t *testing.T) {
 }
 
 func TestRetryWaitsForFirstRequest(t *testing.T) {
-	var w world
+	var w keyFixture
 	var table Table
 	r := w.request(Request{Number: 1})
 	do := r.Do

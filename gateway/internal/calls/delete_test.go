@@ -11,7 +11,7 @@ import (
 
 // A deleter answers deletes with errs, and then with success.
 type deleter struct {
-	world
+	keyFixture
 	errs  []error
 	asked []guard.DeleteOptions
 }
@@ -63,7 +63,7 @@ func TestDelete(t *testing.T) {
 		"exclusive, no object":    {tok: exclusive, errs: gone, held: older, asked: options{bare}, outcome: guard.AlreadyApplied, missing: true},
 		"exclusive, deposed":      {tok: exclusive, errs: []error{errFencedOut}, asked: options{bare}, err: errFencedOut},
 	} {
-		d, o := &deleter{world: world{held: c.held, noStat: c.noStat}, errs: c.errs}, plain
+		d, o := &deleter{keyFixture: keyFixture{held: c.held, noStat: c.noStat}, errs: c.errs}, plain
 		o.IfETag = c.etag
 		res, missing, err := Delete(t.Context(), d, c.tok, "k", o)
 		if res.Outcome != c.outcome || missing != c.missing || !errors.Is(err, c.err) || !slices.Equal(d.asked, c.asked) {

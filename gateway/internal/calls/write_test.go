@@ -10,7 +10,7 @@ import (
 
 // The retry of a lost write has its id, even if the failure came without a result.
 func TestLostWriteWithoutAResultKeepsItsID(t *testing.T) {
-	var w world
+	var w keyFixture
 	r := w.request(Request{Number: 1})
 	r.Do = func(context.Context, int64, guard.WriteID) (guard.Result, error) { return guard.Result{}, errLost }
 	if _, err := w.table.Write(t.Context(), &w, r); !InDoubt(err) {
@@ -23,7 +23,7 @@ func TestLostWriteWithoutAResultKeepsItsID(t *testing.T) {
 
 // Another write's object ends the doubt about a lost request, but can't undo one that has succeeded.
 func TestExistingObjectDoesNotDisproveASuccess(t *testing.T) {
-	var w world
+	var w keyFixture
 	if _, err := w.table.Write(t.Context(), &w, w.request(Request{Number: 1})); err != nil {
 		t.Fatal(err)
 	}
