@@ -156,7 +156,7 @@ func (g *Gateway) policyFor(q *request) string {
 			return ". Hint: " + sdkerr.DenialCure(url)
 		}
 		if tok := s.Session.Token(); tok.Home() != "" { // the gateway does not know the scope's issuer
-			return ". Hint: " + sdkerr.NamedDenialAdvice(tok.Scope())
+			return ". Hint: " + sdkerr.NamedDenialCure(tok.Scope())
 		}
 	}
 	return ""

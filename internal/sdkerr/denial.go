@@ -42,8 +42,8 @@ func DenialCure(url string) string {
 	return DenialWords + ": s3fence policy --scope " + s3text.ShellWord(url) + " --role writer"
 }
 
-// NamedDenialAdvice returns the fix for a denial in a named scope, if its issuer is not known.
-func NamedDenialAdvice(scope string) string {
+// NamedDenialCure returns the fix for a denial in a named scope, if its issuer is not known.
+func NamedDenialCure(scope string) string {
 	return "the role needs the policy of scope " + scope + ": run s3fence policy --role writer with the flags of its init"
 }
 
