@@ -19,8 +19,8 @@ import (
 // StatusOptions select the scopes of [Site.Status].
 type StatusOptions struct {
 	// URL is a location in the bucket whose root holds the fences. Status compares the
-	// [guard.Guard.Traces] under URL with the fences. If URL is a prefix, Status omits the exclusive scopes
-	// that are known to own nothing that overlaps it.
+	// [guard.Guard.Traces] under URL with the fences. If URL is a prefix other than the root, Status omits
+	// the exclusive scopes that are known to own nothing that overlaps it.
 	// Default: only the fences of exclusive scopes are read, from the roots that their counters record.
 	URL string
 	// Scope selects one scope, which needs no permission to list. Default: all scopes that have a fence
@@ -277,9 +277,9 @@ func (in *inspection) wanted(scope string) bool {
 }
 
 // elsewhere reports whether a prefix is selected, and the fence f shows that its scope owns nothing that overlaps
-// that prefix. f may be nil.
+// that prefix. f may be nil. The URL of the whole bucket or of the root selects no prefix.
 func (in *inspection) elsewhere(f *guard.ExclusiveScope) bool {
-	if f == nil || in.root == nil || in.folder == in.root.Store().URL("") {
+	if f == nil || in.root == nil || in.folder == in.root.Store().URL("") || in.folder == in.root.Home() {
 		return false
 	}
 	return !slices.ContainsFunc(f.Owns, func(owned string) bool { return scopename.Overlap(owned, in.folder) })

@@ -59,11 +59,11 @@ are those of exclusive scopes with a counter. If it can read only the counters o
 fences, it shows those and says so. With --scope, it needs no list permission, prints all
 known owners instead of the last three, and always prints the fence's key.
 
-If URL is a prefix, status omits each exclusive scope that is known to own nothing above
-or under it. If a scope has no fence under this root and your role may not read it, status
-assumes that it belongs to another team. Idle scopes and scopes that were ended with leave
-come last. If there are more than 20 of either kind, status prints only their count unless
-you pass --json.`,
+If URL is a prefix other than the root, status omits each exclusive scope that is known to
+own nothing above or under it. If a scope has no fence under this root and your role may
+not read it, status assumes that it belongs to another team. Idle scopes and scopes that
+were ended with leave come last. If there are more than 20 of either kind, status prints
+only their count unless you pass --json.`,
 		Example: `  # 1. show all scopes
   s3fence status s3://bucket
 

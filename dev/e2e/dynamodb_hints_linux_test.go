@@ -496,6 +496,11 @@ func TestStatusOfAPrefixAmongNamedScopes(t *testing.T) {
 	a.run(t, 1, "scope foreign", "status", a.url+"foreign/")
 	a.run(t, 1, `\n3 scopes `, "status", a.url)
 
+	// A monitor may pass the root, under which no scope needs to own anything.
+	root := a.url + "state/"
+	a.run(t, 0, "", "init", "--no-proof", "--scope", "rooted", "--exclusive", a.url+"rooted/", "--root", root, "--issuer", "dynamodb://third")
+	a.run(t, 0, `(?s)rooted: .*\n1 scope `, "status", "--no-proof", "--root", root, "--issuer", "dynamodb://third", root)
+
 	// Without its fence, nothing shows what a scope owns.
 	if _, err := serverstest.S3Client(a.minio).DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &a.bucket, Key: new(guard.ScopeFenceKey("", "sibling"))}); err != nil {
 		t.Fatal(err)
