@@ -128,7 +128,7 @@ func checkUntrimmedScope(ctx context.Context, a *app, recursive bool) error {
 		return nil
 	}
 	at, err := parseLocation(given.value)
-	if err != nil {
+	if err != nil || given.value == "s3://"+at.bucket { // a bucket's name has no white space
 		return err
 	}
 	g, err := a.configured.At("").Guard(ctx, at.bucket)
