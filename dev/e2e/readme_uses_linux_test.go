@@ -43,6 +43,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
@@ -145,7 +146,8 @@ func uploadEvent(bucket, key, content string, sequencer int) string {
 }
 
 // The README's examples, and the owner of go.md, work as printed in one new bucket without KMS, and all take their
-// tokens from DynamoDB. The function gets a duplicate, the event of an earlier upload, and that of its own output.
+// tokens from DynamoDB. The function gets a duplicate, and the events of an earlier upload, of its own output and
+// of a deleted input.
 func TestUsesInOneBucket(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIONoKMS(t)
@@ -160,7 +162,8 @@ func TestUsesInOneBucket(t *testing.T) {
 		t.Fatal(err)
 	}
 	upload := uploadEvent(bucket, "in/day", "tuesday", 2)
-	messages := []string{upload, upload, uploadEvent(bucket, "in/day", "monday", 1), uploadEvent(bucket, "out/day", "TUESDAY", 3)}
+	messages := []string{upload, upload, uploadEvent(bucket, "in/day", "monday", 1), uploadEvent(bucket, "out/day", "TUESDAY", 3),
+		uploadEvent(bucket, "in/deleted", "", 4)}
 	env := []string{"PROGRAM=" + program, "RUNTIME=" + lambdaRuntime(t, messages...)}
 	settings := serverEnv(m, serverstest.Dynalite(t, nil))
 	// At an IP address, the SDK puts the bucket in the path by itself. At a host name, the examples must ask for that.
