@@ -75,7 +75,7 @@ func warnOfUnusedIssuer(ctx context.Context, at site.Site, url string, steps ...
 	if at.IssuerIsImplicit || at.Embedded || strings.TrimSuffix(at.Counters, "/")+"/" == scopename.Top(url) {
 		return
 	}
-	warn(ctx, at, "the given issuer is ignored: a scope that is created from a URL, such as "+url+", keeps its counter in the bucket, and only a named scope can use DynamoDB", steps...)
+	warn(ctx, at, "the given issuer is ignored: if a scope is created from a URL, such as "+url+", its counter is in the bucket, and only a named scope can use DynamoDB", steps...)
 }
 
 // warnOfOtherBuckets warns if the named scope that Init was given also owns prefixes in buckets that Init was
