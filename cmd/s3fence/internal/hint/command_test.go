@@ -37,6 +37,7 @@ func TestHintList(t *testing.T) {
 	add(afterwards, thenCompare)
 	add(guard.CureAdopt, adoptAll)
 	add(guard.CureRebuildFence, renumber)
+	add(guard.CureMakeTable, guard.Cure{Kind: guard.CureMakeTable, Table: anything}.String()) // for a new scope
 	for kind, r := range templates {
 		if r.words != "" {
 			add(kind, r.words)
