@@ -152,7 +152,7 @@ func TestDocumentedReasons(t *testing.T) {
 // The architecture names every package that others may import, and the command.
 func TestDocumentedPackages(t *testing.T) {
 	page := readDocs(t, "docs/internals/architecture.md")
-	unlisted := regexp.MustCompile(`(^|/)internal/|^examples/|^localstack/(real)?servers/`)
+	unlisted := regexp.MustCompile(`(^|/)internal/|^examples/|^localstack/servers/|^dev/realservers/`)
 	cmd := exec.Command("go", "list", "./...")
 	cmd.Dir = "../.."
 	out, err := cmd.Output()
@@ -341,6 +341,7 @@ func TestFlagsInText(t *testing.T) {
 	known["--help"], known["--version"] = true, true
 	others := map[string]string{
 		"--exact-timestamps": "aws s3 sync",
+		"--ignore-times":     "rclone",
 		"--no-compat":        "minio server",
 	}
 	pages := manualPages(t)
