@@ -36,7 +36,12 @@ func removeTable(ctx context.Context, client *dynamodb.Client, table string) err
 	if _, err := client.DeleteTable(ctx, &dynamodb.DeleteTableInput{TableName: &table}); err != nil {
 		return errors.Join(err, unprotect)
 	}
-	return nil
+	// DeleteTable only begins the deletion.
+	gone := dynamodb.NewTableNotExistsWaiter(client, func(o *dynamodb.TableNotExistsWaiterOptions) {
+		o.MinDelay = 20 * time.Millisecond
+		o.MaxDelay = 200 * time.Millisecond
+	})
+	return gone.Wait(ctx, &dynamodb.DescribeTableInput{TableName: &table}, removalTimeout)
 }
 
 // An entry is a multipart upload, or a version of an object, which may be a delete marker.
