@@ -45,7 +45,7 @@ func (f *Forwarder) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return f.send(f.client.Options().HTTPClient, out, o)
+	return sendSigned(f.client.Options().HTTPClient, out, o)
 }
 
 // options returns the client's options for one request.
@@ -55,8 +55,8 @@ func (f *Forwarder) options(ctx context.Context) s3.Options {
 	return o
 }
 
-// send sends a request that was signed with the options o.
-func (f *Forwarder) send(client aws.HTTPClient, r *http.Request, o s3.Options) (*http.Response, error) {
+// sendSigned sends a request that was signed with the options o.
+func sendSigned(client aws.HTTPClient, r *http.Request, o s3.Options) (*http.Response, error) {
 	resp, err := client.Do(r)
 	if err == nil {
 		invalidateIfExpired(o.Credentials, resp)
@@ -85,7 +85,7 @@ func (f *Forwarder) Within(r *http.Request, l guard.Limit) (*http.Response, erro
 		return nil, err
 	}
 	a := answer{limited: true, unsigned: unsignedBody(out, l), lost: flight.lost, owner: f.opts.ExpectedBucketOwner}
-	resp, err := f.send(limitClient{o.HTTPClient, o.Credentials, l}, out, o)
+	resp, err := sendSigned(limitClient{o.HTTPClient, o.Credentials, l}, out, o)
 	if err != nil {
 		return nil, f.fail(opChange, key, err, flight.notSent(err), a, "")
 	}

@@ -31,5 +31,5 @@ func (f *Forwarder) ListBuckets(r *http.Request) (*http.Response, error) {
 	if err := f.sign(ctx, o, out, hex.EncodeToString(empty[:])); err != nil {
 		return nil, err
 	}
-	return f.send(f.client.Options().HTTPClient, out, o)
+	return sendSigned(f.client.Options().HTTPClient, out, o)
 }
