@@ -23,7 +23,8 @@ func (l firstSeen) same(o firstSeen) bool {
 // ETag up to each writer's first observation of the object. A Guard that completed the upload knows
 // the true ledger, and a Guard that observed the object earlier knows that date. Without this, a small
 // write that is refused and retried later would restart its wait each time. The same goes for an
-// object without a fence record, which has no ledger.
+// object without a fence record, which has no ledger. An entry is used only while the object is
+// unchanged: see [firstSeen.same].
 type ledgerCache struct {
 	mu sync.Mutex
 	m  map[string]ledgerCacheEntry

@@ -46,7 +46,8 @@ func (o Owner) bounded() Owner {
 	return o
 }
 
-// knownOwners caches the lists of owners that a Guard has read, by home and scope.
+// knownOwners caches the lists of owners that a Guard has read, by home and scope. They appear only
+// in messages, so an outdated list does no harm.
 type knownOwners struct {
 	mu    sync.Mutex // held during a read, so that concurrent refusals share it
 	lists map[[2]string]ownersReading

@@ -84,7 +84,8 @@ func (s *Stamp) sentByAnother(sum [md5.Size]byte, w writeIdentity) (first firstS
 	return first, ok && !own
 }
 
-// stampedWrites keeps a Guard's last stamped write to each key. Forgetting one is safe.
+// stampedWrites keeps a Guard's last stamped write to each key. Forgetting one is safe, and an
+// entry is used only while the object still has that write's fence record.
 type stampedWrites struct {
 	mu sync.Mutex
 	m  map[string]stampedWrite

@@ -56,7 +56,7 @@ type s3Scope struct {
 
 	// Protected by turn.
 	known counter
-	last  counterReading // what this process wrote last, or Home read
+	last  counterReading // what this process wrote last, or Home read; If-Match verifies it
 	kept  string         // last's version at the previous call of tidy
 
 	mu      sync.Mutex

@@ -43,7 +43,9 @@ type readings struct {
 	guard  *guard.Guard          // of bucket, with the scope's root
 	fence  *guard.ExclusiveScope // as guard has read it
 	lease  *issuer.LeaseRecord
-	absent *scope.Scope // the result of a search that found no scope for the URL
+	// absent is the result of a search that found no scope for the URL. It may be outdated, because a scope
+	// is created with conditional writes, and its overlap checks read the store again.
+	absent *scope.Scope
 }
 
 // recent returns the cached reads, without those that are too old to rely on.
