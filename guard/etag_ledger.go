@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// maxLedger is the maximum length of a ledger's text, in bytes.
+	// maxLedger is the maximum length of a ledger's text, in bytes. Other user metadata of more than about
+	// 1,000 bytes leaves less room: with 1,500 bytes, 89 entries fit.
 	maxLedger = 900
 	// minLedger is the length of a ledger without entries.
 	minLedger = 3 + 9 + 1 + 9 + 1 + 8

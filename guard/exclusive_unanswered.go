@@ -10,7 +10,8 @@ import (
 )
 
 // undoneBy reports whether a could undo this write if it were applied later. a is an attempt of an
-// earlier write to the key that got no final response.
+// earlier write to the key that got no final response. A create can undo only a delete. A delete, or a
+// change of tags or the ACL, can undo any write but a delete.
 func (w *write) undoneBy(ctx context.Context, a attempt) bool {
 	mine := w.effect(false)
 	switch a.effect {

@@ -8,6 +8,11 @@ import (
 
 // addStamp adds to o what a stamp in the body shows about the key's history. It must follow the
 // observation: bytes that are unsent now were unsent then, and the condition covers the time in between.
+//
+// Once another write has sent the bytes, anybody may have copied them to this key. They are still new to the
+// key if this process wrote the current object before that. Otherwise a copy can't be older than that write's
+// observation, so only the ledger from that date minus S counts. That includes the base, because a full
+// ledger may have dropped the copy's entry. Without such a date, the whole ledger counts.
 func (w *sharedWrite) addStamp(ctx context.Context, o *proposal, seen observation) error {
 	sum, found, err := w.opts.Stamp.find(ctx, w.body)
 	if !found || w.opts.StrictETag { // a copy of the content can make its ETag recur

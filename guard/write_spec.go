@@ -27,7 +27,8 @@ type writeSpec struct {
 	// uniqueBytes: the bytes carry the write id, so no other write has their ETag.
 	uniqueBytes bool
 	// comparesBytes: two processes may use one write id for different bytes, so bytes stored under
-	// the caller's write id are compared with the body.
+	// the caller's write id are compared with the body. That is not possible for a stream, a server-side
+	// copy, or parts that another program uploaded.
 	comparesBytes bool
 	// reserved: one of s3fence's own objects. No scope fence covers it, and it can't be adopted. Only
 	// claimant's store needs a passing profile.
