@@ -5,6 +5,11 @@
 // All mutants are compiled into the tests at once, and an environment variable turns one on, so
 // each takes only as long as its tests. The tree is not touched: the mutated files are an
 // overlay for the go command.
+//
+// A full run takes about 15 minutes once it has cached which test kills each mutant, and -survivors
+// resumes an interrupted one. Only a full run gives the slow tests to a mutant that survives the quick
+// ones; -only, -match and -survivors skip them. If the report lists a survivor with untried tests,
+// select it with -match and raise -budget.
 package main
 
 import (
