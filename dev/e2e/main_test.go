@@ -1,5 +1,17 @@
 // Package e2e holds the end-to-end tests, which build the command and run it as a user does.
 // docs/internals/testing.md explains how to run them and how to add one.
+//
+// Besides the commands of testscript, the scripts in testdata have these. The function that implements
+// each describes its options.
+//
+//	exits CODE PROGRAM ARG...  runs a program and checks its exit code
+//	silent                     checks that the previous command printed nothing on standard error
+//	keep NAME                  saves the last word of the previous command's output in a variable
+//	hint KIND                  runs the command line that the previous command printed as a hint
+//	hints                      saves the previous command's hints, so that several can be run
+//	advice KIND                checks that the previous command gave this advice
+//	around put|rm URL ...      writes or deletes an object, bypassing s3fence
+//	counter set|rm SCOPE ...   changes or deletes a counter, bypassing the issuer
 package e2e
 
 import (

@@ -232,7 +232,8 @@ func SharedMoto(t testing.TB) *servers.Server {
 }
 
 // SharedLocalStack returns the LocalStack that runs at LOCALSTACK_ENDPOINT, or else the test
-// binary's, started on first use. Its tests take their buckets' names from [Name].
+// binary's, started on first use. Its tests take their buckets' names from [Name], and leave the
+// buckets behind. A running LocalStack needs S3_SKIP_SIGNATURE_VALIDATION=0.
 func SharedLocalStack(t testing.TB) *servers.Server {
 	t.Helper()
 	if url := strings.TrimRight(strings.TrimSpace(os.Getenv("LOCALSTACK_ENDPOINT")), "/"); url != "" {
