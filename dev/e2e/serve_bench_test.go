@@ -23,7 +23,9 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-// docs/internals/performance.md has the command for these benchmarks, and their results.
+// docs/internals/performance.md has the results of these benchmarks. They need 16 GiB in /dev/shm:
+//
+//	S3FENCE_SERVERS=minio TMPDIR=/dev/shm go test ./dev/e2e -run - -bench 'Serve|Exclusive|Memory' -benchtime 3x -timeout 2h
 
 // A bench is a MinIO server with one bucket, and a 1 GiB file. Each benchmark has its own,
 // so that its uploads are removed with it.
