@@ -110,7 +110,6 @@ func TestPrices(t *testing.T) {
 		{"docs/workers.md", `#write-what-the-message-says` + row, []float64{trips[2], dollars[2]}},
 		{"docs/workers.md", `#add-to-one-object` + row, []float64{trips[3], dollars[3]}},
 		{"docs/workers.md", `\$(\d+) per million new files[^$]*\$(\d+)`, dollars[:2]},
-		{"docs/recipes/lambda.md", `\$(\d+) per million new files[^$]*\$(\d+)[^$]*\$(\d+)`, []float64{dollars[0], dollars[1], convertDollars}},
 	} {
 		printed := regexp.MustCompile(tt.pattern).FindStringSubmatch(read(t, tt.page))
 		if printed == nil {

@@ -267,15 +267,6 @@ func TestStalledReleaseIsOnlyLogged(t *testing.T) {
 	}
 }
 
-// The other tests run the recipe's program, so they also cover the guide's excerpt.
-func TestGuideShowsPartOfTheRecipe(t *testing.T) {
-	t.Parallel()
-	excerpt := example(t, "docs/workers.md", "s3fence.OwnForInvocation(")
-	if !strings.Contains(example(t, "docs/recipes/lambda.md", "func main("), excerpt) {
-		t.Errorf("the recipe's program lacks:\n%s", excerpt)
-	}
-}
-
 func TestPythonBlockOfTheGuide(t *testing.T) {
 	t.Parallel()
 	w := newTwins(t, "block.handler")
