@@ -210,6 +210,7 @@ func (j *job) linger(ctx context.Context) bool {
 	case s.alive && j.suspended:
 		j.killSuspended(ctx)
 	case s.attached, s.leaderless, s.alive && (s.Uploading || !worked):
+		// A daemon such as ssh-agent is not worth a report, unless it may be the job itself.
 		j.Left(j.process.names())
 	}
 	return over
