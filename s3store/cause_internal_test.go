@@ -138,7 +138,7 @@ func TestTooLargeForProxy(t *testing.T) {
 	}
 }
 
-// documented is a row of the table in docs/reference/errors.md.
+// documented is a row of the table in testdata/causes.md.
 func documented(k known) string {
 	a := answer{region: "REGION", message: "MESSAGE"}
 	if slices.Contains(k.codes, "AccessDenied") {
@@ -176,16 +176,16 @@ func documented(k known) string {
 	return "| " + strings.Join([]string{strings.Join(codes, ", "), b.fill(k.what, "KEY", a), strings.Join(cures, "; "), again, "`" + word + "`"}, " | ") + " |"
 }
 
-// TestDocumentedCauses: the table in the docs matches the code.
+// TestDocumentedCauses: the table that the manual links to matches the code.
 func TestDocumentedCauses(t *testing.T) {
-	text, err := os.ReadFile("../docs/reference/errors.md")
+	text, err := os.ReadFile("testdata/causes.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, rest, _ := strings.Cut(string(text), "<!-- causes -->\n")
 	table, _, ok := strings.Cut(rest, "<!-- end -->")
 	if !ok {
-		t.Fatal("docs/reference/errors.md has no table of causes")
+		t.Fatal("testdata/causes.md has no table of causes")
 	}
 	want := new(strings.Builder)
 	want.WriteString("\n| code | what happened | what helps | retried | `reason` |\n|---|---|---|---|---|\n")
@@ -194,6 +194,6 @@ func TestDocumentedCauses(t *testing.T) {
 	}
 	want.WriteString("\n")
 	if table != want.String() {
-		t.Errorf("the table in docs/reference/errors.md should be:\n%s", want.String())
+		t.Errorf("the table in testdata/causes.md should be:\n%s", want.String())
 	}
 }
