@@ -352,9 +352,6 @@ func TestFlagsInText(t *testing.T) {
 			t.Fatal(err)
 		}
 		text := regexp.MustCompile("(?ms)^```.*?^```").ReplaceAllString(string(b), "")
-		if filepath.Base(page) == "flags.md" { // ours are in the last column; the page is about other tools
-			text = strings.Join(regexp.MustCompile(`(?m)[^|\n]*\|$`).FindAllString(text, -1), "\n")
-		}
 		for _, code := range regexp.MustCompile("`[^`]+`").FindAllString(text, -1) {
 			for _, f := range regexp.MustCompile(`(?:^|[\s`+"`"+`(])(--[a-z][a-z0-9-]+)`).FindAllStringSubmatch(code, -1) {
 				if found[f[1]] = true; !known[f[1]] && others[f[1]] == "" {

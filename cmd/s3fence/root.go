@@ -81,6 +81,9 @@ To give one owner several prefixes, or to let workers share a scope, see
 }
 
 // otherFlags are flags of the AWS CLI that s3fence lacks, each with what to do instead.
+//
+// The checksum is always a CRC-32C, because S3 computes a large object's SHA-256 only for each part. Retries
+// have no flag either: whether one is safe depends on whether the store may have applied the request.
 var otherFlags = map[string]string{
 	"acl":                "grant access with a bucket policy, which outlasts every replacement; if a policy demands an ACL, give --write-headers acl=bucket-owner-full-control",
 	"grants":             "grant access with a bucket policy, which outlasts every replacement",
