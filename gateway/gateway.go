@@ -315,7 +315,7 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	start := time.Now()
 	w := &writer{ResponseWriter: rw, id: newRequestID()}
 	w.Header().Set("x-amz-request-id", w.id)
-	w.Header().Set("Server", "s3fence")
+	w.Header().Set("Server", "s3fence") // so pyarrow writes folder markers on MinIO as it does on AWS
 	q := &request{Request: r, w: w}
 	if r.ContentLength == 0 && r.ProtoAtLeast(1, 1) && strings.EqualFold(r.Header.Get("Expect"), "100-continue") {
 		// net/http sends this only when a body is read. Without it, botocore takes this request's

@@ -20,7 +20,8 @@ import (
 // body again, perhaps forever. There are three such signs, from the safest to the least safe:
 //
 //   - The first bytes of the status line (package trickle). Every client accepts them, but there are
-//     only nine, and libcurl does not count them as progress.
+//     only nine, and libcurl does not count them as progress. They need the listener of that
+//     package, which can't use TLS.
 //   - "100 Continue", which Node's fetch, Java's S3AsyncClient and s3cmd treat as an error.
 //   - An early 200, followed by spaces. The headers of the result are then lost, and a failure must be
 //     reported in the body. A PUT never gets one, because no client reads the body of its response.
