@@ -16,7 +16,7 @@ import (
 )
 
 // A Table lists versions that a query engine has selected from S3's own tables of a bucket: CSV with a
-// header row, as Athena and DuckDB write it.
+// header row, as Athena and DuckDB write it, in UTF-8 or UTF-16.
 //
 // The columns are named as in those tables: key, and optionally version_id, is_delete_marker,
 // size, last_modified_date, e_tag and bucket. fence_token and fence_recent hold the user
