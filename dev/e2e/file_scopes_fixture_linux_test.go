@@ -22,7 +22,7 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-// A fileProcedure is one script of file-scopes.md, and the administrator who runs it.
+// A fileProcedure is one script of examples/file-scopes, and the administrator who runs it.
 type fileProcedure struct {
 	user
 	t      *testing.T
@@ -31,10 +31,10 @@ type fileProcedure struct {
 	denied atomic.Pointer[regexp.Regexp]
 }
 
-// newFileProcedure returns the script under a heading, with a new bucket to run it on.
-func newFileProcedure(t *testing.T, heading string, versioned bool) *fileProcedure {
+// newFileProcedure returns the script with this name, with a new bucket to run it on.
+func newFileProcedure(t *testing.T, name string, versioned bool) *fileProcedure {
 	t.Helper()
-	p := &fileProcedure{t: t, script: blockOf(t, "docs/reference/file-scopes.md", heading, "sh")}
+	p := &fileProcedure{t: t, script: readDocs(t, "examples/file-scopes/"+name)}
 	p.user = aNewUser(t).asAdmin().behind(t, func(r *http.Request) bool {
 		denied := p.denied.Load()
 		return denied != nil && denied.MatchString(r.Method+" "+r.RequestURI)
@@ -47,7 +47,7 @@ func newFileProcedure(t *testing.T, heading string, versioned bool) *fileProcedu
 	return p
 }
 
-// configureClients provides the programs, the mc alias and the rclone remotes that the page asks for.
+// configureClients provides the programs, the mc alias and the rclone remotes that the manual asks for.
 func (p *fileProcedure) configureClients() {
 	home := p.t.TempDir()
 	for _, name := range []string{"mc", "rclone", "jq"} {
@@ -63,7 +63,7 @@ func (p *fileProcedure) configureClients() {
 		"PATH", home+":"+filepath.Dir(exe())+":"+os.Getenv("PATH"))
 }
 
-// execute runs the script as printed, and returns its exit code and output.
+// execute runs the script, and returns its exit code and output.
 func (p *fileProcedure) execute(args ...string) (int, string) {
 	cmd := exec.CommandContext(p.t.Context(), "bash", append([]string{"-c", p.script, "script"}, args...)...)
 	cmd.Dir = p.t.TempDir()

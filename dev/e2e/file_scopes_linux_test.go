@@ -19,7 +19,7 @@ const awkwardName = `-it's "a" {} $x+ü%20?#.json`
 func TestFileScopesBackfill(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	p := newFileProcedure(t, "Backfilling", false)
+	p := newFileProcedure(t, "backfill.sh", false)
 	dir := t.TempDir()
 	files := fstest.MapFS{"a": {Data: []byte("new")}, awkwardName: {Data: []byte("odd")}, "sub/empty": {}, "a ": {Data: []byte("space")}}
 	if err := os.CopyFS(dir, files); err != nil {
@@ -61,7 +61,7 @@ func TestFileScopesBackfill(t *testing.T) {
 func TestFileScopesMove(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	p := newFileProcedure(t, "Moving to another bucket", true)
+	p := newFileProcedure(t, "move.sh", true)
 	to := serverstest.Name(t)
 	args := []string{p.bucket, to, "out"}
 	a := p.url + "out/a"
@@ -104,7 +104,7 @@ func TestFileScopesRemoveState(t *testing.T) {
 	for name, versioned := range map[string]bool{"unversioned": false, "versioned": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := newFileProcedure(t, "Removing a deleted file's state", versioned)
+			p := newFileProcedure(t, "remove-state.sh", versioned)
 			removeFileState(t, p)
 			if versioned { // the file's noncurrent versions remain
 				p.run(t, 1, "violation: fence-lost", "audit", p.url+"out/")
@@ -163,7 +163,7 @@ func removeFileState(t *testing.T, p *fileProcedure) {
 func TestFileScopesReturn(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	p := newFileProcedure(t, "Returning to file scopes", true)
+	p := newFileProcedure(t, "return-to-files.sh", true)
 	out := p.url + "out/"
 	a := out + "a"
 	beside := p.url + "outer/a"
@@ -207,7 +207,7 @@ func TestFileScopesReturn(t *testing.T) {
 func TestFileScopesReturnEscapesKeys(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	p := newFileProcedure(t, "Returning to file scopes", false)
+	p := newFileProcedure(t, "return-to-files.sh", false)
 	const key = "out/red\x1b[31m\u202e"
 	p.putPlain(key) // the command starts a scope for such a name only if the file exists
 	p.handle(0, "replaced", p.url+key)
@@ -223,7 +223,7 @@ func TestFileScopesReturnEscapesKeys(t *testing.T) {
 func TestFileScopesReturnWithoutFiles(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	p := newFileProcedure(t, "Returning to file scopes", false)
+	p := newFileProcedure(t, "return-to-files.sh", false)
 	out := p.url + "out/"
 	p.handle(0, "created", out+"a")
 	p.run(t, 0, "", "leave", "-r", "--yes", out)
@@ -236,7 +236,7 @@ func TestFileScopesReturnWithoutFiles(t *testing.T) {
 func TestFileScopesKeepTheStateOfARecreatedFile(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	p := newFileProcedure(t, "Removing a deleted file's state", false)
+	p := newFileProcedure(t, "remove-state.sh", false)
 	file := p.url + "out/a"
 	const writeBeforeLeave = `s3fence() {
 		[ "$1" != leave ] || echo delayed | command s3fence put --scope "${url%/}" - "${url%/}"
