@@ -39,7 +39,8 @@ func (j *Job) Event() string { return j.event }
 // By default, a job can write each key once. To write a key several times, for example a status, number
 // the writes with opts.Sequence, in the same way in every delivery. Put returns [guard.ErrInvalid] if
 // the sequence is not above the job's last one for the key, or if you set a sequence when the event's
-// source determines it ([OrderBySource]). A write that failed can be retried.
+// source determines it ([OrderBySource]). For the records of a stream, keep the sequence at or below
+// 10,000. A write that failed can be retried.
 //
 // If a delete that bypasses s3fence removes an output from an unversioned bucket, a redelivery or a
 // stream record writes the output again. Any other older event fails with [guard.ErrFenceLost] in the

@@ -20,7 +20,9 @@ import (
 // has a different stamp, a redelivery has the outcome [Kept] instead of [guard.AlreadyApplied].
 //
 // If a job puts identical content twice, to the same key or to different keys, the second put can still
-// fail: see [guard.Stamp]. Do not pass stamped content to another writer before the job has put it.
+// fail: see [guard.Stamp]. At a different key, this can happen if that key's recent ETags are unknown,
+// or if several processes replace that key more than a dozen times per second. Do not pass stamped
+// content to another writer before the job has put it.
 func (j *Job) Stamp() string { return j.stamp.String() }
 
 // kmsCure is the second part of the hint for a write that must wait.

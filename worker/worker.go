@@ -50,10 +50,13 @@ const (
 	// Such events are ordered per S3 object key, or per message group, and each of these has its own
 	// scope under the worker's ([S3Scope], [GroupScope]). So a key must be written only from the events
 	// of one object key, or of one group: a write from any other fails with [guard.ErrScopeMismatch]. A
-	// job writes each key once, since the source determines the sequence.
+	// job writes each key once, since the source determines the sequence. It cannot replace an object
+	// that got its token from "s3fence adopt". Running "s3fence leave" for the worker's scope also ends
+	// all of the scopes under it.
 	//
-	// MinIO can give overlapping uploads of one key their sequencers in the wrong order. The output of
-	// the overwritten upload then remains. The worker logs one warning if it gets an event from MinIO.
+	// MinIO can give overlapping uploads of one key their sequencers in the wrong order, because it
+	// derives a sequencer from a timestamp that it takes before it locks the key. The output of the
+	// overwritten upload then remains. The worker logs one warning if it gets an event from MinIO.
 	//
 	// Events of other sources, and events without an order (AWS's notification about tags, a
 	// message of a standard queue), get their numbers from the issuer.
