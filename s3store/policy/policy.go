@@ -8,7 +8,7 @@
 //	}, policy.Bucket, policy.Writer)
 //
 // The functions are pure: nothing is read from the environment and nothing is sent.
-// docs/reference/policy.md explains the statements and what no policy can stop.
+// docs/reference/policy.md says what the policies deny, and what no policy can stop.
 package policy
 
 import (

@@ -114,7 +114,8 @@ func conditional(resources []string) []statement {
 	}
 }
 
-// around denies the other ways to bypass s3fence in S3.
+// around denies the other ways to bypass s3fence in S3. Deleting a version would make an older fence
+// record current, and a change to the settings or the profile could enable any of the other ways.
 func (c *Config) around(objects, buckets []string) []statement {
 	settings := changeSettings
 	versions := slices.Concat([]string{"s3:DeleteObjectVersion"}, replicate)
@@ -149,6 +150,7 @@ func (c *Config) bucketPolicy(bucket string) []statement {
 	objects := c.guarded(bucket)
 	arn := []string{c.bucketARN(bucket)}
 	all := conditional(objects)
+	// A delete would remove a scope's fence, or an object's fence record.
 	deletes := []statement{{sid: "DenyDeletes", effect: deny, actions: deleteObject, resources: c.kept(bucket)}}
 	if bucket == c.Bucket && c.Prefix == "" {
 		others := statement{sid: "DenyDeletes", effect: deny, actions: deleteObject, allBut: c.folders(bucket, append([]string{c.staging()}, c.Exclusive...))}
