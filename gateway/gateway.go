@@ -152,7 +152,7 @@ type Gateway struct {
 	// aliases holds the alias of the last write to a key, if it has one.
 	aliases memo[alias]
 	// fences caches each exclusive scope's fence as first read. Only its owned prefixes are
-	// used, and they never shrink.
+	// used, and only a failed init ever removes one.
 	fences memo[*guard.ExclusiveScope]
 	// batches counts the DeleteObjects in progress.
 	batches atomic.Int64
@@ -169,12 +169,14 @@ type Gateway struct {
 	uploads uploads
 	// abandoned holds why uploads were aborted.
 	abandoned memo[error]
-	// received holds the parts of uploads in progress.
+	// received holds the parts of uploads in progress. The completion lists each part's ETag, so the
+	// store rejects an outdated entry.
 	received memo[receivedPart]
 	// tombs caches which listed objects are tombstones and which only look like one. An ETag
 	// and a date identify one write.
 	tombs memo[bool]
 	// folders holds the prefixes written to. True means that no tombstone hides the prefix.
+	// A tombstone that another process writes later goes unreported, but no write is lost.
 	folders      memo[bool]
 	folderChecks singleflight.Group
 
