@@ -273,6 +273,13 @@ func allExamples(t *testing.T, root *cobra.Command) []example {
 			all = append(all, examplesIn(t, name, line)...)
 		}
 	}
+	scripts, err := filepath.Glob("../../examples/file-scopes/*.sh")
+	if err != nil || len(scripts) == 0 {
+		t.Fatalf("no scripts for file scopes: %v", err)
+	}
+	for _, script := range scripts {
+		all = append(all, examplesIn(t, filepath.Base(script), readDocs(t, strings.TrimPrefix(script, "../../")))...)
+	}
 	for _, c := range allCommands(root) {
 		all = append(all, examplesIn(t, "the help of "+c.CommandPath(), c.Example)...)
 	}

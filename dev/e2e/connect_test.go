@@ -91,7 +91,7 @@ func TestConnectionFlags(t *testing.T) {
 }
 
 // TestHintsOfCauses: the cures of a store's refusal are printed as hints, and its exit
-// code and reason are those of the table in docs/reference/errors.md.
+// code and reason are those of the table in s3store/testdata/causes.md.
 func TestHintsOfCauses(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()

@@ -150,7 +150,7 @@ func TestDeploysWithAFailingProducer(t *testing.T) {
 func TestNoRecipeUploadsUncheckedOutput(t *testing.T) {
 	t.Parallel()
 	texts := helpExamples(t)
-	for _, pattern := range []string{"README.md", "action.yml", "docs/*.md", "docs/*/*.md"} {
+	for _, pattern := range []string{"README.md", "action.yml", "docs/*.md", "docs/*/*.md", "examples/file-scopes/*.sh"} {
 		pages, err := filepath.Glob("../../" + pattern)
 		if err != nil || len(pages) == 0 {
 			t.Fatalf("no page matches %s: %v", pattern, err)
