@@ -5,7 +5,7 @@
 // each describes its options.
 //
 //	exits CODE PROGRAM ARG...  runs a program and checks its exit code
-//	silent                     checks that the previous command printed nothing on standard error
+//	silent                     checks that the previous command printed nothing on standard error but the note about S3FENCE_LOCAL
 //	keep NAME                  saves the last word of the previous command's output in a variable
 //	hint KIND                  runs the command line that the previous command printed as a hint
 //	hints                      saves the previous command's hints, so that several can be run
