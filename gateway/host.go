@@ -10,8 +10,8 @@ import (
 // CheckOrigin refuses what a web page could send: cross-origin requests, and requests for
 // foreign names that resolve to this machine. Over TLS any name is served, since a browser
 // checks it against the certificate. ServeHTTP calls it; other handlers on the same port
-// should too. Such a request does not count as a refused write, so that a web page can't make a
-// job fail.
+// should too. A request that fails this check does not count as a refused write, so that a web
+// page can't make a job fail.
 func (g *Gateway) CheckOrigin(r *http.Request) error {
 	host := hostName(r.Host)
 	if r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "" {
