@@ -54,6 +54,8 @@ func (g *Guard) Put(ctx context.Context, tok Token, key string, body Body, opts 
 //
 // R2 accepts only parts of one size, so there a stream must end within its first 900 parts.
 //
+// Unlike a repeated Put, a repeated PutStream with the same WriteID does not compare the content.
+//
 // Any read error other than io.EOF ends the call, and nothing is written. If the store drops
 // the parts, the stream can't be resent, and the error is ErrRejected. When the context ends,
 // a read in progress is abandoned; the caller must unblock it.

@@ -16,7 +16,7 @@ func FenceOfURL(url string) PutRequest {
 }
 
 func TestSiblingCacheIsBounded(t *testing.T) {
-	const limit = 16384 // as documented
+	const limit = 16384
 	c := newSiblingCache()
 	for i := range limit + 2 {
 		url := fmt.Sprint("s3://mem/", i, "/")
