@@ -27,7 +27,8 @@ const (
 	noSourceCondition
 )
 
-// limitCopySource appears in Profile.Limits if the store ignores x-amz-copy-source-if-match.
+// limitCopySource appears in Profile.Limits if the store ignores x-amz-copy-source-if-match, as Ceph
+// does for UploadPartCopy.
 const limitCopySource = "copy-source-if-match"
 
 func (b bucket) has(q quirk) bool { return quirk(b.quirks.Load())&q != 0 }
