@@ -65,6 +65,23 @@ func TestOtherServer(t *testing.T) {
 				t.Errorf("%s: %d %s: %v", what, answer.code, answer.text, err)
 			}
 		}
+		if denied := strings.Contains(answer.text, "AccessDenied"); strings.Contains(fmt.Sprint(openErr), "s3fence policy") != denied {
+			t.Errorf("only a denial calls for a policy, but %d %s gives: %v", answer.code, answer.text, openErr)
+		}
+	}
+}
+
+// A client that ignores the options of a call leaves a truncated response to the SDK's parser.
+func TestTruncatedResponseIsNotAnotherServer(t *testing.T) {
+	err := otherServer("fences", &smithy.DeserializationError{Err: io.ErrUnexpectedEOF})
+	if errors.Is(err, guard.ErrIssuerRefuses) || !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Error(err)
+	}
+}
+
+func TestNameOfTheTable(t *testing.T) {
+	if name := open(t, newFakeTable()).Name(); name != "fences" {
+		t.Errorf("the table is named %q", name)
 	}
 }
 

@@ -1,12 +1,14 @@
 package scope_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/issuer"
 )
 
 const (
@@ -89,6 +91,22 @@ func TestWayPastSeveralRivals(t *testing.T) {
 		w.is(err, nil)
 		w.plant(planted{"b", "owned", week})
 		w.cureIs(w.firstUse(reports, false), onlyAdvice, inside, leaveB, byName)
+	})
+}
+
+// A named scope is replaced by a named one only if its counter is outside the bucket.
+func TestSuccessorOfANamedScopeWithoutATable(t *testing.T) {
+	const leave = "leave -r " + reports
+	withScopeFixture(t, "its counter is in the bucket", func(w *scopeFixture) {
+		g := w.process(nil)
+		_, err := issuer.InitExclusive(w.Context(), g, scope.Counter(g.Store()), "a", issuer.ExclusiveOptions{Owns: []string{day}})
+		w.is(err, nil)
+		w.cureIs(w.firstUse(reports, false), onlyAdvice, leave, initOf[false])
+	})
+	withScopeFixture(t, "it is numbered", func(w *scopeFixture) {
+		_, err := w.initWith(w.site(nil), scope.Setup{Name: "a", Numbered: true, Owns: []string{day}, MayHaveIssuer: func(context.Context) bool { return false }})
+		w.is(err, nil)
+		w.cureIs(w.firstUse(reports, false), onlyAdvice, onlyAdvice, leave, initOf[false])
 	})
 }
 
