@@ -24,8 +24,8 @@ const Suspended = "versioning is suspended: if this store is Ceph, jobs fail at 
 // Advice returns what to do about a store that has failed these properties of the store test, or "".
 func Advice(failed []string) string {
 	switch {
-	case slices.Contains(failed, "etag-as-given"): // no writer can then win a race to replace an object
-		return ChangesETags
+	case slices.Contains(failed, "etag-as-given"): // a second pool and weak ETags can fail the same properties
+		return Races + "; or " + ChangesETags
 	case slices.Contains(failed, "create-race"), slices.Contains(failed, "replace-race"):
 		return Races
 	case slices.Contains(failed, "if-match-missing-refused"):

@@ -61,6 +61,17 @@ func (r *Result) seen(properties []string) string {
 	return strings.Join(properties, ", ") + " (" + strings.Join(saw, "; ") + ")"
 }
 
+// advice returns what to do about the properties that failed. Unlike a saved profile, the checks show whether
+// the store's ETags are weak.
+func (r *Result) advice() string {
+	for _, c := range r.checks {
+		if c.Property == "etag-as-given" && strings.Contains(c.Got, "W/") {
+			return storefault.ChangesETags
+		}
+	}
+	return storefault.Advice(r.Failed)
+}
+
 // take copies the findings of p.
 func (r *Result) take(p guard.Profile) {
 	r.Failed = p.Failed

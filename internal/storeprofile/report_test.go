@@ -5,6 +5,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/s3fence/s3fence/internal/storefault"
 	"github.com/s3fence/s3fence/s3store/probe"
 )
 
@@ -40,5 +41,25 @@ func TestTable(t *testing.T) {
 	wide := strings.Split(table(checks, true), "\n")
 	if len(wide) != 5 || !strings.Contains(wide[2], "why-2") || !strings.Contains(wide[2], "wanted-2") || !strings.HasSuffix(wide[1], long) {
 		t.Errorf("wide:\n%s", strings.Join(wide, "\n"))
+	}
+}
+
+// A second MinIO pool can fail every property that weak ETags fail.
+func TestAdviceForAnETagThatIsNotAccepted(t *testing.T) {
+	failed := []string{"create-race", "etag-as-given", "read-after-write", "get-not-torn"}
+	for name, tt := range map[string]struct {
+		checks []probe.Check
+		want   string
+	}{
+		"two pools":  {[]probe.Check{{Property: "etag-as-given", Got: `If-Match: "a", as PUT gave it, returned 404`}}, "second pool"},
+		"weak ETags": {[]probe.Check{{Property: "etag-as-given", Got: `PUT said "a", HEAD says W/"a"`}}, "a proxy"},
+	} {
+		r := Result{Failed: failed, checks: tt.checks}
+		if first, _, _ := strings.Cut(r.advice(), ":"); !strings.Contains(first, tt.want) {
+			t.Errorf("%s: %s", name, r.advice())
+		}
+	}
+	if saved := storefault.Advice(failed); !strings.Contains(saved, "second pool") || !strings.Contains(saved, "a proxy") {
+		t.Errorf("a saved profile does not show the cause, but gets: %s", saved)
 	}
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/s3fence/s3fence/internal/s3text"
 	"github.com/s3fence/s3fence/internal/sdkerr"
 	"github.com/s3fence/s3fence/internal/storecheck"
-	"github.com/s3fence/s3fence/internal/storefault"
 	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/s3store/probe"
 )
@@ -177,7 +176,7 @@ func (r *Result) failure(more string) error {
 	}
 	return &guard.Refusal{
 		Reason: guard.ErrStoreUnsafe, URL: r.URL, Detail: "it fails " + r.seen(r.Failed) + more,
-		Cures: []guard.Cure{{Kind: guard.CureOtherStore, URL: r.URL, Advice: storefault.Advice(r.Failed)}},
+		Cures: []guard.Cure{{Kind: guard.CureOtherStore, URL: r.URL, Advice: r.advice()}},
 	}
 }
 
