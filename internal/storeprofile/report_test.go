@@ -44,7 +44,7 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// A second MinIO pool can fail every property that weak ETags fail.
+// A second MinIO pool and weak ETags can both fail these properties, so only the checks show the cause.
 func TestAdviceForAnETagThatIsNotAccepted(t *testing.T) {
 	failed := []string{"create-race", "etag-as-given", "read-after-write", "get-not-torn"}
 	for name, tt := range map[string]struct {
