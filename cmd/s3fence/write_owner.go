@@ -104,7 +104,7 @@ func (a *app) needToken() error {
 	case a.bringsNumber(""):
 		return usage.Errorf("--number needs --scope or S3FENCE_SCOPE")
 	}
-	detail := map[traits.Shape]string{traits.Mirror: "for a deploy, give its build's --number, or 1 for a manual deploy"}[a.cmd.traits.Shape]
+	detail := map[traits.Shape]string{traits.Mirror: "for a deploy, give its build's --number, or 1 if no build has deployed yet"}[a.cmd.traits.Shape]
 	return &guard.Refusal{Reason: guard.ErrMissingToken, URL: "this write", Detail: detail, Cures: []guard.Cure{
 		{Kind: guard.CureGiveToken}, {Kind: guard.CureTakeToken},
 	}}
