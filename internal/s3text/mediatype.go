@@ -1,9 +1,11 @@
 package s3text
 
 import (
+	"cmp"
 	_ "embed"
 	"mime"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -34,4 +36,19 @@ func MediaType(name string) string {
 	default:
 		return t
 	}
+}
+
+// encodingExtensions maps a content encoding to the extension that its compressor appends to a file's name.
+var encodingExtensions = map[string]string{
+	"gzip": ".gz", "x-gzip": ".gz", "br": ".br", "zstd": ".zst", "compress": ".z", "bzip2": ".bz2", "xz": ".xz",
+}
+
+// DecodedType is [MediaType] for an object with a Content-Encoding, whose Content-Type describes the decoded
+// content. It ignores the encoding's own extension, unless the rest of the name has no known type.
+func DecodedType(name, contentEncoding string) string {
+	decoded := strings.ToLower(name)
+	for _, encoding := range slices.Backward(strings.Split(strings.ToLower(contentEncoding), ",")) {
+		decoded = strings.TrimSuffix(decoded, encodingExtensions[strings.TrimSpace(encoding)])
+	}
+	return cmp.Or(MediaType(decoded), MediaType(name))
 }

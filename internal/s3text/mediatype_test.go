@@ -22,3 +22,25 @@ func TestMediaType(t *testing.T) {
 		}
 	}
 }
+
+func TestDecodedType(t *testing.T) {
+	const css = "text/css; charset=utf-8"
+	for _, tt := range []struct{ name, encoding, want string }{
+		{"app.css.gz", "gzip", css},
+		{"APP.CSS.GZ", "GZip", css},
+		{"app.css.br", "br", css},
+		{"app.css.zst", "zstd", css},
+		{"app.css.gz.br", "gzip, br", css},
+		{"app.css", "gzip", css},
+		{"app.css.gz", "", "application/gzip"},
+		{"app.css.gz", "br", "application/gzip"},
+		{"app.css.gz.gz", "gzip", "application/gzip"},
+		{"dump.gz", "gzip", "application/gzip"},
+		{"dump.no-such-type.gz", "gzip", "application/gzip"},
+		{"app.css/.gz", "gzip", "application/gzip"},
+	} {
+		if got := DecodedType(tt.name, tt.encoding); got != tt.want {
+			t.Errorf("%s with the encoding %q: got %q, want %q", tt.name, tt.encoding, got, tt.want)
+		}
+	}
+}

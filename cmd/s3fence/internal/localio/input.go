@@ -89,7 +89,7 @@ func (s Source) Put(ctx context.Context, g *guard.Guard, tok guard.Token, key st
 		return s.file.Put(ctx, g, tok, key, progress, o)
 	}
 	if o.ContentType == "" {
-		o.ContentType = s3text.MediaType(key)
+		o.ContentType = s3text.DecodedType(key, o.ContentEncoding)
 	}
 	res, err := g.PutStream(ctx, tok, key, &stream{r: s.r, progress: progress, mayEnd: s.AllowEmpty}, &o)
 	if !errors.Is(err, ErrEmpty) {
