@@ -55,6 +55,7 @@ linters:
             - $gostd
             - github.com/s3fence/s3fence/guard
             - github.com/s3fence/s3fence/guard/publish
+            - github.com/s3fence/s3fence/internal/advice
             - github.com/s3fence/s3fence/internal/sentinel
             - github.com/s3fence/s3fence/internal/storefault
             - github.com/s3fence/s3fence/issuer/position

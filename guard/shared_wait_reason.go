@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
 // waiting describes the wait that v asks for.
@@ -36,10 +38,12 @@ func (w *sharedWrite) tooEarly(v verdict, seen observation) *Refusal {
 	seen.cachedLedger = nil
 	seen.firstSeenAt = never
 	switch base := seen.ledger(w.spec.wants.adopts).base; {
-	case base.Equal(never) && w.remembersUnfenced(seen):
-		r.Detail += ", but only for a write that waits, or that this process repeats"
 	case base.Equal(never):
 		r.Detail += ", but only for a write that waits"
+		if w.remembersUnfenced(seen) {
+			r.Detail += ", or that this process repeats"
+		}
+		r.sentinel = sentinel.ErrWaitRestarts
 	case base.After(seen.date.Add(w.g.bounds.S)):
 		r.NewProcessFrom = ledger{base: base}.possible("", w.g.bounds)
 		r.Detail += ", for a write that waits, and from " + formatDate(r.NewProcessFrom) + " on for a new process"

@@ -39,26 +39,17 @@ func ExampleWorker_SQSEach() {
 	local, remove := embedded()
 	defer remove()
 	w := worker.New(guard.New(local.Store("bucket"), nil), nil, "thumbnails", &worker.Options{Order: worker.OrderBySource})
+	convert := w.S3(func(ctx context.Context, job *worker.Job, r events.S3EventRecord) error {
+		res, err := job.Put(ctx, "small/"+r.S3.Object.URLDecodedKey, guard.Bytes([]byte("a picture")), nil)
+		fmt.Println(res.Outcome, res.Key)
+		return err
+	})
 	handler := w.SQSEach(func(ctx context.Context, m events.SQSMessage) error {
 		var notification events.S3Event
 		if err := json.Unmarshal([]byte(m.Body), &notification); err != nil {
 			return err
 		}
-		for _, r := range notification.Records {
-			if worker.S3Own(r) {
-				continue
-			}
-			job, err := w.BeginS3(ctx, r)
-			if err != nil {
-				return err
-			}
-			res, err := job.Put(ctx, "small/"+r.S3.Object.URLDecodedKey, guard.Bytes([]byte("a picture"+job.Stamp())), nil)
-			if err != nil {
-				return err
-			}
-			fmt.Println(res.Outcome, res.Key)
-		}
-		return nil
+		return convert(ctx, notification)
 	})
 
 	body := `{"Records": [{"eventSource": "aws:s3", "s3": {"bucket": {"name": "uploads"}, "object": {"key": "cat.jpg", "sequencer": "0055AED6DCD90281E5"}}}]}`
@@ -68,6 +59,6 @@ func ExampleWorker_SQSEach() {
 	}}))
 	// Output:
 	// created small/cat.jpg
-	// kept small/cat.jpg
+	// already-applied small/cat.jpg
 	// {[]} <nil>
 }

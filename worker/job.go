@@ -30,7 +30,8 @@ func (j *Job) Event() string { return j.event }
 // Put calls [guard.Guard.Put] with the job's token and a write id derived from the event and the key.
 // opts must not set WriteID, Stamp or Hook. [Superseded] and [Kept] are outcomes, not errors, so a
 // handler can continue with its other keys. If events rewrite the key frequently, include [Job.Stamp]
-// in the body.
+// in the body. A folder marker needs none, and can be rewritten at any time unless opts set StrictETag.
+// s3fence's own entries in opts.Metadata are ignored, so you can pass on the metadata of an input.
 //
 // A redelivery does not replace what the event first wrote, and a superseded write is dropped even if
 // it has IfETag or CreateOnly. If the output depends on more than the event, use [Job.Fresh] or
@@ -52,6 +53,7 @@ func (j *Job) Event() string { return j.event }
 // key has been written with a newer token.
 func (j *Job) Put(ctx context.Context, key string, body guard.Body, opts *guard.PutOptions) (guard.Result, error) {
 	return j.write(ctx, key, orZero(opts), func(tok guard.Token, o guard.PutOptions) (guard.Result, error) {
+		exemptMarker(&o, key, body.Size())
 		return j.w.namingCures(ctx, j.stampCure(), o, func(o *guard.PutOptions) (guard.Result, error) {
 			return j.w.g.Put(ctx, tok, key, body, o)
 		})

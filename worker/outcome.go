@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/advice"
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
@@ -61,15 +62,22 @@ func explain(key string, err error) error {
 	switch {
 	case !ok || r.Key != key:
 	case r.Reason == guard.ErrUnfenced:
-		r.Detail += "; set PutOptions.Adopt, DeleteOptions.Adopt or publish.Options.Adopt to let events replace it"
+		r.Err = advice.Fix{
+			Go:     "set PutOptions.Adopt, DeleteOptions.Adopt or publish.Options.Adopt to let events replace it",
+			Python: "pass adopt=True to let events replace it",
+		}
 		r.Cures = nil // adopting the key would fence out pending events
 	case errors.Is(r, sentinel.ErrUnderMarker):
-		r.Detail += ": set Adopt in PutOptions, DeleteOptions or publish.Options"
+		r.Err = advice.Fix{Go: "set Adopt in PutOptions, DeleteOptions or publish.Options", Python: "pass adopt=True"}
 		r.Cures = nil // recovering the key would restore the deleted content
 	case r.Reason == guard.ErrFenceLost && r.Held != nil:
-		r.Detail += "; only this process remembers that number, so restart it if the event should write the key; delete outputs only through s3fence, as job.Delete does"
+		const restart = "only this process remembers that number, so restart it if the event should write the key"
+		r.Err = advice.Fix{Go: restart + "; delete outputs only through s3fence, as job.Delete does", Python: restart}
 	case r.Reason == guard.ErrScopeMismatch && r.Held != nil:
-		r.Detail = otherScope(r.Held.Scope, r.Offered.Scope)
+		r.Err = advice.Fix{
+			Go:     otherScope(r.Held.Scope, r.Offered.Scope),
+			Python: "if you have changed the Worker's scope, restore the previous one; if another program writes this key, write to other keys",
+		}
 	case r.Reason == guard.ErrIssuerMismatch && r.Claim == nil && guard.ParentScope(r.Offered.Scope) != "":
 		r.Detail = "the queue or the names in NewPosition have changed: go back to the previous ones, or write to other keys"
 	}
@@ -110,7 +118,9 @@ func (j *Job) warnOfLoss(ctx context.Context, o guard.PutOptions, res guard.Resu
 		j.changedKey.Store(true)
 	}
 	if j.keptKey.Load() && j.changedKey.Load() && w.warnedOfMix.CompareAndSwap(false, true) {
-		w.log.WarnContext(ctx, "the event's outputs are from two deliveries, and may not agree: "+
-			"use job.Fresh if a retry should replace them, or job.Publish to commit them together", "url", res.URL, "event", j.event)
+		w.log.WarnContext(ctx, "the event's outputs are from two deliveries, and may not agree", "url", res.URL, "event", j.event, "hint", advice.Fix{
+			Go:     "use job.Fresh if a retry should replace them, or job.Publish to commit them together",
+			Python: "if they must agree, make every delivery produce identical content, or write them as one object",
+		})
 	}
 }

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"io"
@@ -20,6 +21,15 @@ import (
 func (j *Job) PutStream(ctx context.Context, key string, r io.Reader, opts *guard.PutOptions) (guard.Result, error) {
 	body := &onceReader{r: r}
 	o := orZero(opts)
+	if guard.IsFolderMarker(key, 0) && !o.DryRun {
+		switch err := body.peek(ctx); {
+		case err == io.EOF:
+			exemptMarker(&o, key, 0)
+		case err != nil:
+			url := j.w.g.Store().URL(key)
+			return guard.Result{Key: key, URL: url}, fmt.Errorf("read the body for %s: %w", url, err)
+		}
+	}
 	res, err := j.attempt(ctx, key, &o, func(tok guard.Token, o guard.PutOptions) (guard.Result, error) {
 		if body.begun.Load() { // by the attempt with the event's token: see writeInOrder
 			url := j.w.g.Store().URL(key)
@@ -72,6 +82,24 @@ func (b *onceReader) Size() int64 {
 		return sized.Size()
 	}
 	return -1
+}
+
+// peek waits for the first byte without consuming it, and returns [io.EOF] if the body is empty. When ctx ends,
+// it abandons the read in progress.
+func (b *onceReader) peek(ctx context.Context) error {
+	buffered := bufio.NewReader(b.r)
+	b.r = buffered
+	done := make(chan error, 1)
+	go func() {
+		_, err := buffered.Peek(1)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // drain discards the rest of the body. When ctx ends, it abandons the read in progress.

@@ -23,6 +23,11 @@ const minioSource = "minio:s3"
 // fails, Lambda redelivers all of them. The event is identified by [S3ID], and its token comes from
 // [Worker.BeginS3]. Notifications about s3fence's own objects are skipped. An SQS or SNS record fails
 // with [guard.ErrInvalid]. A payload without records is logged and ignored.
+//
+// The record that handle gets has either the ETag that a GET of the upload returns, or none. MinIO reports an
+// encrypted ETag for a form upload to an encrypted bucket, and this method clears it.
+//
+// For notifications that arrive through a queue, call the returned handler from [Worker.SQSEach].
 func (w *Worker) S3(handle func(context.Context, *Job, events.S3EventRecord) error) func(context.Context, events.S3Event) error {
 	return func(ctx context.Context, e events.S3Event) error {
 		if e.Records == nil { // no error, since it may be S3's test event or a warm-up call
@@ -35,13 +40,22 @@ func (w *Worker) S3(handle func(context.Context, *Job, events.S3EventRecord) err
 			if S3Own(r) {
 				continue
 			}
+			if hasSealedETag(r) {
+				r.S3.Object.ETag = ""
+			}
 			errs = append(errs, w.run(ctx, S3ID(r), func() (*Job, error) { return w.BeginS3(ctx, r) }, func(j *Job) error { return handle(ctx, j, r) }))
 		}
 		return errors.Join(errs...)
 	}
 }
 
-// BeginS3 returns the job for an S3 notification, including one that arrived through SQS or SNS. It
+// hasSealedETag reports whether r has the encrypted form in which MinIO stores an ETag. No read returns that form.
+func hasSealedETag(r events.S3EventRecord) bool {
+	const sealedDigits = 96
+	return r.EventSource == minioSource && len(r.S3.Object.ETag) >= sealedDigits
+}
+
+// BeginS3 returns the job for an S3 notification, for a handler that does not use [Worker.S3]. It
 // calls [Worker.Begin] with [S3ID], unless the order is [OrderBySource] and the notification has a
 // sequencer. In that case the token is derived from the sequencer. A restore event repeats the
 // sequencer of the object's upload, so it then counts as a redelivery of that upload's event.
@@ -95,9 +109,9 @@ func (w *Worker) beginS3ByIssuer(ctx context.Context, r events.S3EventRecord) (*
 func foreignRecord(source string) error {
 	switch source {
 	case "aws:sqs":
-		return notS3("it is a message of a queue: use Worker.SQSEach, decode each body as an events.S3Event, and call Worker.BeginS3 for its records")
+		return notS3("it is a message of a queue: use Worker.SQSEach, decode each body as an events.S3Event, and pass that to the handler from Worker.S3")
 	case "aws:sns":
-		return notS3("it is a message of a topic: take an events.SNSEvent, decode each message as an events.S3Event, and call Worker.BeginS3 for its records")
+		return notS3("it is a message of a topic: take an events.SNSEvent, decode each message as an events.S3Event, and pass that to the handler from Worker.S3")
 	}
 	return notS3(fmt.Sprintf("it names no bucket, and its source is %q: use the Worker's method for that source, or Worker.Begin", source))
 }

@@ -35,7 +35,7 @@ func (w *Worker) SQS(handle func(context.Context, *Job, events.SQSMessage) error
 // SQSEach is like [Worker.SQS], but for a handler that begins its own jobs. It takes no token, so the
 // worker needs an issuer only if those jobs do.
 //
-// For the S3 notifications inside a message, call [Worker.BeginS3]. For a message that carries the
+// Pass the S3 notifications inside a message to a handler from [Worker.S3]. For a message that carries the
 // version of its entity, derive the token from that version, and call [Worker.BeginWith]. An older
 // version then never replaces a newer one, even if it is redriven from a dead-letter queue.
 func (w *Worker) SQSEach(handle func(context.Context, events.SQSMessage) error) func(context.Context, events.SQSEvent) (events.SQSEventResponse, error) {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/aws/aws-lambda-go/events"
+
+	"github.com/s3fence/s3fence/internal/advice"
 )
 
 // An sqsBatch is the work on the messages of one invocation.
@@ -108,8 +110,11 @@ func (b *sqsBatch) inHalfTheTime(ctx context.Context, m events.SQSMessage) error
 	defer cancel()
 	err := b.handle(ctx, m)
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fmt.Errorf("%w; the message had %s, which is half of the time that was left, because others follow it in its batch: "+
-			"raise the function's timeout, lower its batch size, or raise Options.Concurrency", err, half.Round(time.Millisecond))
+		return fmt.Errorf("%w; the message had %s, which is half of the time that was left, because others follow it in its batch: %w",
+			err, half.Round(time.Millisecond), advice.Fix{
+				Go:     "raise the function's timeout, lower its batch size, or raise Options.Concurrency",
+				Python: "raise the function's timeout, or lower its batch size",
+			})
 	}
 	return err
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/advice"
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
@@ -119,6 +120,7 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 		return true, guard.ErrStale
 	}
 	o := u.opts
+	o.Metadata = userMetadata(o.Metadata)
 	o.WriteID = writeID(j.event, u.key)
 	o.Stamp = new(guard.Stamp)
 	o.Hook = &guard.WriteHook{Forgets: j.forgets(u.key)}
@@ -136,7 +138,8 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 	if len(body) > maxUpdate {
 		return false, u.tooLarge()
 	}
-	u.res, err = j.w.namingCures(ctx, "put the stamp that Update passes to your function into the bytes", o, func(o *guard.PutOptions) (guard.Result, error) {
+	exemptMarker(&o, u.key, int64(len(body)))
+	u.res, err = j.w.namingCures(ctx, advice.Fix{Go: "add the stamp that Update passes to your function"}, o, func(o *guard.PutOptions) (guard.Result, error) {
 		return j.w.g.Put(ctx, tok, u.key, guard.Bytes(body), o)
 	})
 	u.requests += u.res.Requests

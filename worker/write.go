@@ -4,8 +4,12 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/advice"
 )
 
 // A writeFunc performs one write of a job. The options have the job's sequence, write id, stamp and
@@ -38,12 +42,23 @@ func (j *Job) attempt(ctx context.Context, key string, o *guard.PutOptions, do w
 	if j.tok.Number() < use.number {
 		return res, fmt.Errorf("%w: the handler has already written %q with a newer token, so this write would be lost: call job.Fresh again", guard.ErrInvalid, key)
 	}
+	o.Metadata = userMetadata(o.Metadata)
 	o.WriteID = writeID(j.event, key)
 	o.Stamp = &j.stamp
 	o.Hook = &guard.WriteHook{Forgets: j.forgets(key)}
 	res, err = j.writeInOrder(ctx, key, *o, j.respectingOldCephPlaces(ctx, key, do))
 	res.Outcome, err = j.judge(key, *o, res.Outcome, err)
 	return res, err
+}
+
+// userMetadata returns a copy of metadata without s3fence's own entries, which describe the object that the
+// handler has read them from.
+func userMetadata(metadata map[string]string) map[string]string {
+	metadata = maps.Clone(metadata)
+	maps.DeleteFunc(metadata, func(name, _ string) bool {
+		return slices.Contains([]string{guard.RecordKey, guard.RecentKey, positionKey}, strings.ToLower(name))
+	})
+	return metadata
 }
 
 // checkWrite refuses an exclusive scope, and the options that the worker sets itself.
@@ -77,8 +92,10 @@ func (j *Job) nextSequence(key string, sequence int64) (int64, error) {
 	}
 	if last := j.lastSequence(key); sequence <= last {
 		// The same write in another delivery would be mistaken for this one.
-		return 0, fmt.Errorf("%w: the event has already written %q with sequence %d: give each write of a key a higher sequence",
-			guard.ErrInvalid, key, last)
+		return 0, fmt.Errorf("%w: the event has already written %q: %w", guard.ErrInvalid, key, advice.Fix{
+			Go:     fmt.Sprintf("that write had sequence %d, so give each write of a key a higher sequence", last),
+			Python: "put each key only once for each record, with its final content",
+		})
 	}
 	return sequence, nil
 }

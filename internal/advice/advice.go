@@ -1,0 +1,32 @@
+// Package advice keeps the fixes of package worker apart from their causes, because a handler may be written in Go
+// or in Python, and each language has its own names and options.
+package advice
+
+import (
+	"errors"
+	"strings"
+)
+
+// A Fix is a suggestion in the terms of each language. It is either the innermost part of an error, after a colon,
+// or the value of a log attribute. It prints as its text for Go.
+type Fix struct{ Go, Python string }
+
+// Plain returns a fix that is the same in both languages.
+func Plain(text string) Fix { return Fix{text, text} }
+
+// Join concatenates the parts of a fix.
+func Join(parts ...Fix) (f Fix) {
+	for _, part := range parts {
+		f.Go += part.Go
+		f.Python += part.Python
+	}
+	return f
+}
+
+func (f Fix) Error() string { return f.Go }
+
+// Cut returns the message of err without its fix, and the fix, which is zero if err has none.
+func Cut(err error) (cause string, f Fix) {
+	f, _ = errors.AsType[Fix](err)
+	return strings.TrimSuffix(err.Error(), ": "+f.Go), f
+}

@@ -1,0 +1,125 @@
+package worker_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-lambda-go/events"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/localstack"
+	"github.com/s3fence/s3fence/s3store"
+	"github.com/s3fence/s3fence/worker"
+)
+
+func TestS3ClearsASealedETag(t *testing.T) {
+	md5 := strings.Repeat("0f", 16)
+	sealed := strings.Repeat(md5, 3)
+	w, _, _ := open(t)
+	for _, tt := range []struct{ source, etag, want string }{
+		{"minio:s3", sealed, ""},
+		{"minio:s3", md5, md5},
+		{"minio:s3", md5 + "-10000", md5 + "-10000"},
+		{"aws:s3", sealed, sealed},
+	} {
+		e := events.S3Event{Records: []events.S3EventRecord{s3Record(func(r *events.S3EventRecord) {
+			r.EventSource = tt.source
+			r.S3.Object.ETag = tt.etag
+		})}}
+		got := "no call"
+		check(t, w.S3(func(_ context.Context, _ *worker.Job, r events.S3EventRecord) error {
+			got = r.S3.Object.ETag
+			return nil
+		})(t.Context(), e))
+		if kept := e.Records[0].S3.Object.ETag; got != tt.want || kept != tt.etag {
+			t.Errorf("%s, %s: the handler got %q, want %q; the caller's event has %q", tt.source, tt.etag, got, tt.want, kept)
+		}
+	}
+}
+
+// contentWrites are the methods of a job that take PutOptions.
+var contentWrites = map[string]func(ctx context.Context, j *worker.Job, key, body string, o *guard.PutOptions) (guard.Result, error){
+	"Put": func(ctx context.Context, j *worker.Job, key, body string, o *guard.PutOptions) (guard.Result, error) {
+		return j.Put(ctx, key, guard.Bytes([]byte(body)), o)
+	},
+	"PutStream": func(ctx context.Context, j *worker.Job, key, body string, o *guard.PutOptions) (guard.Result, error) {
+		return j.PutStream(ctx, key, io.MultiReader(strings.NewReader(body)), o)
+	},
+	"Update": func(ctx context.Context, j *worker.Job, key, body string, o *guard.PutOptions) (guard.Result, error) {
+		return j.Update(ctx, key, func([]byte, string) ([]byte, error) { return []byte(body), nil }, o)
+	},
+}
+
+func TestOnlyFolderMarkersCanBeRepeated(t *testing.T) {
+	for method, write := range contentWrites {
+		w, warnings := withoutKMS(t)
+		for _, tt := range []struct {
+			key, body string
+			strict    bool
+			want      error
+		}{
+			{key: "marker/"},
+			{key: "strict/", strict: true, want: guard.ErrRepeatableETag},
+			{key: "content/", body: "x", want: guard.ErrRepeatableETag},
+			{key: "empty", want: guard.ErrRepeatableETag},
+		} {
+			var err error
+			for n := 0; n < 4 && err == nil; n++ {
+				_, err = write(t.Context(), begin(t, w, fmt.Sprint(n)), tt.key, tt.body, &guard.PutOptions{StrictETag: tt.strict})
+			}
+			if !errors.Is(err, tt.want) || (tt.want == nil && warnings.Len() > 0) {
+				t.Errorf("%s of %s: got %v, want %v\n%s", method, tt.key, err, tt.want, warnings)
+			}
+		}
+	}
+}
+
+func TestWritesTakeTheMetadataOfAGuardedInput(t *testing.T) {
+	w, g, _ := open(t)
+	input := map[string]string{"author": "ada", guard.RecordKey: "r1", "Fence-Token": "r1", guard.RecentKey: "of the input", "fence-position": "1"}
+	for method, write := range contentWrites {
+		given := maps.Clone(input)
+		_, err := write(t.Context(), begin(t, w, "A"), method, "data", &guard.PutOptions{Headers: guard.Headers{Metadata: given}})
+		check(t, err)
+		info, err := g.Stat(t.Context(), method)
+		check(t, err)
+		for name, value := range input {
+			if copied := info.Metadata[name] == value; copied != (name == "author") {
+				t.Errorf("%s has stored %s: %q", method, name, info.Metadata[name])
+			}
+		}
+		if !maps.Equal(given, input) {
+			t.Errorf("%s has changed the caller's metadata to %v", method, given)
+		}
+	}
+}
+
+func TestErrorSaysWhenARetrySucceeds(t *testing.T) {
+	now := time.Now()
+	l, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true, Now: func() time.Time { return now }})
+	check(t, err)
+	defer l.Close()
+	inNewProcess := func(event string) error {
+		g := guard.New(l.Store("bucket"), &guard.Options{Profile: s3store.AWSProfile("bucket")})
+		return putError(t, begin(t, worker.New(g, l, "scope", quiet), event), "cat.png", nil)
+	}
+	check(t, inNewProcess("A"))
+	check(t, inNewProcess("B"))
+	r, ok := errors.AsType[*guard.Refusal](inNewProcess("C"))
+	if !ok {
+		t.Fatal("the third identical output was not refused")
+	}
+	for _, want := range []string{r.PossibleFrom.UTC().Format(time.TimeOnly), "a retry will succeed from then on", "PutOptions.Wait", "never an image or a CSV file"} {
+		failsWith(t, r, guard.ErrRepeatableETag, want)
+	}
+	now = r.PossibleFrom.Add(-time.Second)
+	failsWith(t, inNewProcess("C"), guard.ErrRepeatableETag, "a retry will succeed")
+	now = r.PossibleFrom
+	check(t, inNewProcess("C"))
+}

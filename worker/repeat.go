@@ -1,0 +1,64 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/advice"
+	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/storefault"
+)
+
+// exemptMarker lets a write repeat the ETag of a folder marker, which can get no other.
+func exemptMarker(o *guard.PutOptions, key string, size int64) {
+	if guard.IsFolderMarker(key, size) && !o.StrictETag {
+		o.AcceptRepeatableETag = true
+	}
+}
+
+// The parts of the fix for a write that could repeat an ETag.
+var (
+	useWait = advice.Fix{
+		Go:     "set PutOptions.Wait and give the function a 15-minute timeout; ",
+		Python: "pass wait=True and give the function a 15-minute timeout; ",
+	}
+	useKMS      = advice.Plain("make SSE-KMS the bucket's default encryption (" + storefault.KMSReaders + "), or, ")
+	ifStampable = advice.Plain("if the output has room for a comment or an extra field (never an image or a CSV file), ")
+)
+
+// namingCures calls put with o. If the write must wait, or later writes soon will, it adds hints on how
+// to avoid that.
+func (w *Worker) namingCures(ctx context.Context, useStamp advice.Fix, o guard.PutOptions, put func(*guard.PutOptions) (guard.Result, error)) (guard.Result, error) {
+	avoid := advice.Join(useKMS, ifStampable, useStamp)
+	if wait := o.Wait; wait != nil {
+		o.Wait = func(waiting guard.Waiting) {
+			waiting.Why += "; to avoid such waits, " + avoid.Go
+			wait(waiting)
+		}
+	}
+	res, err := put(&o)
+	if res.NearWait != "" && w.warnedOfWait.CompareAndSwap(false, true) {
+		w.log.WarnContext(ctx, "events that write this key may soon fail", "url", res.URL, "why", res.NearWait, "hint", avoid)
+	}
+	r, refused := errors.AsType[*guard.Refusal](err)
+	if refused && r.Reason == guard.ErrRepeatableETag && !o.StrictETag {
+		if slices.Contains(r.Cures, guard.Cure{Kind: guard.CureUniqueETags}) || slices.Contains([]string{"aws:kms", "aws:kms:dsse"}, o.SSE) {
+			avoid = advice.Join(ifStampable, useStamp)
+		}
+		r.Err = advice.Join(whenToRetry(r), advice.Plain("to avoid this limit, "), avoid)
+	}
+	return res, err
+}
+
+// whenToRetry says how the refused event can still succeed. It follows the date in r's message.
+func whenToRetry(r *guard.Refusal) advice.Fix {
+	switch {
+	case r.PossibleFrom.IsZero():
+		return advice.Plain("a retry will fail too; ")
+	case errors.Is(r, sentinel.ErrWaitRestarts):
+		return advice.Join(advice.Plain("a retry after a cold start begins the wait again, so "), useWait)
+	}
+	return advice.Join(advice.Plain("a retry will succeed from then on, unless the key is written again; resend the event then, or "), useWait)
+}
