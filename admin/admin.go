@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/dynamo"
 	"github.com/s3fence/s3fence/internal/scopename"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -126,6 +127,9 @@ func (s Site) counters(ctx context.Context, roots ...*guard.Guard) iter.Seq2[str
 	}
 }
 
+// inRegion names the Region of the issuer's table for a message, if the issuer has one.
+func (s Site) inRegion() string { return dynamo.Of(s.Issuer).InRegion() }
+
 // refuse returns the error for a counter that can't be trusted.
 func (s Site) refuse(scope, detail string, cures ...guard.CureKind) *issuer.Error {
 	e := &issuer.Error{Source: s.IssuerName, Scope: scope, Detail: detail}
@@ -140,7 +144,7 @@ func (s Site) refuse(scope, detail string, cures ...guard.CureKind) *issuer.Erro
 func (s Site) otherCounter(scope string, own, used guard.IssuerID) error {
 	return &guard.Refusal{
 		Reason: guard.ErrIssuerMismatch, URL: "scope " + scope,
-		Detail: fmt.Sprintf("it was written with issuer id %s, but its counter in %s has %s", used, s.IssuerName, own),
+		Detail: fmt.Sprintf("it was written with issuer id %s, but its counter in %s has %s", used, s.IssuerName+s.inRegion(), own),
 		Cures:  []guard.Cure{{Kind: guard.CureOtherIssuer}, {Kind: guard.CureReconcileNew, Scope: scope, Issuer: used}},
 	}
 }

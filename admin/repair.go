@@ -193,7 +193,7 @@ func (s *survey) plan(ctx context.Context, r *Repair, scan []string) (err error)
 	switch _, ofURL := scopename.Bucket(r.Scope); {
 	case err != nil:
 		return &guard.Refusal{
-			Reason: guard.ErrIssuerMismatch, URL: "scope " + r.Scope + " of " + s.IssuerName, Err: err,
+			Reason: guard.ErrIssuerMismatch, URL: "scope " + r.Scope + " of " + s.IssuerName + s.inRegion(), Err: err,
 			Cures: []guard.Cure{{Kind: guard.CureOtherScope, Scope: r.Scope}},
 		}
 	case id.Numbered():

@@ -160,7 +160,7 @@ func (in *inspection) one(ctx context.Context) (ScopeStatus, error) {
 	if missing && st.Fence.Issuer == (guard.IssuerID{}) && len(st.Problems) == 0 {
 		var lacks []string
 		if _, ofURL := scopename.Bucket(in.Scope); in.Issuer != nil && !ofURL {
-			lacks = append(lacks, "no counter in "+in.IssuerName)
+			lacks = append(lacks, "no counter in "+in.IssuerName+in.inRegion())
 		}
 		if in.root != nil {
 			lacks = append(lacks, "no fence under "+in.root.Home())
@@ -376,7 +376,7 @@ func (in *inspection) inspect(ctx context.Context, scope string, expected bool) 
 	case unreadable != nil:
 		st.note(unreadable)
 	case missing && st.Fence.Issuer != guard.IssuerID{} && s.Issuer != nil:
-		st.note(s.refuse(scope, "it has a fence, but no counter", guard.CureOtherIssuer, guard.CureReconcileGone))
+		st.note(s.refuse(scope, "it has a fence, but no counter"+s.inRegion(), guard.CureOtherIssuer, guard.CureReconcileGone))
 	case missing && st.Fence.Issuer == guard.IssuerID{} && len(st.Problems) == 0 && last != nil:
 		if (expected && (s.Issuer != nil || s.DefaultIssuer)) || ofURL || t.owners != nil || last.Issuer.Numbered() {
 			st.note(lost(last, t, root))

@@ -10,31 +10,41 @@ import (
 
 // counted counts the requests that [DynamoDB] makes for an operation, and gives them [endSilence]. It adds
 // the fix to a denial.
-type counted struct{ DynamoDBAPI }
+type counted struct {
+	DynamoDBAPI
+	setRegion func(*dynamodb.Options)
+}
+
+// setRegion is an option for every call that may name the table by its ARN.
+func (d *DynamoDB) setRegion(o *dynamodb.Options) {
+	if d.where.ByARN() {
+		o.Region = d.where.Region
+	}
+}
 
 // DescribeTable implements DynamoDBAPI.
 func (c counted) DescribeTable(ctx context.Context, in *dynamodb.DescribeTableInput, opts ...func(*dynamodb.Options)) (*dynamodb.DescribeTableOutput, error) {
-	out, err := c.DynamoDBAPI.DescribeTable(ctx, in, append(opts, endSilence)...)
+	out, err := c.DynamoDBAPI.DescribeTable(ctx, in, append(opts, endSilence, c.setRegion)...)
 	return out, withPolicy(in.TableName, err)
 }
 
 // PutItem implements DynamoDBAPI.
 func (c counted) PutItem(ctx context.Context, in *dynamodb.PutItemInput, opts ...func(*dynamodb.Options)) (*dynamodb.PutItemOutput, error) {
-	out, err := c.DynamoDBAPI.PutItem(ctx, in, append(opts, endSilence)...)
+	out, err := c.DynamoDBAPI.PutItem(ctx, in, append(opts, endSilence, c.setRegion)...)
 	return out, withPolicy(in.TableName, err)
 }
 
 // GetItem implements DynamoDBAPI.
 func (c counted) GetItem(ctx context.Context, in *dynamodb.GetItemInput, opts ...func(*dynamodb.Options)) (*dynamodb.GetItemOutput, error) {
 	guard.CountRequest(ctx)
-	out, err := c.DynamoDBAPI.GetItem(ctx, in, append(opts, endSilence)...)
+	out, err := c.DynamoDBAPI.GetItem(ctx, in, append(opts, endSilence, c.setRegion)...)
 	return out, withPolicy(in.TableName, err)
 }
 
 // UpdateItem implements DynamoDBAPI.
 func (c counted) UpdateItem(ctx context.Context, in *dynamodb.UpdateItemInput, opts ...func(*dynamodb.Options)) (*dynamodb.UpdateItemOutput, error) {
 	guard.CountRequest(ctx)
-	out, err := c.DynamoDBAPI.UpdateItem(ctx, in, append(opts, endSilence)...)
+	out, err := c.DynamoDBAPI.UpdateItem(ctx, in, append(opts, endSilence, c.setRegion)...)
 	return out, withPolicy(in.TableName, err)
 }
 

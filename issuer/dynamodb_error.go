@@ -94,8 +94,10 @@ func (d *DynamoDB) explain(ctx context.Context, scope string, l layout, before c
 	switch {
 	case errors.As(err, &missing):
 		d.expireIdentity()
-		return d.refuse(scope, err, "the table is gone",
-			makeTable(d.table), recreate(scope))
+		if d.where.ByARN() {
+			return d.noTable(err)
+		}
+		return d.refuse(scope, err, "the table is gone"+d.where.InRegion(), makeTable(d.table), recreate(scope))
 	case !errors.As(err, &failed):
 		return fmt.Errorf("take a number of scope %s from table %s: %w", scope, d.table, err)
 	}
@@ -151,15 +153,17 @@ func (d *DynamoDB) judge(scope string, item map[string]types.AttributeValue, bef
 	}
 	switch {
 	case len(item) == 0:
-		return noCounter(d.source(), scope)
+		missing := noCounter(d.source(), scope)
+		missing.Detail += d.where.InRegion()
+		return missing
 	case table.replica && id != table.id:
 		return d.refuse(scope, nil, fmt.Sprintf(
-			"the counter is bound to table %s, and this one is %s, a replica of a global table: a counter issues numbers in one Region only. Use that Region's endpoint, or move the counter here as if it had been restored",
-			orNone(id), table.id), guard.Cure{Kind: guard.CureEndpoint}, raise(scope))
+			"the counter is bound to table %s, and this one%s is %s, a replica of a global table: a counter issues numbers in one Region only. Use that Region's endpoint, or move the counter here as if it had been restored",
+			orNone(id), d.where.InRegion(), table.id), guard.Cure{Kind: guard.CureEndpoint}, raise(scope))
 	case moved:
 		return d.refuse(scope, nil, fmt.Sprintf(
-			"the counter was created in table %s (created %s), and this one is %s (created %s): the table was restored or copied, so the counter may have gone back",
-			orNone(id), orNone(created), orNone(table.id), table.created), raise(scope))
+			"the counter was created in table %s (created %s), and this one%s is %s (created %s): the table was restored or copied, so the counter may have gone back",
+			orNone(id), orNone(created), d.where.InRegion(), orNone(table.id), table.created), raise(scope))
 	case before != (counter{}) && is != before.issuer.String():
 		return d.refuse(scope, nil, fmt.Sprintf("the counter was recreated: its issuer id changed from %s to %s", before.issuer, orNone(is)),
 			restoreID(scope))

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -57,9 +58,14 @@ func TestDynamoDBRetriesASilentAttempt(t *testing.T) {
 				defer cancel()
 				operations := strings.Fields("CreateTable DescribeTable PutItem UpdateItem GetItem Scan Query DescribeTimeToLive UpdateTimeToLive")
 				var waited sync.Map
+				var asked atomic.Bool
 				client := clientOf(t, func(w http.ResponseWriter, r *http.Request) {
 					_, operation, _ := strings.Cut(r.Header.Get("X-Amz-Target"), ".")
 					if !strings.HasPrefix(r.Header.Get("Amz-Sdk-Request"), "attempt=1;") {
+						if !asked.Swap(true) {
+							http.Error(w, `{"__type": "ResourceNotFoundException"}`, http.StatusBadRequest)
+							return
+						}
 						io.WriteString(w, anyAnswer)
 						return
 					}

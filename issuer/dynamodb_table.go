@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -13,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/dynamo"
 )
 
 // A tableIdentity distinguishes a table from one that was restored or recreated under its
@@ -55,30 +57,52 @@ func (d *DynamoDB) freshIdentity(ctx context.Context) (tableIdentity, error) {
 	if t, fresh := d.identity(); fresh {
 		return t, nil
 	}
+	if _, err := d.describe(ctx); err != nil {
+		return tableIdentity{}, err
+	}
+	t, _ := d.identity()
+	return t, nil
+}
+
+// describe reads and checks the table's description, and caches its identity.
+func (d *DynamoDB) describe(ctx context.Context) (*types.TableDescription, error) {
 	guard.CountRequest(ctx)
 	at := time.Now()
 	out, err := d.client.DescribeTable(ctx, &dynamodb.DescribeTableInput{TableName: &d.table})
 	if errors.As(err, new(*types.ResourceNotFoundException)) {
-		return tableIdentity{}, d.refuse("", err, "the table does not exist (check its name and region; a new table needs init, once)",
-			guard.Cure{Kind: guard.CureOtherIssuer}, makeTable(d.table))
+		return nil, d.noTable(err)
 	}
 	if err != nil {
-		return tableIdentity{}, otherServer(d.table, fmt.Errorf("describe table %s: %w", d.table, err))
+		return nil, otherServer(d.Name(), fmt.Errorf("describe table %s%s: %w", d.table, d.where.InRegion(), err))
 	}
 	t, err := d.check(out.Table)
-	if err == nil {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		d.described = t
-		d.describedAt = at
+	if err != nil {
+		return nil, err
 	}
-	return t, err
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.described = t
+	d.describedAt = at
+	return out.Table, nil
+}
+
+// noTable refuses a table that DescribeTable has not found.
+func (d *DynamoDB) noTable(err error) error {
+	detail := "the table does not exist" + d.where.InRegion()
+	other := guard.Cure{Kind: guard.CureOtherIssuer}
+	if d.where.ByARN() {
+		return d.refuse("", err, detail+" (check the ARN; init creates a table only from its name)", other)
+	}
+	return d.refuse("", err, detail+" (check its name and region; a new table needs init, once)", other, makeTable(d.table))
 }
 
 // check returns the table's identity, and refuses a table that can't hold counters.
 func (d *DynamoDB) check(t *types.TableDescription) (tableIdentity, error) {
 	if t == nil || t.CreationDateTime == nil {
 		return tableIdentity{}, d.refuse("", nil, "DescribeTable returned no usable description")
+	}
+	if err := d.checkAccount(aws.ToString(t.TableArn)); err != nil {
+		return tableIdentity{}, err
 	}
 	if len(t.Replicas) > 0 && t.MultiRegionConsistency != types.MultiRegionConsistencyStrong {
 		return tableIdentity{}, d.refuse("", nil, "it is a global table with eventual consistency: two regions would issue the same number",
@@ -89,10 +113,31 @@ func (d *DynamoDB) check(t *types.TableDescription) (tableIdentity, error) {
 		key[aws.ToString(k.AttributeName)] = k.KeyType
 	}
 	if !maps.Equal(key, map[string]types.KeyType{attrScope: types.KeyTypeHash, attrItem: types.KeyTypeRange}) {
-		return tableIdentity{}, d.refuse("", nil, fmt.Sprintf("its key is not %s and %s: this is another program's table", attrScope, attrItem),
+		return tableIdentity{}, d.refuse("", nil, fmt.Sprintf("its keys%s are not the partition key %s and the sort key %s, both of type S (string): it may be another program's table", d.where.InRegion(), attrScope, attrItem),
+			guard.Cure{Kind: guard.CureOtherTable, Table: d.table})
+	}
+	var wrong []string
+	for _, a := range t.AttributeDefinitions {
+		name := aws.ToString(a.AttributeName)
+		if key[name] != "" && a.AttributeType != types.ScalarAttributeTypeS {
+			wrong = append(wrong, fmt.Sprintf("%s has type %s", name, a.AttributeType))
+		}
+	}
+	if len(wrong) > 0 {
+		return tableIdentity{}, d.refuse("", nil, "both of its keys must have type S (string), but "+strings.Join(wrong, " and "),
 			guard.Cure{Kind: guard.CureOtherTable, Table: d.table})
 	}
 	return tableIdentity{aws.ToString(t.TableId), strconv.FormatInt(t.CreationDateTime.UnixMilli(), 10), len(t.Replicas) > 0}, nil
+}
+
+// checkAccount refuses the table with this ARN, if the user's ARN names another account. The Regions may differ,
+// because a custom endpoint takes precedence.
+func (d *DynamoDB) checkAccount(arn string) error {
+	found, _ := dynamo.Parse(arn) // a malformed ARN has no account
+	if !d.where.ByARN() || found.Account == d.where.Account {
+		return nil
+	}
+	return d.refuse("", nil, "the server's table of that name is not in account "+d.where.Account+": its ARN is "+orNone(arn), guard.Cure{Kind: guard.CureOtherIssuer})
 }
 
 // inTable runs do, which relies on the table's identity. The identity must be fresh afterwards

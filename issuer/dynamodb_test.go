@@ -639,7 +639,7 @@ func TestDynamoDBRequests(t *testing.T) {
 	}
 }
 
-// made captures the request for a new table.
+// made captures the request for a new table, which does not exist until then.
 type made struct {
 	*fakeTable
 	ttl fakeTTL
@@ -656,6 +656,9 @@ func (m *made) UpdateTimeToLive(ctx context.Context, in *dynamodb.UpdateTimeToLi
 }
 
 func (m *made) DescribeTable(ctx context.Context, in *dynamodb.DescribeTableInput, _ ...func(*dynamodb.Options)) (*dynamodb.DescribeTableOutput, error) {
+	if m.got == "" {
+		return nil, &types.ResourceNotFoundException{}
+	}
 	if aws.ToString(in.TableName) != "fences" {
 		return nil, fmt.Errorf("another table: %q", aws.ToString(in.TableName))
 	}
@@ -710,6 +713,7 @@ func TestInitDynamoDB(t *testing.T) {
 	if _, _, err := InitDynamoDB(t.Context(), f, "fences"); err == nil || !strings.Contains(err.Error(), "another program's table") {
 		t.Errorf("without a range key: %v", err)
 	}
+	f.got = ""
 	if _, _, err := InitDynamoDB(t.Context(), f, "other"); err == nil || !strings.HasPrefix(err.Error(), "wait until table other is active: another table") {
 		t.Errorf("no description: %v", err)
 	}

@@ -126,7 +126,7 @@ func (k eventKeeper) HasEvents(ctx context.Context, scope string) (bool, error) 
 		KeyConditionExpression:    aws.String("#scope = :scope AND begins_with(#item, :event)"),
 		ExpressionAttributeNames:  map[string]string{"#scope": attrScope, "#item": attrItem},
 		ExpressionAttributeValues: map[string]types.AttributeValue{":scope": str(scope), ":event": str(itemEvent)},
-	})
+	}, d.setRegion)
 	if err != nil {
 		return false, fmt.Errorf("look for events of scope %s in table %s: %w", scope, d.table, err)
 	}
@@ -167,7 +167,7 @@ func (d *DynamoDB) eventsPage(ctx context.Context, scope string, from map[string
 		if out, err = c.Query(ctx, &dynamodb.QueryInput{
 			TableName: &d.table, ConsistentRead: aws.Bool(true), ExclusiveStartKey: from,
 			KeyConditionExpression: ofScope, ExpressionAttributeNames: names, ExpressionAttributeValues: values,
-		}); err == nil {
+		}, d.setRegion); err == nil {
 			return out.Items, out.LastEvaluatedKey, nil
 		}
 	}
@@ -178,7 +178,7 @@ func (d *DynamoDB) eventsPage(ctx context.Context, scope string, from map[string
 	out, scanErr := c.Scan(ctx, &dynamodb.ScanInput{
 		TableName: &d.table, ConsistentRead: aws.Bool(true), ExclusiveStartKey: from,
 		FilterExpression: ofScope, ExpressionAttributeNames: names, ExpressionAttributeValues: values,
-	})
+	}, d.setRegion)
 	if scanErr != nil {
 		return nil, nil, errors.Join(err, scanErr)
 	}

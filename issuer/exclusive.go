@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/dynamo"
 	"github.com/s3fence/s3fence/internal/s3text"
 	"github.com/s3fence/s3fence/internal/scopename"
 	"github.com/s3fence/s3fence/internal/sentinel"
@@ -209,7 +210,7 @@ func (o ExclusiveOptions) plan(ctx context.Context, g *guard.Guard, iss Exclusiv
 		return o.plan(ctx, g, iss, scope, places)
 	}
 	return nil, &guard.Refusal{
-		Reason: guard.ErrIssuerRefuses, URL: r.URL, Detail: "scope " + scope + " has a fence, but no counter at this issuer",
+		Reason: guard.ErrIssuerRefuses, URL: r.URL, Detail: "scope " + scope + " has a fence, but no counter at " + cmp.Or(dynamo.Of(iss).String(), "this issuer"),
 		Cures: []guard.Cure{{Kind: guard.CureOtherIssuer}, {Kind: guard.CureReconcileGone, Scope: scope, URL: o.Owns[0]}},
 	}
 }

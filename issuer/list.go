@@ -43,7 +43,7 @@ func (d *DynamoDB) Scopes(ctx context.Context) iter.Seq2[string, error] {
 			ExpressionAttributeValues: map[string]types.AttributeValue{":counter": str(itemCounter)},
 		})
 		for pages.HasMorePages() {
-			page, err := pages.NextPage(ctx)
+			page, err := pages.NextPage(ctx, d.setRegion)
 			if err != nil {
 				fail(err)
 				return

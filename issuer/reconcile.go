@@ -181,7 +181,7 @@ func makeScope(scope string) guard.Cure { return guard.Cure{Kind: guard.CureMake
 
 // noCounter returns the refusal for a missing counter. Creating one is the last fix, since it does
 // harm if the scope is in use.
-func noCounter(source, scope string) error {
+func noCounter(source, scope string) *Error {
 	return &Error{
 		Source: source, Scope: scope, Detail: "it has no counter", sentinel: sentinel.ErrNoCounter, own: true,
 		Cures: []guard.Cure{{Kind: guard.CureOtherIssuer}, recreate(scope), makeScope(scope)},

@@ -250,10 +250,16 @@ func (o *Owner) resume(ctx context.Context) error {
 }
 
 // naming makes the refusal of a stale claim name what the program wanted to write, instead of the fence.
+// If the token is from another counter than the scope's, it names the table that issued the token.
 func (o *Owner) naming(err error) error {
 	r, ok := errors.AsType[*guard.Refusal](err)
 	if url := cmp.Or(o.opts.Writes, o.scope.URL); ok && url != "" && slices.Contains([]guard.Reason{guard.ErrStale, guard.ErrReplayed, guard.ErrMissingToken}, r.Reason) {
 		r.URL = url
+	}
+	if ok && r.Reason == guard.ErrIssuerMismatch && o.scope.Token.IsZero() && !o.scope.Numbered() {
+		if table := o.scope.Site.OpenedTable().String(); table != "" {
+			return fmt.Errorf("%w; the token is from %s", err, table)
+		}
 	}
 	return err
 }

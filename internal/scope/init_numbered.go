@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/dynamo"
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
@@ -87,7 +88,7 @@ func (m *maker) checkUncounted(ctx context.Context, g *guard.Guard) error {
 		m.at.Options.Logger.DebugContext(ctx, "found no counter", "scope", m.Name, "error", err)
 		return nil
 	}
-	return &guard.Refusal{Reason: guard.ErrIssuerMismatch, URL: m.IssuerName, Detail: "scope " + m.Name + " has a counter there, so it can't be numbered: choose another name"}
+	return &guard.Refusal{Reason: guard.ErrIssuerMismatch, URL: m.IssuerName + dynamo.Of(iss).InRegion(), Detail: "scope " + m.Name + " has a counter there, so it can't be numbered: choose another name"}
 }
 
 // makeNumbered writes the fence, at the given number if there is one. A fence that is lost, damaged or lower

@@ -1,11 +1,13 @@
 package scope
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/dynamo"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -46,7 +48,7 @@ func (m *maker) checkKind(ctx context.Context, iss issuer.ExclusiveIssuer) error
 	}
 	return &guard.Refusal{
 		Reason: guard.ErrIssuerRefuses, URL: "scope " + m.Name,
-		Detail: "it has no counter at this issuer, but it is not new, as " + evidence + " shows",
+		Detail: "it has no counter at " + cmp.Or(dynamo.Of(iss).String(), "this issuer") + ", but it is not new, as " + evidence + " shows",
 		Cures:  []guard.Cure{{Kind: guard.CureOtherIssuer}, {Kind: guard.CureReconcileGone, Scope: m.Name}},
 	}
 }

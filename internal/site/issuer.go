@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/dynamo"
 	"github.com/s3fence/s3fence/internal/s3text"
 	"github.com/s3fence/s3fence/internal/usage"
 	"github.com/s3fence/s3fence/issuer"
@@ -64,6 +65,13 @@ func (s Site) Issuer(ctx context.Context) (iss issuer.ExclusiveIssuer, err error
 	}
 	s.issuers[s.Counters] = iss
 	return iss, nil
+}
+
+// OpenedTable returns the table that [Site.Issuer] has opened, or else the zero Table. It sends no request.
+func (s Site) OpenedTable() dynamo.Table {
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	return dynamo.Of(s.issuers[s.Counters])
 }
 
 // ProvenIssuer is [Site.Issuer] for taking numbers. The bucket of the counters must have passed the store

@@ -79,8 +79,8 @@ type Config struct {
 	Partition string
 	// Region and Account locate the table. Default: any, in which case there is no table policy.
 	Region, Account string
-	// Table is the issuer's DynamoDB table. Empty leaves DynamoDB out: tokens
-	// come from elsewhere.
+	// Table is the name or the ARN of the issuer's DynamoDB table. An ARN replaces Region, and must agree with
+	// Partition and Account if they are set. Empty leaves DynamoDB out: tokens come from elsewhere.
 	Table string
 	// Scopes are the scopes whose tokens a writer may take. A trailing asterisk matches all
 	// scopes with that prefix. The URL of a prefix in Bucket stands for the scopes of that

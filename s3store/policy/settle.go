@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/dynamo"
 	"github.com/s3fence/s3fence/internal/s3text"
 	"github.com/s3fence/s3fence/internal/scopename"
 )
@@ -80,9 +81,7 @@ func (c *Config) settle(roles []Role) error {
 			bad("prefix %q: MinIO's policies can't escape *, ? and $: name the part before them", key)
 		}
 	}
-	if c.Table != "" && (len(c.Table) > 255 || !tableName.MatchString(c.Table)) {
-		bad("table %q is not a valid DynamoDB table name", c.Table)
-	}
+	errs = append(errs, c.settleTable())
 	if c.Account != "" && !account.MatchString(c.Account) {
 		bad("account %q is not a 12-digit AWS account ID", c.Account)
 	}
@@ -164,26 +163,32 @@ func (c *Config) settleURLs() error {
 	return nil
 }
 
-// partitions has the partitions other than aws, by how the names of their Regions begin.
-var partitions = map[string]string{
-	"cn-": "aws-cn", "us-gov-": "aws-us-gov", "eusc-": "aws-eusc",
-	"us-iso-": "aws-iso", "us-isob-": "aws-iso-b", "eu-isoe-": "aws-iso-e", "us-isof-": "aws-iso-f",
-}
-
-// partitionOf returns the partition of a Region, or "" if that is aws or unknown.
-func partitionOf(region string) string {
-	for prefix, name := range partitions {
-		if strings.HasPrefix(region, prefix) {
-			return name
-		}
+// settleTable replaces an ARN in c.Table with its parts.
+func (c *Config) settleTable() error {
+	t, err := dynamo.Parse(c.Table)
+	switch {
+	case err != nil:
+		return err
+	case t.Name != "" && (len(t.Name) > 255 || !tableName.MatchString(t.Name)):
+		return fmt.Errorf("table %q is not a valid DynamoDB table name", t.Name)
+	case !t.ByARN():
+		return nil
+	case c.Account != "" && c.Account != t.Account:
+		return fmt.Errorf("table %s is not in account %q: leave out the account", t.Given, c.Account)
+	case c.Partition != "" && c.Partition != t.Partition:
+		return fmt.Errorf("table %s is not in partition %q: leave out the partition", t.Given, c.Partition)
 	}
-	return ""
+	c.Table = t.Name
+	c.Partition = t.Partition
+	c.Region = t.Region
+	c.Account = t.Account
+	return nil
 }
 
 func (c *Config) settlePartition(errs *[]error) {
 	of := func(arn string) string { return strings.Split(arn+":", ":")[1] }
 	arns := slices.Concat(c.Admins, c.Writers, c.Readers, c.KMSKeys)
-	c.Partition = cmp.Or(c.Partition, partitionOf(c.Region))
+	c.Partition = cmp.Or(c.Partition, dynamo.PartitionOf(c.Region))
 	if c.Partition == "" {
 		c.Partition = "aws"
 		// An invalid ARN gets its own error and does not determine the partition.

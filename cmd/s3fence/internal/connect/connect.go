@@ -36,6 +36,8 @@ const OwnEndpoint = "aws"
 type Clients struct {
 	Endpoint, DynamoDBEndpoint string
 	Region, Profile            string
+	// DynamoDBRegion is the Region of the table's ARN, if any. It replaces Region for DynamoDB.
+	DynamoDBRegion string
 	// OfRun means that Endpoint is a surrounding run's, and was not given for this command.
 	OfRun bool
 	// CABundle is the name of a file with the certificates to trust.
@@ -106,7 +108,7 @@ func (c *Clients) SigningWith(ctx context.Context, credentials aws.CredentialsPr
 	cfg, err := c.Config(ctx)
 	cfg.Credentials = credentials
 	return &Clients{
-		Endpoint: c.Endpoint, DynamoDBEndpoint: c.DynamoDBEndpoint, Addressing: c.Addressing,
+		Endpoint: c.Endpoint, DynamoDBEndpoint: c.DynamoDBEndpoint, DynamoDBRegion: c.DynamoDBRegion, Addressing: c.Addressing,
 		ExpectedOwner: c.ExpectedOwner, RequestPayer: c.RequestPayer, Log: c.Log, cfg: &cfg,
 	}, err
 }

@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,7 @@ func (c *Clients) DynamoDB(ctx context.Context) (*dynamodb.Client, error) {
 		if c.DynamoDBEndpoint != "" {
 			o.BaseEndpoint = &c.DynamoDBEndpoint
 		}
-		o.Region = regionOr(o.Region, o.BaseEndpoint)
+		o.Region = regionOr(cmp.Or(c.DynamoDBRegion, o.Region), o.BaseEndpoint)
 		o.HTTPClient = trusting{rotating(c.bounded(o.HTTPClient), cfg.Credentials)}
 		o.HTTPSignerV4 = freshSigner{}
 		o.APIOptions = append(slices.Clip(o.APIOptions), func(stack *middleware.Stack) error {
