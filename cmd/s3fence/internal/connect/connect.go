@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -211,6 +212,8 @@ func readBundle(name string) ([]byte, error) {
 		return nil, fmt.Errorf("read --ca-bundle: %w", err)
 	case len(b) > maxBundle:
 		return nil, usage.Errorf("%s is larger than 16 MiB: --ca-bundle and AWS_CA_BUNDLE name a file of PEM certificates", name)
+	case !x509.NewCertPool().AppendCertsFromPEM(b):
+		return nil, fmt.Errorf("%s contains no certificate: --ca-bundle and AWS_CA_BUNDLE name a file of PEM certificates", name)
 	}
 	return b, nil
 }
