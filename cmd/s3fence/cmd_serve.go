@@ -214,6 +214,10 @@ func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
 	if err != nil {
 		j.failure = newFailure(err)
 	}
+	if err != nil && f.attached {
+		j.Hints = a.report(err)
+		err = reportedError{err}
+	}
 	return a.sayEnd(j, "served "+j.Guarded.String(), err)
 }
 

@@ -153,6 +153,8 @@ type failure struct {
 	Error   string `json:"error,omitempty"`
 	// Owner is the newer owner that made the token stale.
 	Owner *report.Owner `json:"owner,omitempty"`
+	// Hints are set only by an attached serve, whose program shows them.
+	Hints []string `json:"hints,omitempty"`
 }
 
 func newFailure(err error) failure {

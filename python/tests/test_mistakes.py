@@ -66,3 +66,26 @@ def test_take_over_under_another_root(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_take_over_without_a_lease(other: dict[str, Any]) -> None:
     with pytest.raises(ValueError, match="take_over takes the lease"):
         s3fence.guard(URL, take_over=True, **other)
+
+
+def test_hints_name_the_arguments_of_guard() -> None:
+    with s3fence.guard(URL), pytest.raises(s3fence.LeaseHeld) as held, s3fence.guard(URL, wait=-1):
+        pytest.fail("the block has begun")
+    assert str(held.value).splitlines()[1] == "hint: wait for the lease: wait=3600"
+
+
+def test_hints_do_not_depend_on_the_log(fake_serve: Any) -> None:  # noqa: ANN401
+    fake_serve("""echo 's3fence: hint: logged' >&2; echo '{"reason": "failed", "error": "no", "hints": ["a", "b"]}'""")
+    with pytest.raises(s3fence.Error) as refused, s3fence.guard(URL):
+        pytest.fail("the block has begun")
+    assert str(refused.value) == "no\nhint: a\nhint: b"
+
+
+def test_the_callers_text_is_kept() -> None:
+    text = "job --wait 5"
+    url = f"s3://bucket/{text}/"
+    with s3fence.guard(url), pytest.raises(s3fence.LeaseHeld) as held, s3fence.guard(url, wait=-1):
+        pytest.fail("the block has begun")
+    assert url in str(held.value).splitlines()[0]
+    with pytest.raises(s3fence.Error, match=text), s3fence.guard("s", text):
+        pytest.fail("the block has begun")

@@ -134,8 +134,10 @@ _NAMES = {"owner": "label", **{name: name for name in ("scope", "number", "token
 _FLAG = re.compile(rf"\bs3fence \w+ .*|(?<![\w/-])--({'|'.join(_NAMES)})(?![\w-])")
 
 
-def with_names(message: str) -> str:
-    """Replace the flags in a message from serve with the argument names of `guard`, except in command lines."""
+def with_names(message: str, flags: Sequence[str]) -> str:
+    """Replace the flags in a usage error from serve with the argument names of `guard`, except in command lines."""
+    if any(_FLAG.search(flag, 1) for flag in flags):  # the message may quote this value of the caller's
+        return message
     return _FLAG.sub(lambda found: _NAMES[found[1]] if found[1] else found[0], message)
 
 

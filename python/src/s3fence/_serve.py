@@ -214,11 +214,11 @@ class Serve:
         if self._begun and not exited:
             log.warning("the release has not finished, so the next owner may have to wait")
         if "error" in self._result and not self._outlasted_grace():
-            # A hint that repeats this command line is of no use to the caller.
-            tail = self._log_tail.copy()
-            hints = [line for line in tail if line.startswith("s3fence: hint: ") and "--attached" not in line]
-            lines = [with_names(self._result["error"]), *(hint.removeprefix("s3fence: ") for hint in hints)]
-            return self.error(self._result["reason"], "\n".join(lines))
+            reason, message = self._result["reason"], self._result["error"]
+            if reason == "usage":
+                message = with_names(message, self._args)
+            hints = [f"hint: {hint}" for hint in self._result.get("hints", [])]
+            return error_for(reason, "\n".join([with_url(message, self._args), *hints]))
         if self._result.get("outcome") != "done":
             return self._died()
         self._released[0] = 1

@@ -31,6 +31,9 @@ func onlyAttrs(groups []string, a slog.Attr) slog.Attr {
 	if len(groups) == 0 && (a.Key == slog.TimeKey || a.Key == slog.LevelKey || a.Key == slog.MessageKey) {
 		return slog.Attr{}
 	}
+	if err, ok := a.Value.Any().(error); ok {
+		return slog.String(a.Key, ErrorText(err))
+	}
 	return a
 }
 

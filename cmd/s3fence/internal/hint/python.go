@@ -1,0 +1,45 @@
+package hint
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// inPython reports whether the hints are for the caller of the Python package's guard, who can change its
+// arguments, but not the command line of serve.
+func (h Command) inPython() bool { return h.changed("attached") }
+
+// render returns words followed by a command, or by the result of [Command.again].
+func (h Command) render(words string, args []string) string {
+	if h.inPython() && (len(args) == 0 || strings.HasPrefix(args[0], "--")) {
+		return withFlags(words, pythonArguments(args))
+	}
+	return command(words, args)
+}
+
+// pythonArguments returns the arguments of guard that stand for flags of serve.
+func pythonArguments(flags []string) string {
+	var named, options []string
+	for i := 0; i < len(flags); i++ {
+		switch flags[i] {
+		case "--scope":
+			i++
+			named = append(named, "scope="+strconv.Quote(flags[i]))
+		case "--number":
+			i++
+			named = append(named, "number="+flags[i])
+		case "--wait":
+			i++
+			wait, _ := time.ParseDuration(flags[i]) // it comes from a template
+			named = append(named, fmt.Sprint("wait=", wait.Seconds()))
+		default:
+			options = append(options, strconv.Quote(flags[i]))
+		}
+	}
+	if options != nil {
+		named = append(named, "options=["+strings.Join(options, ", ")+"]")
+	}
+	return strings.Join(named, ", ")
+}
