@@ -81,9 +81,11 @@ func (s *Store) ProfileFor(o guard.Options) guard.ProfileSource { return s.profi
 
 // ProfileFor is [Store.ProfileFor] for a minio-go client.
 func (s *MinIOStore) ProfileFor(o guard.Options) guard.ProfileSource {
-	return s.profile(s, o, func(context.Context) (string, error) {
-		return EndpointName(s.client.EndpointURL().String())
-	})
+	return s.profile(s, o, s.endpoint)
+}
+
+func (s *MinIOStore) endpoint(context.Context) (string, error) {
+	return EndpointName(s.client.EndpointURL().String())
 }
 
 // profile returns the profile source for o. The bucket also learns quirks from the
@@ -150,7 +152,7 @@ func (s *Store) endpoint(ctx context.Context) (string, error) {
 
 const awsEndpoint = "aws"
 
-const awsRegion = `[a-z]{2}(-gov|-iso[a-z]?)?-[a-z]+-[0-9]+`
+const awsRegion = `(eusc-)?[a-z]{2}(-gov|-iso[a-z]?)?-[a-z]+-[0-9]+`
 
 // awsHost matches the hosts of S3 itself. Other hosts under amazonaws.com, such as
 // EC2's and load balancers', belong to customers, and s3express is another store.
@@ -160,7 +162,7 @@ var awsHost = regexp.MustCompile(`^(.+\.)?(` +
 	`s3(-fips)?[.-]` + awsRegion + `|s3(-fips)?\.dualstack\.` + awsRegion + `|` +
 	`[^.]+\.s3-accesspoint(-fips)?(\.dualstack)?\.` + awsRegion + `|` +
 	`vpce-[^.]+\.s3\.` + awsRegion + `\.vpce` +
-	`)\.amazonaws\.com(\.cn)?$`)
+	`)\.` + address.AWSDomain + `$`)
 
 // EndpointName returns the name by which a [guard.Profile] identifies the endpoint at a URL:
 // "aws" for the hosts of S3 itself, which need no profile, and otherwise the host with its

@@ -13,6 +13,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/tags"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/address"
 	"github.com/s3fence/s3fence/internal/s3text"
 )
 
@@ -20,6 +21,7 @@ import (
 // [guard.Store] and is safe for concurrent use.
 type MinIOStore struct {
 	bucket
+	*origin
 	client *minio.Client
 	core   minio.Core
 	ours   atomic.Bool // the client is known to use LimitTransport
@@ -37,7 +39,9 @@ var _ guard.Store = (*MinIOStore)(nil)
 // for anonymous access, use static ones with empty keys. Writes with a time limit need
 // [LimitTransport].
 func NewMinIO(client *minio.Client, bucket string, opts *Options) *MinIOStore {
-	return &MinIOStore{bucket: newBucket(bucket, opts), client: client, core: minio.Core{Client: client}}
+	s := &MinIOStore{bucket: newBucket(bucket, opts), client: client, core: minio.Core{Client: client}}
+	s.origin = address.NewOrigin(s.endpoint)
+	return s
 }
 
 // object reads an object from the headers of a response. It restores the quotes

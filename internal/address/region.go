@@ -174,8 +174,11 @@ func (r *region) settle(name string) {
 	r.found.CompareAndSwap(nil, &name)
 }
 
+// AWSDomain is a regular expression for the domains under which S3 has its hosts, in all of AWS's partitions.
+const AWSDomain = `(?:amazonaws\.(?:com|com\.cn|eu)|c2s\.ic\.gov|sc2s\.sgov\.gov|cloud\.adc-e\.uk|csp\.hci\.ic\.gov)`
+
 // regionalURL matches a URL of S3 whose host has a region.
-var regionalURL = regexp.MustCompile(`^https?://(?:[^/]+\.)?s3[.-](?:dualstack\.)?([a-z]{2}(?:-[a-z]+)+-[0-9]+)\.amazonaws\.com\b`)
+var regionalURL = regexp.MustCompile(`^https?://(?:[^/]+\.)?s3[.-](?:dualstack\.)?((?:[a-z]{2}|eusc)(?:-[a-z]+)+-[0-9]+)\.` + AWSDomain + `\b`)
 
 // answer returns the status of a call's first response, if any, and the region that its responses name.
 // There can be several: the SDK's HTTP client follows a temporary redirect, but drops the signature.
