@@ -12,6 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/gateway/internal/calls"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
 // begin registers a write and returns a context that is cancelled when the Gateway stops.
@@ -146,7 +147,7 @@ func (g *Gateway) try(ctx context.Context, q *request, w write, a *attempt) (res
 		err = calls.ErrContended // the object has changed, but may still meet the program's condition
 	case why != nil && why.Reason == guard.ErrRepeatableETag && !why.PossibleFrom.IsZero():
 		q.note(func(e *Event) { e.Waited = true })
-		if a.wait == nil && time.Until(why.PossibleFrom) < g.o.MaxWait {
+		if a.wait == nil && remainingWait(why) < g.o.MaxWait {
 			a.wait = func(guard.Waiting) {}
 			if res, err = g.try(ctx, q, w, a); err != nil && ctx.Err() != nil {
 				err = ownFailure{err} // the store would not have kept the program waiting
@@ -154,6 +155,15 @@ func (g *Gateway) try(ctx context.Context, q *request, w write, a *attempt) (res
 		}
 	}
 	return res, err
+}
+
+// remainingWait returns how long it takes until a refused write is possible. PossibleFrom is on the store's
+// clock, so ours is only an estimate for a refusal that no Guard has made.
+func remainingWait(why *guard.Refusal) time.Duration {
+	if early, ok := errors.AsType[sentinel.TooEarlyError](why); ok {
+		return early.By
+	}
+	return time.Until(why.PossibleFrom)
 }
 
 // invocation is the header with the id that SDKs give to all attempts of a call. It is only a

@@ -10,15 +10,18 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -467,4 +470,29 @@ type beforeParts struct {
 func (s beforeParts) CreateUpload(ctx context.Context, key string, r guard.UploadRequest) (guard.Upload, error) {
 	s.do()
 	return s.Store.CreateUpload(ctx, key, r)
+}
+
+// The wait for a repeated ETag does not depend on the difference between the store's clock and ours.
+func TestWaitWithClockSkew(t *testing.T) {
+	for _, skew := range []time.Duration{0, -10 * time.Minute, 10 * time.Minute} {
+		t.Run(skew.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true, Now: func() time.Time { return time.Now().Add(skew) }})
+				must(t, err)
+				defer l.Close()
+				w := &gatewayFixture{store: l.Store("bucket"), bucket: "bucket", issuer: l}
+				w.profile = func(context.Context) (guard.Profile, error) { return guard.Profile{Pass: true, TimeLimited: true}, nil }
+				o := w.inBubble(t)
+				must(t, o.writes("k", "k"))
+				same := o.token.String()
+				resp := o.raw(t, http.MethodPut, "/bucket/k", strings.NewReader(same), int64(len(same)))
+				after, _ := time.ParseDuration(resp.Header.Get("Retry-After") + "s")
+				if resp.StatusCode != http.StatusServiceUnavailable || after < 7*time.Minute || after > 9*time.Minute {
+					t.Fatalf("got status %d and Retry-After %v, want 503 and about 8 minutes", resp.StatusCode, after)
+				}
+				time.Sleep(after - gateway.DefaultMaxWait/2)
+				must(t, o.writes("k"))
+			})
+		})
+	}
 }

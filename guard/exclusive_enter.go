@@ -365,7 +365,7 @@ func (h *holder) wait(ctx context.Context, w *Waiting, pause func() time.Duratio
 	}
 	if h.g.noWait {
 		return &Refusal{
-			Reason: ErrLeaseHeld, Key: w.Key, URL: w.URL, PossibleFrom: w.Until,
+			Reason: ErrLeaseHeld, Key: w.Key, URL: w.URL, PossibleFrom: w.Until, sentinel: sentinel.TooEarlyError{By: w.For},
 			Detail: w.Why + "; possible from " + formatDate(w.Until) + " on, by the store's clock",
 			Cures:  []Cure{{Kind: CureWaitQuiet, Scope: h.scope, Until: w.Until}},
 		}
