@@ -54,7 +54,7 @@ func (g *Gateway) copyObject(w *writer, q *request) error {
 	var reads errgroup.Group
 	tagsDenied := false
 	if !c.ReplaceTags {
-		reads.Go(func() error {
+		reads.Go(g.recovering(q.Context(), func() error {
 			err := src.read(q.Context(), func(from guard.Store) (err error) {
 				o.Tags, err = from.Tags(q.Context(), src.key, src.version)
 				return err
@@ -64,7 +64,7 @@ func (g *Gateway) copyObject(w *writer, q *request) error {
 				return nil
 			}
 			return err
-		})
+		}))
 	}
 	obj, r, err := src.get(q.Context(), guard.ReadOptions{VersionID: src.version})
 	if err == nil {

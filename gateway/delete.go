@@ -150,20 +150,25 @@ func (g *Gateway) deleteObjects(w *writer, q *request) error {
 		errs := make([]error, len(doc.Objects))
 		done := make([]deletion, len(doc.Objects))
 		unversioned := sync.OnceValues(q.unversioned)
+		deleteNth := func(i int64) (err error) {
+			o := doc.Objects[i]
+			if err := guard.CheckKey(o.Key); err != nil { // no object has that key, so no delete is lost
+				return refused(http.StatusBadRequest, "InvalidArgument", "%v", err)
+			}
+			if o.VersionID != "" {
+				if err := checkVersion(o.VersionID, unversioned); err != nil {
+					return err
+				}
+			}
+			done[i], err = g.delete(q, o.Key, o.ETag)
+			return err
+		}
 		var next atomic.Int64
 		var workers sync.WaitGroup // each reuses the stack that the SDK has grown
 		for range min(len(doc.Objects), max(fewestDeletes, deletesAtOnce/int(g.batches.Add(1)))) {
 			workers.Go(func() {
 				for i := next.Add(1) - 1; i < int64(len(doc.Objects)); i = next.Add(1) - 1 {
-					o := doc.Objects[i]
-					if err := guard.CheckKey(o.Key); err != nil { // no object has that key, so no delete is lost
-						errs[i] = refused(http.StatusBadRequest, "InvalidArgument", "%v", err)
-					} else if o.VersionID != "" {
-						errs[i] = checkVersion(o.VersionID, unversioned)
-					}
-					if errs[i] == nil {
-						done[i], errs[i] = g.delete(q, o.Key, o.ETag)
-					}
+					errs[i] = g.recovering(q.Context(), func() error { return deleteNth(i) })()
 				}
 			})
 		}

@@ -37,7 +37,7 @@ func NewKey() Key {
 
 // A Bucket is a bucket that programs access through a Gateway.
 type Bucket struct {
-	// Guard performs the writes.
+	// Guard performs the writes, and some of the reads. Required.
 	Guard *guard.Guard
 	// Forward re-signs forwarded requests and sends them to the store. The URL path of a
 	// request is the object's path in the bucket. s3store.NewForwarder creates one;
@@ -198,6 +198,11 @@ func New(o Options) (*Gateway, error) {
 	case len(o.Keys) == 0:
 		return nil, errors.New("gateway: no key to sign requests with")
 	}
+	for name, b := range o.Buckets {
+		if b.Guard == nil {
+			return nil, fmt.Errorf("gateway: the bucket %q has no Guard", name)
+		}
+	}
 	for _, k := range o.Keys {
 		if k.Access == "" || k.Secret == "" {
 			return nil, errors.New("gateway: a key lacks an access key id or a secret")
@@ -329,7 +334,7 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 			if p == http.ErrAbortHandler { //nolint:errorlint // as net/http compares it
 				panic(p)
 			}
-			g.log.ErrorContext(r.Context(), "panic", "request", w.id, "panic", p)
+			g.logPanic(r.Context(), p, "request", w.id)
 			w.fail(q, g.explain(q, errPanic))
 		}
 		g.ended(r.Context(), q, w, time.Since(start))

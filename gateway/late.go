@@ -74,7 +74,7 @@ func (g *Gateway) abandon(ctx context.Context, late error, uploads ...begunUploa
 		if ctx.Err() != nil {
 			continue
 		}
-		aborts.Go(func() error {
+		aborts.Go(g.recovering(ctx, func() error {
 			p, err := g.o.Buckets[u.bucket].Guard.OpenParts(u.key, u.id)
 			if err == nil {
 				err = p.Abort(ctx)
@@ -83,7 +83,7 @@ func (g *Gateway) abandon(ctx context.Context, late error, uploads ...begunUploa
 				return nil
 			}
 			return err
-		})
+		}))
 	}
 	if err := cmp.Or(aborts.Wait(), ctx.Err()); err != nil && len(uploads) > 0 {
 		g.log.WarnContext(ctx, "a stale upload was left behind, for the bucket's lifecycle rule", "error", err)

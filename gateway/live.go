@@ -28,10 +28,10 @@ func (g *Gateway) live(ctx context.Context, q *request, prefix string, o guard.W
 	check := func() error {
 		checks, ctx := errgroup.WithContext(ctx)
 		for _, i := range doubtful {
-			checks.Go(func() (err error) {
+			checks.Go(g.recovering(ctx, func() (err error) {
 				entries[i], err = g.checkListed(ctx, q, entries[i])
 				return err
-			})
+			}))
 		}
 		err := checks.Wait()
 		n := len(entries)

@@ -113,7 +113,7 @@ func (w *writer) slowly(g *Gateway, q *request, do func() (any, error)) error {
 		r := result{err: errPanic}
 		defer func() {
 			if p := recover(); p != nil {
-				g.log.ErrorContext(q.Context(), "panic", "request", w.id, "panic", p)
+				g.logPanic(q.Context(), p, "request", w.id)
 			}
 			done <- r
 		}()

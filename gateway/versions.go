@@ -86,7 +86,7 @@ func (g *Gateway) listVersions(w *writer, q *request) error {
 		case guard.IsOwn(v.Key), e.XMLName.Local == "EncodingType" && p.encoding == "":
 			*e = xmlEntry{}
 		case e.XMLName.Local == "Version" && g.mayBeTombstone(q, v.Key, v.Size):
-			checks.Go(func() error { return e.clearIfTombstone(ctx, q.of.Guard.Store(), v) })
+			checks.Go(g.recovering(ctx, func() error { return e.clearIfTombstone(ctx, q.of.Guard.Store(), v) }))
 		}
 	}
 	if err := checks.Wait(); err != nil {
