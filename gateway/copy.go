@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/address"
 	"github.com/s3fence/s3fence/internal/s3text"
 	"github.com/s3fence/s3fence/internal/tombstone"
 )
@@ -172,6 +173,32 @@ func (s *source) get(ctx context.Context, o guard.ReadOptions) (obj guard.Object
 	return obj, r, err
 }
 
+func (s *source) head(ctx context.Context) (obj guard.Object, err error) {
+	err = s.read(ctx, func(from guard.Store) (err error) {
+		obj, err = from.Head(ctx, s.key, guard.HeadOptions{VersionID: s.version})
+		return err
+	})
+	return obj, err
+}
+
+// resolvePlus reads each "+" in the source's encoded path as a space, as AWS does and as gocloud.dev expects.
+// An object at the literal key takes precedence, for programs that don't encode the path.
+func (s *source) resolvePlus(ctx context.Context, encoded string) error {
+	if !strings.Contains(encoded, "+") || !address.OnAWS(ctx, s.bucket.Guard.Store()) {
+		return nil
+	}
+	switch obj, err := s.head(ctx); {
+	case errors.Is(err, guard.ErrNotFound), tombstone.IsText(obj.Metadata[guard.RecordKey]):
+	case errors.Is(err, guard.ErrDenied): // the response for a missing key, without s3:ListBucket
+	case errors.Is(err, guard.ErrRejected) && s.version != "": // the version belongs to the other key
+	default:
+		return err
+	}
+	path, err := url.QueryUnescape(encoded)
+	_, s.key, _ = strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	return err
+}
+
 // source returns the source that x-amz-copy-source names, without its object.
 func (g *Gateway) source(q *request) (*source, error) {
 	text, query, _ := strings.Cut(q.Header.Get(copySource), "?")
@@ -192,6 +219,9 @@ func (g *Gateway) source(q *request) (*source, error) {
 		return nil, declined(http.StatusNotFound, "NoSuchBucket", "this endpoint does not serve the bucket %q, so it can't copy from it", s.name)
 	}
 	if err := guard.CheckKey(s.key); err != nil {
+		return nil, err
+	}
+	if err := s.resolvePlus(q.Context(), text); err != nil {
 		return nil, err
 	}
 	if err := g.checkOwner(q, "X-Amz-Source-Expected-Bucket-Owner", s.bucket, s.name, s.key); err != nil {

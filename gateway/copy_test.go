@@ -1,12 +1,17 @@
 package gateway_test
 
 import (
+	"context"
+	"errors"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/address"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 )
 
@@ -54,5 +59,61 @@ func TestCopyOntoItself(t *testing.T) {
 	must(t, err)
 	if tags, err := w.store.Tags(t.Context(), "k", ""); err != nil || tags["t"] != "1" {
 		t.Errorf("%v, %v", tags, err)
+	}
+}
+
+// A locatedStore reports an endpoint, and denies HEAD requests under "no+access/".
+type locatedStore struct {
+	guard.Store
+	*address.Origin
+}
+
+func (s locatedStore) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+	if strings.HasPrefix(key, "no+access/") {
+		return guard.Object{}, guard.ErrDenied
+	}
+	return s.Store.Head(ctx, key, o)
+}
+
+func TestPlusInCopySource(t *testing.T) {
+	for endpoint, wants := range map[string]map[string]string{
+		"aws": {
+			"only+space":   "only space",
+			"only%2Bspace": "",
+			"only+plus":    "only+plus",
+			"both+keys":    "both+keys",
+			"both%20keys":  "both keys",
+			"c%2B%2B+code": "c++ code",
+			"deleted+key":  "deleted key",
+			"no+access/k":  "no access/k",
+			"neither+key":  "",
+		},
+		"minio:9000": {"only+space": "", "only+plus": "only+plus"},
+	} {
+		w := localFixture(t)
+		for _, key := range []string{"only space", "only+plus", "both+keys", "both keys", "c++ code", "deleted key", "no access/k"} {
+			w.plain(t, key, key)
+		}
+		w.store = locatedStore{w.store, address.NewOrigin(func(context.Context) (string, error) { return endpoint, nil })}
+		o := w.owner(t)
+		must(t, o.writes("deleted+key", "-deleted+key"))
+		for source, want := range wants {
+			t.Run(endpoint+"/"+source, func(t *testing.T) {
+				copyErr := o.copy(source, "copy")
+				up := o.begin("parts")
+				part, partErr := o.UploadPartCopy(t.Context(), &s3.UploadPartCopyInput{
+					Bucket: o.bucket, Key: &up.key, UploadId: &up.id, PartNumber: new(int32(1)), CopySource: new("bucket%2F" + source),
+				})
+				if want == "" {
+					refused(t, copyErr, "NoSuchKey", "")
+					refused(t, partErr, "NoSuchKey", "")
+					return
+				}
+				must(t, errors.Join(copyErr, partErr))
+				must(t, ok(up.complete(types.CompletedPart{PartNumber: new(int32(1)), ETag: part.CopyPartResult.ETag})))
+				o.holds("copy", want)
+				o.holds("parts", want)
+			})
+		}
 	}
 }
