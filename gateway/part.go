@@ -61,7 +61,7 @@ func (g *Gateway) uploadPart(w *writer, q *request) error {
 		}
 		return nil
 	}
-	if q.watchesSpeed() {
+	if q.readsTrailers() {
 		// An early 200 is safe for a part: the upload can't be completed without the part's ETag,
 		// which is sent only once the store has the part.
 		return w.slowly(g, q, func() (any, error) { return xmlSentPart{}, send(w.later) })
@@ -103,11 +103,7 @@ func (g *Gateway) uploadPartCopy(w *writer, q *request) error {
 	if err != nil {
 		return err
 	}
-	var obj guard.Object
-	err = src.read(q.Context(), func(from guard.Store) (err error) {
-		obj, err = from.Head(q.Context(), src.key, guard.HeadOptions{VersionID: src.version})
-		return err
-	})
+	obj, err := src.head(q.Context())
 	if err := src.found(q, obj, err); err != nil {
 		return err
 	}

@@ -88,10 +88,21 @@ func (b *Body) reassure(keepAliveInterval time.Duration) (stop func()) {
 // fromCppSDK reports whether the client is the AWS SDK for C++, as in pyarrow.
 func (q *request) fromCppSDK() bool { return strings.Contains(q.UserAgent(), "aws-sdk-cpp/") }
 
-// watchesSpeed reports whether the client is the AWS SDK for C++ on libcurl. That client gives up after
-// three seconds in which less than one byte of a body per second has moved, so only an early 200 keeps it
-// waiting. Older versions don't name libcurl in their User-Agent, but libcurl adds this Accept header.
+// watchesSpeed reports whether the client is the AWS SDK for C++ on libcurl or WinHTTP, which both add this
+// Accept header. On libcurl, it gives up after three seconds in which less than one byte of a body per second
+// has moved, so only an early 200 keeps it waiting.
 func (q *request) watchesSpeed() bool { return q.fromCppSDK() && q.Header.Get("Accept") == "*/*" }
+
+// readsTrailers reports whether the client is the AWS SDK for C++ on libcurl, which passes trailers on as
+// headers. Only recent versions name their HTTP library, and the default on Windows is WinHTTP.
+func (q *request) readsTrailers() bool {
+	agent := strings.ToLower(q.UserAgent())
+	onWindows := strings.Contains(agent, "windows") || strings.Contains(agent, "http#winhttp")
+	return q.watchesSpeed() && (!onWindows || strings.Contains(agent, "http#curl"))
+}
+
+// maxErrorEnd is how much of the body of a 200 the SDK for JavaScript 3.700 searches for the end of an error.
+const maxErrorEnd = 3000
 
 // findsErrorInBody reports whether the client is known to look for an error in the body of a 200. S3
 // documents such errors for copies and completions, and the AWS SDKs handle them, except for older
@@ -168,8 +179,8 @@ func (w *writer) pad() {
 // succeedInBody ends an early 200 with its result.
 func (w *writer) succeedInBody(q *request, doc any) {
 	_ = xml.NewEncoder(w).Encode(doc)
-	if q.watchesSpeed() {
-		// libcurl passes trailers on as headers. A part's ETag reaches the client in this way.
+	if q.readsTrailers() {
+		// A part's ETag reaches the client in this way.
 		for name, values := range w.later {
 			w.Header()[http.TrailerPrefix+name] = values
 		}
@@ -183,8 +194,8 @@ func (w *writer) failInBody(q *request, r *refusal) {
 	w.status = r.status
 	w.code = r.code
 	w.refusal = r
-	w.broken = !q.findsErrorInBody()
 	doc, _ := xml.Marshal(w.errorDocument(q, r)) // it has only strings
+	w.broken = !q.findsErrorInBody() || w.sent+int64(len(doc)) > maxErrorEnd
 	if w.broken {
 		// A streaming parser stops at the closing tag, and would never notice the broken connection.
 		doc = bytes.TrimSuffix(doc, []byte("</Error>"))

@@ -449,14 +449,70 @@ func TestSlowCopyKeepsVersionID(t *testing.T) {
 	})
 }
 
-// sendAsLibcurl sends a part with the headers of the AWS SDK for C++, and reads the whole response.
-func (u *slowUplink) sendAsLibcurl(t *testing.T, up *upload, part string) (*http.Response, error) {
+// sendAsCppSDK sends a part with the headers of the AWS SDK for C++. platform ends its User-Agent.
+func (u *slowUplink) sendAsCppSDK(t *testing.T, platform string, up *upload, part string) *http.Response {
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, u.url+"/bucket/part?partNumber=1&uploadId="+up.id, strings.NewReader(part))
 	must(t, err)
-	r.Header.Set("User-Agent", "aws-sdk-cpp/1.11.600 ua/2.1")
+	r.Header.Set("User-Agent", "aws-sdk-cpp/1.11.600 "+platform)
 	r.Header.Set("Accept", "*/*")
 	r.Header.Set("Amz-Sdk-Invocation-Id", "1")
-	resp := u.do(t, r)
+	return u.do(t, r)
+}
+
+// WinHTTP sends the same Accept header as libcurl, but does not read trailers.
+func TestSlowPartOnWindows(t *testing.T) {
+	for _, tt := range []struct {
+		platform    string
+		wantTrailer bool
+	}{
+		{"ua/2.1 os/Windows#10.0.22621 md/http#winhttp", false},
+		{"ua/2.0 os/Windows#10.0.22621 md/MSVC#1929", false},
+		{"Windows/10.0.19041 AMD64 MSVC/1916", false},
+		{"ua/2.1 os/Windows#10.0.22621 md/http#curl", true},
+		{"ua/2.0 os/Darwin#23.1.0", true},
+	} {
+		withSlowUplink(t, tt.platform, uplinkOptions{delay: 45 * time.Second, timeout: s3fsTimeout}, func(t *testing.T, u *slowUplink) {
+			up := u.begin("part")
+			resp := u.sendAsCppSDK(t, tt.platform, up, "slow")
+			must(t, ok(io.ReadAll(resp.Body)))
+			etag := resp.Header.Get("ETag")
+			if tt.wantTrailer {
+				etag = resp.Trailer.Get("ETag")
+			}
+			must(t, ok(up.complete(types.CompletedPart{PartNumber: new(int32(1)), ETag: &etag})))
+		})
+	}
+}
+
+// The SDK for JavaScript 3.700 finds an error only if it ends in the first 3,000 bytes of the body.
+func TestErrorAfterMuchPadding(t *testing.T) {
+	for name, tt := range map[string]struct {
+		delay   time.Duration
+		err     error
+		wantEnd string // "" for a broken response
+	}{
+		"early error":                {25 * time.Second, errRefused, "</Error>"},
+		"error that ends too late":   {1805 * time.Second, errRefused, ""},
+		"error that starts too late": {time.Hour, errRefused, ""},
+		"long error":                 {25 * time.Second, fmt.Errorf("%w: %s", errRefused, strings.Repeat("x", 3000)), ""},
+		"late success":               {time.Hour, nil, "</CopyPartResult>"},
+	} {
+		withSlowUplink(t, name, uplinkOptions{delay: tt.delay, timeout: s3fsTimeout, err: tt.err}, func(t *testing.T, u *slowUplink) {
+			r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, u.url+"/bucket/part-copy?partNumber=1&uploadId="+u.begin("part-copy").id, nil)
+			must(t, err)
+			r.Header.Set("X-Amz-Copy-Source", "bucket/source")
+			r.Header.Set("Amz-Sdk-Invocation-Id", "1")
+			body, err := io.ReadAll(u.do(t, r).Body)
+			if (err != nil) != (tt.wantEnd == "") || !strings.HasSuffix(string(body), tt.wantEnd) {
+				t.Errorf("got %d bytes and the error %v, want the end %q", len(body), err, tt.wantEnd)
+			}
+		})
+	}
+}
+
+// sendAsLibcurl sends a part as the AWS SDK for C++ does on libcurl, and reads the whole response.
+func (u *slowUplink) sendAsLibcurl(t *testing.T, up *upload, part string) (*http.Response, error) {
+	resp := u.sendAsCppSDK(t, "ua/2.1", up, part)
 	body, err := io.ReadAll(resp.Body)
 	if took := time.Since(u.start); len(body) < int(took.Seconds()) {
 		t.Errorf("%d bytes in %v are below libcurl's minimum speed", len(body), took)
