@@ -21,14 +21,17 @@ type bypassJSON struct {
 
 // beginBypassCheck begins the complete check if that was asked for, and otherwise the quick one if
 // the scope was given as a URL. It returns nil if there is no check.
-func beginBypassCheck(ctx context.Context, a *app, o gateway.Options, complete bool) (*endpoint.BypassCheck, error) {
+func beginBypassCheck(ctx context.Context, a *app, o gateway.Options, complete bool) (check *endpoint.BypassCheck, err error) {
 	switch {
 	case complete:
-		return endpoint.NewBypassCheck(ctx, o)
+		check, err = endpoint.NewBypassCheck(ctx, o)
 	case a.resolvedName != "":
-		return endpoint.NewQuickBypassCheck(ctx, o), nil
+		check = endpoint.NewQuickBypassCheck(ctx, o)
 	}
-	return nil, nil
+	if check != nil {
+		check.SuspectHidden(func(scope, url string) bool { return a.mayBeHidden(ctx, scope, url) })
+	}
+	return check, err
 }
 
 // endBypassCheck looks for objects that were written without s3fence. Its error says why the check is

@@ -44,8 +44,9 @@ func TestRunNamesBypassedObjects(t *testing.T) {
 
 	// The scope owns the name of its folder too.
 	run(u, 21, named+u.url+"out\n", "$AROUND put $OUT x", "-q", "--check-bypass")
-	run(u, 0, "^$", "true", "-q")
-	run(u, 0, "^"+named+u.url+"out\n$", "$AROUND put $OUT y", "-q")
+	const hidden = "s3fence: the check .* is incomplete: the listing of .*\n$"
+	run(u, 0, "^"+hidden, "true", "-q")
+	run(u, 0, "^"+named+u.url+"out\n"+hidden, "$AROUND put $OUT y", "-q")
 }
 
 // A step reads the fence of its run at the run's endpoint, and warns if it may not.

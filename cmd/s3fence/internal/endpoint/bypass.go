@@ -8,10 +8,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/sentinel"
@@ -30,6 +32,8 @@ type BypassCheck struct {
 	cancel   context.CancelFunc
 	// listed and read count the objects so far.
 	listed, read int
+	// run has the notes of the job's s3fence commands.
+	run nested.Run
 }
 
 // The limits of a quick check, for all its prefixes together. docs/reference/run.md states them.
@@ -47,6 +51,10 @@ type guardedPrefix struct {
 	err    error     // why since is not known
 	// fractions is set if the store's listings are known to have fractions of a second.
 	fractions bool
+	// mayBeHidden is set by [BypassCheck.SuspectHidden]. listed means that the listing has shown more than a folder marker.
+	mayBeHidden, listed bool
+	// wroteKey and wroteUnder are set once the gateway has written the key that equals the prefix, or a key under it.
+	wroteKey, wroteUnder atomic.Bool
 }
 
 func prefixesOf(o gateway.Options) (prefixes []*guardedPrefix) {
@@ -180,6 +188,9 @@ func (c *BypassCheck) Find(ctx context.Context, limit int) (n int64, urls []stri
 		namesake.Go(func() error { return p.findFolderName(ctx, found) })
 		inFolder := c.find(ctx, p, found)
 		err = cmp.Or(err, inFolder, namesake.Wait())
+		if err == nil {
+			err = c.checkHidden(ctx, p)
+		}
 		if errors.Is(err, sentinel.ErrSilent) { // each further request would take as long
 			break
 		}
@@ -227,12 +238,13 @@ func (p *guardedPrefix) stat(ctx context.Context, key string) (info guard.Info, 
 func (c *BypassCheck) find(ctx context.Context, p *guardedPrefix, found func(url string)) (stopped error) {
 	heads, hctx := errgroup.WithContext(ctx)
 	heads.SetLimit(16)
-	for info, err := range p.guard.Walk(hctx, p.prefix, &guard.WalkOptions{Listed: true}) {
+	for info, err := range p.guard.Walk(hctx, p.prefix, &guard.WalkOptions{Listed: true, Tombstones: true}) {
 		if err != nil && !errors.Is(err, guard.ErrCorruptRecord) {
 			stopped = err
 			break
 		}
 		c.listed++
+		p.listed = p.listed || info.Key != p.prefix
 		if c.quick && c.listed > maxListed {
 			stopped = fmt.Errorf("it lists only the first %d objects", maxListed)
 			break

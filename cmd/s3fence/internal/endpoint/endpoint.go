@@ -34,6 +34,7 @@ type Endpoint struct {
 	activity activity
 	metrics  *metrics // nil without probes
 	stale    atomic.Pointer[error]
+	check    atomic.Pointer[BypassCheck] // set by [BypassCheck.Follow]
 
 	opened  chan struct{}
 	stopper *owner.Stopper
@@ -145,6 +146,9 @@ func (e *Endpoint) Open(g *gateway.Gateway, h http.Handler, refusal error) {
 func (e *Endpoint) Observe(event gateway.Event) {
 	e.counts.observe(event)
 	e.activity.observe(event)
+	if check := e.check.Load(); check != nil {
+		check.observe(event)
+	}
 	if e.metrics != nil {
 		e.metrics.observe(event)
 	}

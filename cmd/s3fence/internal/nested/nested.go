@@ -122,6 +122,7 @@ func (o observer) Begin(ctx context.Context, op guard.Operation) (context.Contex
 			o.wrote()
 			for _, run := range o.all {
 				run.Forgive(op.URL)
+				run.noteWriteAt(op.URL)
 				if op.Op == guard.OpPut || op.Op == guard.OpDelete {
 					run.noteFallback(op.URL)
 				}

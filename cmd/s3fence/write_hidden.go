@@ -1,0 +1,47 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/site"
+)
+
+// meantAsPrefix reports whether the user meant url, a prefix of the scope, to have objects under it. The scope
+// of one file is stored in the same way, so only the slash that the user wrote distinguishes them.
+func (a *app) meantAsPrefix(scope, url string) bool {
+	if _, ofURL := scopename.Bucket(scope); !ofURL {
+		return true
+	}
+	if scope == a.resolvedName {
+		return !a.cmd.host.file && strings.HasSuffix(a.given.scope.value, "/")
+	}
+	return a.env.run.Watches(url) // the URL was given to a surrounding run, if at all
+}
+
+// mayBeHidden reports whether an object whose key equals the prefix at url may hide the scope's objects from listings.
+func (a *app) mayBeHidden(ctx context.Context, scope, url string) bool {
+	bucket, _, err := parseURL(url)
+	if err != nil || !a.meantAsPrefix(scope, url) {
+		return false
+	}
+	b, err := a.site.Bucket(ctx, bucket)
+	return err != nil || (b.Endpoint != site.AWS && b.Endpoint != site.Local)
+}
+
+// warnOfHiddenPrefix warns if a new object may hide a prefix of the command's scope.
+func (a *app) warnOfHiddenPrefix(ctx context.Context, g *guard.Guard, object string) {
+	prefix := object + "/"
+	if !a.mayBeHidden(ctx, a.scope.Name, prefix) {
+		return
+	}
+	if owns, _ := a.scope.Owns(ctx, g); slices.Contains(owns, prefix) { // an error must not fail the finished upload
+		a.log.WarnContext(ctx, fmt.Sprintf("on MinIO, the object %s hides everything under %s from listings. "+
+			"To upload into the prefix, end the destination with a slash; to remove the object, %s", object, prefix, endpoint.HiddenPrefixHelp))
+	}
+}
