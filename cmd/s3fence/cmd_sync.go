@@ -34,7 +34,7 @@ type syncFlags struct {
 
 func newSyncCommand(a *app) *command {
 	p := syncFlags{putFlags: putFlags{manyFlags: manyFlags{recursive: true}}}
-	var metadata, tags usage.Pairs
+	var metadata, tags pairsFlag
 	c := a.declare(traits.Command{Writes: true, Destination: traits.Argument(1), Shape: traits.Mirror, Scope: traits.TakesToken}, &cobra.Command{
 		Use:   "sync SRC DST",
 		Short: "Mirror a directory to a prefix using one token, or a prefix to a directory",
@@ -112,7 +112,7 @@ an interrupted sync, run it again.`,
 	uploadOnly = append(uploadOnly, "follow-symlinks")
 	f.VisitAll(func(f *pflag.Flag) { f.Usage = strings.TrimPrefix(f.Usage, "with -r: ") })
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if err := p.addPairs(metadata, tags); err != nil {
+		if err := p.addPairs(a.log, metadata, tags); err != nil {
 			return err
 		}
 		if err := p.check(f); err != nil {
