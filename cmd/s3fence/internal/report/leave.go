@@ -81,6 +81,7 @@ func Departures(d scope.Departure, would bool) string {
 	if d.Tombstones+d.Staged > 0 {
 		text += "\nremoved " + Count(d.Tombstones, "tombstone") + " and " + Count(d.Staged, "staged object")
 	}
+	text += "\nany shared scopes that write there remain: -r ends only exclusive scopes"
 	return strings.Join(append([]string{text}, Staying(d)...), "\n")
 }
 
