@@ -348,7 +348,7 @@ func startServer(ctx context.Context, a *app, s *server) (err error) {
 	if s.flags.attached {
 		s.bypass, err = beginBypassCheck(ctx, a, s.options, s.flags.checking)
 	}
-	return cmp.Or(err, a.phases.work(0))
+	return cmp.Or(err, s.bypass.Follow(s.Endpoint, ""), a.phases.work(0))
 }
 
 // listen starts to accept requests on --listen. S3 requests are held until the endpoint is opened.

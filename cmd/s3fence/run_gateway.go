@@ -220,7 +220,10 @@ func openEndpoint(ctx context.Context, a *app, own *runOwner, env *awsenv.Env, f
 	if err := e.ListenWhenFree(ctx, f.listen, flags.grace+owner.StopTimeout); err != nil {
 		return nil, fmt.Errorf("open the S3 endpoint: %w", err)
 	}
-	if e.bypass, err = beginBypassCheck(ctx, a, o, f.checking); err != nil {
+	if e.bypass, err = beginBypassCheck(ctx, a, o, f.checking); err == nil {
+		err = e.bypass.Follow(e.Endpoint, nested.Run(own.dir.Notes))
+	}
+	if err != nil {
 		e.Close(ctx, 0)
 		return nil, err
 	}
