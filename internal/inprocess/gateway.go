@@ -3,6 +3,7 @@
 package inprocess
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -145,6 +146,7 @@ func Open(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owne
 	}
 	if like != nil {
 		theirs := like.Options()
+		client.Region = cmp.Or(theirs.Region, client.Region)
 		client.RequestChecksumCalculation = theirs.RequestChecksumCalculation
 		client.ResponseChecksumValidation = theirs.ResponseChecksumValidation
 		client.Retryer = theirs.Retryer
