@@ -43,7 +43,11 @@ func Load(ctx context.Context, opts ...func(*config.LoadOptions) error) (aws.Con
 	}
 	cfg, err := l.load(ctx)
 	if err != nil {
-		return cfg, fmt.Errorf("%w (the files are %s and %s)", err, configFileName(l.env, configVariable), configFileName(l.env, credentialsVariable))
+		files := configFileName(l.env, configVariable) + " and " + configFileName(l.env, credentialsVariable)
+		if given.CustomCABundle == nil && len(l.chain) > 0 && l.chain[0].settings["ca_bundle"] != "" {
+			files += "; the profile's ca_bundle is " + l.chain[0].settings["ca_bundle"]
+		}
+		return cfg, fmt.Errorf("%w (the files are %s)", err, files)
 	}
 	if n := len(l.chain); n > 0 && l.chain[n-1].keys.HasKeys() {
 		cfg.Credentials, err = newRotation(ctx, l)
