@@ -1,0 +1,138 @@
+//go:build unix
+
+package e2e
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+)
+
+// On MinIO, the object "out" hides everything under "out/" from listings.
+func TestHiddenPrefix(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	const (
+		warning    = "hides everything under"
+		incomplete = "is incomplete: the listing of"
+		mistake    = "put --scope $OUT/ --from-command $OUT -- echo x"
+		checked    = "run $OUT/ --check-bypass"
+		bypass     = "$DIRECT put $OUT/data x"
+	)
+	type step struct {
+		command, job string
+		wantCode     int
+		want         string // warning, incomplete or neither
+	}
+	for name, tt := range map[string]struct {
+		versioned bool
+		steps     []step
+	}{
+		"a missing slash": {steps: []step{
+			{checked, "true", 0, ""},
+			{"put --scope $OUT/ --from-command $OUT/a -- echo x", "", 0, ""},
+			{mistake, "", 0, warning},
+			{mistake, "", 0, ""},
+			{checked, bypass, 1, incomplete},
+			{"run $OUT/ -q", bypass, 0, incomplete},
+			{"rm --scope $OUT/ $OUT", "", 0, ""},
+			{checked, "s3fence ls $OUT/ | grep data", 0, ""},
+			{checked, bypass, 21, ""},
+		}},
+		"the job writes the key": {steps: []step{
+			{checked, "echo x | s3fence put - $OUT", 0, warning},
+			{checked, "$JOB put $OUT x; $JOB put $OUT x", 0, ""},
+			{checked, "$JOB put $OUT x; $JOB put $OUT/a x", 1, incomplete},
+			{checked, "$JOB put $OUT x; echo x | s3fence put - $OUT/sub/a", 1, incomplete},
+		}},
+		"a folder marker": {steps: []step{
+			{checked, "$JOB put $OUT/ ''", 0, ""},
+			{mistake, "", 0, warning},
+			{checked, bypass, 1, incomplete},
+		}},
+		"a file scope": {steps: []step{
+			{"put --scope $OUT --from-command $OUT -- echo x", "", 0, ""},
+			{"run $OUT --check-bypass", "true", 0, ""},
+			{"run $OUT --check-bypass", "s3fence rm $OUT; echo x | s3fence put - $OUT", 0, ""},
+		}},
+		"a named scope": {steps: []step{
+			{"init --scope job --exclusive $OUT --exclusive $OUT2", "", 0, ""},
+			{"put --scope job --from-command $OUT -- echo x", "", 0, warning},
+			{"run --scope job --guard-s3 --check-bypass", bypass, 1, incomplete},
+			{"run --scope job --guard-s3 --check-bypass", "$JOB put $OUT x; $JOB put ${OUT}2/a x", 0, ""},
+		}},
+		"a shared scope": {steps: []step{
+			{"init --scope job", "", 0, ""},
+			{"put --scope job --from-command $OUT -- echo x", "", 0, ""},
+			{"rm --scope job $OUT", "", 0, ""},
+			{"run --scope job --guard-s3 --guard-bucket $OUT/ --check-bypass", bypass, 1, incomplete},
+		}},
+		"a delete marker": {versioned: true, steps: []step{
+			{mistake, "", 0, warning},
+			{checked, "s3fence rm $OUT", 0, ""},
+			{checked, "$JOB put $OUT x; $JOB rm $OUT", 0, ""},
+			{checked, bypass, 1, incomplete},
+		}},
+		"the embedded store": {steps: []step{
+			{"--local $DIR " + mistake, "", 0, ""},
+			{"--local $DIR " + checked, "true", 0, ""},
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			u := aNewUser(t)
+			job := "env " + clientVariable + "=1 " + testClient(t)
+			u = u.with("S3FENCE_NO_PROOF", "1", "S3FENCE_ISSUER", "s3://"+u.bucket, "OUT", u.url+"out",
+				"JOB", job, "DIRECT", "env AWS_ENDPOINT_URL_S3="+u.minio.URL+" "+job)
+			if tt.versioned {
+				if _, err := serverstest.S3Client(u.minio).PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
+					Bucket: &u.bucket, VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
+				}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			variables := strings.NewReplacer("$OUT", u.env["OUT"], "$DIR", t.TempDir())
+			for _, s := range tt.steps {
+				args := strings.Fields(variables.Replace(s.command))
+				if s.job != "" {
+					args = append(args, "--", "sh", "-ec", s.job)
+				}
+				said := u.run(t, s.wantCode, s.want, args...)
+				for _, text := range []string{warning, incomplete} {
+					if text != s.want && strings.Contains(said, text) {
+						t.Errorf("%q says %q", args, text)
+					}
+				}
+			}
+			if tt.versioned {
+				deleteVersionsOf(t, u, "out")
+				u.run(t, 0, "data", "run", u.url+"out/", "--check-bypass", "--", "s3fence", "ls", u.url+"out/")
+			}
+		})
+	}
+}
+
+// deleteVersionsOf deletes the versions and the delete markers of one key, without s3fence.
+func deleteVersionsOf(t *testing.T, u user, key string) {
+	t.Helper()
+	client := serverstest.S3Client(u.minio)
+	all, err := client.ListObjectVersions(t.Context(), &s3.ListObjectVersionsInput{Bucket: &u.bucket, Prefix: &key, Delimiter: new("/")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var versions []types.ObjectIdentifier
+	for _, v := range all.Versions {
+		versions = append(versions, types.ObjectIdentifier{Key: &key, VersionId: v.VersionId})
+	}
+	for _, m := range all.DeleteMarkers {
+		versions = append(versions, types.ObjectIdentifier{Key: &key, VersionId: m.VersionId})
+	}
+	if _, err := client.DeleteObjects(t.Context(), &s3.DeleteObjectsInput{Bucket: &u.bucket, Delete: &types.Delete{Objects: versions}}); err != nil {
+		t.Fatal(err)
+	}
+}
