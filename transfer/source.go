@@ -188,7 +188,7 @@ func (f *File) Close() error { return f.f.Close() }
 // that are read again are not counted again.
 func (f *File) Put(ctx context.Context, g *guard.Guard, tok guard.Token, key string, progress func(n int64), o guard.PutOptions) (guard.Result, error) {
 	if o.ContentType == "" {
-		o.ContentType = s3text.MediaType(f.name)
+		o.ContentType = s3text.DecodedType(f.name, o.ContentEncoding)
 	}
 	if f.at == nil {
 		res, err := g.PutStream(ctx, tok, key, &streamed{f, progress}, &o)
