@@ -113,15 +113,6 @@ func (c *command) dryRunFlag(dry *bool) {
 	c.Flags().BoolVar(dry, "dryrun", false, "show what would be done, without writing anything or using up a token number")
 }
 
-func (c *command) sseFlags(sse, key *string) {
-	c.sse = sse
-	c.sseKey = key
-	f := c.Flags()
-	f.StringVar(sse, "sse", "", "server-side encryption: AES256, aws:kms or aws:kms:dsse (default: the bucket's setting)")
-	f.StringVar(key, "sse-kms-key-id", "", "KMS key for --sse aws:kms")
-	fixed(f, "sse", "AES256", "aws:kms", "aws:kms:dsse")
-}
-
 // fixedValues is the annotation of a flag that has only these values.
 const fixedValues = "s3fence_values"
 
