@@ -143,3 +143,77 @@ func TestReturningFromASecondNameIsRepeatable(t *testing.T) {
 		}
 	}
 }
+
+func TestInitWarnsOfAnAddedPrefix(t *testing.T) {
+	for name, tt := range map[string]struct {
+		prefixes string
+		want     string // the prefixes in the warning
+	}{
+		"another":                   {"staging/", "s3://data/prod/a/ and s3://data/prod/b/"},
+		"another, and some":         {"prod/a/ staging/", "s3://data/prod/b/"},
+		"another, and all":          {"prod/a prod/b/ staging/", ""},
+		"one that it owns":          {"prod/b/", ""},
+		"inside one that it owns":   {"prod/b/daily/", ""},
+		"around those that it owns": {"prod/", ""},
+	} {
+		for _, kind := range []string{"", " --numbered"} {
+			inHistory(t, name+kind, func(l *scopeSimulation) {
+				warned := func(prefixes string) string {
+					said := l.exits(0, "init --scope job"+kind+strings.ReplaceAll(" "+prefixes, " ", " --exclusive s3://data/"))
+					_, warning, _ := strings.Cut(said, "scope job also owns ")
+					others, _, _ := strings.Cut(warning, ";")
+					return others
+				}
+				first := warned("prod/a/ prod/b/")
+				got := warned(tt.prefixes)
+				if repeated := warned(tt.prefixes); first != "" || got != tt.want || repeated != "" {
+					l.Errorf("warns of %q, %q and %q; want only the second, with %q", first, got, repeated, tt.want)
+				}
+			})
+		}
+	}
+	inHistory(t, "under another root", func(l *scopeSimulation) {
+		const add = "init --scope job --exclusive s3://data/staging/"
+		l.exits(0, "init --scope job --exclusive s3://data/prod/ --root s3://data/team")
+		l.exits(0, add, "also owns s3://data/prod/")
+		if said := l.exits(0, add); strings.Contains(said, "also owns") {
+			l.Error(said)
+		}
+	})
+}
+
+// Each command of the warning is killed at one of its requests, or a second run of it starts there.
+func TestSeparatingTwoPrefixesIsRepeatable(t *testing.T) {
+	tier.Second(t)
+	for kind, number := range map[string]string{"": "", " --numbered": " --number "} {
+		for request := 1; request < 40; request += testsize.Pick(7, 1) {
+			for _, fault := range []string{"killed after", "second run"} {
+				inHistory(t, fmt.Sprint(kind, "/", fault, "/", request), func(l *scopeSimulation) {
+					upload := func(url, build, wantScope string) {
+						line := "put - " + url + "k --scope " + url
+						if number != "" {
+							line += number + build
+						}
+						l.exits(0, line, "scope "+wantScope)
+					}
+					l.exits(0, "init --scope job --exclusive s3://data/prod/"+kind)
+					said := l.exits(0, "init --scope job --exclusive s3://data/staging/"+kind)
+					upload("s3://data/prod/", "1", "job")
+					upload("s3://data/staging/", "2", "job")
+					for _, step := range regexp.MustCompile(`: s3fence (.*)`).FindAllStringSubmatch(said, -1) {
+						line := step[1] + " --yes"
+						m := mishap{kind: fault, at: request}
+						if fault == "second run" {
+							m = mishap{pauses: request, meanwhile: func() { l.try(mishap{}, line) }}
+						}
+						if code, _ := l.try(m, line); code != 0 {
+							l.exits(0, line)
+						}
+					}
+					upload("s3://data/prod/", "3", "NAME")
+					upload("s3://data/staging/", "3", "OTHER-NAME")
+				})
+			}
+		}
+	}
+}

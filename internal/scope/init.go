@@ -72,10 +72,11 @@ type maker struct {
 	Setup
 	configured, at site.Site
 	ofURL          bool
-	found          Scope    // zero unless the scope was given as a URL
-	past           past     // of the prefixes that a numbered scope gains
-	given          []string // the original Setup.Stores
-	unsafe         error    // the error for a store that has failed the store test
+	found          Scope                 // zero unless the scope was given as a URL
+	past           past                  // of the prefixes that a numbered scope gains
+	earlier        *guard.ExclusiveScope // the fence before this call, if any
+	given          []string              // the original Setup.Stores
+	unsafe         error                 // the error for a store that has failed the store test
 }
 
 // peekTimeout limits a read whose errors a later step will report.
@@ -97,7 +98,7 @@ func initOnce(ctx context.Context, at site.Site, s Setup) (raced bool, err error
 	m := maker{Setup: s, configured: at, at: at.For(s.Name), given: s.Stores}
 	m.Made = func(made Made) {
 		s.Made(made)
-		m.warnOfOtherBuckets(ctx, made)
+		m.warnOfAddedPrefixes(ctx, made)
 		if m.ofURL && m.found.URL != "" && !m.Numbered {
 			WarnOfUnusedIssuer(ctx, at, m.found.URL)
 		}
@@ -113,6 +114,7 @@ func initOnce(ctx context.Context, at site.Site, s Setup) (raced bool, err error
 	}
 	m.warnOfOtherNames(ctx)
 	before := m.existingFence(ctx)
+	m.earlier = before.Exclusive
 	switch {
 	case guard.IsLeft(before.Claim):
 		return false, guard.CheckLeft(before.Claim)
@@ -283,6 +285,9 @@ func (m *maker) findHome(ctx context.Context) error {
 	}
 	home, err := iss.Home(ctx, m.Name)
 	m.at.Home = cmp.Or(m.at.Home, home)
+	if home != "" && m.earlier == nil && len(m.Owns) > 0 {
+		m.earlier = m.existingFence(ctx).Exclusive // it may be under another root than the default
+	}
 	if errors.Is(err, guard.ErrIssuerRefuses) {
 		return nil // creating the scope reports it
 	}
