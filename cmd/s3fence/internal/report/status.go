@@ -22,8 +22,10 @@ type Scope struct {
 	Numbered bool     `json:"numbered,omitempty"`
 	Left     bool     `json:"left,omitempty"`
 	Counter  *counter `json:"counter,omitempty"`
-	Fence    string   `json:"fence,omitempty"`
-	Claim    *claim   `json:"claim,omitempty"`
+	// IssuerURL is where the counter is.
+	IssuerURL string `json:"issuer_url,omitempty"`
+	Fence     string `json:"fence,omitempty"`
+	Claim     *claim `json:"claim,omitempty"`
 	Exclusive
 	Lease    *lease    `json:"lease,omitempty"`
 	Owners   []claim   `json:"owners,omitempty"`
@@ -113,7 +115,7 @@ func (j Scope) Text(inFull bool) string {
 	row := func(name, value string) { fmt.Fprintf(&b, "\n  %-9s  %s", name, console.Printable(value)) }
 	b.WriteString(name(st.Scope, j.Owns) + ": " + j.kindText())
 	if c := j.Counter; c != nil {
-		row("counter", fmt.Sprintf("%d (issuer %s)", c.Token, c.Issuer))
+		row("counter", fmt.Sprintf("%d (issuer %s) in %s", c.Token, c.Issuer, j.IssuerURL))
 	}
 	switch {
 	case j.Claim != nil:
