@@ -11,6 +11,8 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/address"
+	"github.com/s3fence/s3fence/internal/dynamo"
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/site"
@@ -45,9 +47,10 @@ for the URL, with or without --numbered. Old tokens are still refused, but every
 uses the URL can become the owner again.
 
 A name as --scope creates a named scope. Init creates the DynamoDB table and the scope's
-counter, with a new issuer id, unless they already exist. With --issuer
-s3://BUCKET/PREFIX, the counter is stored there and no table is created. Init never resets
-a counter. With the embedded store (--local), init works the same way but is optional.
+counter, with a new issuer id, unless they already exist. A table that --issuer gives by
+its ARN must exist. With --issuer s3://BUCKET/PREFIX, the counter is stored there and no
+table is created. Init never resets a counter. With the embedded store (--local), init
+works the same way but is optional.
 
 A named scope is shared by concurrent writers, unless you list the prefixes that it owns
 with --exclusive. An exclusive scope has one owner at a time, really deletes objects
@@ -55,7 +58,7 @@ instead of leaving tombstones, and can replace existing objects without adopting
 fence is stored under --root, which defaults to the top level of the first prefix's
 bucket. Later commands don't need --root, except that run and token issue need it for a
 named numbered scope. Init runs the store test on each bucket that needs it. Repeat the
-command to add prefixes or to finish an interrupted attempt.
+command to finish an interrupted attempt, or with more prefixes to add them.
 
 --exclusive also converts an existing shared scope, and removes its tombstones under the
 prefixes. First stop all of its writers, and pass the --root that they use. Init asks for
@@ -195,6 +198,7 @@ func runInit(ctx context.Context, a *app, urls []string, f initFlags) (err error
 		}
 		return err
 	}
+	a.noteRegions(ctx, &j, slices.Concat(j.Owns, urls))
 	a.noteVersions(ctx, &j)
 	return errors.Join(a.say(j, j.Text()), err)
 }
@@ -211,20 +215,39 @@ func bucketsOf(urls []string) (buckets []string) {
 // makeIssuer creates the issuer's table or directory, if it needs one.
 func (a *app) makeIssuer(ctx context.Context, at site.Site, j *report.Init) error {
 	url, err := a.issuerName(at)
-	created := false
-	if err == nil && strings.HasPrefix(url, "dynamodb://") {
-		client, table, err := a.dynamoDB(ctx)
-		if err == nil {
-			_, created, err = issuer.InitDynamoDB(ctx, client, table)
-		}
-		if err != nil {
-			return err
-		}
-	} else if err == nil {
-		_, err = a.openLocal()
+	if err != nil {
+		return err
 	}
-	j.AddIssuer(url, created)
+	if !strings.HasPrefix(url, dynamo.Scheme) {
+		j.AddIssuer(url)
+		_, err = a.openLocal()
+		return err
+	}
+	client, name, err := a.dynamoDB(ctx)
+	if err != nil {
+		return err
+	}
+	table, created, err := issuer.InitDynamoDB(ctx, client, name)
+	if err == nil {
+		j.AddTable(dynamo.Of(table), created)
+	}
 	return err
+}
+
+// noteRegions prints a note for each bucket of these URLs that is in another Region than the table.
+func (a *app) noteRegions(ctx context.Context, j *report.Init, urls []string) {
+	if j.TableRegion == "" {
+		return
+	}
+	for _, bucket := range slices.Compact(slices.Sorted(slices.Values(bucketsOf(urls)))) {
+		client, err := a.clients.Bucket(ctx, bucket)
+		if err != nil {
+			continue
+		}
+		if region := address.Options(ctx, client).Region; region != j.TableRegion {
+			a.site.Notef("note: %s", j.NoteRegion(bucket, region))
+		}
+	}
 }
 
 // mayHaveIssuer reports false if the store is not AWS and no setting names an issuer. The default

@@ -48,7 +48,8 @@ Select the policies with --role:
 
     bucket   bucket policy: denies unconditional writes, and lets only --admin-arn
              delete, copy, replicate into the bucket or change its settings
-    table    policy for the DynamoDB table; needs --region and --account
+    table    policy for the DynamoDB table; needs its ARN in --issuer, or --region
+             and --account
     writer   allows guarded writes, and getting tokens for --scope from --issuer
     reader   allows reads
     admin    allows init, adopt, prove, audit and deletes
@@ -115,7 +116,7 @@ deletes and changes to settings.`,
 	f.StringArrayVar(&p.writers, "writer-arn", nil, "`ARN` of a writer in another account to allow in the bucket's policy; may be repeated")
 	f.StringArrayVar(&p.readers, "reader-arn", nil, "`ARN` of a reader in another account to allow in the bucket's policy; may be repeated")
 	f.StringArrayVar(&p.keys, "kms-key", nil, "`ARN` of a KMS key that the objects are encrypted with; may be repeated")
-	f.StringVar(&p.account, "account", "", "the 12-digit ID of the table's AWS account (default: any)")
+	f.StringVar(&p.account, "account", "", "the 12-digit ID of the table's AWS account, unless --issuer has its ARN (default: any)")
 	f.StringVar(&p.partition, "partition", "", "AWS partition, such as aws, aws-cn, aws-us-gov or aws-eusc (default: derived from the region or the ARNs)")
 	fixed(f, "role", "bucket", "table", "writer", "reader", "admin", "all")
 	fixed(f, "format", "json", "terraform")

@@ -141,7 +141,7 @@ func (set *settings) bind(f *pflag.FlagSet) {
 	text(&g.profile, "profile", "", "profile in the AWS configuration files [AWS_PROFILE]")
 	text(&g.caBundle, "ca-bundle", "S3FENCE_CA_BUNDLE", "`FILE` with the certificates to trust, instead of the system's [S3FENCE_CA_BUNDLE, AWS_CA_BUNDLE]")
 	text(&g.addressing, "addressing", "S3FENCE_ADDRESSING", "S3 addressing style: auto, path or virtual; auto uses path style if an endpoint is set [S3FENCE_ADDRESSING]")
-	text(&g.issuer, "issuer", "S3FENCE_ISSUER", "token issuer for named scopes: dynamodb://TABLE or s3://BUCKET/PREFIX (default dynamodb://s3fence) [S3FENCE_ISSUER]")
+	text(&g.issuer, "issuer", "S3FENCE_ISSUER", "token issuer for named scopes: dynamodb://TABLE, with a name or an ARN, or s3://BUCKET/PREFIX (default dynamodb://s3fence) [S3FENCE_ISSUER]")
 	text(&g.local, "local", "S3FENCE_LOCAL", "use an embedded store and token issuer in the directory `DIR`; needs no account or server [S3FENCE_LOCAL]")
 	text(&g.root, "root", "S3FENCE_ROOT", "location of .s3fence/, which holds scope fences and the store test's result, as s3://`BUCKET/PREFIX` (default: the top level of the bucket) [S3FENCE_ROOT]")
 	text(&g.payer, "request-payer", "", "set to requester to accept the charges for a Requester Pays bucket")

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/dynamo"
 	"github.com/s3fence/s3fence/internal/s3text"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/storeprofile"
@@ -18,6 +20,7 @@ type Init struct {
 	Op           string   `json:"op"`
 	Issuer       string   `json:"issuer_url"`
 	CreatedTable bool     `json:"created_table"`
+	TableRegion  string   `json:"table_region,omitempty"`
 	Scope        string   `json:"scope,omitempty"`
 	IssuerID     string   `json:"issuer,omitempty"`
 	CreatedScope bool     `json:"created_scope"`
@@ -38,9 +41,10 @@ type Init struct {
 	Proven time.Time `json:"proven,omitzero"`
 	// Assumed reports that Verdict comes from an assumed profile, and not from a store test.
 	Assumed bool `json:"assumed,omitempty"`
-	// Notes are about buckets that keep versions.
+	// Notes are about buckets that keep versions, or that are in another Region than the table.
 	Notes []string `json:"notes,omitempty"`
 
+	table dynamo.Table
 	lines []string
 }
 
@@ -59,17 +63,36 @@ func createdOrExists(created bool) string {
 	return "already exists"
 }
 
-// AddIssuer adds the issuer at url. created is about its table.
-func (j *Init) AddIssuer(url string, created bool) {
+// AddIssuer adds the issuer at url, which is not a table.
+func (j *Init) AddIssuer(url string) {
 	j.Issuer = url
-	j.CreatedTable = created
 	if dir, ok := strings.CutPrefix(url, "local:"); ok {
 		j.Add("directory %s: ready", dir)
-	} else if table, ok := strings.CutPrefix(url, "dynamodb://"); ok {
-		j.Add("table %s: %s", table, createdOrExists(created))
 	} else {
 		j.Add("counters in %s", url)
 	}
+}
+
+// AddTable adds the issuer's table.
+func (j *Init) AddTable(t dynamo.Table, created bool) {
+	j.table = t
+	j.Issuer = t.URL()
+	j.CreatedTable = created
+	j.TableRegion = t.Region
+	j.Add("table %s: %s", t.Given, createdOrExists(created))
+	j.Add("it is in Region %s", console.Printable(t.Region))
+}
+
+// NoteRegion notes that a bucket is in another Region than the table, and returns the note.
+func (j *Init) NoteRegion(bucket, region string) string {
+	arn := cmp.Or(j.table.ARN, "TABLE-ARN")
+	if j.table.ByARN() {
+		arn = j.table.Given
+	}
+	note := fmt.Sprintf("s3://%s is in Region %s, but the table is in %s; a job in another Region, such as a Lambda function that the bucket triggers, "+
+		"needs the table's ARN: S3FENCE_ISSUER=%s", bucket, region, j.TableRegion, s3text.ShellWord(dynamo.Scheme+arn))
+	j.Notes = append(j.Notes, note)
+	return note
 }
 
 // AddStoreTest adds a result that has a verdict.
