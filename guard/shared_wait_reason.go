@@ -33,6 +33,7 @@ func (w *sharedWrite) tooEarly(v verdict, seen observation) *Refusal {
 	if kms := w.kmsCure(); kms != CureUniqueETags {
 		r.Cures = append(r.Cures, Cure{Kind: kms})
 	}
+	early := sentinel.TooEarlyError{By: v.until.Sub(seen.date)}
 	// A wait that counts from this process's first observation restarts in the next process.
 	never := seen.date.AddDate(1, 0, 0)
 	seen.cachedLedger = nil
@@ -43,11 +44,12 @@ func (w *sharedWrite) tooEarly(v verdict, seen observation) *Refusal {
 		if w.remembersUnfenced(seen) {
 			r.Detail += ", or that this process repeats"
 		}
-		r.sentinel = sentinel.ErrWaitRestarts
+		early.Restarts = true
 	case base.After(seen.date.Add(w.g.bounds.S)):
 		r.NewProcessFrom = ledger{base: base}.possible("", w.g.bounds)
 		r.Detail += ", for a write that waits, and from " + formatDate(r.NewProcessFrom) + " on for a new process"
 	}
+	r.sentinel = early
 	return r
 }
 

@@ -54,10 +54,10 @@ func (w *Worker) namingCures(ctx context.Context, useStamp advice.Fix, o guard.P
 
 // whenToRetry says how the refused event can still succeed. It follows the date in r's message.
 func whenToRetry(r *guard.Refusal) advice.Fix {
-	switch {
-	case r.PossibleFrom.IsZero():
+	switch early, waitHelps := errors.AsType[sentinel.TooEarlyError](r); {
+	case !waitHelps:
 		return advice.Plain("a retry will fail too; ")
-	case errors.Is(r, sentinel.ErrWaitRestarts):
+	case early.Restarts:
 		return advice.Join(advice.Plain("a retry after a cold start begins the wait again, so "), useWait)
 	}
 	return advice.Join(advice.Plain("a retry will succeed from then on, unless the key is written again; resend the event then, or "), useWait)

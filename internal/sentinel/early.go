@@ -6,6 +6,9 @@ import "time"
 type TooEarlyError struct {
 	// By is the time from the refusal until PossibleFrom, both on the store's clock.
 	By time.Duration
+	// Restarts is set if the wait counts from the writer's first observation of the object. A retry in a new
+	// process is then refused again, however late it is.
+	Restarts bool
 }
 
 func (e TooEarlyError) Error() string { return "too early by " + e.By.String() }
