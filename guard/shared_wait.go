@@ -3,8 +3,6 @@ package guard
 import (
 	"context"
 	"time"
-
-	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
 // mayWait returns the write's error if waiting would not help, or if the caller does not allow it.
@@ -16,9 +14,7 @@ func (w *sharedWrite) mayWait(ctx context.Context, v verdict, seen observation) 
 		return w.repeatable(v.held)
 	}
 	if w.opts.Wait == nil {
-		r := w.tooEarly(v, seen)
-		r.sentinel = sentinel.TooEarlyError{By: v.until.Sub(seen.date)}
-		return r
+		return w.tooEarly(v, seen)
 	}
 	return nil
 }
