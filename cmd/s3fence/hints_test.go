@@ -52,6 +52,12 @@ func (l *scopeSimulation) obey(said string) {
 		if strings.Contains(m[2], "--number N") { // the alternative to the others
 			continue
 		}
+		if strings.HasPrefix(m[2], "status ") { // it fails if it finds a problem
+			if _, said := l.try(mishap{}, m[2]); !strings.Contains(said, "fences under") {
+				l.Errorf("%s lists nothing: %s", m[2], said)
+			}
+			continue
+		}
 		l.exits(0, strings.Replace(m[2], "leave ", "leave --yes ", 1))
 	}
 }
@@ -316,12 +322,25 @@ func TestSecondPrefixThatHasAScope(t *testing.T) {
 				}
 				l.exits(0, job(1, siteURL+"index"))
 				said := l.exits(14, job(2, log))
-				l.exits(0, job(4, siteURL+"index")) // the hint is followed later
-				l.obey(said)
+				if strings.Contains(said, "s3fence leave") || !strings.Contains(said, "hint: correct the URL") {
+					l.Error(said)
+				}
+				if name != "two below" { // no scope owns the key itself
+					l.obey(said)
+				}
+				l.exits(0, job(4, siteURL+"index"))
+
+				// The user decides to merge the scopes.
+				if name == "a named" {
+					l.exits(0, "leave --yes --scope wide s3://data/wide/")
+				} else {
+					l.exits(0, "leave --yes -r s3://more/logs/")
+				}
+				l.obey(l.exits(14, job(2, log)))
 				if number != "" {
 					l.exits(10, job(3, log))
 				}
-				l.exits(0, job(5, log))
+				l.exits(0, job(5, log+"-merged"))
 			})
 		}
 	}
@@ -758,6 +777,45 @@ func TestConversionHint(t *testing.T) {
 		l.exits(0, hints[len(hints)-1][2]+" --yes", "converted")
 		l.exits(0, put, "replaced")
 		l.exits(0, "put --no-wait --scope s3://data/in/ - s3://data/in/new", "(scope uploads)")
+	})
+}
+
+// The waits take minutes, so this mistake is not in the table of TestFirstHint in dev/e2e.
+func TestAdoptionHintNamesEveryWait(t *testing.T) {
+	inHistory(t, "identical uploads", func(l *scopeSimulation) {
+		l.exits(0, "init --scope uploads")
+		_, err := l.local.Store("data").Put(l.Context(), "in/old", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("x"))})
+		l.must(err)
+		const put = "put --scope uploads - s3://data/in/old"
+		l.exits(0, hintedCommand.FindStringSubmatch(l.exits(13, put, "so does each later write that repeats recent content"))[2])
+		for range 4 {
+			l.exits(0, put, "replaced")
+		}
+	})
+}
+
+func TestNoHintTakesThePrefixOfAnotherScope(t *testing.T) {
+	inHistory(t, "by a conversion or an addition", func(l *scopeSimulation) {
+		for _, line := range []string{"init --scope up", "init --scope other", "put --scope up - s3://data/in/k", "init --scope job --exclusive s3://data/job/", "claim --scope " + docsURL} {
+			l.exits(0, line)
+		}
+		for _, line := range []string{"put --scope other - s3://data/in/k", "put --scope job - " + siteURL + "index"} {
+			if said := l.exits(14, line, "hint: "); strings.Contains(said, "s3fence init") {
+				l.Error(said)
+			}
+		}
+	})
+}
+
+func TestNoHintDeletesInAnotherScope(t *testing.T) {
+	inHistory(t, "with a wrong URL", func(l *scopeSimulation) {
+		l.exits(0, "put --scope "+siteURL+" - "+siteURL+"index")
+		l.exits(0, "init --scope job --exclusive s3://data/job/")
+		for _, line := range []string{"rm " + siteURL + "index", "sync --delete internal/traits " + siteURL} {
+			if said := l.exits(14, line+" --scope job", "belongs to the scope of "+siteURL); hintedCommand.MatchString(said) {
+				l.Error(said)
+			}
+		}
 	})
 }
 

@@ -148,7 +148,7 @@ func (l *prefixSimulation) followAll(stderr string, depth int) {
 	time.Sleep(5 * time.Minute) // the permits of killed jobs expire
 	for _, m := range hintedCommand.FindAllStringSubmatch(stderr, -1) {
 		args := strings.Fields(strings.ReplaceAll(m[2], "'", ""))
-		if depth == 0 || slices.Contains([]string{"help", "sync"}, args[0]) || strings.Contains(m[1], "is new") {
+		if depth == 0 || slices.Contains([]string{"help", "status", "sync"}, args[0]) || strings.Contains(m[1], "is new") {
 			continue
 		}
 		if i := slices.Index(args, "N"); i >= 0 {

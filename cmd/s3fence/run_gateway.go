@@ -132,7 +132,7 @@ func (o *runOwner) hint(f guardFlags, c guard.Cure) string {
 	case c.Kind != guard.CureServe:
 		return hint.ForClient(c)
 	case o.owns != nil:
-		return hint.Outside(o.scope, o.owns, "", o.owner.SecondPrefix(o.owns, c.URL)...)
+		return hint.Outside(o.owns, o.owner.SecondPrefix(o.owns, c.URL))
 	}
 	return hint.ForClient(c) + "; name what it guards now too: --guard-bucket " + strings.Join(o.guardedURLs(f), " --guard-bucket ")
 }

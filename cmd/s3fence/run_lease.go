@@ -125,14 +125,8 @@ func planOwner(ctx context.Context, a *app, o *runOwner, f runFlags) (opts owner
 	if err != nil || o.bucket != "" || !f.guard.on || len(f.guard.buckets) > 0 {
 		return opts, err
 	}
-	if o.token.IsZero() && a.local == nil { // a mistyped scope, or the wrong issuer, is the likelier cause
-		iss, err := a.site.Issuer(ctx)
-		if err == nil {
-			_, _, err = iss.Peek(ctx, o.scope)
-		}
-		if err != nil {
-			return opts, err
-		}
+	if err := a.missingCounter(ctx, a.scope); err != nil {
+		return opts, err
 	}
 	return opts, usage.Errorf("scope %s is not exclusive, so --guard-s3 needs --guard-bucket s3://BUCKET/PREFIX, or --root s3://BUCKET: what may the command write?", o.scope)
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/owned"
+	"github.com/s3fence/s3fence/internal/scope"
 )
 
 // guardedJSON is the summary of the requests to a gateway.
@@ -90,6 +92,9 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 	}
 	found := findWrites(a, own, e, j)
 	found.sayWrites(a, stopped)
+	if exclusive && found.refused > 0 && stopped == nil {
+		hintAtOutside(a, own, e)
+	}
 	if found.noAttempt && succeeded && !notes.Synced() {
 		a.site.Notef("%s", outsideTheRun)
 	}
@@ -117,6 +122,18 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 		a.log.WarnContext(ctx, found.idle.Error())
 	}
 	return nil
+}
+
+// hintAtOutside prints the fixes for the first write that the gateway has refused because it is outside the scope.
+func hintAtOutside(a *app, own *runOwner, e *runEndpoint) {
+	writes, _ := e.gateway.Refused()
+	for _, w := range writes {
+		url := refusalOf(w).URL
+		if err := owned.Check(own.scope, own.token.Home(), own.owns, url); err != nil && w.Key != "" {
+			a.hint(scope.WithSteps(err, own.owner.SecondPrefix(own.owns, url)...))
+			return
+		}
+	}
 }
 
 // findWrites collects the counts and the refusals of the gateway and of the run's s3fence commands, also in j.

@@ -130,6 +130,7 @@ func openPlaces(ctx context.Context, a *app, owns []*sidecar.Ownership, f gatewa
 			}
 		}
 	}
+	a.lookups.Served = owns[0].Found
 	buckets := a.gatewayBuckets()
 	// A bucket has one guard, with one root. It must not move the fence of another scope.
 	if !slices.ContainsFunc(owns, func(own *sidecar.Ownership) bool { return own.Found.Site.Home != owns[0].Found.Site.Home }) {
@@ -146,6 +147,9 @@ func openPlaces(ctx context.Context, a *app, owns []*sidecar.Ownership, f gatewa
 			}
 		}
 		if len(own.Places) == 0 {
+			if err := a.missingCounter(ctx, own.Found); err != nil {
+				return err
+			}
 			return usage.Errorf("which bucket? Give the s3://BUCKET/PREFIX that scope %s may write; only an exclusive scope that s3fence init has made with a counter needs none", own.Scope)
 		}
 		for _, p := range own.Places {
@@ -161,7 +165,7 @@ func openPlaces(ctx context.Context, a *app, owns []*sidecar.Ownership, f gatewa
 // exclusive scope's prefixes.
 func serveHint(o *sidecar.Ownership, c guard.Cure) string {
 	if c.Kind == guard.CureServe && o.Owns != nil && !owned.Covers(o.Owns, c.URL) {
-		return hint.Outside(o.Scope, o.Owns, ", then restart serve", o.Owner.SecondPrefix(o.Owns, c.URL)...)
+		return hint.Outside(o.Owns, o.Owner.SecondPrefix(o.Owns, c.URL))
 	}
 	return hint.ForClient(c)
 }

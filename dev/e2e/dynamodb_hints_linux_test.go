@@ -296,8 +296,8 @@ func TestFenceWithTheWrongTable(t *testing.T) {
 	wrong := a
 	wrong.user = a.with("S3FENCE_ISSUER", "dynamodb://other")
 	commands := append(writersOf(t, url), upload("reports", url+"k"), []string{"lease", "show", url})
-	said := wrong.run(t, 18, "(?s)does not exist.*kept elsewhere.*only if the table of scope reports was deleted, create the table.*reconcile", commands[1]...)
-	lacks(t, said, asNew)
+	said := wrong.run(t, 18, "(?s)does not exist.*kept elsewhere.*only if the table of scope reports was deleted, create the table", commands[1]...)
+	lacks(t, said, asNew+"|reconcile")
 	wrong.paste(t, submatch(t, `create the table other: (.*)`, said))
 	for _, args := range commands {
 		lacks(t, wrong.run(t, 18, "(?s)kept elsewhere.*reconcile", args...), asNew)
@@ -312,6 +312,7 @@ func TestFenceWithTheWrongTable(t *testing.T) {
 	}
 	a.inTable(t, url, "reports") // the first fix
 
+	said = wrong.run(t, 18, "", commands[1]...)
 	wrong.paste(t, submatch(t, `: (s3fence token reconcile .*)`, said)) // the second, as if the first table were gone
 	wrong.run(t, 0, "replaced", commands[0]...)
 	a.run(t, 0, "", "init", "--issuer", "dynamodb://third")
@@ -374,7 +375,7 @@ func TestReconcileTheURLOfALostNamedScope(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	a.run(t, 14, `\A.*\n.*hint: .* token reconcile --scope reports`, upload(url, url+"k")...)
+	a.run(t, 14, `\A.*\n.*name that scope\n.*hint: .* token reconcile --scope reports`, upload(url, url+"k")...)
 	fixes := func(url string) []string {
 		return offered(t, a.run(t, 1, "issuer is ignored", "token", "reconcile", "--yes", "--issuer", "dynamodb://s3fence", "--scope", url), 2)
 	}

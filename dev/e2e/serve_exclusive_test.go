@@ -31,7 +31,7 @@ func TestServeExclusive(t *testing.T) {
 		for night, args := range [][]string{nil, {"--lease"}, {bucket}, {"--lease", bucket + "/out"}} {
 			s := newSidecar(t, env, append(args, "--no-wait", "--scope", "s")...)
 			s.does("out/_SUCCESS 0\n", "put", bucket+"/out/part", "rows", "rm", bucket+"/out/part", "put", bucket+"/out/_SUCCESS", "", "ls", bucket+"/out/")
-			s.refuses("init --scope s --exclusive", "put", bucket+"/outside", "x")
+			s.refuses("it owns only "+bucket+"/out/; correct the key", "put", bucket+"/outside", "x")
 			if s.stop(syscall.SIGTERM, 0); strings.Contains(s.logged(), "exclusive scope has") {
 				t.Errorf("night %d: %s", night, s.logged())
 			}

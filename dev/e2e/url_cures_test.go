@@ -55,7 +55,7 @@ func TestCureOfAWipe(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	u, url := wiped(t)
-	repair := commandsIn(t, u.run(t, 13, "not new", "run", url, "--", "true"), 1)[0]
+	repair := commandsIn(t, u.run(t, 13, "not new", "run", url, "--", "true"), 2)[1]
 	u.run(t, 0, "would", append(repair, "--dryrun")...)
 	u.run(t, 0, "(?s)rebuilt the fence.*has not been tested: checking", append(repair, "--yes")...)
 	u.run(t, 0, "nothing is wrong", "status", "--scope", url)
@@ -74,14 +74,14 @@ func TestCuresOnMinIO(t *testing.T) {
 		put := []string{"put", "--scope", url, "-", url + "k"}
 		u.run(t, 0, "created", put...)
 		u.run(t, 0, "refused, until init", "leave", "--yes", url)
-		u.run(t, 0, "becomes an owner again", commandsIn(t, u.run(t, 18, "was left", "run", url, "--", "true"), 1)[0]...)
+		u.run(t, 0, "becomes an owner again", commandsIn(t, u.run(t, 18, "was left", "run", url, "--", "true"), 2)[1]...)
 		u.run(t, 0, "replaced", put...)
 		u.run(t, 0, "", "run", url, "--", "true")
 	})
 	t.Run("whole bucket", func(t *testing.T) {
 		u := newcomer(t)
 		run := []string{"run", u.url, "--", "true"}
-		u.run(t, 0, "it is exclusive", commandsIn(t, u.run(t, 2, "whole bucket.*: s3fence init --scope "+u.url+"\n", run...), 1)[0]...)
+		u.run(t, 0, "it is exclusive", commandsIn(t, u.run(t, 2, "(?s)whole bucket.*: s3fence init --scope "+u.url+"\n", run...), 2)[1]...)
 		u.run(t, 0, "", run...)
 	})
 	t.Run("empty part", func(t *testing.T) {
@@ -94,12 +94,9 @@ func TestCuresOnMinIO(t *testing.T) {
 		u := newcomer(t)
 		job := []string{"run", u.url + "reports/", "--", "sh", "-c", `"$@"; true`, "sh", "env", clientVariable + "=1", testClient(t), "put", u.url + "other/k", "x"}
 		said := u.run(t, 22, "one scope that owns both", job...)
-		cures := regexp.MustCompile(`: s3fence (leave [^;]+); [^:]+: s3fence (init .*--issuer s3://[\w.-]*\w)`).FindStringSubmatch(said)
-		if cures == nil {
-			t.Fatalf("there are no commands in %s", said)
-		}
-		u.run(t, 0, "was left", append(strings.Fields(cures[1]), "--yes")...)
-		u.run(t, 0, "it is exclusive", strings.Fields(cures[2])...)
+		cures := commandsIn(t, said, 3)
+		u.run(t, 0, "was left", append(cures[1], "--yes")...)
+		u.run(t, 0, "it is exclusive", cures[2]...)
 		u.run(t, 0, "1 write through the gateway", job...)
 	})
 	t.Run("status", func(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -109,7 +108,7 @@ func Open(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owne
 	}
 	o.Hint = func(c guard.Cure) string {
 		if c.Kind == guard.CureServe { // the caller cannot configure this gateway
-			return "this Owner owns only " + strings.Join(owns, ", ") + "; correct the key, or write it through a second Owner"
+			return outside(held, owns, c.URL)
 		}
 		return c.String()
 	}

@@ -1,9 +1,13 @@
 package inprocess
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"strings"
 
+	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/scopename"
 	"github.com/s3fence/s3fence/internal/sdkerr"
 )
@@ -29,4 +33,10 @@ func Show(err error, url string) error {
 		return sdkerr.Worded(text, err)
 	}
 	return err
+}
+
+// outside returns the hint for a write to url, which is under none of the prefixes in owns.
+func outside(held *owner.Owner, owns []string, url string) string {
+	fix := cmp.Or(scope.Correction(held.SecondPrefix(owns, url)), "correct the key")
+	return "this Owner owns only " + strings.Join(owns, ", ") + "; " + fix + ", or write it through a second Owner"
 }

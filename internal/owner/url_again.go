@@ -84,8 +84,8 @@ func (s *Scope) readCounter(ctx context.Context) {
 	}
 }
 
-// SecondPrefix returns the steps that would let the owner of a URL scope also write to the URL outside. owns lists
-// the scope's prefixes. It returns nil for a named scope that only needs another prefix, and for a nil Owner.
+// SecondPrefix returns the fixes for a write to the URL outside, which is under none of the prefixes in owns.
+// It returns nil for a named scope that only needs another prefix, and for a nil Owner.
 func (o *Owner) SecondPrefix(owns []string, outside string) []scope.Step {
 	if o == nil {
 		return nil
@@ -114,16 +114,24 @@ func (o *Owner) secondPrefix(ctx context.Context, f *guard.ExclusiveScope, outsi
 	return cached.steps
 }
 
+// Writer describes the program for the choice of a fix.
+func (s *Scope) Writer() scope.Writer {
+	return scope.Writer{Scope: s.Name, ByURL: s.URL != "", Numbered: s.Numbered(), Configured: s.prefix.configured, Site: s.Site}
+}
+
 // stepsToWrite computes the result of [Owner.secondPrefix].
 func (s *Scope) stepsToWrite(ctx context.Context, f *guard.ExclusiveScope, outside string) []scope.Step {
 	if cure := scope.BucketNameCure(ctx, s.Site, outside); cure != "" {
 		return []scope.Step{{Words: cure}}
 	}
-	if _, ofURL := scope.Bucket(s.Name); !ofURL {
-		return nil
-	}
 	if s.prefix.file {
 		return []scope.Step{{Words: "this is the scope of one file: correct the key, or own each file separately"}}
+	}
+	if m := s.Writer().Mistake(ctx, outside[:strings.LastIndex(outside, "/")+1]); m != nil {
+		return []scope.Step{{Words: m.Fact + "; " + m.Fix.Words, Args: m.Fix.Args}}
+	}
+	if _, ofURL := scope.Bucket(s.Name); !ofURL {
+		return nil
 	}
 	exists := f != nil && !guard.IsLeft(f.Claim())
 	if !exists {

@@ -2,6 +2,7 @@ package owner_test
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -16,7 +17,7 @@ import (
 func (w *ownerFixture) cureHas(err, want error, words string) {
 	w.Helper()
 	w.is(err, want)
-	if got := scope.Text(scope.CureSteps(err, false)); !strings.Contains(got, words) || (got == "") != (words == "") {
+	if got := scope.CureSteps(err, false); !strings.Contains(fmt.Sprint(got), words) || (len(got) == 0) != (words == "") {
 		w.Errorf("the way out of %q is %q, want %q", err, got, words)
 	}
 }
@@ -38,7 +39,7 @@ func TestWayOutOfAWriteOutsideAURL(t *testing.T) {
 }
 
 func TestWayOutOfTheOtherKindOfScope(t *testing.T) {
-	for words, runs := range map[string][2]int64{"to use numbers here": {0, 7}, "give this job a --number": {7, 0}} {
+	for words, runs := range map[string][2]int64{"to use numbers here": {0, 7}, "--number N": {7, 0}} {
 		withOwnerFixture(t, words, func(w *ownerFixture) {
 			w.number.Run = runs[0]
 			w.own(reports)

@@ -24,7 +24,8 @@ type Step struct {
 	Args []string
 }
 
-// Repeats reports whether Args are only flags, with which to repeat the command that was refused.
+// Repeats reports whether Args are only flags, with which to repeat the command that was refused. Each flag has
+// a value, and an empty value removes the flag.
 func (s Step) Repeats() bool { return s.Args != nil && strings.HasPrefix(s.Args[0], "--") }
 
 // ChangesScope reports whether the step repeats the command in another scope. Its words say which scope, so they
@@ -44,15 +45,6 @@ func (s Step) String() string {
 		text += " " + s3text.ShellWord(arg)
 	}
 	return text
-}
-
-// Text returns the steps as one line.
-func Text(steps []Step) string {
-	var texts []string
-	for _, s := range steps {
-		texts = append(texts, s.String())
-	}
-	return strings.Join(texts, "; ")
 }
 
 // addSteps appends those steps that are new.
@@ -160,7 +152,11 @@ func stepsPastOverlap(f *guard.ExclusiveScope, url, home string, made, numbered 
 	if below {
 		end.Args = []string{"leave", "-r", url}
 		// A one-off job must not end the scopes that event handlers still use.
-		steps = append(steps, Step{Words: "for a backfill, keep the scopes under " + url + ": replay the events, or write each file or prefix separately in its own scope"})
+		keep := "for a backfill, keep the scopes under " + url + ": replay the events, or write each file or prefix separately in its own scope"
+		if !numbered { // it would deploy one site over the other
+			keep = "if the job writes in only one scope, name that scope's URL; " + keep
+		}
+		steps = append(steps, Step{Words: keep})
 	}
 	switch {
 	case guard.IsLeft(f.Claim()):
@@ -178,9 +174,9 @@ func stepsPastOverlap(f *guard.ExclusiveScope, url, home string, made, numbered 
 	case below && url == scopename.Top(url):
 		end.Words = "only if the whole bucket is meant, end every scope in it; their jobs are refused until they name " + url + " as their scope"
 	case below:
-		end.Words = "to own all of " + url + " from now on, permanently end every scope in it; their jobs are refused until they name " + url + " as their scope"
+		end.Words = "only to own all of " + url + " from now on, permanently end every scope in it; their jobs are refused until they name " + url + " as their scope"
 	default:
-		end.Words = "to own " + url + " instead, end " + title(f) + "; its jobs are refused from then on, and the rest of what it owns is no longer guarded"
+		end.Words = "only to own " + url + " instead, end " + title(f) + "; its jobs are refused from then on, and the rest of what it owns is no longer guarded"
 	}
 	return append(steps, end)
 }
@@ -236,7 +232,7 @@ func (s *Scope) again(err error) error {
 		return s.pastOverlap(err)
 	}
 	return obstacle{err, func(numbered bool) []Step {
-		return []Step{s.successor("to guard it again, make a new scope; every job that names this URL can then write again", numbered)}
+		return []Step{s.successor("only to guard it again, make a new scope; every job that names this URL can then write again", numbered)}
 	}}
 }
 
@@ -250,11 +246,14 @@ func OtherKind(err error, url string, f *guard.ExclusiveScope, numbered bool) er
 	s := Scope{URL: url, Home: homeOf(f)}
 	end := leaveArgs(f, url, s.Home)
 	if numbered {
-		return WithSteps(err, Step{"to use numbers here, end " + title(f) + "; jobs without a --number are refused from then on", end}, s.anew(true))
+		return WithSteps(err,
+			Step{"to take turns with the jobs of " + url + ", name that URL as the scope, and give no number", []string{"--scope", url, "--number", ""}},
+			Step{"or, only to use numbers here permanently, end " + title(f) + "; jobs without a number are refused from then on", end},
+			s.anew(true))
 	}
 	return WithSteps(err,
-		Step{"give this job a --number, with its build's as N; the scope is at " + f.Issuer.Label(f.Number), []string{"--number", "N"}},
-		Step{"or, only to do without numbers permanently, end " + title(f) + "; jobs with a --number are refused from then on", end},
+		Step{"give this job its build's number as N; the scope is at " + f.Issuer.Label(f.Number), []string{"--number", "N"}},
+		Step{"or, only to do without numbers permanently, end " + title(f) + "; jobs with a number are refused from then on", end},
 		s.anew(false))
 }
 

@@ -27,13 +27,16 @@ func SecondFolder(url, outside string) string {
 // comes from [SecondFolder]. If exists is false, f only describes the scope that would be created.
 func SecondPrefix(ctx context.Context, at site.Site, f *guard.ExclusiveScope, exists bool, folder string) []Step {
 	url := f.Owns[0]
-	steps, err := vacate(ctx, at, folder) // these come first, so that f stays if one of them fails
-	switch {
+	when := "only if the job must write under both " + url + " and " + folder
+	switch other, err := occupant(ctx, at, folder); {
 	case errors.Is(err, guard.ErrNoBucket):
 		return []Step{{Words: "correct a mistyped URL: there is no bucket " + bucketOf(folder)}}
+	case other != nil:
+		return []Step{Taken(other)}
 	case err != nil || folder == otherURL:
-		steps = append(steps, Step{Words: "make sure that no other scope owns a part of " + folder + ", as s3fence status shows for that URL"})
+		when += ", and no other scope owns a part of " + folder
 	}
+	var steps []Step
 	if exists {
 		steps = append(steps, Step{"end the scope of " + url + ", whose jobs are refused until the next step", []string{"leave", url}})
 	}
@@ -44,38 +47,33 @@ func SecondPrefix(ctx context.Context, at site.Site, f *guard.ExclusiveScope, ex
 		create.Args = append(create.Args, "--issuer", "s3://"+bucketOf(url))
 	}
 	steps = append(steps, create)
-	steps[0].Words = "correct a mistyped URL; or, if the job must write there too, " + steps[0].Words
+	steps[0].Words = when + ", " + steps[0].Words
 	for i := 1; i < len(steps); i++ {
 		steps[i].Words = "then " + steps[i].Words
 	}
 	return steps
 }
 
-// vacate returns the steps that end the scopes which own part of a prefix.
-func vacate(ctx context.Context, at site.Site, folder string) (steps []Step, err error) {
+// Taken returns the only fix for a write under a prefix of which another scope, f, owns a part.
+func Taken(f *guard.ExclusiveScope) Step {
+	return Step{Words: "correct the URL or the scope; this scope can't own that prefix too, because it overlaps " + title(f)}
+}
+
+// occupant returns a scope that owns a part of a prefix, or nil.
+func occupant(ctx context.Context, at site.Site, folder string) (*guard.ExclusiveScope, error) {
 	if folder == otherURL {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()
-	top := scopename.Top(folder)
-	store, err := at.Store(ctx, top)
+	store, err := at.Store(ctx, scopename.Top(folder))
 	if err != nil {
 		return nil, err
 	}
 	for f, err := range guard.New(store, &guard.Options{Logger: at.Options.Logger, OpenBucket: at.Store}).Overlapping(ctx, folder) {
-		if err != nil {
-			return steps, err
+		if err != nil || !guard.IsLeft(f.Claim()) {
+			return f, err
 		}
-		if guard.IsLeft(f.Claim()) {
-			continue
-		}
-		theirs := touching(f, folder)
-		end := Step{"end " + title(f) + ", whose jobs are refused from then on", leaveArgs(f, theirs, top)}
-		if within(f, folder) {
-			end = Step{"end every scope in " + folder + ", whose jobs are refused until they name the new one", []string{"leave", "-r", folder}}
-		}
-		steps = addSteps(steps, end)
 	}
-	return steps, nil
+	return nil, nil
 }

@@ -14,7 +14,7 @@ import (
 const (
 	// onlyAdvice is how cureIs shows a step without a command.
 	onlyAdvice = ""
-	backfill   = "for a backfill, keep the scopes under " + reports + ": replay the events, or write each file or prefix separately in its own scope"
+	backfill   = "if the job writes in only one scope, name that scope's URL; for a backfill, keep the scopes under " + reports + ": replay the events, or write each file or prefix separately in its own scope"
 )
 
 func TestBackfillAdviceComesBeforeLeave(t *testing.T) {

@@ -360,7 +360,10 @@ func (w *scopeFixture) refuses(err error, want guard.Refusal, words ...string) {
 
 // withCure adds the fix of err for a job without numbers.
 func withCure(err error) error {
-	return fmt.Errorf("%w; %s", err, scope.Text(scope.CureSteps(err, false)))
+	for _, step := range scope.CureSteps(err, false) {
+		err = fmt.Errorf("%w; %s", err, step)
+	}
+	return err
 }
 
 // denying returns a Guard whose requests are denied if they begin so, as in "LIST reports/".

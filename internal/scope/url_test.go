@@ -386,7 +386,7 @@ func TestURLFindsItsOneScope(t *testing.T) {
 		"two unclaimed":               {[]planted{{"a", "unclaimed", reports}, {"b", "unclaimed", reports}}, "a", reports + ", which exclusive scope b owns; it has had no owner"},
 		"unclaimed, with a rival":     {[]planted{{"a", "unclaimed", reports}, {"b", "owned", day}}, "a", "which has had no owner: s3fence leave " + reports},
 		"inside a scope":              {[]planted{{"a", "owned", "s3://data/"}}, "", "overlaps s3://data/, which exclusive scope a owns; to take turns with the jobs of s3://data/, name that URL"},
-		"around a URL's scope":        {[]planted{{"", "owned", day}}, "", "overlaps " + day + ", which is a scope of its own; " + backfill + "; to own all of " + reports},
+		"around a URL's scope":        {[]planted{{"", "owned", day}}, "", "overlaps " + day + ", which is a scope of its own; " + backfill + "; only to own all of " + reports},
 		"around two scopes":           {[]planted{{"a", "owned", day}, {"b", "unclaimed", odd}}, "", "overlaps " + day},
 		"around an unclaimed one":     {[]planted{{"a", "unclaimed", odd}}, "", `s3fence leave --scope a 's3://data/reports/it'\''s new/'`},
 		"one just left after a rival": {[]planted{{"a", "unclaimed", day}, {"b", "just left", odd}}, "", "overlaps " + day},

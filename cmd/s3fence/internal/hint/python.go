@@ -1,6 +1,7 @@
 package hint
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -29,7 +30,7 @@ func pythonArguments(flags []string) string {
 			named = append(named, "scope="+strconv.Quote(flags[i]))
 		case "--number":
 			i++
-			named = append(named, "number="+flags[i])
+			named = append(named, "number="+cmp.Or(flags[i], "None"))
 		case "--wait":
 			i++
 			wait, _ := time.ParseDuration(flags[i]) // it comes from a template

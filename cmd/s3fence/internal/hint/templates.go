@@ -58,7 +58,7 @@ type hintTemplate struct {
 	// flags names the settings whose values only the user knows. A template without a command
 	// is advice.
 	flags string
-	// then is a second command to run after the first. Without arguments, its words are advice.
+	// then is a second command to run after the first.
 	then func(h Command) (words string, args []string)
 }
 
@@ -73,7 +73,7 @@ var templates = map[guard.CureKind]hintTemplate{
 	guard.CureSameWriteID: {command: Command.sameWriteID},
 	guard.CureRunAgain:    {command: Command.runAgain},
 	guard.CureGiveToken:   {flags: "--token TOKEN, --token @FILE or S3FENCE_TOKEN"},
-	guard.CureTakeToken:   {words: "or take a fresh one for this command", flags: "--scope URL, with the prefix that the job owns, or --scope NAME", then: Command.withOwner},
+	guard.CureTakeToken:   {words: "or take a fresh one for this command", flags: "--scope URL, with the prefix that the job owns, or --scope NAME"},
 	guard.CureAdopt: {flags: "s3fence adopt --scope SCOPE URL", then: Command.afterAdoption, command: func(h Command, c guard.Cure) []string {
 		return h.adopt(c)
 	}},
@@ -140,7 +140,7 @@ var templates = map[guard.CureKind]hintTemplate{
 	guard.CureRemoveCounter:    {flags: advice},
 	guard.CureMakeScope:        {flags: initExclusiveText, command: Command.makeScope},
 	guard.CureMakeTable:        {command: Command.makeTable, flags: "s3fence init, without S3FENCE_SCOPE"},
-	guard.CureOtherIssuer:      {flags: "--issuer URL or S3FENCE_ISSUER"},
+	guard.CureOtherIssuer:      {flags: "--issuer URL or S3FENCE_ISSUER; for a table in another Region, the URL is dynamodb://TABLE-ARN"},
 	guard.CureOtherTable:       {flags: "--issuer dynamodb://TABLE"},
 	guard.CureOneRegion:        {flags: advice},
 	guard.CureOtherScope:       {flags: "--scope SCOPE"},
@@ -284,6 +284,9 @@ var WalkFlags = []string{"include", "exclude", "exclude-from", "follow-symlinks"
 // ForClient formats a fix for a gateway's client. It is never a command: the client must not see the
 // arguments of this process.
 func ForClient(c guard.Cure) string {
+	if c.Kind == guard.CureOwnPrefix {
+		return correctKey
+	}
 	text := withFlags(c.String(), strings.Replace(templates[c.Kind].flags, "--scope SCOPE", "--scope "+cmp.Or(c.Scope, "SCOPE"), 1))
 	if c.Kind == guard.CureAdoptOnWrite {
 		text += "; " + waitAfterAdoption + "; " + anyExclusive
@@ -291,14 +294,12 @@ func ForClient(c guard.Cure) string {
 	return text
 }
 
-// Outside tells a gateway's client what its exclusive scope owns. then is appended to the fix. steps
-// say what to do if the scope can't just get a second prefix.
-func Outside(name string, owns []string, then string, steps ...scope.Step) string {
-	list := "it owns only " + strings.Join(owns, ", ")
-	if _, ofURL := scope.Bucket(name); ofURL || steps != nil {
-		return list + "; " + cmp.Or(scope.Text(steps), "a named scope can own more")
-	}
-	return list + "; " + ForClient(guard.Cure{Kind: guard.CureOwnPrefix, Scope: name}) + then
+const correctKey = "correct the key or the scope; only a named scope can own several prefixes (see s3fence help init)"
+
+// Outside tells a gateway's client what its exclusive scope owns. It uses only the correction from steps, since
+// their commands need the arguments of this process.
+func Outside(owns []string, steps []scope.Step) string {
+	return "it owns only " + strings.Join(owns, ", ") + "; " + cmp.Or(scope.Correction(steps), correctKey)
 }
 
 // retestCommand returns the command that tests the store again, and saves its profile where this command

@@ -1,0 +1,328 @@
+package e2e
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/s3fence/s3fence"
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/proven"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/issuer"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+)
+
+// A task writes one key. In its fields, PROD/ and STAGE/ stand for the URLs of two buckets.
+type task struct {
+	scope, key string
+	issuer     string // by default, the team's table
+	region     string // by default, the Region of that table
+	numbered   bool
+}
+
+const (
+	teamTable    = "dynamodb://fences"
+	teamTableARN = "dynamodb://arn:aws:dynamodb:us-east-1:000000000000:table/fences"
+	defaultTable = "dynamodb://s3fence"
+)
+
+// A mistake is a task that is refused, and what its first hint leads to.
+type mistake struct {
+	name  string
+	setUp []string // arguments of s3fence
+	// working succeeds before the mistake, and after its correction.
+	working task
+	wrong   task
+	// right is the task as a user corrects it, if the first hint has nothing to paste. By default, it is working.
+	right task
+	// want is in the message or the first hint or, if that hint is to look at the scopes, in their list.
+	want string
+	// ruledOut is in no hint.
+	ruledOut string
+	only     []string // the audiences that can make the mistake; by default, all
+}
+
+func mistakes() []mistake {
+	const initReports = "init --issuer " + teamTable + " --scope reports --exclusive PROD/reports/"
+	const anyChange = `s3fence (init|leave|token|adopt)`
+	reports := task{scope: "PROD/reports/", key: "PROD/reports/k"}
+	byName := task{scope: "reports", key: reports.key}
+	nightly := task{scope: "PROD/nightly/", key: "PROD/nightly/k"}
+	site := task{scope: "PROD/site/", key: "PROD/site/k", numbered: true}
+	return []mistake{{
+		name: "a mistyped name, in an upload", setUp: []string{initReports}, working: byName, only: []string{"put"},
+		wrong: task{scope: "reprots", key: reports.key},
+		want:  `no counter in Region us-east-1.* belongs to scope reports`, ruledOut: anyChange,
+	}, {
+		name: "a mistyped name, in a job", setUp: []string{initReports}, working: byName, only: []string{"run", "Go", "Python"},
+		wrong: task{scope: "reprots", key: reports.key},
+		want:  `(?s)dynamodb://fences.* in Region us-east-1.*reports: exclusive`,
+	}, {
+		name: "a mistyped name of a shared scope", setUp: []string{"init --issuer " + teamTable + " --scope uploads"}, only: []string{"put"},
+		working: task{scope: "uploads", key: "PROD/in/k"},
+		wrong:   task{scope: "uplaods", key: "PROD/in/k"},
+		want:    `written in scope uploads`,
+	}, {
+		name: "a mistyped name of a numbered scope", setUp: []string{"init --numbered --scope site --exclusive PROD/site/"}, working: site, only: []string{"put"},
+		wrong: task{scope: "stie", key: site.key, numbered: true},
+		want:  `belongs to scope site`,
+	}, {
+		name: "a mistyped URL", working: nightly,
+		wrong: task{scope: "PROD/nigthly/", key: nightly.key},
+		want:  `belongs to the scope of PROD/nightly/`, ruledOut: `s3fence leave .*nightly`,
+	}, {
+		name: "a mistyped key", setUp: []string{initReports}, working: reports,
+		wrong: task{scope: reports.scope, key: "PROD/reprots/k"},
+		want:  `owns only PROD/reports/`,
+	}, {
+		name: "a mistyped key in the scope of a URL", working: nightly, only: []string{"put", "run"},
+		wrong: task{scope: nightly.scope, key: "PROD/nigthly/k"},
+		want:  `owns only PROD/nightly/`, ruledOut: `(?s)s3fence leave.*s3fence leave`,
+	}, {
+		name: "the table is in another Region", setUp: []string{initReports}, working: reports,
+		wrong: task{scope: reports.scope, key: reports.key, region: "eu-west-1"},
+		right: task{scope: reports.scope, key: reports.key, region: "eu-west-1", issuer: teamTableARN},
+		want:  `(?s)dynamodb://fences.* in Region eu-west-1.*(TABLE-ARN|check its name and region)`, ruledOut: `reconcile|--exclusive`,
+	}, {
+		name: "staging omits the issuer",
+		setUp: []string{
+			"init --scope reports --exclusive PROD/reports/",
+			"init --issuer " + teamTable + " --scope reports --exclusive STAGE/reports/",
+		},
+		working: task{scope: "reports", key: reports.key, issuer: defaultTable},
+		wrong:   task{scope: "reports", key: "STAGE/reports/k", issuer: defaultTable},
+		right:   task{scope: "reports", key: "STAGE/reports/k"},
+		want:    `(?s)also named reports.* dynamodb://s3fence in Region us-east-1.*use the issuer`, ruledOut: anyChange,
+	}, {
+		name: "the counter is in the bucket", setUp: []string{"init --issuer PROD/ --scope reports --exclusive PROD/reports/"}, only: []string{"put", "run", "Python"},
+		working: task{scope: reports.scope, key: reports.key, issuer: "PROD/"},
+		wrong:   reports,
+		want:    `whose counter is in s3://`, ruledOut: anyChange,
+	}, {
+		name: "no number", working: site,
+		wrong: task{scope: site.scope, key: site.key},
+		want:  `its build's number as N.*(--number N|number=N|Options.Number)`,
+	}, {
+		name: "a number for a counter", setUp: []string{initReports}, working: reports,
+		wrong: task{scope: reports.scope, key: reports.key, numbered: true},
+		want:  `give no number`,
+	}, {
+		name: "a URL inside a scope", setUp: []string{initReports}, working: reports,
+		wrong: task{scope: "PROD/reports/daily/", key: "PROD/reports/daily/k", issuer: teamTableARN},
+		right: task{scope: reports.scope, key: "PROD/reports/daily/k", issuer: teamTableARN},
+		want:  `jobs of PROD/reports/, name that URL`,
+	}, {
+		name: "a URL around a scope", working: task{scope: "PROD/a/b/", key: "PROD/a/b/k"},
+		wrong: task{scope: "PROD/a/", key: "PROD/a/b/k"},
+		want:  `(?s)overlaps PROD/a/b/.*name that scope's URL`,
+	}, {
+		name: "an unset variable in the URL", working: nightly,
+		wrong: task{scope: "STAGE/", key: "STAGE/k"},
+		want:  `name a prefix`,
+	}, {
+		name: "the URL of a scope that was left", working: reports,
+		setUp: []string{initReports, "init --issuer " + teamTable + " --scope old --exclusive PROD/old/", "leave --issuer " + teamTable + " --scope old PROD/old/"},
+		wrong: task{scope: "PROD/old/", key: "PROD/old/k"},
+		want:  `(?s)was left.*reports: exclusive`,
+	}}
+}
+
+var (
+	anyCommand    = regexp.MustCompile(`: (s3fence (put|run|status|init|leave|token|adopt)\b[^;\n]*)`)
+	hintLine      = regexp.MustCompile(`(?m)^(?:s3fence: )?hint: .*`)
+	guardArgument = regexp.MustCompile(`: ((?:scope|number|options)=.*)$`)
+	// unusedIssuer is the warning at the first use of a URL, which is not refused.
+	unusedIssuer = regexp.MustCompile(`(?m)^.*the given issuer is ignored.*\n.*\n.*\n`)
+)
+
+// A user makes each mistake, and follows the first hint. The task must then succeed, and the scope that already
+// worked must still work.
+func TestFirstHint(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	for _, m := range mistakes() {
+		t.Run(m.name, func(t *testing.T) {
+			t.Parallel()
+			o := anOffice(t)
+			for _, line := range append([]string{"init --issuer " + teamTable}, m.setUp...) {
+				o.paste(t, "s3fence "+o.urls.Replace(line))
+			}
+			o.succeed(t, "put", m.working, "")
+			for _, audience := range []string{"put", "run", "Go", "Python"} {
+				if m.only == nil || slices.Contains(m.only, audience) {
+					t.Run(audience, func(t *testing.T) {
+						o.followFirstHint(t, audience, m)
+						o.succeed(t, "put", m.working, "")
+					})
+				}
+			}
+		})
+	}
+}
+
+func TestObjectOfAnotherTable(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	o := anOffice(t)
+	o.run(t, 0, "", "init", "--scope", "uploads")
+	o.run(t, 0, "", "init", "--scope", "uploads", "--issuer", teamTable)
+	o.run(t, 0, "created", upload("uploads", o.url+"k", "--issuer", teamTable)...)
+	o.run(t, 14, `the token is from dynamodb://s3fence in Region us-east-1\n.*hint: use the issuer`, upload("uploads", o.url+"k")...)
+}
+
+func (o *office) followFirstHint(t *testing.T, audience string, m mistake) {
+	said, ok := o.attempt(t, audience, m.wrong, "")
+	if ok {
+		t.Fatal("the mistake was not refused")
+	}
+	said = unusedIssuer.ReplaceAllString(said, "")
+	if m.ruledOut != "" {
+		lacks(t, said, m.ruledOut)
+	}
+	commands := anyCommand.FindAllStringSubmatch(said, -1)
+	for _, c := range commands[min(1, len(commands)):] { // the first may correct the issuer
+		if table := cmp.Or(m.wrong.issuer, teamTable); !strings.Contains(c[1], table) && !strings.Contains(c[1], "--numbered") {
+			t.Errorf("%s lacks --issuer %s", c[1], table)
+		}
+	}
+
+	// An error in Go, or from the gateway, is one line. It is read up to its first command.
+	read := said
+	first := hintLine.FindString(said)
+	if first != "" {
+		read = said[:strings.Index(said, first)+len(first)]
+	} else if at := anyCommand.FindStringIndex(said); at != nil {
+		read = said[:at[0]]
+	}
+	if len(commands) > 0 && commands[0][2] == "status" {
+		read += o.paste(t, commands[0][1])
+	}
+	if want := o.urls.Replace(m.want); !regexp.MustCompile(want).MatchString(read) {
+		t.Errorf("%q is not in:\n%s", want, read)
+	}
+
+	o.build++
+	first = regexp.MustCompile(`(number[ =])N\b`).ReplaceAllString(first, fmt.Sprint("${1}", o.build))
+	first = strings.ReplaceAll(first, "dynamodb://TABLE", teamTable)
+	command := anyCommand.FindStringSubmatch(first)
+	arguments := guardArgument.FindStringSubmatch(first)
+	switch {
+	case arguments != nil:
+		o.succeed(t, audience, m.wrong, arguments[1])
+	case command == nil || command[2] == "status":
+		o.succeed(t, audience, cmp.Or(m.right, m.working), "")
+	case command[2] == audience:
+		o.paste(t, command[1])
+	default:
+		t.Errorf("the first hint changes a scope: %s", first)
+	}
+}
+
+// An office has two buckets, and tables only in us-east-1.
+type office struct {
+	account
+	urls  *strings.Replacer
+	build int64 // the last number that a task has used
+}
+
+func anOffice(t *testing.T) *office {
+	t.Helper()
+	u := aUser(t).asAdmin()
+	staging := serverstest.Name(t)
+	makeBuckets(t, u.minio, staging)
+	proven.At(t, u.minio, staging, u.minio.URL)
+	tables := proxyTo(t, serverstest.Dynalite(t, nil).URL)
+	u = u.with("AWS_ENDPOINT_URL_DYNAMODB", listenWith(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.Contains(r.Header.Get("Authorization"), "/us-east-1/") {
+			http.Error(w, `{"__type": "com.amazonaws.dynamodb.v20120810#ResourceNotFoundException"}`, http.StatusBadRequest)
+			return
+		}
+		tables.ServeHTTP(w, r)
+	})))
+	return &office{account: account{user: u}, urls: strings.NewReplacer("PROD/", u.url, "STAGE/", "s3://"+staging+"/")}
+}
+
+func (o *office) succeed(t *testing.T, audience string, k task, arguments string) {
+	t.Helper()
+	if said, ok := o.attempt(t, audience, k, arguments); !ok {
+		t.Fatalf("%+v: %s", k, said)
+	}
+}
+
+// attempt does a task, with a new number and a new key. arguments replace those of Python's guard.
+func (o *office) attempt(t *testing.T, audience string, k task, arguments string) (said string, ok bool) {
+	t.Helper()
+	o.build++
+	k.scope = o.urls.Replace(k.scope)
+	k.key = fmt.Sprint(o.urls.Replace(k.key), o.build)
+	k.issuer = o.urls.Replace(cmp.Or(k.issuer, teamTable))
+	k.region = cmp.Or(k.region, "us-east-1")
+	flags := []string{"--region", k.region}
+	if k.issuer != defaultTable {
+		flags = append(flags, "--issuer", k.issuer)
+	}
+	var args []string
+	switch audience {
+	case "Go":
+		err := o.inGo(t, k)
+		t.Log(err)
+		return fmt.Sprint(err), err == nil
+	case "Python":
+		return o.inBlock(t, k, flags, arguments)
+	case "put":
+		args = []string{"main_test.go", k.key}
+	case "run":
+		args = []string{"--guard-s3", "--", "env", clientVariable + "=1", testClient(t), "put", k.key, "x"}
+	}
+	if k.numbered {
+		flags = append(flags, "--number", fmt.Sprint(o.build))
+	}
+	code, _, said := runIn(t, o.env, slices.Concat([]string{audience, "--scope", k.scope}, flags, args)...)
+	return said, code == 0
+}
+
+func (o *office) inGo(t *testing.T, k task) error {
+	tables := dynamodb.New(tablesAt(o.env["AWS_ENDPOINT_URL_DYNAMODB"]).Options(), func(o *dynamodb.Options) { o.Region = k.region })
+	table, err := issuer.OpenDynamoDB(t.Context(), tables, strings.TrimPrefix(k.issuer, "dynamodb://"))
+	if err != nil {
+		return err
+	}
+	options := &s3fence.Options{Issuer: table}
+	if k.numbered {
+		options.Number = guard.Number{Run: o.build}
+	}
+	bucket, key, _ := parseURL(k.key)
+	return s3fence.OwnForInvocation(t.Context(), o.client(), k.scope, options, func(ctx context.Context, guarded *s3.Client) error {
+		_, err := guarded.PutObject(ctx, &s3.PutObjectInput{Bucket: &bucket, Key: &key, Body: strings.NewReader("x")})
+		return err
+	})
+}
+
+func (o *office) inBlock(t *testing.T, k task, options []string, arguments string) (said string, ok bool) {
+	number := "None"
+	if k.numbered {
+		number = fmt.Sprint(o.build)
+	}
+	bucket, key, _ := parseURL(k.key)
+	program := fmt.Sprintf(`import s3fence, sys
+sys.tracebacklimit = 0
+with s3fence.guard(**dict(scope=%q, number=%s, options=sys.argv[1:]) | dict(%s)) as owner:
+    owner.client().put_object(Bucket=%q, Key=%q, Body=b"x")`, k.scope, number, arguments, bucket, key)
+	cmd := exec.CommandContext(t.Context(), installed.Client(t, "pytest"), append([]string{"-B", "-c", program}, options...)...)
+	cmd.Env = append(o.environ(), "PYTHONPATH=../../python/src", "PATH="+filepath.Dir(exe()))
+	out, err := cmd.CombinedOutput()
+	t.Logf("%s", out)
+	return string(out), err == nil
+}
