@@ -73,7 +73,7 @@ markers are normal.
 Audit makes one request per object, unless the store's listings include metadata, as only
 MinIO's do. Memory use does not depend on the number of objects. For many millions of
 objects, query the bucket's S3 Metadata tables and pass the resulting CSV file to --from.
-The queries are in docs/reference/audit.md.
+The queries are in examples/audit.
 
 Violations and warnings are printed as they are found, one per line. --all also prints
 informational notes, such as tombstones. An interrupted audit prints how to continue.
