@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"os/signal"
 	"strings"
+	"syscall"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/config"
@@ -50,24 +52,29 @@ func Example() {
 // A job on AWS, with the usual credentials and region. For a store such as MinIO, also set
 // BaseEndpoint and UsePathStyle in the client's [s3.Options].
 func ExampleOwn() {
-	ctx := context.Background()
-	cfg, err := config.LoadDefaultConfig(ctx)
-	if err != nil {
-		log.Fatal(err)
+	run := func(ctx context.Context) (err error) {
+		cfg, err := config.LoadDefaultConfig(ctx)
+		if err != nil {
+			return err
+		}
+		owner, err := s3fence.Own(ctx, s3.NewFromConfig(cfg), "s3://bucket/reports/", nil)
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, owner.Close()) }()
+		_, err = owner.Client().PutObject(owner.Context(), &s3.PutObjectInput{
+			Bucket: aws.String("bucket"), Key: aws.String("reports/today.csv"), Body: strings.NewReader("1,2,3\n"),
+		})
+		return err
 	}
 
-	owner, err := s3fence.Own(ctx, s3.NewFromConfig(cfg), "s3://bucket/reports/", nil)
+	// An unhandled signal, or log.Fatal inside run, would skip Close and make the next owner wait.
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := run(ctx)
+	stop()
 	if errors.Is(err, s3fence.ErrLeaseHeld) {
 		log.Print("another run is still at work")
-		return
-	}
-	if err != nil {
-		log.Fatal(err)
-	}
-	_, err = owner.Client().PutObject(owner.Context(), &s3.PutObjectInput{
-		Bucket: aws.String("bucket"), Key: aws.String("reports/today.csv"), Body: strings.NewReader("1,2,3\n"),
-	})
-	if err := errors.Join(err, owner.Close()); err != nil {
+	} else if err != nil {
 		log.Fatal(err)
 	}
 }

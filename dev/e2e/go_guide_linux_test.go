@@ -133,3 +133,53 @@ func TestGoExampleTellsAFailedReleaseFromALostLease(t *testing.T) {
 
 	run("lost-fence", true, false)
 }
+
+// stoppedJob is the rest of go.md's main. After a write, it gets the signal that its argument names, or fails.
+const stoppedJob = `package main
+
+import (
+	"context"
+	"errors"
+	"log"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/s3fence/s3fence"
+)
+
+func run(ctx context.Context) error {
+	cfg, _ := config.LoadDefaultConfig(ctx)
+	owner, err := s3fence.Own(ctx, s3.NewFromConfig(cfg), "s3://bucket/reports/", nil)
+	if err != nil {
+		return err
+	}
+	defer owner.Close()
+	if _, err := owner.Client().PutObject(owner.Context(), &s3.PutObjectInput{Bucket: new("bucket"), Key: new("reports/k")}); err != nil {
+		return err
+	}
+	if s, ok := map[string]syscall.Signal{"INT": syscall.SIGINT, "TERM": syscall.SIGTERM}[os.Args[1]]; ok {
+		syscall.Kill(os.Getpid(), s)
+		<-owner.Context().Done()
+	}
+	return errors.New("stopped after a write")
+}
+`
+
+func TestGoExampleAlwaysReachesClose(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	u := aUser(t)
+	program := buildFromSources(t, strings.ReplaceAll(stoppedJob, "bucket", u.bucket)+blockOf(t, "docs/go.md", "Always reach Close", "go"))
+	for _, cause := range []string{"INT", "TERM", "error"} {
+		cmd := exec.CommandContext(t.Context(), program, cause)
+		cmd.Env = u.environ()
+		if out, err := cmd.CombinedOutput(); !strings.Contains(string(out), "stopped after a write") {
+			t.Fatalf("%s: %v:\n%s", cause, err, out)
+		}
+		u.run(t, 0, "is free", "lease", "show", "--scope", u.url+"reports/")
+		u.run(t, 0, "", "put", "--no-wait", "--scope", u.url+"reports/", "-", u.url+"reports/k")
+	}
+}

@@ -19,6 +19,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -36,7 +37,7 @@ func main() {
 	listen := flag.String("listen", "127.0.0.1:0", "where to serve /metrics")
 	once := flag.Bool("once", false, "print the metrics and exit")
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, os.Stdout, *listen, *once)
 	stop()
 	if err != nil {
