@@ -51,6 +51,15 @@ func TestMain(m *testing.M) {
 
 func runTests(m *testing.M) int {
 	_ = os.Setenv("CGO_ENABLED", "0") // for every program that a test builds
+	for _, kv := range os.Environ() {
+		// The caller's endpoints and credentials must not send a test to a real store.
+		if name, _, _ := strings.Cut(kv, "="); strings.HasPrefix(name, "AWS_") {
+			_ = os.Unsetenv(name)
+		}
+	}
+	_ = os.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	_ = os.Setenv("AWS_ENDPOINT_URL_SSO", "http://127.0.0.1:1")
+	_ = os.Setenv("AWS_ENDPOINT_URL_SSO_OIDC", "http://127.0.0.1:1")
 	var err error
 	if scratch, err = os.MkdirTemp("", "s3fence-test-"); err == nil {
 		defer os.RemoveAll(scratch)
