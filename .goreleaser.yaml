@@ -31,6 +31,9 @@ archives:
       - LICENSE
       - README.md
       - CHANGELOG.md
+      - docs/*.md
+      - docs/*/*.md
+      - examples/audit/*.sql
       - src: dist.pages/man/*.1
         dst: man/man1
         strip_parent: true

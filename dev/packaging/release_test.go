@@ -41,6 +41,9 @@ func TestRelease(t *testing.T) {
 			if _, err := os.Stat(filepath.Join(root, p.page, "s3fence-sync.1")); err != nil || !strings.Contains(sums, "."+p.format) {
 				t.Errorf("the manual: %v; the checksums:\n%s", err, sums)
 			}
+			if p.format == "tar.gz" { // the changelog and the help point to these files
+				newShell(root).run(t, "ls docs/stores.md docs/reference/compatibility.md examples/audit/suspects.sql")
+			}
 			runMainJob(t, filepath.Join(root, p.bin), "v1.2.3")
 		})
 	}
