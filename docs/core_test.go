@@ -45,7 +45,7 @@ func coreTables(t *testing.T) (tables [][]string) {
 	return tables
 }
 
-// With -v, this prints the sizes that verification.md gives.
+// With -v, this prints the size of each part of the core.
 func TestCoreExists(t *testing.T) {
 	for i, table := range coreTables(t) {
 		lines := 0
@@ -66,7 +66,7 @@ type exception struct{ where, names, why string }
 
 var exceptions = []exception{
 	{"s3store/owner.go", "PutObject CompleteMultipartUpload DeleteObject", "adds the bucket's account to the requests of the core, and makes none itself"},
-	{"guard/owner_list.go", "Put", "the list of owners under .s3fence/, which only messages use"},
+	{"guard/owner_list.go", "Put", "the list of owners under .s3fence/, which no token protects"},
 	{"guard/publish/garbage.go", "Delete", "a file that no manifest can name any more, at a key that nobody writes twice"},
 	{"issuer/lease_s3.go", "DeleteVersion", "replaced versions of a counter, under .s3fence/"},
 	{"issuer/exclusive.go", "Put", "the signpost under .s3fence/, which only makes writers refuse"},

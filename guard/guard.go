@@ -64,13 +64,16 @@ type Options struct {
 	Holder string
 	// Owner identifies who uses the Guard. Only its User, Host and Label are used. If it is set, each
 	// claim adds it to the scope's list of [Guard.Owners], which costs two more requests, and the
-	// [Refusal] of a stale write names the newer owner. No claim or write depends on that list.
+	// [Refusal] of a stale write names the newer owner. A claim succeeds even if the list can't be written.
 	// Default: the list is not used.
 	Owner Owner
 }
 
 // A Guard makes fenced writes to one Store. It is safe for concurrent use and
 // makes no request until it is asked to do something.
+//
+// A Guard keeps a few kilobytes for each exclusive scope that it has used, and never frees them, because they
+// track the scope's permit. To use an unbounded number of scopes, call [Guard.Release] and replace the Guard.
 type Guard struct {
 	options     Options
 	store       Store

@@ -68,7 +68,7 @@ type PutOptions struct {
 	// StrictETag requires an ETag that can't recur, even if the store rejects expired requests. A
 	// replacement that can't get such an ETag is refused with ErrRepeatableETag.
 	StrictETag bool
-	// Wait, if set, allows the write to wait for up to about 8 minutes when the object recently had, or may
+	// Wait, if set, allows the write to wait for up to about 7.5 minutes when the object recently had, or may
 	// have had, identical content. It is called before the wait, and should inform the user and return
 	// immediately. While it waits, the write checks the object every 30 seconds, with one HEAD, so that it
 	// ends soon if a newer owner has written. If ctx ends meanwhile, the error is a [*WaitError]. Default: the

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// An Owner says who claimed a scope with a number. It is informational: no write depends on it. Its
+// An Owner says who claimed a scope with a number. It grants no right to write. Its
 // texts are whatever the claimant stored, so escape them for display.
 type Owner struct {
 	Issuer IssuerID

@@ -34,7 +34,7 @@ The content, content headers, metadata, tags and storage class stay the same. Th
 the modification time change. If the old ETag was the object's MD5, it is saved as the
 metadata md5chksum, which rclone reads. ACLs, legal holds and retention are reset to those
 of a new object. If the object is small and s3fence relies on request expiry to replace it
-safely (as it does without SSE-KMS), writes to it wait until about eight minutes after the
+safely (as it does without SSE-KMS), writes to it wait until about 7.5 minutes after the
 adoption.
 
 In a versioned bucket, --recover restores objects that were deleted, or reverted to an

@@ -31,7 +31,7 @@ func (s Store) ForSharedScope(ctx context.Context, r Result) Result {
 }
 
 const (
-	sharedLimits = "in a shared scope, the write of a small object waits for up to 8 minutes, or fails in a worker, " +
+	sharedLimits = "in a shared scope, the write of a small object waits for up to about 7.5 minutes, or fails in a worker, " +
 		"if it is the third write of identical content to its key and the first was replaced in the last 7.5 minutes, " +
 		"or if the key was replaced some 200 times in that time"
 	sharedCures = "to avoid that, put job.Stamp() into a worker's output, or give uploads an exclusive scope with init --exclusive"
