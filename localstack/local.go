@@ -205,11 +205,11 @@ func (l *Local) openDatabase(ctx context.Context) error {
 		return "file://" + (&url.URL{Path: path}).EscapedPath() + "?" + q.Encode()
 	}
 	var err error
-	if l.w, err = sql.Open("sqlite", source("journal_mode(WAL)", "synchronous(FULL)", "fullfsync(1)", "checkpoint_fullfsync(1)")); err != nil {
+	if l.w, err = openDB(source("journal_mode(WAL)", "synchronous(FULL)", "fullfsync(1)", "checkpoint_fullfsync(1)")); err != nil {
 		return err
 	}
 	l.w.SetMaxOpenConns(1)
-	if l.r, err = sql.Open("sqlite", source("query_only(1)")); err != nil {
+	if l.r, err = openDB(source("query_only(1)")); err != nil {
 		return err
 	}
 	l.r.SetMaxOpenConns(8)

@@ -11,12 +11,15 @@ import (
 	"os"
 	osexec "os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/disk"
 )
 
 func TestOneCreatorWins(t *testing.T) {
@@ -407,13 +410,16 @@ func TestOpenErrors(t *testing.T) {
 	for _, c := range []struct{ name, dir, words string }{
 		{"no name", "", "no directory"},
 		{"file", file, "is a file, not a directory"},
-		{"under a file", filepath.Join(file, "x"), "not a directory"},
+		{"under a file", filepath.Join(file, "x"), syscall.ENOTDIR.Error()},
 		{"newer format", newer, "newer s3fence"},
 		{"no format", tampered, "it has format -1"},
 		{"not a database", foreign, "not a database"},
 		{"read-only", readOnly, "can't write there"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			if c.dir == readOnly {
+				disk.NeedModes(t)
+			}
 			if c.dir == readOnly && os.Getuid() == 0 {
 				t.Skip("root may write everywhere")
 			}
@@ -521,9 +527,9 @@ func TestOldFolder(t *testing.T) {
 
 func TestFolder(t *testing.T) {
 	// Names that mean something to SQLite's URIs.
-	dir := filepath.Join(t.TempDir(), "new", "100% #1?mode=ro&x=é")
+	dir := filepath.Join(t.TempDir(), "new", disk.LegalName("100% #1?mode=ro&x=é"))
 	l := open(t, dir, nil)
-	if st, err := os.Stat(dir); err != nil || st.Mode().Perm() != 0o700 {
+	if st, err := os.Stat(dir); err != nil || (st.Mode().Perm() != 0o700 && runtime.GOOS != "windows") {
 		t.Errorf("folder: %v %v, want mode 0700", st.Mode(), err)
 	}
 	if _, err := os.Stat(filepath.Join(dir, databaseFile)); err != nil {
