@@ -76,6 +76,8 @@ linters:
             - github.com/s3fence/s3fence/internal/usage
             - github.com/git-pkgs/gitignore
             - github.com/gobwas/glob
+            - golang.org/x/sys/windows
+            - golang.org/x/text/unicode/norm
         # Sets of files, on top of the guard alone.
         publish:
           list-mode: strict

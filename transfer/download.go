@@ -143,6 +143,9 @@ func (d *downloader) open() error {
 	if err == nil {
 		folds, err = foldsCase(d.dir)
 	}
+	if err == nil && folds {
+		d.names.normalizes = normalizes(d.dir)
+	}
 	if err != nil {
 		return fmt.Errorf("write to %s: %w", d.dst, err)
 	}
@@ -162,11 +165,27 @@ func (d *downloader) close() error {
 // foldsCase reports whether dir ignores the case of names.
 func foldsCase(dir *os.Root) (bool, error) {
 	name := newPart() // in upper case
+	return sameName(dir, name, strings.ToLower(name))
+}
+
+// normalizes reports whether dir ignores the Unicode normalization of names. If it can't store a name with
+// an accent, that makes no difference.
+func normalizes(dir *os.Root) bool {
+	name := newPart()
+	same, _ := sameName(dir, name+composed, name+decomposed)
+	return same
+}
+
+// composed and decomposed are the two ways to encode é.
+const composed, decomposed = "\u00e9", "e\u0301"
+
+// sameName briefly creates the file name, and reports whether the other name resolves to it.
+func sameName(dir *os.Root, name, other string) (bool, error) {
 	tmp, err := dir.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o666)
 	if err != nil {
 		return false, err
 	}
-	_, err = dir.Lstat(strings.ToLower(name))
+	_, err = dir.Lstat(other)
 	return err == nil, errors.Join(tmp.Close(), dir.Remove(name))
 }
 

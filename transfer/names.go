@@ -3,9 +3,12 @@ package transfer
 import (
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
+
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/s3fence/s3fence/internal/fspath"
 )
 
 // An object is an object to download.
@@ -28,6 +31,16 @@ type names struct {
 	// folded maps each lower-case file name to its key if the file system ignores case.
 	// Otherwise it is nil.
 	folded map[string]string
+	// normalizes is set if the file system also ignores Unicode normalization.
+	normalizes bool
+}
+
+// fold returns a name's entry in folded.
+func (n *names) fold(name string) string {
+	if n.normalizes {
+		name = norm.NFD.String(name)
+	}
+	return strings.ToLower(name)
 }
 
 // below returns the name of key below the prefix, with slashes, and whether it is a folder marker. The
@@ -49,7 +62,7 @@ func (n *names) object(key string) object {
 	o := object{key: key}
 	o.name, o.folder = n.below(key)
 	var err error
-	o.local, err = filepath.Localize(o.name)
+	o.local, err = fspath.Localize(o.name)
 	if err != nil || (o.name == "." && key != n.prefix) {
 		o.err = fmt.Errorf("%q can't be the name of a file: get it separately, with an explicit file name", o.name)
 		return o
@@ -62,7 +75,7 @@ func (n *names) object(key string) object {
 	if !o.folder {
 		n.taken = append(n.taken, o)
 		if n.folded != nil {
-			n.folded[strings.ToLower(o.name)] = key
+			n.folded[n.fold(o.name)] = key
 		}
 	}
 	return o
@@ -87,6 +100,6 @@ func (n *names) clash(o object) (key string, found bool) {
 	if o.folder {
 		return "", false
 	}
-	key, found = n.folded[strings.ToLower(o.name)]
+	key, found = n.folded[n.fold(o.name)]
 	return key, found
 }

@@ -171,3 +171,32 @@ func FuzzFetch(f *testing.F) {
 		}
 	})
 }
+
+// No two keys are downloaded into one file, whichever spellings the disk takes for the same.
+func TestDownloadOfSimilarNames(t *testing.T) {
+	p := newPlace(t)
+	keys := []string{"dot", "dot.", "dot ", "DOT", "dir/a", "dir./a", "dir /a", "caf\u00e9", "cafe\u0301"}
+	for _, key := range keys {
+		p.put("s", "m/"+key, key)
+	}
+	dst := t.TempDir()
+	down := collect(Download(t.Context(), p.g, "m", dst, nil))
+	if fetched := down.count(" fetched"); fetched < 3 || fetched+down.count("get it separately") != len(keys) {
+		t.Errorf("%q, %v", down.lines, down.err)
+	}
+	for _, r := range down.results {
+		if got, err := os.ReadFile(r.File); r.Outcome == Fetched && string(got) != r.Name {
+			t.Errorf("the file of %q has %q, %v", r.Name, got, err)
+		}
+	}
+}
+
+func TestNamesOnDiskThatNormalizes(t *testing.T) {
+	for _, normalizes := range []bool{false, true} {
+		n := names{folded: map[string]string{}, normalizes: normalizes}
+		n.object("CAFE\u0301")
+		if err := n.object("caf\u00e9").err; (err != nil) != normalizes {
+			t.Errorf("normalizes is %t: %v", normalizes, err)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -50,7 +51,7 @@ func appear(dir *os.Root, name string, fill func(*os.File) (time.Time, error)) (
 	if err != nil {
 		return err
 	}
-	return dir.Rename(part, name)
+	return fspath.Rename(dir, part, name)
 }
 
 // replaceable returns an error if a file can't take the name, and otherwise the entry that currently
@@ -74,12 +75,24 @@ const partPrefix = ".s3fence-"
 // don't collide.
 func newPart() string { return partPrefix + rand.Text() }
 
-var partText = regexp.MustCompile(`^[A-Z2-7]{26}$`)
+var partText = regexp.MustCompile(`^[A-Z2-7]{26}(` + composed + `|` + decomposed + `)?$`)
 
-// isPart reports whether a base name came from newPart.
+// isPart reports whether a base name came from newPart, possibly with the suffix that normalizes adds.
 func isPart(name string) bool {
 	text, ok := strings.CutPrefix(name, partPrefix)
 	return ok && partText.MatchString(text)
+}
+
+// isPartIn is isPart for a file in fsys, which may list every name in lower case.
+func isPartIn(fsys fs.FS, name string) bool {
+	dir, base := path.Split(name)
+	text, ok := strings.CutPrefix(base, partPrefix)
+	if !ok || isPart(base) {
+		return ok
+	}
+	original := partPrefix + strings.ToUpper(text)
+	_, err := fs.Stat(fsys, dir+original)
+	return err == nil && isPart(original)
 }
 
 // inDir adds the full path to an error, which has only the name in dir.

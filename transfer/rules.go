@@ -6,6 +6,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -46,14 +47,25 @@ type Rule struct {
 //
 // A malformed pattern is an error. So is a character class that combines a range with anything else:
 // write {[a-z],[0-9]} instead of [a-z0-9]. A URL, a pattern in quotes, and a pattern with unescaped
-// white space at either end are also errors, because they would almost never match.
-func Include(pattern string) (Rule, error) { return newRule(pattern, true) }
+// white space at either end are also errors, because they would almost never match. On Windows, so is a
+// backslash before *, ? or a character that needs no escape: separate directories with slashes.
+func Include(pattern string) (Rule, error) { return typedRule(pattern, true) }
 
 // Exclude returns a Rule that excludes the names that match pattern. See [Include] for the syntax.
 func Exclude(pattern string) (Rule, error) {
-	rule, err := newRule(pattern, false)
+	rule, err := typedRule(pattern, false)
 	rule.given = pattern // even after an error, for Rules.FromFile
 	return rule, err
+}
+
+// typedRule is newRule for a pattern that was written for this system, unlike the lines of a .gitignore.
+func typedRule(pattern string, include bool) (Rule, error) {
+	if runtime.GOOS == "windows" {
+		if err := checkBackslashes(pattern); err != nil {
+			return Rule{}, err
+		}
+	}
+	return newRule(pattern, include)
 }
 
 var anyFolders = regexp.MustCompile(`(^|/)\*\*/`)

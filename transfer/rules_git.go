@@ -50,8 +50,9 @@ func newIgnoreLine(pattern string) ignoreLine {
 	line := ignoreLine{Rule: Rule{text: pattern}}
 	if strings.HasPrefix(pattern, "!") {
 		line.takesBack = gitMatcher(pattern, "")
-	} else if rule, err := Exclude(pattern); err == nil {
+	} else if rule, err := newRule(pattern, false); err == nil {
 		line.Rule = rule
+		line.given = pattern
 	}
 	return line
 }

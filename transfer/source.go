@@ -67,6 +67,7 @@ func (s Source) watch() (unchanged func() error) {
 	if err != nil { // an FS, or the walk reports it
 		return func() error { return nil }
 	}
+	_ = os.SameFile(was, was) // on Windows, only the first comparison reads the directory's id
 	return func() error {
 		if is, err := os.Stat(s.dir); err != nil || !os.SameFile(was, is) {
 			return fmt.Errorf("%s %w: it was moved, removed or unmounted, so the mirror may be incomplete", s.dir, ErrChanged)
@@ -145,7 +146,7 @@ func newFile(f fs.File, name, path string) (*File, error) {
 	}
 	file.size = fi.Size()
 	file.time = fi.ModTime()
-	file.stamp = stamp(fi)
+	file.stamp = stamp(withInode(f, fi))
 	at, ok := f.(io.ReaderAt)
 	if !ok {
 		return file, nil

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -35,4 +36,15 @@ func TestLeaveInFS(t *testing.T) {
 	dir := tree(t, map[string]string{"a": "1", "own": "1"})
 	o := &UploadOptions{Walk: Walk{Leave: []string{filepath.Join(dir, "own")}}}
 	collect(Upload(t.Context(), p.g, issue(t, p.l, "s"), FS(os.DirFS(dir)), "m", o)).want(t, nil, "a created")
+}
+
+func TestWatchOfReplacedSource(t *testing.T) {
+	dir := filepath.Join(tree(t, map[string]string{"out/a": "1"}), "out")
+	unchanged := Dir(dir).watch()
+	if err := errors.Join(os.Rename(dir, dir+".old"), os.Mkdir(dir, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	if err := unchanged(); !errors.Is(err, ErrChanged) {
+		t.Errorf("got %v, want ErrChanged", err)
+	}
 }

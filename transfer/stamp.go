@@ -2,7 +2,6 @@ package transfer
 
 import (
 	"archive/zip"
-	"cmp"
 	"fmt"
 	"hash/fnv"
 	"io/fs"
@@ -31,6 +30,9 @@ func stamp(fi fs.FileInfo) time.Time {
 // inode returns the ctime and the number of a file's inode, or else its modification time and 0. It
 // finds the fields by reflection, since each system has its own syscall.Stat_t.
 func inode(fi fs.FileInfo) (changed time.Time, number uint64) {
+	if own, ok := fi.(interface{ inode() (time.Time, uint64) }); ok { // from withInode
+		return own.inode()
+	}
 	if sys := reflect.Indirect(reflect.ValueOf(fi.Sys())); sys.Kind() == reflect.Struct {
 		for _, name := range []string{"Ctim", "Ctimespec"} {
 			t := sys.FieldByName(name)
@@ -42,6 +44,3 @@ func inode(fi fs.FileInfo) (changed time.Time, number uint64) {
 	}
 	return fi.ModTime(), 0
 }
-
-// downloadStamp is stamp for a downloaded file, whose time comes from its object and not from a build.
-func downloadStamp(fi fs.FileInfo) time.Time { return cmp.Or(stamp(fi), fi.ModTime()) }

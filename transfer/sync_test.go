@@ -16,6 +16,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/state"
+	"github.com/s3fence/s3fence/internal/testhelp/disk"
 )
 
 // aTick waits until a file that was written before is older than what is sent now. It uses
@@ -255,6 +256,7 @@ func (u *unmounted) Open(name string) (fs.File, error) {
 // Skipped files do not count as deleted: unfollowed links and their targets, the caller's own
 // files, partial downloads and excluded files.
 func TestSyncUpKeepsWhatIsPresent(t *testing.T) {
+	disk.NeedSymlinks(t)
 	p := newPlace(t)
 	part := newPart()
 	for _, name := range []string{"link", "up/x", "own", part, "skip/x", "a.tmp", "gone"} {

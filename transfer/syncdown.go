@@ -41,7 +41,8 @@ type SyncDownOptions struct {
 // Nothing outside dir is touched, and only regular files are deleted. A file replaces a link of the
 // same name. A key that leads through a link is an error, even if the link leads to a directory in dir.
 // Unfinished downloads, of this or another process, are kept. So are files that the rules exclude,
-// files that appeared or changed during the run, and directories that become empty.
+// files that appeared or changed during the run, and directories that become empty. If the file
+// system ignores case or Unicode normalization, a file is kept if any object's name resolves to it.
 //
 // SyncDown yields a result for each object and each deletion, with the same errors as Download. An
 // error with the zero Result ends the sequence. That error is a listing error, [guard.ErrNotFound] if
@@ -52,7 +53,7 @@ type SyncDownOptions struct {
 // listing has no metadata (as in most stores), it takes one more for each tombstone. Each compared file
 // whose MD5 is not the ETag takes one, too. Memory holds the names of all entries of each directory
 // that is being read, and with Delete eight bytes for each file and a few hundred for each file to
-// delete.
+// delete. On a case-insensitive file system, it also holds the names of all objects.
 func SyncDown(ctx context.Context, g *guard.Guard, prefix, dir string, opts *SyncDownOptions) iter.Seq2[Result, error] {
 	var o SyncDownOptions
 	if opts != nil {
@@ -85,13 +86,13 @@ func SyncDown(ctx context.Context, g *guard.Guard, prefix, dir string, opts *Syn
 type syncDown struct {
 	*downloader
 	SyncOptions
-	real   string // the directory's path, without links
-	leave  []string
-	spared *spareList
-	git    *gitCheck // checks the files that have an object, and then those to delete
-	gone   []Entry
-	taken  int // number of objects included
-	nth    int
+	real     string // the directory's path, without links
+	leave    []string
+	spared   *spareList
+	git      *gitCheck // checks the files that have an object, and then those to delete
+	excluded []alias   // of the keys that are left out; only the merge appends to it
+	taken    int       // number of objects included
+	nth      int
 }
 
 // check validates the options.
@@ -151,11 +152,16 @@ func (s *syncDown) run(ctx context.Context, yield func(Result, error) bool) erro
 	if err := walk.survey(ctx, local, nil, s.g, s.names.prefix); err != nil {
 		return err
 	}
+	if s.o.DryRun && s.looksFolded(ctx) {
+		s.names.folded = map[string]string{}
+	}
 	wasThere, err := s.snapshot(ctx)
 	if err != nil {
 		return err
 	}
 	failed := false
+	var extras []extra
+	var aliases []alias
 	for d, err := range pool.RunSized(ctx, s.o.Concurrency, s.tasks(ctx), pair.size, s.more, s.one) {
 		s.nth++
 		if err != nil {
@@ -167,57 +173,23 @@ func (s *syncDown) run(ctx context.Context, yield func(Result, error) bool) erro
 			case e.info == nil || !s.Delete:
 			case s.spared.has(e.Name):
 				s.spared.warn(e.Name)
-			case wasThere(e):
-				s.gone = append(s.gone, e)
-			case !yield(Result{Name: e.Name, File: e.Path, Bytes: e.Size, Outcome: Kept, Why: guard.ErrPreconditionFailed, Nth: d.Nth}, nil):
-				return errLeft
+			default:
+				extras = append(extras, extra{e, d.Nth, wasThere(e)})
 			}
 			continue
+		}
+		if d.alias != nil && d.err == nil {
+			aliases = append(aliases, *d.alias)
 		}
 		s.taken++
 		if !yield(d.Result, d.err) {
 			return errLeft
 		}
 	}
-	if !s.Delete {
-		return nil
-	}
-	switch err := s.tooMany(len(s.gone)); {
-	case failed || s.over.Load():
-		if n := len(s.gone); n > 0 {
-			return fmt.Errorf("%w; deletions skipped: %d", ErrNotDeleted, n)
-		}
-		return nil
-	case err != nil:
+	if extras, err = s.withoutAliased(extras, append(aliases, s.excluded...)); err != nil {
 		return err
-	case s.taken == 0 && !s.AllowEmptySource && len(s.gone) > 0: // it became empty meanwhile
-		return s.empty()
 	}
-	for _, e := range s.gone { // before any .gitignore is deleted
-		s.git.warnIfIgnored(e.Name)
-	}
-	for i, e := range s.gone {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		r := Result{Name: e.Name, File: e.Path, Bytes: e.Size, Outcome: guard.Removed, Nth: s.nth + i}
-		err := s.remove(e)
-		switch {
-		case errors.Is(err, guard.ErrPreconditionFailed):
-			r.Outcome = Kept
-			r.Why = guard.ErrPreconditionFailed
-			err = nil
-		case err != nil:
-			r.Outcome = ""
-		}
-		if !yield(r, err) {
-			return errLeft
-		}
-		if err != nil && s.o.FailFast {
-			return nil
-		}
-	}
-	return nil
+	return s.deleteExtras(ctx, extras, failed, yield)
 }
 
 func (s *syncDown) one(ctx context.Context, nth int, p pair) paired {
@@ -255,7 +227,7 @@ func (s *syncDown) one(ctx context.Context, nth int, p pair) paired {
 	if p.key == "" { // a file that can't be examined
 		d.File = p.local.Path
 	}
-	return paired{done: d, local: p.local, gone: d.err == nil && d.Outcome == NotFound}
+	return paired{done: d, local: p.local, alias: p.alias, gone: d.err == nil && d.Outcome == NotFound}
 }
 
 // unlisted returns the result for a file whose object is not in the listing. MinIO lists nothing
@@ -294,6 +266,7 @@ func (s *syncDown) compare(ctx context.Context, p pair) (same bool, err error) {
 	if err != nil || !fi.Mode().IsRegular() || fi.Size() != p.info.Size {
 		return false, nil
 	}
+	fi = withInode(f, fi)
 	info, same, known, err := sameBytes(ctx, s.g, p.info, guard.ReaderAt(f, fi.Size()))
 	if err != nil {
 		return false, nil // the download reports it
@@ -306,30 +279,12 @@ func (s *syncDown) compare(ctx context.Context, p pair) (same bool, err error) {
 
 // note remembers a file that was downloaded.
 func (s *syncDown) note(o object, info guard.Info) {
+	if s.Mirror == nil {
+		return
+	}
 	if fi, err := s.dir.Lstat(o.local); err == nil {
-		s.remember(o.key, fi.Size(), downloadStamp(fi), info.ETag)
+		s.remember(o.key, fi.Size(), downloadStamp(withInodeAt(s.dir.FS(), o.name, fi)), info.ETag)
 	}
-}
-
-// remove removes a file that has not changed since it was found. On a file system that
-// has more than one name for a file, a download may have replaced it meanwhile.
-func (s *syncDown) remove(e Entry) error {
-	name := filepath.FromSlash(e.Name)
-	fi, err := s.dir.Lstat(name)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil
-	case err != nil:
-		return inDir("remove", s.dir, name, err)
-	case !os.SameFile(fi, e.info) || !fi.Mode().IsRegular() || fi.Size() != e.Size || !fi.ModTime().Equal(e.Time):
-		return fmt.Errorf("%w: %s changed after it was found", guard.ErrPreconditionFailed, e.Path)
-	case s.o.DryRun:
-		return nil
-	}
-	if err := s.dir.Remove(name); err != nil {
-		return inDir("remove", s.dir, name, err)
-	}
-	return nil
 }
 
 // linkChecks remembers directories that are not reached through a link.

@@ -20,6 +20,7 @@ type pair struct {
 	object
 	info  guard.Info // as listed
 	local Entry      // its info is set if the file exists
+	alias *alias     // set if the file may exist under another spelling
 	do    action
 	under string // a parent directory of the file that has the same name as a tombstone
 	// changed is set if the Mirror has an entry for the file and the object, and either has changed
@@ -60,6 +61,7 @@ func (m *downMerge) merge(ctx context.Context) error {
 		}
 		m.noteCovered(info)
 		if m.leavesOut(info) {
+			m.noteExcluded(info)
 			continue
 		}
 		if err := m.planObject(ctx, info, corrupt); err != nil {
@@ -119,6 +121,8 @@ func (m *downMerge) planObject(ctx context.Context, info guard.Info, corrupt boo
 	}
 	if p.local.info != nil {
 		m.git.warnIfIgnored(p.local.Name)
+	} else if !p.folder && p.err == nil {
+		p.alias = m.aliasOf(p.name)
 	}
 	p.do = m.decide(&p)
 	if corrupt {
@@ -245,7 +249,7 @@ func (s *syncDown) decide(p *pair) action {
 		return comparing
 	}
 	var same bool
-	switch same, p.changed = s.recalled(p.key, l.info, downloadStamp, p.info.ETag); {
+	switch same, p.changed = s.recalled(p.key, s.dir.FS(), l, downloadStamp, p.info.ETag); {
 	case same:
 		return skipping
 	case !s.SizeOnly && !sameSecond(l.Time, p.info.LastModified):
@@ -263,5 +267,6 @@ func sameSecond(a, b time.Time) bool { return a.Unix() == b.Unix() }
 type paired struct {
 	done
 	local Entry
+	alias *alias
 	gone  bool // there is no object
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/state"
+	"github.com/s3fence/s3fence/internal/testhelp/disk"
 )
 
 // Only what changed is fetched, and what is gone is deleted.
@@ -112,6 +113,7 @@ func TestSyncDownRefuses(t *testing.T) {
 // Non-regular files stay, links are not written through, and nothing outside the folder is
 // touched. Excluded files and others' unfinished downloads stay.
 func TestSyncDownKeepsToItself(t *testing.T) {
+	disk.NeedSymlinks(t)
 	p := newPlace(t)
 	for _, name := range []string{"a", "in/x", "out/x", "f"} {
 		p.put("s", "m/"+name, "new")
@@ -298,6 +300,7 @@ func TestSyncDownOfTombstoneOfItsSize(t *testing.T) {
 
 // A dry run fails where the real run would.
 func TestSyncDownDryRunFails(t *testing.T) {
+	disk.NeedSymlinks(t)
 	p := newPlace(t)
 	p.put("s", "m/link/x", "1")
 	p.put("s", "m/folder", "1")

@@ -166,7 +166,7 @@ func (s *syncUp) decide(t task) action {
 	if t.Err != nil || o.Key == "" || o.Size != t.Size || tombstone.Is(o.Record) {
 		return sending
 	}
-	if same, _ := s.recalled(o.Key, t.info, stamp, o.ETag); same || (s.SizeOnly && !mayBeTombstone(o)) {
+	if same, _ := s.recalled(o.Key, s.src.fsys, t.Entry, stamp, o.ETag); same || (s.SizeOnly && !mayBeTombstone(o)) {
 		return skipping
 	}
 	return comparing

@@ -15,6 +15,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/state"
+	"github.com/s3fence/s3fence/internal/testhelp/disk"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -125,6 +126,7 @@ func TestSyncUpOfReplacedSource(t *testing.T) {
 // A link to a disk that is not mounted may hide included files, even if its own name is not
 // included.
 func TestSyncUpKeepsWhatIsBehindBrokenLink(t *testing.T) {
+	disk.NeedSymlinks(t)
 	p := newPlace(t)
 	p.put("s", "m/disk/f.csv", "1")
 	dir := tree(t, map[string]string{"k.csv": "1"})

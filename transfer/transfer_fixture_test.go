@@ -148,6 +148,9 @@ func rules(t interface{ Fatal(...any) }, text string) (rs Rules) {
 			make = Exclude
 		}
 		r, err := make(f[1:])
+		if strings.Contains(f, `\`) { // which Windows may allow only in a .gitignore
+			r, err = newRule(f[1:], f[0] != '-')
+		}
 		if err != nil {
 			t.Fatal(err)
 		}

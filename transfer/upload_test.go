@@ -28,6 +28,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/state"
 	"github.com/s3fence/s3fence/internal/pool"
+	"github.com/s3fence/s3fence/internal/testhelp/disk"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -114,6 +115,7 @@ func (s streamsOnly) Open(name string) (fs.File, error) {
 
 // Unreadable files are reported and stop nothing else. Excluded files are not examined.
 func TestUploadUnreadable(t *testing.T) {
+	disk.NeedSymlinks(t)
 	l := local(t)
 	g := guard.New(l.Store("bucket"), nil)
 	dir := tree(t, map[string]string{"a": "1", "locked/x": "2", "shut": "3", "skip/y": "4", "sub/z": "5"})
@@ -312,8 +314,9 @@ func TestFilesLeavesOut(t *testing.T) {
 
 // Sorted, names come in the order of a listing's keys.
 func TestEntriesSorted(t *testing.T) {
-	src := tree(t, map[string]string{"a/b": "", "a-b": "", "a.b": "", "a0": "", "b/a/c": "", "b/a-": "", "ä": "", "Z": ""})
-	for from, to := range map[string]string{"l": "a", "broken": "nowhere", "z": "..", "file": "a0", "c": "Z"} {
+	disk.NeedSymlinks(t)
+	src := tree(t, map[string]string{"a/b": "", "a-b": "", "a.b": "", "a0": "", "b/a/c": "", "b/a-": "", "ä": "", "Y": ""})
+	for from, to := range map[string]string{"l": "a", "broken": "nowhere", "z": "..", "file": "a0", "c": "Y"} {
 		if err := os.Symlink(to, filepath.Join(src, from)); err != nil {
 			t.Fatal(err)
 		}

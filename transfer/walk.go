@@ -225,7 +225,7 @@ func (w *walk) examine(e fs.DirEntry, in string) (t child, ok bool) {
 		return t, false
 	}
 	if t.mode&fs.ModeSymlink == 0 {
-		t.left = isPart(e.Name()) && !t.folder // the temporary file of a killed or running download
+		t.left = !t.folder && isPartIn(w.fsys, t.name) // the temporary file of a killed or running download
 		return t, true
 	}
 	if w.NoFollow {
@@ -264,7 +264,7 @@ func (w *walk) file(t child) {
 	info := t.info
 	if info == nil {
 		var err error
-		if info, err = t.entry.Info(); err != nil {
+		if info, err = entryInfo(w.fsys, t.name, t.entry); err != nil {
 			if errors.Is(err, fs.ErrNotExist) { // removed after the directory was read
 				w.found(Entry{Name: t.name, Path: w.path(t.name), Size: -1})
 				return

@@ -78,7 +78,7 @@ type setDownload struct {
 // localize computes the local file names.
 func (d *setDownload) localize() error {
 	for _, f := range d.m.Files {
-		name, err := filepath.Localize(f.Name)
+		name, err := fspath.Localize(f.Name)
 		if err != nil || name == "." {
 			return fmt.Errorf("%q of %s can't be the name of a file here", f.Name, d.m.URL)
 		}
@@ -167,7 +167,7 @@ func (d *setDownload) file(ctx context.Context, f SetFile, name string, replaces
 // be in the way of a later set's file.
 func (d *setDownload) place(into string) (err error) {
 	if into != "" {
-		return d.root.Rename(d.stage, into)
+		return fspath.Rename(d.root, d.stage, into)
 	}
 	var made []string // parents first
 	defer func() {
@@ -188,7 +188,7 @@ func (d *setDownload) place(into string) (err error) {
 		}
 	}
 	for _, name := range d.names {
-		if err := d.root.Rename(filepath.Join(d.stage, name), name); err != nil {
+		if err := fspath.Rename(d.root, filepath.Join(d.stage, name), name); err != nil {
 			return err
 		}
 	}

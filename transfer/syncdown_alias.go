@@ -1,0 +1,104 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/tombstone"
+)
+
+// An alias is a name under which a key reaches a file that its directory lists with another spelling.
+// Windows and macOS ignore case, and macOS also ignores Unicode normalization. The merge compares names
+// byte by byte, so it takes such a file for one that has no object.
+type alias struct {
+	name string // with slashes
+	// before is the file that the name resolved to before its download, or nil. The walk may have found
+	// that file, and the system's cache may still return it for the other spelling.
+	before fs.FileInfo
+}
+
+// aliasOf is called with the name of a key for which the walk found no file. It returns nil if that name
+// is no alias, as on a file system that compares names exactly.
+func (s *syncDown) aliasOf(name string) *alias {
+	if !s.Delete || s.dir == nil {
+		return nil
+	}
+	fi, err := s.dir.Lstat(filepath.FromSlash(name))
+	if err == nil && fi.Mode().IsRegular() {
+		return &alias{name, fi}
+	}
+	if s.names.folded != nil { // a new file gets another spelling if its directory has one
+		return &alias{name: name}
+	}
+	return nil
+}
+
+// noteExcluded protects the file of a key that is left out, which the rules may not exclude under its
+// own spelling.
+func (s *syncDown) noteExcluded(info guard.Info) {
+	if s.names.folded == nil || tombstone.Is(info.Record) {
+		return
+	}
+	name, _ := s.names.below(info.Key)
+	if a := s.aliasOf(name); a != nil && a.before != nil && s.links.throughLink(s.dir, path.Dir(name)) == nil {
+		s.excluded = append(s.excluded, *a)
+	}
+}
+
+// withoutAliased removes from the extra files those that an alias resolves to. The downloads must have
+// ended, because they replace files.
+func (s *syncDown) withoutAliased(extras []extra, aliases []alias) ([]extra, error) {
+	if len(extras) == 0 || len(aliases) == 0 {
+		return extras, nil
+	}
+	// os.SameFile compares only pairs, so group the files first. A file whose size or time has changed
+	// since the walk is never deleted.
+	type group struct{ size, time int64 }
+	groupOf := func(fi fs.FileInfo) group { return group{fi.Size(), fi.ModTime().UnixNano()} }
+	groups := map[group][]*extra{}
+	for i, e := range extras {
+		groups[groupOf(e.info)] = append(groups[groupOf(e.info)], &extras[i])
+	}
+	aliased := map[string]bool{}
+	for _, a := range aliases {
+		now, err := s.dir.Lstat(filepath.FromSlash(a.name))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, inDir("nothing was deleted: examine", s.dir, a.name, err)
+		}
+		for _, fi := range []fs.FileInfo{a.before, now} {
+			if fi == nil {
+				continue
+			}
+			for _, e := range groups[groupOf(fi)] {
+				// Some network and FUSE file systems invent an inode number for each spelling.
+				if os.SameFile(fi, e.info) || strings.EqualFold(a.name, e.Name) {
+					aliased[e.Name] = true
+				}
+			}
+		}
+	}
+	return slices.DeleteFunc(extras, func(e extra) bool { return aliased[e.Name] }), nil
+}
+
+// looksFolded is foldsCase for a dry run, which must create no file. It looks up an existing file under
+// another spelling.
+func (s *syncDown) looksFolded(ctx context.Context) bool {
+	for e := range s.files(ctx) { // the next walk reports any error
+		other := strings.ToUpper(e.Name)
+		if other == e.Name {
+			other = strings.ToLower(e.Name)
+		}
+		if other != e.Name && e.info != nil {
+			fi, err := s.dir.Lstat(filepath.FromSlash(other))
+			return err == nil && os.SameFile(fi, e.info)
+		}
+	}
+	return false
+}
