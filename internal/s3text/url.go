@@ -11,14 +11,6 @@ import (
 // IsURL reports whether s begins like an S3 URL.
 func IsURL(s string) bool { return strings.HasPrefix(s, "s3://") }
 
-// ShellWord quotes a URL for a shell, if it needs that.
-func ShellWord(url string) string {
-	if !strings.ContainsAny(url, " !\"#$&'()*<>;?[\\]^`{|}") {
-		return url
-	}
-	return "'" + strings.ReplaceAll(url, "'", `'\''`) + "'"
-}
-
 // ParseURL splits s3://BUCKET/KEY. The bucket may be the ARN of an access point.
 // Nothing is decoded or cleaned.
 func ParseURL(s string) (bucket, key string, err error) {

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/s3fence/s3fence/gateway"
@@ -85,7 +84,7 @@ func (e *Endpoint) ListenWhenFree(ctx context.Context, at Address, limit time.Du
 	end := time.Now().Add(limit)
 	for first := true; ; first = false {
 		err := e.Listen(ctx, at, nil)
-		if !errors.Is(err, syscall.EADDRINUSE) {
+		if !errors.Is(err, errAddressInUse) {
 			return err
 		}
 		if time.Now().After(end) {

@@ -124,7 +124,7 @@ func TestAgain(t *testing.T) {
 	}{
 		{[]string{"put", "--scope", "s", "a file", "s3://b/k"}, aboutToken, `s: s3fence put --add 'a file' s3://b/k`},
 		{[]string{"--json", "put", "--scope=s", "-r", "--", "-x", "s3://b/k"}, aboutToken, `s: s3fence --json put --add -r -- -x s3://b/k`},
-		{[]string{"put", "--content-type", "--scope", "--token=t", "x", "s3://b/\u202ek\n'"}, aboutToken, `s: s3fence put --add --content-type --scope x $'s3://b/\u202ek\n\''`},
+		{[]string{"put", "--content-type", "--scope", "--token=t", "x", "s3://b/\u202ek\n'"}, aboutToken, `s: s3fence put --add --content-type --scope x $'s3://b/\342\200\256k\n\''`},
 		{[]string{"token", "issue", "--local", "d", "--scope", "s"}, nil, `s: s3fence token issue --add --local d --scope s`},
 		{[]string{"run", "--scope", "s", "cmd", "--scope", "x"}, aboutToken, `s: s3fence run --add cmd --scope x`},
 		{[]string{"run", "--scope", "s", "--", "cmd", "--scope", "x"}, aboutToken, `s: s3fence run --add -- cmd --scope x`},

@@ -12,7 +12,7 @@ import (
 // A hint is pasted into a shell that has a history.
 func TestHintsSurvivePasting(t *testing.T) {
 	t.Parallel()
-	args := []string{"s3://b/a!e", "s3://b/!!", "it's!e", "a b!$", "\n'!e", "\u202e!e'!!", "^a^b", "~", "a{b,c}", "#", "", `a\!e`, `"!e"`, "é!1"}
+	args := []string{"s3://b/a!e", "s3://b/!!", "it's!e", "a b!$", "\n'!e", "\u202e!e'!!", "^a^b", "~", "a{b,c}", "#", "", `a\!e`, `"!e"`, "é!1", "\n\\u202e\U000e0001"}
 	for c := byte(1); c < 0x80; c++ {
 		args = append(args, "s3://b/x"+string(c)+"e")
 	}
@@ -25,7 +25,8 @@ func TestHintsSurvivePasting(t *testing.T) {
 		script += strings.TrimPrefix(line, ": ") + "\n"
 	}
 	bash := exec.CommandContext(t.Context(), "bash", "--norc")
-	bash.Env, bash.Stdin = []string{"LC_ALL=C.UTF-8", "HISTFILE=/dev/null"}, strings.NewReader(script)
+	// In this locale no bash expands \u, just as bash 3.2 does not in any.
+	bash.Env, bash.Stdin = []string{"LC_ALL=C", "HISTFILE=/dev/null"}, strings.NewReader(script)
 	out, err := bash.CombinedOutput()
 	if want := strings.Join(args, "\x00!e\x00") + "\x00!e\x00"; err != nil || string(out) != want {
 		t.Errorf("%v\ngot  %q\nwant %q", err, out, want)

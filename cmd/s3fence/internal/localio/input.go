@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 
+	"golang.org/x/term"
+
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/s3text"
 	"github.com/s3fence/s3fence/internal/usage"
@@ -48,8 +50,9 @@ func isNull(f *os.File) bool {
 	if err != nil {
 		return true // reading would fail too
 	}
+	// On Windows, pipes and devices have no id, so os.SameFile takes all of them for the same.
 	null, err := os.Stat(os.DevNull)
-	return err == nil && os.SameFile(fi, null)
+	return err == nil && os.SameFile(fi, null) && fi.Mode().Type() == null.Mode().Type() && !term.IsTerminal(int(f.Fd()))
 }
 
 // Open opens a file. Anything other than a regular file, such as /dev/stdin, a named pipe or the

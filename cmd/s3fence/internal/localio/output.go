@@ -13,6 +13,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/fspath"
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
@@ -79,14 +80,14 @@ func Copy(ctx context.Context, w io.Writer, g *guard.Guard, key string, r Range,
 func Destination(dst, key string) (string, error) {
 	fi, err := os.Stat(dst)
 	switch {
-	case strings.HasSuffix(dst, "/") || (err == nil && fi.IsDir()):
+	case strings.HasSuffix(filepath.ToSlash(dst), "/") || (err == nil && fi.IsDir()):
 	case err == nil && !fi.Mode().IsRegular():
 		return "", usage.Errorf("%s is not a regular file; s3fence cat writes to standard output", dst)
 	default:
 		return dst, nil
 	}
 	base := key[strings.LastIndexByte(key, '/')+1:]
-	if base == "" || base == "." || base == ".." || !filepath.IsLocal(base) || filepath.Base(base) != base {
+	if _, err := fspath.Localize(base); err != nil || base == "." {
 		return "", usage.Errorf("the key %q does not end in a file name: give the name of the file to write", key)
 	}
 	return filepath.Join(dst, base), nil

@@ -89,7 +89,7 @@ type Page struct {
 // NewPage creates the file, so that a bad name is an error before the audit.
 func NewPage(name, url string, maxKeys int) (*Page, error) {
 	fi, err := os.Stat(name)
-	if (err == nil && fi.IsDir()) || strings.HasSuffix(name, "/") {
+	if (err == nil && fi.IsDir()) || strings.HasSuffix(filepath.ToSlash(name), "/") {
 		return nil, usage.Errorf("--html %s is a directory: name a file in it", name)
 	}
 	if err == nil && !fi.Mode().IsRegular() {

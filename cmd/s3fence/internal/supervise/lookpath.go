@@ -2,11 +2,14 @@ package supervise
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"github.com/s3fence/s3fence/internal/s3text"
 )
 
 // usualPath is where a shell looks for commands if PATH is not set.
@@ -39,6 +42,10 @@ func LookPath(name string) (string, error) {
 		if _, missing := os.Stat(file); missing == nil && errors.Is(err, fs.ErrPermission) {
 			cause = fs.ErrPermission
 		}
+	}
+	here := "." + string(filepath.Separator) + name
+	if _, err := exec.LookPath(here); err == nil {
+		cause = fmt.Errorf("%w; to run the file in the current directory, write %s", cause, s3text.ShellWord(here))
 	}
 	return "", &exec.Error{Name: name, Err: cause}
 }

@@ -1,0 +1,7 @@
+//go:build !windows
+
+package endpoint
+
+import "syscall"
+
+const errAddressInUse = syscall.EADDRINUSE

@@ -1,0 +1,6 @@
+package endpoint
+
+import "golang.org/x/sys/windows"
+
+// Windows never returns syscall.EADDRINUSE.
+const errAddressInUse = windows.WSAEADDRINUSE
