@@ -49,7 +49,11 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        os: [macos-26, windows-2022]
+        include:
+          - os: macos-26
+            tests: S3FENCE_TIER=all go test -timeout 25m ./... # both tiers, as far as they need no server
+          - os: windows-2022
+            tests: .ci/windows
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:
@@ -58,6 +62,5 @@ jobs:
         with:
           go-version: "1.26" # go.mod would select 1.26.0, without its patches
           check-latest: true
-      - run: go test -timeout 25m ./...
-        env:
-          S3FENCE_TIER: all # both tiers, as far as they need no server
+      - run: ${{ matrix.tests }}
+        shell: bash

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -66,6 +67,10 @@ func hint(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("%d hints of the kind %s that are a command in:\n%s", len(found), args[0], stderr)
 	}
 	argv := []string{"bash", "-c", found[0]}
+	if runtime.GOOS == "windows" {
+		ts.Check(os.WriteFile(ts.MkAbs("hint.bat"), []byte("@"+found[0]+"\r\n"), 0o600))
+		argv = []string{"cmd", "/c", "hint.bat"}
+	}
 	if until != "" {
 		argv = stoppedAt(until, "bash", "-c", "exec "+found[0])
 	}

@@ -39,6 +39,9 @@ var scratch, built string
 // raceChildren reports whether the command is built with the race detector.
 var raceChildren = os.Getenv("S3FENCE_RACE_CHILDREN") != ""
 
+// prebuilt is the path of the command to test, if the tests were compiled for a system that has no Go.
+var prebuilt = os.Getenv("S3FENCE_TEST_BINARY")
+
 // processTimeout is how long a test waits for a process: longer than the wait for a dead owner.
 const processTimeout = 4 * time.Minute
 
@@ -63,9 +66,12 @@ func runTests(m *testing.M) int {
 	var err error
 	if scratch, err = os.MkdirTemp("", "s3fence-test-"); err == nil {
 		defer os.RemoveAll(scratch)
-		if raceChildren {
+		switch {
+		case prebuilt != "":
+			built, err = filepath.Abs(prebuilt)
+		case raceChildren:
 			built, err = build("race", "-race")
-		} else {
+		default:
 			built, err = build("plain")
 		}
 	}

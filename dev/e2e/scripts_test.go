@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -24,7 +26,21 @@ import (
 // TestScripts runs the scripts that need no server, each in a folder of its own.
 func TestScripts(t *testing.T) {
 	t.Parallel()
-	runScripts(t, "testdata/script", nil)
+	if !testsize.Quick() {
+		runScripts(t, "testdata/script", nil)
+		return
+	}
+	p := scriptParams(nil)
+	for _, name := range quickScripts {
+		p.Files = append(p.Files, "testdata/script/"+name+".txtar")
+	}
+	testscript.Run(t, p)
+}
+
+// quickScripts are the scripts of ./test quick: about one for each command.
+var quickScripts = []string{
+	"adopt", "audit", "claim", "cp", "demo", "get", "get_many", "lease_break", "leave_one_prefix", "ls", "no_shell", "policy",
+	"publish", "put", "put_many", "put_stdin", "reconcile", "rm", "run", "run_guard", "serve", "sync", "sync_down", "token", "url",
 }
 
 func runScripts(t *testing.T, dir string, env map[string]string) {
@@ -41,8 +57,11 @@ func scriptParams(env map[string]string) testscript.Params {
 		RequireUniqueNames:  true,
 		Setup: func(e *testscript.Env) error {
 			for _, kv := range os.Environ() { // the user's settings must not matter
-				if k, _, _ := strings.Cut(kv, "="); strings.HasPrefix(k, "AWS_") || strings.HasPrefix(k, "S3FENCE_") {
+				switch k, v, _ := strings.Cut(kv, "="); {
+				case strings.HasPrefix(k, "AWS_") || strings.HasPrefix(k, "S3FENCE_"):
 					e.Setenv(k, "")
+				case runtime.GOOS == "windows" && k != "" && e.Getenv(k) == "": // programs need many, such as ComSpec
+					e.Setenv(k, v)
 				}
 			}
 			e.Setenv("GOGC", os.Getenv("GOGC")) // ./test says why

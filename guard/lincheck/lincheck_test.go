@@ -11,6 +11,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/lincheck"
+	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/localstack"
 )
 
@@ -23,7 +24,7 @@ var (
 // seeds are the ones that the flags ask for.
 func seeds() []uint64 {
 	if testing.Short() {
-		return seedsUpTo(min(*seedsFlag, 100))
+		return seedsUpTo(min(*seedsFlag, testsize.OrQuick(100, 15)))
 	}
 	return seedsUpTo(*seedsFlag)
 }

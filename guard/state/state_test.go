@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/disk"
 )
 
 // Anything but a state file is refused and left unchanged. The error has its name and a cure.
@@ -90,7 +91,9 @@ func TestOpenRefuses(t *testing.T) {
 			}
 		})
 	}
-	for name, path := range map[string]string{"": "no file given", filepath.Join(t.TempDir(), "none", "state"): "no such file or directory"} {
+	missing := filepath.Join(t.TempDir(), "none", "state")
+	_, notFound := os.Open(missing)
+	for name, path := range map[string]string{"": "no file given", missing: errors.Unwrap(notFound).Error()} {
 		if _, err := Open(name); err == nil || !strings.Contains(err.Error(), path) {
 			t.Errorf("%q: %v, want %s", name, err, path)
 		}
@@ -99,6 +102,7 @@ func TestOpenRefuses(t *testing.T) {
 
 // The file holds tokens and file names, which are private.
 func TestMode(t *testing.T) {
+	disk.NeedModes(t)
 	path := path(t)
 	f := open(t, path)
 	remember(t, memoryOf(t, f, "bucket"), "k", guard.Remembered{Record: record(1, 1)})
@@ -118,7 +122,7 @@ func TestMode(t *testing.T) {
 // Names with characters that are special in a URL still work.
 func TestNames(t *testing.T) {
 	dir := t.TempDir()
-	for _, name := range []string{"a b", "50%25", "what?mode=memory", "#1", "ü"} {
+	for _, name := range []string{"a b", "50%25", disk.LegalName("what?mode=memory"), "#1", "ü"} {
 		path := filepath.Join(dir, name)
 		f := open(t, path)
 		remember(t, memoryOf(t, f, "bucket"), "k", guard.Remembered{Record: record(1, 1)})
