@@ -91,8 +91,12 @@ func isPartIn(fsys fs.FS, name string) bool {
 		return ok
 	}
 	original := partPrefix + strings.ToUpper(text)
-	_, err := fs.Stat(fsys, dir+original)
-	return err == nil && isPart(original)
+	if !isPart(original) {
+		return false
+	}
+	part, partErr := fs.Stat(fsys, dir+original)
+	file, err := fs.Stat(fsys, name)
+	return partErr == nil && err == nil && os.SameFile(part, file)
 }
 
 // inDir adds the full path to an error, which has only the name in dir.

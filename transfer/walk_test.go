@@ -2,7 +2,10 @@ package transfer
 
 import (
 	"io/fs"
+	"strings"
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/disk"
 )
 
 // removedWhileOpen is a tree in which a folder is gone by the time that it is read. It can be opened again,
@@ -55,4 +58,14 @@ func TestVanishedFolderLeavesAnEmptySource(t *testing.T) {
 	p.put("s", "m/a", "1")
 	src := FS(vanishing{dirFS(tree(t, map[string]string{"b/c": "1"})), "b"})
 	collect(SyncUp(t.Context(), p.g, issue(t, p.l, "s"), src, "m", deleteUp())).want(t, ErrEmptySource, "b vanished")
+}
+
+// A name like that of an unfinished download, but in lower case, is an ordinary file if the disk tells them apart.
+func TestPartInLowerCase(t *testing.T) {
+	part := newPart()
+	lower := strings.ToLower(part)
+	dir := tree(t, map[string]string{part: "", lower: ""})
+	if got, want := isPartIn(dirFS(dir), lower), disk.SameName(t, "a", "A"); got != want {
+		t.Errorf("got %t, want %t", got, want)
+	}
 }
