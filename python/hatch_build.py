@@ -55,6 +55,9 @@ class BuildCommand(BuildHookInterface):  # type: ignore[type-arg]
             cwd=REPOSITORY,
             env={**os.environ, "CGO_ENABLED": "0"},
         )
+        version_file = Path(self.folder.name, "VERSION")
+        version_file.write_text(f"v{RELEASE or source_version()}", encoding="utf-8")
+        build_data["force_include"][str(version_file)] = "s3fence/VERSION"
         build_data["shared_scripts"][str(binary)] = binary.name
         build_data["extra_metadata"][str(REPOSITORY / "LICENSE")] = "LICENSE"
         build_data["tag"] = f"py3-none-{PLATFORMS[goos, goarch]}"

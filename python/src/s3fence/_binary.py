@@ -26,6 +26,16 @@ def find_binary() -> str:
     raise Error("the s3fence command is neither beside its package nor on PATH: install the wheel again")
 
 
+def check_version(binary: str, version: str) -> None:
+    """Refuse a command whose version is not that of the wheel. A checkout has no version, and accepts any."""
+    built = Path(__file__).with_name("VERSION")
+    if built.exists() and (ours := built.read_text(encoding="utf-8")) != version:
+        raise Error(
+            f"{binary} is s3fence {version}, but this package needs its own version, {ours}: "
+            "install the wheel again, including its bin directory"
+        )
+
+
 def _executable_copy(path: Path) -> Path:
     """Return an executable copy of the command, since Lambda's code directory is read-only.
 

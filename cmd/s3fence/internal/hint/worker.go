@@ -1,0 +1,82 @@
+package hint
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/scope"
+	"github.com/s3fence/s3fence/internal/sdkerr"
+	"github.com/s3fence/s3fence/s3store"
+)
+
+// ForWorker returns the hints for an error of the Python package's Worker. Its user can change the function's
+// environment and run other commands, but has no flags, tokens or leases.
+func (h Command) ForWorker(err error) (hints []string) {
+	cures := h.curesOf(err)
+	var ofStore []string
+	if c := s3store.CauseOf(err); c != nil && len(cures) == 0 {
+		cures = c.Cures
+		ofStore = c.Advice
+	}
+	if sdkerr.IsDenial(err) || sdkerr.IsTableDenial(err) {
+		hints = append(hints, h.Offer(sdkerr.DenialWords, "policy", "--role", "writer", "--scope", h.ScopeName, h.target()))
+	}
+	var creations, repairs []string
+	for _, c := range cures {
+		switch line := h.workerHint(c); {
+		case creates(c.Kind):
+			creations = withAdvice(creations, line)
+		case permanent(c.Kind):
+			repairs = withAdvice(repairs, line)
+		default:
+			hints = withAdvice(hints, line)
+		}
+	}
+	if repairs != nil {
+		hints = append(hints, h.Step(scope.Check(h.target())))
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		hints = append(hints, "if this recurs, raise the function's timeout")
+	}
+	return slices.Concat(hints, ofStore, creations, repairs)
+}
+
+// workerVariables are the environment variables that apply a fix.
+var workerVariables = map[guard.CureKind]string{
+	guard.CureOwnCounter:   "S3FENCE_ISSUER",
+	guard.CureOtherTable:   "S3FENCE_ISSUER=dynamodb://TABLE",
+	guard.CureEndpoint:     "AWS_ENDPOINT_URL_DYNAMODB",
+	guard.CureBucketRegion: "AWS_REGION",
+	guard.CureVirtualHost:  "S3FENCE_ADDRESSING=virtual",
+	guard.CureTrust:        "AWS_CA_BUNDLE",
+	guard.CureCredentials:  "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE",
+	guard.CureWriteHeaders: "S3FENCE_WRITE_HEADERS, such as sse=aws:kms",
+}
+
+// workerHint returns the text of a fix, or "" if a Worker cannot apply it.
+func (h Command) workerHint(c guard.Cure) string {
+	switch c.Kind {
+	case guard.CureOtherIssuer:
+		return "if the scope exists, check the Worker's scope, and set S3FENCE_ISSUER to dynamodb://TABLE, with the name or the ARN of its table"
+	case NameIssuer:
+		return "check that DynamoDB is reachable; outside AWS, set AWS_ENDPOINT_URL_DYNAMODB"
+	case Region:
+		return "set AWS_REGION"
+	case guard.CureRunAgain:
+		return "let the event be retried: the write is recognised if it was applied"
+	case guard.CureMakeScope:
+		return command(c.String(), h.makeShared(c))
+	case guard.CureProve:
+		return command(c.String(), h.retestCommand(c))
+	case ProveHere, guard.CureOtherStore, guard.CureAudit, guard.CureMakeTable,
+		guard.CureReconcile, guard.CureReconcileGone, guard.CureReconcileNew, guard.CureReconcileID, guard.CureReconcileDeleted:
+		line, _ := h.hint(c)
+		return line
+	}
+	if t := templates[c.Kind]; workerVariables[c.Kind] != "" || (t.command == nil && t.flags == advice) {
+		return withFlags(c.String(), workerVariables[c.Kind])
+	}
+	return ""
+}

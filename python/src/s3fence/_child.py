@@ -1,0 +1,194 @@
+"""The process behind a Worker: s3fence python-worker. The Go package binding describes its protocol.
+
+A signal handler can raise an exception between any two steps of the program. Locks that are managed in Python, as in
+threading.Thread, Timer and Popen, can then stay locked. So a bare thread owns the process and its pipes, and the
+program only uses SimpleQueues, whose operations are atomic.
+"""
+
+import _thread
+import contextlib
+import io
+import json
+import logging
+import os
+import queue
+import subprocess
+import time
+import weakref
+from typing import IO, Any, NamedTuple, cast
+
+from s3fence._binary import check_version, find_binary
+from s3fence._errors import Error
+from s3fence._serve import _inputs, _inputs_lock, _read, log
+
+Reply = dict[str, Any]
+
+DIED = "worker-died"
+_SIGKILL = 9  # Windows lacks the name, and terminates the process
+_LEVELS = {"INFO": logging.INFO, "WARN": logging.WARNING, "ERROR": logging.ERROR}
+
+
+class _Request(NamedTuple):
+    head: bytes
+    body: bytes
+    replies: queue.SimpleQueue[Reply]  # gets any log records, and then the reply
+
+
+class Child:
+    """The program's handle on a process, which ends when it is killed or the handle is dropped."""
+
+    def __init__(self, args: list[str]) -> None:
+        self._parent = os.getpid()
+        self._settings = _settings()
+        self._process = _Process(args, self)
+        _thread.start_new_thread(self._process.run, ())
+
+    def is_reusable(self) -> bool:
+        """Report whether the process may be alive, belongs to this one, and has its credentials and settings."""
+        return not self._process.has_ended() and self._parent == os.getpid() and self._settings == _settings()
+
+    def ask(self, request: dict[str, Any], deadline: float, body: bytes = b"") -> Reply:
+        """Send a request, and return its reply. An exception or the deadline kills the process, and its write."""
+        head = json.dumps({**request, "size": len(body)}, ensure_ascii=False, allow_nan=False).encode() + b"\n"
+        if self._parent != os.getpid():
+            raise Error("a forked process cannot use the job: return its result to the handler", "usage")
+        replies: queue.SimpleQueue[Reply] = queue.SimpleQueue()
+        try:
+            self._process.submit(_Request(head, body, replies))
+            while "log" in (reply := replies.get(timeout=max(deadline - time.monotonic(), 0))):
+                log.log(_LEVELS[reply["level"]], "%s", reply["log"])
+        except queue.Empty:
+            self.kill()
+            return {
+                "reason": "out-of-time",
+                "error": "the invocation ran out of time, and a write in progress may still be applied: "
+                "let the event be retried, and if this recurs, raise the function's timeout",
+            }
+        except BaseException:
+            self.kill()
+            raise
+        return reply
+
+    def kill(self) -> None:
+        """Kill the process. That is safe at any time, since a shared scope has nothing to release."""
+        if self._parent == os.getpid():
+            self._process.kill()
+
+
+def _settings() -> dict[str, str | None]:
+    return {name: os.environ.get(name) for name in os.environ if name.startswith(("AWS_", "S3FENCE_"))}
+
+
+class _Process:
+    """The process and its thread. Other threads call only `submit`, `kill` and `has_ended`."""
+
+    def __init__(self, args: list[str], handle: Child) -> None:
+        self._args = args
+        self._requests: queue.SimpleQueue[object] = queue.SimpleQueue()  # anything but a request ends the process
+        self._handle = weakref.ref(handle, self._requests.put)  # unlike __del__, this cannot be interrupted
+        self._pid = 0  # unless the process can be signalled
+        self._killed = False
+        self._current: _Request | None = None
+        self._failure: Reply | None = None  # the reply to every request, once the process has ended
+
+    def submit(self, request: _Request) -> None:
+        self._requests.put(request)
+        if self._failure:  # the thread may have ended
+            request.replies.put(self._failure)
+
+    def kill(self) -> None:
+        self._killed = True
+        if pid := self._pid:
+            with contextlib.suppress(ProcessLookupError, PermissionError):  # it has exited
+                os.kill(pid, _SIGKILL)
+        self._requests.put(None)
+
+    def has_ended(self) -> bool:
+        return self._killed or self._failure is not None
+
+    def run(self) -> None:
+        try:
+            failure = self._supervise()
+        except Exception as e:  # noqa: BLE001 (the program raises it)
+            failure = {"reason": e.reason if isinstance(e, Error) else "failed", "error": str(e)}
+        self._failure = failure
+        self._requests.put(self._current)
+        while not self._requests.empty():
+            if isinstance(request := self._requests.get(), _Request):
+                request.replies.put(failure)
+
+    def _supervise(self) -> Reply:
+        """Start the process, serve requests until it ends, reap it, and return why it has ended."""
+        with _inputs_lock:
+            binary = find_binary()
+            process = _spawn(binary, self._args)
+            stdin = cast(IO[bytes], process.stdin)
+            _inputs.add(stdin)
+        self._pid = process.pid
+        stdout = io.BufferedReader(cast(io.RawIOBase, process.stdout))
+        try:
+            if not self._killed:
+                _check_greeting(binary, _read(stdout))
+                self._serve(stdin, stdout)
+        finally:
+            self._pid = 0
+            process.kill()
+            code = process.wait()
+            stdout.close()
+            with _inputs_lock:
+                _inputs.discard(stdin)
+                stdin.close()
+        how = "was stopped by an exception or the deadline" if self._killed else f"has died with status {code}"
+        return {
+            "reason": DIED,
+            "error": f"the s3fence process {how}, and a write in progress may still be applied: retry the event",
+        }
+
+    def _serve(self, stdin: IO[bytes], stdout: IO[bytes]) -> None:
+        while isinstance(request := self._requests.get(), _Request):
+            self._current = request
+            if not _exchange(request, stdin, stdout):
+                return
+            self._current = request = None  # frees the body
+
+
+def _spawn(binary: str, args: list[str]) -> "subprocess.Popen[bytes]":
+    try:
+        return subprocess.Popen(
+            [binary, "python-worker", "--json", *args],
+            bufsize=0,  # a forked process would flush its copy of a buffer
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            start_new_session=True,  # Ctrl-C is for the program
+            creationflags=getattr(subprocess, "CREATE_NEW_PROCESS_GROUP", 0),
+        )
+    except OSError as e:
+        raise Error(f"start {binary}: {e.strerror}; install the wheel for this platform") from e
+
+
+def _check_greeting(binary: str, greeting: object) -> None:
+    if not isinstance(greeting, dict) or greeting.get("op") != "python-worker":
+        raise Error(
+            f"{binary} did not start as a worker, so it has crashed or belongs to another version of s3fence: "
+            "install the wheel again, including its bin directory"
+        )
+    if "version" in greeting:  # it is missing only if a setting is invalid
+        check_version(binary, greeting["version"])
+    if "error" in greeting:
+        raise Error(greeting["error"], greeting["reason"])
+
+
+def _exchange(request: _Request, stdin: IO[bytes], stdout: IO[bytes]) -> bool:
+    """Send a request and pass on its reply. Return False if the process has ended instead."""
+    try:
+        for part in (request.head, request.body):
+            unsent = memoryview(part)
+            while unsent:
+                unsent = unsent[stdin.write(unsent) :]
+    except OSError:
+        return False
+    while reply := _read(stdout):
+        request.replies.put(reply)
+        if "log" not in reply:
+            return True
+    return False
