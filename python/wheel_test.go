@@ -73,12 +73,12 @@ func TestTypes(t *testing.T) {
 	checkout.run(t, tools(t), "-m", "mypy", "--cache-dir", os.DevNull)
 }
 
-// layerFlags returns the flags of pip in the Lambda recipe, for this machine.
+// layerFlags returns the flags of pip in the workers guide, for this machine.
 func layerFlags(t *testing.T) []string {
-	page, err := os.ReadFile("../docs/recipes/lambda.md")
-	line := regexp.MustCompile(`pip install (--target .*) WHEEL`).FindSubmatch(page)
+	page, err := os.ReadFile("../docs/workers.md")
+	line := regexp.MustCompile(`pip install (--target .*) s3fence-\*\.whl`).FindSubmatch(page)
 	if line == nil {
-		t.Fatalf("the recipe has no line for pip: %v", err)
+		t.Fatalf("the guide has no line for pip: %v", err)
 	}
 	flags := string(line[1])
 	if runtime.GOARCH == "arm64" {

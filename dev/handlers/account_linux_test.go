@@ -146,7 +146,10 @@ type instance struct {
 func (a *account) instance(handler string, env ...string) instance {
 	build(a.t)
 	command := []string{filepath.Join(scratch, "function")}
-	if strings.Contains(handler, ".") {
+	switch {
+	case strings.HasPrefix(handler, "worker_"):
+		command = append(pythonWithLayer(a.t), "-m", "awslambdaric", handler)
+	case strings.Contains(handler, "."):
 		if a.unguarded {
 			handler = "job.unguarded"
 		}
@@ -156,7 +159,7 @@ func (a *account) instance(handler string, env ...string) instance {
 		env = append(env, "UNGUARDED=1")
 	}
 	env = append(env, "HANDLER="+handler)
-	f := lambdaapi.New(a.t, append(env, a.environ()...), command...)
+	f := lambdaapi.New(a.t, append(a.environ(), env...), command...)
 	f.Freeze = true
 	return instance{f, a.t}
 }
@@ -179,7 +182,7 @@ func (a *account) instances(n int, handler string) (all []instance) {
 
 // succeeded reports whether an invocation has done its work.
 func succeeded(result string) bool {
-	return slices.Contains([]string{"response null", lambdaapi.Done}, result)
+	return slices.Contains([]string{"response null", lambdaapi.Done, `response {"batchItemFailures": []}`}, result)
 }
 
 func (f instance) succeeds(events ...string) {

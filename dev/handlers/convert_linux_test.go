@@ -49,11 +49,22 @@ func (a *account) setUpConvert() *account {
 	return a
 }
 
-func convertTwins(t *testing.T) twins {
+// eachConverter runs a test with the name of each of the guide's converters.
+func eachConverter(t *testing.T, test func(t *testing.T, convert string)) {
+	t.Parallel()
+	for language, convert := range map[string]string{"Go": "convert", "Python": pythonConvert} {
+		t.Run(language, func(t *testing.T) {
+			t.Parallel()
+			test(t, convert)
+		})
+	}
+}
+
+func convertTwins(t *testing.T, convert string) twins {
 	w := twins{guarded: newAccount(t).setUpConvert(), plain: newAccount(t)}
 	w.plain.unguarded = true
-	w.guardedF = w.guarded.instance("convert")
-	w.plainF = w.plain.instance("convert")
+	w.guardedF = w.guarded.instance(convert)
+	w.plainF = w.plain.instance(convert)
 	return w
 }
 
@@ -135,19 +146,20 @@ func (a *account) wantAllowed() {
 }
 
 // The function leaves the same bytes as its twin, and needs only the guide's role.
-func TestConvertEqualsItsTwin(t *testing.T) {
-	t.Parallel()
-	w := convertTwins(t)
+func TestConvertEqualsItsTwin(t *testing.T) { eachConverter(t, testConvertEqualsItsTwin) }
+
+func testConvertEqualsItsTwin(t *testing.T, convert string) {
+	w := convertTwins(t, convert)
 	w.both("five equal deliveries", 1, func(a *account, f instance) {
 		e := a.upload("in/a", "one")
 		f.succeeds(e, e, e)
-		a.instance("convert").succeeds(e, e)
+		a.instance(convert).succeeds(e, e)
 	})
 	w.guarded.wantIn("out/a", "ONE")
 	w.both("a retry after the PUT", 1, func(a *account, f instance) {
 		e := a.upload("in/a", "two")
 		resume := f.pausedAt(holdAnswer(a.s3, putOf("out/a")), e)
-		a.instance("convert").succeeds(e, e)
+		a.instance(convert).succeeds(e, e)
 		a.wantSuccess(resume())
 	})
 	if n := w.guarded.writesOf("out/a"); n != 2 {
@@ -196,10 +208,11 @@ func TestConvertEqualsItsTwin(t *testing.T) {
 }
 
 // Concurrent events all succeed, and a burst for one key ends with its last upload.
-func TestConvertBursts(t *testing.T) {
-	t.Parallel()
-	w := convertTwins(t)
-	instances := map[*account][]instance{w.guarded: w.guarded.instances(6, "convert"), w.plain: w.plain.instances(6, "convert")}
+func TestConvertBursts(t *testing.T) { eachConverter(t, testConvertBursts) }
+
+func testConvertBursts(t *testing.T, convert string) {
+	w := convertTwins(t, convert)
+	instances := map[*account][]instance{w.guarded: w.guarded.instances(6, convert), w.plain: w.plain.instances(6, convert)}
 	w.both("six keys", 6, func(a *account, _ instance) {
 		atOnce(instances[a], func(n int) string { return a.upload(fmt.Sprint("in/", n), fmt.Sprint("file ", n)) })
 	})
@@ -221,11 +234,12 @@ func TestConvertBursts(t *testing.T) {
 }
 
 // A paused invocation never overwrites the output of a newer upload. Its twin does.
-func TestConvertPauses(t *testing.T) {
-	t.Parallel()
-	w := convertTwins(t)
+func TestConvertPauses(t *testing.T) { eachConverter(t, testConvertPauses) }
+
+func testConvertPauses(t *testing.T, convert string) {
+	w := convertTwins(t, convert)
 	for a, want := range map[*account]string{w.guarded: "NEWER", w.plain: "OLDER"} {
-		f := a.instances(2, "convert")
+		f := a.instances(2, convert)
 		f[0].succeeds(a.upload("in/read-existing", "first"), a.upload("in/write-existing", "first"))
 		for _, key := range []string{"read-new", "read-existing", "write-new", "write-existing"} {
 			pause := putOf("out/" + key)
@@ -243,9 +257,12 @@ func TestConvertPauses(t *testing.T) {
 // Without a filter, the trigger reports every object. The function converts each kind of upload, and does not
 // trigger itself.
 func TestConvertWithAnUnfilteredTrigger(t *testing.T) {
-	t.Parallel()
+	eachConverter(t, testConvertWithAnUnfilteredTrigger)
+}
+
+func testConvertWithAnUnfilteredTrigger(t *testing.T, convert string) {
 	ctx := t.Context()
-	w := convertTwins(t)
+	w := convertTwins(t, convert)
 	large := strings.Repeat("x", 7<<20)
 	w.both("a PUT, a multipart upload and a copy", 3, func(a *account, f instance) {
 		client := serverstest.MinIOClient(t, a.minio)
@@ -278,12 +295,13 @@ func TestConvertWithAnUnfilteredTrigger(t *testing.T) {
 }
 
 // With SSE-KMS as the bucket's default, no write must wait.
-func TestConvertWithKMS(t *testing.T) {
-	t.Parallel()
+func TestConvertWithKMS(t *testing.T) { eachConverter(t, testConvertWithKMS) }
+
+func testConvertWithKMS(t *testing.T, convert string) {
 	tier.Second(t)
 	a := newAccountOn(t, serverstest.SharedMinIO(t))
 	check(t, serverstest.MinIOClient(t, a.minio).SetBucketEncryption(t.Context(), a.bucket, sse.NewConfigurationSSEKMS("s3fence-key")))
-	f := a.setUpConvert().instance("convert")
+	f := a.setUpConvert().instance(convert)
 	a.put("out/a", "written without s3fence")
 	for range 4 {
 		f.succeeds(a.upload("in/a", "same"))
@@ -295,10 +313,11 @@ func TestConvertWithKMS(t *testing.T) {
 }
 
 // A resent event keeps its output. A test event needs a new sequencer and no eTag.
-func TestConvertAgain(t *testing.T) {
-	t.Parallel()
+func TestConvertAgain(t *testing.T) { eachConverter(t, testConvertAgain) }
+
+func testConvertAgain(t *testing.T, convert string) {
 	a := newAccount(t).setUpConvert()
-	f := a.instance("convert")
+	f := a.instance(convert)
 	a.put("in/a", "first")
 	e := a.created("in/a", "")
 	f.succeeds(e)
@@ -313,17 +332,24 @@ func TestConvertAgain(t *testing.T) {
 }
 
 // The writes that the guide lists fail, and leave the output unchanged.
-func TestConvertLimits(t *testing.T) {
-	t.Parallel()
+func TestConvertLimits(t *testing.T) { eachConverter(t, testConvertLimits) }
+
+func testConvertLimits(t *testing.T, convert string) {
 	a := newAccount(t).setUpConvert()
 	serverstest.KeepVersions(t, a.minio, a.bucket)
-	f := a.instance("convert")
+	f := a.instance(convert)
 	mustWait := func(name, body string, restartsAtColdStart bool) {
 		t.Helper()
 		before := a.files("out/" + name)
 		result := f.fails(a.upload("in/"+name, body))
 		if !strings.Contains(result, guard.ErrRepeatableETag.Error()) || strings.Contains(result, "for a write that waits") != restartsAtColdStart {
 			t.Errorf("%s: %s", name, result)
+		}
+		if strings.Contains(result, "a retry will succeed") == strings.Contains(result, "only for a write that waits") {
+			t.Errorf("%s: the error is wrong about a retry: %s", name, result)
+		}
+		if convert == pythonConvert {
+			wantPythonTerms(t, result+f.Log(), "wait=True", "job.stamp")
 		}
 		if !maps.Equal(a.files("out/"+name), before) {
 			t.Errorf("%s: the output has changed", name)
@@ -348,7 +374,7 @@ func TestConvertLimits(t *testing.T) {
 
 	// A large output never waits. It replaces an object in parts, so a small one from another process does.
 	large := strings.Repeat("x", 6<<20)
-	other := a.instance("convert")
+	other := a.instance(convert)
 	other.succeeds(a.upload("in/unguarded", large))
 	other.succeeds(a.upload("in/large", "small"))
 	other.succeeds(a.upload("in/large", large))

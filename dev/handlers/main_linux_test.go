@@ -66,8 +66,10 @@ func sources(t *testing.T) map[string]string {
 		"block.py": fmt.Sprintf("import os, s3fence\nfrom job import convert\nexec(%q.replace('bucket', os.environ['BUCKET']))",
 			example(t, "docs/workers.md", "s3fence.guard(")),
 	}
+	// Heartbeats would make the price depend on the machine's speed.
+	files["priced.py"] = strings.Replace(files["block.py"], "file=True", "file=True, options=['--ttl=1h']", 1)
 	place := regexp.MustCompile(`// (\S+\.md) prints (.*)`)
-	for _, name := range []string{"main.go", "owners.go", "workers.go", "job.py"} {
+	for _, name := range []string{"main.go", "owners.go", "workers.go", "variants.go", "job.py"} {
 		files[name] = place.ReplaceAllStringFunc(read(t, "dev/handlers/testdata/"+name), func(comment string) string {
 			m := place.FindStringSubmatch(comment)
 			return example(t, m[1], m[2])
@@ -86,7 +88,7 @@ func sources(t *testing.T) map[string]string {
 // convertSource returns the guide's function that converts uploads. It adds the handler of the twin, which
 // differs only in sending a plain PUT.
 func convertSource(t *testing.T) string {
-	program := strings.NewReplacer("func main(", "func convertMain(", "convert(", "upper(").Replace(example(t, "docs/workers.md", "w.S3("))
+	program := strings.NewReplacer("func main(", "func convertMain(", "convert(", "upper(", "lambda.Start(w.S3(handler(client)))", "startVariant(w, client)\nlambda.Start(w.S3(handler(client)))").Replace(example(t, "docs/workers.md", "w.S3("))
 	twin := regexp.MustCompile(`(?ms)^func handler\(.*?^}`).FindString(program)
 	twin = regexp.MustCompile(`_, err = job\.Put\(.*`).ReplaceAllString(twin, `err = put(ctx, client, "out/"+name, string(data))`)
 	return program + strings.Replace(twin, "func handler(", "func twinHandler(", 1)

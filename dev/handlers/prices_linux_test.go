@@ -98,7 +98,11 @@ func TestPrices(t *testing.T) {
 		}
 	})
 
-	convertTrips, convertDollars := priceOfConvert(t)
+	convertTrips, convertDollars := priceOfConvert(t, "convert")
+	if pythonTrips, pythonDollars := priceOfConvert(t, pythonConvert); pythonTrips != convertTrips || pythonDollars != convertDollars {
+		t.Errorf("Python converts with %v requests for $%v, and Go with %v for $%v", pythonTrips, pythonDollars, convertTrips, convertDollars)
+	}
+	messageTrips, messageDollars := a.priceOfPut("worker_messages.handler", "latest/today.txt", message(1), message(2))
 	const row = `.* \| (\d+) \| \$(\d+) \|`
 	for _, tt := range []struct {
 		page, pattern string
@@ -108,6 +112,8 @@ func TestPrices(t *testing.T) {
 		{"docs/workers.md", `#convert-an-uploaded-object` + row, []float64{convertTrips, convertDollars}},
 		{"docs/workers.md", `(\d+) for a new file, then (\d+) \| \$(\d+), then \$(\d+)`, []float64{trips[0], trips[1], dollars[0], dollars[1]}},
 		{"docs/workers.md", `#write-what-the-message-says` + row, []float64{trips[2], dollars[2]}},
+		{"docs/workers.md", `#write-what-the-message-says` + row, []float64{messageTrips, messageDollars}},
+		{"docs/workers.md", `one more round trip, and costs \$(\d+), then \$(\d+)`, pricesOfABlock(t)},
 		{"docs/workers.md", `#add-to-one-object` + row, []float64{trips[3], dollars[3]}},
 		{"docs/workers.md", `\$(\d+) per million new files[^$]*\$(\d+)`, dollars[:2]},
 	} {
@@ -128,25 +134,51 @@ func TestPrices(t *testing.T) {
 	}
 }
 
-// priceOfConvert counts the requests of the printed function for a new file, which it sends one after another.
-// It omits the read of the input, and the reads that a process repeats on a timer instead of for each event.
-func priceOfConvert(t *testing.T) (trips, dollars float64) {
+// pricesOfABlock returns the prices of the guide's Python block, for a new file and for that file again.
+func pricesOfABlock(t *testing.T) (dollars []float64) {
+	a := newAccount(t)
+	a.instance("thumbnail").succeeds(changePhoto(a, "cold.jpg", 1))
+	f := a.instance("priced.handler")
+	for version := range 2 {
+		event := changeCSV(a, "cat.jpg", version+1)
+		a.s3.ClearRequests()
+		f.succeeds(event)
+		price := 0.0
+		for _, q := range a.s3.Requests() {
+			if q.Key != "in/cat.jpg" {
+				price += prices[kindOf(q)]
+			}
+		}
+		dollars = append(dollars, price)
+	}
+	t.Logf("a Python block: $%.2f for a million times", dollars)
+	return dollars
+}
+
+func priceOfConvert(t *testing.T, convert string) (trips, dollars float64) {
 	a := newAccount(t).setUpConvert()
-	f := a.instance("convert")
-	f.succeeds(a.upload("in/cold", "data"))
+	return a.priceOfPut(convert, "out/counted", a.upload("in/cold", "data"), a.upload("in/counted", "data"))
+}
+
+// priceOfPut counts the requests of a printed function for its second event, which it sends one after another.
+// It omits the read of the input, and the reads that a process repeats on a timer instead of for each event.
+func (a *account) priceOfPut(handler, key, first, second string) (trips, dollars float64) {
+	t := a.t
+	f := a.instance(handler)
+	f.succeeds(first)
 	a.s3.ClearRequests()
 	a.tables.ClearRequests()
-	f.succeeds(a.upload("in/counted", "data"))
+	f.succeeds(second)
 	requests := make(map[string]int)
 	for _, q := range append(a.s3.Requests(), a.tables.Requests()...) {
 		kind := kindOf(q)
-		if q.Key == "out/counted" || kind == "PUT" || kind == "UpdateItem" {
+		if q.Key == key || kind == "PUT" || kind == "UpdateItem" {
 			requests[kind]++
 			trips++
 			dollars += prices[kind]
 		}
 	}
-	t.Logf("convert: $%.2f for a million times %v", dollars, requests)
+	t.Logf("%s: $%.2f for a million times %v", handler, dollars, requests)
 	if n := requests["UpdateItem"]; n != 2 {
 		t.Errorf("an event makes %d writes to a partition that allows 1,000 a second, and the guide says 500 events", n)
 	}

@@ -40,6 +40,7 @@ func TestWorkerExamples(t *testing.T) {
 		want         string
 	}{
 		{"put", "latest/today.txt", message, "made from event-3"},
+		{"worker_messages.handler", "latest/today.txt", message, "made from event-3"},
 		{"version", "orders/7", order, "event-3"},
 		{"update", "seen.json", message, `{"event-1":true,"event-2":true,"event-3":true}`},
 		{"sequence", "latest/today.txt", message, "fixed event-3"},

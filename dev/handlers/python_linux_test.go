@@ -1,0 +1,190 @@
+package handlers
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/s3fence/s3fence/internal/testhelp/faulty"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+)
+
+var (
+	benchmark = flag.Bool("handlers.bench", false, "measure the CPU time, memory and cold start of the Python converter")
+	fullWait  = flag.Bool("handlers.wait", false, "let TestPythonWaits wait for the whole 7.5 minutes")
+)
+
+const pythonConvert = "worker_convert.handler"
+
+var buildingLayer sync.Once
+
+// pythonWithLayer returns the command of a Python that has the modules worker_*, and a layer that was built with the
+// guide's commands.
+func pythonWithLayer(t *testing.T) []string {
+	dir := filepath.Join(scratch, "task")
+	buildingLayer.Do(func() {
+		check(t, os.Mkdir(dir, 0o700))
+		inAccount := strings.NewReplacer(`"s3://reports"`, `"s3://" + name`, `"messages"`, "name")
+		for name, text := range map[string]string{
+			"printed_convert.py":  example(t, "docs/workers.md", "@worker.s3"),
+			"printed_queue.py":    example(t, "docs/reference/events.md", "def queue_handler"),
+			"printed_outputs.py":  example(t, "docs/reference/events.md", "outputs.items()"),
+			"worker_convert.py":   read(t, "dev/handlers/testdata/worker_convert.py"),
+			"worker_benchmark.py": read(t, "dev/handlers/testdata/worker_benchmark.py"),
+			"worker_messages.py": "import os\nname = os.environ['BUCKET']\nos.environ['S3FENCE_ISSUER'] = 'dynamodb://' + name\n" +
+				inAccount.Replace(example(t, "docs/workers.md", "@worker.sqs")),
+		} {
+			check(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+		}
+		source, err := filepath.Abs("../../python")
+		check(t, err)
+		script := strings.NewReplacer("./python", `--no-build-isolation "$SOURCE"`, "pip ", `"$PYTHON" -m pip `, "python -m", `"$PYTHON" -m`).
+			Replace(example(t, "docs/workers.md", "pip wheel"))
+		if runtime.GOARCH == "arm64" {
+			script = strings.NewReplacer("amd64", "arm64", "x86_64", "aarch64").Replace(script)
+		}
+		cmd := exec.Command("sh", "-ec", script+`"$PYTHON" -m zipfile -l layer.zip | grep '^python/bin/s3fence '`)
+		cmd.Dir = dir
+		cmd.Env = append(os.Environ(), "SOURCE="+source, "PYTHON="+installed.Client(t, "pytest"),
+			"PIP_NO_INDEX=1", "PIP_DISABLE_PIP_VERSION_CHECK=1", "PYTHONDONTWRITEBYTECODE=1")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%v:\n%s", err, out)
+		}
+	})
+	return []string{"env", "PYTHONPATH=" + dir + ":" + dir + "/layer/python", installed.Client(t, "awslambdaric")}
+}
+
+var goOnly = regexp.MustCompile(`Options|Worker\.[A-Z]|(job|worker|issuer|guard)\.[A-Z]|python-worker|: --[a-z]|--exclusive`)
+
+// wantPythonTerms checks that text has these words, and names nothing that a Python handler lacks.
+func wantPythonTerms(t *testing.T, text string, words ...string) {
+	t.Helper()
+	if term := goOnly.FindString(text); term != "" {
+		t.Errorf("Python has no %q: %s", term, text)
+	}
+	for _, word := range words {
+		if !strings.Contains(text, word) {
+			t.Errorf("%q is missing from %s", word, text)
+		}
+	}
+}
+
+// raises returns the message of a Python handler's exception, which must have these words.
+func (f instance) raises(event string, words ...string) string {
+	f.t.Helper()
+	var exception struct{ ErrorMessage string }
+	check(f.t, json.Unmarshal([]byte(strings.TrimPrefix(f.fails(event), "error ")), &exception))
+	f.t.Log(exception.ErrorMessage)
+	wantPythonTerms(f.t, exception.ErrorMessage, words...)
+	return exception.ErrorMessage
+}
+
+func TestGoAndPythonShareAScope(t *testing.T) {
+	t.Parallel()
+	a := newAccount(t).setUpConvert()
+	f := []instance{a.instance("convert"), a.instance(pythonConvert)}
+	for n, one := range f {
+		other := f[1-n]
+		name := fmt.Sprint(n)
+		e := a.upload("in/"+name, "first")
+		one.succeeds(e)
+		other.succeeds(e)
+		if writes := a.writesOf("out/" + name); writes != 1 {
+			t.Errorf("one event has caused %d writes", writes)
+		}
+		resume := one.pausedAt(a.s3.Hold(putOf("out/"+name)), a.upload("in/"+name, "older"))
+		other.succeeds(a.upload("in/"+name, "newer"))
+		a.wantSuccess(resume())
+		a.wantIn("out/"+name, "NEWER")
+	}
+}
+
+// The commands in the hints work without the function's environment, and the same process then succeeds.
+func TestPythonHints(t *testing.T) {
+	t.Parallel()
+	a := newAccount(t)
+	serverstest.KeepVersions(t, a.minio, a.bucket)
+	a.tables = faulty.Proxy(t, serverstest.Dynalite(t, nil).URL)
+	paste := func(message, command string) string {
+		return a.shell(regexp.MustCompile(command).FindString(message))
+	}
+	f := a.instance(pythonConvert, "S3FENCE_ISSUER=dynamodb://tokens", "OPTIONS=")
+	e := a.upload("in/a", "one")
+	paste(f.raises(e, "S3FENCE_ISSUER"), `s3fence init .*`) // creates only the table
+	noCounter := f.raises(e)
+	if !regexp.MustCompile(`\A.*\n.*S3FENCE_ISSUER.*\n.*s3fence status.*\n.*s3fence init.*\n.*s3fence token reconcile`).MatchString(noCounter) {
+		t.Error("the hints must begin with the safest, and end with the repair")
+	}
+	paste(noCounter, `s3fence init .*`)
+	paste(noCounter, `s3fence status .*`)
+	f.succeeds(e)
+
+	for _, rule := range []string{"HEAD prefix=out/ times=all status=403", "PUT prefix=out/ times=all status=403"} {
+		denied, err := a.s3.AddText(rule)
+		check(t, err)
+		if policy := paste(f.raises(a.upload("in/a", "two")), `s3fence policy .*`); !strings.Contains(policy, "table/tokens") {
+			t.Errorf("the hint's policy is %q", policy)
+		}
+		denied[0].Remove()
+	}
+	a.put("out/plain", "old")
+	f.raises(a.upload("in/plain", "new"), "hint: pass adopt=True")
+	a.remove("out/a")
+	f.raises(a.upload("in/a", "three"), "hint: pass adopt=True")
+	wantPythonTerms(t, f.Log())
+
+	for setting, want := range map[string]string{
+		"S3FENCE_ISSUER=s3://" + a.bucket:              "dynamodb://TABLE",
+		"AWS_ENDPOINT_URL_DYNAMODB=" + a.s3.URL():      "AWS_ENDPOINT_URL_DYNAMODB",
+		"AWS_ENDPOINT_URL_DYNAMODB=http://127.0.0.1:1": "AWS_ENDPOINT_URL_DYNAMODB",
+		"AWS_ENDPOINT_URL=" + a.minio.URL:              "s3fence doctor",
+	} {
+		t.Log(setting)
+		a.instance(pythonConvert, "S3FENCE_ISSUER=dynamodb://tokens", setting).raises(a.upload("in/b", "data"), want)
+	}
+}
+
+// With wait=True, a third identical output waits. It ends early if a newer upload is converted.
+func TestPythonWaits(t *testing.T) {
+	t.Parallel()
+	a := newAccount(t).setUpConvert()
+	f := a.instance(pythonConvert, "OPTIONS=wait=True")
+	for _, body := range []string{"same", "same", "other"} {
+		f.succeeds(a.upload("in/a", body))
+	}
+	e := a.upload("in/a", "same")
+	result := make(chan string, 1)
+	go func() { result <- f.Invoke(e, 15*time.Minute) }()
+	serverstest.Until(t, "the wait", func() bool { return len(result) > 0 || strings.Contains(f.Log(), "waiting, because") })
+	want := "SAME"
+	if !*fullWait {
+		a.instance("convert").succeeds(a.upload("in/a", "newer"))
+		want = "NEWER"
+	}
+	a.wantSuccess(<-result)
+	a.wantIn("out/a", want)
+	wantPythonTerms(t, f.Log())
+}
+
+func TestPythonBenchmark(t *testing.T) {
+	if !*benchmark {
+		t.Skip("it only measures: pass -handlers.bench")
+	}
+	a := newAccount(t).setUpConvert()
+	args := append(pythonWithLayer(t), "-m", "worker_benchmark")
+	cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
+	cmd.Env = a.environ()
+	cmd.Stdout = t.Output()
+	cmd.Stderr = cmd.Stdout
+	check(t, cmd.Run())
+}

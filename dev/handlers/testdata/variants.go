@@ -1,0 +1,28 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+
+	"github.com/aws/aws-lambda-go/events"
+	"github.com/aws/aws-lambda-go/lambda"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/worker"
+)
+
+// startVariant runs the variant of the converter that VARIANT names. It returns if there is none.
+func startVariant(w *worker.Worker, client *s3.Client) {
+	switch os.Getenv("VARIANT") {
+	case "queue":
+		// docs/reference/events.md prints handleS3
+	case "outputs":
+		lambda.Start(w.S3(func(ctx context.Context, job *worker.Job, r events.S3EventRecord) error {
+			outputs := map[string][]byte{"out/thumbnail": []byte("same"), "out/folder/": nil, "out/name": []byte(r.S3.Object.URLDecodedKey)}
+			// docs/reference/events.md prints range outputs
+		}))
+	}
+}

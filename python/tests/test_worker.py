@@ -1,0 +1,221 @@
+"""Worker and Job on the embedded store. The Go tests in dev/handlers run them on servers."""
+
+import copy
+import json
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+from unittest import mock
+
+import pytest
+from conftest import command
+from events import batch, read, uploads
+from test_docs import block
+
+import s3fence
+from s3fence._binary import find_binary
+
+GO_ONLY = re.compile(r"Options|Worker\.[A-Z]|(job|worker|events|issuer|guard)\.[A-Z]|\bGo\b|python-worker|sequence\b")
+
+
+@pytest.fixture
+def worker():
+    return s3fence.Worker("s3://bucket", scope="convert")
+
+
+def put(worker, sequencer, *args, **options):
+    outcomes = []
+    worker.s3(lambda job, _: outcomes.append(job.put(*args, **options)))(uploads("in", sequencer=sequencer), None)
+    return outcomes[0]
+
+
+def test_outcomes(worker):
+    for sequencer, body, want in [
+        (1, b"one", "created"),
+        (1, b"one", "already-applied"),
+        (1, b"other", "kept"),
+        (2, b"two", "replaced"),
+        (1, b"one", "superseded"),
+    ]:
+        assert put(worker, sequencer, "k", body) == want
+    assert read("k") == "two"
+
+
+def test_bodies_and_headers(worker, tmp_path, monkeypatch):
+    put(worker, 1, "k", b"starts the child in another directory")
+    monkeypatch.chdir(tmp_path)
+    Path("file").write_text("a file")
+    large = "line\n" * 1_500_000
+    bodies = [(b"", ""), (bytearray(b"ab"), "ab"), (memoryview(b"abcd")[::2], "ac"), (Path("file"), "a file")]
+    for sequencer, (body, want) in enumerate([*bodies, (large.encode(), large)], start=2):
+        put(worker, sequencer, 'ü "\n', body)
+        assert read('ü "\n') == want
+    headers = {"content_type": "image/png", "content_encoding": "br", "cache_control": "no-store"}
+    put(worker, 1, "png", b"", metadata={"Author": "ada", "fence-token": "of the input"}, **headers)
+    with s3fence.guard("reader", "s3://bucket/") as owner:
+        head = owner.client().head_object(Bucket="bucket", Key="png")
+    assert [head["ContentType"], head["ContentEncoding"], head["CacheControl"]] == list(headers.values())
+    assert head["Metadata"] == {"author": "ada"}
+
+
+def test_s3_tries_every_record_and_raises_the_first_exception(worker, caplog):
+    event = uploads("bad1", ".s3fence/own", "twice", "twice", "bad2", "form")
+    for index, record in enumerate(event["Records"]):
+        record["index"] = index  # Go drops this field
+    event["Records"][-1]["eventSource"] = "minio:s3"
+    event["Records"][-1]["s3"]["object"]["eTag"] = "0f" * 48
+    sent = copy.deepcopy(event)
+    seen = []
+
+    @worker.s3
+    def handler(job, record):
+        seen.append((record["index"], record["s3"]["object"]["eTag"]))
+        if record["s3"]["object"]["key"].startswith("bad"):
+            raise KeyError(record["s3"]["object"]["key"])
+
+    with pytest.raises(KeyError, match="bad1"):
+        handler(event, None)
+    assert seen == [(0, "etag"), (2, "etag"), (3, "etag"), (4, "etag"), (5, "")]
+    assert "KeyError: 'bad2'" in caplog.text
+    assert event == sent
+
+
+@pytest.mark.parametrize(("queue", "want"), [("standard", ["bad"]), ("ordered.fifo", ["bad", "last"])])
+def test_sqs_lists_failed_messages(worker, caplog, queue, want):
+    context = mock.Mock(get_remaining_time_in_millis=lambda: 900_000)
+
+    @worker.sqs
+    def handler(job, message):
+        assert job.context is context
+        assert 0 < job.get_remaining_time_in_millis() < 899_000
+        if message["body"] == "bad":
+            raise ValueError("a bad message")
+        job.put(message["body"], job.stamp.encode())
+
+    response = handler(batch("first", "bad", "last", queue=queue), context)
+    assert response == {"batchItemFailures": [{"itemIdentifier": name} for name in want]}
+    assert "ValueError: a bad message" in caplog.text
+    assert handler(batch("first"), context) == {"batchItemFailures": []}
+
+
+def test_other_sources_raise_and_empty_events_do_not(worker, caplog):
+    handle = mock.Mock()
+    others = [
+        {"source": "aws.s3", "detail-type": "Object Created", "detail": {}},
+        {"Records": [{"EventSource": "aws:sns", "Sns": {}}]},
+        {"Records": [{"eventSource": "aws:kinesis"}]},
+        {"records": {"topic-0": []}},
+        {"Records": None},
+        {"Records": [7]},
+        [uploads("a")],
+        json.dumps(uploads("a")),
+    ]
+    for handler, swapped in [(worker.s3(handle), batch("a")), (worker.sqs(handle), uploads("a"))]:
+        for event in [swapped, *others]:
+            with pytest.raises(s3fence.Error, match="the event is not") as raised:
+                handler(event, None)
+            assert not GO_ONLY.search(str(raised.value))
+        for event in [None, {}, "", {"Records": []}, {"Service": "Amazon S3", "Event": "s3:TestEvent"}]:
+            handler(event, None)
+    handle.assert_not_called()
+    assert not caplog.text
+
+
+async def coroutine(job):
+    job.put("k", b"")
+
+
+@pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
+@pytest.mark.parametrize(
+    ("mistake", "want"),
+    [
+        (lambda job: job.put("k", "text"), "text.encode"),
+        (lambda job: job.put("", b""), "the key is empty"),
+        (lambda job: job.put("\udc80", b""), "surrogates not allowed"),
+        (lambda job: job.put("k", Path("missing")), "missing: no such file"),
+        (lambda job: job.put("k", Path(os.devnull)), "not a regular file"),
+        (lambda job: job.put("k", b"", metadata={"width": 7}), "metadata.* wrong type"),
+        (lambda job: job.put("k", b"", wait=600), "wait .* wrong type"),
+        (lambda job: [job.put("job.Stamp()", b"") for _ in range(2)], r'"job.Stamp\(\)"\nhint: put each key only once'),
+        (coroutine, "without async"),
+    ],
+)
+def test_mistakes_in_a_handler(worker, mistake, want):
+    with pytest.raises((s3fence.Error, TypeError, ValueError), match=want) as raised:
+        worker.s3(lambda job, _: mistake(job))(uploads("a"), None)
+    assert not GO_ONLY.search(re.sub(want, "", str(raised.value)))
+    assert put(worker, 2, "k", b"") == "created"
+
+
+def test_mistakes_in_the_set_up(worker, caplog):
+    put(worker, 1, "k", b"")
+    command("init", "--scope", "owned", "--exclusive", "s3://bucket/owned/")
+    for url, scope, want in [
+        ("bucket", "convert", "s3://"),
+        ("s3://bucket/out/", "convert", "use s3://bucket,"),
+        ("s3://bucket", "s3://bucket/out/", "the name of a shared scope"),
+        ("s3://bucket", "", "needs a URL and a name"),
+        ("s3://bucket", "owned", "use a shared scope"),
+        ("s3://bucket", "renamed", "restore the previous one"),
+    ]:
+        with pytest.raises(s3fence.Error, match=want) as raised:
+            put(s3fence.Worker(url, scope=scope), 2, "k", b"")
+        assert not GO_ONLY.search(str(raised.value) + caplog.text)
+    for context in [{}, mock.MagicMock()]:
+        with pytest.raises((s3fence.Error, TypeError), match="None"):
+            worker.s3(print)(uploads("a"), context)
+
+
+def test_warning_of_two_deliveries(worker, caplog):
+    put(worker, 1, "a", b"first")
+    worker.s3(lambda job, _: [job.put(key, b"second") for key in "ab"])(uploads("in"), None)
+    assert "from two deliveries" in caplog.text
+    assert not GO_ONLY.search(caplog.text)
+
+
+def test_job_ends_with_its_handler(worker):
+    jobs = []
+
+    @worker.s3
+    def handler(job, _):
+        jobs.append(copy.copy(job))  # like a thread that entered put just before the handler returned
+        jobs.append(job)
+        for ended in jobs[:-2]:
+            with pytest.raises(s3fence.Error, match="the job ended"):
+                ended.put("k", b"")
+
+    handler(uploads("a", "b"), None)
+    assert put(worker, 1, "k", b"") == "created"
+
+
+def test_changed_settings_start_a_new_child(worker, tmp_path, monkeypatch):
+    for store in ["first", "second"]:
+        monkeypatch.setenv("S3FENCE_LOCAL", str(tmp_path / store))
+        assert put(worker, 1, "k", b"") == "created"
+
+
+@pytest.mark.parametrize(
+    ("greeting", "want"),
+    [
+        ('{"op": "python-worker", "version": "v0.0.1"}', "is s3fence v0.0.1, but this package needs"),
+        ('{"op": "", "reason": "usage", "error": "unknown command"}', "another version"),
+        ("usage: an unrelated program", "another version"),
+        ("7", "another version"),
+    ],
+)
+def test_command_of_another_version(worker, tmp_path, monkeypatch, greeting, want):
+    binary = tmp_path / "s3fence"
+    binary.write_text(f"#!/bin/sh\necho '{greeting}'\nexec cat\n")
+    binary.chmod(0o700)
+    monkeypatch.setattr("s3fence._child.find_binary", lambda: str(binary))
+    with pytest.raises(s3fence.Error, match=f"{re.escape(str(binary))} .*{want}"):
+        put(worker, 1, "k", b"")
+
+
+def test_manuals_test(tmp_path, monkeypatch):
+    (tmp_path / "function.py").write_text(block("workers.md", "### In Python", "python"))
+    (tmp_path / "test_function.py").write_text(block("test-your-code.md", "## Test a Python worker", "python"))
+    monkeypatch.setenv("PATH", str(Path(find_binary()).parent), prepend=os.pathsep)
+    subprocess.check_call([sys.executable, "-m", "pytest", "--basetemp=tmp", "test_function.py"], cwd=tmp_path)
