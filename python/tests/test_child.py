@@ -1,5 +1,6 @@
 """Whatever happens to a Worker's process, there is no hang, leaked process, partial object or false success."""
 
+import contextlib
 import gc
 import os
 import random
@@ -8,6 +9,7 @@ import subprocess
 import sys
 import threading
 import time
+import weakref
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
@@ -230,3 +232,22 @@ def test_storm_of_signal_exceptions(seed, kind):
         signal.setitimer(signal.ITIMER_REAL, 0)
         signal.signal(signal.SIGALRM, previous)
     assert acknowledged <= stored()
+
+
+def test_failed_handler_frees_its_data_without_the_collector():
+    references = []
+
+    def fails(job, _):
+        data = memoryview(LARGE)
+        references.append(weakref.ref(data))
+        raise ValueError
+
+    worker = new_worker()
+    gc.disable()
+    try:
+        worker.sqs(fails)(batch("a"), None)
+        with contextlib.suppress(ValueError):
+            worker.s3(fails)(uploads("a", "b"), None)
+        assert [reference() is None for reference in references] == [True] * 3
+    finally:
+        gc.enable()

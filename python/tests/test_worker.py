@@ -17,6 +17,8 @@ from test_docs import block
 import s3fence
 from s3fence._binary import find_binary
 
+pytestmark = pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
+
 GO_ONLY = re.compile(r"Options|Worker\.[A-Z]|(job|worker|events|issuer|guard)\.[A-Z]|\bGo\b|python-worker|sequence\b")
 
 
@@ -127,7 +129,6 @@ async def coroutine(job):
     job.put("k", b"")
 
 
-@pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
 @pytest.mark.parametrize(
     ("mistake", "want"),
     [
