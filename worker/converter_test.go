@@ -101,7 +101,7 @@ func TestWritesTakeTheMetadataOfAGuardedInput(t *testing.T) {
 }
 
 func TestErrorSaysWhenARetrySucceeds(t *testing.T) {
-	now := time.Now()
+	now := time.Unix(1_780_000_001, 0) // the ledger rounds an odd second up
 	l, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true, Now: func() time.Time { return now }})
 	check(t, err)
 	defer l.Close()
@@ -115,11 +115,11 @@ func TestErrorSaysWhenARetrySucceeds(t *testing.T) {
 	if !ok {
 		t.Fatal("the third identical output was not refused")
 	}
-	for _, want := range []string{r.PossibleFrom.UTC().Format(time.TimeOnly), "a retry will succeed from then on", "PutOptions.Wait", "never an image or a CSV file"} {
+	for _, want := range []string{r.PossibleFrom.UTC().Format(time.TimeOnly), "a retry will succeed once that second has passed", "PutOptions.Wait", "never an image or a CSV file"} {
 		failsWith(t, r, guard.ErrRepeatableETag, want)
 	}
 	now = r.PossibleFrom.Add(-time.Second)
 	failsWith(t, inNewProcess("C"), guard.ErrRepeatableETag, "a retry will succeed")
-	now = r.PossibleFrom
+	now = r.PossibleFrom.Add(time.Second)
 	check(t, inNewProcess("C"))
 }

@@ -52,7 +52,8 @@ func (w *Worker) namingCures(ctx context.Context, useStamp advice.Fix, o guard.P
 	return res, err
 }
 
-// whenToRetry says how the refused event can still succeed. It follows the date in r's message.
+// whenToRetry says how the refused event can still succeed. It follows the date in r's message. The ledger
+// rounds its dates up, so a new process may still be refused during that very second.
 func whenToRetry(r *guard.Refusal) advice.Fix {
 	switch early, waitHelps := errors.AsType[sentinel.TooEarlyError](r); {
 	case !waitHelps:
@@ -60,5 +61,5 @@ func whenToRetry(r *guard.Refusal) advice.Fix {
 	case early.Restarts:
 		return advice.Join(advice.Plain("a retry after a cold start begins the wait again, so "), useWait)
 	}
-	return advice.Join(advice.Plain("a retry will succeed from then on, unless the key is written again; resend the event then, or "), useWait)
+	return advice.Join(advice.Plain("a retry will succeed once that second has passed, unless the key is written again; resend the event then, or "), useWait)
 }
