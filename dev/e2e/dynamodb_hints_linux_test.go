@@ -446,7 +446,7 @@ func TestSharedScopeOffersAnExclusiveOne(t *testing.T) {
 	if _, err := serverstest.S3Client(a.minio).PutObject(t.Context(), &s3.PutObjectInput{Bucket: &a.bucket, Key: new("old/k"), Body: strings.NewReader("x")}); err != nil {
 		t.Fatal(err)
 	}
-	said := a.run(t, 13, "just adopted waits for up to 8 minutes", upload("uploads", url+"k")...)
+	said := a.run(t, 13, "just adopted waits about 7.5 minutes", upload("uploads", url+"k")...)
 	a.paste(t, offered(t, said, 2)[1])
 	a.inTable(t, url, "NAME")
 

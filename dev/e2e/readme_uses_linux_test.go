@@ -207,3 +207,14 @@ func TestUsesInOneBucket(t *testing.T) {
 		t.Errorf("the bucket has counters: %+v, %v", counters, err)
 	}
 }
+
+// The README's commands that check a bucket work on a new one.
+func TestREADMEChecksANewBucket(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	u := aNewUser(t).asAdmin()
+	u = u.with("AWS_ENDPOINT_URL_DYNAMODB", u.minio.URL) // as with only AWS_ENDPOINT_URL
+	readme := strings.ReplaceAll(readDocs(t, "README.md"), "s3://bucket", "s3://"+u.bucket)
+	u.run(t, 0, "", strings.Fields(submatch(t, "`s3fence (doctor [^`]+)`", readme))...)
+	u.run(t, 0, "(?m)^holds +takeover ", strings.Fields(submatch(t, "`s3fence (prove [^`]+)`", readme))...)
+}
