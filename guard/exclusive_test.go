@@ -17,6 +17,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 )
 
 func TestExclusiveNightsLeaveThePlainBucket(t *testing.T) {
@@ -283,7 +284,7 @@ func TestExclusiveChange(t *testing.T) {
 
 // Many processes write under one token, to a store that is 30 ms away.
 func TestExclusiveFleet(t *testing.T) {
-	for _, holders := range []int{2, 32, 1000} {
+	for _, holders := range []int{2, 32, testsize.OrQuick(1000, 100)} {
 		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			count := e.store.Before
 			e.store.Before = func(op, key string) error { time.Sleep(30 * time.Millisecond); return count(op, key) }

@@ -17,7 +17,7 @@ import (
 
 var (
 	seedsFlag = flag.Int("lincheck.seeds", 250, "how many seeds to run, from 1 up")
-	largeFlag = flag.Int("lincheck.large", 3, "how many seeds to run with bodies of 6 MiB")
+	largeFlag = flag.Int("lincheck.large", testsize.OrQuick(3, 1), "how many seeds to run with bodies of 6 MiB")
 	seedFlag  = flag.Uint64("lincheck.seed", 0, "run this one seed, and tell what happened in it")
 )
 

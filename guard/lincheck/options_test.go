@@ -13,9 +13,10 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
 	"github.com/s3fence/s3fence/guard/lincheck"
+	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 )
 
-var optionsFlag = flag.Int("lincheck.options", 12, "how many seeds to run with random options and bodies of several MiB")
+var optionsFlag = flag.Int("lincheck.options", testsize.OrQuick(12, 2), "how many seeds to run with random options and bodies of several MiB")
 
 const mib = 1 << 20
 

@@ -22,6 +22,7 @@ import (
 	"github.com/s3fence/s3fence/internal/outage"
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -469,7 +470,7 @@ func (s *interrupted) List(ctx context.Context, o guard.ListOptions) iter.Seq2[g
 // An owner with a retry budget gets through an outage that begins at any of its requests, and its successor need not wait.
 func TestOutageAtEveryRequest(t *testing.T) {
 	for _, kind := range []string{"first use", "second night", "numbered"} {
-		for at, met := 0, true; met; at++ {
+		for at, met := 0, true; met; at += testsize.OrQuick(1, 7) {
 			met = false
 			withOwnerFixture(t, fmt.Sprint(kind, "/", at), func(w *ownerFixture) {
 				switch kind {

@@ -17,6 +17,7 @@ import (
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/scopename"
 	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 )
 
 // A hooked bucket calls before ahead of each request.
@@ -107,7 +108,7 @@ func TestFileRacesItsParentPrefix(t *testing.T) {
 	for name, urls := range map[string][2]string{"file first": {"a.csv", ""}, "prefix first": {"", "a.csv"}} {
 		withOwnerFixture(t, name, func(w *ownerFixture) {
 			outcomes := make(map[[2]bool]int)
-			for start := trip / 2; start < 30*trip; start += trip {
+			for start := trip / 2; start < 30*trip; start += testsize.OrQuick(trip, 7*trip) {
 				for _, latency := range []time.Duration{0, trip} {
 					for _, prefix := range []string{top + rand.Text() + "/", deepPrefix()} {
 						var errs [2]error

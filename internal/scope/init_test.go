@@ -83,7 +83,7 @@ func (w *scopeFixture) writeHeirloom(k scopeKind, name string, run int64) (tok g
 // Build 50 writes an object, and its scope is left. Then builds 3 and 51 come in a new scope.
 func TestEveryKindOfScopeAfterEveryOther(t *testing.T) {
 	for _, ended := range scopeKinds() {
-		for _, next := range scopeKinds() {
+		for _, next := range testsize.OrQuick(scopeKinds(), scopeKinds()[:1]) {
 			name := fmt.Sprintf("%s, then %s", ended.what, next.what)
 			withScopeFixture(t, name, func(w *scopeFixture) { w.succession(ended, next) })
 			if ended.numbered && next.numbered && !ended.named { // without its list, a named scope leaves no orphans
@@ -256,7 +256,7 @@ func TestInitRaces(t *testing.T) {
 		"leave":    func(w *scopeFixture) { _, _ = w.leaveAll(days, nil) },
 	}
 	for name, other := range others {
-		for pause, reached := int64(1), true; reached; pause += testsize.Pick[int64](3, 1) {
+		for pause, reached := int64(1), true; reached; pause += testsize.OrQuick(testsize.Pick[int64](3, 1), 17) {
 			withScopeFixture(t, fmt.Sprint(name, pause), func(w *scopeFixture) {
 				w.mustOwn(days, 9)
 				w.mustLeaveAll(days, 1)

@@ -16,6 +16,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -169,7 +170,7 @@ func TestFirstUseFailsAtEachRequest(t *testing.T) {
 	for _, mode := range []string{"denied", "killed"} {
 		for _, run := range []int64{0, 100} {
 			withScopeFixture(t, fmt.Sprint(mode, run), func(w *scopeFixture) {
-				for at := int64(1); ; at++ {
+				for at := int64(1); ; at += testsize.OrQuick[int64](1, 5) {
 					url := fmt.Sprintf("s3://data/%d/", at)
 					g := w.process(func(n int64, _, _ string) error {
 						if n == at || n > at && mode == "killed" {
