@@ -68,7 +68,6 @@ keep_busy() {
 # go_test runs go test. .ci/run has its own go vet.
 go_test() {
 	local flags=(-vet=off) cgo=0
-	[ -z "${S3FENCE_LINK_CACHE-}" ] || flags+=(-toolexec "'$top/.ci/toolexec'")
 	if [[ " $* " == *" -race "* ]]; then
 		cgo=1
 		# SQLite's translated C is slow under the race detector and its pointer checks, so both are off
