@@ -77,7 +77,7 @@ func mistakes() []mistake {
 	}, {
 		name: "a mistyped name of a numbered scope", setUp: []string{"init --numbered --scope site --exclusive PROD/site/"}, working: site, only: []string{"put"},
 		wrong: task{scope: "stie", key: site.key, numbered: true},
-		want:  `belongs to scope site`,
+		want:  `belongs to scope site`, ruledOut: anyChange,
 	}, {
 		name: "a mistyped URL", working: nightly,
 		wrong: task{scope: "PROD/nigthly/", key: nightly.key},
