@@ -6,6 +6,7 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -191,6 +192,9 @@ func (s afterPut) Put(ctx context.Context, key string, r guard.PutRequest) (guar
 
 // Another file takes the name during the upload. The run fails, and the next one sends it.
 func TestSyncUpOutdated(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("left out: this system can't replace an open file")
+	}
 	p, with := newPlace(t), remembering(t)
 	dir, next := tree(t, map[string]string{"a": "1"}), filepath.Join(tree(t, map[string]string{"a": "2"}), "a")
 	age(t, next, time.Minute)
