@@ -375,7 +375,7 @@ func TestReconcileTheURLOfALostNamedScope(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	a.run(t, 14, `\A.*\n.*name that scope\n.*hint: .* token reconcile --scope reports`, upload(url, url+"k")...)
+	a.run(t, 14, `\A.*\n.*name that scope\n.*s3fence status .*\n.*hint: .* token reconcile --scope reports`, upload(url, url+"k")...)
 	fixes := func(url string) []string {
 		return offered(t, a.run(t, 1, "issuer is ignored", "token", "reconcile", "--yes", "--issuer", "dynamodb://s3fence", "--scope", url), 2)
 	}

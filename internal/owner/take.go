@@ -120,7 +120,7 @@ func (o *Owner) claimNumber(ctx context.Context) (err error) {
 	o.Token, o.Claimed, err = o.Guard.ClaimNumber(ctx, o.scope.Name, o.scope.Number, &o.opts.Claim)
 	if r, ok := errors.AsType[*guard.Refusal](err); ok && r.Reason == guard.ErrIssuerRefuses && r.Claim == nil {
 		cure := scope.BucketNameCure(ctx, o.scope.Site, o.Guard.Store().URL(""))
-		first := cmp.Or(cure, "check --scope and --root; only if the scope is new, make it with s3fence init --numbered")
+		first := cmp.Or(cure, "check --scope and --root, and give no number if the scope has a counter; only if the scope is new, make it with s3fence init --numbered")
 		return scope.WithSteps(err, scope.Step{Words: first}, scope.Step{Words: "only " + rebuildNumbered})
 	}
 	return err

@@ -166,7 +166,7 @@ func stepsPastOverlap(f *guard.ExclusiveScope, url, home string, made, numbered 
 	case numbered || f.Issuer.Numbered():
 		// Naming the outer URL would deploy one site over the other.
 		steps = append(steps, Step{Words: "a prefix and one inside it can't be deployed by two pipelines, because the outer one's sync --delete removes the inner one's files; " +
-			"give each a prefix beside the other's, or let one pipeline deploy both"})
+			"give each a prefix beside the other's, or let one pipeline deploy both, with the outer URL as its scope"})
 	case strings.HasPrefix(url, theirs) && homeOf(f) == home:
 		steps = append(steps, Step{"to take turns with the jobs of " + theirs + ", name that URL as the scope, to own the whole prefix, and go on writing the same keys", []string{"--scope", theirs}})
 	}
@@ -199,7 +199,11 @@ func WithOverlapCure(ctx context.Context, at site.Site, err error, own *guard.Ex
 			// Suggest leaving a URL scope, which may have been created by accident, or one of two scopes that
 			// block each other, for which there is no other fix.
 			if _, ofURL := Bucket(f.Scope); ofURL || made {
-				return WithSteps(err, append(stepsPastOverlap(f, url, g.Home(), made, numbered), Step{Words: "then repeat this command"})...)
+				steps := stepsPastOverlap(f, url, g.Home(), made, numbered)
+				if steps[0].permanent() && !made && !guard.IsLeft(f.Claim()) {
+					steps = slices.Insert(steps, 0, Step{Words: "correct the URL or, if it is right, keep " + title(f) + ", which already guards the jobs that name its URL"})
+				}
+				return WithSteps(err, append(steps, Step{Words: "then repeat this command"})...)
 			}
 		}
 	}

@@ -82,3 +82,12 @@ def test_longest_key() -> None:
     with s3fence.guard(f"s3://demo/{key}", file=True, check_bypass=True) as owner:
         owner.client().put_object(Bucket="demo", Key=key, Body=b"long")
     assert command("cat", f"s3://demo/{key}") == "long"
+
+
+def test_hint_for_a_file_in_an_owned_prefix() -> None:
+    command("put", "--scope", "s3://demo/all/", __file__, "s3://demo/all/a")
+    with pytest.raises(s3fence.Error) as refused, s3fence.guard("s3://demo/all/b", file=True):
+        pass
+    assert 'scope="s3://demo/all/", file=False' in str(refused.value)
+    with s3fence.guard(scope="s3://demo/all/", file=False) as owner:
+        owner.client().put_object(Bucket="demo", Key="all/b", Body=b"b")

@@ -102,7 +102,11 @@ func (h Command) likelyScope(cures []guard.Cure) []scope.Step {
 	if own, _, _ := h.namedScope(); name == "" || name == own {
 		return nil
 	}
-	return []scope.Step{{Words: "objects under that prefix were written in scope " + name + "; if you meant that scope, name it", Args: []string{"--scope", name}}}
+	return []scope.Step{{Words: likelyWords(name), Args: []string{"--scope", name}}}
+}
+
+func likelyWords(name string) string {
+	return "objects under that prefix were written in scope " + name + "; if you meant that scope, name it"
 }
 
 // creates reports whether a fix belongs to the first use of a named scope.

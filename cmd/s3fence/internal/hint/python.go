@@ -3,9 +3,12 @@ package hint
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/s3text"
 )
 
 // inPython reports whether the hints are for the caller of the Python package's guard, who can change its
@@ -15,7 +18,14 @@ func (h Command) inPython() bool { return h.changed("attached") }
 // render returns words followed by a command, or by the result of [Command.again].
 func (h Command) render(words string, args []string) string {
 	if h.inPython() && (len(args) == 0 || strings.HasPrefix(args[0], "--")) {
-		return withFlags(words, pythonArguments(args))
+		arguments := pythonArguments(args)
+		if i := slices.Index(args, "--scope"); i >= 0 {
+			words += " (replace the first argument of guard)"
+			if h.OwnsFile && (strings.HasSuffix(args[i+1], "/") || !s3text.IsURL(args[i+1])) {
+				arguments += ", file=False"
+			}
+		}
+		return withFlags(words, arguments)
 	}
 	return command(words, args)
 }
