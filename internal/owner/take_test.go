@@ -21,6 +21,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/outage"
 	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/issuer"
@@ -335,7 +336,7 @@ func TestTakeClaimsANumber(t *testing.T) {
 		w.number = guard.Number{Run: 7}
 		for name, want := range map[string]error{"missing": guard.ErrIssuerRefuses, "left": guard.ErrIssuerRefuses, "counted": guard.ErrIssuerMismatch} {
 			_, err := w.take(w.find(name), owner.Options{Writes: reports + "out"})
-			if w.is(err, want); strings.Contains(err.Error(), "s3fence init --numbered") != (name == "missing") {
+			if w.is(err, want); strings.Contains(fmt.Sprint(err, scope.CureSteps(err, true)), "s3fence init --numbered") != (name == "missing") {
 				w.Errorf("%s: %v", name, err)
 			}
 			if strings.Contains(err.Error(), reports+"out") {
