@@ -115,7 +115,7 @@ var noName = regexp.MustCompile(`^/|//|(^|/)\.\.?(/|$)`)
 // rsync such patterns protect files, which here would be sent or deleted.
 func (r Rules) checkLocal() error {
 	for _, rule := range r {
-		if noName.MatchString(rule.text) || filepath.IsAbs(rule.text) {
+		if noName.MatchString(rule.text) || filepath.IsAbs(rule.text) || (runtime.GOOS == "windows" && notOnWindows.MatchString(rule.text)) {
 			return fmt.Errorf("%w: the pattern %q matches no file: give the name below the source, such as logs/*", guard.ErrInvalid, rule.text)
 		}
 	}

@@ -14,7 +14,7 @@ func TestBackslashAsSeparator(t *testing.T) {
 		`**\.env`:         `**/.env`,
 		`.\a\b`:           `a/b`,
 		`a\-old\#1\!\,\é`: `a/-old/#1/!/,/é`,
-		`a\b/\[id\].js`:   `a/b/\[id\].js`,
+		`conf\{a,b}`:      `conf/{a,b}`,
 	} {
 		if err := checkBackslashes(pattern); err == nil || !strings.HasSuffix(err.Error(), " as in "+want) {
 			t.Errorf("%s: %v, want the suggestion %s", pattern, err, want)
@@ -27,6 +27,9 @@ func TestBackslashAsSeparator(t *testing.T) {
 				t.Error(err)
 			}
 		}
+	}
+	if err := checkBackslashes(`a\[b]\*`); err == nil || strings.Contains(err.Error(), `a\[b]/*`) {
+		t.Errorf("the suggestion would protect nothing either: %v", err)
 	}
 	if checkBackslashes(`logs\`) == nil {
 		t.Error("a backslash at the end is accepted")
@@ -53,6 +56,14 @@ func TestBackslashInGitignore(t *testing.T) {
 	for name, want := range map[string]bool{"data/a.json": false, "data/deep/a.json": false, "data/a.txt": true} {
 		if got := rs.Take(name); got != want {
 			t.Errorf("Take(%s) = %t", name, got)
+		}
+	}
+}
+
+func TestPatternsThatNoFileOnWindowsMatches(t *testing.T) {
+	for pattern, want := range map[string]bool{`logs\\*`: true, `logs"`: true, `\[a\\b\]`: true, `*[\\]*`: false, `*["]*`: false, `\[id\].js`: false} {
+		if got := notOnWindows.MatchString(pattern); got != want {
+			t.Errorf("%s: %t", pattern, got)
 		}
 	}
 }
