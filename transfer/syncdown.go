@@ -231,15 +231,15 @@ func (s *syncDown) one(ctx context.Context, nth int, p pair) paired {
 }
 
 // unlisted returns the result for a file whose object is not in the listing. MinIO lists nothing
-// below the name of a tombstone, so there the object may still exist.
+// below the name of an object or a tombstone, so there the object may still exist.
 func (s *syncDown) unlisted(ctx context.Context, nth int, p pair) paired {
 	r := paired{done: done{Result: Result{Nth: nth}}, local: p.local, gone: true}
 	if key := s.names.prefix + p.local.Name; p.under != "" && !s.isGone(ctx, key) {
 		r.gone = false
 		r.Name = p.local.Name
 		r.File = p.local.Path
-		r.err = fmt.Errorf("%s stays, because its object may exist: the store lists nothing below the deleted %s (%w)",
-			p.local.Path, s.g.Store().URL(s.names.prefix+p.under), guard.ErrUnsupported)
+		r.err = fmt.Errorf("%s stays, because its object may exist: the store lists nothing below the object or tombstone %s (%w)",
+			p.local.Path, s.g.Store().URL(p.under), guard.ErrUnsupported)
 	}
 	return r
 }

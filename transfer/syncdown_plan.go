@@ -22,7 +22,7 @@ type pair struct {
 	local Entry      // its info is set if the file exists
 	alias *alias     // set if the file may exist under another spelling
 	do    action
-	under string // a parent directory of the file that has the same name as a tombstone
+	under string // the key of an object or a tombstone that may hide the file's object
 	// changed is set if the Mirror has an entry for the file and the object, and either has changed
 	// since.
 	changed bool
@@ -48,17 +48,20 @@ type downMerge struct {
 	file    Entry // the first one that has no pair yet
 	hasFile bool
 	covered []string // the directories that have the name of a tombstone
+	hider   string   // the key of an object that may hide the whole prefix
 }
 
 func (m *downMerge) merge(ctx context.Context) error {
 	if err := m.nextFile(); err != nil {
 		return err
 	}
+	empty := true
 	for info, err := range m.g.Walk(ctx, m.names.prefix, &guard.WalkOptions{Listed: true, Tombstones: true, Concurrency: listAhead}) {
 		corrupt := guard.ReasonOf(err) == guard.ErrCorruptRecord
 		if err != nil && !corrupt {
 			return err
 		}
+		empty = empty && info.Key == m.names.prefix
 		m.noteCovered(info)
 		if m.leavesOut(info) {
 			m.noteExcluded(info)
@@ -66,6 +69,11 @@ func (m *downMerge) merge(ctx context.Context) error {
 		}
 		if err := m.planObject(ctx, info, corrupt); err != nil {
 			return err
+		}
+	}
+	if key := strings.TrimSuffix(m.names.prefix, "/"); empty && m.Delete && key != "" {
+		if _, err := m.g.Stat(ctx, key); err == nil {
+			m.hider = key
 		}
 	}
 	for m.hasFile {
@@ -161,9 +169,9 @@ func (m *downMerge) deletion(file Entry) pair {
 		err := fmt.Errorf("look for files to delete in %s: %w", m.dst, errors.Unwrap(file.Err))
 		return pair{object: object{name: file.Name, err: err}, local: file}
 	}
-	p := pair{local: file, do: deleting}
+	p := pair{local: file, do: deleting, under: m.hider}
 	if i := slices.IndexFunc(m.covered, func(name string) bool { return strings.HasPrefix(file.Name, name+"/") }); i >= 0 {
-		p.under = m.covered[i]
+		p.under = m.names.prefix + m.covered[i]
 	}
 	return p
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/scopename"
@@ -16,7 +17,7 @@ import (
 // of one file is stored in the same way, so only the slash that the user wrote distinguishes them.
 func (a *app) meantAsPrefix(scope, url string) bool {
 	if _, ofURL := scopename.Bucket(scope); !ofURL {
-		return true
+		return !a.cmd.host.file
 	}
 	if scope == a.resolvedName {
 		return !a.cmd.host.file && strings.HasSuffix(a.given.scope.value, "/")
@@ -41,7 +42,7 @@ func (a *app) warnOfHiddenPrefix(ctx context.Context, g *guard.Guard, object str
 		return
 	}
 	if owns, _ := a.scope.Owns(ctx, g); slices.Contains(owns, prefix) { // an error must not fail the finished upload
-		a.log.WarnContext(ctx, fmt.Sprintf("on MinIO, the object %s hides everything under %s from listings. "+
+		console.WarnOfLoss(ctx, a.log, fmt.Sprintf("on MinIO, the object %s hides everything under %s from listings. "+
 			"To upload into the prefix, end the destination with a slash; to remove the object, %s", object, prefix, endpoint.HiddenPrefixHelp))
 	}
 }

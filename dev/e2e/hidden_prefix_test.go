@@ -50,6 +50,12 @@ func TestHiddenPrefix(t *testing.T) {
 			{checked, "$JOB put $OUT x; $JOB put $OUT/a x", 1, incomplete},
 			{checked, "$JOB put $OUT x; echo x | s3fence put - $OUT/sub/a", 1, incomplete},
 		}},
+		"a mirror keeps the files of hidden objects": {steps: []step{
+			{"put --scope $OUT/ --from-command $OUT/a -- echo x", "", 0, ""},
+			{"sync $OUT/ $DIR", "", 0, ""},
+			{"-q " + mistake, "", 0, warning},
+			{"sync --delete --allow-empty-source $OUT/ $DIR", "", 1, "stays, because its object may exist"},
+		}},
 		"a folder marker": {steps: []step{
 			{checked, "$JOB put $OUT/ ''", 0, ""},
 			{mistake, "", 0, warning},
