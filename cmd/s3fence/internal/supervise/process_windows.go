@@ -4,8 +4,13 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
 
 	"golang.org/x/sys/windows"
+
+	"github.com/s3fence/s3fence/internal/s3text"
 )
 
 // forwarded returns the signals that must not end us. The command is in our console and
@@ -35,6 +40,7 @@ func newJob(pid int) windows.Handle {
 }
 
 func start(cmd *exec.Cmd, _ Options) (*process, error) {
+	viaShell(cmd)
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
@@ -94,7 +100,21 @@ func (p *process) close() {
 	}
 }
 
-func viaShell(*exec.Cmd) {}
+// viaShell quotes the operators in a batch file's arguments, since Windows passes its command line to cmd.exe.
+func viaShell(cmd *exec.Cmd) {
+	if ext := strings.ToLower(filepath.Ext(cmd.Path)); ext != ".bat" && ext != ".cmd" {
+		return
+	}
+	var words []string
+	for _, arg := range append([]string{filepath.FromSlash(cmd.Path)}, cmd.Args[1:]...) {
+		if strings.ContainsAny(arg, "&|<>^") {
+			words = append(words, s3text.CmdWord(arg))
+		} else {
+			words = append(words, syscall.EscapeArg(arg))
+		}
+	}
+	cmd.SysProcAttr = &syscall.SysProcAttr{CmdLine: strings.Join(words, " ")}
+}
 
 // DieInterrupted does nothing: no shell on Windows needs it.
 func DieInterrupted() {}
