@@ -110,11 +110,19 @@ func (b blobs) settle(name string) error {
 }
 
 func (b blobs) open(name string) (*os.File, error) {
-	f, err := os.Open(b.incoming(name))
+	f, err := openShared(b.incoming(name))
 	if errors.Is(err, fs.ErrNotExist) {
-		f, err = os.Open(b.settled(name))
+		f, err = openShared(b.settled(name))
 	}
 	return f, err
+}
+
+// openShared opens a file that others may rename or remove meanwhile. On Windows, only an os.Root allows that.
+func openShared(path string) (*os.File, error) {
+	if runtime.GOOS == "windows" {
+		return os.OpenInRoot(filepath.Split(path))
+	}
+	return os.Open(path)
 }
 
 // remove unlinks a body wherever it is.

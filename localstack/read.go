@@ -162,21 +162,25 @@ type partReader struct {
 // openFound opens the body that find names, and calls find again if the body was replaced in
 // the meantime.
 func (l *Local) openFound(find func() (blob string, err error)) (*os.File, error) {
-	missing := ""
+	failed := ""
+	cause := fs.ErrNotExist // on Windows, a file that is being deleted denies access
 	for range readTries {
 		blob, err := find()
 		if err != nil {
 			return nil, err
 		}
-		// The row still names the missing file, so nothing has replaced it.
-		if blob == missing {
+		if blob == failed { // nothing has replaced it
+			if !errors.Is(cause, fs.ErrNotExist) {
+				return nil, cause
+			}
 			return nil, fmt.Errorf("its file %s is missing: it was damaged, write it again", l.blobs.settled(blob))
 		}
 		f, err := l.blobs.open(blob)
-		if !errors.Is(err, fs.ErrNotExist) {
-			return f, err
+		if err == nil {
+			return f, nil
 		}
-		missing = blob
+		failed = blob
+		cause = err
 	}
 	return nil, fmt.Errorf("overwritten %d times while it was being opened: try again", readTries)
 }
