@@ -172,6 +172,15 @@ func TestFirstHint(t *testing.T) {
 	}
 }
 
+func TestLeftoverRoot(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	o := anOffice(t)
+	o.run(t, 0, "", "init", "--scope", "uploads")
+	o.with("S3FENCE_ROOT", o.url+"old").run(t, 15, `\A.*\n.*hint: check S3FENCE_ROOT first`, upload("uploads", o.url+"k")...)
+	o.run(t, 0, "created", upload("uploads", o.url+"k")...)
+}
+
 func TestObjectOfAnotherTable(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()

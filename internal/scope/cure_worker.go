@@ -21,7 +21,7 @@ func (s *Scope) pastOutput(ctx context.Context, g *guard.Guard, t *guard.Trace) 
 			folder = t.URL[:strings.LastIndex(t.URL, "/")+1]
 		}
 		if parent == "" { // without a fence, an exclusive scope looks like a worker's
-			steps = append(steps, Step{Words: "correct the URL or, if the job belongs in scope " + theirs + ", name that scope"}, Check(s.URL))
+			steps = append(steps, Step{Words: "correct the URL or, if the job belongs in scope " + theirs + " and no worker uses it (run and serve would fence out its pending events), name that scope"}, Check(s.URL))
 			steps = append(steps, Step{Words: "if scope " + theirs + " is exclusive, it has lost its fence, so keep the scope and repair it with token reconcile --scope " + theirs + ", and --exclusive for each of its prefixes"})
 		}
 		steps = append(steps, Step{

@@ -109,6 +109,19 @@ func likelyWords(name string) string {
 	return "objects under that prefix were written in scope " + name + "; if you meant that scope, name it"
 }
 
+// checkRoot returns the advice that precedes a store test under a root that the user has set, or "". After that
+// test, a job with the wrong root could write without seeing its scope's fence.
+func (h Command) checkRoot(c guard.Cure) string {
+	if c.Kind != guard.CureProve || !h.Root.Given {
+		return ""
+	}
+	setting := "S3FENCE_ROOT"
+	if h.Root.Flag {
+		setting = "--root"
+	}
+	return "check " + setting + " first, because all writers of a scope must use the root that its init used"
+}
+
 // creates reports whether a fix belongs to the first use of a named scope.
 func creates(kind guard.CureKind) bool {
 	return kind == guard.CureMakeScope || kind == guard.CureMakeTable

@@ -305,7 +305,7 @@ func Outside(owns []string, steps []scope.Step) string {
 // retestCommand returns the command that tests the store again, and saves its profile where this command
 // has looked for it.
 func (h Command) retestCommand(c guard.Cure) []string {
-	if c.Root != "" && !h.changed("root") { // the home of an exclusive scope
+	if c.Root != "" && len(h.given("root")) == 0 { // the home of an exclusive scope
 		return h.other("doctor", "--save", "--root", c.Root, c.URL)
 	}
 	return h.other("doctor", "--save", c.URL)

@@ -25,6 +25,7 @@ func (h Command) ForWorker(err error) (hints []string) {
 	}
 	var creations, repairs []string
 	for _, c := range cures {
+		hints = withAdvice(hints, h.checkRoot(c))
 		switch line := h.workerHint(c); {
 		case creates(c.Kind):
 			creations = withAdvice(creations, line)
