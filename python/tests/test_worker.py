@@ -191,6 +191,42 @@ def test_job_ends_with_its_handler(worker):
     assert put(worker, 1, "k", b"") == "created"
 
 
+def test_failure_is_logged_before_the_next_message(worker, caplog):
+    logged = []
+
+    @worker.sqs
+    def handler(job, message):
+        logged.append("ValueError: first" in caplog.text)
+        raise ValueError(message["body"])
+
+    handler(batch("first", "second"), None)
+    assert logged == [False, True]
+
+
+def test_mistakes_in_a_handmade_event(worker):
+    event = uploads("a")
+    event["Records"][0]["s3"]["object"]["key"] = "100%.txt"
+    with pytest.raises(s3fence.Error, match="quote_plus"):
+        worker.s3(print)(event, None)
+    event = uploads("a")
+    event["Records"][0]["eventTime"] = "2030-01-31T12:00:00"
+    with pytest.raises(s3fence.Error, match="time zone"):
+        worker.s3(print)(event, None)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="it needs /proc")
+def test_file_of_unknown_size_is_not_truncated(worker):
+    with pytest.raises(s3fence.Error, match="reported size"):
+        put(worker, 1, "k", Path("/proc/version"))
+
+
+def test_relative_store_follows_the_working_directory(worker, tmp_path_factory, monkeypatch):
+    monkeypatch.setenv("S3FENCE_LOCAL", "store")
+    for _ in range(2):
+        monkeypatch.chdir(tmp_path_factory.mktemp("work"))
+        assert put(worker, 1, "k", b"") == "created"
+
+
 def test_changed_settings_start_a_new_child(worker, tmp_path, monkeypatch):
     for store in ["first", "second"]:
         monkeypatch.setenv("S3FENCE_LOCAL", str(tmp_path / store))

@@ -76,7 +76,10 @@ class Child:
 
 
 def _settings() -> dict[str, str | None]:
-    return {name: os.environ.get(name) for name in os.environ if name.startswith(("AWS_", "S3FENCE_"))}
+    settings = {name: os.environ.get(name) for name in os.environ if name.startswith(("AWS_", "S3FENCE_"))}
+    if store := settings.get("S3FENCE_LOCAL"):
+        settings["S3FENCE_LOCAL"] = os.path.abspath(store)  # a test may have changed the working directory
+    return settings
 
 
 class _Process:

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"os"
 	"slices"
 	"strconv"
@@ -39,7 +40,12 @@ func (s *Session) invokeS3(ctx context.Context, w *worker.Worker, event []byte) 
 	const notS3 = "the event is not an S3 notification: %w; subscribe the function directly to the bucket, " +
 		"or, behind SQS or SNS, call this handler with json.loads of each message's text"
 	records, err := recordsOf[events.S3EventRecord](event)
-	if err != nil {
+	switch {
+	case errors.As(err, new(url.EscapeError)):
+		return nil, usage.Errorf("a record's key has an %w: encode the key with urllib.parse.quote_plus, as S3 does", err)
+	case errors.As(err, new(*time.ParseError)):
+		return nil, usage.Errorf("a record has an invalid time: write it with a time zone, as in 2030-01-31T12:00:00Z")
+	case err != nil:
 		return nil, usage.Errorf(notS3, err)
 	}
 	for i, r := range records {

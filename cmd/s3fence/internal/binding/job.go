@@ -86,6 +86,9 @@ func putFile(ctx context.Context, job *worker.Job, key, path string, o *guard.Pu
 	if err != nil {
 		return guard.Result{}, err
 	}
+	if n, _ := f.ReadAt(make([]byte, 1), info.Size()); n > 0 {
+		return guard.Result{}, usage.Errorf("%s is longer than its reported size: close it first, or pass the content as bytes", path)
+	}
 	return job.Put(ctx, key, guard.ReaderAt(f, info.Size()), o)
 }
 
