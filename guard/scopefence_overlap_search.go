@@ -196,7 +196,7 @@ func (h *holder) checkOverlaps(ctx context.Context, owns []string, counts overla
 		case home != h.home():
 			detail += ", with its fence under " + home
 		}
-		return &Refusal{Reason: ErrScopeMismatch, URL: ours, Detail: detail + "; use that scope or choose a prefix beside it, and leave that scope only to replace it"}
+		return &Refusal{Reason: ErrScopeMismatch, URL: ours, Detail: detail + "; choose a prefix beside it or use that scope, and leave that scope only to replace it"}
 	}
 	return nil
 }
