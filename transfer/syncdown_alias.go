@@ -90,7 +90,10 @@ func (s *syncDown) withoutAliased(extras []extra, aliases []alias) ([]extra, err
 // looksFolded is foldsCase for a dry run, which must create no file. It looks up an existing file under
 // another spelling.
 func (s *syncDown) looksFolded(ctx context.Context) bool {
-	for e := range s.files(ctx) { // the next walk reports any error
+	for e, err := range s.files(ctx) {
+		if err != nil {
+			break // the next walk reports it
+		}
 		other := strings.ToUpper(e.Name)
 		if other == e.Name {
 			other = strings.ToLower(e.Name)

@@ -72,7 +72,7 @@ func mistakes() []mistake {
 	}, {
 		name: "a mistyped name of a shared scope", setUp: []string{"init --issuer " + teamTable + " --scope uploads"}, only: []string{"put"},
 		working: task{scope: "uploads", key: "PROD/in/k"},
-		wrong:   task{scope: "uplaods", key: "PROD/in/k"},
+		wrong:   task{scope: "uplaods", key: "PROD/in/k"}, //nolint:misspell // the mistake
 		want:    `written in scope uploads`,
 	}, {
 		name: "a mistyped name of a numbered scope", setUp: []string{"init --numbered --scope site --exclusive PROD/site/"}, working: site, only: []string{"put"},
@@ -80,7 +80,7 @@ func mistakes() []mistake {
 		want:  `belongs to scope site`, ruledOut: anyChange,
 	}, {
 		name: "a mistyped URL", working: nightly,
-		wrong: task{scope: "PROD/nigthly/", key: nightly.key},
+		wrong: task{scope: "PROD/nigthly/", key: nightly.key}, //nolint:misspell // the mistake
 		want:  `belongs to the scope of PROD/nightly/`, ruledOut: `s3fence leave .*nightly`,
 	}, {
 		name: "a mistyped key", setUp: []string{initReports}, working: reports,
@@ -88,7 +88,7 @@ func mistakes() []mistake {
 		want:  `owns only PROD/reports/`,
 	}, {
 		name: "a mistyped key in the scope of a URL", working: nightly, only: []string{"put", "run"},
-		wrong: task{scope: nightly.scope, key: "PROD/nigthly/k"},
+		wrong: task{scope: nightly.scope, key: "PROD/nigthly/k"}, //nolint:misspell // the mistake
 		want:  `owns only PROD/nightly/`, ruledOut: `(?s)s3fence leave.*s3fence leave`,
 	}, {
 		name: "the table is in another Region", setUp: []string{initReports}, working: reports,
