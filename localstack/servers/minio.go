@@ -127,6 +127,14 @@ func minioReady(ctx context.Context, s *Server) error {
 	if err := answers200(s.probe, req); err != nil {
 		return err
 	}
+	// MinIO loads the buckets' settings after it has begun to serve, and may then overwrite newer ones in its cache.
+	health, err := http.NewRequestWithContext(ctx, http.MethodGet, s.URL+"/minio/health/cluster", nil)
+	if err != nil {
+		return err
+	}
+	if err := answers200(s.probe, health); err != nil {
+		return err
+	}
 	return minioGivesCredentials(ctx, s, keys)
 }
 
