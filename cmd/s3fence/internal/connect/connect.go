@@ -71,7 +71,7 @@ func (c *Clients) Config(ctx context.Context) (aws.Config, error) {
 	switch c.Addressing {
 	case "", "auto", "path", "virtual":
 	default:
-		return aws.Config{}, usage.Errorf("--addressing %q is not one of auto, path, virtual", c.Addressing)
+		return aws.Config{}, usage.Errorf("--addressing %q is not one of auto, path, virtual; it may come from S3FENCE_ADDRESSING", c.Addressing)
 	}
 	opts := []func(*config.LoadOptions) error{
 		config.WithRegion(c.Region), config.WithSharedConfigProfile(c.Profile),
@@ -203,13 +203,13 @@ const maxBundle = 16 << 20
 func readBundle(name string) ([]byte, error) {
 	f, err := os.Open(awsenv.Environ().Expand(name))
 	if err != nil {
-		return nil, fmt.Errorf("read --ca-bundle: %w", err)
+		return nil, fmt.Errorf("read the CA bundle: %w", err)
 	}
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(usage.Text(f), maxBundle+1))
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("read --ca-bundle: %w", err)
+		return nil, fmt.Errorf("read the CA bundle: %w", err)
 	case len(b) > maxBundle:
 		return nil, usage.Errorf("%s is larger than 16 MiB: --ca-bundle and AWS_CA_BUNDLE name a file of PEM certificates", name)
 	case !x509.NewCertPool().AppendCertsFromPEM(b):
