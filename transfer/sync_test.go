@@ -258,11 +258,15 @@ func (u *unmounted) Open(name string) (fs.File, error) {
 func TestSyncUpKeepsWhatIsPresent(t *testing.T) {
 	disk.NeedSymlinks(t)
 	p := newPlace(t)
-	part := newPart()
+	dir := tree(t, map[string]string{"a": "1", "own": "", newPart(): ""})
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	part := entries[0].Name() // some disks list it in lower case
 	for _, name := range []string{"link", "up/x", "own", part, "skip/x", "a.tmp", "gone"} {
 		p.put("s", "m/"+name, "1")
 	}
-	dir := tree(t, map[string]string{"a": "1", "own": "", part: ""})
 	for from, to := range map[string]string{"link": "a", "up": ".."} {
 		if err := os.Symlink(to, filepath.Join(dir, from)); err != nil {
 			t.Fatal(err)
