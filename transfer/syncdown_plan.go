@@ -71,10 +71,8 @@ func (m *downMerge) merge(ctx context.Context) error {
 			return err
 		}
 	}
-	if key := strings.TrimSuffix(m.names.prefix, "/"); empty && m.Delete && key != "" {
-		if _, err := m.g.Stat(ctx, key); err == nil {
-			m.hider = key
-		}
+	if key := strings.TrimSuffix(m.names.prefix, "/"); empty && m.Delete && key != "" && m.mayHidePrefix(ctx, key) {
+		m.hider = key
 	}
 	for m.hasFile {
 		if err := m.passFile(); err != nil {
@@ -82,6 +80,14 @@ func (m *downMerge) merge(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// mayHidePrefix reports whether key may have an object, a tombstone or a delete marker. A denial does not
+// count, because a role that is limited to the prefix gets one in any case.
+func (s *syncDown) mayHidePrefix(ctx context.Context, key string) bool {
+	info, err := s.g.Stat(ctx, key)
+	absent := errors.Is(err, guard.ErrNotFound) && !info.DeleteMarker
+	return !absent && !errors.Is(err, guard.ErrDenied)
 }
 
 // nextFile advances to the next file that is not left out.

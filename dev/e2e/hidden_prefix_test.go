@@ -84,6 +84,13 @@ func TestHiddenPrefix(t *testing.T) {
 			{checked, "$JOB put $OUT x; $JOB rm $OUT", 0, ""},
 			{checked, bypass, 1, incomplete},
 		}},
+		"a mirror under a delete marker": {versioned: true, steps: []step{
+			{"put --scope $OUT/ --from-command $OUT/data -- echo x", "", 0, ""},
+			{"sync $OUT/ $DIR", "", 0, ""},
+			{mistake, "", 0, warning},
+			{"rm --scope $OUT/ $OUT", "", 0, ""},
+			{"sync --delete --allow-empty-source $OUT/ $DIR", "", 1, "stays, because its object may exist"},
+		}},
 		"the embedded store": {steps: []step{
 			{"--local $DIR " + mistake, "", 0, ""},
 			{"--local $DIR " + checked, "true", 0, ""},
