@@ -36,7 +36,7 @@ func (r *runner) populate(ctx context.Context, w *workload, c contestant, u uplo
 	switch {
 	case w.mode == "replace":
 		u.source += earlier
-		if strings.HasPrefix(c.name, command) {
+		if strings.HasPrefix(c.name, command) || c.gateway {
 			how = c.argv
 		} else {
 			endpoint = r.server.URL
@@ -46,7 +46,12 @@ func (r *runner) populate(ctx context.Context, w *workload, c contestant, u uplo
 	case c.is(ours) || c.is(command) || w.mode == "get":
 		how = library("s3fence")
 	}
-	_, err := r.process(ctx, how(u), endpoint, nil, false, nil)
+	var err error
+	if c.gateway {
+		_, err = r.throughGateway(ctx, u, how(u), endpoint)
+	} else {
+		_, err = r.process(ctx, how(u), endpoint, nil, false, nil)
+	}
 	r.populated[u.key] = err == nil
 	return err
 }

@@ -109,6 +109,12 @@ func workloads(u upload, s settings) []workload {
 			},
 		},
 		{
+			name: "gateway-existing", title: fmt.Sprintf("%d x 4 KiB from the SDK, existing keys; CPU and peak of serve are its own", small),
+			mode: "replace", tree: "4k", objects: small, floor: rawLoop,
+			contestants: append(inBothScopes(contestant{name: served, argv: raw.argv, gateway: true}), raw, sameRequests(loopConcurrency)),
+			goals:       []goal{wallRatio(served, same, nearSame), wallRatio(served+exclusively, same, nearSame)},
+		},
+		{
 			name: "gateway-parts", title: fmt.Sprintf("%d MiB from the SDK in parts; CPU and peak of serve are its own", big>>20),
 			mode: "new", tree: "big", objects: 1, floor: manager,
 			contestants: append(inBothScopes(contestant{name: served, argv: tm.argv, gateway: true}), tm),
