@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -71,6 +72,9 @@ func tally(seen []faultproxy.Request, prefix string, objects int) requests {
 
 // median returns the median wall and CPU times, computed separately, and the highest peak.
 func (r *results) median(name string) measurement {
+	if len(r.runs[name]) == 0 { // a time of 0 would reach every goal
+		return measurement{Wall: math.NaN(), CPU: math.NaN(), Peak: math.NaN()}
+	}
 	of := func(field func(measurement) float64) []float64 {
 		var all []float64
 		for _, m := range r.runs[name] {
@@ -80,19 +84,13 @@ func (r *results) median(name string) measurement {
 		return all
 	}
 	middle := func(all []float64) float64 {
-		if len(all) == 0 {
-			return 0
-		}
 		return (all[(len(all)-1)/2] + all[len(all)/2]) / 2
 	}
-	m := measurement{
+	return measurement{
 		Wall: middle(of(func(m measurement) float64 { return m.Wall })),
 		CPU:  middle(of(func(m measurement) float64 { return m.CPU })),
+		Peak: slices.Max(of(func(m measurement) float64 { return m.Peak })),
 	}
-	if peaks := of(func(m measurement) float64 { return m.Peak }); len(peaks) > 0 {
-		m.Peak = peaks[len(peaks)-1]
-	}
-	return m
 }
 
 func (r *results) write(out io.Writer) {
