@@ -9,6 +9,7 @@ before:
     - go build -ldflags "-X main.release=v{{ .Version }}" -o dist.pages/s3fence ./cmd/s3fence
     - .ci/pages dist.pages/s3fence dist.pages
 
+# The binaries are not packed, since a packer slows each start and triggers virus scanners.
 builds:
   - id: s3fence
     main: ./cmd/s3fence
