@@ -23,7 +23,7 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-// docs/internals/performance.md has the results of these benchmarks. They need 16 GiB in /dev/shm:
+// docs/internals/performance.md has the result for staged parts. These benchmarks need 16 GiB in /dev/shm:
 //
 //	S3FENCE_SERVERS=minio TMPDIR=/dev/shm go test ./dev/e2e -run - -bench 'Serve|Exclusive|Memory' -benchtime 3x -timeout 2h
 
