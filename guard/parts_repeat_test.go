@@ -184,3 +184,16 @@ func TestPartsWithTheWriteIDOfAnotherCounter(t *testing.T) {
 		u.completes(nil, guard.ErrIssuerMismatch)
 	})
 }
+
+// Another write with the same token and size is not a copy of the parts, since it has another id.
+func TestInterruptedPartsAfterAnotherWriteOfTheirSize(t *testing.T) {
+	onEachStagingStore(t, func(e *exclusiveFixture) {
+		g := e.guard(nil)
+		u := e.programUploadAs(g, e.sharedToken(1), &guard.PutOptions{AcceptRepeatableETag: true})
+		u.interrupt()
+		_, err := g.Put(e.Context(), e.sharedToken(1), "out/k", guard.Bytes([]byte("y")), nil)
+		e.is(err, nil)
+		u.completes(&guard.PutOptions{Sequence: 2}, nil)
+		e.holds("out/k", "x")
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/credentials"
@@ -51,10 +53,7 @@ func eachPresigned(t *testing.T, test func(t *testing.T, open func(client) func(
 	}
 	t.Run("forwarder", func(t *testing.T) {
 		test(t, func(c client) func() error {
-			f := s3store.NewForwarder(s3.New(s3.Options{
-				Region: "us-east-1", BaseEndpoint: &c.url, UsePathStyle: true, HTTPClient: &http.Client{Transport: c.transport},
-				Credentials: credentials.NewStaticCredentialsProvider("AKIATEST", secret, ""),
-			}), "bucket", nil)
+			f := c.forwarder()
 			return func() error {
 				resp, err := f.Within(httptest.NewRequestWithContext(t.Context(), http.MethodPut, "/k?tagging", strings.NewReader("<Tagging/>")), longAgo)
 				if resp != nil {
@@ -64,6 +63,13 @@ func eachPresigned(t *testing.T, test func(t *testing.T, open func(client) func(
 			}
 		})
 	})
+}
+
+func (c client) forwarder() *s3store.Forwarder {
+	return s3store.NewForwarder(s3.New(s3.Options{
+		Region: "us-east-1", BaseEndpoint: &c.url, UsePathStyle: true, HTTPClient: &http.Client{Transport: c.transport},
+		Credentials: credentials.NewStaticCredentialsProvider("AKIATEST", secret, ""),
+	}), "bucket", nil)
 }
 
 // payloads says for each request whether it has signed the hash of its body.
@@ -131,6 +137,31 @@ func TestUnsignedPayloadKeepsTheRequest(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestUnsignedPayloadForwardsTheBodyAndTheResponse(t *testing.T) {
+	const tags = "<Tagging/>"
+	store := verifyingAsUnsigned(t, secret)
+	resp, err := client{url: store.URL}.forwarder().Within(httptest.NewRequestWithContext(t.Context(), http.MethodPut, "/k?tagging", strings.NewReader(tags)), longAgo)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if got := payloads(store.requests()); resp.StatusCode != http.StatusOK || !slices.Equal(store.bodies, []string{tags, tags}) {
+		t.Errorf("status %d after the requests %q with the bodies %q", resp.StatusCode, got, store.bodies)
+	}
+}
+
+func TestUnreadableBodyIsNotForwarded(t *testing.T) {
+	store := script(reply{status: 200})
+	f := client{url: plainURL, transport: store}.forwarder()
+	resp, err := f.RoundTrip(httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/k?restore", iotest.ErrReader(io.ErrClosedPipe)))
+	if err == nil {
+		resp.Body.Close()
+	}
+	if !errors.Is(err, guard.ErrNotSent) || len(store.requests) != 0 {
+		t.Errorf("%s: %v", store.methods(), err)
+	}
 }
 
 func TestUnsignedPayloadWithAWrongSecret(t *testing.T) {
@@ -225,6 +256,20 @@ func TestUnsignedPayloadIsNotSentWithoutItsMD5(t *testing.T) {
 		only(t, sdk.name, err, guard.ErrNotSent)
 		if len(store.requests) != 1 {
 			t.Errorf("%s: %s", sdk.name, store.methods())
+		}
+	}
+}
+
+// An object may not fit into memory, so it is read once for its MD5, and again to send it.
+func TestUnsignedPayloadIsNotBuffered(t *testing.T) {
+	for _, sdk := range sdks {
+		store := script(reply{status: 403, code: "SignatureDoesNotMatch"})
+		source := &failingSource{reads: 5}
+		req := guard.PutRequest{Condition: guard.IfAbsent().Within(longAgo), Body: guard.ReaderAt(source, 1)}
+		_, err := sdk.open(client{url: plainURL, transport: store}, t).Put(t.Context(), "k", req)
+		only(t, sdk.name, err, guard.ErrDenied)
+		if source.reads != 0 {
+			t.Errorf("%s: %d reads are left", sdk.name, source.reads)
 		}
 	}
 }
