@@ -3,12 +3,15 @@
 package stores
 
 import (
+	"crypto/rand"
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/localstack/servers"
@@ -143,6 +146,7 @@ func (m *minio) addPool(t *testing.T) {
 		m.startNode(t, address)
 	}
 	m.awaitQuorum(t)
+	m.awaitDrives(t)
 }
 
 func (m *minio) startNode(t *testing.T, address string) {
@@ -151,7 +155,7 @@ func (m *minio) startNode(t *testing.T, address string) {
 	m.serve(t, address, "env", "_MINIO_SERVER_LOCAL="+address, m.program, "server", "--address", address, "--config", settings)
 }
 
-// awaitQuorum waits until every node can write.
+// awaitQuorum waits until every node reports that enough drives are online.
 func (m *minio) awaitQuorum(t *testing.T) {
 	m.await(t)
 	for _, url := range m.urls {
@@ -162,6 +166,24 @@ func (m *minio) awaitQuorum(t *testing.T) {
 			}
 			defer res.Body.Close()
 			return res.StatusCode == http.StatusOK
+		})
+	}
+}
+
+// awaitDrives waits until a write through each node reaches all four drives of a pool. A node that started before
+// its peers connects to their drives up to 15 seconds later, although it already reports a quorum.
+func (m *minio) awaitDrives(t *testing.T) {
+	b := m.newBucket(t)
+	for i, url := range m.urls {
+		client := b.through(i).s3
+		serverstest.Until(t, url+" writes to all drives", func() bool {
+			key := rand.Text()
+			if _, err := client.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &b.name, Key: &key}); err != nil {
+				return false
+			}
+			copies, err := filepath.Glob(filepath.Join(m.dir, "drive-*", b.name, key, "xl.meta"))
+			check(t, err)
+			return len(copies) == 4
 		})
 	}
 }
