@@ -368,6 +368,14 @@ func (failingCreds) IsExpired() bool { return true }
 
 func (c client) aws(t *testing.T) guard.Store {
 	t.Helper()
+	return s3store.New(c.awsClient(), cmp.Or(c.bucket, "bucket"), c.opts)
+}
+
+func (c client) forwarder() *s3store.Forwarder {
+	return s3store.NewForwarder(c.awsClient(), cmp.Or(c.bucket, "bucket"), c.opts)
+}
+
+func (c client) awsClient() *s3.Client {
 	o := s3.Options{
 		Region: "us-east-1", BaseEndpoint: &c.url, UsePathStyle: true,
 		Credentials: credentials.NewStaticCredentialsProvider("AKIATEST", secret, c.session),
@@ -391,7 +399,7 @@ func (c client) aws(t *testing.T) guard.Store {
 	if c.anonymous {
 		o.Credentials = aws.AnonymousCredentials{}
 	}
-	return s3store.New(s3.New(o), cmp.Or(c.bucket, "bucket"), c.opts)
+	return s3.New(o)
 }
 
 func (c client) minio(t *testing.T) guard.Store {

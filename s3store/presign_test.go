@@ -15,13 +15,10 @@ import (
 	"testing/iotest"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/corrupt"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
-	"github.com/s3fence/s3fence/s3store"
 )
 
 // eachPresigned runs test with each kind of time-limited request. open returns a function that sends the
@@ -63,13 +60,6 @@ func eachPresigned(t *testing.T, test func(t *testing.T, open func(client) func(
 			}
 		})
 	})
-}
-
-func (c client) forwarder() *s3store.Forwarder {
-	return s3store.NewForwarder(s3.New(s3.Options{
-		Region: "us-east-1", BaseEndpoint: &c.url, UsePathStyle: true, HTTPClient: &http.Client{Transport: c.transport},
-		Credentials: credentials.NewStaticCredentialsProvider("AKIATEST", secret, ""),
-	}), "bucket", nil)
 }
 
 // payloads says for each request whether it has signed the hash of its body.
