@@ -146,7 +146,6 @@ func (m *minio) addPool(t *testing.T) {
 		m.startNode(t, address)
 	}
 	m.awaitQuorum(t)
-	m.awaitDrives(t)
 }
 
 func (m *minio) startNode(t *testing.T, address string) {
@@ -155,7 +154,7 @@ func (m *minio) startNode(t *testing.T, address string) {
 	m.serve(t, address, "env", "_MINIO_SERVER_LOCAL="+address, m.program, "server", "--address", address, "--config", settings)
 }
 
-// awaitQuorum waits until every node reports that enough drives are online.
+// awaitQuorum waits until every node can write.
 func (m *minio) awaitQuorum(t *testing.T) {
 	m.await(t)
 	for _, url := range m.urls {
@@ -168,6 +167,7 @@ func (m *minio) awaitQuorum(t *testing.T) {
 			return res.StatusCode == http.StatusOK
 		})
 	}
+	m.awaitDrives(t)
 }
 
 // awaitDrives waits until a write through each node reaches all four drives of a pool. A node that started before
