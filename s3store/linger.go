@@ -65,6 +65,9 @@ func (b bucket) removing(ctx context.Context, o op, key string, send func(contex
 // send performs a write that may have a time limit. A request that was left to finish in the background has
 // returned no rejection, so it is not sent again.
 func (b bucket) send(ctx context.Context, w linger.Write, send func(context.Context, guard.Body) (guard.PutResult, error)) (guard.PutResult, error) {
+	if !w.Limited {
+		return b.writes.Send(ctx, w, send)
+	}
 	return presigning(ctx, b, func(ctx context.Context) (guard.PutResult, error) { return b.writes.Send(ctx, w, send) })
 }
 

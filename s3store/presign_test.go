@@ -202,6 +202,79 @@ func TestUnsignedPayloadIsLearnedOnlyIfAccepted(t *testing.T) {
 	}
 }
 
+// A rate limit may count the rejected request, and throttle the one that follows it. The caller's retry must
+// then get the store's response to UNSIGNED-PAYLOAD, and that response decides how the next write is signed.
+func TestUnsignedPayloadUnderARateLimit(t *testing.T) {
+	mismatch := reply{status: 403, code: "SignatureDoesNotMatch"}
+	failed := reply{status: 412, code: "PreconditionFailed"}
+	for _, throttle := range []reply{{status: 429, code: "TooManyRequests"}, {status: 503, code: "SlowDown"}} {
+		for _, c := range []struct {
+			retry reply
+			want  error
+			next  string
+		}{
+			{failed, guard.ErrPreconditionFailed, "unsigned"},
+			{throttle, guard.ErrThrottled, "unsigned"},
+			{mismatch, guard.ErrDenied, "hash"},
+			{reply{status: 400, code: "InvalidRequest"}, guard.ErrRejected, "hash"},
+		} {
+			t.Run(throttle.code+"/"+c.retry.code, func(t *testing.T) {
+				eachPresigned(t, func(t *testing.T, open func(client) func() error) {
+					store := script(mismatch, throttle, c.retry, failed)
+					send := open(client{url: plainURL, transport: store})
+					for i, want := range []error{guard.ErrThrottled, c.want, guard.ErrPreconditionFailed} {
+						if err := send(); !errors.Is(err, want) {
+							t.Errorf("write %d: got %v, want %v", i+1, err, want)
+						}
+					}
+					if got := payloads(store.requests); got != "hash unsigned unsigned "+c.next {
+						t.Error(got)
+					}
+				})
+			})
+		}
+	}
+}
+
+// Once the store has accepted UNSIGNED-PAYLOAD, no failure brings the hash back. Before that, throttling alone
+// changes nothing.
+func TestPayloadFormOutlastsFailures(t *testing.T) {
+	failed := reply{status: 412, code: "PreconditionFailed"}
+	eachPresigned(t, func(t *testing.T, open func(client) func() error) {
+		store := script(reply{status: 429, code: "TooManyRequests"}, reply{status: 403, code: "SignatureDoesNotMatch"}, failed,
+			reply{status: 500, code: "InternalError"}, reply{status: 400, code: "InvalidRequest"}, failed)
+		send := open(client{url: plainURL, transport: store})
+		for range 5 {
+			if send() == nil {
+				t.Error("a write succeeded")
+			}
+		}
+		if got := payloads(store.requests); got != "hash hash unsigned unsigned unsigned unsigned" {
+			t.Error(got)
+		}
+	})
+}
+
+// A write without a time limit is not presigned, so it neither uses up nor confirms a throttled trial.
+func TestUnsignedPayloadIsTriedOnlyByPresignedWrites(t *testing.T) {
+	mismatch := reply{status: 403, code: "SignatureDoesNotMatch"}
+	for _, sdk := range sdks {
+		store := script(mismatch, reply{status: 429, code: "TooManyRequests"}, stored, mismatch, stored)
+		s := sdk.open(client{url: plainURL, transport: store}, t)
+		for _, c := range []struct {
+			limit guard.Limit
+			want  error
+		}{{longAgo, guard.ErrThrottled}, {guard.Limit{}, nil}, {longAgo, guard.ErrDenied}, {longAgo, nil}} {
+			if _, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent().Within(c.limit)}); !errors.Is(err, c.want) {
+				t.Fatalf("%s: got %v, want %v", sdk.name, err, c.want)
+			}
+		}
+		if got := payloads(store.requests[3:]); got != "unsigned hash" {
+			t.Errorf("%s: %s", sdk.name, got)
+		}
+	}
+}
+
 func TestUnsignedPayloadIsTriedOnlyAfterARejectedHash(t *testing.T) {
 	mismatch := reply{status: 403, code: "SignatureDoesNotMatch"}
 	eachPresigned(t, func(t *testing.T, open func(client) func() error) {

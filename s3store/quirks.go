@@ -30,6 +30,8 @@ const (
 	// needsUnsignedPayload: every presigned request is verified as UNSIGNED-PAYLOAD, as on MiniStack.
 	// Unlike the others, it is learned by [presigning].
 	needsUnsignedPayload
+	// mayNeedUnsignedPayload: a trial of that form was throttled, so the next presigned request repeats it.
+	mayNeedUnsignedPayload
 )
 
 // limitCopySource appears in Profile.Limits if the store ignores x-amz-copy-source-if-match, as Ceph
@@ -39,6 +41,9 @@ const limitCopySource = "copy-source-if-match"
 func (b bucket) has(q quirk) bool { return quirk(b.quirks.Load())&q != 0 }
 
 func (b bucket) learn(q quirk) { b.quirks.Or(uint32(q)) }
+
+// testAndClear reports whether the bucket has q, and removes it.
+func (b bucket) testAndClear(q quirk) bool { return quirk(b.quirks.And(^uint32(q)))&q != 0 }
 
 // quirk returns the quirk that explains why a request was rejected, or 0.
 func (a answer) quirk(o op) quirk {
@@ -78,20 +83,24 @@ func learning[T any](b bucket, send func() (T, error)) (T, error) {
 	}
 }
 
-// presigning sends a request that may have a time limit. If the store rejects a signature that covers the
+// presigning sends a request that has a time limit. If the store rejects a signature that covers the
 // hash of the body, it sends the request once more as UNSIGNED-PAYLOAD. A wrong secret gets the same
 // rejection, so the quirk is learned only if the store accepts the second signature.
+//
+// The rejected request may use up a rate limit. If the caller's retry began with the hash again, its second
+// request would always be throttled, so the retry begins with UNSIGNED-PAYLOAD.
 func presigning[T any](ctx context.Context, b bucket, send func(context.Context) (T, error)) (T, error) {
-	first := &payloadForm{unsigned: b.has(needsUnsignedPayload)}
-	v, err := send(first.in(ctx))
-	cause, ok := errors.AsType[*Cause](err)
-	if !ok || cause.Code != "SignatureDoesNotMatch" || !first.signedHash {
-		return v, err
+	form := &payloadForm{unsigned: b.has(needsUnsignedPayload) || b.testAndClear(mayNeedUnsignedPayload)}
+	v, err := send(form.in(ctx))
+	if cause, ok := errors.AsType[*Cause](err); ok && cause.Code == "SignatureDoesNotMatch" && form.signedHash {
+		form = &payloadForm{unsigned: true}
+		v, err = send(form.in(ctx))
 	}
-	second := &payloadForm{unsigned: true}
-	v, err = send(second.in(ctx))
-	if authenticated(err) {
+	switch {
+	case form.unsigned && authenticated(err):
 		b.learn(needsUnsignedPayload)
+	case form.unsigned && errors.Is(err, guard.ErrThrottled):
+		b.learn(mayNeedUnsignedPayload)
 	}
 	return v, err
 }
