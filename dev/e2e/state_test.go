@@ -36,7 +36,9 @@ func TestLastingGivesUp(t *testing.T) {
 		says                string
 		exit                int
 	}{
-		{"state", "--state", "*", 4, `"outcome":"done","counts":{"created":40}`, "the next run takes more requests", 0},
+		// If the run outlasts the lock wait, a later write gives the warning. Otherwise, closing the file does.
+		{"state", "--state", "*", 4, `"outcome":"done","counts":{"created":40}`, "another process has been writing to it", 0},
+		{"state at the end", "--state", "00", 1, `"outcome":"done","counts":{"created":1}`, "the next run takes more requests", 0},
 		{"resume", "--resume", "*", 4, `"counts":{"created":[1-9],"failed":[1-4]}`, "no more files are started, since the run could not be continued", 1},
 		{"at the end", "--resume", "00", 1, `"outcome":"failed","reason":"failed",.*"counts":{"created":1}`, "write to state file ", 1},
 	} {
