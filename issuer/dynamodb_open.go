@@ -38,7 +38,8 @@ func OpenDynamoDB(ctx context.Context, client DynamoDBAPI, table string) (*Dynam
 
 // InitDynamoDB creates the table if it is absent, waits until it is active, and opens it.
 // created reports whether it created the table. An existing table needs no permission for CreateTable.
-// It is not changed, except that Time to Live is enabled on an empty one.
+// It is not changed, except that Time to Live is enabled on an empty one. InitDynamoDB does not wait
+// for an update of the table to finish.
 //
 // A table that is given by its ARN is never created or changed.
 func InitDynamoDB(ctx context.Context, client DynamoDBAPI, table string) (d *DynamoDB, created bool, err error) {
@@ -49,7 +50,7 @@ func InitDynamoDB(ctx context.Context, client DynamoDBAPI, table string) (d *Dyn
 	if errors.As(err, new(*types.ResourceNotFoundException)) && !d.where.ByARN() {
 		created, err = d.create(ctx)
 	}
-	if err == nil && (found == nil || found.TableStatus != types.TableStatusActive) {
+	if err == nil && !isUsable(found) {
 		found, err = d.openWhenActive(ctx)
 	}
 	if err != nil {
@@ -60,10 +61,17 @@ func InitDynamoDB(ctx context.Context, client DynamoDBAPI, table string) (d *Dyn
 	}
 	// An empty table may be from an attempt that was interrupted, or whose response was lost. It may
 	// also be managed by somebody else, so a rejected change is not an error.
-	if err = enableTTL(ctx, withIdleTimeoutExtras(client), table); err != nil && (created || !isRefusedRequest(err)) {
+	err = enableTTL(ctx, withIdleTimeoutExtras(client), table)
+	rejected := isRefusedRequest(err) || errors.As(err, new(*types.ResourceInUseException))
+	if err != nil && (created || !rejected) {
 		return nil, created, err
 	}
 	return d, created, nil
+}
+
+// isUsable reports whether the table serves requests. t is nil for a table that was not found.
+func isUsable(t *types.TableDescription) bool {
+	return t != nil && (t.TableStatus == types.TableStatusActive || t.TableStatus == types.TableStatusUpdating)
 }
 
 // newDynamoDB returns an issuer that has not been opened yet.

@@ -235,3 +235,20 @@ func TestCounterOfAnotherReplica(t *testing.T) {
 	_, err := open(t, f).Issue(t.Context(), "s")
 	wantRefused(t, err, "a replica of a global table: a counter issues numbers in one Region only")
 }
+
+// A table is UPDATING for hours while an index is built, and serves requests meanwhile.
+func TestInitDynamoDBWhileTheTableIsUpdating(t *testing.T) {
+	for _, ttlErr := range []error{nil, &types.ResourceInUseException{}} {
+		synctest.Test(t, func(t *testing.T) {
+			f := &made{fakeTable: newFakeTable(), got: "it exists", ttl: fakeTTL{updateErr: ttlErr}}
+			f.table.TableStatus = types.TableStatusUpdating
+			f.table.ItemCount = aws.Int64(0)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond) // too short for any wait
+			defer cancel()
+			_, created, err := InitDynamoDB(ctx, f, "fences")
+			if created || err != nil || len(f.ttl.updates) != 1 {
+				t.Errorf("%v: created %t, %v, after %d updates", ttlErr, created, err, len(f.ttl.updates))
+			}
+		})
+	}
+}
