@@ -73,7 +73,8 @@ type LeaseOptions struct {
 	// in time, OnLapse is called with true. Others may then take the lease, so the holder must stop
 	// working immediately. OnLapse is called with false when the lease is confirmed again. If another
 	// owner has taken over, or after [MaxLeaseLapse], the lease is lost instead. OnLapse must not
-	// block. Default: a lease that lapses is lost.
+	// block, but may call [Lease.Release], which does not wait for it to return. Default: a lease that
+	// lapses is lost.
 	OnLapse func(lapsed bool)
 	// Logger logs waits, and failed heartbeats as warnings. Default: none.
 	Logger *slog.Logger

@@ -68,12 +68,28 @@ func (l *Lease) watchExpiry(ctx context.Context, history *heartbeats) {
 			l.expire(history.last())
 			return
 		default:
-			l.opts.OnLapse(true)
+			l.reportLapse(ctx, true)
 			if !l.regain(ctx, history) {
 				return
 			}
-			l.opts.OnLapse(false)
+			l.reportLapse(ctx, false)
 		}
+	}
+}
+
+// reportLapse calls OnLapse, and waits until it has returned or the heartbeats have ended. OnLapse may
+// call [Lease.Release], which waits for the caller of reportLapse.
+func (l *Lease) reportLapse(ctx context.Context, lapsed bool) {
+	returned := make(chan struct{})
+	go func() {
+		defer close(returned)
+		if ctx.Err() == nil {
+			l.opts.OnLapse(lapsed)
+		}
+	}()
+	select {
+	case <-returned:
+	case <-ctx.Done():
 	}
 }
 

@@ -162,3 +162,35 @@ func TestLapseHasALimit(t *testing.T) {
 		})
 	}
 }
+
+// The holder gives up when its lease lapses, or when the lapse ends, and the next owner need not wait.
+func TestReleaseInsideOnLapse(t *testing.T) {
+	for _, when := range []bool{true, false} {
+		withHungJob(t, func(j *hungJob) {
+			j.is(errors.Join(j.guard.Release(j.Context()), j.lease.Release(j.Context())), nil)
+			var down atomic.Bool
+			var lease atomic.Pointer[issuer.Lease]
+			released := make(chan error, 1)
+			onLapse := func(lapsed bool) {
+				down.Store(false)
+				if lapsed == when {
+					released <- lease.Load().Release(j.Context())
+				}
+			}
+			l, err := issuer.Acquire(j.Context(), cutOffLeases{j.leases, &down}, "job", issuer.LeaseOptions{Owner: "ann", OnLapse: onLapse})
+			j.is(err, nil)
+			lease.Store(l)
+			down.Store(true)
+			select {
+			case err := <-released:
+				j.is(err, nil)
+			case <-time.After(time.Hour):
+				j.Fatal("Release has not returned")
+			}
+			if l.Context().Err() == nil || !j.record().Released {
+				j.Errorf("the context has ended with %v, and the lease is %v", l.Context().Err(), j.record())
+			}
+			j.lease = j.acquire(issuer.LeaseOptions{Owner: "bob", Wait: -1})
+		})
+	}
+}
