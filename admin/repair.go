@@ -80,13 +80,14 @@ type Repair struct {
 	// Err is set by [Site.PlanRepairs] for a scope that it can't plan.
 	Err error
 
+	failure error // the error of [Site.PlanRepair]
 	site    Site
 	options issuer.ReconcileOptions
 	home    *guard.Guard // the Guard for an exclusive scope's root
 	written int64        // the highest number in the scope's objects
 }
 
-// Needed reports whether Apply would change anything.
+// Needed reports whether the plan changes anything.
 func (r *Repair) Needed() bool {
 	return r.Err == nil && !r.Numbered && (r.Counter.Changed || r.Rebuild != "")
 }
@@ -98,21 +99,26 @@ func (r *Repair) Needed() bool {
 //
 // It returns [guard.ErrIssuerMismatch] if the fences or objects belong to several counters, and
 // [guard.ErrIssuerRefuses] if the counter cannot be repaired. After an error, the Repair holds what was
-// found so far.
+// found so far, and its Apply only returns that error.
 func (s Site) PlanRepair(ctx context.Context, scope string, o RepairOptions) (*Repair, error) {
 	r := &Repair{Scope: scope, IssuerName: s.IssuerName}
-	if err := guard.CheckScope(scope); err != nil {
-		return r, err
+	r.failure = s.planRepair(ctx, r, o)
+	return r, r.failure
+}
+
+func (s Site) planRepair(ctx context.Context, r *Repair, o RepairOptions) error {
+	if err := guard.CheckScope(r.Scope); err != nil {
+		return err
 	}
 	found := survey{Site: s, RepairOptions: o, scopes: make(map[string]*evidence)}
 	if err := found.plan(ctx, r, o.Scan); err != nil {
-		return r, err
+		return err
 	}
 	r.Empty = found.empty
 	if r.Needed() && !r.Scanned && r.options.Issuer == (guard.IssuerID{}) {
-		return r, s.noEvidence(scope, "the scope was never claimed")
+		return s.noEvidence(r.Scope, "the scope was never claimed")
 	}
-	return r, nil
+	return nil
 }
 
 func (s Site) noEvidence(scope, why string) error {
@@ -402,8 +408,8 @@ func (r *Repair) weigh(ctx context.Context, f *guard.ExclusiveScope, e *evidence
 // Stop the scope's writers first. If the counter takes over an issuer id or was moved, the previous
 // counter must be permanently gone, because two live counters with the same id issue duplicate tokens.
 func (r *Repair) Apply(ctx context.Context) error {
-	if !r.Needed() {
-		return r.Err
+	if err := cmp.Or(r.Err, r.failure); err != nil || !r.Needed() {
+		return err
 	}
 	if err := r.rehearse(ctx); err != nil {
 		return err
