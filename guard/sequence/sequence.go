@@ -22,8 +22,18 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// Create creates a private file with a count of 0. A file that exists keeps its count.
+// Create creates a private file with a count of 0. A file that exists keeps its count. Several
+// processes may call Create concurrently.
 func Create(name string) error {
+	if _, err := os.Lstat(name); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	// The lock keeps others from reading the file while it is still empty.
+	lock := newLock(name)
+	if err := lock.Lock(); err != nil {
+		return err
+	}
+	defer lock.Close()
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		return nil
@@ -48,7 +58,7 @@ func InFile(name string) func(context.Context) (int64, error) {
 }
 
 func next(ctx context.Context, name string) (n int64, err error) {
-	lock := flock.New(name+".lock", flock.SetPermissions(0o600))
+	lock := newLock(name)
 	if _, err := lock.TryLockContext(ctx, 2*time.Millisecond); err != nil {
 		return 0, err
 	}
@@ -72,6 +82,10 @@ func next(ctx context.Context, name string) (n int64, err error) {
 	n++
 	_, err = f.WriteAt(text(n), 0)
 	return n, err
+}
+
+func newLock(name string) *flock.Flock {
+	return flock.New(name+".lock", flock.SetPermissions(0o600))
 }
 
 // text has a fixed width, so that it overwrites the previous one completely.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
@@ -86,6 +87,30 @@ func TestBadFiles(t *testing.T) {
 		n, err := next(t.Context())
 		if b, _ := os.ReadFile(name); err == nil || n != 0 || string(b) != bad || errors.Is(err, guard.ErrInvalid) != (bad == spent) {
 			t.Errorf("%q: %d, %v, and then %q", bad, n, err, b)
+		}
+	}
+}
+
+// Each process of a job creates the file, unless it exists, and then counts.
+func TestConcurrentCreate(t *testing.T) {
+	dir := t.TempDir()
+	for round := range 300 {
+		name := filepath.Join(dir, fmt.Sprint(round))
+		var sum atomic.Int64
+		var wg sync.WaitGroup
+		for range 4 {
+			wg.Go(func() {
+				created := sequence.Create(name)
+				n, err := sequence.InFile(name)(t.Context())
+				if err := errors.Join(created, err); err != nil {
+					t.Error(err)
+				}
+				sum.Add(n)
+			})
+		}
+		wg.Wait()
+		if sum.Load() != 1+2+3+4 {
+			t.Fatalf("round %d: the sequences add up to %d", round, sum.Load())
 		}
 	}
 }
