@@ -67,6 +67,8 @@ type Journal struct {
 	id    string
 	token guard.Token
 	again bool // the run was resumed
+	// closed is guarded by f.mu. Once it is set, the file may hold another run's journal.
+	closed bool
 }
 
 // Begin starts the journal of run with token, and discards any journal already in the file, finished or
@@ -229,7 +231,7 @@ type Step struct {
 // value that changes with the content. Plan does not wait for the start entry to be saved, so that
 // files can be planned ahead.
 //
-// Plan returns an error if the entry is damaged or can't be read or recorded.
+// Plan returns an error if the entry is damaged, or can't be read or recorded. A closed journal records nothing.
 func (j *Journal) Plan(key string, size int64, mtime time.Time) (*Step, error) {
 	s, inFile, err := j.plan(key, size, mtime)
 	if err == nil && !inFile {
@@ -279,7 +281,7 @@ func (j *Journal) noted(key string) (r fileRow, inFile bool, err error) {
 	f.mu.Lock()
 	r, ok := pending(f, func(b *batch) map[string]fileRow { return b.files }, key)
 	f.mu.Unlock()
-	if ok {
+	if ok && r.sum == j.sum(key, r) { // otherwise j is closed, and the entry is a later run's
 		return r, false, nil
 	}
 	var sum []byte
@@ -296,9 +298,20 @@ func (j *Journal) noted(key string) (r fileRow, inFile bool, err error) {
 	return r, true, nil
 }
 
+var errJournalClosed = errors.New("the journal is closed")
+
 func (s *Step) note() (*batch, error) {
 	s.row.sum = s.j.sum(s.key, s.row)
-	return s.j.f.add(func(b *batch) { b.files[s.key] = s.row })
+	var closed bool
+	b, err := s.j.f.add(func(b *batch) {
+		if closed = s.j.closed; !closed {
+			b.files[s.key] = s.row
+		}
+	})
+	if closed {
+		return nil, s.j.f.failed("write to", errJournalClosed)
+	}
+	return b, err
 }
 
 // Begin waits until the start entry is in the file. Call it before the first request, and send
@@ -314,22 +327,25 @@ func (s *Step) Begin() error {
 	return s.begun.err
 }
 
-// Done records the result of a successful write. It does not wait.
+// Done records the result of a successful write. It does not wait. If the journal is closed, the result
+// is dropped, and a resumed run finds that the write was already applied.
 func (s *Step) Done(o guard.Outcome) error {
 	s.row.outcome = string(o)
-	_, err := s.note()
-	return err
+	if _, err := s.note(); !errors.Is(err, errJournalClosed) {
+		return err
+	}
+	return nil
 }
 
 // Finish records that the run is complete, so that it can't be resumed, and closes the
 // journal.
 func (j *Journal) Finish() error {
-	err := j.f.Flush()
+	err := j.flushLast()
 	if err == nil {
 		ctx := context.Background()
 		err = j.f.failed("write to", j.f.write(ctx, func(tx *sql.Tx) error {
 			sum := j.run.sum(j.id, j.token.String(), 1)
-			_, err := tx.ExecContext(ctx, "UPDATE run SET finished = 1, sum = ?", sum[:])
+			_, err := tx.ExecContext(ctx, "UPDATE run SET finished = 1, sum = ? WHERE id = ?", sum[:], []byte(j.id))
 			return err
 		}))
 	}
@@ -339,5 +355,13 @@ func (j *Journal) Finish() error {
 // Close closes the journal, which can be resumed; all entries are then in the file. Closing
 // twice is not an error.
 func (j *Journal) Close() error {
-	return errors.Join(j.f.Flush(), j.lock.Close())
+	return errors.Join(j.flushLast(), j.lock.Close())
+}
+
+// flushLast accepts no further entries, and returns when the earlier ones are in the file.
+func (j *Journal) flushLast() error {
+	j.f.mu.Lock()
+	j.closed = true
+	j.f.mu.Unlock()
+	return j.f.Flush()
 }
