@@ -10,7 +10,11 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/sdkerr"
+	"github.com/s3fence/s3fence/internal/sentinel"
 )
+
+// invalidKeyCodes are the error codes for a key that the store can't have.
+var invalidKeyCodes = []string{"XMinioInvalidObjectName", "XMinioInvalidResourceName", "KeyTooLongError"}
 
 // notSent is fail for a request that did not leave this machine.
 func (b bucket) notSent(o op, key string, err error) error {
@@ -34,6 +38,9 @@ func (b bucket) fail(o op, key string, err error, notSent bool, a answer, featur
 	if q := a.quirk(o); q != 0 {
 		b.learn(q)
 		err = quirkError{err, q}
+	}
+	if slices.Contains(invalidKeyCodes, a.code) {
+		err = sdkerr.Worded(err.Error(), errors.Join(err, sentinel.ErrInvalidKey))
 	}
 	if a.throttled(o) {
 		return fmt.Errorf("%s: %w: %w", at, throttled{a.status, a.code}, err)

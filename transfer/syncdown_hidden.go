@@ -69,7 +69,7 @@ func (s *syncDown) keysAbove(e extra) (keys []string) {
 // checkSuspect looks for the object of a file below keys that may hide it.
 func (s *syncDown) checkSuspect(ctx context.Context, e *extra, hiders []*ancestor) {
 	info, err := s.g.Stat(ctx, s.names.prefix+e.Name)
-	if errors.Is(err, guard.ErrNotFound) || (err == nil && tombstone.Is(info.Record)) {
+	if hidden.IsAbsent(err) || (err == nil && tombstone.Is(info.Record)) {
 		return
 	}
 	switch i := slices.IndexFunc(hiders, func(a *ancestor) bool { return !a.lists() }); {

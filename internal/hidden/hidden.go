@@ -7,14 +7,20 @@ import (
 	"errors"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
 // MayHidePrefix reports whether key may have an object, a tombstone or a delete marker. A denial does not
 // count, because a role that is limited to the prefix gets one in any case.
 func MayHidePrefix(ctx context.Context, g *guard.Guard, key string) bool {
 	info, err := g.Stat(ctx, key)
-	absent := errors.Is(err, guard.ErrNotFound) && !info.DeleteMarker
+	absent := IsAbsent(err) && !info.DeleteMarker
 	return !absent && !errors.Is(err, guard.ErrDenied) && !errors.Is(err, guard.ErrInvalid)
+}
+
+// IsAbsent reports whether the error of a HEAD shows that the key has no object.
+func IsAbsent(err error) bool {
+	return errors.Is(err, guard.ErrNotFound) || errors.Is(err, sentinel.ErrInvalidKey)
 }
 
 // Lists reports whether the store is known to list an object or a tombstone under prefix. The prefix's folder

@@ -40,6 +40,9 @@ var ErrSilent = errors.New("the server was silent")
 // listed out of order.
 var ErrOutOfOrder = errors.New("the store lists keys out of order")
 
+// ErrInvalidKey is part of a store's error if the store rejects the key itself, so that no object can have it.
+var ErrInvalidKey = errors.New("the store does not accept the key")
+
 // ErrTagsDenied means that nothing was copied, because the tags of the source may not be read.
 var ErrTagsDenied = errors.New("the source's tags would be lost")
 
