@@ -83,7 +83,7 @@ func (in *invocation) batch(ctx context.Context, handler func(context.Context, e
 }
 
 func (in *invocation) message(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
-	return in.runJob(ctx, job, reply{"record": json.Number(m.ReceiptHandle)})
+	return in.budget.noteResult(m, in.runJob(ctx, job, reply{"record": json.Number(m.ReceiptHandle)}))
 }
 
 // notification tries every record of the S3 notification in a message, and returns the first error.
@@ -103,7 +103,7 @@ func (in *invocation) notification(ctx context.Context, m events.SQSMessage) err
 			return cmp.Or(first, fmt.Errorf("too little time is left for record %d of the message: raise the function's timeout", i+1))
 		}
 		before := in.budget.current
-		ctx, cancel := in.budget.step(ctx) // the handler may have used up the previous record's step
+		ctx, cancel := in.budget.step(ctx, 0) // the handler may have used up the previous record's step
 		err := in.w.S3(func(_ context.Context, job *worker.Job, r events.S3EventRecord) error {
 			return in.runJob(ctx, job, reply{"record": json.Number(m.ReceiptHandle), "text": string(texts[i]), "etag": r.S3.Object.ETag})
 		})(reservedContext{ctx}, events.S3Event{Records: records[i : i+1]})
@@ -113,7 +113,7 @@ func (in *invocation) notification(ctx context.Context, m events.SQSMessage) err
 			first = firstError(err)
 		}
 	}
-	return first
+	return in.budget.noteResult(m, first)
 }
 
 func (in *invocation) eventBridge(ctx context.Context) error {

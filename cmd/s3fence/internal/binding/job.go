@@ -20,6 +20,7 @@ func (in *invocation) runJob(ctx context.Context, job *worker.Job, record reply)
 	record["millis"] = timeLeft(ctx).Milliseconds()
 	record["stamp"] = job.Stamp()
 	in.respond(record, nil)
+	var kept time.Duration // none for the first put, so that a handler with one output can use all of the time
 	for {
 		resumed := time.Now()
 		r, ok := in.next(job.Stamp())
@@ -31,10 +32,13 @@ func (in *invocation) runJob(ctx context.Context, job *worker.Job, record reply)
 		case !ok:
 			return errEnded
 		case r.Op == "put":
-			step, cancel := in.budget.step(ctx)
-			res, err := in.put(step, job, r)
-			cancel()
-			in.respond(reply{"outcome": res.Outcome}, in.budget.explain(step, err))
+			var res guard.Result
+			err := in.budget.limitPut(ctx, kept, func(ctx context.Context) (err error) {
+				res, err = in.put(ctx, job, r)
+				return err
+			})
+			kept = in.budget.kept
+			in.respond(reply{"outcome": res.Outcome}, err)
 		case r.Op != "end":
 			return fmt.Errorf("unexpected request %q", r.Op)
 		case r.Error != "":
