@@ -22,7 +22,12 @@ func ExampleWorker_BeginS3_eventBridge() {
 	handler := func(ctx context.Context, e events.EventBridgeEvent) error {
 		var detail struct {
 			Bucket struct{ Name string }
-			Object struct{ Key, Sequencer string }
+			Object struct {
+				Key, Sequencer string
+				Version        string `json:"version-id"`
+			}
+			Reason   string
+			Deletion string `json:"deletion-type"`
 		}
 		if err := json.Unmarshal(e.Detail, &detail); err != nil {
 			return err
@@ -30,6 +35,9 @@ func ExampleWorker_BeginS3_eventBridge() {
 		var record events.S3EventRecord
 		record.S3.Bucket.Name = detail.Bucket.Name
 		record.S3.Object = events.S3Object{Key: detail.Object.Key, Sequencer: detail.Object.Sequencer}
+		if detail.Reason == "Lifecycle Expiration" && detail.Deletion == "Permanently Deleted" && detail.Object.Version == "" {
+			record.EventName = "LifecycleExpiration:Delete" // it can repeat the upload's sequencer
+		}
 		if worker.S3Own(record) {
 			return nil
 		}

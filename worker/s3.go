@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/advice"
 	"github.com/s3fence/s3fence/issuer/position"
 )
 
@@ -31,7 +32,8 @@ const minioSource = "minio:s3"
 func (w *Worker) S3(handle func(context.Context, *Job, events.S3EventRecord) error) func(context.Context, events.S3Event) error {
 	return func(ctx context.Context, e events.S3Event) error {
 		if e.Records == nil { // no error, since it may be S3's test event or a warm-up call
-			w.log.WarnContext(ctx, "the payload has no S3 records, and is ignored: use Worker.EventBridge for the events of a bus or a schedule, and Worker.Begin for a payload of your own")
+			w.log.WarnContext(ctx, "the payload has no S3 records, and is ignored: use Worker.EventBridge for the events of a bus or a schedule, and Worker.Begin for a payload of your own; "+
+				advice.ResendPayload)
 		}
 		ctx, cancel := withReserve(ctx)
 		defer cancel()
@@ -79,7 +81,7 @@ func (w *Worker) BeginS3(ctx context.Context, r events.S3EventRecord) (*Job, err
 	// Events with the same sequencer need the same id, or the second would be refused as replayed in
 	// every delivery.
 	id := sequencerID(r)
-	if removesAllVersions(r.EventName) { // after the newest version, and before the next sequencer
+	if removesAllVersions(r) { // after the newest version, and before the next sequencer
 		place.Sequence++
 		id += " removed"
 	}
@@ -141,11 +143,11 @@ func S3Scope(scope string, r events.S3EventRecord) string {
 //
 // The id consists of the bucket, key, version and sequencer. If there is no sequencer, as in a tagging
 // event, the request id is used instead. The id also includes the event's name and time if the event
-// has no sequencer of its own. Examples are a restore and, on MinIO, a change of tags or the expiry of
-// all versions.
+// has no sequencer of its own. Examples are a restore, the expiry of an unversioned object on AWS and, on
+// MinIO, a change of tags or the expiry of all versions.
 func S3ID(r events.S3EventRecord) string {
 	o := r.S3.Object
-	if o.Sequencer != "" && hasOwnSequencer(r.EventName) && !removesAllVersions(r.EventName) {
+	if o.Sequencer != "" && hasOwnSequencer(r.EventName) && !removesAllVersions(r) {
 		return sequencerID(r)
 	}
 	return eventID("s3", cmp.Or(o.Sequencer, r.ResponseElements["x-amz-request-id"]), r.S3.Bucket.Name, o.Key, o.VersionID,
@@ -169,11 +171,14 @@ func hasOwnSequencer(name string) bool {
 	return name == "" || slices.ContainsFunc([]string{"ObjectCreated", "ObjectRemoved", "ObjectSynced", "Expiration"}, inName)
 }
 
-// removesAllVersions reports whether an event comes from a MinIO lifecycle rule that removes a key with
-// all its versions. Such an event repeats the sequencer and the id of the newest version, which may be
-// a delete marker.
-func removesAllVersions(name string) bool {
-	return strings.Contains(name, "DeleteAllVersions") || strings.Contains(name, "DelMarkerExpiration")
+// removesAllVersions reports whether an event comes from a lifecycle rule that removes a key with all its
+// versions. Such an event repeats the sequencer and the id of the newest version, which may be a delete
+// marker.
+func removesAllVersions(r events.S3EventRecord) bool {
+	if r.EventName == "LifecycleExpiration:Delete" { // AWS's, which has a version id if other versions may remain
+		return r.S3.Object.VersionID == ""
+	}
+	return strings.Contains(r.EventName, "DeleteAllVersions") || strings.Contains(r.EventName, "DelMarkerExpiration") // MinIO's
 }
 
 // storedSequencer is the inverse of [position.Position.Sequencer].

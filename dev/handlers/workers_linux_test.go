@@ -66,6 +66,23 @@ func TestWorkerExamples(t *testing.T) {
 	}
 }
 
+// An expiry has the sequencer of its upload. Only that of an unversioned object counts as a later event.
+func TestEventBridgeExampleAfterAnExpiry(t *testing.T) {
+	t.Parallel()
+	upload := func(n int) string { return `{"detail": ` + objectChange(n) + `}` }
+	expiry := strings.Replace(upload(1), `"bucket"`, `"reason": "Lifecycle Expiration", "deletion-type": "Permanently Deleted", "bucket"`, 1)
+	a := workersAccount(t)
+	f := a.instances(2, "eventbridge")
+	f[0].succeeds(upload(1), strings.Replace(expiry, `"key"`, `"version-id": "v1", "key"`, 1))
+	a.wantIn("today.txt", "EventName: ")
+	f[0].failsAt(a.s3, putOf("today.txt"), expiry)
+	atOnce(f, func(int) string { return expiry })
+	f[0].succeeds(upload(1))
+	a.wantIn("today.txt", "EventName:LifecycleExpiration:Delete")
+	f[1].succeeds(upload(2), expiry)
+	a.wantIn("today.txt", "Sequencer:A0002")
+}
+
 // The FIFO example writes one key per group. It rejects a message of a standard queue, even if that has a group.
 func TestFIFOExample(t *testing.T) {
 	t.Parallel()

@@ -7,6 +7,9 @@ import (
 	"strings"
 )
 
+// ResendPayload is the fix for a failed event that was resent inside the record in which Lambda had stored it.
+const ResendPayload = "to resend a record from an on-failure destination, send only its requestPayload, which is the original event"
+
 // A Fix is a suggestion in the terms of each language. It is either the innermost part of an error, after a colon,
 // or the value of a log attribute. It prints as its text for Go.
 type Fix struct{ Go, Python string }
