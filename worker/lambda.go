@@ -26,8 +26,9 @@ import (
 // Each output stores its record's position in the stream. A key that is written only from one partition
 // key of one shard therefore ends up with the last record's output, even if the event source mapping is
 // rewound. If an earlier record has written a key with a higher token, the write returns
-// [guard.ErrStale], and handle is immediately called again for the same record. That second call can
-// write the key.
+// [guard.ErrStale]. Return that error instead of retrying the write: handle is immediately called again
+// for the same record, and that second call can write the key. Both calls share the record's maps and
+// slices, so handle must not change them.
 func (w *Worker) Kinesis(handle func(context.Context, *Job, events.KinesisEventRecord) error) func(context.Context, events.KinesisEvent) (events.KinesisEventResponse, error) {
 	return func(ctx context.Context, e events.KinesisEvent) (events.KinesisEventResponse, error) {
 		ctx, cancel := withReserve(ctx)

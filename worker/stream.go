@@ -138,7 +138,8 @@ func (j *Job) keepPosition(ctx context.Context, key string, held *streamWrite, o
 
 // markOvertaken notes that the record was overtaken at url, and returns the error of that write.
 func (d *delivery) markOvertaken(url string) error {
-	err := fmt.Errorf("%w for %s: an earlier record of the stream has written it with a higher token, so this record must be handled again", guard.ErrStale, url)
+	err := fmt.Errorf("%w for %s: an earlier record of the stream has written it with a higher token, so repeating the write can't succeed: "+
+		"the handler must return this error, and is then called again for the record", guard.ErrStale, url)
 	d.overtaken.Store(&err)
 	return err
 }

@@ -27,7 +27,8 @@ const (
 //
 // old is nil if the object is missing or is a tombstone. stamp is new for each attempt: include it in
 // the content instead of [Job.Stamp], unless the bucket uses SSE-KMS. The result is written even if it
-// equals old. If change returns an error, Update stops and returns that error unchanged.
+// equals old, and a nil result empties the object. If change returns an error, Update stops and returns
+// that error unchanged.
 //
 // The change must be idempotent and commutative, because it can be applied twice, and after a newer
 // change. Adding to a set or a map is safe; incrementing a total is not. If entries can change, store a
@@ -43,6 +44,7 @@ func (j *Job) Update(ctx context.Context, key string, change func(old []byte, st
 	err := u.run(ctx)
 	u.res.Requests = u.requests
 	if !u.declined {
+		err = j.w.hintIfURL(ctx, key, err)
 		j.noteResult(ctx, key, u.opts, err)
 	}
 	return u.res, err
@@ -154,6 +156,10 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 	}
 	if err == nil && !o.DryRun {
 		j.noteWrite(u.key, tok, 0)
+		if body == nil && len(old) > 0 {
+			j.w.log.WarnContext(ctx, "the function of an update returned nil, which has emptied the object", "url", u.res.URL, "event", j.event,
+				"hint", "to keep the content, return old with the new stamp, or return an error; to empty the object without this warning, return []byte{}")
+		}
 	}
 	return isRace(err), explain(u.key, err)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/advice"
 	"github.com/s3fence/s3fence/internal/borrow"
 )
 
@@ -76,7 +77,7 @@ type Worker struct {
 	replay      string
 	concurrency int
 	// The worker gives each of these warnings once.
-	warnedOfWait, warnedOfIfETag, warnedOfMix, warnedOfMinIO atomic.Bool
+	warnedOfWait, warnedOfIfETag, warnedOfMix, warnedOfMinIO, warnedOfURL atomic.Bool
 }
 
 // New returns a Worker that writes through g with tokens of scope from iss. iss
@@ -97,7 +98,7 @@ func New(g *guard.Guard, iss guard.EventIssuer, scope string, opts *Options) *Wo
 
 var errNoID = fmt.Errorf("%w: the event has no id, so it is probably not from this handler's source: "+
 	"use the method of Worker that matches the function's trigger. A schedule with a constant input sends no id: "+
-	"remove the input, or call Worker.Begin with the scheduled time or with Lambda's request id", guard.ErrInvalid)
+	"remove the input, or call Worker.Begin with the scheduled time or with Lambda's request id; "+advice.ResendPayload, guard.ErrInvalid)
 
 // Begin takes the token of an event, and returns a job that writes with it. event is the event's id,
 // which must be the same in every delivery and unique within the scope. Begin returns

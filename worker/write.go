@@ -22,6 +22,7 @@ func (j *Job) write(ctx context.Context, key string, o guard.PutOptions, do writ
 	if err == nil {
 		j.recordOutcome(ctx, key, o, res)
 	}
+	err = j.w.hintIfURL(ctx, key, err)
 	j.noteResult(ctx, key, o, err)
 	return res, err
 }

@@ -69,7 +69,7 @@ def test_eventbridge(worker):
 
 def test_eventbridge_refuses_constant_inputs(worker):
     handle = mock.Mock()
-    inputs = [None, {}, "", "daily", {"id": "daily"}, {"Records": []}, [scheduled()]]
+    inputs = [None, {}, "", "daily", {"id": "daily"}, {"Records": []}, ["daily"]]
     for name in ["id", "source", "detail-type", "time"]:
         inputs += [{**scheduled(), name: value} for value in ("", None, 7)]
         inputs.append({key: value for key, value in scheduled().items() if key != name})
@@ -77,6 +77,45 @@ def test_eventbridge_refuses_constant_inputs(worker):
         with pytest.raises(s3fence.Error, match="constant input"):
             worker.eventbridge(handle)(event, None)
     handle.assert_not_called()
+
+
+def test_array_of_eventbridge_events(worker):
+    for events in [[scheduled()], [scheduled("1"), scheduled("2")]]:
+        with pytest.raises(s3fence.Error, match="MaxBatchSize") as raised:
+            worker.eventbridge(print)(events, None)
+        assert "constant input" not in str(raised.value)
+
+
+def on_failure(event):
+    return {"version": "1.0", "requestContext": {"condition": "RetriesExhausted"}, "requestPayload": event}
+
+
+@pytest.mark.parametrize("source", EVENTS)
+def test_resent_on_failure_record(worker, source):
+    handle = mock.Mock()
+    handler = getattr(worker, source)(handle)
+    record = on_failure(EVENTS[source])
+    with pytest.raises(s3fence.Error, match="on-failure destination.* only its requestPayload"):
+        handler(record, None)
+    handle.assert_not_called()
+    handler(record["requestPayload"], None)
+    handle.assert_called_once()
+
+
+def test_on_failure_record_in_a_queue(worker, caplog):
+    assert failed(worker.s3_via_sqs(print)(queued(on_failure(uploads("a")), uploads("a")), None)) == ["0"]
+    assert "only its requestPayload" in caplog.text
+
+
+def test_expiry_is_no_redelivery_of_its_upload(worker):
+    outcomes = []
+    handler = worker.s3(lambda job, record: outcomes.append(job.put("status", record["eventName"].encode())))
+    upload, expiry = "ObjectCreated:Put", "LifecycleExpiration:Delete"
+    for name, sequencer in [(upload, 1), (expiry, 1), (upload, 1), (upload, 2), (expiry, 1)]:
+        event = uploads("a", sequencer=sequencer)
+        event["Records"][0]["eventName"] = name
+        handler(event, None)
+    assert outcomes == ["created", "replaced", "superseded", "replaced", "superseded"]
 
 
 @pytest.mark.parametrize("used", EVENTS)

@@ -23,6 +23,7 @@ from test_docs import block
 
 import s3fence
 from s3fence._binary import find_binary
+from s3fence._child import Child
 
 pytestmark = pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
 
@@ -177,6 +178,12 @@ def test_warning_of_two_deliveries(worker, caplog):
     assert not GO_ONLY.search(caplog.text)
 
 
+def test_url_as_a_key_gets_a_warning(worker, caplog):
+    assert put(worker, 1, "s3://bucket/k", b"") == "created"
+    assert "remove s3://BUCKET/" in caplog.text
+    assert not GO_ONLY.search(caplog.text)
+
+
 def test_job_ends_with_its_handler(worker, caplog):
     jobs = []
 
@@ -310,12 +317,27 @@ def test_hint_for_a_file_object(worker, tmp_path):
     assert read("k") == "buffered"
 
 
-def test_buffer_is_neither_copied_nor_kept(worker):
+def test_bytearray_can_change_during_its_put(worker, monkeypatch):
+    buffer = bytearray(b"before")
+    ask = Child.ask
+
+    def ask_after_a_change(child, request, *args):
+        if request["op"] == "put":
+            with ThreadPoolExecutor() as pool:
+                pool.submit(buffer.insert, 0, ord("!")).result()
+        return ask(child, request, *args)
+
+    monkeypatch.setattr(Child, "ask", ask_after_a_change)
+    assert put(worker, 1, "k", buffer) == "created"
+    assert (read("k"), buffer) == ("before", b"!before")
+
+
+def test_view_is_neither_copied_nor_kept(worker):
     buffer = bytearray(4 << 20)
 
     @worker.s3
     def handler(job, _):
-        job.put("bytearray", buffer)
+        job.put("view", memoryview(buffer))
         job.put("matrix", memoryview(buffer).cast("I", [1024, 1024]))
         assert tracemalloc.get_traced_memory()[1] < len(buffer) / 2
         with pytest.raises(TypeError) as raised:
@@ -328,7 +350,7 @@ def test_buffer_is_neither_copied_nor_kept(worker):
         handler(uploads("a"), None)
     finally:
         tracemalloc.stop()
-    assert read("matrix") == read("bytearray") == "\0" * (4 << 20)
+    assert read("matrix") == read("view") == "\0" * (4 << 20)
 
 
 def test_several_outputs_frees_its_data_without_the_collector(worker):

@@ -11,6 +11,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"github.com/s3fence/s3fence/internal/advice"
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
@@ -56,6 +57,8 @@ func recordsOf[R any](p payload) ([]R, error) {
 }
 
 func (p payload) isS3Test() bool { return p.text("Event") == "s3:TestEvent" }
+
+func (p payload) isOnFailureRecord() bool { return p["requestPayload"] != nil }
 
 func (p payload) s3Records() ([]events.S3EventRecord, error) {
 	records, err := recordsOf[events.S3EventRecord](p)
@@ -108,8 +111,19 @@ func notificationIn(m events.SQSMessage) (payload, []events.S3EventRecord, error
 	return p, records, err
 }
 
-// rightDecorator says which decorator takes the event. It returns "" if the event's source is unknown.
-func (p payload) rightDecorator() string {
+// fixFor returns the fix for an event that the handler's decorator does not take. It returns "" if the event's
+// source is unknown.
+func fixFor(event []byte) string {
+	var array []json.RawMessage
+	if json.Unmarshal(event, &array) == nil && len(array) > 0 {
+		if _, err := parsePayload(array[0]).eventBridgeEvent(); err == nil {
+			return "@worker.eventbridge takes one event at a time, but the bus has sent an array: set its MaxBatchSize to 1"
+		}
+	}
+	p := parsePayload(event)
+	if p.isOnFailureRecord() {
+		return advice.ResendPayload
+	}
 	if records, _ := p.s3Records(); len(records) > 0 || p.isS3Test() {
 		return "use @worker.s3 for a bucket's notifications"
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"github.com/s3fence/s3fence/internal/advice"
 	"github.com/s3fence/s3fence/internal/pacing"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -20,7 +21,7 @@ import (
 type invocation struct {
 	*Session
 	w      *worker.Worker
-	event  payload
+	event  []byte
 	budget budget
 }
 
@@ -32,7 +33,7 @@ func (s *Session) invoke(ctx context.Context, w *worker.Worker, r request) (resp
 	if err := os.Setenv("_X_AMZN_TRACE_ID", r.Trace); err != nil {
 		return nil, err
 	}
-	in := &invocation{Session: s, w: w, event: parsePayload(r.body)}
+	in := &invocation{Session: s, w: w, event: r.body}
 	switch r.Op {
 	case "s3":
 		return nil, in.s3(ctx)
@@ -47,9 +48,9 @@ func (s *Session) invoke(ctx context.Context, w *worker.Worker, r request) (resp
 }
 
 func (in *invocation) s3(ctx context.Context) error {
-	records, err := in.event.s3Records()
+	records, err := parsePayload(in.event).s3Records()
 	if err != nil {
-		return badEvent("the event is not an S3 notification", err, cmp.Or(in.event.rightDecorator(), otherTriggers))
+		return badEvent("the event is not an S3 notification", err, cmp.Or(fixFor(in.event), otherTriggers))
 	}
 	for i := range records {
 		records[i].S3.ConfigurationID = strconv.Itoa(i) // the worker does not use this field
@@ -68,9 +69,9 @@ func firstError(err error) error {
 }
 
 func (in *invocation) batch(ctx context.Context, handler func(context.Context, events.SQSEvent) (events.SQSEventResponse, error)) (any, error) {
-	messages, err := in.event.sqsMessages()
+	messages, err := parsePayload(in.event).sqsMessages()
 	if err != nil {
-		return nil, badEvent("the event is not a batch of SQS messages", err, cmp.Or(in.event.rightDecorator(), otherTriggers))
+		return nil, badEvent("the event is not a batch of SQS messages", err, cmp.Or(fixFor(in.event), otherTriggers))
 	}
 	for i := range messages {
 		messages[i].ReceiptHandle = strconv.Itoa(i) // the worker does not use this field
@@ -90,7 +91,11 @@ func (in *invocation) message(ctx context.Context, job *worker.Job, m events.SQS
 func (in *invocation) notification(ctx context.Context, m events.SQSMessage) error {
 	body, records, err := notificationIn(m)
 	if err != nil {
-		return badEvent("the message is not an S3 notification", err, "send other messages to another queue, and handle them with @worker.sqs")
+		fix := "send other messages to another queue, and handle them with @worker.sqs"
+		if body.isOnFailureRecord() {
+			fix = advice.ResendPayload
+		}
+		return badEvent("the message is not an S3 notification", err, fix)
 	}
 	texts, err := recordsOf[json.RawMessage](body)
 	if err != nil {
@@ -117,9 +122,9 @@ func (in *invocation) notification(ctx context.Context, m events.SQSMessage) err
 }
 
 func (in *invocation) eventBridge(ctx context.Context) error {
-	e, err := in.event.eventBridgeEvent()
+	e, err := parsePayload(in.event).eventBridgeEvent()
 	if err != nil {
-		return badEvent("the event is not an EventBridge event", err, cmp.Or(in.event.rightDecorator(), constantInput))
+		return badEvent("the event is not an EventBridge event", err, cmp.Or(fixFor(in.event), constantInput))
 	}
 	return in.w.EventBridge(func(ctx context.Context, job *worker.Job, _ events.EventBridgeEvent) error {
 		return in.runJob(ctx, job, reply{})
