@@ -7,6 +7,7 @@ import (
 	"hash"
 	"io"
 	"io/fs"
+	"os"
 	"sync"
 	"sync/atomic"
 )
@@ -38,6 +39,8 @@ type ReadWriterAt interface {
 // If a shorter object has replaced the key, Download removes the rest of the previous one with the method
 // Truncate(int64) error, which an *os.File has. In a destination that can't be truncated, only the first
 // Info.Size bytes are the object. After an error, an *os.File is emptied again, so that you can retry with it.
+// A wrapper may share its file with other data. So any other destination with a Stat method is truncated
+// only if its size is the highest offset that this call has written.
 //
 // Errors are those of [Guard.Get]. A checksum mismatch is an error without a [Reason].
 func (g *Guard) Download(ctx context.Context, key string, to ReadWriterAt, opts *DownloadOptions) (Info, error) {
@@ -118,10 +121,7 @@ func (d *download) wrote(end int64) {
 // truncate removes what earlier attempts have written beyond size, if the destination supports that.
 func (d *download) truncate(size int64) error {
 	to, ok := d.to.(interface{ Truncate(int64) error })
-	if !ok || d.end <= size {
-		return nil
-	}
-	if fi := statOf(d.to); fi != nil && fi.Mode()&fs.ModeDevice != 0 {
+	if !ok || d.end <= size || !d.mayTruncate() {
 		return nil
 	}
 	if err := to.Truncate(size); err != nil && !errors.Is(err, errors.ErrUnsupported) {
@@ -130,9 +130,27 @@ func (d *download) truncate(size int64) error {
 	return nil
 }
 
-// statOf describes a destination that is a file, and returns nil for any other.
+// mayTruncate reports whether the destination, as far as it shows, is no device and holds no other data. A type
+// that embeds a file inherits Stat and Truncate, which ignore an offset that it adds in WriteAt.
+func (d *download) mayTruncate() bool {
+	fi := statOf(d.to)
+	if fi != nil && fi.Mode()&fs.ModeDevice != 0 {
+		return false
+	}
+	switch d.to.(type) {
+	case *os.File:
+		return true
+	case statter:
+		return fi != nil && fi.Size() == d.end
+	}
+	return true
+}
+
+type statter interface{ Stat() (fs.FileInfo, error) }
+
+// statOf describes a destination that has a Stat method, and returns nil for any other.
 func statOf(to ReadWriterAt) fs.FileInfo {
-	if f, ok := to.(fs.File); ok {
+	if f, ok := to.(statter); ok {
 		if fi, err := f.Stat(); err == nil {
 			return fi
 		}
@@ -252,7 +270,11 @@ func (d *download) store(at, size int64, body io.ReadCloser, h hash.Hash) (done 
 			n, err = body.Read(buf)
 		}
 		if n > 0 {
-			if _, werr := d.to.WriteAt(b[:n], at+done); werr != nil {
+			written, werr := d.to.WriteAt(b[:n], at+done)
+			if werr != nil {
+				if written > 0 {
+					d.wrote(at + done + int64(written))
+				}
 				return done, &gaveUp{1, fmt.Errorf("write: %w", werr)}
 			}
 			if h != nil {
