@@ -32,6 +32,7 @@ linters:
           list-mode: lax
           files: ["**/guard/*.go", "!$test"]
           allow: # none has imports of ours
+            - github.com/s3fence/s3fence/guard/internal/crccheck
             - github.com/s3fence/s3fence/internal/borrow
             - github.com/s3fence/s3fence/internal/sentinel
             - github.com/s3fence/s3fence/internal/storefault

@@ -123,16 +123,23 @@ func (u *bodySender) prepare(ctx context.Context, w *write, v verdict, seen obse
 	}
 	u.inPartsOf(v, seen, w.body.Size())
 	next := 0
-	offset := int64(0)
-	return u.sendAll(ctx, w, recheck, func(context.Context) (Body, func(), error) {
+	body := cutBody{body: w.body}
+	then, err := u.sendAll(ctx, w, recheck, func(context.Context) (Body, func(), error) {
 		if next == len(cuts) {
 			return Body{}, nil, io.EOF
 		}
-		part := ReaderAt(io.NewSectionReader(w.body.r, offset, cuts[next]), cuts[next])
-		offset += cuts[next]
+		part := body.next(cuts[next])
 		next++
 		return part, func() {}, nil
 	})
+	if err != nil {
+		return then, err
+	}
+	if err := body.checkSent(); err != nil {
+		u.close(ctx, w)
+		return ready, err
+	}
+	return then, nil
 }
 
 // onePart sends the body as the one part of an upload.

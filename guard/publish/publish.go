@@ -1,8 +1,8 @@
 // Package publish atomically commits a set of related files: readers find the previous set or the new
 // one, never a mix.
 //
-// It uses only what package guard exports: files are put like any others, and the manifest
-// that makes them a set is one guarded write, [guard.Guard.Edit].
+// Files are put like any others, and the manifest that makes them a set is one guarded write,
+// [guard.Guard.Edit].
 package publish
 
 import (
@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/internal/crccheck"
 	"github.com/s3fence/s3fence/internal/pool"
 )
 
@@ -43,7 +44,8 @@ type File struct {
 	Name        string
 	ContentType string
 	// Open returns the file's content, which must not change, and an optional function that releases it.
-	// An error from either function fails the publish. Open is called when the file is uploaded.
+	// An error from either function fails the publish, and so does content that changes before it is stored.
+	// Open is called when the file is uploaded, for several files concurrently, so they can't share a buffer.
 	Open func() (body guard.Body, done func() error, err error)
 }
 
@@ -273,7 +275,7 @@ func (p *publication) finish(ctx context.Context) (Published, error) {
 }
 
 // noChecksum is the checksum of no bytes; it is as long as any other.
-var noChecksum = guard.Checksum{Algorithm: "CRC32C", Value: "AAAAAA=="}
+var noChecksum = guard.Checksum{Algorithm: crccheck.Algorithm, Value: "AAAAAA=="}
 
 // send sends the files.
 func (p *publication) send(ctx context.Context) error {
@@ -323,6 +325,7 @@ func (p *publication) put(ctx context.Context, i int) (res guard.Result, err err
 			err = errors.Join(err, derr)
 		}
 	}()
+	body = guard.ReaderAt(crccheck.New(body.Reader(), body.SHA256(), p.set[i].Checksum.Value, errChanged), body.Size())
 	put := func(sequence int64) (guard.Result, error) {
 		return p.g.Put(ctx, p.tok, p.set[i].Key(p.dataset), body, &guard.PutOptions{
 			Headers: guard.Headers{ContentType: p.set[i].ContentType},
@@ -337,6 +340,8 @@ func (p *publication) put(ctx context.Context, i int) (res guard.Result, err err
 	}
 	var r *guard.Refusal
 	switch {
+	case errors.Is(err, errChanged):
+		err = fmt.Errorf("%q changed between its checksum and its upload: publish again, and keep each file unchanged until it is stored", p.set[i].Name)
 	case errors.Is(err, guard.ErrOutcomeUnknown):
 		// The outcome for the set is known: nothing refers to the file.
 		err = errors.Join(ctx.Err(), errors.New(err.Error()))
@@ -348,6 +353,9 @@ func (p *publication) put(ctx context.Context, i int) (res guard.Result, err err
 	}
 	return res, err
 }
+
+// errChanged is the read error of a file that no longer has its checksum. ErrInvalid keeps the Guard from retrying.
+var errChanged = invalid("the file has changed")
 
 const otherFiles = "a publish with this write id had other files, or other bytes in them"
 
