@@ -39,7 +39,8 @@ type Garbage struct {
 // number is below the manifest's. Their owners have published something else since, or can't publish
 // any more. Files with the manifest's number or a higher one are not garbage: their publish may be
 // running, or may have committed although its response was lost. This stays true while Garbage runs,
-// since the manifest's number never decreases.
+// since the manifest's number never decreases. So the earlier sets of one token, such as those of a
+// session, are not garbage until a newer token has published.
 //
 // A file may be removed when both it and the manifest are older than Keep, so readers that
 // resolved the previous manifest had that long to read. Keep must therefore be shorter than
@@ -167,7 +168,7 @@ func (p *Publisher) discardAsOwner(ctx context.Context, f Garbage) (requests int
 }
 
 // Discard removes a file that [Publisher.Garbage] has yielded, even one with Kept set, and
-// returns how many requests it took.
+// returns how many requests it took. A file whose URL is in another bucket is [guard.ErrInvalid].
 //
 // Discard sends a plain delete, and needs no token. No tombstone is needed: the key contains the number
 // and the write id of its only publish, so no other publish writes it. If a stale owner writes it
@@ -180,6 +181,9 @@ func (p *Publisher) discardAsOwner(ctx context.Context, f Garbage) (requests int
 func (p *Publisher) Discard(ctx context.Context, f Garbage) (requests int, err error) {
 	if number, _, ok := DataKey(f.Key); !ok || number != f.Number {
 		return 0, invalid("%q is not garbage", f.Key)
+	}
+	if url := p.url(f.Key); f.URL != "" && f.URL != url {
+		return 0, invalid("%s is garbage, but %s may be in use: discard a file with the Publisher that found it", f.URL, url)
 	}
 	if !f.owner.IsZero() {
 		return p.discardAsOwner(ctx, f)
