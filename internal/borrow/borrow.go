@@ -27,6 +27,10 @@ var (
 	errReturned = errors.New("the call that read this stream has ended")
 )
 
+// AddNote returns err with note added. Package guard, which imports this one, extends it to keep the type of
+// a refusal. It may be set only during initialization.
+var AddNote = func(err, note error) error { return fmt.Errorf("%w; %w", err, note) }
+
 // Managed is embedded by readers of this module whose owner deals with a leftover Read, or never reads
 // them again. [Reader.Return] neither waits for such a Read nor reports it.
 type Managed struct{}
@@ -94,7 +98,7 @@ func (b *Reader) Return(ctx context.Context, err error) error {
 	if b.reads.await(until) || err == nil {
 		return err
 	}
-	return fmt.Errorf("%w; %w", err, ErrStillReading)
+	return AddNote(err, ErrStillReading)
 }
 
 // Consumed reports whether the call has taken bytes from the stream, or may yet take some. Call it after Return.
