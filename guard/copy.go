@@ -23,6 +23,9 @@ type CopyOptions struct {
 // source is replaced meanwhile, the error is [ErrPreconditionFailed]. If the source is a tombstone, the
 // error is [ErrNotFound]. The source need not be fenced. Its annotations are not copied.
 //
+// A repeated Copy of 6 MiB or more with the same WriteID downloads nothing to compare the content. It fails
+// with [ErrReplayed] only if the size, a stored checksum or an MD5 shows that the source now differs from the copy.
+//
 // Errors are those of [Guard.Put], and those of reading the source.
 func (g *Guard) Copy(ctx context.Context, tok Token, key string, from CopyFrom, opts *CopyOptions) (Result, error) {
 	var o CopyOptions
@@ -67,8 +70,11 @@ func (g *Guard) Copy(ctx context.Context, tok Token, key string, from CopyFrom, 
 			return fail(err)
 		}
 	}
+	k := putSpec(o.PutOptions)
+	k.provenOther = func(ctx context.Context, c *call, obj Object) (bool, error) {
+		return src.differs(ctx, c, key, obj, o.KnownMD5)
+	}
 	if from.Store == nil && src.object.Size >= minRandomPartsSize {
-		k := putSpec(o.PutOptions)
 		k.sender = &copySender{origin: &src}
 		return g.write(ctx, tok, key, k, Body{}, o.PutOptions)
 	}
@@ -82,7 +88,8 @@ func (g *Guard) Copy(ctx context.Context, tok Token, key string, from CopyFrom, 
 	}
 	defer r.Close()
 	if src.object.Size >= minRandomPartsSize {
-		return g.PutStream(ctx, tok, key, sized{Reader: r, size: src.object.Size}, &o.PutOptions)
+		body := sized{Reader: &exactReader{r: r, size: src.object.Size}, size: src.object.Size}
+		return g.putStream(ctx, tok, key, k, body, o.PutOptions)
 	}
 	b, err := io.ReadAll(io.LimitReader(r, minRandomPartsSize))
 	if err == nil && int64(len(b)) != src.object.Size {

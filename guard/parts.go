@@ -305,6 +305,11 @@ func (p *Parts) unstage(ctx context.Context) error {
 // NewParts. A staged write also takes a Sequence and a WriteID, in place of those that it began with.
 // Repeating it with other parts fails with [ErrNoUpload], if the ETag shows that or the WriteID
 // differs. DryRun is refused with [ErrInvalid].
+//
+// Complete downloads nothing to compare a large object that already has its WriteID. Staged parts count as a
+// repeat of that write unless a size, a stored checksum or an MD5 shows a difference. The error is then
+// [ErrReplayed], or ErrNoUpload if the upload has ended. A staged write that the store rejects, for example
+// with [ErrDenied], keeps its parts until it is completed or aborted.
 func (p *Parts) Complete(ctx context.Context, parts []Part, opts *PutOptions) (Result, error) {
 	tok, err := p.token()
 	if err != nil {
@@ -345,8 +350,15 @@ func (p *Parts) Complete(ctx context.Context, parts []Part, opts *PutOptions) (R
 	s.up = &Upload{Key: p.key, ID: p.Upload}
 	s.parts = parts
 	k.sender = s
+	other := false
+	k.provenOther = func(ctx context.Context, c *call, obj Object) (_ bool, err error) {
+		if !sameETag(obj.ETag, etagOfParts(parts)) {
+			other, err = c.differsFromParts(ctx, obj, parts, p.SSE, "")
+		}
+		return false, err // an unordered write would replace the object instead of being refused
+	}
 	res, err := p.g.write(ctx, tok, p.key, k, Body{}, o)
-	if res.Outcome == AlreadyApplied && p.g.ofOtherParts(ctx, p.key, res.ETag, parts) {
+	if res.Outcome == AlreadyApplied && (other || p.g.ofOtherParts(ctx, p.key, res.ETag, parts)) {
 		return Result{Key: res.Key, URL: res.URL}, p.naming("complete", errOtherParts)
 	}
 	return res, err
@@ -373,7 +385,7 @@ func (p *Parts) completeStaged(ctx context.Context, tok Token, parts []Part, o P
 	g := p.g
 	at := p.partsState.Staged
 	res := Result{Key: p.key, URL: g.store.URL(p.key)}
-	before, err := p.writtenAs(ctx, o.WriteID, nil)
+	before, err := p.writtenAs(ctx, o.WriteID, parts, nil)
 	if err != nil && !isFinalAnswer(err) { // the copy decides what a final response means
 		return res, unsent(err)
 	}
@@ -390,7 +402,7 @@ func (p *Parts) completeStaged(ctx context.Context, tok Token, parts []Part, o P
 	}
 	if errors.Is(err, ErrNotFound) || errors.Is(err, ErrExists) || errors.Is(err, ErrPreconditionFailed) {
 		// A concurrent call may have completed the write. If the HEAD fails, the copy's error stands.
-		written, _ = p.writtenAs(ctx, o.WriteID, before)
+		written, _ = p.writtenAs(ctx, o.WriteID, parts, before)
 	}
 	if written != nil {
 		res.Outcome = AlreadyApplied
@@ -421,8 +433,16 @@ func (p *Parts) assemble(ctx context.Context, parts []Part, o PutOptions, before
 	mayBeCopy := before != nil && (before.Record.Sequence >= p.record().Sequence || before.Record.Sequence == o.Sequence)
 	if mayBeCopy {
 		switch staged, err := p.statStaged(ctx); {
-		case staged != nil && staged.Size == before.Size:
-			return before, nil
+		case staged != nil:
+			origin := copyOrigin{CopyFrom: CopyFrom{Key: staged.Key}, object: staged.Object}
+			differs, err := origin.differs(ctx, &call{g: p.g}, p.key, before.Object, p.KnownMD5)
+			if err != nil {
+				return nil, err
+			}
+			if !differs {
+				return before, nil
+			}
+			mayBeCopy = false
 		case err != nil && !errors.Is(err, ErrDenied):
 			return nil, unsent(err)
 		}
@@ -435,7 +455,7 @@ func (p *Parts) assemble(ctx context.Context, parts []Part, o PutOptions, before
 		if !again {
 			return nil, nil
 		}
-		if written, err := p.writtenAs(ctx, o.WriteID, before); written != nil || err != nil {
+		if written, err := p.writtenAs(ctx, o.WriteID, parts, before); written != nil || err != nil {
 			return written, unsent(err)
 		}
 		before = nil // it is an earlier write with the same id
@@ -466,8 +486,8 @@ func (p *Parts) statStaged(ctx context.Context) (*Info, error) {
 }
 
 // writtenAs returns the object at the write's key if it has the write's token and this id, and is not
-// the object except, which may be nil.
-func (p *Parts) writtenAs(ctx context.Context, id WriteID, except *Info) (*Info, error) {
+// the object except, which may be nil. It leaves out an object that provably does not consist of the parts.
+func (p *Parts) writtenAs(ctx context.Context, id WriteID, parts []Part, except *Info) (*Info, error) {
 	info, err := p.g.Stat(ctx, p.key)
 	switch {
 	case errors.Is(err, ErrNotFound), errors.Is(err, ErrCorruptRecord):
@@ -476,6 +496,9 @@ func (p *Parts) writtenAs(ctx context.Context, id WriteID, except *Info) (*Info,
 		return nil, err
 	case !p.sameToken(info.Record), info.Record.WriteID != id, except != nil && *except.Record == *info.Record:
 		return nil, nil
+	}
+	if differs, err := (&call{g: p.g}).differsFromParts(ctx, info.Object, parts, p.SSE, p.KnownMD5); differs || err != nil {
+		return nil, err
 	}
 	return &info, nil
 }
@@ -503,18 +526,18 @@ func decodeTags(text string) map[string]string {
 }
 
 // mayComplete reports whether a completion that ended with err may succeed if it is repeated:
-// later, or with a higher sequence.
+// later, with other credentials, or with a higher sequence.
 func mayComplete(err error) bool {
 	r, refused := errors.AsType[*Refusal](err)
 	switch {
 	case err == nil:
 		return false
 	case !refused:
-		return !isFinalAnswer(err) && !errors.Is(err, ErrPreconditionFailed)
+		return !errors.Is(err, ErrPreconditionFailed)
 	case r.Reason == ErrStale, r.Reason == ErrReplayed:
 		return r.Claim == nil && r.Held != nil && r.Held.Number == r.Offered.Number && !r.MayHaveApplied
 	}
-	return r.Reason == ErrOutcomeUnknown || !r.PossibleFrom.IsZero()
+	return r.Reason == ErrOutcomeUnknown || !r.PossibleFrom.IsZero() || errors.Is(err, ErrDenied)
 }
 
 // errBegun stops the engine once a multipart write has begun.

@@ -14,7 +14,8 @@ func TestWhenStagedBytesAreKept(t *testing.T) {
 	}{
 		"success":                 {nil, false},
 		"an outage":               {&gaveUp{10, errDown}, true},
-		"denied":                  {ErrDenied, false},
+		"denied":                  {ErrDenied, true},
+		"denied, in a refusal":    {&Refusal{Reason: ErrStoreUnsafe, Err: ErrDenied}, true},
 		"another ETag":            {&gaveUp{1, ErrPreconditionFailed}, false},
 		"a later sequence":        {&Refusal{Reason: ErrStale, Offered: own, Held: &own}, true},
 		"the same sequence":       {&Refusal{Reason: ErrReplayed, Offered: own, Held: &own}, true},

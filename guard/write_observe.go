@@ -22,12 +22,16 @@ func (w *write) observeWithHead(ctx context.Context) (seen observation, err erro
 		return seen, w.refusal(ErrStoreUnsafe, nil, errors.New("HEAD responded without an ETag"))
 	}
 	seen = w.found(obj)
-	if w.spec.comparesBytes && w.again && seen.record == w.res.Record.String() {
+	repeats := w.again && seen.record == w.res.Record.String()
+	switch {
+	case repeats && w.spec.comparesBytes:
 		var replaced bool
 		if seen.differs, replaced, err = w.differs(ctx, obj); replaced {
 			return w.observeWithHead(ctx)
 		}
-	} else if w.tok.home != "" && !w.spec.reserved {
+	case repeats && w.spec.provenOther != nil:
+		seen.differs, err = w.spec.provenOther(ctx, &w.call, obj)
+	case w.tok.home != "" && !w.spec.reserved:
 		seen.orphan, err = w.g.isOrphan(ctx, w.tok, w.key, obj)
 	}
 	return seen, err

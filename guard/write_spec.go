@@ -30,6 +30,8 @@ type writeSpec struct {
 	// the caller's write id are compared with the body. That is not possible for a stream, a server-side
 	// copy, or parts that another program uploaded.
 	comparesBytes bool
+	// provenOther, if set, takes the place of that comparison. It reports whether obj is known to have other bytes.
+	provenOther func(ctx context.Context, c *call, obj Object) (bool, error)
 	// reserved: one of s3fence's own objects. No scope fence covers it, and it can't be adopted. Only
 	// claimant's store needs a passing profile.
 	reserved bool

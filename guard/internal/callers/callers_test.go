@@ -37,7 +37,8 @@ var (
 )
 
 // Each call that takes a reader or a writer meets one fault at a random byte. If it fails, the caller rewinds
-// and retries, unless the error forbids that. A nil error must then mean the exact bytes.
+// and retries, unless the error forbids that. A nil error must then mean the exact bytes. Calls that copy,
+// publish or complete parts also meet a short body, a changing file or a reused write id.
 func TestNilMeansExactBytes(t *testing.T) {
 	content := noise.Bytes(1, 12<<20)
 	for name, call := range byteCalls {
@@ -125,6 +126,46 @@ var byteCalls = map[string]func(*byteAttempt) ([]byte, error){
 	},
 	"Job.Publish": func(a *byteAttempt) ([]byte, error) {
 		return a.published(a.job().Publish(a.ctx, "set", a.files(), nil))
+	},
+	"Publish of a changing file": func(a *byteAttempt) ([]byte, error) {
+		a.changing = true
+		return a.published(publish.New(a.g).Publish(a.ctx, a.tok, "set", a.files(), &publish.Options{PartSize: a.opts.PartSize, SSE: a.opts.SSE}))
+	},
+	"Copy from another store": func(a *byteAttempt) ([]byte, error) {
+		from := guard.CopyFrom{Key: "source", Store: a.otherBucket()}
+		return a.stored(a.g.Copy(a.ctx, a.tok, "k", from, &guard.CopyOptions{PutOptions: a.opts}))
+	},
+	"Move from another store": func(a *byteAttempt) ([]byte, error) {
+		o := &guard.MoveOptions{CopyOptions: guard.CopyOptions{PutOptions: a.opts}, From: newGuard(a.otherBucket())}
+		copied, _, err := a.g.Move(a.ctx, a.tok, "k", "source", o)
+		return a.stored(copied, err)
+	},
+	"Copy with a reused id": func(a *byteAttempt) ([]byte, error) {
+		a.write("source", a.tok.Number(), a.content)
+		a.reuseID()
+		return a.stored(a.g.Copy(a.ctx, a.tok, "k", guard.CopyFrom{Key: "source"}, &guard.CopyOptions{PutOptions: a.opts}))
+	},
+	"Move with a reused id": func(a *byteAttempt) ([]byte, error) {
+		a.write("source", a.tok.Number()-1, a.content)
+		a.reuseID()
+		copied, _, err := a.g.Move(a.ctx, a.tok, "k", "source", &guard.MoveOptions{CopyOptions: guard.CopyOptions{PutOptions: a.opts}})
+		return a.stored(copied, err)
+	},
+	"staged parts with a reused id": func(a *byteAttempt) ([]byte, error) {
+		a.opts.Stage = true
+		a.opts.WriteID = guard.WriteID{1}
+		p, err := a.g.NewParts(a.ctx, a.tok, "k", &a.opts)
+		if err != nil {
+			return nil, err
+		}
+		part, err := p.SendPart(a.ctx, 1, bytes.NewReader(a.content), int64(len(a.content)))
+		if a.reuseID() && a.fault%2 == 0 {
+			err = errors.Join(err, p.Abort(a.ctx))
+		}
+		if err != nil {
+			return nil, err
+		}
+		return a.stored(p.Complete(a.ctx, []guard.Part{part}, nil))
 	},
 	"Upload": func(a *byteAttempt) ([]byte, error) {
 		o := &transfer.UploadOptions{Put: a.opts, Progress: a.progress}
@@ -258,12 +299,16 @@ type byteAttempt struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	returned atomic.Bool
+	changing bool // the file's first read differs from the later ones, in place of the trial's fault
 }
+
+// due counts n bytes, and reports whether they meet the fault.
+func (a *byteAttempt) due(n int) bool { return a.untilFault.Add(-int64(n)) < 0 && !a.struck.Swap(true) }
 
 // pass counts n bytes, and causes the fault if it is due.
 func (a *byteAttempt) pass(n int) (struck bool, err error) {
 	a.progress(0)
-	if a.untilFault.Add(-int64(n)) >= 0 || a.struck.Swap(true) {
+	if !a.due(n) {
 		return false, nil
 	}
 	switch a.fault {
@@ -302,6 +347,13 @@ func (a *byteAttempt) Read(p []byte) (int, error) {
 }
 
 func (a *byteAttempt) ReadAt(p []byte, off int64) (int, error) {
+	if a.changing {
+		n, err := bytes.NewReader(a.content).ReadAt(p, off)
+		if a.due(n) {
+			p[0]++
+		}
+		return n, err
+	}
 	if _, err := a.pass(len(p)); err != nil {
 		return 0, err
 	}
@@ -329,7 +381,45 @@ func (a *byteAttempt) published(set publish.Published, err error) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	return a.stored(guard.Result{Key: set.Files[0].Key("set")}, nil)
+	stored := a.store.Newest(set.Files[0].Key("set"))
+	if stored.Checksum != set.Files[0].Checksum {
+		return nil, nil // no reader accepts it
+	}
+	return stored.Body, nil
+}
+
+// reuseID gives the call a write id. At the first attempt, which it reports, that id has written another size.
+func (a *byteAttempt) reuseID() (first bool) {
+	a.opts.WriteID = guard.WriteID{1}
+	if a.struck.Swap(true) {
+		return false
+	}
+	if _, err := a.g.Put(a.ctx, a.tok, "k", guard.Bytes(a.shorter), &a.opts); err != nil {
+		a.t.Error(err)
+	}
+	return true
+}
+
+// otherBucket returns a bucket that has the file at the key "source", and cuts a body short at the fault.
+func (a *byteAttempt) otherBucket() guard.Store {
+	store := mems3.New()
+	if _, err := newGuard(store).Put(a.ctx, token(a.t, 1), "source", guard.Bytes(a.content), &a.opts); err != nil {
+		a.t.Error(err)
+	}
+	return shortResponses{store, a}
+}
+
+type shortResponses struct {
+	guard.Store
+	a *byteAttempt
+}
+
+func (s shortResponses) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+	obj, body, err := s.Store.Get(ctx, key, o)
+	if !s.a.struck.Swap(true) {
+		body = io.NopCloser(io.LimitReader(body, s.a.untilFault.Load()))
+	}
+	return obj, body, err
 }
 
 func (a *byteAttempt) transferred(results func(func(transfer.Result, error) bool)) ([]byte, error) {

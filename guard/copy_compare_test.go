@@ -1,0 +1,155 @@
+package guard_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/internal/mems3"
+)
+
+// The contents of copies that are large enough to be sent in parts.
+var (
+	largeA = strings.Repeat("a", 6*mib)
+	largeB = strings.Repeat("b", 6*mib)
+)
+
+// withChecksums returns a view of m that reports its checksums as change leaves them.
+func withChecksums(m *mems3.Store, change func(*guard.Checksum) error) guard.Store {
+	return &tampered{Store: m, head: func(o guard.HeadOptions, obj *guard.Object) error {
+		if !o.Checksum {
+			return nil
+		}
+		return change(&obj.Checksum)
+	}}
+}
+
+func keepChecksum(*guard.Checksum) error { return nil }
+
+func dropChecksum(c *guard.Checksum) error {
+	*c = guard.Checksum{}
+	return nil
+}
+
+func denyChecksum(*guard.Checksum) error { return guard.ErrDenied }
+
+// A copy is refused as a repeat only if the size, a checksum or an MD5 shows that its source differs.
+func TestLargeCopyWithAReusedWriteID(t *testing.T) {
+	var n int
+	otherAlgorithms := func(c *guard.Checksum) error {
+		n++
+		*c = guard.Checksum{Algorithm: []string{"CRC32", "SHA1"}[n%2], Value: fmt.Sprint(n)}
+		return nil
+	}
+	staleMD5 := map[string]string{guard.MD5Key: encodedMD5("earlier")}
+	for name, c := range map[string]struct {
+		second    string
+		sse       string
+		metadata  map[string]string // of the first source
+		checksums func(*guard.Checksum) error
+		want      string
+	}{
+		"another size":            {largeA + "a", "aws:kms", nil, dropChecksum, "replayed"},
+		"another checksum":        {largeB, "aws:kms", nil, keepChecksum, "replayed"},
+		"another MD5":             {largeB, "", nil, denyChecksum, "replayed"},
+		"no proof":                {largeB, "aws:kms", nil, dropChecksum, "already-applied"},
+		"identical":               {largeA, "", nil, dropChecksum, "already-applied"},
+		"identical under KMS":     {largeA, "aws:kms", nil, denyChecksum, "already-applied"},
+		"identical, two kinds":    {largeA, "aws:kms", nil, otherAlgorithms, "already-applied"},
+		"identical, outdated MD5": {largeA, "aws:kms", staleMD5, keepChecksum, "already-applied"},
+	} {
+		for _, otherStore := range []bool{false, true} {
+			to := mems3.New()
+			sources := to
+			var from guard.CopyFrom
+			if otherStore {
+				sources = mems3.New()
+				from.Store = withChecksums(sources, c.checksums)
+			}
+			o := &guard.CopyOptions{PutOptions: guard.PutOptions{WriteID: testWriteID, SSE: c.sse}}
+			copyOf := func(key, text string, metadata map[string]string) (guard.Result, error) {
+				req := guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(text)), SSE: c.sse, Headers: guard.Headers{Metadata: metadata}}
+				if _, err := sources.Put(t.Context(), key, req); err != nil {
+					t.Fatal(err)
+				}
+				from.Key = key
+				return newGuard(withChecksums(to, c.checksums)).Copy(t.Context(), token(t, 1), "k", from, o)
+			}
+			if _, err := copyOf("first", largeA, c.metadata); err != nil {
+				t.Fatal(err)
+			}
+			if c.metadata != nil {
+				o.KnownMD5 = encodedMD5(c.second)
+			}
+			to.Before = always("get", errors.Join(guard.ErrRejected, errors.New("downloaded")))
+			if res, err := copyOf("second", c.second, nil); told(res, err) != c.want || to.Body("k") != largeA {
+				t.Errorf("%s, other store %t: %s, want %s: %v", name, otherStore, told(res, err), c.want, err)
+			}
+		}
+	}
+}
+
+// The response to a copy is lost, and its source is deleted or replaced before the copy is observed.
+func TestLargeCopyOutlivesItsSource(t *testing.T) {
+	for _, replaced := range []bool{false, true} {
+		m := mems3.New()
+		m.Overwrite("source", largeA, nil)
+		m.After = func(op, _ string) error {
+			if op != "complete" {
+				return nil
+			}
+			if m.Remove("source"); replaced {
+				m.Overwrite("source", largeB, nil)
+			}
+			return errLost
+		}
+		o := &guard.CopyOptions{PutOptions: guard.PutOptions{WriteID: testWriteID}}
+		if res, err := newGuard(m).Copy(t.Context(), token(t, 1), "k", guard.CopyFrom{Key: "source"}, o); told(res, err) != "already-applied" {
+			t.Errorf("replaced %t: %s: %v", replaced, told(res, err), err)
+		}
+	}
+}
+
+// A repeat does not succeed if an outage keeps it from reading a checksum.
+func TestLargeCopyRepeatedInAnOutage(t *testing.T) {
+	m := mems3.New()
+	m.Overwrite("source", largeA, nil)
+	g := newGuard(withChecksums(m, func(*guard.Checksum) error { return errLost }))
+	o := &guard.CopyOptions{PutOptions: guard.PutOptions{WriteID: testWriteID}}
+	for _, want := range []error{nil, errLost} {
+		if _, err := g.Copy(t.Context(), token(t, 1), "k", guard.CopyFrom{Key: "source"}, o); !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	}
+}
+
+// resized is another bucket, whose bodies end cleanly at the wrong length.
+type resized struct {
+	elsewhere
+	length int64
+}
+
+func (s resized) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+	obj, body, err := s.Store.Get(ctx, key, o)
+	return obj, io.NopCloser(io.LimitReader(io.MultiReader(body, zeros{}), s.length)), err
+}
+
+func TestMoveOfABodyOfTheWrongLength(t *testing.T) {
+	const size = 9 * mib
+	source := mems3.New()
+	mustPut(t, newGuard(source), 1, "a", strings.Repeat("a", size), kms)
+	for _, length := range []int64{0, mib, size - 1, size + 1} {
+		m := mems3.New()
+		o := &guard.MoveOptions{From: newGuard(resized{elsewhere{source}, length})}
+		o.SSE = "aws:kms"
+		_, _, err := newGuard(m).Move(t.Context(), token(t, 2), "b", "a", o)
+		if err == nil || errors.Is(err, io.ErrUnexpectedEOF) != (length < size) || len(m.Written("b")) > 0 || source.Newest("a").Size != size {
+			t.Fatalf("%d bytes: %v", length, err)
+		}
+		noUploads(t, m)
+	}
+}
