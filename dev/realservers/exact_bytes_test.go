@@ -1,0 +1,113 @@
+package realservers
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+)
+
+// An editedFile has other content once its last byte has been read.
+type editedFile struct {
+	size   int64
+	edited atomic.Bool
+}
+
+func (f *editedFile) ReadAt(p []byte, off int64) (int, error) {
+	clear(p)
+	if off == 0 && f.edited.Load() {
+		p[0] = 1
+	}
+	if off+int64(len(p)) == f.size {
+		f.edited.Store(true)
+	}
+	return len(p), nil
+}
+
+// Each adapter reads a body twice, and must not hide the read error or have it retried.
+func TestPublishOfAnEditedFile(t *testing.T) {
+	tier.Second(t)
+	m := serverstest.SharedMinIO(t)
+	for sdk, open := range sdks {
+		store, tok := open(t, m, newBucket(t, m)), take(t, local(t), "edited", 1)[0]
+		p := publish.New(guard.New(store, &guard.Options{Backoff: func(int) time.Duration {
+			t.Errorf("%s: a request was retried", sdk)
+			return 0
+		}}))
+		for _, size := range []int64{100, 2 * guard.MinPart} {
+			f := &editedFile{size: size}
+			files := []publish.File{{Name: "a", Open: func() (guard.Body, func() error, error) { return guard.ReaderAt(f, size), nil, nil }}}
+			dataset, o := fmt.Sprint(size), &publish.Options{WriteID: guard.WriteID{1}, PartSize: guard.MinPart}
+			if _, err := p.Publish(t.Context(), tok, dataset, files, o); err == nil || !strings.Contains(err.Error(), `"a" changed`) {
+				t.Fatalf("%s, %d bytes: %v", sdk, size, err)
+			}
+			if _, err := p.Publish(t.Context(), tok, dataset, files, o); err != nil {
+				t.Fatalf("%s, %d bytes, repeated: %v", sdk, size, err)
+			}
+			set, err := p.Resolve(t.Context(), dataset, nil)
+			if err := errors.Join(err, p.Download(t.Context(), set, t.TempDir(), nil)); err != nil {
+				t.Errorf("%s, %d bytes: %v", sdk, size, err)
+			}
+		}
+	}
+}
+
+// What a real store reports of sizes, ETags and checksums never makes a true repeat look like other content.
+func TestRepeatedCopiesAndParts(t *testing.T) {
+	tier.Second(t)
+	m := serverstest.SharedMinIO(t)
+	large := bytes.Repeat([]byte("a"), 6<<20)
+	for sdk, open := range sdks {
+		for _, sse := range []string{"", "AES256", "aws:kms"} {
+			t.Run(sdk+","+sse, func(t *testing.T) {
+				ctx, tok := t.Context(), take(t, local(t), "repeats", 1)[0]
+				g := guard.New(open(t, m, newBucket(t, m)), nil)
+				o := guard.PutOptions{WriteID: guard.WriteID{1}, SSE: sse}
+				must := func(_ any, err error) {
+					t.Helper()
+					if err != nil {
+						t.Fatal(err)
+					}
+				}
+				must(g.Put(ctx, tok, "source", guard.Bytes(large), &o))
+				must(g.Put(ctx, tok, "other", guard.Bytes(append(large[1:], 'b')), &o))
+				for key, store := range map[string]guard.Store{"inside": nil, "across": g.Store()} {
+					copyOf := func(source string) (guard.Result, error) {
+						return g.Copy(ctx, tok, key, guard.CopyFrom{Key: source, Store: store}, &guard.CopyOptions{PutOptions: o})
+					}
+					must(copyOf("source"))
+					must(copyOf("source"))
+					provable := store != nil || sse != "aws:kms" // MinIO keeps no checksum of a server-side copy
+					if _, err := copyOf("other"); provable && !errors.Is(err, guard.ErrReplayed) {
+						t.Errorf("%s, from another source: %v", key, err)
+					}
+				}
+				o.Stage = true
+				for key, content := range map[string][]byte{"small": large[:100], "large": large} {
+					upload := func(content []byte) func() (guard.Result, error) {
+						p, err := g.NewParts(ctx, tok, key, &o)
+						must(p, err)
+						part, err := p.SendPart(ctx, 1, bytes.NewReader(content), int64(len(content)))
+						must(part, err)
+						return func() (guard.Result, error) { return p.Complete(ctx, []guard.Part{part}, nil) }
+					}
+					first, same, longer := upload(content), upload(content), upload(append([]byte("a"), content...))
+					for _, complete := range []func() (guard.Result, error){first, first, same, same} {
+						must(complete())
+					}
+					if _, err := longer(); !errors.Is(err, guard.ErrReplayed) {
+						t.Errorf("%s parts of another size: %v", key, err)
+					}
+				}
+			})
+		}
+	}
+}
