@@ -43,6 +43,7 @@ long() {
 		t ./dev/realservers -run '^Test(UploadRace|AdoptSizes)$' -uploads.full -large
 		;;
 	models) t ./guard -run Model -model.long -model.python '1 1 1' ;;
+	faults) t ./s3store/probe -run '^Test(OneFault|FaultAtEveryRequest)$' -faults.every -faults.seeds 10 ;;
 	race)
 		./test all -race -count=1 -timeout 4h "${@:2}"
 		S3FENCE_RACE_CHILDREN=1 S3FENCE_PROBE=full t -parallel 8 ./dev/e2e ./s3store/...

@@ -36,6 +36,8 @@ const (
 	none
 )
 
+var throttlingCodes = []string{"SlowDown", "Throttling", "ThrottlingException", "KMS.ThrottlingException", "RequestLimitExceeded"}
+
 // judge classifies an error from a guard.Store or from the SDK itself.
 func judge(err error) answer {
 	if err == nil {
@@ -70,7 +72,7 @@ func judge(err error) answer {
 		return unsupported
 	case status >= 500, status == http.StatusRequestTimeout, status == http.StatusTooManyRequests, status == 499:
 		return failed
-	case code == "RequestTimeout", code == "SlowDown", code == "Throttling", code == "ThrottlingException", code == "RequestLimitExceeded":
+	case code == "RequestTimeout", slices.Contains(throttlingCodes, code):
 		return failed // S3 returns 400 if a body did not arrive in time
 	case status >= 400:
 		return rejected

@@ -21,18 +21,18 @@ func (p *probe) setting(err error, absent string) (finding, error) {
 	switch {
 	case status == 404 && code != "NoSuchBucket":
 		return found(Info, "%s", absent), nil
-	case code == "InvalidBucketName" || code == "InvalidURI", p.repeats(err):
+	case code == "InvalidBucketName" || code == "InvalidURI", inconclusive(err):
 		return finding{}, err
 	case status == 403 || status == 401:
 		return found(Skipped, "not allowed to read it: %s", words(err)), nil
-	case status >= 400 && code != "NoSuchBucket" && status != 503:
+	case status >= 400 && code != "NoSuchBucket":
 		return found(Skipped, "the store does not say: %s", words(err)), nil
 	}
 	return finding{}, err
 }
 
 func (p *probe) bucketVersioning(ctx context.Context) (finding, error) {
-	out, err := p.S3.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &p.Bucket}, once)
+	out, err := call(ctx, p, reads, p.S3.GetBucketVersioning, &s3.GetBucketVersioningInput{Bucket: &p.Bucket})
 	if err != nil {
 		f, err := p.setting(err, "off")
 		if f.verdict != Skipped || err != nil {
@@ -102,7 +102,7 @@ func (p *probe) writeFirst(ctx context.Context) (firstWrite, error) {
 	w := p.content("first")
 	res, err := p.Store.Put(ctx, key, w.request(guard.IfAbsent()))
 	switch a := judge(err); {
-	case a == none, p.repeats(err):
+	case a == none, inconclusive(err):
 		return firstWrite{}, err
 	case a != took, res.VersionID == "": // other checks report what is wrong
 		return firstWrite{}, nil
@@ -120,7 +120,7 @@ func (p *probe) writeFirst(ctx context.Context) (firstWrite, error) {
 }
 
 func (p *probe) bucketObjectLock(ctx context.Context) (finding, error) {
-	out, err := p.S3.GetObjectLockConfiguration(ctx, &s3.GetObjectLockConfigurationInput{Bucket: &p.Bucket}, once)
+	out, err := call(ctx, p, reads, p.S3.GetObjectLockConfiguration, &s3.GetObjectLockConfigurationInput{Bucket: &p.Bucket})
 	if err != nil {
 		f, err := p.setting(err, "off")
 		if f.verdict != Skipped || err != nil {
@@ -147,7 +147,7 @@ func (p *probe) bucketObjectLock(ctx context.Context) (finding, error) {
 
 // bucketLifecycle looks for rules that expire what is, or will be, guarded.
 func (p *probe) bucketLifecycle(ctx context.Context) (finding, error) {
-	out, err := p.S3.GetBucketLifecycleConfiguration(ctx, &s3.GetBucketLifecycleConfigurationInput{Bucket: &p.Bucket}, once)
+	out, err := call(ctx, p, reads, p.S3.GetBucketLifecycleConfiguration, &s3.GetBucketLifecycleConfigurationInput{Bucket: &p.Bucket})
 	if err != nil {
 		return p.setting(err, "no rules")
 	}
@@ -201,7 +201,7 @@ func ruleFilter(r types.LifecycleRule) (prefix, rest string) {
 }
 
 func (p *probe) bucketReplication(ctx context.Context) (finding, error) {
-	out, err := p.S3.GetBucketReplication(ctx, &s3.GetBucketReplicationInput{Bucket: &p.Bucket}, once)
+	out, err := call(ctx, p, reads, p.S3.GetBucketReplication, &s3.GetBucketReplicationInput{Bucket: &p.Bucket})
 	if err != nil {
 		return p.setting(err, "none")
 	}
@@ -220,7 +220,7 @@ func (p *probe) bucketReplication(ctx context.Context) (finding, error) {
 }
 
 func (p *probe) bucketEncryption(ctx context.Context) (finding, error) {
-	out, err := p.S3.GetBucketEncryption(ctx, &s3.GetBucketEncryptionInput{Bucket: &p.Bucket}, once)
+	out, err := call(ctx, p, reads, p.S3.GetBucketEncryption, &s3.GetBucketEncryptionInput{Bucket: &p.Bucket})
 	if err != nil {
 		return p.setting(err, "none by default")
 	}
@@ -269,6 +269,11 @@ func (p *probe) overMarker(ctx context.Context) (finding, error) {
 		switch {
 		case denied(err):
 			return found(Skipped, "not allowed to delete: %s", words(err)), nil
+		case judge(err) == rejected, judge(err) == conflict:
+			if err := step("delete an object", err); p.repeats(err) {
+				return finding{}, err
+			}
+			return found(Skipped, "the store does not delete: %s", words(err)), nil
 		case err != nil:
 			return finding{}, step("delete an object", err)
 		}
@@ -329,7 +334,8 @@ func (p *probe) underMarker(ctx context.Context, key string, w written) (string,
 	marker := false
 	for v, err := range guard.Versions(ctx, p.Store, key) {
 		if err != nil {
-			if a := judge(err); (a == none && !errors.Is(err, guard.ErrDenied)) || a == failed {
+			err = step("list versions", err)
+			if a := judge(err); (a == none && !errors.Is(err, guard.ErrDenied)) || a == failed || p.repeats(err) {
 				return "", err
 			}
 			return "versions can't be listed: " + words(err), nil

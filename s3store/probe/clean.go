@@ -31,6 +31,8 @@ func (p *probe) clean(ctx context.Context) {
 	p.awaitRetention()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanTime)
 	defer cancel()
+	ctx, _ = repeatOnly(ctx, throttled) // so that an outage does not hold it up, and no control is written
+	clear(p.left.unanswered)
 	var err error
 	switch {
 	case p.stays:
@@ -128,7 +130,7 @@ func (p *probe) abortUploads(ctx context.Context) error {
 }
 
 func (p *probe) abort(ctx context.Context, u upload) error {
-	_, err := p.S3.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{Bucket: &p.Bucket, Key: &u.key, UploadId: &u.id}, once)
+	_, err := call(ctx, p, stages, p.S3.AbortMultipartUpload, &s3.AbortMultipartUploadInput{Bucket: &p.Bucket, Key: &u.key, UploadId: &u.id})
 	if judge(err) == refused { // completed, or aborted already
 		return nil
 	}
@@ -140,7 +142,7 @@ func (p *probe) abort(ctx context.Context, u upload) error {
 func (p *probe) cleanVersions(ctx context.Context) error {
 	remove := func(v version) error { return p.remove(ctx, v) }
 	for range 100 {
-		out, err := p.S3.ListObjectVersions(ctx, &s3.ListObjectVersionsInput{Bucket: &p.Bucket, Prefix: &p.root}, once)
+		out, err := call(ctx, p, reads, p.S3.ListObjectVersions, &s3.ListObjectVersionsInput{Bucket: &p.Bucket, Prefix: &p.root})
 		if err != nil {
 			derr := each(slices.Clone(p.left.versions), remove)
 			if !p.keepsVersions() && slices.Contains([]answer{unsupported, rejected, none}, judge(err)) && ctx.Err() == nil {
@@ -169,7 +171,7 @@ func (p *probe) cleanVersions(ctx context.Context) error {
 // by its whole key: MinIO lists none by a shorter prefix.
 func (p *probe) cleanPending(ctx context.Context) error {
 	for _, key := range p.left.pending {
-		out, err := p.S3.ListMultipartUploads(ctx, &s3.ListMultipartUploadsInput{Bucket: &p.Bucket, Prefix: &key}, once)
+		out, err := call(ctx, p, reads, p.S3.ListMultipartUploads, &s3.ListMultipartUploadsInput{Bucket: &p.Bucket, Prefix: &key})
 		if err != nil {
 			return &unlistedError{err}
 		}

@@ -127,9 +127,9 @@ func (p *probe) etagKind(sse string) func(context.Context) (finding, error) {
 			req.SSE = sse
 			res, err := p.Store.Put(ctx, key, req)
 			switch a := judge(err); {
-			case a == none && (sse == "" || !denied(err)), a == failed && sse == "": // a policy may allow one encryption only
+			case inconclusive(err), a == failed && sse == "":
 				return finding{}, err
-			case p.repeats(err):
+			case a == none && (sse == "" || !denied(err)): // a policy may allow one encryption only
 				return finding{}, err
 			case err != nil && sse != "":
 				return found(Info, "not available: %s", words(err)), nil

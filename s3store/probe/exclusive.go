@@ -30,9 +30,9 @@ func (p *probe) exclusiveProperties() []property {
 	}
 }
 
-// exclusive runs check, with a new object and an expired time limit, if the store rejects
+// exclusive runs check, with a new object, if the store rejects
 // expired requests at all.
-func (p *probe) exclusive(check func(ctx context.Context, key string, late guard.Limit) (finding, error)) func(context.Context) (finding, error) {
+func (p *probe) exclusive(check func(ctx context.Context, key string) (finding, error)) func(context.Context) (finding, error) {
 	return func(ctx context.Context) (finding, error) {
 		if _, failed := p.report.hold(limitExpired, limitSigned); len(failed) > 0 {
 			return found(Skipped, "not tried, since it requires %s", failed[0]), nil
@@ -41,11 +41,7 @@ func (p *probe) exclusive(check func(ctx context.Context, key string, late guard
 		if err != nil {
 			return finding{}, err
 		}
-		late, err := p.within(ctx, key, 2*lasts)
-		if err != nil {
-			return finding{}, err
-		}
-		f, err := check(ctx, key, late)
+		f, err := check(ctx, key)
 		if f.verdict == Limit {
 			f.limit = LimitExclusive
 		}
@@ -53,9 +49,9 @@ func (p *probe) exclusive(check func(ctx context.Context, key string, late guard
 	}
 }
 
-func (p *probe) limitCreate(ctx context.Context, _ string, late guard.Limit) (finding, error) {
+func (p *probe) limitCreate(ctx context.Context, clock string) (finding, error) {
 	for _, way := range p.limitedWays() {
-		t := trial{"of a new key past its expiry", way, p.Store, p.key("late"), written{}, guard.IfAbsent().Within(late)}
+		t := trial{"of a new key past its expiry", way, p.Store, p.key("late"), written{}, guard.IfAbsent(), clock, longAgo}
 		if f, err := p.fails(ctx, t, guard.ErrExpired); err != nil || f.verdict != "" {
 			return f, err
 		}
@@ -73,20 +69,20 @@ var deleting = limitedWay{"DELETE", func(ctx context.Context, s guard.Store, key
 
 var errNoLimitedDeletes = fmt.Errorf("%w: the Store is not a LimitedDeleter", guard.ErrUnsupported)
 
-func (p *probe) limitDelete(ctx context.Context, key string, late guard.Limit) (finding, error) {
-	now, err := p.within(ctx, key, early)
+func (p *probe) limitDelete(ctx context.Context, key string) (finding, error) {
+	send, err := p.prepare(ctx, trial{way: deleting, s: p.Store, key: key, clock: key, ago: early}, nil)
 	if err != nil {
 		return finding{}, err
 	}
 	// Try an unexpired delete first: if deletes are not allowed at all, the rejection of an
 	// expired one would show nothing.
-	_, err = p.Store.(guard.LimitedDeleter).DeleteWithin(ctx, key, guard.DeleteRequest{Limit: now})
+	err = send()
 	switch {
 	case errors.Is(err, errNoLimitedDeletes):
 		return found(Skipped, "not applicable: this store has no time-limited deletes"), nil
 	case denied(err):
 		return found(Skipped, "not allowed to delete: %s", words(err)), nil
-	case err != nil && !p.answered(err):
+	case err != nil && !answered(err):
 		return finding{}, err
 	case err != nil:
 		return unlimited("DELETE in time: returned %s", words(err)), nil
@@ -102,7 +98,7 @@ func (p *probe) limitDelete(ctx context.Context, key string, late guard.Limit) (
 	if err != nil {
 		return finding{}, err
 	}
-	f, err := p.failsLate(ctx, trial{"", deleting, p.Store, key, w, guard.Condition{}.Within(late)})
+	f, err := p.failsLate(ctx, trial{"", deleting, p.Store, key, w, guard.Condition{}, key, longAgo})
 	switch {
 	case err != nil:
 		return f, err

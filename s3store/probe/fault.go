@@ -2,35 +2,42 @@ package probe
 
 import (
 	"context"
+	"errors"
 	"time"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/sdkerr"
+	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
-// Every store returns 5xx occasionally, and a store test sends thousands of requests. Such a
-// response shows nothing about the store. The request can't be sent again, since it may have been
-// applied. So the check ends there, and starts again with other keys.
+// A check that has ended without evidence starts again with other keys.
 //
 // A wrong response may come only once in many runs, so a check that has seen one is never repeated.
 // Each check must therefore judge a response before it sends its next request. If it goes on after
 // a wrong one, it must return that verdict whatever happens afterwards, or clear probe.mayRepeat.
 
 const (
-	// faultRepeats is how many times a check is repeated after a 5xx.
+	// faultRepeats is how many times in a row a check or a round is repeated.
 	faultRepeats = 3
 	// faultPause is the wait before the first repeat. It doubles for each further one.
 	faultPause = 250 * time.Millisecond
 )
 
-// isFault reports whether err is a 5xx that may be transient. 501 says that a feature is missing.
+// isFault reports whether a check that err has ended may succeed with other keys.
 func isFault(err error) bool {
-	status, _ := statusOf(err)
-	return status >= 500 && judge(err) == failed
+	if errors.As(err, new(*stepError)) {
+		lasting := errors.Is(err, guard.ErrPreconditionFailed) || errors.Is(err, guard.ErrNotFound) || errors.Is(err, sdkerr.ErrNoETag)
+		return !lasting && judge(err) != unsupported
+	}
+	// A silent server has had its two minutes.
+	return (inconclusive(err) || serverError(err)) && !errors.Is(err, sentinel.ErrSilent)
 }
 
-// repeats reports whether a check that returns err will be repeated. Some stores return 5xx to
-// every request of a kind, so a check may report the 5xx as a finding in its last run.
+// repeats reports whether a check that returns err will be repeated. If not, a check that has a safe
+// fallback reports that.
 func (p *probe) repeats(err error) bool { return p.mayRepeat && isFault(err) }
 
-// despiteFaults returns a check that is repeated if a 5xx has ended it before it saw a
+// despiteFaults returns a check that is repeated if a fault has ended it before it saw a
 // wrong response.
 func (p *probe) despiteFaults(check func(context.Context) (finding, error)) func(context.Context) (finding, error) {
 	return func(ctx context.Context) (finding, error) {
@@ -43,12 +50,22 @@ func (p *probe) despiteFaults(check func(context.Context) (finding, error)) func
 				f.got += note
 				return f, err
 			}
-			note = " (repeated, since the store returned " + words(err) + ")"
-			select {
-			case <-time.After(faultPause << n):
-			case <-ctx.Done():
-				return finding{}, ctx.Err()
+			note = " (repeated after: " + words(err) + ")"
+			if err := sleep(ctx, faultPause<<n); err != nil {
+				return finding{}, err
 			}
 		}
+	}
+}
+
+// optional returns a check that is skipped if it stays inconclusive. Writers must rely on nothing
+// that it has not shown.
+func (p *probe) optional(check func(context.Context) (finding, error)) func(context.Context) (finding, error) {
+	return func(ctx context.Context) (finding, error) {
+		f, err := check(ctx)
+		if inconclusive(err) && !p.repeats(err) {
+			return found(Skipped, "could not be tried: %s", words(err)), ctx.Err()
+		}
+		return f, err
 	}
 }

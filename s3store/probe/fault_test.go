@@ -73,7 +73,7 @@ func TestLasting500s(t *testing.T) {
 			tries.Add(1)
 			return answerOf(http.StatusInternalServerError)
 		}}.prove(t)
-		if r.Verdict != "" || !strings.Contains(fmt.Sprint(err), "metadata-replaced") || tries.Load() != 4 {
+		if r.Verdict != "" || !strings.Contains(fmt.Sprint(err), "metadata-replaced") || tries.Load() != 4*7 {
 			t.Errorf("verdict %q after %d tries: %v", r.Verdict, tries.Load(), err)
 		}
 	})

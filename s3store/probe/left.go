@@ -28,6 +28,8 @@ type left struct {
 	pending []string
 	// live are the keys that have an object, according to the store's responses, oldest first.
 	live []string
+	// unanswered has, for a key, the error of a write that may still be in flight. A repeat may have succeeded.
+	unanswered map[string]error
 	// doubts is set while a 404 for a live key is treated as an outage.
 	doubts atomic.Bool
 }
@@ -49,35 +51,62 @@ func (l *left) wrote(key, id string, err error) {
 	}
 }
 
-// A notedStore paces its writes, and records what they leave behind.
+// write is [persist] for a request that writes the object at key.
+func write[T any](ctx context.Context, p *probe, key string, send func() (T, error)) (T, error) {
+	return persist(ctx, p, commits, func() (T, error) {
+		v, err := send()
+		if inFlight(err) {
+			p.left.mu.Lock()
+			defer p.left.mu.Unlock()
+			if p.left.unanswered == nil {
+				p.left.unanswered = map[string]error{}
+			}
+			p.left.unanswered[key] = err
+		}
+		return v, err
+	})
+}
+
+// settled returns an error if a write to key may still be in flight. A check must not delete such a
+// key, since that write could create it again, through no fault of the store.
+func (l *left) settled(key string) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.unanswered[key]
+}
+
+// A notedStore sends its requests through [persist], and records what they leave behind.
 type notedStore struct {
 	guard.Store
-	left *left
+	p *probe
 }
 
 // Put implements guard.Store.
 func (s notedStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
-	res, err := paced(ctx, func() (guard.PutResult, error) { return s.Store.Put(ctx, key, req) })
-	s.left.wrote(key, res.VersionID, err)
+	res, err := write(ctx, s.p, key, func() (guard.PutResult, error) { return s.Store.Put(ctx, key, req) })
+	s.p.left.wrote(key, res.VersionID, err)
 	if req.Condition.Absent() {
 		err = needsNoObject(err)
 	}
-	return res, s.left.committed(key, req.Condition.Absent(), err)
+	return res, s.p.left.committed(key, req.Condition.Absent(), err)
 }
 
 // CreateUpload implements guard.Store.
 func (s notedStore) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
-	s.left.beginning(key)
-	up, err := s.Store.CreateUpload(ctx, key, req)
-	s.left.began(key, up.ID, err)
+	up, err := persist(ctx, s.p, stages, func() (guard.Upload, error) {
+		s.p.left.beginning(key)
+		up, err := s.Store.CreateUpload(ctx, key, req)
+		s.p.left.began(key, up.ID, err)
+		return up, err
+	})
 	return up, needsNoObject(err)
 }
 
 // CompleteUpload implements guard.Store.
 func (s notedStore) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
-	res, err := paced(ctx, func() (guard.PutResult, error) { return s.Store.CompleteUpload(ctx, up, req) })
-	s.left.wrote(up.Key, res.VersionID, err)
-	return res, s.left.committed(up.Key, req.Condition.Absent(), err)
+	res, err := write(ctx, s.p, up.Key, func() (guard.PutResult, error) { return s.Store.CompleteUpload(ctx, up, req) })
+	s.p.left.wrote(up.Key, res.VersionID, err)
+	return res, s.p.left.committed(up.Key, req.Condition.Absent(), err)
 }
 
 // DeleteWithin implements guard.LimitedDeleter. A marker that it leaves is a version.
@@ -86,9 +115,12 @@ func (s notedStore) DeleteWithin(ctx context.Context, key string, req guard.Dele
 	if !ok {
 		return guard.PutResult{}, errNoLimitedDeletes
 	}
-	res, err := paced(ctx, func() (guard.PutResult, error) { return d.DeleteWithin(ctx, key, req) })
-	s.left.exists(key, false, err)
-	s.left.wrote(key, res.VersionID, err)
+	if err := s.p.left.settled(key); err != nil {
+		return guard.PutResult{}, err
+	}
+	res, err := persist(ctx, s.p, commits, func() (guard.PutResult, error) { return d.DeleteWithin(ctx, key, req) })
+	s.p.left.exists(key, false, err)
+	s.p.left.wrote(key, res.VersionID, err)
 	return res, err
 }
 
@@ -117,12 +149,12 @@ func (l *left) began(key, id string, err error) {
 // A notedS3 is like notedStore, for requests that bypass the store.
 type notedS3 struct {
 	S3API
-	left *left
+	p *probe
 }
 
 // PutObject implements S3API.
 func (s notedS3) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
-	out, err := paced(ctx, func() (*s3.PutObjectOutput, error) {
+	out, err := write(ctx, s.p, *in.Key, func() (*s3.PutObjectOutput, error) {
 		if body, ok := in.Body.(*strings.Reader); ok {
 			_, _ = body.Seek(0, io.SeekStart) // it can't fail
 		}
@@ -132,52 +164,63 @@ func (s notedS3) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...f
 	if err == nil {
 		id = out.VersionId
 	}
-	s.left.wrote(*in.Key, aws.ToString(id), err)
-	return out, s.left.committed(*in.Key, in.IfMatch == nil, err)
+	s.p.left.wrote(*in.Key, aws.ToString(id), err)
+	return out, s.p.left.committed(*in.Key, in.IfMatch == nil, err)
 }
 
 // CopyObject implements S3API.
 func (s notedS3) CopyObject(ctx context.Context, in *s3.CopyObjectInput, opts ...func(*s3.Options)) (*s3.CopyObjectOutput, error) {
-	out, err := paced(ctx, func() (*s3.CopyObjectOutput, error) { return s.S3API.CopyObject(ctx, in, opts...) })
+	out, err := write(ctx, s.p, *in.Key, func() (*s3.CopyObjectOutput, error) { return s.S3API.CopyObject(ctx, in, opts...) })
 	var id *string
 	if err == nil {
 		id = out.VersionId
 	}
-	s.left.wrote(*in.Key, aws.ToString(id), err)
+	s.p.left.wrote(*in.Key, aws.ToString(id), err)
 	return out, err
 }
 
 // DeleteObject implements S3API. A marker that it leaves is a version.
 func (s notedS3) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput, opts ...func(*s3.Options)) (*s3.DeleteObjectOutput, error) {
-	out, err := paced(ctx, func() (*s3.DeleteObjectOutput, error) { return s.S3API.DeleteObject(ctx, in, opts...) })
-	if err == nil && in.VersionId == nil {
-		s.left.wrote(*in.Key, aws.ToString(out.VersionId), err)
+	if err := s.p.left.settled(*in.Key); err != nil && in.VersionId == nil {
+		return nil, err
 	}
-	s.left.exists(*in.Key, false, err)
-	return out, s.left.doubted(*in.Key, err)
+	out, err := persist(ctx, s.p, commits, func() (*s3.DeleteObjectOutput, error) { return s.S3API.DeleteObject(ctx, in, opts...) })
+	if err == nil && in.VersionId == nil {
+		s.p.left.wrote(*in.Key, aws.ToString(out.VersionId), err)
+	}
+	s.p.left.exists(*in.Key, false, err)
+	return out, s.p.left.doubted(*in.Key, err)
 }
 
 // CreateMultipartUpload implements S3API.
 func (s notedS3) CreateMultipartUpload(ctx context.Context, in *s3.CreateMultipartUploadInput, opts ...func(*s3.Options)) (*s3.CreateMultipartUploadOutput, error) {
-	s.left.beginning(*in.Key)
-	out, err := s.S3API.CreateMultipartUpload(ctx, in, opts...)
-	id := ""
-	if err == nil {
-		id = aws.ToString(out.UploadId)
-	}
-	s.left.began(*in.Key, id, err)
+	out, err := persist(ctx, s.p, stages, func() (*s3.CreateMultipartUploadOutput, error) {
+		s.p.left.beginning(*in.Key)
+		out, err := s.S3API.CreateMultipartUpload(ctx, in, opts...)
+		id := ""
+		if err == nil {
+			id = aws.ToString(out.UploadId)
+		}
+		s.p.left.began(*in.Key, id, err)
+		return out, err
+	})
 	return out, needsNoObject(err)
 }
 
 // CompleteMultipartUpload implements S3API.
 func (s notedS3) CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMultipartUploadInput, opts ...func(*s3.Options)) (*s3.CompleteMultipartUploadOutput, error) {
-	out, err := paced(ctx, func() (*s3.CompleteMultipartUploadOutput, error) {
+	out, err := write(ctx, s.p, *in.Key, func() (*s3.CompleteMultipartUploadOutput, error) {
 		return s.S3API.CompleteMultipartUpload(ctx, in, opts...)
 	})
 	var id *string
 	if err == nil {
 		id = out.VersionId
 	}
-	s.left.wrote(*in.Key, aws.ToString(id), err)
-	return out, s.left.committed(*in.Key, in.IfMatch == nil, err)
+	s.p.left.wrote(*in.Key, aws.ToString(id), err)
+	return out, s.p.left.committed(*in.Key, in.IfMatch == nil, err)
+}
+
+// call sends one of the SDK's requests that leave nothing behind, through [persist].
+func call[In, Out any](ctx context.Context, p *probe, e effect, op func(context.Context, In, ...func(*s3.Options)) (Out, error), in In) (Out, error) {
+	return persist(ctx, p, e, func() (Out, error) { return op(ctx, in, once) })
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -32,6 +31,8 @@ const (
 	lasts = 30 * time.Second
 	// early is how long before the store's date a time limit begins.
 	early = 5 * time.Second
+	// longAgo is when the time limit of an expired request began.
+	longAgo = 2 * lasts
 	// apart is the maximum skew between the clocks of a store's nodes, and between its
 	// dates and the clock that it uses to expire requests.
 	apart = 15 * time.Second
@@ -95,14 +96,7 @@ func (p *probe) limitExpired(ctx context.Context) (finding, error) {
 		if err != nil {
 			return finding{}, err
 		}
-		l, err := p.within(ctx, key, 2*lasts)
-		if errors.Is(err, errNoDate) {
-			return unlimited("%v", err), nil
-		}
-		if err != nil {
-			return finding{}, err
-		}
-		if f, err := p.failsLate(ctx, trial{"", way, p.Store, key, w, guard.IfMatch(w.etag).Within(l)}); err != nil || f.verdict != "" {
+		if f, err := p.failsLate(ctx, trial{"", way, p.Store, key, w, guard.IfMatch(w.etag), key, longAgo}); err != nil || f.verdict != "" {
 			return f, err
 		}
 	}
@@ -119,7 +113,7 @@ func (p *probe) failsLate(ctx context.Context, t trial) (finding, error) {
 		return f, err
 	}
 	for what, alter := range map[string]func(*http.Request){
-		"past its expiry, with a later date":   query("X-Amz-Date", t.c.Limit().From.Add(2*lasts-early).Format("20060102T150405Z")),
+		"past its expiry, with a later date":   postdated(longAgo - early),
 		"past its expiry, with a later expiry": query("X-Amz-Expires", "600"),
 	} {
 		t.what = what
@@ -140,14 +134,7 @@ func (p *probe) limitSigned(ctx context.Context) (finding, error) {
 		if err != nil {
 			return finding{}, err
 		}
-		l, err := p.within(ctx, clock, early)
-		if errors.Is(err, errNoDate) {
-			return unlimited("%v", err), nil
-		}
-		if err != nil {
-			return finding{}, err
-		}
-		f, err := p.signedWay(ctx, way, l)
+		f, err := p.signedWay(ctx, way, clock)
 		if err != nil || f.verdict != "" {
 			return f, err
 		}
@@ -155,15 +142,15 @@ func (p *probe) limitSigned(ctx context.Context) (finding, error) {
 	return found(Pass, "as with a signature in the headers"), nil
 }
 
-// signedWay tries one kind of request within l.
-func (p *probe) signedWay(ctx context.Context, way limitedWay, l guard.Limit) (finding, error) {
-	t := trial{"with If-None-Match", way, p.Store, p.key("signed"), written{}, guard.IfAbsent().Within(l)}
+// signedWay tries one kind of request within its time limit. clock is a key with an object.
+func (p *probe) signedWay(ctx context.Context, way limitedWay, clock string) (finding, error) {
+	t := trial{"with If-None-Match", way, p.Store, p.key("signed"), written{}, guard.IfAbsent(), clock, early}
 	old, f, err := p.holds(ctx, t)
 	if err != nil || f.verdict != "" {
 		return f, err
 	}
 	t.what = "with If-Match"
-	t.c = guard.IfMatch(old.etag).Within(l)
+	t.c = guard.IfMatch(old.etag)
 	w, f, err := p.holds(ctx, t)
 	if err != nil || f.verdict != "" {
 		return f, err
@@ -179,7 +166,7 @@ func (p *probe) signedWay(ctx context.Context, way limitedWay, l guard.Limit) (f
 		{"with metadata changed in transit", guard.IfMatch(w.etag), header("X-Amz-Meta-"+tagKey, "another")},
 		{"with metadata lost in transit", guard.IfMatch(w.etag), header("X-Amz-Meta-"+tagKey, "")},
 	} {
-		t := trial{no.what, way, p.Store, t.key, w, no.c.Within(l)}
+		t := trial{no.what, way, p.Store, t.key, w, no.c, clock, early}
 		if no.alter != nil {
 			if t.s = p.altered(no.alter); t.s == nil || (way.name != "PUT" && no.c.ETag() == w.etag) {
 				continue // Complete has no metadata
@@ -243,29 +230,20 @@ func (p *probe) limitDate(ctx context.Context) (finding, error) {
 	}
 	// Try a request that has just expired, and one that is still valid.
 	const margin = 5 * time.Second
-	l, err := p.within(ctx, key, lasts+margin)
-	if err != nil {
-		return finding{}, err
-	}
 	put := p.limitedWays()[0]
-	t := trial{fmt.Sprintf("that expired %s ago by the Date", margin), put, p.Store, key, w, guard.IfMatch(w.etag).Within(l)}
+	t := trial{fmt.Sprintf("that expired %s ago by the Date", margin), put, p.Store, key, w, guard.IfMatch(w.etag), key, lasts + margin}
 	if f, err := p.fails(ctx, t, guard.ErrExpired); err != nil || f.verdict != "" {
 		return f, err
 	}
-	if l, err = p.within(ctx, key, lasts-apart); err != nil {
-		return finding{}, err
-	}
 	t.what = fmt.Sprintf("that has %s left by the Date", apart)
-	t.c = guard.IfMatch(w.etag).Within(l)
+	t.ago = lasts - apart
 	if _, f, err := p.holds(ctx, t); err != nil || f.verdict != "" {
 		return f, err
 	}
 	// The local clock is used only to check that the store's clock advances.
 	const pass = 2200 * time.Millisecond
-	select {
-	case <-time.After(pass - time.Since(p.firstAt)):
-	case <-ctx.Done():
-		return finding{}, ctx.Err()
+	if err := sleep(ctx, pass-time.Since(p.firstAt)); err != nil {
+		return finding{}, err
 	}
 	last, err := p.now(ctx, key)
 	if err != nil {

@@ -116,7 +116,7 @@ func (p *probe) metadataLimit(ctx context.Context) (finding, error) {
 	const more = 3000
 	w, err = try(more)
 	switch a := judge(err); {
-	case a == none, p.repeats(err):
+	case p.repeats(err), a == none && !inconclusive(err):
 		return finding{}, err
 	case err != nil:
 		return found(Pass, "%d bytes come back; %d are refused: %s", guard.MaxMetadata, more, words(err)), nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -95,16 +96,20 @@ func (p *probe) multipartIfNoneMatch(ctx context.Context) (finding, error) {
 	}
 	s, err := p.begin(ctx, key, "multipart-late", false)
 	if err != nil {
-		return p.noMultipart(err)
+		return p.noMultipart(LimitMultipartIfNoneMatch, err)
 	}
 	_, err = p.complete(ctx, s, guard.IfAbsent())
 	return p.refusedComplete(ctx, "If-None-Match:* over an object", LimitMultipartIfNoneMatch, err, key, w)
 }
 
-// noMultipart reports a store without multipart uploads as limited, not skipped.
-func (p *probe) noMultipart(err error) (finding, error) {
-	if se, ok := errors.AsType[*stepError](err); ok {
-		return limited(LimitMultipart, "%v", se), nil
+// noMultipart judges an upload that could not be prepared. If the store keeps rejecting that, the
+// check falls back to its limit. A check without one only warns.
+func (p *probe) noMultipart(limit string, err error) (finding, error) {
+	if se, ok := errors.AsType[*stepError](err); ok && !p.repeats(err) && judge(err) != conflict {
+		if limit == "" {
+			return found(Warn, "could not be tried: %v", se), nil
+		}
+		return limited(limit, "%v", se), nil
 	}
 	if tooLarge(err) {
 		return found(Warn, "could not be tried: a proxy returned 413 to a part, so large objects can't be written "+
@@ -128,7 +133,7 @@ func (p *probe) multipartIfMatch(ctx context.Context) (finding, error) {
 	} {
 		s, err := p.begin(ctx, c.key, "multipart-late", false)
 		if err != nil {
-			return p.noMultipart(err)
+			return p.noMultipart(LimitMultipartIfMatch, err)
 		}
 		_, err = p.complete(ctx, s, guard.IfMatch(c.etag))
 		if c.key == key {
@@ -149,7 +154,7 @@ func (p *probe) multipartIfMatch(ctx context.Context) (finding, error) {
 	}
 	s, err := p.begin(ctx, key, "multipart-right", false)
 	if err != nil {
-		return p.noMultipart(err)
+		return p.noMultipart(LimitMultipartIfMatch, err)
 	}
 	switch _, err := p.complete(ctx, s, guard.IfMatch(w.etag)); judge(err) {
 	case took:
@@ -173,14 +178,14 @@ func (p *probe) multipartParts(ctx context.Context) (finding, error) {
 	}
 	s, err := p.begin(ctx, key, "parts-late", true)
 	if err != nil {
-		return p.noMultipart(err)
+		return p.noMultipart("", err)
 	}
 	_, err = p.complete(ctx, s, guard.IfAbsent())
 	if f, err := p.refusedComplete(ctx, "If-None-Match:* over an object", LimitMultipartIfNoneMatch, err, key, w); err != nil || f.verdict != Pass {
 		return f, err
 	}
 	if s, err = p.begin(ctx, key, "parts", true); err != nil {
-		return p.noMultipart(err)
+		return p.noMultipart("", err)
 	}
 	switch _, err := p.complete(ctx, s, guard.IfMatch(w.etag)); judge(err) {
 	case took:
@@ -200,10 +205,9 @@ func (p *probe) copySource(ctx context.Context) (finding, error) {
 	}
 	up, err := p.Store.CreateUpload(ctx, p.key("part-copy"), guard.UploadRequest{})
 	if err != nil {
-		return finding{}, step("begin a multipart upload", err)
+		return p.noMultipart(LimitCopySource, step("begin a multipart upload", err))
 	}
 	_, err = p.Store.CopyPart(ctx, up, 1, guard.CopySource{Key: source, ETag: neverETag(w.etag)})
-	err = p.left.doubted(source, err)
 	switch a := judge(err); {
 	case a == took:
 		return limited(LimitCopySource, "ignored: 200; the source is observed after each part instead"), nil
@@ -223,7 +227,7 @@ func (p *probe) multipartMetadata(ctx context.Context) (finding, error) {
 	key := p.key("multipart")
 	s, err := p.begin(ctx, key, "multipart-metadata", false)
 	if err != nil {
-		return p.noMultipart(err)
+		return p.noMultipart(LimitMultipartMetadata, err)
 	}
 	if s.w.etag, err = p.complete(ctx, s, guard.IfAbsent()); err != nil {
 		if a := judge(err); a == none || a == failed {
@@ -245,7 +249,7 @@ func (p *probe) multipartAfterRefusal(ctx context.Context) (finding, error) {
 	}
 	s, err := p.begin(ctx, key, "multipart-again", false)
 	if err != nil {
-		return p.noMultipart(err)
+		return p.noMultipart("", err)
 	}
 	switch _, err := p.complete(ctx, s, guard.IfAbsent()); judge(err) {
 	case took:
@@ -272,7 +276,7 @@ func (p *probe) multipartAfterChange(ctx context.Context) (finding, error) {
 	}
 	s, err := p.begin(ctx, key, "multipart-over", false)
 	if err != nil {
-		return p.noMultipart(err)
+		return p.noMultipart("", err)
 	}
 	between := p.content("multipart-between")
 	if err := p.put(ctx, key, guard.IfMatch(w.etag), &between); err != nil {
@@ -292,12 +296,12 @@ func (p *probe) multipartAfterChange(ctx context.Context) (finding, error) {
 func (p *probe) multipartTwice(ctx context.Context) (finding, error) {
 	s, err := p.begin(ctx, p.key("multipart"), "multipart-twice", false)
 	if err != nil {
-		return p.noMultipart(err)
+		return p.noMultipart("", err)
 	}
 	var said [2]string
 	for i := range said {
 		_, err := p.complete(ctx, s, guard.IfAbsent())
-		if judge(err) == none || p.repeats(err) {
+		if judge(err) == none || inconclusive(err) {
 			return finding{}, err
 		}
 		said[i] = words(err)
@@ -308,60 +312,60 @@ func (p *probe) multipartTwice(ctx context.Context) (finding, error) {
 // multipartPutRace completes an upload and sends a PUT concurrently, under the same
 // condition, alternating between new keys and existing objects.
 func (p *probe) multipartPutRace(ctx context.Context) (finding, error) {
-	nobody := 0
-	rounds := 0
-	for r := range p.rounds(20, 2) {
+	var bad finding
+	won := 0
+	counted := 0
+	rounds, err := p.play(ctx, size(p, 20, 2), func(r int) (bool, error) {
 		key := p.key("multipart-race")
 		cond := guard.IfAbsent()
-		if r%2 == 1 {
+		if counted%2 == 1 {
 			w := p.content("multipart-race-first")
 			if err := p.put(ctx, key, cond, &w); err != nil {
-				return finding{}, step("create an object", err)
+				return false, step("create an object", err)
 			}
 			cond = guard.IfMatch(w.etag)
 		}
 		s, err := p.begin(ctx, key, fmt.Sprintf("multipart-race-%02d", r), false)
 		if err != nil {
-			return p.noMultipart(err)
+			return false, err
 		}
-		entries := race(2, func(i int) entry {
+		entries := race(ctx, 2, func(ctx context.Context, i int) (e entry) {
 			if i == 0 {
-				etag, err := p.complete(ctx, s, cond)
-				w := s.w
-				w.etag = etag
-				return entry{w, err}
+				e.w = s.w
+				e.w.etag, e.err = p.complete(ctx, s, cond)
+				return e
 			}
-			w := p.content("put-race-%02d", r)
-			return entry{w, p.put(ctx, key, cond, &w)}
+			e.w = p.content("put-race-%02d", r)
+			e.err = p.put(ctx, key, cond, &e.w)
+			return e
 		})
-		for i := range entries {
-			if a := judge(entries[i].err); a == none || a == failed {
-				return finding{}, entries[i].err
+		if entries[0].err == nil && entries[1].err == nil {
+			bad = limited(LimitMultipartRace, "both won in round %d", r+1)
+			return true, nil
+		}
+		if err := p.contested(entries); err != nil {
+			return false, err
+		}
+		if i := slices.IndexFunc(entries, func(e entry) bool { return e.err == nil }); i >= 0 {
+			diff, err := p.compare(ctx, key, entries[i].w)
+			if diff != "" {
+				bad = limited(LimitMultipartRace, "the winner got 200, but %s", diff)
 			}
+			if diff != "" || err != nil {
+				return diff != "", err
+			}
+			won++
 		}
-		rounds++
-		var winner written
-		switch {
-		case entries[0].err == nil && entries[1].err == nil:
-			return limited(LimitMultipartRace, "both won in round %d", rounds), nil
-		case entries[0].err == nil:
-			winner = entries[0].w
-		case entries[1].err == nil:
-			winner = entries[1].w
-		default:
-			nobody++
-			continue
-		}
-		diff, err := p.compare(ctx, key, winner)
-		if err != nil {
-			return finding{}, err
-		}
-		if diff != "" {
-			return limited(LimitMultipartRace, "the winner got 200, but %s", diff), nil
-		}
-	}
-	if nobody == rounds {
+		counted++
+		return false, nil
+	})
+	switch {
+	case bad.verdict != "":
+		return bad, nil
+	case err != nil:
+		return p.noMultipart(LimitMultipartRace, err)
+	case won == 0:
 		return limited(LimitMultipartRace, "no winner in %d rounds", rounds), nil
 	}
-	return found(Pass, "one winner in %d rounds", rounds-nobody), nil
+	return found(Pass, "one winner in %d rounds", won), nil
 }

@@ -43,10 +43,8 @@ func (p *probe) despiteOutage(ctx context.Context, check func(context.Context) (
 	}
 	err := first
 	for polls := 0; errors.Is(err, errFalse404) && polls < outagePolls; polls++ {
-		select {
-		case <-time.After(outagePause):
-		case <-ctx.Done():
-			return finding{}, ctx.Err()
+		if err := sleep(ctx, outagePause); err != nil {
+			return finding{}, err
 		}
 		err = p.outage(ctx)
 	}
@@ -130,18 +128,28 @@ func notFound(err error) bool {
 
 // Head implements guard.Store.
 func (s notedStore) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
-	obj, err := s.Store.Head(ctx, key, opts)
-	return obj, s.left.doubted(key, err)
+	obj, err := persist(ctx, s.p, reads, func() (guard.Object, error) { return s.Store.Head(ctx, key, opts) })
+	return obj, s.p.left.doubted(key, err)
 }
 
 // Get implements guard.Store.
 func (s notedStore) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
-	obj, body, err := s.Store.Get(ctx, key, opts)
-	return obj, body, s.left.doubted(key, err)
+	var body io.ReadCloser
+	obj, err := persist(ctx, s.p, reads, func() (obj guard.Object, err error) {
+		obj, body, err = s.Store.Get(ctx, key, opts)
+		return obj, err
+	})
+	return obj, body, s.p.left.doubted(key, err)
 }
 
 // UploadPart implements guard.Store.
 func (s notedStore) UploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
-	part, err := s.Store.UploadPart(ctx, up, number, body)
+	part, err := persist(ctx, s.p, stages, func() (guard.Part, error) { return s.Store.UploadPart(ctx, up, number, body) })
 	return part, needsNoObject(err)
+}
+
+// CopyPart implements guard.Store.
+func (s notedStore) CopyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource) (guard.Part, error) {
+	part, err := persist(ctx, s.p, stages, func() (guard.Part, error) { return s.Store.CopyPart(ctx, up, number, src) })
+	return part, s.p.left.doubted(src.Key, err)
 }

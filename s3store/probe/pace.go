@@ -2,46 +2,53 @@ package probe
 
 import (
 	"context"
-	"iter"
-	"net/http"
 	"time"
 )
-
-// paced sends a write, and repeats it for some seconds while the store returns 429. R2 does
-// that to the second write to a key within a second.
-func paced[T any](ctx context.Context, send func() (T, error)) (T, error) {
-	for try := 0; ; try++ {
-		v, err := send()
-		if status, _ := statusOf(err); status != http.StatusTooManyRequests || try == 8 {
-			return v, err
-		}
-		select {
-		case <-time.After(35 * time.Millisecond << min(try, 5)):
-		case <-ctx.Done():
-			return v, err
-		}
-	}
-}
 
 // budget is how long a check may go on starting new rounds.
 func (p *probe) budget() time.Duration { return size(p, 15*time.Second, 5*time.Second) }
 
-// rounds yields the numbers of the rounds of a full or a quick run. On a slow store it ends
-// early, but not before the third round.
-func (p *probe) rounds(full, quick int) iter.Seq[int] {
-	return func(yield func(int) bool) {
-		begin := time.Now()
-		for r := range size(p, full, quick) {
-			if (r >= 3 && time.Since(begin) > p.budget()) || !yield(r) {
-				return
-			}
+// play runs the given number of rounds, and returns how many have counted. On a slow store it ends
+// early, but not before the third. A round that a fault has ended does not count, and is replaced.
+// Each call of round gets another number, and may end the check with stop.
+func (p *probe) play(ctx context.Context, rounds int, round func(n int) (stop bool, err error)) (int, error) {
+	const least = 3
+	begin := time.Now()
+	counted := 0
+	faults := 0
+	progress := begin
+	for n := 0; counted < rounds && (counted < least || time.Since(begin) <= p.budget()); n++ {
+		stop, err := round(n)
+		switch {
+		case ctx.Err() != nil:
+			return counted, ctx.Err()
+		case stop:
+			return counted + 1, err
+		case err == nil:
+			counted++
+			faults = 0
+			progress = time.Now()
+			continue
+		case !isFault(err):
+			return counted, err
+		case faults < faultRepeats, time.Since(progress) < maxDelay:
+		case counted >= least:
+			return counted, nil
+		default:
+			p.mayRepeat = false // it has been repeated enough
+			return counted, err
 		}
+		if err := sleep(ctx, faultPause<<min(faults, faultRepeats)); err != nil {
+			return counted, err
+		}
+		faults++
 	}
+	return counted, nil
 }
 
-// raceRounds yields the rounds of a contest: two in which the number of writers grows,
+// raceRounds is the number of rounds in a contest: two in which the number of writers grows,
 // and 20 (3 in a quick run) at full size.
-func (p *probe) raceRounds() iter.Seq[int] { return p.rounds(2+20, 2+3) }
+func (p *probe) raceRounds() int { return 2 + size(p, 20, 3) }
 
 // writers returns how many writers race next in c. SeaweedFS serves about one writer per second,
 // and drops those that outlast its idle timeout. So the number starts small, and doubles until a
@@ -51,15 +58,15 @@ func (p *probe) writers(c *contest) int {
 	if p.slowRaces {
 		return few
 	}
-	return min(few<<len(c.writers), many)
+	return min(few<<min(len(c.writers), 2), many)
 }
 
 // contend runs one round of c.
-func (p *probe) contend(c *contest, write func(i int) entry) []entry {
+func (p *probe) contend(ctx context.Context, c *contest, write func(ctx context.Context, i int) entry) []entry {
 	begin := time.Now()
 	n := p.writers(c)
 	c.writers = append(c.writers, n)
-	entries := race(n, write)
+	entries := race(ctx, n, write)
 	p.slowRaces = p.slowRaces || time.Since(begin) > p.budget()/3
 	return entries
 }

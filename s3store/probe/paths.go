@@ -3,7 +3,6 @@ package probe
 import (
 	"context"
 	"strings"
-	"time"
 
 	"github.com/s3fence/s3fence/guard"
 )
@@ -51,10 +50,8 @@ func (p *probe) headWithRetries(ctx context.Context, key string) (guard.Object, 
 		if !showsNothing(err) || n == headRepeats {
 			return obj, err
 		}
-		select {
-		case <-time.After(faultPause << n):
-		case <-ctx.Done():
-			return obj, ctx.Err()
+		if err := sleep(ctx, faultPause<<n); err != nil {
+			return obj, err
 		}
 	}
 }

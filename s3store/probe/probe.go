@@ -12,8 +12,9 @@
 // afterwards. It never changes a setting of the bucket. If the bucket keeps each new
 // object under retention, the probe's objects ask for a retention measured in seconds.
 //
-// Checks that repeat have a time budget, so a slow store gets fewer rounds. A check that a 5xx
-// has ended starts again, up to three times, unless it has seen a wrong response.
+// A check passes only on evidence. After a timeout, throttling, a 5xx or a broken connection, the
+// request or the check is repeated. If a check stays inconclusive and has no safe fallback, the run
+// has no verdict. Checks with rounds have a time budget, so a slow store gets fewer rounds.
 //
 // A run can show that a store is unsafe. A clean run is strong evidence but no
 // guarantee, since races and torn reads happen by chance. The result applies to the
@@ -136,13 +137,16 @@ const (
 	LimitMultipartIfMatch     = "multipart-if-match"
 	LimitMultipartMetadata    = "multipart-metadata"
 	LimitMultipartRace        = "multipart-put-race"
-	LimitMultipart            = "multipart"
 	LimitMultipartParts       = "multipart-parts"
 	LimitCopySource           = "copy-source-if-match"
 	LimitMetadata2KB          = "metadata-2kb"
 	LimitCreateOverMarker     = "create-over-delete-marker"
 	LimitFenceLost            = "fence-lost-detection"
 )
+
+// LimitMultipart is found only in the profiles of earlier releases, where it means that a check of
+// multipart uploads could not be set up. It blocks nothing.
+const LimitMultipart = "multipart"
 
 // A Check is one property and its result.
 type Check struct {
@@ -198,21 +202,32 @@ type Report struct {
 // The probe's objects are removed at the end, even after an error or when ctx has ended
 // (with a separate timeout of 30 seconds).
 func Run(ctx context.Context, target Target, opts *Options) (Report, error) {
+	p := newProbe(target, opts)
+	return p.execute(ctx, p.properties())
+}
+
+func newProbe(target Target, opts *Options) *probe {
 	p := &probe{Target: target, silence: maxSilence}
 	if opts != nil {
 		p.opts = *opts
 	}
-	p.Store = notedStore{p.Store, &p.left}
+	p.Store = notedStore{p.Store, p}
 	p.client, _ = p.S3.(*s3.Client)
 	if p.S3 != nil {
-		p.S3 = notedS3{p.S3, &p.left}
+		p.S3 = notedS3{p.S3, p}
 	}
 	p.run = strings.ToLower(rand.Text()[:16])
 	p.root = guard.RootKey(p.opts.Prefix, "probe-"+p.run+"/")
 	p.report = Report{Version: Version, Quick: p.opts.Quick, ETagKinds: map[string]guard.ETagKind{}}
+	return p
+}
+
+// execute tests these properties, and cleans up.
+func (p *probe) execute(ctx context.Context, props []property) (Report, error) {
 	begin := time.Now()
-	err := p.all(ctx)
+	err := p.all(ctx, props)
 	p.stopSilent()
+	p.reportChanged(ctx)
 	p.clean(ctx)
 	p.report.Duration = time.Since(begin)
 	switch {
@@ -233,7 +248,10 @@ func Run(ctx context.Context, target Target, opts *Options) (Report, error) {
 		if errors.Is(err, guard.ErrNoBucket) {
 			return p.report, err
 		}
-		return p.report, fmt.Errorf("probe %s: %w", target.Store.URL(p.root), err)
+		if p.report.Verdict == "" && ctx.Err() == nil && p.untried != nil {
+			err = fmt.Errorf("%w; the store test is inconclusive, and must be repeated", err)
+		}
+		return p.report, fmt.Errorf("probe %s: %w", p.Store.URL(p.root), err)
 	}
 	return p.report, nil
 }
@@ -268,7 +286,9 @@ type probe struct {
 	untried error
 	// slowRaces reports whether racing writers have had to wait for each other.
 	slowRaces bool
-	// mayRepeat reports whether the current check will be repeated if a 5xx ends it.
+	// lateRaces is how many races in a row have had only late losers.
+	lateRaces int
+	// mayRepeat reports whether the current check will be repeated if a fault ends it.
 	mayRepeat bool
 
 	// client is S3, if that is the SDK's own client.
@@ -277,8 +297,8 @@ type probe struct {
 	firstDate, firstAt time.Time
 	// undated reports whether a response to a PUT had no Date.
 	undated bool
-	// silent is the deliberately stalled request in progress. If there is none, notSilent says why.
-	silent      *silentRun
+	// silent are the deliberately stalled requests. If there are none, notSilent or silentErr says why.
+	silent      []*silentRun
 	silence     time.Duration
 	silentErr   error
 	notSilent   string
@@ -298,7 +318,10 @@ type property struct {
 	// needed reports whether plain guarded PUTs depend on the property. If so, a store
 	// can't pass without a test of it.
 	needed bool
-	check  func(context.Context) (finding, error)
+	// assumed reports whether writers rely on the property unless the profile says otherwise. If so,
+	// a store can pass without a test of it only if it lacks the feature.
+	assumed bool
+	check   func(context.Context) (finding, error)
 }
 
 // A finding is what a check found.
@@ -316,14 +339,13 @@ func limited(limit, format string, args ...any) finding {
 	return finding{Limit, fmt.Sprintf(format, args...), limit}
 }
 
-func (p *probe) all(ctx context.Context) error {
+func (p *probe) all(ctx context.Context, props []property) error {
 	if p.S3 != nil && p.Bucket == "" {
 		return errors.New("a target with S3 needs its bucket's name")
 	}
 	if err := p.reach(ctx); err != nil {
 		return err
 	}
-	props := p.properties()
 	p.total = len(props)
 	for i, prop := range props {
 		p.done = i
@@ -337,26 +359,8 @@ func (p *probe) all(ctx context.Context) error {
 		f := found(Skipped, "not applicable: not an S3 store")
 		if !prop.s3 || p.S3 != nil {
 			var err error
-			f, err = p.despiteOutage(ctx, prop.check)
-			var step *stepError
-			switch {
-			case err == nil:
-			case ctx.Err() != nil: // whatever the requests in flight returned
-				return fmt.Errorf("%s: %w", prop.name, ctx.Err())
-			case errors.Is(err, errFalse404):
-				f = found(Skipped, "could not be tried: %v", err)
-				p.untried = cmp.Or(p.untried, fmt.Errorf("%s could not be tried: %w", prop.name, err))
-			case errors.As(err, &step):
-				f = found(Skipped, "could not be tried: %v", step)
-				switch {
-				case !prop.needed:
-				case judge(step.err) != rejected: // the store's handling of conditions or ETags made the step fail
-					f.verdict = Fail
-				case p.untried == nil:
-					p.untried = fmt.Errorf("%s could not be tried: %s: %w", prop.name, step.step, step.err)
-				}
-			default:
-				return fmt.Errorf("%s: %w", prop.name, meaning(err))
+			if f, err = p.test(ctx, prop); err != nil {
+				return fmt.Errorf("%s: %w", prop.name, err)
 			}
 		}
 		p.checked(Check{
@@ -376,10 +380,54 @@ func (p *probe) all(ctx context.Context) error {
 	return p.untried
 }
 
+// test runs the check of prop. It returns an error if the run can't go on.
+func (p *probe) test(ctx context.Context, prop property) (finding, error) {
+	f, err := p.despiteOutage(ctx, prop.check)
+	switch {
+	case err == nil:
+		return f, nil
+	case ctx.Err() != nil: // whatever the requests in flight returned
+		return f, ctx.Err()
+	}
+	f = found(Skipped, "could not be tried: %v", err)
+	switch step, ok := errors.AsType[*stepError](err); {
+	case errors.Is(err, errFalse404):
+	case !ok:
+		// While the store serves other requests, a later check may still prove a failure. But nothing
+		// may be written until its retention is known.
+		if !isFault(err) || prop.name == objectLock || !p.control(ctx, commits) {
+			if inconclusive(err) || serverError(err) {
+				p.untried = cmp.Or(p.untried, err)
+			}
+			return f, meaning(err)
+		}
+	case prop.needed && judge(err) != rejected: // the store's handling of conditions or ETags made the step fail
+		return found(Fail, "could not be tried: %v", step), nil
+	case prop.needed, prop.assumed && judge(err) != unsupported:
+		err = fmt.Errorf("%s: %w", step.step, step.err)
+	default:
+		return f, nil
+	}
+	p.untried = cmp.Or(p.untried, fmt.Errorf("%s could not be tried: %w", prop.name, err))
+	return f, nil
+}
+
+// reportChanged reports the rejected writes that have changed an object, if the run has ended before
+// their check.
+func (p *probe) reportChanged(ctx context.Context) {
+	for _, prop := range p.writeProperties() {
+		if _, failed := p.report.hold(prop.name); prop.name == refusedUnchanged && len(p.changed) > 0 && len(failed) == 0 {
+			f, _ := prop.check(ctx) // it sends no request
+			p.checked(Check{Property: prop.name, Why: prop.why, Wanted: prop.wanted, Got: f.got, Verdict: f.verdict})
+		}
+	}
+}
+
 // reach returns an error if the client can't talk to the bucket at all, for example because of
 // its region or a certificate. Every check would fail, through no fault of the store. A denied
 // HEAD does not count: S3 denies it for a missing key unless the caller may list the bucket.
 func (p *probe) reach(ctx context.Context) error {
+	ctx, _ = repeatOnly(ctx, rateLimited)
 	_, err := p.Store.Head(ctx, p.root+"absent", guard.HeadOptions{})
 	status, _ := statusOf(err)
 	if errors.Is(err, guard.ErrNoBucket) || (errors.Is(err, guard.ErrNotSent) && status == 0) || (errors.Is(err, guard.ErrRejected) && s3store.CauseOf(err) != nil) {

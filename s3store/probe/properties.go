@@ -2,6 +2,11 @@ package probe
 
 import "slices"
 
+const (
+	objectLock       = "bucket-object-lock"
+	refusedUnchanged = "refused-unchanged"
+)
+
 // properties lists the properties in the order in which they are checked. The most
 // decisive come first, except that Object Lock leads: nothing may be written under
 // retention.
@@ -11,7 +16,7 @@ func (p *probe) properties() []property {
 
 func (p *probe) bucketProperties() []property {
 	return []property{
-		{name: "bucket-object-lock", why: "objects under retention can't be removed",
+		{name: objectLock, why: "objects under retention can't be removed",
 			wanted: "known", s3: true, check: p.bucketObjectLock},
 		{name: "bucket-versioning", why: "a delete leaves a marker over the fence record, or removes it",
 			wanted: "known", s3: true, check: p.bucketVersioning},
@@ -36,7 +41,7 @@ func (p *probe) writeProperties() []property {
 			wanted: "If-Match refused", needed: true, check: p.wrongETag},
 		{name: "if-match-missing-refused", why: "the object that it replaces is gone",
 			wanted: "If-Match refused", needed: true, check: p.ifMatchMissing},
-		{name: "refused-unchanged", why: "a refused write must leave no trace",
+		{name: refusedUnchanged, why: "a refused write must leave no trace",
 			wanted: "bytes, ETag and metadata as before", needed: true, check: p.refusedUnchanged},
 		{name: "etag-as-given", why: "s3fence sends an ETag back as the store returned it",
 			wanted: "the same from PUT, HEAD and GET, and accepted in If-Match", needed: true, check: p.etagAsGiven},
@@ -55,38 +60,38 @@ func (p *probe) writeProperties() []property {
 		{name: "overlapped-uploads", why: "a slow upload meets a fast one",
 			wanted: "one winner", needed: true, check: p.overlappedUploads},
 		{name: keysAsGiven, why: "a key that is read as a path can lead out of its owner's prefix",
-			wanted: "no other key names an object", check: p.keysAsGiven},
+			wanted: "no other key names an object", assumed: true, check: p.keysAsGiven},
 
 		{name: "multipart-if-none-match", why: "large objects are created by completing an upload",
-			wanted: "CompleteMultipartUpload refused over an object", s3: true, check: p.multipartIfNoneMatch},
+			wanted: "CompleteMultipartUpload refused over an object", s3: true, assumed: true, check: p.multipartIfNoneMatch},
 		{name: "multipart-if-match", why: "large objects are replaced by completing an upload",
-			wanted: "CompleteMultipartUpload refused with a wrong ETag", s3: true, check: p.multipartIfMatch},
+			wanted: "CompleteMultipartUpload refused with a wrong ETag", s3: true, assumed: true, check: p.multipartIfMatch},
 		{name: "multipart-parts", why: "large objects are cut into parts of a random size",
 			wanted: "three parts are completed, if the condition holds", s3: true, check: p.multipartParts},
 		{name: LimitCopySource, why: "a source that changes while it is copied would be mixed",
-			wanted: "UploadPartCopy refused with a wrong ETag of its source", s3: true, check: p.copySource},
+			wanted: "UploadPartCopy refused with a wrong ETag of its source", s3: true, assumed: true, check: p.copySource},
 		{name: "multipart-metadata", why: "the fence record of a large object",
-			wanted: "comes back as it was sent", s3: true, check: p.multipartMetadata},
+			wanted: "comes back as it was sent", s3: true, assumed: true, check: p.multipartMetadata},
 		{name: "multipart-after-412", why: "saves sending the parts again",
 			wanted: "the upload can still be completed", s3: true, check: p.multipartAfterRefusal},
 		{name: "multipart-after-change", why: "saves copying a program's parts; AWS refuses it permanently",
 			wanted: "an upload over an object that was written after it began", s3: true, check: p.multipartAfterChange},
 		{name: "multipart-twice", why: "a lost response, and the request sent again",
-			wanted: "known", s3: true, check: p.multipartTwice},
+			wanted: "known", s3: true, check: p.optional(p.multipartTwice)},
 		{name: "multipart-put-race", why: "an upload is completed while a PUT comes in",
-			wanted: "one winner", s3: true, check: p.multipartPutRace},
+			wanted: "one winner", s3: true, assumed: true, check: p.multipartPutRace},
 
 		{name: "delete-marker", why: "a delete without s3fence in a bucket that keeps versions",
-			wanted: "seen as a marker; If-Match refused, If-None-Match accepted", s3: true, check: p.deleteMarker},
+			wanted: "seen as a marker; If-Match refused, If-None-Match accepted", s3: true, assumed: true, check: p.deleteMarker},
 		{name: "suspended-versioning", why: "the null version comes and goes beside the others",
-			wanted: "as delete-marker", s3: true, check: p.suspendedVersioning},
+			wanted: "as delete-marker", s3: true, assumed: true, check: p.suspendedVersioning},
 
 		{name: "etag-kind-none", why: "an ETag that comes back lets a paused writer in (the ETag rule)",
 			wanted: "known: unique or repeatable", check: p.etagKind("")},
 		{name: "etag-kind-aes256", why: "the same, under SSE-S3",
-			wanted: "known: unique or repeatable", check: p.etagKind("AES256")},
+			wanted: "known: unique or repeatable", assumed: true, check: p.etagKind("AES256")},
 		{name: "etag-kind-aws-kms", why: "the same, under SSE-KMS, which is what makes ETags unique",
-			wanted: "unique", check: p.etagKind("aws:kms")},
+			wanted: "unique", assumed: true, check: p.etagKind("aws:kms")},
 		{name: "etag-quotes", why: "clients that add or drop the quotes",
 			wanted: "known: quoted, unquoted or both", s3: true, check: p.etagQuotes},
 		{name: "checksum-refused", why: "bytes that changed in transit",
@@ -94,8 +99,8 @@ func (p *probe) writeProperties() []property {
 		{name: "checksum-kept", why: "tells one write's bytes from another's without reading them",
 			wanted: "kept with the object", check: p.checksumKept},
 		{name: "conditional-delete", why: "a second defence against stale deletes in an exclusive scope",
-			wanted: "known", s3: true, check: p.conditionalDelete},
+			wanted: "known", s3: true, check: p.optional(p.conditionalDelete)},
 		{name: "conditional-copy", why: "nothing relies on it",
-			wanted: "known", s3: true, check: p.conditionalCopy},
+			wanted: "known", s3: true, check: p.optional(p.conditionalCopy)},
 	}
 }

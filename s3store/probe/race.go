@@ -20,27 +20,37 @@ import (
 type contest struct {
 	rounds, several, most int
 	conflicts, unanswered int
-	wrong                 string // what a reader saw after a round
+	wrong                 string // a response that must not be, or what a reader saw after a round
 	empty                 int    // rounds without a winner
-	last                  error
-	writers               []int // the number of writers in each round
+	writers               []int  // the number of writers in each round
 }
 
 // entry is one racer.
 type entry struct {
 	w   written
 	err error
+	// late reports whether the request may have reached the store only after the race.
+	late bool
+}
+
+// racer runs one racer. A repeat would come after the race, so its request is repeated only under a rate limit.
+func racer(ctx context.Context, write func(context.Context) entry) entry {
+	ctx, rule := repeatOnly(ctx, rateLimited)
+	begin := time.Now()
+	e := write(ctx)
+	e.late = rule.repeated.Load() || time.Since(begin) > maxDelay
+	return e
 }
 
 // race starts all writers concurrently and waits for them.
-func race(n int, write func(i int) entry) []entry {
+func race(ctx context.Context, n int, write func(ctx context.Context, i int) entry) []entry {
 	entries := make([]entry, n)
 	start := make(chan struct{})
 	var wg sync.WaitGroup
 	for i := range n {
 		wg.Go(func() {
 			<-start
-			entries[i] = write(i)
+			entries[i] = racer(ctx, func(ctx context.Context) entry { return write(ctx, i) })
 		})
 	}
 	close(start)
@@ -48,58 +58,93 @@ func race(n int, write func(i int) entry) []entry {
 	return entries
 }
 
-// round judges one round. It returns a finding when there is no need to continue.
-func (p *probe) round(ctx context.Context, c *contest, key string, entries []entry) (*finding, error) {
-	winners := 0
-	unknown := 0
+// contested returns an error unless a race with at most one winner is evidence: the store must have
+// turned down a racer, and if nobody has won, all of them.
+//
+// A store that limits the writes to a key, or is very slow, makes every loser late. So late losers
+// count if the two races before had no others either.
+func (p *probe) contested(entries []entry) error {
+	var unknown error
+	won, lost, prompt := false, false, false
+	for _, e := range entries {
+		switch judge(e.err) {
+		case took:
+			won = true
+		case none, failed:
+			unknown = e.err
+		default:
+			lost = true
+			prompt = prompt || !e.late
+		}
+	}
+	switch {
+	case unknown != nil && !won:
+		return unknown // that racer may have won
+	case !lost:
+		return fmt.Errorf("%w: %w", errNoLoser, unknown)
+	case prompt:
+		p.lateRaces = 0
+	case p.lateRaces < 2:
+		p.lateRaces++
+		return errDelayed
+	}
+	return nil
+}
+
+// round judges one round. It reports whether there is no need to continue.
+func (p *probe) round(ctx context.Context, c *contest, key string, entries []entry) (stop bool, err error) {
 	var won []written
 	var fatal error // ends the check, once the winners are counted
 	for _, e := range entries {
 		switch a := judge(e.err); a {
 		case took:
-			winners++
 			won = append(won, e.w)
 		case refused:
 		case conflict:
 			c.conflicts++
 		case unsupported, rejected:
-			f := found(Fail, "returned %s", words(e.err))
-			return &f, nil
+			c.wrong = cmp.Or(c.wrong, "returned "+words(e.err))
+			stop = true
 		default:
 			if errors.Is(e.err, guard.ErrDenied) || errors.Is(e.err, guard.ErrNoBucket) || errors.Is(e.err, errFalse404) {
 				fatal = e.err
 			}
-			unknown++
-			c.last = e.err
+			c.unanswered++
 		}
 	}
-	c.unanswered += unknown
-	fatal = cmp.Or(ctx.Err(), fatal)
 	switch {
-	case winners > 1:
+	case len(won) > 1:
 		c.rounds++
 		c.several++
-		c.most = max(c.most, winners)
-		return nil, fatal
-	case fatal != nil:
-		return nil, fatal
-	case winners == 0 && unknown > 0:
-		return nil, nil // inconclusive: one of them may have won
-	case winners == 0:
+		c.most = max(c.most, len(won))
+		return stop, fatal
+	case stop, fatal != nil:
+		return stop, fatal
+	case len(won) == 1:
+		diff, err := p.compare(ctx, key, won[0])
+		if err != nil {
+			return false, err
+		}
+		if diff != "" {
+			c.wrong = cmp.Or(c.wrong, "the winner got 200, but "+diff)
+		}
+	}
+	switch err := p.contested(entries); {
+	case err != nil:
+		return false, err
+	case len(won) == 0:
 		c.empty++
-		return nil, nil
+	default:
+		c.rounds++
 	}
-	c.rounds++
-	diff, err := p.compare(ctx, key, won[0])
-	if diff != "" && c.wrong == "" {
-		c.wrong = "the winner got 200, but " + diff
-	}
-	return nil, err
+	return false, nil
 }
 
-func (c *contest) finding() (finding, error) {
-	if c.rounds == 0 && c.last != nil {
-		return finding{}, fmt.Errorf("no round could be judged: %w", c.last)
+// finding returns the result of a contest that has ended with err. A round that went wrong
+// counts, whatever has happened since.
+func (c *contest) finding(err error) (finding, error) {
+	if err != nil && c.several == 0 && c.wrong == "" {
+		return finding{}, err
 	}
 	writers := strconv.Itoa(slices.Max(c.writers))
 	note := ""
@@ -125,30 +170,15 @@ func (c *contest) finding() (finding, error) {
 
 func (p *probe) createRace(ctx context.Context) (finding, error) {
 	var c contest
-	for r := range p.raceRounds() {
+	_, err := p.play(ctx, p.raceRounds(), func(r int) (bool, error) {
 		key := p.key("create")
-		entries := p.contend(&c, func(i int) entry {
+		return p.round(ctx, &c, key, p.contend(ctx, &c, func(ctx context.Context, i int) entry {
 			w := p.content("create-%02d-%02d", r, i)
 			err := p.put(ctx, key, guard.IfAbsent(), &w)
-			return entry{w, err}
-		})
-		if f, err := p.round(ctx, &c, key, entries); f != nil || err != nil {
-			return c.ended(f, err)
-		}
-	}
-	return c.finding()
-}
-
-// ended returns the result of a contest that f or err has cut short. A round that went wrong
-// counts, whatever has happened since.
-func (c *contest) ended(f *finding, err error) (finding, error) {
-	switch {
-	case c.several > 0 || c.wrong != "":
-		return c.finding()
-	case f != nil:
-		return *f, nil
-	}
-	return finding{}, err
+			return entry{w: w, err: err}
+		}))
+	})
+	return c.finding(err)
 }
 
 func (p *probe) replaceRace(ctx context.Context) (finding, error) {
@@ -157,21 +187,18 @@ func (p *probe) replaceRace(ctx context.Context) (finding, error) {
 		return finding{}, err
 	}
 	var c contest
-	for r := range p.raceRounds() {
+	_, err = p.play(ctx, p.raceRounds(), func(r int) (bool, error) {
 		seen, err := p.Store.Head(ctx, key, guard.HeadOptions{})
 		if err != nil {
-			return c.ended(nil, step("observe the object", err))
+			return false, step("observe the object", err)
 		}
-		entries := p.contend(&c, func(i int) entry {
+		return p.round(ctx, &c, key, p.contend(ctx, &c, func(ctx context.Context, i int) entry {
 			w := p.content("replace-%02d-%02d", r, i)
 			err := p.put(ctx, key, guard.IfMatch(seen.ETag), &w)
-			return entry{w, err}
-		})
-		if f, err := p.round(ctx, &c, key, entries); f != nil || err != nil {
-			return c.ended(f, err)
-		}
-	}
-	return c.finding()
+			return entry{w: w, err: err}
+		}))
+	})
+	return c.finding(err)
 }
 
 // overlappedUploads starts a slow upload and, while its body is in flight, sends a fast
@@ -193,27 +220,31 @@ func (p *probe) overlappedUploads(ctx context.Context) (finding, error) {
 		body.sending.Store(true) // there are no headers to wait for
 	}
 	traced := httptrace.WithClientTrace(sctx, &httptrace.ClientTrace{WroteHeaders: func() { body.sending.Store(true) }})
-	end := make(chan error, 1)
+	end := make(chan entry, 1)
 	go func() {
-		req := slow.request(guard.IfMatch(base.etag))
-		req.Body = guard.ReaderAt(body, int64(len(slow.body)))
-		res, err := p.Store.Put(traced, key, req)
-		slow.etag = res.ETag
-		end <- err
+		end <- racer(traced, func(ctx context.Context) entry {
+			req := slow.request(guard.IfMatch(base.etag))
+			req.Body = guard.ReaderAt(body, int64(len(slow.body)))
+			res, err := p.Store.Put(ctx, key, req)
+			slow.etag = res.ETag
+			return entry{err: err}
+		})
 	}()
-	var slowErr error
+	var slowEnd entry
 	ended := false
 	select {
 	case <-body.began:
-	case slowErr = <-end:
+	case slowEnd = <-end:
 		ended = true
 	}
 	begin := time.Now()
-	fastErr := p.put(ctx, key, guard.IfMatch(base.etag), &fast)
+	fastEnd := racer(ctx, func(ctx context.Context) entry { return entry{err: p.put(ctx, key, guard.IfMatch(base.etag), &fast)} })
 	waited := time.Since(begin)
 	if !ended {
-		slowErr = <-end
+		slowEnd = <-end
 	}
+	slowErr := slowEnd.err
+	fastErr := fastEnd.err
 	for _, err := range []error{slowErr, fastErr} {
 		switch judge(err) {
 		case took, refused, conflict:
@@ -229,6 +260,9 @@ func (p *probe) overlappedUploads(ctx context.Context) (finding, error) {
 	case slowErr == nil && fastErr == nil:
 		return found(Fail, "both got 200"), nil
 	case slowErr != nil && fastErr != nil:
+		if p.mayRepeat && (judge(slowErr) == conflict || judge(fastErr) == conflict) {
+			return finding{}, errNoWinner
+		}
 		return found(Fail, "no winner: %s and %s", words(slowErr), words(fastErr)), nil
 	case fastErr == nil:
 		winner = fast
@@ -242,7 +276,7 @@ func (p *probe) overlappedUploads(ctx context.Context) (finding, error) {
 	if diff != "" {
 		return found(Fail, "the winner got 200, but %s", diff), nil
 	}
-	return found(Pass, "%s", got), err
+	return found(Pass, "%s", got), cmp.Or(err, p.contested([]entry{slowEnd, fastEnd}))
 }
 
 // slowBody spreads its bytes over the duration pace, but only once sending has started:

@@ -194,7 +194,7 @@ func (p *probe) conditionalDelete(ctx context.Context) (finding, error) {
 	switch {
 	case denied(err):
 		return found(Skipped, "not allowed to delete: %s", words(err)), nil
-	case judge(err) == none, p.repeats(err):
+	case judge(err) == none, inconclusive(err):
 		return finding{}, err
 	}
 	_, herr := p.Store.Head(ctx, key, guard.HeadOptions{})
@@ -224,28 +224,31 @@ func (p *probe) conditionalDelete(ctx context.Context) (finding, error) {
 }
 
 func (p *probe) deleteRace(ctx context.Context) (both, rounds int, err error) {
-	for range p.rounds(20, 3) {
+	rounds, err = p.play(ctx, size(p, 20, 3), func(int) (bool, error) {
 		key, w, err := p.create(ctx, "delete")
 		if err != nil {
-			return both, rounds, err
+			return false, err
 		}
-		entries := race(2, func(i int) entry {
+		entries := race(ctx, 2, func(ctx context.Context, i int) entry {
 			if i == 0 {
 				late := p.content("delete-late")
-				return entry{late, p.put(ctx, key, guard.IfMatch(w.etag), &late)}
+				return entry{err: p.put(ctx, key, guard.IfMatch(w.etag), &late)}
 			}
 			_, err := p.S3.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &p.Bucket, Key: &key, IfMatch: &w.etag}, once)
 			return entry{err: err}
 		})
-		if err := ctx.Err(); err != nil {
-			return both, rounds, err
-		}
-		rounds++
 		if entries[0].err == nil && entries[1].err == nil {
 			both++
+			return false, nil
 		}
-	}
-	return both, rounds, nil
+		for _, e := range entries {
+			if errors.Is(e.err, errFalse404) { // the delete has won, which the record of live keys may not show yet
+				return false, nil
+			}
+		}
+		return false, p.contested(entries)
+	})
+	return both, rounds, err
 }
 
 func (p *probe) conditionalCopy(ctx context.Context) (finding, error) {
@@ -271,7 +274,7 @@ func (p *probe) conditionalCopy(ctx context.Context) (finding, error) {
 		switch {
 		case denied(err):
 			return found(Skipped, "not allowed to copy: %s", words(err)), nil
-		case judge(err) == none, p.repeats(err):
+		case judge(err) == none, inconclusive(err):
 			return finding{}, err
 		}
 		word := "honoured"

@@ -24,9 +24,9 @@ var ErrRetention = errors.New("the bucket keeps each new object under retention,
 // over returns the store through another client.
 func (p *probe) over(c *s3.Client) guard.Store {
 	if p.Open != nil {
-		return notedStore{p.Open(c), &p.left}
+		return notedStore{p.Open(c), p}
 	}
-	return notedStore{s3store.New(c, p.Bucket, nil), &p.left}
+	return notedStore{s3store.New(c, p.Bucket, nil), p}
 }
 
 // underRetention prepares a run in a bucket whose default retention is d. The last
@@ -59,7 +59,7 @@ func (p *probe) retainBriefly(ctx context.Context, r *retention.Brief) (why stri
 	}
 	c := address.Clone(p.client, s3.WithAPIOptions(r.Ask))
 	p.Store = p.over(c)
-	p.S3 = notedS3{c, &p.left}
+	p.S3 = notedS3{c, p}
 	key := p.key("retained")
 	w := p.content("retained")
 	res, err := p.Store.Put(ctx, key, w.request(guard.IfAbsent()))
@@ -70,9 +70,9 @@ func (p *probe) retainBriefly(ctx context.Context, r *retention.Brief) (why stri
 		return words(err), nil
 	}
 	p.retention = r
-	out, err := c.GetObjectRetention(ctx, &s3.GetObjectRetentionInput{Bucket: &p.Bucket, Key: &key, VersionId: &res.VersionID}, once)
+	out, err := call(ctx, p, reads, c.GetObjectRetention, &s3.GetObjectRetentionInput{Bucket: &p.Bucket, Key: &key, VersionId: &res.VersionID})
 	switch {
-	case err != nil && judge(err) == none && !denied(err), p.repeats(err):
+	case err != nil && judge(err) == none && !denied(err), inconclusive(err):
 		return "", err
 	case err != nil:
 		return "it can't be read: " + words(err), nil

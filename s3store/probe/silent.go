@@ -8,9 +8,13 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
 )
@@ -29,16 +33,32 @@ const silentSize = 576 << 10
 // smallSilentSize is used behind a proxy with a lower limit, at the price of that second wait.
 const smallSilentSize = 256 << 10
 
-// A silentRun is a request whose body has stopped halfway, while other checks continue.
+// A store drops a stalled body after a fixed period, but a fault can end the request at any time. So the
+// check needs two requests that begin at different times and end after similar periods.
+const (
+	// staggers is the ratio of maxSilence to the time between the first two requests, which is 5 seconds.
+	staggers = 22
+	// maxSilentRuns is how many requests the check sends at most.
+	maxSilentRuns = 6
+	// shortestSilence is how much longer than two plain writes a request must last to have been timed out.
+	shortestSilence = 200 * time.Millisecond
+)
+
+var errUnlikePeriods = errors.New("no two stalled requests were dropped after similar periods")
+
+// A silentRun is a request whose body stops halfway, while other checks continue.
 type silentRun struct {
-	key    string
-	first  written
-	began  time.Time // when the body stalled
+	key   string
+	first written
+	// least is the shortest period that can be the store's timeout.
+	least  time.Duration
+	began  atomic.Pointer[time.Time] // when the body stalled
 	cancel context.CancelFunc
 	done   chan struct{}
-	// took and err are how it ended, once done is closed.
+	// took and err are how it ended, once done is closed. cut means that the probe has ended it.
 	took time.Duration
 	err  error
+	cut  bool
 }
 
 // A stopped body yields half of its bytes, then blocks until its request has ended. It
@@ -101,55 +121,90 @@ func (p *probe) silentContent(name string, size int) written {
 	return w
 }
 
-// fallSilent begins a PUT that sends half of its body and stops. It returns when that
-// half is in flight.
-func (p *probe) fallSilent(ctx context.Context, size int) (*silentRun, error) {
-	// Send a whole body first, or a rejection of its size would be mistaken for a dropped request.
-	key := p.key("silent")
-	w := p.silentContent("first", size)
-	if err := p.put(ctx, key, guard.IfAbsent(), &w); err != nil {
-		return nil, step(fmt.Sprintf("create an object of %d KiB", size>>10), err)
-	}
-	l, err := p.within(ctx, key, early)
-	if err != nil {
-		return nil, err
-	}
-	r := &silentRun{key: key, first: w, done: make(chan struct{})}
-	silent := make(chan struct{})
-	fell := sync.OnceFunc(func() {
-		r.began = time.Now()
-		close(silent)
-	})
-	s := p.altered(func(req *http.Request) {
-		if req.ContentLength == int64(size) {
-			stop(req, fell)
+// untimed returns c without its timeout, which would end a stalled request before the store does.
+func untimed(c s3.HTTPClient) s3.HTTPClient {
+	switch c := c.(type) {
+	case *http.Client:
+		clone := *c
+		clone.Timeout = 0
+		return &clone
+	case *awshttp.BuildableClient:
+		if read, _ := c.GetReadTimeout(); read > 0 || c.GetTimeout() > 0 {
+			return c.WithTimeout(0).WithReadTimeout(0)
 		}
-	})
-	// A rejection of the signature could be mistaken in the same way, so s first learns which form the store accepts.
-	small := p.content("signature-form")
-	if _, err := s.Put(ctx, p.key("signature-form"), small.request(guard.IfAbsent().Within(l))); err != nil {
-		return nil, step("create an object with a time limit", err)
 	}
-	ctx, r.cancel = context.WithTimeout(ctx, p.silence+apart)
-	late := p.silentContent("late", size)
-	go func() {
-		defer close(r.done)
-		_, r.err = s.Put(ctx, key, late.request(guard.IfMatch(w.etag).Within(l)))
-		select {
-		case <-silent:
-			r.took = time.Since(r.began)
-		default:
-		}
-	}()
-	select {
-	case <-silent:
-		return r, nil
-	case <-r.done:
-		return nil, step("send half of a body", r.err)
-	}
+	return c
 }
 
-// startSilent starts the silent request if its result would be meaningful. It runs after
+// fallSilent prepares a PUT that sends half of its body and stops, and starts it after delay.
+func (p *probe) fallSilent(ctx context.Context, size int, delay time.Duration) error {
+	// Send a whole body first, or a rejection of its size would be mistaken for a dropped request.
+	r := &silentRun{key: p.key("silent"), first: p.silentContent("first", size), done: make(chan struct{})}
+	if err := p.put(ctx, r.key, guard.IfAbsent(), &r.first); err != nil {
+		return step(fmt.Sprintf("create an object of %d KiB", size>>10), err)
+	}
+	l, err := p.within(ctx, r.key, early)
+	if err != nil {
+		return err
+	}
+	var timer *time.Timer
+	o := p.client.Options()
+	o.HTTPClient = altered{untimed(o.HTTPClient), func(req *http.Request) {
+		if req.ContentLength == int64(size) {
+			stop(req, func() {
+				r.began.Store(new(time.Now()))
+				timer.Reset(p.silence)
+			})
+		}
+	}}
+	s := p.over(s3.New(o))
+	// A rejection of the signature could be mistaken in the same way, so s first learns which form the store accepts.
+	small := p.content("signature-form")
+	begin := time.Now()
+	prompt, cancel := context.WithTimeout(ctx, lasts)
+	defer cancel()
+	_, err = s.Put(prompt, p.key("signature-form"), small.request(guard.IfAbsent().Within(l)))
+	if time.Since(begin) > maxDelay {
+		return errDelayed
+	}
+	if err != nil {
+		return step("create an object with a time limit", err)
+	}
+	r.least = shortestSilence + 2*time.Since(begin)
+	ctx, _ = repeatOnly(ctx, rateLimited)
+	ctx, r.cancel = context.WithCancel(ctx)
+	timer = time.AfterFunc(delay+p.silence, r.cancel)
+	late := p.silentContent("late", size)
+	p.silent = append(p.silent, r)
+	go func() {
+		defer close(r.done)
+		defer timer.Stop()
+		if r.err = sleep(ctx, delay); r.err == nil {
+			_, r.err = s.Put(ctx, r.key, late.request(guard.IfMatch(r.first.etag).Within(l)))
+		}
+		r.cut = ctx.Err() != nil
+		if began := r.began.Load(); began != nil {
+			r.took = time.Since(*began)
+		}
+	}()
+	return nil
+}
+
+// addSilent starts silent requests until there are n. The second of two starts a little later.
+func (p *probe) addSilent(ctx context.Context, n int) error {
+	for delay := time.Duration(0); len(p.silent) < n; delay = p.silence / staggers {
+		err := p.fallSilent(ctx, silentSize, delay)
+		if tooLarge(err) {
+			err = p.fallSilent(ctx, smallSilentSize, delay)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// startSilent starts the first silent requests if their result would be meaningful. It runs after
 // the other time-limit checks that need no waiting.
 func (p *probe) startSilent(ctx context.Context) {
 	for _, c := range p.report.Checks {
@@ -168,69 +223,109 @@ func (p *probe) startSilent(ctx context.Context) {
 	case p.opts.Quick && !p.opts.TimeLimited:
 		p.notSilent = "takes up to two minutes: not tried in a quick run"
 	default:
-		p.silent, p.silentErr = p.fallSilent(ctx, silentSize)
-		if tooLarge(p.silentErr) {
-			p.silent, p.silentErr = p.fallSilent(ctx, smallSilentSize)
-		}
+		p.silentErr = p.addSilent(ctx, 2)
 	}
 }
 
-// stopSilent cancels the silent request, if any.
+// stopSilent cancels the silent requests.
 func (p *probe) stopSilent() {
-	if p.silent != nil {
-		p.silent.cancel()
-		<-p.silent.done
+	for _, r := range p.silent {
+		r.cancel()
+		<-r.done
 	}
 }
 
-// limitSilent waits for the end of the silent request.
+// limitSilent waits for the end of the silent requests, and sends more until two agree.
 func (p *probe) limitSilent(ctx context.Context) (finding, error) {
 	switch {
 	case p.notSilent != "":
 		return found(Skipped, "%s", p.notSilent), nil
-	case p.silentErr != nil:
+	case p.silentErr != nil && !inconclusive(p.silentErr):
 		return finding{}, p.silentErr
 	}
-	r := p.silent
+	for i := range maxSilentRuns {
+		if err := p.addSilent(ctx, max(2, i+1)); err != nil {
+			return finding{}, err
+		}
+		r := p.silent[i]
+		if err := p.awaitSilent(ctx, r); err != nil {
+			p.stopSilent()
+			p.silent = nil
+			return finding{}, err
+		}
+		if f, err := p.silentEnd(ctx, r); f.verdict != "" || err != nil {
+			return f, err
+		}
+		if slices.ContainsFunc(p.silent[:i], r.agrees) {
+			return r.dropped(), nil
+		}
+	}
+	// A timeout that is too short to be told from a fault counts if every request has met it.
+	last := p.silent[maxSilentRuns-1]
+	if !slices.ContainsFunc(p.silent, func(r *silentRun) bool { return !r.endedByStore() || r.took >= r.least || throttled(r.err) }) {
+		return last.dropped(), nil
+	}
+	return finding{}, fmt.Errorf("%w; the last ended with: %s", errUnlikePeriods, words(last.err))
+}
+
+// awaitSilent waits for the end of r. It reads from the store meanwhile, and returns an error if that
+// fails, since an outage can end all requests after the same period too.
+func (p *probe) awaitSilent(ctx context.Context, r *silentRun) error {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	deadline := time.After(p.silence - time.Since(r.began))
 	for {
 		select {
 		case <-r.done:
-			return p.silentEnd(ctx)
-		case <-ctx.Done():
-			return finding{}, ctx.Err()
-		case <-deadline:
-			p.stopSilent()
-			return p.silentEnd(ctx)
+			return ctx.Err()
 		case <-tick.C:
-			if p.opts.Progress != nil {
-				p.opts.Progress(p.done, p.total, fmt.Sprintf("%s: %d s of at most %d", limitSilent, int(time.Since(r.began).Seconds()), int(p.silence.Seconds())))
-			}
+		}
+		if began := r.began.Load(); began != nil && p.opts.Progress != nil {
+			p.opts.Progress(p.done, p.total, fmt.Sprintf("%s: %d s of at most %d", limitSilent, int(time.Since(*began).Seconds()), int(p.silence.Seconds())))
+		}
+		if _, err := p.Store.Head(ctx, p.root+"absent", guard.HeadOptions{}); inconclusive(err) {
+			return err
 		}
 	}
 }
 
-func (p *probe) silentEnd(ctx context.Context) (finding, error) {
-	r := p.silent
-	if r.err == nil {
+// silentEnd returns a finding if the end of r shows a defect.
+func (p *probe) silentEnd(ctx context.Context, r *silentRun) (finding, error) {
+	switch {
+	case r.err == nil:
 		return unlimited("half a body was accepted: 200"), nil
-	}
-	// The other checks may have taken so long that the probe itself has ended the request.
-	if r.took >= p.silence {
+	case r.took >= p.silence:
 		return unlimited("the store was still waiting after %d s", int(p.silence.Seconds())), nil
 	}
 	diff, err := p.compare(ctx, r.key, r.first)
-	if err != nil {
-		return finding{}, err
-	}
 	if diff != "" {
 		return unlimited("dropped after %.1f s, and yet %s", r.took.Seconds(), diff), nil
 	}
+	return finding{}, err
+}
+
+// endedByStore reports whether r has stalled and was then ended by the other side, and not for its
+// signature, its size or its condition.
+func (r *silentRun) endedByStore() bool {
+	timeout, ok := errors.AsType[net.Error](r.err)
+	if r.cut || r.began.Load() == nil || (ok && timeout.Timeout()) {
+		return false
+	}
+	return r.took >= r.least || inconclusive(r.err) || (judge(r.err) == rejected && !denied(r.err))
+}
+
+// agrees reports whether the store has timed out both requests after similar periods. An event that ends
+// both makes their periods differ as much as their starts.
+func (r *silentRun) agrees(other *silentRun) bool {
+	if !r.endedByStore() || !other.endedByStore() || r.took < r.least || other.took < other.least {
+		return false
+	}
+	return (r.took - other.took).Abs() < r.began.Load().Sub(*other.began.Load()).Abs()/2
+}
+
+func (r *silentRun) dropped() finding {
 	how := "closed"
 	if status, _ := statusOf(r.err); status != 0 {
 		how = words(r.err)
 	}
-	return found(Pass, "dropped after %.1f s: %s", r.took.Seconds(), how), nil
+	return found(Pass, "dropped after %.1f s: %s", r.took.Seconds(), how)
 }

@@ -24,31 +24,45 @@ func base64Sum(h hash.Hash) string { return base64.StdEncoding.EncodeToString(h.
 
 // readAfterWrite reads every write back immediately.
 func (p *probe) readAfterWrite(ctx context.Context) (finding, error) {
-	key, w, err := p.create(ctx, "read")
-	if err != nil {
-		return finding{}, err
-	}
-	n := 0
-	for i := range p.rounds(50, 10) {
-		n++
+	var (
+		key string // "" if a new object is needed
+		w   written
+		bad finding
+	)
+	n, err := p.play(ctx, size(p, 50, 10), func(i int) (stop bool, err error) {
+		if key == "" {
+			if key, w, err = p.create(ctx, "read"); err != nil {
+				key = ""
+				return false, err
+			}
+		}
 		next := p.content("read-%03d", i)
 		switch err := p.put(ctx, key, guard.IfMatch(w.etag), &next); judge(err) {
 		case took:
 			w = next
 		case none, failed:
-			return finding{}, err
+			key = "" // its ETag is not known any more
+			return false, err
 		default:
-			return found(Fail, "the ETag of the newest write gets %s", words(err)), nil
+			bad = found(Fail, "the ETag of the newest write gets %s", words(err))
+			return true, nil
 		}
-		diff, err := p.compare(ctx, key, w)
-		if err != nil {
-			return finding{}, err
+		// The store may catch up while a read is repeated, so only a wrong result counts then.
+		reading, rule := repeatOnly(ctx, func(error) bool { return true })
+		diff, err := p.compare(reading, key, w)
+		switch {
+		case diff != "":
+			bad = found(Fail, "after write %d: %s", i+1, diff)
+			return true, nil
+		case err == nil && rule.repeated.Load():
+			return false, errDelayed
 		}
-		if diff != "" {
-			return found(Fail, "after write %d: %s", n, diff), nil
-		}
+		return false, err
+	})
+	if bad.verdict != "" {
+		return bad, nil
 	}
-	return found(Pass, "the newest, in each of %d writes", n), nil
+	return found(Pass, "the newest, in each of %d writes", n), err
 }
 
 // A sight is what one read showed: which write each of its parts came from.
@@ -132,7 +146,7 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 		mu      sync.Mutex
 		seen    = map[sight]int{}
 		readErr error
-		reads   atomic.Int64
+		sights  atomic.Int64
 		wg      sync.WaitGroup
 	)
 	for range 4 {
@@ -152,7 +166,7 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 				}
 				seen[s]++
 				mu.Unlock()
-				reads.Add(1)
+				sights.Add(1)
 				pacer.GiveWay()
 			}
 		})
@@ -160,17 +174,22 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 	var bad finding
 	var writeErr error
 	writes := 0
-	for hctx.Err() == nil && bad.verdict == "" && writeErr == nil && (writes < least || (writes < most && time.Now().Before(until))) {
+	watched := 0 // the overwrites during which a read has ended
+	for hctx.Err() == nil && bad.verdict == "" && writeErr == nil && (watched < least || (watched < most && time.Now().Before(until))) {
 		if writes >= 5 && time.Now().After(atLatest) {
 			break
 		}
 		next := p.huntBody(writes + 1)
+		before := sights.Load()
 		end := pacer.Begin()
 		err := p.put(ctx, key, guard.IfMatch(w.etag), &next)
 		end()
 		switch judge(err) {
 		case took:
 			writes++
+			if sights.Load() > before {
+				watched++
+			}
 			w = next
 			etags[s3text.Unquote(w.etag)] = writes
 		case none, failed:
@@ -181,7 +200,7 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 	}
 	cancel()
 	wg.Wait()
-	err := errors.Join(writeErr, readErr)
+	err := cmp.Or(writeErr, readErr)
 	if bad.verdict != "" {
 		return bad, nil
 	}
@@ -197,12 +216,15 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 		}
 	}
 	if torn > 0 {
-		return found(Fail, "%d of %d reads were torn during %d overwrites: %s", torn, reads.Load(), writes, example), nil
+		return found(Fail, "%d of %d reads were torn during %d overwrites: %s", torn, sights.Load(), writes, example), nil
 	}
 	if err != nil {
 		return finding{}, err
 	}
-	return found(Pass, "0 of %d reads were torn during %d overwrites", reads.Load(), writes), nil
+	if watched == 0 {
+		return finding{}, errDelayed
+	}
+	return found(Pass, "0 of %d reads were torn during %d overwrites", sights.Load(), writes), nil
 }
 
 // torn describes how a sight mixes two writes. It returns "" if it shows only one.

@@ -56,9 +56,13 @@ func (p *probe) limitedWays() []limitedWay {
 
 // now returns the store's date, from a HEAD of the object at key.
 func (p *probe) now(ctx context.Context, key string) (time.Time, error) {
+	begin := time.Now()
 	obj, err := p.Store.Head(ctx, key, guard.HeadOptions{})
 	if err != nil {
 		return time.Time{}, step("observe the object", err)
+	}
+	if time.Since(begin) > maxDelay {
+		return time.Time{}, errDelayed
 	}
 	if p.firstDate.IsZero() {
 		p.firstDate = obj.Date
@@ -111,6 +115,15 @@ func query(name, value string) func(*http.Request) {
 	}
 }
 
+// postdated moves the start of a request's time limit forward by d.
+func postdated(d time.Duration) func(*http.Request) {
+	const name, layout = "X-Amz-Date", "20060102T150405Z"
+	return func(r *http.Request) {
+		from, _ := time.Parse(layout, r.URL.Query().Get(name)) // our signer wrote it
+		query(name, from.Add(d).Format(layout))(r)
+	}
+}
+
 // header sets a header, or removes it if value is empty.
 func header(name, value string) func(*http.Request) {
 	return func(r *http.Request) {
@@ -122,14 +135,13 @@ func header(name, value string) func(*http.Request) {
 	}
 }
 
-// answered reports whether err is the store's response to a time-limited request, rather
-// than a failure in transit or a 5xx after which the check is repeated.
-func (p *probe) answered(err error) bool {
-	if p.repeats(err) {
+// answered reports whether err is the store's response to a time-limited request.
+func answered(err error) bool {
+	if inconclusive(err) {
 		return false
 	}
 	status, _ := statusOf(err)
-	return (status >= 400 && status != http.StatusTooManyRequests) || slices.ContainsFunc([]error{
+	return status >= 400 || slices.ContainsFunc([]error{
 		guard.ErrExpired, guard.ErrNotYetValid, guard.ErrPreconditionFailed, guard.ErrNotFound, guard.ErrConflict,
 		guard.ErrDenied, guard.ErrUnsupported, guard.ErrRejected,
 	}, func(e error) bool { return errors.Is(err, e) })
@@ -148,31 +160,61 @@ type trial struct {
 	s    guard.Store
 	key  string
 	w    written
-	c    guard.Condition
+	// c is sent with a time limit that began ago before the date of a HEAD of clock.
+	c     guard.Condition
+	clock string
+	ago   time.Duration
+}
+
+// prepare returns a function that sends w. It reads the store's date last, so that the time limit is
+// the intended one however long other requests have taken. If the request is then delayed, the
+// store may reject it for that reason alone, which is no evidence.
+func (p *probe) prepare(ctx context.Context, t trial, w *written) (func() error, error) {
+	send, err := t.way.begin(ctx, t.s, t.key, w)
+	if err != nil {
+		return nil, err
+	}
+	begin := time.Now()
+	l, err := p.within(ctx, t.clock, t.ago)
+	return func() error {
+		err := send(t.c.Within(l))
+		if time.Since(begin) > maxDelay && (errors.Is(err, guard.ErrExpired) || (denied(err) && truncated(err))) {
+			return errDelayed
+		}
+		return err
+	}, err
+}
+
+// unprepared judges a trial that could not be prepared.
+func unprepared(err error) (finding, error) {
+	if errors.Is(err, errNoDate) {
+		return unlimited("%v", err), nil
+	}
+	return finding{}, err
 }
 
 // fails sends a write that must be rejected, then checks the object. If as is not nil,
 // the error must match it. A finding without a verdict means success.
 func (p *probe) fails(ctx context.Context, t trial, as error) (finding, error) {
 	late := p.content("%s-late", p.name(t.what))
-	send, err := t.way.begin(ctx, t.s, t.key, &late)
+	send, err := p.prepare(ctx, t, &late)
 	if err != nil {
-		return finding{}, err
+		return unprepared(err)
 	}
-	err = send(t.c)
+	err = send()
 	// A store that rejects a request before reading all of it may reset the connection,
 	// which loses the reason.
 	for tries := 1; as != nil && truncated(err); tries++ {
 		if tries == 3 {
 			return finding{}, err
 		}
-		err = send(t.c)
+		err = send()
 	}
 	what := t.way.name + " " + t.what
 	switch {
 	case err == nil:
 		return unlimited("%s: accepted: 200", what), nil
-	case !p.answered(err):
+	case !answered(err):
 		return finding{}, err
 	case errors.Is(err, guard.ErrUnsupported):
 		return unlimited("%s: %v", what, err), nil
@@ -189,14 +231,15 @@ func (p *probe) fails(ctx context.Context, t trial, as error) (finding, error) {
 // holds sends a write that must be accepted, and returns it.
 func (p *probe) holds(ctx context.Context, t trial) (written, finding, error) {
 	w := p.content("%s", p.name(t.what))
-	send, err := t.way.begin(ctx, t.s, t.key, &w)
+	send, err := p.prepare(ctx, t, &w)
 	if err != nil {
-		return w, finding{}, err
+		f, err := unprepared(err)
+		return w, f, err
 	}
-	err = send(t.c)
+	err = send()
 	what := t.way.name + " " + t.what
 	switch _, code := statusOf(err); {
-	case err != nil && !p.answered(err):
+	case err != nil && !answered(err):
 		return w, finding{}, err
 	case code == "SignatureDoesNotMatch":
 		return w, unlimited("%s: %s; the secret key is wrong, or a proxy changes such requests", what, words(err)), nil
