@@ -103,7 +103,10 @@ func (p *probe) limitDelete(ctx context.Context, key string) (finding, error) {
 	case err != nil:
 		return f, err
 	case f.verdict != "": // a Store treats a 404 as a successful delete
-		return f, p.outage(ctx)
+		if err := p.outage(ctx); errors.Is(err, errFalse404) {
+			return f, err
+		}
+		return f, nil
 	}
 	return found(Pass, "refused, and accepted in time"), nil
 }
