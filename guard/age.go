@@ -20,6 +20,8 @@ type fact[T any] struct {
 	known  atomic.Pointer[T]
 	at     atomic.Pointer[time.Time] // when the fetch of known began
 	asking gate
+	// warned: the user was warned about the value.
+	warned atomic.Bool
 }
 
 func newFact[T any]() fact[T] { return fact[T]{asking: make(gate, 1)} }

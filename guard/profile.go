@@ -76,6 +76,10 @@ type Profile struct {
 	Previous *Profile
 }
 
+// limitMultipartUntested is in profiles of earlier releases whose checks of multipart uploads could not all be
+// set up. A transient error was enough for that, so safe stores have it too, and it blocks nothing.
+const limitMultipartUntested = "multipart"
+
 // profileText is the JSON of a Profile. Format increases when an older reader would misread it.
 type profileText struct {
 	Format       int                 `json:"s3fence_profile"`
@@ -212,7 +216,7 @@ func (p Profile) alsoAt(old Profile) Profile {
 		}
 	}
 	for _, limit := range old.Limits {
-		if !slices.Contains(p.Limits, limit) {
+		if limit != limitMultipartUntested && !slices.Contains(p.Limits, limit) {
 			return p
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -300,14 +301,21 @@ func (w *write) multipartSafe() error {
 	return nil
 }
 
-// multipartDefect returns the first of the profile's limits that rules out multipart uploads.
+// multipartDefect returns the first of the profile's limits that rules out multipart uploads. If there
+// is none, but they were not fully tested, it warns once.
 func (g *Guard) multipartDefect() string {
-	if p := g.profile.known.Load(); p != nil {
-		for _, l := range p.Limits {
-			if strings.HasPrefix(l, "multipart-") {
-				return l
-			}
+	p := g.profile.known.Load()
+	if p == nil {
+		return ""
+	}
+	for _, l := range p.Limits {
+		if strings.HasPrefix(l, "multipart-") {
+			return l
 		}
+	}
+	if slices.Contains(p.Limits, limitMultipartUntested) && !g.profile.warned.Swap(true) {
+		g.log.Warn("the store's profile has the limit multipart: the store test could not check whether multipart uploads are safe; "+
+			"run s3fence doctor --save to repeat it", "url", g.store.URL(""))
 	}
 	return ""
 }
