@@ -3,6 +3,7 @@ package probe
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/hmac"
 	"crypto/md5"
 	"crypto/sha256"
@@ -138,6 +139,7 @@ func receive(r *http.Request, timeout time.Duration) ([]byte, error) {
 	}
 	timer := time.AfterFunc(timeout, func() { _ = r.Body.Close() })
 	defer timer.Stop()
+	defer context.AfterFunc(r.Context(), func() { _ = r.Body.Close() })()
 	body := make([]byte, r.ContentLength)
 	_, err := io.ReadFull(r.Body, body)
 	return body, err
