@@ -8,16 +8,14 @@ import (
 // unannotated refuses an object that has annotations. S3 adds them to an object only after it was
 // written, so an adoption or a move could not keep them. A caller who may not list them is warned.
 func (c *call) unannotated(ctx context.Context, key, versionID string) error {
-	store, ok := c.g.store.(interface {
-		Annotated(ctx context.Context, key, versionID string) (bool, error)
-	})
-	for ok {
+	store := c.g.optional.annotator
+	for store != nil {
 		has, err := store.Annotated(ctx, key, versionID)
 		switch {
 		case has:
 			return invalid("%s has annotations, which would be lost: save and delete them first, and put them back afterwards", c.g.store.URL(key))
 		case errors.Is(err, ErrDenied), errors.Is(err, ErrRejected), errors.Is(err, ErrUnsupported):
-			c.g.log.WarnContext(ctx, "annotations are not kept, and whether the objects have any is unknown: that needs s3:ListObjectAnnotations", "bucket", c.g.store.URL(""))
+			c.g.log.WarnContext(ctx, "annotations are not kept, and whether the objects have any is unknown: that needs s3:ListObjectAnnotations", "bucket", c.g.store.URL(""), "error", err)
 			return nil
 		case err == nil, classify(err) == moved:
 			return err

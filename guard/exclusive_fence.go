@@ -68,7 +68,7 @@ func (h *holder) get(ctx context.Context) (obj Object, body []byte, err error) {
 	c := call{g: h.at}
 	for {
 		var r io.ReadCloser
-		obj, r, err = h.at.store.Get(ctx, h.key, ReadOptions{})
+		obj, r, err = h.at.store.Get(h.g.askingLockWait(ctx), h.key, ReadOptions{})
 		if err == nil {
 			body, err = io.ReadAll(io.LimitReader(r, maxFence))
 			_ = r.Close()

@@ -183,8 +183,8 @@ func (g *Guard) Release(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("release the permit of scope %s: %w", h.scope, err))
 		}
 	}
-	for _, store := range []Store{g.store, g.rootGuard.store} {
-		if d, ok := store.(Drainer); ok {
+	for _, d := range []Drainer{g.optional.drainer, g.rootGuard.optional.drainer} {
+		if d != nil {
 			d.Drain(ctx)
 		}
 	}

@@ -52,11 +52,11 @@ func (w *exclusiveWrite) assume(ctx context.Context) (observation, error) {
 	if w.opts.ExpectAbsent {
 		return observation{}, nil
 	}
-	return w.observeWithHead(ctx)
+	return w.observe(ctx)
 }
 
 func (w *exclusiveWrite) observe(ctx context.Context) (observation, error) {
-	return w.observeWithHead(ctx)
+	return w.observeWithHead(w.g.askingLockWait(ctx))
 }
 
 // rule is the write rule for this write.

@@ -20,15 +20,6 @@ const throttledAttempts = 60
 // minutes each time.
 const silentAttempts = 2
 
-// A Patience lets calls keep retrying through an outage. If a [Store] implements it, every Guard over that
-// store asks it before it gives up, unless Options.MaxAttempts is below its default. It is not asked if
-// the request that commits an object's write gets [ErrUnreachable]: that write fails immediately.
-type Patience interface {
-	// Outlasts reports whether to try once more, after Options.Backoff. cause is a transient error that has
-	// used up a call's attempts, or is [ErrUnreachable]. It must be safe for concurrent use.
-	Outlasts(ctx context.Context, cause error) bool
-}
-
 // An errorClass groups a store's errors by outcome. The classes define the retry policy.
 type errorClass int
 
@@ -113,10 +104,10 @@ func (c *call) pause(ctx context.Context, cause error) error {
 
 // outlasts asks the store's [Patience], if it has one and cause may be an outage.
 func (c *call) outlasts(ctx context.Context, cause error) bool {
-	p, ok := c.g.store.(Patience)
+	p := c.g.optional.patience
 	class := classify(cause)
 	outage := class == again || class == unknown || errors.Is(cause, ErrUnreachable)
-	return ok && outage && c.g.maxAttempts >= defaultAttempts && p.Outlasts(ctx, cause)
+	return p != nil && outage && c.g.maxAttempts >= defaultAttempts && p.Outlasts(ctx, cause)
 }
 
 // budget returns the counter of failures like cause, and how many are allowed.

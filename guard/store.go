@@ -12,6 +12,27 @@ import (
 //
 // Every method makes one attempt per request and never retries: the Guard must see the outcome of each
 // attempt. A method returns promptly when its context ends. All methods are safe for concurrent use.
+//
+// # Wrappers
+//
+// A wrapper, such as one for metrics, should embed the concrete store, such as *s3store.Store. If it embeds
+// only this interface, it must forward these methods itself:
+//
+//   - [LimitedDeleter]: otherwise exclusive scopes are refused with [ErrStoreUnsafe].
+//   - [VersionDeleter]: otherwise a versioned bucket keeps each staged upload a second time, which is logged
+//     as a warning. It also keeps a version for each heartbeat of a lease in S3.
+//   - [PartStreamer]: otherwise [Parts.SendPart] holds a whole part in memory, whatever its size.
+//   - [Drainer]: otherwise [Guard.Release] does not wait for cancelled writes, and MinIO may damage their
+//     objects when the program exits.
+//   - [Patience]: otherwise a call gives up after Options.MaxAttempts, even in an outage.
+//   - Annotated, of s3store.Store: otherwise adoptions and moves silently drop an object's annotations on AWS.
+//
+// Each method must pass on its context, or one derived from it, and must keep errors visible to [errors.Is].
+// Through the context, a store from package s3store tells the Guard that its server may be MinIO. Without that,
+// and without Options.Profile, the next owner's wait after a crash is ten minutes too short.
+//
+// [New] does not check that the store has passed the store test. To keep that check, set Options.Profile as
+// in the example of s3store.Store.ProfileFor. The Guard method of an embedded store bypasses the wrapper.
 type Store interface {
 	// Head observes an object: its ETag and metadata, both from the same write. A missing
 	// object is ErrNotFound; the returned Object still has DeleteMarker set if the newest
@@ -101,6 +122,15 @@ type Drainer interface {
 	// However often it is called, it waits at most three seconds for each write, and those waits run
 	// concurrently. It then waits for the clean-ups that follow those responses. ctx ends the wait early.
 	Drain(ctx context.Context)
+}
+
+// A Patience lets calls keep retrying through an outage. If a [Store] implements it, every Guard over that
+// store asks it before it gives up, unless Options.MaxAttempts is below its default. It is not asked if
+// the request that commits an object's write gets [ErrUnreachable]: that write fails immediately.
+type Patience interface {
+	// Outlasts reports whether to try once more, after Options.Backoff. cause is a transient error that has
+	// used up a call's attempts, or is [ErrUnreachable]. It must be safe for concurrent use.
+	Outlasts(ctx context.Context, cause error) bool
 }
 
 // A DeleteRequest is one time-limited delete.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/s3fence/s3fence/internal/keylock"
 	"github.com/s3fence/s3fence/internal/storefault"
 )
 
@@ -53,18 +54,13 @@ func (g *Guard) curesForRefusedCondition(key, etag string, missing bool) (cures 
 // its last byte. MinIO checks the write's expiry before that wait, and not again.
 const maxLockWait = 10 * time.Minute
 
-// A provable is a Store whose server may be any S3 implementation, and which therefore has a profile.
-type provable interface {
-	Profile(rootStore Store, root string) ProfileSource
-}
-
 // lockWait returns how much longer than [timeBounds] B a write may stay inside the store. That is
 // [maxLockWait] unless the store is known not to keep writes waiting. It makes no request.
 //
 // The wait applies to every key, however small its object. Another process may put a large object
 // there while the write is in flight, and requests other than downloads hold the lock too.
 func (g *Guard) lockWait() time.Duration {
-	_, mayLock := g.store.(provable)
+	mayLock := g.optional.provable != nil || g.mayLock.Load()
 	if p := g.profile.known.Load(); p != nil {
 		mayLock = !p.WritesPassReaders
 	}
@@ -72,6 +68,16 @@ func (g *Guard) lockWait() time.Duration {
 		return maxLockWait
 	}
 	return 0
+}
+
+// askingLockWait returns the context for a read in an exclusive scope. With it, a store behind a wrapper
+// supplies what [Guard.lockWait] needs. Whatever records the lock wait has read the scope fence before, so
+// the root's bucket answers too.
+func (g *Guard) askingLockWait(ctx context.Context) context.Context {
+	if g.profile.known.Load() != nil || g.lockWait() > 0 {
+		return ctx
+	}
+	return keylock.Ask(ctx, &g.mayLock)
 }
 
 // etagFacts returns what is known so far about the bucket's ETags. It makes no request.

@@ -3,6 +3,7 @@ package s3store
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -20,10 +21,13 @@ var opAnnotations = op{"list the annotations of", "s3:ListObjectAnnotations is n
 
 // Annotated reports whether an object has annotations, so that a Guard does not drop them by
 // adopting or moving it. It queries only AWS, because other stores would return the object's
-// content.
+// content. A client without ListObjectAnnotations is [guard.ErrUnsupported] there.
 func (s *Store) Annotated(ctx context.Context, key, versionID string) (bool, error) {
-	if at, err := s.endpoint(ctx); err != nil || at != awsEndpoint || s.annotations == nil || isDirectory(s.name) {
+	if at, err := s.endpoint(ctx); err != nil || at != awsEndpoint || isDirectory(s.name) {
 		return false, ctx.Err()
+	}
+	if s.annotations == nil {
+		return false, fmt.Errorf("%w: the client has no ListObjectAnnotations", guard.ErrUnsupported)
 	}
 	f := s.flight(ctx)
 	out, err := s.annotations.ListObjectAnnotations(ctx, &s3.ListObjectAnnotationsInput{

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -69,6 +70,36 @@ func ExampleStore_Guard() {
 	// Output:
 	// refused as unproven: true
 	// PUT /bucket/report.csv with token 48 and If-None-Match: *
+}
+
+// countingStore counts the PUTs of a store. It embeds the concrete type, and so keeps its optional methods.
+type countingStore struct {
+	*s3store.Store
+	puts atomic.Int64
+}
+
+func (s *countingStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+	s.puts.Add(1)
+	return s.Store.Put(ctx, key, req)
+}
+
+// A Guard over a wrapper needs guard.New, which checks the result of the store test only if it is given
+// a profile source.
+func ExampleStore_ProfileFor() {
+	server := emptyBucket()
+	defer server.Close()
+	store := &countingStore{Store: s3store.New(sdkClient(server.URL), "bucket", nil)}
+
+	var opts guard.Options // set Root and Logger before calling ProfileFor
+	opts.Profile = store.ProfileFor(opts)
+	g := guard.New(store, &opts)
+
+	_, err := g.Put(context.Background(), exampleToken(), "report.csv", guard.Bytes([]byte("all is well")), nil)
+	fmt.Println("refused as untested:", errors.Is(err, guard.ErrStoreUnsafe))
+	fmt.Println("PUTs:", store.puts.Load())
+	// Output:
+	// refused as untested: true
+	// PUTs: 0
 }
 
 // A minio-go client needs LimitTransport to replace small objects, and in exclusive scopes.

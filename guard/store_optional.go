@@ -1,0 +1,44 @@
+package guard
+
+import (
+	"context"
+	"io"
+)
+
+// optional holds the optional interfaces of a [Store]. A field is nil if the store lacks that interface.
+// The comment of Store lists what is lost then.
+type optional struct {
+	limitedDeleter LimitedDeleter
+	versionDeleter VersionDeleter
+	partStreamer   partStreamer
+	drainer        Drainer
+	patience       Patience
+	annotator      annotator
+	provable       provable
+}
+
+func optionalOf(store Store) (o optional) {
+	o.limitedDeleter, _ = store.(LimitedDeleter)
+	o.versionDeleter, _ = store.(VersionDeleter)
+	o.partStreamer, _ = store.(partStreamer)
+	o.drainer, _ = store.(Drainer)
+	o.patience, _ = store.(Patience)
+	o.annotator, _ = store.(annotator)
+	o.provable, _ = store.(provable)
+	return o
+}
+
+// partStreamer is [PartStreamer].
+type partStreamer interface {
+	StreamPart(ctx context.Context, up Upload, number int, r io.Reader, size int64) (Part, error)
+}
+
+// An annotator is a Store whose objects may have annotations.
+type annotator interface {
+	Annotated(ctx context.Context, key, versionID string) (bool, error)
+}
+
+// A provable is a Store whose server may be any S3 implementation, and which therefore has a profile.
+type provable interface {
+	Profile(rootStore Store, root string) ProfileSource
+}

@@ -1,0 +1,245 @@
+package s3store_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+	"github.com/minio/minio-go/v7"
+	miniocredentials "github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/bubble"
+	"github.com/s3fence/s3fence/s3store"
+)
+
+// A plainBucket serves GET, HEAD and PUT from memory. It ignores conditions, and its listings are empty.
+type plainBucket struct {
+	mu       sync.Mutex
+	requests int
+	headers  map[string]http.Header
+	bodies   map[string][]byte
+}
+
+func (b *plainBucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	sent, _ := io.ReadAll(r.Body)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.requests++
+	key := r.URL.Path
+	switch {
+	case r.URL.Query().Has("versions"):
+		fmt.Fprint(w, "<ListVersionsResult><Name>bucket</Name><IsTruncated>false</IsTruncated></ListVersionsResult>")
+	case r.URL.Query().Has("list-type"):
+		fmt.Fprint(w, "<ListBucketResult><Name>bucket</Name><IsTruncated>false</IsTruncated></ListBucketResult>")
+	case r.Method == http.MethodPut:
+		b.bodies[key] = sent
+		b.headers[key] = r.Header.Clone()
+		b.headers[key].Set("ETag", fmt.Sprintf(`"%d"`, b.requests))
+		w.Header().Set("ETag", b.headers[key].Get("ETag"))
+	case b.headers[key] == nil:
+		w.WriteHeader(http.StatusNotFound)
+		fmt.Fprint(w, "<Error><Code>NoSuchKey</Code></Error>")
+	default:
+		for name, values := range b.headers[key] {
+			if name == "Etag" || strings.HasPrefix(name, "X-Amz-Meta-") {
+				w.Header()[name] = values
+			}
+		}
+		w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
+		w.Header().Set("Content-Length", fmt.Sprint(len(b.bodies[key])))
+		_, _ = w.Write(b.bodies[key])
+	}
+}
+
+// An exclusiveStore has the least that an exclusive scope needs.
+type exclusiveStore interface {
+	guard.Store
+	guard.LimitedDeleter
+}
+
+type embedding struct{ exclusiveStore }
+
+// copying passes on only the fields of an Object that it knows.
+type copying struct{ exclusiveStore }
+
+func knownFields(o guard.Object) guard.Object {
+	return guard.Object{ETag: o.ETag, Size: o.Size, Date: o.Date, LastModified: o.LastModified, Headers: o.Headers}
+}
+
+func (c copying) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
+	obj, err := c.exclusiveStore.Head(ctx, key, opts)
+	return knownFields(obj), err
+}
+
+func (c copying) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+	obj, body, err := c.exclusiveStore.Get(ctx, key, opts)
+	return knownFields(obj), body, err
+}
+
+// The two endpoints. Every connection leads to a plainBucket in memory.
+const hostOfAWS, otherHost = "s3.us-east-1.amazonaws.com", "minio.test"
+
+func openPlainBucket(t *testing.T, sdk, host, name string) (exclusiveStore, *plainBucket) {
+	b := &plainBucket{headers: map[string]http.Header{}, bodies: map[string][]byte{}}
+	transport := &http.Transport{DialContext: bubble.Serve(t, b)}
+	if sdk == "aws" {
+		return s3store.New(s3.New(sdkClient("http://"+host).Options(), func(o *s3.Options) {
+			o.HTTPClient = &http.Client{Transport: transport}
+		}), name, nil), b
+	}
+	client, err := minio.New(host, &minio.Options{
+		Region: "us-east-1", Creds: miniocredentials.NewStaticV4("access", "secret", ""), Transport: s3store.LimitTransport(transport), MaxRetries: 1,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s3store.NewMinIO(client, name, nil), b
+}
+
+var jobOptions = guard.ExclusiveOptions{Issuer: guard.IssuerID{1}, Owns: []string{"s3://bucket/out/"}}
+
+func jobToken(t *testing.T, g *guard.Guard) guard.Token {
+	tok, err := guard.NewToken(jobOptions.Issuer, "job", 1)
+	if err == nil {
+		tok, err = tok.Exclusive(g.Home())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return tok
+}
+
+// lockWaitOfAWrite returns how much longer than its requests the permit of a new Guard's first write lasts.
+func lockWaitOfAWrite(t *testing.T, newGuard func() *guard.Guard, opts *guard.PutOptions) time.Duration {
+	if _, err := newGuard().MakeExclusive(t.Context(), "job", jobOptions); err != nil {
+		t.Fatal(err)
+	}
+	g := newGuard()
+	if _, err := g.Put(t.Context(), jobToken(t, g), "out/k", guard.Bytes(nil), opts); err != nil {
+		t.Fatal(err)
+	}
+	f, err := g.ExclusiveScope(t.Context(), "", "job")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := g.Release(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return time.Until(f.Permits[0].Until).Truncate(time.Minute)
+}
+
+// recordedLockWaits has every operation that records the lock wait in a fence.
+var recordedLockWaits = map[string]func(t *testing.T, newGuard func() *guard.Guard) time.Duration{
+	"write": func(t *testing.T, newGuard func() *guard.Guard) time.Duration {
+		return lockWaitOfAWrite(t, newGuard, nil)
+	},
+	"write without a HEAD": func(t *testing.T, newGuard func() *guard.Guard) time.Duration {
+		return lockWaitOfAWrite(t, newGuard, &guard.PutOptions{ExpectAbsent: true})
+	},
+	"conversion": func(t *testing.T, newGuard func() *guard.Guard) time.Duration {
+		used := jobOptions
+		used.Number = 7
+		f, err := newGuard().MakeExclusive(t.Context(), "job", used)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return time.Until(f.Quiet) - 285*time.Second
+	},
+	"rebuild": func(t *testing.T, newGuard func() *guard.Guard) time.Duration {
+		g := newGuard()
+		f, err := g.RebuildFence(t.Context(), jobToken(t, g), jobOptions.Owns)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return time.Until(f.Quiet) - 165*time.Second
+	},
+}
+
+func TestLockWaitOfAWrappedStore(t *testing.T) {
+	embed := func(s exclusiveStore) guard.Store { return embedding{s} }
+	for name, c := range map[string]struct {
+		host string
+		wrap func(exclusiveStore) guard.Store
+		want time.Duration
+	}{
+		"embedded":     {otherHost, embed, 10 * time.Minute},
+		"overridden":   {otherHost, func(s exclusiveStore) guard.Store { return embedding{copying{s}} }, 10 * time.Minute},
+		"on AWS":       {hostOfAWS, embed, 0},
+		"bare, on AWS": {hostOfAWS, func(s exclusiveStore) guard.Store { return s }, 10 * time.Minute},
+	} {
+		for _, sdk := range []string{"aws", "minio"} {
+			for operation, recorded := range recordedLockWaits {
+				t.Run(name+"/"+sdk+"/"+operation, func(t *testing.T) {
+					var requests [2]int
+					for i, wrap := range []func(exclusiveStore) guard.Store{c.wrap, func(s exclusiveStore) guard.Store { return s }} {
+						synctest.Test(t, func(t *testing.T) {
+							store, b := openPlainBucket(t, sdk, c.host, "bucket")
+							got := recorded(t, func() *guard.Guard { return guard.New(wrap(store), nil) })
+							if i == 0 && got != c.want {
+								t.Errorf("the lock wait is %v, want %v", got, c.want)
+							}
+							requests[i] = b.requests
+						})
+					}
+					if requests[0] != requests[1] {
+						t.Errorf("%d requests with the wrapper, and %d without", requests[0], requests[1])
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestProfileDecidesTheLockWaitOfAWrappedStore(t *testing.T) {
+	for host, want := range map[string]time.Duration{otherHost: 0, hostOfAWS: 10 * time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			store, _ := openPlainBucket(t, "aws", host, "bucket")
+			opts := &guard.Options{Profile: func(context.Context) (guard.Profile, error) {
+				return guard.Profile{Pass: true, TimeLimited: true, LimitedWrites: true, WritesPassReaders: want == 0}, nil
+			}}
+			if got := lockWaitOfAWrite(t, func() *guard.Guard { return guard.New(embedding{store}, opts) }, nil); got != want {
+				t.Errorf("%s: the lock wait is %v, want %v", host, got, want)
+			}
+		})
+	}
+}
+
+func TestLockWaitOfAWrappedStoreWithARootElsewhere(t *testing.T) {
+	for _, sdk := range []string{"aws", "minio"} {
+		for _, rootHost := range []string{otherHost, hostOfAWS} {
+			synctest.Test(t, func(t *testing.T) {
+				store, _ := openPlainBucket(t, sdk, otherHost, "bucket")
+				root, _ := openPlainBucket(t, sdk, rootHost, "root")
+				newGuard := func() *guard.Guard { return guard.New(embedding{store}, &guard.Options{RootStore: embedding{root}}) }
+				if got := lockWaitOfAWrite(t, newGuard, nil); got != 10*time.Minute {
+					t.Errorf("%s, root at %s: the lock wait is %v", sdk, rootHost, got)
+				}
+			})
+		}
+	}
+}
+
+// Without the method, it is unknown whether an object on AWS has annotations. Other stores have none.
+func TestClientWithoutListObjectAnnotations(t *testing.T) {
+	for host, want := range map[string]error{hostOfAWS: guard.ErrUnsupported, otherHost: nil} {
+		client := s3.New(sdkClient("http://"+host).Options(), func(o *s3.Options) {
+			o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
+				t.Errorf("a request was sent to %s", r.URL)
+				return nil, errors.ErrUnsupported
+			})
+		})
+		if _, err := s3store.New(struct{ s3store.S3API }{client}, "bucket", nil).Annotated(t.Context(), "k", ""); !errors.Is(err, want) {
+			t.Errorf("%s: %v, want %v", host, err, want)
+		}
+	}
+}
