@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strconv"
 
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
@@ -14,7 +15,8 @@ import (
 
 // Reconcile implements [Reconciler] with one UpdateItem, which also binds the counter to the table
 // that currently has this name. The counter of a shared scope is also raised above the recorded
-// tokens of its events, if the client has Query or Scan, as *dynamodb.Client does.
+// tokens of its events, if the client has Query or Scan, as *dynamodb.Client does. With neither, the
+// issuer logs one warning to [log/slog.Default], and o.AtLeast must cover those tokens.
 //
 // It refuses, with an [*Error], a counter whose number is damaged. If o names no id, it
 // also refuses a counter that is missing or whose issuer id is damaged.
@@ -38,6 +40,9 @@ func (d *DynamoDB) reconcile(ctx context.Context, scope string, o ReconcileOptio
 		readOnly := o.Create && o.DryRun // it changes no counter, and must work with a writer's permissions
 		if err == nil && r.After.Home == "" && events == nil && !readOnly {
 			events, err = d.highestEvents(ctx, scope)
+			if !o.Create || r.Before == nil { // Create leaves an existing counter's number as it is
+				d.warnIfEventsUnreadable(ctx, scope)
+			}
 		}
 		if n := events[r.After.Issuer]; err == nil && n > r.After.Number {
 			raised := o
@@ -71,6 +76,19 @@ func (d *DynamoDB) reconcile(ctx context.Context, scope string, o ReconcileOptio
 		return r, nil
 	}
 	return Reconciled{}, fmt.Errorf("reconcile the counter of scope %s in table %s: it changed during every attempt: try again", scope, d.table)
+}
+
+// warnIfEventsUnreadable warns, once, if the client has no method that could read the records of events.
+func (d *DynamoDB) warnIfEventsUnreadable(ctx context.Context, scope string) {
+	switch d.client.(counted).DynamoDBAPI.(type) {
+	case dynamodb.QueryAPIClient, dynamodb.ScanAPIClient:
+		return
+	}
+	d.warnedOfEvents.Do(func() {
+		slog.WarnContext(ctx, "s3fence can't read the recorded tokens of events, because the DynamoDB client has no Query method; "+
+			"if a worker uses this scope, a newer event may get a lower token than an older one: reconcile again with a client that has Query",
+			"scope", scope, "table", d.table)
+	})
 }
 
 // maxFailures limits the transient failures of one call.
