@@ -43,6 +43,8 @@ type readings struct {
 	guard  *guard.Guard          // of bucket, with the scope's root
 	fence  *guard.ExclusiveScope // as guard has read it
 	lease  *issuer.LeaseRecord
+	// searched means that a search among other scopes has read fence, so guard has not kept it for a claim.
+	searched bool
 	// absent is the result of a search that found no scope for the URL. It may be outdated, because a scope
 	// is created with conditional writes, and its overlap checks read the store again.
 	absent *scope.Scope
@@ -249,6 +251,7 @@ func (s *Scope) Fence(ctx context.Context, g *guard.Guard) (*guard.ExclusiveScop
 		s.seen.at = at
 		s.seen.guard = g
 		s.seen.fence = fence
+		s.seen.searched = false
 	}
 	return fence, err
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
@@ -150,7 +151,7 @@ func (o *Owner) issue(ctx context.Context) (err error) {
 		return err
 	}
 	if after, ok := iss.(guard.ClaimedIssuer); ok && inUse(fence) { // avoids a second read of the fence
-		tok, err := after.IssueAfter(ctx, *fence.Claim())
+		tok, err := o.issueAfter(ctx, after, *fence.Claim())
 		if err != nil || (tok.Home() == s.Site.Home && tok.Issuer() == fence.Issuer && tok.Number() > fence.Number) {
 			o.Token = tok
 			o.Counter = counter
@@ -165,6 +166,23 @@ func (o *Owner) issue(ctx context.Context) (err error) {
 	}
 	o.Counter = counter
 	return err
+}
+
+// issueAfter takes a number. For a writer whose Guard has not kept the fence, it concurrently reads the fence that
+// the claim starts from. That read need not follow the number: the claim's swap fails if the fence has changed.
+func (o *Owner) issueAfter(ctx context.Context, iss guard.ClaimedIssuer, claim guard.Record) (guard.Token, error) {
+	var ahead sync.WaitGroup
+	reading, stop := context.WithTimeout(ctx, peekTimeout)
+	defer stop()
+	if o.scope.seen.searched && o.opts.Writes != "" {
+		ahead.Go(func() { _, _ = o.Guard.ExclusiveScope(reading, "", claim.Scope) }) // the claim reports any error
+	}
+	tok, err := iss.IssueAfter(ctx, claim)
+	if err != nil {
+		stop()
+	}
+	ahead.Wait()
+	return tok, err
 }
 
 // counter opens the issuer for taking a number. If the issuer's bucket is untested and the scope has no counter

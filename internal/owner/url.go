@@ -93,6 +93,8 @@ func (s *Scope) become(ctx context.Context, found scope.Scope, g *guard.Guard) {
 	s.seen.bucket = s.prefix.bucket
 	s.seen.guard = g
 	s.seen.fence = f
+	_, ofURL := scopename.Bucket(found.Name)
+	s.seen.searched = !ofURL
 	s.prefix.missing = f == nil
 	s.prefix.unsettled = f == nil || f.Number == 0 || guard.IsLeft(f.Claim())
 	if f != nil && !f.Issuer.Numbered() {
