@@ -3,20 +3,15 @@ package main
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/credentials"
-	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer"
-	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/s3store"
 	fenced "github.com/s3fence/s3fence/worker"
 )
@@ -31,34 +26,11 @@ func (r *runner) eventsPerRun() int {
 
 // compareEvents replaces one object of 4 KiB again and again, by plain PUTs and by the stamped events of a
 // worker with a counter in dynalite. It writes the median time of each, and their ratio.
-func (r *runner) compareEvents(ctx context.Context, out io.Writer) (err error) {
-	r.client = newClient(r.server.URL, r.server.AccessKey, r.server.SecretKey, loopConcurrency)
-	if _, err := r.client.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &r.base.bucket}); err != nil {
-		return err
-	}
-	if err := errors.Join(r.prove(ctx, r.endpoint), servers.Install(ctx, os.Stderr, "dynalite")); err != nil {
-		return err
-	}
-	counters, err := servers.StartDynalite(ctx, nil)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, counters.Stop()) }()
-	endpoint := counters.URL
-	if r.delay > 0 {
-		var stop func() error
-		if endpoint, stop, err = delayed(counters.URL, r.delay); err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, stop()) }()
-	}
-	table, _, err := issuer.InitDynamoDB(ctx, dynamodb.New(dynamodb.Options{
-		Region: counters.Region, BaseEndpoint: &endpoint,
-		Credentials: credentials.NewStaticCredentialsProvider(counters.AccessKey, counters.SecretKey, ""),
-	}), "bench")
-	if err != nil {
-		return err
-	}
+func (r *runner) compareEvents(ctx context.Context, out io.Writer) error {
+	return r.withTable(ctx, "bench", func(table *issuer.DynamoDB) error { return r.compareWorker(ctx, table, out) })
+}
+
+func (r *runner) compareWorker(ctx context.Context, table *issuer.DynamoDB, out io.Writer) error {
 	if _, _, err := table.CreateScope(ctx, "events"); err != nil {
 		return err
 	}

@@ -31,6 +31,7 @@ type runner struct {
 	tools     []*tool
 	server    *servers.Server
 	endpoint  string // the server, behind the delay
+	tables    string // the DynamoDB emulator, behind the delay, if it runs
 	client    *s3.Client
 	issuer    guard.IssuerID
 	number    int64

@@ -157,6 +157,9 @@ func (r *runner) environment(endpoint string) []string {
 	if s.Roots != "" {
 		env = append(env, "AWS_CA_BUNDLE="+s.Roots)
 	}
+	if r.tables != "" {
+		env = append(env, "AWS_ENDPOINT_URL_DYNAMODB="+r.tables)
+	}
 	return append(env,
 		"AWS_EC2_METADATA_DISABLED=true", "AWS_ENDPOINT_URL="+endpoint, "AWS_ACCESS_KEY_ID="+s.AccessKey, "AWS_SECRET_ACCESS_KEY="+s.SecretKey,
 		"AWS_REGION="+s.Region, "AWS_DEFAULT_REGION="+s.Region, "AWS_CONFIG_FILE="+awsConfig, "S3_ENDPOINT_URL="+endpoint,

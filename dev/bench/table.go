@@ -1,0 +1,46 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"os"
+
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/s3fence/s3fence/issuer"
+	"github.com/s3fence/s3fence/localstack/servers"
+)
+
+// withTable creates the bucket with its profile, and calls use with a new table in dynalite, behind the delay.
+func (r *runner) withTable(ctx context.Context, name string, use func(*issuer.DynamoDB) error) (err error) {
+	r.client = newClient(r.server.URL, r.server.AccessKey, r.server.SecretKey, loopConcurrency)
+	if _, err := r.client.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &r.base.bucket}); err != nil {
+		return err
+	}
+	if err := errors.Join(r.prove(ctx, r.endpoint), servers.Install(ctx, os.Stderr, "dynalite")); err != nil {
+		return err
+	}
+	counters, err := servers.StartDynalite(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, counters.Stop()) }()
+	r.tables = counters.URL
+	if r.delay > 0 {
+		var stop func() error
+		if r.tables, stop, err = delayed(counters.URL, r.delay); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, stop()) }()
+	}
+	table, _, err := issuer.InitDynamoDB(ctx, dynamodb.New(dynamodb.Options{
+		Region: counters.Region, BaseEndpoint: &r.tables,
+		Credentials: credentials.NewStaticCredentialsProvider(counters.AccessKey, counters.SecretKey, ""),
+	}), name)
+	if err != nil {
+		return err
+	}
+	return use(table)
+}
