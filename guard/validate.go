@@ -45,7 +45,7 @@ func checkHeaders(h Headers, record Record) error {
 		case k == RecordKey, k == RecentKey:
 			return invalid("metadata %q is reserved for s3fence", k)
 		case k == "" || strings.ContainsFunc(k, func(r rune) bool { return !nameRune(r) }):
-			return invalid("metadata name %q: use a-z 0-9 - _ . only", k)
+			return invalid("metadata name %q: use only a-z 0-9 and %s", k, namePunctuation)
 		}
 	}
 	for _, f := range fields(h) {
@@ -104,10 +104,13 @@ func metadataSize(m map[string]string, record Record) (size, left int) {
 // recordWithoutScope is the length of all other fields of a fence record, which have fixed widths.
 var recordWithoutScope = len(Record{State: Live}.String())
 
-// nameRune allows what every store and proxy passes on unchanged. Upper case
-// is refused because it comes back in lower case.
+// namePunctuation is the punctuation that HTTP allows in a header's name.
+const namePunctuation = "!#$%&'*+-.^_`|~"
+
+// nameRune allows what HTTP allows in a header's name. Upper case is refused because it comes back in
+// lower case.
 func nameRune(r rune) bool {
-	return ('a' <= r && r <= 'z') || ('0' <= r && r <= '9') || r == '-' || r == '_' || r == '.'
+	return ('a' <= r && r <= 'z') || ('0' <= r && r <= '9') || strings.ContainsRune(namePunctuation, r)
 }
 
 // A field is a header value with a human-readable name.
