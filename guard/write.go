@@ -2,6 +2,8 @@ package guard
 
 import (
 	"context"
+
+	"github.com/s3fence/s3fence/internal/storefault"
 )
 
 // write performs the write that spec describes: every guarded write goes through here.
@@ -41,7 +43,7 @@ func (g *Guard) newWrite(tok Token, key string, spec writeSpec, body Body, opts 
 func (w *write) do(ctx context.Context) (Result, error) {
 	err := w.begin()
 	if err == nil {
-		err = w.run(ctx)
+		err = w.run(storefault.WithLogger(ctx, w.g.options.Logger))
 	}
 	if refusal := refusalOf(err); refusal != nil {
 		w.g.nameOwner(ctx, w.tok, refusal)

@@ -32,10 +32,11 @@ type awsFlight struct {
 	home            string       // the client's region
 	ended           func() error // whether the caller's context is done
 	credentials     aws.CredentialsProvider
-	sent            http.Header // the request's headers, as the SDK signed them
-	unsigned        bool        // see answer.unsigned
-	answer          answer      // the response to a request that failed
-	queryRefused    bool        // see answer.queryRefused
+	sent            http.Header    // the request's headers, as the SDK signed them
+	response        *http.Response // nil if none has arrived
+	unsigned        bool           // see answer.unsigned
+	answer          answer         // the response to a request that failed
+	queryRefused    bool           // see answer.queryRefused
 }
 
 func (s *Store) flight(ctx context.Context) *awsFlight {
@@ -77,7 +78,11 @@ func (f *awsFlight) options(o *s3.Options) {
 					f.sent = r.Header
 					f.unsigned = unsignedBody(r.Request, f.limit)
 				}
-				return next.HandleDeserialize(f.watch(ctx), in)
+				out, metadata, err := next.HandleDeserialize(f.watch(ctx), in)
+				if r, ok := out.RawResponse.(*smithyhttp.Response); ok {
+					f.response = r.Response
+				}
+				return out, metadata, err
 			}), middleware.After)
 	})
 }
@@ -107,6 +112,7 @@ func (s *Store) fail(o op, key string, err error, f *awsFlight, features string)
 		a       = answer{limited: !f.limit.IsZero(), lost: f.lost, sent: signedAt(f.sent), owner: s.opts.ExpectedBucketOwner}
 	)
 	a.unsigned = f.unsigned
+	a.signedAgain = a.limited && signedAgain(f.response)
 	_, a.signed, _ = scope(f.sent.Get("Authorization"))
 	if errors.As(err, &invalid) {
 		return nil, s.reject(o, key, err)

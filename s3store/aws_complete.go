@@ -8,6 +8,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/sdkcall"
 	"github.com/s3fence/s3fence/internal/sdkerr"
 )
 
@@ -65,7 +66,8 @@ func (s *Store) completeUpload(ctx context.Context, up guard.Upload, req guard.C
 	}
 	f := s.flight(ctx)
 	f.limit = req.Condition.Limit()
-	out, err := s.client.CompleteMultipartUpload(ctx, in, f.options, s3.WithAPIOptions(sdkerr.RestoreCompletionStatus))
+	out, err := s.client.CompleteMultipartUpload(ctx, in, f.options, s3.WithAPIOptions(sdkerr.RestoreCompletionStatus), sdkcall.Protect(in))
+	s.checkSentLimit(ctx, "CompleteMultipartUpload", f, err)
 	if err == nil && aws.ToString(out.ETag) == "" {
 		err = errNoETag
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/sdkcall"
 )
 
 var errNoUploadID = errors.New("the store responded without an upload id")
@@ -51,7 +52,7 @@ func (s *Store) createUpload(ctx context.Context, key string, req guard.UploadRe
 		WebsiteRedirectLocation: optional(h.WebsiteRedirect),
 		StorageClass:            types.StorageClass(s.storageClass(h)),
 		ACL:                     types.ObjectCannedACL(h.ACL),
-		Metadata:                encodedMetadata(ctx, s, h.Metadata),
+		Metadata:                s.inputMetadata(ctx, h),
 		ServerSideEncryption:    types.ServerSideEncryption(req.SSE),
 		SSEKMSKeyId:             optional(req.SSEKMSKeyID),
 		Tagging:                 optional(tagging(req.Tags)),
@@ -68,7 +69,7 @@ func (s *Store) createUpload(ctx context.Context, key string, req guard.UploadRe
 			in.ChecksumAlgorithm = ""
 			in.ChecksumType = ""
 		}
-	})
+	}, sdkcall.Protect(in))
 	if err == nil && aws.ToString(out.UploadId) == "" {
 		err = errNoUploadID
 	}
@@ -153,7 +154,7 @@ func (s *Store) copyPart(ctx context.Context, up guard.Upload, number int, src g
 		in.CopySourceRange = aws.String(fmt.Sprintf("bytes=%d-%d", src.Offset, src.Offset+src.Size-1))
 	}
 	f := s.flight(ctx)
-	out, err := s.client.UploadPartCopy(ctx, in, f.options)
+	out, err := s.client.UploadPartCopy(ctx, in, f.options, sdkcall.Protect(in))
 	if err == nil && (out.CopyPartResult == nil || aws.ToString(out.CopyPartResult.ETag) == "") {
 		err = errNoETag
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/sdkcall"
 )
 
 // Put writes an object, as specified by [guard.Store], in one PUT with a CRC that the
@@ -50,7 +52,7 @@ func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest)
 		WebsiteRedirectLocation: optional(h.WebsiteRedirect),
 		StorageClass:            types.StorageClass(s.storageClass(h)),
 		ACL:                     types.ObjectCannedACL(h.ACL),
-		Metadata:                encodedMetadata(ctx, s, h.Metadata),
+		Metadata:                s.inputMetadata(ctx, h),
 		ServerSideEncryption:    types.ServerSideEncryption(req.SSE),
 		SSEKMSKeyId:             optional(req.SSEKMSKeyID),
 		Tagging:                 optional(tagging(req.Tags)),
@@ -73,7 +75,8 @@ func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest)
 		if o.RequestChecksumCalculation == aws.RequestChecksumCalculationWhenRequired {
 			in.ChecksumAlgorithm = ""
 		}
-	}, sum.first)
+	}, sum.first, sdkcall.Protect(in))
+	s.checkSentLimit(ctx, "PutObject", f, err)
 	if sum.err != nil {
 		return guard.PutResult{}, s.notSent(opPut, key, sum.err)
 	}
@@ -84,6 +87,13 @@ func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest)
 		return guard.PutResult{}, s.failLimited(ctx, opPut, key, err, f, features(req))
 	}
 	return guard.PutResult{ETag: *out.ETag, VersionID: aws.ToString(out.VersionId), Date: answerDate(out.ResultMetadata), SSE: string(out.ServerSideEncryption)}, nil
+}
+
+// inputMetadata returns the metadata for one call's input, as a map that middleware may change.
+func (s *Store) inputMetadata(ctx context.Context, h guard.Headers) map[string]string {
+	metadata := make(map[string]string, len(h.Metadata))
+	maps.Copy(metadata, encodedMetadata(ctx, s, h.Metadata))
+	return metadata
 }
 
 // A summed body is read once before it is sent, for its checksum and, over plain HTTP, for the

@@ -53,6 +53,8 @@ type answer struct {
 	queryRefused bool
 	// unsigned reports whether the request's signature left out its body.
 	unsigned bool
+	// signedAgain reports, for a time-limited request, whether the client's transport added a signature of its own.
+	signedAgain bool
 	// wantsTLS reports whether the response seems to come from a TLS port that received plain HTTP.
 	wantsTLS bool
 	// region is the bucket's region, if the response names it. signed is the region
@@ -127,6 +129,14 @@ var causes = []known{
 		codes: []string{"InvalidAccessKeyId"}, is: guard.ErrDenied,
 		what:   "the store does not know the access key{source}",
 		advice: []string{"{check}", "each store has its own keys: check the endpoint and the profile"},
+	},
+	{
+		codes: []string{"RequestTimeTooSkewed", "SignatureDoesNotMatch"}, when: func(a answer) bool { return a.signedAgain }, is: guard.ErrDenied,
+		what: signsAgain + ": " + signsAgainCure,
+	},
+	{
+		codes: []string{"InvalidArgument", "InvalidRequest"}, when: answer.twoSignatures, is: guard.ErrRejected,
+		what: signsAgain + ": " + signsAgainCure,
 	},
 	{
 		codes: []string{"SignatureDoesNotMatch"}, when: func(a answer) bool { return a.limited }, is: guard.ErrDenied,
@@ -355,6 +365,10 @@ func (a answer) explicit() string {
 	}
 	return "a policy"
 }
+
+// twoSignatures reports whether the store objects to a signature in both a header and the query. AWS and
+// MinIO say so only in the message, as "auth mechanism" and "authentication types".
+func (a answer) twoSignatures() bool { return a.signedAgain && strings.Contains(a.message, "auth") }
 
 // elsewhere reports whether the request was signed for a region other than the bucket's.
 // Some responses name the region even when it is correct, so a rejection counts only if

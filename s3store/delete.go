@@ -8,6 +8,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/sdkcall"
 )
 
 var (
@@ -29,7 +30,9 @@ func (s *Store) deleteWithin(ctx context.Context, key string, req guard.DeleteRe
 	}
 	f := s.flight(ctx)
 	f.limit = req.Limit
-	out, err := s.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &s.name, Key: &key, IfMatch: optional(req.ETag), RequestPayer: s.payer()}, f.options)
+	in := &s3.DeleteObjectInput{Bucket: &s.name, Key: &key, IfMatch: optional(req.ETag), RequestPayer: s.payer()}
+	out, err := s.client.DeleteObject(ctx, in, f.options, sdkcall.Protect(in))
+	s.checkSentLimit(ctx, "DeleteObject", f, err)
 	if err != nil {
 		err = s.failLimited(ctx, opDelete, key, err, f, deleteFeatures(req))
 		return notDeleted(req, f.answer, err)

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"strings"
@@ -21,6 +22,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/address"
+	"github.com/s3fence/s3fence/internal/sdkcall"
 )
 
 // A Forwarder sends requests created elsewhere to one bucket, with the endpoint, the
@@ -73,6 +75,8 @@ const maxAnswer = 1 << 20
 // the store rejects it outside the time limit l. Its errors are those of [guard.Store]'s Put,
 // as [guard.Guard.Change] expects. If a complete response arrived, Within returns it, even
 // along with an error. The response's body is held in memory.
+//
+// A change of tags or of the ACL passes through the client's middleware, which can add headers to it.
 func (f *Forwarder) Within(r *http.Request, l guard.Limit) (*http.Response, error) {
 	key := strings.TrimPrefix(r.URL.Path, "/")
 	if err := f.checkLimit(opChange, key, l); err != nil {
@@ -85,7 +89,7 @@ func (f *Forwarder) Within(r *http.Request, l guard.Limit) (*http.Response, erro
 	return presigning(r.Context(), f.bucket, func(ctx context.Context) (*http.Response, error) {
 		attempt := r.WithContext(ctx)
 		attempt.Body = io.NopCloser(bytes.NewReader(body))
-		resp, err := f.within(attempt, key, l)
+		resp, err := sdkcall.Through(f.client, f.name, attempt, body, func(r *http.Request) (*http.Response, error) { return f.within(r, key, l) })
 		if resp != nil {
 			resp.Request = r // the signed request is as sensitive as the credentials
 		}
@@ -107,6 +111,8 @@ func (f *Forwarder) within(r *http.Request, key string, l guard.Limit) (*http.Re
 		return nil, f.fail(opChange, key, err, flight.notSent(err), a, "")
 	}
 	defer resp.Body.Close()
+	f.warnIfSignedAgain(r.Context(), resp)
+	a.signedAgain = signedAgain(resp)
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
 	if err != nil {
 		return nil, f.fail(opChange, key, err, false, a, "")
@@ -114,6 +120,7 @@ func (f *Forwarder) within(r *http.Request, key string, l guard.Limit) (*http.Re
 	// A store may quote the signed query, which is as sensitive as the credentials.
 	body = signedParameter.ReplaceAll(body, []byte("${1}xxxxx"))
 	answered := *resp
+	answered.Request = r // without the signature
 	answered.Body = io.NopCloser(bytes.NewReader(body))
 	answered.ContentLength = int64(len(body))
 	answered.Header.Del("Content-Length")
@@ -234,8 +241,13 @@ func (f *Forwarder) sign(ctx context.Context, o s3.Options, r *http.Request, pay
 		return fmt.Errorf("%w: no credentials: %w", guard.ErrNotSent, err)
 	}
 	r.Header.Set("X-Amz-Content-Sha256", payload)
-	if err := signer().SignHTTP(ctx, creds, r, payload, "s3", o.Region, time.Now()); err != nil {
+	sign := toSign(r)
+	if err := signer().SignHTTP(ctx, creds, sign, payload, "s3", o.Region, time.Now()); err != nil {
 		return fmt.Errorf("%w: %w", guard.ErrNotSent, err)
 	}
+	// The signer adds headers, and normalises the host and the query.
+	maps.Copy(r.Header, sign.Header)
+	r.Host = sign.Host
+	r.URL = sign.URL
 	return nil
 }

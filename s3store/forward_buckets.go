@@ -10,7 +10,7 @@ import (
 )
 
 // ListBuckets asks the store of the Forwarder's bucket for its buckets, with the context and the
-// query of r. It returns the response unchanged, whatever its status.
+// query of r, and those of its headers that S3 ignores. It returns the response unchanged, whatever its status.
 func (f *Forwarder) ListBuckets(r *http.Request) (*http.Response, error) {
 	ctx := r.Context()
 	o, err := withoutOlderResolver(f.options(ctx))
@@ -25,6 +25,11 @@ func (f *Forwarder) ListBuckets(r *http.Request) (*http.Response, error) {
 	out, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), http.NoBody)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", guard.ErrNotSent, err)
+	}
+	for name, values := range r.Header {
+		if !signed(name) { // it may be meant for a proxy
+			out.Header[name] = values
+		}
 	}
 	out.Header.Set("Accept-Encoding", "identity")
 	empty := sha256.Sum256(nil)

@@ -133,6 +133,7 @@ func TestForwardedRequest(t *testing.T) {
 		}
 		// S3 escapes the path once, where other services do so twice.
 		again := sent.Clone(t.Context())
+		again.Header.Del("Accept-Encoding") // a proxy may change it
 		at, _ := time.Parse("20060102T150405Z", sent.Header.Get("X-Amz-Date"))
 		err := v4.NewSigner().SignHTTP(t.Context(), aws.Credentials{AccessKeyID: "AKIATEST", SecretAccessKey: secret}, again, payload, "s3", "us-east-1", at,
 			func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })

@@ -46,7 +46,7 @@ func (s *MinIOStore) readyFor(ctx context.Context, o op, key string, l guard.Lim
 	if err != nil {
 		return nil, err
 	}
-	p := &pass{limit: l, owner: s.opts.ExpectedBucketOwner, creds: aws.Credentials{
+	p := &pass{bucket: s.bucket, limit: l, owner: s.opts.ExpectedBucketOwner, creds: aws.Credentials{
 		AccessKeyID: creds.AccessKeyID, SecretAccessKey: creds.SecretAccessKey, SessionToken: creds.SessionToken,
 	}}
 	if err := s.checkTransport(ctx, o, key, p); err != nil {
@@ -115,7 +115,7 @@ func (s *MinIOStore) fail(o op, key string, err error, f *minioFlight, features 
 	f.answer = answer{
 		// minio-go makes up its own code and message for a response without a body.
 		hasCode:      f.hasCode || (resp.Code != "AccessDenied" && !strings.HasPrefix(resp.Code, strconv.Itoa(resp.StatusCode))),
-		queryRefused: f.queryRefused, unsigned: f.unsigned,
+		queryRefused: f.queryRefused, unsigned: f.unsigned, signedAgain: f.signedAgain,
 		status: resp.StatusCode, code: resp.Code, message: resp.Message, limited: !f.limit.IsZero(), lost: f.lost,
 		region: cmp.Or(resp.Region, submatch(expecting, resp.Message)), signed: f.region, date: f.date, sent: f.sent, owner: f.owner,
 	}

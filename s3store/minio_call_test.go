@@ -79,7 +79,7 @@ func TestMinIOSendsOnce(t *testing.T) {
 					if !h2 && a.want == nil {
 						contains(t, err, "MaxRetries")
 					}
-					r.one(t)
+					r.once(t, c.name == "copy" && a.status == http.StatusPreconditionFailed)
 				})
 			}
 		}

@@ -66,6 +66,9 @@ func (t limitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		resp, err = t.base.RoundTrip(out)
 	} else {
 		resp, err = sendOrReset(out, t.base.RoundTrip)
+		if p.signedAgain = r.Method != http.MethodGet && signedAgain(resp); p.signedAgain {
+			p.bucket.warnIfSignedAgain(r.Context(), resp)
+		}
 	}
 	if err == nil {
 		p.date = date(resp.Header)
@@ -77,9 +80,10 @@ func (t limitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // A pass carries data between one minio-go call and the transport, through the context.
 type pass struct {
-	limit guard.Limit
-	owner string // the expected bucket owner
-	creds aws.Credentials
+	bucket bucket
+	limit  guard.Limit
+	owner  string // the expected bucket owner
+	creds  aws.Credentials
 	// deleting are the headers of a time-limited DELETE, for which minio-go has no options.
 	deleting setHeaders
 	// ask makes the transport report its presence and send nothing.
@@ -91,15 +95,16 @@ type pass struct {
 
 // A transportRecord holds what the transport records.
 type transportRecord struct {
-	seen     bool
-	region   string    // the region that the last request was signed for
-	sent     time.Time // when it was signed, by this machine's clock
-	date     time.Time // the Date of the last response
-	version  string    // the version id in that response
-	hasCode  bool      // that response has the store's error code in a header
-	unsigned bool      // see answer.unsigned
-	refused  error
-	answer   answer // the response to a request that failed
+	seen        bool
+	region      string    // the region that the last request was signed for
+	sent        time.Time // when it was signed, by this machine's clock
+	date        time.Time // the Date of the last response
+	version     string    // the version id in that response
+	hasCode     bool      // that response has the store's error code in a header
+	unsigned    bool      // see answer.unsigned
+	signedAgain bool      // see answer.signedAgain
+	refused     error
+	answer      answer // the response to a request that failed
 }
 
 type passKey struct{}

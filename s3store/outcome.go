@@ -117,8 +117,10 @@ func (a answer) outOfTime() error {
 	case "RequestNotValidYet", "RequestInTheFuture":
 		return guard.ErrNotYetValid
 	case "RequestExpired", "ExpiredRequest", "RequestTimeTooSkewed":
-		// The signature's date did not come from the local clock, so this is not clock skew.
-		return guard.ErrExpired
+		// Our signature's date did not come from the local clock, so this is not clock skew.
+		if !a.signedAgain || a.code != "RequestTimeTooSkewed" {
+			return guard.ErrExpired
+		}
 	}
 	return nil
 }

@@ -7,11 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/address"
 	"github.com/s3fence/s3fence/internal/s3text"
 )
 
@@ -32,6 +34,8 @@ const (
 	needsUnsignedPayload
 	// mayNeedUnsignedPayload: a trial of that form was throttled, so the next presigned request repeats it.
 	mayNeedUnsignedPayload
+	// losesLimits: the client has sent a write without its time limit, and the program has been warned.
+	losesLimits
 )
 
 // limitCopySource appears in Profile.Limits if the store ignores x-amz-copy-source-if-match, as Ceph
@@ -41,6 +45,9 @@ const limitCopySource = "copy-source-if-match"
 func (b bucket) has(q quirk) bool { return quirk(b.quirks.Load())&q != 0 }
 
 func (b bucket) learn(q quirk) { b.quirks.Or(uint32(q)) }
+
+// testAndSet reports whether the bucket has q, and adds it.
+func (b bucket) testAndSet(q quirk) bool { return quirk(b.quirks.Or(uint32(q)))&q != 0 }
 
 // testAndClear reports whether the bucket has q, and removes it.
 func (b bucket) testAndClear(q quirk) bool { return quirk(b.quirks.And(^uint32(q)))&q != 0 }
@@ -138,24 +145,60 @@ func md5Of(body io.Reader) (string, error) {
 	return base64.StdEncoding.EncodeToString(sum.Sum(nil)), err
 }
 
-// copying copies a part on condition that its source has the given ETag. If the store can't
-// check that, a HEAD checks the source's ETag after the copy.
+// copying copies a part on condition that its source has the given ETag. If the store can't check that, or
+// rejects the ETag that the source has, a HEAD checks the source after an unconditional copy. SeaweedFS
+// does that for some multipart objects, such as one with parts of 10 MiB.
 func (b bucket) copying(ctx context.Context, s guard.Store, src guard.CopySource, send func(ifMatch string) (guard.Part, error)) (guard.Part, error) {
 	return learning(b, func() (guard.Part, error) {
-		if !b.has(noSourceCondition) {
-			return send(src.ETag)
-		}
-		part, err := send("")
-		if err != nil {
+		if b.has(noSourceCondition) {
+			part, _, err := b.copyThenCheck(ctx, s, src, send)
 			return part, err
 		}
-		now, err := s.Head(ctx, src.Key, guard.HeadOptions{VersionID: src.VersionID})
+		part, rejection := send(src.ETag)
+		if !errors.Is(rejection, guard.ErrPreconditionFailed) || address.OnAWS(ctx, s) {
+			return part, rejection
+		}
+		before, err := b.checkSource(ctx, s, src)
 		switch {
+		case unknowable(err):
+			return guard.Part{}, rejection
 		case err != nil:
 			return guard.Part{}, err
-		case !s3text.SameETag(now.ETag, src.ETag):
-			return guard.Part{}, fmt.Errorf("copy a part of %s: %w: its ETag is %s, not %s", b.URL(src.Key), guard.ErrPreconditionFailed, now.ETag, src.ETag)
 		}
-		return part, nil
+		// The rejection may have been correct, if another writer replaces the source and then restores its content.
+		part, after, err := b.copyThenCheck(ctx, s, src, send)
+		if err == nil && !sameWrite(before, after) {
+			return guard.Part{}, rejection
+		}
+		return part, err
 	})
+}
+
+// copyThenCheck copies a part without a condition, and returns what the source is afterwards.
+func (b bucket) copyThenCheck(
+	ctx context.Context, s guard.Store, src guard.CopySource, send func(ifMatch string) (guard.Part, error),
+) (guard.Part, guard.Object, error) {
+	part, err := send("")
+	if err != nil {
+		return guard.Part{}, guard.Object{}, err
+	}
+	now, err := b.checkSource(ctx, s, src)
+	if err != nil {
+		return guard.Part{}, guard.Object{}, err
+	}
+	return part, now, nil
+}
+
+// checkSource observes the source of a copy, which must have its ETag.
+func (b bucket) checkSource(ctx context.Context, s guard.Store, src guard.CopySource) (guard.Object, error) {
+	now, err := s.Head(ctx, src.Key, guard.HeadOptions{VersionID: src.VersionID})
+	if err == nil && !s3text.SameETag(now.ETag, src.ETag) {
+		err = fmt.Errorf("copy a part of %s: %w: its ETag is %s, not %s", b.URL(src.Key), guard.ErrPreconditionFailed, now.ETag, src.ETag)
+	}
+	return now, err
+}
+
+// sameWrite reports whether two observations with equal ETags show no sign of a write between them.
+func sameWrite(a, b guard.Object) bool {
+	return a.VersionID == b.VersionID && a.LastModified.Equal(b.LastModified) && maps.Equal(a.Metadata, b.Metadata)
 }

@@ -83,7 +83,7 @@ func TestAnswersToListingsAndUploads(t *testing.T) {
 					}
 					err := call(t.Context(), sdk.open(client{url: r.URL, retries: retries}, t))
 					only(t, name, err, c.want)
-					r.one(t)
+					r.once(t, name == "copy" && c.status == http.StatusPreconditionFailed)
 					var api smithy.APIError
 					var resp minio.ErrorResponse
 					if !errors.As(err, &api) && !errors.As(err, &resp) {

@@ -191,7 +191,7 @@ func toSign(r *http.Request) *http.Request {
 func signed(header string) bool {
 	header = http.CanonicalHeaderKey(header)
 	switch header {
-	case "Cache-Control", "Expires":
+	case "Cache-Control", "Expires", "Range":
 		return true
 	}
 	for _, prefix := range []string{"Content-", "If-", "X-Amz-"} {

@@ -11,22 +11,27 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go/middleware"
 
+	"github.com/s3fence/s3fence/internal/sdkcall"
 	"github.com/s3fence/s3fence/s3store"
 )
 
 // This file applies the middleware of the caller's own client, and the values of each call's context, to the
 // calls of [Gateway.Client].
 //
-// The Guard sends writes and listings with the caller's client, so the middleware sees those requests there.
-// The gateway forwards other reads without the SDK, so for those the middleware runs in [Gateway.Client] instead.
-// No request passes through it twice.
+// The Guard sends writes and listings with the caller's client, so the middleware sees those requests there, as it
+// does a change of tags or of the ACL. The gateway forwards other reads without the SDK, so for those the middleware
+// runs in [Gateway.Client] instead. No request passes through it twice.
+
+// isForwarded reports whether the gateway forwards the calls of an operation as reads.
+func isForwarded(operation string) bool {
+	reads := strings.HasPrefix(operation, "Get") || strings.HasPrefix(operation, "Head") || strings.HasPrefix(operation, "List")
+	return reads && operation != "ListObjects" && operation != "ListObjectsV2"
+}
 
 // forReads returns an API option that applies options only to the reads that the gateway forwards.
 func forReads(options []func(*middleware.Stack) error) func(*middleware.Stack) error {
 	return func(stack *middleware.Stack) error {
-		name := stack.ID()
-		reads := strings.HasPrefix(name, "Get") || strings.HasPrefix(name, "Head") || strings.HasPrefix(name, "List")
-		if !reads || name == "ListObjects" || name == "ListObjectsV2" {
+		if !isForwarded(stack.ID()) {
 			return nil
 		}
 		for _, option := range options {
@@ -44,19 +49,56 @@ func forwarderOf(client *s3.Client, bucket string, opts *s3store.Options) http.R
 	if len(client.Options().APIOptions) == 0 {
 		return f
 	}
-	return noListings{f}
+	return withMiddleware{f, client, bucket}
 }
 
-// noListings refuses to forward listings. The gateway then lists through the Guard, so that the caller's
-// middleware sees the requests.
-type noListings struct{ *s3store.Forwarder }
+// withMiddleware forwards only requests that the caller's middleware has seen.
+type withMiddleware struct {
+	*s3store.Forwarder
+	client *s3.Client
+	bucket string
+}
 
 // RoundTrip implements http.RoundTripper.
-func (f noListings) RoundTrip(r *http.Request) (*http.Response, error) {
+func (f withMiddleware) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Query().Has("list-type") {
-		return nil, errors.ErrUnsupported
+		return nil, errors.ErrUnsupported // the gateway then lists through the Guard
 	}
-	return f.Forwarder.RoundTrip(r)
+	if !callOf(r).forwarded { // the gateway's own request, such as the check of a bucket's account
+		return sdkcall.Through(f.client, f.bucket, r, nil, f.Forwarder.RoundTrip)
+	}
+	return f.Forwarder.RoundTrip(withProxyLogin(r))
+}
+
+// ListBuckets passes on a ListBuckets for the gateway.
+func (f withMiddleware) ListBuckets(r *http.Request) (*http.Response, error) {
+	return f.Forwarder.ListBuckets(withProxyLogin(r))
+}
+
+const proxyLogin = "Proxy-Authorization"
+
+// withProxyLogin returns r with the Proxy-Authorization of its call. The gateway drops that header as if it
+// were meant for the gateway, but middleware adds it for a proxy in front of the store.
+func withProxyLogin(r *http.Request) *http.Request {
+	if login := callOf(r).proxyLogin; login != nil {
+		r = r.Clone(r.Context())
+		r.Header[proxyLogin] = login
+	}
+	return r
+}
+
+// A call is what the forwarder must know about a call of [Gateway.Client].
+type call struct {
+	forwarded  bool
+	proxyLogin []string
+}
+
+type callKey struct{}
+
+// callOf returns the call for which the gateway sends r.
+func callOf(r *http.Request) call {
+	c, _ := r.Context().Value(callKey{}).(call)
+	return c
 }
 
 // callHeader identifies the call to which a request in the in-memory pipes belongs.
@@ -77,7 +119,11 @@ func keepCaller(ctx context.Context, in middleware.InitializeInput, next middlew
 // carries the context's id.
 func (c *contexts) keep(r *http.Request) (_ *http.Request, forget func()) {
 	id := rand.Text()
-	c.byID.Store(id, r.Context().Value(callerKey{}))
+	caller, ok := r.Context().Value(callerKey{}).(context.Context)
+	if !ok { // the call has removed the client's middleware
+		caller = context.Background()
+	}
+	c.byID.Store(id, context.WithValue(caller, callKey{}, call{isForwarded(middleware.GetOperationName(r.Context())), r.Header[proxyLogin]}))
 	r = r.Clone(r.Context())
 	r.Header.Set(callHeader, id)
 	return r, func() { c.byID.Delete(id) }

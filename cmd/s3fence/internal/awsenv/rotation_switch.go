@@ -14,6 +14,7 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/sdkcall"
 )
 
 // replace is called when a request signed with used has been rejected. It changes to the newest keys that pass
@@ -208,7 +209,10 @@ func (c rotatingClient) signedAnew(r *http.Request, region, service string) (_ *
 	}
 	again.Header.Del("X-Amz-Security-Token")
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
-	return again, signer.SignHTTP(r.Context(), creds, again, r.Header.Get("X-Amz-Content-Sha256"), service, region, at) == nil
+	err = sdkcall.WithoutAcceptEncoding(again, func() error {
+		return signer.SignHTTP(r.Context(), creds, again, r.Header.Get("X-Amz-Content-Sha256"), service, region, at)
+	})
+	return again, err == nil
 }
 
 // keysChanged is the error of a request that was rejected, and is worth retrying with the current keys.

@@ -92,6 +92,27 @@ func TestRefusedRequestIsRepeatedWithNewerKeys(t *testing.T) {
 	})
 }
 
+func TestRepeatedRequestLeavesAcceptEncodingUnsigned(t *testing.T) {
+	withAgent(t, "", func(a *agent) {
+		a.faults.Store("A", errors.New("expired"))
+		r := a.signed(http.MethodHead, nil)
+		r.Header.Set("Accept-Encoding", "identity")
+		a.write("B", "bS")
+		var sent []http.Header
+		resp, err := a.Client(smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
+			sent = append(sent, r.Header)
+			return &http.Response{StatusCode: http.StatusForbidden, Body: http.NoBody}, nil
+		})).Do(r)
+		if err != nil {
+			a.t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		if len(sent) != 2 || sent[1].Get("Accept-Encoding") != "identity" || strings.Contains(sent[1].Get("Authorization"), "accept-encoding") {
+			a.t.Errorf("sent %v", sent)
+		}
+	})
+}
+
 func TestOutageIsNoVerdictOnOurKeys(t *testing.T) {
 	withAgent(t, "", func(a *agent) {
 		a.write("B", "bS")

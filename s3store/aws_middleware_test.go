@@ -1,0 +1,276 @@
+package s3store_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/smithy-go/middleware"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/s3store"
+)
+
+// onInput returns middleware that changes a field of every input that has it.
+func onInput(field string, change func(reflect.Value)) func(*middleware.Stack) error {
+	return func(stack *middleware.Stack) error {
+		return stack.Initialize.Add(middleware.InitializeMiddlewareFunc(field, func(
+			ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
+		) (middleware.InitializeOutput, middleware.Metadata, error) {
+			if f := reflect.ValueOf(in.Parameters).Elem().FieldByName(field); f.IsValid() {
+				change(f)
+			}
+			return next.HandleInitialize(ctx, in)
+		}), middleware.Before)
+	}
+}
+
+// onHeader returns middleware that changes the request's headers at the end of the Finalize step, or just
+// before the request is signed.
+func onHeader(afterSigning bool, change func(http.Header)) func(*middleware.Stack) error {
+	return func(stack *middleware.Stack) error {
+		m := middleware.FinalizeMiddlewareFunc("own", func(
+			ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler,
+		) (middleware.FinalizeOutput, middleware.Metadata, error) {
+			change(in.Request.(*smithyhttp.Request).Header)
+			return next.HandleFinalize(ctx, in)
+		})
+		if afterSigning {
+			return stack.Finalize.Add(m, middleware.After)
+		}
+		return stack.Finalize.Insert(m, "Signing", middleware.Before)
+	}
+}
+
+// compliant returns a client whose writes all succeed, and a function that returns its last request.
+func compliant(own ...func(*middleware.Stack) error) (*s3.Client, func() *http.Request) {
+	var last *http.Request
+	o := scriptedClient(nil, own...).Options()
+	o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
+		last = r.Clone(r.Context())
+		if r.Body != nil {
+			body, _ := io.ReadAll(r.Body)
+			last.Body = io.NopCloser(bytes.NewReader(body))
+		}
+		return &http.Response{
+			StatusCode: http.StatusOK, Header: http.Header{"Etag": {`"e2"`}}, Request: r,
+			Body: io.NopCloser(strings.NewReader(`<Result><UploadId>u</UploadId><ETag>"e2"</ETag></Result>`)),
+		}, nil
+	})
+	return s3.New(o), func() *http.Request { return last }
+}
+
+// isSigned reports whether the signature of r covers a header.
+func isSigned(r *http.Request, header string) bool {
+	_, names, _ := strings.Cut(r.Header.Get("Authorization"), "SignedHeaders=")
+	names, _, _ = strings.Cut(names, ",")
+	return slices.Contains(strings.Split(names+r.URL.Query().Get("X-Amz-SignedHeaders"), ";"), strings.ToLower(header))
+}
+
+// everyWrite makes each kind of write, and calls check with the headers on which that write depends.
+func everyWrite(t *testing.T, s *s3store.Store, check func(name string, want map[string]string)) {
+	t.Helper()
+	ctx := t.Context()
+	done := func(name string, err error, want map[string]string) {
+		t.Helper()
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		check(name, want)
+	}
+	metadata := map[string]string{guard.RecordKey: "record", guard.RecentKey: "ledger", "fence-position": "7", "theirs": "x"}
+	h := guard.Headers{Metadata: metadata}
+	ours := func(more ...string) map[string]string {
+		want := map[string]string{"X-Amz-Meta-Fence-Token": "record", "X-Amz-Meta-Fence-Recent": "ledger", "X-Amz-Meta-Fence-Position": "7"}
+		for pair := range slices.Chunk(more, 2) {
+			want[pair[0]] = pair[1]
+		}
+		return want
+	}
+	for name, l := range map[string]guard.Limit{"": {}, "limited ": longAgo} {
+		_, err := s.Put(ctx, "k", guard.PutRequest{Condition: guard.IfAbsent().Within(l), Headers: h})
+		done(name+"create", err, ours("If-None-Match", "*"))
+		_, err = s.Put(ctx, "k", guard.PutRequest{Condition: guard.IfMatch(`"e1"`).Within(l), Headers: h})
+		done(name+"replace", err, ours("If-Match", `"e1"`))
+		for header, c := range map[[2]string]guard.Condition{{"If-None-Match", "*"}: guard.IfAbsent(), {"If-Match", `"e1"`}: guard.IfMatch(`"e1"`)} {
+			_, err = s.CompleteUpload(ctx, upload, guard.CompleteRequest{Condition: c.Within(l), Parts: []guard.Part{{Number: 1, ETag: `"p"`}}})
+			done(name+"completion", err, map[string]string{header[0]: header[1]})
+		}
+	}
+	_, err := s.Put(ctx, ".s3fence/counter", guard.PutRequest{Condition: guard.IfMatch(`"e1"`)})
+	done("counter", err, map[string]string{"If-Match": `"e1"`})
+	_, err = s.Put(ctx, "root/.s3fence/marker", guard.PutRequest{Condition: guard.IfAbsent(), Headers: guard.Headers{Metadata: map[string]string{"tested": "no"}}})
+	done("marker", err, map[string]string{"X-Amz-Meta-Tested": "no"})
+	_, err = s.CreateUpload(ctx, "k", guard.UploadRequest{Headers: h})
+	done("upload", err, ours())
+	_, err = s.CopyPart(ctx, upload, 1, guard.CopySource{Key: "from", ETag: `"e1"`})
+	done("copy", err, map[string]string{"X-Amz-Copy-Source-If-Match": `"e1"`})
+	_, err = s.DeleteWithin(ctx, "k", guard.DeleteRequest{Limit: longAgo, ETag: `"e1"`})
+	done("delete", err, map[string]string{"If-Match": `"e1"`})
+	if len(metadata) != 4 || metadata[guard.RecordKey] != "record" {
+		t.Errorf("the caller's metadata became %v", metadata)
+	}
+}
+
+func TestMiddlewareCannotRemoveTheGuard(t *testing.T) {
+	strip := func(h http.Header) {
+		for name := range h {
+			if strings.HasPrefix(name, "X-Amz-Meta-") || strings.Contains(name, "If-") {
+				delete(h, name)
+			}
+		}
+	}
+	type options = []func(*middleware.Stack) error
+	for name, own := range map[string]options{
+		"assigns metadata": {onInput("Metadata", func(f reflect.Value) { f.Set(reflect.ValueOf(map[string]string{"team": "a"})) })},
+		"mutates metadata": {onInput("Metadata", func(f reflect.Value) {
+			m := f.Interface().(map[string]string)
+			clear(m)
+			m["Fence-Token"] = "of the previous object"
+		})},
+		"clears conditions": {
+			onInput("IfMatch", reflect.Value.SetZero), onInput("IfNoneMatch", reflect.Value.SetZero), onInput("CopySourceIfMatch", reflect.Value.SetZero),
+		},
+		"matches any ETag":      {smithyhttp.SetHeaderValue("If-Match", "*")},
+		"adds a second value":   {onHeader(false, func(h http.Header) { h["x-amz-meta-fence-token"] = []string{"other"} })},
+		"strips before signing": {onHeader(false, strip)},
+		"strips after signing":  {onHeader(true, strip)},
+		"strips last": {lastStep(func(r *smithyhttp.Request) error {
+			strip(r.Header)
+			return nil
+		})},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, last := compliant(own...)
+			everyWrite(t, s3store.New(c, "bucket", nil), func(write string, want map[string]string) {
+				r := last()
+				for header, value := range want {
+					got := slices.Concat(r.Header[header], r.Header[strings.ToLower(header)])
+					if !slices.Equal(got, []string{value}) || !isSigned(r, header) {
+						t.Errorf("%s: %s is %q, signed: %t", write, header, got, isSigned(r, header))
+					}
+				}
+			})
+		})
+	}
+}
+
+// A teamClient is a wrapper that assigns the metadata of a PUT, and the ETag in its condition.
+type teamClient struct{ *s3.Client }
+
+func (c teamClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
+	in.Metadata = map[string]string{"team": "a"}
+	in.IfMatch = new(strings.Trim(*in.IfMatch, `"`)) // as old versions of Ceph need it
+	return c.Client.PutObject(ctx, in, opts...)
+}
+
+func TestOtherChangesOfAWriteAreKept(t *testing.T) {
+	c, last := compliant()
+	_, err := s3store.New(teamClient{c}, "bucket", nil).Put(t.Context(), "k", guard.PutRequest{
+		Condition: guard.IfMatch(`"e1"`), Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: "record", "private": "x"}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for header, want := range map[string]string{"X-Amz-Meta-Fence-Token": "record", "X-Amz-Meta-Team": "a", "X-Amz-Meta-Private": "", "If-Match": "e1"} {
+		if got := last().Header.Get(header); got != want {
+			t.Errorf("%s is %q, want %q", header, got, want)
+		}
+	}
+}
+
+// A request that is sent again in another form does not start from what middleware did to the first.
+func TestMiddlewareAndASecondAttempt(t *testing.T) {
+	store := script(reply{status: 400, code: "InvalidRequest", message: "Content-MD5 is required"}, stored)
+	c := scriptedClient(store, onInput("Metadata", reflect.Value.Clear))
+	_, err := s3store.New(c, "bucket", nil).Put(t.Context(), "k", guard.PutRequest{
+		Condition: guard.IfAbsent(), Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: "record"}},
+	})
+	if err != nil || store.methods() != "PUT PUT" || store.requests[1].Header.Get("X-Amz-Meta-Fence-Token") != "record" {
+		t.Errorf("%v after %q", err, store.methods())
+	}
+}
+
+// A change of tags or of the ACL gets the headers of the client's middleware, and keeps its body and its limit.
+func TestChangeRunsMiddleware(t *testing.T) {
+	const tags = `<Tagging><TagSet><Tag><Key>n</Key><Value>1</Value></Tag></TagSet></Tagging>`
+	for operation, target := range map[string][2]string{
+		"PutObjectTagging": {"PUT", "tagging"}, "DeleteObjectTagging": {"DELETE", "tagging"}, "PutObjectAcl": {"PUT", "acl"},
+	} {
+		var seen string
+		c, last := compliant(
+			func(stack *middleware.Stack) error { return smithyhttp.AddHeaderValue("Proxy-Key", stack.ID())(stack) },
+			onInput("Tagging", func(f reflect.Value) {
+				seen = f.Elem().FieldByName("TagSet").Index(0).FieldByName("Key").Elem().String()
+			}),
+		)
+		r, _ := http.NewRequestWithContext(t.Context(), target[0], "/k?"+target[1], strings.NewReader(tags))
+		if _, err := s3store.NewForwarder(c, "bucket", nil).Within(r, longAgo); err != nil {
+			t.Fatal(err)
+		}
+		sent := last()
+		body, _ := io.ReadAll(sent.Body)
+		if sent.Header.Get("Proxy-Key") != operation || isSigned(sent, "Proxy-Key") || acted(sent) != "" || string(body) != tags || sent.URL.Query().Get("X-Amz-Expires") != "35" {
+			t.Errorf("%s: sent %s with %v", operation, body, sent.Header)
+		}
+		if (seen == "n") != (operation == "PutObjectTagging") || len(r.Header) > 0 {
+			t.Errorf("%s: the middleware saw the tag %q, and the caller's headers became %v", operation, seen, r.Header)
+		}
+	}
+}
+
+// Whatever middleware does, a change is sent at most once, and its result is the store's.
+func TestMiddlewareAroundAChange(t *testing.T) {
+	for name, c := range map[string]struct {
+		calls   int
+		err     error
+		methods string
+		want    error
+	}{
+		"refuses":     {0, errors.New("over the quota"), "", guard.ErrNotSent},
+		"skips":       {0, nil, "", guard.ErrNotSent},
+		"repeats":     {2, nil, "PUT", guard.ErrDenied},
+		"fails later": {1, errors.New("no audit log"), "PUT", guard.ErrDenied},
+	} {
+		store := script(denial)
+		client := scriptedClient(store, func(stack *middleware.Stack) error {
+			return stack.Initialize.Add(middleware.InitializeMiddlewareFunc("own", func(
+				ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
+			) (middleware.InitializeOutput, middleware.Metadata, error) {
+				for range c.calls {
+					next.HandleInitialize(ctx, in)
+				}
+				return middleware.InitializeOutput{Result: &s3.PutObjectTaggingOutput{}}, middleware.Metadata{}, c.err
+			}), middleware.Before)
+		})
+		_, err := s3store.NewForwarder(client, "bucket", nil).Within(retag(t), longAgo)
+		if only(t, name, err, c.want); store.methods() != c.methods {
+			t.Errorf("%s: sent %q", name, store.methods())
+		}
+	}
+}
+
+func TestForwardedSignatureOmitsWhatProxiesChange(t *testing.T) {
+	c, last := compliant()
+	f := s3store.NewForwarder(c, "bucket", nil)
+	r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "/k", nil)
+	r.Header = http.Header{"Proxy-Key": {"1"}, "If-Match": {`"e"`}, "Range": {"bytes=0-1"}}
+	for name, send := range map[string]func(*http.Request) (*http.Response, error){"a read": f.RoundTrip, "ListBuckets": f.ListBuckets} {
+		if _, err := send(r); err != nil {
+			t.Fatal(err)
+		}
+		sent := last()
+		if sent.Header.Get("Accept-Encoding") != "identity" || isSigned(sent, "Accept-Encoding") || sent.Header.Get("Proxy-Key") != "1" || isSigned(sent, "Proxy-Key") ||
+			(name == "a read" && (!isSigned(sent, "If-Match") || !isSigned(sent, "Range"))) {
+			t.Errorf("%s has %v", name, sent.Header)
+		}
+	}
+}
