@@ -83,7 +83,7 @@ var exceptions = []exception{
 	{"gateway/list_metadata.go", "send", "a listing"},
 	{"gateway/local.go", "object tags fail", "answers reads from a Store"},
 	{"internal/sdkcall/", "", "adds headers to the requests of the core, and sends none of its own"},
-	{"internal/inprocess/caller.go", "RoundTrip ListBuckets", "passes on what the gateway forwards, except for listings"},
+	{"internal/inprocess/caller.go", "RoundTrip ListBuckets Through", "passes on what the gateway forwards, except for listings"},
 	{"internal/inprocess/calls.go", "RoundTrip", "hands the requests of Owner.Client to its gateway, through pipes in memory"},
 	{"cmd/s3fence/internal/awsenv/relay.go", "SetURL Do", "passes on what is signed for services other than S3"},
 	{"cmd/s3fence/internal/awsenv/rotation_switch.go", "Do", "passes on the requests of an SDK's client, and repeats only a refused one that has no time limit"},
