@@ -13,6 +13,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
 // isJob reports whether the command is a job or an upload, as opposed to an administrator's command.
@@ -46,10 +47,14 @@ func (h Command) mistake(err error) *scope.Mistake {
 }
 
 // Explain adds to the message of err which scope owns what the command writes, if that is not the command's scope.
-// If an object has the token of another counter, it adds which table was asked.
+// If an object has the token of another counter, it adds which table was asked. If err invites a retry that the
+// command's --number would fail, it says so.
 func (h Command) Explain(err error) error {
 	if m := h.mistake(err); m != nil {
 		return fmt.Errorf("%w; %s", err, m.Fact)
+	}
+	if !h.Claimed.IsZero() && h.invitesRetry(err) {
+		return fmt.Errorf("%w; number %s is used up, so a retry needs a higher number, such as the next attempt", err, h.Claimed.Label())
 	}
 	r, ok := errors.AsType[*guard.Refusal](err)
 	if ok && r.Reason == guard.ErrIssuerMismatch && r.Held != nil && !guard.IsOwn(r.URL) && h.Found != nil && h.writer() == byScope {
@@ -58,6 +63,14 @@ func (h Command) Explain(err error) error {
 		}
 	}
 	return err
+}
+
+// invitesRetry reports whether err says that the command may succeed later, and no hint repeats the command with
+// its token. Hints for Python never do.
+func (h Command) invitesRetry(err error) bool {
+	tooEarly := errors.Is(err, guard.ErrLeaseHeld)
+	outOfTime := errors.Is(err, context.Canceled) || errors.Is(err, sentinel.ErrCutOff)
+	return errors.As(err, new(*guard.WaitError)) || (h.inPython() && (tooEarly || outOfTime))
 }
 
 // workFolder returns the prefix that the command or its job writes under, or "" if that is unknown.

@@ -1,0 +1,38 @@
+package hint
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/sentinel"
+)
+
+func TestPythonIsToldThatItsNumberIsUsed(t *testing.T) {
+	serve := &cobra.Command{}
+	serve.Flags().Bool("attached", false, "")
+	if err := serve.ParseFlags([]string{"--attached"}); err != nil {
+		t.Fatal(err)
+	}
+	claimed, err := guard.Number{Run: 7}.Token("site", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for cause, want := range map[error]bool{
+		&guard.WaitError{Err: context.Canceled}: true,
+		context.Canceled:                        true,
+		sentinel.ErrCutOff:                      true,
+		guard.ErrLeaseHeld:                      true,
+		guard.ErrStale:                          false,
+	} {
+		if said := (Command{Cobra: serve, Claimed: claimed}).Explain(cause).Error(); strings.Contains(said, "number 7 is used up") != want {
+			t.Error(said)
+		}
+		if said := (Command{Cobra: serve}).Explain(cause).Error(); said != cause.Error() {
+			t.Errorf("without a claim: %s", said)
+		}
+	}
+}
