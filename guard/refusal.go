@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
 // A Refusal is the error of a write that the Guard declined, or whose outcome it could not determine.
@@ -110,7 +113,15 @@ func (r *Refusal) Error() string {
 	if r.Err != nil {
 		fmt.Fprintf(&b, ": %v", r.Err)
 	}
+	if r.mayAdopt() {
+		b.WriteString(sentinel.SetAdopt)
+	}
 	return b.String()
+}
+
+// mayAdopt reports whether r refuses a write over an unfenced object, and adoption is among its fixes.
+func (r *Refusal) mayAdopt() bool {
+	return r.Reason == ErrUnfenced && r.Offered.Number > 0 && slices.ContainsFunc(r.Cures, func(c Cure) bool { return c.Kind == CureAdopt })
 }
 
 // byLeaving reports whether r refuses a token because its scope was left. No other token helps then.

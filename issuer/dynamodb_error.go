@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 	"github.com/aws/smithy-go"
@@ -38,6 +39,9 @@ func (e *Error) Error() string {
 	s += ": " + e.Detail
 	if e.Err != nil {
 		s += ": " + e.Err.Error()
+	}
+	if hasFix := strings.Contains(e.Detail, "; "); !hasFix && errors.Is(e.sentinel, sentinel.ErrNoCounter) {
+		s += sentinel.CreateCounter
 	}
 	return s
 }

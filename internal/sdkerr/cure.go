@@ -19,13 +19,19 @@ type errorWithCure struct {
 func (a *errorWithCure) Error() string { return a.err.Error() + a.suffix }
 func (a *errorWithCure) Unwrap() error { return a.err }
 
-// WithoutCure removes the text of [WithCure] or [sentinel.ErrSetWait] from the message of err.
+// fixesForGo are the endings of messages that only a Go program can follow.
+var fixesForGo = strings.NewReplacer(": "+sentinel.ErrSetWait.Error(), "", sentinel.SetAdopt, "", sentinel.CreateCounter, "")
+
+// WithoutCure removes the text of [WithCure], or a fix for Go programs, from the message of err.
 func WithoutCure(err error) error {
 	if a, ok := errors.AsType[*errorWithCure](err); ok {
 		return Worded(strings.ReplaceAll(err.Error(), a.suffix, ""), err)
 	}
-	if errors.Is(err, sentinel.ErrSetWait) {
-		return Worded(strings.ReplaceAll(err.Error(), ": "+sentinel.ErrSetWait.Error(), ""), err)
+	if err == nil {
+		return nil
+	}
+	if text := fixesForGo.Replace(err.Error()); text != err.Error() {
+		return Worded(text, err)
 	}
 	return err
 }
