@@ -13,6 +13,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/s3text"
 	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/usage"
 )
 
@@ -96,11 +97,15 @@ func checkCopy(a *app, src, dst string, o copyFlags) error {
 	if o.version != "" && (!s3text.IsURL(src) || !s3text.IsURL(dst)) { // get would fetch the newest version
 		return usage.Errorf("--version-id needs two S3 URLs: copy the version to another key, and get that")
 	}
+	missing := a.needLocalStore()
+	if missing != nil { // the lookups for a hint must not create the store
+		a.lookups.Site.Bucket = func(context.Context, string) (site.Bucket, error) { return site.Bucket{}, missing }
+	}
 	if err := notFile(src, dst); err != nil {
 		return err
 	}
 	_, err := parseObject(src)
-	return cmp.Or(err, a.needLocalStore())
+	return cmp.Or(err, missing)
 }
 
 func runCopy(ctx context.Context, a *app, src, dst string, o copyFlags) error {

@@ -787,7 +787,7 @@ func TestAdoptionHintNamesEveryWait(t *testing.T) {
 		_, err := l.local.Store("data").Put(l.Context(), "in/old", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("x"))})
 		l.must(err)
 		const put = "put --scope uploads - s3://data/in/old"
-		l.exits(0, hintedCommand.FindStringSubmatch(l.exits(13, put, "so does each later write that repeats recent content"))[2])
+		l.exits(0, hintedCommand.FindAllStringSubmatch(l.exits(13, put, "so does each later write that repeats recent content"), -1)[1][2], "adopted")
 		for range 4 {
 			l.exits(0, put, "replaced")
 		}

@@ -72,8 +72,8 @@ var templates = map[guard.CureKind]hintTemplate{
 	guard.CureSequence:    {command: Command.nextSequence},
 	guard.CureSameWriteID: {command: Command.sameWriteID},
 	guard.CureRunAgain:    {command: Command.runAgain},
-	guard.CureGiveToken:   {flags: "--token TOKEN, --token @FILE or S3FENCE_TOKEN"},
-	guard.CureTakeToken:   {words: "or take a fresh one for this command", flags: "--scope URL, with the prefix that the job owns, or --scope NAME"},
+	guard.CureGiveToken:   {words: "if one was issued earlier, give the token that you hold", flags: "--token TOKEN, --token @FILE or S3FENCE_TOKEN"},
+	guard.CureTakeToken:   {words: "take a fresh token for this command", flags: "--scope URL, with the prefix that the job owns, or --scope NAME"},
 	guard.CureAdopt: {flags: "s3fence adopt --scope SCOPE URL", then: Command.afterAdoption, command: func(h Command, c guard.Cure) []string {
 		return h.adopt(c)
 	}},
@@ -185,7 +185,7 @@ var templates = map[guard.CureKind]hintTemplate{
 	guard.CureCredentials:  {flags: "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, --profile NAME or AWS_PROFILE"},
 
 	guard.CureServe:              {flags: "give s3fence run a --guard-bucket s3://BUCKET/PREFIX for each place that it writes, or serve one more URL; to only read it, --read-bucket s3://BUCKET"},
-	guard.CureAdoptOnWrite:       {flags: "start s3fence run or serve with --adopt; only S3 clients adopt, so s3fence's own commands can write an expired key once such a client has deleted it under run --guard-s3 --adopt"},
+	guard.CureAdoptOnWrite:       {flags: "start s3fence run or serve with --adopt; that applies only to S3 clients, so s3fence put needs its own --adopt, and its other commands can write an expired key once such a client has deleted it under run --guard-s3 --adopt"},
 	guard.CureAllowBucketChanges: {flags: "start s3fence run or serve with --allow-bucket-changes"},
 
 	guard.CurePublish:      {flags: advice},

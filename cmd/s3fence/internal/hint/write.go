@@ -1,6 +1,7 @@
 package hint
 
 import (
+	"cmp"
 	"os"
 	"slices"
 	"strconv"
@@ -142,6 +143,23 @@ func (h Command) adopt(c guard.Cure, flags ...string) []string {
 	return h.adoption(target, flags...)
 }
 
+// putWithAdopt returns the line that repeats a put with --adopt, if err refuses an unfenced object. Otherwise, or if
+// an exclusive scope owns any key that the put may write, it returns "".
+func (h Command) putWithAdopt(err error, cures []guard.Cure) string {
+	adoptable := guard.ReasonOf(err) == guard.ErrUnfenced && slices.ContainsFunc(cures, func(c guard.Cure) bool { return c.Kind == guard.CureAdopt })
+	if !adoptable || !h.Traits.Writes || h.flag("adopt") == nil {
+		return ""
+	}
+	h.searched.Do(func() {
+		h.owned = h.scopeAt(s3text.Folder(cmp.Or(h.WrittenFile(), h.writtenFolder()))) != nil
+	})
+	if h.owned {
+		return ""
+	}
+	args := h.retry([]string{"adopt"}, "--adopt")
+	return command(h.withNeeds(overwrite, guard.Cure{}, args), args)
+}
+
 // Kept returns the hints that let a sync --delete remove the objects of these issuers, which it had to
 // keep. A zero id stands for unfenced objects.
 func (h Command) Kept(issuers []guard.IssuerID) (lines []string) {
@@ -194,12 +212,18 @@ func (h Command) afterAdoption() (words string, args []string) {
 
 // asUpload returns the put for a cp or mv from a local path.
 func (h Command) asUpload(guard.Cure) []string {
-	args := h.Cobra.Flags().Args()
-	flags := slices.Concat(h.given(aboutToken...), h.shared("put"))
-	if fi, err := os.Stat(args[0]); err == nil && fi.IsDir() {
-		flags = slices.Concat([]string{"-r"}, h.given("token", "scope", "number", "sequence"), h.shared("put"))
+	flags := h.given(aboutToken...)
+	if h.fromDirectory() {
+		flags = append([]string{"-r"}, h.given("token", "scope", "number", "sequence")...)
 	}
-	return h.other("put", append(flags, args...)...)
+	_, owner := h.uploadOwner()
+	return h.other("put", slices.Concat(owner, flags, h.shared("put"), h.Cobra.Flags().Args())...)
+}
+
+// fromDirectory reports whether the command's first argument is a local directory.
+func (h Command) fromDirectory() bool {
+	fi, err := os.Stat(h.Cobra.Flags().Arg(0))
+	return err == nil && fi.IsDir()
 }
 
 // asDownload returns the get for a cp or mv to a local path.

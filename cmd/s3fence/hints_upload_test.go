@@ -1,0 +1,164 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// uploadDir returns a directory with the files k and sub/k.
+func uploadDir(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.Mkdir(filepath.Join(dir, "sub"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"k", "sub/k"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("uploaded"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return filepath.ToSlash(dir)
+}
+
+// plain writes objects without s3fence.
+func (l *scopeSimulation) plain(keys ...string) {
+	for _, key := range keys {
+		_, err := l.local.Store("data").Put(l.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("plain"))})
+		l.must(err)
+	}
+}
+
+// firstHint returns the first line of said that is a hint.
+func firstHint(said string) string {
+	_, hint, _ := strings.Cut(said, "s3fence: hint: ")
+	hint, _, _ = strings.Cut(hint, "\n")
+	return "s3fence: hint: " + hint + "\n"
+}
+
+func TestPutIsOfferedAdopt(t *testing.T) {
+	dir := uploadDir(t)
+	for name, args := range map[string]string{"a file": dir + "/k s3://data/in/k", "a directory": "-r " + dir + " s3://data/in/"} {
+		for _, ownToken := range []bool{false, true} {
+			inHistory(t, fmt.Sprint(name, ", with its own token: ", ownToken), func(l *scopeSimulation) {
+				l.exits(0, "init --scope uploads")
+				l.plain("in/k")
+				time.Sleep(time.Hour)
+				writer := "--scope uploads"
+				if ownToken {
+					writer = "--token " + l.exits(0, "token issue -q --scope uploads")
+				}
+				said := l.exits(13, "put --no-wait "+writer+" "+args, "s3fence adopt ")
+				if !strings.Contains(firstHint(said), "s3fence put --adopt ") || strings.Count(said, "--adopt") != 1 {
+					l.Fatal(said)
+				}
+				l.obey(firstHint(said))
+				l.exits(0, "cat s3://data/in/k", "uploaded")
+			})
+		}
+	}
+}
+
+func TestAdoptIsNotOffered(t *testing.T) {
+	dir := uploadDir(t)
+	inHistory(t, "to other commands, or in another scope's prefix", func(l *scopeSimulation) {
+		l.exits(0, "init --scope uploads")
+		l.exits(0, "init --scope job --exclusive s3://data/up/sub/")
+		l.plain("in/k", "in/source", "up/sub/k")
+		for _, line := range []string{
+			"rm s3://data/in/k",
+			"cp s3://data/in/source s3://data/in/k",
+			"sync " + dir + " s3://data/in/",
+			"put " + dir + "/k s3://data/up/sub/k",
+			"put -r " + dir + " s3://data/up/",
+		} {
+			if said := l.exits(13, line+" --scope uploads"); strings.Contains(said, "--adopt") {
+				l.Error(said)
+			}
+		}
+	})
+	inHistory(t, "for an object of another scope", func(l *scopeSimulation) {
+		l.exits(0, "init --scope uploads")
+		l.exits(0, "init --scope other")
+		l.exits(0, "put --scope other - s3://data/in/k")
+		if said := l.exits(14, "put --scope uploads - s3://data/in/k"); strings.Contains(said, "--adopt") {
+			l.Error(said)
+		}
+		l.exits(14, "put --adopt --scope uploads - s3://data/in/k")
+	})
+}
+
+func TestPutWithAdoptKeepsTheOtherRules(t *testing.T) {
+	dir := uploadDir(t)
+	inHistory(t, "in a shared scope", func(l *scopeSimulation) {
+		l.exits(0, "init --scope uploads")
+		l.plain("in/k")
+		older := l.exits(0, "token issue -q --scope uploads")
+		put := "put --adopt " + dir + "/k s3://data/in/k "
+		l.exits(19, put+"--scope uploads --if-absent")
+		l.exits(0, put+"--scope uploads --dryrun", "replace")
+		l.exits(0, "cat s3://data/in/k", "plain")
+		l.exits(0, put+"--scope uploads", "replaced")
+		l.exits(10, put+"--token "+older)
+	})
+	inHistory(t, "in an exclusive scope", func(l *scopeSimulation) {
+		l.plain("in/k")
+		l.exits(0, "put --adopt --no-wait --scope s3://data/in/ -r "+dir+" s3://data/in/", "created 1, replaced 1")
+	})
+}
+
+func TestUploadWithoutATokenIsToldScopeFirst(t *testing.T) {
+	dir := uploadDir(t)
+	inHistory(t, "put and sync", func(l *scopeSimulation) {
+		for _, line := range []string{"put - s3://data/in/k", "put -r " + dir + " s3://data/in/", "sync " + dir + " s3://data/in/"} {
+			said := l.exits(12, line)
+			if !strings.Contains(firstHint(said), "--scope") || !strings.HasSuffix(said, "S3FENCE_TOKEN\n") {
+				l.Error(said)
+			}
+		}
+	})
+}
+
+func TestCopyOfALocalFileIsToldItsScope(t *testing.T) {
+	dir := uploadDir(t)
+	for name, tt := range map[string]struct{ setUp, args, scope, key string }{
+		"a file":              {"", dir + "/k s3://data/in/k", "s3://data/in/", "in/k"},
+		"a directory":         {"", dir + " s3://data/in", "s3://data/in/", "in/k"},
+		"the top of a bucket": {"", dir + "/k s3://data/", "s3://data/k", "k"},
+		"a scope exists":      {"init --scope job --exclusive s3://data/in/", dir + "/k s3://data/in/sub/k", "job", "in/sub/k"},
+	} {
+		for _, command := range []string{"cp ", "mv "} {
+			inHistory(t, command+name, func(l *scopeSimulation) {
+				if tt.setUp != "" {
+					l.exits(0, tt.setUp)
+				}
+				l.obey(l.exits(2, command+tt.args, "to upload, use put: ", "--scope "+tt.scope+" ", "fence"))
+				l.exits(0, "cat s3://data/"+tt.key, "uploaded")
+			})
+		}
+	}
+}
+
+func TestInterruptedWaitHasUsedItsNumber(t *testing.T) {
+	inHistory(t, "after a crash", func(l *scopeSimulation) {
+		l.exits(0, deploy(siteURL, 1))
+		n := 1
+		for waits := false; !waits; {
+			if n++; n == 100 {
+				l.Fatal("no crash has left a permit")
+			}
+			l.try(mishap{kind: "killed after", at: n}, deploy(siteURL, n))
+			_, said := l.try(mishap{}, deploy(siteURL, n+1)+" --dryrun")
+			waits = strings.Contains(said, "would wait")
+		}
+		claim := "claim --scope " + siteURL + " --number "
+		l.exits(exitInterrupted, claim+"100 --timeout 1s", "number 100 is used up")
+		l.exits(11, claim+"100")
+		l.exits(0, claim+"100.2")
+	})
+}
