@@ -147,6 +147,9 @@ func runClaim(ctx context.Context, a *app, bucket string, o *guard.ClaimOptions)
 	fresh := held.Fresh
 	res := held.Claimed
 	err = a.interrupted(ctx, rootBucket, res.Key, &res, err)
+	if err == nil && !o.DryRun {
+		a.env.run.NoteClaim()
+	}
 	j := writeJSON{Op: "claim", URL: res.URL, DryRun: o.DryRun}
 	j.fill(res, err)
 	text := ""

@@ -15,6 +15,8 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
+	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/sdkerr"
 	"github.com/s3fence/s3fence/internal/usage"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -119,10 +121,15 @@ func runJob(ctx context.Context, a *app, args []string, f runFlags) error {
 	// Before taking the lease, so that a wrong name doesn't use up a number.
 	path, missing := supervise.LookPath(args[0])
 	own, err := newRunOwner(a)
-	if errors.Is(err, usage.Err) && a.ownScope().value == "" && missing != nil && slices.Contains(args[1:], "--") {
-		return usage.Errorf("%s is not a URL: begin it with s3://, as in s3://%s", args[0], strings.TrimLeft(args[0], "/"))
+	if missing != nil && s3text.IsURL(args[0]) {
+		missing = sdkerr.Worded("the URL follows the --, so it is taken for the command; put it first: s3fence run "+s3text.ShellWord(args[0])+" -- CMD ARG...", missing)
 	}
-	if err != nil {
+	switch scopeless := errors.Is(err, usage.Err) && a.ownScope().value == "" && missing != nil; {
+	case scopeless && s3text.IsURL(args[0]):
+		return usage.Mark(missing)
+	case scopeless && slices.Contains(args[1:], "--"):
+		return usage.Errorf("%s is not a URL: begin it with s3://, as in s3://%s", args[0], strings.TrimLeft(args[0], "/"))
+	case err != nil:
 		return err
 	}
 	defer own.dir.Remove()

@@ -93,7 +93,11 @@ func becomeOwner(ctx context.Context, a *app, o *runOwner, f runFlags) (err erro
 			o.session, err = o.owner.Session(ctx, o.guard, rundir.Sequence(o.sequence))
 		}
 	} else if o.owner.Fresh {
-		a.log.WarnContext(ctx, "the scope is not claimed: an older owner can still write keys that this one does not write; give --root", "scope", o.scope)
+		fix := "give --root"
+		if !f.guard.on { // a claim does not stop a client that has no token
+			fix = "give --guard-s3 if the job writes with an S3 client, and --root to claim the scope"
+		}
+		a.log.WarnContext(ctx, "the scope is not claimed: an older owner can still write keys that this one does not write; "+fix, "scope", o.scope)
 	}
 	return cmp.Or(err, ctx.Err())
 }

@@ -78,12 +78,8 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 	notes := nested.Run(own.dir.Notes)
 	exclusive := own.token.Home() != ""
 	if e == nil {
-		if exclusive && !notes.Wrote() && !notes.Synced() {
-			text := "nothing was guarded: without --guard-s3, only s3fence commands write under the run's token, and the command's own writes bypass s3fence"
-			if a.scope.URL == "" && len(own.owns) > 0 {
-				text = a.invocation("").RunByURL(text+"; to guard them, give the scope's prefix instead of its name", own.owns[0], own.token.Home())
-			}
-			a.log.WarnContext(ctx, text)
+		if !notes.Wrote() && !notes.Synced() && !notes.Claimed() {
+			a.log.WarnContext(ctx, nothingGuarded(a, own, stopped))
 			if succeeded {
 				a.site.Notef("%s", outsideTheRun)
 			}
@@ -127,6 +123,21 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 		a.site.Notef("%s", outsideTheRun)
 	}
 	return nil
+}
+
+// nothingGuarded returns the warning for a run without a gateway, in which no s3fence command has written. The
+// run can't see the writes that a Go program makes with its token.
+func nothingGuarded(a *app, own *runOwner, stopped error) string {
+	const text = "no s3fence command wrote, so unless the job itself used S3FENCE_TOKEN, nothing was guarded: " +
+		"without --guard-s3, S3 clients do not write under the run's token"
+	switch {
+	case stopped != nil: // a command would give a job that was fenced out a new token
+	case own.token.Home() == "":
+		return a.invocation("").RunGuarded(text + "; to guard them, add that flag, and --adopt for the objects that they wrote before")
+	case a.scope.URL == "" && len(own.owns) > 0:
+		return a.invocation("").RunByURL(text+"; to guard them, give the scope's prefix instead of its name", own.owns[0], own.token.Home())
+	}
+	return text
 }
 
 // hintAtOutside prints the fixes for the first write that the gateway has refused because it is outside the scope.

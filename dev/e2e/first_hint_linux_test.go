@@ -31,6 +31,8 @@ type task struct {
 	region     string // by default, the Region of that table
 	numbered   bool
 	sameKey    bool // by default, each attempt appends a number to the key
+	root       string
+	noGateway  bool // run lacks --guard-s3
 }
 
 const (
@@ -39,7 +41,7 @@ const (
 	defaultTable = "dynamodb://s3fence"
 )
 
-// A mistake is a task that is refused, and what its first hint leads to.
+// A mistake is a task that is refused or gets a warning, and what its first hint leads to.
 type mistake struct {
 	name  string
 	setUp []string // arguments of s3fence
@@ -52,7 +54,8 @@ type mistake struct {
 	want string
 	// ruledOut is in no hint.
 	ruledOut string
-	only     []string // the audiences that can make the mistake; by default, all
+	only     []string // the audiences that can make the mistake; by default, put, run, Go and Python
+	warned   bool     // the task succeeds, and its first warning takes the place of the hints
 	// repair matches a later command, after which the wrong task succeeds.
 	repair string
 }
@@ -155,6 +158,15 @@ func mistakes() []mistake {
 		name: "the name of a numbered scope, and no number", setUp: []string{"init --numbered --scope site --exclusive PROD/site/"}, working: site, only: []string{"run", "Python"},
 		wrong: task{scope: "site", key: site.key},
 		want:  `if the scope is numbered`,
+	}, {
+		name: "neither a token nor a scope", working: nightly, only: []string{"put", "sync", "cp"},
+		wrong: task{key: nightly.key},
+		want:  `hint: .*--scope`,
+	}, {
+		name: "a job in a shared scope has no gateway", setUp: []string{"init --issuer " + teamTable + " --scope uploads"}, only: []string{"run"},
+		working: task{scope: "uploads", key: "PROD/in/k", root: "PROD/"},
+		wrong:   task{scope: "uploads", key: "PROD/in/k", root: "PROD/", noGateway: true}, warned: true,
+		want: `no s3fence command wrote.*--guard-s3.*--root`, ruledOut: `bypass`,
 	}}
 }
 
@@ -179,13 +191,15 @@ func TestFirstHint(t *testing.T) {
 				o.paste(t, "s3fence "+o.urls.Replace(line))
 			}
 			o.succeed(t, "put", m.working, "")
-			for _, audience := range []string{"put", "run", "Go", "Python"} {
-				if m.only == nil || slices.Contains(m.only, audience) {
-					t.Run(audience, func(t *testing.T) {
-						o.followFirstHint(t, audience, m)
-						o.succeed(t, "put", m.working, "")
-					})
-				}
+			audiences := m.only
+			if audiences == nil {
+				audiences = []string{"put", "run", "Go", "Python"}
+			}
+			for _, audience := range audiences {
+				t.Run(audience, func(t *testing.T) {
+					o.followFirstHint(t, audience, m)
+					o.succeed(t, "put", m.working, "")
+				})
 			}
 			if m.repair != "" {
 				o.repair(t, m)
@@ -240,8 +254,14 @@ func TestObjectOfAnotherTable(t *testing.T) {
 
 func (o *office) followFirstHint(t *testing.T, audience string, m mistake) {
 	said, ok := o.attempt(t, audience, m.wrong, "")
-	if ok {
-		t.Fatal("the mistake was not refused")
+	if ok != m.warned {
+		t.Fatalf("the task has succeeded: %v", ok)
+	}
+	if m.warned {
+		said = "hint: " + submatch(t, `warning: (.*)`, said)
+		// In a shared scope, a write over the object that the mistake has just left would wait for minutes.
+		key := o.urls.Replace(m.wrong.key)
+		said = strings.ReplaceAll(said, key, key+"-next")
 	}
 	said = unusedIssuer.ReplaceAllString(said, "")
 	if m.ruledOut != "" {
@@ -279,7 +299,7 @@ func (o *office) followFirstHint(t *testing.T, audience string, m mistake) {
 		o.succeed(t, audience, m.wrong, arguments[1])
 	case command == nil || command[2] == "status":
 		o.succeed(t, audience, cmp.Or(m.right, m.working), "")
-	case command[2] == audience:
+	case command[2] == audience, audience == "cp" && command[2] == "put":
 		o.paste(t, command[1])
 	default:
 		t.Errorf("the first hint changes a scope: %s", first)
@@ -340,15 +360,26 @@ func (o *office) attempt(t *testing.T, audience string, k task, arguments string
 		return fmt.Sprint(err), err == nil
 	case "Python":
 		return o.inBlock(t, k, flags, arguments)
-	case "put":
+	case "put", "cp":
 		args = []string{"main_test.go", k.key}
+	case "sync":
+		args = []string{"testdata/consumer", k.key}
 	case "run":
-		args = []string{"--guard-s3", "--", "env", clientVariable + "=1", testClient(t), "put", k.key, "x"}
+		args = []string{"--", "env", clientVariable + "=1", testClient(t), "put", k.key, "x"}
+		if !k.noGateway {
+			flags = append(flags, "--guard-s3")
+		}
+	}
+	if k.scope != "" {
+		flags = append([]string{"--scope", k.scope}, flags...)
+	}
+	if k.root != "" {
+		flags = append(flags, "--root", o.urls.Replace(k.root))
 	}
 	if k.numbered {
 		flags = append(flags, "--number", fmt.Sprint(o.build))
 	}
-	code, _, said := runIn(t, o.env, slices.Concat([]string{audience, "--scope", k.scope}, flags, args)...)
+	code, _, said := runIn(t, o.env, slices.Concat([]string{audience}, flags, args)...)
 	return said, code == 0
 }
 
