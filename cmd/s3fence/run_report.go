@@ -79,7 +79,7 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 	exclusive := own.token.Home() != ""
 	if e == nil {
 		if !notes.Wrote() && !notes.Synced() && !notes.Claimed() {
-			a.log.WarnContext(ctx, nothingGuarded(a, own, stopped))
+			a.log.WarnContext(ctx, nothingGuarded(a, own, succeeded))
 			if succeeded {
 				a.site.Notef("%s", outsideTheRun)
 			}
@@ -127,11 +127,11 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 
 // nothingGuarded returns the warning for a run without a gateway, in which no s3fence command has written. The
 // run can't see the writes that a Go program makes with its token.
-func nothingGuarded(a *app, own *runOwner, stopped error) string {
+func nothingGuarded(a *app, own *runOwner, succeeded bool) string {
 	const text = "no s3fence command wrote, so unless the job itself used S3FENCE_TOKEN, nothing was guarded: " +
 		"without --guard-s3, S3 clients do not write under the run's token"
 	switch {
-	case stopped != nil: // a command would give a job that was fenced out a new token
+	case !succeeded: // the job may have been fenced out, and a command would give it a new token
 	case own.token.Home() == "":
 		return a.invocation("").RunGuarded(text + "; to guard them, add that flag, and --adopt for the objects that they wrote before")
 	case a.scope.URL == "" && len(own.owns) > 0:
