@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/sdkerr"
 	"github.com/s3fence/s3fence/internal/storefault"
 )
 
@@ -389,7 +390,7 @@ func TestS3RefusalsInFull(t *testing.T) {
 					return
 				}
 				e := new(Error)
-				if !errors.As(err, &e) || e.Error() != guard.ErrIssuerRefuses.Error()+": s3://fake/team: scope nightly: "+want.detail || !reflect.DeepEqual(e.Cures, want.cures) {
+				if !errors.As(err, &e) || sdkerr.WithoutCure(e).Error() != guard.ErrIssuerRefuses.Error()+": s3://fake/team: scope nightly: "+want.detail || !reflect.DeepEqual(e.Cures, want.cures) {
 					t.Errorf("%s: got %v\n%+v\nwant %s\n%+v", who, err, e.Cures, want.detail, want.cures)
 				}
 				if string(f.body) != before {
