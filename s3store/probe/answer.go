@@ -13,6 +13,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/sdkcall"
 	"github.com/s3fence/s3fence/internal/sdkerr"
 )
 
@@ -172,8 +173,12 @@ func step(name string, err error) error {
 	return &stepError{name, err}
 }
 
-// once limits an SDK call to one attempt, like the calls of a guard.Store.
-func once(o *s3.Options) { o.Retryer = aws.NopRetryer{} }
+// once makes an SDK call like those of a guard.Store: it has one attempt, and middleware can't remove its
+// metadata or its condition.
+func once(o *s3.Options) {
+	o.Retryer = aws.NopRetryer{}
+	sdkcall.ProtectAny(o)
+}
 
 // plain is once without the SDK's own checksums: an upload names its algorithm at every
 // step or at none, and stores differ in how they handle a mismatch.
