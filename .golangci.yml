@@ -34,6 +34,7 @@ linters:
           allow: # none has imports of ours
             - github.com/s3fence/s3fence/guard/internal/crccheck
             - github.com/s3fence/s3fence/internal/borrow
+            - github.com/s3fence/s3fence/internal/keylock
             - github.com/s3fence/s3fence/internal/sentinel
             - github.com/s3fence/s3fence/internal/storefault
             - github.com/s3fence/s3fence/internal/scopename

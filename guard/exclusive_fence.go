@@ -250,7 +250,7 @@ func (h *holder) swap(ctx context.Context, f *ExclusiveScope) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, h.bounds.T)
 	defer cancel()
-	res, err := h.at.store.Put(ctx, h.key, f.request(h.newLimit(), nonce))
+	res, err := h.at.store.Put(storefault.WithLogger(ctx, h.g.options.Logger), h.key, f.request(h.newLimit(), nonce))
 	h.g.log.DebugContext(ctx, "swap the fence", "url", h.url, "token", f.Number, "permits", len(f.Permits), "error", err)
 	if err != nil {
 		if classify(err) == unknown {

@@ -187,13 +187,6 @@ func (p *Parts) token() (Token, error) {
 // partBuffers hold parts while they are sent.
 var partBuffers = sync.Pool{New: func() any { return new([DefaultPartSize]byte) }}
 
-// A PartStreamer is a [Store] that sends a part from a reader in one pass, without buffering
-// it. r may be [Hashed]. If the bucket needs a part's digest first, StreamPart returns
-// [ErrUnsupported] and leaves r unread.
-type PartStreamer interface {
-	StreamPart(ctx context.Context, up Upload, number int, r io.Reader, size int64) (Part, error)
-}
-
 // SendPart sends one part of size bytes, which r delivers. A part with the same number is
 // replaced. If r fails, the part is not stored. Parts up to [DefaultPartSize] are held in
 // memory and resent after transient errors; larger ones are sent once, if the store is a
@@ -217,8 +210,7 @@ func (p *Parts) send(ctx context.Context, number int, r io.Reader, size int64) (
 	}); ok && section.Size() == size {
 		return p.sendHeld(ctx, number, section, size, HashOf(r))
 	}
-	streamer, ok := p.g.store.(PartStreamer)
-	if ok && size > DefaultPartSize {
+	if streamer := p.g.optional.partStreamer; streamer != nil && size > DefaultPartSize {
 		part, err := streamer.StreamPart(ctx, p.StoreUpload(), number, r, size)
 		return part, p.naming("send part", unsent(err))
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/s3fence/s3fence/internal/borrow"
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
@@ -58,7 +59,11 @@ type Refusal struct {
 // Error names the reason, the key, and both fencing numbers.
 func (r *Refusal) Error() string {
 	if r.byLeaving() {
-		return fmt.Sprintf("%s for %s: scope %s %s", r.Reason.Error(), r.URL, r.Offered.Scope, wasLeft)
+		text := fmt.Sprintf("%s for %s: scope %s %s", r.Reason.Error(), r.URL, r.Offered.Scope, wasLeft)
+		if errors.Is(r.sentinel, borrow.ErrStillReading) {
+			text += "; " + borrow.ErrStillReading.Error()
+		}
+		return text
 	}
 	var b strings.Builder
 	held := func() string {

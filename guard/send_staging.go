@@ -104,8 +104,8 @@ func (g *Guard) lifecycleCommand() string {
 }
 
 func (c *call) deleteVersion(ctx context.Context, key, version string) error {
-	store, ok := c.g.store.(VersionDeleter)
-	if !ok {
+	store := c.g.optional.versionDeleter
+	if store == nil {
 		return ErrUnsupported
 	}
 	return c.g.Retry(ctx, func(ctx context.Context) error {

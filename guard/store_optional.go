@@ -10,7 +10,7 @@ import (
 type optional struct {
 	limitedDeleter LimitedDeleter
 	versionDeleter VersionDeleter
-	partStreamer   partStreamer
+	partStreamer   PartStreamer
 	drainer        Drainer
 	patience       Patience
 	annotator      annotator
@@ -20,7 +20,7 @@ type optional struct {
 func optionalOf(store Store) (o optional) {
 	o.limitedDeleter, _ = store.(LimitedDeleter)
 	o.versionDeleter, _ = store.(VersionDeleter)
-	o.partStreamer, _ = store.(partStreamer)
+	o.partStreamer, _ = store.(PartStreamer)
 	o.drainer, _ = store.(Drainer)
 	o.patience, _ = store.(Patience)
 	o.annotator, _ = store.(annotator)
@@ -28,8 +28,10 @@ func optionalOf(store Store) (o optional) {
 	return o
 }
 
-// partStreamer is [PartStreamer].
-type partStreamer interface {
+// A PartStreamer is a [Store] that sends a part from a reader in one pass, without buffering
+// it. r may be [Hashed]. If the bucket needs a part's digest first, StreamPart returns
+// [ErrUnsupported] and leaves r unread.
+type PartStreamer interface {
 	StreamPart(ctx context.Context, up Upload, number int, r io.Reader, size int64) (Part, error)
 }
 

@@ -96,6 +96,7 @@ func deleteMarker(h http.Header, err error) (guard.Object, error) {
 // sentinels of package guard. It returns [guard.ErrNoBucket] only if the store reports
 // the missing bucket in a header, since the response to HEAD has no body.
 func (s *Store) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
+	s.answerLockWait(ctx, s)
 	if err := s.checkKey(ctx, opHead, key); err != nil {
 		return guard.Object{}, err
 	}
@@ -168,6 +169,7 @@ func size(n *int64) int64 {
 // store's full-object checksum, unless the client's ResponseChecksumValidation is "when
 // required".
 func (s *Store) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+	s.answerLockWait(ctx, s)
 	if err := s.checkRead(ctx, key, opts); err != nil {
 		return guard.Object{}, nil, err
 	}

@@ -83,6 +83,7 @@ func headerChecksum(h http.Header) guard.Checksum {
 // sentinels of package guard. It returns [guard.ErrNoBucket] only if the store reports
 // the missing bucket in a header, since the response to HEAD has no body.
 func (s *MinIOStore) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
+	s.answerLockWait(ctx, s)
 	if err := s.checkKey(ctx, opHead, key); err != nil {
 		return guard.Object{}, err
 	}
@@ -120,6 +121,7 @@ func (s *MinIOStore) Head(ctx context.Context, key string, opts guard.HeadOption
 // store's full-object checksum. minio-go returns no headers for a failed GET, so a
 // delete marker is just absent here; Head distinguishes it.
 func (s *MinIOStore) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+	s.answerLockWait(ctx, s)
 	if err := s.checkRead(ctx, key, opts); err != nil {
 		return guard.Object{}, nil, err
 	}

@@ -1,0 +1,20 @@
+package s3store
+
+import (
+	"context"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/address"
+	"github.com/s3fence/s3fence/internal/keylock"
+)
+
+// answerLockWait tells a Guard that sees only a wrapper of store that the server may be MinIO, unless the
+// endpoint is known to be AWS. It sends no request.
+func (b bucket) answerLockWait(ctx context.Context, store guard.Store) {
+	keylock.Answer(ctx, func() bool {
+		if !b.isAWS.Load() && address.OnAWS(context.WithoutCancel(ctx), store) {
+			b.isAWS.Store(true)
+		}
+		return !b.isAWS.Load()
+	})
+}
