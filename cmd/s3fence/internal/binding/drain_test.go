@@ -107,6 +107,7 @@ func TestHealthyMessagesBehindAFailure(t *testing.T) {
 		{"puts until a put fails", 8 * time.Second, "0.3s,put,loop" + quick(9), "x111111111"},
 		{"puts until a put fails, and returns", 8 * time.Second, "catch,0.3s,put,loop" + quick(9), "1111111111"},
 		{"puts without a pause", 1200 * time.Millisecond, "put,loop" + quick(2), "x11"},
+		{"begins to put in the last tenth", 30 * time.Second, "27s" + strings.Repeat(",put,0.3s", 20) + quick(9), "x111111111"},
 		{"raises late", 8 * time.Second, "4s,raise" + quick(9), "x111111111"},
 		{"raises late, in the middle", 8 * time.Second, quick(2) + "4s,raise" + quick(2), "11x11"},
 	})
@@ -116,6 +117,7 @@ func TestSlowBatchesDrain(t *testing.T) {
 	testDrain(t, []drainCase{
 		{"two puts", 30 * time.Second, "16s,put,8s,put 16s,put,8s,put", "12"},
 		{"one put in the last tenth", 30 * time.Second, "28s,put 28s,put", "12"},
+		{"three outputs in the last tenth", 30 * time.Second, "27s,put,put,put 27s,put,put,put", "12"},
 		{"two messages just fit", 30 * time.Second, strings.Repeat("14s,put,put ", 6), "112233"},
 		{"a failure keeps the estimate", 30 * time.Second, "11s,put 11s,raise 11s,put", "1x2"},
 		{"a failure can lower the estimate", 8 * time.Second, "2.6s,put 2s,raise 1s,put", "1x1"},

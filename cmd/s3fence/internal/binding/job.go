@@ -20,7 +20,7 @@ func (in *invocation) runJob(ctx context.Context, job *worker.Job, record reply)
 	record["millis"] = timeLeft(ctx).Milliseconds()
 	record["stamp"] = job.Stamp()
 	in.respond(record, nil)
-	var kept time.Duration // none for the first put, so that a handler with one output can use all of the time
+	earlierPuts := 0
 	for {
 		resumed := time.Now()
 		r, ok := in.next(job.Stamp())
@@ -33,11 +33,11 @@ func (in *invocation) runJob(ctx context.Context, job *worker.Job, record reply)
 			return errEnded
 		case r.Op == "put":
 			var res guard.Result
-			err := in.budget.limitPut(ctx, kept, func(ctx context.Context) (err error) {
+			err := in.budget.limitPut(ctx, earlierPuts, func(ctx context.Context) (err error) {
 				res, err = in.put(ctx, job, r)
 				return err
 			})
-			kept = in.budget.kept
+			earlierPuts++
 			in.respond(reply{"outcome": res.Outcome}, err)
 		case r.Op != "end":
 			return fmt.Errorf("unexpected request %q", r.Op)
