@@ -196,7 +196,7 @@ func (s notedS3) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput, opt
 func (s notedS3) CreateMultipartUpload(ctx context.Context, in *s3.CreateMultipartUploadInput, opts ...func(*s3.Options)) (*s3.CreateMultipartUploadOutput, error) {
 	out, err := persist(ctx, s.p, stages, func() (*s3.CreateMultipartUploadOutput, error) {
 		s.p.left.beginning(*in.Key)
-		out, err := s.S3API.CreateMultipartUpload(ctx, in, opts...)
+		out, err := s.S3API.CreateMultipartUpload(ctx, new(*in), opts...) // middleware may assign to its fields
 		id := ""
 		if err == nil {
 			id = aws.ToString(out.UploadId)
