@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/s3fence/s3fence/internal/s3text"
 	"github.com/s3fence/s3fence/internal/sdkerr"
 	"github.com/s3fence/s3fence/internal/storecheck"
+	"github.com/s3fence/s3fence/internal/storefault"
 	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/s3store/probe"
 )
@@ -82,6 +84,13 @@ func (s Store) Ensure(ctx context.Context, url string, how probe.Options, exclus
 	r, err := s.RunStoreTest(ctx, url, how, true)
 	if exclusive && len(r.Failed) == 0 && len(r.LimitedWritesFailed) > 0 { // the profile stores only the names of the failed properties
 		s.log().WarnContext(ctx, "exclusive scopes are not possible here", "fails", r.seen(r.LimitedWritesFailed))
+	}
+	signedAgain := slices.ContainsFunc(r.checks, func(c probe.Check) bool { return c.Got == storefault.SignsAgain })
+	if exclusive && err == nil && signedAgain && !r.LimitedWrites {
+		return r, &guard.Refusal{
+			Reason: guard.ErrStoreUnsafe, URL: url,
+			Detail: "an exclusive scope needs time limits, which were " + storefault.SignsAgain,
+		}
 	}
 	if len(r.Failed) > 0 || guard.ReasonOf(err) != guard.ErrIssuerMismatch {
 		return r, err

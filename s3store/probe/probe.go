@@ -385,7 +385,7 @@ func (p *probe) test(ctx context.Context, prop property) (finding, error) {
 	f, err := p.despiteOutage(ctx, prop.check)
 	switch {
 	case err == nil:
-		return f, nil
+		return p.unlessSignedAgain(ctx, prop, f), nil
 	case ctx.Err() != nil: // whatever the requests in flight returned
 		return f, ctx.Err()
 	}
