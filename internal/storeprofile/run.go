@@ -10,6 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/address"
+	"github.com/s3fence/s3fence/internal/storefault"
 	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/s3store/probe"
 )
@@ -19,6 +20,7 @@ func (s Store) run(ctx context.Context, guarded string, how probe.Options) (prob
 	if s.RootStore == nil || s.RootBucket == s.Bucket {
 		how.Prefix = s.Root
 	}
+	ctx = storefault.WithLogger(ctx, s.Log)
 	t := probe.Target{Store: s.Store, Bucket: s.Bucket, Guarded: guarded, Remove: s.Remove}
 	if s.Client == nil {
 		how.Overwrites = 10 // no write to the embedded store depends on this test

@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net/http"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go/middleware"
@@ -85,5 +87,21 @@ func TestMiddlewareThatAssignsMetadata(t *testing.T) {
 				t.Error(got)
 			}
 		})
+	}
+}
+
+// A timeout that the store test can't turn off gets a warning, and does not stop the first use of a safe store.
+func TestTimeoutInsideAWrapper(t *testing.T) {
+	for timeout, warnings := range map[time.Duration]int{idleTimeout / 2: 1, 2 * idleTimeout: 0} {
+		s := &simulated{fault: func(r *http.Request, serve handler) (*http.Response, error) {
+			resp, err := serve(r)
+			return resp, cmp.Or(r.Context().Err(), err) // as net/http does
+		}}
+		got, log := withClient(t, s, func(o *s3.Options) {
+			o.HTTPClient = smithyhttp.ClientDoFunc((&http.Client{Transport: s, Timeout: timeout}).Do)
+		}, limitSilent)
+		if got.err != nil || got.Checks[0].Verdict != Pass || strings.Count(log, "doctor --save") != warnings {
+			t.Errorf("timeout %s: %v\nlogged %q", timeout, got, log)
+		}
 	}
 }

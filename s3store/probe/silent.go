@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/storefault"
 )
 
 // maxSilence is how soon the store must drop a request whose body has stalled (a silent body). A
@@ -257,13 +258,13 @@ func (p *probe) limitSilent(ctx context.Context) (finding, error) {
 			return f, err
 		}
 		if slices.ContainsFunc(p.silent[:i], r.agrees) {
-			return r.dropped(), nil
+			return p.dropped(ctx, r), nil
 		}
 	}
 	// A timeout that is too short to be told from a fault counts if every request has met it.
 	last := p.silent[maxSilentRuns-1]
-	if !slices.ContainsFunc(p.silent, func(r *silentRun) bool { return !r.endedByStore() || r.took >= r.least || throttled(r.err) }) {
-		return last.dropped(), nil
+	if !slices.ContainsFunc(p.silent, func(r *silentRun) bool { return !r.wasDropped() || r.took >= r.least || throttled(r.err) }) {
+		return p.dropped(ctx, last), nil
 	}
 	return finding{}, fmt.Errorf("%w; the last ended with: %s", errUnlikePeriods, words(last.err))
 }
@@ -303,29 +304,34 @@ func (p *probe) silentEnd(ctx context.Context, r *silentRun) (finding, error) {
 	return finding{}, err
 }
 
-// endedByStore reports whether r has stalled and was then ended by the other side, and not for its
+// wasDropped reports whether r has stalled and was then ended, but not by the probe, and not for its
 // signature, its size or its condition.
-func (r *silentRun) endedByStore() bool {
-	timeout, ok := errors.AsType[net.Error](r.err)
-	if r.cut || r.began.Load() == nil || (ok && timeout.Timeout()) {
+func (r *silentRun) wasDropped() bool {
+	if r.cut || r.began.Load() == nil {
 		return false
 	}
 	return r.took >= r.least || inconclusive(r.err) || (judge(r.err) == rejected && !denied(r.err))
 }
 
-// agrees reports whether the store has timed out both requests after similar periods. An event that ends
+// agrees reports whether both requests have timed out after similar periods. An event that ends
 // both makes their periods differ as much as their starts.
 func (r *silentRun) agrees(other *silentRun) bool {
-	if !r.endedByStore() || !other.endedByStore() || r.took < r.least || other.took < other.least {
+	if !r.wasDropped() || !other.wasDropped() || r.took < r.least || other.took < other.least {
 		return false
 	}
 	return (r.took - other.took).Abs() < r.began.Load().Sub(*other.began.Load()).Abs()/2
 }
 
-func (r *silentRun) dropped() finding {
+// dropped returns the finding for stalled requests that end like r. If a wrapper or middleware of the client has
+// a shorter timeout than the store, that client can never show more. Its program may be correct, so it gets a warning.
+func (p *probe) dropped(ctx context.Context, r *silentRun) finding {
 	how := "closed"
 	if status, _ := statusOf(r.err); status != 0 {
 		how = words(r.err)
+	} else if timeout, ok := errors.AsType[net.Error](r.err); ok && timeout.Timeout() {
+		how = "by the client's own timeout, so the store's is not known"
+		storefault.Logger(ctx).WarnContext(ctx, "the client's own timeout has ended the store test's stalled requests, so it is only assumed that the store drops them; "+
+			"if it does not, a paused writer can overwrite a newer owner's data: run s3fence doctor --save to test that", "url", p.Store.URL(""))
 	}
 	return found(Pass, "dropped after %.1f s: %s", r.took.Seconds(), how)
 }
