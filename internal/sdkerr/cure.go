@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/sentinel"
 )
 
@@ -27,11 +28,8 @@ func WithoutCure(err error) error {
 	if a, ok := errors.AsType[*errorWithCure](err); ok {
 		return Worded(strings.ReplaceAll(err.Error(), a.suffix, ""), err)
 	}
-	if err == nil {
-		return nil
-	}
-	if text := fixesForGo.Replace(err.Error()); text != err.Error() {
-		return Worded(text, err)
+	if errors.Is(err, sentinel.ErrSetWait) || errors.Is(err, guard.ErrUnfenced) || errors.Is(err, sentinel.ErrNoCounter) {
+		return Worded(fixesForGo.Replace(err.Error()), err)
 	}
 	return err
 }
