@@ -379,6 +379,17 @@ func TestSafeStoreUnderLoad(t *testing.T) {
 	}
 }
 
+// A store that is too slow to show its time limits can still be used without them.
+func TestVerySlowStore(t *testing.T) {
+	got := simulate(t, safe, func(r *http.Request, serve handler) (*http.Response, error) {
+		time.Sleep(6 * time.Second)
+		return serve(r)
+	})
+	if got.err != nil || got.Verdict != Pass || !slices.Contains(got.Limits, LimitTimeLimited) || got.profile.LimitedWrites {
+		t.Error(got)
+	}
+}
+
 // A full run's read-after-write has 150 requests, so a repeat of the whole check would meet the next 503.
 func TestThrottledReadAfterWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

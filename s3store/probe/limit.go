@@ -26,6 +26,9 @@ const (
 	limitSilent   = "limit-silent-body"
 )
 
+// limitsInTime are the properties that a very slow store can't show. It then counts as having no time limits.
+var limitsInTime = []string{limitExpired, limitSigned, limitDate, limitSilent}
+
 const (
 	// lasts is the duration of the probe's time limits.
 	lasts = 30 * time.Second

@@ -388,6 +388,8 @@ func (p *probe) test(ctx context.Context, prop property) (finding, error) {
 		return p.unlessSignedAgain(ctx, prop, f), nil
 	case ctx.Err() != nil: // whatever the requests in flight returned
 		return f, ctx.Err()
+	case errors.Is(err, errDelayed) && slices.Contains(limitsInTime, prop.name): // in every repeat
+		return unlimited("%v", errDelayed), nil
 	}
 	f = found(Skipped, "could not be tried: %v", err)
 	switch step, ok := errors.AsType[*stepError](err); {
