@@ -94,7 +94,8 @@ func (g *Gateway) copyObject(w *writer, q *request) error {
 	return w.slowly(g, q, func() (_ any, err error) {
 		var res guard.Result
 		if src.name != q.bucket || small {
-			res, err = g.putContent(q, &content{Reader: sourceReader{r}, size: obj.Size, needsMD5: small, digest: func() string { return source }}, o)
+			body := sourceReader{&exactReader{r: r, size: obj.Size}}
+			res, err = g.putContent(q, &content{Reader: body, size: obj.Size, needsMD5: small, digest: func() string { return source }}, o)
 		} else {
 			_ = r.Close()
 			res, err = g.write(q, write{key: q.key, precondition: q.precondition(), content: source, do: func(ctx context.Context, a attempt) (guard.Result, error) {
@@ -127,6 +128,22 @@ func (r sourceReader) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
 	if err != nil && err != io.EOF {
 		err = declined(http.StatusServiceUnavailable, "ServiceUnavailable", "the source of the copy can't be read: %v", err)
+	}
+	return n, err
+}
+
+// An exactReader fails unless r has exactly size bytes. [guard.Guard.PutStream] accepts a stream of any length.
+type exactReader struct {
+	r          io.Reader
+	size, read int64
+}
+
+// Read implements io.Reader.
+func (e *exactReader) Read(p []byte) (int, error) {
+	n, err := e.r.Read(p)
+	e.read += int64(n)
+	if e.read > e.size || (err == io.EOF && e.read < e.size) {
+		return 0, fmt.Errorf("its store reported %d bytes, but sent %d", e.size, e.read)
 	}
 	return n, err
 }
