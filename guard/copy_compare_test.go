@@ -153,3 +153,48 @@ func TestMoveOfABodyOfTheWrongLength(t *testing.T) {
 		noUploads(t, m)
 	}
 }
+
+// MinIO with --no-compat gives random ETags that look like MD5s. A Guard without its profile does not know that.
+func TestRandomETagsProveNoDifference(t *testing.T) {
+	const random, encoded = `"e96a3644cc464ea0950a47238be916ca"`, "6Wo2RMxGTqCVCkcji+kWyg=="
+	withRandomETags := func(m *mems3.Store) *guard.Guard {
+		return newGuard(&tampered{Store: m, head: func(_ guard.HeadOptions, obj *guard.Object) error {
+			obj.ETag = random
+			return dropChecksum(&obj.Checksum)
+		}})
+	}
+	t.Run("copy", func(t *testing.T) {
+		m, from := mems3.New(), mems3.New()
+		from.Overwrite("source", largeA, nil)
+		copies := func(g *guard.Guard, knownMD5, want string) {
+			t.Helper()
+			o := &guard.CopyOptions{PutOptions: guard.PutOptions{WriteID: testWriteID, AcceptRepeatableETag: true, KnownMD5: knownMD5}}
+			if res, err := g.Copy(t.Context(), token(t, 1), "k", guard.CopyFrom{Store: from, Key: "source"}, o); told(res, err) != want {
+				t.Errorf("%s, want %s: %v", told(res, err), want, err)
+			}
+		}
+		copies(newGuard(m), "", "created")
+		copies(withRandomETags(m), "", "already-applied")
+		copies(newGuard(withChecksums(m, dropChecksum)), encoded, "already-applied") // as from the source's ETag
+	})
+	t.Run("parts", func(t *testing.T) {
+		m := mems3.New()
+		p, err := newGuard(m).NewParts(t.Context(), token(t, 1), "k", &guard.PutOptions{Stage: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		part, err := p.SendPart(t.Context(), 1, strings.NewReader("one"), 3)
+		if err != nil {
+			t.Fatal(err)
+		}
+		again, err := withRandomETags(m).OpenParts("k", p.ID())
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, want := range []string{"created", "already-applied"} {
+			if res, err := []*guard.Parts{p, again}[i].Complete(t.Context(), []guard.Part{part}, nil); told(res, err) != want {
+				t.Errorf("%s, want %s: %v", told(res, err), want, err)
+			}
+		}
+	})
+}
