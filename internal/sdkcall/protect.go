@@ -3,8 +3,10 @@ package sdkcall
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net/http"
+	"reflect"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -19,51 +21,58 @@ import (
 const ownMetadata = "fence-"
 
 // Protect returns the option for the call with the input in. It restores s3fence's metadata and the
-// condition, if middleware or a wrapper of the client removes them. Their other changes are kept. The option
-// must follow any that replaces the HTTP client or the signing step.
+// condition, if middleware or a wrapper of the client removes them. Their other changes are kept.
+//
+// A wrapper may use the option for calls of its own too, such as a write to a second bucket. So a call of
+// another operation, or to another bucket, has the condition that the wrapper gave it.
 func Protect(in any) func(*s3.Options) {
-	p := new(protected)
-	p.read(in)
-	return p.install
+	ours := read(in)
+	return protecting(func(input any) protected {
+		p := read(input)
+		if reflect.TypeOf(input) != reflect.TypeOf(in) {
+			return p
+		}
+		if p.bucket == ours.bucket {
+			return ours
+		}
+		p.metadata = ours.metadata
+		return p
+	})
 }
 
 // ProtectAny is [Protect] for any call. It sees the input only once the SDK has it, so it does not undo what
 // a wrapper has changed.
-func ProtectAny(o *s3.Options) {
-	p := new(protected)
-	p.install(o)
-	s3.WithAPIOptions(func(stack *middleware.Stack) error {
-		return stack.Initialize.Add(middleware.InitializeMiddlewareFunc("s3fenceInput", func(
-			ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
-		) (middleware.InitializeOutput, middleware.Metadata, error) {
-			p.read(in.Parameters)
-			return next.HandleInitialize(ctx, in)
-		}), middleware.Before)
-	})(o)
-}
+func ProtectAny(o *s3.Options) { protecting(read)(o) }
 
 // protected holds the headers on which the safety of one write depends.
 type protected struct {
+	bucket                              string
 	metadata                            map[string]string // by header
 	ifMatch, ifNoneMatch, sourceIfMatch string
 }
 
-func (p *protected) read(input any) {
+func read(input any) (p protected) {
 	switch in := input.(type) {
 	case *s3.PutObjectInput:
+		p.bucket = aws.ToString(in.Bucket)
 		p.readMetadata(aws.ToString(in.Key), in.Metadata)
 		p.ifMatch = aws.ToString(in.IfMatch)
 		p.ifNoneMatch = aws.ToString(in.IfNoneMatch)
 	case *s3.CreateMultipartUploadInput:
+		p.bucket = aws.ToString(in.Bucket)
 		p.readMetadata(aws.ToString(in.Key), in.Metadata)
 	case *s3.UploadPartCopyInput:
+		p.bucket = aws.ToString(in.Bucket)
 		p.sourceIfMatch = aws.ToString(in.CopySourceIfMatch)
 	case *s3.CompleteMultipartUploadInput:
+		p.bucket = aws.ToString(in.Bucket)
 		p.ifMatch = aws.ToString(in.IfMatch)
 		p.ifNoneMatch = aws.ToString(in.IfNoneMatch)
 	case *s3.DeleteObjectInput:
+		p.bucket = aws.ToString(in.Bucket)
 		p.ifMatch = aws.ToString(in.IfMatch)
 	}
+	return p
 }
 
 func (p *protected) readMetadata(key string, metadata map[string]string) {
@@ -75,32 +84,48 @@ func (p *protected) readMetadata(key string, metadata map[string]string) {
 	}
 }
 
-// install restores the headers twice: before the SDK signs them, and after all middleware has run, which is
-// when a time-limited request is signed.
-func (p *protected) install(o *s3.Options) {
-	client := o.HTTPClient
-	o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
-		p.restore(r.Header)
-		return client.Do(r)
+// protecting returns an option that passes a call's input to choose, before any middleware has seen it. It restores
+// the chosen headers twice: before the SDK signs them, and after all middleware has run, which is when a
+// time-limited request is signed.
+func protecting(choose func(input any) protected) func(*s3.Options) {
+	return s3.WithAPIOptions(func(stack *middleware.Stack) error {
+		p := new(protected)
+		first := middleware.InitializeMiddlewareFunc("s3fenceInput", func(
+			ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
+		) (middleware.InitializeOutput, middleware.Metadata, error) {
+			*p = choose(in.Parameters)
+			return next.HandleInitialize(ctx, in)
+		})
+		last := middleware.DeserializeMiddlewareFunc("s3fenceRestore", func(
+			ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler,
+		) (middleware.DeserializeOutput, middleware.Metadata, error) {
+			p.restore(in.Request)
+			return next.HandleDeserialize(ctx, in)
+		})
+		return errors.Join(stack.Initialize.Add(first, middleware.Before), p.beforeSigning(stack), stack.Deserialize.Add(last, middleware.After))
 	})
-	s3.WithAPIOptions(func(stack *middleware.Stack) error {
-		signing, ok := stack.Finalize.Get("Signing")
-		if !ok {
-			return nil
-		}
-		_, err := stack.Finalize.Swap("Signing", middleware.FinalizeMiddlewareFunc("Signing", func(
-			ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler,
-		) (middleware.FinalizeOutput, middleware.Metadata, error) {
-			if r, ok := in.Request.(*smithyhttp.Request); ok {
-				p.restore(r.Header)
-			}
-			return signing.HandleFinalize(ctx, in, next)
-		}))
-		return err
-	})(o)
 }
 
-func (p *protected) restore(h http.Header) {
+func (p *protected) beforeSigning(stack *middleware.Stack) error {
+	signing, ok := stack.Finalize.Get("Signing")
+	if !ok {
+		return nil
+	}
+	_, err := stack.Finalize.Swap("Signing", middleware.FinalizeMiddlewareFunc("Signing", func(
+		ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler,
+	) (middleware.FinalizeOutput, middleware.Metadata, error) {
+		p.restore(in.Request)
+		return signing.HandleFinalize(ctx, in, next)
+	}))
+	return err
+}
+
+func (p *protected) restore(request any) {
+	r, ok := request.(*smithyhttp.Request)
+	if !ok {
+		return
+	}
+	h := r.Header
 	for name, value := range p.metadata {
 		maps.DeleteFunc(h, func(other string, _ []string) bool { return strings.EqualFold(other, name) })
 		h.Set(name, value)
