@@ -124,6 +124,13 @@ func TestUploadWithoutATokenIsToldScopeFirst(t *testing.T) {
 	})
 }
 
+func TestOnlyScopeOfAFileIsNoAlternative(t *testing.T) {
+	inHistory(t, "the file has a scope", func(l *scopeSimulation) {
+		l.exits(0, "put --scope s3://data/in/k - s3://data/in/k")
+		l.exits(12, "put - s3://data/in/k", "hint: this write is in scope s3://data/in/k/")
+	})
+}
+
 func TestCopyOfALocalFileIsToldItsScope(t *testing.T) {
 	dir := uploadDir(t)
 	for name, tt := range map[string]struct{ setUp, args, scope, key string }{
@@ -137,7 +144,11 @@ func TestCopyOfALocalFileIsToldItsScope(t *testing.T) {
 				if tt.setUp != "" {
 					l.exits(0, tt.setUp)
 				}
-				l.obey(l.exits(2, command+tt.args, "to upload, use put: ", "--scope "+tt.scope+" ", "fence"))
+				said := l.exits(2, command+tt.args, "to upload, use put: ", "--scope "+tt.scope+" ")
+				if first := firstHint(said); !strings.Contains(first, "--scope") || !strings.Contains(strings.TrimPrefix(first, "s3fence"), " fence") {
+					l.Errorf("the first hint does not say what the scope does: %s", said)
+				}
+				l.obey(said)
 				l.exits(0, "cat s3://data/"+tt.key, "uploaded")
 			})
 		}
