@@ -144,7 +144,7 @@ func TestCopyOfALocalFileIsToldItsScope(t *testing.T) {
 				if tt.setUp != "" {
 					l.exits(0, tt.setUp)
 				}
-				said := l.exits(2, command+tt.args, "to upload, use put: ", "--scope "+tt.scope+" ")
+				said := l.exits(2, command+tt.args, "to upload, use put; ", "--scope "+tt.scope+" ")
 				if first := firstHint(said); !strings.Contains(first, "--scope") || !strings.Contains(strings.TrimPrefix(first, "s3fence"), " fence") {
 					l.Errorf("the first hint does not say what the scope does: %s", said)
 				}
