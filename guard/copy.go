@@ -32,6 +32,12 @@ func (g *Guard) Copy(ctx context.Context, tok Token, key string, from CopyFrom, 
 	if opts != nil {
 		o = *opts
 	}
+	return g.copyObject(ctx, tok, key, from, o, true)
+}
+
+// copyObject is [Guard.Copy]. Unless compare is set, the caller checks the content of a large copy that is
+// already applied.
+func (g *Guard) copyObject(ctx context.Context, tok Token, key string, from CopyFrom, o CopyOptions, compare bool) (Result, error) {
 	src := copyOrigin{CopyFrom: from}
 	fail := func(err error) (Result, error) {
 		return Result{Key: key, URL: g.store.URL(key)}, naming("copy", src.url(g), err)
@@ -71,8 +77,10 @@ func (g *Guard) Copy(ctx context.Context, tok Token, key string, from CopyFrom, 
 		}
 	}
 	k := putSpec(o.PutOptions)
-	k.provenOther = func(ctx context.Context, c *call, obj Object) (bool, error) {
-		return src.differs(ctx, c, key, obj, o.KnownMD5)
+	if compare {
+		k.provenOther = func(ctx context.Context, c *call, obj Object) (bool, error) {
+			return src.differs(ctx, c, key, obj, o.KnownMD5)
+		}
 	}
 	if from.Store == nil && src.object.Size >= minRandomPartsSize {
 		k.sender = &copySender{origin: &src}

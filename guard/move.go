@@ -49,7 +49,7 @@ func (g *Guard) Move(ctx context.Context, tok Token, key, source string, opts *M
 		o.SSE = info.SSE
 		o.SSEKMSKeyID = info.SSEKMSKeyID
 	}
-	if copied, err = g.Copy(ctx, tok, key, origin, &o.CopyOptions); err != nil {
+	if copied, err = g.copyObject(ctx, tok, key, origin, o.CopyOptions, false); err != nil {
 		return copied, deleted, err
 	}
 	if copied.Outcome == AlreadyApplied && !o.WriteID.IsZero() {
