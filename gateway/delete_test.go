@@ -46,6 +46,9 @@ func TestRefusedDeletes(t *testing.T) {
 	})
 	_, err := o.deleteAll("out", "out/", "out/a", "out/b")
 	refused(t, err, "ObjectNotFenced", "out/a")
+	if strings.Contains(err.Error(), "option Adopt") {
+		t.Errorf("an S3 client got the fix for Go programs: %v", err)
+	}
 	must(t, o.writes("out/c"))
 	out, err := o.deleteAll("out/a", "out/c")
 	if err != nil || len(out.Deleted) != 1 || len(out.Errors) != 1 {
