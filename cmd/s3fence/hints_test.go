@@ -846,6 +846,8 @@ func TestLibraryNamesNoCommand(t *testing.T) {
 		"transfer/rules.go":           "the text of a rule is in the files of --resume",
 		"guard/state/options.go":      "the names of options in the files of --resume",
 		"guard/send_staging.go":       "a warning has no cures, and is for whoever runs the bucket",
+		"guard/send_multipart.go":     "the same",
+		"s3store/probe/silent.go":     "the same",
 		"localstack/servers":          "other programs' flags",
 		"s3store/policy/principal.go": "the flags of the AWS CLI",
 	}
