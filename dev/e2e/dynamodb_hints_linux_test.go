@@ -447,7 +447,7 @@ func TestSharedScopeOffersAnExclusiveOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	said := a.run(t, 13, "just adopted waits about 7.5 minutes", upload("uploads", url+"k")...)
-	a.paste(t, offered(t, said, 2)[1])
+	a.paste(t, offered(t, said, 3)[2])
 	a.inTable(t, url, "NAME")
 
 	// TestConversionHint in cmd/s3fence goes on after the first owner's wait.
