@@ -33,11 +33,11 @@ linters:
           files: ["**/guard/*.go", "!$test"]
           allow: # none has imports of ours
             - github.com/s3fence/s3fence/guard/internal/crccheck
-            - github.com/s3fence/s3fence/internal/borrow
-            - github.com/s3fence/s3fence/internal/keylock
-            - github.com/s3fence/s3fence/internal/sentinel
-            - github.com/s3fence/s3fence/internal/storefault
-            - github.com/s3fence/s3fence/internal/scopename
+            - github.com/s3fence/s3fence/internal/base/borrow
+            - github.com/s3fence/s3fence/internal/base/keylock
+            - github.com/s3fence/s3fence/internal/base/sentinel
+            - github.com/s3fence/s3fence/internal/base/storefault
+            - github.com/s3fence/s3fence/internal/base/scopename
           deny:
             - {pkg: github.com/aws, desc: guard imports no SDK}
             - {pkg: github.com/minio, desc: guard imports no SDK}
@@ -58,11 +58,11 @@ linters:
             - $gostd
             - github.com/s3fence/s3fence/guard
             - github.com/s3fence/s3fence/guard/publish
-            - github.com/s3fence/s3fence/internal/advice
-            - github.com/s3fence/s3fence/internal/borrow
-            - github.com/s3fence/s3fence/internal/pacing
-            - github.com/s3fence/s3fence/internal/sentinel
-            - github.com/s3fence/s3fence/internal/storefault
+            - github.com/s3fence/s3fence/internal/base/advice
+            - github.com/s3fence/s3fence/internal/base/borrow
+            - github.com/s3fence/s3fence/internal/base/pacing
+            - github.com/s3fence/s3fence/internal/base/sentinel
+            - github.com/s3fence/s3fence/internal/base/storefault
             - github.com/s3fence/s3fence/issuer/position
             - github.com/aws/aws-lambda-go
         # Folders, on top of the guard alone: the caller chooses the store.
@@ -72,15 +72,15 @@ linters:
           allow:
             - $gostd
             - github.com/s3fence/s3fence/guard
-            - github.com/s3fence/s3fence/internal/borrow
-            - github.com/s3fence/s3fence/internal/fspath
-            - github.com/s3fence/s3fence/internal/hidden
-            - github.com/s3fence/s3fence/internal/owned
-            - github.com/s3fence/s3fence/internal/pool
-            - github.com/s3fence/s3fence/internal/s3text
-            - github.com/s3fence/s3fence/internal/scopename
-            - github.com/s3fence/s3fence/internal/tombstone
-            - github.com/s3fence/s3fence/internal/usage
+            - github.com/s3fence/s3fence/internal/base/borrow
+            - github.com/s3fence/s3fence/internal/base/fspath
+            - github.com/s3fence/s3fence/internal/store/hidden
+            - github.com/s3fence/s3fence/internal/store/owned
+            - github.com/s3fence/s3fence/internal/base/pool
+            - github.com/s3fence/s3fence/internal/store/s3text
+            - github.com/s3fence/s3fence/internal/base/scopename
+            - github.com/s3fence/s3fence/internal/store/tombstone
+            - github.com/s3fence/s3fence/internal/base/usage
             - github.com/git-pkgs/gitignore
             - github.com/gobwas/glob
             - golang.org/x/sys/windows
@@ -92,8 +92,8 @@ linters:
           allow:
             - $gostd
             - github.com/s3fence/s3fence/guard
-            - github.com/s3fence/s3fence/internal/fspath
-            - github.com/s3fence/s3fence/internal/pool
+            - github.com/s3fence/s3fence/internal/base/fspath
+            - github.com/s3fence/s3fence/internal/base/pool
         # Only the command line reads the environment's AWS configuration.
         configuration:
           list-mode: lax

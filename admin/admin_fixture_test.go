@@ -12,7 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/admin"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/scope"
+	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )

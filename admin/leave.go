@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/owned"
-	"github.com/s3fence/s3fence/internal/scope"
-	"github.com/s3fence/s3fence/internal/tombstone"
+	"github.com/s3fence/s3fence/internal/own/scope"
+	"github.com/s3fence/s3fence/internal/store/owned"
+	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
 // LeaveOptions configure [Site.Leave].

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
 // PlanRepairs plans a repair, as [Site.PlanRepair] does, for every scope that has a counter, a fence or

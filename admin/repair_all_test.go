@@ -6,7 +6,7 @@ import (
 
 	"github.com/s3fence/s3fence/admin"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/scope"
+	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
 // Their counters are beside their fences, and the configured issuer must get no twin of one.

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/scopename"
-	"github.com/s3fence/s3fence/internal/tombstone"
+	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
 // A fence record of a scope that has neither a fence nor a counter here may show that both were lost.

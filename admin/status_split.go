@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/address"
-	"github.com/s3fence/s3fence/internal/s3text"
-	"github.com/s3fence/s3fence/internal/scopename"
-	"github.com/s3fence/s3fence/internal/storefault"
+	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/store/address"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // checkSplit reports a fence or a counter that no writer can replace, because MinIO's drives disagree

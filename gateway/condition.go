@@ -7,7 +7,7 @@ import (
 
 	"github.com/s3fence/s3fence/gateway/internal/calls"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/tombstone"
+	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
 // A precondition is a program's own If-Match and If-None-Match on a write. It applies in addition

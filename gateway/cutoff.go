@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // cutOffError returns the error for a write after the Gateway's owner was cut off, or nil. The owner

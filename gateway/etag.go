@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // anyETag reports whether the list of an If-Match or If-None-Match has this ETag, or is *.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/owned"
-	"github.com/s3fence/s3fence/internal/tombstone"
+	"github.com/s3fence/s3fence/internal/store/owned"
+	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
 // checkFolders makes a write fail loudly if it leaves objects that no listing shows. A program

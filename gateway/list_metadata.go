@@ -9,7 +9,7 @@ import (
 	"regexp"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // xmlDetails holds the fields of a listed object that the Guard does not read.

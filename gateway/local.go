@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // FromStore serves a Gateway's forwarded reads from a store that does not speak S3, such as

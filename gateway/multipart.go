@@ -12,7 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/gateway/internal/wire"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // parts opens the upload that the request names. Any gateway with the same token may have

@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/tombstone"
+	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
 // hidden reports whether a header is s3fence's own metadata.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/trickle"
+	"github.com/s3fence/s3fence/internal/base/trickle"
 )
 
 // This file keeps clients waiting for slow writes.

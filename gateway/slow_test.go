@@ -26,9 +26,9 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/trickle"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
-	"github.com/s3fence/s3fence/internal/trickle"
 )
 
 // A slowLink holds each body until the channel is closed.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
 // uploads tracks the unfinished uploads started here, so that they can be listed.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/gateway/internal/wire"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // A receivedPart has the size and the verified checksum of a part. S3 allows one checksum per part.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/storefault"
+	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
 // A Cure is one suggested fix for an error. It is structured data, so that each program can present it

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
 // ExclusiveOptions describe the scope that [Guard.MakeExclusive] creates.

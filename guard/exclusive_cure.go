@@ -1,6 +1,6 @@
 package guard
 
-import "github.com/s3fence/s3fence/internal/scopename"
+import "github.com/s3fence/s3fence/internal/base/scopename"
 
 // reclaimKey tells the owner of a key how to replace another scope's object, which has the record r.
 func reclaimKey(r Record) string {

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/sentinel"
-	"github.com/s3fence/s3fence/internal/storefault"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
 // A holder is a permit holder: it sends a Guard's requests to the fence of one exclusive scope, and

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
 // An orphan is an object whose fence record belongs to a scope that can't write its key. Either that scope

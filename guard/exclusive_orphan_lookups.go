@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
 // maxLookups bounds the number of cached lookups.

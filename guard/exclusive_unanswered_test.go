@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // afterLostDelete returns a session whose delete of out/k is still on its way, and its Guard.

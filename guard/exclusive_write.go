@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // An exclusiveWrite is the [protocol] of an exclusive scope. The scope fence is the high-water mark,

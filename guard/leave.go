@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
 // Leave ends a scope permanently. It claims the scope with the highest possible number, so that every

@@ -12,7 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
-	"github.com/s3fence/s3fence/internal/linger"
+	"github.com/s3fence/s3fence/internal/store/linger"
 )
 
 // A slowCompleter is a store whose completions take a while, and go on without their callers as those of

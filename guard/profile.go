@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/sentinel"
-	"github.com/s3fence/s3fence/internal/storefault"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
 // A Profile is the saved result of the store test for one bucket at one endpoint, so that a Guard need

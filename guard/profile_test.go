@@ -18,7 +18,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
-	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 func TestProfileText(t *testing.T) {

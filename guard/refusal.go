@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/borrow"
-	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/base/borrow"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // A Refusal is the error of a write that the Guard declined, or whose outcome it could not determine.

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
 // latestScopeFence reads the scope fence from the store, bypassing the cache.

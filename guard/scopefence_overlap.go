@@ -10,7 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
 // Scopes yields the scopes that have an object under <root>/.s3fence/<folder>/, as [ScopeKey] names

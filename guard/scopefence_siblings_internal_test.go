@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
 // FenceOfURL returns the request that stores a new fence for the scope of url. It lets external tests create

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
 // Scopes under different roots find each other at the top level of the bucket in which they own a prefix.

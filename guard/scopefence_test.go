@@ -15,7 +15,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
-	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
 func TestScopeFenceKey(t *testing.T) {

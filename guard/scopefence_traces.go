@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
 // A Trace is evidence that a scope was used, which remains even if the scope's fence is lost.

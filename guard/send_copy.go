@@ -11,7 +11,7 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // A copySender builds the object from bytes already in the store: its own, or origin's.

@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"path"
 
-	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 const stagingName = "staging/"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // A key has expired if a delete marker hides a fenced version, whether a lifecycle rule or a plain delete

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // mayWait returns the write's error if waiting would not help, or if the caller does not allow it.

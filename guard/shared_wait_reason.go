@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // waiting describes the wait that v asks for.

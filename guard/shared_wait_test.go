@@ -12,7 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
-	"github.com/s3fence/s3fence/internal/sdkerr"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
 // A write that is interrupted while it waits is not refused, and reports when it becomes possible.

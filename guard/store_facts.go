@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/keylock"
-	"github.com/s3fence/s3fence/internal/storefault"
+	"github.com/s3fence/s3fence/internal/base/keylock"
+	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
 // bucketSettings returns settings that are at most a minute old.

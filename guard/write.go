@@ -3,7 +3,7 @@ package guard
 import (
 	"context"
 
-	"github.com/s3fence/s3fence/internal/storefault"
+	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
 // write performs the write that spec describes: every guarded write goes through here.

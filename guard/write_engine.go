@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/s3fence/s3fence/internal/storefault"
+	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
 // run is the engine. It takes steps until the write has an outcome or an error. Every guarded write

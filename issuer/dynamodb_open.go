@@ -13,7 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/dynamo"
+	"github.com/s3fence/s3fence/internal/base/dynamo"
 )
 
 // OpenDynamoDB describes the table and checks that it can hold counters: it must exist,

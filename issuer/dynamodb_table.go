@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/dynamo"
+	"github.com/s3fence/s3fence/internal/base/dynamo"
 )
 
 // A tableIdentity distinguishes a table from one that was restored or recreated under its

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/tombstone"
+	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
 // A sweep removes the tombstones that a scope left while it was shared.

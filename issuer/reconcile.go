@@ -8,7 +8,7 @@ import (
 	"math"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // A Reconciler is an issuer whose counters can be repaired after a rollback, that is,

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/storefault"
+	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
 // S3 issues tokens from one object per scope, which it updates by compare-and-swap. It is

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/sdkerr"
-	"github.com/s3fence/s3fence/internal/storefault"
+	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
 func mustIssue(t *testing.T, s *S3, want int64) {

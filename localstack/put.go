@@ -13,7 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // Put implements [guard.Store].

@@ -15,7 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/address"
+	"github.com/s3fence/s3fence/internal/store/address"
 )
 
 // S3API is the subset of *s3.Client that a [Store] uses.

@@ -8,8 +8,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/sdkcall"
-	"github.com/s3fence/s3fence/internal/sdkerr"
+	"github.com/s3fence/s3fence/internal/store/sdkcall"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
 // CompleteUpload turns the upload into the object, as specified by [guard.Store]. A store

@@ -6,7 +6,7 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/internal/pool"
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // With the SDK's default client, a small write resolves no endpoint anew, and a transfer keeps its connections.

@@ -18,8 +18,8 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/s3text"
-	"github.com/s3fence/s3fence/internal/sdkcall"
+	"github.com/s3fence/s3fence/internal/store/s3text"
+	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
 var errNoUploadID = errors.New("the store responded without an upload id")

@@ -17,7 +17,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/sdkcall"
+	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
 // Put writes an object, as specified by [guard.Store], in one PUT with a CRC that the

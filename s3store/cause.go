@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/sdkerr"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
 // A Cause says why a request failed, where that is known, and how to fix it.

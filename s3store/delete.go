@@ -8,7 +8,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/sdkcall"
+	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
 var (

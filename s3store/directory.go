@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // isDirectory reports whether name is that of a directory bucket (S3 Express One Zone), or of

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/sdkerr"
-	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
 // invalidKeyCodes are the error codes for a key that the store can't have.

@@ -21,8 +21,8 @@ import (
 	"github.com/aws/smithy-go/encoding/httpbinding"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/address"
-	"github.com/s3fence/s3fence/internal/sdkcall"
+	"github.com/s3fence/s3fence/internal/store/address"
+	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
 // A Forwarder sends requests created elsewhere to one bucket, with the endpoint, the

@@ -3,7 +3,7 @@ package s3store
 import (
 	"context"
 
-	"github.com/s3fence/s3fence/internal/address"
+	"github.com/s3fence/s3fence/internal/store/address"
 )
 
 // Location returns the URL at which the store serves the object at key.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/linger"
+	"github.com/s3fence/s3fence/internal/store/linger"
 )
 
 // Every request that changes an object goes through this file, so that cancelling a fully

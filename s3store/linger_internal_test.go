@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/linger"
+	"github.com/s3fence/s3fence/internal/store/linger"
 )
 
 // An adapter may look at its request again after the answer, when the caller has long reused it.

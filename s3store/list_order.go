@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // inKeyOrder sorts a page that is in the order of a directory walk. SeaweedFS lists like that, with

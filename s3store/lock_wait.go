@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/address"
-	"github.com/s3fence/s3fence/internal/keylock"
+	"github.com/s3fence/s3fence/internal/base/keylock"
+	"github.com/s3fence/s3fence/internal/store/address"
 )
 
 // answerLockWait tells a Guard that sees only a wrapper of store that the server may be MinIO, unless the

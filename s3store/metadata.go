@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/address"
+	"github.com/s3fence/s3fence/internal/store/address"
 )
 
 // encodedMetadata returns user metadata in the form in which it is sent to store. AWS reads a header's

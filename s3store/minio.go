@@ -13,8 +13,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/tags"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/address"
-	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/store/address"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // A MinIOStore is a bucket accessed through a minio-go client. It implements

@@ -15,7 +15,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/pool"
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 type transportFunc func(*http.Request) (*http.Response, error)

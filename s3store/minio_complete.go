@@ -7,8 +7,8 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/s3text"
-	"github.com/s3fence/s3fence/internal/sdkerr"
+	"github.com/s3fence/s3fence/internal/store/s3text"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
 // CompleteUpload turns the upload into the object, as specified by [guard.Store]. A store

@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/linger"
-	"github.com/s3fence/s3fence/internal/pool"
-	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/store/linger"
 )
 
 // classify maps a store's response to a sentinel error, using the causes table and the

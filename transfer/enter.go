@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/owned"
+	"github.com/s3fence/s3fence/internal/store/owned"
 )
 
 // Owned reads the fence of the exclusive scope from the root home (see [guard.Token.Home]), and checks

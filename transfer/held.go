@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/pool"
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // A heldFile can't be written yet, because its object recently had identical content ([guard.Waiting]).

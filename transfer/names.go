@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
-	"github.com/s3fence/s3fence/internal/fspath"
+	"github.com/s3fence/s3fence/internal/base/fspath"
 )
 
 // An object is an object to download.

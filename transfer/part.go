@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/fspath"
+	"github.com/s3fence/s3fence/internal/base/fspath"
 )
 
 // appear creates the file name in dir with the bytes that fill writes. The file appears only when it is

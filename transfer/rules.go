@@ -14,8 +14,8 @@ import (
 	"github.com/gobwas/glob"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/scopename"
-	"github.com/s3fence/s3fence/internal/usage"
+	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/base/usage"
 )
 
 // Rules select files of a tree by their slash-separated paths relative to its root. The last rule that

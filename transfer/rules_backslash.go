@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/usage"
+	"github.com/s3fence/s3fence/internal/base/usage"
 )
 
 // checkBackslashes refuses a pattern in which a user of Windows has separated directories with

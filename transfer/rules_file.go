@@ -3,7 +3,7 @@ package transfer
 import (
 	"slices"
 
-	"github.com/s3fence/s3fence/internal/fspath"
+	"github.com/s3fence/s3fence/internal/base/fspath"
 )
 
 // FromFile returns a copy of the rules, marked as read from the named file. That file may have been

@@ -6,7 +6,7 @@ import (
 
 	"github.com/git-pkgs/gitignore"
 
-	"github.com/s3fence/s3fence/internal/usage"
+	"github.com/s3fence/s3fence/internal/base/usage"
 )
 
 // An ignoreFile is a .gitignore. It excludes what git ignores, and also what its lines match as

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/fspath"
+	"github.com/s3fence/s3fence/internal/base/fspath"
 )
 
 // An ignorePlace is the location of a .gitignore relative to the tree. The zero value is the tree's

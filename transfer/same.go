@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/s3text"
-	"github.com/s3fence/s3fence/internal/tombstone"
+	"github.com/s3fence/s3fence/internal/store/s3text"
+	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
 // sameBytes is [guard.Guard.Compare] for a listed object of body's size. It needs no request if the

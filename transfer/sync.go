@@ -10,7 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/state"
-	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // Outcomes of a mirror besides those of uploads and downloads. Deletions have the outcome

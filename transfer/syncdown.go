@@ -13,9 +13,9 @@ import (
 	"sync"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/fspath"
-	"github.com/s3fence/s3fence/internal/pool"
-	"github.com/s3fence/s3fence/internal/tombstone"
+	"github.com/s3fence/s3fence/internal/base/fspath"
+	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
 // SyncDownOptions configure a SyncDown. The zero value of each field means its default.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/tombstone"
+	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
 // An alias is a name under which a key reaches a file that its directory lists with another spelling.

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/pool"
-	"github.com/s3fence/s3fence/internal/tombstone"
+	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
 // sparePresent drops the candidates whose names turned out to be present later in the walk.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/tombstone"
+	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
 // A task is a name with its file and its object.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/pool"
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // DefaultConcurrency is the initial number of concurrent transfers if the options do not set one. For

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/fspath"
+	"github.com/s3fence/s3fence/internal/base/fspath"
 )
 
 // A Walk selects the files of a tree. The zero value of each field means its default.

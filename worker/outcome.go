@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/advice"
-	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/base/advice"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // Outcomes that a [Job]'s write can have, in addition to those of package guard. Both leave the key

@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/advice"
+	"github.com/s3fence/s3fence/internal/base/advice"
 	"github.com/s3fence/s3fence/issuer/position"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/internal/pacing"
+	"github.com/s3fence/s3fence/internal/base/pacing"
 )
 
 // An sqsBatch is the work on the messages of one invocation.

@@ -1,6 +1,6 @@
 package worker
 
-import "github.com/s3fence/s3fence/internal/advice"
+import "github.com/s3fence/s3fence/internal/base/advice"
 
 // Stamp returns a short random string that gives the output a unique ETag. Include it in the content,
 // for example as a JSON field, in a comment, or in the file format's own metadata. Each job has a new

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/advice"
-	"github.com/s3fence/s3fence/internal/borrow"
+	"github.com/s3fence/s3fence/internal/base/advice"
+	"github.com/s3fence/s3fence/internal/base/borrow"
 )
 
 // Options configure a Worker. The zero value of each field means its default.

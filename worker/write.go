@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/advice"
+	"github.com/s3fence/s3fence/internal/base/advice"
 )
 
 // A writeFunc performs one write of a job. The options have the job's sequence, write id, stamp and

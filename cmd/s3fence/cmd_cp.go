@@ -11,10 +11,10 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/s3text"
-	"github.com/s3fence/s3fence/internal/sentinel"
-	"github.com/s3fence/s3fence/internal/site"
-	"github.com/s3fence/s3fence/internal/usage"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/own/site"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // copyFlags are the flags of cp and mv.

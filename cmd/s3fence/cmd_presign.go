@@ -11,8 +11,8 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/tombstone"
-	"github.com/s3fence/s3fence/internal/usage"
+	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
 // presignJSON is what presign prints.

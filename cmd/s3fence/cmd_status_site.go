@@ -7,10 +7,10 @@ import (
 
 	"github.com/s3fence/s3fence/admin"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/owner"
-	"github.com/s3fence/s3fence/internal/scope"
-	"github.com/s3fence/s3fence/internal/site"
-	"github.com/s3fence/s3fence/internal/usage"
+	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/own/owner"
+	"github.com/s3fence/s3fence/internal/own/scope"
+	"github.com/s3fence/s3fence/internal/own/site"
 )
 
 // An adminSite is the command's issuer and buckets, for package admin.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/s3fence/s3fence/internal/pool"
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // adaptiveConcurrency gives --concurrency its usage in a command that leaves the default to package

@@ -6,8 +6,8 @@ import (
 	"regexp"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/s3text"
-	"github.com/s3fence/s3fence/internal/usage"
+	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // A location is a parsed s3:// URL. Its key may be an object's, a prefix, or empty.

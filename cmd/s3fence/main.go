@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
-	"github.com/s3fence/s3fence/internal/linger"
+	"github.com/s3fence/s3fence/internal/store/linger"
 )
 
 // exitInterrupted is the exit code that shells report for a program killed by SIGINT.

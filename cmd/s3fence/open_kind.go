@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/s3fence/s3fence/internal/owner"
-	"github.com/s3fence/s3fence/internal/scope"
-	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/own/owner"
+	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
 // whyNoPrefix returns the error for a gateway that was given no URL, and whose scope is not known to own a prefix.

@@ -16,8 +16,8 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/owner"
-	"github.com/s3fence/s3fence/internal/usage"
+	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/own/owner"
 )
 
 // guardFlags are the flags of run for programs that are unaware of s3fence.

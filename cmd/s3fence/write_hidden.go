@@ -9,8 +9,8 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/scopename"
-	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/own/site"
 )
 
 // meantAsPrefix reports whether the user may have meant url, a prefix of the scope, to have objects under it. The scope

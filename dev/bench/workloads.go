@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/s3fence/s3fence/internal/pool"
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // A goal is a performance target.

@@ -53,10 +53,12 @@ func TestReleaseNames(t *testing.T) {
 			pages = "docs"
 		}
 		each(pages+"/errors.md", code, func(m []string) { all["exit code "+m[1]] = true })
-		for _, dir := range []string{"internal/proof", "internal/storeprofile", "internal/report", "cmd/s3fence/internal/report", "cmd/s3fence"} {
-			if _, err := os.Stat(filepath.Join(root, dir)); err == nil { // they differ between releases
-				each(dir+"/*.go", field, func(m []string) { all["JSON field "+m[1]] = true })
-			}
+		profiles := "internal/own/storeprofile"
+		if _, err := os.Stat(filepath.Join(root, profiles)); err != nil { // 0.13.0 has no floors
+			profiles = "internal/storeprofile"
+		}
+		for _, dir := range []string{profiles, "cmd/s3fence/internal/report", "cmd/s3fence"} {
+			each(dir+"/*.go", field, func(m []string) { all["JSON field "+m[1]] = true })
 		}
 		each(pages+"/json.md", reason, func(m []string) {
 			for _, w := range word.FindAllString(m[1], -1) {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/storecheck"
+	"github.com/s3fence/s3fence/internal/store/storecheck"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack/faultproxy"

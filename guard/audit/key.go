@@ -8,7 +8,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
-	"github.com/s3fence/s3fence/internal/storecheck"
+	"github.com/s3fence/s3fence/internal/store/storecheck"
 )
 
 // A counter is what two numbers must share to be compared.

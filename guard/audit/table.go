@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/usage"
+	"github.com/s3fence/s3fence/internal/base/usage"
 )
 
 // A Table lists versions that a query engine has selected from S3's own tables of a bucket: CSV with a

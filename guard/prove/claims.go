@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/storefault"
+	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
 var claims []Claim

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // A Claim is one guarantee that [Run] can test. It is unrelated to claiming a scope.

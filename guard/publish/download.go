@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/fspath"
+	"github.com/s3fence/s3fence/internal/base/fspath"
 )
 
 // DownloadOptions configure a Download. The zero value of each field means its default.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/storefault"
+	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
 func (h Harness) noCondition(t *testing.T) {

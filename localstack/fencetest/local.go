@@ -14,7 +14,7 @@ import (
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/internal/address"
+	"github.com/s3fence/s3fence/internal/store/address"
 )
 
 // awsDomains are the DNS suffixes of AWS's partitions, and of their dual-stack endpoints. FIPS, VPC and

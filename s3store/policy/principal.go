@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // IAM Identity Center begins the name of each of its roles with ssoName, and the path with ssoPath.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/storecheck"
+	"github.com/s3fence/s3fence/internal/store/storecheck"
 )
 
 // A statement of a policy. An empty list is left out.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/s3store/policy"
 	"github.com/s3fence/s3fence/s3store/policy/policytest"
 )

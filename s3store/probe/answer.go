@@ -13,8 +13,8 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/sdkcall"
-	"github.com/s3fence/s3fence/internal/sdkerr"
+	"github.com/s3fence/s3fence/internal/store/sdkcall"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
 // An answer is the kind of response that a store gave to a write.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/sdkerr"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
 // A check passes only on evidence. A timeout, throttling, a 5xx or a broken connection is none, and

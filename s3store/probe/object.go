@@ -9,7 +9,7 @@ import (
 	"maps"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // A written is one write by the probe. Its tag is in both its bytes and its metadata, so

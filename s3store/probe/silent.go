@@ -17,7 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/storefault"
+	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
 // maxSilence is how soon the store must drop a request whose body has stalled (a silent body). A

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/usage"
+	"github.com/s3fence/s3fence/internal/base/usage"
 )
 
 // A configFile is one of the two AWS configuration files. It keeps its lines as they are, so that

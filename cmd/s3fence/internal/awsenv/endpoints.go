@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/usage"
+	"github.com/s3fence/s3fence/internal/base/usage"
 )
 
 // endpointOverrides take precedence over AWS_ENDPOINT_URL_S3 in fsspec, Metaflow, MLflow and awswrangler.

@@ -16,7 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
-	"github.com/s3fence/s3fence/internal/usage"
+	"github.com/s3fence/s3fence/internal/base/usage"
 )
 
 var variableUse = regexp.MustCompile(`\$\w+|\$\{\w+\}`)

@@ -23,7 +23,7 @@ import (
 	"sync"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/internal/usage"
+	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/s3store"
 )
 

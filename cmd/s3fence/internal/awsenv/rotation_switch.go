@@ -14,7 +14,7 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/sdkcall"
+	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
 // replace is called when a request signed with used has been rejected. It changes to the newest keys that pass

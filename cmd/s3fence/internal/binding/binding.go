@@ -20,7 +20,7 @@ import (
 	"runtime/debug"
 	"sync"
 
-	"github.com/s3fence/s3fence/internal/usage"
+	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/worker"
 )
 

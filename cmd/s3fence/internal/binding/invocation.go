@@ -11,8 +11,8 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/internal/advice"
-	"github.com/s3fence/s3fence/internal/pacing"
+	"github.com/s3fence/s3fence/internal/base/advice"
+	"github.com/s3fence/s3fence/internal/base/pacing"
 	"github.com/s3fence/s3fence/worker"
 )
 

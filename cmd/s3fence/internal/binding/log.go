@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/advice"
+	"github.com/s3fence/s3fence/internal/base/advice"
 )
 
 // Logger returns a logger whose records go to the program, in Python's terms.

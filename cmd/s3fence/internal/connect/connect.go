@@ -25,9 +25,9 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/awsenv"
-	"github.com/s3fence/s3fence/internal/address"
-	"github.com/s3fence/s3fence/internal/outage"
-	"github.com/s3fence/s3fence/internal/usage"
+	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/own/outage"
+	"github.com/s3fence/s3fence/internal/store/address"
 )
 
 // OwnEndpoint is the [Clients.Endpoint] that selects S3's own endpoint whatever the SDK's settings say.

@@ -10,8 +10,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/internal/address"
-	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/own/site"
+	"github.com/s3fence/s3fence/internal/store/address"
 )
 
 // A bucket in another region is read with a signature for that region.

@@ -17,7 +17,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // A BypassCheck finds the objects that were written bypassing a gateway: those under its prefixes that

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/internal/owner"
-	"github.com/s3fence/s3fence/internal/trickle"
+	"github.com/s3fence/s3fence/internal/base/trickle"
+	"github.com/s3fence/s3fence/internal/own/owner"
 )
 
 // An Endpoint serves requests on a port. It holds S3 requests until it is opened, since a listing must

@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/trickle"
+	"github.com/s3fence/s3fence/internal/base/trickle"
 )
 
 // pipes is a listener whose connections live on synctest's clock.

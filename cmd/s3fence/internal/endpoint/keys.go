@@ -15,7 +15,7 @@ import (
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/usage"
+	"github.com/s3fence/s3fence/internal/base/usage"
 )
 
 // Keys returns the keys that programs may sign with: that of a credentials file, if one is named,

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/trickle"
-	"github.com/s3fence/s3fence/internal/usage"
+	"github.com/s3fence/s3fence/internal/base/trickle"
+	"github.com/s3fence/s3fence/internal/base/usage"
 )
 
 // An Address says where an endpoint listens.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // tokenFromFile puts the missing @ before the value of --token. c.URL is the file's name.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/scope"
-	"github.com/s3fence/s3fence/internal/scopename"
-	"github.com/s3fence/s3fence/internal/sentinel"
+	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
 // isJob reports whether the command is a job or an upload, as opposed to an administrator's command.

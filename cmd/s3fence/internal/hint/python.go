@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // inPython reports whether the hints are for the caller of the Python package's guard, who can change its

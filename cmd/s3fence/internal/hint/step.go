@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/scope"
+	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
 // stepLines returns the text of each step. A job's first command is never a permanent one.

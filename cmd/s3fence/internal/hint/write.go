@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/s3text"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // A writer identifies the source of the command's token.

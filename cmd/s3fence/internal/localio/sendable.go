@@ -12,8 +12,8 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/sdkerr"
-	"github.com/s3fence/s3fence/internal/usage"
+	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/transfer"
 )
 

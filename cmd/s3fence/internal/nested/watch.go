@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
-	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
 func watched(url string) string { return fmt.Sprintf("wrote-%.16x", sha256.Sum256([]byte(url))) }

@@ -13,8 +13,8 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/guard/audit"
-	"github.com/s3fence/s3fence/internal/fspath"
-	"github.com/s3fence/s3fence/internal/usage"
+	"github.com/s3fence/s3fence/internal/base/fspath"
+	"github.com/s3fence/s3fence/internal/base/usage"
 )
 
 // Audit is the summary of an audit.

@@ -9,10 +9,10 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/dynamo"
-	"github.com/s3fence/s3fence/internal/s3text"
-	"github.com/s3fence/s3fence/internal/scope"
-	"github.com/s3fence/s3fence/internal/storeprofile"
+	"github.com/s3fence/s3fence/internal/base/dynamo"
+	"github.com/s3fence/s3fence/internal/own/scope"
+	"github.com/s3fence/s3fence/internal/own/storeprofile"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // Init collects the steps of creating a scope.

@@ -8,9 +8,9 @@ import (
 	"github.com/s3fence/s3fence/admin"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/scope"
-	"github.com/s3fence/s3fence/internal/scopename"
-	"github.com/s3fence/s3fence/internal/storecheck"
+	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/own/scope"
+	"github.com/s3fence/s3fence/internal/store/storecheck"
 )
 
 // unseenBuilds explains the limit of the check for running jobs.

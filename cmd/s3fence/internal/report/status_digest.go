@@ -3,8 +3,8 @@ package report
 import (
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/owned"
-	"github.com/s3fence/s3fence/internal/scopename"
+	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/store/owned"
 )
 
 // mostListed is how many scopes of one group are still listed one by one.

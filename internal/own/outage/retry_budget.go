@@ -1,0 +1,121 @@
+// Package outage decides how long a program waits for an unavailable server. A [RetryBudget] says how long
+// failed requests are retried, and a [Client] times out a request to an unresponsive server.
+package outage
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
+	"github.com/s3fence/s3fence/s3store"
+)
+
+// A RetryBudget is the time budget for retrying requests that have used up their normal attempts. All requests
+// share it, so the program waits only once for each outage. A new RetryBudget has no budget yet, and a nil one
+// never has any. It is safe for concurrent use.
+type RetryBudget struct {
+	log *slog.Logger
+
+	mu        sync.Mutex
+	deadline  time.Time
+	perOutage time.Duration
+	failedAt  time.Time // of the last failure
+	hurried   bool
+}
+
+var _ guard.Patience = (*RetryBudget)(nil)
+
+// NewRetryBudget returns a RetryBudget that logs a warning when it begins to wait.
+func NewRetryBudget(log *slog.Logger) *RetryBudget { return &RetryBudget{log: log} }
+
+// Until makes p wait for outages until the deadline. It is for a program whose settings may still be
+// wrong, so a certificate that is not trusted does not count as an outage.
+func (p *RetryBudget) Until(deadline time.Time) { p.set(deadline, 0) }
+
+// PerOutage makes p wait this long for each outage.
+func (p *RetryBudget) PerOutage(d time.Duration) { p.set(time.Time{}, d) }
+
+func (p *RetryBudget) set(deadline time.Time, perOutage time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.deadline = deadline
+	p.perOutage = perOutage
+	p.failedAt = time.Time{}
+}
+
+// Hurry makes p stop retrying permanently, because somebody is waiting for the program to end.
+func (p *RetryBudget) Hurry() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.hurried = true
+}
+
+func (p *RetryBudget) isHurried() bool {
+	if p == nil {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.hurried
+}
+
+// recovery is the time without a failure after which an outage is over. It is longer than any call takes to
+// use up its attempts on an unresponsive server.
+const recovery = 3*MaxSilence + time.Minute
+
+// Outlasts implements [guard.Patience].
+func (p *RetryBudget) Outlasts(ctx context.Context, cause error) bool {
+	if p == nil || ctx.Err() != nil || !MayPass(cause) {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.perOutage == 0 && s3store.Untrusted(cause) != nil {
+		return false
+	}
+	begins := time.Since(p.failedAt) > recovery
+	p.failedAt = time.Now()
+	if begins && p.perOutage > 0 {
+		p.deadline = time.Now().Add(p.perOutage)
+	}
+	left := time.Until(p.deadline)
+	if left <= 0 || p.hurried {
+		return false
+	}
+	if begins {
+		p.log.WarnContext(ctx, "requests keep failing: waiting for the outage to end", "limit", left.Round(time.Second), "error", sdkerr.Brief(cause))
+	}
+	return true
+}
+
+// pause is the time between the attempts of [RetryBudget.Pause].
+const pause = 2 * time.Second
+
+// Pause is [RetryBudget.Outlasts] for a loop that has no delays of its own: it also waits until the next
+// attempt is due.
+func (p *RetryBudget) Pause(ctx context.Context, cause error) bool {
+	if !p.Outlasts(ctx, cause) {
+		return false
+	}
+	select {
+	case <-time.After(pause):
+	case <-ctx.Done(): // the next attempt reports that
+	}
+	return true
+}
+
+// MayPass reports whether err may be caused by a temporary outage. That includes a host name that does not
+// resolve, such as the name of a stopped container.
+func MayPass(err error) bool {
+	answers := []error{guard.ErrDenied, guard.ErrNoBucket, guard.ErrRejected, guard.ErrUnsupported, guard.ErrInvalid, guard.ErrIssuerRefuses, sentinel.ErrOutOfOrder}
+	if err == nil || errors.As(err, new(*guard.Refusal)) {
+		return false
+	}
+	return !slices.ContainsFunc(answers, func(answer error) bool { return errors.Is(err, answer) })
+}

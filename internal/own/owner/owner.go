@@ -1,0 +1,112 @@
+package owner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/store/owned"
+	"github.com/s3fence/s3fence/issuer"
+)
+
+// An Owner is a program's hold on a scope: a token, and perhaps the lease.
+type Owner struct {
+	Token guard.Token
+	// Fresh reports whether the token was taken just now. Counter is its issuer, unless the token came with
+	// the lease or from a supplied number.
+	Fresh   bool
+	Counter issuer.ExclusiveIssuer
+	// Guard is the Guard that was passed to [Scope.Take].
+	Guard *guard.Guard
+	// Claimed is the result of the claim, once one was tried.
+	Claimed guard.Result
+
+	scope      *Scope
+	opts       Options
+	lease      *issuer.Lease
+	compared   bool // claimOnFence was called
+	ctx        context.Context
+	end        context.CancelCauseFunc
+	stepsCache atomic.Pointer[stepsCache]
+}
+
+// Context ends when the lease is lost, when [Options.Watch] finds a newer owner or a lost fence, and
+// with [Owner.Close]. Its cause says which. The end of the context of [Scope.Take] does not end it.
+func (o *Owner) Context() context.Context { return o.ctx }
+
+// FenceOut ends the owner's context, because a write was refused as stale.
+func (o *Owner) FenceOut(why error) { o.end(why) }
+
+// Claim claims the scope, or joins the owner of an exclusive scope. In an exclusive scope it returns only
+// when no request of a previous owner can be applied any more, so read and list only afterwards.
+func (o *Owner) Claim(ctx context.Context) error {
+	if o.Claimed.Outcome != "" {
+		return nil
+	}
+	return o.claiming(ctx, func(ctx context.Context) (err error) {
+		o.Claimed, err = o.Guard.Claim(ctx, o.Token, &o.opts.Claim)
+		return err
+	})
+}
+
+// ClaimUnlessOwner is [Owner.Claim] in an exclusive scope, for a caller whose next step reads the fence again
+// and claims by itself, as a transfer does. It saves a read if [Scope.Take] saw the token as the owner.
+func (o *Owner) ClaimUnlessOwner(ctx context.Context) error {
+	if o.Token.Home() == "" {
+		return nil
+	}
+	if owned.Claimed(o.scope.seen.fence, o.scope.Token) {
+		return o.Guard.CheckStore(ctx, true)
+	}
+	return o.Claim(ctx)
+}
+
+// Session claims the scope through g, unless this token has already claimed it, and returns the session for
+// writes through g. next, unless nil, returns the sequence number of each write.
+func (o *Owner) Session(ctx context.Context, g *guard.Guard, next func(context.Context) (int64, error)) (s *guard.Session, err error) {
+	err = o.claiming(ctx, func(ctx context.Context) (err error) {
+		opts := guard.SessionOptions{Next: next}
+		// A lease's fresh token can't have claimed the scope, unless its counter was rolled back.
+		mayHave := !o.Fresh || o.lease == nil || g != o.Guard
+		if s, err = g.ResumeSession(ctx, o.Token, &opts); mayHave && errors.Is(err, guard.ErrReplayed) {
+			opts.NoClaim = true
+			s, err = g.ResumeSession(ctx, o.Token, &opts)
+		}
+		return err
+	})
+	return s, err
+}
+
+// claiming runs a step that claims the scope, and cancels the step if the owner loses the scope.
+func (o *Owner) claiming(ctx context.Context, step func(context.Context) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(o.ctx, cancel)()
+	err := step(ctx)
+	if err == nil {
+		err = o.checkOuter(ctx)
+	}
+	if loss := context.Cause(o.ctx); loss != nil && (err == nil || ctx.Err() != nil || errors.Is(loss, guard.ErrLeaseLost)) {
+		err = loss
+	}
+	return o.naming(err)
+}
+
+// ErrClosed is the cause of the context of an Owner that was closed.
+var ErrClosed = errors.New("the owner is closed")
+
+// Close waits for the in-flight requests of the site's Guards, releases their permits, and then releases the
+// lease. In the other order, a standby would find the permits and wait. Close works even if ctx has ended,
+// and may be called repeatedly or concurrently. An error means only that the next owner has to wait.
+func (o *Owner) Close(ctx context.Context) error {
+	o.end(ErrClosed)
+	err := o.scope.Site.Release(ctx)
+	if o.lease != nil {
+		if lerr := o.releaseLease(ctx); lerr != nil {
+			err = errors.Join(err, fmt.Errorf("the lease was not released, and will expire: %w", lerr))
+		}
+	}
+	return err
+}

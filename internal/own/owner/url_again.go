@@ -1,0 +1,162 @@
+package owner
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/own/scope"
+)
+
+// findLost switches s to the newest generation of its URL, if that generation has lost its fence. A program that
+// shows or repairs a scope needs that generation. A writer learns of the loss when it tries to create the scope.
+func (s *Scope) findLost(ctx context.Context) error {
+	g := s.seen.guard
+	usable := s.seen.fence != nil && !guard.IsLeft(s.seen.fence.Claim())
+	if usable || g == nil {
+		return nil
+	}
+	found, err := scope.Find(ctx, g, s.URL)
+	if err == nil {
+		err = found.FindLost(ctx, g)
+	}
+	if err == nil {
+		s.become(ctx, found, g)
+	}
+	if errors.Is(err, guard.ErrDenied) { // an operator may lack read access to the data
+		return nil
+	}
+	return err
+}
+
+// prepare creates the scope of a URL at its first use, and tests its store again if the profile is gone.
+func (o *Owner) prepare(ctx context.Context) error {
+	s := o.scope
+	if s.prefix.unsettled {
+		first := s.prefix.missing
+		if err := o.use(ctx); err != nil {
+			return err
+		}
+		if first {
+			return o.afterFirstUse(ctx)
+		}
+	}
+	if s.URL == "" || o.Guard == nil || o.opts.Claim.DryRun {
+		return nil
+	}
+	// The Guard caches the result for its first write, which reports any other error.
+	err := o.Guard.CheckStore(ctx, true)
+	if !errors.Is(err, sentinel.ErrUnproven) || errors.Is(err, sentinel.ErrOtherEndpoint) {
+		return nil
+	}
+	if err := s.testStore(ctx); !errors.Is(err, errProven) {
+		return err
+	}
+	s.readCounter(ctx) // the last read was before the store test
+	return nil
+}
+
+// afterFirstUse warns about the bucket's settings, and concurrently reads what the first token needs.
+func (o *Owner) afterFirstUse(ctx context.Context) error {
+	s := o.scope
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	reading.Go(func() { s.Site.WarnOfExpiry(ctx, s.Site.Home) })
+	reading.Go(func() { s.Site.WarnOfReplication(ctx, s.prefix.bucket) })
+	if s.Numbered() || o.opts.Claim.DryRun {
+		return nil
+	}
+	reading.Go(func() { s.readCounter(ctx) })
+	_, err := s.Fence(ctx, o.Guard)
+	return err
+}
+
+// readCounter prefetches an S3 counter, which saves a read when the token is taken. Errors are reported then.
+func (s *Scope) readCounter(ctx context.Context) {
+	if s.Numbered() || s.Site.Counters == "" {
+		return
+	}
+	if iss, err := s.Site.Issuer(ctx); err == nil {
+		_, _ = iss.Home(ctx, s.Name)
+	}
+}
+
+// SecondPrefix returns the fixes for a write to the URL outside, which is under none of the prefixes in owns.
+// It returns nil for a named scope that only needs another prefix, and for a nil Owner.
+func (o *Owner) SecondPrefix(owns []string, outside string) []scope.Step {
+	if o == nil {
+		return nil
+	}
+	return o.secondPrefix(o.ctx, &guard.ExclusiveScope{Issuer: o.Token.Issuer(), Owns: owns}, outside)
+}
+
+// A stepsCache caches the last result of [Owner.SecondPrefix]. Computing it costs requests, and a job may try
+// many writes under one prefix.
+type stepsCache struct {
+	parent string // the parent prefix of the refused write
+	steps  []scope.Step
+}
+
+// secondPrefix is [Owner.SecondPrefix] for the scope with the fence f, which is nil before its first use.
+func (o *Owner) secondPrefix(ctx context.Context, f *guard.ExclusiveScope, outside string) []scope.Step {
+	if steps := scope.PastUnownable(outside); steps != nil {
+		return steps
+	}
+	parent := outside[:strings.LastIndex(outside, "/")+1]
+	cached := o.stepsCache.Load()
+	if cached == nil || cached.parent != parent {
+		cached = &stepsCache{parent, o.scope.stepsToWrite(ctx, f, outside)}
+		o.stepsCache.Store(cached)
+	}
+	return cached.steps
+}
+
+// Writer describes the program for the choice of a fix.
+func (s *Scope) Writer() scope.Writer {
+	return scope.Writer{Scope: s.Name, ByURL: s.URL != "", Numbered: s.Numbered(), Configured: s.prefix.configured, Site: s.Site}
+}
+
+// stepsToWrite computes the result of [Owner.secondPrefix].
+func (s *Scope) stepsToWrite(ctx context.Context, f *guard.ExclusiveScope, outside string) []scope.Step {
+	if cure := scope.BucketNameCure(ctx, s.Site, outside); cure != "" {
+		return []scope.Step{{Words: cure}}
+	}
+	if s.prefix.file {
+		return []scope.Step{{Words: "this is the scope of one file: correct the key, or own each file separately"}}
+	}
+	if m := s.Writer().Mistake(ctx, outside[:strings.LastIndex(outside, "/")+1]); m != nil {
+		return []scope.Step{{Words: m.Fact + "; " + m.Fix.Words, Args: m.Fix.Args}}
+	}
+	if _, ofURL := scope.Bucket(s.Name); !ofURL {
+		return nil
+	}
+	exists := f != nil && !guard.IsLeft(f.Claim())
+	if !exists {
+		if cure := scope.BucketNameCure(ctx, s.Site, s.URL); cure != "" {
+			return []scope.Step{{Words: cure}}
+		}
+		f = &guard.ExclusiveScope{Owns: []string{s.URL}}
+		if s.Numbered() {
+			f.Issuer = guard.NumberedIssuer()
+		}
+	}
+	return scope.SecondPrefix(ctx, s.prefix.configured, f, exists, scope.SecondFolder(f.Owns[0], outside))
+}
+
+// NoLease returns err, an error from the counter that would hold the scope's lease. If the scope is numbered,
+// it returns a refusal that explains why there is no lease.
+func (s *Scope) NoLease(ctx context.Context, err error) error {
+	if !errors.Is(err, guard.ErrIssuerRefuses) {
+		return err
+	}
+	if _, state, _ := s.nearbyFence(ctx, s.prefix.bucket); !state.Issuer.Numbered() {
+		return err
+	}
+	return &guard.Refusal{
+		Reason: guard.ErrIssuerRefuses, URL: "scope " + s.Name,
+		Detail: "it is numbered, so it has no lease: a command with a higher --number displaces its owner, and status shows who that is",
+	}
+}

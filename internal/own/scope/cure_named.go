@@ -1,0 +1,159 @@
+package scope
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/own/site"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
+)
+
+// Only a named scope keeps its counter at an issuer such as DynamoDB. The fixes in this file keep it there.
+
+// namedInit returns the command that creates a named exclusive scope. name is a placeholder.
+func namedInit(name string, owns ...string) []string {
+	return append([]string{"init", "--scope", name}, exclusiveFlags(owns)...)
+}
+
+func exclusiveFlags(owns []string) (flags []string) {
+	for _, url := range owns {
+		flags = append(flags, "--exclusive", url)
+	}
+	return flags
+}
+
+// countsAtIssuer reports false if the counter of a named scope is known to be next to its fence f. Only hints call
+// it, which may be after ctx has ended.
+func countsAtIssuer(ctx context.Context, g *guard.Guard, f *guard.ExclusiveScope) bool {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), peekTimeout)
+	defer cancel()
+	return issuerBeside(ctx, g, f) == ""
+}
+
+// warn logs a warning, and then each step of its fix.
+func warn(ctx context.Context, at site.Site, text string, steps ...Step) {
+	at.Options.Logger.WarnContext(ctx, text)
+	for _, s := range steps {
+		at.Options.Logger.WarnContext(ctx, Offer(at, s))
+	}
+}
+
+// Offer returns the text of a step, with the flags that [site.Site.Offer] adds.
+func Offer(at site.Site, s Step) string {
+	if at.Offer == nil || s.Args == nil {
+		return s.String()
+	}
+	return at.Offer(s.Words, s.Args)
+}
+
+// WarnOfUnusedIssuer warns a user who has specified an issuer that the scope which is named after url keeps its
+// counter elsewhere. at is the site as the user has configured it.
+func WarnOfUnusedIssuer(ctx context.Context, at site.Site, url string) {
+	warnOfUnusedIssuer(ctx, at, url,
+		Step{"to use that issuer, stop the scope's jobs and end it", []string{"leave", url}},
+		Step{"then choose a NAME for a scope that owns the prefix; its jobs keep their URL", namedInit("NAME", url)})
+}
+
+// WarnOfUnaskedIssuer is [WarnOfUnusedIssuer] for a repair that has found no scope for url.
+func WarnOfUnaskedIssuer(ctx context.Context, at site.Site, url string) {
+	warnOfUnusedIssuer(ctx, at, url,
+		Step{"if a named scope owned the prefix and has lost its fence, repair it by its NAME", []string{"token", "reconcile", "--scope", "NAME", "--exclusive", url}},
+		Step{"or, if the prefix is new, choose a NAME for its scope", namedInit("NAME", url)})
+}
+
+func warnOfUnusedIssuer(ctx context.Context, at site.Site, url string, steps ...Step) {
+	if at.IssuerIsImplicit || at.Embedded || strings.TrimSuffix(at.Counters, "/")+"/" == scopename.Top(url) {
+		return
+	}
+	warn(ctx, at, "the given issuer is ignored: if a scope is created from a URL, such as "+url+", its counter is in the bucket, and only a named scope can use DynamoDB", steps...)
+}
+
+// NotNew returns the fixes for the missing counter or table of a scope that has the fence in state. It leaves out
+// the fix that treats the scope as new, because a second counter would split the scope. A missing table is
+// most likely in another Region, so no counter is rebuilt in its place.
+func NotNew(cures []guard.Cure, name string, state guard.ScopeState) []guard.Cure {
+	repair := guard.Cure{Kind: guard.CureReconcileGone, Scope: name}
+	if f := state.Exclusive; f != nil && len(f.Owns) > 0 {
+		repair.URL = f.Owns[0]
+	}
+	cures = slices.DeleteFunc(slices.Clone(cures), func(c guard.Cure) bool { return c.Kind == guard.CureMakeScope || c.Kind == repair.Kind })
+	for i, c := range cures {
+		if c.Kind == guard.CureMakeTable {
+			cures[i].Scope = name
+			return cures
+		}
+	}
+	return append(cures, repair)
+}
+
+// HasNamesake reports whether cures offer another root for a scope that has the fence in state. The issuer then
+// has the counter of another scope with the same name, so the issuer is wrong, and the root is right.
+func HasNamesake(cures []guard.Cure, state guard.ScopeState) bool {
+	f := state.Exclusive
+	return f != nil && slices.ContainsFunc(cures, func(c guard.Cure) bool {
+		return c.Kind == guard.CureScopeRoot && c.Scope == f.Scope && c.Root != homeOf(f)
+	})
+}
+
+// WriterPolicy returns the command that prints the writer's policy for the scope of url, which may be a file's.
+func WriterPolicy(url string, file bool) Step {
+	if file {
+		url = sdkerr.PolicyPrefix(url)
+	}
+	return Step{sdkerr.DenialWords, []string{"policy", "--scope", url, "--role", "writer"}}
+}
+
+// PolicySteps returns the commands that print a role's policies for a named scope, one for each bucket. folder,
+// unless empty, is a prefix that the program works in. configured is the site as the user has configured it, and
+// at is the scope's own site, as far as that is known.
+func PolicySteps(ctx context.Context, configured, at site.Site, name, folder, role string) (steps []Step) {
+	state, known := StateOf(ctx, at, bucketOf(folder), name)
+	flags := []string{"--role", role}
+	switch {
+	case state.Issuer.Numbered():
+		flags = append(flags, "--numbered")
+	case at.Counters != configured.Counters:
+		flags = append(flags, "--issuer", strings.TrimSuffix(at.Counters, "/"))
+	}
+	step := func(words string, args ...string) Step {
+		return Step{Words: words, Args: slices.Concat([]string{"policy", "--scope", name}, args, flags)}
+	}
+	f := state.Exclusive
+	switch {
+	case f == nil && known && at.Home == "":
+		return []Step{step(sdkerr.DenialWords, cmp.Or(folder, "URL"))}
+	case f == nil && at.Home == "":
+		return []Step{step(sdkerr.EitherKindWords, "--exclusive", cmp.Or(folder, "URL"))}
+	case f == nil:
+		f = &guard.ExclusiveScope{Scope: name, URL: at.Home, Owns: []string{cmp.Or(folder, "URL")}}
+	}
+	for _, url := range f.Owns {
+		top := scopename.Top(url)
+		args := exclusiveFlags(slices.DeleteFunc(slices.Clone(f.Owns), func(owned string) bool { return scopename.Top(owned) != top }))
+		if home := homeOf(f); home != top {
+			args = append(args, "--root", home)
+		}
+		steps = addSteps(steps, step(sdkerr.DenialWords, args...))
+	}
+	return steps
+}
+
+// AfterDenial adapts the commands that print a role's policies to the denial err. They get the KMS key that was
+// denied, and are left out after an explicit deny.
+func AfterDenial(err error, policies ...Step) (steps []Step) {
+	switch explicit := sdkerr.IsExplicitDeny(err); {
+	case explicit && sdkerr.IsTableDenial(err):
+		return []Step{{Words: sdkerr.ExplicitDenyCure}}
+	case explicit: // the store's error has its own advice
+		return nil
+	}
+	words, flags := sdkerr.ForKey(err)
+	for _, s := range policies {
+		steps = append(steps, Step{s.Words + words, slices.Concat(s.Args, flags)})
+	}
+	return steps
+}

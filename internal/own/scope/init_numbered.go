@@ -1,0 +1,269 @@
+package scope
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/dynamo"
+	"github.com/s3fence/s3fence/internal/base/usage"
+)
+
+// numbered creates a scope without an issuer: it tests the stores, and writes the scope's fence.
+func (m *maker) numbered(ctx context.Context) error {
+	g, err := m.rootGuard(ctx)
+	switch {
+	case err != nil:
+		return err
+	case g == nil:
+		return usage.Errorf("a numbered scope is kept in a bucket: give its URL, --exclusive URL or --root")
+	case m.Name != "":
+		err = m.checkUncounted(ctx, g) // before the store test, which takes a minute
+	}
+	if len(m.Owns) > 0 {
+		m.at.Home = g.Home()
+	}
+	if err == nil {
+		err = m.addStores(ctx, "")
+	}
+	if err == nil {
+		err = m.testStore(ctx)
+	}
+	if err != nil || m.unsafe != nil || m.Name == "" {
+		return err
+	}
+	made := Made{Name: m.Name, Issuer: guard.NumberedIssuer(), Root: g.Home()}
+	if made.Created, err = m.makeNumbered(ctx, g); err != nil {
+		return err
+	}
+	if made.Created {
+		made.Follows = m.found.follows
+	}
+	if made.Created && !m.FromZero {
+		made.Last = m.past.last
+	}
+	s, err := g.ScopeState(ctx, "", m.Name)
+	if err != nil {
+		return err
+	}
+	if old := m.past.renamed; old != nil && !m.FromZero && (s.Claim == nil || s.Claim.Number < old.Number) {
+		m.at.Options.Logger.WarnContext(ctx, "a numbered scope was left here, and a queued build of it can write in the new one if it names only the URL; "+
+			"to refuse those, repeat this command with --number "+old.Issuer.Label(old.Number), "left", old.Scope)
+	}
+	if s.Exclusive != nil {
+		made.Home = g.Home()
+		made.Owns = s.Exclusive.Owns
+		if s.Waiting != nil {
+			made.Quiet = s.Exclusive.Quiet.UTC()
+		}
+	}
+	m.Made(made)
+	return nil
+}
+
+// checkUncounted refuses a scope that has a counter. A shared scope may have no fence, so this also asks the
+// issuer, if there seems to be one. If the issuer does not respond, the scope is assumed to have no counter.
+func (m *maker) checkUncounted(ctx context.Context, g *guard.Guard) error {
+	s, _ := g.ScopeState(ctx, "", m.Name) // creating the scope reports a damaged fence
+	if s.Issuer.Numbered() {
+		return nil
+	}
+	if s.Issuer != (guard.IssuerID{}) {
+		_, err := g.MakeNumbered(ctx, m.Name) // called only for its refusal
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
+	defer cancel()
+	if !m.ofURL && !m.MayHaveIssuer(ctx) {
+		return nil
+	}
+	var last int64
+	iss, err := m.at.Issuer(ctx)
+	if err == nil {
+		_, last, err = iss.Peek(ctx, m.Name)
+	}
+	if err != nil || (m.ofURL && last == 0) { // an unfinished first use leaves a counter at 0
+		m.at.Options.Logger.DebugContext(ctx, "found no counter", "scope", m.Name, "error", err)
+		return nil
+	}
+	return &guard.Refusal{Reason: guard.ErrIssuerMismatch, URL: m.IssuerName + dynamo.Of(iss).InRegion(), Detail: "scope " + m.Name + " has a counter there, so it can't be numbered: choose another name"}
+}
+
+// makeNumbered writes the fence, at the given number if there is one. A fence that is lost, damaged or lower
+// than the objects' numbers needs a number above all that were used.
+func (m *maker) makeNumbered(ctx context.Context, g *guard.Guard) (created bool, err error) {
+	state, broken := g.ScopeState(ctx, "", m.Name)
+	rebuildable := slices.Contains([]guard.Reason{guard.ErrFenceLost, guard.ErrCorruptRecord, guard.ErrUnfenced}, guard.ReasonOf(broken))
+	if broken != nil && (!rebuildable || len(m.Owns) == 0) {
+		return false, broken
+	}
+	owns := m.Owns
+	intact := state.Issuer.Numbered()
+	atNumber := m.Number != guard.Number{}
+	if state.Exclusive != nil {
+		owns = slices.Concat(owns, state.Exclusive.Owns)
+	}
+	places := owns
+	if len(owns) == 0 {
+		places = m.given
+	}
+	var top *guard.Trace
+	if !intact && broken == nil {
+		// Whoever creates a shared scope may lack read access to its data. That is safe, because each
+		// object's fence record still keeps older numbers out.
+		if top, err = m.traced(ctx, places); err != nil && (len(owns) > 0 || !errors.Is(err, guard.ErrDenied)) {
+			return false, err
+		}
+	}
+	if top != nil || broken != nil || (atNumber && len(owns) > 0) {
+		if top, err = m.highest(ctx, g, places, top); err != nil {
+			return false, err
+		}
+	}
+	if err := m.findPast(ctx, state.Exclusive); err != nil {
+		return false, err
+	}
+	// If the user gives a number and the exclusive fence is missing, assume that the fence was lost, even
+	// without traces. The exception is when the fence of a scope that was left is still there, since it would
+	// have been lost too.
+	lost := !intact && (top != nil || broken != nil || (atNumber && len(owns) > 0 && !m.past.left))
+	wentBack := intact && top != nil && (state.Claim == nil || top.Number > state.Claim.Number)
+	if lost || wentBack {
+		return lost, m.rebuild(ctx, g, owns, top)
+	}
+	start, err := m.start(ctx, g, state)
+	if err != nil {
+		return false, err
+	}
+	if intact || len(owns) == 0 {
+		start = 0
+	}
+	if created, err = makeAt(ctx, g, m.Name, m.Owns, start); err != nil || !atNumber {
+		return created, err
+	}
+	if _, _, err = g.ClaimNumber(ctx, m.Name, m.Number, nil); errors.Is(err, guard.ErrReplayed) { // the fence has it already
+		err = nil
+	}
+	return created, err
+}
+
+// findPast reads the history of the prefixes that the scope gains. f is the scope's fence, and may be nil.
+func (m *maker) findPast(ctx context.Context, f *guard.ExclusiveScope) error {
+	for _, url := range m.Owns {
+		if f != nil && slices.Contains(f.Owns, url) {
+			continue
+		}
+		g, err := m.at.Guard(ctx, bucketOf(url))
+		if err == nil {
+			err = m.past.add(ctx, g, m.at.Store, m.Name, url)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// start returns the number up to which the scope will refuse builds, encoded as in a fence record. That is the
+// given number or the fence's. A new scope without either starts at the last number used under its prefixes.
+func (m *maker) start(ctx context.Context, g *guard.Guard, state guard.ScopeState) (number int64, err error) {
+	if m.Number != (guard.Number{}) {
+		tok, err := m.Number.Token(m.Name, "")
+		if err != nil {
+			return 0, err
+		}
+		number = tok.Number()
+	}
+	if m.FromZero && state.Claim != nil && state.Issuer.Label(state.Claim.Number) != "0" {
+		return 0, fmt.Errorf("%w: scope %s is at %s, and never goes down: to start at 0, leave it first", guard.ErrStale, m.Name, state.Claim.Label())
+	}
+	if state.Exclusive != nil {
+		number = max(number, state.Exclusive.Number)
+	} else if !m.hasNumber() {
+		return m.past.number(), nil
+	}
+	if number >= m.past.number() {
+		return number, nil
+	}
+	// Don't ask the user to confirm a scope that would be refused anyway.
+	if _, err := g.MakeExclusive(ctx, m.Name, guard.ExclusiveOptions{Issuer: guard.NumberedIssuer(), Owns: m.Owns, DryRun: true}); err != nil {
+		return 0, err
+	}
+	return number, m.ConfirmLower(ctx, m.past.last)
+}
+
+// rebuild replaces the fence, if the given number is above top, which may be nil.
+func (m *maker) rebuild(ctx context.Context, g *guard.Guard, owns []string, top *guard.Trace) error {
+	home := g.Home()
+	if len(owns) == 0 {
+		home = ""
+	}
+	if m.ofURL && top != nil && top.Number > 0 { // the scope already owned this prefix, and may have started lower on purpose
+		m.past.last = nil
+	}
+	tok, err := m.Number.Token(m.Name, home)
+	if m.Number == (guard.Number{}) || (err == nil && top != nil && tok.Number() <= top.Number) {
+		return m.needsNumber(home, higher(top, m.past.last))
+	}
+	if err == nil && tok.Number() < m.past.number() {
+		err = m.ConfirmLower(ctx, m.past.last)
+	}
+	if err == nil && home == "" {
+		_, err = g.Claim(ctx, tok, nil)
+	} else if err == nil {
+		_, err = g.RebuildFence(ctx, tok, owns)
+	}
+	if r, ok := errors.AsType[*guard.Refusal](err); ok && r.Reason == guard.ErrStale {
+		r.Cures = nil
+		r.Detail = "give a higher --number"
+	}
+	return err
+}
+
+func (m *maker) needsNumber(home string, top *guard.Trace) error {
+	cure := guard.Cure{Kind: guard.CureRebuildFence, Scope: m.Name, Issuer: guard.NumberedIssuer()}
+	detail := "it is not new, so its fence must be rebuilt with a --number above all that it has used"
+	if top != nil && top.Number > 0 {
+		cure.Fence = top.Fence()
+		detail += ": the highest is " + top.Issuer.Label(top.Number) + ", in " + top.URL
+	}
+	if home == "" {
+		detail += "; if it was exclusive, give --exclusive again"
+	}
+	return &guard.Refusal{Reason: guard.ErrFenceLost, URL: "scope " + m.Name, Detail: detail, Cures: []guard.Cure{cure}}
+}
+
+// highest returns the scope's highest number in its list of owners and in all objects under the
+// URLs. If there is none it returns known.
+func (m *maker) highest(ctx context.Context, root *guard.Guard, urls []string, known *guard.Trace) (*guard.Trace, error) {
+	top := known
+	note := func(r guard.Record, url string) {
+		if r.Scope == m.Name && r.Issuer.Numbered() && !guard.IsLeft(&r) && (top == nil || !top.Issuer.Numbered() || r.Number > top.Number || guard.IsLeft(&top.Record)) {
+			top = &guard.Trace{Record: r, URL: url}
+		}
+	}
+	owners, _ := root.Owners(ctx, "", m.Name) // no write depends on the list
+	for _, o := range owners {
+		note(guard.Record{Issuer: o.Issuer, Scope: m.Name, Number: o.Number}, root.Home()+guard.ScopeKey("", "claims", m.Name))
+	}
+	for _, url := range slices.Compact(slices.Sorted(slices.Values(urls))) {
+		g, err := m.at.Guard(ctx, bucketOf(url))
+		if err != nil {
+			return nil, err
+		}
+		for info, err := range ownedObjects(ctx, g, url) {
+			if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
+				return nil, err
+			}
+			if info.Record != nil {
+				note(*info.Record, info.URL)
+			}
+		}
+	}
+	if top != nil && (!top.Issuer.Numbered() || guard.IsLeft(&top.Record)) { // this number is not a valid lower bound
+		top = &guard.Trace{URL: top.URL}
+	}
+	return top, nil
+}

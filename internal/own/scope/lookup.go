@@ -1,0 +1,91 @@
+package scope
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/own/site"
+	"github.com/s3fence/s3fence/issuer"
+)
+
+// A Lookup reads the counters and the fences of the scopes that an audit of one bucket encounters.
+type Lookup struct {
+	at site.Site
+	g  *guard.Guard
+	// issuer returns nil if there is none.
+	issuer func() issuer.ExclusiveIssuer
+}
+
+// NewLookup returns the Lookup for g's bucket. An issuer that the user specified must exist. The default one
+// need not, and is opened only when a scope needs it.
+func NewLookup(ctx context.Context, at site.Site, g *guard.Guard, named bool) (l Lookup, err error) {
+	if named {
+		_, err = at.ProvenIssuer(ctx)
+	}
+	return Lookup{at, g, sync.OnceValue(func() issuer.ExclusiveIssuer {
+		iss, err := at.ProvenIssuer(ctx)
+		if err != nil {
+			at.Options.Logger.WarnContext(ctx, "numbers are not checked against their counters", "error", err)
+		}
+		return iss
+	})}, err
+}
+
+// counters returns the issuer of a scope, nil if there is none to ask.
+func (l Lookup) counters(ctx context.Context, name string) issuer.ExclusiveIssuer {
+	if bucket, ofURL := Bucket(name); ofURL {
+		if l.g.Store().URL("") != "s3://"+bucket+"/" { // the object is a copy
+			return nil
+		}
+		return Counter(l.g.Store())
+	}
+	if beside := l.at.WithCounterAtHome(ctx, l.g.Home(), name, guard.IssuerID{}); beside.Counters != l.at.Counters {
+		iss, _ := beside.Issuer(ctx) // it has just been read
+		return iss
+	}
+	return l.issuer()
+}
+
+// Counter returns the issuer id and the last number of a scope, or [errors.ErrUnsupported].
+func (l Lookup) Counter(ctx context.Context, name string) (guard.IssuerID, int64, error) {
+	if iss := l.counters(ctx, name); iss != nil {
+		return iss.Peek(ctx, name)
+	}
+	return guard.IssuerID{}, 0, errors.ErrUnsupported
+}
+
+// Exclusive reads the fence of a scope if it is exclusive. It looks in the home that the scope's name or
+// counter gives, or else under the root.
+func (l Lookup) Exclusive(ctx context.Context, name string) (*guard.ExclusiveScope, error) {
+	// A Guard keeps every fence that it reads, so each scope gets its own.
+	opts := &guard.Options{Logger: l.at.Options.Logger}
+	if l.at.For(name).Home == l.g.Store().URL("") { // the intact fence of a URL scope takes one request
+		if f, _ := guard.New(l.g.Store(), opts).ExclusiveScope(ctx, "", name); f != nil {
+			return f, nil
+		}
+	}
+	near, nearErr := l.g.ScopeState(ctx, "", name)
+	if near.Issuer.Numbered() || name == guard.ProfileScope {
+		return near.Exclusive, nil
+	}
+	var home string
+	if iss := l.counters(ctx, name); iss != nil {
+		if home = l.at.For(name).Home; home == "" {
+			home, _ = iss.Home(ctx, name) // the audit reports a counter that it can't read
+		}
+	}
+	if home == "" {
+		if errors.Is(nearErr, sentinel.ErrBrokenFence) {
+			return nil, nearErr
+		}
+		return near.Exclusive, ctx.Err()
+	}
+	root, err := l.at.Bucket(ctx, bucketOf(home))
+	if err != nil {
+		return nil, err
+	}
+	return guard.New(root.Store, opts).ExclusiveScope(ctx, home, name)
+}

@@ -1,0 +1,53 @@
+package scope
+
+import (
+	"path"
+	"strings"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/store/s3text"
+)
+
+// Ownable refuses a prefix that no scope can own. A hint must not suggest such a prefix.
+func Ownable(url string) error {
+	url, err := Folder(url)
+	if err != nil {
+		return err
+	}
+	return ownable(url)
+}
+
+// ownable is [Ownable] for a URL that ends in a slash, and whose characters are all literal.
+func ownable(url string) error {
+	switch prefix := strings.TrimPrefix(url, scopename.Top(url)); {
+	case prefix == "":
+		return nil
+	case guard.IsOwn(prefix):
+		return invalid("%s is under %s, which is reserved for s3fence: choose another prefix", url, guard.OwnPrefix)
+	case strings.HasPrefix(prefix, "/"):
+		return invalid("%s has a part that is empty, as from a variable that is not set, or a key that begins with a slash: leave that part out", url)
+	case path.Clean("/"+prefix)+"/" != "/"+prefix:
+		return invalid("%s has a part that is empty, . or .., as from a variable that is not set: leave that part out", url)
+	default:
+		return guard.CheckKey(prefix)
+	}
+}
+
+// PastUnownable returns the only fix if url is, or is under, a prefix that no scope can own.
+// Otherwise it returns nil.
+func PastUnownable(url string) []Step {
+	_, key, _ := s3text.ParseURL(url)
+	if !strings.Contains(key, "/") {
+		return nil
+	}
+	return pastUnownable(Ownable(url[:strings.LastIndex(url, "/")+1]))
+}
+
+// pastUnownable returns the fix for an error of [Ownable], which may be nil.
+func pastUnownable(err error) []Step {
+	if err == nil {
+		return nil
+	}
+	return []Step{{Words: "no scope can own that prefix; " + strings.TrimPrefix(err.Error(), guard.ErrInvalid.Error()+": ")}}
+}

@@ -1,0 +1,65 @@
+package scope
+
+import (
+	"context"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/own/site"
+)
+
+// These lookups are used only to choose a hint, so they treat anything that they can't read as absent.
+
+// WasLeft reports whether a scope that has written in bucket is known to have been left.
+func WasLeft(ctx context.Context, at site.Site, bucket, name string) bool {
+	g, err := at.For(name).Guard(ctx, bucket)
+	if err != nil {
+		return false
+	}
+	state, _ := g.ScopeState(ctx, "", name)
+	return guard.IsLeft(state.Claim)
+}
+
+// OwnerOf returns an exclusive scope that is known to own a prefix or a part of it, or nil.
+func OwnerOf(ctx context.Context, at site.Site, folder string) *guard.ExclusiveScope {
+	g, err := at.Guard(ctx, bucketOf(folder))
+	if err != nil {
+		return nil
+	}
+	for f, err := range g.Overlapping(ctx, folder) {
+		if err == nil && !guard.IsLeft(f.Claim()) {
+			return f
+		}
+	}
+	return nil
+}
+
+// SharedAt returns a named scope that has written under a prefix which no exclusive scope owns, or "" if it
+// finds none. It looks only at the prefix's [guard.Guard.Traces].
+func SharedAt(ctx context.Context, at site.Site, folder string) string {
+	g, err := at.Guard(ctx, bucketOf(folder))
+	if err != nil {
+		return ""
+	}
+	for t, err := range g.Traces(ctx, folder) {
+		if err != nil {
+			return ""
+		}
+		if _, ofURL := Bucket(t.Scope); !ofURL && !guard.IsOwn(t.URL) {
+			return t.Scope
+		}
+	}
+	return ""
+}
+
+// StateOf returns what the fence of a named scope shows. Without a root or a home, it looks at the top level of
+// the bucket near. known is false if there is no place to look, or if the fence can't be read.
+func StateOf(ctx context.Context, at site.Site, near, name string) (state guard.ScopeState, known bool) {
+	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
+	defer cancel()
+	g, _ := at.RootGuard(ctx, near)
+	if g == nil {
+		return state, false
+	}
+	state, err := g.ScopeState(ctx, "", name)
+	return state, err == nil
+}

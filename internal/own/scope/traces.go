@@ -1,0 +1,223 @@
+package scope
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
+)
+
+// checkURL refuses a URL that is a likely mistake, or that needs a named scope. It sends no request.
+func (s *Scope) checkURL(g *guard.Guard) error {
+	top := g.Store().URL("")
+	switch {
+	case s.Home != top:
+		return invalid("no scope under %s owns %s, and a first use creates one only at the top of the bucket; leave out the root, or %s", s.Home, s.URL, s.byName())
+	case !s.mayBeNamedAfterURL(g):
+		return invalid("a scope can't be named after the bucket of %s; %s", s.URL, s.byName())
+	case s.URL == top && !s.asked.numbered:
+		r := &guard.Refusal{
+			Reason: guard.ErrInvalid, URL: s.URL, Cures: []guard.Cure{{Kind: guard.CureMakeExclusive, URL: s.URL}},
+			Detail: "it is a whole bucket, as from a variable that is not set; name a prefix",
+		}
+		return WithSteps(r, Step{"if the whole bucket is meant, make its scope once", s.initArgs(false)})
+	}
+	if _, err := Folder(s.URL); err != nil && !s.asked.file {
+		return err
+	}
+	return ownable(s.URL)
+}
+
+// checkFirstUse refuses to create a scope for a URL that is a likely mistake, or that is not new.
+//
+// The refusal of a bucket's second name takes precedence. Most other refusals suggest init, which under that
+// name would give the objects a second owner.
+func (s *Scope) checkFirstUse(ctx context.Context, g *guard.Guard) error {
+	if err := s.checkURL(g); err != nil {
+		if renamed := s.checkBucketName(ctx, g); errors.Is(renamed, guard.ErrScopeMismatch) {
+			return renamed
+		}
+		return err
+	}
+	// The checks are independent, so they run concurrently. Their order decides which refusal is returned.
+	checks := []func(context.Context, *guard.Guard) error{s.checkBucketName, s.checkTraces, s.checkCounter, s.checkFolder, s.checkNothingBelow}
+	errs := make([]error, len(checks))
+	var checking sync.WaitGroup
+	for i, check := range checks {
+		checking.Go(func() { errs[i] = check(ctx, g) })
+	}
+	checking.Wait()
+	for _, err := range errs {
+		if guard.ReasonOf(err) != "" {
+			return err
+		} else if err != nil {
+			return fmt.Errorf("find out whether %s is new: %w", s.URL, err)
+		}
+	}
+	return nil
+}
+
+// checkTraces refuses a prefix under which a scope has written, or which a scope with a lost fence may own.
+func (s *Scope) checkTraces(ctx context.Context, g *guard.Guard) error {
+	var own, other *guard.Trace
+	for t, err := range g.Traces(ctx, s.URL) {
+		switch {
+		case err != nil:
+			return err
+		case s.asked.file && t.URL+"/" == s.URL && wasLeft(ctx, g, t.Scope): // allowed, or each file of a scope that was left would need an init
+		case t.Scope == s.Name && (own == nil || t.Number > own.Number):
+			own = t
+		case t.Scope != s.Name && other == nil:
+			other = t
+		}
+	}
+	switch {
+	case own != nil:
+		return s.lost(own.Record, own.URL+" shows")
+	case other == nil:
+		return nil
+	case guard.IsOwn(other.URL):
+		return s.lostOverlap(other)
+	}
+	if s.asked.numbered { // the init that the hint suggests would inherit the last number too
+		var before past
+		if err := before.add(ctx, g, s.asked.open, s.Name, s.URL); err != nil {
+			return err
+		}
+		if err := s.checkAbove(before); err != nil {
+			return err
+		}
+	}
+	whose := other.Scope
+	if url, ok := scopename.URL(whose, other.URL); ok {
+		whose = url
+	}
+	notNew := "so the prefix is not new"
+	if s.asked.file {
+		notNew = "so the file is not new"
+	}
+	return WithSteps(
+		&guard.Refusal{Reason: guard.ErrScopeMismatch, URL: s.URL, Detail: other.URL + " was written in scope " + whose + ", " + notNew},
+		s.pastOutput(ctx, g, other)...)
+}
+
+// wasLeft reports whether a scope is known to have been left.
+func wasLeft(ctx context.Context, g *guard.Guard, name string) bool {
+	state, _ := g.ScopeState(ctx, "", name)
+	return guard.IsLeft(state.Claim)
+}
+
+// lostOverlap refuses a prefix that a scope without a fence may own.
+func (s *Scope) lostOverlap(t *guard.Trace) error {
+	r := &guard.Refusal{
+		Reason: guard.ErrFenceLost, URL: s.URL,
+		Detail: "scope " + t.Scope + " may own a part of it, and has lost its fence, as " + t.URL + " shows; repair that scope",
+	}
+	if scopename.Inside(t.Scope, s.URL) {
+		return WithSteps(r, EndLost(s.URL), s.anew(s.asked.numbered))
+	}
+	if url, ok := scopename.URL(t.Scope, s.URL); ok {
+		return WithSteps(r, EndLost(url), s.anew(s.asked.numbered))
+	}
+	if !strings.HasSuffix(t.URL, guard.ScopeFenceKey("", t.Scope)) { // a trace at the fence's key is a delete marker
+		r.Detail += ", or if it has ended, delete that object"
+	}
+	return r
+}
+
+// checkLostOverlaps refuses a prefix above or below the URL of a scope that has lost its fence. That scope's owner
+// may still be writing, and its fence could not be rebuilt once a new scope overlaps it.
+func (s *Scope) checkLostOverlaps(ctx context.Context, g *guard.Guard) error {
+	for t, err := range g.Traces(ctx, s.URL) {
+		if err != nil || !guard.IsOwn(t.URL) { // the remaining traces are the fence records of data objects
+			return err
+		}
+		if _, ofURL := Bucket(t.Scope); ofURL && scopename.Generation(t.Scope, s.URL) == 0 {
+			return s.lostOverlap(t)
+		}
+	}
+	return nil
+}
+
+// lost refuses a scope that has no fence, although it has used the number of r.
+func (s *Scope) lost(r guard.Record, evidence string) error {
+	if guard.IsLeft(&r) {
+		r := &guard.Refusal{Reason: guard.ErrFenceLost, URL: s.URL, Detail: "its scope has no fence, but it was left, as " + evidence}
+		return WithSteps(r, EndLost(s.URL), s.anew(s.asked.numbered))
+	}
+	if r.Issuer == (guard.IssuerID{}) && s.asked.numbered { // nothing shows what kind it was
+		r.Issuer = guard.NumberedIssuer()
+	}
+	refusal := &guard.Refusal{
+		Reason: guard.ErrFenceLost, URL: s.URL, Detail: "its scope has no fence, but it is not new, as " + evidence,
+		Cures: []guard.Cure{{Kind: guard.CureRebuildFence, Scope: s.URL, Issuer: r.Issuer, Fence: r.Fence()}},
+	}
+	if r.Number > 0 {
+		refusal.Held = &r
+	}
+	return refusal
+}
+
+// checkCounter refuses a counter that has issued a number, or that was deleted or damaged. A counter at 0 is
+// allowed, because it comes from an unfinished creation.
+func (s *Scope) checkCounter(ctx context.Context, g *guard.Guard) error {
+	id, last, err := Counter(g.Store()).Peek(ctx, s.Name)
+	if errors.Is(err, sentinel.ErrNoCounter) {
+		return nil
+	}
+	if last > 0 {
+		return s.lost(guard.Record{Scope: s.Name, Issuer: id, Number: last, Sequence: 1}, "its counter shows")
+	}
+	return err
+}
+
+// checkBucketName refuses a bucket that has scopes under another name, such as an access point's alias. Those
+// scopes would own the same objects.
+func (s *Scope) checkBucketName(ctx context.Context, g *guard.Guard) error {
+	name, fences, err := otherName(ctx, g)
+	if name == "" {
+		return err
+	}
+	return &guard.Refusal{Reason: guard.ErrScopeMismatch, URL: s.URL, Detail: useOtherName(name, fences)}
+}
+
+// otherName returns a name under which g's bucket has URL scopes, other than g's own, or "" if there is none.
+// fences is the URL of the prefix that holds their fences.
+func otherName(ctx context.Context, g *guard.Guard) (name, fences string, err error) {
+	own := bucketOf(g.Store().URL(""))
+	reserved := guard.RootKey("", "scopes/"+scopename.Reserved)
+	for info, err := range g.Walk(ctx, reserved, &guard.WalkOptions{Own: true, Listed: true, Delimiter: "/"}) {
+		if err != nil {
+			return "", "", err
+		}
+		if name := strings.TrimSuffix(strings.TrimPrefix(info.Key, reserved), "/"); info.Prefix && name != own {
+			return name, info.URL, nil
+		}
+	}
+	return "", "", nil
+}
+
+// checkFolder refuses a URL that names an object, unless the scope is for that file.
+func (s *Scope) checkFolder(ctx context.Context, g *guard.Guard) error {
+	key := strings.TrimSuffix(strings.TrimPrefix(s.URL, g.Store().URL("")), "/")
+	if key == "" || s.asked.file {
+		return nil
+	}
+	info, err := g.Stat(ctx, key)
+	switch {
+	case errors.Is(err, guard.ErrNotFound), errors.Is(err, guard.ErrDenied): // a role limited to the prefix may not read that key
+		return nil
+	case err != nil:
+		return err
+	}
+	file := *s
+	file.URL = info.URL
+	return WithSteps(
+		FileError{invalid("%s is an object, and has no scope of its own: make one, or name the prefix that holds it", info.URL)},
+		Step{"if only this file is meant, make its scope once", file.initArgs(s.asked.numbered)})
+}

@@ -1,0 +1,113 @@
+package site
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/dynamo"
+	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/store/s3text"
+	"github.com/s3fence/s3fence/issuer"
+)
+
+// CounterBucket returns the bucket and the prefix of the counters, "" if they are not in a bucket.
+func (s Site) CounterBucket() (bucket, prefix string, err error) {
+	if s.Counters == "" {
+		return "", "", nil
+	}
+	if bucket, prefix, err = s3text.ParseURL(s.Counters); err != nil {
+		return "", "", usage.Errorf("%w", err)
+	}
+	return bucket, strings.TrimRight(prefix, "/"), nil
+}
+
+// WithCounterAtHome returns a site whose counters are under home, if the user specified no issuer and the
+// scope's counter is there. The counter must have the given id, unless id is zero. Otherwise it returns s.
+func (s Site) WithCounterAtHome(ctx context.Context, home, scope string, id guard.IssuerID) Site {
+	if !s.IssuerIsImplicit {
+		return s
+	}
+	beside := s
+	beside.Counters = home
+	beside.IssuerIsImplicit = false
+	bucket, prefix, err := beside.CounterBucket()
+	if err != nil {
+		return s
+	}
+	b, err := s.Bucket(ctx, bucket)
+	if err != nil {
+		return s
+	}
+	iss := issuer.NewS3(ignoringMarkers{b.Store}, prefix)
+	if found, _, err := iss.Peek(ctx, scope); err != nil || (found != id && id != (guard.IssuerID{})) {
+		return s
+	}
+	return beside
+}
+
+// ignoringMarkers saves the HEAD with which an issuer tells a deleted counter from one that never existed. It is
+// only for a caller that treats both alike.
+type ignoringMarkers struct{ guard.Store }
+
+// Head repeats the result of the issuer's GET.
+func (ignoringMarkers) Head(context.Context, string, guard.HeadOptions) (guard.Object, error) {
+	return guard.Object{}, guard.ErrNotFound
+}
+
+// Outlasts implements [guard.Patience].
+func (s ignoringMarkers) Outlasts(ctx context.Context, cause error) bool {
+	p, ok := s.Store.(guard.Patience)
+	return ok && p.Outlasts(ctx, cause)
+}
+
+// Issuer opens the issuer for reading, once.
+func (s Site) Issuer(ctx context.Context) (iss issuer.ExclusiveIssuer, err error) {
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	if iss = s.issuers[s.Counters]; iss != nil {
+		return iss, nil
+	}
+	switch bucket, prefix, err := s.CounterBucket(); {
+	case err != nil:
+		return nil, err
+	case bucket == "":
+		if iss, err = s.Table(ctx); err != nil {
+			return nil, err
+		}
+	default:
+		b, err := s.Bucket(ctx, bucket)
+		if err != nil {
+			return nil, err
+		}
+		iss = issuer.NewS3(b.Store, prefix)
+	}
+	s.issuers[s.Counters] = iss
+	return iss, nil
+}
+
+// OpenedTable returns the table that [Site.Issuer] has opened, or else the zero Table. It sends no request.
+func (s Site) OpenedTable() dynamo.Table {
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	return dynamo.Of(s.issuers[s.Counters])
+}
+
+// ProvenIssuer is [Site.Issuer] for taking numbers. The bucket of the counters must have passed the store
+// test, like every bucket that is written to.
+func (s Site) ProvenIssuer(ctx context.Context) (issuer.ExclusiveIssuer, error) {
+	iss, err := s.Issuer(ctx)
+	if err != nil || s.Counters == "" {
+		return iss, err
+	}
+	bucket, _, _ := s.CounterBucket() // Issuer has checked it
+	p, err := s.open(ctx, bucket)
+	if err != nil {
+		return nil, err
+	}
+	if err := guard.New(p.Store, &guard.Options{Profile: s.profile(p)}).CheckStore(ctx, false); err != nil {
+		return nil, fmt.Errorf("issuer s3://%s: %w", bucket, err)
+	}
+	return iss, nil
+}

@@ -1,0 +1,102 @@
+package site
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"sync"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/aws/smithy-go/middleware"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/store/address"
+	"github.com/s3fence/s3fence/internal/store/retention"
+	"github.com/s3fence/s3fence/internal/store/s3text"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
+	"github.com/s3fence/s3fence/s3store"
+)
+
+// ForScratch returns a site for a command that writes only test objects to bucket, and may write under
+// prefix. If the bucket has a default retention, those objects request a short one. If they can't, a
+// warning precedes the first write.
+func (s Site) ForScratch(ctx context.Context, bucket, prefix string) (Site, Bucket, error) {
+	b, err := s.Bucket(ctx, bucket)
+	if err != nil || b.Client == nil {
+		return s, b, err
+	}
+	brief := sync.OnceValue(func() *retention.Brief { return s.briefRetention(ctx, b, bucket, prefix) })
+	scratch := b.with(bucket, func(stack *middleware.Stack) error {
+		if (stack.ID() == "PutObject" || stack.ID() == "CreateMultipartUpload") && brief() != nil {
+			return brief().Ask(stack)
+		}
+		return nil
+	})
+	changed := s
+	changed.Bucket = func(ctx context.Context, name string) (Bucket, error) {
+		if name == bucket {
+			return scratch, nil
+		}
+		return s.Bucket(ctx, name)
+	}
+	return changed, scratch, nil
+}
+
+// with returns the bucket with a further API option.
+func (b Bucket) with(name string, option func(*middleware.Stack) error) Bucket {
+	b.Client = address.Clone(b.Client, s3.WithAPIOptions(option))
+	b.Store = s3store.New(b.Client, name, b.Options)
+	return b
+}
+
+// briefRetention returns the retention to request, or nil if none is needed or possible.
+func (s Site) briefRetention(ctx context.Context, b Bucket, bucket, prefix string) *retention.Brief {
+	reading, cancel := context.WithTimeout(ctx, settingTimeout)
+	defer cancel()
+	usual, ahead, err := retention.Default(reading, b.Client, bucket)
+	if usual == nil && err == nil {
+		return nil
+	}
+	brief := &retention.Brief{Mode: types.ObjectLockRetentionModeGovernance, Ahead: ahead}
+	warning := "if the bucket has a default retention, the test objects can't be deleted until it ends"
+	if usual != nil {
+		brief.Mode = usual.Mode
+		warning = "because of the bucket's default retention, the test objects can't be deleted for " + retention.Period(*usual)
+	}
+	switch err := tryRetention(ctx, b, bucket, prefix, brief); {
+	case err == nil:
+		return brief
+	case ctx.Err() != nil:
+	case usual == nil && sdkerr.Code(err) == "InvalidRequest": // the bucket has no Object Lock
+	case errors.Is(err, guard.ErrDenied):
+		s.Options.Logger.WarnContext(ctx, warning+"; a shorter retention needs s3:PutObjectRetention", "url", b.Store.URL(prefix))
+	default:
+		s.Options.Logger.WarnContext(ctx, warning, "url", b.Store.URL(prefix), "error", err)
+	}
+	return nil
+}
+
+// tryRetention writes an empty object with a brief retention, and checks the result if the role may read it.
+func tryRetention(ctx context.Context, b Bucket, bucket, prefix string, brief *retention.Brief) error {
+	store := b.with(bucket, brief.Ask).Store
+	key := s3text.Folder(prefix) + "s3fence-retention-" + rand.Text()
+	err := guard.New(store, nil).Retry(ctx, func(ctx context.Context) error {
+		_, err := store.Put(ctx, key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil)})
+		if errors.Is(err, guard.ErrPreconditionFailed) { // an earlier attempt's response was lost
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), settingTimeout)
+	defer cancel()
+	out, err := b.Client.GetObjectRetention(ctx, &s3.GetObjectRetentionInput{Bucket: &bucket, Key: &key})
+	_ = store.Delete(ctx, key) // the command's own cleanup reports a role that can't delete
+	if err == nil && !brief.Applied(out.Retention) {
+		return errors.New("the store does not apply a shorter retention")
+	}
+	return nil
+}

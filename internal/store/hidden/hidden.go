@@ -1,0 +1,43 @@
+// Package hidden deals with objects that no listing shows. MinIO lists nothing under "d/" while the key "d" has
+// an object, a tombstone or a delete marker.
+package hidden
+
+import (
+	"context"
+	"errors"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
+)
+
+// MayHidePrefix reports whether key may have an object, a tombstone or a delete marker. A denial does not
+// count, because a role that is limited to the prefix gets one in any case.
+func MayHidePrefix(ctx context.Context, g *guard.Guard, key string) bool {
+	info, err := g.Stat(ctx, key)
+	absent := IsAbsent(err) && !info.DeleteMarker
+	return !absent && !errors.Is(err, guard.ErrDenied) && !errors.Is(err, guard.ErrInvalid)
+}
+
+// IsAbsent reports whether the error of a HEAD shows that the key has no object.
+func IsAbsent(err error) bool {
+	return errors.Is(err, guard.ErrNotFound) || errors.Is(err, sentinel.ErrInvalidKey)
+}
+
+// Lists reports whether the store is known to list an object or a tombstone under prefix. The prefix's folder
+// marker does not count, because that is never hidden.
+func Lists(ctx context.Context, g *guard.Guard, prefix string) bool {
+	return first(ctx, g, prefix, &guard.WalkOptions{Listed: true, Tombstones: true, NoMetadata: true}) != ""
+}
+
+// first returns the URL of the first object under prefix, or "" if it finds none.
+func first(ctx context.Context, g *guard.Guard, prefix string, o *guard.WalkOptions) string {
+	for info, err := range g.Walk(ctx, prefix, o) {
+		if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
+			break
+		}
+		if info.Key != prefix {
+			return info.URL
+		}
+	}
+	return ""
+}

@@ -1,0 +1,90 @@
+// Package tombstone recognises tombstones, and finds those of a scope for its conversion and for leaving it.
+package tombstone
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"strings"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/pool"
+)
+
+// Is reports whether a fence record, which may be nil, is a tombstone's.
+func Is(r *guard.Record) bool { return r != nil && r.State == guard.Deleted }
+
+// IsText is [Is] for a record as it stands in an object's metadata.
+func IsText(record string) bool {
+	if record == "" {
+		return false
+	}
+	r, err := guard.ParseRecord(record)
+	return err == nil && Is(&r)
+}
+
+const atOnce = 16
+
+func always() bool { return true }
+
+// Sweep calls remove for each of [Keys], and returns how often it reported a removal.
+func Sweep(ctx context.Context, g *guard.Guard, prefix string, ours func(guard.Record) bool, remove func(context.Context, string) (bool, error)) (removed int64, err error) {
+	type result struct {
+		removed bool
+		err     error
+	}
+	do := func(ctx context.Context, _ int, key string) (r result) {
+		r.removed, r.err = remove(ctx, key)
+		return r
+	}
+	// On MinIO a tombstone hides the objects whose prefix is its key, so each pass may uncover more.
+	for before := int64(-1); before != removed; {
+		before = removed
+		for r, err := range pool.Run(ctx, atOnce, Keys(ctx, g, prefix, ours), always, do) {
+			if err := errors.Join(r.err, err); err != nil {
+				return removed, err
+			}
+			if r.removed {
+				removed++
+			}
+		}
+	}
+	return removed, nil
+}
+
+// Keys yields the keys of the tombstones under prefix whose fence records satisfy ours.
+func Keys(ctx context.Context, g *guard.Guard, prefix string, ours func(guard.Record) bool) iter.Seq2[string, error] {
+	// If the listing has no fence records, only objects of a tombstone's size get a HEAD request.
+	listed := func(yield func(guard.Info, error) bool) {
+		if name := strings.TrimSuffix(prefix, "/"); name != "" && !yield(guard.Info{Key: name}, nil) {
+			return // a prefix also covers its own key without the slash
+		}
+		for info, err := range g.Walk(ctx, prefix, &guard.WalkOptions{Tombstones: true, Listed: true}) {
+			if guard.ReasonOf(err) != guard.ErrCorruptRecord && (err != nil || guard.MayBeTombstone(info.Size)) && !yield(info, err) {
+				return
+			}
+		}
+	}
+	type seen struct {
+		guard.Info
+		err error
+	}
+	stat := func(ctx context.Context, _ int, info guard.Info) seen {
+		var err error
+		if info.Metadata == nil {
+			info, err = g.Stat(ctx, info.Key)
+		}
+		if errors.Is(err, guard.ErrNotFound) || guard.ReasonOf(err) == guard.ErrCorruptRecord {
+			err = nil
+		}
+		return seen{info, err}
+	}
+	return func(yield func(string, error) bool) {
+		for o, err := range pool.Run(ctx, atOnce, listed, always, stat) {
+			found := Is(o.Record) && ours(*o.Record)
+			if err = errors.Join(err, o.err); (err != nil || found) && !yield(o.Key, err) {
+				return
+			}
+		}
+	}
+}
