@@ -27,26 +27,50 @@ linters:
   settings:
     depguard:
       rules:
-        # guard is the product: it depends on no SDK and on no implementation.
+        # The floors of docs/internals/architecture.md, from the bottom up.
+        base:
+          list-mode: lax
+          files: ["**/internal/base/**", "!$test"]
+          allow:
+            - github.com/s3fence/s3fence/internal/base/
+          deny:
+            - {pkg: github.com/aws, desc: internal/base imports no SDK}
+            - {pkg: github.com/minio, desc: internal/base imports no SDK}
+            - {pkg: github.com/s3fence/s3fence, desc: internal/base is the lowest floor}
         guard:
           list-mode: lax
           files: ["**/guard/*.go", "!$test"]
-          allow: # none has imports of ours
+          allow:
             - github.com/s3fence/s3fence/guard/internal/crccheck
-            - github.com/s3fence/s3fence/internal/base/borrow
-            - github.com/s3fence/s3fence/internal/base/keylock
-            - github.com/s3fence/s3fence/internal/base/sentinel
-            - github.com/s3fence/s3fence/internal/base/storefault
-            - github.com/s3fence/s3fence/internal/base/scopename
+            - github.com/s3fence/s3fence/internal/base/
           deny:
             - {pkg: github.com/aws, desc: guard imports no SDK}
             - {pkg: github.com/minio, desc: guard imports no SDK}
-            - {pkg: github.com/s3fence/s3fence, desc: guard imports no other package of ours}
-        # Dependencies point one way.
-        stores:
+            - {pkg: github.com/s3fence/s3fence, desc: guard imports only internal/base}
+        store:
           list-mode: lax
-          files: ["**/s3store/*.go", "**/issuer/*.go", "!$test"]
+          files: ["**/internal/store/**", "!$test"]
+          allow:
+            - github.com/s3fence/s3fence/guard$
+            - github.com/s3fence/s3fence/internal/base/
+            - github.com/s3fence/s3fence/internal/store/
           deny:
+            - {pkg: github.com/s3fence/s3fence, desc: internal/store imports only guard and internal/base}
+        adapters:
+          list-mode: lax
+          files: ["**/s3store/**", "**/issuer/**", "**/gateway/**", "**/guard/*/**", "!**/examples/**", "!$test"]
+          deny:
+            - {pkg: github.com/s3fence/s3fence$, desc: the root package is on a higher floor}
+            - {pkg: github.com/s3fence/s3fence/admin, desc: admin is on a higher floor}
+            - {pkg: github.com/s3fence/s3fence/cmd, desc: cmd is on top}
+            - {pkg: github.com/s3fence/s3fence/internal/own, desc: internal/own is on a higher floor}
+            - {pkg: github.com/s3fence/s3fence/localstack, desc: localstack is for cmd and tests}
+        own:
+          list-mode: lax
+          files: ["**/internal/own/**", "!$test"]
+          deny:
+            - {pkg: github.com/s3fence/s3fence$, desc: the root package is on a higher floor}
+            - {pkg: github.com/s3fence/s3fence/admin, desc: admin is on a higher floor}
             - {pkg: github.com/s3fence/s3fence/cmd, desc: cmd is on top}
             - {pkg: github.com/s3fence/s3fence/localstack, desc: localstack is for cmd and tests}
         # A worker is a guard driven by events: the caller chooses the SDK,
@@ -58,11 +82,7 @@ linters:
             - $gostd
             - github.com/s3fence/s3fence/guard
             - github.com/s3fence/s3fence/guard/publish
-            - github.com/s3fence/s3fence/internal/base/advice
-            - github.com/s3fence/s3fence/internal/base/borrow
-            - github.com/s3fence/s3fence/internal/base/pacing
-            - github.com/s3fence/s3fence/internal/base/sentinel
-            - github.com/s3fence/s3fence/internal/base/storefault
+            - github.com/s3fence/s3fence/internal/base/
             - github.com/s3fence/s3fence/issuer/position
             - github.com/aws/aws-lambda-go
         # Folders, on top of the guard alone: the caller chooses the store.
@@ -72,15 +92,11 @@ linters:
           allow:
             - $gostd
             - github.com/s3fence/s3fence/guard
-            - github.com/s3fence/s3fence/internal/base/borrow
-            - github.com/s3fence/s3fence/internal/base/fspath
+            - github.com/s3fence/s3fence/internal/base/
             - github.com/s3fence/s3fence/internal/store/hidden
             - github.com/s3fence/s3fence/internal/store/owned
-            - github.com/s3fence/s3fence/internal/base/pool
             - github.com/s3fence/s3fence/internal/store/s3text
-            - github.com/s3fence/s3fence/internal/base/scopename
             - github.com/s3fence/s3fence/internal/store/tombstone
-            - github.com/s3fence/s3fence/internal/base/usage
             - github.com/git-pkgs/gitignore
             - github.com/gobwas/glob
             - golang.org/x/sys/windows
@@ -92,8 +108,7 @@ linters:
           allow:
             - $gostd
             - github.com/s3fence/s3fence/guard
-            - github.com/s3fence/s3fence/internal/base/fspath
-            - github.com/s3fence/s3fence/internal/base/pool
+            - github.com/s3fence/s3fence/internal/base/
         # Only the command line reads the environment's AWS configuration.
         configuration:
           list-mode: lax

@@ -149,10 +149,34 @@ func TestDocumentedReasons(t *testing.T) {
 	}
 }
 
-// The architecture names every package that others may import, and the command.
+// documentedTree returns the packages in the architecture's tree, each with its line number.
+func documentedTree(t *testing.T) map[string]int {
+	t.Helper()
+	_, tree, _ := strings.Cut(readDocs(t, "docs/internals/architecture.md"), "```text\n")
+	tree, _, _ = strings.Cut(tree, "```")
+	rowOf := make(map[string]int)
+	var dir string
+	for row, line := range strings.Split(tree, "\n") {
+		switch words := strings.Fields(line); {
+		case len(words) == 0:
+		case line[0] == ' ':
+			rowOf[dir+words[0]] = row
+		case strings.HasSuffix(words[0], "/"):
+			dir = words[0]
+		case words[0] == ".":
+			rowOf["github.com/s3fence/s3fence"] = row
+		default:
+			rowOf[words[0]] = row
+		}
+	}
+	return rowOf
+}
+
+// The architecture names every package that others may import, the command, and the packages of the floors.
 func TestDocumentedPackages(t *testing.T) {
 	page := readDocs(t, "docs/internals/architecture.md")
-	unlisted := regexp.MustCompile(`(^|/)internal/|^examples/|^localstack/servers/|^dev/realservers/`)
+	tree := documentedTree(t)
+	unlisted := regexp.MustCompile(`/internal/|^internal/testhelp/|^examples/|^localstack/servers/|^dev/realservers/`)
 	cmd := exec.Command("go", "list", "./...")
 	cmd.Dir = "../.."
 	out, err := cmd.Output()
@@ -165,31 +189,25 @@ func TestDocumentedPackages(t *testing.T) {
 	}
 	for _, p := range packages {
 		name := strings.TrimPrefix(p, "github.com/s3fence/s3fence/")
-		if !unlisted.MatchString(name) && !strings.Contains(page, "`"+name+"`") {
+		if _, listed := tree[name]; !listed && !unlisted.MatchString(name) && !strings.Contains(page, "`"+name+"`") {
 			t.Errorf("docs/internals/architecture.md leaves out %s", name)
 		}
 	}
 }
 
-// No package imports one that has an earlier row in the table of packages.
+// No package imports one that is listed above it in the tree of packages.
 func TestDocumentedLayers(t *testing.T) {
 	const module = "github.com/s3fence/s3fence/"
-	table, _, _ := strings.Cut(readDocs(t, "docs/internals/architecture.md"), "## The path of a write")
-	rowOf := make(map[string]int)
-	for row, cell := range regexp.MustCompile("(?m)^\\| (`.*?) \\|").FindAllStringSubmatch(table, -1) {
-		for name := range strings.SplitSeq(cell[1], ", ") {
-			rowOf[strings.Trim(name, "`")] = row
-		}
-	}
+	rowOf := documentedTree(t)
 	out, err := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Imports " "}}`, "../../...").Output()
 	if err != nil || len(rowOf) < 20 {
-		t.Fatalf("the table has %d packages: %v", len(rowOf), err)
+		t.Fatalf("the tree has %d packages: %v", len(rowOf), err)
 	}
 	for line := range strings.Lines(strings.ReplaceAll(string(out), module, "")) {
 		names := strings.Fields(line)
 		for _, imported := range names[1:] {
 			if row, listed := rowOf[imported]; listed && row < rowOf[names[0]] {
-				t.Errorf("%s imports %s, which has an earlier row", names[0], imported)
+				t.Errorf("%s imports %s, which is listed above it", names[0], imported)
 			}
 		}
 	}
